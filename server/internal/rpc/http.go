@@ -159,6 +159,9 @@ func (l *errorLine) WriteHeader(status int) {
 	l.ResponseWriter.WriteHeader(status)
 }
 
+// Unwrap is for http.ResponseController.
+func (l *errorLine) Unwrap() http.ResponseWriter { return l.ResponseWriter }
+
 // let lets a request in, or refuses it.
 func (d door) let(w http.ResponseWriter, r *http.Request) {
 	handler := d.handler(r)
@@ -190,17 +193,37 @@ func (d door) let(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
+	body := r.Body
 	if r.ContentLength < 0 {
 		// Streams of reflection may be long; each message of theirs is bounded by connect.
 		r.Body = http.MaxBytesReader(w, r.Body, 2*bodyBytesMax)
 	}
 	if r.ContentLength > bodyBytesMax || d.methods[r.URL.Path] != nil && overlong(r, isFramed(contentType)) {
-		w.Header().Set("Connection", "close") // the body will not be read
+		r.Body = body // by its own one net/http knows that something is left, and does not close at once
+		hearOut(w, r)
+		w.Header().Set("Connection", "close")
 		d.refuse(w, r, http.StatusRequestEntityTooLarge, connectError(
 			place{}.invalid("body", "too long", fmt.Sprintf("at most %d bytes", bodyBytesMax))))
 		return
 	}
 	handler.ServeHTTP(w, r)
+}
+
+// How much of a body that is refused is read all the same, and for how long.
+const (
+	refusedBytesMax = 4 * bodyBytesMax
+	refusedTimeout  = 5 * time.Second
+)
+
+// hearOut lets a caller over HTTP/1.1 come to the end of its request. A connection that is closed before is reset, and
+// its caller hears of that instead of the reason. One that has asked whether to send at all need not begin.
+func hearOut(w http.ResponseWriter, r *http.Request) {
+	if r.ProtoMajor > 1 || r.ContentLength > refusedBytesMax || r.Header.Get("Expect") != "" {
+		return
+	}
+	if http.NewResponseController(w).SetReadDeadline(time.Now().Add(refusedTimeout)) == nil {
+		_, _ = io.CopyN(io.Discard, r.Body, refusedBytesMax) // it is refused, however this ends
+	}
 }
 
 // overlong tells whether a message is too long whose length the headers do not tell. connect would notice it

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -108,6 +109,31 @@ func TestOverlongMessage(t *testing.T) {
 	got, err := io.ReadAll(response.Body)
 	if err != nil || response.StatusCode != http.StatusRequestEntityTooLarge || !strings.Contains(string(got), "at most 1048576 bytes") {
 		t.Errorf("without a length: %d %s, %v", response.StatusCode, got, err)
+	}
+}
+
+// Many clients read no answer before they have written all. They hear of the limit too, not of a broken connection.
+func TestOverlongMessageIsWrittenWholeBeforeTheAnswerIsRead(t *testing.T) {
+	server := unreachableServer(t)
+	text := `{"name":"` + long(3<<20) + `"}`
+	for name, body := range map[string]io.Reader{
+		"with a length": strings.NewReader(text), "without": io.MultiReader(strings.NewReader(text)),
+	} {
+		t.Run(name, func(t *testing.T) {
+			conn, err := net.DialTCP("tcp", nil, server.Listener.Addr().(*net.TCPAddr))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			request := httptest.NewRequest(http.MethodPost, acquirePath, body)
+			request.Header.Set("Content-Type", "application/json")
+			if err := errors.Join(conn.SetWriteBuffer(128<<10), request.Write(conn)); err != nil {
+				t.Fatal(err)
+			}
+			if got, err := io.ReadAll(conn); err != nil || !bytes.Contains(got, []byte("at most 1048576 bytes")) {
+				t.Errorf("got %s, %v", got, err)
+			}
+		})
 	}
 }
 
