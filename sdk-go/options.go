@@ -1,8 +1,10 @@
 package holdfast
 
 import (
+	"context"
 	"crypto/tls"
 	"log/slog"
+	"net"
 	"net/http"
 	"time"
 
@@ -24,6 +26,7 @@ type config struct {
 	followLeader  bool
 	tls           *tls.Config
 	transport     func() http.RoundTripper
+	dialBatches   dialer
 	logger        *slog.Logger
 	tracer        trace.TracerProvider
 	meter         metric.MeterProvider
@@ -69,6 +72,13 @@ func WithTLS(conf *tls.Config) Option { return func(c *config) { c.tls = conf } 
 // costs less; https negotiates.
 func WithTransport(newTransport func() http.RoundTripper) Option {
 	return func(c *config) { c.transport = newTransport }
+}
+
+// WithBatchDialer makes the connections for the batches of operations to plain http endpoints, two at most
+// to a node. These then go past the transports of WithTransport: thousands of clients in one process can
+// share those for renewals and events, and keep the cheapest way for their locks.
+func WithBatchDialer(dial func(ctx context.Context, network, address string) (net.Conn, error)) Option {
+	return func(c *config) { c.dialBatches = dial }
 }
 
 // WithLogger sets where the client logs what a person may want to know; nowhere unless given.

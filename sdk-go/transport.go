@@ -54,7 +54,7 @@ type transport struct {
 	callTimeout time.Duration
 	follow      bool
 	newHTTP     func(plain bool) http.RoundTripper
-	apart       bool // batches have connections of their own where there is no TLS
+	dialBatches dialer // where there is no TLS; nil: they have no connections of their own
 	slow        slowness
 
 	mu        sync.Mutex
@@ -85,14 +85,15 @@ type node struct {
 // way is the connections to a node for one kind of call.
 type way struct {
 	*clients
-	newHTTP  func() http.RoundTripper
-	redialAt time.Duration // when they may be given up again
+	newClients func() *clients
+	redialAt   time.Duration // when they may be given up again
 }
 
 // clients are the services of one node over one kind of connection, each made when it is first called:
 // an idle session calls very few of their methods.
 type clients struct {
 	http     http.RoundTripper
+	direct   *direct // instead of that, if they are for batches alone
 	base     string
 	locks    lazily[holdfastv1connect.LockServiceClient]
 	sessions lazily[holdfastv1connect.SessionServiceClient]
@@ -101,19 +102,19 @@ type clients struct {
 	batches  lazily[*connect.Client[batch, answer]]
 }
 
+var connectOptions = connect.WithClientOptions(
+	connect.WithCodec(encoding{}),
+	connect.WithReadMaxBytes(responseBytes),
+	connect.WithAcceptCompression("gzip", nil, nil), // do not ask for it: messages are small
+)
+
 type lazily[T any] struct {
 	once sync.Once
 	made T
 }
 
 func (l *lazily[T]) of(c *clients, newClient func(connect.HTTPClient, string, ...connect.ClientOption) T) T {
-	l.once.Do(func() {
-		l.made = newClient(&http.Client{Transport: c.http}, c.base,
-			connect.WithCodec(encoding{}),
-			connect.WithReadMaxBytes(responseBytes),
-			connect.WithAcceptCompression("gzip", nil, nil), // do not ask for it: messages are small
-		)
-	})
+	l.once.Do(func() { l.made = newClient(&http.Client{Transport: c.http}, c.base, connectOptions) })
 	return l.made
 }
 
@@ -134,17 +135,30 @@ func (c *clients) admin() holdfastv1connect.AdminServiceClient {
 }
 
 // execute sends a batch. Its answer is good until the batch is reset.
-func (c *clients) execute(ctx context.Context, b *batch) (*v1.ExecuteResponse, error) {
-	answer, err := c.batches.of(c, newBatchClient).CallUnary(ctx, connect.NewRequest(b))
+func (c *clients) execute(ctx context.Context, b *batch) (_ *v1.ExecuteResponse, err error) {
+	var a *answer
+	if c.direct != nil {
+		a, err = c.direct.execute(ctx, b)
+	} else {
+		a, err = executeBy(ctx, c.batches.of(c, newBatchClient), b)
+	}
 	if err != nil {
 		return nil, err
 	}
-	b.answer = answer.Msg.Answer
+	b.answer = a.Answer
 	return &b.answer.Message, nil
 }
 
+func executeBy(ctx context.Context, client *connect.Client[batch, answer], b *batch) (*answer, error) {
+	response, err := client.CallUnary(ctx, connect.NewRequest(b))
+	if err != nil {
+		return nil, err
+	}
+	return response.Msg, nil
+}
+
 func newBatchClient(h connect.HTTPClient, base string, opts ...connect.ClientOption) *connect.Client[batch, answer] {
-	return connect.NewClient[batch, answer](inOnePiece{h}, base+holdfastv1connect.LockServiceExecuteProcedure, opts...)
+	return connect.NewClient[batch, answer](h, base+holdfastv1connect.LockServiceExecuteProcedure, opts...)
 }
 
 func newTransport(cfg *config) (*transport, error) {
@@ -153,7 +167,10 @@ func newTransport(cfg *config) (*transport, error) {
 			Message: "endpoints: none given", Hint: `holdfast.Endpoints("http://127.0.0.1:7480")`}
 	}
 	t := &transport{clock: cfg.clock, log: cfg.logger, callTimeout: cfg.callTimeout,
-		follow: cfg.followLeader, apart: cfg.transport == nil, learned: make(map[string]*node)}
+		follow: cfg.followLeader, dialBatches: cfg.dialBatches, learned: make(map[string]*node)}
+	if cfg.transport == nil && cfg.dialBatches == nil {
+		t.dialBatches = dialTCP
+	}
 	t.newHTTP = func(plain bool) http.RoundTripper {
 		if cfg.transport != nil {
 			return cfg.transport()
@@ -185,7 +202,8 @@ func parseEndpoint(e string) (string, error) {
 			Message: fmt.Sprintf("endpoints: %q is not a base URL", e),
 			Hint:    `such as "http://127.0.0.1:7480"`, cause: err}
 	}
-	return u.Scheme + "://" + u.Host + strings.TrimRight(u.Path, "/"), nil
+	base := url.URL{Scheme: u.Scheme, Host: u.Host, Path: strings.TrimRight(u.Path, "/")}
+	return base.String(), nil
 }
 
 // nodeLocked returns the node of a base URL, making it if it is new.
@@ -194,11 +212,11 @@ func (t *transport) nodeLocked(base string) *node {
 		return n
 	}
 	plain := strings.HasPrefix(base, "http://")
-	newHTTP := func() http.RoundTripper { return t.newHTTP(plain) }
-	n := &node{url: base, control: newWay(base, newHTTP), data: newWay(base, newHTTP)}
+	overHTTP := func() *clients { return &clients{http: t.newHTTP(plain), base: base} }
+	n := &node{url: base, control: newWay(overHTTP), data: newWay(overHTTP)}
 	n.batches = n.data
-	if plain && t.apart {
-		n.batches = newWay(base, batchHTTP)
+	if plain && t.dialBatches != nil {
+		n.batches = newWay(func() *clients { return &clients{direct: newDirect(base, t.dialBatches)} })
 	}
 	n.breaker = newBreaker(base, func(from, to string) {
 		t.log.Info("circuit breaker", "endpoint", base, "from", from, "to", to)
@@ -207,8 +225,8 @@ func (t *transport) nodeLocked(base string) *node {
 	return n
 }
 
-func newWay(base string, newHTTP func() http.RoundTripper) *way {
-	return &way{clients: &clients{http: newHTTP(), base: base}, newHTTP: newHTTP}
+func newWay(newClients func() *clients) *way {
+	return &way{clients: newClients(), newClients: newClients}
 }
 
 func (n *node) ways() [3]*way { return [...]*way{n.control, n.data, n.batches} }
@@ -217,10 +235,13 @@ func (n *node) ways() [3]*way { return [...]*way{n.control, n.data, n.batches} }
 // over the old ones.
 func (w *way) redial() {
 	w.closeIdle()
-	w.clients = &clients{http: w.newHTTP(), base: w.base}
+	w.clients = w.newClients()
 }
 
 func (c *clients) closeIdle() {
+	if c.direct != nil {
+		c.direct.close()
+	}
 	if h, ok := c.http.(interface{ CloseIdleConnections() }); ok {
 		h.CloseIdleConnections()
 	}
@@ -326,7 +347,10 @@ func (t *transport) heard(leader string, from *node) bool {
 	if leader == "" || !t.follow {
 		return false
 	}
-	base, err := parseEndpoint(leader)
+	base, err := leader, error(nil)
+	if leader != from.url { // mostly the leader names itself
+		base, err = parseEndpoint(leader)
+	}
 	if err != nil || strings.HasPrefix(from.url, "https://") && !strings.HasPrefix(base, "https://") {
 		return false // an answer does not talk us out of encryption
 	}

@@ -4,17 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -330,7 +326,7 @@ func TestReadsAskAnotherNodeInTime(t *testing.T) {
 // HF-11.7: the connections to a node that does not answer are given up less and less often.
 func TestConnectionsAreGivenUpLessAndLessOften(t *testing.T) {
 	dials := 0
-	w := newWay("", func() http.RoundTripper { dials++; return nil })
+	w := newWay(func() *clients { dials++; return &clients{} })
 	n := &node{control: w, data: w, batches: w}
 	var given []time.Duration
 	fail := func(from, to time.Duration) {
@@ -586,78 +582,5 @@ func TestBatchesHaveConnectionsOfTheirOwn(t *testing.T) {
 	}
 	if from["Events"] != from["OpenSession"] || from["GetLock"] == from["Events"] {
 		t.Errorf("calls came from %v", from)
-	}
-}
-
-// countingConn counts the calls of the system that a request takes.
-type countingConn struct {
-	net.Conn
-	writes *atomic.Int32
-}
-
-func (c countingConn) Write(p []byte) (int, error) {
-	c.writes.Add(1)
-	return c.Conn.Write(p)
-}
-
-func TestSmallBatchesGoOutInOnePiece(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, err := io.ReadAll(r.Body)
-		if err != nil {
-			t.Error(err)
-		}
-		_, _ = fmt.Fprint(w, len(body))
-	}))
-	defer server.Close()
-	var writes atomic.Int32
-	way := batchHTTP().(*http.Transport)
-	defer way.CloseIdleConnections()
-	client := inOnePiece{&http.Client{Transport: way}}
-	dial := way.DialContext
-	way.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := dial(ctx, network, address)
-		return countingConn{conn, &writes}, err
-	}
-	for _, c := range []struct {
-		bytes int
-		one   bool
-	}{{1, true}, {pieceMost, true}, {pieceMost + 1, false}, {1 << 20, false}} {
-		writes.Store(0)
-		body := io.MultiReader(strings.NewReader(strings.Repeat("x", c.bytes))) // net/http does not know what it is
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, server.URL, body)
-		if err != nil {
-			t.Fatal(err)
-		}
-		r.ContentLength = int64(c.bytes)
-		response, err := client.Do(r)
-		if err != nil {
-			t.Fatal(err)
-		}
-		got, err := io.ReadAll(response.Body)
-		_ = response.Body.Close()
-		if err != nil || string(got) != strconv.Itoa(c.bytes) {
-			t.Errorf("%d bytes arrived as %s, %v", c.bytes, got, err)
-		}
-		if n := writes.Load(); (n == 1) != c.one {
-			t.Errorf("%d bytes took %d writes", c.bytes, n)
-		}
-	}
-}
-
-func TestSmallBatchesGoOutInOnePieceWhateverTheTransport(t *testing.T) {
-	server := httptest.NewServer(http.NotFoundHandler())
-	defer server.Close()
-	var writes atomic.Int32
-	way := &http.Transport{DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := new(net.Dialer).DialContext(ctx, network, address)
-		return countingConn{conn, &writes}, err
-	}}
-	defer way.CloseIdleConnections()
-	c := &clients{http: way, base: server.URL}
-	if _, err := c.execute(t.Context(), &batch{}); connect.CodeOf(err) != connect.CodeUnimplemented {
-		t.Errorf("%v", err)
-	}
-	if n := writes.Load(); n != 1 {
-		t.Errorf("a batch took %d writes", n)
 	}
 }

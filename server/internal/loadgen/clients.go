@@ -61,6 +61,9 @@ func openClients(ctx context.Context, c Config) (*clients, error) {
 		if len(cs.pools) > 0 {
 			shared := cs.pools[i%len(cs.pools)]
 			opts = append(opts, holdfast.WithTransport(func() http.RoundTripper { return shared }))
+			if c.Scenario != Hold { // there a client that has its locks leaves its connections to the next
+				opts = append(opts, holdfast.WithBatchDialer(shared.batches.DialContext))
+			}
 		}
 		client, err := c.Connect(opts...)
 		if err != nil {

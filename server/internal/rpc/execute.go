@@ -51,6 +51,7 @@ func (s shortcut) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/proto")
+	w.Header().Set("Content-Length", strconv.Itoa(d.body.Len())) // else a long one goes in chunks, a write more
 	_, err = w.Write(d.body.Bytes())
 	if err == nil && ctx.Err() == nil { // else the answer, or a try that was given up, may still be on its way
 		desks.Put(d)

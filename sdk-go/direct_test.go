@@ -1,0 +1,198 @@
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+)
+
+// echoing is connect's own handler. It answers a release with the id of its grant for a depth.
+var echoing = connect.NewUnaryHandlerSimple(holdfastv1connect.LockServiceExecuteProcedure,
+	func(ctx context.Context, r *v1.ExecuteRequest) (*v1.ExecuteResponse, error) {
+		if _, ok := ctx.Deadline(); !ok {
+			return nil, errors.New("the call has not told its deadline")
+		}
+		var response v1.ExecuteResponse
+		for _, o := range r.GetOperations() {
+			response.Results = append(response.Results, &v1.OperationResult{Result: &v1.OperationResult_Release{
+				Release: &v1.ReleaseResponse{Depth: uint32(o.GetRelease().GetGrantId())}}})
+		}
+		return &response, nil
+	}, connect.WithRequireConnectProtocolHeader())
+
+func serving(t *testing.T, h http.Handler) *httptest.Server {
+	server := httptest.NewServer(h)
+	t.Cleanup(server.Close)
+	return server
+}
+
+// releasing sends a batch of so many releases, and sees that the answer is its own.
+func releasing(ctx context.Context, c *clients, n int) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	b := &batch{}
+	for range n {
+		b.ops = append(b.ops, &op{kind: opRelease, grant: int64(n)})
+	}
+	answer, err := c.execute(ctx, b)
+	if all := answer.GetResults(); err == nil && (len(all) != n || all[n-1].GetRelease().GetDepth() != uint32(n)) {
+		return fmt.Errorf("%d releases were answered with %v", n, answer)
+	}
+	return err
+}
+
+// traffic counts what is done with the connections that it makes.
+type traffic struct{ dials, writes, closes atomic.Int32 }
+
+func (n *traffic) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	n.dials.Add(1)
+	conn, err := dialTCP(ctx, network, address)
+	return countedConn{conn, n}, err
+}
+
+type countedConn struct {
+	net.Conn
+	*traffic
+}
+
+func (c countedConn) Write(p []byte) (int, error) {
+	c.writes.Add(1)
+	return c.Conn.Write(p)
+}
+
+func (c countedConn) Close() error {
+	c.closes.Add(1)
+	return c.Conn.Close()
+}
+
+func TestBatchesTakeOneWriteEachOnOneConnection(t *testing.T) {
+	mux := http.NewServeMux()
+	mux.Handle("/behind%20a%20proxy"+holdfastv1connect.LockServiceExecuteProcedure, echoing)
+	base, err := parseEndpoint(serving(t, mux).URL + "/behind%20a%20proxy/")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var n traffic
+	c := &clients{direct: newDirect(base, n.dial)}
+	for _, operations := range []int{1, batchMost, 2} { // the long answer comes in chunks
+		if err := releasing(t.Context(), c, operations); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.closeIdle()
+	if n.dials.Load() != 1 || n.writes.Load() != 3 || n.closes.Load() != 1 {
+		t.Errorf("%d dials, %d writes, %d closes", n.dials.Load(), n.writes.Load(), n.closes.Load())
+	}
+}
+
+// Proxies close what is idle for a few seconds. That is no failure of the next batch.
+func TestConnectionThatWasClosedWhileIdleIsNotUsed(t *testing.T) {
+	for name, dial := range map[string]dialer{"a socket": dialTCP, "any connection": new(traffic).dial} {
+		t.Run(name, func(t *testing.T) {
+			server := serving(t, echoing)
+			c := &clients{direct: newDirect(server.URL, dial)}
+			defer c.closeIdle()
+			longAgo := func() *directConn {
+				if err := releasing(t.Context(), c, 1); err != nil {
+					t.Fatal(err)
+				}
+				c.direct.idle[0].used = time.Time{}
+				return c.direct.idle[0]
+			}
+			first := longAgo()
+			if longAgo() != first {
+				t.Fatal("an open connection was not used again")
+			}
+			server.CloseClientConnections()
+			_, _ = io.Copy(io.Discard, first.Conn) // until its end has come
+			if longAgo() == first {
+				t.Error("a closed connection is kept")
+			}
+		})
+	}
+}
+
+func TestLateAnswerIsNotTakenForThatOfTheNextBatch(t *testing.T) {
+	ctx, giveUp := context.WithCancel(t.Context())
+	givenUp := make(chan struct{})
+	server := serving(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		giveUp()
+		<-givenUp
+		echoing.ServeHTTP(w, r)
+	}))
+	c := &clients{direct: newDirect(server.URL, dialTCP)}
+	defer c.closeIdle()
+	if err := releasing(ctx, c, 1); connect.CodeOf(err) != connect.CodeCanceled {
+		t.Errorf("the first batch: %v", err)
+	}
+	close(givenUp)
+	if err := releasing(t.Context(), c, 2); err != nil {
+		t.Error(err)
+	}
+}
+
+// Whatever comes back means the same as if connect had made the call.
+func TestDirectFailsAsConnectDoes(t *testing.T) {
+	const proto, json = "\r\nContent-Type: application/proto", "\r\nContent-Type: application/json"
+	for name, c := range map[string]struct {
+		response string
+		want     Reason
+	}{
+		"nothing":      {"", ReasonUnavailable},
+		"no HTTP":      {"SSH-2.0\r\n", ReasonUnavailable},
+		"a proxy":      {"HTTP/1.1 502 Bad Gateway\r\n\r\n<html>", ReasonUnavailable},
+		"a web server": {"HTTP/1.1 200 OK\r\nContent-Type: text/html\r\n\r\n", ReasonInternal},
+		"not found":    {"HTTP/1.1 404 Not Found\r\n\r\n", ReasonInternal},
+		"an error":     {"HTTP/1.1 403 No" + json + "\r\n\r\n" + `{"code":"permission_denied"}`, ReasonPermissionDenied},
+		"hints first":  {"HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 429 Slow\r\n\r\n", ReasonUnavailable},
+		"no message":   {"HTTP/1.1 200 OK" + proto + "\r\n\r\n\xff", ReasonInvalidArgument},
+	} {
+		t.Run(name, func(t *testing.T) {
+			url := serving(t, answering(c.response)).URL
+			for _, way := range []*clients{{direct: newDirect(url, dialTCP)}, {http: &http.Transport{}, base: url}} {
+				if err := releasing(t.Context(), way, 1); err == nil || callError(err).Reason != c.want {
+					t.Errorf("direct: %v; got %v, want %s", way.direct != nil, err, c.want)
+				}
+				way.closeIdle()
+			}
+		})
+	}
+}
+
+func TestAnswerThatIsCutOffOrEndlessIsTriedAgain(t *testing.T) {
+	const head = "HTTP/1.1 200 OK\r\nContent-Type: application/proto\r\n"
+	for want, response := range map[error]string{
+		io.ErrUnexpectedEOF: head + "Content-Length: 9\r\n\r\n",
+		errAnswerTooLong:    head + "\r\n" + strings.Repeat("x", responseBytes),
+	} {
+		url := serving(t, answering(response)).URL
+		err := releasing(t.Context(), &clients{direct: newDirect(url, dialTCP)}, 1)
+		if !errors.Is(err, want) || !retryable(callError(err)) {
+			t.Errorf("got %v, want %v", err, want)
+		}
+	}
+}
+
+// answering answers with these very bytes, and closes the connection.
+func answering(response string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		if conn, _, err := http.NewResponseController(w).Hijack(); err == nil {
+			_, _ = io.WriteString(conn, response)
+			_ = conn.Close()
+		}
+	}
+}
