@@ -54,8 +54,8 @@ func (f *form) readAgain(data []byte, m proto.Message) error {
 // Messages with a choice have two forms, one for each way.
 
 func (f *form) executeRequest(m *v1.ExecuteRequest) {
-	number(f, 1, &m.SessionId)
-	number(f, 2, &m.Acked)
+	wire.Number(&f.Wire, 1, &m.SessionId)
+	wire.Number(&f.Wire, 2, &m.Acked)
 	many(f, 3, &m.Operations, &f.operations, (*form).operation)
 }
 

@@ -48,13 +48,6 @@ func (l *lists[M]) reset() {
 	l.pointers.Reset()
 }
 
-// number is a field of an integer or enum type. It is small enough to be inlined, and there are many.
-func number[T ~uint64 | ~uint32 | ~int64 | ~int32](f *form, n protowire.Number, p *T) {
-	if in, ok := f.Varint(n, uint64(*p)); ok {
-		*p = T(in)
-	}
-}
-
 // one is a field that is a message or absent.
 func one[M any](f *form, n protowire.Number, p **M, from *wire.Slab[M], of func(*form, *M)) {
 	switch {
@@ -101,80 +94,80 @@ func other[M proto.Message](f *form, n protowire.Number, m M) {
 }
 
 func (f *form) duration(m *durationpb.Duration) {
-	number(f, 1, &m.Seconds)
-	number(f, 2, &m.Nanos)
+	wire.Number(&f.Wire, 1, &m.Seconds)
+	wire.Number(&f.Wire, 2, &m.Nanos)
 }
 
 func (f *form) stamp(m *v1.Stamp) {
-	number(f, 1, &m.Index)
-	number(f, 2, &m.Offset)
-	number(f, 3, &m.TimeMs)
+	wire.Number(&f.Wire, 1, &m.Index)
+	wire.Number(&f.Wire, 2, &m.Offset)
+	wire.Number(&f.Wire, 3, &m.TimeMs)
 }
 
 func (f *form) cluster(m *v1.ClusterRef) {
 	f.String(1, &m.ClusterId)
-	number(f, 2, &m.Epoch)
+	wire.Number(&f.Wire, 2, &m.Epoch)
 	f.String(3, &m.Leader)
 }
 
 func (f *form) deadline(m *v1.Deadlines) {
-	number(f, 1, &m.SessionMs)
-	number(f, 2, &m.LeaseMs)
-	number(f, 3, &m.MaxHoldMs)
+	wire.Number(&f.Wire, 1, &m.SessionMs)
+	wire.Number(&f.Wire, 2, &m.LeaseMs)
+	wire.Number(&f.Wire, 3, &m.MaxHoldMs)
 }
 
 func (f *form) claim(m *v1.Claim) {
 	f.String(1, &m.Name)
-	number(f, 2, &m.Mode)
-	number(f, 3, &m.Slots)
+	wire.Number(&f.Wire, 2, &m.Mode)
+	wire.Number(&f.Wire, 3, &m.Slots)
 }
 
 func (f *form) grant(m *v1.Grant) {
-	number(f, 1, &m.Id)
-	number(f, 2, &m.Token)
+	wire.Number(&f.Wire, 1, &m.Id)
+	wire.Number(&f.Wire, 2, &m.Token)
 	many(f, 3, &m.Claims, &f.claims, (*form).claim)
-	number(f, 4, &m.Depth)
+	wire.Number(&f.Wire, 4, &m.Depth)
 	one(f, 5, &m.Deadlines, &f.deadlines, (*form).deadline)
 	one(f, 6, &m.ExpiresIn, &f.durations, (*form).duration)
 }
 
 func (f *form) blocker(m *v1.Blocker) {
 	f.String(1, &m.Name)
-	number(f, 2, &m.Mode)
-	number(f, 3, &m.Kind)
-	number(f, 4, &m.SessionId)
+	wire.Number(&f.Wire, 2, &m.Mode)
+	wire.Number(&f.Wire, 3, &m.Kind)
+	wire.Number(&f.Wire, 4, &m.SessionId)
 	f.String(5, &m.Owner)
-	number(f, 6, &m.GrantId)
-	number(f, 7, &m.RequestId)
+	wire.Number(&f.Wire, 6, &m.GrantId)
+	wire.Number(&f.Wire, 7, &m.RequestId)
 }
 
 func (f *form) cycle(m *v1.Cycle) { many(f, 1, &m.Steps, &f.steps, (*form).step) }
 
 func (f *form) step(m *v1.CycleStep) {
-	number(f, 1, &m.SessionId)
+	wire.Number(&f.Wire, 1, &m.SessionId)
 	f.String(2, &m.Owner)
 	f.String(3, &m.Name)
-	number(f, 4, &m.Mode)
-	number(f, 5, &m.RequestId)
+	wire.Number(&f.Wire, 4, &m.Mode)
+	wire.Number(&f.Wire, 5, &m.RequestId)
 }
 
 func (f *form) acquireRequest(m *v1.AcquireRequest) {
 	f.String(1, &m.Name)
-	number(f, 2, &m.Mode)
+	wire.Number(&f.Wire, 2, &m.Mode)
 	many(f, 3, &m.Claims, &f.claims, (*form).claim)
 	one(f, 4, &m.Wait, &f.durations, (*form).duration)
-	number(f, 5, &m.SessionId)
+	wire.Number(&f.Wire, 5, &m.SessionId)
 	f.String(6, &m.Owner)
-	number(f, 7, &m.RequestId)
+	wire.Number(&f.Wire, 7, &m.RequestId)
 	if f.Over() {
 		return
 	}
-	number(f, 8, &m.Acked)
-	number(f, 9, &m.Priority)
+	wire.Number(&f.Wire, 8, &m.Acked)
+	wire.Number(&f.Wire, 9, &m.Priority)
 	one(f, 10, &m.Lease, &f.durations, (*form).duration)
 	one(f, 11, &m.MaxHold, &f.durations, (*form).duration)
 	one(f, 12, &m.LockDelay, &f.durations, (*form).duration)
-	number(f, 13, &m.OnDeadlock)
+	wire.Number(&f.Wire, 13, &m.OnDeadlock)
 	f.OptionalBool(14, &m.Reentrant)
 	f.String(15, &m.Metadata)
 	f.String(16, &m.Namespace)
@@ -183,94 +176,94 @@ func (f *form) acquireRequest(m *v1.AcquireRequest) {
 }
 
 func (f *form) acquireResponse(m *v1.AcquireResponse) {
-	number(f, 1, &m.Outcome)
-	number(f, 2, &m.SessionId)
+	wire.Number(&f.Wire, 1, &m.Outcome)
+	wire.Number(&f.Wire, 2, &m.SessionId)
 	one(f, 3, &m.Grant, &f.grants, (*form).grant)
-	number(f, 4, &m.Position)
+	wire.Number(&f.Wire, 4, &m.Position)
 	many(f, 5, &m.Blockers, &f.blockers, (*form).blocker)
-	number(f, 6, &m.BlockersTotal)
+	wire.Number(&f.Wire, 6, &m.BlockersTotal)
 	one(f, 7, &m.Cycle, &f.cycles, (*form).cycle)
-	number(f, 8, &m.Ended)
+	wire.Number(&f.Wire, 8, &m.Ended)
 	f.String(9, &m.Detail)
 	one(f, 10, &m.Stamp, &f.stamps, (*form).stamp)
-	number(f, 11, &m.FirstIndex)
+	wire.Number(&f.Wire, 11, &m.FirstIndex)
 	one(f, 12, &m.Cluster, &f.clusters, (*form).cluster)
 }
 
 func (f *form) releaseRequest(m *v1.ReleaseRequest) {
-	number(f, 1, &m.GrantId)
-	number(f, 2, &m.SessionId)
-	number(f, 3, &m.RequestId)
-	number(f, 4, &m.Acked)
+	wire.Number(&f.Wire, 1, &m.GrantId)
+	wire.Number(&f.Wire, 2, &m.SessionId)
+	wire.Number(&f.Wire, 3, &m.RequestId)
+	wire.Number(&f.Wire, 4, &m.Acked)
 }
 
 func (f *form) releaseResponse(m *v1.ReleaseResponse) {
-	number(f, 1, &m.Depth)
+	wire.Number(&f.Wire, 1, &m.Depth)
 	one(f, 2, &m.Stamp, &f.stamps, (*form).stamp)
-	number(f, 3, &m.FirstIndex)
+	wire.Number(&f.Wire, 3, &m.FirstIndex)
 	one(f, 4, &m.Cluster, &f.clusters, (*form).cluster)
 }
 
 func (f *form) convertRequest(m *v1.ConvertRequest) {
-	number(f, 1, &m.GrantId)
+	wire.Number(&f.Wire, 1, &m.GrantId)
 	f.String(2, &m.Name)
-	number(f, 3, &m.Mode)
+	wire.Number(&f.Wire, 3, &m.Mode)
 	f.Bool(4, &m.Drop)
 	one(f, 5, &m.Wait, &f.durations, (*form).duration)
-	number(f, 6, &m.SessionId)
-	number(f, 7, &m.RequestId)
-	number(f, 8, &m.Acked)
-	number(f, 9, &m.Priority)
-	number(f, 10, &m.OnDeadlock)
+	wire.Number(&f.Wire, 6, &m.SessionId)
+	wire.Number(&f.Wire, 7, &m.RequestId)
+	wire.Number(&f.Wire, 8, &m.Acked)
+	wire.Number(&f.Wire, 9, &m.Priority)
+	wire.Number(&f.Wire, 10, &m.OnDeadlock)
 }
 
 func (f *form) convertResponse(m *v1.ConvertResponse) {
-	number(f, 1, &m.Outcome)
+	wire.Number(&f.Wire, 1, &m.Outcome)
 	one(f, 2, &m.Grant, &f.grants, (*form).grant)
-	number(f, 3, &m.Position)
+	wire.Number(&f.Wire, 3, &m.Position)
 	many(f, 4, &m.Blockers, &f.blockers, (*form).blocker)
-	number(f, 5, &m.BlockersTotal)
+	wire.Number(&f.Wire, 5, &m.BlockersTotal)
 	one(f, 6, &m.Cycle, &f.cycles, (*form).cycle)
-	number(f, 7, &m.Ended)
+	wire.Number(&f.Wire, 7, &m.Ended)
 	f.String(8, &m.Detail)
 	one(f, 9, &m.Stamp, &f.stamps, (*form).stamp)
-	number(f, 10, &m.FirstIndex)
+	wire.Number(&f.Wire, 10, &m.FirstIndex)
 	one(f, 11, &m.Cluster, &f.clusters, (*form).cluster)
 }
 
 func (f *form) renewRequest(m *v1.RenewRequest) {
-	number(f, 1, &m.GrantId)
-	number(f, 2, &m.SessionId)
-	number(f, 3, &m.RequestId)
-	number(f, 4, &m.Acked)
+	wire.Number(&f.Wire, 1, &m.GrantId)
+	wire.Number(&f.Wire, 2, &m.SessionId)
+	wire.Number(&f.Wire, 3, &m.RequestId)
+	wire.Number(&f.Wire, 4, &m.Acked)
 }
 
 func (f *form) renewResponse(m *v1.RenewResponse) {
 	one(f, 1, &m.Grant, &f.grants, (*form).grant)
 	one(f, 2, &m.Stamp, &f.stamps, (*form).stamp)
-	number(f, 3, &m.FirstIndex)
+	wire.Number(&f.Wire, 3, &m.FirstIndex)
 	one(f, 4, &m.Cluster, &f.clusters, (*form).cluster)
 }
 
 func (f *form) cancelRequest(m *v1.CancelRequest) {
-	number(f, 1, &m.SessionId)
-	number(f, 2, &m.RequestId)
-	number(f, 3, &m.Acked)
+	wire.Number(&f.Wire, 1, &m.SessionId)
+	wire.Number(&f.Wire, 2, &m.RequestId)
+	wire.Number(&f.Wire, 3, &m.Acked)
 }
 
 func (f *form) cancelResponse(m *v1.CancelResponse) {
-	number(f, 1, &m.Outcome)
+	wire.Number(&f.Wire, 1, &m.Outcome)
 	one(f, 2, &m.Grant, &f.grants, (*form).grant)
 	one(f, 3, &m.Cycle, &f.cycles, (*form).cycle)
-	number(f, 4, &m.Ended)
+	wire.Number(&f.Wire, 4, &m.Ended)
 	one(f, 5, &m.Stamp, &f.stamps, (*form).stamp)
-	number(f, 6, &m.FirstIndex)
+	wire.Number(&f.Wire, 6, &m.FirstIndex)
 	one(f, 7, &m.Cluster, &f.clusters, (*form).cluster)
 }
 
 func (f *form) renewSessionRequest(m *v1.RenewSessionRequest) {
-	number(f, 1, &m.SessionId)
-	number(f, 2, &m.Acked)
+	wire.Number(&f.Wire, 1, &m.SessionId)
+	wire.Number(&f.Wire, 2, &m.Acked)
 }
 
 func (f *form) renewSessionResponse(m *v1.RenewSessionResponse) {
@@ -280,11 +273,11 @@ func (f *form) renewSessionResponse(m *v1.RenewSessionResponse) {
 }
 
 func (f *form) eventsResponse(m *v1.EventsResponse) {
-	number(f, 1, &m.Kind)
-	number(f, 2, &m.RequestId)
-	number(f, 3, &m.Outcome)
+	wire.Number(&f.Wire, 1, &m.Kind)
+	wire.Number(&f.Wire, 2, &m.RequestId)
+	wire.Number(&f.Wire, 3, &m.Outcome)
 	one(f, 4, &m.Grant, &f.grants, (*form).grant)
-	number(f, 5, &m.Ended)
+	wire.Number(&f.Wire, 5, &m.Ended)
 	one(f, 6, &m.Cycle, &f.cycles, (*form).cycle)
 	f.String(7, &m.Detail)
 	one(f, 8, &m.Deadlines, &f.deadlines, (*form).deadline)

@@ -15,6 +15,7 @@
 package wire
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"unicode/utf8"
@@ -97,17 +98,33 @@ func (w *Wire) took() {
 	w.advance()
 }
 
-// advance reads the next field of the message.
+// advance reads the next field of the message. Most have a tag of one byte, and are a number or have a length of
+// one byte.
 func (w *Wire) advance() {
-	w.number = 0
 	if w.pos >= w.end || w.err != nil {
+		w.number = 0
 		return
 	}
 	rest := w.b[w.pos:w.end]
-	tag, n := uint64(rest[0]), 1
-	if tag >= 0x80 { // else it has one byte, as mostly
-		tag, n = protowire.ConsumeVarint(rest)
+	if len(rest) > 1 && rest[0] >= 1<<3 && rest[0] < 0x80 {
+		w.number, w.kind = protowire.Number(rest[0]>>3), protowire.Type(rest[0]&7)
+		switch size := 2 + int(rest[1]); {
+		case w.kind == protowire.BytesType && rest[1] < 0x80 && size <= len(rest):
+			w.from, w.to, w.pos = w.pos+2, w.pos+size, w.pos+size
+			return
+		case w.kind == protowire.VarintType:
+			if value, n := binary.Uvarint(rest[1:]); n > 0 {
+				w.value, w.pos = value, w.pos+1+n
+				return
+			}
+		}
 	}
+	w.advanceAny(rest)
+}
+
+// advanceAny reads whatever field the rest of the message begins with.
+func (w *Wire) advanceAny(rest []byte) {
+	tag, n := consumeVarint(rest)
 	number, kind := protowire.Number(tag>>3), protowire.Type(tag&7)
 	if n < 0 || tag>>3 < uint64(protowire.MinValidNumber) || tag>>3 > uint64(protowire.MaxValidNumber) {
 		w.Fail(fmt.Errorf("no field at byte %d", w.pos))
@@ -175,13 +192,12 @@ func (w *Wire) Run(n protowire.Number) int {
 // tag writes what a field begins with.
 func (w *Wire) tag(n protowire.Number, kind protowire.Type) { w.varint(protowire.EncodeTag(n, kind)) }
 
-// varint writes a number, with a short way for the small ones that most are.
+// varint writes a number. Unlike protowire's it is inlined.
 func (w *Wire) varint(v uint64) {
-	if v < 0x80 {
-		w.b = append(w.b, byte(v))
-	} else {
-		w.b = protowire.AppendVarint(w.b, v)
+	for ; v >= 0x80; v >>= 7 {
+		w.b = append(w.b, byte(v)|0x80)
 	}
+	w.b = append(w.b, byte(v))
 }
 
 // Message is a field that is a message. It is written even if it has no fields; m may be nil then.
@@ -263,6 +279,28 @@ func (w *Wire) Varint(n protowire.Number, out uint64) (in uint64, ok bool) {
 	return 0, false
 }
 
+// integer is an integer or enum type.
+type integer interface {
+	~uint64 | ~uint32 | ~int64 | ~int32
+}
+
+// Number is Varint for a value that is kept as it is.
+func Number[T integer](w *Wire, n protowire.Number, p *T) {
+	if w.number == n || *p != 0 { // inlined: a field that is absent costs no call
+		number(w, n, p)
+	}
+}
+
+func number[T integer](w *Wire, n protowire.Number, p *T) {
+	if !w.reading {
+		w.tag(n, protowire.VarintType)
+		w.varint(uint64(*p))
+	} else if w.has(n, protowire.VarintType) {
+		*p = T(w.value)
+		w.took()
+	}
+}
+
 // Zigzag is a field of type sint32.
 func (w *Wire) Zigzag(n protowire.Number, p *int32) {
 	if in, ok := w.Varint(n, uint64(uint32(*p<<1^*p>>31))); ok {
@@ -308,6 +346,12 @@ var errNoUTF8 = errors.New("a text is not UTF-8")
 
 // String is a field of type string.
 func (w *Wire) String(n protowire.Number, p *string) {
+	if w.number == n || *p != "" { // inlined: a field that is absent costs no call
+		w.string(n, p)
+	}
+}
+
+func (w *Wire) string(n protowire.Number, p *string) {
 	switch {
 	case w.reading && w.has(n, protowire.BytesType):
 		if w.text == "" {
@@ -324,7 +368,8 @@ func (w *Wire) String(n protowire.Number, p *string) {
 			return
 		}
 		w.tag(n, protowire.BytesType)
-		w.b = protowire.AppendString(w.b, *p)
+		w.varint(uint64(len(*p)))
+		w.b = append(w.b, *p...)
 	}
 }
 

@@ -20,16 +20,9 @@ type form struct {
 	slabs   *slabs  // only reading
 }
 
-// number is a field of an integer or enum type. It is small enough to be inlined, and there are many.
-func number[T ~uint64 | ~uint32 | ~int64 | ~int32](f *form, n protowire.Number, p *T) {
-	if in, ok := f.Varint(n, uint64(*p)); ok {
-		*p = T(in)
-	}
-}
-
 func (f *form) entry(e *Entry) {
-	number(f, 1, &e.Version)
-	number(f, 2, &e.Stamp)
+	wire.Number(&f.Wire, 1, &e.Version)
+	wire.Number(&f.Wire, 2, &e.Stamp)
 	f.commands(3, &e.Commands)
 	f.Fixed64(4, &e.Proposal)
 }
@@ -228,44 +221,44 @@ func (f *form) bootstrap(c *locktable.Bootstrap) { f.String(1, &c.ClusterID) }
 
 func (f *form) openSession(c *locktable.OpenSession) {
 	f.String(1, &c.Namespace)
-	number(f, 2, &c.TTL)
+	wire.Number(&f.Wire, 2, &c.TTL)
 	f.String(3, &c.Metadata)
 	f.String(4, &c.Nonce)
 }
 
 func (f *form) renewSession(c *locktable.RenewSession) {
-	number(f, 1, &c.Session)
-	number(f, 2, &c.Acked)
+	wire.Number(&f.Wire, 1, &c.Session)
+	wire.Number(&f.Wire, 2, &c.Acked)
 }
 
 func (f *form) closeSession(c *locktable.CloseSession) {
-	number(f, 1, &c.Session)
+	wire.Number(&f.Wire, 1, &c.Session)
 	f.Bool(2, &c.Abandon)
 }
 
 func (f *form) caller(c *locktable.Caller) {
-	number(f, 1, &c.Session)
-	number(f, 2, &c.Request)
-	number(f, 3, &c.Acked)
+	wire.Number(&f.Wire, 1, &c.Session)
+	wire.Number(&f.Wire, 2, &c.Request)
+	wire.Number(&f.Wire, 3, &c.Acked)
 }
 
 func (f *form) acquire(c *locktable.Acquire) {
 	f.caller(&c.Caller)
 	f.String(4, &c.Owner)
 	f.claims(5, &c.Claims)
-	number(f, 6, &c.WaitLimit)
+	wire.Number(&f.Wire, 6, &c.WaitLimit)
 	if f.Over() {
 		return
 	}
 	f.Zigzag(7, &c.Priority)
-	number(f, 8, &c.Lease)
-	number(f, 9, &c.MaxHold)
-	number(f, 10, &c.LockDelay)
+	wire.Number(&f.Wire, 8, &c.Lease)
+	wire.Number(&f.Wire, 9, &c.MaxHold)
+	wire.Number(&f.Wire, 10, &c.LockDelay)
 	f.releaseOwner(11, &c.OnDeadlock)
 	f.Bool(12, &c.NoReentry)
 	f.String(13, &c.Metadata)
 	f.String(14, &c.Namespace)
-	number(f, 15, &c.TTL)
+	wire.Number(&f.Wire, 15, &c.TTL)
 	f.String(16, &c.Nonce)
 }
 
@@ -310,22 +303,22 @@ func (f *form) releaseOwner(n protowire.Number, p *locktable.DeadlockAction) {
 
 func (f *form) release(c *locktable.Release) {
 	f.caller(&c.Caller)
-	number(f, 4, &c.Grant)
+	wire.Number(&f.Wire, 4, &c.Grant)
 }
 
 func (f *form) convert(c *locktable.Convert) {
 	f.caller(&c.Caller)
-	number(f, 4, &c.Grant)
+	wire.Number(&f.Wire, 4, &c.Grant)
 	f.String(5, &c.Name)
 	f.mode(6, &c.Mode)
-	number(f, 7, &c.WaitLimit)
+	wire.Number(&f.Wire, 7, &c.WaitLimit)
 	f.Zigzag(8, &c.Priority)
 	f.releaseOwner(9, &c.OnDeadlock)
 }
 
 func (f *form) renew(c *locktable.Renew) {
 	f.caller(&c.Caller)
-	number(f, 4, &c.Grant)
+	wire.Number(&f.Wire, 4, &c.Grant)
 }
 
 func (f *form) cancel(c *locktable.Cancel) {
@@ -335,24 +328,24 @@ func (f *form) cancel(c *locktable.Cancel) {
 }
 
 func (f *form) revokeGrant(c *locktable.RevokeGrant) {
-	number(f, 1, &c.Grant)
+	wire.Number(&f.Wire, 1, &c.Grant)
 	f.String(2, &c.Reason)
 }
 
 func (f *form) revokeSession(c *locktable.RevokeSession) {
-	number(f, 1, &c.Session)
+	wire.Number(&f.Wire, 1, &c.Session)
 	f.String(2, &c.Reason)
 }
 
 func (f *form) setLimits(c *locktable.SetLimits) {
-	number(f, 1, &c.Limits.WaitersPerName)
-	number(f, 2, &c.Limits.GrantsPerSession)
-	number(f, 3, &c.Limits.SessionsPerPrincipal)
+	wire.Number(&f.Wire, 1, &c.Limits.WaitersPerName)
+	wire.Number(&f.Wire, 2, &c.Limits.GrantsPerSession)
+	wire.Number(&f.Wire, 3, &c.Limits.SessionsPerPrincipal)
 }
 
-func (f *form) setSemantics(c *locktable.SetSemantics) { number(f, 1, &c.Version) }
+func (f *form) setSemantics(c *locktable.SetSemantics) { wire.Number(&f.Wire, 1, &c.Version) }
 
-func (f *form) raiseEpoch(c *locktable.RaiseEpoch) { number(f, 1, &c.Epoch) }
+func (f *form) raiseEpoch(c *locktable.RaiseEpoch) { wire.Number(&f.Wire, 1, &c.Epoch) }
 
 // slabs are the memory of the commands of an entry: one piece for many of a kind.
 type slabs struct {
