@@ -202,6 +202,8 @@ func (t *Table) checkLocks() error {
 				return fmt.Errorf("lock %s is listed behind %s", l.name, last)
 			case sp.find(l.name) != l || l.space != sp || t.locks.at(l.self) != l:
 				return fmt.Errorf("lock %s is not found", l.name)
+			case l.parent != nil && l.parent != sp.find(parentOf(l.name)):
+				return fmt.Errorf("lock %s has another parent", l.name)
 			case l.fresh > 0 && sp.sorted.fresh[l.fresh-1] != l:
 				return fmt.Errorf("lock %s is not fresh", l.name)
 			case l.holds.first == 0 && l.queued == 0 && len(l.ghosts) == 0:

@@ -2,6 +2,7 @@ package locktable
 
 import (
 	"iter"
+	"slices"
 	"strings"
 )
 
@@ -60,12 +61,28 @@ func (sp *space) newLock(name string) *lock {
 // findAll finds the locks of all claims, nil for those that there are not. They are in room that is
 // used again by the next call.
 func (sp *space) findAll(claims []Claim) []*lock {
-	found := sp.t.found[:0]
-	for _, c := range claims {
-		found = append(found, sp.find(c.Name))
+	found := slices.Grow(sp.t.found[:0], len(claims))[:len(claims)]
+	var after *lock
+	for i, c := range slices.Backward(claims) {
+		if after != nil && after.parent != nil && after.parent.name == c.Name {
+			after = after.parent
+		} else {
+			after = sp.findBefore(c.Name, after)
+		}
+		found[i] = after
 	}
 	sp.t.found = found
 	return found
+}
+
+// findBefore is find. The lock of the next claim remembers what was found, if that is its parent and it has a crowd,
+// as those have through which many come.
+func (sp *space) findBefore(name string, next *lock) *lock {
+	l := sp.find(name)
+	if next != nil && next.crowd != &noCrowd && parentOf(next.name) == name {
+		next.parent = l
+	}
+	return l
 }
 
 // tidy forgets a lock on which nothing stands any more (HF-1.4), and the crowd of one where a single

@@ -119,6 +119,9 @@ func ancestors(name string, visit func(ancestor string)) {
 	}
 }
 
+// parentOf gives the nearest ancestor of a name; it is empty if there is none.
+func parentOf(name string) string { return name[:max(0, strings.LastIndexByte(name, '/'))] }
+
 // isBelow tells whether name is prefix or below it; everything is below the empty prefix.
 func isBelow(name, prefix string) bool {
 	return prefix == "" || name == prefix ||

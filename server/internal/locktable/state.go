@@ -325,6 +325,7 @@ type lock struct {
 // crowd is what a lock has beyond a single hold. Locks without share one that is empty: see gather.
 type crowd struct {
 	lock   *lock      // while it has waiters
+	parent *lock      // once it was looked for; it lasts as long, since all that stands here has a claim there
 	owners modeCounts // owners by the mode in which they exclude others
 	held   modeCounts // grants by their mode here
 	ghosts []*ghost
