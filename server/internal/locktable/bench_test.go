@@ -71,6 +71,16 @@ const (
 // pairs acquires and releases free locks, a batch of the one and a batch of the other. An operation
 // of the benchmark is one of the commands.
 func (w *world) pairs(b *testing.B, name func(i int) []Claim) {
+	work := w.worker(b, name)
+	b.ReportAllocs()
+	b.ResetTimer()
+	b.ReportMetric(work(b.N), "cpu-ns/op")
+}
+
+// worker applies so many commands, and tells the nanoseconds of a processor for each.
+type worker func(commands int) float64
+
+func (w *world) worker(b *testing.B, name func(i int) []Claim) worker {
 	var sets [batchSets][batchCommands][]Claim
 	runtime.GC()
 	for i := range batchSets * batchCommands {
@@ -103,13 +113,13 @@ func (w *world) pairs(b *testing.B, name func(i int) []Claim) {
 	for range w.busy { // each session keeps the answers of its last batch from now on
 		pair()
 	}
-	b.ReportAllocs()
-	b.ResetTimer()
-	used := cpu()
-	for n := 0; n < b.N; n += 2 * batchCommands {
-		pair()
+	return func(commands int) float64 {
+		used, n := cpu(), 0
+		for ; n < commands; n += 2 * batchCommands {
+			pair()
+		}
+		return float64((cpu() - used).Nanoseconds()) / float64(n)
 	}
-	b.ReportMetric(float64((cpu()-used).Nanoseconds())/float64(b.N), "cpu-ns/op")
 }
 
 // cpu is the time that this process has used, which other processes do not add to.
@@ -124,16 +134,19 @@ func cpu() time.Duration {
 // BenchmarkApplyUncontended is the acquire or release of a free lock beside others that are held.
 func BenchmarkApplyUncontended(b *testing.B) {
 	for _, held := range []int{1000, 100_000, 1_000_000} {
-		filled := sync.OnceValue(func() *world {
-			w := opened(10_000)
-			w.fill(held)
-			return w
-		})
-		b.Run(fmt.Sprintf("held=%d", held), func(b *testing.B) {
-			filled().pairs(b, func(i int) []Claim { return []Claim{{freeName(i), X}} })
-		})
+		filled := sync.OnceValue(func() *world { return holding(10_000, held) })
+		b.Run(fmt.Sprintf("held=%d", held), func(b *testing.B) { filled().pairs(b, besideHeld) })
 	}
 }
+
+// holding makes a table in which so many sessions hold so many locks.
+func holding(sessions, locks int) *world {
+	w := opened(sessions)
+	w.fill(locks)
+	return w
+}
+
+func besideHeld(i int) []Claim { return []Claim{{freeName(i), X}} }
 
 // freeName is one beside those that are held.
 func freeName(i int) string { return fmt.Sprintf("tenants/%d/rows/free-%d", i*7919%1000, i) }
@@ -213,35 +226,6 @@ func (c *crew) batch(b *testing.B) {
 		if c.held[workers[i]] = r.Grant.ID; want == Done {
 			c.held[workers[i]] = 0
 		}
-	}
-}
-
-// BenchmarkApplyDepth is the acquire or release of a free lock with a name of so many segments.
-func BenchmarkApplyDepth(b *testing.B) {
-	for depth := 1; depth <= 8; depth++ {
-		w := opened(100)
-		w.fill(1000)
-		b.Run(fmt.Sprintf("depth=%d", depth), func(b *testing.B) {
-			w.pairs(b, func(i int) []Claim {
-				name := ""
-				for level := 1; level < depth; level++ {
-					name += fmt.Sprintf("level-%d/", level)
-				}
-				return []Claim{{name + fmt.Sprintf("free-%d", i), X}}
-			})
-		})
-	}
-}
-
-// BenchmarkApplyBeside is the acquire or release of a free lock while others wait elsewhere.
-func BenchmarkApplyBeside(b *testing.B) {
-	for _, waiters := range []int{1, 100, 10_000} {
-		w := opened(11_001)
-		w.fill(1000)
-		w.queue(waiters, func(i int) string { return fmt.Sprintf("queues/%d", i%100) })
-		b.Run(fmt.Sprintf("waiters=%d", waiters), func(b *testing.B) {
-			w.pairs(b, func(i int) []Claim { return []Claim{{fmt.Sprintf("tenants/%d/free-%d", i%1000, i), X}} })
-		})
 	}
 }
 

@@ -88,9 +88,9 @@ func tableBenchmarks() Scenario {
 	return Scenario{Name: "table", About: "the lock table alone, by its Go benchmarks", Quick: true,
 		Targets: []Target{
 			{Row: 9, What: whatClaim, Text: "<= 150 B", Unit: "B", Most: 150, Command: tableCommand("Memory")},
-			{Row: 10, What: whatHeld, Text: "<= 1.2", Unit: "x", Most: 1.2, Command: tableCommand("ApplyUncontended")},
-			{Row: 10, What: whatBeside, Text: "<= 1.2", Unit: "x", Most: 1.2, Command: tableCommand("ApplyBeside")},
-			{Row: 10, What: whatDepth, Text: "<= 8: no worse than linear", Unit: "x", Most: deepest, Command: tableCommand("ApplyDepth")},
+			{Row: 10, What: whatHeld, Text: "<= 1.2", Unit: "x", Most: 1.2, Command: tableCommand("Growth/held")},
+			{Row: 10, What: whatBeside, Text: "<= 1.2", Unit: "x", Most: 1.2, Command: tableCommand("Growth/waiters")},
+			{Row: 10, What: whatDepth, Text: "<= 8: no worse than linear", Unit: "x", Most: deepest, Command: tableCommand("Growth/depth")},
 			{Row: 12, What: whatStorm, Text: "< 50 us", Unit: "us", Most: stormAdded, Command: tableCommand("ApplyStorm")},
 			{Row: 12, What: whatHotQueue, Text: "< 50 us", Unit: "us", Most: stormAdded, Command: tableCommand("ApplyHandOff")},
 			{Row: 13, What: whatApply, Text: "about 1 us", Unit: "ns", Most: applyAbout, Command: tableCommand("ApplyUncontended")},
@@ -108,8 +108,8 @@ func tableBenchmarks() Scenario {
 			}
 			// A benchmark that is missing does not take the others with it.
 			return errors.Join(t.failed(t.apply(limited), whatHeld, whatApply, whatAllocs), t.failed(t.memory(limited), whatClaim),
-				t.failed(t.ratio(limited, whatBeside, "ApplyBeside", "waiters", 10_000, 1), whatBeside),
-				t.failed(t.ratio(limited, whatDepth, "ApplyDepth", "depth", 8, 1), whatDepth),
+				t.failed(t.ratio(limited, whatBeside, "waiters"), whatBeside),
+				t.failed(t.ratio(limited, whatDepth, "depth"), whatDepth),
 				t.failed(t.storm(limited), whatStorm), t.failed(t.hotQueue(limited), whatHotQueue))
 		}}
 }
@@ -158,10 +158,9 @@ func (t tableRun) apply(ctx context.Context) error {
 	t.limit(whatHeld, (few+manyLeast-fewLeast)/few, "if it took longer only by what any table does that touches %s: %.0f ns "+
 		"instead of %.0f", leastTouched, manyLeast, fewLeast)
 	t.limit(whatApply, manyLeast, "touching %s, and deciding nothing", leastTouched)
-	t.got(whatHeld, many/few, "%.0f ns / %.0f ns", many, few)
 	t.got(whatApply, many, "1 M locks held; %.0f ns with 1 K held", few)
 	t.got(whatAllocs, bytes, "per operation, 1 M locks held")
-	return nil
+	return t.ratio(ctx, whatHeld, "held")
 }
 
 // memory takes the shape of a lock that costs the most.
@@ -180,17 +179,25 @@ func (t tableRun) memory(ctx context.Context) error {
 	return nil
 }
 
-func (t tableRun) ratio(ctx context.Context, what, bench, by string, above, below int) error {
-	r, err := t.bench(ctx, fmt.Sprintf("%s/%s=(%d|%d)", bench, by, below, above), 500_000)
+// growthTurns is how often the small and the large table of a ratio take turns.
+const growthTurns = 40
+
+func (t tableRun) ratio(ctx context.Context, what, by string) error {
+	name, turns := "Growth/"+by, growthTurns
+	if t.Quick || t.Scale < 1 {
+		turns /= 4
+	}
+	r, err := gobench.Run(ctx, t.Root+"/server/internal/locktable", t.binary, name, turns, 1)
 	if err != nil {
 		return err
 	}
-	a, err1 := r.Get(fmt.Sprintf("%s/%s=%d", bench, by, above), cpuTime)
-	b, err2 := r.Get(fmt.Sprintf("%s/%s=%d", bench, by, below), cpuTime)
-	if err := errors.Join(err1, err2); err != nil {
+	ratio, err1 := r.Get(name, "more/less")
+	more, err2 := r.Get(name, "more-ns")
+	less, err3 := r.Get(name, "less-ns")
+	if err := errors.Join(err1, err2, err3); err != nil {
 		return err
 	}
-	t.got(what, a/b, "%.0f ns / %.0f ns", a, b)
+	t.got(what, ratio, "%.0f ns / %.0f ns, in %d turns", more, less, turns)
 	return nil
 }
 
