@@ -111,8 +111,9 @@ func (s *Services) deserted(ctx context.Context, acquire *locktable.Acquire) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
 	defer cancel()
 	call := abandonment(acquire)
-	if commands, invalid := commandsOf(call); invalid == nil {
-		s.carry(ctx, call, commands, new(resultRoom))
+	room := new(callRoom)
+	if commands, invalid := commandsOf(call, &room.commands); invalid == nil {
+		s.carry(ctx, call, commands, room)
 	}
 }
 

@@ -53,7 +53,7 @@ func closeSession(r *v1.CloseSessionRequest, principal string) (*locktable.Close
 }
 
 // execute gives the commands of a batch, one for each operation, in the same order.
-func execute(r *v1.ExecuteRequest, principal string) ([]locktable.Command, *v1.Error) {
+func execute(r *v1.ExecuteRequest, principal string, room *commandRoom) ([]locktable.Command, *v1.Error) {
 	var at place
 	if err := at.session(r.GetSessionId()); err != nil {
 		return nil, err
@@ -74,10 +74,9 @@ func execute(r *v1.ExecuteRequest, principal string) ([]locktable.Command, *v1.E
 		Acked:     r.GetAcked(),
 	}
 	commands := make([]locktable.Command, n)
-	var room commandRoom
 	for i, op := range r.GetOperations() {
 		room.left = n - i
-		command, err := operation(i, op, caller, &room)
+		command, err := operation(i, op, caller, room)
 		if err != nil {
 			return nil, err
 		}

@@ -200,11 +200,6 @@ type resultRoom struct {
 	releases wire.Slab[releaseResult]
 }
 
-func (r *resultRoom) reset() {
-	r.acquires.Reset()
-	r.releases.Reset()
-}
-
 // acquireResult and releaseResult are a result with what is in it.
 type acquireResult struct {
 	result   v1.OperationResult

@@ -27,7 +27,7 @@ type shortcut struct {
 type desk struct {
 	body    bytes.Buffer // of the request, then of the response
 	request codec.Request
-	results resultRoom
+	room    callRoom
 }
 
 var desks = sync.Pool{New: func() any { return new(desk) }}
@@ -85,8 +85,8 @@ func (s shortcut) answer(ctx context.Context, d *desk) (err error) {
 		return connectError(noMessage(request))
 	}
 	start := time.Now()
-	d.results.reset()
-	response, err := s.execute(ctx, request, &d.results)
+	d.room.reset()
+	response, err := s.execute(ctx, request, &d.room)
 	observer{s.Services}.called(ctx, procedure, time.Since(start), err)
 	if err != nil {
 		return err

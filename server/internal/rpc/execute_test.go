@@ -15,6 +15,7 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/proposer"
 )
 
@@ -89,6 +90,31 @@ func TestNextCallLeavesAbandonedRequestAlone(t *testing.T) {
 	close(goOn)
 	if name := <-read; name != "first" {
 		t.Errorf("the first call asks for %q now", name)
+	}
+}
+
+// A try whose outcome is not known may still be written to the log when the next one has been answered.
+func TestNextCallLeavesCommandsOfAFailedTryAlone(t *testing.T) {
+	var failed *proposer.Batch
+	name := func(b proposer.Batch) string { return b.Commands[0].(*locktable.Acquire).Claims[0].Name }
+	f := &follower{submit: func(_ context.Context, b proposer.Batch) (proposer.Answer, error) {
+		if failed == nil && name(b) == "second" {
+			failed = &b
+			return proposer.Answer{}, proposer.ErrOutcomeUnknown
+		}
+		return proposer.Answer{Results: append(b.Room[:0], locktable.Result{Detail: name(b)})}, nil
+	}}
+	f.leads.Store(true)
+	f.leaderIs("n1")
+	var d desk
+	for _, name := range []string{"first", "second", "third"} {
+		d.body = *bytes.NewBuffer(acquires(name))
+		if err := shortcutOf(f).answer(t.Context(), &d); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if name(*failed) != "second" || failed.Room[0].Detail != "first" {
+		t.Errorf("the try asks for %q now, and its room has the result of %q", name(*failed), failed.Room[0].Detail)
 	}
 }
 

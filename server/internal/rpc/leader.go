@@ -14,17 +14,32 @@ import (
 
 // This file carries out calls at the leader, whether a client called it or a follower forwarded.
 
+// callRoom is the memory for a call on its way to the log and back. The zero value is ready.
+type callRoom struct {
+	commands commandRoom
+	applied  []locktable.Result
+	results  resultRoom
+}
+
+// reset is for the next call.
+func (r *callRoom) reset() {
+	r.commands.acquires.Reset()
+	r.commands.releases.Reset()
+	r.results.acquires.Reset()
+	r.results.releases.Reset()
+}
+
 // commandsOf gives the commands of a call.
-func commandsOf(call *peerv1.Call) ([]locktable.Command, *v1.Error) {
+func commandsOf(call *peerv1.Call, room *commandRoom) ([]locktable.Command, *v1.Error) {
 	one := func(command locktable.Command, err *v1.Error) ([]locktable.Command, *v1.Error) {
 		return []locktable.Command{command}, err
 	}
 	who := call.GetPrincipal()
 	switch c := call.GetCall().(type) {
 	case *peerv1.Call_Execute:
-		return execute(c.Execute, who)
+		return execute(c.Execute, who, room)
 	case *peerv1.Call_Operation:
-		return one(operation(alone, c.Operation, locktable.Caller{Principal: who}, new(commandRoom)))
+		return one(operation(alone, c.Operation, locktable.Caller{Principal: who}, room))
 	case *peerv1.Call_Abandon:
 		return one(&locktable.Cancel{
 			Caller: locktable.Caller{Principal: who}, Namespace: c.Abandon.GetNamespace(), Nonce: c.Abandon.GetNonce(),
@@ -48,15 +63,17 @@ func commandsOf(call *peerv1.Call) ([]locktable.Command, *v1.Error) {
 
 // carry carries out a call, whose commands were made before, here. It tries once.
 func (s *Services) carry(
-	ctx context.Context, call *peerv1.Call, commands []locktable.Command, room *resultRoom,
+	ctx context.Context, call *peerv1.Call, commands []locktable.Command, room *callRoom,
 ) *peerv1.Reply {
 	start := time.Now()
-	answer, err := s.Proposer.Submit(ctx, proposer.Batch{Session: sessionOf(commands[0]), Commands: commands})
+	answer, err := s.Proposer.Submit(ctx, proposer.Batch{Session: sessionOf(commands[0]), Commands: commands, Room: room.applied})
 	if err != nil {
+		*room = callRoom{} // the proposer may yet read the commands, and write their results
 		return errorReply(s.submitError(err))
 	}
+	room.applied = answer.Results
 	s.Observer.Committed(time.Since(start))
-	return s.replyTo(call, commands, answer, room)
+	return s.replyTo(call, commands, answer, &room.results)
 }
 
 // sessionOf tells in whose line a batch stands.

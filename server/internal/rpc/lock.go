@@ -11,10 +11,10 @@ import (
 type lockService struct{ *Services }
 
 func (s lockService) Execute(ctx context.Context, r *v1.ExecuteRequest) (*v1.ExecuteResponse, error) {
-	return s.execute(ctx, r, new(resultRoom))
+	return s.execute(ctx, r, new(callRoom))
 }
 
-func (s lockService) execute(ctx context.Context, r *v1.ExecuteRequest, room *resultRoom) (*v1.ExecuteResponse, error) {
+func (s lockService) execute(ctx context.Context, r *v1.ExecuteRequest, room *callRoom) (*v1.ExecuteResponse, error) {
 	call := &peerv1.Call{Principal: principal(ctx), Call: &peerv1.Call_Execute{Execute: r}}
 	reply, err := s.bringFor(ctx, call, room)
 	if err != nil {

@@ -26,12 +26,13 @@ func (s peerService) Forward(ctx context.Context, r *peerv1.ForwardRequest) (*pe
 	var all sync.WaitGroup
 	for i, call := range r.GetCalls() {
 		all.Go(func() {
-			commands, invalid := commandsOf(call)
+			room := new(callRoom)
+			commands, invalid := commandsOf(call, &room.commands)
 			if invalid != nil {
 				replies[i] = errorReply(invalid)
 				return
 			}
-			replies[i] = s.carry(ctx, call, commands, new(resultRoom))
+			replies[i] = s.carry(ctx, call, commands, room)
 		})
 	}
 	all.Wait()

@@ -25,12 +25,12 @@ const (
 // may be repeated without a second effect is tried again also when the outcome of a try is not
 // known.
 func (s *Services) bring(ctx context.Context, call *peerv1.Call) (*peerv1.Reply, error) {
-	return s.bringFor(ctx, call, new(resultRoom))
+	return s.bringFor(ctx, call, new(callRoom))
 }
 
-// bringFor is bring with room for the results.
-func (s *Services) bringFor(ctx context.Context, call *peerv1.Call, room *resultRoom) (*peerv1.Reply, error) {
-	commands, invalid := commandsOf(call)
+// bringFor is bring in memory that the caller has.
+func (s *Services) bringFor(ctx context.Context, call *peerv1.Call, room *callRoom) (*peerv1.Reply, error) {
+	commands, invalid := commandsOf(call, &room.commands)
 	if invalid != nil {
 		return nil, &Failure{invalid}
 	}
@@ -54,7 +54,7 @@ func (s *Services) bringFor(ctx context.Context, call *peerv1.Call, room *result
 
 // tryOnce brings a call to whoever leads at this moment.
 func (s *Services) tryOnce(
-	ctx context.Context, call *peerv1.Call, commands []locktable.Command, room *resultRoom,
+	ctx context.Context, call *peerv1.Call, commands []locktable.Command, room *callRoom,
 ) *peerv1.Reply {
 	if s.Proposer.Leads() {
 		return s.carry(ctx, call, commands, room)
