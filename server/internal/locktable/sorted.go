@@ -14,8 +14,9 @@ import (
 // costs as much as all the rest of an acquire: the newest locks stand apart in no order.
 type sortedLocks struct {
 	tree  *btree.BTreeG[*lock]
-	fresh []*lock // nil where one was forgotten
-	most  int     // how many may stand apart
+	last  btree.PathHint // where it was changed last: locks that come or go together mostly have like names
+	fresh []*lock        // nil where one was forgotten
+	most  int            // how many may stand apart
 	holes []uint32
 	hand  int // the next of the fresh ones that gives way to a new one
 }
@@ -88,14 +89,14 @@ func (s *sortedLocks) add(l *lock) {
 	s.hand = (s.hand + 1) % freshLocks
 	old := s.fresh[s.hand]
 	old.fresh = 0
-	s.tree.Set(old)
+	s.tree.SetHint(old, &s.last)
 	s.fresh[s.hand] = l
 	l.fresh = uint32(s.hand + 1)
 }
 
 func (s *sortedLocks) remove(l *lock) {
 	if l.fresh == 0 {
-		s.tree.Delete(l)
+		s.tree.DeleteHint(l, &s.last)
 		return
 	}
 	s.fresh[l.fresh-1] = nil
