@@ -4,18 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"runtime"
+	"strings"
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/generator"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/load"
-	"github.com/holdfast-dev/holdfast/proto/codec"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 )
 
 // batchesAtOnce is how many batches of a client are on their way at a time, as in the SDKs.
@@ -30,37 +26,33 @@ type caller struct {
 
 // crowd is a client with callers: what they have asked for by the time that a batch may go is in it.
 type crowd struct {
-	service holdfastv1connect.LockServiceClient
-
-	mu      sync.Mutex
-	asking  []*caller
-	sending int
+	mu        sync.Mutex
+	asking    []*caller
+	idle      []*line
+	gathering bool // a sender is about to take what is asked
 }
 
 func (c *crowd) ask(ctx context.Context, who *caller) error {
 	c.mu.Lock()
 	c.asking = append(c.asking, who)
-	begin := c.sending < batchesAtOnce
-	if begin {
-		c.sending++
+	if last := len(c.idle) - 1; last >= 0 && !c.gathering {
+		go c.send(ctx, c.idle[last])
+		c.idle, c.gathering = c.idle[:last], true
 	}
 	c.mu.Unlock()
-	if begin {
-		go c.send(ctx)
-	}
 	return <-who.answered
 }
 
 // send sends batches until nobody asks.
-func (c *crowd) send(ctx context.Context) {
+func (c *crowd) send(ctx context.Context, on *line) {
 	var batch []*caller
 	request := &v1.ExecuteRequest{SessionId: 1}
 	for {
 		runtime.Gosched() // to those who are about to ask
 		c.mu.Lock()
-		batch, c.asking = c.asking, batch[:0]
+		batch, c.asking, c.gathering = c.asking, batch[:0], false
 		if len(batch) == 0 {
-			c.sending--
+			c.idle = append(c.idle, on)
 			c.mu.Unlock()
 			return
 		}
@@ -70,7 +62,10 @@ func (c *crowd) send(ctx context.Context) {
 			request.Operations = append(request.Operations, who.operations[who.asked%2])
 			who.asked++
 		}
-		_, err := c.service.Execute(ctx, request)
+		err := on.execute(ctx, request)
+		c.mu.Lock()
+		c.gathering = true
+		c.mu.Unlock()
 		for _, who := range batch {
 			who.answered <- err
 		}
@@ -79,9 +74,8 @@ func (c *crowd) send(ctx context.Context) {
 
 // crowds are clients with callers.
 type crowds struct {
-	all       []crowd
-	callers   [][]caller // of each
-	transport *http.Transport
+	all     []crowd
+	callers [][]caller // of each
 }
 
 func (r *Raft) crowds(ctx context.Context, clients, callers int) (*crowds, error) {
@@ -89,12 +83,11 @@ func (r *Raft) crowds(ctx context.Context, clients, callers int) (*crowds, error
 	if err != nil {
 		return nil, err
 	}
-	c := &crowds{all: make([]crowd, clients), callers: make([][]caller, clients),
-		transport: Connect.transport(clients * batchesAtOnce)}
-	service := holdfastv1connect.NewLockServiceClient(&http.Client{Transport: c.transport}, leader.url,
-		connect.WithCodec(codec.Proto{}), connect.WithAcceptCompression("gzip", nil, nil))
+	c := &crowds{all: make([]crowd, clients), callers: make([][]caller, clients)}
 	for i := range c.all {
-		c.all[i].service = service
+		for range batchesAtOnce {
+			c.all[i].idle = append(c.all[i].idle, &line{address: strings.TrimPrefix(leader.url, "http://")})
+		}
 		for number := range callers {
 			id := i*callers + number + 1
 			acquire := &v1.AcquireRequest{RequestId: uint64(id), Owner: "a1", Name: fmt.Sprintf("bench/path/%d", id)}
@@ -118,7 +111,8 @@ func (r *Raft) Callers(ctx context.Context, clients, callers int, warmUp, durati
 	if err != nil {
 		return load.Result{}, err
 	}
-	defer c.transport.CloseIdleConnections()
+	ctx, hangUp := context.WithCancel(ctx)
+	defer hangUp()
 	result := load.Run(ctx, clients*callers, warmUp, duration, func(_ context.Context, i int) (time.Duration, error) {
 		began := time.Now()
 		err := c.ask(ctx, i%clients, i/clients)
@@ -136,6 +130,7 @@ func (r *Raft) Open(ctx context.Context, o load.Open) (*generator.Report, error)
 	if err != nil {
 		return nil, err
 	}
-	defer c.transport.CloseIdleConnections()
+	ctx, hangUp := context.WithCancel(ctx)
+	defer hangUp()
 	return o.Run(ctx, func(client, caller int) error { return c.ask(ctx, client, caller) })
 }
