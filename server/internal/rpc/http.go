@@ -218,7 +218,7 @@ const (
 // hearOut lets a caller over HTTP/1.1 come to the end of its request. A connection that is closed before is reset, and
 // its caller hears of that instead of the reason. One that has asked whether to send at all need not begin.
 func hearOut(w http.ResponseWriter, r *http.Request) {
-	if r.ProtoMajor > 1 || r.ContentLength > refusedBytesMax || r.Header.Get("Expect") != "" {
+	if r.ProtoMajor > 1 || r.ContentLength > refusedBytesMax || r.ContentLength > bodyBytesMax && r.Header.Get("Expect") != "" {
 		return
 	}
 	if http.NewResponseController(w).SetReadDeadline(time.Now().Add(refusedTimeout)) == nil {

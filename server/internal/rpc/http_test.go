@@ -118,6 +118,7 @@ func TestOverlongMessageIsWrittenWholeBeforeTheAnswerIsRead(t *testing.T) {
 	text := `{"name":"` + long(3<<20) + `"}`
 	for name, body := range map[string]io.Reader{
 		"with a length": strings.NewReader(text), "without": io.MultiReader(strings.NewReader(text)),
+		"told to continue": io.MultiReader(strings.NewReader(text)),
 	} {
 		t.Run(name, func(t *testing.T) {
 			conn, err := net.DialTCP("tcp", nil, server.Listener.Addr().(*net.TCPAddr))
@@ -127,6 +128,9 @@ func TestOverlongMessageIsWrittenWholeBeforeTheAnswerIsRead(t *testing.T) {
 			defer conn.Close()
 			request := httptest.NewRequest(http.MethodPost, acquirePath, body)
 			request.Header.Set("Content-Type", "application/json")
+			if name == "told to continue" {
+				request.Header.Set("Expect", "100-continue")
+			}
 			if err := errors.Join(conn.SetWriteBuffer(128<<10), request.Write(conn)); err != nil {
 				t.Fatal(err)
 			}
