@@ -10,20 +10,17 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
+	"unicode"
 
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 )
 
-const (
-	// directIdleMost is below the two minutes of the server, so that no batch meets a connection that is being closed.
-	directIdleMost = 30 * time.Second
-	// directFresh is for how long after an answer a connection is taken to be open without a look.
-	directFresh = 10 * time.Millisecond
-)
+// directIdleMost is below the two minutes of the server, so that no batch meets a connection that is being closed.
+const directIdleMost = 30 * time.Second
 
 // direct sends the batches for one node without TLS: Connect over HTTP/1.1, one write and one read by the goroutine
 // that calls. An http.Transport has two more goroutines for each connection, which hand every call to each other
@@ -44,32 +41,46 @@ type directConn struct {
 	net.Conn
 	bounded io.LimitedReader // by what one answer may have
 	in      *bufio.Reader
-	used    time.Time
 	expiry  *time.Timer // closes it; runs while it is idle
 }
 
+// newDirect gives nil for a host whose name net/http would have to translate.
 func newDirect(base string, dial dialer) *direct {
 	u, _ := url.Parse(base + holdfastv1connect.LockServiceExecuteProcedure) // parseEndpoint has made it
+	if strings.ContainsFunc(u.Host, func(r rune) bool { return r == '%' || r > unicode.MaxASCII }) {
+		return nil
+	}
 	return &direct{dial: dial, base: base, address: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "80")),
 		head: "POST " + u.RequestURI() + " HTTP/1.1\r\nHost: " + u.Host +
 			"\r\nUser-Agent: holdfast-go\r\nContent-Type: application/proto\r\nConnect-Protocol-Version: 1"}
 }
 
+// errRedirected says that the batch is wanted elsewhere; an http.Client knows the way.
+var errRedirected = errors.New("redirected")
+
 // execute sends a batch. Whatever is not the usual answer is left to connect, which knows what it means.
 func (d *direct) execute(ctx context.Context, b *batch) (*answer, error) {
-	response, body, err := d.exchange(ctx, b)
+	r, err := d.post(ctx, b)
 	if err == nil {
-		defer keepBuffer(body)
-		a := new(answer)
-		if isPlainAnswer(response) && (encoding{}).Unmarshal(body.Bytes(), a) == nil {
+		defer keepBuffer(r.body)
+		if a := new(answer); r.isAnswer() && (encoding{}).Unmarshal(r.body.Bytes(), a) == nil {
 			return a, nil
 		}
-		response.Body = io.NopCloser(body)
+		if r.StatusCode == http.StatusTemporaryRedirect || r.StatusCode == http.StatusPermanentRedirect {
+			return nil, errRedirected
+		}
+		r.Body = io.NopCloser(r.body)
 	}
-	return executeBy(ctx, newBatchClient(happened{response, err}, d.base, connectOptions), b)
+	return executeBy(ctx, newBatchClient(happened{r.Response, err}, d.base, connectOptions), b)
 }
 
-func isPlainAnswer(r *http.Response) bool {
+// reply is a response that was read to its end.
+type reply struct {
+	*http.Response
+	body *bytes.Buffer
+}
+
+func (r reply) isAnswer() bool {
 	return r.StatusCode == http.StatusOK && r.Header.Get("Content-Type") == "application/proto" &&
 		r.Header.Get("Content-Encoding") == ""
 }
@@ -85,27 +96,51 @@ func (h happened) Do(r *http.Request) (*http.Response, error) {
 	return h.response, h.err
 }
 
-// exchange sends a batch once, and reads the whole response.
-func (d *direct) exchange(ctx context.Context, b *batch) (*http.Response, *bytes.Buffer, error) {
-	c, err := d.take(ctx)
+// post sends a batch, and reads the whole response. Nobody watches an idle connection, and a proxy may have closed it
+// meanwhile: then the batch goes again on a new one. A refusal there does not say that nothing was done at first, so
+// only an answer counts.
+func (d *direct) post(ctx context.Context, b *batch) (reply, error) {
+	if err := ctx.Err(); err != nil {
+		return reply{}, err
+	}
+	c := d.takeIdle()
+	if c == nil {
+		return d.postAnew(ctx, b)
+	}
+	r, err := d.exchange(ctx, c, b)
+	if err != nil && ctx.Err() == nil {
+		if again, err := d.postAnew(ctx, b); err == nil && again.isAnswer() {
+			return again, nil
+		}
+	}
+	return r, err
+}
+
+func (d *direct) postAnew(ctx context.Context, b *batch) (reply, error) {
+	conn, err := d.dial(ctx, "tcp", d.address)
 	if err != nil {
-		return nil, nil, err
+		return reply{}, err
 	}
+	c := &directConn{Conn: conn, bounded: io.LimitedReader{R: conn}}
+	c.in = bufio.NewReader(&c.bounded)
+	return d.exchange(ctx, c, b)
+}
+
+// exchange makes one call on a connection, and keeps or closes that.
+func (d *direct) exchange(ctx context.Context, c *directConn, b *batch) (r reply, err error) {
 	stop := context.AfterFunc(ctx, c.close)
-	var response *http.Response
-	var body *bytes.Buffer
 	if err = d.write(ctx, c, b); err == nil {
-		response, body, err = c.read()
+		r, err = c.read()
 	}
-	if stop() && err == nil && !response.Close && c.in.Buffered() == 0 {
+	if stop() && err == nil && !r.Close && c.in.Buffered() == 0 {
 		d.keep(c)
 	} else {
 		c.close()
 	}
 	if err != nil {
-		return nil, nil, cmp.Or(ctx.Err(), err)
+		return reply{}, cmp.Or(ctx.Err(), err)
 	}
-	return response, body, nil
+	return r, nil
 }
 
 // write sends head and body in one piece.
@@ -131,57 +166,39 @@ func (d *direct) write(ctx context.Context, c *directConn, b *batch) error {
 
 var errAnswerTooLong = errors.New("the answer is too long")
 
-func (c *directConn) read() (*http.Response, *bytes.Buffer, error) {
+//nolint:bodyclose // a body is read to its end, or its connection is closed
+func (c *directConn) read() (reply, error) {
 	c.bounded.N = responseBytes
 	response, err := http.ReadResponse(c.in, nil)
 	for err == nil && response.StatusCode < http.StatusOK { // the real one follows
 		response, err = http.ReadResponse(c.in, nil)
 	}
 	if err != nil {
-		return nil, nil, err
+		return reply{}, err
+	}
+	if response.StatusCode == http.StatusRequestTimeout { // with which some proxies close what is idle
+		return reply{}, errors.New(response.Status)
 	}
 	body := takeBuffer()
 	if _, err = body.ReadFrom(response.Body); c.bounded.N == 0 {
 		err = errAnswerTooLong
 	}
-	return response, body, err
+	return reply{response, body}, err
 }
 
 func (c *directConn) close() { _ = c.Close() } // nothing is left to be written
 
-// take gives a connection that is idle and still open, or a new one.
-func (d *direct) take(ctx context.Context) (*directConn, error) {
-	for c := d.lastIdle(); c != nil; c = d.lastIdle() {
-		if c.expiry.Stop() && (time.Since(c.used) < directFresh || isSilent(c.Conn)) {
-			return c, nil
-		}
-		c.close()
-	}
-	conn, err := d.dial(ctx, "tcp", d.address)
-	if err != nil {
-		return nil, err
-	}
-	c := &directConn{Conn: conn, bounded: io.LimitedReader{R: conn}}
-	c.in = bufio.NewReader(&c.bounded)
-	return c, nil
-}
-
-// staysSilent listens to an idle connection for a moment.
-func staysSilent(c net.Conn) bool {
-	if c.SetReadDeadline(time.Now().Add(100*time.Microsecond)) != nil {
-		return false
-	}
-	_, err := c.Read(make([]byte, 1))
-	return errors.Is(err, os.ErrDeadlineExceeded) && c.SetReadDeadline(time.Time{}) == nil
-}
-
-func (d *direct) lastIdle() (c *directConn) {
+// takeIdle gives the connection that was used last; nil if there is none, or its time is up.
+func (d *direct) takeIdle() *directConn {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if last := len(d.idle) - 1; last >= 0 {
-		c, d.idle = d.idle[last], d.idle[:last]
+	for last := len(d.idle) - 1; last >= 0; last-- {
+		c := d.idle[last]
+		if d.idle = d.idle[:last]; c.expiry.Stop() {
+			return c
+		}
 	}
-	return c
+	return nil
 }
 
 // keep keeps a connection for the next batch.
@@ -197,7 +214,7 @@ func (d *direct) keep(c *directConn) {
 	default:
 		c.expiry.Reset(directIdleMost)
 	}
-	c.used, d.idle = time.Now(), append(d.idle, c)
+	d.idle = append(d.idle, c)
 }
 
 // close closes the idle connections, and the others when their calls end.

@@ -98,30 +98,43 @@ func TestBatchesTakeOneWriteEachOnOneConnection(t *testing.T) {
 	}
 }
 
-// Proxies close what is idle for a few seconds. That is no failure of the next batch.
-func TestConnectionThatWasClosedWhileIdleIsNotUsed(t *testing.T) {
-	for name, dial := range map[string]dialer{"a socket": dialTCP, "any connection": new(traffic).dial} {
-		t.Run(name, func(t *testing.T) {
-			server := serving(t, echoing)
-			c := &clients{direct: newDirect(server.URL, dial)}
-			defer c.closeIdle()
-			longAgo := func() *directConn {
-				if err := releasing(t.Context(), c, 1); err != nil {
-					t.Fatal(err)
-				}
-				c.direct.idle[0].used = time.Time{}
-				return c.direct.idle[0]
-			}
-			first := longAgo()
-			if longAgo() != first {
-				t.Fatal("an open connection was not used again")
-			}
-			server.CloseClientConnections()
-			_, _ = io.Copy(io.Discard, first.Conn) // until its end has come
-			if longAgo() == first {
-				t.Error("a closed connection is kept")
-			}
-		})
+// inTurn gives the way to a node at which each call has the next handler.
+func inTurn(t *testing.T, handlers ...http.Handler) (*clients, *httptest.Server) {
+	var calls atomic.Int32
+	server := serving(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		handlers[calls.Add(1)-1].ServeHTTP(w, r)
+	}))
+	c := &clients{direct: newDirect(server.URL, dialTCP), http: &http.Transport{}, base: server.URL}
+	t.Cleanup(c.closeIdle)
+	return c, server
+}
+
+// Proxies close what is idle for a few seconds, with a word or without. That is no failure of the next batch.
+func TestBatchGoesOnANewConnectionIfTheIdleOneWasClosed(t *testing.T) {
+	c, server := inTurn(t, echoing, echoing, answering("HTTP/1.1 408 Request Timeout\r\n\r\n"), echoing)
+	first := releasing(t.Context(), c, 1)
+	server.CloseClientConnections()
+	if err := errors.Join(first, releasing(t.Context(), c, 2), releasing(t.Context(), c, 3)); err != nil {
+		t.Error(err)
+	}
+}
+
+// HF-7.3: what may have been done is not called refused.
+func TestRefusalOnTheNewConnectionDoesNotHideTheLostAnswer(t *testing.T) {
+	c, _ := inTurn(t, echoing, answering(""), answering("HTTP/1.1 403 No\r\n\r\n"))
+	if err := releasing(t.Context(), c, 1); err != nil {
+		t.Fatal(err)
+	}
+	if err := releasing(t.Context(), c, 2); err == nil || callError(err).Reason != ReasonUnavailable {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestBatchFollowsARedirect(t *testing.T) {
+	elsewhere := http.RedirectHandler(serving(t, echoing).URL, http.StatusTemporaryRedirect)
+	c, _ := inTurn(t, elsewhere, elsewhere)
+	if err := releasing(t.Context(), c, 1); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -93,7 +93,7 @@ type way struct {
 // an idle session calls very few of their methods.
 type clients struct {
 	http     http.RoundTripper
-	direct   *direct // instead of that, if they are for batches alone
+	direct   *direct // for batches, where there is no TLS
 	base     string
 	locks    lazily[holdfastv1connect.LockServiceClient]
 	sessions lazily[holdfastv1connect.SessionServiceClient]
@@ -139,7 +139,8 @@ func (c *clients) execute(ctx context.Context, b *batch) (_ *v1.ExecuteResponse,
 	var a *answer
 	if c.direct != nil {
 		a, err = c.direct.execute(ctx, b)
-	} else {
+	}
+	if c.direct == nil || errors.Is(err, errRedirected) {
 		a, err = executeBy(ctx, c.batches.of(c, newBatchClient), b)
 	}
 	if err != nil {
@@ -216,7 +217,11 @@ func (t *transport) nodeLocked(base string) *node {
 	n := &node{url: base, control: newWay(overHTTP), data: newWay(overHTTP)}
 	n.batches = n.data
 	if plain && t.dialBatches != nil {
-		n.batches = newWay(func() *clients { return &clients{direct: newDirect(base, t.dialBatches)} })
+		n.batches = newWay(func() *clients {
+			c := overHTTP()
+			c.direct = newDirect(base, t.dialBatches)
+			return c
+		})
 	}
 	n.breaker = newBreaker(base, func(from, to string) {
 		t.log.Info("circuit breaker", "endpoint", base, "from", from, "to", to)

@@ -68,8 +68,8 @@ come together into one call: these are the generated clients of the contract.`,
 		long: `Many clients, each with a session, connections and one worker of its own; or, with
 --idle, sessions that are only kept alive. A client by itself has up to four
 connections: for renewals, for streams, for batches. With --connections they share so
-many sets of them, as clients do behind a proxy; batches that are under way at the
-same time still have a connection each. ulimit -n must allow them all.`,
+many sets of them, as clients do behind a proxy; for its batches each still has a
+connection of its own. ulimit -n must allow them all.`,
 		example: `  holdfast bench sessions --clients 1000
   holdfast bench sessions --clients 10000 --connections 100 --duration 30s
   holdfast bench sessions --clients 10000 --connections 100 --idle --duration 60s`,

@@ -9,7 +9,8 @@ import (
 // Log is what the proposer needs of the node below it.
 type Log interface {
 	// Propose hands an entry to the log. Entries are proposed one after the other; those that
-	// are committed stand in the log in that order.
+	// are committed stand in the log in that order. Nothing reads its commands once it has been
+	// applied: those who gave them use their memory again.
 	Propose(Entry) Future
 	// View runs f with the table, which must not change meanwhile.
 	View(f func(Table))
