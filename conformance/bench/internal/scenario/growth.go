@@ -158,9 +158,10 @@ func (t tableRun) apply(ctx context.Context) error {
 	t.limit(whatHeld, (few+manyLeast-fewLeast)/few, "if it took longer only by what any table does that touches %s: %.0f ns "+
 		"instead of %.0f", leastTouched, manyLeast, fewLeast)
 	t.limit(whatApply, manyLeast, "touching %s, and deciding nothing", leastTouched)
+	err = t.ratio(ctx, whatHeld, "held")
 	t.got(whatApply, many, "1 M locks held; %.0f ns with 1 K held", few)
 	t.got(whatAllocs, bytes, "per operation, 1 M locks held")
-	return t.ratio(ctx, whatHeld, "held")
+	return err
 }
 
 // memory takes the shape of a lock that costs the most.

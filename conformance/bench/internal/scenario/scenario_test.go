@@ -78,6 +78,8 @@ func TestLimitsOfApply(t *testing.T) {
 	}
 	if err := os.WriteFile(binary, []byte(`#!/bin/sh
 case "$2" in
+*Growth*)
+	echo "BenchmarkGrowth/held-2 40 90 ns/op 1000 less-ns 1600 more-ns 1.6 more/less";;
 *Least*)
 	echo "BenchmarkLeast/held=1000-2 1000 90 ns/op 100 cpu-ns/op"
 	echo "BenchmarkLeast/held=1000000-2 1000 90 ns/op 400 cpu-ns/op";;
