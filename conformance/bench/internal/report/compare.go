@@ -22,7 +22,11 @@ func Compare(w io.Writer, runs []*results.Run) bool {
 	agree := true
 	heads := ""
 	for _, r := range runs {
-		heads += fmt.Sprintf(" %s, %s |", r.Started.UTC().Format("01-02 15:04"), r.Version)
+		heads += fmt.Sprintf(" %s, %s", r.Started.UTC().Format("01-02 15:04"), r.Version)
+		if r.Machine.CPU != runs[0].Machine.CPU {
+			heads += ", on " + r.Machine.CPU
+		}
+		heads += " |"
 	}
 	fmt.Fprintf(w, "| row | what | unit |%s spread | |\n", heads)
 	fmt.Fprintf(w, "|---|---|---|%s---|---|\n", strings.Repeat("---|", len(runs)))
