@@ -25,7 +25,15 @@ type room struct {
 
 const slabPage = 1024
 
-func (s *slab[R, T]) at(n R) *T { return &s.pages[n/slabPage][n%slabPage] }
+func (s *slab[R, T]) at(n R) *T {
+	page := s.pages[n/slabPage]
+	// Go's own check would read the first byte of the page: one more line of memory, and those of all pages compete
+	// for the same few places in the cache.
+	if page == nil {
+		panic("a value of a page that is forgotten")
+	}
+	return &page[n%slabPage]
+}
 
 // take gives out a number; its value is zero.
 func (s *slab[R, T]) take() (R, *T) {
@@ -47,7 +55,8 @@ func (s *slab[R, T]) take() (R, *T) {
 	if p.used == slabPage {
 		s.open = s.open[:len(s.open)-1]
 	}
-	return R(number)*slabPage + R(at), &s.pages[number][at]
+	n := R(number)*slabPage + R(at)
+	return n, s.at(n)
 }
 
 // give takes a number back.
@@ -55,7 +64,7 @@ func (s *slab[R, T]) give(n R) {
 	number, at := uint32(n/slabPage), n%slabPage
 	p := &s.rooms[number]
 	var none T
-	s.pages[number][at] = none
+	*s.at(n) = none
 	p.free[at/64] |= 1 << (at % 64)
 	p.from = min(p.from, int(at/64))
 	if p.used == slabPage {
