@@ -193,7 +193,7 @@ func heldBy(g *grant, named []Claim) Result {
 
 // isPureConversion tells whether every named claim strengthens a name that the owner holds (HF-4.4).
 func (sp *space) isPureConversion(o *owner, named []Claim) bool {
-	if o.stakes == 0 {
+	if o.grants == 0 {
 		return false
 	}
 	for _, c := range named {

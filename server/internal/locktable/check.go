@@ -81,10 +81,8 @@ func (t *Table) checkSessions() error {
 		}
 		kept += s.kept.size
 		beside += s.byID.beside
-		for o := range s.owners.each() {
-			if o.stakes == 0 && len(o.requests) == 0 || s.knownOwner(o.key) != o {
-				return fmt.Errorf("owner %s has nothing and is kept", who(s.id, o.key))
-			}
+		if err := s.checkOwners(); err != nil {
+			return err
 		}
 	}
 	if t.es.answers.used != int(kept) || t.answerIndex.len() != int(beside) {
@@ -97,6 +95,27 @@ func (t *Table) checkSessions() error {
 	for principal, n := range t.principals {
 		if live[principal] != n {
 			return fmt.Errorf("principal %q: %d sessions are counted, %d live", principal, n, live[principal])
+		}
+	}
+	return nil
+}
+
+// checkOwners: those are known that hold or wait, each with the grants that it has.
+func (s *session) checkOwners() error {
+	grants := map[*owner]owned{}
+	for g := range s.eachGrant() {
+		o := g.owner
+		grants[o]++
+		if sole := o.grants.sole(); s.knownOwner(o.key) != o || sole != 0 && sole != grantRef(g.place) {
+			return fmt.Errorf("grant %d is not with its owner", g.id)
+		}
+	}
+	for o := range s.owners.each() {
+		if o.grants.count() != grants[o] {
+			return fmt.Errorf("owner %s has %d grants, %d are counted", who(s.id, o.key), grants[o], o.grants.count())
+		}
+		if o.grants == 0 && len(o.requests) == 0 || s.knownOwner(o.key) != o {
+			return fmt.Errorf("owner %s has nothing and is kept", who(s.id, o.key))
 		}
 	}
 	return nil
@@ -290,7 +309,7 @@ func (l *lock) check() (stances int, err error) {
 		return 0, fmt.Errorf("counts: held %v, owners %v, waiting %v, queued %d", l.held, l.owners, l.waiting, l.queued)
 	}
 	for o := range shuts {
-		if o.sole == 0 {
+		if o.grants.sole() == 0 {
 			stances++
 		}
 	}

@@ -88,7 +88,7 @@ func (o *owner) isWaitedFor() bool {
 			}
 		}
 	}
-	if o.stakes == 0 {
+	if o.grants == 0 {
 		return false
 	}
 	looks := 64

@@ -53,7 +53,7 @@ func (t *Table) expand(named []Claim) []Claim {
 // covering finds the grant of an owner that covers all these claims by itself, the lowest id if
 // several do (HF-5.1). At are the locks of the claims.
 func (sp *space) covering(o *owner, claims []Claim, at []*lock) *grant {
-	if o.stakes == 0 {
+	if o.grants == 0 {
 		return nil
 	}
 	for _, l := range at {
@@ -305,10 +305,7 @@ func (t *Table) endShown(g *grant, info GrantInfo, why EndReason, detail string)
 	if g.lockDelay > 0 && why.unclean() {
 		t.leaveGhost(g)
 	}
-	for n := g.holds; n != 0; n = g.holds {
-		g.holds = t.holds.at(n).next
-		t.dropHold(n)
-	}
+	t.dropHolds(g)
 	t.emit(Event{
 		Kind: EventGrantEnded, Namespace: s.namespace, Session: s.id, Owner: g.owner.key,
 		Claims: info.Claims, Grant: info, Ended: why, Detail: detail,

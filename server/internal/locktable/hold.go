@@ -22,11 +22,11 @@ func (l *lock) stanceHash(o *owner) uint32 { return hashNumbers(uint64(l.self), 
 
 // stanceRef finds what an owner has on a lock with a crowd; 0 if nothing.
 func (t *Table) stanceRef(l *lock, o *owner) uint32 {
-	if o.stakes == 0 {
+	if o.grants == 0 {
 		return 0
 	}
-	if o.sole != 0 {
-		n := t.es.grants.at(o.sole).holds
+	if sole := o.grants.sole(); sole != 0 {
+		n := t.es.grants.at(sole).holds
 		for n != 0 && t.holds.at(n).lock != l.self {
 			n = t.holds.at(n).next
 		}
@@ -43,31 +43,43 @@ func (t *Table) stanceRef(l *lock, o *owner) uint32 {
 }
 
 func (t *Table) addStance(l *lock, o *owner, n uint32) {
-	if o.sole == 0 {
+	if o.grants.sole() == 0 {
 		t.stances.add(l.stanceHash(o), n)
 	}
 }
 
 func (t *Table) removeStance(l *lock, o *owner, n uint32) {
-	if o.sole == 0 {
+	if o.grants.sole() == 0 {
 		t.stances.remove(l.stanceHash(o), n)
 	}
 }
 
 // ownGrant notes that an owner is about to have one more grant, with so many holds.
 func (t *Table) ownGrant(o *owner, g *grant, holds int) {
-	before := o.sole
-	o.sole = 0
-	switch {
-	case o.stakes == 0 && holds <= soleHolds:
-		o.sole = grantRef(g.place)
-	case o.stakes > 0 && before != 0:
-		for n := t.es.grants.at(before).holds; n != 0; n = t.holds.at(n).next {
-			if l := t.lockOf(t.holds.at(n)); l.crowd != &noCrowd {
-				t.addStance(l, o, uint32(n))
-			}
+	if o.grants == 0 && holds <= soleHolds {
+		o.grants = soleBit | owned(g.place)
+		return
+	}
+	before := o.grants.sole()
+	o.grants = o.grants.count() + 1
+	if before == 0 {
+		return
+	}
+	for n := t.es.grants.at(before).holds; n != 0; n = t.holds.at(n).next {
+		if l := t.lockOf(t.holds.at(n)); l.crowd != &noCrowd {
+			t.addStance(l, o, uint32(n))
 		}
 	}
+}
+
+// dropHolds takes a grant off all its names, and from its owner.
+func (t *Table) dropHolds(g *grant) {
+	for n := g.holds; n != 0; n = g.holds {
+		g.holds = t.holds.at(n).next
+		t.dropHold(n)
+	}
+	g.owner.grants = g.owner.grants.count() - 1
+	g.owner.leave()
 }
 
 // stanceOf tells how an owner stands here, and how many holds it has.
@@ -145,13 +157,11 @@ func (t *Table) addHold(g *grant, l *lock, mode, named Mode) holdRef {
 	}
 	l.holds.push(n, t.holdLinks)
 	if l.crowd == &noCrowd {
-		o.stakes++
 		t.setHold(h, mode, false)
 		return n
 	}
 	switch beside := t.stanceRef(l, o); {
 	case beside == 0:
-		o.stakes++
 		t.addStance(l, o, uint32(n))
 	case beside&stakeBit != 0:
 		h.stake = stakeRef(beside &^ stakeBit)
@@ -180,11 +190,9 @@ func (t *Table) dropHold(n holdRef) {
 	l, o := t.lockOf(h), t.ownerOf(h)
 	t.setHold(h, None, h.ending)
 	l.holds.remove(n, t.holdLinks)
-	last := true
 	if h.stake != 0 {
 		s := t.stakes.at(h.stake)
-		s.holds--
-		if last = s.holds == 0; last {
+		if s.holds--; s.holds == 0 {
 			t.removeStance(l, o, uint32(h.stake)|stakeBit)
 			t.stakes.give(h.stake)
 		}
@@ -192,10 +200,6 @@ func (t *Table) dropHold(n holdRef) {
 		t.removeStance(l, o, uint32(n))
 	}
 	t.holds.give(n)
-	if last {
-		o.stakes--
-		o.leave()
-	}
 	l.tidy()
 }
 

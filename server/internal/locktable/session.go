@@ -402,7 +402,7 @@ func (o *owner) awaits(r *request) {
 
 // leave forgets an owner that neither holds nor waits.
 func (o *owner) leave() {
-	if o.stakes == 0 && len(o.requests) == 0 {
+	if o.grants == 0 && len(o.requests) == 0 {
 		o.session.owners.remove(o)
 	}
 }

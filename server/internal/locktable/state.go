@@ -277,11 +277,31 @@ type space struct {
 type owner struct {
 	session *session
 	key     string
-	next    *owner   // in its session's ownerSet
-	hash    uint32   // of session and key
-	stakes  int32    // locks on which it holds something
-	sole    grantRef // its grant, if it has had no other beside it: see stanceRef
+	next    *owner // in its session's ownerSet
+	hash    uint32 // of session and key
+	grants  owned
 	*ownerWaits
+}
+
+// owned is how many grants an owner has, or which, if it is a small one and has had no other beside it: see stanceRef.
+// With a field for each an owner would take 64 bytes instead of 48, and SDKs have one for each lock.
+type owned uint32
+
+const soleBit owned = 1 << 31
+
+// sole gives that grant; 0 if grants are counted.
+func (n owned) sole() grantRef {
+	if n&soleBit == 0 {
+		return 0
+	}
+	return grantRef(n &^ soleBit)
+}
+
+func (n owned) count() owned {
+	if n&soleBit != 0 {
+		return 1
+	}
+	return n
 }
 
 // ownerWaits is what an owner has that waits. All that never did share one that is empty: see awaits.
