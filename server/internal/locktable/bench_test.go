@@ -421,17 +421,18 @@ func BenchmarkSnapshot(b *testing.B) {
 	parts.report(b)
 }
 
+// file is a whole snapshot.
+func (w *world) file() (file []byte) {
+	s := w.Snapshot()
+	for more := true; more; {
+		file, more = s.Next(file)
+	}
+	return file
+}
+
 // BenchmarkRestore shows how long a million locks take to be read back.
 func BenchmarkRestore(b *testing.B) {
-	file := func() (file []byte) {
-		w := opened(10_000)
-		w.fill(1_000_000)
-		s := w.Snapshot()
-		for more := true; more; {
-			file, more = s.Next(file)
-		}
-		return file
-	}()
+	file := holding(10_000, 1_000_000).file()
 	runtime.GC()
 	b.ReportAllocs()
 	b.ResetTimer()

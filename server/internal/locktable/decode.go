@@ -129,18 +129,18 @@ func (a *answer) decode(d *decoder) SessionID {
 // its record.
 type loadedGrant struct {
 	*grant
-	of    SessionID
+	of    *session
 	owner string
 	named []Claim
 }
 
-func (g *loadedGrant) decode(d *decoder) {
+func (g *loadedGrant) decode(d *decoder) SessionID {
 	g.id = GrantID(d.int())
 	if token := Token(d.int()); token != Token(g.id) {
 		d.bad = d.bad || token == 0
 		g.own().newToken = token
 	}
-	g.of = SessionID(d.uint())
+	of := SessionID(d.uint())
 	g.owner = d.part()
 	g.named = g.named[:0]
 	for range d.size() {
@@ -160,6 +160,7 @@ func (g *loadedGrant) decode(d *decoder) {
 	if terms != noTerms {
 		*g.own() = terms
 	}
+	return of
 }
 
 func (r *request) decode(d *decoder) SessionID {

@@ -43,6 +43,18 @@ func (x *index) find(hash uint32, is func(ref uint32) bool) uint32 {
 	}
 }
 
+// read reads where values with these hashes would be. Its result only keeps the compiler from leaving that out.
+//
+//go:noinline
+func (x *index) read(hashes []uint32) (sum uint32) {
+	for _, hash := range hashes {
+		if slots := x.table(hash).slots; len(slots) > 0 {
+			sum += slots[int(hash)&(len(slots)-1)].ref
+		}
+	}
+	return sum
+}
+
 // add puts in a value that is not there.
 func (x *index) add(hash uint32, ref uint32) {
 	t := x.table(hash)

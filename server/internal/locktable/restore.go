@@ -270,34 +270,55 @@ func (l *loader) buildGrants() (buried map[GrantID]*grant, err error) {
 	buried = map[GrantID]*grant{}
 	t.grantIndex.reserve(len(l.grants))
 	t.lockIndex.reserve(len(l.grants)) // most have a lock of their own
-	var g loadedGrant
+	var few [aheadCommands]loadedGrant
+	n, left := 0, len(l.grants)
 	for r := range inOrder(l.grants, func(r *grantRecord) uint64 { return uint64(r.id) }) {
-		d := &decoder{rest: r.record[1:]}
-		g.grant = t.es.newGrant()
-		g.decode(d)
-		if err := d.end(r.record); err != nil {
+		if err := l.makeGrant(&few[n], r.record); err != nil {
 			return nil, err
 		}
-		t.es.restore(g.node(), r.record)
-		s := t.sessions[g.of]
-		switch {
-		case s == nil:
-			return nil, l.missing("session", g.of)
-		case g.ended != NotEnded:
-			g.grant.owner = &owner{session: s, key: strings.Clone(g.owner), ownerWaits: &noWaits}
-			buried[g.id] = g.grant
+		if n, left = n+1, left-1; n < len(few) && left > 0 {
 			continue
 		}
-		g.grant.owner = s.owner(g.owner)
-		claims := t.expand(g.named)
-		t.attachGrant(g.grant, g.named, claims, s.space.findAll(claims))
-		if g.ending != NotEnded {
-			for h := range g.eachHold() {
-				t.setHold(h, h.mode, true)
-			}
+		t.readAheadOfGrants(few[:n])
+		for i := range n {
+			l.linkGrant(&few[i], buried)
 		}
+		n = 0
 	}
 	return buried, nil
+}
+
+// makeGrant makes the grant of a record, and finds its session.
+func (l *loader) makeGrant(g *loadedGrant, record string) error {
+	d := &decoder{rest: record[1:]}
+	g.grant = l.t.es.newGrant()
+	of := g.decode(d)
+	if err := d.end(record); err != nil {
+		return err
+	}
+	l.t.es.restore(g.node(), record)
+	if g.of = l.t.session(of); g.of == nil {
+		return l.missing("session", of)
+	}
+	return nil
+}
+
+// linkGrant gives a grant its owner and its holds, or puts it among the buried.
+func (l *loader) linkGrant(g *loadedGrant, buried map[GrantID]*grant) {
+	t, s := l.t, g.of
+	if g.ended != NotEnded {
+		g.grant.owner = &owner{session: s, key: strings.Clone(g.owner), ownerWaits: &noWaits}
+		buried[g.id] = g.grant
+		return
+	}
+	g.grant.owner = s.owner(g.owner)
+	claims := t.expand(g.named)
+	t.attachGrant(g.grant, g.named, claims, s.space.findAll(claims))
+	if g.ending != NotEnded {
+		for h := range g.eachHold() {
+			t.setHold(h, h.mode, true)
+		}
+	}
 }
 
 // buildRequests links the waits, and puts those in the order that stand there.

@@ -82,7 +82,7 @@ func (s *sortedLocks) add(l *lock) {
 		return
 	}
 	if len(s.fresh) < s.most {
-		s.fresh = append(s.fresh, l)
+		s.fresh = appendOfMany(s.fresh, l)
 		l.fresh = uint32(len(s.fresh))
 		return
 	}

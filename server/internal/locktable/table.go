@@ -106,6 +106,9 @@ func (t *Table) Apply(b Batch) Effects {
 	t.resolveRest()
 	results := t.resultsFor(len(b.Commands))
 	for i, c := range b.Commands {
+		if i%aheadCommands == 0 {
+			t.readAhead(b.Commands[i:])
+		}
 		t.at.Offset = uint32(i)
 		results[i] = Result{}
 		t.result = &results[i]

@@ -1,0 +1,40 @@
+package locktable
+
+import (
+	"bytes"
+	"testing"
+)
+
+// The tables of other tests are too small for anything to be read ahead.
+func TestLargeTableAnswersAsOthersDo(t *testing.T) {
+	w := holding(10, aheadFrom)
+	free, held := []Claim{{"free", X}}, []Claim{{"tenants/0/rows/0", X}}
+	results := w.apply([]Command{
+		&Acquire{Caller: Caller{Session: 99}, Claims: free},
+		&Acquire{Namespace: DefaultNamespace, TTL: day, Claims: free},
+		&Acquire{Caller: w.caller(2, 0), Claims: held},
+		&CloseSession{Session: 3},
+	}).Results
+	for i, want := range []Outcome{Refused, Granted, Held, Done} {
+		if results[i].Outcome != want {
+			t.Errorf("command %d came to %v, want %v", i, results[i], want)
+		}
+	}
+}
+
+// HF-10.1 Grants are restored a few at a time, and none is left over.
+func TestAllGrantsAreRestored(t *testing.T) {
+	for grants := range 2*aheadCommands + 2 {
+		w := holding(3, grants)
+		restored, err := Restore(bytes.NewReader(w.file()))
+		if err == nil {
+			err = restored.Check()
+		}
+		if err != nil {
+			t.Fatalf("%d grants: %v", grants, err)
+		}
+		if got := restored.Status().Grants; got != grants || restored.Hash() != w.Hash() {
+			t.Fatalf("%d of %d grants, hash %x of %x", got, grants, restored.Hash(), w.Hash())
+		}
+	}
+}
