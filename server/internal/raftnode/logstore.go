@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
+	"os"
 	"path/filepath"
 	"runtime/debug"
 	"sync/atomic"
@@ -26,9 +28,11 @@ const (
 
 // openDatabase opens the database, which has the votes and all of the log but its end: see journal.
 func openDatabase(dir string, readOnly bool) (s *raftboltdb.BoltStore, err error) {
+	path := filepath.Join(dir, logFile)
+	readThrough(path)
 	err = guarded("open the log", func() error {
 		s, err = raftboltdb.New(raftboltdb.Options{
-			Path: filepath.Join(dir, logFile),
+			Path: path,
 			BoltOptions: &bbolt.Options{
 				Timeout:         boltLockTimeout,
 				NoFreelistSync:  true,
@@ -40,6 +44,16 @@ func openDatabase(dir string, readOnly bool) (s *raftboltdb.BoltStore, err error
 		return err
 	})
 	return s, err
+}
+
+// readThrough brings a file into the cache of the system. Whoever opens the database reads all of it, and the
+// database has told the system not to read ahead: after a reboot each page would be a request of its own to the disk.
+// What is wrong with the file is left for the database to find.
+func readThrough(path string) {
+	if f, err := os.Open(path); err == nil {
+		_, _ = io.Copy(io.Discard, f)
+		_ = f.Close()
+	}
 }
 
 // guarded turns a panic or a memory fault of the database, which is how it meets a page that
