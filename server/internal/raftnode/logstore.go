@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"runtime/debug"
@@ -252,36 +253,30 @@ func (s *logStore) DeleteRange(from, to uint64) error {
 	return nil
 }
 
-// verifyLog is the check before Raft starts. The log after the snapshot must be whole. A log that ends before
-// the snapshot, or has an entry of another term where that ends, is what an installed snapshot leaves behind,
-// perhaps of a branch that lost: it is dropped (see Node.installing). What stands below the snapshot is read too:
+// verifyLog is the check before Raft starts, and changes nothing. The log after the snapshot must be whole. A log that
+// ends before the snapshot, or has an entry of another term where that ends, is stale: an installed snapshot has left it
+// behind, perhaps of a branch that lost (see Node.installing). What stands below the snapshot is read too:
 // damage there would else stop the node later, when it leads and another one needs an old entry.
-func (s *logStore) verifyLog(snapIndex, snapTerm uint64) error {
+func (s *logStore) verifyLog(snapIndex, snapTerm uint64) (stale bool, err error) {
 	first, err := s.FirstIndex()
 	if err != nil {
-		return err
+		return false, err
 	}
 	last, err := s.LastIndex()
 	if err != nil {
-		return err
+		return false, err
 	}
 	if last < snapIndex {
-		return s.DeleteRange(first, last)
+		return true, nil
 	}
 	var l raft.Log
 	if snapIndex > 0 && snapIndex >= first {
 		err := s.GetLog(snapIndex, &l)
 		if err == nil && l.Term != snapTerm {
-			// The entry that tells so goes last: after a crash in between, the rest is dropped too.
-			if last > snapIndex {
-				if err := s.DeleteRange(snapIndex+1, last); err != nil {
-					return err
-				}
-			}
-			return s.DeleteRange(first, snapIndex)
+			return true, nil
 		}
 		if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
-			return err
+			return false, err
 		}
 	}
 	for i := min(first, snapIndex+1); i <= last; i++ {
@@ -290,11 +285,20 @@ func (s *logStore) verifyLog(snapIndex, snapTerm uint64) error {
 			continue
 		}
 		if errors.Is(err, raft.ErrLogNotFound) {
-			return damagef("log entry %d is missing (the snapshot ends at %d, the log at %d)", i, snapIndex, last)
+			return false, damagef("log entry %d is missing (the snapshot ends at %d, the log at %d)", i, snapIndex, last)
 		}
 		if err != nil {
-			return err
+			return false, err
 		}
 	}
-	return nil
+	return false, nil
+}
+
+// dropStale drops a log that is stale. The entry that tells so goes last: after a crash in between, the rest is
+// dropped too.
+func (s *logStore) dropStale(snapIndex uint64) error {
+	if err := s.DeleteRange(snapIndex+1, math.MaxUint64); err != nil {
+		return err
+	}
+	return s.DeleteRange(0, snapIndex)
 }

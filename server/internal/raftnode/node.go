@@ -47,8 +47,8 @@ type Config struct {
 	NodeID    string
 	// Timing; the zero value means LAN.
 	Timing Timing
-	// SnapshotBytes of entries lie between two snapshots, and up to four times as many if these are larger; 0 means
-	// 16 MiB.
+	// SnapshotBytes of entries lie between two snapshots, and up to four times as many if these are much larger;
+	// 0 means 16 MiB.
 	SnapshotBytes int64
 	// Trailing entries at least stay in the log after a snapshot; 0 means 256.
 	Trailing uint64
@@ -248,22 +248,31 @@ func checkIdentity(cfg Config) error {
 	return nil
 }
 
-// load restores the newest snapshot and checks the log, so that damage is a clear refusal to start.
+// load checks the log and restores the newest snapshot, so that damage is a clear refusal to start. The log comes first,
+// so that the table can have the memory that reading it took. Nothing is dropped before the snapshot has proved whole.
 func (n *Node) load(logs *logStore) (snapIndex uint64, err error) {
 	metas, err := n.snaps.List()
 	if err != nil {
 		return 0, err
 	}
-	var snapTerm uint64
-	for _, m := range metas {
-		if err := n.restore(m); err != nil {
-			return 0, err
-		}
-		snapIndex, snapTerm = m.Index, m.Term
-		n.snapshots.follows(m.Size)
-		n.members.saw(m.ConfigurationIndex, m.Configuration)
+	if len(metas) == 0 {
+		_, err := logs.verifyLog(0, 0)
+		return 0, err
 	}
-	return snapIndex, logs.verifyLog(snapIndex, snapTerm)
+	m := metas[0]
+	stale, err := logs.verifyLog(m.Index, m.Term)
+	if err != nil {
+		return 0, err
+	}
+	if err := n.restore(m); err != nil {
+		return 0, err
+	}
+	n.snapshots.follows(m.Size)
+	n.members.saw(m.ConfigurationIndex, m.Configuration)
+	if stale {
+		err = logs.dropStale(m.Index)
+	}
+	return m.Index, err
 }
 
 // restore makes the table that of a snapshot. Raft is told not to: it would read all of it once more before, for a

@@ -161,6 +161,31 @@ func TestDamagedSnapshotIsARefusalToStart(t *testing.T) {
 	}
 }
 
+// What an operator could still read in a stale log is there until the snapshot that replaces it has been restored.
+func TestStaleLogIsDroppedOnlyBesideAWholeSnapshot(t *testing.T) {
+	m, path := snapshotOf(t)
+	store, err := storeIn(m.path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	last, err := store.LastIndex()
+	if err := errors.Join(err, store.DeleteRange(4, last), store.Close()); err != nil {
+		t.Fatal(err)
+	}
+	flipByte(t, filepath.Join(path, snapshotState), 40)
+	if err := m.start(false); !isDamage(err) {
+		t.Fatalf("got %v", err)
+	}
+	if left := readTestLog(t, m.path); len(left) != 3 {
+		t.Errorf("a start that was refused has left %d of 3 entries", len(left))
+	}
+	flipByte(t, filepath.Join(path, snapshotState), 40)
+	m.mustStart(false)
+	if err := m.logs.GetLog(3, &raft.Log{}); !errors.Is(err, raft.ErrLogNotFound) {
+		t.Errorf("an entry of the stale log: %v", err)
+	}
+}
+
 func TestUnfinishedSnapshotsAreRemovedAtStart(t *testing.T) {
 	m, path := snapshotOf(t)
 	dir := filepath.Dir(path)

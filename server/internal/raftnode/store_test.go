@@ -44,6 +44,15 @@ func openStores(t *testing.T, path string) *stores {
 	return s
 }
 
+// start does to the log what a node does whose snapshot is whole.
+func (s *stores) start(snapIndex, snapTerm uint64) error {
+	stale, err := s.verifyLog(snapIndex, snapTerm)
+	if stale {
+		return s.dropStale(snapIndex)
+	}
+	return err
+}
+
 // again closes the database as a crash would leave it, and opens it anew.
 func (s *stores) again(t *testing.T) *stores {
 	t.Helper()
@@ -295,7 +304,7 @@ func TestFieldWithADamagedNameIsDamage(t *testing.T) {
 	change(t, s.path, "logs", func(b *bbolt.Bucket) error {
 		return b.Put(logKey(2), bytes.Replace(b.Get(logKey(2)), []byte("Term"), []byte("Tesm"), 1))
 	})
-	if err := openStores(t, s.path).verifyLog(0, 0); !isKnown(err) {
+	if err := openStores(t, s.path).start(0, 0); !isKnown(err) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -351,13 +360,13 @@ func TestDeleteRangeDeletesExactlyThat(t *testing.T) {
 func TestLogThatContradictsTheSnapshotIsDropped(t *testing.T) {
 	s := openStores(t, t.TempDir())
 	s.append(t, 1, 20, 1)
-	if err := s.verifyLog(10, 1); err != nil {
+	if err := s.start(10, 1); err != nil {
 		t.Fatal(err)
 	}
 	if have := s.indexes(t); len(have) != 20 {
 		t.Errorf("a log that fits was cut to %d entries", len(have))
 	}
-	if err := s.verifyLog(10, 2); err != nil {
+	if err := s.start(10, 2); err != nil {
 		t.Fatal(err)
 	}
 	if have := s.indexes(t); len(have) != 0 {
@@ -369,7 +378,7 @@ func TestLogThatContradictsTheSnapshotIsDropped(t *testing.T) {
 func TestLogThatEndsBeforeTheSnapshotIsDropped(t *testing.T) {
 	s := openStores(t, t.TempDir())
 	s.append(t, 1, 9, 1)
-	if err := s.verifyLog(10, 2); err != nil {
+	if err := s.start(10, 2); err != nil {
 		t.Fatal(err)
 	}
 	if have := s.indexes(t); len(have) != 0 {
@@ -383,7 +392,7 @@ func TestDamageBelowTheSnapshotIsMetAtTheStart(t *testing.T) {
 	s.append(t, 1, 20, 1)
 	_ = s.faults.Close()
 	flip(t, s.path, "logs", logKey(3), 200)
-	if err := openStores(t, s.path).verifyLog(10, 1); !isKnown(err) {
+	if err := openStores(t, s.path).start(10, 1); !isKnown(err) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -392,11 +401,11 @@ func TestDamageBelowTheSnapshotIsMetAtTheStart(t *testing.T) {
 func TestLogThatBeginsTooLateIsDamage(t *testing.T) {
 	s := openStores(t, t.TempDir())
 	s.append(t, 12, 20, 1)
-	if err := s.verifyLog(11, 1); err != nil {
+	if err := s.start(11, 1); err != nil {
 		t.Errorf("it continues the snapshot: %v", err)
 	}
 	for _, snapshot := range []uint64{0, 10} {
-		if err := s.verifyLog(snapshot, 1); !isDamage(err) {
+		if err := s.start(snapshot, 1); !isDamage(err) {
 			t.Errorf("it begins at 12, the snapshot ends at %d: %v", snapshot, err)
 		}
 	}
@@ -420,11 +429,11 @@ func TestLostBranchIsDroppedInTheEnd(t *testing.T) {
 		killed := make(chan struct{})
 		go func() {
 			defer close(killed)
-			t.Errorf("%d cuts were all: %v", cuts, s.verifyLog(snapshot, 2))
+			t.Errorf("%d cuts were all: %v", cuts, s.start(snapshot, 2))
 		}()
 		<-killed
 		s = s.again(t)
-		if err := s.verifyLog(snapshot, 2); err != nil {
+		if err := s.start(snapshot, 2); err != nil {
 			t.Errorf("killed after %d cuts: %v", cuts, err)
 		}
 		if left, err := s.LastIndex(); left != 0 || err != nil {
@@ -437,10 +446,10 @@ func TestHoleAfterTheSnapshotIsDamage(t *testing.T) {
 	s := openStores(t, t.TempDir())
 	s.append(t, 1, 5, 1)
 	s.append(t, 11, 20, 1)
-	if err := s.verifyLog(10, 1); err != nil {
+	if err := s.start(10, 1); err != nil {
 		t.Errorf("a hole below the snapshot: %v", err)
 	}
-	if err := s.verifyLog(8, 1); !isDamage(err) {
+	if err := s.start(8, 1); !isDamage(err) {
 		t.Errorf("a hole above the snapshot: %v", err)
 	}
 }
