@@ -27,10 +27,10 @@ type snapshotTrigger struct {
 // quiet cluster, whose entries are tiny, would replay millions of them.
 const entryCost = 512
 
-// follows sets how much log comes after a snapshot of this size: about as much, since a restart reads both. Where the
-// table is small, snapshots cost nearly nothing, and a restart need not replay much.
+// follows sets how much log comes after a snapshot of this size: half as much. A restart reads both, and a byte of the
+// log takes it as long as one of the snapshot, which is written in a fifth of that time.
 func (t *snapshotTrigger) follows(snapshot int64) {
-	t.limit.Store(min(max(snapshot, t.least), snapshotBytesMost*t.least))
+	t.limit.Store(min(max(snapshot/2, t.least), snapshotBytesMost*t.least))
 }
 
 func (t *snapshotTrigger) grow(bytes int) {
