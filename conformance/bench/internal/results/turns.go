@@ -47,18 +47,22 @@ func (t *Turns) Take(rounds int, theirs func() (Sample, error), ours ...func() (
 	return nil
 }
 
-// Quiet leaves out the half of the rounds in which both together were slower. Who does one thing after the other on a
-// disk that others use as well waits for them, and how long is a matter of the minute.
+// disturbed is how slow both sides of a round are, beside those of a good one, if others had the disk.
+const disturbed = 0.7
+
+// Quiet leaves out the rounds that were disturbed. Who does one thing after the other on a disk that others use as well
+// waits for them, and how long is a matter of the minute. A round is good if three quarters were slower.
 func (t *Turns) Quiet() *Turns {
-	quiet, speed := &Turns{}, func(t turn) float64 { return t.ours.PerSecond * t.theirs.PerSecond }
+	quiet, speed := &Turns{}, func(t turn) float64 { return math.Sqrt(t.ours.PerSecond * t.theirs.PerSecond) }
 	for _, turns := range t.of {
 		best := slices.SortedFunc(slices.Values(turns), func(a, b turn) int { return cmp.Compare(speed(b), speed(a)) })
-		quiet.of = append(quiet.of, best[:(len(best)+1)/2])
+		good := speed(best[len(best)/4])
+		quiet.of = append(quiet.of, slices.DeleteFunc(best, func(t turn) bool { return speed(t) < disturbed*good }))
 	}
 	return quiet
 }
 
-// Compared is what came of two sides: the medians of each, and of their ratio.
+// Compared is what came of two sides: the medians of each, and the middle of their ratios.
 type Compared struct {
 	Ours, Theirs, Ratio float64
 	Chance              float64 // how far the ratio may be from that of endless rounds, as a part of it; 0: unknown
@@ -81,10 +85,22 @@ func (t *Turns) compare(i int, by func(Sample) float64) Compared {
 		our, their := by(turn.ours), by(turn.theirs)
 		ours, theirs, ratios = append(ours, our), append(theirs, their), append(ratios, our/their)
 	}
-	return Compared{Median(ours...), Median(theirs...), Median(ratios...), chance(ratios)}
+	return Compared{Median(ours...), Median(theirs...), middle(ratios), chance(ratios)}
 }
 
-// chance is two standard errors of the median.
+// middle is the median of the geometric means of all pairs (Hodges and Lehmann). Like the median it does not follow a
+// few rounds that went wrong, and it needs two thirds of the rounds to be as sure.
+func middle(ratios []float64) float64 {
+	var means []float64
+	for i, a := range ratios {
+		for _, b := range ratios[i:] {
+			means = append(means, math.Sqrt(a*b))
+		}
+	}
+	return Median(means...)
+}
+
+// chance is two standard errors of the middle.
 func chance(ratios []float64) float64 {
 	n := float64(len(ratios))
 	if n < 3 {
@@ -99,8 +115,8 @@ func chance(ratios []float64) float64 {
 		sum, squares = sum+l, squares+l*l
 	}
 	deviation := math.Sqrt(max(0, squares-sum*sum/n) / (n - 1))
-	const ofMedian = 1.25 // times that of the mean
-	return 2 * ofMedian * deviation / math.Sqrt(n)
+	const ofMiddle = 1.03 // times that of the mean
+	return 2 * ofMiddle * deviation / math.Sqrt(n)
 }
 
 // InTurns compares the rates of two.

@@ -21,7 +21,18 @@ func TestTurnsTakeTheMachineOut(t *testing.T) {
 	}
 }
 
-// Rounds in which something else had the disk are left out, and where ratios lie far apart their median is unsure.
+func TestMiddleDoesNotFollowOneRound(t *testing.T) {
+	for _, wrong := range []float64{0, 1000} {
+		if got := middle([]float64{0.9, 1, wrong, 1, 1.1}); got < 0.9 || got > 1.1 {
+			t.Errorf("beside a round of %v: %v", wrong, got)
+		}
+	}
+	if got := middle([]float64{0.5, 2}); got != 1 {
+		t.Errorf("half and twice as much: %v", got)
+	}
+}
+
+// Rounds in which something else had the disk are left out, and where ratios lie far apart their middle is unsure.
 func TestQuietTurns(t *testing.T) {
 	quiet := turn{Sample{PerSecond: 100}, Sample{PerSecond: 100}}
 	busy := turn{Sample{PerSecond: 90}, Sample{PerSecond: 30}}
@@ -30,7 +41,7 @@ func TestQuietTurns(t *testing.T) {
 		t.Errorf("quiet rounds: %+v", c)
 	}
 	if c := turns.Rates(0); c.Chance < 0.3 {
-		t.Errorf("ratios of 1 and 3, and the median is sure: %+v", c)
+		t.Errorf("ratios of 1 and 3, and the middle is sure: %+v", c)
 	}
 	if c := (&Turns{of: [][]turn{{busy}}}).Rates(0); c.Ratio != 3 || c.Chance != 0 {
 		t.Errorf("of a single round nobody knows: %+v", c)

@@ -92,7 +92,7 @@ func manySessions() Scenario {
 	return Scenario{Name: "sessions", About: "ten thousand connected sessions",
 		Targets: []Target{
 			{Row: 8, What: whatSessions, Text: ">= 0.5", Unit: "x", Least: 0.5,
-				Command: generator.Command("sessions", "--clients", clients, "--ttl", "2m", "--duration", "8s")},
+				Command: generator.Command("sessions", "--clients", clients, "--ttl", "2m", "--duration", "12s")},
 			{Row: 8, What: whatIdle, Text: "<= 10 % of a core", Unit: "%", Most: idleOfOneCore,
 				Command: generator.Command("sessions", "--idle", "--clients", clients, "--duration", "30s")},
 		},
@@ -123,33 +123,28 @@ func manySessions() Scenario {
 				return err
 			}
 			var p50 []float64
-			c, err := results.InTurns(3, func() (float64, error) {
-				r, err := s.load(ctx, g, s.time(6*time.Second), s.time(8*time.Second), busy...)
+			// A collection of garbage takes a second here, and comes every few: a round must be long enough for several.
+			c, err := results.InTurns(4, func() (float64, error) {
+				r, err := s.load(ctx, g, s.time(5*time.Second), s.time(12*time.Second), busy...)
 				if err != nil {
 					return 0, err
 				}
 				p50 = append(p50, r.Acquire.P50/1000)
 				return r.OperationsPerSecond, nil
 			}, func() (float64, error) {
-				r, err := echo.Measure(ctx, bare.Connect, s.count(connected), true, s.time(2*time.Second), s.time(4*time.Second))
+				r, err := echo.Measure(ctx, bare.Connect, s.count(connected), true, s.time(2*time.Second), s.time(7*time.Second))
 				return r.PerSecond, err
 			})
 			if err != nil {
 				return err
 			}
-			committed, err := results.InTurns(1, func() (float64, error) {
-				r, err := raft.Callers(ctx, s.count(connected), 1, s.time(4*time.Second), s.time(4*time.Second))
-				return r.PerSecond, err
-			}, func() (float64, error) {
-				r, err := echo.Measure(ctx, bare.Connect, s.count(connected), true, s.time(2*time.Second), s.time(4*time.Second))
-				return r.PerSecond, err
-			})
+			committed, err := raft.Callers(ctx, s.count(connected), 1, s.time(4*time.Second), s.time(4*time.Second))
 			if err != nil {
 				return err
 			}
 			echo.Stop()
 			raft.Stop()
-			s.limit(whatSessions, committed.Ratio, "%s, with as many connections", bareCallers)
+			s.limit(whatSessions, committed.PerSecond/c.Theirs, "%s, with as many connections", bareCallers)
 			s.figure("empty echo, 10 K connections, "+bare.Connect.About(), c.Theirs, "calls/s")
 			s.ratio(whatSessions, c, "%s/s / %s/s; acquire P50 %s ms%s", results.Number(c.Ours), results.Number(c.Theirs),
 				results.Number(results.Median(p50...)), note)

@@ -3,6 +3,7 @@ package scenario
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -16,7 +17,22 @@ const (
 	whatOrder = "grants whose order was that of the queue"
 )
 
-var hotClients = []int{2, 16, 64, 1000}
+// The speed of a shared machine changes within a second, so rounds are short and many. A crowd needs seconds to come
+// together, and has rounds of its own.
+const (
+	crowd      = 1000
+	shortRound = 300 * time.Millisecond
+	crowdRound = time.Second
+)
+
+var fewClients = []int{2, 16, 64}
+
+func roundOf(clients int) time.Duration {
+	if clients == crowd {
+		return crowdRound
+	}
+	return shortRound
+}
 
 func whatHot(clients int) string {
 	return fmt.Sprintf("hand-offs / bare serial commits, %d clients", clients)
@@ -31,16 +47,15 @@ func hotLoad(clients int) []string {
 // time adds rounds to those before.
 func serial() Scenario {
 	targets := []Target{{Row: 4, What: whatOne, Text: "<= 1.25", Unit: "x", Most: 1.25,
-		Command: generator.Command("one", "--duration", "1s")}}
-	for _, n := range hotClients {
+		Command: generator.Command("one", "--duration", shortRound.String())}}
+	for _, n := range append(slices.Clone(fewClients), crowd) {
 		targets = append(targets, Target{Row: 5, What: whatHot(n), Text: ">= 0.8", Unit: "x", Least: 0.8,
-			Command: generator.Command(append(hotLoad(n), "--duration", "1s")...)})
+			Command: generator.Command(append(hotLoad(n), "--duration", roundOf(n).String())...)})
 	}
 	targets = append(targets, Target{Row: 5, What: whatOrder, Text: "all: exactly FIFO", Unit: "", Least: 1,
 		Command: "the same; the generator compares each grant with the queue"})
-	var turns results.Turns
+	var taken serialTurns
 	var broken error // once, and there is no figure: it may be that an order was wrong
-	seen := int64(0)
 	return Scenario{Name: "serial", About: "one client, and clients that queue for one lock, and one bare Raft entry, in turns",
 		Quick: true, Again: true, Targets: targets,
 		run: func(ctx context.Context, s *stage) (err error) {
@@ -53,54 +68,77 @@ func serial() Scenario {
 				return err
 			}
 			defer stop()
-			counts, rounds := hotClients, 3
-			if s.Quick {
-				counts, rounds = []int{64}, 4
-			}
-			warmUp, d := s.time(300*time.Millisecond), s.time(time.Second)
-			ours := []func() (results.Sample, error){func() (results.Sample, error) {
-				r, err := s.load(ctx, g, warmUp, d, "one")
-				if err != nil {
-					return results.Sample{}, err
-				}
-				return results.Sample{PerSecond: r.OperationsPerSecond, P50: r.Acquire.P50 / 1000}, nil
-			}}
-			for _, n := range counts {
-				ours = append(ours, func() (results.Sample, error) {
-					queueing := time.Duration(n) * time.Millisecond // until all stand in the queue
-					r, err := s.load(ctx, g, warmUp+queueing, d, hotLoad(n)...)
-					if err != nil {
-						return results.Sample{}, err
-					}
-					seen += r.Checks.FIFOGrants
-					return results.Sample{PerSecond: r.Hot.HandoffsPerSecond, P50: r.Acquire.P50 / 1000}, nil
-				})
-			}
-			err = turns.Take(rounds, func() (results.Sample, error) {
-				r, err := raft.Measure(ctx, entryBytes, d)
-				return results.Sample{PerSecond: r.PerSecond, P50: r.P50MS}, err
-			}, ours...)
-			if err != nil {
+			if err := taken.more(ctx, s, g, raft); err != nil {
 				return err
 			}
-			s.judgeSerial(turns.Quiet(), counts)
-			s.got(whatOrder, float64(seen), "") // a violation is an error of load
+			taken.judge(s)
 			return nil
 		}}
 }
 
-func (s *stage) judgeSerial(turns *results.Turns, counts []int) {
-	one := turns.Times(0)
+// serialTurns is the rounds of rows 4 and 5 so far.
+type serialTurns struct {
+	few     results.Turns // one client alone, then fewClients
+	crowd   results.Turns
+	inOrder int64 // grants; one that is not is an error of load
+}
+
+func (t *serialTurns) more(ctx context.Context, s *stage, g *generator.Generator, raft *bare.Raft) error {
+	const warmUp = 100 * time.Millisecond
+	type measure = func() (results.Sample, error)
+	commits := func(d time.Duration) measure {
+		return func() (results.Sample, error) {
+			r, err := raft.Measure(ctx, entryBytes, d)
+			return results.Sample{PerSecond: r.PerSecond, P50: r.P50MS}, err
+		}
+	}
+	handOffs := func(clients int) measure {
+		return func() (results.Sample, error) {
+			queueing := time.Duration(clients) * time.Millisecond // until all stand in the queue
+			r, err := s.load(ctx, g, warmUp+queueing, roundOf(clients), hotLoad(clients)...)
+			if err != nil {
+				return results.Sample{}, err
+			}
+			t.inOrder += r.Checks.FIFOGrants
+			return results.Sample{PerSecond: r.Hot.HandoffsPerSecond, P50: r.Acquire.P50 / 1000}, nil
+		}
+	}
+	few := []measure{func() (results.Sample, error) {
+		r, err := s.load(ctx, g, warmUp, shortRound, "one")
+		if err != nil {
+			return results.Sample{}, err
+		}
+		return results.Sample{PerSecond: r.OperationsPerSecond, P50: r.Acquire.P50 / 1000}, nil
+	}}
+	for _, n := range fewClients {
+		few = append(few, handOffs(n))
+	}
+	if err := t.few.Take(s.count(8), commits(shortRound), few...); err != nil || s.Quick {
+		return err
+	}
+	return t.crowd.Take(s.count(5), commits(crowdRound), handOffs(crowd))
+}
+
+func (t *serialTurns) judge(s *stage) {
+	few := t.few.Quiet()
+	one := few.Times(0)
 	s.ratio(whatOne, one, "%s ms / %s ms", results.Number(one.Ours), results.Number(one.Theirs))
 	bar, limit := results.Line{Name: "Holdfast"}, results.Line{Name: "bare Raft, serial"}
-	for i, n := range counts {
-		c, waited := turns.Rates(i+1), turns.Times(i+1)
+	hot := func(n int, turns *results.Turns, i int) {
+		c, waited := turns.Rates(i), turns.Times(i)
 		s.ratio(whatHot(n), c, "%s/s / %s/s; acquire P50 %s ms", results.Number(c.Ours), results.Number(c.Theirs),
 			results.Number(waited.Ours))
 		label := fmt.Sprintf("%d clients", n)
 		bar.Labels, bar.Y = append(bar.Labels, label), append(bar.Y, c.Ours)
 		limit.Labels, limit.Y = append(limit.Labels, label), append(limit.Y, c.Theirs)
 	}
+	for i, n := range fewClients {
+		hot(n, few, i+1)
+	}
+	if !s.Quick {
+		hot(crowd, t.crowd.Quiet(), 0)
+	}
+	s.got(whatOrder, float64(t.inOrder), "")
 	s.Run.Draw(results.Plot{Name: "hot-lock", Title: "One lock for all: hand-offs per second", Y: "/s", Bars: true,
 		Lines: []results.Line{bar, limit}})
 }
