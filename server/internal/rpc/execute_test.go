@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -50,13 +51,15 @@ func TestShortcutAnswersAsConnect(t *testing.T) {
 		}, 500},
 	} {
 		t.Run(c.what, func(t *testing.T) {
-			f := &follower{submit: c.submit}
-			f.leads.Store(true)
-			short := shortcutOf(f)
 			var answers [2]*httptest.ResponseRecorder
-			for i, handler := range []http.Handler{short, short.connect} {
-				answers[i] = post(t.Context(), handler, c.body, c.header, c.value)
-			}
+			synctest.Test(t, func(t *testing.T) { // no time is up before a call waits
+				f := &follower{submit: c.submit}
+				f.leads.Store(true)
+				short := shortcutOf(f)
+				for i, handler := range []http.Handler{short, short.connect} {
+					answers[i] = post(t.Context(), handler, c.body, c.header, c.value)
+				}
+			})
 			got, want := answers[0], answers[1]
 			if got.Code != c.status || got.Code != want.Code || !bytes.Equal(got.Body.Bytes(), want.Body.Bytes()) ||
 				got.Header().Get("Content-Type") != want.Header().Get("Content-Type") {
