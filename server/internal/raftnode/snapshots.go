@@ -144,7 +144,7 @@ func (n *Node) reload(change func(*raft.ReloadableConfig)) error {
 func (n *Node) SnapshotPause() time.Duration { return n.fsm.pause.load() }
 
 // installWatch notices a follower that is sent the same snapshot again and again, because its log
-// does not fit the leader's. A restart drops such a log (see verifyLog).
+// does not fit the leader's. A restart drops such a log (see Node.load).
 type installWatch struct {
 	index uint64
 	at    time.Time
