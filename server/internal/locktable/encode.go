@@ -308,7 +308,7 @@ func digestOf(c Command) uint64 {
 		d.int(int64(c.Priority))
 		d.uint(uint64(c.OnDeadlock))
 	case *Renew:
-		d = 'n'
+		d.uint('n') // mixed by itself, or its grant could make up for what tells it from a release
 		d.int(int64(c.Grant))
 	}
 	return uint64(d)
