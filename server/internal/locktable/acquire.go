@@ -315,7 +315,9 @@ func (t *Table) queuedIs(r *request) {
 	t.result.Outcome = Queued
 	t.result.Arrival = r.arrival
 	t.sessionIs(r.session)
-	t.result.Position, t.result.Blockers, t.result.BlockersTotal = r.inTheWay()
+	if !t.unheard {
+		t.result.Position, t.result.Blockers, t.result.BlockersTotal = r.inTheWay()
+	}
 }
 
 // tidyPlaces forgets the locks on which a request that is gone stood alone.

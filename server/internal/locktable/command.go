@@ -30,6 +30,10 @@ type Batch struct {
 	Stamp    Millis // cluster time proposed by the leader; a stamp below T leaves T as it is
 	Version  uint32 // semantics version it is applied under
 	Commands []Command
+
+	// Unheard says that no client is answered from the results, as on a follower. Those that are Queued then have
+	// neither position nor blockers, which take a walk through the queue. Nothing else depends on it.
+	Unheard bool
 }
 
 // Command is one change of the state. The types below are all there are, by pointer: an entry has one

@@ -55,6 +55,7 @@ type Table struct {
 	// The batch that is being applied.
 	at        Index
 	budget    int
+	unheard   bool
 	results   []Result // in room that the next batch uses again
 	result    *Result
 	answering *request // the new waiter whose outcome is the result, if it comes in this command
@@ -98,7 +99,7 @@ func newTable(tuning Tuning) *Table {
 func (t *Table) Apply(b Batch) Effects {
 	t.at = Index{Entry: b.Index}
 	t.budget = t.tuning.BatchWork
-	t.events = t.events[:0]
+	t.events, t.unheard = t.events[:0], b.Unheard
 	t.es.touch(t.g.node())
 	t.g.index = b.Index
 	t.rise(b.Stamp, b.Commands)

@@ -3,6 +3,7 @@ package locktable
 import (
 	"bytes"
 	"fmt"
+	"reflect"
 	"testing"
 	"time"
 )
@@ -139,5 +140,28 @@ func TestRestoredTableDropsAnswersAtTheSamePace(t *testing.T) {
 		if restored.Hash() != w.Hash() {
 			t.Fatal("a restored table differs")
 		}
+	}
+}
+
+// HF-10.5 A replica that answers nobody leaves out who is in the way of a waiter, and nothing else.
+func TestUnheardBatchDoesTheSame(t *testing.T) {
+	commands := []Command{&Bootstrap{ClusterID: "c"}, &OpenSession{Namespace: DefaultNamespace, TTL: day}}
+	for _, request := range []uint64{1, 2, 3, 3} { // the last is a retry
+		commands = append(commands, &Acquire{
+			Caller: Caller{Session: 1, Request: request}, Owner: fmt.Sprint(request), Claims: []Claim{{"a/b", X}}, WaitLimit: day,
+		})
+	}
+	leader, follower := New(), New()
+	want := leader.Apply(Batch{Index: 1, Version: 1, Commands: commands})
+	got := follower.Apply(Batch{Index: 1, Version: 1, Commands: commands, Unheard: true})
+	if last := want.Results[len(commands)-1]; last.Position != 2 || len(last.Blockers) != 2 {
+		t.Errorf("who is heard is told %+v", last)
+	}
+	for i := range want.Results {
+		r := &want.Results[i]
+		r.Position, r.Blockers, r.BlockersTotal = 0, nil, 0
+	}
+	if !reflect.DeepEqual(got, want) || follower.Hash() != leader.Hash() {
+		t.Errorf("it did\n%+v, hash %x; want\n%+v, hash %x", got, follower.Hash(), want, leader.Hash())
 	}
 }

@@ -18,7 +18,7 @@ type Applied struct {
 	// Proposal is the number that the proposer gave the entry.
 	Proposal uint64
 	// Commands of the entry; Effects.Results has one result for each. Like those they are good until the
-	// next entry is applied.
+	// next entry is applied. Who is in the way of a waiter is told only if this process proposed the entry.
 	Commands []locktable.Command
 	// Effects of the entry.
 	Effects locktable.Effects
@@ -44,6 +44,7 @@ type fsm struct {
 	table *locktable.Table
 	index uint64 // of the last entry in table
 
+	own      ownProposals
 	applied  waitIndex
 	commands slabs   // of the entry at hand
 	pause    longest // for which a snapshot has kept Apply waiting
@@ -80,7 +81,10 @@ func (f *fsm) apply(index uint64, e Entry) (effects locktable.Effects, err error
 			err = fmt.Errorf("log entry %d cannot be applied: %v\n%s", index, p, debug.Stack())
 		}
 	}()
-	effects = f.table.Apply(locktable.Batch{Index: index, Stamp: e.Stamp, Version: e.Version, Commands: e.Commands})
+	effects = f.table.Apply(locktable.Batch{
+		Index: index, Stamp: e.Stamp, Version: e.Version, Commands: e.Commands,
+		Unheard: !f.own.has(e.Proposal),
+	})
 	f.index = index
 	if index%checkpointEvery == 0 {
 		f.checkpoint(index, f.table.Hash())

@@ -48,6 +48,29 @@ func resolved(err error) *Future {
 	return f
 }
 
+// ownProposals knows the entries that this process has proposed: only of those is anybody told the results.
+type ownProposals struct {
+	mu          sync.Mutex
+	some        bool
+	least, most uint64 // of their numbers, which rise from a random one
+}
+
+func (p *ownProposals) add(number uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.some {
+		p.some, p.least, p.most = true, number, number
+	}
+	p.least, p.most = min(p.least, number), max(p.most, number)
+}
+
+// has may take that of another for one of ours, which costs only time.
+func (p *ownProposals) has(number uint64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.some && p.least <= number && number <= p.most
+}
+
 // Propose puts an entry into the log, after those proposed before it. It does not block. Results
 // come through Observer.Applied, before Err returns.
 func (n *Node) Propose(e Entry) *Future {
@@ -58,6 +81,7 @@ func (n *Node) Propose(e Entry) *Future {
 	if n.raft.State() != raft.Leader {
 		return resolved(ErrNotLeader)
 	}
+	n.fsm.own.add(e.Proposal)
 	f := &Future{entry: frame, deadline: time.Now().Add(n.timing.Propose), done: make(chan struct{})}
 	select {
 	case <-n.stopped:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"path/filepath"
 	"testing"
@@ -255,5 +256,48 @@ func TestWaitAppliedWakesWhenItsIndexIsReached(t *testing.T) {
 	cancel(errDisk)
 	if err := w.wait(ctx, 99, nil); !errors.Is(err, errDisk) {
 		t.Errorf("got %v", err)
+	}
+}
+
+// HF-4.2 Whoever has proposed an entry knows where its waiters stand; the others do not look.
+func TestOnlyItsProposerLooksWhoIsInTheWay(t *testing.T) {
+	members := threeNodes(t, nil)
+	if err := members[0].propose(1); err != nil {
+		t.Fatal(err)
+	}
+	ask := func(owner string) locktable.Command {
+		return &locktable.Acquire{Caller: locktable.Caller{Principal: "p", Session: 1}, Owner: owner,
+			Claims: []locktable.Claim{{Name: "a", Mode: locktable.X}}, WaitLimit: 10_000}
+	}
+	const proposal = 2
+	entry := Entry{Proposal: proposal, Version: SemanticsMax, Commands: []locktable.Command{ask("holder"), ask("waiter")}}
+	if err := members[0].Propose(entry).Err(); err != nil {
+		t.Fatal(err)
+	}
+	for i, blockers := range []int{1, 0, 0} {
+		var applied Applied
+		eventually(t, "it is applied", func() (found bool) {
+			applied, found = members[i].seen.find(proposal)
+			return found
+		})
+		if r := applied.Effects.Results[1]; r.Outcome != locktable.Queued || len(r.Blockers) != blockers {
+			t.Errorf("member %d came to %+v, want a waiter with %d in its way", i, r, blockers)
+		}
+	}
+}
+
+func TestOwnProposalsAreKnownWhereNumbersComeRound(t *testing.T) {
+	var own ownProposals
+	if own.has(0) {
+		t.Error("nothing was proposed, and one is known")
+	}
+	numbers := []uint64{math.MaxUint64 - 1, math.MaxUint64, 0, 1}
+	for i, number := range numbers {
+		own.add(number)
+		for _, earlier := range numbers[:i+1] {
+			if !own.has(earlier) {
+				t.Errorf("after %d, %d is not known", number, earlier)
+			}
+		}
 	}
 }
