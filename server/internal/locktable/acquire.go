@@ -111,12 +111,13 @@ func (t *Table) arrive(s *session, c *Acquire, digest uint64) {
 	}
 	r := &request{
 		arrival: t.at, arrivedAt: t.g.time, session: s, id: c.Request, digest: digest,
-		ownerKey: o.key, named: ownClaims(named), until: t.g.time + c.WaitLimit, priority: c.Priority,
+		ownerKey: o.key, until: t.g.time + c.WaitLimit, priority: c.Priority,
 		lease: c.Lease, maxHold: c.MaxHold, lockDelay: c.LockDelay, onDeadlock: c.OnDeadlock,
 		noReentry: c.NoReentry, metadata: strings.Clone(c.Metadata), space: sp, owner: o,
 	}
 	r.conversion = sp.isPureConversion(o, named)
 	r.setPlaces(claims, at)
+	r.setNamed(named)
 	t.request(r, c.WaitLimit, func() {
 		what.at = sp.findAll(claims)
 		t.grantAtOnce(s, c, &what, digest)
@@ -227,6 +228,16 @@ func (r *request) setPlaces(claims []Claim, at []*lock) {
 		}
 		l.gather()
 		r.places[i] = place{request: r, lock: l, mode: c.Mode}
+	}
+}
+
+// setNamed gives a request its named claims, under the names of the locks where it stands.
+func (r *request) setNamed(named []Claim) {
+	r.named = make([]Claim, 0, len(named))
+	for i := range r.places {
+		if name := r.places[i].lock.name; len(named) > 0 && named[0].Name == name {
+			r.named, named = append(r.named, Claim{name, named[0].Mode}), named[1:]
+		}
 	}
 }
 
