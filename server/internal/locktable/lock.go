@@ -12,7 +12,7 @@ func (t *Table) space(name string) *space {
 		name = strings.Clone(name)
 		t.spacesMade++
 		sp = &space{
-			name: name, number: t.spacesMade, t: t, sorted: newSortedLocks(t.freshMost),
+			name: name, number: t.spacesMade, t: t, sorted: newSortedLocks(&t.locks, t.freshMost),
 		}
 		sp.order.links = func(r *request) *links[*request] { return &r.order }
 		t.spaces[name] = sp

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"iter"
 	"slices"
+	"sort"
 
 	"github.com/tidwall/btree"
 )
@@ -13,19 +14,20 @@ import (
 // Most locks are gone again before anybody lists them, and a place in a tree of a million names
 // costs as much as all the rest of an acquire: the newest locks stand apart in no order.
 type sortedLocks struct {
-	tree  *btree.BTreeG[*lock]
-	last  btree.PathHint // where it was changed last: locks that come or go together mostly have like names
-	fresh []*lock        // nil where one was forgotten
-	most  int            // how many may stand apart
+	locks *slab[lockRef, lock]
+	tree  *btree.BTreeG[lockRef] // numbers take half the room of pointers, and the garbage collector follows none
+	last  btree.PathHint         // where it was changed last: locks that come or go together mostly have like names
+	fresh []*lock                // nil where one was forgotten
+	most  int                    // how many may stand apart
 	holes []uint32
 	hand  int // the next of the fresh ones that gives way to a new one
 }
 
 const freshLocks = 4096
 
-func newSortedLocks(most int) sortedLocks {
-	byName := func(a, b *lock) bool { return a.name < b.name }
-	return sortedLocks{tree: btree.NewBTreeGOptions(byName, btree.Options{NoLocks: true}), most: most}
+func newSortedLocks(locks *slab[lockRef, lock], most int) sortedLocks {
+	byName := func(a, b lockRef) bool { return locks.at(a).name < locks.at(b).name }
+	return sortedLocks{locks: locks, tree: btree.NewBTreeGOptions(byName, btree.Options{NoLocks: true}), most: most}
 }
 
 // sort puts all fresh locks in their places at once, which for many takes a third of the time that one after
@@ -40,7 +42,7 @@ func (s *sortedLocks) sort() {
 	sortFrom(byName, 0)
 	for _, k := range byName {
 		k.lock.fresh = 0
-		s.tree.Load(k.lock)
+		s.tree.Load(k.lock.self)
 	}
 	s.fresh, s.holes, s.most = nil, nil, freshLocks
 }
@@ -89,14 +91,14 @@ func (s *sortedLocks) add(l *lock) {
 	s.hand = (s.hand + 1) % freshLocks
 	old := s.fresh[s.hand]
 	old.fresh = 0
-	s.tree.SetHint(old, &s.last)
+	s.tree.SetHint(old.self, &s.last)
 	s.fresh[s.hand] = l
 	l.fresh = uint32(s.hand + 1)
 }
 
 func (s *sortedLocks) remove(l *lock) {
 	if l.fresh == 0 {
-		s.tree.DeleteHint(l, &s.last)
+		s.tree.DeleteHint(l.self, &s.last)
 		return
 	}
 	s.fresh[l.fresh-1] = nil
@@ -115,7 +117,8 @@ func (s *sortedLocks) from(name, prefix string) iter.Seq[*lock] {
 		}
 		slices.SortFunc(fresh, func(a, b *lock) int { return cmp.Compare(a.name, b.name) })
 		goOn := true
-		s.tree.Ascend(&lock{name: name}, func(l *lock) bool {
+		s.ascend(name, func(n lockRef) bool {
+			l := s.locks.at(n)
 			for goOn && len(fresh) > 0 && fresh[0].name < l.name {
 				goOn = yield(fresh[0])
 				fresh = fresh[1:]
@@ -127,5 +130,16 @@ func (s *sortedLocks) from(name, prefix string) iter.Seq[*lock] {
 			goOn = yield(fresh[0])
 			fresh = fresh[1:]
 		}
+	}
+}
+
+// ascend goes through the tree from a name on. The tree can be asked only for locks that there are.
+func (s *sortedLocks) ascend(name string, visit func(lockRef) bool) {
+	before := sort.Search(s.tree.Len(), func(i int) bool {
+		n, _ := s.tree.GetAt(i)
+		return s.locks.at(n).name >= name
+	})
+	if first, ok := s.tree.GetAt(before); ok {
+		s.tree.Ascend(first, visit)
 	}
 }
