@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// The tables of other tests are too small for anything to be read ahead.
+// The tables of other tests are too small for parents to be read ahead.
 func TestLargeTableAnswersAsOthersDo(t *testing.T) {
-	w := holding(10, aheadFrom)
+	w := holding(10, aheadParents)
 	free, held := []Claim{{"free", X}}, []Claim{{"tenants/0/rows/0", X}}
 	results := w.apply([]Command{
 		&Acquire{Caller: Caller{Session: 99}, Claims: free},
@@ -35,6 +35,28 @@ func TestAllGrantsAreRestored(t *testing.T) {
 		}
 		if got := restored.Status().Grants; got != grants || restored.Hash() != w.Hash() {
 			t.Fatalf("%d of %d grants, hash %x of %x", got, grants, restored.Hash(), w.Hash())
+		}
+	}
+}
+
+// A table that was restored with nothing but a ghost has a lock, and no memory for holds yet.
+func TestLockWithoutHoldsIsReadAhead(t *testing.T) {
+	w, shut := opened(aheadLeast), []Claim{{"shut", X}}
+	w.apply([]Command{
+		&Acquire{Caller: w.caller(1, 0), Claims: shut, LockDelay: 60_000},
+		&CloseSession{Session: 1, Abandon: true},
+	})
+	var err error
+	if w.Table, err = Restore(bytes.NewReader(w.file())); err != nil {
+		t.Fatal(err)
+	}
+	var commands []Command
+	for range aheadLeast {
+		commands = append(commands, &Acquire{Caller: w.caller(2, 0), Claims: shut})
+	}
+	for i, r := range w.apply(commands).Results {
+		if r.Outcome != Held {
+			t.Errorf("command %d came to %v", i, r)
 		}
 	}
 }

@@ -467,3 +467,66 @@ func BenchmarkMassExpiry(b *testing.B) {
 		}
 	}
 }
+
+// BenchmarkApplyQueues is the hand-off as a cluster sees it: 10,000 workers of 50 sessions take turns at 1,000 locks,
+// each acquire with an owner of its own. Several tables take turns, since a node shares its caches with others.
+func BenchmarkApplyQueues(b *testing.B) {
+	const tables = 4
+	var all []*queues
+	for range tables {
+		all = append(all, newQueues(50, 1000, 10))
+	}
+	runtime.GC()
+	b.ReportAllocs()
+	b.ResetTimer()
+	used := cpu()
+	for n := 0; n < b.N; n += batchCommands {
+		all[n/batchCommands%tables].handOff(b)
+	}
+	b.ReportMetric(float64((cpu()-used).Nanoseconds())/float64(b.N), "cpu-ns/op")
+}
+
+// queues is workers that release a lock when they have got it, and queue for it again.
+type queues struct {
+	*world
+	holders []Event // their grants, the oldest first
+}
+
+func newQueues(sessions, locks, each int) *queues {
+	q := &queues{world: opened(sessions)}
+	for turn := range each {
+		var commands []Command
+		for i := range locks {
+			commands = append(commands, q.ask(SessionID((i+turn*7)%sessions+1), fmt.Sprintf("bench-2q7ahs4k/hot-%d", i)))
+		}
+		q.note(q.apply(commands))
+	}
+	return q
+}
+
+func (q *queues) ask(s SessionID, name string) *Acquire {
+	caller := q.caller(s, 400)
+	return &Acquire{Caller: caller, Owner: strconv.FormatUint(caller.Request, 36), Claims: []Claim{{name, X}}, WaitLimit: day}
+}
+
+func (q *queues) note(effects Effects) {
+	for _, e := range effects.Events {
+		if e.Kind == EventGranted || e.Outcome == Granted {
+			q.holders = append(q.holders, e)
+		}
+	}
+}
+
+// handOff applies the releases of as many holders as a batch has, and their next acquires.
+func (q *queues) handOff(b *testing.B) {
+	going, held := q.holders[:batchCommands], len(q.holders)
+	slices.SortFunc(going, func(a, b Event) int { return int(a.Session) - int(b.Session) })
+	commands := make([]Command, 0, 2*batchCommands)
+	for _, e := range going {
+		commands = append(commands, &Release{Caller: q.caller(e.Session, 400), Grant: e.Grant.ID}, q.ask(e.Session, e.Claims[0].Name))
+	}
+	q.holders = q.holders[batchCommands:]
+	if q.note(q.apply(commands)); len(q.holders) != held {
+		b.Fatalf("%d of %d locks are held", len(q.holders), held)
+	}
+}

@@ -51,6 +51,7 @@ type entities struct {
 	era     uint32
 	open    *Snapshot
 	scratch []byte
+	read    uint32 // see ahead.sum
 }
 
 // at gives the entity that a reference stands for.
@@ -206,6 +207,9 @@ func (es *entities) save(n *entityNode) {
 // than so many entities are left.
 func (es *entities) settle(left int) {
 	for es.dirty.len() > left || es.dirty.long() {
+		if es.dirty.taken()%aheadCommands == 0 {
+			es.readAhead()
+		}
 		if r := es.dirty.pop(); r != 0 {
 			es.count(r)
 		}

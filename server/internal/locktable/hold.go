@@ -18,7 +18,9 @@ const stakeBit = 1 << 31
 // soleHolds bounds what is looked through.
 const soleHolds = 16
 
-func (l *lock) stanceHash(o *owner) uint32 { return hashNumbers(uint64(l.self), uint64(o.hash)) }
+func (l *lock) stanceHash(o *owner) uint32 { return stanceHash(l.self, o.hash) }
+
+func stanceHash(l lockRef, owner uint32) uint32 { return hashNumbers(uint64(l), uint64(owner)) }
 
 // stanceRef finds what an owner has on a lock with a crowd; 0 if nothing.
 func (t *Table) stanceRef(l *lock, o *owner) uint32 {

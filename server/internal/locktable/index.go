@@ -43,16 +43,14 @@ func (x *index) find(hash uint32, is func(ref uint32) bool) uint32 {
 	}
 }
 
-// read reads where values with these hashes would be. Its result only keeps the compiler from leaving that out.
-//
-//go:noinline
-func (x *index) read(hashes []uint32) (sum uint32) {
-	for _, hash := range hashes {
-		if slots := x.table(hash).slots; len(slots) > 0 {
-			sum += slots[int(hash)&(len(slots)-1)].ref
-		}
+// read reads where a value with this hash would be, and as far behind as a search mostly goes: see ahead.
+func (x *index) read(hash uint32) uint32 {
+	slots := x.table(hash).slots
+	if len(slots) == 0 {
+		return 0
 	}
-	return sum
+	mask := uint32(len(slots) - 1)
+	return slots[hash&mask].ref + slots[(hash+3)&mask].ref
 }
 
 // add puts in a value that is not there.

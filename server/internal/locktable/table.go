@@ -67,6 +67,7 @@ type Table struct {
 	recent    *session // that a command named last
 	waits     int      // requests in the order
 	cycles    waitgraph.Search[*owner]
+	ahead     ahead
 }
 
 // New makes an empty table.
