@@ -146,14 +146,26 @@ func grantAt(g locktable.GrantInfo, now locktable.Millis) *v1.Grant {
 	return out
 }
 
-func blocker(b locktable.Blocker) *v1.Blocker { return blockers([]locktable.Blocker{b})[0] }
+func blocker(b locktable.Blocker) *v1.Blocker {
+	return new(blockerRoom).show([]locktable.Blocker{b})[0]
+}
 
-func blockers(list []locktable.Blocker) []*v1.Blocker {
+// blockerRoom is the memory for lists of blockers. The zero value is ready.
+type blockerRoom struct {
+	blockers wire.Slab[v1.Blocker]
+	pointers wire.Slab[*v1.Blocker]
+}
+
+func (r *blockerRoom) reset() {
+	r.blockers.Reset()
+	r.pointers.Reset()
+}
+
+func (r *blockerRoom) show(list []locktable.Blocker) []*v1.Blocker {
 	if len(list) == 0 {
 		return nil
 	}
-	backing := make([]v1.Blocker, len(list))
-	out := make([]*v1.Blocker, len(list))
+	backing, out := r.blockers.Cut(len(list), 0), r.pointers.Cut(len(list), 0)
 	for i := range list {
 		b, o := &list[i], &backing[i]
 		o.Name, o.Mode, o.Kind = b.Name, modes[b.Mode], blockerKinds[b.Kind]
@@ -198,6 +210,7 @@ type resultRoom struct {
 	left     int // results that are still to be made
 	acquires wire.Slab[acquireResult]
 	releases wire.Slab[releaseResult]
+	blockers blockerRoom
 }
 
 // acquireResult and releaseResult are a result with what is in it.
@@ -222,12 +235,13 @@ func (a *answer) setStamp(s *v1.Stamp) *v1.Stamp {
 }
 
 // acquire gives the result of an acquire, in which withSession names the session that it opened.
-func (a *answer) acquire(out *acquireResult, withSession bool) *v1.OperationResult {
+func (a *answer) acquire(room *resultRoom, withSession bool) *v1.OperationResult {
+	out := room.acquires.One(room.left)
 	r := &out.response
 	r.Outcome = outcomes[a.Outcome]
 	r.Grant = out.grant.show(&a.Grant)
 	r.Position = uint32(a.Position)
-	r.Blockers = blockers(a.Blockers)
+	r.Blockers = room.blockers.show(a.Blockers)
 	r.BlockersTotal = uint32(a.BlockersTotal)
 	r.Cycle = cycle(a.Cycle)
 	r.Ended = endReasons[a.Ended]
@@ -253,7 +267,7 @@ func (a *answer) convert() *v1.ConvertResponse {
 		Outcome:       outcomes[a.Outcome],
 		Grant:         grant(a.Grant),
 		Position:      uint32(a.Position),
-		Blockers:      blockers(a.Blockers),
+		Blockers:      new(blockerRoom).show(a.Blockers),
 		BlockersTotal: uint32(a.BlockersTotal),
 		Cycle:         cycle(a.Cycle),
 		Ended:         endReasons[a.Ended],
@@ -290,7 +304,7 @@ func (a *answer) operation(command locktable.Command, room *resultRoom) *v1.Oper
 	}
 	switch c := command.(type) {
 	case *locktable.Acquire:
-		return a.acquire(room.acquires.One(room.left), c.Session == 0)
+		return a.acquire(room, c.Session == 0)
 	case *locktable.Release:
 		return a.release(room.releases.One(room.left))
 	case *locktable.Convert:

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"sync"
 
 	"connectrpc.com/connect"
 
@@ -29,7 +30,9 @@ func (s sessionService) Events(
 		open:  func(ctx context.Context) error { return s.sendState(ctx, id, subscription, stream, true) },
 		alive: func() error { return s.sendState(ctx, id, subscription, stream, false) },
 		item: func(item *watch.Item) (last bool, err error) {
-			return item.Event.Kind == locktable.EventSessionEnded, stream.Send(sessionEvent(item))
+			room := eventRooms.Get().(*eventRoom)
+			defer eventRooms.Put(room)
+			return item.Event.Kind == locktable.EventSessionEnded, stream.Send(room.show(item))
 		},
 	})
 }
@@ -59,20 +62,25 @@ func (s sessionService) sendState(
 	return stream.Send(state)
 }
 
-// sessionEvent shows an event of a session.
-func sessionEvent(item *watch.Item) *v1.EventsResponse {
-	e := &item.Event
-	out := &v1.EventsResponse{
-		RequestId: e.Request,
-		Outcome:   outcomes[e.Outcome],
-		Grant:     grant(e.Grant),
-		Ended:     endReasons[e.Ended],
-		Cycle:     cycle(e.Cycle),
-		Detail:    e.Detail,
-		Stamp:     stamp(e.At, item.Time),
-		Cursor:    item.Cursor(),
-		Cluster:   historyRef(item.History),
-	}
+// eventRoom is the message of an event with what is in it. Each hand-off has one, until it is written.
+type eventRoom struct {
+	event   v1.EventsResponse
+	grant   grantRoom
+	stamp   v1.Stamp
+	cluster v1.ClusterRef
+}
+
+var eventRooms = sync.Pool{New: func() any { return new(eventRoom) }}
+
+// show shows an event of a session, in place of the last one.
+func (r *eventRoom) show(item *watch.Item) *v1.EventsResponse {
+	*r = eventRoom{}
+	e, out := &item.Event, &r.event
+	r.stamp.Index, r.stamp.Offset, r.stamp.TimeMs = e.At.Entry, e.At.Offset, item.Time
+	r.cluster.ClusterId, r.cluster.Epoch = item.History.ClusterID, item.History.Epoch
+	out.RequestId, out.Outcome, out.Grant = e.Request, outcomes[e.Outcome], r.grant.show(&e.Grant)
+	out.Ended, out.Cycle, out.Detail = endReasons[e.Ended], cycle(e.Cycle), e.Detail
+	out.Stamp, out.Cursor, out.Cluster = &r.stamp, item.Cursor(), &r.cluster
 	switch e.Kind {
 	case locktable.EventOutcome:
 		out.Kind = v1.SessionEventKind_SESSION_EVENT_KIND_OUTCOME

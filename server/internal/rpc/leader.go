@@ -27,6 +27,7 @@ func (r *callRoom) reset() {
 	r.commands.releases.Reset()
 	r.results.acquires.Reset()
 	r.results.releases.Reset()
+	r.results.blockers.reset()
 }
 
 // commandsOf gives the commands of a call.

@@ -31,19 +31,20 @@ type History struct {
 
 const (
 	cursorVersion  = 1
+	cursorUsual    = 64  // bytes, at most
 	clusterIDBytes = 128 // at most, in a cursor that is worth reading
 )
 
 // cursor writes a place for clients to give back. To them it is opaque; inside are a version, the
 // epoch, the place, and the cluster id.
 func (h History) cursor(p place) string {
-	b := make([]byte, 0, 32+len(h.ClusterID))
+	b := make([]byte, 0, cursorUsual) // on the stack, as the text is
 	b = append(b, cursorVersion)
 	b = binary.AppendUvarint(b, uint64(h.Epoch))
 	b = binary.AppendUvarint(b, p.index)
 	b = binary.AppendUvarint(b, uint64(p.seq))
 	b = append(b, h.ClusterID...)
-	return base64.RawURLEncoding.EncodeToString(b)
+	return string(base64.RawURLEncoding.AppendEncode(make([]byte, 0, 2*cursorUsual), b))
 }
 
 // parseCursor reads what cursor wrote.

@@ -2,7 +2,9 @@ package watch
 
 import (
 	"context"
+	"slices"
 	"sort"
+	"sync"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
@@ -28,6 +30,20 @@ type Subscription struct {
 	closed bool
 	asleep bool
 	alarm  chan struct{}
+	given  *[]Item // by the last Next
+}
+
+// rooms are for the items that Next gives. A subscription that sleeps has none: there are thousands.
+var rooms = sync.Pool{New: func() any { return new([]Item) }}
+
+// room gives memory for so many items, which lasts until the next read.
+func (s *Subscription) room(items int) []Item {
+	if items == 0 {
+		return nil
+	}
+	s.given = rooms.Get().(*[]Item)
+	*s.given = slices.Grow((*s.given)[:0], items)
+	return *s.given
 }
 
 // Session subscribes to what happens to a session: final outcomes of its waits, grants that ended
@@ -72,9 +88,9 @@ func (h *Hub) gone() error {
 	return nil
 }
 
-// Next waits for events and returns at least one, in order. Its error is ErrCompacted if events
-// were lost because the reader was too slow or the node was given a snapshot, ErrClosed, or the
-// cause of ctx.
+// Next waits for events and returns at least one, in order; the list is good until the next call. Its
+// error is ErrCompacted if events were lost because the reader was too slow or the node was given a
+// snapshot, ErrClosed, or the cause of ctx.
 func (s *Subscription) Next(ctx context.Context) ([]Item, error) {
 	return s.NextUntil(ctx, context.Background(), nil)
 }
@@ -126,6 +142,10 @@ func (s *Subscription) Close() {
 
 // read takes what there is, or goes to sleep if it is not catching up.
 func (s *Subscription) read() ([]Item, error) {
+	if s.given != nil {
+		rooms.Put(s.given)
+		s.given = nil
+	}
 	h := s.hub
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -141,7 +161,7 @@ func (s *Subscription) read() ([]Item, error) {
 	}
 	numbers := s.unread()
 	now := numbers[:min(len(numbers), itemsMax)]
-	items := make([]Item, 0, len(now))
+	items := s.room(len(now))
 	for _, n := range now {
 		items = s.take(items, n)
 	}
