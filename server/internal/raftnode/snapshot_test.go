@@ -548,3 +548,18 @@ func TestTwoSnapshotsOfOnePlaceStandApart(t *testing.T) {
 		t.Errorf("20 snapshots have %d names", len(ids))
 	}
 }
+
+// A restart reads the log that follows the snapshot: there is half as much of it, within bounds.
+func TestSnapshotIsDueAfterHalfItsSizeInLog(t *testing.T) {
+	const least = 1 << 20
+	for snapshot, log := range map[int64]int{0: least, 6 * least: 3 * least, 100 * least: snapshotBytesMost * least} {
+		trigger := snapshotTrigger{least: least, due: make(chan struct{}, 1)}
+		trigger.follows(snapshot)
+		if trigger.grow(log - entryCost - 1); len(trigger.due) > 0 {
+			t.Errorf("after %d bytes the next is due before %d of log", snapshot, log)
+		}
+		if trigger.grow(0); len(trigger.due) == 0 {
+			t.Errorf("after %d bytes the next is not due with %d of log", snapshot, log)
+		}
+	}
+}
