@@ -194,6 +194,7 @@ func (s *session) sender() {
 
 // takeLocked takes the next batch and gives ids to those that have none.
 func (s *session) takeLocked(b *batch) {
+	readAhead(s.fresh[:min(len(s.fresh), windowIDs)])
 	s.again = b.fill(s.again, func(*op) bool { return true })
 	s.fresh = b.fill(s.fresh, s.numberLocked)
 	b.session, b.acked = s.id, s.ackedLocked()
@@ -323,6 +324,7 @@ func (s *session) settleLocked(batch []*op, answer *v1.ExecuteResponse, at timin
 	s.anchorLocked(at, stamp, answer.GetDeadlines())
 	s.failures = 0
 	s.awake = slices.Grow(s.awake, len(batch))
+	readAhead(batch)
 	for i, o := range batch {
 		r := answer.GetResults()[i]
 		o.away--
