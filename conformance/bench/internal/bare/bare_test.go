@@ -1,6 +1,7 @@
 package bare
 
 import (
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -54,5 +55,36 @@ func TestFsync(t *testing.T) {
 	r, err := Fsync(t.Context(), t.TempDir(), 20*time.Millisecond)
 	if err != nil || r.PerSecond == 0 || r.P50MS == 0 {
 		t.Errorf("%+v, %v", r, err)
+	}
+}
+
+// A lock goes round among its callers, one of them at a time: a single node, and callers of two clients.
+func TestHandOffsGoRound(t *testing.T) {
+	address, transport := raft.NewInmemTransport("")
+	config, store, snapshots := raftConfig(string(address)), raft.NewInmemStore(), raft.NewInmemSnapshotStore()
+	alone := raft.Configuration{Servers: []raft.Server{{ID: config.LocalID, Address: address}}}
+	if err := raft.BootstrapCluster(config, store, store, snapshots, transport, alone); err != nil {
+		t.Fatal(err)
+	}
+	node, err := raft.NewRaft(config, nothing{}, store, store, snapshots, transport)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer node.Shutdown()
+	<-node.LeaderCh()
+	server := httptest.NewServer(newPath(node).handler())
+	defer server.Close()
+
+	const clients, callers, locks = 2, 3, 1
+	before := node.LastIndex()
+	r, err := newCrowds(server.URL, clients, callers).handOffs(t.Context(), locks, 0, time.Second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.Rounds <= clients*callers {
+		t.Errorf("%d hand-offs: the lock has not come round", r.Rounds)
+	}
+	if entries := int64(node.LastIndex() - before); r.Rounds > entries {
+		t.Errorf("%d hand-offs in %d entries: somebody did not wait for the release before", r.Rounds, entries)
 	}
 }

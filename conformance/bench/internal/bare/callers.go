@@ -17,11 +17,18 @@ import (
 // batchesAtOnce is how many batches of a client are on their way at a time, as in the SDKs.
 const batchesAtOnce = 2
 
-// caller asks for one operation at a time: an acquire, a release, and so on.
+// caller asks for one operation at a time.
 type caller struct {
-	operations [2]*v1.Operation
-	asked      int
-	answered   chan error
+	operation, other *v1.Operation // they take turns, if there are two
+	answered         chan error    // nil: nobody waits for that
+}
+
+func (c *caller) next() *v1.Operation {
+	o := c.operation
+	if c.other != nil {
+		c.operation, c.other = c.other, o
+	}
+	return o
 }
 
 // crowd is a client with callers: what they have asked for by the time that a batch may go is in it.
@@ -33,14 +40,18 @@ type crowd struct {
 }
 
 func (c *crowd) ask(ctx context.Context, who *caller) error {
+	c.submit(ctx, who)
+	return <-who.answered
+}
+
+func (c *crowd) submit(ctx context.Context, who *caller) {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.asking = append(c.asking, who)
 	if last := len(c.idle) - 1; last >= 0 && !c.gathering {
 		go c.send(ctx, c.idle[last])
 		c.idle, c.gathering = c.idle[:last], true
 	}
-	c.mu.Unlock()
-	return <-who.answered
 }
 
 // send sends batches until nobody asks.
@@ -59,21 +70,23 @@ func (c *crowd) send(ctx context.Context, on *line) {
 		c.mu.Unlock()
 		request.Operations = request.Operations[:0]
 		for _, who := range batch {
-			request.Operations = append(request.Operations, who.operations[who.asked%2])
-			who.asked++
+			request.Operations = append(request.Operations, who.next())
 		}
 		err := on.execute(ctx, request)
 		c.mu.Lock()
 		c.gathering = true
 		c.mu.Unlock()
 		for _, who := range batch {
-			who.answered <- err
+			if who.answered != nil {
+				who.answered <- err
+			}
 		}
 	}
 }
 
 // crowds are clients with callers.
 type crowds struct {
+	url     string // of the leader
 	all     []crowd
 	callers [][]caller // of each
 }
@@ -83,21 +96,25 @@ func (r *Raft) crowds(ctx context.Context, clients, callers int) (*crowds, error
 	if err != nil {
 		return nil, err
 	}
-	c := &crowds{all: make([]crowd, clients), callers: make([][]caller, clients)}
+	return newCrowds(leader.url, clients, callers), nil
+}
+
+func newCrowds(url string, clients, callers int) *crowds {
+	c := &crowds{url: url, all: make([]crowd, clients), callers: make([][]caller, clients)}
 	for i := range c.all {
 		for range batchesAtOnce {
-			c.all[i].idle = append(c.all[i].idle, &line{address: strings.TrimPrefix(leader.url, "http://")})
+			c.all[i].idle = append(c.all[i].idle, &line{address: strings.TrimPrefix(url, "http://")})
 		}
 		for number := range callers {
 			id := i*callers + number + 1
 			acquire := &v1.AcquireRequest{RequestId: uint64(id), Owner: "a1", Name: fmt.Sprintf("bench/path/%d", id)}
-			c.callers[i] = append(c.callers[i], caller{answered: make(chan error, 1), operations: [2]*v1.Operation{
-				{Operation: &v1.Operation_Acquire{Acquire: acquire}},
-				{Operation: &v1.Operation_Release{Release: &v1.ReleaseRequest{RequestId: uint64(id), GrantId: int64(id)}}},
-			}})
+			c.callers[i] = append(c.callers[i], caller{answered: make(chan error, 1),
+				operation: &v1.Operation{Operation: &v1.Operation_Acquire{Acquire: acquire}},
+				other:     &v1.Operation{Operation: &v1.Operation_Release{Release: &v1.ReleaseRequest{RequestId: uint64(id), GrantId: int64(id)}}},
+			})
 		}
 	}
-	return c, nil
+	return c
 }
 
 func (c *crowds) ask(ctx context.Context, client, number int) error {

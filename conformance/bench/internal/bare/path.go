@@ -20,11 +20,13 @@ type path struct {
 	holdfastv1connect.UnimplementedLockServiceHandler
 	node    *raft.Raft
 	waiting chan *waiting
+	inboxes inboxes
 }
 
 type waiting struct {
-	data []byte
-	done chan error
+	request *v1.ExecuteRequest
+	data    []byte
+	done    chan error
 }
 
 const (
@@ -54,6 +56,9 @@ func (p *path) commit() {
 			}
 		}
 		err := p.node.Apply(data, commitLimit).Error()
+		if err == nil {
+			p.inboxes.tell(all)
+		}
 		for _, w := range all {
 			w.done <- err
 		}
@@ -65,7 +70,7 @@ func (p *path) Execute(_ context.Context, r *v1.ExecuteRequest) (*v1.ExecuteResp
 	if err != nil {
 		return nil, err
 	}
-	w := &waiting{data: data, done: make(chan error, 1)}
+	w := &waiting{request: r, data: data, done: make(chan error, 1)}
 	p.waiting <- w
 	if err := <-w.done; err != nil {
 		return nil, err
@@ -121,6 +126,7 @@ func (r *released) answer() *v1.OperationResult {
 
 func (p *path) handler() http.Handler {
 	mux := http.NewServeMux()
+	mux.Handle(holdfastv1connect.SessionServiceEventsProcedure, &p.inboxes)
 	mux.Handle(holdfastv1connect.NewLockServiceHandler(p,
 		connect.WithCodec(codec.Proto{}), connect.WithCompression("gzip", nil, nil)))
 	return mux
