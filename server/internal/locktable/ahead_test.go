@@ -14,8 +14,11 @@ func TestLargeTableAnswersAsOthersDo(t *testing.T) {
 		&Acquire{Namespace: DefaultNamespace, TTL: day, Claims: free},
 		&Acquire{Caller: w.caller(2, 0), Claims: held},
 		&CloseSession{Session: 3},
+		&Acquire{Caller: w.caller(2, 0), Claims: []Claim{{"tenants/0/rows/free", X}}},
+		&Release{Caller: w.caller((aheadParents-1)%10+1, 0), Grant: aheadParents}, // the latest
+		&Release{Caller: w.caller(1, 0), Grant: 1},                                // another has its place among those
 	}).Results
-	for i, want := range []Outcome{Refused, Granted, Held, Done} {
+	for i, want := range []Outcome{Refused, Granted, Held, Done, Granted, Done, Done} {
 		if results[i].Outcome != want {
 			t.Errorf("command %d came to %v, want %v", i, results[i], want)
 		}

@@ -156,17 +156,21 @@ func freeName(i int) string { return fmt.Sprintf("tenants/%d/rows/free-%d", i*79
 // a round later. Each acquire has an owner of its own, as with an SDK. Several tables take turns, since
 // a node shares its caches with others.
 func BenchmarkApplyCluster(b *testing.B) {
-	const tables = 8
-	var all []*crew
+	amongOthers(b, 8, func() func(*testing.B) { return newCrew(b, 50, 128).batch })
+}
+
+// amongOthers has so many tables take turns, with a batch of operations each.
+func amongOthers(b *testing.B, tables int, table func() (batch func(*testing.B))) {
+	var all []func(*testing.B)
 	for range tables {
-		all = append(all, newCrew(b, 50, 128))
+		all = append(all, table())
 	}
 	runtime.GC()
 	b.ReportAllocs()
 	b.ResetTimer()
 	used := cpu()
 	for n := 0; n < b.N; n += batchCommands {
-		all[n/batchCommands%tables].batch(b)
+		all[n/batchCommands%tables](b)
 	}
 	b.ReportMetric(float64((cpu()-used).Nanoseconds())/float64(b.N), "cpu-ns/op")
 }
@@ -469,21 +473,9 @@ func BenchmarkMassExpiry(b *testing.B) {
 }
 
 // BenchmarkApplyQueues is the hand-off as a cluster sees it: 10,000 workers of 50 sessions take turns at 1,000 locks,
-// each acquire with an owner of its own. Several tables take turns, since a node shares its caches with others.
+// each acquire with an owner of its own.
 func BenchmarkApplyQueues(b *testing.B) {
-	const tables = 4
-	var all []*queues
-	for range tables {
-		all = append(all, newQueues(50, 1000, 10))
-	}
-	runtime.GC()
-	b.ReportAllocs()
-	b.ResetTimer()
-	used := cpu()
-	for n := 0; n < b.N; n += batchCommands {
-		all[n/batchCommands%tables].handOff(b)
-	}
-	b.ReportMetric(float64((cpu()-used).Nanoseconds())/float64(b.N), "cpu-ns/op")
+	amongOthers(b, 4, func() func(*testing.B) { return newQueues(50, 1000, 10).handOff })
 }
 
 // queues is workers that release a lock when they have got it, and queue for it again.

@@ -31,14 +31,14 @@ type History struct {
 
 const (
 	cursorVersion  = 1
-	cursorUsual    = 64  // bytes, at most
+	cursorUsual    = 64  // bytes; a cursor of no more is made on the stack
 	clusterIDBytes = 128 // at most, in a cursor that is worth reading
 )
 
 // cursor writes a place for clients to give back. To them it is opaque; inside are a version, the
 // epoch, the place, and the cluster id.
 func (h History) cursor(p place) string {
-	b := make([]byte, 0, cursorUsual) // on the stack, as the text is
+	b := make([]byte, 0, cursorUsual)
 	b = append(b, cursorVersion)
 	b = binary.AppendUvarint(b, uint64(h.Epoch))
 	b = binary.AppendUvarint(b, p.index)
