@@ -8,6 +8,7 @@ package check
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/conformance/model"
@@ -62,6 +63,22 @@ type Entry struct {
 	Applied time.Duration
 	// Effects are what it did on that replica; nil if nobody looked.
 	Effects *model.Effects
+	// Unheard says that this replica answered nobody, and so did not look who is in the way of a waiter.
+	Unheard bool
+}
+
+// Shows gives as much of effects as the replica of the entry must have seen.
+func (e *Entry) Shows(all model.Effects) model.Effects {
+	if !e.Unheard {
+		return all
+	}
+	all.Results = slices.Clone(all.Results)
+	for i := range all.Results {
+		if r := &all.Results[i]; r.Outcome == "QUEUED" {
+			r.Position, r.Blockers, r.BlockersTotal = 0, nil, 0
+		}
+	}
+	return all
 }
 
 // History is all that was seen.

@@ -81,7 +81,7 @@ func (w *witness) replay() error {
 		w.summary.Commands += len(e.Commands)
 		fx := w.model.Apply(e.Batch)
 		if e.Effects != nil {
-			if d := Differ(*e.Effects, fx); d != "" {
+			if d := Differ(*e.Effects, e.Shows(fx)); d != "" {
 				return fmt.Errorf("entry %d does something else in a replica (-) than in the model (+):\n%s", e.Index, d)
 			}
 		}

@@ -18,10 +18,12 @@ type Applied struct {
 	// Proposal is the number that the proposer gave the entry.
 	Proposal uint64
 	// Commands of the entry; Effects.Results has one result for each. Like those they are good until the
-	// next entry is applied. Who is in the way of a waiter is told only if this process proposed the entry.
+	// next entry is applied.
 	Commands []locktable.Command
 	// Effects of the entry.
 	Effects locktable.Effects
+	// Unheard says that another process proposed it, and results do not say who is in the way of a waiter.
+	Unheard bool
 	// Restored says that the whole state was replaced by a snapshot: what happened in between is
 	// not told. Effects has Index and Time only.
 	Restored bool
@@ -60,12 +62,13 @@ func (f *fsm) Apply(l *raft.Log) any {
 		return f.stop.check(fmt.Errorf("log entry %d: %w", l.Index, err))
 	}
 	failpoint.Reach("before-apply")
-	effects, err := f.apply(l.Index, entry)
+	unheard := !f.own.has(entry.Proposal)
+	effects, err := f.apply(l.Index, entry, unheard)
 	if err != nil {
 		return f.stop.check(err)
 	}
 	failpoint.Reach("after-apply")
-	f.observer.Applied(Applied{Proposal: entry.Proposal, Commands: entry.Commands, Effects: effects})
+	f.observer.Applied(Applied{Proposal: entry.Proposal, Commands: entry.Commands, Effects: effects, Unheard: unheard})
 	failpoint.Reach("after-telling")
 	f.applied.rise(l.Index)
 	f.grown(len(l.Data))
@@ -73,7 +76,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 }
 
 // apply holds the lock of the table. A panic stops the node: its state is half changed.
-func (f *fsm) apply(index uint64, e Entry) (effects locktable.Effects, err error) {
+func (f *fsm) apply(index uint64, e Entry, unheard bool) (effects locktable.Effects, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	defer func() {
@@ -82,8 +85,7 @@ func (f *fsm) apply(index uint64, e Entry) (effects locktable.Effects, err error
 		}
 	}()
 	effects = f.table.Apply(locktable.Batch{
-		Index: index, Stamp: e.Stamp, Version: e.Version, Commands: e.Commands,
-		Unheard: !f.own.has(e.Proposal),
+		Index: index, Stamp: e.Stamp, Version: e.Version, Commands: e.Commands, Unheard: unheard,
 	})
 	f.index = index
 	if index%checkpointEvery == 0 {

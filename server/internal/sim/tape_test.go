@@ -56,7 +56,7 @@ func (t *tape) failLocked(format string, args ...any) {
 // applied is told what a replica did. At equal index all must do the same with the same commands
 // (HF-10.5).
 func (t *tape) applied(host string, a raftnode.Applied) {
-	e := check.Entry{Applied: t.now()}
+	e := check.Entry{Applied: t.now(), Unheard: a.Unheard}
 	e.Index, e.Stamp = a.Effects.Index, a.Effects.Time
 	for _, c := range a.Commands {
 		e.Commands = append(e.Commands, modelcheck.ToModel(c))
@@ -73,8 +73,11 @@ func (t *tape) applied(host string, a raftnode.Applied) {
 	if !reflect.DeepEqual(before.Commands, e.Commands) {
 		t.failLocked("%s has other commands at %d:\n- %+v\n+ %+v", host, e.Index, e.Commands, before.Commands)
 	}
-	if d := check.Differ(fx, *before.Effects); d != "" {
+	if d := check.Differ(before.Shows(fx), e.Shows(*before.Effects)); d != "" {
 		t.failLocked("%s does something else at %d (-) than another replica (+):\n%s", host, e.Index, d)
+	}
+	if !e.Unheard { // the model is compared with the most that was seen
+		before.Effects, before.Unheard = &fx, false
 	}
 }
 
