@@ -143,7 +143,7 @@ func (t *Table) grantAtOnce(s *session, c *Acquire, what *terms, digest uint64) 
 	t.granted(g)
 	t.keep(s, &c.Caller, digest, waitAnswer)
 	t.emit(Event{
-		Kind: EventGranted, Namespace: s.namespace, Session: s.id, Owner: g.owner.key, Request: c.Request,
+		Kind: EventGranted, Namespace: s.namespace, Session: s.id, Owner: g.ownerKey(), Request: c.Request,
 		Claims: t.result.Grant.Claims, Grant: t.result.Grant,
 	})
 }
@@ -157,7 +157,7 @@ func (t *Table) arriveCovered(s *session, c *Acquire, g *grant, digest uint64) {
 		t.reenter(g, c.Lease)
 		t.granted(g)
 		t.emit(Event{
-			Kind: EventGranted, Namespace: s.namespace, Session: s.id, Owner: g.owner.key, Request: c.Request,
+			Kind: EventGranted, Namespace: s.namespace, Session: s.id, Owner: g.ownerKey(), Request: c.Request,
 			Claims: ownClaims(sortClaims(c.Claims)), Grant: t.result.Grant,
 		})
 	}
@@ -186,7 +186,7 @@ func heldBy(g *grant, named []Claim) Result {
 	for _, c := range named[:min(len(named), blockersShown)] {
 		r.Blockers = append(r.Blockers, Blocker{
 			Kind: Holder, Name: c.Name, Mode: g.modeOn(c.Name),
-			Session: g.session().id, Owner: g.owner.key, Grant: g.id,
+			Session: g.session().id, Owner: g.ownerKey(), Grant: g.id,
 		})
 	}
 	return r

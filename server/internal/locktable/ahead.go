@@ -149,7 +149,7 @@ func (t *Table) readGrants() {
 		}
 	}
 	for _, n := range a.grants {
-		a.sum += t.es.grants.at(n).owner.hash
+		a.sum += uint32(t.es.grants.at(n).of.owners.used)
 	}
 	for len(a.holds) > 0 {
 		for _, n := range a.holds {
@@ -163,7 +163,7 @@ func (t *Table) readGrants() {
 				continue
 			}
 			after = append(after, h.next)
-			if o := t.ownerOf(h); o.grants.sole() == 0 {
+			if o := t.ownerOf(h); o.grants.areCounted() {
 				a.stances = append(a.stances, stanceHash(h.lock, o.hash))
 			}
 		}
@@ -185,7 +185,7 @@ func (es *entities) readAhead() {
 		switch kind, place := r.split(); kind {
 		case grantSlab:
 			g := es.grants.at(grantRef(place))
-			es.read += g.dirty + g.refs
+			es.read += g.dirty + uint32(g.refs)
 		case answerSlab:
 			a := es.answers.at(answerRef(place))
 			es.read += a.dirty + uint32(a.kind)

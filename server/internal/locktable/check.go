@@ -2,6 +2,7 @@ package locktable
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
@@ -65,7 +66,7 @@ func (t *Table) checkHash() error {
 
 // checkSessions: what lives has a deadline ahead; kept answers and floor fit (HF-2.3, HF-7.2).
 func (t *Table) checkSessions() error {
-	live, kept, beside := map[string]uint32{}, uint32(0), uint32(0)
+	live, kept, beside, owners := map[string]uint32{}, uint32(0), uint32(0), 0
 	for _, s := range t.sessionsByID() {
 		if s.id > t.g.lastSession {
 			return fmt.Errorf("session %d was never given", s.id)
@@ -81,9 +82,14 @@ func (t *Table) checkSessions() error {
 		}
 		kept += s.kept.size
 		beside += s.byID.beside
-		if err := s.checkOwners(); err != nil {
+		n, err := s.checkOwners()
+		if err != nil {
 			return err
 		}
+		owners += n
+	}
+	if t.owners.used != owners || loneOwner != (owner{grants: soleBit, ownerWaits: &noWaits}) {
+		return fmt.Errorf("%d owners, %d in their slab; that of lone grants is %v", owners, t.owners.used, loneOwner)
 	}
 	if t.es.answers.used != int(kept) || t.answerIndex.len() != int(beside) {
 		return fmt.Errorf("%d answers, %d in their slab; %d in the index, %d counted", kept, t.es.answers.used,
@@ -100,25 +106,46 @@ func (t *Table) checkSessions() error {
 	return nil
 }
 
-// checkOwners: those are known that hold or wait, each with the grants that it has.
-func (s *session) checkOwners() error {
-	grants := map[*owner]owned{}
+// checkOwners: those are known that hold or wait, each with the grants that it has, and as a value only if it must be.
+func (s *session) checkOwners() (values int, err error) {
+	if s.noTerms != (grantTerms{of: s}) {
+		return 0, fmt.Errorf("the terms that the grants of session %d share are %v", s.id, s.noTerms)
+	}
+	grants := map[string]owned{}
 	for g := range s.eachGrant() {
-		o := g.owner
-		grants[o]++
-		if sole := o.grants.sole(); s.knownOwner(o.key) != o || sole != 0 && sole != grantRef(g.place) {
-			return fmt.Errorf("grant %d is not with its owner", g.id)
+		key := g.ownerKey()
+		grants[key]++
+		o, lone := s.findOwner(key, s.ownerHash(key))
+		its := o != nil && o.self == g.owner && (o.grants.areCounted() || o.grants.sole() == grantRef(g.place))
+		if g.of != s || !its && (lone != g || g.owner != 0) {
+			return 0, fmt.Errorf("grant %d is not with its owner", g.id)
 		}
 	}
-	for o := range s.owners.each() {
-		if o.grants.count() != grants[o] {
-			return fmt.Errorf("owner %s has %d grants, %d are counted", who(s.id, o.key), grants[o], o.grants.count())
+	for r := s.waits.first; r != nil; r = r.mine.next {
+		if !r.inOrder() {
+			continue
 		}
-		if o.grants == 0 && len(o.requests) == 0 || s.knownOwner(o.key) != o {
-			return fmt.Errorf("owner %s has nothing and is kept", who(s.id, o.key))
+		grants[r.ownerKey] += 0
+		if o, _ := s.findOwner(r.ownerKey, s.ownerHash(r.ownerKey)); o != r.owner {
+			return 0, fmt.Errorf("the owner of waiter %s is not found", r.arrival)
 		}
 	}
-	return nil
+	if s.owners.used != len(grants) {
+		return 0, fmt.Errorf("session %d has %d owners, %d are kept", s.id, len(grants), s.owners.used)
+	}
+	for _, key := range slices.Sorted(maps.Keys(grants)) {
+		o, _ := s.findOwner(key, s.ownerHash(key))
+		switch {
+		case o == nil:
+			continue
+		case o.grants.count() != grants[key]:
+			return 0, fmt.Errorf("owner %s has %d grants, %d are counted", who(s.id, key), grants[key], o.grants.count())
+		case o.grants.sole() != 0 && len(o.requests) == 0 && isShort(key):
+			return 0, fmt.Errorf("owner %s could be lone", who(s.id, key))
+		}
+		values++
+	}
+	return values, nil
 }
 
 // checkAnswers: kept answers are in order of completion and found by their ids (HF-7.2).
@@ -147,9 +174,6 @@ func (t *Table) checkAnswers(s *session) error {
 // checkGrants: tokens were given, claims are sorted, each hold is what the named claims imply, and
 // nothing lives past its deadline but what is ending (HF-3.3, HF-5.1, HF-6.1).
 func (t *Table) checkGrants() error {
-	if noTerms != (grantTerms{}) {
-		return fmt.Errorf("the terms that grants share are %v", noTerms)
-	}
 	tokens, holds := map[Token]bool{}, 0
 	all, found := t.grantsByID(), t.grantIndex.len()
 	for _, n := range t.latest {
@@ -260,7 +284,10 @@ func (l *lock) check() (stances int, err error) {
 		last = g.id
 		holds++
 		held[h.mode]++
-		o := g.owner
+		o := l.space.t.ownerOf(h)
+		if o == &loneOwner {
+			o = &owner{session: g.of, key: g.ownerKey(), grants: soleBit | owned(g.place)}
+		}
 		counts[o]++
 		shuts[o] = shuts[o].Join(h.mode)
 		if g.ending == NotEnded {
@@ -309,7 +336,7 @@ func (l *lock) check() (stances int, err error) {
 		return 0, fmt.Errorf("counts: held %v, owners %v, waiting %v, queued %d", l.held, l.owners, l.waiting, l.queued)
 	}
 	for o := range shuts {
-		if o.grants.sole() == 0 {
+		if o.grants.areCounted() {
 			stances++
 		}
 	}

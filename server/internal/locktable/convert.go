@@ -60,7 +60,7 @@ func (t *Table) lower(s *session, c *Convert, g *grant, to Claim, same bool, dig
 	if !same {
 		t.setClaim(g, to)
 		t.emit(Event{
-			Kind: EventConverted, Namespace: s.namespace, Session: s.id, Owner: g.owner.key, Request: c.Request,
+			Kind: EventConverted, Namespace: s.namespace, Session: s.id, Owner: g.ownerKey(), Request: c.Request,
 			Claims: []Claim{to}, Grant: t.info(g),
 		})
 	}
@@ -73,11 +73,13 @@ func (t *Table) lower(s *session, c *Convert, g *grant, to Claim, same bool, dig
 
 // arriveConversion judges a conversion that raises a claim.
 func (t *Table) arriveConversion(s *session, c *Convert, g *grant, to Claim, digest uint64) {
+	o := s.owner(g.ownerKey())
+	defer o.leave()
 	r := &request{
 		arrival: t.at, arrivedAt: t.g.time, session: s, id: c.Request, digest: digest,
-		ownerKey: g.owner.key, named: []Claim{to}, converts: g.id, until: t.g.time + c.WaitLimit,
+		ownerKey: o.key, named: []Claim{to}, converts: g.id, until: t.g.time + c.WaitLimit,
 		priority: c.Priority, conversion: true, onDeadlock: c.OnDeadlock,
-		space: s.space, owner: g.owner, grant: g,
+		space: s.space, owner: o, grant: g,
 	}
 	changed := g.raised(to)
 	r.setPlaces(changed, s.space.findAll(changed))
@@ -86,7 +88,7 @@ func (t *Table) arriveConversion(s *session, c *Convert, g *grant, to Claim, dig
 		t.granted(g)
 		t.keep(s, &c.Caller, digest, waitAnswer)
 		t.emit(Event{
-			Kind: EventConverted, Namespace: s.namespace, Session: s.id, Owner: g.owner.key, Request: c.Request,
+			Kind: EventConverted, Namespace: s.namespace, Session: s.id, Owner: g.ownerKey(), Request: c.Request,
 			Claims: []Claim{to}, Grant: t.info(g),
 		})
 	})

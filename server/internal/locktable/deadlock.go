@@ -96,7 +96,7 @@ func (o *owner) isWaitedFor() bool {
 		if looks--; looks < 0 {
 			return true
 		}
-		if g.owner != o {
+		if g.owner != o.self {
 			continue
 		}
 		for h := range g.eachHold() {
@@ -264,7 +264,7 @@ func (t *Table) releaseOwner(o *owner) {
 		t.conclude(r)
 	}
 	for g := range o.session.eachGrant() {
-		if g.owner == o && !g.isEnding() {
+		if g.hasOwner(o.key) && !g.isEnding() {
 			t.condemn(g, VictimReleased, "")
 		}
 	}

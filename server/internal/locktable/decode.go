@@ -129,16 +129,18 @@ func (a *answer) decode(d *decoder) SessionID {
 // its record.
 type loadedGrant struct {
 	*grant
-	of    *session
+	terms grantTerms
 	owner string
 	named []Claim
 }
 
 func (g *loadedGrant) decode(d *decoder) SessionID {
 	g.id = GrantID(d.int())
+	terms := &g.terms
+	*terms = grantTerms{}
 	if token := Token(d.int()); token != Token(g.id) {
 		d.bad = d.bad || token == 0
-		g.own().newToken = token
+		terms.newToken = token
 	}
 	of := SessionID(d.uint())
 	g.owner = d.part()
@@ -147,7 +149,6 @@ func (g *loadedGrant) decode(d *decoder) SessionID {
 		g.named = append(g.named, Claim{d.part(), d.mode()})
 	}
 	g.depth = uint32(d.uint())
-	terms := grantTerms{newToken: g.newToken}
 	terms.lease = d.int()
 	terms.leaseEnd = d.int()
 	terms.maxHold = d.int()
@@ -157,9 +158,6 @@ func (g *loadedGrant) decode(d *decoder) SessionID {
 	g.ending = EndReason(d.uint())
 	g.ended = EndReason(d.uint())
 	terms.detail = d.text()
-	if terms != noTerms {
-		*g.own() = terms
-	}
 	return of
 }
 

@@ -38,7 +38,7 @@ func (l *lock) print(b *strings.Builder) {
 	var held, ghosts, queue []string
 	for h := range l.eachHold() {
 		g := l.space.t.grantOf(h)
-		line := fmt.Sprintf("%s %s #%d", who(g.session().id, g.owner.key), h.mode, g.id)
+		line := fmt.Sprintf("%s %s #%d", who(g.session().id, g.ownerKey()), h.mode, g.id)
 		if g.depth > 1 {
 			line += fmt.Sprintf(" x%d", g.depth)
 		}
@@ -80,7 +80,7 @@ func (t *Table) Dump() string {
 	for _, g := range t.grantsByID() {
 		why, _ := g.endsBy()
 		fmt.Fprintf(&b, "grant #%d token=%d %s depth=%d claims=%v lease=%d,%d max-hold=%d delay=%d ending=%d\n",
-			g.id, g.token(), who(g.session().id, g.owner.key), g.depth, g.named(nil), g.lease, g.leaseEnd, g.maxHold,
+			g.id, g.token(), who(g.session().id, g.ownerKey()), g.depth, g.named(nil), g.lease, g.leaseEnd, g.maxHold,
 			g.lockDelay, why)
 	}
 	for _, h := range t.ghostsByGrant() {

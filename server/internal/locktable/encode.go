@@ -56,6 +56,14 @@ func (e *encoder) claims(claims []Claim) {
 	}
 }
 
+func (e *encoder) ownerKey(g *grant) {
+	if key, apart := g.keyApart(); apart {
+		e.text(key)
+	} else {
+		e.text(string(g.key.text()))
+	}
+}
+
 // named appends the named claims of a grant; one that has ended has none.
 func (e *encoder) named(g *grant) {
 	if g.holds == 0 {
@@ -152,8 +160,8 @@ func (g *grant) encode(to []byte) []byte {
 	e.kind(recordGrant)
 	e.int(int64(g.id))
 	e.int(int64(g.token()))
-	e.uint(uint64(g.owner.session.id))
-	e.text(g.owner.key)
+	e.uint(uint64(g.of.id))
+	e.ownerKey(g)
 	e.named(g)
 	e.uint(uint64(g.depth))
 	e.int(g.lease)

@@ -70,7 +70,7 @@ func (es *entities) at(r entityRef) entity {
 // newGrant makes room for a grant, which is to be added.
 func (es *entities) newGrant() *grant {
 	n, g := es.grants.take()
-	g.place, g.slab, g.grantTerms = uint32(n), grantSlab, &noTerms
+	g.place, g.slab = uint32(n), grantSlab
 	return g
 }
 

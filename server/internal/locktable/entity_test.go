@@ -13,9 +13,9 @@ import (
 // Every other field must be in the encoding, and so in the state hash and in snapshots.
 var derived = map[string][]string{
 	"globals":     {},
-	"session":     {"space", "owners", "kept", "byID", "lowest", "waiting", "waits", "grants", "timer", "acquiring", "item"},
+	"session":     {"space", "owners", "noTerms", "kept", "byID", "lowest", "waiting", "waits", "grants", "timer", "acquiring", "item"},
 	"answer":      {"grant", "links"},
-	"grant":       {"holds", "refs", "links"},
+	"grant":       {"owner", "holds", "refs", "links"},
 	"grantTerms":  {"convert", "timers"},
 	"request":     {"space", "owner", "grant", "places", "order", "label", "mine", "timer"},
 	"ghost":       {"space", "timer", "item"},
@@ -28,7 +28,7 @@ var derived = map[string][]string{
 func TestHashCoversEveryField(t *testing.T) {
 	for _, e := range []entity{
 		&globals{}, &session{}, &answer{session: &session{}, more: &answerDetails{}},
-		&grant{id: 100, owner: &owner{session: &session{}}, grantTerms: &grantTerms{}}, &request{session: &session{}},
+		&grant{id: 100, grantTerms: &grantTerms{of: &session{}}}, &request{session: &session{}},
 		&ghost{}, &nonce{}, &report{}, &backlogItem{},
 	} {
 		v := reflect.ValueOf(e).Elem()
@@ -152,6 +152,12 @@ func leaves(t *testing.T, v reflect.Value, path string) []leaf {
 			all = append(all, leaves(t, writable(v.Field(i)), path+"."+v.Type().Field(i).Name)...)
 		}
 		return all
+	case reflect.Array:
+		var all []leaf
+		for i := range v.Len() {
+			all = append(all, leaves(t, v.Index(i), fmt.Sprintf("%s[%d]", path, i))...)
+		}
+		return all
 	case reflect.Slice:
 		grow := leaf{path, func() { v.Set(reflect.Append(v, reflect.Zero(v.Type().Elem()))) }}
 		v.Set(reflect.Append(v, reflect.Zero(v.Type().Elem())))
@@ -160,8 +166,6 @@ func leaves(t *testing.T, v reflect.Value, path string) []leaf {
 		switch p := v.Interface().(type) {
 		case *session: // encoded by its id
 			return []leaf{{path, func() { p.id++ }}}
-		case *owner: // encoded by its session and key
-			return []leaf{{path, func() { p.session.id++ }}, {path, func() { p.key += "x" }}}
 		case *answerDetails:
 			return leaves(t, v.Elem(), path)
 		case *grantTerms:

@@ -80,7 +80,7 @@ func (sp *space) covering(o *owner, claims []Claim, at []*lock) *grant {
 		return sp.coveringHold(h, claims)
 	}
 	for h := range least.eachHold() {
-		if sp.t.ownerOf(h) != o {
+		if sp.t.grantOf(h).owner != o.self {
 			continue
 		}
 		if g := sp.coveringHold(h, claims); g != nil {
@@ -120,7 +120,7 @@ func (g *grant) modeOn(name string) Mode {
 	return None
 }
 
-func (g *grant) table() *Table { return g.owner.session.space.t }
+func (g *grant) table() *Table { return g.of.space.t }
 
 // eachHold goes through what a grant holds, by name. A hold may be dropped as it is visited.
 func (g *grant) eachHold() iter.Seq[*hold] {
@@ -164,7 +164,8 @@ type terms struct {
 // newGrant makes a grant (HF-5.1).
 func (t *Table) newGrant(a *terms) *grant {
 	g := t.es.newGrant()
-	g.id, g.owner, g.depth, g.grantedAt = GrantID(t.nextToken()), a.owner, 1, t.g.time
+	g.id, g.depth, g.grantedAt = GrantID(t.nextToken()), 1, t.g.time
+	g.belongTo(a.owner.session, a.owner.key)
 	if a.lease > 0 {
 		g.own().lease, g.own().leaseEnd = a.lease, t.g.time+a.lease
 	}
@@ -177,19 +178,19 @@ func (t *Table) newGrant(a *terms) *grant {
 	if a.metadata != "" {
 		g.own().metadata = strings.Clone(a.metadata)
 	}
-	t.attachGrant(g, a.named, a.expanded, a.at)
+	t.attachGrant(g, a.owner, a.named, a.expanded, a.at)
 	t.es.join(g.node())
 	return g
 }
 
 // attachGrant sets what is derived of a grant that lives, from its named claims and what they come
 // to, and the locks of these.
-func (t *Table) attachGrant(g *grant, named, expanded []Claim, at []*lock) {
+func (t *Table) attachGrant(g *grant, o *owner, named, expanded []Claim, at []*lock) {
 	t.indexGrant(g)
 	t.live++
 	s := g.session()
 	s.grants.push(grantRef(g.place), t.grantLinks)
-	t.ownGrant(g.owner, g, len(expanded))
+	t.ownGrant(o, g, len(expanded))
 	end := &g.holds
 	for i, c := range expanded {
 		claimed := None
@@ -305,9 +306,10 @@ func (t *Table) endShown(g *grant, info GrantInfo, why EndReason, detail string)
 	if g.lockDelay > 0 && why.unclean() {
 		t.leaveGhost(g)
 	}
+	key := g.ownerKey()
 	t.dropHolds(g)
 	t.emit(Event{
-		Kind: EventGrantEnded, Namespace: s.namespace, Session: s.id, Owner: g.owner.key,
+		Kind: EventGrantEnded, Namespace: s.namespace, Session: s.id, Owner: key,
 		Claims: info.Claims, Grant: info, Ended: why, Detail: detail,
 	})
 	t.bury(g)

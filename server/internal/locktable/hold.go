@@ -6,7 +6,13 @@ func (t *Table) holdLinks(n holdRef) *chainLinks[holdRef] { return &t.holds.at(n
 
 func (t *Table) grantOf(h *hold) *grant { return t.es.grants.at(h.grant) }
 
-func (t *Table) ownerOf(h *hold) *owner { return t.grantOf(h).owner }
+// ownerOf gives loneOwner for a hold of a lone grant.
+func (t *Table) ownerOf(h *hold) *owner {
+	if n := t.grantOf(h).owner; n != 0 {
+		return *t.owners.at(n)
+	}
+	return &loneOwner
+}
 
 func (t *Table) lockOf(h *hold) *lock { return t.locks.at(h.lock) }
 
@@ -40,24 +46,25 @@ func (t *Table) stanceRef(l *lock, o *owner) uint32 {
 			return s.owner == o && s.lock == l.self
 		}
 		h := t.holds.at(holdRef(n))
-		return h.lock == l.self && t.ownerOf(h) == o
+		return h.lock == l.self && t.grantOf(h).owner == o.self
 	})
 }
 
 func (t *Table) addStance(l *lock, o *owner, n uint32) {
-	if o.grants.sole() == 0 {
+	if o.grants.areCounted() {
 		t.stances.add(l.stanceHash(o), n)
 	}
 }
 
 func (t *Table) removeStance(l *lock, o *owner, n uint32) {
-	if o.grants.sole() == 0 {
+	if o.grants.areCounted() {
 		t.stances.remove(l.stanceHash(o), n)
 	}
 }
 
 // ownGrant notes that an owner is about to have one more grant, with so many holds.
 func (t *Table) ownGrant(o *owner, g *grant, holds int) {
+	g.owner = o.self
 	if o.grants == 0 && holds <= soleHolds {
 		o.grants = soleBit | owned(g.place)
 		return
@@ -80,8 +87,7 @@ func (t *Table) dropHolds(g *grant) {
 		g.holds = t.holds.at(n).next
 		t.dropHold(n)
 	}
-	g.owner.grants = g.owner.grants.count() - 1
-	g.owner.leave()
+	t.disown(g)
 }
 
 // stanceOf tells how an owner stands here, and how many holds it has.
@@ -91,7 +97,7 @@ func (l *lock) stanceOf(o *owner) (s stance, holds int32) {
 		if l.holds.first == 0 {
 			return stance{}, 0
 		}
-		if h := t.holds.at(l.holds.first); t.ownerOf(h) == o {
+		if h := t.holds.at(l.holds.first); t.grantOf(h).owner == o.self {
 			return h.alone(), 1
 		}
 		return stance{}, 0
@@ -153,7 +159,7 @@ func (l *lock) coverOf(o *owner) Mode {
 func (t *Table) addHold(g *grant, l *lock, mode, named Mode) holdRef {
 	n, h := t.holds.take()
 	h.grant, h.lock, h.named = grantRef(g.place), l.self, named
-	o := g.owner
+	o := *t.owners.at(g.owner)
 	if l.holds.size > 0 {
 		l.gather()
 	}

@@ -12,6 +12,7 @@ type index struct{ tables [indexTables]indexTable }
 
 const indexTables = 256
 
+// indexTable is one of these tables. Where there are never very many values it is an index by itself.
 type indexTable struct {
 	slots []indexSlot // a power of two; a value is at the place its hash says or in the next free one
 	used  int
@@ -25,9 +26,16 @@ type indexSlot struct {
 // table gives the small table for a hash: by its upper bits, as the lower ones say where in it.
 func (x *index) table(hash uint32) *indexTable { return &x.tables[hash>>24] }
 
-// find gives the value with this hash that is the one, 0 if there is none.
 func (x *index) find(hash uint32, is func(ref uint32) bool) uint32 {
-	t := x.table(hash)
+	return x.table(hash).find(hash, is)
+}
+func (x *index) read(hash uint32) uint32       { return x.table(hash).read(hash) }
+func (x *index) add(hash, ref uint32)          { x.table(hash).add(hash, ref) }
+func (x *index) replace(hash, old, ref uint32) { x.table(hash).replace(hash, old, ref) }
+func (x *index) remove(hash, ref uint32)       { x.table(hash).remove(hash, ref) }
+
+// find gives the value with this hash that is the one, 0 if there is none.
+func (t *indexTable) find(hash uint32, is func(ref uint32) bool) uint32 {
 	mask := len(t.slots) - 1
 	if mask < 0 {
 		return 0
@@ -44,8 +52,8 @@ func (x *index) find(hash uint32, is func(ref uint32) bool) uint32 {
 }
 
 // read reads where a value with this hash would be, and as far behind as a search mostly goes: see ahead.
-func (x *index) read(hash uint32) uint32 {
-	slots := x.table(hash).slots
+func (t *indexTable) read(hash uint32) uint32 {
+	slots := t.slots
 	if len(slots) == 0 {
 		return 0
 	}
@@ -54,8 +62,7 @@ func (x *index) read(hash uint32) uint32 {
 }
 
 // add puts in a value that is not there.
-func (x *index) add(hash uint32, ref uint32) {
-	t := x.table(hash)
+func (t *indexTable) add(hash uint32, ref uint32) {
 	if 4*(t.used+1) > 3*len(t.slots) {
 		t.resize(max(2*len(t.slots), 8))
 	}
@@ -84,8 +91,7 @@ func (t *indexTable) put(s indexSlot) {
 }
 
 // replace puts one value in the place of another with the same key.
-func (x *index) replace(hash, old, ref uint32) {
-	t := x.table(hash)
+func (t *indexTable) replace(hash, old, ref uint32) {
 	mask := len(t.slots) - 1
 	at := int(hash) & mask
 	for t.slots[at].ref != old {
@@ -95,8 +101,7 @@ func (x *index) replace(hash, old, ref uint32) {
 }
 
 // remove takes out a value that is there. Those behind it move up, so that none has a gap before it.
-func (x *index) remove(hash, ref uint32) {
-	t := x.table(hash)
+func (t *indexTable) remove(hash, ref uint32) {
 	mask := len(t.slots) - 1
 	at := int(hash) & mask
 	for t.slots[at].ref != ref {

@@ -126,8 +126,9 @@ func (l *lock) scatter() {
 	t := l.space.t
 	if l.holds.first != 0 {
 		h := t.holds.at(l.holds.first)
-		o := t.ownerOf(h)
-		t.removeStance(l, o, t.stanceRef(l, o))
+		if o := t.ownerOf(h); o.grants.areCounted() {
+			t.removeStance(l, o, t.stanceRef(l, o))
+		}
 		if h.stake != 0 {
 			t.stakes.give(h.stake)
 			h.stake = 0

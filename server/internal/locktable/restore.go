@@ -297,8 +297,13 @@ func (l *loader) makeGrant(g *loadedGrant, record string) error {
 		return err
 	}
 	l.t.es.restore(g.node(), record)
-	if g.of = l.t.session(of); g.of == nil {
+	s := l.t.session(of)
+	if s == nil {
 		return l.missing("session", of)
+	}
+	g.belongTo(s, g.owner)
+	if g.terms.of = s; g.terms != s.noTerms {
+		*g.own() = g.terms
 	}
 	return nil
 }
@@ -307,13 +312,14 @@ func (l *loader) makeGrant(g *loadedGrant, record string) error {
 func (l *loader) linkGrant(g *loadedGrant, buried map[GrantID]*grant) {
 	t, s := l.t, g.of
 	if g.ended != NotEnded {
-		g.grant.owner = &owner{session: s, key: strings.Clone(g.owner), ownerWaits: &noWaits}
+		g.rememberKey(strings.Clone(g.owner))
 		buried[g.id] = g.grant
 		return
 	}
-	g.grant.owner = s.owner(g.owner)
+	o := s.owner(g.owner)
+	defer o.leave()
 	claims := t.expand(g.named)
-	t.attachGrant(g.grant, g.named, claims, s.space.findAll(claims))
+	t.attachGrant(g.grant, o, g.named, claims, s.space.findAll(claims))
 	if g.ending != NotEnded {
 		for h := range g.eachHold() {
 			t.setHold(h, h.mode, true)

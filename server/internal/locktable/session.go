@@ -67,6 +67,7 @@ func (t *Table) newSession(principal, namespace string, ttl Millis, metadata, no
 func (t *Table) attachSession(s *session) {
 	s.space = t.space(s.namespace)
 	s.space.sessions++
+	s.noTerms.of = s
 	s.waits.links = func(r *request) *links[*request] { return &r.mine }
 	s.timer = timer{kind: sessionTimer, id: Index{Entry: uint64(s.id)}}
 	t.sessions[s.id] = s
@@ -300,109 +301,5 @@ func (s *session) eachGrant() iter.Seq[*grant] {
 				return
 			}
 		}
-	}
-}
-
-// ownerSet is the owners of a session that hold or wait, found by their keys. SDKs have a new owner for
-// nearly every acquire.
-type ownerSet struct {
-	chains []*owner // by hash; a power of two
-	size   int
-}
-
-func (os *ownerSet) chain(hash uint32) **owner { return &os.chains[hash&uint32(len(os.chains)-1)] }
-
-func (os *ownerSet) find(key string, hash uint32) *owner {
-	if os.size == 0 {
-		return nil
-	}
-	o := *os.chain(hash)
-	for o != nil && (o.hash != hash || o.key != key) {
-		o = o.next
-	}
-	return o
-}
-
-func (os *ownerSet) add(o *owner) {
-	if os.size == len(os.chains) {
-		os.resize(max(1, 2*os.size))
-	}
-	os.size++
-	first := os.chain(o.hash)
-	o.next, *first = *first, o
-}
-
-// remove takes out an owner, if it is there.
-func (os *ownerSet) remove(o *owner) {
-	if os.size == 0 {
-		return
-	}
-	at := os.chain(o.hash)
-	for *at != o {
-		if *at == nil {
-			return
-		}
-		at = &(*at).next
-	}
-	*at, o.next = o.next, nil
-	os.size--
-	if 16*os.size < len(os.chains) {
-		os.resize(len(os.chains) / 4)
-	}
-}
-
-func (os *ownerSet) resize(chains int) {
-	was := *os
-	os.chains = make([]*owner, chains)
-	for o := range was.each() {
-		first := os.chain(o.hash)
-		o.next, *first = *first, o
-	}
-}
-
-// each goes through the owners in no order. The one that is visited may be moved.
-func (os *ownerSet) each() iter.Seq[*owner] {
-	return func(yield func(*owner) bool) {
-		for _, o := range os.chains {
-			for o != nil {
-				next := o.next
-				if !yield(o) {
-					return
-				}
-				o = next
-			}
-		}
-	}
-}
-
-// knownOwner finds the owner with this key, if it holds or waits.
-func (s *session) knownOwner(key string) *owner { return s.owners.find(key, s.ownerHash(key)) }
-
-func (s *session) ownerHash(key string) uint32 { return hashText(key, uint64(s.id)) }
-
-// owner finds or makes the owner with this key.
-func (s *session) owner(key string) *owner {
-	hash := s.ownerHash(key)
-	o := s.owners.find(key, hash)
-	if o == nil {
-		o = &owner{session: s, key: strings.Clone(key), hash: hash, ownerWaits: &noWaits}
-		s.owners.add(o)
-	}
-	return o
-}
-
-// awaits notes one more wait of an owner.
-func (o *owner) awaits(r *request) {
-	if o.ownerWaits == &noWaits {
-		o.ownerWaits = &ownerWaits{}
-		o.requests = o.first[:0]
-	}
-	o.requests = append(o.requests, r)
-}
-
-// leave forgets an owner that neither holds nor waits.
-func (o *owner) leave() {
-	if o.grants == 0 && len(o.requests) == 0 {
-		o.session.owners.remove(o)
 	}
 }

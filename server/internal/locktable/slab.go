@@ -132,5 +132,6 @@ type (
 	stakeRef  uint32
 	grantRef  uint32
 	answerRef uint32
+	ownerRef  uint32
 	placeRef  uint32 // of an entity that is in no slab of its own
 )

@@ -37,7 +37,8 @@ type session struct {
 	endedSeq uint64 // place among the ended ones, which are forgotten in that order
 
 	space     *space              // derived
-	owners    ownerSet            // derived: those that hold or wait
+	owners    indexTable          // derived: those that hold or wait, by their keys: see owner.go
+	noTerms   grantTerms          // derived: of its grants that have none
 	kept      chain[answerRef]    // derived: kept answers, in order of completion
 	byID      window              // derived: kept answers by their request ids
 	lowest    uint64              // derived: no kept answer has a lower request id
@@ -90,20 +91,23 @@ const (
 type grant struct {
 	entityNode
 	id        GrantID
-	owner     *owner // its session and key
+	key       shortKey // of its owner, if it fits
 	grantedAt Millis
-	depth     uint32
-	ending    EndReason // its end is decided and stands in the backlog (HF-2.3a)
-	ended     EndReason // it is gone
 	*grantTerms
+	depth  uint32
+	ending EndReason // its end is decided and stands in the backlog (HF-2.3a)
+	ended  EndReason // it is gone
 
+	refs  uint16               // derived: answers that refer to it
+	owner ownerRef             // derived; 0: it is lone, or has ended
 	holds holdRef              // derived from the named claims: one for each name, implied ones too
-	refs  uint32               // derived: answers that refer to it
 	links chainLinks[grantRef] // derived: its neighbours among those of the session
 }
 
-// grantTerms is what few grants have. All others share one that is empty: see own.
+// grantTerms is what few grants have. All others of a session share one that says only whose they are: see own.
 type grantTerms struct {
+	of        *session
+	longKey   string // of its owner, once it has ended
 	newToken  Token  // that of a raised conversion; 0: it has its first
 	lease     Millis // length; 0: none
 	leaseEnd  Millis
@@ -116,17 +120,15 @@ type grantTerms struct {
 	timers  *[2]timer // derived: lease, max_hold
 }
 
-var noTerms grantTerms
-
 // own makes sure that the terms of a grant are its own, to be changed.
 func (g *grant) own() *grantTerms {
-	if g.grantTerms == &noTerms {
-		g.grantTerms = &grantTerms{}
+	if g.grantTerms == &g.of.noTerms {
+		g.grantTerms = &grantTerms{of: g.of}
 	}
 	return g.grantTerms
 }
 
-func (g *grant) session() *session { return g.owner.session }
+func (g *grant) session() *session { return g.of }
 
 // token is the present one (HF-6.1).
 func (g *grant) token() Token {
@@ -273,18 +275,17 @@ type space struct {
 	touched []*owner   // through whom a cycle may have closed
 }
 
-// owner is one line of work: a session and an owner key (HF-2.4).
+// owner is one line of work: a session and an owner key (HF-2.4). Most have no such value: see owner.go.
 type owner struct {
 	session *session
 	key     string
-	next    *owner // in its session's ownerSet
-	hash    uint32 // of session and key
+	self    ownerRef // 0: it has left
+	hash    uint32   // of session and key
 	grants  owned
 	*ownerWaits
 }
 
 // owned is how many grants an owner has, or which, if it is a small one and has had no other beside it: see stanceRef.
-// With a field for each an owner would take 64 bytes instead of 48, and SDKs have one for each lock.
 type owned uint32
 
 const soleBit owned = 1 << 31
@@ -296,6 +297,8 @@ func (n owned) sole() grantRef {
 	}
 	return grantRef(n &^ soleBit)
 }
+
+func (n owned) areCounted() bool { return n&soleBit == 0 }
 
 func (n owned) count() owned {
 	if n&soleBit != 0 {

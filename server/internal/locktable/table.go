@@ -38,6 +38,8 @@ type Table struct {
 	locks      slab[lockRef, lock]
 	holds      slab[holdRef, hold]
 	stakes     slab[stakeRef, stake]
+	owners     slab[ownerRef, *owner]
+	spare      *owner            // one that has left, for the next that comes
 	principals map[string]uint32 // live sessions
 	deadlines  timers
 	emptying   fifo[*session] // ended sessions that have kept answers, in the same order

@@ -47,8 +47,8 @@ func (t *Table) MustWait(c *Acquire) bool {
 			continue
 		}
 		h := t.holds.at(l.holds.first)
-		o := t.ownerOf(h)
-		other := o.session.id != c.Session || o.key != c.Owner
+		g := t.grantOf(h)
+		other := g.of.id != c.Session || !g.hasOwner(c.Owner)
 		if other && !compatible[claim.Mode][h.mode] {
 			return true
 		}
@@ -150,7 +150,7 @@ func (l *lock) view() LockView {
 		g := l.space.t.grantOf(h)
 		s := g.session()
 		v.Holders = append(v.Holders, HolderView{
-			Grant: g.info(g.named(nil)), Session: s.id, Owner: g.owner.key, Mode: h.mode, Implied: h.named == None,
+			Grant: g.info(g.named(nil)), Session: s.id, Owner: g.ownerKey(), Mode: h.mode, Implied: h.named == None,
 			Ending: g.isEnding(), Metadata: g.metadata, GrantedAt: g.grantedAt,
 			SessionMetadata: s.metadata,
 		})
@@ -342,7 +342,7 @@ func (t *Table) explain(r *request, limit int) Explanation {
 	return e
 }
 
-// step describes a blocker, and gives its owner.
+// step describes a blocker, and gives its owner, unless that is lone.
 func (t *Table) step(b Blocker, distance int) (WaitStep, *owner) {
 	step := WaitStep{Distance: distance, Blocker: b}
 	s := t.sessions[b.Session]
@@ -357,7 +357,7 @@ func (t *Table) step(b Blocker, distance int) (WaitStep, *owner) {
 	if g := t.grant(b.Grant); g != nil {
 		step.Since = g.grantedAt
 	}
-	o := s.knownOwner(b.Owner)
+	o, _ := s.findOwner(b.Owner, s.ownerHash(b.Owner))
 	if o != nil && b.Kind == WaiterAhead {
 		for _, r := range o.requests {
 			if r.arrival == b.Arrival {

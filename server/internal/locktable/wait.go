@@ -155,11 +155,11 @@ func (r *request) inTheWay() (position int, shown []Blocker, total int) {
 				break
 			}
 			g := l.space.t.grantOf(h)
-			if g.owner != r.owner && !compatible[p.mode][h.mode] {
+			if g.owner != r.owner.self && !compatible[p.mode][h.mode] {
 				left--
 				show(Blocker{
 					Kind: Holder, Name: l.name, Mode: h.mode, Session: g.session().id,
-					Owner: g.owner.key, Grant: g.id,
+					Owner: g.ownerKey(), Grant: g.id,
 				})
 			}
 		}

@@ -57,7 +57,7 @@ var (
 	priorities = []int32{0, 0, 0, 0, 1, 1, -1, 5, -100, 100}
 	modes      = []locktable.Mode{locktable.X, locktable.X, locktable.X, locktable.S, locktable.S,
 		locktable.IX, locktable.IS, locktable.SIX}
-	keys  = []string{"", "", "", "k", "m"}
+	keys  = []string{"", "", "", "k", "a-key-that-no-grant-has-room-for"}
 	trees = [][]string{
 		{"a"},
 		{"a", "b"},

@@ -1,0 +1,158 @@
+package locktable
+
+import (
+	"bytes"
+	"strings"
+)
+
+// SDKs have a new owner for nearly every acquire. An owner that has one small grant and a short key, and does not wait,
+// is no value of its own: its grant is lone and says everything. It becomes one when it asks for something, and leaves
+// when the grant says everything again.
+
+// loneOwner stands for the owner of any lone grant, as far as all are alike: it is none of the others and does not wait.
+var loneOwner = owner{grants: soleBit, ownerWaits: &noWaits}
+
+// A session finds by a key the number of a lone grant, or that of an owner with this bit.
+const ownerBit = 1 << 31
+
+func (o *owner) entry() uint32 { return uint32(o.self) | ownerBit }
+
+func (s *session) ownerHash(key string) uint32 { return hashText(key, uint64(s.id)) }
+
+// findOwner finds the owner with a key, or else its lone grant; neither if it does not hold or wait.
+func (s *session) findOwner(key string, hash uint32) (o *owner, lone *grant) {
+	t := s.space.t
+	s.owners.find(hash, func(n uint32) bool {
+		if n&ownerBit != 0 {
+			if it := *t.owners.at(ownerRef(n &^ ownerBit)); it.key == key {
+				o = it
+			}
+		} else if it := t.es.grants.at(grantRef(n)); it.key.is(key) {
+			lone = it
+		}
+		return o != nil || lone != nil
+	})
+	return o, lone
+}
+
+// owner finds or makes the owner with this key. Whoever has done with it lets it leave.
+func (s *session) owner(key string) *owner {
+	hash := s.ownerHash(key)
+	o, lone := s.findOwner(key, hash)
+	if o != nil {
+		return o
+	}
+	o = s.space.t.newOwner()
+	o.session, o.key, o.hash = s, strings.Clone(key), hash
+	if lone == nil {
+		s.owners.add(hash, o.entry())
+		return o
+	}
+	lone.owner, o.grants = o.self, soleBit|owned(lone.place)
+	s.owners.replace(hash, lone.place, o.entry())
+	return o
+}
+
+func (t *Table) newOwner() *owner {
+	o := t.spare
+	if o == nil {
+		o = new(owner)
+	}
+	n, place := t.owners.take()
+	*o, *place, t.spare = owner{self: n, ownerWaits: &noWaits}, o, nil
+	return o
+}
+
+// awaits notes one more wait of an owner.
+func (o *owner) awaits(r *request) {
+	if o.ownerWaits == &noWaits {
+		o.ownerWaits = &ownerWaits{}
+		o.requests = o.first[:0]
+	}
+	o.requests = append(o.requests, r)
+}
+
+// leave forgets an owner that neither holds nor waits, or of which a lone grant says everything. One that never
+// waited must not be used after that.
+func (o *owner) leave() {
+	if o.self == 0 || len(o.requests) > 0 {
+		return
+	}
+	s, t := o.session, o.session.space.t
+	switch sole := o.grants.sole(); {
+	case o.grants == 0:
+		s.owners.remove(o.hash, o.entry())
+	case sole != 0 && isShort(o.key):
+		t.es.grants.at(sole).owner = 0
+		s.owners.replace(o.hash, o.entry(), uint32(sole))
+	default:
+		return
+	}
+	t.owners.give(o.self)
+	o.self = 0
+	if o.ownerWaits == &noWaits {
+		t.spare = o
+	}
+}
+
+// belongTo makes a grant one of the owner with a key.
+func (g *grant) belongTo(s *session, key string) {
+	g.grantTerms = &s.noTerms
+	if isShort(key) {
+		copy(g.key[:], key)
+	}
+}
+
+// disown takes a grant that has ended from its owner.
+func (t *Table) disown(g *grant) {
+	if g.owner == 0 {
+		g.of.owners.remove(g.of.ownerHash(string(g.key.text())), g.place)
+		return
+	}
+	o := *t.owners.at(g.owner)
+	if g.owner = 0; g.refs > 0 {
+		g.rememberKey(o.key)
+	}
+	o.grants = o.grants.count() - 1
+	o.leave()
+}
+
+// rememberKey keeps the key of its owner with a grant that has ended.
+func (g *grant) rememberKey(key string) {
+	if !isShort(key) {
+		g.own().longKey = key
+	}
+}
+
+// ownerKey is the key of a grant's owner.
+func (g *grant) ownerKey() string {
+	if key, apart := g.keyApart(); apart {
+		return key
+	}
+	return string(g.key.text())
+}
+
+// hasOwner tells whether that is this key.
+func (g *grant) hasOwner(key string) bool {
+	if its, apart := g.keyApart(); apart {
+		return its == key
+	}
+	return g.key.is(key)
+}
+
+// keyApart gives the key of a grant's owner, if it is a text somewhere else.
+func (g *grant) keyApart() (key string, apart bool) {
+	if g.owner != 0 {
+		return (*g.table().owners.at(g.owner)).key, true
+	}
+	return g.longKey, g.longKey != ""
+}
+
+// shortKey is an owner key, and zeros behind it. Those of the SDKs are numbers, and fit.
+type shortKey [8]byte
+
+func isShort(key string) bool { return len(key) <= len(shortKey{}) && !strings.HasSuffix(key, "\x00") }
+
+func (k *shortKey) text() []byte { return bytes.TrimRight(k[:], "\x00") }
+
+func (k *shortKey) is(key string) bool { return string(k.text()) == key }
