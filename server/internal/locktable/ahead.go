@@ -90,13 +90,13 @@ func (t *Table) readLocks() {
 	a.names = found
 	for _, n := range a.locks {
 		l := t.locks.at(n)
-		a.sum += l.hash + l.holds.size
+		a.sum += l.hash + uint32(len(l.name))
 	}
 	for _, n := range a.locks {
 		l := t.locks.at(n)
 		a.sum += readText(l.name) + uint32(l.owners[X]+l.waiting[X])
-		if l.holds.last != 0 {
-			a.sum += uint32(t.holds.at(l.holds.last).next)
+		if last := max(l.only, l.holds.last); last != 0 {
+			a.sum += uint32(t.holds.at(last).next)
 		}
 	}
 }
@@ -159,12 +159,12 @@ func (t *Table) readGrants() {
 		for _, n := range a.holds {
 			h := t.holds.at(n)
 			if h.next == 0 {
-				a.locks = append(a.locks, h.lock)
+				a.locks = append(a.locks, t.lockRefOf(h))
 				continue
 			}
 			after = append(after, h.next)
 			if o := t.ownerOf(h); o.grants.areCounted() {
-				a.stances = append(a.stances, stanceHash(h.lock, o.hash))
+				a.stances = append(a.stances, stanceHash(t.lockRefOf(h), o.hash))
 			}
 		}
 		a.holds = after

@@ -231,12 +231,12 @@ func (t *Table) isPutOff(kind backlogKind, id GrantID) bool {
 // checkLocks: counts and joins are those of what stands on the name, and holders are compatible
 // (HF-3.1, HF-3.2).
 func (t *Table) checkLocks() error {
-	if c := &noCrowd; c.queued != 0 || c.first != nil || c.ghosts != nil || c.isDirty || c.lock != nil ||
-		c.owners != (modeCounts{}) || c.held != (modeCounts{}) || c.waiting != (modeCounts{}) {
-		return fmt.Errorf("the crowd that locks share is %v", noCrowd)
-	}
 	locks, stances := 0, 0
 	for _, sp := range t.spacesByName() {
+		if c := &sp.noCrowd; c.queued != 0 || c.first != nil || c.ghosts != nil || c.isDirty || c.lock != nil || c.parent != nil ||
+			c.holds.size != 0 || c.owners != (modeCounts{}) || c.held != (modeCounts{}) || c.waiting != (modeCounts{}) {
+			return fmt.Errorf("the crowd that the locks of %s share is %v", sp.name, *c)
+		}
 		locks += sp.sorted.len()
 		last, seen := "", 0
 		for l := range sp.sorted.from("", "") {
@@ -249,7 +249,7 @@ func (t *Table) checkLocks() error {
 				return fmt.Errorf("lock %s has another parent", l.name)
 			case l.fresh > 0 && sp.sorted.fresh[l.fresh-1] != l:
 				return fmt.Errorf("lock %s is not fresh", l.name)
-			case l.holds.first == 0 && l.queued == 0 && len(l.ghosts) == 0:
+			case l.holders() == 0 && l.queued == 0 && len(l.ghosts) == 0:
 				return fmt.Errorf("lock %s is empty and kept", l.name)
 			}
 			n, err := l.check()
@@ -275,7 +275,7 @@ func (t *Table) checkLocks() error {
 func (l *lock) check() (stances int, err error) {
 	covers, shuts, counts := map[*owner]Mode{}, map[*owner]Mode{}, map[*owner]int32{}
 	var held, owners, waiting modeCounts
-	last, holds := GrantID(0), uint32(0)
+	last, holds := GrantID(0), 0
 	for h := range l.eachHold() {
 		g := l.space.t.grantOf(h)
 		if g.id <= last {
@@ -293,12 +293,12 @@ func (l *lock) check() (stances int, err error) {
 		if g.ending == NotEnded {
 			covers[o] = covers[o].Join(h.mode)
 		}
-		if h.lock != l.self || (h.stake != 0) != (l.space.t.stanceRef(l, o)&stakeBit != 0) {
+		if l.space.t.lockOf(h) != l || h.staked != (l.space.t.stanceRef(l, o)&stakeBit != 0) {
 			return 0, fmt.Errorf("hold of grant %d is astray", g.id)
 		}
 	}
-	if holds != l.holds.size || l.crowd == &noCrowd && holds > 1 {
-		return 0, fmt.Errorf("%d holds, %d counted", holds, l.holds.size)
+	if holds != l.holders() || l.crowded() && l.only != 0 {
+		return 0, fmt.Errorf("%d holds, %d counted", holds, l.holders())
 	}
 	for o, mode := range shuts {
 		owners[mode]++
@@ -325,7 +325,7 @@ func (l *lock) check() (stances int, err error) {
 			waiting[p.mode]++
 		}
 	}
-	if l.crowd == &noCrowd {
+	if !l.crowded() {
 		return 0, nil
 	}
 	owners[None], l.owners[None], held[None], l.held[None] = 0, 0, 0, 0

@@ -41,7 +41,7 @@ func (p *place) holdersAgainst(visit func(*owner)) {
 	if l.owners.against(p.mode) == 0 {
 		return
 	}
-	if int(l.holds.size) > l.space.order.size {
+	if l.holders() > l.space.order.size {
 		for r := l.space.order.first; r != nil; r = r.order.next {
 			if w := r.owner; w != o && !compatible[p.mode][l.coverOf(w)] {
 				visit(w)

@@ -14,7 +14,14 @@ func (t *Table) ownerOf(h *hold) *owner {
 	return &loneOwner
 }
 
-func (t *Table) lockOf(h *hold) *lock { return t.locks.at(h.lock) }
+func (t *Table) lockOf(h *hold) *lock { return t.locks.at(t.lockRefOf(h)) }
+
+func (t *Table) lockRefOf(h *hold) lockRef {
+	if h.staked {
+		return t.stakes.at(stakeRef(h.on)).lock
+	}
+	return lockRef(h.on)
+}
 
 // What owners have on locks with a crowd is found by owner and lock: a hold if it is the only one,
 // a stake if there are several. They share one space of numbers. Most owners have one small grant: then
@@ -35,7 +42,7 @@ func (t *Table) stanceRef(l *lock, o *owner) uint32 {
 	}
 	if sole := o.grants.sole(); sole != 0 {
 		n := t.es.grants.at(sole).holds
-		for n != 0 && t.holds.at(n).lock != l.self {
+		for n != 0 && t.lockRefOf(t.holds.at(n)) != l.self {
 			n = t.holds.at(n).next
 		}
 		return uint32(n)
@@ -46,7 +53,7 @@ func (t *Table) stanceRef(l *lock, o *owner) uint32 {
 			return s.owner == o && s.lock == l.self
 		}
 		h := t.holds.at(holdRef(n))
-		return h.lock == l.self && t.grantOf(h).owner == o.self
+		return t.lockRefOf(h) == l.self && t.grantOf(h).owner == o.self
 	})
 }
 
@@ -75,7 +82,7 @@ func (t *Table) ownGrant(o *owner, g *grant, holds int) {
 		return
 	}
 	for n := t.es.grants.at(before).holds; n != 0; n = t.holds.at(n).next {
-		if l := t.lockOf(t.holds.at(n)); l.crowd != &noCrowd {
+		if l := t.lockOf(t.holds.at(n)); l.crowded() {
 			t.addStance(l, o, uint32(n))
 		}
 	}
@@ -93,11 +100,8 @@ func (t *Table) dropHolds(g *grant) {
 // stanceOf tells how an owner stands here, and how many holds it has.
 func (l *lock) stanceOf(o *owner) (s stance, holds int32) {
 	t := l.space.t
-	if l.crowd == &noCrowd {
-		if l.holds.first == 0 {
-			return stance{}, 0
-		}
-		if h := t.holds.at(l.holds.first); t.grantOf(h).owner == o.self {
+	if !l.crowded() {
+		if h := l.sole(); h != nil && t.grantOf(h).owner == o.self {
 			return h.alone(), 1
 		}
 		return stance{}, 0
@@ -140,7 +144,7 @@ func (h *hold) alone() stance {
 // onlyHoldOf gives the hold of an owner that has one here.
 func (l *lock) onlyHoldOf(o *owner) *hold {
 	t := l.space.t
-	if l.crowd == &noCrowd {
+	if !l.crowded() {
 		return l.sole()
 	}
 	if n := t.stanceRef(l, o); n&stakeBit == 0 {
@@ -158,24 +162,23 @@ func (l *lock) coverOf(o *owner) Mode {
 // addHold makes a grant hold a name.
 func (t *Table) addHold(g *grant, l *lock, mode, named Mode) holdRef {
 	n, h := t.holds.take()
-	h.grant, h.lock, h.named = grantRef(g.place), l.self, named
-	o := *t.owners.at(g.owner)
-	if l.holds.size > 0 {
-		l.gather()
-	}
-	l.holds.push(n, t.holdLinks)
-	if l.crowd == &noCrowd {
+	h.grant, h.on, h.named = grantRef(g.place), uint32(l.self), named
+	if l.only == 0 && !l.crowded() {
+		l.only = n
 		t.setHold(h, mode, false)
 		return n
 	}
+	l.gather()
+	l.holds.push(n, t.holdLinks)
+	o := t.ownerOf(h)
 	switch beside := t.stanceRef(l, o); {
 	case beside == 0:
 		t.addStance(l, o, uint32(n))
 	case beside&stakeBit != 0:
-		h.stake = stakeRef(beside &^ stakeBit)
-		t.stakes.at(h.stake).holds++
+		h.on, h.staked = beside&^stakeBit, true
+		t.stakes.at(stakeRef(h.on)).holds++
 	default:
-		h.stake = t.newStake(l, o, holdRef(beside))
+		h.on, h.staked = uint32(t.newStake(l, o, holdRef(beside))), true
 	}
 	t.setHold(h, mode, false)
 	return n
@@ -187,7 +190,7 @@ func (t *Table) newStake(l *lock, o *owner, only holdRef) stakeRef {
 	h := t.holds.at(only)
 	*s = stake{owner: o, lock: l.self, stance: h.alone(), holds: 2}
 	s.counts(h.ending)[h.mode]++
-	h.stake = n
+	h.on, h.staked = uint32(n), true
 	t.stances.replace(l.stanceHash(o), uint32(only), uint32(n)|stakeBit)
 	return n
 }
@@ -197,14 +200,18 @@ func (t *Table) dropHold(n holdRef) {
 	h := t.holds.at(n)
 	l, o := t.lockOf(h), t.ownerOf(h)
 	t.setHold(h, None, h.ending)
-	l.holds.remove(n, t.holdLinks)
-	if h.stake != 0 {
-		s := t.stakes.at(h.stake)
+	switch {
+	case !l.crowded():
+		l.only = 0
+	case h.staked:
+		l.holds.remove(n, t.holdLinks)
+		s := t.stakes.at(stakeRef(h.on))
 		if s.holds--; s.holds == 0 {
-			t.removeStance(l, o, uint32(h.stake)|stakeBit)
-			t.stakes.give(h.stake)
+			t.removeStance(l, o, h.on|stakeBit)
+			t.stakes.give(stakeRef(h.on))
 		}
-	} else if l.crowd != &noCrowd {
+	default:
+		l.holds.remove(n, t.holdLinks)
 		t.removeStance(l, o, uint32(n))
 	}
 	t.holds.give(n)
@@ -215,7 +222,7 @@ func (t *Table) dropHold(n holdRef) {
 func (t *Table) setHold(h *hold, mode Mode, ending bool) {
 	l, o := t.lockOf(h), t.ownerOf(h)
 	was, is := t.change(h, mode, ending)
-	if l.crowd != &noCrowd {
+	if l.crowded() {
 		l.held[was.mode]--
 		l.held[mode]++
 		l.owners[was.shuts]--
@@ -243,11 +250,11 @@ type changed struct {
 // change changes a hold, and tells how its owner stands there before and after.
 func (t *Table) change(h *hold, mode Mode, ending bool) (was, is changed) {
 	was = changed{h.mode, h.alone()}
-	if h.stake == 0 {
+	if !h.staked {
 		h.mode, h.ending = mode, ending
 		return was, changed{mode, h.alone()}
 	}
-	s := t.stakes.at(h.stake)
+	s := t.stakes.at(stakeRef(h.on))
 	was.stance = s.stance
 	from, to := s.counts(h.ending), s.counts(ending)
 	from[h.mode]--

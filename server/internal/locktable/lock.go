@@ -15,6 +15,7 @@ func (t *Table) space(name string) *space {
 			name: name, number: t.spacesMade, t: t, sorted: newSortedLocks(&t.locks, t.freshMost),
 		}
 		sp.order.links = func(r *request) *links[*request] { return &r.order }
+		sp.noCrowd.space = sp
 		t.spaces[name] = sp
 	}
 	return sp
@@ -51,7 +52,7 @@ func (sp *space) lock(name string) *lock {
 // newLock makes the lock of a name on which nothing stands.
 func (sp *space) newLock(name string) *lock {
 	n, l := sp.t.locks.take()
-	l.name, l.space, l.self, l.crowd = strings.Clone(name), sp, n, &noCrowd
+	l.name, l.self, l.crowd = strings.Clone(name), n, &sp.noCrowd
 	l.hash = hashText(name, sp.number)
 	sp.t.lockIndex.add(l.hash, uint32(n))
 	sp.sorted.add(l)
@@ -79,7 +80,7 @@ func (sp *space) findAll(claims []Claim) []*lock {
 // as those have through which many come.
 func (sp *space) findBefore(name string, next *lock) *lock {
 	l := sp.find(name)
-	if next != nil && next.crowd != &noCrowd && parentOf(next.name) == name {
+	if next != nil && next.crowded() && parentOf(next.name) == name {
 		next.parent = l
 	}
 	return l
@@ -94,57 +95,67 @@ func (l *lock) tidy() {
 	if l.holds.size > 1 || l.queued > 0 || len(l.ghosts) > 0 {
 		return
 	}
-	if l.crowd != &noCrowd {
+	if l.crowded() {
 		if l.holds.size == 1 && l.space.t.holds.at(l.holds.first).named == None {
 			return
 		}
 		l.scatter()
 	}
-	if sp := l.space; l.holds.size == 0 {
+	if sp := l.space; l.only == 0 {
 		sp.t.lockIndex.remove(l.hash, uint32(l.self))
 		sp.sorted.remove(l)
 		sp.t.locks.give(l.self)
 	}
 }
 
+func (l *lock) crowded() bool { return l.lock != nil }
+
 // gather gives a lock a crowd of its own, before anything comes to stand beside its only hold.
 func (l *lock) gather() {
-	if l.crowd != &noCrowd {
+	if l.crowded() {
 		return
 	}
-	l.crowd = &crowd{lock: l}
-	if l.holds.first != 0 {
-		h := l.space.t.holds.at(l.holds.first)
+	t, n := l.space.t, l.only
+	l.crowd, l.only = &crowd{space: l.space, lock: l}, 0
+	if n != 0 {
+		h := t.holds.at(n)
+		l.holds.push(n, t.holdLinks)
 		l.held[h.mode]++
 		l.owners[h.mode]++
-		l.space.t.addStance(l, l.space.t.ownerOf(h), uint32(l.holds.first))
+		t.addStance(l, t.ownerOf(h), uint32(n))
 	}
 }
 
 // scatter takes the crowd away when at most one hold is left.
 func (l *lock) scatter() {
 	t := l.space.t
-	if l.holds.first != 0 {
-		h := t.holds.at(l.holds.first)
+	if l.only = l.holds.first; l.only != 0 {
+		h := t.holds.at(l.only)
 		if o := t.ownerOf(h); o.grants.areCounted() {
 			t.removeStance(l, o, t.stanceRef(l, o))
 		}
-		if h.stake != 0 {
-			t.stakes.give(h.stake)
-			h.stake = 0
+		if h.staked {
+			t.stakes.give(stakeRef(h.on))
+			h.on, h.staked = uint32(l.self), false
 		}
 	}
 	l.crowd.lock = nil
-	l.crowd = &noCrowd
+	l.crowd = &l.space.noCrowd
 }
 
 // sole is the only hold of a lock without a crowd, nil if there is none.
 func (l *lock) sole() *hold {
-	if l.crowd != &noCrowd || l.holds.first == 0 {
+	if l.only == 0 {
 		return nil
 	}
-	return l.space.t.holds.at(l.holds.first)
+	return l.space.t.holds.at(l.only)
 }
+
+// firstHold is that of the oldest grant, 0 if there is none.
+func (l *lock) firstHold() holdRef { return max(l.only, l.holds.first) }
+
+// holders counts the grants that hold it.
+func (l *lock) holders() int { return int(l.holds.size + uint32(min(l.only, 1))) }
 
 // ownersAgainst counts the owners whose mode here is not compatible with m.
 func (l *lock) ownersAgainst(m Mode) int32 {
@@ -165,7 +176,7 @@ func (l *lock) heldAgainst(m Mode) int32 {
 // eachHold goes through the holds on a lock, by grant id.
 func (l *lock) eachHold() iter.Seq[*hold] {
 	return func(yield func(*hold) bool) {
-		for n := l.holds.first; n != 0; {
+		for n := l.firstHold(); n != 0; {
 			h := l.space.t.holds.at(n)
 			n = h.links.next
 			if !yield(h) {

@@ -265,6 +265,7 @@ type space struct {
 	t        *Table
 	sessions int // remembered ones too
 	sorted   sortedLocks
+	noCrowd  crowd          // of its locks that have none
 	order    list[*request] // all waiters (HF-4.4)
 	owed     *backlogItem   // its place in the backlog if grants are owed here
 
@@ -337,20 +338,22 @@ func (o *owner) compare(p *owner) int {
 // that is all: then the hold says everything.
 type lock struct {
 	name  string
-	space *space
 	self  lockRef
-	hash  uint32         // of the name
-	fresh uint32         // 1 more than its place among the fresh ones; 0: it is in the tree
-	holds chain[holdRef] // by grant id
+	hash  uint32  // of the name
+	fresh uint32  // 1 more than its place among the fresh ones; 0: it is in the tree
+	only  holdRef // if it has no crowd; 0: none
 	*crowd
 }
 
-// crowd is what a lock has beyond a single hold. Locks without share one that is empty: see gather.
+// crowd is what a lock has beyond a single hold. The locks of a space that have none share one that says only
+// where they are: see gather.
 type crowd struct {
-	lock   *lock      // while it has waiters
-	parent *lock      // once it was looked for; it lasts as long, since all that stands here has a claim there
-	owners modeCounts // owners by the mode in which they exclude others
-	held   modeCounts // grants by their mode here
+	space  *space
+	lock   *lock          // nil: it is the shared one, or has scattered
+	holds  chain[holdRef] // by grant id
+	parent *lock          // once it was looked for; it lasts as long, since all that stands here has a claim there
+	owners modeCounts     // owners by the mode in which they exclude others
+	held   modeCounts     // grants by their mode here
 	ghosts []*ghost
 	shut   modeCounts // ghosts by their mode here
 
@@ -360,15 +363,13 @@ type crowd struct {
 	isDirty     bool
 }
 
-var noCrowd crowd
-
 // hold is a grant's mode on one name.
 type hold struct {
 	grant  grantRef
-	lock   lockRef
+	on     uint32              // the number of its lock, or of its stake
 	links  chainLinks[holdRef] // on the lock, by grant id
 	next   holdRef             // of the grant, by name
-	stake  stakeRef            // 0: its owner has no other hold here
+	staked bool                // its owner has other holds here
 	mode   Mode
 	named  Mode // None: implied by other claims of the grant
 	ending bool

@@ -43,10 +43,10 @@ func (t *Table) MustWait(c *Acquire) bool {
 	}
 	for _, claim := range c.Claims {
 		l := sp.find(claim.Name)
-		if l == nil || l.holds.first == 0 {
+		if l == nil || l.holders() == 0 {
 			continue
 		}
-		h := t.holds.at(l.holds.first)
+		h := t.holds.at(l.firstHold())
 		g := t.grantOf(h)
 		other := g.of.id != c.Session || !g.hasOwner(c.Owner)
 		if other && !compatible[claim.Mode][h.mode] {
@@ -142,7 +142,7 @@ func (t *Table) Locks(namespace, prefix, after string, limit int) (locks []LockV
 }
 
 func (l *lock) view() LockView {
-	v := LockView{Name: l.name, HoldersTotal: int(l.holds.size), WaitersTotal: l.queued}
+	v := LockView{Name: l.name, HoldersTotal: l.holders(), WaitersTotal: l.queued}
 	for h := range l.eachHold() {
 		if len(v.Holders) == shownMax {
 			break
