@@ -64,9 +64,11 @@ func (a *ahead) name(s *session, owner string, claims []Claim) {
 	if s == nil || len(claims) == 0 {
 		return
 	}
+	its := s.ownerHash(owner)
+	a.sum += s.owners.read(its)
 	a.names = append(a.names, asked{name: hashText(claims[0].Name, s.space.number)})
 	if s.space.t.locks.used >= aheadParents {
-		a.names = append(a.names, asked{hashText(parentOf(claims[0].Name), s.space.number), s.ownerHash(owner)})
+		a.names = append(a.names, asked{hashText(parentOf(claims[0].Name), s.space.number), its})
 	}
 }
 
@@ -149,7 +151,9 @@ func (t *Table) readGrants() {
 		}
 	}
 	for _, n := range a.grants {
-		a.sum += uint32(t.es.grants.at(n).of.owners.used)
+		if g := t.es.grants.at(n); g.owner == 0 {
+			a.sum += g.of.owners.read(g.key.hash(g.of))
+		}
 	}
 	for len(a.holds) > 0 {
 		for _, n := range a.holds {

@@ -201,7 +201,7 @@ func (t *Table) attachGrant(g *grant, o *owner, named, expanded []Claim, at []*l
 		if l == nil {
 			l = s.space.newLock(c.Name)
 		}
-		n := t.addHold(g, l, c.Mode, claimed)
+		n := t.addHold(g, o, l, c.Mode, claimed)
 		*end, end = n, &t.holds.at(n).next
 	}
 	if g.ending == NotEnded {

@@ -160,17 +160,16 @@ func (l *lock) coverOf(o *owner) Mode {
 }
 
 // addHold makes a grant hold a name.
-func (t *Table) addHold(g *grant, l *lock, mode, named Mode) holdRef {
+func (t *Table) addHold(g *grant, o *owner, l *lock, mode, named Mode) holdRef {
 	n, h := t.holds.take()
 	h.grant, h.on, h.named = grantRef(g.place), uint32(l.self), named
 	if l.only == 0 && !l.crowded() {
 		l.only = n
-		t.setHold(h, mode, false)
+		l.setHold(h, o, mode, false)
 		return n
 	}
 	l.gather()
 	l.holds.push(n, t.holdLinks)
-	o := t.ownerOf(h)
 	switch beside := t.stanceRef(l, o); {
 	case beside == 0:
 		t.addStance(l, o, uint32(n))
@@ -180,7 +179,7 @@ func (t *Table) addHold(g *grant, l *lock, mode, named Mode) holdRef {
 	default:
 		h.on, h.staked = uint32(t.newStake(l, o, holdRef(beside))), true
 	}
-	t.setHold(h, mode, false)
+	l.setHold(h, o, mode, false)
 	return n
 }
 
@@ -199,7 +198,7 @@ func (t *Table) newStake(l *lock, o *owner, only holdRef) stakeRef {
 func (t *Table) dropHold(n holdRef) {
 	h := t.holds.at(n)
 	l, o := t.lockOf(h), t.ownerOf(h)
-	t.setHold(h, None, h.ending)
+	l.setHold(h, o, None, h.ending)
 	switch {
 	case !l.crowded():
 		l.only = 0
@@ -220,8 +219,11 @@ func (t *Table) dropHold(n holdRef) {
 
 // setHold changes the mode of a hold, or whether it is ending, and all that follows from it.
 func (t *Table) setHold(h *hold, mode Mode, ending bool) {
-	l, o := t.lockOf(h), t.ownerOf(h)
-	was, is := t.change(h, mode, ending)
+	t.lockOf(h).setHold(h, t.ownerOf(h), mode, ending)
+}
+
+func (l *lock) setHold(h *hold, o *owner, mode Mode, ending bool) {
+	was, is := l.space.t.change(h, mode, ending)
 	if l.crowded() {
 		l.held[was.mode]--
 		l.held[mode]++

@@ -2,6 +2,7 @@ package locktable
 
 import (
 	"bytes"
+	"encoding/binary"
 	"strings"
 )
 
@@ -17,7 +18,12 @@ const ownerBit = 1 << 31
 
 func (o *owner) entry() uint32 { return uint32(o.self) | ownerBit }
 
-func (s *session) ownerHash(key string) uint32 { return hashText(key, uint64(s.id)) }
+func (s *session) ownerHash(key string) uint32 {
+	if k, fits := shorten(key); fits {
+		return k.hash(s)
+	}
+	return hashText(key, uint64(s.id))
+}
 
 // findOwner finds the owner with a key, or else its lone grant; neither if it does not hold or wait.
 func (s *session) findOwner(key string, hash uint32) (o *owner, lone *grant) {
@@ -98,15 +104,13 @@ func (o *owner) leave() {
 // belongTo makes a grant one of the owner with a key.
 func (g *grant) belongTo(s *session, key string) {
 	g.grantTerms = &s.noTerms
-	if isShort(key) {
-		copy(g.key[:], key)
-	}
+	g.key, _ = shorten(key)
 }
 
 // disown takes a grant that has ended from its owner.
 func (t *Table) disown(g *grant) {
 	if g.owner == 0 {
-		g.of.owners.remove(g.of.ownerHash(string(g.key.text())), g.place)
+		g.of.owners.remove(g.key.hash(g.of), g.place)
 		return
 	}
 	o := *t.owners.at(g.owner)
@@ -152,6 +156,18 @@ func (g *grant) keyApart() (key string, apart bool) {
 type shortKey [8]byte
 
 func isShort(key string) bool { return len(key) <= len(shortKey{}) && !strings.HasSuffix(key, "\x00") }
+
+// shorten gives zeros for a key that does not fit.
+func shorten(key string) (k shortKey, fits bool) {
+	if fits = isShort(key); fits {
+		copy(k[:], key)
+	}
+	return k, fits
+}
+
+func (k *shortKey) hash(in *session) uint32 {
+	return hashNumbers(binary.LittleEndian.Uint64(k[:]), uint64(in.id))
+}
 
 func (k *shortKey) text() []byte { return bytes.TrimRight(k[:], "\x00") }
 
