@@ -16,50 +16,71 @@ import (
 func (s sessionService) Events(
 	ctx context.Context, r *v1.EventsRequest, stream *connect.ServerStream[v1.EventsResponse],
 ) error {
-	var at place
-	if invalid := first(at.session(r.GetSessionId()), at.text("cursor", r.GetCursor(), cursorBytesMax)); invalid != nil {
-		return connectError(invalid)
-	}
-	id := locktable.SessionID(r.GetSessionId())
-	subscription, err := s.Watch.Session(id, r.GetCursor())
+	events, err := s.subscribe(ctx, r, stream.Send)
 	if err != nil {
-		return s.streamError(ctx, err)
+		return err
 	}
-	defer subscription.Close()
-	return s.stream(ctx, subscription, streamOf{
-		open:  func(ctx context.Context) error { return s.sendState(ctx, id, subscription, stream, true) },
-		alive: func() error { return s.sendState(ctx, id, subscription, stream, false) },
-		item: func(item *watch.Item) (last bool, err error) {
-			room := eventRooms.Get().(*eventRoom)
-			defer eventRooms.Put(room)
-			return item.Event.Kind == locktable.EventSessionEnded, stream.Send(room.show(item))
-		},
-	})
+	defer events.from.Close()
+	return s.stream(ctx, events.from, events)
 }
 
-// sendState sends the state of a session. When a stream begins the session must be alive, or its
-// end be among the events that come.
-func (s sessionService) sendState(
-	ctx context.Context, id locktable.SessionID, from *watch.Subscription,
-	stream *connect.ServerStream[v1.EventsResponse], opening bool,
-) error {
-	state, found := s.sessionState(id)
-	if !found && opening {
-		// It may have been opened a moment ago, at another node.
-		ctx, cancel := until(ctx, s.stopping)
+// sessionEvents are the messages of a session's stream.
+type sessionEvents struct {
+	*Services
+	id   locktable.SessionID
+	from *watch.Subscription
+	send func(*v1.EventsResponse) error
+}
+
+// subscribe checks a request and subscribes to what it asks for; that is to be closed.
+func (s sessionService) subscribe(
+	ctx context.Context, r *v1.EventsRequest, send func(*v1.EventsResponse) error,
+) (*sessionEvents, error) {
+	var at place
+	if invalid := first(at.session(r.GetSessionId()), at.text("cursor", r.GetCursor(), cursorBytesMax)); invalid != nil {
+		return nil, connectError(invalid)
+	}
+	id := locktable.SessionID(r.GetSessionId())
+	from, err := s.Watch.Session(id, r.GetCursor())
+	if err != nil {
+		return nil, s.streamError(ctx, err)
+	}
+	return &sessionEvents{s.Services, id, from, send}, nil
+}
+
+// open sends the state of the session, which must be alive, or its end be among the events that come.
+func (e *sessionEvents) open(ctx context.Context) error {
+	state, found := e.sessionState(e.id)
+	if !found { // it may have been opened a moment ago, at another node
+		ctx, cancel := until(ctx, e.stopping)
 		defer cancel()
-		if err := s.view(ctx, false, func(*locktable.Table) {}); err != nil {
+		if err := e.view(ctx, false, func(*locktable.Table) {}); err != nil {
 			return err
 		}
-		if state, found = s.sessionState(id); !found {
-			return &Failure{s.missingSession(id)}
+		if state, found = e.sessionState(e.id); !found {
+			return &Failure{e.missingSession(e.id)}
 		}
 	}
+	return e.sendState(state)
+}
+
+func (e *sessionEvents) alive() error {
+	state, found := e.sessionState(e.id)
 	if !found {
 		return nil // its end is under way
 	}
-	state.Cursor, state.Cluster = from.Cursor(), s.clusterRef()
-	return stream.Send(state)
+	return e.sendState(state)
+}
+
+func (e *sessionEvents) sendState(state *v1.EventsResponse) error {
+	state.Cursor, state.Cluster = e.from.Cursor(), e.clusterRef()
+	return e.send(state)
+}
+
+func (e *sessionEvents) item(item *watch.Item) (last bool, err error) {
+	room := eventRooms.Get().(*eventRoom)
+	defer eventRooms.Put(room)
+	return item.Event.Kind == locktable.EventSessionEnded, e.send(room.show(item))
 }
 
 // eventRoom is the message of an event with what is in it. Each hand-off has one, until it is written.
@@ -112,25 +133,33 @@ func (s lockService) WatchLocks(
 		return s.streamError(ctx, err)
 	}
 	defer subscription.Close()
-	progress := func() error {
-		return stream.Send(&v1.WatchLocksResponse{
-			Kind:    v1.LockEventKind_LOCK_EVENT_KIND_PROGRESS,
-			Cursor:  subscription.Cursor(),
-			Stamp:   s.now(),
-			Cluster: s.clusterRef(),
-		})
-	}
-	return s.stream(ctx, subscription, streamOf{
-		open:  func(context.Context) error { return progress() },
-		alive: progress,
-		item: func(item *watch.Item) (last bool, err error) {
-			out := lockEvent(item)
-			if out == nil {
-				return false, nil
-			}
-			return false, stream.Send(out)
-		},
+	return s.stream(ctx, subscription, lockEvents{s.Services, subscription, stream})
+}
+
+// lockEvents are the messages of a watch.
+type lockEvents struct {
+	*Services
+	from *watch.Subscription
+	to   *connect.ServerStream[v1.WatchLocksResponse]
+}
+
+func (e lockEvents) open(context.Context) error { return e.alive() }
+
+func (e lockEvents) alive() error {
+	return e.to.Send(&v1.WatchLocksResponse{
+		Kind:    v1.LockEventKind_LOCK_EVENT_KIND_PROGRESS,
+		Cursor:  e.from.Cursor(),
+		Stamp:   e.now(),
+		Cluster: e.clusterRef(),
 	})
+}
+
+func (e lockEvents) item(item *watch.Item) (last bool, err error) {
+	out := lockEvent(item)
+	if out == nil {
+		return false, nil
+	}
+	return false, e.to.Send(out)
 }
 
 // lockEvent shows an event of locks; nil if it is none of theirs.

@@ -122,7 +122,7 @@ func TestNextCallLeavesCommandsOfAFailedTryAlone(t *testing.T) {
 }
 
 func shortcutOf(f *follower) shortcut {
-	return f.services().Handler().(door).methods[holdfastv1connect.LockServiceExecuteProcedure].(shortcut)
+	return f.services().Handler().(*door).methods[holdfastv1connect.LockServiceExecuteProcedure].(shortcut)
 }
 
 // acquires gives the body of a batch.

@@ -42,11 +42,13 @@ func (s *Services) Handler() http.Handler {
 		s.commonOptions(bodyBytesMax),
 		connect.WithInterceptors(observer{s}),
 	)
-	d := door{methods: map[string]http.Handler{}, errors: connect.NewErrorWriter(codecOptions())}
+	d := &door{methods: map[string]http.Handler{}, errors: connect.NewErrorWriter(codecOptions())}
 	d.open(holdfastv1connect.NewLockServiceHandler(lockService{s}, options))
 	const execute = holdfastv1connect.LockServiceExecuteProcedure
 	d.methods[execute] = shortcut{lockService: lockService{s}, connect: d.methods[execute], errors: d.errors}
 	d.open(holdfastv1connect.NewSessionServiceHandler(sessionService{s}, options))
+	const events = holdfastv1connect.SessionServiceEventsProcedure
+	d.methods[events] = &eventsShortcut{sessionService: sessionService{s}, connect: d.methods[events], errors: d.errors}
 	d.open(holdfastv1connect.NewAdminServiceHandler(adminService{s}, options))
 	d.open(holdfastv1connect.NewClusterServiceHandler(clusterService{s}, options))
 	d.foreign = http.NewServeMux()
@@ -107,7 +109,7 @@ type door struct {
 }
 
 // open lets in the calls of a service of the contract.
-func (d door) open(path string, handler http.Handler) {
+func (d *door) open(path string, handler http.Handler) {
 	service := protoreflect.FullName(strings.Trim(path, "/"))
 	descriptor, err := protoregistry.GlobalFiles.FindDescriptorByName(service)
 	if err != nil {
@@ -125,7 +127,7 @@ func (d door) open(path string, handler http.Handler) {
 }
 
 // handler gives what serves a path; nil if there is no such method.
-func (d door) handler(r *http.Request) http.Handler {
+func (d *door) handler(r *http.Request) http.Handler {
 	if h := d.methods[r.URL.Path]; h != nil {
 		return h
 	}
@@ -135,13 +137,17 @@ func (d door) handler(r *http.Request) http.Handler {
 	return nil
 }
 
-func (d door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (d *door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if contentType := r.Header.Get("Content-Type"); contentType == "application/proto" || isFramed(contentType) {
-		d.let(w, r)
+		if handler := d.admit(w, r); handler != nil {
+			handler.ServeHTTP(w, r)
+		}
 		return
 	}
 	line := errorLine{ResponseWriter: w}
-	d.let(&line, r)
+	if handler := d.admit(&line, r); handler != nil {
+		handler.ServeHTTP(&line, r)
+	}
 	if line.failed {
 		_, _ = io.WriteString(w, "\n") // the caller has gone
 	}
@@ -162,20 +168,20 @@ func (l *errorLine) WriteHeader(status int) {
 // Unwrap is for http.ResponseController.
 func (l *errorLine) Unwrap() http.ResponseWriter { return l.ResponseWriter }
 
-// let lets a request in, or refuses it.
-func (d door) let(w http.ResponseWriter, r *http.Request) {
+// admit gives what is to serve a request, or refuses it and gives nil.
+func (d *door) admit(w http.ResponseWriter, r *http.Request) http.Handler {
 	handler := d.handler(r)
 	if handler == nil {
 		d.refuse(w, r, http.StatusNotFound, connect.NewError(connect.CodeUnimplemented,
 			fmt.Errorf("%s is no method of this server (hint: try POST %s with a JSON body)",
 				clip(r.URL.Path), holdfastv1connect.LockServiceAcquireProcedure)))
-		return
+		return nil
 	}
 	if r.Method != http.MethodPost {
 		w.Header().Set("Allow", http.MethodPost)
 		d.refuse(w, r, http.StatusMethodNotAllowed, connect.NewError(connect.CodeUnimplemented,
 			fmt.Errorf("%s is not served (hint: use POST)", r.Method)))
-		return
+		return nil
 	}
 	contentType := r.Header.Get("Content-Type")
 	if !knownContentType(contentType) {
@@ -183,14 +189,14 @@ func (d door) let(w http.ResponseWriter, r *http.Request) {
 		detail.Hint = "send -H 'content-type: application/json'"
 		w.Header().Set("Accept-Post", "application/json, application/proto, application/grpc, application/grpc-web")
 		d.refuse(w, r, http.StatusUnsupportedMediaType, connectError(detail))
-		return
+		return nil
 	}
 	for _, header := range encodingHeaders {
 		if encoding := r.Header.Get(header); encoding != "" && encoding != "identity" {
 			d.refuse(w, r, http.StatusUnsupportedMediaType, connect.NewError(connect.CodeUnimplemented,
 				fmt.Errorf("%s %q is not unpacked here (hint: send the body as it is)",
 					strings.ToLower(header), clip(encoding))))
-			return
+			return nil
 		}
 	}
 	body := r.Body
@@ -204,9 +210,9 @@ func (d door) let(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close")
 		d.refuse(w, r, http.StatusRequestEntityTooLarge, connectError(
 			place{}.invalid("body", "too long", fmt.Sprintf("at most %d bytes", bodyBytesMax))))
-		return
+		return nil
 	}
-	handler.ServeHTTP(w, r)
+	return handler
 }
 
 // How much of a body that is refused is read all the same, and for how long.
@@ -229,7 +235,6 @@ func hearOut(w http.ResponseWriter, r *http.Request) {
 // overlong tells whether a message is too long whose length the headers do not tell. connect would notice it
 // too, but has no word for the field and the limit. What was read to find out is put back.
 func overlong(r *http.Request, framed bool) bool {
-	const frameHead = 5 // flags, length
 	var read []byte
 	switch {
 	case framed:
@@ -241,15 +246,23 @@ func overlong(r *http.Request, framed bool) bool {
 	default:
 		return false
 	}
-	r.Body = struct {
-		io.Reader
-		io.Closer
-	}{io.MultiReader(bytes.NewReader(read), r.Body), r.Body}
+	putBack(r, read)
 	if framed {
 		return len(read) == frameHead && binary.BigEndian.Uint32(read[1:]) > bodyBytesMax
 	}
 	return len(read) > bodyBytesMax
 }
+
+// putBack puts back what was read of a body.
+func putBack(r *http.Request, read []byte) {
+	r.Body = struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(bytes.NewReader(read), r.Body), r.Body}
+}
+
+// frameHead is what stands before each message of a stream: flags, and its length.
+const frameHead = 5
 
 // isFramed tells the protocols that put flags and a length before each message.
 func isFramed(contentType string) bool {
@@ -261,7 +274,7 @@ var encodingHeaders = [...]string{"Content-Encoding", "Connect-Content-Encoding"
 
 // refuse answers in the protocol of a caller that expects a status of its own, and with an HTTP
 // status and JSON to all others.
-func (d door) refuse(w http.ResponseWriter, r *http.Request, status int, err *connect.Error) {
+func (d *door) refuse(w http.ResponseWriter, r *http.Request, status int, err *connect.Error) {
 	contentType := r.Header.Get("Content-Type")
 	if !isFramed(contentType) {
 		w = &withStatus{ResponseWriter: w, status: status}

@@ -22,10 +22,10 @@ const (
 )
 
 // streamOf is how one stream sends.
-type streamOf struct {
-	open  func(context.Context) error // the first message
-	alive func() error                // a message that says that nothing happened
-	item  func(*watch.Item) (last bool, err error)
+type streamOf interface {
+	open(context.Context) error // the first message
+	alive() error               // a message that says that nothing happened
+	item(*watch.Item) (last bool, err error)
 }
 
 // stream sends events until the caller goes, the subscription ends, or the node shuts down or is cut off from

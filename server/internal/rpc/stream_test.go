@@ -41,6 +41,17 @@ func (w *line) SetWriteDeadline(at time.Time) error {
 	return nil
 }
 
+// sends is a stream made of functions.
+type sends struct {
+	first   func(context.Context) error
+	nothing func() error
+	event   func(*watch.Item) (bool, error)
+}
+
+func (s sends) open(ctx context.Context) error      { return s.first(ctx) }
+func (s sends) alive() error                        { return s.nothing() }
+func (s sends) item(item *watch.Item) (bool, error) { return s.event(item) }
+
 // What comes together is flushed together, no message has less than 25 s to be sent, and 10 s of
 // silence are broken.
 func TestStream(t *testing.T) {
@@ -61,10 +72,10 @@ func TestStream(t *testing.T) {
 		ended := make(chan error)
 		var alive, items atomic.Int64
 		go func() {
-			ended <- s.stream(ctx, from, streamOf{
-				open:  func(context.Context) error { return nil },
-				alive: func() error { alive.Add(1); return nil },
-				item:  func(*watch.Item) (bool, error) { items.Add(1); w.Flush(); return false, nil },
+			ended <- s.stream(ctx, from, sends{
+				first:   func(context.Context) error { return nil },
+				nothing: func() error { alive.Add(1); return nil },
+				event:   func(*watch.Item) (bool, error) { items.Add(1); w.Flush(); return false, nil },
 			})
 		}()
 		index := uint64(0)
@@ -127,9 +138,9 @@ func TestStreamsEndWithoutAQuorum(t *testing.T) {
 		stream := func() (begun bool, err error) {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
 			defer cancel()
-			err = s.stream(ctx, from, streamOf{
-				open:  func(context.Context) error { begun = true; return nil },
-				alive: func() error { return nil },
+			err = s.stream(ctx, from, sends{
+				first:   func(context.Context) error { begun = true; return nil },
+				nothing: func() error { return nil },
 			})
 			return begun, err
 		}
