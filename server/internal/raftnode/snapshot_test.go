@@ -476,6 +476,29 @@ func TestSnapshotThatCannotBeFinishedIsRemoved(t *testing.T) {
 	}
 }
 
+// A snapshot goes to the disk while it is written, or the log would wait behind all of it. Here that is seen by its
+// failure: the file is not where it was.
+func TestSnapshotIsSyncedWhileItIsWritten(t *testing.T) {
+	dir := t.TempDir()
+	s := openTestSnapshots(t, dir, newFailStop(nil, quiet(), func(error) {}))
+	sink, err := s.Create(1, 1, 1, raft.Configuration{}, 1, &transport{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	half := make([]byte, snapshotSyncEvery/2)
+	for i := range 3 {
+		if _, err := sink.Write(half); err != nil {
+			t.Fatalf("write %d: %v", i, err)
+		}
+	}
+	if err := os.Rename(filepath.Join(s.dir, sink.ID()+tmpSuffix), filepath.Join(dir, "elsewhere")); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := sink.Write(half); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the second megabyte was written with %v", err)
+	}
+}
+
 type brokenSink struct{ raft.SnapshotSink }
 
 func (brokenSink) Write([]byte) (int, error) { return 0, errors.New("the disk is gone") }

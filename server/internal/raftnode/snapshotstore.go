@@ -215,20 +215,37 @@ func (s *snapshotStore) verifyMeta(id string) error {
 // snapshotSink is a snapshot that is being written.
 type snapshotSink struct {
 	raft.SnapshotSink
-	store *snapshotStore
-	ended bool
+	store    *snapshotStore
+	unsynced int // bytes
+	ended    bool
 }
+
+// snapshotSyncEvery is how many bytes of a snapshot go to the disk together. The log waits behind them, and all nodes
+// take their snapshots at the same time: behind 50 MB it would wait for a quarter of a second.
+const snapshotSyncEvery = 1 << 20
 
 // Write is not timed: our own snapshots hold nobody up. One that the leader sends keeps Raft's main loop from all else,
 // for as long as the leader goes on: see stream.
 func (k *snapshotSink) Write(b []byte) (int, error) {
 	failpoint.Reach("amid-snapshot")
 	n, err := k.SnapshotSink.Write(b)
+	if k.unsynced += n; err == nil && k.unsynced >= snapshotSyncEvery {
+		k.unsynced, err = 0, k.sync()
+	}
 	if err != nil {
 		_ = k.Cancel()
 		return n, k.store.stop.check(damage{fmt.Errorf("write snapshot: %w", err)})
 	}
 	return n, nil
+}
+
+// sync makes durable what has been written so far. Raft keeps the file to itself, so it is opened once more.
+func (k *snapshotSink) sync() error {
+	f, err := os.OpenFile(filepath.Join(k.store.dir, k.ID()+tmpSuffix, snapshotState), os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(datasync(f), f.Close())
 }
 
 // Close finishes the snapshot and reads it again.
