@@ -1,0 +1,70 @@
+package locktable
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"testing"
+)
+
+// HF-2.4: owners are told apart by their whole keys, whether a grant has room for these or not: while they hold, in the
+// events of their ends, and in a snapshot, which has the ended grants that answers tell of.
+func TestOwnersOfEveryKey(t *testing.T) {
+	keys := []string{"", "\x00", "a", "a\x00", "a\x00b", "12345678", "123456789", "12345678\x00"}
+	w := opened(1)
+	one := func(c Command) Effects {
+		t.Helper()
+		effects := w.apply([]Command{c})
+		if err := w.Check(); err != nil {
+			t.Fatal(err)
+		}
+		return effects
+	}
+	acquire := func(key string, name int) Result {
+		return one(&Acquire{Caller: w.caller(1, 1000), Owner: key, Claims: []Claim{{fmt.Sprint("a/", name), X}}}).Results[0]
+	}
+	var grants []GrantID
+	for i, key := range keys {
+		grants = append(grants, acquire(key, i).Grant.ID)
+	}
+	if w.owners.used != 4 {
+		t.Errorf("%d owners are values of their own, want the 4 whose keys do not fit", w.owners.used)
+	}
+	for i, holder := range keys {
+		for _, key := range keys {
+			switch r := acquire(key, i); {
+			case key == holder && r.Grant.Depth != 2:
+				t.Errorf("%q did not re-enter: %v", key, r)
+			case key != holder && (r.Outcome != Held || r.Blockers[0].Owner != holder):
+				t.Errorf("%q asked for what %q holds: %v", key, holder, r)
+			}
+		}
+		one(&Release{Caller: w.caller(1, 1000), Grant: grants[i]})
+	}
+	var encodings []string
+	for i, key := range keys {
+		g := w.grant(grants[i])
+		if ended := one(&Release{Caller: w.caller(1, 1000), Grant: g.id}).Events[0]; ended.Owner != key || g.ownerKey() != key {
+			t.Errorf("the grant of %q has ended as one of %q, and is remembered as one of %q", key, ended.Owner, g.ownerKey())
+		}
+		encodings = append(encodings, string(g.encode(nil)))
+	}
+	restored := w.restored(t)
+	for a := range restored.eachAnswer(restored.sessions[1]) {
+		if a.grant != 0 && !slices.Contains(encodings, string(restored.es.grants.at(a.grant).encode(nil))) {
+			t.Errorf("grant %d came back as one of %q", a.grantID, restored.es.grants.at(a.grant).ownerKey())
+		}
+	}
+}
+
+func (w *world) restored(t *testing.T) *Table {
+	t.Helper()
+	restored, err := Restore(bytes.NewReader(w.file()))
+	if err == nil {
+		err = restored.Check()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return restored
+}
