@@ -31,7 +31,7 @@ func (s *eventsShortcut) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	call := s.begin(w, r)
-	defer call.end()
+	defer func() { call.end(recover()) }()
 	if call.events, call.err = s.subscribe(call.ctx, request, call.send); call.err == nil {
 		call.err = s.stream(call.ctx, call.events.from, call.events)
 	}
@@ -92,18 +92,21 @@ func (c *eventsCall) send(m *v1.EventsResponse) (err error) {
 	return nil
 }
 
-// end tells the caller how the stream has ended. It is deferred.
-func (c *eventsCall) end() {
+// end tells the caller how the stream has ended, which may have been by a panic.
+func (c *eventsCall) end(cause any) {
 	const procedure = holdfastv1connect.SessionServiceEventsProcedure
-	if cause := recover(); cause != nil {
+	if cause != nil {
 		c.err = c.panicked(procedure, cause)
+	} else {
+		observer{c.Services}.called(c.ctx, procedure, time.Since(c.began), c.err)
 	}
 	if c.events != nil {
 		c.events.from.Close()
 	}
-	observer{c.Services}.called(c.ctx, procedure, time.Since(c.began), c.err)
 	last := lastWords{ResponseWriter: c.writer.ResponseWriter, header: http.Header{}}
 	_ = c.errors.Write(last, c.request, c.err) // it fails only if the caller has gone
+	c.writer.hold(false)
+	c.writer.Flush() // else a response without a message would tell its length, and a proxy might not wait for trailers
 	for name, values := range last.header {
 		if name != "Content-Type" && name != "Trailer" {
 			c.writer.Header()[http.TrailerPrefix+name] = values
@@ -111,7 +114,7 @@ func (c *eventsCall) end() {
 	}
 }
 
-// lastWords lets the end of a stream be written as if it were all of the response. The headers are long gone: what
+// lastWords lets the end of a stream be written as if it were all of the response. Its headers are set already: what
 // is set here is for trailers.
 type lastWords struct {
 	http.ResponseWriter

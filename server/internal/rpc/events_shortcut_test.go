@@ -54,7 +54,11 @@ func TestEventsShortcutAnswersAsConnect(t *testing.T) {
 				for i, shortcut := range []bool{true, false} {
 					n := newEventsNode(t, shortcut)
 					n.panics = bytes.Equal(c.body, framed(&v1.EventsRequest{SessionId: sessionOfAPanic}))
-					answers[i] = n.hear(t, n.ask(t, contentType, c.body, c.header...), c.then)
+					hear := n.ask(t, contentType, c.body, c.header...)
+					if c.then != nil {
+						c.then(n)
+					}
+					answers[i] = hear()
 					if took := !n.connected.Load(); shortcut && took != c.short {
 						t.Errorf("it took the shortcut: %v", took)
 					}
@@ -157,8 +161,9 @@ func (n *eventsNode) endSession() {
 	}}})
 }
 
-// ask begins a stream.
-func (n *eventsNode) ask(t testing.TB, contentType string, body []byte, header ...string) *http.Response {
+// ask begins a stream, which ends with the test, and gives what hears all that it says. Its head comes with its first
+// message.
+func (n *eventsNode) ask(t testing.TB, contentType string, body []byte, header ...string) (hear func() string) {
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost,
 		n.server.URL+holdfastv1connect.SessionServiceEventsProcedure, bytes.NewReader(body))
 	if err != nil {
@@ -173,19 +178,16 @@ func (n *eventsNode) ask(t testing.TB, contentType string, body []byte, header .
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = response.Body.Close() })
-	return response
+	return func() string { return allOf(t, response) }
 }
 
-// hear gives all that a stream says. Its head comes with its first message.
-func (n *eventsNode) hear(t *testing.T, response *http.Response, then func(*eventsNode)) string {
-	if then != nil {
-		then(n)
-	}
+func allOf(t testing.TB, response *http.Response) string {
 	body, err := io.ReadAll(response.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return fmt.Sprintf("%d %s %q %v", response.StatusCode, response.Header.Get("Content-Type"), body, response.Trailer)
+	return fmt.Sprintf("%d %s %d %q %v", response.StatusCode, response.Header.Get("Content-Type"), response.ContentLength,
+		body, response.Trailer)
 }
 
 func framed(m proto.Message) []byte {
