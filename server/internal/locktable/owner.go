@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// SDKs have a new owner for nearly every acquire. An owner that has one small grant and a short key, and does not wait,
-// is no value of its own: its grant is lone and says everything. It becomes one when it asks for something, and leaves
-// when the grant says everything again.
+// SDKs have a new owner for nearly every acquire. An owner with a short key that does not wait, and has one small grant
+// and has had no other beside it, is no value of its own: its grant is lone and says everything. It becomes one when it
+// asks for something, and leaves when the grant says everything again.
 
 // loneOwner stands for the owner of any lone grant, as far as all are alike: it is none of the others and does not wait.
 var loneOwner = owner{grants: soleBit, ownerWaits: &noWaits}

@@ -337,7 +337,7 @@ func (l *loader) buildRequests() error {
 		if s == nil {
 			return l.missing("session", l.of[r])
 		}
-		r.session, r.space, r.owner = s, s.space, s.owner(r.ownerKey)
+		r.session, r.space = s, s.space
 		claims := t.expand(r.named)
 		if r.grant = t.grant(r.converts); r.grant != nil && len(r.named) == 1 {
 			if r.inOrder() || r.decided == Cancelled { // of others the outcome alone is left to tell
@@ -348,6 +348,7 @@ func (l *loader) buildRequests() error {
 			return l.missing("grant", r.converts)
 		}
 		if r.inOrder() {
+			r.owner = s.owner(r.ownerKey)
 			r.setPlaces(claims, r.space.findAll(claims))
 			if behind[r.space] == nil {
 				behind[r.space] = map[Index]*request{}
@@ -356,7 +357,6 @@ func (l *loader) buildRequests() error {
 		}
 		t.attachWait(r)
 		t.es.add(r)
-		r.owner.leave()
 	}
 	for _, sp := range t.spacesByName() {
 		var at *request

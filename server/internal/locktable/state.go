@@ -178,7 +178,7 @@ type request struct {
 	detail  string
 
 	space  *space          // derived
-	owner  *owner          // derived
+	owner  *owner          // derived: while the request is in the order
 	grant  *grant          // derived: the one that is converted, while the request is in the order
 	places []place         // derived: one for each name, implied ones too
 	order  links[*request] // derived

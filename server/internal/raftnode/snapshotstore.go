@@ -239,7 +239,7 @@ func (k *snapshotSink) Write(b []byte) (int, error) {
 	return n, nil
 }
 
-// sync makes durable what has been written so far. Raft keeps the file to itself, so it is opened once more.
+// sync waits until the disk has what is in the file so far. Raft keeps the file to itself, so it is opened once more.
 func (k *snapshotSink) sync() error {
 	f, err := os.OpenFile(filepath.Join(k.store.dir, k.ID()+tmpSuffix, snapshotState), os.O_WRONLY, 0)
 	if err != nil {
