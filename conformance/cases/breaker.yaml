@@ -1,11 +1,16 @@
 area: breaker
 cases:
+  # The first message of the events is a success of its node, and may come at any time. Who counts failures in a row
+  # waits until it has come; here it is late on purpose.
   - name: five failures in a row keep the client from a node, and a probe lets it back
     clauses: [HF-11.8]
     level: core
     nodes: 1
     story:
+      - fault A events delay=100ms
       - A: acquire warm -> granted $warm
+      - revoke $warm "to see that events are told"
+      - A: sees $warm -> lost reason=revoked
       - fault A read answer=UNAVAILABLE times=5
       - clock
       - A: read lock orders/42 -> lock after=2s
@@ -17,6 +22,8 @@ cases:
     story:
       - A: open call-timeout=1900ms
       - A: acquire warm -> granted $warm
+      - revoke $warm "to see that events are told"
+      - A: sees $warm -> lost reason=revoked
       - fault A read answer=UNAVAILABLE times=1000
       - A: read lock orders/42 -> unavailable
       - wire A read -> calls least=3 most=5
@@ -85,10 +92,11 @@ cases:
     clauses: [HF-11.8]
     nodes: 1
     story:
-      - A: acquire warm -> granted
+      - A: acquire warm -> granted $warm
+      - revoke $warm "to see that events are told"
+      - A: sees $warm -> lost reason=revoked
       - fault A read answer=INTERNAL times=5
       - A: read lock orders/42 -> lock after=2s
-
 
   - name: a node that refuses connections is left alone after five failures
     clauses: [HF-11.8]
