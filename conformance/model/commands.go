@@ -79,7 +79,7 @@ func (t *Table) carryOut(c Command) (*Session, Result, *Request) {
 	switch c.Kind {
 	case "Bootstrap":
 		if t.Cluster == "" {
-			t.Cluster = c.Name
+			t.Cluster, t.LastSession = c.Name, max(t.LastSession, c.Above)
 		}
 		return nil, done, nil
 	case "SetLimits":

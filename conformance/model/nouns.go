@@ -34,7 +34,7 @@ type (
 	}
 	Command struct { // Kind says which fields count
 		Kind, Principal, Namespace, Nonce, Owner, Metadata, Name, Reason string
-		Session, Request, Acked                                          uint64
+		Session, Request, Acked, Above                                   uint64
 		Claims                                                           []Claim
 		Wait, Lease, MaxHold, LockDelay, TTL                             Millis
 		Priority                                                         int32

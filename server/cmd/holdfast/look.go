@@ -185,7 +185,7 @@ func newExplainCommand(a *app) *cobra.Command {
 long each has held or waited and whether its session is being renewed. With a name,
 the last waiter in that lock's queue is explained.`,
 		Example: `  holdfast explain orders/42
-  holdfast explain --session 7 --request 3`,
+  holdfast explain --session 4281165307 --request 3`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			byRequest := request.GetSessionId() != 0 || request.GetRequestId() != 0

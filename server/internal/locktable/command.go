@@ -50,7 +50,10 @@ type Caller struct {
 
 type (
 	// Bootstrap begins a history; it is the first command of every log.
-	Bootstrap struct{ ClusterID string }
+	Bootstrap struct {
+		ClusterID     string
+		SessionsAbove SessionID // ids of sessions begin above it (HF-2.1)
+	}
 
 	// OpenSession opens a session, or finds it by its nonce (HF-2.1, HF-7.4).
 	OpenSession struct {

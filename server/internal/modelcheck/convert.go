@@ -22,7 +22,7 @@ import (
 func ToModel(command locktable.Command) model.Command {
 	switch c := command.(type) {
 	case *locktable.Bootstrap:
-		return model.Command{Kind: "Bootstrap", Name: c.ClusterID}
+		return model.Command{Kind: "Bootstrap", Name: c.ClusterID, Above: uint64(c.SessionsAbove)}
 	case *locktable.OpenSession:
 		return model.Command{Kind: "OpenSession", Principal: c.Principal, Namespace: c.Namespace,
 			TTL: c.TTL, Metadata: c.Metadata, Nonce: c.Nonce}

@@ -96,7 +96,7 @@ func (g *generator) batch() locktable.Batch {
 		b.Stamp -= 500 // a stamp that does not raise T
 	}
 	if g.index == 1 {
-		b.Commands = append(b.Commands, &locktable.Bootstrap{ClusterID: "world"})
+		b.Commands = append(b.Commands, &locktable.Bootstrap{ClusterID: "world", SessionsAbove: locktable.SessionID(g.IntN(10))})
 		for range 2 + g.IntN(5) {
 			b.Commands = append(b.Commands, g.open())
 		}

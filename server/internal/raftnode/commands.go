@@ -217,7 +217,10 @@ func principalOf(command locktable.Command) *string {
 	return nil
 }
 
-func (f *form) bootstrap(c *locktable.Bootstrap) { f.String(1, &c.ClusterID) }
+func (f *form) bootstrap(c *locktable.Bootstrap) {
+	f.String(1, &c.ClusterID)
+	wire.Number(&f.Wire, 2, &c.SessionsAbove)
+}
 
 func (f *form) openSession(c *locktable.OpenSession) {
 	f.String(1, &c.Namespace)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
@@ -67,14 +68,19 @@ func (n *Node) beginHistory() bool {
 	if begun {
 		return true
 	}
-	err := n.Propose(Entry{
-		Version:  SemanticsMax,
-		Commands: []locktable.Command{&locktable.Bootstrap{ClusterID: n.ClusterID()}},
-	}).Err()
+	first := &locktable.Bootstrap{ClusterID: n.ClusterID(), SessionsAbove: sessionsAbove(n.ClusterID())}
+	err := n.Propose(Entry{Version: SemanticsMax, Commands: []locktable.Command{first}}).Err()
 	if err != nil {
 		n.log.Warn("cannot begin the history of the cluster", "error", err)
 	}
 	return err == nil
+}
+
+// sessionsAbove gives a number of ten digits that is as random as the id of the cluster. A client of a cluster that
+// was here before may still name its session, and must not reach somebody else's (HF-2.1).
+func sessionsAbove(clusterID string) locktable.SessionID {
+	const least, span = 1_000_000_000, 8_000_000_000
+	return locktable.SessionID(least + xxhash.Sum64String(clusterID)%span)
 }
 
 // moved tells the others if this node's address has changed since it last led.

@@ -265,8 +265,9 @@ func TestOnlyItsProposerLooksWhoIsInTheWay(t *testing.T) {
 	if err := members[0].propose(1); err != nil {
 		t.Fatal(err)
 	}
+	session := sessionsAbove(members[0].ClusterID()) + 1
 	ask := func(owner string) locktable.Command {
-		return &locktable.Acquire{Caller: locktable.Caller{Principal: "p", Session: 1}, Owner: owner,
+		return &locktable.Acquire{Caller: locktable.Caller{Principal: "p", Session: session}, Owner: owner,
 			Claims: []locktable.Claim{{Name: "a", Mode: locktable.X}}, WaitLimit: 10_000}
 	}
 	const proposal = 2

@@ -56,7 +56,7 @@ func toWire(command locktable.Command) (*logv1.Command, error) {
 	switch c := command.(type) {
 	case *locktable.Bootstrap:
 		return &logv1.Command{Command: &logv1.Command_Bootstrap{
-			Bootstrap: &logv1.Bootstrap{ClusterId: c.ClusterID}}}, nil
+			Bootstrap: &logv1.Bootstrap{ClusterId: c.ClusterID, SessionsAbove: uint64(c.SessionsAbove)}}}, nil
 	case *locktable.OpenSession:
 		return &logv1.Command{Principal: c.Principal, Command: &logv1.Command_OpenSession{
 			OpenSession: &logv1.OpenSession{
@@ -133,7 +133,9 @@ func fromWire(m *logv1.Command) (locktable.Command, error) {
 	}
 	switch c := m.GetCommand().(type) {
 	case *logv1.Command_Bootstrap:
-		return &locktable.Bootstrap{ClusterID: c.Bootstrap.GetClusterId()}, nil
+		return &locktable.Bootstrap{
+			ClusterID: c.Bootstrap.GetClusterId(), SessionsAbove: locktable.SessionID(c.Bootstrap.GetSessionsAbove()),
+		}, nil
 	case *logv1.Command_OpenSession:
 		o := c.OpenSession
 		return &locktable.OpenSession{Principal: principal, Namespace: o.GetNamespace(), TTL: o.GetTtlMs(),

@@ -116,6 +116,21 @@ func TestProtocols(t *testing.T) {
 	}
 }
 
+// HF-2.1: a cluster is made anew where one was, and a client of the old one goes on. It does not reach a session of
+// the new one, though each was the first of its cluster.
+func TestSessionOfAnotherClusterIsNotFound(t *testing.T) {
+	stale := newClient(t, holdfasttest.Start(t).URL()).open()
+	c := newClient(t, holdfasttest.Start(t).URL())
+	c.acquired(&v1.AcquireRequest{Name: "a", SessionId: c.open(), RequestId: 1})
+
+	_, err := c.sessions.CloseSession(t.Context(), &v1.CloseSessionRequest{SessionId: stale, Abandon: true})
+
+	c.outcome(&v1.AcquireRequest{Name: "a"}, v1.Outcome_OUTCOME_HELD)
+	if got := detail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_SESSION_NOT_FOUND {
+		t.Errorf("closing a session of another cluster: %v", got)
+	}
+}
+
 // Every node serves every call: a wait through one follower is ended by a release through another.
 func TestAnyNodeServes(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)

@@ -401,7 +401,9 @@ func (*Command_Bootstrap) isCommand_Command() {}
 type Bootstrap struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Id of the cluster.
-	ClusterId     string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	ClusterId string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// Ids of sessions begin above this one, so that they are not those of another cluster.
+	SessionsAbove uint64 `protobuf:"varint,2,opt,name=sessions_above,json=sessionsAbove,proto3" json:"sessions_above,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -441,6 +443,13 @@ func (x *Bootstrap) GetClusterId() string {
 		return x.ClusterId
 	}
 	return ""
+}
+
+func (x *Bootstrap) GetSessionsAbove() uint64 {
+	if x != nil {
+		return x.SessionsAbove
+	}
+	return 0
 }
 
 // Claim is a name and a mode.
@@ -1503,10 +1512,11 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\vraise_epoch\x18\x0e \x01(\v2\x1b.holdfast.log.v1.RaiseEpochH\x00R\n" +
 	"raiseEpoch\x12:\n" +
 	"\tbootstrap\x18\x0f \x01(\v2\x1a.holdfast.log.v1.BootstrapH\x00R\tbootstrapB\t\n" +
-	"\acommand\"*\n" +
+	"\acommand\"Q\n" +
 	"\tBootstrap\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x01 \x01(\tR\tclusterId\"/\n" +
+	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12%\n" +
+	"\x0esessions_above\x18\x02 \x01(\x04R\rsessionsAbove\"/\n" +
 	"\x05Claim\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\"t\n" +
