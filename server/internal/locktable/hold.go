@@ -35,6 +35,15 @@ func (l *lock) stanceHash(o *owner) uint32 { return stanceHash(l.self, o.hash) }
 
 func stanceHash(l lockRef, owner uint32) uint32 { return hashNumbers(uint64(l), uint64(owner)) }
 
+func (t *Table) hashOfStance(n uint32) uint32 {
+	if n&stakeBit != 0 {
+		s := t.stakes.at(stakeRef(n &^ stakeBit))
+		return stanceHash(s.lock, s.owner.hash)
+	}
+	h := t.holds.at(holdRef(n))
+	return stanceHash(t.lockRefOf(h), t.ownerOf(h).hash)
+}
+
 // stanceRef finds what an owner has on a lock with a crowd; 0 if nothing.
 func (t *Table) stanceRef(l *lock, o *owner) uint32 {
 	if o.grants == 0 {

@@ -1,6 +1,7 @@
 package locktable
 
 import (
+	"encoding/binary"
 	"hash/maphash"
 	"math/bits"
 )
@@ -8,124 +9,175 @@ import (
 // index finds values in slabs by a hash of their keys; the keys themselves are only in the values.
 // It is made of many small tables, each of which grows by itself, so that no command waits until a
 // million entries have moved.
-type index struct{ tables [indexTables]indexTable }
+type index struct {
+	hashOf hasher
+	tables [indexTables]indexTable
+}
 
 const indexTables = 256
 
+// hasher tells the hash by which a value was added. A table keeps only a byte of that, and asks when it moves.
+type hasher func(ref uint32) uint32
+
 // indexTable is one of these tables. Where there are never very many values it is an index by itself.
 type indexTable struct {
-	slots []indexSlot // a power of two; a value is at the place its hash says or in the next free one
-	used  int
+	buckets []bucket // a power of two; a value is in the first on its way that had room
+	used    int
 }
 
-type indexSlot struct {
-	hash uint32
-	ref  uint32 // 0: free
+// bucket is one line of memory, and mostly all that a search reads.
+type bucket struct {
+	tags   [bucketSlots]byte // of the hashes; 0: the slot is free
+	passed uint32            // values that found it full, and are further on
+	refs   [bucketSlots]uint32
 }
 
-// table gives the small table for a hash: by its upper bits, as the lower ones say where in it.
+const (
+	bucketSlots = 12
+	bucketLoad  = 9 // values for each bucket of a table, at most
+)
+
+// Of a hash the first byte says which table, the second is the tag, and the rest says which bucket.
 func (x *index) table(hash uint32) *indexTable { return &x.tables[hash>>24] }
+
+const tagShift = 16
+
+func tagOf(hash uint32) byte { return max(byte(hash>>tagShift), 1) }
+
+// on gives the bucket that is so many steps on the way of a hash. Steps are odd, so the way comes to all.
+func (t *indexTable) on(hash uint32, steps int) *bucket {
+	return &t.buckets[(int(hash)+steps*(2*int(tagOf(hash))+1))&(len(t.buckets)-1)]
+}
+
+// slots is some slots of a bucket, a bit for each.
+type slots uint16
+
+func (s slots) first() int  { return bits.TrailingZeros16(uint16(s)) }
+func (s slots) rest() slots { return s & (s - 1) }
+
+// tagged gives the slots with a tag.
+func (b *bucket) tagged(tag byte) slots {
+	all := uint64(tag) * 0x0101010101010101
+	return zeroBytes(binary.LittleEndian.Uint64(b.tags[:])^all) | zeroBytes(binary.LittleEndian.Uint64(b.tags[4:])^all)<<4
+}
+
+// zeroBytes gives a bit for each byte that is 0.
+func zeroBytes(w uint64) slots {
+	const low = 0x7f7f7f7f7f7f7f7f
+	tops := ^(w&low + low | w | low)
+	return slots(tops * 0x0002040810204081 >> 56)
+}
 
 func (x *index) find(hash uint32, is func(ref uint32) bool) uint32 {
 	return x.table(hash).find(hash, is)
 }
 func (x *index) read(hash uint32) uint32       { return x.table(hash).read(hash) }
-func (x *index) add(hash, ref uint32)          { x.table(hash).add(hash, ref) }
+func (x *index) add(hash, ref uint32)          { x.table(hash).add(hash, ref, x.hashOf) }
 func (x *index) replace(hash, old, ref uint32) { x.table(hash).replace(hash, old, ref) }
-func (x *index) remove(hash, ref uint32)       { x.table(hash).remove(hash, ref) }
+func (x *index) remove(hash, ref uint32)       { x.table(hash).remove(hash, ref, x.hashOf) }
 
-// find gives the value with this hash that is the one, 0 if there is none.
+// find gives the value that is the one, 0 if there is none. It may ask about values with other hashes.
 func (t *indexTable) find(hash uint32, is func(ref uint32) bool) uint32 {
-	mask := len(t.slots) - 1
-	if mask < 0 {
-		return 0
-	}
-	for at := int(hash) & mask; ; at = (at + 1) & mask {
-		s := t.slots[at]
-		if s.ref == 0 {
-			return 0
+	for steps := range t.buckets {
+		b := t.on(hash, steps)
+		for s := b.tagged(tagOf(hash)); s != 0; s = s.rest() {
+			if ref := b.refs[s.first()]; is(ref) {
+				return ref
+			}
 		}
-		if s.hash == hash && is(s.ref) {
-			return s.ref
+		if b.passed == 0 {
+			break
 		}
 	}
+	return 0
 }
 
-// read reads where a value with this hash would be, and as far behind as a search mostly goes: see ahead.
+// read reads where a value with this hash would be: see ahead.
 func (t *indexTable) read(hash uint32) uint32 {
-	slots := t.slots
-	if len(slots) == 0 {
+	if len(t.buckets) == 0 {
 		return 0
 	}
-	mask := uint32(len(slots) - 1)
-	return slots[hash&mask].ref + slots[(hash+3)&mask].ref
+	return t.on(hash, 0).passed
 }
 
 // add puts in a value that is not there.
-func (t *indexTable) add(hash uint32, ref uint32) {
-	if 4*(t.used+1) > 3*len(t.slots) {
-		t.resize(max(2*len(t.slots), 8))
+func (t *indexTable) add(hash, ref uint32, hashOf hasher) {
+	if t.used == bucketLoad*len(t.buckets) {
+		t.resize(max(2*len(t.buckets), 1), hashOf)
 	}
-	t.put(indexSlot{hash, ref})
+	t.put(hash, ref)
 	t.used++
 }
 
 // reserve makes room for so many values, which need not move then while they come.
 func (x *index) reserve(values int) {
-	size := 8
-	for 3*size*indexTables < 4*values {
+	size := 1
+	for bucketLoad*size*indexTables < values {
 		size *= 2
 	}
 	for i := range x.tables {
-		x.tables[i].resize(size)
+		x.tables[i].resize(size, x.hashOf)
 	}
 }
 
-func (t *indexTable) put(s indexSlot) {
-	mask := len(t.slots) - 1
-	at := int(s.hash) & mask
-	for t.slots[at].ref != 0 {
-		at = (at + 1) & mask
+func (t *indexTable) put(hash, ref uint32) {
+	for steps := 0; ; steps++ {
+		b := t.on(hash, steps)
+		if free := b.tagged(0); free != 0 {
+			b.tags[free.first()], b.refs[free.first()] = tagOf(hash), ref
+			return
+		}
+		b.passed++
 	}
-	t.slots[at] = s
+}
+
+// place tells where a value is that is there.
+func (t *indexTable) place(hash, ref uint32) (steps, slot int) {
+	for steps := range t.buckets {
+		b := t.on(hash, steps)
+		for s := b.tagged(tagOf(hash)); s != 0; s = s.rest() {
+			if b.refs[s.first()] == ref {
+				return steps, s.first()
+			}
+		}
+	}
+	panic("a value is not in its index")
 }
 
 // replace puts one value in the place of another with the same key.
 func (t *indexTable) replace(hash, old, ref uint32) {
-	mask := len(t.slots) - 1
-	at := int(hash) & mask
-	for t.slots[at].ref != old {
-		at = (at + 1) & mask
-	}
-	t.slots[at].ref = ref
+	steps, slot := t.place(hash, old)
+	t.on(hash, steps).refs[slot] = ref
 }
 
-// remove takes out a value that is there. Those behind it move up, so that none has a gap before it.
-func (t *indexTable) remove(hash, ref uint32) {
-	mask := len(t.slots) - 1
-	at := int(hash) & mask
-	for t.slots[at].ref != ref {
-		at = (at + 1) & mask
+// remove takes out a value that is there.
+func (t *indexTable) remove(hash, ref uint32, hashOf hasher) {
+	steps, slot := t.place(hash, ref)
+	t.on(hash, steps).tags[slot] = 0
+	for before := range steps {
+		t.on(hash, before).passed--
 	}
-	for next := (at + 1) & mask; t.slots[next].ref != 0; next = (next + 1) & mask {
-		home := int(t.slots[next].hash) & mask
-		if (next-home)&mask >= (next-at)&mask {
-			t.slots[at], at = t.slots[next], next
-		}
-	}
-	t.slots[at] = indexSlot{}
 	t.used--
-	if len(t.slots) > 8 && 8*t.used < len(t.slots) {
-		t.resize(len(t.slots) / 2)
+	if len(t.buckets) > 1 && t.used < len(t.buckets) {
+		t.resize(len(t.buckets)/2, hashOf)
 	}
 }
 
-func (t *indexTable) resize(size int) {
-	old := t.slots
-	t.slots = make([]indexSlot, size)
-	for _, s := range old {
-		if s.ref != 0 {
-			t.put(s)
+func (t *indexTable) resize(size int, hashOf hasher) {
+	old := t.buckets
+	t.buckets = make([]bucket, size)
+	for i := range old {
+		b := &old[i]
+		var hashes [bucketSlots]uint32 // asked for in a row, as their values are seldom in the cache
+		for slot, tag := range b.tags {
+			if tag != 0 {
+				hashes[slot] = hashOf(b.refs[slot])
+			}
+		}
+		for slot, tag := range b.tags {
+			if tag != 0 {
+				t.put(hashes[slot], b.refs[slot])
+			}
 		}
 	}
 }

@@ -1,9 +1,146 @@
 package locktable
 
 import (
+	"fmt"
 	"hash/maphash"
+	"math/rand/v2"
+	"slices"
 	"testing"
 )
+
+// A table grows, stays full while values come and go, and shrinks; and has at all times what a map has. So it does
+// if all values have one way, or a few.
+func TestIndexTableHasWhatWasAdded(t *testing.T) {
+	for name, hashOf := range map[string]hasher{
+		"good hashes": func(ref uint32) uint32 { return hashNumbers(uint64(ref), 0) },
+		"one hash":    func(uint32) uint32 { return 0 },
+		"five hashes": func(ref uint32) uint32 { return hashNumbers(uint64(ref%5), 0) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			var table indexTable
+			var in []uint32
+			random, last := rand.New(rand.NewPCG(1, 2)), uint32(0)
+			has := func(ref uint32) bool {
+				return table.find(hashOf(ref), func(n uint32) bool { return n == ref }) == ref
+			}
+			for _, want := range []int{1, 2 * bucketLoad, 64 * bucketLoad, 20, 0} {
+				for range 5000 {
+					if len(in) < want {
+						last++
+						table.add(hashOf(last), last, hashOf)
+						in = append(in, last)
+					} else if len(in) > 0 {
+						at := random.IntN(len(in))
+						table.remove(hashOf(in[at]), in[at], hashOf)
+						if has(in[at]) {
+							t.Fatalf("%d is found after it was removed", in[at])
+						}
+						in = slices.Delete(in, at, at+1)
+					}
+				}
+				if missing := slices.IndexFunc(in, func(ref uint32) bool { return !has(ref) }); missing >= 0 || table.used != len(in) {
+					t.Fatalf("%d values, %d counted; the first that is not found: %d", len(in), table.used, missing)
+				}
+			}
+			if len(table.buckets) != 1 || table.buckets[0].passed != 0 {
+				t.Errorf("of an empty table is left %v", table.buckets)
+			}
+		})
+	}
+}
+
+// Values are not moved back when a bucket has room again. Searches stay short all the same, in a table that is as
+// full as it gets and in which all values were replaced ten times. Grants that share buckets cost some more, and
+// whoever keeps only every fourth, or every thousandth, must not make them hard to find.
+func TestSearchesStayShort(t *testing.T) {
+	const values = 1024 * bucketLoad
+	for every, most := range map[GrantID]float64{1: 6, grantsTogether: 2.5, 1000: 2.5, latestGrants: 2.5} {
+		hashOf := func(ref uint32) uint32 { return grantHash(GrantID(ref) * every) }
+		var table indexTable
+		for ref := uint32(1); ref <= 11*values; ref++ {
+			if ref > values {
+				table.remove(hashOf(ref-values), ref-values, hashOf)
+			}
+			table.add(hashOf(ref), ref, hashOf)
+		}
+		read := 0
+		for ref := range uint32(values) { // none of them is there
+			steps := 0
+			for steps < len(table.buckets) && table.on(hashOf(ref), steps).passed > 0 {
+				steps++
+			}
+			read += steps + 1
+		}
+		if mean := float64(read) / values; mean > most {
+			t.Errorf("every %d: a search in vain reads %.2f buckets, want %v at most", every, mean, most)
+		}
+	}
+}
+
+// Every index of the table grows and shrinks in the middle of commands, and must then be told the hashes of its values:
+// of lone grants and of owners, of holds and of stakes, and of answers to ids that are taken at random.
+func TestIndexesGrowAndShrinkWithTheTable(t *testing.T) {
+	const grants, sessions = 3 * latestGrants, 24
+	w := opened(sessions)
+	random := rand.New(rand.NewPCG(1, 2))
+	caller := func(i int) Caller { // ids that rise, and want the same places in a window
+		w.requests[i%sessions+1] += 1 << 20
+		return Caller{Session: SessionID(i%sessions + 1), Request: w.requests[i%sessions+1]}
+	}
+	var releases []*Release
+	for i := range grants {
+		owner := fmt.Sprint(i)
+		if i%5 > 0 {
+			owner = fmt.Sprint("of many ", i%300)
+		}
+		name := fmt.Sprintf("t%d/%d/%d", i%7, i%1009, i)
+		r := w.apply([]Command{&Acquire{Caller: caller(i), Owner: owner, Claims: []Claim{{name, X}}}}).Results[0]
+		if r.Outcome != Granted {
+			t.Fatalf("acquire %d came to %v", i, r)
+		}
+		releases = append(releases, &Release{Grant: r.Grant.ID})
+	}
+	for name, x := range map[string]*index{
+		"locks": &w.lockIndex, "grants": &w.grantIndex, "answers": &w.answerIndex, "stances": &w.stances,
+	} {
+		if x.len() < 4*bucketLoad*indexTables {
+			t.Errorf("the index of %s has only %d values", name, x.len())
+		}
+	}
+	for n, i := range random.Perm(grants) {
+		if n%(grants/3) == 0 || n == grants-100 {
+			if err := w.Check(); err != nil {
+				t.Fatalf("after %d releases: %v", n, err)
+			}
+		}
+		releases[i].Caller = caller(i)
+		if r := w.apply([]Command{releases[i]}).Results[0]; r.Outcome != Done {
+			t.Fatalf("release %d came to %v", i, r)
+		}
+	}
+	if left := w.lockIndex.len() + w.grantIndex.len() + w.stances.len(); left != 0 {
+		t.Errorf("%d values are left", left)
+	}
+}
+
+func TestTagsAreFoundInEachSlot(t *testing.T) {
+	for tag := range 256 {
+		for other := range 256 {
+			for slot := range bucketSlots {
+				b, want := bucket{}, slots(1)<<slot
+				for i := range b.tags {
+					b.tags[i] = byte(other)
+				}
+				if b.tags[slot] = byte(tag); tag == other {
+					want = 1<<bucketSlots - 1
+				}
+				if got := b.tagged(byte(tag)); got != want {
+					t.Fatalf("tag %d of %v is in %012b, want %012b", tag, b.tags, got, want)
+				}
+			}
+		}
+	}
+}
 
 // Ten thousand sessions whose owners had no name stood in one place of the indexes, in every second process: the
 // number that hashes are mixed with was the hash of the empty text.

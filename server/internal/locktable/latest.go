@@ -42,10 +42,10 @@ func (t *Table) unindexGrant(g *grant) {
 	}
 }
 
-// grantsTogether grants that were made one after the other are beside each other in the index, too, where they fill a
-// line of memory. If more were, whoever keeps only some of its grants could have them all in one place.
-const grantsTogether = 8
+// grantsTogether grants that were made one after the other share a bucket of the index, and differ in their tags. If more
+// did, too many buckets would be full.
+const grantsTogether = 4
 
 func grantHash(id GrantID) uint32 {
-	return hashNumbers(uint64(id)/grantsTogether, 0)&^(grantsTogether-1) | uint32(id)%grantsTogether
+	return hashNumbers(uint64(id)/grantsTogether, 0) ^ uint32(id)%grantsTogether<<tagShift
 }

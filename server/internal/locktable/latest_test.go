@@ -60,26 +60,3 @@ func TestGrantsAreFoundAfterManyOthers(t *testing.T) {
 		t.Error(err)
 	}
 }
-
-// Whoever keeps every eighth grant, or every thousandth, must not make them hard to find.
-func TestOldGrantsAreFoundSoonWhicheverAreKept(t *testing.T) {
-	const grants = 50_000
-	for _, every := range []GrantID{1, grantsTogether, 1000, latestGrants} {
-		var x index
-		for i := range GrantID(grants) {
-			x.add(grantHash(i*every), uint32(i+1))
-		}
-		steps := 0
-		for _, table := range x.tables {
-			mask := len(table.slots) - 1
-			for at, s := range table.slots {
-				if s.ref != 0 {
-					steps += (at - int(s.hash)) & mask
-				}
-			}
-		}
-		if steps > 16*grants {
-			t.Errorf("every %d: %d steps to find each", every, steps/grants)
-		}
-	}
-}

@@ -25,6 +25,14 @@ func (s *session) ownerHash(key string) uint32 {
 	return hashText(key, uint64(s.id))
 }
 
+func (s *session) hashOfOwner(n uint32) uint32 {
+	t := s.space.t
+	if n&ownerBit != 0 {
+		return (*t.owners.at(ownerRef(n &^ ownerBit))).hash
+	}
+	return t.es.grants.at(grantRef(n)).key.hash(s)
+}
+
 // findOwner finds the owner with a key, or else its lone grant; neither if it does not hold or wait.
 func (s *session) findOwner(key string, hash uint32) (o *owner, lone *grant) {
 	t := s.space.t
@@ -51,7 +59,7 @@ func (s *session) owner(key string) *owner {
 	o = s.space.t.newOwner()
 	o.session, o.key, o.hash = s, strings.Clone(key), hash
 	if lone == nil {
-		s.owners.add(hash, o.entry())
+		s.owners.add(hash, o.entry(), s.hashOfOwner)
 		return o
 	}
 	lone.owner, o.grants = o.self, soleBit|owned(lone.place)
@@ -87,7 +95,7 @@ func (o *owner) leave() {
 	s, t := o.session, o.session.space.t
 	switch sole := o.grants.sole(); {
 	case o.grants == 0:
-		s.owners.remove(o.hash, o.entry())
+		s.owners.remove(o.hash, o.entry(), s.hashOfOwner)
 	case sole != 0 && isShort(o.key):
 		t.es.grants.at(sole).owner = 0
 		s.owners.replace(o.hash, o.entry(), uint32(sole))
@@ -110,7 +118,7 @@ func (g *grant) belongTo(s *session, key string) {
 // disown takes a grant that has ended from its owner.
 func (t *Table) disown(g *grant) {
 	if g.owner == 0 {
-		g.of.owners.remove(g.key.hash(g.of), g.place)
+		g.of.owners.remove(g.key.hash(g.of), g.place, g.of.hashOfOwner)
 		return
 	}
 	o := *t.owners.at(g.owner)

@@ -86,7 +86,7 @@ func NewWith(tuning Tuning) *Table {
 }
 
 func newTable(tuning Tuning) *Table {
-	return &Table{
+	t := &Table{
 		tuning:     tuning,
 		sessions:   map[SessionID]*session{},
 		nonces:     map[nonceKey]*nonce{},
@@ -95,6 +95,11 @@ func newTable(tuning Tuning) *Table {
 		freshMost:  freshLocks,
 		principals: map[string]uint32{},
 	}
+	t.lockIndex.hashOf = func(n uint32) uint32 { return t.locks.at(lockRef(n)).hash }
+	t.grantIndex.hashOf = func(n uint32) uint32 { return grantHash(t.es.grants.at(grantRef(n)).id) }
+	t.answerIndex.hashOf = t.hashOfAnswer
+	t.stances.hashOf = t.hashOfStance
+	return t
 }
 
 // Apply applies one batch (HF-2.8): time rises, what the batch names is renewed, the backlog and

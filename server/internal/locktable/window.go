@@ -101,4 +101,9 @@ func (t *Table) resizeWindow(s *session, size int, but *answer) {
 	}
 }
 
+func (t *Table) hashOfAnswer(n uint32) uint32 {
+	a := t.es.answers.at(answerRef(n))
+	return answerHash(a.session, a.request)
+}
+
 func answerHash(s *session, request uint64) uint32 { return hashNumbers(uint64(s.id), request) }
