@@ -24,6 +24,7 @@ type Subscription struct {
 	prefix    string
 
 	topic  *topic // nil while it reads the ring to catch up
+	among  int    // its place among the subscriptions of the topic
 	next   uint64 // number of the first event not yet looked at
 	seen   place  // everything up to it has been given or does not concern it
 	era    int
@@ -257,7 +258,7 @@ func (s *Subscription) attach() {
 func (h *Hub) attach(s *Subscription) {
 	t := h.find(s)
 	if t == nil {
-		t = &topic{subs: make(map[*Subscription]struct{})}
+		t = &topic{}
 		if s.session != 0 {
 			h.sessions[s.session] = t
 		} else {
@@ -267,15 +268,17 @@ func (h *Hub) attach(s *Subscription) {
 			h.prefixes[s.namespace][s.prefix] = t
 		}
 	}
-	t.subs[s] = struct{}{}
-	s.topic = t
+	s.topic, s.among = t, len(t.subs)
+	t.subs = append(t.subs, s)
 }
 
 // detach leaves the topic, which goes with its last subscription.
 func (h *Hub) detach(s *Subscription) {
 	t := s.topic
 	s.topic = nil
-	delete(t.subs, s)
+	last := len(t.subs) - 1
+	t.subs[s.among], t.subs[last].among = t.subs[last], s.among
+	t.subs = slices.Delete(t.subs, last, last+1)
 	if len(t.subs) > 0 {
 		return
 	}

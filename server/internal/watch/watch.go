@@ -55,7 +55,7 @@ type topicEvent struct {
 type topic struct {
 	numbers []uint64 // of its events in the ring
 	lost    uint64   // one more than the number of its last event that is gone
-	subs    map[*Subscription]struct{}
+	subs    []*Subscription
 }
 
 // New makes an empty hub. It must see the log from its beginning, or be told by Restored where
@@ -261,7 +261,7 @@ func (t *topic) reset() {
 
 // wake wakes the subscriptions that sleep; those that do not will find what is new by themselves.
 func (t *topic) wake() {
-	for s := range t.subs {
+	for _, s := range t.subs {
 		if s.asleep {
 			s.asleep = false
 			select {

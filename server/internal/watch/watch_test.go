@@ -328,6 +328,34 @@ func TestCloseEndsSubscriptions(t *testing.T) {
 	})
 }
 
+func TestOthersOfATopicAreWokenWhenSomeHaveGone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFeed(t, Config{})
+		var subs []*Subscription
+		for range 6 {
+			subs = append(subs, f.prefix("a", ""))
+		}
+		for _, gone := range []int{0, 5, 3} { // the first, the one that took its place, the last
+			subs[gone].Close()
+		}
+		var all sync.WaitGroup
+		for _, left := range []int{1, 2, 4} {
+			all.Go(func() {
+				defer subs[left].Close()
+				if items, err := subs[left].Next(t.Context()); err != nil || len(items) != 1 {
+					t.Errorf("subscription %d got %v, %v", left, items, err)
+				}
+			})
+		}
+		synctest.Wait()
+		f.events(grantedAt("a/b"))
+		all.Wait()
+		if len(f.Hub.prefixes) != 0 {
+			t.Errorf("topics are left: %v", f.Hub.prefixes)
+		}
+	})
+}
+
 func TestOnlyThoseConcernedAreWoken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFeed(t, Config{})
