@@ -22,7 +22,7 @@ const (
 	garbageInBench  = 2 << 30   // in `bench`: what it collects takes the processors from the nodes that it measures
 	garbageOfStacks = 8         // times what is in use of all stacks
 	garbageOfLife   = 0.4       // times what lives
-	garbageWhile    = 10 * time.Second
+	garbageWhile    = 5 * time.Second
 )
 
 // garbageRoom is for a process that allocates so many bytes in a while.
@@ -33,7 +33,7 @@ func garbageRoom(inAWhile, lives, stacks, most uint64) uint64 {
 
 // The least and the most GOGC by which that is brought about.
 const (
-	gogcLeast = 5
+	gogcLeast = 3
 	gogcMost  = 1600
 )
 
@@ -67,7 +67,7 @@ func roomForGarbage(most uint64) {
 	r := &room{most: most, looked: time.Now()}
 	afterEachCollection(r.fit)
 	go func() { // what asks for little does not collect either
-		for range time.Tick(garbageWhile / 2) {
+		for range time.Tick(garbageWhile) {
 			r.fit()
 			r.giveBack()
 		}
@@ -125,9 +125,9 @@ func (r *room) giveBack() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m := readMemory()
-	inAWhile := 2 * (m.allocated - r.before)
+	inAWhile := m.allocated - r.before
 	r.before = m.allocated
-	if m.free <= inAWhile+garbageLeast {
+	if m.free <= max(inAWhile, garbageLeast) {
 		r.quiet = 0
 		return
 	}
