@@ -19,6 +19,7 @@ const (
 	holders      = 10_000
 	holdTTL      = time.Minute
 	holdRest     = holdTTL/3 + 5*time.Second // then all sessions have been renewed, which acknowledges the answers to them
+	returnRest   = 25 * time.Second          // then the nodes have collected these, and given the memory back to the system
 	fillLimit    = 4 * time.Minute
 	calmRate     = 5_000 // while everything expires
 	snapshotStop = "holdfast_snapshot_pause_seconds"
@@ -98,7 +99,7 @@ func (s *stage) hold(ctx context.Context, c *cluster.Cluster, g *generator.Gener
 	if seconds, ok := event["fill_seconds"].(float64); ok {
 		s.figure("acquiring 1 M locks from 10 K sessions", seconds, "s")
 	}
-	if err := errors.Join(sleep(ctx, s.time(holdRest)), s.failed(s.memory(c), whatRSS)); err != nil {
+	if err := s.failed(s.memory(ctx, c), whatRSS); err != nil {
 		return nil, err
 	}
 	holder.Process.Kill()
@@ -170,16 +171,24 @@ func (s *stage) work(ctx context.Context, c *cluster.Cluster, g *generator.Gener
 		CPU: (after - before).Seconds() * 1e6 / operations}, err
 }
 
-func (s *stage) memory(c *cluster.Cluster) error {
-	var now, most []float64
-	for _, p := range c.Processes() {
-		rss, peak, err := p.Memory()
-		if err != nil {
+// memory measures what the nodes keep once they are at rest, and tells what they had on the way there.
+func (s *stage) memory(ctx context.Context, c *cluster.Cluster) error {
+	var sooner, now, most []float64
+	for _, rest := range []time.Duration{holdRest, returnRest} {
+		if err := sleep(ctx, s.time(rest)); err != nil {
 			return err
 		}
-		now, most = append(now, float64(rss>>20)), append(most, float64(peak>>20))
+		sooner, now, most = now, nil, nil
+		for _, p := range c.Processes() {
+			rss, peak, err := p.Memory()
+			if err != nil {
+				return err
+			}
+			now, most = append(now, float64(rss>>20)), append(most, float64(peak>>20))
+		}
 	}
-	s.got(whatRSS, slices.Max(now), "the three nodes: %.0f MiB, after %v of rest; the most ever: %.0f MiB", now, s.time(holdRest), most)
+	s.got(whatRSS, slices.Max(now), "the three nodes: %.0f MiB, after %v of rest; after %v: %.0f MiB; the most ever: %.0f MiB",
+		now, s.time(holdRest+returnRest), s.time(holdRest), sooner, most)
 	return nil
 }
 
