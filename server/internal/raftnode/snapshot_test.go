@@ -499,6 +499,76 @@ func TestSnapshotIsSyncedWhileItIsWritten(t *testing.T) {
 	}
 }
 
+// An old snapshot is freed step by step, or the log would wait behind all of it; but it stays whole for whoever may
+// still read it. What became of the file is seen through a descriptor that was opened before.
+func TestOldSnapshotShrinksUnlessItIsOfUse(t *testing.T) {
+	const size = 2*shrinkStep + 100
+	for name, c := range map[string]struct {
+		use  func(t *testing.T, s *snapshotStore, id, path string) error
+		left int64
+	}{
+		"has been sent": {left: 100, use: func(_ *testing.T, s *snapshotStore, id, _ string) error {
+			_, r, err := s.Open(id)
+			if err != nil {
+				return err
+			}
+			return r.Close()
+		}},
+		"is being sent": {left: size, use: func(t *testing.T, s *snapshotStore, id, _ string) error {
+			_, r, err := s.Open(id)
+			if err == nil {
+				t.Cleanup(func() { _ = r.Close() })
+			}
+			return err
+		}},
+		"has a hard link": {left: size, use: func(t *testing.T, _ *snapshotStore, _, path string) error {
+			return os.Link(path, filepath.Join(t.TempDir(), "backup"))
+		}},
+		"is a symbolic link": {left: size, use: func(t *testing.T, _ *snapshotStore, _, path string) error {
+			backup := filepath.Join(t.TempDir(), "backup")
+			return errors.Join(os.Rename(path, backup), os.Symlink(backup, path))
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := openTestSnapshots(t, t.TempDir(), newFailStop(nil, quiet(), func(err error) { t.Errorf("fatal: %v", err) }))
+			id := writeSnapshot(t, s, 1, make([]byte, size))
+			path := filepath.Join(s.dir, id, snapshotState)
+			f, err := os.Open(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer func() { _ = f.Close() }()
+			if err := c.use(t, s, id, path); err != nil {
+				t.Fatal(err)
+			}
+			for i := range uint64(snapshotsRetain) {
+				writeSnapshot(t, s, i+2, []byte("state"))
+			}
+			if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
+				t.Errorf("it was not removed: %v", err)
+			}
+			if left, err := f.Seek(0, io.SeekEnd); err != nil || left != c.left {
+				t.Errorf("%d bytes were left of it, want %d; %v", left, c.left, err)
+			}
+		})
+	}
+}
+
+func writeSnapshot(t *testing.T, s *snapshotStore, index uint64, state []byte) (id string) {
+	t.Helper()
+	sink, err := s.Create(1, index, 1, raft.Configuration{}, 1, &transport{})
+	if err == nil {
+		_, err = sink.Write(state)
+	}
+	if err == nil {
+		err = sink.Close()
+	}
+	if err != nil {
+		t.Fatalf("snapshot %d: %v", index, err)
+	}
+	return sink.ID()
+}
+
 type brokenSink struct{ raft.SnapshotSink }
 
 func (brokenSink) Write([]byte) (int, error) { return 0, errors.New("the disk is gone") }

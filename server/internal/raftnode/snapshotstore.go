@@ -13,6 +13,8 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -40,6 +42,7 @@ type snapshotStore struct {
 
 	creating chan struct{} // holds one element while a snapshot is begun: not a mutex, since it waits for time
 	begun    time.Time     // the snapshot before
+	readers  atomic.Int32  // of any snapshot
 
 	mu      sync.Mutex                               // held while a snapshot is put into its place, and while they are listed
 	created func(index uint64, c raft.Configuration) // told the configuration of each snapshot that is begun
@@ -143,11 +146,29 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 
 // Open implements raft.SnapshotStore.
 func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	s.readers.Add(1) // before it is looked for: see makeRoom
+	leave := sync.OnceFunc(func() { s.readers.Add(-1) })
 	if _, err := os.Stat(filepath.Join(s.dir, id)); errors.Is(err, fs.ErrNotExist) {
+		leave()
 		return nil, nil, fmt.Errorf("snapshot %s has made room for newer ones", id)
 	}
 	meta, r, err := s.open(id)
-	return meta, r, s.stop.check(err)
+	if err != nil {
+		leave()
+		return nil, nil, s.stop.check(err)
+	}
+	return meta, snapshotReader{r, leave}, nil
+}
+
+// snapshotReader tells when it is closed.
+type snapshotReader struct {
+	io.ReadCloser
+	closed func()
+}
+
+func (r snapshotReader) Close() error {
+	defer r.closed()
+	return r.ReadCloser.Close()
 }
 
 func (s *snapshotStore) open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
@@ -294,12 +315,41 @@ func (s *snapshotStore) makeRoom() error {
 		if err := os.Rename(old, old+tmpSuffix); err != nil {
 			return err
 		}
+		if err := syncDir(s.dir); err != nil {
+			return err
+		}
+		if s.readers.Load() == 0 { // a slow follower may still be sent this one
+			shrink(filepath.Join(old+tmpSuffix, snapshotState))
+		}
 		failpoint.Reach("amid-removing-snapshot")
 		if err := os.RemoveAll(old + tmpSuffix); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// shrinkStep is how many bytes of an old snapshot are freed together. Where the disk is told what is free, as with the
+// mount option discard, the log waits for that: behind 50 MB for 30 to 120 ms, behind these for 3.
+const shrinkStep = 4 << 20
+
+// shrink takes most of a file away before it is removed, unless it has another name, as in a backup by hard links. What
+// fails here is left to the removal.
+func shrink(path string) {
+	f, err := os.OpenFile(path, os.O_WRONLY|syscall.O_NOFOLLOW, 0)
+	if err != nil {
+		return
+	}
+	defer func() { _ = f.Close() }()
+	info, err := f.Stat()
+	if err != nil || info.Sys().(*syscall.Stat_t).Nlink != 1 {
+		return
+	}
+	for size := info.Size() - shrinkStep; size > 0; size -= shrinkStep {
+		if f.Truncate(size) != nil || datasync(f) != nil {
+			return
+		}
+	}
 }
 
 // Cancel removes what was written, even if Raft's own attempt to flush it first fails.
