@@ -23,6 +23,7 @@ const (
 	garbageOfStacks = 8         // times what is in use of all stacks
 	garbageOfLife   = 0.4       // times what lives
 	garbageWhile    = 5 * time.Second
+	whileInBench    = time.Minute // its memory is not measured, and a collection among a million handles takes a second
 )
 
 // garbageRoom is for a process that allocates so many bytes in a while.
@@ -56,18 +57,19 @@ func roomOnceReady(ready func() bool) {
 	for began := time.Now(); !ready() && time.Since(began) < startMost; {
 		time.Sleep(startMost / 1000)
 	}
-	roomForGarbage(garbageMost)
+	roomForGarbage(garbageMost, garbageWhile)
 }
 
-// roomForGarbage keeps that room, at most so many bytes, unless the operator has a rule of his own.
-func roomForGarbage(most uint64) {
+// roomForGarbage keeps that room, at most so many bytes and what is filled in such a while, unless the operator has a
+// rule of his own.
+func roomForGarbage(most uint64, while time.Duration) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
-	r := &room{most: most, looked: time.Now()}
+	r := &room{most: most, while: while, looked: time.Now()}
 	afterEachCollection(r.fit)
 	go func() { // what asks for little does not collect either
-		for range time.Tick(garbageWhile) {
+		for range time.Tick(while) {
 			r.fit()
 			r.giveBack()
 		}
@@ -94,7 +96,8 @@ func readMemory() memory {
 
 // room is kept fit for what a process allocates.
 type room struct {
-	most uint64
+	most  uint64
+	while time.Duration
 
 	mu        sync.Mutex
 	percent   int
@@ -108,7 +111,7 @@ func (r *room) fit() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m, now := readMemory(), time.Now()
-	inAWhile := float64(m.allocated-r.allocated) * float64(garbageWhile) / float64(now.Sub(r.looked)+1)
+	inAWhile := float64(m.allocated-r.allocated) * float64(r.while) / float64(now.Sub(r.looked)+1)
 	r.looked, r.allocated = now, m.allocated
 	want := gogcFor(m.lives, garbageRoom(uint64(inAWhile), m.lives, m.stacks, r.most))
 	if 4*want < 3*r.percent || 3*want > 4*r.percent { // to set it stops the world for a moment
