@@ -79,7 +79,7 @@ to their callers, and stops. A second signal stops it at once.`,
 	flags.DurationVar(&f.drain, "drain", 10*time.Second, "how long to wait for calls that are under way when stopping")
 
 	// For tests, which have no time for the usual ones.
-	flags.Int64Var(&f.snapshotBytes, "snapshot-bytes", 0, "bytes of log between two snapshots, up to four times as many for large ones (default: 16 MiB)")
+	flags.Int64Var(&f.snapshotBytes, "snapshot-bytes", 0, "mean bytes of log between snapshots, up to four times as many for large ones (default: 16 MiB)")
 	flags.Uint64Var(&f.trailing, "trailing", 0, "entries that at least stay in the log after a snapshot (default: 256)")
 	for _, name := range []string{"snapshot-bytes", "trailing"} {
 		flags.Lookup(name).Hidden = true

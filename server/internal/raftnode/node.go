@@ -47,8 +47,8 @@ type Config struct {
 	NodeID    string
 	// Timing; the zero value means LAN.
 	Timing Timing
-	// SnapshotBytes of entries lie between two snapshots, and up to four times as many if these are much larger;
-	// 0 means 16 MiB.
+	// SnapshotBytes of entries lie between two snapshots on average, and up to four times as many if these are much
+	// larger; 0 means 16 MiB.
 	SnapshotBytes int64
 	// Trailing entries at least stay in the log after a snapshot; 0 means 256.
 	Trailing uint64

@@ -642,17 +642,32 @@ func TestTwoSnapshotsOfOnePlaceStandApart(t *testing.T) {
 	}
 }
 
-// A restart reads the log that follows the snapshot: there is half as much of it, within bounds.
+// A restart reads the log that follows the snapshot: there is half as much of it, within bounds, give or take a quarter.
 func TestSnapshotIsDueAfterHalfItsSizeInLog(t *testing.T) {
 	const least = 1 << 20
 	for snapshot, log := range map[int64]int{0: least, 6 * least: 3 * least, 100 * least: snapshotBytesMost * least} {
 		trigger := snapshotTrigger{least: least, due: make(chan struct{}, 1)}
 		trigger.follows(snapshot)
-		if trigger.grow(log - entryCost - 1); len(trigger.due) > 0 {
-			t.Errorf("after %d bytes the next is due before %d of log", snapshot, log)
+		if trigger.grow(log*3/4 - entryCost - 1); len(trigger.due) > 0 {
+			t.Errorf("after %d bytes the next is due before %d of log", snapshot, log*3/4)
 		}
-		if trigger.grow(0); len(trigger.due) == 0 {
-			t.Errorf("after %d bytes the next is not due with %d of log", snapshot, log)
+		if trigger.grow(log/2 - entryCost + 1); len(trigger.due) == 0 {
+			t.Errorf("after %d bytes the next is not due with %d of log", snapshot, log*5/4)
 		}
+	}
+}
+
+// Nodes have the same log, and do not all write their snapshots at the same place of it.
+func TestSnapshotsOfNodesAreDueApart(t *testing.T) {
+	const least, nodes = 1 << 20, 200
+	early := 0
+	for range nodes {
+		trigger := snapshotTrigger{least: least, due: make(chan struct{}, 1)}
+		trigger.follows(0)
+		trigger.grow(least - entryCost)
+		early += len(trigger.due)
+	}
+	if early < nodes/10 || early > nodes*9/10 {
+		t.Errorf("%d of %d nodes begin a snapshot before the mean", early, nodes)
 	}
 }

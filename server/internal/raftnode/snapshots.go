@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,8 +30,12 @@ const entryCost = 512
 
 // follows sets how much log comes after a snapshot of this size: half as much. A restart reads both, and a byte of the
 // log takes it as long as one of the snapshot, which is written in a fifth of that time.
+//
+// By chance it is up to a quarter more or less. All nodes count the same bytes, and would else write their snapshots
+// together: a majority need not wait for one node that is busy, but it must for all.
 func (t *snapshotTrigger) follows(snapshot int64) {
-	t.limit.Store(min(max(snapshot/2, t.least), snapshotBytesMost*t.least))
+	mean := min(max(snapshot/2, t.least), snapshotBytesMost*t.least)
+	t.limit.Store(int64(float64(mean) * (0.75 + rand.Float64()/2))) //nolint:gosec // no secret
 }
 
 func (t *snapshotTrigger) grow(bytes int) {

@@ -241,8 +241,8 @@ type snapshotSink struct {
 	ended    bool
 }
 
-// snapshotSyncEvery is how many bytes of a snapshot go to the disk together. The log waits behind them, and all nodes
-// take their snapshots at the same time: behind 50 MB it would wait for a quarter of a second.
+// snapshotSyncEvery is how many bytes of a snapshot go to the disk together. The log waits behind them: behind 50 MB
+// it would wait for a quarter of a second.
 const snapshotSyncEvery = 1 << 20
 
 // Write is not timed: our own snapshots hold nobody up. One that the leader sends keeps Raft's main loop from all else,
