@@ -146,7 +146,8 @@ func (s *stage) beside(ctx context.Context, full *cluster.Cluster, g *generator.
 		return err
 	}
 	operations, p50, cpu := half.Rates(0), half.Times(0), calmly.Costs(0)
-	s.ratio(whatWithLocks, operations, "%s/s / %s/s; acquire P50 %s ms / %s ms; %s x at full load", results.Number(operations.Ours),
+	s.ratio(whatWithLocks, operations, "%s/s / %s/s; acquire P50 %s ms / %s ms; %s x at full load; the clients that hold the locks "+
+		"have been stopped, and their sessions are renewed between the rounds", results.Number(operations.Ours),
 		results.Number(operations.Theirs), results.Number(p50.Ours), results.Number(p50.Theirs), results.Number(rates.Ratio))
 	s.target(whatCPU).Command = besideLocks(calm)
 	s.ratio(whatCPU, cpu, "%s us / %s us; %s x at full load", results.Number(cpu.Ours), results.Number(cpu.Theirs),
