@@ -1,6 +1,7 @@
 package main
 
 import (
+	"math"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -69,11 +70,24 @@ func roomForGarbage(most uint64, while time.Duration) {
 	r := &room{most: most, while: while, looked: time.Now()}
 	afterEachCollection(r.fit)
 	go func() { // what asks for little does not collect either
-		for range time.Tick(while) {
+		for {
+			unused := unusedFor(while)
 			r.fit()
-			r.giveBack()
+			r.giveBack(unused)
 		}
 	}()
+}
+
+// unusedFor waits for a while, and tells how many bytes have been free all the time. What is free just after a
+// collection says little: it may be filled again before the next one.
+func unusedFor(while time.Duration) uint64 {
+	const looks = 5
+	least := uint64(math.MaxUint64)
+	for range looks {
+		time.Sleep(while / looks)
+		least = min(least, readMemory().free)
+	}
+	return least
 }
 
 // memory is what a process has and needs, in bytes.
@@ -120,17 +134,17 @@ func (r *room) fit() {
 	}
 }
 
-// giveBack gives the free memory back to the system if it is more than will soon be filled, and has been for a while. Go
-// itself keeps a tenth of the heap, and for half a minute or longer what a busy time has needed. Whatever stops the world
-// has to wait for that, for a tenth of a second if it is much, and everybody with it: fit may not do so meanwhile, and
-// nobody should be busy again.
-func (r *room) giveBack() {
+// giveBack gives the free memory back to the system if a quiet process has left much of it unused, for some whiles in a
+// row. Go itself keeps a tenth of the heap, and for half a minute or longer what a busy time has needed. Whatever stops
+// the world has to wait for that, for a tenth of a second if it is much, and everybody with it: fit may not do so
+// meanwhile, and nobody should be busy again.
+func (r *room) giveBack(unused uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m := readMemory()
 	inAWhile := m.allocated - r.before
 	r.before = m.allocated
-	if m.free <= max(inAWhile, garbageLeast) {
+	if unused <= garbageLeast || inAWhile > max(unused, garbageBusy) {
 		r.quiet = 0
 		return
 	}

@@ -36,26 +36,36 @@ func TestRoomForGarbageOfAQuietNode(t *testing.T) {
 
 // What a busy time has needed does not stay with a node that has become quiet, but with one that will fill it again.
 func TestFreeMemoryIsGivenBack(t *testing.T) {
-	collected := func() uint32 {
-		var m runtime.MemStats
-		runtime.ReadMemStats(&m)
-		return m.NumForcedGC
-	}
-	r := &room{}
-	needed := make([]byte, 256<<20)
-	for i := range needed {
-		needed[i] = 1
-	}
-	runtime.KeepAlive(needed)
-	runtime.GC()
-	before := collected()
-	for range quietLooks { // at the first it finds a busy time
-		if r.giveBack(); collected() > before {
-			t.Error("a busy node has given its memory back")
+	for _, c := range []struct {
+		name             string
+		inAWhile, unused uint64
+		givenBack        bool
+	}{
+		{"an idle node", 0, 200 << 20, true},
+		{"a quiet one whose garbage fits between what lives", 40 << 20, 30 << 20, true},
+		{"a quiet one that fills what is free", 40 << 20, 2 << 20, false},
+		{"a busy one", 200 << 20, 50 << 20, false},
+		{"a busy one that has been busier", 200 << 20, 400 << 20, true},
+	} {
+		r, before := &room{before: readMemory().allocated}, forcedCollections()
+		for look := range quietLooks {
+			if forcedCollections() > before {
+				t.Errorf("%s has given its memory back after %d looks", c.name, look)
+			}
+			runtime.KeepAlive(make([]byte, c.inAWhile))
+			r.giveBack(c.unused)
+		}
+		if got := forcedCollections() > before; got != c.givenBack {
+			t.Errorf("%s has given its memory back: %v", c.name, got)
+		}
+		if free := readMemory().free; c.givenBack && free > garbageLeast {
+			t.Errorf("%s has kept %d bytes that are free", c.name, free)
 		}
 	}
-	r.giveBack()
-	if free := readMemory().free; free > garbageLeast {
-		t.Errorf("%d bytes are free and were not given back", free)
-	}
+}
+
+func forcedCollections() uint32 {
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return m.NumForcedGC
 }
