@@ -45,8 +45,30 @@ func (t *Table) readAhead(commands []Command) {
 	t.readQueues()
 	t.noteAbove()
 	t.readGrants()
-	for _, hash := range a.stances {
-		a.sum += t.stances.read(hash)
+	t.readStances()
+}
+
+// readAheadOfEnds is readAhead for the next grants of a session that has ended. They may be old, and then are in the index.
+func (t *Table) readAheadOfEnds(s *session) {
+	if s.grants.size < aheadLeast {
+		return
+	}
+	a := &t.ahead
+	a.grants, a.stances = a.grants[:0], a.stances[:0]
+	for n := s.grants.first; n != 0 && len(a.grants) < aheadCommands; n = t.grantLinks(n).next {
+		a.grants = append(a.grants, n)
+	}
+	for _, n := range a.grants {
+		a.sum += t.grantIndex.read(grantHash(t.es.grants.at(n).id))
+	}
+	t.readGrants()
+	t.readStances()
+}
+
+// readStances reads what was noted of owners on crowded locks.
+func (t *Table) readStances() {
+	for _, hash := range t.ahead.stances {
+		t.ahead.sum += t.stances.read(hash)
 	}
 }
 

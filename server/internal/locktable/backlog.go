@@ -164,9 +164,13 @@ func (t *Table) carryOut(it *backlogItem) *space {
 			t.es.touch(it.node())
 			it.announced = true
 			t.announceEnd(s)
+			t.readAheadOfEnds(s)
 		case s.waits.size > 0:
 			t.conclude(s.waits.first)
 		default:
+			if s.grants.size%aheadCommands == 0 {
+				t.readAheadOfEnds(s)
+			}
 			t.endGrant(t.es.grants.at(s.grants.first), s.ended, s.detail)
 		}
 		return s.space
