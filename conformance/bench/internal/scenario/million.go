@@ -26,6 +26,7 @@ const (
 
 	whatRSS       = "memory of the largest node (RSS)"
 	whatWithLocks = "operations per second with the locks / without them"
+	whatLatency   = "acquire P50 with the locks / without them"
 	whatSnapshot  = "longest time that a snapshot stopped Apply"
 	whatNode      = "restart of one node to serving"
 	whatCluster   = "restart of all nodes to serving"
@@ -41,18 +42,25 @@ func holdLoad(locks, sessions int) []string {
 // halfLoad is half of what row 1 asks for.
 var halfLoad = atRate(openRate / 2)
 
-func besideLocks(load []string) string {
-	return generator.Command(append(slices.Clone(load), "--duration", "3s")...)
+// How long a round beside the locks is.
+const (
+	liveRound  = 5 * time.Second // with the clients that hold them: the leader collects its garbage once in it
+	aloneRound = 3 * time.Second
+)
+
+func besideLocks(load []string, round time.Duration) string {
+	return generator.Command(append(slices.Clone(load), "--duration", round.String())...)
 }
 
 // millionLocks is row 9, and what row 10 says about the whole service.
 func millionLocks() Scenario {
 	hold := generator.Command(holdLoad(millionHeld, holders)...)
-	beside := besideLocks(halfLoad)
+	beside := besideLocks(halfLoad, liveRound)
 	return Scenario{Name: "million", About: "a million locks held by ten thousand sessions",
 		Targets: []Target{
 			{Row: 9, What: whatRSS, Text: "<= 500 MiB", Unit: "MiB", Most: 500, Command: hold},
 			{Row: 9, What: whatWithLocks, Text: ">= 0.8", Unit: "x", Least: 0.8, Command: beside},
+			{Row: 9, What: whatLatency, Text: "<= 1.2", Unit: "x", Most: 1.2, Command: beside},
 			{Row: 9, What: whatSnapshot, Text: "<= 5 ms", Unit: "ms", Most: 5, Command: "metric " + snapshotStop},
 			{Row: 9, What: whatNode, Text: "<= 5 s", Unit: "s", Most: 5, Command: "kill -9 of a follower, start, /readyz"},
 			{Row: 9, What: whatCluster, Text: "<= 5 s", Unit: "s", Most: 5, Command: "kill -9 of all, start, /readyz of all"},
@@ -68,11 +76,8 @@ func millionLocks() Scenario {
 			defer stop()
 			hiccups := proc.Hiccups()
 			defer hiccups()
-			sessions, err := s.hold(ctx, c, g)
+			sessions, err := s.holdAndCompare(ctx, loaded{c, g})
 			if err != nil {
-				return err
-			}
-			if err := s.failed(s.beside(ctx, c, g, sessions), whatWithLocks, whatCPU); err != nil {
 				return err
 			}
 			// One part that cannot be measured does not take the others with it.
@@ -81,92 +86,113 @@ func millionLocks() Scenario {
 		}}
 }
 
-// hold has ten thousand sessions acquire a million locks. Then their clients die, and the sessions live as long as
-// they are renewed here: what ten thousand clients cost while they do nothing is the matter of row 8.
-func (s *stage) hold(ctx context.Context, c *cluster.Cluster, g *generator.Generator) (sessions []uint64, err error) {
-	locks := s.count(millionHeld)
-	holder, err := g.Start(append(holdLoad(locks, s.count(holders)), "--duration", "0s")...)
+// loaded is a cluster, and what makes load for it.
+type loaded struct {
+	*cluster.Cluster
+	generator *generator.Generator
+}
+
+// holdAndCompare has ten thousand sessions acquire a million locks, and measures what others do beside them, in turns
+// with a cluster that holds none. The clients of these sessions die on the way, and the sessions live on as long as they
+// are renewed here.
+func (s *stage) holdAndCompare(ctx context.Context, full loaded) (sessions []uint64, err error) {
+	holder, err := full.generator.Start(append(holdLoad(s.count(millionHeld), s.count(holders)), "--duration", "0s")...)
 	if err != nil {
 		return nil, err
 	}
 	defer holder.Process.Kill()
-	filling, cancel := context.WithTimeoutCause(ctx, fillLimit, fmt.Errorf("%d locks are not held after %v", locks, fillLimit))
-	defer cancel()
-	event, err := holder.WaitEvent(filling, "held")
+	if err := s.filled(ctx, holder); err != nil {
+		return nil, err
+	}
+	if err := s.failed(s.memory(ctx, full.Cluster), whatRSS); err != nil {
+		return nil, err
+	}
+	c, g, stop, err := s.cluster(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if seconds, ok := event["fill_seconds"].(float64); ok {
-		s.figure("acquiring 1 M locks from 10 K sessions", seconds, "s")
-	}
-	if err := s.failed(s.memory(ctx, c), whatRSS); err != nil {
+	defer stop()
+	empty := loaded{c, g}
+	live, err := s.inTurns(ctx, 4, liveRound, halfLoad, empty, full, nil)
+	if err != nil {
 		return nil, err
 	}
 	holder.Process.Kill()
-	sessions, err = c.Sessions(ctx)
-	if err != nil {
+	if sessions, err = full.Sessions(ctx); err != nil {
 		return nil, err
 	}
-	_, err = c.RenewTogether(ctx, sessions)
-	return sessions, err
+	if len(sessions) < s.count(holders) {
+		return nil, fmt.Errorf("%d of %d sessions that hold the locks have lived beside the load", len(sessions), s.count(holders))
+	}
+	operations, p50 := live.Rates(0), live.Times(0)
+	const who = "the clients that hold the locks renew their sessions all the time, also in the turns of the empty cluster"
+	s.ratio(whatWithLocks, operations, "%s/s / %s/s; %s", results.Number(operations.Ours), results.Number(operations.Theirs), who)
+	s.ratio(whatLatency, p50, "%s ms / %s ms", results.Number(p50.Ours), results.Number(p50.Theirs))
+	return sessions, s.failed(s.costOfLocks(ctx, empty, full, sessions), whatCPU)
 }
 
-// beside measures what others do beside the locks, in turns with a cluster that holds none.
-func (s *stage) beside(ctx context.Context, full *cluster.Cluster, g *generator.Generator, sessions []uint64) error {
-	empty, other, stop, err := s.cluster(ctx)
-	if err != nil {
+// filled waits until the locks are held.
+func (s *stage) filled(ctx context.Context, holder *generator.Load) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, fillLimit, fmt.Errorf("%d locks are not held after %v", s.count(millionHeld), fillLimit))
+	defer cancel()
+	event, err := holder.WaitEvent(ctx, "held")
+	if seconds, ok := event["fill_seconds"].(float64); ok {
+		s.figure("acquiring 1 M locks from 10 K sessions", seconds, "s")
+	}
+	return err
+}
+
+// costOfLocks is for locks without their clients: what these cost is the matter of row 8.
+func (s *stage) costOfLocks(ctx context.Context, empty, full loaded, sessions []uint64) error {
+	if _, err := full.RenewTogether(ctx, sessions); err != nil {
 		return err
 	}
-	defer stop()
-	turns := func(rounds int, load []string) (*results.Turns, error) {
-		t := &results.Turns{}
-		return t, t.Take(rounds, func() (results.Sample, error) { return s.work(ctx, empty, other, load) },
-			func() (results.Sample, error) {
-				sample, err := s.work(ctx, full, g, load)
-				if err != nil {
-					return sample, err
-				}
-				_, err = full.RenewTogether(ctx, sessions) // nobody else does
-				return sample, err
-			})
-	}
-	most, err := turns(3, fullLoad)
-	if err != nil {
-		return err
-	}
-	half, err := turns(4, halfLoad)
+	most, err := s.inTurns(ctx, 3, aloneRound, fullLoad, empty, full, sessions)
 	if err != nil {
 		return err
 	}
 	// Who has too much to do makes larger batches, which cost less for an operation: both must have time left here.
 	rates := most.Rates(0)
 	calm := atRate(max(1, int(min(rates.Ours, rates.Theirs)/2000)) * 1000)
-	calmly, err := turns(4, calm)
+	calmly, err := s.inTurns(ctx, 4, aloneRound, calm, empty, full, sessions)
 	if err != nil {
 		return err
 	}
-	operations, p50, cpu := half.Rates(0), half.Times(0), calmly.Costs(0)
-	s.ratio(whatWithLocks, operations, "%s/s / %s/s; acquire P50 %s ms / %s ms; %s x at full load; the clients that hold the locks "+
-		"have been stopped, and their sessions are renewed between the rounds", results.Number(operations.Ours),
-		results.Number(operations.Theirs), results.Number(p50.Ours), results.Number(p50.Theirs), results.Number(rates.Ratio))
-	s.target(whatCPU).Command = besideLocks(calm)
-	s.ratio(whatCPU, cpu, "%s us / %s us; %s x at full load", results.Number(cpu.Ours), results.Number(cpu.Theirs),
-		results.Number(most.Costs(0).Ratio))
+	cpu, p50 := calmly.Costs(0), calmly.Times(0)
+	s.target(whatCPU).Command = besideLocks(calm, aloneRound)
+	s.ratio(whatCPU, cpu, "%s us / %s us; acquire P50 %s ms / %s ms; at full load %s x the CPU and %s x the operations; "+
+		"the clients that hold the locks have been stopped", results.Number(cpu.Ours), results.Number(cpu.Theirs),
+		results.Number(p50.Ours), results.Number(p50.Theirs), results.Number(most.Costs(0).Ratio), results.Number(rates.Ratio))
 	return nil
 }
 
+// inTurns gives both clusters a load, and renews the orphans of the full one, sessions without a client, after its turns.
+func (s *stage) inTurns(ctx context.Context, rounds int, round time.Duration, load []string, empty, full loaded, orphans []uint64,
+) (*results.Turns, error) {
+	t := &results.Turns{}
+	return t, t.Take(rounds, func() (results.Sample, error) { return s.work(ctx, empty, round, load) },
+		func() (results.Sample, error) {
+			sample, err := s.work(ctx, full, round, load)
+			if err != nil {
+				return sample, err
+			}
+			_, err = full.RenewTogether(ctx, orphans)
+			return sample, err
+		})
+}
+
 // work measures operations, and what they cost the three nodes.
-func (s *stage) work(ctx context.Context, c *cluster.Cluster, g *generator.Generator, load []string) (results.Sample, error) {
-	warmUp, d := s.time(500*time.Millisecond), s.time(3*time.Second)
-	before, err := procCPU(c)
+func (s *stage) work(ctx context.Context, c loaded, round time.Duration, load []string) (results.Sample, error) {
+	warmUp, d := s.time(500*time.Millisecond), s.time(round)
+	before, err := procCPU(c.Cluster)
 	if err != nil {
 		return results.Sample{}, err
 	}
-	r, err := s.load(ctx, g, warmUp, d, load...)
+	r, err := s.load(ctx, c.generator, warmUp, d, load...)
 	if err != nil {
 		return results.Sample{}, err
 	}
-	after, err := procCPU(c)
+	after, err := procCPU(c.Cluster)
 	operations := r.OperationsPerSecond * (warmUp + d).Seconds()
 	return results.Sample{PerSecond: r.OperationsPerSecond, P50: r.Acquire.P50 / 1000,
 		CPU: (after - before).Seconds() * 1e6 / operations}, err
