@@ -67,25 +67,24 @@ func roomForGarbage(most uint64, while time.Duration) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
+	runtime.GC() // for fit
 	r := &room{most: most, while: while, looked: time.Now()}
 	afterEachCollection(r.fit)
-	go func() { // what asks for little does not collect either
+	go func() {
 		for {
-			unused := unusedFor(while)
-			r.fit()
-			r.giveBack(unused)
+			r.review(unusedFor(while, readMemory))
 		}
 	}()
 }
 
 // unusedFor waits for a while, and tells how many bytes have been free all the time. What is free just after a
 // collection says little: it may be filled again before the next one.
-func unusedFor(while time.Duration) uint64 {
+func unusedFor(while time.Duration, read func() memory) uint64 {
 	const looks = 5
 	least := uint64(math.MaxUint64)
 	for range looks {
 		time.Sleep(while / looks)
-		least = min(least, readMemory().free)
+		least = min(least, read().free)
 	}
 	return least
 }
@@ -115,23 +114,43 @@ type room struct {
 
 	mu        sync.Mutex
 	percent   int
-	looked    time.Time
-	allocated uint64 // until then
-	before    uint64 // allocated when giveBack looked last
-	quiet     int    // how often in a row it has found too much
+	inAWhile  uint64    // allocated in the last whole one
+	looked    time.Time // by fit or review
+	allocated uint64    // until then
+	collected uint64    // allocated until the last collection
+	before    uint64    // allocated until the last review
+	quiet     int       // how often in a row giveBack has found too much
 }
 
+// fit is for the time just after a collection. At any other the room might become less than the garbage that is there,
+// and then Go lets nobody allocate until it has looked through all that lives.
 func (r *room) fit() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m, now := readMemory(), time.Now()
-	inAWhile := float64(m.allocated-r.allocated) * float64(r.while) / float64(now.Sub(r.looked)+1)
-	r.looked, r.allocated = now, m.allocated
-	want := gogcFor(m.lives, garbageRoom(uint64(inAWhile), m.lives, m.stacks, r.most))
-	if 4*want < 3*r.percent || 3*want > 4*r.percent { // to set it stops the world for a moment
+	lately := float64(m.allocated-r.allocated) * float64(r.while) / float64(max(now.Sub(r.looked), r.while/20))
+	r.looked, r.allocated, r.collected = now, m.allocated, m.allocated
+	want := gogcFor(m.lives, garbageRoom(max(uint64(lately), r.inAWhile), m.lives, m.stacks, r.most))
+	if isFarBelow(want, r.percent) || isFarBelow(r.percent, want) { // to set it stops the world for a moment
 		r.percent = want
 		debug.SetGCPercent(want)
 	}
+}
+
+func isFarBelow[N int | uint64](a, b N) bool { return 4*a < 3*b }
+
+// review is for the end of each while. A process that has become quiet would be long in filling the room of a busy
+// time: it collects without that, beside whatever else runs.
+func (r *room) review(unused uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	m := readMemory()
+	r.inAWhile = m.allocated - r.before
+	r.looked, r.allocated, r.before = time.Now(), m.allocated, m.allocated
+	if isFarBelow(garbageRoom(r.inAWhile, m.lives, m.stacks, r.most), m.allocated-r.collected) {
+		runtime.GC()
+	}
+	r.giveBack(unused)
 }
 
 // giveBack gives the free memory back to the system if a quiet process has left much of it unused, for some whiles in a
@@ -139,12 +158,7 @@ func (r *room) fit() {
 // the world has to wait for that, for a tenth of a second if it is much, and everybody with it: fit may not do so
 // meanwhile, and nobody should be busy again.
 func (r *room) giveBack(unused uint64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	m := readMemory()
-	inAWhile := m.allocated - r.before
-	r.before = m.allocated
-	if unused <= garbageLeast || inAWhile > max(unused, garbageBusy) {
+	if unused <= garbageLeast || r.inAWhile > max(unused, garbageBusy) {
 		r.quiet = 0
 		return
 	}

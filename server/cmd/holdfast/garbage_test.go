@@ -2,7 +2,11 @@ package main
 
 import (
 	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // A node of a few megabytes and one of a gigabyte both leave some room for garbage, and not more.
@@ -47,12 +51,12 @@ func TestFreeMemoryIsGivenBack(t *testing.T) {
 		{"a busy one", 200 << 20, 50 << 20, false},
 		{"a busy one that has been busier", 200 << 20, 400 << 20, true},
 	} {
-		r, before := &room{before: readMemory().allocated}, forcedCollections()
+		r, before := &room{inAWhile: c.inAWhile}, forcedCollections()
 		for look := range quietLooks {
 			if forcedCollections() > before {
 				t.Errorf("%s has given its memory back after %d looks", c.name, look)
 			}
-			runtime.KeepAlive(make([]byte, c.inAWhile))
+			runtime.KeepAlive(make([]byte, c.unused))
 			r.giveBack(c.unused)
 		}
 		if got := forcedCollections() > before; got != c.givenBack {
@@ -62,6 +66,51 @@ func TestFreeMemoryIsGivenBack(t *testing.T) {
 			t.Errorf("%s has kept %d bytes that are free", c.name, free)
 		}
 	}
+}
+
+// With less room than there is garbage, nobody could allocate for as long as a collection takes. So a node that has
+// become quiet collects first, and has less room afterwards.
+func TestRoomBecomesLessOnlyAfterACollection(t *testing.T) {
+	const vast, garbage = 1_000_000, 4 * garbageLeast // a GOGC with which Go itself does not collect
+	defer debug.SetGCPercent(debug.SetGCPercent(vast))
+	runtime.GC()
+	began, forced := readMemory().allocated, forcedCollections()
+	r := &room{most: garbageMost, while: garbageWhile, percent: vast, collected: began, before: began}
+	for range garbage >> 20 {
+		runtime.KeepAlive(make([]byte, 1<<20))
+	}
+	r.review(0)
+	if n := forcedCollections() - forced; n != 0 || gogc() != vast {
+		t.Errorf("after a busy while: %d collections, GOGC %d", n, gogc())
+	}
+	r.review(0)
+	if n := forcedCollections() - forced; n != 1 || gogc() != vast {
+		t.Errorf("after a quiet while: %d collections, GOGC %d", n, gogc())
+	}
+	r.fit()
+	if gogc() > gogcMost {
+		t.Errorf("after the collection: GOGC %d", gogc())
+	}
+}
+
+// What is free at the end of a while is not unused if it was needed in the middle.
+func TestMemoryIsUnusedIfItIsFreeAllTheTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		free, began := []uint64{30, 40, 10, 50, 60}, time.Now()
+		unused := unusedFor(garbageWhile, func() (m memory) {
+			m.free, free = free[0], free[1:]
+			return m
+		})
+		if took := time.Since(began); unused != 10 || took != garbageWhile {
+			t.Errorf("%d bytes were unused for %v", unused, took)
+		}
+	})
+}
+
+func gogc() uint64 {
+	seen := []metrics.Sample{{Name: "/gc/gogc:percent"}}
+	metrics.Read(seen)
+	return seen[0].Value.Uint64()
 }
 
 func forcedCollections() uint32 {
