@@ -38,9 +38,12 @@ const (
 )
 
 // Of a hash the first byte says which table, the second is the tag, and the rest says which bucket.
-func (x *index) table(hash uint32) *indexTable { return &x.tables[hash>>24] }
+func (x *index) table(hash uint32) *indexTable { return &x.tables[hash>>tableShift] }
 
-const tagShift = 16
+const (
+	tableShift = 24
+	tagShift   = 16
+)
 
 func tagOf(hash uint32) byte { return max(byte(hash>>tagShift), 1) }
 
@@ -158,9 +161,15 @@ func (t *indexTable) remove(hash, ref uint32, hashOf hasher) {
 		t.on(hash, before).passed--
 	}
 	t.used--
-	if len(t.buckets) > 1 && t.used < len(t.buckets) {
+	if len(t.buckets) > 1 && t.isSparse(hash) {
 		t.resize(len(t.buckets)/2, hashOf)
 	}
+}
+
+// isSparse tells whether there is less than about a value for each bucket: from a half to one and a half, by the
+// number of the table. All tables of an index are about equally full, and would else shrink within the same few batches.
+func (t *indexTable) isSparse(hash uint32) bool {
+	return t.used*indexTables < len(t.buckets)*(indexTables/2+int(hash>>tableShift))
 }
 
 func (t *indexTable) resize(size int, hashOf hasher) {

@@ -49,6 +49,26 @@ func TestIndexTableHasWhatWasAdded(t *testing.T) {
 	}
 }
 
+// While a million values go, the tables of an index shrink one after the other: no batch moves many more than it removes.
+func TestTablesShrinkAtDifferentTimes(t *testing.T) {
+	const values, batch = 1 << 20, 1024
+	hashOf, moved := func(ref uint32) uint32 { return hashNumbers(uint64(ref), 0) }, 0
+	x := &index{hashOf: func(ref uint32) uint32 { moved++; return hashOf(ref) }}
+	for ref := uint32(1); ref <= values; ref++ {
+		x.add(hashOf(ref), ref)
+	}
+	const batches, most = 16, 3 // taken together, so that chance has no part in it
+	for first := uint32(1); first <= values; first += batches * batch {
+		moved = 0
+		for ref := first; ref < first+batches*batch; ref++ {
+			x.remove(hashOf(ref), ref)
+		}
+		if moved > most*batches*batch {
+			t.Errorf("with %d values left, %d batches of %d have moved %d", values-first, batches, batch, moved)
+		}
+	}
+}
+
 // Values are not moved back when a bucket has room again. Searches stay short all the same, in a table that is as
 // full as it gets and in which all values were replaced ten times. Grants that share buckets cost some more, and
 // whoever keeps only every fourth, or every thousandth, must not make them hard to find.
