@@ -26,7 +26,7 @@ const (
 
 	whatRSS       = "memory of the largest node (RSS)"
 	whatWithLocks = "operations per second with the locks / without them"
-	whatLatency   = "acquire P50 with the locks / without them"
+	whatLatency   = "acquire P50 with the locks and their clients / without them"
 	whatSnapshot  = "longest time that a snapshot stopped Apply"
 	whatNode      = "restart of one node to serving"
 	whatCluster   = "restart of all nodes to serving"
@@ -113,7 +113,7 @@ func (s *stage) holdAndCompare(ctx context.Context, full loaded) (sessions []uin
 	}
 	defer stop()
 	empty := loaded{c, g}
-	live, err := s.inTurns(ctx, 4, liveRound, halfLoad, empty, full, nil)
+	live, err := s.besideClients(ctx, empty, full, holder.Process)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +125,7 @@ func (s *stage) holdAndCompare(ctx context.Context, full loaded) (sessions []uin
 		return nil, fmt.Errorf("%d of %d sessions that hold the locks have lived beside the load", len(sessions), s.count(holders))
 	}
 	operations, p50 := live.Rates(0), live.Times(0)
-	const who = "the clients that hold the locks renew their sessions all the time, also in the turns of the empty cluster"
+	const who = "the clients that hold the locks are connected and renew their sessions; they stand still for the empty cluster"
 	s.ratio(whatWithLocks, operations, "%s/s / %s/s; %s", results.Number(operations.Ours), results.Number(operations.Theirs), who)
 	s.ratio(whatLatency, p50, "%s ms / %s ms", results.Number(p50.Ours), results.Number(p50.Theirs))
 	return sessions, s.failed(s.costOfLocks(ctx, empty, full, sessions), whatCPU)
@@ -142,19 +142,30 @@ func (s *stage) filled(ctx context.Context, holder *generator.Load) error {
 	return err
 }
 
+// besideClients gives both clusters half the load of row 1. The clients that hold the locks stand still in the turns of
+// the empty one: with their renewals two clusters would be at work there, and one in the turns of the full one.
+func (s *stage) besideClients(ctx context.Context, empty, full loaded, holder *proc.Process) (*results.Turns, error) {
+	const catchUp = 1500 * time.Millisecond // for the renewals that became due meanwhile
+	t := &results.Turns{}
+	return t, t.Take(4, func() (sample results.Sample, err error) {
+		paused := holder.Paused(func() { sample, err = s.work(ctx, empty, aloneRound, halfLoad) })
+		return sample, errors.Join(err, paused, sleep(ctx, catchUp))
+	}, func() (results.Sample, error) { return s.work(ctx, full, liveRound, halfLoad) })
+}
+
 // costOfLocks is for locks without their clients: what these cost is the matter of row 8.
 func (s *stage) costOfLocks(ctx context.Context, empty, full loaded, sessions []uint64) error {
 	if _, err := full.RenewTogether(ctx, sessions); err != nil {
 		return err
 	}
-	most, err := s.inTurns(ctx, 3, aloneRound, fullLoad, empty, full, sessions)
+	most, err := s.inTurns(ctx, 3, fullLoad, empty, full, sessions)
 	if err != nil {
 		return err
 	}
 	// Who has too much to do makes larger batches, which cost less for an operation: both must have time left here.
 	rates := most.Rates(0)
 	calm := atRate(max(1, int(min(rates.Ours, rates.Theirs)/2000)) * 1000)
-	calmly, err := s.inTurns(ctx, 4, aloneRound, calm, empty, full, sessions)
+	calmly, err := s.inTurns(ctx, 4, calm, empty, full, sessions)
 	if err != nil {
 		return err
 	}
@@ -167,12 +178,11 @@ func (s *stage) costOfLocks(ctx context.Context, empty, full loaded, sessions []
 }
 
 // inTurns gives both clusters a load, and renews the orphans of the full one, sessions without a client, after its turns.
-func (s *stage) inTurns(ctx context.Context, rounds int, round time.Duration, load []string, empty, full loaded, orphans []uint64,
-) (*results.Turns, error) {
+func (s *stage) inTurns(ctx context.Context, rounds int, load []string, empty, full loaded, orphans []uint64) (*results.Turns, error) {
 	t := &results.Turns{}
-	return t, t.Take(rounds, func() (results.Sample, error) { return s.work(ctx, empty, round, load) },
+	return t, t.Take(rounds, func() (results.Sample, error) { return s.work(ctx, empty, aloneRound, load) },
 		func() (results.Sample, error) {
-			sample, err := s.work(ctx, full, round, load)
+			sample, err := s.work(ctx, full, aloneRound, load)
 			if err != nil {
 				return sample, err
 			}
