@@ -130,7 +130,11 @@ func (r *room) fit() {
 	m, now := readMemory(), time.Now()
 	lately := float64(m.allocated-r.allocated) * float64(r.while) / float64(max(now.Sub(r.looked), r.while/20))
 	r.looked, r.allocated, r.collected = now, m.allocated, m.allocated
-	want := gogcFor(m.lives, garbageRoom(max(uint64(lately), r.inAWhile), m.lives, m.stacks, r.most))
+	inAWhile := r.inAWhile
+	if uint64(lately) > 2*inAWhile { // less than that may be the chance of a short time
+		inAWhile = uint64(lately)
+	}
+	want := gogcFor(m.lives, garbageRoom(inAWhile, m.lives, m.stacks, r.most))
 	if isFarBelow(want, r.percent) || isFarBelow(r.percent, want) { // to set it stops the world for a moment
 		r.percent = want
 		debug.SetGCPercent(want)
