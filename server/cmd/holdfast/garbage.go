@@ -131,7 +131,7 @@ func (r *room) fit() {
 	lately := float64(m.allocated-r.allocated) * float64(r.while) / float64(max(now.Sub(r.looked), r.while/20))
 	r.looked, r.allocated, r.collected = now, m.allocated, m.allocated
 	inAWhile := r.inAWhile
-	if uint64(lately) > 2*inAWhile { // less than that may be the chance of a short time
+	if uint64(lately) > 4*inAWhile { // less than that may be the chance of a short time
 		inAWhile = uint64(lately)
 	}
 	want := gogcFor(m.lives, garbageRoom(inAWhile, m.lives, m.stacks, r.most))
