@@ -160,7 +160,7 @@ func (r *room) review(unused uint64) {
 // giveBack gives the free memory back to the system if a quiet process has left much of it unused, for some whiles in a
 // row. Go itself keeps a tenth of the heap, and for half a minute or longer what a busy time has needed. Whatever stops
 // the world has to wait for that, for a tenth of a second if it is much, and everybody with it: fit may not do so
-// meanwhile, and nobody should be busy again.
+// meanwhile, so the caller holds the lock, and nobody should be busy again.
 func (r *room) giveBack(unused uint64) {
 	if unused <= garbageLeast || r.inAWhile > max(unused, garbageBusy) {
 		r.quiet = 0
