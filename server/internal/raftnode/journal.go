@@ -65,6 +65,7 @@ func openJournal(dir string, half int, note func(error) error) (Store, error) {
 		_ = database.Close()
 		return nil, err
 	}
+	keepUnmapped(database, note)
 	return j, nil
 }
 
