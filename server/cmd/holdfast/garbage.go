@@ -68,26 +68,20 @@ func roomForGarbage(most uint64, while time.Duration) {
 		return
 	}
 	runtime.GC() // for fit
-	r := &room{most: most, while: while, looked: time.Now()}
+	r := &room{most: most, while: while}
+	r.looked = sighting{time.Now(), readMemory()}
+	r.begin(while, 0)
 	afterEachCollection(r.fit)
 	go func() {
 		for {
-			r.review(unusedFor(while, readMemory))
+			time.Sleep(lookEvery)
+			r.look(sighting{time.Now(), readMemory()})
 		}
 	}()
 }
 
-// unusedFor waits for a while, and tells how many bytes have been free all the time. What is free just after a
-// collection says little: it may be filled again before the next one.
-func unusedFor(while time.Duration, read func() memory) uint64 {
-	const looks = 5
-	least := uint64(math.MaxUint64)
-	for range looks {
-		time.Sleep(while / looks)
-		least = min(least, read().free)
-	}
-	return least
-}
+// lookEvery is mostly less than a new load takes to fill what is left of the room of a quiet process.
+const lookEvery = 100 * time.Millisecond
 
 // memory is what a process has and needs, in bytes.
 type memory struct {
@@ -107,55 +101,88 @@ func readMemory() memory {
 	return memory{lives: of(0) + of(1) + of(2) + 1, stacks: of(1), free: of(3), allocated: of(4)}
 }
 
+// sighting is the memory at some time.
+type sighting struct {
+	at time.Time
+	memory
+}
+
 // room is kept fit for what a process allocates.
 type room struct {
 	most  uint64
 	while time.Duration
 
 	mu        sync.Mutex
-	percent   int
-	inAWhile  uint64    // allocated in the last whole one
-	looked    time.Time // by fit or review
-	allocated uint64    // until then
-	collected uint64    // allocated until the last collection
-	before    uint64    // allocated until the last review
-	quiet     int       // how often in a row giveBack has found too much
+	percent   int      // GOGC; 0: not yet set
+	looked    sighting // the last one
+	collected uint64   // allocated until the last collection
+	quiet     int      // how often in a row giveBack has found too much
+
+	// Of the present while:
+	began    sighting
+	length   time.Duration
+	inAWhile uint64 // what is expected to be allocated in a whole one
+	unused   uint64 // free at every look; what is free just after a collection may be filled before the next
 }
 
-// fit is for the time just after a collection. At any other the room might become less than the garbage that is there,
-// and then Go lets nobody allocate until it has looked through all that lives.
+// begin begins a while with the last look.
+func (r *room) begin(length time.Duration, inAWhile uint64) {
+	r.began, r.length, r.inAWhile, r.unused = r.looked, length, inAWhile, math.MaxUint64
+}
+
+// look gives more room as soon as it is needed: a collection holds up whoever allocates faster than it was planned for.
+// A process that has become quiet would be long in filling the room of a busy time, so it collects without that.
+func (r *room) look(now sighting) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	lately := r.pace(r.looked, now)
+	r.looked, r.unused = now, min(r.unused, now.free)
+	switch {
+	case lately > 4*max(r.inAWhile, garbageLeast): // less than that may be the chance of a short time
+		r.begin(r.while/5, lately) // and so may more: that is seen soon
+	case now.at.Sub(r.began.at) >= r.length:
+		unused := r.unused
+		r.begin(r.while, r.pace(r.began, now))
+		r.giveBack(unused)
+	}
+	switch bytes, percent := r.wanted(now.memory); {
+	case isFarBelow(r.percent, percent):
+		r.set(percent)
+	case isFarBelow(percent, r.percent) && now.allocated > r.collected+bytes:
+		runtime.GC() // for fit
+	}
+}
+
+// pace tells how much is allocated in a while if it goes on as it has between two sightings.
+func (r *room) pace(from, to sighting) uint64 {
+	return uint64(float64(to.allocated-from.allocated) * float64(r.while) / float64(to.at.Sub(from.at)))
+}
+
+// fit gives less room, and is for the time just after a collection. At any other the room might become less than the
+// garbage that is there, and then Go lets nobody allocate until it has looked through all that lives.
 func (r *room) fit() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	m, now := readMemory(), time.Now()
-	lately := float64(m.allocated-r.allocated) * float64(r.while) / float64(max(now.Sub(r.looked), r.while/20))
-	r.looked, r.allocated, r.collected = now, m.allocated, m.allocated
-	inAWhile := r.inAWhile
-	if uint64(lately) > 4*inAWhile { // less than that may be the chance of a short time
-		inAWhile = uint64(lately)
-	}
-	want := gogcFor(m.lives, garbageRoom(inAWhile, m.lives, m.stacks, r.most))
-	if isFarBelow(want, r.percent) || isFarBelow(r.percent, want) { // to set it stops the world for a moment
-		r.percent = want
-		debug.SetGCPercent(want)
-	}
-}
-
-func isFarBelow[N int | uint64](a, b N) bool { return 4*a < 3*b }
-
-// review is for the end of each while. A process that has become quiet would be long in filling the room of a busy
-// time: it collects without that, beside whatever else runs.
-func (r *room) review(unused uint64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
 	m := readMemory()
-	r.inAWhile = m.allocated - r.before
-	r.looked, r.allocated, r.before = time.Now(), m.allocated, m.allocated
-	if isFarBelow(garbageRoom(r.inAWhile, m.lives, m.stacks, r.most), m.allocated-r.collected) {
-		runtime.GC()
+	r.collected = m.allocated
+	if _, percent := r.wanted(m); r.percent == 0 || isFarBelow(percent, r.percent) {
+		r.set(percent)
 	}
-	r.giveBack(unused)
 }
+
+// wanted gives the room that there should be, and the GOGC for it.
+func (r *room) wanted(m memory) (bytes uint64, percent int) {
+	bytes = garbageRoom(r.inAWhile, m.lives, m.stacks, r.most)
+	return bytes, gogcFor(m.lives, bytes)
+}
+
+// set stops the world for a moment, so it is not for a small difference.
+func (r *room) set(percent int) {
+	r.percent = percent
+	debug.SetGCPercent(percent)
+}
+
+func isFarBelow(a, b int) bool { return 4*a < 3*b }
 
 // giveBack gives the free memory back to the system if a quiet process has left much of it unused, for some whiles in a
 // row. Go itself keeps a tenth of the heap, and for half a minute or longer what a busy time has needed. Whatever stops
@@ -166,13 +193,13 @@ func (r *room) giveBack(unused uint64) {
 		r.quiet = 0
 		return
 	}
-	if r.quiet++; r.quiet == quietLooks {
+	if r.quiet++; r.quiet == quietWhiles {
 		r.quiet = 0
 		debug.FreeOSMemory()
 	}
 }
 
-const quietLooks = 3
+const quietWhiles = 3
 
 // gogcFor gives the GOGC that leaves room for garbage beside what lives.
 func gogcFor(lives, room uint64) int {

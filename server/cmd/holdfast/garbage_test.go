@@ -5,7 +5,6 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"testing"
-	"testing/synctest"
 	"time"
 )
 
@@ -52,9 +51,9 @@ func TestFreeMemoryIsGivenBack(t *testing.T) {
 		{"a busy one that has been busier", 200 << 20, 400 << 20, true},
 	} {
 		r, before := &room{inAWhile: c.inAWhile}, forcedCollections()
-		for look := range quietLooks {
+		for while := range quietWhiles {
 			if forcedCollections() > before {
-				t.Errorf("%s has given its memory back after %d looks", c.name, look)
+				t.Errorf("%s has given its memory back after %d whiles", c.name, while)
 			}
 			runtime.KeepAlive(make([]byte, c.unused))
 			r.giveBack(c.unused)
@@ -68,26 +67,82 @@ func TestFreeMemoryIsGivenBack(t *testing.T) {
 	}
 }
 
+// watched is a room that is shown what a process might have done.
+type watched struct {
+	room
+	now sighting
+}
+
+// watch begins a while in which so many bytes are expected, beside 400 MiB that live. GOGC is as before after the test.
+func watch(t *testing.T, inAWhile uint64, percent int) *watched {
+	t.Helper()
+	before := debug.SetGCPercent(percent)
+	t.Cleanup(func() { debug.SetGCPercent(before) })
+	w := &watched{room: room{most: garbageMost, while: garbageWhile, percent: percent}}
+	w.now = sighting{time.Now(), memory{lives: 400 << 20}}
+	w.looked = w.now
+	w.begin(garbageWhile, inAWhile)
+	return w
+}
+
+// goOn allocates for some time at the pace of so many bytes in a while.
+func (w *watched) goOn(d time.Duration, inAWhile uint64) {
+	for range d / lookEvery {
+		w.now.at = w.now.at.Add(lookEvery)
+		w.now.allocated += inAWhile / uint64(garbageWhile/lookEvery)
+		w.look(w.now)
+	}
+}
+
+// A load that begins has its room before a collection, and keeps it however late in a while it has begun. A wave of
+// renewals is no such load.
+func TestRoomBecomesMoreAtOnce(t *testing.T) {
+	const quiet, wave, busy = 25 << 20, 75 << 20, 200 << 20
+	w, forced := watch(t, quiet, 6), forcedCollections()
+	w.goOn(garbageWhile-3*lookEvery, quiet)
+	if w.goOn(lookEvery, wave); gogc() != 6 {
+		t.Errorf("after a wave: GOGC %d", gogc())
+	}
+	if w.goOn(lookEvery, busy); gogc() != 40 {
+		t.Errorf("when a load has begun: GOGC %d", gogc())
+	}
+	for range garbageWhile / lookEvery / 2 {
+		if w.goOn(lookEvery, busy); w.inAWhile != busy {
+			t.Fatalf("under load: %d bytes are expected in a while", w.inAWhile)
+		}
+	}
+	if n := forcedCollections() - forced; n != 0 {
+		t.Errorf("%d collections", n)
+	}
+}
+
+// The database takes the entries of the journal now and then, which looks like a load for a moment. A quiet node
+// collects that soon, and does not fill the room of a busy one.
+func TestRoomOfAShortBurstIsNotFilled(t *testing.T) {
+	const quiet, burst = 25 << 20, 1500 << 20
+	w, forced := watch(t, quiet, 6), forcedCollections()
+	w.goOn(lookEvery, burst)
+	w.goOn(time.Second, quiet)
+	if n := forcedCollections() - forced; n != 1 {
+		t.Errorf("%d collections", n)
+	}
+}
+
 // With less room than there is garbage, nobody could allocate for as long as a collection takes. So a node that has
 // become quiet collects first, and has less room afterwards.
 func TestRoomBecomesLessOnlyAfterACollection(t *testing.T) {
-	const vast, garbage = 1_000_000, 4 * garbageLeast // a GOGC with which Go itself does not collect
-	defer debug.SetGCPercent(debug.SetGCPercent(vast))
-	runtime.GC()
-	began, forced := readMemory().allocated, forcedCollections()
-	r := &room{most: garbageMost, while: garbageWhile, percent: vast, collected: began, before: began}
-	for range garbage >> 20 {
-		runtime.KeepAlive(make([]byte, 1<<20))
-	}
-	r.review(0)
+	const vast, busy = 1_000_000, 100 << 20 // a GOGC with which Go itself does not collect
+	w, forced := watch(t, busy, vast), forcedCollections()
+	w.goOn(garbageWhile/2, busy)
 	if n := forcedCollections() - forced; n != 0 || gogc() != vast {
-		t.Errorf("after a busy while: %d collections, GOGC %d", n, gogc())
+		t.Errorf("while it is busy: %d collections, GOGC %d", n, gogc())
 	}
-	r.review(0)
+	w.goOn(garbageWhile/2, 0)
+	w.goOn(lookEvery, busy/4)
 	if n := forcedCollections() - forced; n != 1 || gogc() != vast {
-		t.Errorf("after a quiet while: %d collections, GOGC %d", n, gogc())
+		t.Errorf("when it has become quieter: %d collections, GOGC %d", n, gogc())
 	}
-	r.fit()
+	w.fit()
 	if gogc() > gogcMost {
 		t.Errorf("after the collection: GOGC %d", gogc())
 	}
@@ -95,16 +150,20 @@ func TestRoomBecomesLessOnlyAfterACollection(t *testing.T) {
 
 // What is free at the end of a while is not unused if it was needed in the middle.
 func TestMemoryIsUnusedIfItIsFreeAllTheTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		free, began := []uint64{30, 40, 10, 50, 60}, time.Now()
-		unused := unusedFor(garbageWhile, func() (m memory) {
-			m.free, free = free[0], free[1:]
-			return m
-		})
-		if took := time.Since(began); unused != 10 || took != garbageWhile {
-			t.Errorf("%d bytes were unused for %v", unused, took)
+	for needed, collections := range map[bool]uint32{false: 1, true: 0} {
+		w, forced := watch(t, 0, 4), forcedCollections()
+		for range quietWhiles {
+			for look := range garbageWhile / lookEvery {
+				if w.now.free = 10 * garbageLeast; needed && look == 7 {
+					w.now.free = 0
+				}
+				w.goOn(lookEvery, 0)
+			}
 		}
-	})
+		if n := forcedCollections() - forced; n != collections {
+			t.Errorf("needed in the middle: %v; given back %d times", needed, n)
+		}
+	}
 }
 
 func gogc() uint64 {
