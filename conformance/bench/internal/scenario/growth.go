@@ -22,9 +22,10 @@ func depthLoad(depth int) []string {
 // depthLevels is what row 10 says of hierarchical names, for the whole service.
 func depthLevels() Scenario {
 	const what = "cost of an operation at depth 8 / at depth 1"
+	const rounds, round = 12, time.Second // many short ones: the speed of a shared machine changes within seconds
 	return Scenario{Name: "depth", About: "names of one to eight levels, through the whole service",
 		Targets: []Target{{Row: 10, What: what, Text: "<= 8: no worse than linear", Unit: "x", Most: deepest,
-			Command: generator.Command(append(depthLoad(deepest), "--duration", "3s")...)}},
+			Command: generator.Command(append(depthLoad(deepest), "--duration", round.String())...)}},
 		run: func(ctx context.Context, s *stage) error {
 			_, g, stop, err := s.cluster(ctx)
 			if err != nil {
@@ -33,14 +34,14 @@ func depthLevels() Scenario {
 			defer stop()
 			at := func(depth int) func() (float64, error) {
 				return func() (float64, error) {
-					r, err := s.load(ctx, g, s.time(500*time.Millisecond), s.time(3*time.Second), depthLoad(depth)...)
+					r, err := s.load(ctx, g, s.time(500*time.Millisecond), s.time(round), depthLoad(depth)...)
 					if err != nil {
 						return 0, err
 					}
 					return r.OperationsPerSecond, nil
 				}
 			}
-			c, err := results.InTurns(3, at(1), at(deepest))
+			c, err := results.InTurns(rounds, at(1), at(deepest))
 			if err != nil {
 				return err
 			}
