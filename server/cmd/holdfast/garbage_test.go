@@ -133,14 +133,13 @@ func TestRoomOfAShortBurstIsNotFilled(t *testing.T) {
 func TestRoomBecomesLessOnlyAfterACollection(t *testing.T) {
 	const vast, busy = 1_000_000, 100 << 20 // a GOGC with which Go itself does not collect
 	w, forced := watch(t, busy, vast), forcedCollections()
-	w.goOn(garbageWhile/2, busy)
+	w.goOn(garbageWhile, busy)
 	if n := forcedCollections() - forced; n != 0 || gogc() != vast {
-		t.Errorf("while it is busy: %d collections, GOGC %d", n, gogc())
+		t.Errorf("after a busy while: %d collections, GOGC %d", n, gogc())
 	}
-	w.goOn(garbageWhile/2, 0)
-	w.goOn(lookEvery, busy/4)
+	w.goOn(garbageWhile, 0)
 	if n := forcedCollections() - forced; n != 1 || gogc() != vast {
-		t.Errorf("when it has become quieter: %d collections, GOGC %d", n, gogc())
+		t.Errorf("after a quiet while: %d collections, GOGC %d", n, gogc())
 	}
 	w.fit()
 	if gogc() > gogcMost {
