@@ -30,7 +30,8 @@ func keepUnmapped(s *raftboltdb.BoltStore, note func(error) error) {
 // unmap needs its transaction: while there is one the mapping neither moves nor ends, and nothing else can come to lie
 // at its address. A system that refuses leaves the pages where they are.
 func unmap(tx *bbolt.Tx) error {
-	_, _, _ = unix.Syscall(unix.SYS_MADVISE, tx.DB().Info().Data, uintptr(tx.Size()), unix.MADV_DONTNEED)
+	size := min(tx.Size(), boltInitialMmap) // so much is mapped, whatever a damaged file says of its size
+	_, _, _ = unix.Syscall(unix.SYS_MADVISE, tx.DB().Info().Data, uintptr(size), unix.MADV_DONTNEED)
 	return nil
 }
 
