@@ -28,11 +28,16 @@ func keepUnmapped(s *raftboltdb.BoltStore, note func(error) error) {
 }
 
 // unmap needs its transaction: while there is one the mapping neither moves nor ends, and nothing else can come to lie
-// at its address. A system that refuses leaves the pages where they are.
+// at its address.
 func unmap(tx *bbolt.Tx) error {
-	size := min(tx.Size(), boltInitialMmap) // so much is mapped, whatever a damaged file says of its size
-	_, _, _ = unix.Syscall(unix.SYS_MADVISE, tx.DB().Info().Data, uintptr(size), unix.MADV_DONTNEED)
+	dropPages(tx.DB().Info().Data, tx.Size())
 	return nil
+}
+
+// dropPages goes no further than every database is mapped, whatever size a damaged one says it has: other memory would
+// be zeros afterwards. A system that refuses leaves the pages where they are.
+func dropPages(address uintptr, size int64) {
+	_, _, _ = unix.Syscall(unix.SYS_MADVISE, address, uintptr(min(size, boltInitialMmap)), unix.MADV_DONTNEED)
 }
 
 // boltOf gives the database of a store, which raft-boltdb keeps to itself. It panics for a version that has it elsewhere.

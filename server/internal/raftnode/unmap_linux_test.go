@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"strconv"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/sys/unix"
 )
 
 // residentOf tells how many bytes of a mapped file count as memory of this process.
@@ -71,4 +73,19 @@ func TestLogThatWasReadDoesNotStayResident(t *testing.T) {
 		}
 		time.Sleep(2 * unmapEvery) // that it is closed is no damage
 	})
+}
+
+// A database that says it is larger than its mapping does not wipe the memory behind that.
+func TestMemoryBehindTheLogIsLeftAlone(t *testing.T) {
+	memory, err := unix.Mmap(-1, 0, boltInitialMmap+os.Getpagesize(), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = unix.Munmap(memory) }()
+	last, behind := &memory[boltInitialMmap-1], &memory[boltInitialMmap]
+	*last, *behind = 1, 1
+	dropPages(reflect.ValueOf(memory).Pointer(), int64(len(memory)))
+	if *last != 0 || *behind != 1 {
+		t.Errorf("the last byte of the mapping is %d and the one behind it %d, want 0 and 1", *last, *behind)
+	}
 }
