@@ -70,6 +70,7 @@ func roomForGarbage(most uint64, while time.Duration) {
 	runtime.GC() // for fit
 	r := &room{most: most, while: while}
 	r.looked = sighting{time.Now(), readMemory()}
+	r.collected = r.looked
 	r.begin(while, 0)
 	afterEachCollection(r.fit)
 	go func() {
@@ -89,16 +90,17 @@ type memory struct {
 	stacks    uint64 // of that
 	free      uint64 // of the heap, and not given back to the system
 	allocated uint64 // since the start
+	cycles    uint64 // not bytes: the collections that have ended
 }
 
 func readMemory() memory {
 	seen := []metrics.Sample{
 		{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/scan/globals:bytes"},
-		{Name: "/memory/classes/heap/free:bytes"}, {Name: "/gc/heap/allocs:bytes"},
+		{Name: "/memory/classes/heap/free:bytes"}, {Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/cycles/total:gc-cycles"},
 	}
 	metrics.Read(seen)
 	of := func(i int) uint64 { return seen[i].Value.Uint64() }
-	return memory{lives: of(0) + of(1) + of(2) + 1, stacks: of(1), free: of(3), allocated: of(4)}
+	return memory{lives: of(0) + of(1) + of(2) + 1, stacks: of(1), free: of(3), allocated: of(4), cycles: of(5)}
 }
 
 // sighting is the memory at some time.
@@ -115,7 +117,7 @@ type room struct {
 	mu        sync.Mutex
 	percent   int      // GOGC; 0: not yet set
 	looked    sighting // the last one
-	collected uint64   // allocated until the last collection
+	collected sighting // the first one after the last collection
 	quiet     int      // how often in a row giveBack has found too much
 
 	// Of the present while:
@@ -131,10 +133,12 @@ func (r *room) begin(length time.Duration, inAWhile uint64) {
 }
 
 // look gives more room as soon as it is needed: a collection holds up whoever allocates faster than it was planned for.
-// A process that has become quiet would be long in filling the room of a busy time, so it collects without that.
 func (r *room) look(now sighting) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if now.cycles > r.looked.cycles {
+		r.collected = now
+	}
 	lately := r.pace(r.looked, now)
 	r.looked, r.unused = now, min(r.unused, now.free)
 	switch {
@@ -148,9 +152,15 @@ func (r *room) look(now sighting) {
 	switch bytes, percent := r.wanted(now.memory); {
 	case isFarBelow(r.percent, percent):
 		r.set(percent)
-	case isFarBelow(percent, r.percent) && now.allocated > r.collected+bytes:
-		runtime.GC() // for fit
+	case 2*percent < r.percent && r.isOverdue(now, bytes):
+		runtime.GC() // for fit: a process that has become quiet would be long in filling the room of a busy time
 	}
+}
+
+// isOverdue tells whether there would have been a collection by now with a room of so many bytes. The time counts too,
+// since a busy process has quiet seconds: a collection for each of them would come on top of those that Go makes.
+func (r *room) isOverdue(now sighting, bytes uint64) bool {
+	return now.allocated-r.collected.allocated > bytes && now.at.Sub(r.collected.at) >= r.while
 }
 
 // pace tells how much is allocated in a while if it goes on as it has between two sightings.
@@ -163,9 +173,7 @@ func (r *room) pace(from, to sighting) uint64 {
 func (r *room) fit() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	m := readMemory()
-	r.collected = m.allocated
-	if _, percent := r.wanted(m); r.percent == 0 || isFarBelow(percent, r.percent) {
+	if _, percent := r.wanted(readMemory()); r.percent == 0 || isFarBelow(percent, r.percent) {
 		r.set(percent)
 	}
 }

@@ -80,7 +80,7 @@ func watch(t *testing.T, inAWhile uint64, percent int) *watched {
 	t.Cleanup(func() { debug.SetGCPercent(before) })
 	w := &watched{room: room{most: garbageMost, while: garbageWhile, percent: percent}}
 	w.now = sighting{time.Now(), memory{lives: 400 << 20}}
-	w.looked = w.now
+	w.looked, w.collected = w.now, w.now
 	w.begin(garbageWhile, inAWhile)
 	return w
 }
@@ -90,7 +90,9 @@ func (w *watched) goOn(d time.Duration, inAWhile uint64) {
 	for range d / lookEvery {
 		w.now.at = w.now.at.Add(lookEvery)
 		w.now.allocated += inAWhile / uint64(garbageWhile/lookEvery)
+		forced := forcedCollections()
 		w.look(w.now)
+		w.now.cycles += uint64(forcedCollections() - forced)
 	}
 }
 
@@ -117,14 +119,40 @@ func TestRoomBecomesMoreAtOnce(t *testing.T) {
 }
 
 // The database takes the entries of the journal now and then, which looks like a load for a moment. A quiet node
-// collects that soon, and does not fill the room of a busy one.
+// collects that within a while, and does not fill the room of a busy one.
 func TestRoomOfAShortBurstIsNotFilled(t *testing.T) {
 	const quiet, burst = 25 << 20, 1500 << 20
 	w, forced := watch(t, quiet, 6), forcedCollections()
 	w.goOn(lookEvery, burst)
-	w.goOn(time.Second, quiet)
+	w.goOn(garbageWhile, quiet)
 	if n := forcedCollections() - forced; n != 1 {
 		t.Errorf("%d collections", n)
+	}
+}
+
+// A busy node has such bursts too, and after each a second in which it seems to need less room than it has. Go collects
+// for it, and nothing comes on top of that.
+func TestBusyNodeIsNotMadeToCollect(t *testing.T) {
+	const burst = 1500 << 20
+	for _, c := range []struct {
+		name    string
+		between uint64        // its pace between the bursts
+		every   time.Duration // Go collects
+	}{
+		{"a leader that has nearly filled its room", 100 << 20, garbageWhile + time.Second},
+		{"a follower whose garbage is mostly of the bursts", 25 << 20, garbageWhile - time.Second},
+	} {
+		w, forced := watch(t, 150<<20, 40), forcedCollections()
+		for range 3 {
+			for range c.every / (2 * time.Second) {
+				w.goOn(lookEvery, burst)
+				w.goOn(2*time.Second-lookEvery, c.between)
+			}
+			w.now.cycles++
+		}
+		if n := forcedCollections() - forced; n != 0 {
+			t.Errorf("%s: %d collections", c.name, n)
+		}
 	}
 }
 
