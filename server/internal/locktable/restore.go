@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"maps"
 	"math"
 	"slices"
 	"sort"
@@ -25,7 +26,7 @@ func Restore(from io.Reader) (*Table, error) { return RestoreWith(Standard, from
 
 // RestoreWith is Restore with other constants, for tests.
 func RestoreWith(tuning Tuning, from io.Reader) (table *Table, err error) {
-	l := loader{t: newTable(tuning)}
+	l := loader{t: newTable(tuning), answers: map[SessionID][]answerRef{}, of: map[*request]SessionID{}}
 	l.t.freshMost = math.MaxInt
 	for record, err := range records(from) {
 		if err == nil {
@@ -85,7 +86,7 @@ type loader struct {
 	t        *Table
 	globals  bool
 	sessions []*session
-	answers  []loadedAnswer
+	answers  map[SessionID][]answerRef
 	grants   []grantRecord
 	requests []*request
 	ghosts   []*ghost
@@ -93,11 +94,6 @@ type loader struct {
 	backlog  []*backlogItem
 	reports  []*report
 	of       map[*request]SessionID
-}
-
-type loadedAnswer struct {
-	*answer
-	of SessionID
 }
 
 // grantRecord is a grant that is made when its turn comes.
@@ -108,9 +104,6 @@ type grantRecord struct {
 
 func (l *loader) load(record string) error {
 	d := &decoder{rest: record[1:]}
-	if l.of == nil {
-		l.of = map[*request]SessionID{}
-	}
 	switch recordKind(record[0]) {
 	case recordGlobals:
 		l.globals = true
@@ -122,7 +115,8 @@ func (l *loader) load(record string) error {
 		l.sessions = append(l.sessions, s)
 	case recordAnswer:
 		a := l.t.es.newAnswer()
-		l.answers = appendOfMany(l.answers, loadedAnswer{a, a.decode(d)})
+		of := a.decode(d)
+		l.answers[of] = append(l.answers[of], answerRef(a.place))
 		l.t.es.restore(a.node(), record)
 	case recordGrant:
 		l.grants = appendOfMany(l.grants, grantRecord{GrantID(d.int()), record})
@@ -169,21 +163,21 @@ func appendOfMany[E any](to []E, e E) []E {
 	return append(to, e)
 }
 
-// inOrder gives entities by a number that each has. The numbers are sorted apart: they are small, and the garbage
-// collector has no business with them.
-func inOrder[E any](all []E, number func(*E) uint64) iter.Seq[*E] {
+// grantsByID gives the records of the grants. Their ids are sorted apart: they are small, and the garbage collector has
+// no business with them.
+func (l *loader) grantsByID() iter.Seq[string] {
 	type place struct {
-		number uint64
-		at     int
+		id GrantID
+		at int
 	}
-	places := make([]place, len(all))
-	for i := range all {
-		places[i] = place{number(&all[i]), i}
+	places := make([]place, len(l.grants))
+	for i, g := range l.grants {
+		places[i] = place{g.id, i}
 	}
-	slices.SortFunc(places, func(a, b place) int { return cmp.Compare(a.number, b.number) })
-	return func(yield func(*E) bool) {
+	slices.SortFunc(places, func(a, b place) int { return cmp.Compare(a.id, b.id) })
+	return func(yield func(string) bool) {
 		for _, p := range places {
-			if !yield(&all[p.at]) {
+			if !yield(l.grants[p.at].record) {
 				return
 			}
 		}
@@ -272,8 +266,8 @@ func (l *loader) buildGrants() (buried map[GrantID]*grant, err error) {
 	t.lockIndex.reserve(len(l.grants)) // most have a lock of their own
 	var few [aheadCommands]loadedGrant
 	n, left := 0, len(l.grants)
-	for r := range inOrder(l.grants, func(r *grantRecord) uint64 { return uint64(r.id) }) {
-		if err := l.makeGrant(&few[n], r.record); err != nil {
+	for record := range l.grantsByID() {
+		if err := l.makeGrant(&few[n], record); err != nil {
 			return nil, err
 		}
 		if n, left = n+1, left-1; n < len(few) && left > 0 {
@@ -373,22 +367,29 @@ func (l *loader) buildRequests() error {
 	return nil
 }
 
+// buildAnswers goes session by session, since the answers of one, and their grants, mostly lie together.
 func (l *loader) buildAnswers(buried map[GrantID]*grant) error {
 	t := l.t
-	for a := range inOrder(l.answers, func(a *loadedAnswer) uint64 { return a.completed }) {
-		s := t.sessions[a.of]
+	for _, id := range slices.Sorted(maps.Keys(l.answers)) {
+		s, kept := t.sessions[id], l.answers[id]
 		if s == nil {
-			return l.missing("session", a.of)
+			return l.missing("session", id)
 		}
-		a.session = s
-		t.attachAnswer(s, a.answer)
-		if !a.tellsOfGrant() {
-			continue
-		}
-		if g := t.grant(a.grantID); g != nil {
-			t.refer(a.answer, g)
-		} else if g := buried[a.grantID]; g != nil {
-			t.refer(a.answer, g)
+		slices.SortFunc(kept, func(a, b answerRef) int {
+			return cmp.Compare(t.es.answers.at(a).completed, t.es.answers.at(b).completed)
+		})
+		for _, n := range kept {
+			a := t.es.answers.at(n)
+			a.session = s
+			t.attachAnswer(s, a)
+			if !a.tellsOfGrant() {
+				continue
+			}
+			if g := t.grant(a.grantID); g != nil {
+				t.refer(a, g)
+			} else if g := buried[a.grantID]; g != nil {
+				t.refer(a, g)
+			}
 		}
 	}
 	return nil
