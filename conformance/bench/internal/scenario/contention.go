@@ -2,6 +2,8 @@ package scenario
 
 import (
 	"context"
+	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/bare"
@@ -9,36 +11,63 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/results"
 )
 
+// The locks of row 6, and all who wait for them.
+const (
+	hotLocks   = 1000
+	hotCallers = 10 * hotLocks
+)
+
+// hotClients are how many clients those callers may be spread over: each of ten waits for every lock, and each of fifty
+// for a fifth of them. Each client is called and told of its grants on its own, so more of them cost more.
+var hotClients = []int{10, 50}
+
+func whatManyHot(clients int) string { return fmt.Sprintf("hand-offs per second, %d clients", clients) }
+
+func manyHotLoad(clients int) []string {
+	return []string{"many-hot", "--clients", strconv.Itoa(clients), "--outstanding", strconv.Itoa(hotCallers / clients)}
+}
+
 // manyHot is row 6. A hand-off is a release, an event that wakes the next in line, and an acquire that queues again.
 func manyHot() Scenario {
-	const (
-		what                    = "hand-offs per second"
-		clients, callers, locks = 50, 200, 1000 // as the generator has them
-	)
-	return Scenario{Name: "many-hot", About: "a thousand hot locks with ten waiters each",
-		Targets: []Target{{Row: 6, What: what, Text: ">= 40 K", Unit: "/s", Least: 40_000,
-			Command: generator.Command("many-hot", "--duration", "15s")}},
+	var targets []Target
+	for _, n := range hotClients {
+		targets = append(targets, Target{Row: 6, What: whatManyHot(n), Text: ">= 40 K", Unit: "/s", Least: 40_000,
+			Command: generator.Command(append(manyHotLoad(n), "--duration", "10s")...)})
+	}
+	return Scenario{Name: "many-hot", About: "a thousand hot locks with ten waiters each", Targets: targets,
 		run: func(ctx context.Context, s *stage) error {
-			g, raft, stop, err := s.besideRaft(ctx, bare.Journal)
-			if err != nil {
-				return err
-			}
-			defer stop()
-			var r *generator.Report
-			c, err := results.InTurns(1, func() (_ float64, err error) {
-				if r, err = s.load(ctx, g, s.time(4*time.Second), s.time(15*time.Second), "many-hot"); err != nil {
-					return 0, err
+			for _, n := range hotClients {
+				if err := s.handOffs(ctx, n); err != nil {
+					return err
 				}
-				return r.Hot.HandoffsPerSecond, nil
-			}, func() (float64, error) {
-				r, err := raft.HandOffs(ctx, clients, callers, locks, s.time(time.Second), s.time(5*time.Second))
-				return r.PerSecond, err
-			})
-			if err != nil {
-				return err
 			}
-			s.limit(what, c.Theirs, "%s, who hand over in a fixed order and are woken by events", bareCallers)
-			s.got(what, c.Ours, "acquire P50 %s ms, P99 %s ms", results.Number(r.Acquire.P50/1000), results.Number(r.Acquire.P99/1000))
 			return nil
 		}}
+}
+
+// handOffs measures row 6 with so many clients, on servers of its own.
+func (s *stage) handOffs(ctx context.Context, clients int) error {
+	g, raft, stop, err := s.besideRaft(ctx, bare.Journal)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	var r *generator.Report
+	c, err := results.InTurns(1, func() (_ float64, err error) {
+		if r, err = s.load(ctx, g, s.time(4*time.Second), s.time(10*time.Second), manyHotLoad(clients)...); err != nil {
+			return 0, err
+		}
+		return r.Hot.HandoffsPerSecond, nil
+	}, func() (float64, error) {
+		r, err := raft.HandOffs(ctx, clients, hotCallers/clients, hotLocks, s.time(time.Second), s.time(5*time.Second))
+		return r.PerSecond, err
+	})
+	if err != nil {
+		return err
+	}
+	what := whatManyHot(clients)
+	s.limit(what, c.Theirs, "%s, who hand over in a fixed order and are woken by events", bareCallers)
+	s.got(what, c.Ours, "%s of the bare libraries; acquire P50 %s ms, P99 %s ms",
+		results.Number(c.Ratio), results.Number(r.Acquire.P50/1000), results.Number(r.Acquire.P99/1000))
+	return nil
 }
