@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/results"
 )
 
-// The locks of row 6, and all who wait for them.
+// The locks of row 6, as many as the generator has by default, and all who wait for them.
 const (
 	hotLocks   = 1000
 	hotCallers = 10 * hotLocks
