@@ -123,16 +123,30 @@ func TestRareFailpointsAreNotLeftBehind(t *testing.T) {
 	}
 }
 
-// What was written over was never committed.
-func TestKeptEntriesAreThoseOfTheLastTerm(t *testing.T) {
-	kept := records{}
-	for _, term := range []uint64{2, 4, 3} {
-		if err := kept.keep(raftnode.LogRecord{Index: 7, Term: term}); err != nil {
-			t.Fatal(err)
+// What was written over was never committed, whether its term is the lower or the higher one.
+func TestKeptEntriesAreThoseOfTheLogThatEndsLatest(t *testing.T) {
+	for name, c := range map[string]struct {
+		logs [][]uint64 // the terms of their entries, in the order in which they are read
+		want []uint64
+	}{
+		"a newer entry has replaced an older one": {[][]uint64{{1, 2}, {1, 4}, {1, 3}}, []uint64{1, 4}},
+		"an older entry has replaced a newer one": {[][]uint64{{1, 2}, {1, 3}, {1, 2, 4}}, []uint64{1, 2, 4}},
+		"the replaced one is read last":           {[][]uint64{{1, 2, 4}, {1, 3}}, []uint64{1, 2, 4}},
+		"a log has grown within its term":         {[][]uint64{{1, 2}, {}, {1, 2, 2}}, []uint64{1, 2, 2}},
+	} {
+		kept := keptLog{}
+		for _, terms := range c.logs {
+			var log []raftnode.LogRecord
+			for i, term := range terms {
+				log = append(log, raftnode.LogRecord{Index: uint64(i + 1), Term: term})
+			}
+			kept.keep(log)
 		}
-	}
-	if kept[7].Term != 4 {
-		t.Errorf("kept that of term %d", kept[7].Term)
+		for i, want := range c.want {
+			if got := kept[uint64(i+1)].Term; got != want {
+				t.Errorf("%s: entry %d is that of term %d, want %d", name, i+1, got, want)
+			}
+		}
 	}
 }
 

@@ -10,8 +10,13 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
 )
 
-// records are entries of the log by index.
-type records map[uint64]raftnode.LogRecord
+// keptLog has by index what logs had at some time.
+type keptLog map[uint64]keptRecord
+
+type keptRecord struct {
+	raftnode.LogRecord
+	lastTerm uint64 // of the log in which it was
+}
 
 // logArgs has some nodes, less than half, make a snapshot every few seconds and cut their log, so that others
 // are sent snapshots. Those keep all of it: what was committed is on the disk of one of them.
@@ -27,21 +32,31 @@ func logArgs(nodes, i int) []string {
 func (r *round) keepLog(i int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	_ = raftnode.ReadLog(r.node(i).Dir, r.kept.keep) // some of it may be damaged already
+	var log []raftnode.LogRecord
+	_ = raftnode.ReadLog(r.node(i).Dir, func(record raftnode.LogRecord) error { // some of it may be damaged already
+		if record.Err == nil {
+			log = append(log, record)
+		}
+		return nil
+	})
+	r.kept.keep(log)
 }
 
-// keep takes a record. Of two with one index that of the higher term counts: it is committed if one of them is.
-func (k records) keep(record raftnode.LogRecord) error {
-	if record.Err == nil && record.Term >= k[record.Index].Term {
-		k[record.Index] = record
+// keep takes the records of a log. Of two with one index that counts whose log ends in the later term: what is committed
+// in a term is in every log that ends in it or after it, and is long enough. Their own terms do not tell, since an older
+// entry can replace a newer one (figure 8 of the Raft paper).
+func (k keptLog) keep(log []raftnode.LogRecord) {
+	for _, record := range log {
+		if lastTerm := log[len(log)-1].Term; lastTerm > k[record.Index].lastTerm {
+			k[record.Index] = keptRecord{record, lastTerm}
+		}
 	}
-	return nil
 }
 
 // log is what was committed, from the disks of all nodes and from those that are no more. What two of them
 // have must be the same.
 func (r *round) log(committed uint64) (entries []check.Entry, leaders int, err error) {
-	found := records{}
+	found := map[uint64]raftnode.LogRecord{}
 	for _, n := range r.cluster.Nodes {
 		err := raftnode.ReadLog(n.Dir, func(record raftnode.LogRecord) error {
 			switch other, ok := found[record.Index]; {
@@ -63,7 +78,7 @@ func (r *round) log(committed uint64) (entries []check.Entry, leaders int, err e
 	for i := uint64(1); i <= committed; i++ {
 		record, ok := found[i]
 		if kept, was := r.kept[i]; !ok {
-			record, ok = kept, was
+			record, ok = kept.LogRecord, was
 		}
 		if !ok {
 			return nil, 0, fmt.Errorf("entry %d of %d was on no disk", i, committed)

@@ -40,7 +40,7 @@ type round struct {
 	troubles []string
 	strikes  []strike
 	found    map[string]int // what faults have led to, by name
-	kept     records        // of logs as they were at some time, since a disk may lose them
+	kept     keptLog        // of logs as they were at some time, since a disk may lose them
 }
 
 // strike is one fault that was injected.
@@ -71,7 +71,7 @@ func (r *round) finds(what string) {
 // newRound starts a cluster and its load.
 func newRound(ctx context.Context, config Config, p *places, nodes int, seed uint64) (*round, error) {
 	r := &round{config: config, places: p, chance: rand.New(rand.NewPCG(seed, 1)),
-		found: map[string]int{}, flawed: map[int]bool{}, kept: records{},
+		found: map[string]int{}, flawed: map[int]bool{}, kept: keptLog{},
 		http: &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}}
 	setup := dev.Config{Binary: config.Binary, Dir: p.dir, Nodes: nodes, ClientPort: firstPort,
 		NodeArgs: func(i int) []string { return logArgs(nodes, i) }}
