@@ -80,6 +80,16 @@ func TestWhatALockMayDo(t *testing.T) {
 			h.attempt(3, 4, check.NotDone, want(1, 1, model.X, 60_000), model.Result{})
 			h.acquire(5, 6, 1, 1, model.X, granted(1, 1, 1))
 		},
+		"a request that a node has repeated": func(h *story) {
+			h.renew(1, 2, 1, 60)
+			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
+			replay := granted(2, 2, 1)
+			replay.First = 7
+			h.acquire(3, 9, 2, 1, model.S, replay) // it was queued, and granted with the next, before the node asked again
+			h.acquire(4, 5, 3, 1, model.S, queued)
+			h.release(6, 7, 1, 2, 1, 0)
+			h.acquire(8, 9, 3, 1, model.S, granted(3, 3, 1))
+		},
 		"a session that ends": func(h *story) {
 			h.renew(1, 2, 1, 3)
 			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
@@ -138,6 +148,14 @@ func TestWhatALockMustNotDo(t *testing.T) {
 			h.acquire(3, 4, 2, 1, model.X, granted(2, 2, 1))
 			h.renew(5, 6, 1, 60)
 			h.release(7, 8, 1, 2, 1, 0)
+		},
+		"fair: granted as it came, and before one who waited": func(h *story) {
+			h.renew(1, 2, 1, 60)
+			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
+			h.acquire(3, 9, 2, 1, model.S, granted(2, 2, 1))
+			h.acquire(4, 5, 3, 1, model.S, queued)
+			h.release(6, 7, 1, 2, 1, 0)
+			h.acquire(8, 9, 3, 1, model.S, granted(3, 3, 1))
 		},
 		"mutex: held, and nobody holds it": func(h *story) {
 			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))

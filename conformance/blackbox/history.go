@@ -182,8 +182,9 @@ func (b *builder) addAcquire(r request, answers []check.Attempt) {
 	first := answers[0]
 	at := slices.IndexFunc(answers, func(a check.Attempt) bool { return a.Result.Outcome != "QUEUED" })
 	// With one call there is no doubt that the answer is what the service said at once. With several the
-	// request may have been queued, or even granted, before the one that was answered.
-	once := len(r.attempts) == 1 || r.attempts[1].Call > first.Return
+	// request may have been queued, or even granted, before the one that was answered. So it may if the
+	// answer is a replay: nodes repeat calls of unknown fate, too (HF-7.3).
+	once := first.Result.First == 0 && (len(r.attempts) == 1 || r.attempts[1].Call > first.Return)
 	out := Output{}
 	if once || at != 0 {
 		out = outputOf(first)
