@@ -3,10 +3,13 @@ package chaos
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"math/rand/v2"
 	"net/http/httptest"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -173,6 +176,27 @@ func TestGrantThatOnlyACancelToldIsNoRiddle(t *testing.T) {
 	say(3, 1, want, granted(3))
 	if _, err := blackbox.Check(plainOf(h), ""); err != nil {
 		t.Error(err)
+	}
+}
+
+// What was kept of a round that failed is enough to come to its verdict again.
+func TestRefusedHistoryIsKept(t *testing.T) {
+	open := model.Command{Kind: "OpenSession", TTL: 10_000}
+	history := check.History{Tuning: check.Standard,
+		Log: []check.Entry{{Batch: model.Batch{Index: 1, Commands: []model.Command{open}}, Applied: check.Never}},
+		Attempts: []check.Attempt{{Client: "c", Call: 1, Return: 2, Command: open, Fate: check.Answered,
+			Result: model.Result{Outcome: "GRANTED", At: model.Index{Entry: 1}}}}}
+	config := Config{Dir: t.TempDir()}
+	if _, _, err := examine(history, config); err == nil {
+		t.Fatal("a session that is opened was granted something, and that is accepted")
+	}
+	text, err := os.ReadFile(filepath.Join(config.Dir, "history.json"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var kept check.History
+	if err := json.Unmarshal(text, &kept); err != nil || !reflect.DeepEqual(kept, history) {
+		t.Errorf("kept is %+v (%v), want %+v", kept, err, history)
 	}
 }
 

@@ -1,8 +1,12 @@
 package chaos
 
 import (
+	"encoding/json"
+	"errors"
 	"maps"
 	"math"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -29,11 +33,21 @@ func (r *round) judge(committed uint64) (v verdict, err error) {
 	}
 	date(history)
 	v.attempts = history.Attempts
-	if v.summary, err = check.Witness(history); err != nil {
-		return v, err
-	}
-	v.plain, err = blackbox.Check(plainOf(history), r.config.Pictures)
+	v.summary, v.plain, err = examine(history, r.config)
 	return v, err
+}
+
+// examine has both checks look at a history. One that is refused is left beside the data of the nodes, as JSON:
+// what clients were told is nowhere else, nor are the entries of disks that were thrown away.
+func examine(history check.History, config Config) (summary check.Summary, plain int, err error) {
+	if summary, err = check.Witness(history); err == nil {
+		plain, err = blackbox.Check(plainOf(history), config.Pictures)
+	}
+	if err != nil {
+		text, failure := json.Marshal(history)
+		err = errors.Join(err, failure, os.WriteFile(filepath.Join(config.Dir, "history.json"), text, 0o600))
+	}
+	return summary, plain, err
 }
 
 // told is all that clients have told, those that were killed too.
