@@ -164,8 +164,9 @@ chaos: chaos-build ## Real clusters under every fault of the menu, for MINUTES=6
 	$(CHAOS) --minutes $(MINUTES)
 
 .PHONY: model
-model: ## Compare the lock table with its model, COMMANDS=10000000 of random worlds.
-	go -C server test ./internal/modelcheck -run TestTableAndModelAgree -count=1 -v -timeout 0 -args -commands $(COMMANDS)
+model: ## Compare the lock table with its model, COMMANDS=10000000 of random worlds (half an hour of one core; takes all).
+	go -C server test ./internal/modelcheck -run TestTableAndModelAgree -count=1 -v -timeout 0 -args -commands $(COMMANDS) \
+		-shards $$(getconf _NPROCESSORS_ONLN)
 
 .PHONY: leader
 leader: ## See that full load moves no leader for LOAD=10m; wants a machine that does nothing else.
