@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"math/rand/v2"
 	"net/http/httptest"
 	"os"
@@ -50,6 +51,35 @@ func TestShortRound(t *testing.T) {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the report does not say %q:\n%s", want, &out)
 		}
+	}
+}
+
+// interrupter ends a run as soon as that has reported its first round.
+type interrupter struct {
+	bytes.Buffer
+	interrupt context.CancelFunc
+}
+
+func (i *interrupter) Write(line []byte) (int, error) {
+	if bytes.HasPrefix(line, []byte("round 0")) {
+		i.interrupt()
+	}
+	return i.Buffer.Write(line)
+}
+
+// What was to last for an hour has not passed after a round, though all was well in that.
+func TestInterruptedRunHasNotPassed(t *testing.T) {
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	out := &interrupter{interrupt: interrupt}
+	config := Config{Faults: "kill-follower", Length: time.Hour, Round: time.Second, Hold: time.Second, Nodes: 3, Seed: 1, Out: out,
+		Pictures: t.ArtifactDir()}
+	config.Binary, config.Self = build(t)
+	if err := Run(ctx, config); !errors.Is(err, context.Canceled) {
+		t.Errorf("the run ends with %v", err)
+	}
+	if !strings.Contains(out.String(), "1 clusters in") {
+		t.Errorf("what was done is not reported:\n%s", out)
 	}
 }
 

@@ -60,7 +60,7 @@ func (c Config) chosen() (list []fault, err error) {
 }
 
 // Run lives through one cluster after the other, each tormented and judged, and reports. It fails if a
-// promise was broken, or a fault of the menu was neither injected nor impossible here.
+// promise was broken, a fault of the menu was neither injected nor impossible here, or ctx ended first.
 func Run(ctx context.Context, config Config) error {
 	faults, err := config.chosen()
 	if err != nil {
@@ -93,13 +93,16 @@ func Run(ctx context.Context, config Config) error {
 		}
 	}
 	t.print()
-	if missing := t.missing(); len(missing) > 0 {
+	if missing := t.missing(); len(missing) > 0 && ctx.Err() == nil {
 		return fmt.Errorf("not injected, though possible here: %s", strings.Join(missing, ", "))
 	}
 	if !keep {
-		return os.RemoveAll(config.Dir)
+		err = os.RemoveAll(config.Dir)
 	}
-	return nil
+	if ctx.Err() != nil {
+		return fmt.Errorf("the run was cut short: %w", context.Cause(ctx))
+	}
+	return err
 }
 
 // deck deals the faults in any order, and again when all have been dealt.
