@@ -191,11 +191,11 @@ func TestJournalSurvivesEveryCrash(t *testing.T) {
 	w.journal = s.(*journal)
 	defer func() { _ = w.Close() }()
 	w.Store = &watchedStore{w.Store, func() { w.images = append(w.images, imageOf(t, w.dir)) }}
-	for range 100 {
+	for _, card := range w.chance.Perm(100) { // dealt, not diced: no run goes without a kind of step
 		w.images = nil
 		first, _ := w.FirstIndex()
 		last, _ := w.LastIndex()
-		switch c := w.chance.IntN(20); {
+		switch c := card % 20; {
 		case c == 0 && last > 0: // another leader has other entries
 			from := first + w.chance.Uint64N(last-first+1)
 			w.cut(from, last)
