@@ -48,7 +48,7 @@ cases:
     story:
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
-      - fault B cancel lose-reply
+      - fault B cancel lose-reply times=2
       - B: cancel $w
       - await $w -> CANCELLED
       - server lock orders/42 -> no waiter

@@ -1,14 +1,16 @@
 area: idempotency
+# What is lost is lost twice: a transport may send once more by itself when a connection that it had kept breaks, and
+# the retry of the SDK would never be seen.
 cases:
   - name: an acquire whose answer is lost is granted once
     clauses: [HF-7.1, HF-11.7]
     level: core
     story:
       - A: acquire warm -> granted
-      - fault A acquire lose-reply
+      - fault A acquire lose-reply times=2
       - A: acquire orders/42 -> granted $a
       - server lock orders/42 -> 1 holder depth=1 token=$a
-      - wire A acquire -> calls n=3 ids=2
+      - wire A acquire -> calls n=4 ids=2
       - A: release $a -> ok
       - server lock orders/42 -> no holder
 
@@ -17,10 +19,10 @@ cases:
     level: core
     story:
       - A: acquire warm -> granted
-      - fault A acquire lose-request
+      - fault A acquire lose-request times=2
       - A: acquire orders/42 -> granted $a
       - server lock orders/42 -> 1 holder depth=1
-      - wire A acquire -> calls n=3 ids=2
+      - wire A acquire -> calls n=4 ids=2
 
   - name: an acquire that arrives twice is granted once
     clauses: [HF-7.1]
@@ -49,11 +51,11 @@ cases:
     story:
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
-      - fault A release lose-reply
+      - fault A release lose-reply times=2
       - A: release $a -> ok
       - await $w -> granted $b
       - B: check $b -> held
-      - wire A release -> calls n=2 ids=1
+      - wire A release -> calls n=3 ids=1
 
   - name: a release whose request is lost is sent again
     clauses: [HF-11.9, HF-11.7]
@@ -81,9 +83,9 @@ cases:
     story:
       - A: acquire orders/42 -> granted $a
       - B: acquire warm -> granted
-      - fault B acquire lose-reply
+      - fault B acquire lose-reply times=2
       - B: try orders/42 -> HELD
-      - wire B acquire -> calls n=3 ids=2
+      - wire B acquire -> calls n=4 ids=2
 
   - name: a wait whose first answer is lost keeps its place
     clauses: [HF-7.1, HF-7.5]
@@ -91,7 +93,7 @@ cases:
     story:
       - A: acquire orders/42 -> granted $a
       - B: acquire warm -> granted
-      - fault B acquire lose-reply
+      - fault B acquire lose-reply times=2
       - B: acquire orders/42 -> queued $w1
       - C: acquire orders/42 -> queued $w2
       - A: release $a -> ok
@@ -106,17 +108,17 @@ cases:
     story:
       - A: acquire catalog:S -> granted $a
       - note $old $a.token
-      - fault A convert lose-reply
+      - fault A convert lose-reply times=2
       - A: convert $a catalog X -> ok
       - expect $a.token > $old
       - server lock catalog -> 1 holder mode=X token=$a
-      - wire A convert -> calls n=2 ids=1
+      - wire A convert -> calls n=3 ids=1
 
   - name: a renewal of a lease whose answer is lost is sent again
     clauses: [HF-7.1, HF-11.7]
     story:
       - A: acquire orders/42 lease=20s -> granted $a
-      - fault A renew lose-reply
+      - fault A renew lose-reply times=2
       - A: renew $a -> ok
       - A: check $a -> held
 

@@ -42,6 +42,7 @@ cases:
     story:
       - clock
       - A: acquire orders/42 lease=5s -> granted $a
+      - freeze A streams # so that it has only its clock to go by
       - B: acquire orders/42 -> queued $w
       - A: sees $a -> lost reason=expired after=1500ms
       - await $w -> granted
