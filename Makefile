@@ -19,6 +19,9 @@ MODULES := $(patsubst %/go.mod,%,$(sort $(wildcard */go.mod sdk-go/*/go.mod exam
 BUF     := .bin/buf
 TOOL    := GOWORK=off go -C tools
 ROOT    := $(CURDIR)
+# The compiler and the linter take a sixth to a quarter less time if they collect their garbage less often.
+ROOMY   := GOGC=400
+LINT    := $(ROOMY) $(ROOT)/.bin/golangci-lint run --allow-parallel-runners --config $(ROOT)/.golangci.yml ./...
 
 ## Try it
 
@@ -80,7 +83,7 @@ lint: .bin/golangci-lint $(BUF) ## golangci-lint on every module, buf lint and f
 	@for module in $(MODULES) tools/project; do \
 		echo "== $$module"; \
 		work=$$([[ $$module == tools/* ]] && echo off || echo $(ROOT)/go.work); \
-		(cd $$module && GOWORK=$$work $(ROOT)/.bin/golangci-lint run --allow-parallel-runners --config $(ROOT)/.golangci.yml ./...); \
+		(cd $$module && GOWORK=$$work $(LINT)); \
 	done
 	$(BUF) lint
 	$(BUF) format --diff --exit-code
@@ -221,7 +224,7 @@ go-bench: ## What batching brings the Go SDK, against a server of its own; fails
 bench-check: .bin/golangci-lint ## Tests and lint of the benchmarks' own module, which `make test` leaves alone.
 	$(BENCH) vet ./...
 	$(BENCH) test ./...
-	cd conformance/bench && GOWORK=off $(ROOT)/.bin/golangci-lint run --allow-parallel-runners --config $(ROOT)/.golangci.yml ./...
+	cd conformance/bench && GOWORK=off $(LINT)
 
 .PHONY: .bin/bench
 .bin/bench:
@@ -488,9 +491,11 @@ release-image: $(BUF) ## Fix the contract as released; only a release does this.
 
 ## Tools
 
-# What runs briefly is built without inlining: that takes a third less of the processors. The linter runs for so long
-# that it would lose more than that.
-BUILD_TOOL := build -gcflags=all=-l -ldflags='-s -w'
+# Tools are built without what a debugger needs, on the standard library as it is compiled for all else here. What runs
+# briefly is built without inlining too: that takes a third less of the processors. The linter runs for so long that it
+# would lose more than that.
+INLINING   = -l
+BUILD_TOOL = GOWORK=off $(ROOMY) go -C $(<D) build -gcflags='all=-dwarf=false $(INLINING)' -gcflags=std= -ldflags='-s -w' -o $(ROOT)/$@
 
 .PHONY: tools
 tools: $(BUF) plugins .bin/golangci-lint ## Build the pinned tools into .bin.
@@ -499,19 +504,20 @@ tools: $(BUF) plugins .bin/golangci-lint ## Build the pinned tools into .bin.
 plugins: .bin/protoc-gen-go .bin/protoc-gen-connect-go .bin/protoc-gen-connect-openapi
 
 .bin/buf: tools/buf/go.mod tools/buf/go.sum
-	$(TOOL)/buf $(BUILD_TOOL) -o $(ROOT)/$@ github.com/bufbuild/buf/cmd/buf
+	$(BUILD_TOOL) github.com/bufbuild/buf/cmd/buf
 
 .bin/protoc-gen-go: tools/protoc/go.mod tools/protoc/go.sum
-	$(TOOL)/protoc $(BUILD_TOOL) -o $(ROOT)/$@ google.golang.org/protobuf/cmd/protoc-gen-go
+	$(BUILD_TOOL) google.golang.org/protobuf/cmd/protoc-gen-go
 
 .bin/protoc-gen-connect-go: tools/protoc/go.mod tools/protoc/go.sum
-	$(TOOL)/protoc $(BUILD_TOOL) -o $(ROOT)/$@ connectrpc.com/connect/cmd/protoc-gen-connect-go
+	$(BUILD_TOOL) connectrpc.com/connect/cmd/protoc-gen-connect-go
 
 .bin/protoc-gen-connect-openapi: tools/protoc/go.mod tools/protoc/go.sum
-	$(TOOL)/protoc $(BUILD_TOOL) -o $(ROOT)/$@ github.com/sudorandom/protoc-gen-connect-openapi
+	$(BUILD_TOOL) github.com/sudorandom/protoc-gen-connect-openapi
 
+.bin/golangci-lint: INLINING =
 .bin/golangci-lint: tools/lint/go.mod tools/lint/go.sum
-	$(TOOL)/lint build -o $(ROOT)/$@ github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+	$(BUILD_TOOL) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
 .PHONY: clean
 clean: ## Remove what was built; data in holdfast-data stays.
