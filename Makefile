@@ -304,12 +304,17 @@ python-versions: build python-setup ## Types and dependencies for each of PYTHON
 
 CHROMIUM ?= /usr/bin/chromium
 TS_READY := sdk-ts/node_modules/ready
+# What a build writes last.
+TS_BUILT := sdk-ts/dist/cjs/package.json
 
 .PHONY: ts-packages
 ts-packages: $(TS_READY)
 
 .PHONY: ts-setup
-ts-setup: $(TS_READY) ## Install the pinned packages of the TypeScript SDK, and build it (Node 20.19 or later).
+ts-setup: $(TS_BUILT) ## Install the pinned packages of the TypeScript SDK, and build it (Node 20.19 or later).
+
+# The directories are among the sources: they tell of a file that has gone.
+$(TS_BUILT): $(TS_READY) $(wildcard sdk-ts/tsconfig*.json) $(shell find sdk-ts/src)
 	cd sdk-ts && npm run --silent build
 
 $(TS_READY): sdk-ts/package.json sdk-ts/package-lock.json
@@ -352,6 +357,8 @@ ts-bench: build ts-setup ## What batching brings in the TypeScript SDK, against 
 
 # Even without colours Maven would end them, in whatever terminal or file it writes to.
 export MAVEN_OPTS += -Djansi.noreset=true
+# Maven is done before the JVM's second compiler could pay, which takes half of its time. Tests have a JVM of their own.
+export MAVEN_OPTS += -XX:TieredStopAtLevel=1
 MVN          := mvn -q -B -C -f sdk-java/pom.xml
 JAVA_GEN     := sdk-java/holdfast-client/src/gen/java
 PROTOC_JAVA  := $(shell sed -n 's|.*<protobuf.version>\(.*\)</protobuf.version>.*|\1|p' sdk-java/pom.xml)

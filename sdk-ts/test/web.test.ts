@@ -155,7 +155,7 @@ let server: Server;
 let browser: Browser;
 
 before(async () => {
-  assert.ok(existsSync(CHROMIUM), `there is no ${CHROMIUM}: run make ts-setup, or set CHROMIUM`);
+  assert.ok(existsSync(CHROMIUM), `there is no ${CHROMIUM}: run make ts-test, or set CHROMIUM`);
   await new Promise<void>((resolve) => pages.listen(0, "127.0.0.1", resolve));
   const origin = `http://127.0.0.1:${(pages.address() as { port: number }).port}`;
   server = await Server.start(1, { allowOrigin: origin });
