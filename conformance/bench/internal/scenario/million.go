@@ -21,7 +21,8 @@ const (
 	holdRest     = holdTTL/3 + 5*time.Second // then all sessions have been renewed, which acknowledges the answers to them
 	returnRest   = 25 * time.Second          // then the nodes have collected these, and given the memory back to the system
 	fillLimit    = 4 * time.Minute
-	calmRate     = 5_000 // while everything expires
+	fallLimit    = holdTTL + 20*time.Second // cluster time is late where processors are
+	afterFall    = 2 * time.Second          // waits in this time are still put down to the expiry
 	snapshotStop = "holdfast_snapshot_pause_seconds"
 
 	whatRSS       = "memory of the largest node (RSS)"
@@ -41,6 +42,9 @@ func holdLoad(locks, sessions int) []string {
 
 // halfLoad is half of what row 1 asks for.
 var halfLoad = atRate(openRate / 2)
+
+// calmLoad goes on while everything expires.
+var calmLoad = []string{"uncontended", "--rate", "5000", "--clients", "10", "--outstanding", "64"}
 
 // How long a round beside the locks is.
 const (
@@ -64,8 +68,7 @@ func millionLocks() Scenario {
 			{Row: 9, What: whatSnapshot, Text: "<= 5 ms", Unit: "ms", Most: 5, Command: "metric " + snapshotStop},
 			{Row: 9, What: whatNode, Text: "<= 5 s", Unit: "s", Most: 5, Command: "kill -9 of a follower, start, /readyz"},
 			{Row: 9, What: whatCluster, Text: "<= 5 s", Unit: "s", Most: 5, Command: "kill -9 of all, start, /readyz of all"},
-			{Row: 9, What: whatExpiry, Text: "<= 50 ms", Unit: "ms", Most: 50,
-				Command: generator.Command("uncontended", "--rate", strconv.Itoa(calmRate), "--clients", "10", "--outstanding", "64")},
+			{Row: 9, What: whatExpiry, Text: "<= 50 ms", Unit: "ms", Most: 50, Command: generator.Command(calmLoad...)},
 			{Row: 10, What: whatCPU, Text: "<= 1.2", Unit: "x", Most: 1.2, Command: beside},
 		},
 		run: func(ctx context.Context, s *stage) error {
@@ -314,25 +317,25 @@ func (s *stage) expiry(ctx context.Context, c *cluster.Cluster, g *generator.Gen
 	if err != nil {
 		return err
 	}
-	watching, cancel := context.WithCancel(ctx)
-	defer cancel()
-	fall := make(chan fall, 1)
-	go func() { fall <- watchFall(watching, c, uint64(s.count(millionHeld))) }()
-	d := holdTTL + 20*time.Second // cluster time is late where processors are
-	r, err := s.load(ctx, g, time.Second, d, "uncontended", "--rate", strconv.Itoa(calmRate),
-		"--clients", "10", "--outstanding", "64")
+	l, err := g.Start(append(slices.Clone(calmLoad), "--warm-up", "1s", "--duration", (2 * fallLimit).String())...)
 	if err != nil {
 		return err
 	}
-	cancel()
-	f := <-fall
-	if f.err != nil {
-		return f.err
+	f, err := watchFall(ctx, c, uint64(s.count(millionHeld)))
+	if err != nil {
+		return err
+	}
+	if err := sleep(ctx, afterFall+time.Second); err != nil {
+		return err
+	}
+	r, err := s.worked(l.Stop(ctx))
+	if err != nil {
+		return err
 	}
 	var around, calm []float64
 	for _, second := range r.Series {
 		at := time.UnixMilli(r.StartedUnixMS).Add(time.Duration(second.Second * float64(time.Second)))
-		if at.After(f.began.Add(-time.Second)) && at.Before(f.ended.Add(2*time.Second)) {
+		if at.After(f.began.Add(-time.Second)) && at.Before(f.ended.Add(afterFall)) {
 			around = append(around, second.AcquireMaxUS/1000)
 		} else {
 			calm = append(calm, second.AcquireMaxUS/1000)
@@ -367,14 +370,13 @@ func (s *stage) sessionsOf(ctx context.Context, c *cluster.Cluster) ([]uint64, e
 }
 
 // fall is the time in which the locks went.
-type fall struct {
-	began, ended time.Time
-	err          error
-}
+type fall struct{ began, ended time.Time }
 
 // watchFall notes when the first percent of the locks has gone, and when all but one has.
-func watchFall(ctx context.Context, c *cluster.Cluster, locks uint64) fall {
-	f := fall{err: errors.New("the locks did not expire")}
+func watchFall(ctx context.Context, c *cluster.Cluster, locks uint64) (fall, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, fallLimit, errors.New("the locks did not expire"))
+	defer cancel()
+	var f fall
 	for {
 		status, err := c.Status(ctx, c.Nodes[0])
 		if err == nil {
@@ -382,12 +384,12 @@ func watchFall(ctx context.Context, c *cluster.Cluster, locks uint64) fall {
 				f.began = time.Now()
 			}
 			if status.GetGrants() < locks/100 {
-				f.ended, f.err = time.Now(), nil
-				return f
+				f.ended = time.Now()
+				return f, nil
 			}
 		}
-		if sleep(ctx, 100*time.Millisecond) != nil {
-			return f
+		if err := sleep(ctx, 100*time.Millisecond); err != nil {
+			return f, err
 		}
 	}
 }

@@ -275,7 +275,11 @@ func limitOf(d time.Duration) time.Duration { return 2*d + 150*time.Second }
 func (s *stage) load(ctx context.Context, g *generator.Generator, warmUp, d time.Duration, args ...string,
 ) (*generator.Report, error) {
 	args = append(args, "--warm-up", warmUp.String(), "--duration", d.String())
-	r, err := g.Run(ctx, limitOf(warmUp+d), args...)
+	return s.worked(g.Run(ctx, limitOf(warmUp+d), args...))
+}
+
+// worked passes on the report of a generator that has done something, and tells of operations that failed.
+func (s *stage) worked(r *generator.Report, err error) (*generator.Report, error) {
 	if err != nil {
 		return nil, err
 	}
