@@ -36,23 +36,32 @@ run: build ## Start a durable node on 127.0.0.1:7480 with its data in ./holdfast
 
 ## Check it
 
+# $(call beside,ONE,OTHER,NICENESS) makes ONE while OTHER is made, shows its output afterwards, and fails if either has.
+beside = mkdir -p .cache; failed=; \
+	nice -n $(3) $(MAKE) --no-print-directory $(1) > .cache/$(1).txt 2>&1 & one=$$!; \
+	$(MAKE) --no-print-directory $(2) || failed=yes; \
+	wait $$one || failed=yes; cat .cache/$(1).txt; [[ -z $$failed ]]
+
+# Tests wait a lot, for leases and elections: the linter of Go is built and run with what they leave of the processors.
 .PHONY: test
-test: setup check-generate check-breaking check-tidy lint python-lint java-lint ts-lint docs-check clauses unit chaos-build ## Everything that has to hold before a change goes in.
-	@# Clusters under faults mostly wait: they live beside the tests of the SDKs, and are heard of after those.
-	@mkdir -p .cache && $(MAKE) --no-print-directory chaos-quick > .cache/chaos-quick.txt 2>&1 & chaos=$$!; \
-	$(MAKE) --no-print-directory test-sdks && tested=yes; \
-	wait $$chaos && lived=yes; cat .cache/chaos-quick.txt; [[ $${tested:-no}$${lived:-no} == yesyes ]]
+test: setup check-generate check-breaking check-tidy python-lint java-lint ts-lint docs-check clauses ## Everything that has to hold before a change goes in.
+	@$(call beside,lint,test-only,19)
+
+# Clusters under faults wait most of all.
+.PHONY: test-only
+test-only: unit chaos-build ## The tests of `make test`, without its linters and checks.
+	@$(call beside,chaos-quick,test-sdks,0)
 
 .PHONY: test-sdks
 test-sdks: python-docs python-test python-package ts-test java-test conformance-core ## Tests of the four SDKs, and the core cases of the conformance suite.
 
 .PHONY: setup
-setup: ## Build the tools, and fetch meanwhile what the other languages need.
+setup: ## Build the generators, and fetch meanwhile what the other languages need.
 	@$(MAKE) --no-print-directory python-setup ts-packages java-setup .bin/protoc-java $(CHROMIUM) & fetched=$$!; \
-	$(MAKE) --no-print-directory tools; wait $$fetched
+	$(MAKE) --no-print-directory $(BUF) plugins; wait $$fetched
 
 .PHONY: unit
-unit: ## Tests of every module and of the tools; lint has vetted them.
+unit: ## Tests of every module and of the tools; lint vets them.
 	@for module in $(MODULES); do \
 		echo "== $$module"; \
 		(cd $$module && go test -vet=off ./...); \

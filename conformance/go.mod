@@ -2,6 +2,13 @@ module github.com/holdfast-dev/holdfast/conformance
 
 go 1.26.0
 
+// There is no Go in these, and their builds remove directories while ./... may be looked through.
+ignore (
+	./testees/java
+	./testees/python
+	./testees/ts
+)
+
 replace (
 	github.com/holdfast-dev/holdfast/proto => ../proto
 	github.com/holdfast-dev/holdfast/sdk-go => ../sdk-go
