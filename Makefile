@@ -19,7 +19,7 @@ MODULES := $(patsubst %/go.mod,%,$(sort $(wildcard */go.mod sdk-go/*/go.mod exam
 BUF     := .bin/buf
 TOOL    := GOWORK=off go -C tools
 ROOT    := $(CURDIR)
-# The compiler and the linter take a sixth to a quarter less time if they collect their garbage less often.
+# The compiler and the linter take a seventh to a quarter less time if they collect their garbage less often.
 ROOMY   := GOGC=400
 LINT    := $(ROOMY) $(ROOT)/.bin/golangci-lint run --allow-parallel-runners --config $(ROOT)/.golangci.yml ./...
 
