@@ -46,21 +46,21 @@ func (w *world) caller(s SessionID, n uint64) Caller {
 	return Caller{Session: s, Request: id, Acked: id - min(id, n+1)}
 }
 
-// fill makes the sessions hold n locks three names deep, with answers that are not acknowledged.
-func (w *world) fill(n int) []Result {
-	var all []Result
-	sessions := len(w.requests) - 1
-	for at := 0; at < n; {
+// holding makes a table in which so many sessions hold so many locks, three names deep, with answers that are not
+// acknowledged.
+func holding(sessions, locks int) *world {
+	w := opened(sessions)
+	for at := 0; at < locks; {
 		var commands []Command
-		for ; at < n && len(commands) < 1000; at++ {
+		for ; at < locks && len(commands) < 1000; at++ {
 			commands = append(commands, &Acquire{
 				Caller: w.caller(SessionID(at%sessions+1), 1000),
 				Claims: []Claim{{fmt.Sprintf("tenants/%d/rows/%d", at%1000, at), X}},
 			})
 		}
-		all = append(all, w.apply(commands).Results...)
+		w.apply(commands)
 	}
-	return all
+	return w
 }
 
 const (
@@ -137,13 +137,6 @@ func BenchmarkApplyUncontended(b *testing.B) {
 		filled := sync.OnceValue(func() *world { return holding(10_000, held) })
 		b.Run(fmt.Sprintf("held=%d", held), func(b *testing.B) { filled().pairs(b, besideHeld) })
 	}
-}
-
-// holding makes a table in which so many sessions hold so many locks.
-func holding(sessions, locks int) *world {
-	w := opened(sessions)
-	w.fill(locks)
-	return w
 }
 
 func besideHeld(i int) []Claim { return []Claim{{freeName(i), X}} }
@@ -402,8 +395,7 @@ func heap() uint64 {
 // BenchmarkSnapshot shows how long Apply is kept waiting by a snapshot of a million locks: for the
 // longest of its parts.
 func BenchmarkSnapshot(b *testing.B) {
-	w := opened(10_000)
-	w.fill(1_000_000)
+	w := holding(10_000, 1_000_000)
 	b.ResetTimer()
 	var parts samples
 	for range b.N {
@@ -454,8 +446,7 @@ func BenchmarkRestore(b *testing.B) {
 func BenchmarkMassExpiry(b *testing.B) {
 	for range b.N {
 		b.StopTimer()
-		w := opened(10_000)
-		w.fill(1_000_000)
+		w := holding(10_000, 1_000_000)
 		runtime.GC()
 		b.StartTimer()
 		var times samples

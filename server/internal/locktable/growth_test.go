@@ -2,6 +2,7 @@ package locktable
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"testing"
 )
@@ -31,14 +32,18 @@ func BenchmarkGrowth(b *testing.B) {
 }
 
 // inTurns compares two sizes; an operation is a turn of each. The speed of a shared machine changes within seconds, so
-// turns are short, but long enough to fill the caches anew many times.
+// turns are short, but long enough to fill the caches anew many times. It tells the medians of the turns, for one
+// command: its processor time in each size, their ratio, and the bytes that it allocates in the larger.
 func inTurns(b *testing.B, less, more int, of func(size int) worker) {
 	const turn = 50_000 // commands
 	small, large := of(less), of(more)
 	all := map[string][]float64{}
 	for b.Loop() {
-		below, above := small(turn), large(turn)
-		for unit, value := range map[string]float64{"less-ns": below, "more-ns": above, "more/less": above / below} {
+		below := small(turn)
+		before := allocated()
+		above := large(turn)
+		bytes := float64(allocated()-before) / turn
+		for unit, value := range map[string]float64{"less-ns": below, "more-ns": above, "more/less": above / below, "more-B": bytes} {
 			all[unit] = append(all[unit], value)
 		}
 	}
@@ -46,4 +51,11 @@ func inTurns(b *testing.B, less, more int, of func(size int) worker) {
 		slices.Sort(values)
 		b.ReportMetric(values[len(values)/2], unit)
 	}
+}
+
+// allocated is how many bytes this process has allocated so far, freed or not.
+func allocated() uint64 {
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return m.TotalAlloc
 }

@@ -94,8 +94,8 @@ func tableBenchmarks() Scenario {
 			{Row: 10, What: whatDepth, Text: "<= 8: no worse than linear", Unit: "x", Most: deepest, Command: tableCommand("Growth/depth")},
 			{Row: 12, What: whatStorm, Text: "< 50 us", Unit: "us", Most: stormAdded, Command: tableCommand("ApplyStorm")},
 			{Row: 12, What: whatHotQueue, Text: "< 50 us", Unit: "us", Most: stormAdded, Command: tableCommand("ApplyHandOff")},
-			{Row: 13, What: whatApply, Text: "about 1 us", Unit: "ns", Most: applyAbout, Command: tableCommand("ApplyUncontended")},
-			{Row: 13, What: whatAllocs, Text: "none that grows", Unit: "B", Most: applyAllocs, Command: tableCommand("ApplyUncontended")},
+			{Row: 13, What: whatApply, Text: "about 1 us", Unit: "ns", Most: applyAbout, Command: tableCommand("Growth/held")},
+			{Row: 13, What: whatAllocs, Text: "none that grows", Unit: "B", Most: applyAllocs, Command: tableCommand("Growth/held")},
 		},
 		run: func(ctx context.Context, s *stage) error {
 			t := tableRun{stage: s, binary: s.dir + "/locktable.test"}
@@ -136,33 +136,25 @@ func (t tableRun) bench(ctx context.Context, pattern string, operations int) (go
 	return gobench.Run(ctx, t.Root+"/server/internal/locktable", t.binary, pattern, operations, rounds)
 }
 
+// apply has rows 10 and 13 from one benchmark: filling a table with a million locks takes longer than measuring it.
 func (t tableRun) apply(ctx context.Context) error {
-	r, err := t.bench(ctx, "ApplyUncontended/held=(1000|1000000)", 500_000)
-	if err != nil {
-		return err
-	}
-	few, err1 := r.Get("ApplyUncontended/held=1000", cpuTime)
-	many, err2 := r.Get("ApplyUncontended/held=1000000", cpuTime)
-	bytes, err3 := r.Get("ApplyUncontended/held=1000000", "B/op")
-	if err := errors.Join(err1, err2, err3); err != nil {
-		return err
-	}
 	least, err := t.bench(ctx, "Least/held=(1000|1000000)", 500_000)
 	if err != nil {
 		return err
 	}
 	fewLeast, err1 := least.Get("Least/held=1000", cpuTime)
 	manyLeast, err2 := least.Get("Least/held=1000000", cpuTime)
-	if err := errors.Join(err1, err2); err != nil {
+	g, err3 := t.growth(ctx, "held")
+	if err := errors.Join(err1, err2, err3); err != nil {
 		return err
 	}
-	t.limit(whatHeld, (few+manyLeast-fewLeast)/few, "if it took longer only by what any table does that touches %s: %.0f ns "+
+	t.limit(whatHeld, (g.less+manyLeast-fewLeast)/g.less, "if it took longer only by what any table does that touches %s: %.0f ns "+
 		"instead of %.0f", leastTouched, manyLeast, fewLeast)
 	t.limit(whatApply, manyLeast, "touching %s, and deciding nothing", leastTouched)
-	err = t.ratio(ctx, whatHeld, "held")
-	t.got(whatApply, many, "1 M locks held; %.0f ns with 1 K held", few)
-	t.got(whatAllocs, bytes, "per operation, 1 M locks held")
-	return err
+	t.got(whatHeld, g.ratio, "%s", g)
+	t.got(whatApply, g.more, "1 M locks held; %.0f ns with 1 K held", g.less)
+	t.got(whatAllocs, g.bytes, "per operation, 1 M locks held")
+	return nil
 }
 
 // memory takes the shape of a lock that costs the most.
@@ -184,22 +176,40 @@ func (t tableRun) memory(ctx context.Context) error {
 // growthTurns is how often the small and the large table of a ratio take turns.
 const growthTurns = 40
 
-func (t tableRun) ratio(ctx context.Context, what, by string) error {
+// growth is what a command costs in a small table and in a large one.
+type growth struct {
+	less, more float64 // ns of a processor
+	ratio      float64
+	bytes      float64 // allocated, in the large one
+	turns      int
+}
+
+func (g growth) String() string {
+	return fmt.Sprintf("%.0f ns / %.0f ns, in %d turns", g.more, g.less, g.turns)
+}
+
+func (t tableRun) growth(ctx context.Context, by string) (growth, error) {
 	name, turns := "Growth/"+by, growthTurns
 	if t.Quick || t.Scale < 1 {
 		turns /= 4
 	}
 	r, err := gobench.Run(ctx, t.Root+"/server/internal/locktable", t.binary, name, turns, 1)
 	if err != nil {
-		return err
+		return growth{}, err
 	}
-	ratio, err1 := r.Get(name, "more/less")
+	less, err1 := r.Get(name, "less-ns")
 	more, err2 := r.Get(name, "more-ns")
-	less, err3 := r.Get(name, "less-ns")
-	if err := errors.Join(err1, err2, err3); err != nil {
+	ratio, err3 := r.Get(name, "more/less")
+	bytes, err4 := r.Get(name, "more-B")
+	return growth{less: less, more: more, ratio: ratio, bytes: bytes, turns: turns}, errors.Join(err1, err2, err3, err4)
+}
+
+func (t tableRun) ratio(ctx context.Context, what, by string) error {
+	g, err := t.growth(ctx, by)
+	if err != nil {
 		return err
 	}
-	t.got(what, ratio, "%.0f ns / %.0f ns, in %d turns", more, less, turns)
+	t.got(what, g.ratio, "%s", g)
 	return nil
 }
 

@@ -79,13 +79,10 @@ func TestLimitsOfApply(t *testing.T) {
 	if err := os.WriteFile(binary, []byte(`#!/bin/sh
 case "$2" in
 *Growth*)
-	echo "BenchmarkGrowth/held-2 40 90 ns/op 1000 less-ns 1600 more-ns 1.6 more/less";;
+	echo "BenchmarkGrowth/held-2 40 90 ns/op 1000 less-ns 1600 more-ns 1.6 more/less 48 more-B";;
 *Least*)
 	echo "BenchmarkLeast/held=1000-2 1000 90 ns/op 100 cpu-ns/op"
 	echo "BenchmarkLeast/held=1000000-2 1000 90 ns/op 400 cpu-ns/op";;
-*)
-	echo "BenchmarkApplyUncontended/held=1000-2 1000 90 ns/op 1000 cpu-ns/op 48 B/op"
-	echo "BenchmarkApplyUncontended/held=1000000-2 1000 90 ns/op 1600 cpu-ns/op 48 B/op";;
 esac
 `), 0o700); err != nil {
 		t.Fatal(err)
