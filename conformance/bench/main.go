@@ -86,6 +86,7 @@ func child(args []string) error {
 	if len(args) == 0 {
 		return errors.New("child of what kind?")
 	}
+	signal.Reset(os.Interrupt, syscall.SIGTERM) // a child has nothing to tidy up, and its parent waits for its end
 	switch args[0] {
 	case "raft":
 		return bare.RaftChild(args[1:], os.Stdin, os.Stdout)
