@@ -21,7 +21,8 @@ import (
 )
 
 const (
-	atOnce     = 64 // clients that are opened, filled or closed at the same time
+	openAtOnce = 512 // sessions that are opened or closed at the same time: enough to share entries of the log
+	fillAtOnce = 64  // clients that acquire or release the locks they hold at the same time
 	closeLimit = 30 * time.Second
 	// dialTimeout is that of the SDK.
 	dialTimeout = 2 * time.Second
@@ -74,7 +75,7 @@ func openClients(ctx context.Context, c Config) (*clients, error) {
 	}
 	began := time.Now()
 	cs.ids = make([]uint64, len(cs.all))
-	err = each(ctx, len(cs.all), func(ctx context.Context, i int) (err error) {
+	err = each(ctx, len(cs.all), openAtOnce, func(ctx context.Context, i int) (err error) {
 		cs.ids[i], err = cs.all[i].SessionID(ctx)
 		return err
 	})
@@ -125,7 +126,7 @@ func enoughFiles(c Config, limit uint64) error {
 	case c.Scenario == Unary:
 		connections, way = c.Clients*c.Outstanding, "have fewer clients"
 	case c.Scenario == Hold && c.Connections > 0: // few fill at the same time, and leave their connections to the next
-		connections, way = 2*c.Connections+min(batches, 2*atOnce), "share fewer"
+		connections, way = 2*c.Connections+min(batches, 2*fillAtOnce), "share fewer"
 	case c.Connections > 0:
 		connections, way = 2*min(c.Clients, c.Connections)+batches, "have fewer clients"
 	}
@@ -160,7 +161,7 @@ func (cs *clients) close() {
 	ctx, cancel := context.WithTimeout(context.Background(), closeLimit)
 	defer cancel()
 	everyone := append(cs.all, cs.observer)
-	_ = each(ctx, len(everyone), func(ctx context.Context, i int) error {
+	_ = each(ctx, len(everyone), openAtOnce, func(ctx context.Context, i int) error {
 		_ = everyone[i].Close(ctx)
 		return nil
 	})
@@ -169,8 +170,8 @@ func (cs *clients) close() {
 	}
 }
 
-// each does something for 0 to n-1, a few at the same time, until all is done or one fails.
-func each(ctx context.Context, n int, do func(context.Context, int) error) error {
+// each does something for 0 to n-1, so many at the same time, until all is done or one fails.
+func each(ctx context.Context, n, atOnce int, do func(context.Context, int) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var next atomic.Int64

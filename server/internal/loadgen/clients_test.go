@@ -41,11 +41,11 @@ func TestTooManyConnectionsAreRefusedBeforeTheyAreMade(t *testing.T) {
 
 func TestEachStopsAtTheFirstError(t *testing.T) {
 	var done atomic.Int64
-	if err := each(t.Context(), 1000, func(context.Context, int) error { done.Add(1); return nil }); err != nil || done.Load() != 1000 {
+	if err := each(t.Context(), 1000, 64, func(context.Context, int) error { done.Add(1); return nil }); err != nil || done.Load() != 1000 {
 		t.Errorf("%d of 1000 were done: %v", done.Load(), err)
 	}
 	bad := errors.New("bad")
-	err := each(t.Context(), 1000, func(ctx context.Context, i int) error {
+	err := each(t.Context(), 1000, 64, func(ctx context.Context, i int) error {
 		if i == 500 {
 			return bad
 		}
@@ -56,7 +56,7 @@ func TestEachStopsAtTheFirstError(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := each(ctx, 10, func(context.Context, int) error { return nil }); !errors.Is(err, context.Canceled) {
+	if err := each(ctx, 10, 64, func(context.Context, int) error { return nil }); !errors.Is(err, context.Canceled) {
 		t.Errorf("error %v after the end of the context", err)
 	}
 }

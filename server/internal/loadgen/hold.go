@@ -2,7 +2,6 @@ package loadgen
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -93,10 +92,10 @@ func (f *filling) share(client int) int {
 }
 
 func (f *filling) fill(ctx context.Context) error {
-	return each(ctx, f.c.Clients, func(ctx context.Context, client int) error {
+	return each(ctx, f.c.Clients, fillAtOnce, func(ctx context.Context, client int) error {
 		own := make([]*holdfast.Handle, f.share(client))
 		f.handles[client] = own
-		return several(len(own), f.c.Outstanding, func(i int) error {
+		return each(ctx, len(own), f.c.Outstanding, func(_ context.Context, i int) error {
 			n := f.ns.lock(f.ns.own(client, i))
 			began := time.Now()
 			h, err := f.cs.all[client].Lock(n.text).Acquire(ctx)
@@ -115,9 +114,9 @@ func (f *filling) fill(ctx context.Context) error {
 
 // release gives back what is held. Errors are counted, and what they leave ends with its session.
 func (f *filling) release() {
-	_ = each(context.Background(), f.c.Clients, func(ctx context.Context, client int) error {
+	_ = each(context.Background(), f.c.Clients, fillAtOnce, func(ctx context.Context, client int) error {
 		own := f.handles[client]
-		return several(len(own), f.c.Outstanding, func(i int) error {
+		return each(ctx, len(own), f.c.Outstanding, func(_ context.Context, i int) error {
 			if own[i] == nil {
 				return nil
 			}
@@ -130,25 +129,4 @@ func (f *filling) release() {
 			return nil
 		})
 	})
-}
-
-// several does something for 0 to n-1 with so many at the same time, and returns the first error.
-func several(n, width int, do func(int) error) error {
-	var next atomic.Int64
-	var all sync.WaitGroup
-	var once sync.Once
-	var first error
-	for range min(n, width) {
-		all.Go(func() {
-			for i := next.Add(1) - 1; i < int64(n); i = next.Add(1) - 1 {
-				if err := do(int(i)); err != nil {
-					once.Do(func() { first = err })
-					next.Store(int64(n))
-					return
-				}
-			}
-		})
-	}
-	all.Wait()
-	return first
 }

@@ -95,7 +95,7 @@ func runUnary(ctx context.Context, c Config) (*Report, error) {
 	ns := newNames(c, bad)
 	all := make([]*unarySession, c.Clients)
 	began := time.Now()
-	err = each(ctx, len(all), func(ctx context.Context, i int) error {
+	err = each(ctx, len(all), openAtOnce, func(ctx context.Context, i int) error {
 		all[i] = &unarySession{plain: newPlain(c, rt, leader), name: ns.own(i, 0)}
 		return all[i].open(ctx, c)
 	})
@@ -129,7 +129,7 @@ func (s *unarySession) open(ctx context.Context, c Config) error {
 func closeUnary(all []*unarySession) {
 	ctx, cancel := context.WithTimeout(context.Background(), closeLimit)
 	defer cancel()
-	_ = each(ctx, len(all), func(ctx context.Context, i int) error {
+	_ = each(ctx, len(all), openAtOnce, func(ctx context.Context, i int) error {
 		if all[i] != nil && all[i].id != 0 {
 			_, _ = all[i].sessions.CloseSession(ctx, &v1.CloseSessionRequest{SessionId: all[i].id}) // or it ends with its ttl
 		}
