@@ -207,7 +207,7 @@ BENCH := GOWORK=off go -C conformance/bench
 COUNT ?= 6
 
 .PHONY: bench
-bench: build .bin/bench ## Measure all targets with real servers, and write docs/benchmarks.md (21 to 24 minutes, by the processor).
+bench: build .bin/bench ## Measure all targets with real servers, and write docs/benchmarks.md (20 to 24 minutes, by the processor).
 	.bin/bench run
 
 .PHONY: bench-quick
