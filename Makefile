@@ -191,10 +191,11 @@ flips: ## Flip BITS=1000 bits of a stopped node's files, one at a time: it notic
 
 .PHONY: fuzz
 fuzz: ## Every fuzz test for FUZZTIME=1m.
+	@# Go would shrink each input that reaches new code for up to a minute, and try nothing else meanwhile.
 	@grep -rl --include='*_test.go' '^func Fuzz' $(MODULES) | while read -r file; do \
 		for name in $$(grep -ho '^func Fuzz[A-Za-z0-9_]*' "$$file" | cut -c6-); do \
 			echo "== $$(dirname "$$file") $$name"; \
-			go test -C "$$(dirname "$$file")" . -run '^$$' -fuzz "^$$name\$$" -fuzztime $(FUZZTIME) -timeout 0; \
+			go test -C "$$(dirname "$$file")" . -run '^$$' -fuzz "^$$name\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 0 -timeout 0; \
 		done; \
 	done
 
