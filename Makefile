@@ -200,7 +200,7 @@ fuzz: ## Every fuzz test for FUZZTIME=1m.
 	done
 
 .PHONY: soak
-soak: crash model sim chaos leader fuzz ## All of these.
+soak: crash lateness sim sim-leaders chaos-quick chaos-failpoints chaos-power chaos-leaders chaos model leader flips fuzz ## All of these.
 
 ## Measure it
 
