@@ -111,7 +111,7 @@ mutants-core: ## Break the lock table clause by clause and see that its tests no
 	@$(TOOL)/project run ./mutants $(ROOT)
 
 .PHONY: mutants-faults
-mutants-faults: ## Break the server in the ways that faults would show, and see that the simulation notices (half an hour).
+mutants-faults: ## Break the server in the ways that faults would show, and see that the simulation notices (10 minutes).
 	@SIM_BUDGET=4m $(TOOL)/project run ./mutants -dir server/internal/sim/mutants -timeout 8m -jobs 1 $(ROOT)
 
 ## Take your time
