@@ -68,15 +68,23 @@ unit: ## Tests of every module and of the tools; lint vets them.
 	done
 	@echo "== tools/project"; $(TOOL)/project test ./...
 
+# The race detector of Go 1.26 crashes when two threads fire timers of one synctest bubble at the same time
+# (golang/go#78156), so packages whose tests have bubbles get one thread. It judges by the order that the program
+# ensures, and finds races there too; whole servers with their clients are tested in packages that get all threads.
+IMPORTS := go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./...
+RACE    := CGO_ENABLED=1 xargs -r go test -race -count=1
+race     = $(IMPORTS) | awk '!/testing\/synctest/ { print $$1 }' | $(RACE); \
+           $(IMPORTS) | awk '/testing\/synctest/ { print $$1 }' | $(RACE) -cpu 1
+
 .PHONY: test-race
 test-race: ## The same tests under the race detector (needs a C compiler).
 	@for module in $(MODULES); do \
 		echo "== $$module"; \
-		(cd $$module && CGO_ENABLED=1 go test -race -count=1 ./...); \
+		(cd $$module; $(race)); \
 	done
 	@for module in tools/project conformance/bench; do \
 		echo "== $$module"; \
-		(cd $$module && GOWORK=off CGO_ENABLED=1 go test -race -count=1 ./...); \
+		(cd $$module; export GOWORK=off; $(race)); \
 	done
 
 .PHONY: race10
