@@ -194,6 +194,5 @@ func (a *Admin) TransferLeadership(ctx context.Context, nodeID string) (string, 
 // command makes a call of an operator. These are repeatable: done twice they do the same.
 func command[T any](ctx context.Context, c *Client, what string,
 	f func(context.Context, *clients) (T, error)) (T, error) {
-	answer, _, err := retrying(ctx, c.transport, adminCall, what, f)
-	return answer, err
+	return ask(ctx, c, adminCall, what, f)
 }

@@ -156,9 +156,35 @@ func (c *Client) callTimer(ctx context.Context) *time.Timer {
 	return time.NewTimer(c.cfg.callTimeout)
 }
 
+// whileOpen is ctx for a call that needs no session: it also ends with Close, and its cause is ErrClosed then.
+func (c *Client) whileOpen(ctx context.Context) (_ context.Context, done func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	if c.ctx.Err() != nil {
+		cancel(errClosed())
+	}
+	stop := context.AfterFunc(c.ctx, func() { cancel(errClosed()) })
+	return ctx, func() {
+		stop()
+		cancel(nil)
+	}
+}
+
+// ask makes a call that needs no session, as retrying does, unless the client is closed before or meanwhile.
+func ask[T any](ctx context.Context, c *Client, k callKind, what string,
+	f func(context.Context, *clients) (T, error)) (T, error) {
+	ctx, done := c.whileOpen(ctx)
+	defer done()
+	answer, _, err := retrying(ctx, c.transport, k, what, f)
+	if err != nil && c.ctx.Err() != nil {
+		err = errClosed()
+	}
+	return answer, err
+}
+
 // Close ends the session: everything it holds is released, everything it waits for is cancelled,
 // and handles that were still held are lost with LostClosed. If ctx has ended already the release is
-// still tried, for up to 5 s. Close may be called again.
+// still tried, for up to 5 s. Watches and other calls under way end with ErrClosed, as all later ones
+// do; detached grants stay. Close may be called again.
 func (c *Client) Close(ctx context.Context) error {
 	c.mu.Lock()
 	if c.closed {

@@ -456,3 +456,51 @@ func acquireLater(c *Client, name string) <-chan result {
 	}()
 	return got
 }
+
+// HF-11.9: calls that need no session end with their client too, and none is made afterwards.
+func TestCloseEndsCallsWithoutASession(t *testing.T) {
+	calls := map[string]func(ctx context.Context, c *Client) error{
+		"GetLock": func(ctx context.Context, c *Client) error {
+			_, err := c.GetLock(ctx, "a")
+			return err
+		},
+		"WatchLocks": func(ctx context.Context, c *Client) (err error) {
+			for _, err = range c.WatchLocks(ctx, "a") { // only its last error counts
+			}
+			return err
+		},
+		"Acquire": func(ctx context.Context, c *Client) error {
+			_, err := c.AcquireDetached(ctx, c.Lock("a"))
+			return err
+		},
+		"Release": func(ctx context.Context, c *Client) error {
+			_, err := c.ReleaseDetached(ctx, 1)
+			return err
+		},
+		"RevokeGrant": func(ctx context.Context, c *Client) error { return c.Admin().RevokeGrant(ctx, 1, "") },
+	}
+	for method, do := range calls {
+		t.Run(method, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, f *fake, c *Client) {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				f.on(func(call) fault { return fault{hang: true} })
+				underWay := make(chan error, 1)
+				go func() { underWay <- do(ctx, c) }()
+				synctest.Wait()
+				closed := time.Now()
+				if err := c.Close(ctx); err != nil {
+					t.Fatal(err)
+				}
+				for _, err := range []error{<-underWay, do(ctx, c)} {
+					if reasonOf(err) != ReasonClosed {
+						t.Errorf("got %v, want %v", err, ErrClosed)
+					}
+				}
+				if took, made := time.Since(closed), f.count(method); took > 0 || made != 1 {
+					t.Errorf("%d calls, and the last ended %v after Close; want one that ends at once", made, took)
+				}
+			})
+		})
+	}
+}

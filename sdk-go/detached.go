@@ -70,7 +70,7 @@ func (c *Client) acquireAlone(ctx context.Context, l *Lock, cfg acquireConfig) (
 		req.Nonce = newNonce()
 	}
 	kind := callKind{bypass: true} // a call that waits would keep the breaker from another probe
-	answer, _, err := retrying(ctx, c.transport, kind, l.label(),
+	answer, err := ask(ctx, c, kind, l.label(),
 		func(ctx context.Context, n *clients) (*v1.AcquireResponse, error) {
 			return n.lock().Acquire(ctx, req)
 		})
@@ -90,7 +90,7 @@ func detachedOf(answer *v1.AcquireResponse, label string) (*Detached, error) {
 func (c *Client) RenewDetached(ctx context.Context, grantID int64) (*Detached, error) {
 	req := &v1.RenewRequest{GrantId: grantID}
 	kind := callKind{control: true, bypass: true, bounded: true, timeout: attemptTimeout}
-	answer, _, err := retrying(ctx, c.transport, kind, fmt.Sprintf("renew grant %d", grantID),
+	answer, err := ask(ctx, c, kind, fmt.Sprintf("renew grant %d", grantID),
 		func(ctx context.Context, n *clients) (*v1.RenewResponse, error) {
 			return n.lock().Renew(ctx, req)
 		})
@@ -109,7 +109,7 @@ func (c *Client) ReleaseDetached(ctx context.Context, grantID int64) (depth int,
 	req := &v1.ReleaseRequest{GrantId: grantID, RequestId: randomID()}
 	kind := callKind{control: true, bypass: true, timeout: attemptTimeout}
 	attempts := 0
-	answer, _, err := retrying(ctx, c.transport, kind, fmt.Sprintf("release grant %d", grantID),
+	answer, err := ask(ctx, c, kind, fmt.Sprintf("release grant %d", grantID),
 		func(ctx context.Context, n *clients) (*v1.ReleaseResponse, error) {
 			attempts++
 			return n.lock().Release(ctx, req)

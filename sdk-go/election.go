@@ -70,8 +70,8 @@ func (e *Election) Leader(ctx context.Context, opts ...ReadOption) (leader Leade
 	return Leader{}, false, nil
 }
 
-// Observe yields the present leader and then each new one, until ctx ends or the loop is left. While
-// nobody leads it yields nothing. It may skip leaders that led for a very short time.
+// Observe yields the present leader and then each new one, until ctx ends, the loop is left or the client
+// is closed. While nobody leads it yields nothing. It may skip leaders that led for a very short time.
 func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
 		var last int64

@@ -19,8 +19,31 @@ type dialer = func(ctx context.Context, network, address string) (net.Conn, erro
 
 var dialTCP = (&net.Dialer{Timeout: connectTimeout, KeepAlive: pingAfter}).DialContext
 
+// dialUntil makes connections that are closed when life ends. net/http closes only those that are idle, and a call
+// that was cut short keeps its own busy until a moment after it has returned.
+func dialUntil(life context.Context) dialer {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dialTCP(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return &boundConn{Conn: conn, unbind: context.AfterFunc(life, func() { _ = conn.Close() })}, nil
+	}
+}
+
+// boundConn is a connection of dialUntil.
+type boundConn struct {
+	net.Conn
+	unbind func() bool
+}
+
+func (c *boundConn) Close() error {
+	c.unbind()
+	return c.Conn.Close()
+}
+
 // defaultHTTP is for everything but batches where there is no TLS; these go direct.
-func defaultHTTP(cfg *config, plain bool) http.RoundTripper {
+func defaultHTTP(cfg *config, plain bool, dial dialer) http.RoundTripper {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP2(true)
 	protocols.SetHTTP1(!plain)
@@ -31,7 +54,7 @@ func defaultHTTP(cfg *config, plain bool) http.RoundTripper {
 	}
 	return &http.Transport{
 		Proxy:               proxy,
-		DialContext:         dialTCP,
+		DialContext:         dial,
 		TLSClientConfig:     cfg.tls.Clone(),
 		TLSHandshakeTimeout: connectTimeout,
 		Protocols:           protocols,

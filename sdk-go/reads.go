@@ -21,7 +21,7 @@ func readConfigOf(opts []ReadOption) readConfig {
 func (c *Client) GetLock(ctx context.Context, name string, opts ...ReadOption) (*LockInfo, error) {
 	cfg := readConfigOf(opts)
 	req := &v1.GetLockRequest{Name: name, Namespace: c.cfg.namespace, Stale: cfg.stale}
-	answer, _, err := retrying(ctx, c.transport, readCall, "get "+name,
+	answer, err := ask(ctx, c, readCall, "get "+name,
 		func(ctx context.Context, n *clients) (*v1.GetLockResponse, error) {
 			return n.lock().GetLock(ctx, req)
 		})
@@ -39,7 +39,7 @@ func (c *Client) ListLocks(ctx context.Context, prefix string, opts ...ReadOptio
 	return pages(func(token string) ([]LockInfo, string, error) {
 		req := &v1.ListLocksRequest{Prefix: prefix, Namespace: c.cfg.namespace, Stale: cfg.stale,
 			PageSize: uint32(max(0, cfg.pageSize)), PageToken: token}
-		answer, _, err := retrying(ctx, c.transport, readCall, "list "+prefix,
+		answer, err := ask(ctx, c, readCall, "list "+prefix,
 			func(ctx context.Context, n *clients) (*v1.ListLocksResponse, error) {
 				return n.lock().ListLocks(ctx, req)
 			})
@@ -56,7 +56,7 @@ func (c *Client) ListSessions(ctx context.Context, opts ...ReadOption) iter.Seq2
 	return pages(func(token string) ([]SessionInfo, string, error) {
 		req := &v1.ListSessionsRequest{Namespace: c.cfg.namespace, Stale: cfg.stale,
 			PageSize: uint32(max(0, cfg.pageSize)), PageToken: token}
-		answer, _, err := retrying(ctx, c.transport, readCall, "list sessions",
+		answer, err := ask(ctx, c, readCall, "list sessions",
 			func(ctx context.Context, n *clients) (*v1.ListSessionsResponse, error) {
 				return n.session().ListSessions(ctx, req)
 			})
@@ -101,9 +101,11 @@ func each[A, B any](list []A, f func(A) B) []B {
 // WatchLocks streams what happens to the locks at and below a prefix until ctx ends or the loop is
 // left. It reconnects and resumes by itself and misses nothing, or says so: it yields ErrCompacted
 // once and goes on from the present if the loop does. The first event is a PROGRESS event, after
-// which nothing is missed. Other errors end the sequence.
+// which nothing is missed. Other errors end the sequence, as ErrClosed does when the client is closed.
 func (c *Client) WatchLocks(ctx context.Context, prefix string, opts ...ReadOption) iter.Seq2[LockEvent, error] {
 	return func(yield func(LockEvent, error) bool) {
+		ctx, done := c.whileOpen(ctx)
+		defer done()
 		req := &v1.WatchLocksRequest{Prefix: prefix, Namespace: c.cfg.namespace,
 			Cursor: readConfigOf(opts).cursor}
 		more := true
@@ -154,7 +156,7 @@ func (c *Client) ExplainRequest(ctx context.Context, sessionID, requestID uint64
 func (c *Client) explain(ctx context.Context, req *v1.ExplainWaitRequest,
 	opts []ReadOption) (*Explanation, error) {
 	req.Stale = readConfigOf(opts).stale
-	answer, _, err := retrying(ctx, c.transport, readCall, "explain",
+	answer, err := ask(ctx, c, readCall, "explain",
 		func(ctx context.Context, n *clients) (*v1.ExplainWaitResponse, error) {
 			return n.lock().ExplainWait(ctx, req)
 		})

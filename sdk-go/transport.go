@@ -55,6 +55,7 @@ type transport struct {
 	follow      bool
 	newHTTP     func(plain bool) http.RoundTripper
 	dialBatches dialer // where there is no TLS; nil: they have no connections of their own
+	hangUp      func() // closes the connections of defaultHTTP, also those that are in use
 	slow        slowness
 
 	mu        sync.Mutex
@@ -172,11 +173,13 @@ func newTransport(cfg *config) (*transport, error) {
 	if cfg.transport == nil && cfg.dialBatches == nil {
 		t.dialBatches = dialTCP
 	}
+	life, hangUp := context.WithCancel(context.Background())
+	t.hangUp = hangUp
 	t.newHTTP = func(plain bool) http.RoundTripper {
 		if cfg.transport != nil {
 			return cfg.transport()
 		}
-		return defaultHTTP(cfg, plain)
+		return defaultHTTP(cfg, plain, dialUntil(life))
 	}
 	for _, e := range cfg.endpoints {
 		base, err := parseEndpoint(e)
@@ -398,6 +401,7 @@ func (t *transport) lastError() error {
 }
 
 func (t *transport) close() {
+	defer t.hangUp()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, n := range t.learned {

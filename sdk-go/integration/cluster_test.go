@@ -115,9 +115,12 @@ func TestNothingIsLeftBehind(t *testing.T) {
 	defer cancel()
 	_, err = c.Lock("a").Acquire(ctx)
 	want(t, err, context.DeadlineExceeded)
-	if err := c.Close(t.Context()); err != nil {
-		t.Fatal(err)
+	for _, err = range c.WatchLocks(soon(t), "a") { // its connection is in use meanwhile
+		if err := c.Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
 	}
+	want(t, err, holdfast.ErrClosed)
 	want(t, h.Check(), holdfast.ErrLost)
 	goleak.VerifyNone(t, before, goleak.IgnoreAnyFunction("net/http.(*http2serverConn).serve"),
 		goleak.IgnoreAnyFunction("net/http.(*conn).serve"))
