@@ -19,6 +19,34 @@ cases:
       - A: try orders/43 -> CLOSED
       - A: acquire orders/43 -> CLOSED
 
+  - name: a closed client reads nothing
+    clauses: [HF-11.9]
+    story:
+      - A: read lock orders/42 -> no holder
+      - A: close -> ok
+      - A: read lock orders/42 -> CLOSED
+      - A: read locks orders -> CLOSED
+      - A: read sessions -> CLOSED
+      - wire A read -> calls n=1
+
+  - name: closing ends a watch
+    clauses: [HF-11.9, HF-9.3]
+    level: core
+    story:
+      - A: watch orders -> stream $s
+      - A: close -> ok
+      - await $s -> CLOSED
+
+  - name: closing ends the observation of an election
+    clauses: [HF-11.9, HF-9.3]
+    needs: [election]
+    story:
+      - B: campaign scheduler meta=alpha -> granted $b
+      - A: observe scheduler -> stream $s
+      - A: sees $s -> leader value=alpha token=$b
+      - A: close -> ok
+      - await $s -> CLOSED
+
   - name: closing twice is no error
     clauses: [HF-11.9]
     story:

@@ -27,6 +27,7 @@ import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.stream.Collectors;
@@ -170,14 +171,18 @@ final class Rows {
 
   private static <T> Result.Builder watch(Watch<T> watched, Function<T, Row> told, Consumer<Runnable> stop,
       Consumer<Row> push) {
-    stop.accept(watched::close);
+    AtomicBoolean stopped = new AtomicBoolean();
+    stop.accept(() -> {
+      stopped.set(true);
+      watched.close();
+    });
     while (true) {
       try {
         push.accept(told.apply(watched.next()));
       } catch (CompactedException e) {
         push.accept(row("what", "event", "kind", "COMPACTED"));
       } catch (ClosedException e) {
-        throw new Told("CANCELLED");
+        throw stopped.get() ? new Told("CANCELLED") : e;
       }
     }
   }
