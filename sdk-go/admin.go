@@ -123,9 +123,11 @@ func (a *Admin) StatusOf(ctx context.Context, endpoint string) (*Status, error) 
 	t.mu.Lock()
 	n := t.nodeLocked(base)
 	t.mu.Unlock()
+	ctx, done := a.c.whileOpen(ctx)
+	defer done()
 	answer, _, err := attempt(ctx, t, n, readCall, getStatus)
 	if err != nil {
-		return nil, err
+		return nil, a.c.closedOr(err)
 	}
 	return statusIn(answer), nil
 }

@@ -175,10 +175,15 @@ func ask[T any](ctx context.Context, c *Client, k callKind, what string,
 	ctx, done := c.whileOpen(ctx)
 	defer done()
 	answer, _, err := retrying(ctx, c.transport, k, what, f)
+	return answer, c.closedOr(err)
+}
+
+// closedOr is the error of a call without a session: ErrClosed if it failed and the client is closed.
+func (c *Client) closedOr(err error) error {
 	if err != nil && c.ctx.Err() != nil {
-		err = errClosed()
+		return errClosed()
 	}
-	return answer, err
+	return err
 }
 
 // Close ends the session: everything it holds is released, everything it waits for is cancelled,

@@ -477,6 +477,10 @@ func TestCloseEndsCallsWithoutASession(t *testing.T) {
 			_, err := c.ReleaseDetached(ctx, 1)
 			return err
 		},
+		"GetStatus": func(ctx context.Context, c *Client) error {
+			_, err := c.Admin().StatusOf(ctx, "http://n1")
+			return err
+		},
 		"RevokeGrant": func(ctx context.Context, c *Client) error { return c.Admin().RevokeGrant(ctx, 1, "") },
 	}
 	for method, do := range calls {
