@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"net"
 	"net/http"
 	"path"
 	"slices"
@@ -39,7 +38,7 @@ type Front struct {
 }
 
 func newFront(l *Link, node, backend string) (*Front, error) {
-	inner, err := net.Listen("tcp", "127.0.0.1:0")
+	inner, err := listen()
 	if err != nil {
 		return nil, err
 	}
