@@ -37,6 +37,7 @@ type batcher struct {
 	lastID     uint64
 	waits      map[uint64]*op // those answered QUEUED and nothing else yet
 	forgotten  map[uint64]*op // by the service; an event may still tell their outcome
+	seeking    bool           // somebody looks for strays
 	unanswered opList
 	unfinished opList
 	awake      []chan struct{} // those to wake when the mutex is unlocked
@@ -435,10 +436,9 @@ func (s *session) finishLocked(o *op, err error) {
 	s.unfinished.remove(o)
 	if o.waiting {
 		delete(s.waits, o.id)
-		if reasonOf(err) == ReasonStaleRequest {
-			s.forgotten[o.id] = o
-			o.free = false
-		}
+	}
+	if err != nil && (o.waiting || o.kind == opAcquire) && reasonOf(err) == ReasonStaleRequest {
+		s.forgottenLocked(o)
 	}
 	if o.kind == opRenew && reasonOf(err) == ReasonNotHolder {
 		o.hold.endedLocked(asError(err).Ended)

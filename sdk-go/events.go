@@ -223,18 +223,23 @@ func (s *session) untoldHold() (h *hold, index uint64, name string) {
 // looksHeld reads whether a grant holds a name. Where more hold it than are shown it may, and its
 // deadline decides.
 func (s *session) looksHeld(name string, grant int64) (bool, error) {
-	req := &v1.GetLockRequest{Name: name, Namespace: s.c.cfg.namespace}
-	answer, _, err := once(s.ctx, s.t, callKind{timeout: attemptTimeout},
-		func(ctx context.Context, n *clients) (*v1.GetLockResponse, error) {
-			return n.lock().GetLock(ctx, req)
-		})
-	lock := answer.GetLock()
+	lock, err := s.readLock(name)
 	for _, holder := range lock.GetHolders() {
 		if holder.GetGrant().GetId() == grant {
 			return true, err
 		}
 	}
 	return int(lock.GetHoldersTotal()) > len(lock.GetHolders()), err
+}
+
+// readLock makes one attempt to read a lock.
+func (s *session) readLock(name string) (*v1.Lock, error) {
+	req := &v1.GetLockRequest{Name: name, Namespace: s.c.cfg.namespace}
+	answer, _, err := once(s.ctx, s.t, callKind{timeout: attemptTimeout},
+		func(ctx context.Context, n *clients) (*v1.GetLockResponse, error) {
+			return n.lock().GetLock(ctx, req)
+		})
+	return answer.GetLock(), err
 }
 
 // streaming reads one stream from one node until it breaks, goes silent, or each returns false.

@@ -202,6 +202,69 @@ cases:
       - heal B
       - server lock orders/42 -> no holder
 
+  # A stray is a grant that neither an answer nor an event tells.
+  - name: a stray is released when its caller has gone
+    clauses: [HF-7.2, HF-7.5, HF-11.6]
+    story:
+      - A: acquire orders/42 -> granted $a
+      - B: acquire warm -> granted $warm
+      - revoke $warm "to see that events are told"
+      - B: sees $warm -> lost reason=revoked
+      - B: acquire orders/42 -> queued $w
+      - freeze B streams
+      - A: release $a -> ok
+      - B: flood 1100 bulk -> granted
+      - server lock orders/42 -> 1 holder session=B
+      - B: cancel $w
+      - await $w -> CANCELLED
+      - wire B cancel within=10s -> calls done=1
+      - fault B events answer=COMPACTED
+      - cut B
+      - heal B
+      - server lock orders/42 -> no holder
+
+  - name: a stray is released when its wait has failed
+    clauses: [HF-7.2, HF-7.5, HF-11.6]
+    story:
+      - A: acquire orders/42 -> granted $a
+      - B: acquire warm -> granted $warm
+      - revoke $warm "to see that events are told"
+      - B: sees $warm -> lost reason=revoked
+      - B: acquire orders/42 -> queued $w
+      - freeze B streams
+      - A: release $a -> ok
+      - B: flood 1100 bulk -> granted
+      - server lock orders/42 -> 1 holder session=B
+      - fault B events answer=COMPACTED
+      - cut B
+      - heal B
+      - await $w -> STALE_REQUEST
+      - server lock orders/42 -> no holder
+
+  - name: a stray that its owner acquires again stays until that is released
+    clauses: [HF-7.5, HF-11.5, HF-11.6]
+    story:
+      - A: acquire orders/42 -> granted $a
+      - B: acquire warm -> granted $warm
+      - revoke $warm "to see that events are told"
+      - B: sees $warm -> lost reason=revoked
+      - B@job: acquire other -> granted
+      - B@job: acquire orders/42 -> queued $w
+      - freeze B streams
+      - A: release $a -> ok
+      - B: flood 1100 bulk -> granted
+      - server lock orders/42 -> 1 holder session=B
+      - fault B events answer=COMPACTED
+      - cut B
+      - heal B
+      - await $w -> STALE_REQUEST
+      - fault B acquire late=2800ms # meanwhile the SDK looks, and does not know of this use
+      - B@job: acquire orders/42 -> granted $b
+      - A: acquire orders/42 -> queued $next
+      - still $next during=2500ms
+      - B@job: release $b -> ok
+      - await $next -> granted
+
   - name: a wait goes on though the service has forgotten its request
     clauses: [HF-7.2, HF-11.6]
     story:

@@ -36,7 +36,7 @@ const BATCH_BYTES_MOST = 200 << 10;
 export class Batcher {
   /** Until the final answer, by id, in order. */
   readonly unfinished = new Map<number, Op>();
-  /** Those that waited and that the service has forgotten, by id: an event may still tell their outcome. */
+  /** Acquires and waits that the service has forgotten, by id: an event may still tell their outcome. */
   readonly forgotten = new Map<number, Op>();
   /** Batches whose answers are under way. */
   inFlight = 0;
@@ -282,6 +282,11 @@ export class Batcher {
     this.#again.unshift(...back);
   }
 
+  /** What has no final answer, be it sent or not. */
+  underWay(): Op[] {
+    return [...this.unfinished.values(), ...this.#fresh];
+  }
+
   /** Note that a request id has had an answer, which may move the window. */
   answered(op: Op): void {
     this.#unanswered.delete(op.id);
@@ -294,7 +299,10 @@ export class Batcher {
     op.error ??= e; // its caller may have had an error
     this.answered(op);
     this.unfinished.delete(op.id);
-    if (op.waiting && e?.reason === "STALE_REQUEST") this.forgotten.set(op.id, op);
+    if (e?.reason === "STALE_REQUEST" && (op.waiting || op.request.case === "acquire")) {
+      this.forgotten.set(op.id, op);
+      void this.session.strays.seek();
+    }
     const { hold, target } = op;
     if (op.request.case === "renew" && e?.reason === "NOT_HOLDER") {
       hold?.hasEnded(e.ended);

@@ -10,7 +10,7 @@ import { create } from "@bufbuild/protobuf";
 
 import { lostIn } from "./convert.js";
 import { HoldfastError } from "./errors.js";
-import { GetLockRequestSchema } from "./gen/holdfast/v1/lock_pb.js";
+import { GetLockRequestSchema, type Lock, LockSchema } from "./gen/holdfast/v1/lock_pb.js";
 import {
   EventsRequestSchema,
   type EventsResponse,
@@ -185,6 +185,12 @@ export class Listener {
 
   /** Whether a grant holds a name. Where more hold it than are shown it may. */
   async #looksHeld(name: string, grantId: bigint): Promise<boolean> {
+    const { holders, holdersTotal } = await this.readLock(name);
+    return holders.some((h) => h.grant?.id === grantId) || holdersTotal > holders.length;
+  }
+
+  /** Make one attempt to read a lock. */
+  async readLock(name: string): Promise<Lock> {
     const { namespace, transport } = this.session.context;
     const request = create(GetLockRequestSchema, { name, namespace });
     const [answer] = await transport.once(
@@ -192,8 +198,6 @@ export class Listener {
       (s, signal) => s.lock.getLock(request, { signal }),
       this.session.life.signal,
     );
-    const holders = answer.lock?.holders ?? [];
-    if (holders.some((h) => h.grant?.id === grantId)) return true;
-    return (answer.lock?.holdersTotal ?? 0) > holders.length;
+    return answer.lock ?? create(LockSchema);
   }
 }

@@ -18,6 +18,7 @@ import { Lowerings } from "./lowering.js";
 import { Outcomes } from "./outcome.js";
 import type { Platform } from "./platform.js";
 import { backoff, sleep } from "./retry.js";
+import { Strays } from "./strays.js";
 import { CONTROL, type Timing, type Transport } from "./transport.js";
 
 const MARGIN_LEAST = 50;
@@ -53,6 +54,7 @@ export class Session {
   readonly lowerings: Lowerings;
   readonly outcomes: Outcomes;
   readonly listener: Listener;
+  readonly strays = new Strays(this);
   /** Aborted at its end; everything that runs for the session ends with it. */
   readonly life = new AbortController();
   /** Why it is over; undefined while it lives. */

@@ -328,6 +328,10 @@ class Batcher:
             op.pending = True
         self._again[:0] = back
 
+    def under_way(self) -> list[Op]:
+        """What has no final answer, be it sent or not."""
+        return [*self.unfinished.values(), *self._fresh]
+
     def answered(self, op: Op) -> None:
         """Note that a request id has had an answer, which may move the window."""
         self._unanswered.pop(op.id, None)
@@ -339,8 +343,9 @@ class Batcher:
         op.final, op.error = True, op.error or e  # its caller may have had an error
         self.answered(op)
         self.unfinished.pop(op.id, None)
-        if op.waiting and isinstance(e, StaleRequestError):
+        if isinstance(e, StaleRequestError) and (op.waiting or op.kind is OpKind.ACQUIRE):
             self.forgotten[op.id] = op
+            self._s.strays.seek()
         if op.kind is OpKind.RENEW and isinstance(e, NotHolderError) and op.hold is not None:
             op.hold.has_ended(e.ended)
         if op.kind is OpKind.CANCEL and e is not None and op.target is not None:

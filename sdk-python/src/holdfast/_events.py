@@ -182,15 +182,17 @@ class Listener:
 
     async def _looks_held(self, name: str, grant_id: int) -> bool:
         """Whether a grant holds a name. Where more hold it than are shown it may."""
+        lock = await self.read_lock(name)
+        if any(h.grant is not None and h.grant.id == grant_id for h in lock.holders):
+            return True
+        return bool(lock.holders_total > len(lock.holders))
+
+    async def read_lock(self, name: str) -> lock_pb.Lock:
+        """Make one attempt to read a lock."""
         request = lock_pb.GetLockRequest(name=name, namespace=self._s.namespace)
 
         def ask(n: Clients) -> Any:
             return n.lock.get_lock(request)
 
         answer, _ = await self._s.transport.once(Kind(), ask)
-        lock = answer.lock
-        if lock is None:
-            return False
-        if any(h.grant is not None and h.grant.id == grant_id for h in lock.holders):
-            return True
-        return bool(lock.holders_total > len(lock.holders))
+        return answer.lock or lock_pb.Lock()

@@ -34,6 +34,7 @@ from ._hold import Hold, Owner
 from ._lowering import Lowerings
 from ._outcome import Outcomes
 from ._retry import backoff
+from ._strays import Strays
 from ._transport import ATTEMPT_TIMEOUT, Clients, Kind, Timing, Transport
 
 MARGIN_LEAST = 50 * 10**6  # ns
@@ -96,6 +97,7 @@ class Session:
         self.lowerings = Lowerings(self)
         self.outcomes = Outcomes(self)
         self.listener = Listener(self)
+        self.strays = Strays(self)
         self.anchor(at, answer.stamp, answer.deadlines)
 
     def begin(self) -> None:

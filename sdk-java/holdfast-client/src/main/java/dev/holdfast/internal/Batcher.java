@@ -11,6 +11,7 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.Stream;
 
 /**
  * Operations on their way to the server, many in one {@code Execute} (HF-11.6).
@@ -41,7 +42,7 @@ final class Batcher {
   private final Map<Long, Op> unanswered = new LinkedHashMap<>();
   /** Until the final answer, by id. */
   final Map<Long, Op> unfinished = new LinkedHashMap<>();
-  /** Those that waited and that the service has forgotten, by id: an event may still tell their outcome. */
+  /** Acquires and waits that the service has forgotten, by id: an event may still tell their outcome. */
   final Map<Long, Op> forgotten = new HashMap<>();
 
   Batcher(Session session) {
@@ -361,6 +362,11 @@ final class Batcher {
     unanswered.remove(op.id);
   }
 
+  /** What has no final answer, be it sent or not. */
+  Stream<Op> underWay() {
+    return Stream.concat(unfinished.values().stream(), fresh.stream());
+  }
+
   /** Gives an operation its final answer. */
   void finish(Op op, HoldfastException error) {
     if (op.settled) {
@@ -372,8 +378,9 @@ final class Batcher {
     }
     answered(op);
     unfinished.remove(op.id);
-    if (op.waiting && error != null && error.reason() == Reason.STALE_REQUEST) {
+    if (error != null && error.reason() == Reason.STALE_REQUEST && (op.waiting || op.kind == Op.Kind.ACQUIRE)) {
       forgotten.put(op.id, op);
+      s.strays.seek();
     }
     boolean notHolder = error != null && error.reason() == Reason.NOT_HOLDER;
     if (op.kind == Op.Kind.RENEW && notHolder) {

@@ -210,10 +210,14 @@ final class Events {
     } finally {
       s.unlock();
     }
-    Look look = new Look(h, name, index, failures);
+    readLock(name, new Look(h, name, index, failures));
+  }
+
+  /** Makes one attempt to read a lock. */
+  void readLock(String name, Calls.Then<GetLockResponse> then) {
     GetLockRequest request = GetLockRequest.newBuilder()
         .setName(name).setNamespace(s.setup.namespace()).build();
-    s.calls.once(CallKind.READ, Method.GET_LOCK, request, look);
+    s.calls.once(CallKind.READ, Method.GET_LOCK, request, then);
   }
 
   /** A look at one grant. */

@@ -114,6 +114,10 @@ final class Outcomes {
     forsaken.put(hold.id, hold);
   }
 
+  boolean isForsaken(long grant) {
+    return forsaken.containsKey(grant);
+  }
+
   /**
    * Releases the uses of a grant that were given up here, and that the service has not ended as it was expected to:
    * the grant was renewed after all, or its owner has acquired the same again.
@@ -125,7 +129,8 @@ final class Outcomes {
     }
   }
 
-  private void release(Line line, long grant, String name) {
+  /** Releases one use of a grant that nobody here has. */
+  void release(Line line, long grant, String name) {
     s.batcher.enqueue(Op.release(line, grant, name));
     s.batcher.pump();
   }

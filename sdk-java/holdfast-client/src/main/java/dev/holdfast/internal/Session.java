@@ -56,6 +56,7 @@ final class Session {
   final Lowerings lowerings;
   final Outcomes outcomes;
   final Events events;
+  final Strays strays;
   long expires; // deadline in cluster time, ms
   long trip; // smoothed round trip
   boolean risky;
@@ -84,6 +85,7 @@ final class Session {
     lowerings = new Lowerings(this);
     outcomes = new Outcomes(this);
     events = new Events(this);
+    strays = new Strays(this);
     anchor(opened.sent(), opened.took(), answer.getStamp(), answer.getDeadlines());
   }
 

@@ -1,0 +1,76 @@
+package holdfast
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// stray has a wait for "a" granted, given up and forgotten, and no event tell of it. It returns a handle of its owner.
+func stray(t *testing.T, f *fake, c *Client) *Handle {
+	t.Helper()
+	f.on(func(k call) fault { return fault{hang: k.method == "Events"} })
+	a := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
+	b := must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
+	ctx, cancel := context.WithCancel(b.Context())
+	defer cancel()
+	given := make(chan error)
+	go func() {
+		_, err := c.Lock("a").Acquire(ctx)
+		given <- err
+	}()
+	synctest.Wait()
+	_ = a.Release(t.Context())
+	f.forget()
+	cancel()
+	wantErr(t, <-given, context.Canceled)
+	synctest.Wait()
+	if f.held() != 2 {
+		t.Fatal("the test wants it to be granted")
+	}
+	return b
+}
+
+// HF-7.5, HF-11.6: a grant that nothing tells of is found by a read, though that fails at first; then the reading ends.
+func TestStrayIsReleased(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		b := stray(t, f, c)
+		f.on(func(k call) fault { return fault{hang: k.method == "Events" || k.method == "GetLock" && k.n == 1} })
+		time.Sleep(20 * strayPause)
+		if f.held() != 1 || b.Check() != nil {
+			t.Fatalf("%d are held", f.held())
+		}
+		reads := f.count("GetLock")
+		time.Sleep(20 * strayPause)
+		if more := f.count("GetLock") - reads; more > 0 {
+			t.Errorf("%d reads after it was found", more)
+		}
+	})
+}
+
+// A stray that its owner has re-entered is left alone while the answer is under way, and while the handle is held.
+func TestStrayThatIsReentered(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		b := stray(t, f, c)
+		next := f.count("Execute") + 1
+		f.on(func(k call) fault {
+			if k.method == "Execute" && k.n == next {
+				return fault{after: 5 * strayPause / 2}
+			}
+			return fault{hang: k.method == "Events"}
+		})
+		a := must[*Handle](t)(c.Lock("a").Acquire(b.Context()))
+		time.Sleep(10 * strayPause)
+		if f.held() != 2 || a.Check() != nil {
+			t.Fatal("what its owner has acquired again was released")
+		}
+		if err := a.Release(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * strayPause)
+		if f.held() != 1 {
+			t.Error("the lock is held for ever")
+		}
+	})
+}
