@@ -25,6 +25,12 @@ var resting struct {
 func listen() (net.Listener, error) {
 	resting.Lock()
 	defer resting.Unlock()
+	var refused []net.Listener // stay open until the end, or the system may offer their ports again
+	defer func() {
+		for _, l := range refused {
+			_ = l.Close()
+		}
+	}()
 	for range listensMost {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -35,7 +41,7 @@ func listen() (net.Listener, error) {
 			resting.addresses = resting.addresses[max(0, len(resting.addresses)-restingMost):]
 			return l, nil
 		}
-		defer l.Close() // not before, or the system may offer it again
+		refused = append(refused, l)
 	}
 	return nil, fmt.Errorf("%d ports in a row were those of the last %d fronts: the system has too few", listensMost, restingMost)
 }
