@@ -241,6 +241,38 @@ cases:
       - await $w -> STALE_REQUEST
       - server lock orders/42 -> no holder
 
+  - name: a stray is released though its acquire never waited
+    clauses: [HF-7.2, HF-11.6]
+    story:
+      - A: acquire gate -> granted $gate
+      - B: flood 1100 gate:S same -> queued
+      - fault B acquire late=60s
+      - B: acquire orders/42 -> pending $w
+      - server lock orders/42 -> 1 holder session=B
+      - cut B
+      - A: release $gate -> ok # the outcomes of the waits take the room of that answer
+      - heal B
+      - await $w -> STALE_REQUEST
+      - server lock orders/42 -> no holder
+
+  - name: what another owner of the client holds beside a stray stays
+    clauses: [HF-7.2, HF-11.6]
+    story:
+      - A: acquire gate -> granted $gate
+      - B: flood 1100 gate:S same -> queued
+      - B: acquire orders/42:S -> granted $b
+      - fault B acquire late=60s
+      - B: acquire orders/42:S -> pending $w
+      - server lock orders/42 -> 2 holder session=B
+      - cut B
+      - A: release $gate -> ok
+      - heal B
+      - await $w -> STALE_REQUEST
+      - server lock orders/42 -> 1 holder session=B
+      - never lost $b during=2500ms
+      - B: release $b -> ok
+      - server lock orders/42 -> no holder
+
   - name: a stray that its owner acquires again stays until that is released
     clauses: [HF-7.5, HF-11.5, HF-11.6]
     story:
