@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -32,6 +33,7 @@ type position struct{ index, term uint64 }
 type follower struct {
 	id      raft.ServerID
 	address raft.ServerAddress
+	refused atomic.Uint64 // the last term in which it has refused this node its vote
 
 	mu     sync.Mutex
 	turn   *sync.Cond // told whenever busy ends

@@ -56,9 +56,39 @@ func (n *Node) succeed(leader string) {
 		return
 	}
 	n.log.Warn("the process of the leader has ended; this node stands for election", "leader", leader)
+	term := n.raft.CurrentTerm() + 1
 	if err := n.trans.standForElection(n.members.self, n.members.self, n.trans.LocalAddr()); err != nil {
 		n.log.Warn("cannot stand for election at once", "error", err)
+		return
 	}
+	n.giveWay(term)
+}
+
+// giveWay calls one of those to lead who have refused this candidate, as soon as they are so many that it cannot be
+// elected: it lacks an entry that they have. While it still can be, another candidate would only depose it.
+func (n *Node) giveWay(term uint64) {
+	voters := n.voters()
+	spare := max(0, voters-1-(voters/2+1)) // those who are left beyond a majority
+	over := func() bool { return n.raft.State() != raft.Candidate || n.raft.CurrentTerm() > term }
+	n.waitFor(n.timing.turn(), func() bool { return over() || len(n.refusedIn(term)) > spare })
+	refused := n.refusedIn(term)
+	if over() || len(refused) <= spare {
+		return
+	}
+	n.log.Info("this node cannot be elected, and calls another", "voter", refused[0].ID)
+	if err := n.callToLead(refused[0], n.timing.turn()); err != nil {
+		n.log.Warn("cannot call another node to lead", "error", err)
+	}
+}
+
+// refusedIn lists the members that have refused this node their votes in a term.
+func (n *Node) refusedIn(term uint64) (refused []raft.Server) {
+	for _, s := range n.configuration().Servers {
+		if s.ID != n.members.self && n.trans.follower(s.ID).refused.Load() == term {
+			refused = append(refused, s)
+		}
+	}
+	return refused
 }
 
 // othersAgree asks the other voters whether they have lost the leader, too, and tells whether a majority

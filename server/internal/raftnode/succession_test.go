@@ -4,6 +4,8 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -13,13 +15,13 @@ import (
 // slow is a timing by which Raft itself would not elect anybody within the time that a test has.
 var slow = Timing{Heartbeat: 6 * time.Second, Election: 6 * time.Second, Lease: 6 * time.Second}
 
-// slowCluster is three members whose first leads, and what is between each of them and the others.
-func slowCluster(t *testing.T) ([]*member, map[*member]*filter) {
+// slowCluster is so many members, whose first leads, and what is between each of them and the others.
+func slowCluster(t *testing.T, size int) ([]*member, map[*member]*filter) {
 	t.Helper()
-	members, filters := newMembers(t), map[*member]*filter{}
-	for _, m := range members {
-		f := &filter{}
-		filters[m] = f
+	members, filters := []*member{}, map[*member]*filter{}
+	for range size {
+		m, f := newMember(t), &filter{}
+		members, filters[m] = append(members, m), f
 		m.cfg = func(c *Config) { f.Streams, c.Streams = c.Streams, f }
 	}
 	members[0].time = Timing{Heartbeat: time.Second, Election: time.Second, Lease: time.Second}
@@ -44,6 +46,7 @@ type filter struct {
 	Streams
 	mute    atomic.Bool            // nobody can be asked
 	refuses atomic.Pointer[string] // connections to this node are refused
+	cut     sync.Map               // nothing can be written to the nodes that are its keys
 }
 
 func (f *filter) Ask(node, address, about string, timeout time.Duration) (bool, error) {
@@ -57,7 +60,25 @@ func (f *filter) Dial(node, address string, timeout time.Duration) (net.Conn, er
 	if to := f.refuses.Load(); to != nil && *to == node {
 		return nil, &net.OpError{Op: "dial", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
 	}
-	return f.Streams.Dial(node, address, timeout)
+	conn, err := f.Streams.Dial(node, address, timeout)
+	if err != nil {
+		return nil, err
+	}
+	return filtered{conn, f, node}, nil
+}
+
+// filtered is a connection through a filter.
+type filtered struct {
+	net.Conn
+	by *filter
+	to string
+}
+
+func (c filtered) Write(b []byte) (int, error) {
+	if _, cut := c.by.cut.Load(c.to); cut {
+		return 0, net.ErrClosed
+	}
+	return c.Conn.Write(b)
 }
 
 // die ends a node as the end of its process would: nobody listens any more, and the streams break.
@@ -68,7 +89,7 @@ func (m *member) die() {
 
 // HF-10.2 Followers of a leader whose process has ended do not wait for their timers.
 func TestLeaderThatHasEndedIsReplacedAtOnce(t *testing.T) {
-	members, _ := slowCluster(t)
+	members, _ := slowCluster(t, 3)
 	began := time.Now()
 	members[0].die()
 	leader := leaderOf(t, members[1:])
@@ -80,9 +101,47 @@ func TestLeaderThatHasEndedIsReplacedAtOnce(t *testing.T) {
 	}
 }
 
-// The one whose turn it is may lack an entry that the other has.
+// loseLeaderWithOneBehind ends the leader of a cluster while the voter whose turn is the first lacks an entry. It is the
+// only one that stands by itself: the others can ask nobody.
+func loseLeaderWithOneBehind(t *testing.T, size int) (behind *member, others []*member) {
+	t.Helper()
+	members, filters := slowCluster(t, size)
+	leader, left := members[0], members[1:]
+	slices.SortFunc(left, func(a, b *member) int { return strings.Compare(a.ID(), b.ID()) })
+	behind, others = left[0], left[1:]
+	filters[leader].cut.Store(behind.ID(), true)
+	if err := leader.propose(2); err != nil {
+		t.Fatal(err)
+	}
+	agree(t, append([]*member{leader}, others...))
+	for _, m := range others {
+		filters[m].mute.Store(true)
+	}
+	id := leader.ID()
+	leader.die()
+	behind.streamEnded(id)
+	return behind, others
+}
+
+// HF-10.2 A candidate that cannot be elected calls one who has refused it, so that nobody waits for a turn or a timer.
+func TestCandidateThatLacksAnEntryGivesWay(t *testing.T) {
+	for _, size := range []int{3, 5} {
+		behind, others := loseLeaderWithOneBehind(t, size)
+		began, term := time.Now(), others[0].Term()
+		leader := leaderOf(t, others)
+		if took := time.Since(began); took >= slow.Heartbeat-time.Second {
+			t.Errorf("%d voters: elected after %v", size, took)
+		}
+		if err := leader.propose(3); err != nil || leader.Term() > term+2 {
+			t.Errorf("%d voters: term %d after %d: %v", size, leader.Term(), term, err)
+		}
+		agree(t, append(others, behind))
+	}
+}
+
+// The one whose turn it is may not stand at all.
 func TestTheOtherStandsIfTheFirstIsNotElected(t *testing.T) {
-	members, filters := slowCluster(t)
+	members, filters := slowCluster(t, 3)
 	first, second := members[1], members[2]
 	if first.ID() > second.ID() {
 		first, second = second, first
@@ -95,7 +154,7 @@ func TestTheOtherStandsIfTheFirstIsNotElected(t *testing.T) {
 // A filter between a leader and a follower breaks the streams of the two and refuses new ones. The third
 // is in touch with both, and the leader stays: a follower alone cannot tell a process that has ended.
 func TestLeaderThatOneFollowerCannotReachStays(t *testing.T) {
-	members, filters := slowCluster(t)
+	members, filters := slowCluster(t, 3)
 	term := members[0].Term()
 	cut := members[1]
 	leader := members[0].ID()
@@ -115,7 +174,7 @@ func TestLeaderThatOneFollowerCannotReachStays(t *testing.T) {
 
 // A leader whose streams break but who listens is alive.
 func TestLeaderWhoseStreamsBreakStays(t *testing.T) {
-	members, _ := slowCluster(t)
+	members, _ := slowCluster(t, 3)
 	term := members[0].Term()
 	for range 3 {
 		members[0].trans.CloseStreams()
@@ -174,7 +233,7 @@ func TestNodesThatStartListenForAWhile(t *testing.T) {
 // Raft looks at its clock at moments of its own. A follower of a silent leader looks when its patience
 // ends.
 func TestFollowersOfASilentLeaderLookAtTheClock(t *testing.T) {
-	members, _ := slowCluster(t)
+	members, _ := slowCluster(t, 3)
 	limit := slow.Heartbeat + slow.Heartbeat/4
 	for i, m := range members {
 		at := m.patience()

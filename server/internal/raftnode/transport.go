@@ -282,7 +282,11 @@ func (t *transport) RequestVote(
 	id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
 ) error {
 	failpoint.Reach("before-asking-for-vote")
-	return t.again(id, func() error { return t.NetworkTransport.RequestVote(id, at(id, target), args, resp) })
+	err := t.again(id, func() error { return t.NetworkTransport.RequestVote(id, at(id, target), args, resp) })
+	if err == nil && !resp.Granted && resp.Term == args.Term {
+		t.follower(id).refused.Store(args.Term)
+	}
+	return err
 }
 
 // RequestPreVote implements raft.WithPreVote.
