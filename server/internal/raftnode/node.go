@@ -156,6 +156,7 @@ func newNode(cfg Config) *Node {
 	n.snapshots.trailing = cmp.Or(cfg.Trailing, trailingMin)
 	streams := streamLayer{Streams: cfg.Streams, ended: n.streamEnded, stall: n.timing.Stall}
 	n.trans = newTransport(streams, n.disk, n.stop, newHCLog(n.log))
+	n.trans.timing, n.trans.stopped = n.timing, n.stopped
 	n.trans.aside, n.trans.ahead = cfg.Seams.HeartbeatsAside, cfg.Seams.CommitsAhead
 	n.members.self, n.members.added = raft.ServerID(cfg.Dir.NodeID()), cfg.Dir.id.Arrival != joining
 	n.fsm = &fsm{

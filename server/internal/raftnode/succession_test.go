@@ -15,23 +15,28 @@ import (
 // slow is a timing by which Raft itself would not elect anybody within the time that a test has.
 var slow = Timing{Heartbeat: 6 * time.Second, Election: 6 * time.Second, Lease: 6 * time.Second}
 
-// slowCluster is so many members, whose first leads, and what is between each of them and the others.
-func slowCluster(t *testing.T, size int) ([]*member, map[*member]*filter) {
+// brisk is the timing of the first leader of such a cluster.
+var brisk = Timing{Heartbeat: time.Second, Election: time.Second, Lease: time.Second}
+
+// slowCluster is three members whose first leads, and what is between each of them and the others.
+func slowCluster(t *testing.T) ([]*member, map[*member]*filter) {
+	t.Helper()
+	return clusterWith(t, slow, slow)
+}
+
+// clusterWith is a leader and followers of these timings, and what is between each of them and the others.
+func clusterWith(t *testing.T, followers ...Timing) ([]*member, map[*member]*filter) {
 	t.Helper()
 	members, filters := []*member{}, map[*member]*filter{}
-	for range size {
+	for i, timing := range append([]Timing{brisk}, followers...) {
 		m, f := newMember(t), &filter{}
 		members, filters[m] = append(members, m), f
-		m.cfg = func(c *Config) { f.Streams, c.Streams = c.Streams, f }
-	}
-	members[0].time = Timing{Heartbeat: time.Second, Election: time.Second, Lease: time.Second}
-	for i, m := range members {
+		m.time, m.cfg = timing, func(c *Config) { f.Streams, c.Streams = c.Streams, f }
 		if i == 0 {
 			m.mustStart(true)
 			m.waitLeading()
 			continue
 		}
-		m.time = slow
 		m.join(members[0])
 	}
 	if err := members[0].propose(1); err != nil {
@@ -87,9 +92,9 @@ func (m *member) die() {
 	m.kill()
 }
 
-// HF-10.2 Followers of a leader whose process has ended do not wait for their timers.
+// HF-10.3 Followers of a leader whose process has ended do not wait for their timers.
 func TestLeaderThatHasEndedIsReplacedAtOnce(t *testing.T) {
-	members, _ := slowCluster(t, 3)
+	members, _ := slowCluster(t)
 	began := time.Now()
 	members[0].die()
 	leader := leaderOf(t, members[1:])
@@ -105,7 +110,7 @@ func TestLeaderThatHasEndedIsReplacedAtOnce(t *testing.T) {
 // only one that stands by itself: the others can ask nobody.
 func loseLeaderWithOneBehind(t *testing.T, size int) (behind *member, others []*member) {
 	t.Helper()
-	members, filters := slowCluster(t, size)
+	members, filters := clusterWith(t, slices.Repeat([]Timing{slow}, size-1)...)
 	leader, left := members[0], members[1:]
 	slices.SortFunc(left, func(a, b *member) int { return strings.Compare(a.ID(), b.ID()) })
 	behind, others = left[0], left[1:]
@@ -123,7 +128,7 @@ func loseLeaderWithOneBehind(t *testing.T, size int) (behind *member, others []*
 	return behind, others
 }
 
-// HF-10.2 A candidate that cannot be elected calls one who has refused it, so that nobody waits for a turn or a timer.
+// HF-10.3 A candidate that cannot be elected calls one who has refused it, so that nobody waits for a turn or a timer.
 func TestCandidateThatLacksAnEntryGivesWay(t *testing.T) {
 	for _, size := range []int{3, 5} {
 		behind, others := loseLeaderWithOneBehind(t, size)
@@ -139,9 +144,29 @@ func TestCandidateThatLacksAnEntryGivesWay(t *testing.T) {
 	}
 }
 
+// HF-10.3 The first to miss a silent leader is refused by the other, who still knows it; and the other, later, for the
+// entry that it lacks. The first does not wait for its next election.
+func TestCandidateAsksAgainWhoStillKnewTheLeader(t *testing.T) {
+	members, filters := clusterWith(t,
+		Timing{Heartbeat: time.Second, Election: time.Hour, Lease: time.Second},
+		Timing{Heartbeat: 2 * time.Second, Election: time.Hour, Lease: time.Second})
+	leader, first, behind := members[0], members[1], members[2]
+	filters[leader].cut.Store(behind.ID(), true)
+	if err := leader.propose(2); err != nil {
+		t.Fatal(err)
+	}
+	filters[first].mute.Store(true) // so the end of the leader is only a silence
+	filters[behind].mute.Store(true)
+	leader.die()
+	first.waitLeading()
+	if err := first.propose(3); err != nil {
+		t.Error(err)
+	}
+}
+
 // The one whose turn it is may not stand at all.
 func TestTheOtherStandsIfTheFirstIsNotElected(t *testing.T) {
-	members, filters := slowCluster(t, 3)
+	members, filters := slowCluster(t)
 	first, second := members[1], members[2]
 	if first.ID() > second.ID() {
 		first, second = second, first
@@ -154,7 +179,7 @@ func TestTheOtherStandsIfTheFirstIsNotElected(t *testing.T) {
 // A filter between a leader and a follower breaks the streams of the two and refuses new ones. The third
 // is in touch with both, and the leader stays: a follower alone cannot tell a process that has ended.
 func TestLeaderThatOneFollowerCannotReachStays(t *testing.T) {
-	members, filters := slowCluster(t, 3)
+	members, filters := slowCluster(t)
 	term := members[0].Term()
 	cut := members[1]
 	leader := members[0].ID()
@@ -174,7 +199,7 @@ func TestLeaderThatOneFollowerCannotReachStays(t *testing.T) {
 
 // A leader whose streams break but who listens is alive.
 func TestLeaderWhoseStreamsBreakStays(t *testing.T) {
-	members, _ := slowCluster(t, 3)
+	members, _ := slowCluster(t)
 	term := members[0].Term()
 	for range 3 {
 		members[0].trans.CloseStreams()
@@ -233,7 +258,7 @@ func TestNodesThatStartListenForAWhile(t *testing.T) {
 // Raft looks at its clock at moments of its own. A follower of a silent leader looks when its patience
 // ends.
 func TestFollowersOfASilentLeaderLookAtTheClock(t *testing.T) {
-	members, _ := slowCluster(t, 3)
+	members, _ := slowCluster(t)
 	limit := slow.Heartbeat + slow.Heartbeat/4
 	for i, m := range members {
 		at := m.patience()

@@ -116,6 +116,8 @@ type transport struct {
 	stop    *failStop
 	aside   bool // see Seams.HeartbeatsAside
 	ahead   bool // see Seams.CommitsAhead
+	timing  Timing
+	stopped <-chan struct{} // closed when the node ends; Raft waits for its requests before it closes the transport
 	closed  chan struct{}
 	once    sync.Once
 
@@ -289,12 +291,24 @@ func (t *transport) RequestVote(
 	return err
 }
 
-// RequestPreVote implements raft.WithPreVote.
+// RequestPreVote implements raft.WithPreVote. A voter that still knows a leader refuses in its old term, and is asked
+// again each turn of this election. It may miss that leader a moment later, and lack an entry to be elected itself;
+// Raft would leave both waiting for an election timeout.
 func (t *transport) RequestPreVote(
 	id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
 ) error {
 	failpoint.Reach("before-asking-for-pre-vote")
-	return t.again(id, func() error { return t.NetworkTransport.RequestPreVote(id, at(id, target), args, resp) })
+	for left := t.timing.Election; ; {
+		err := t.again(id, func() error { return t.NetworkTransport.RequestPreVote(id, at(id, target), args, resp) })
+		if left -= t.timing.turn(); err != nil || resp.Granted || resp.Term >= args.Term || left <= 0 {
+			return err
+		}
+		select {
+		case <-time.After(t.timing.turn()):
+		case <-t.stopped:
+			return nil
+		}
+	}
 }
 
 func (t *transport) InstallSnapshot(

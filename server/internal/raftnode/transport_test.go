@@ -194,6 +194,49 @@ func TestNodeThatIsBackIsReachedAtOnce(t *testing.T) {
 	}
 }
 
+// A pre-vote is asked for again only of one who still knows a leader, during one election, and not by a node that ends.
+func TestWhoIsAskedAgainForAPreVote(t *testing.T) {
+	ended := make(chan struct{})
+	close(ended)
+	short := Timing{Heartbeat: 3 * time.Millisecond, Election: 3 * time.Millisecond}
+	endless := Timing{Heartbeat: time.Hour, Election: time.Hour}
+	for name, c := range map[string]struct {
+		answer  raft.RequestPreVoteResponse
+		timing  Timing
+		stopped chan struct{}
+		asked   int32
+	}{
+		"knows a leader":     {answer: raft.RequestPreVoteResponse{Term: 3}, timing: short, asked: 3},
+		"grants":             {answer: raft.RequestPreVoteResponse{Term: 4, Granted: true}, timing: short, asked: 1},
+		"has a longer log":   {answer: raft.RequestPreVoteResponse{Term: 4}, timing: short, asked: 1},
+		"has a later term":   {answer: raft.RequestPreVoteResponse{Term: 5}, timing: short, asked: 1},
+		"our node has ended": {answer: raft.RequestPreVoteResponse{Term: 3}, timing: endless, stopped: ended, asked: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a, _ := newTestTransport(t, "a")
+			b, port := newTestTransport(t, "b")
+			a.timing, a.stopped = c.timing, c.stopped
+			var asked atomic.Int32
+			go func() {
+				for {
+					select {
+					case rpc := <-b.Consumer():
+						asked.Add(1)
+						rpc.Respond(&c.answer, nil)
+					case <-b.closed:
+						return
+					}
+				}
+			}()
+			var resp raft.RequestPreVoteResponse
+			err := a.RequestPreVote("b", raft.ServerAddress(port.Addr()), &raft.RequestPreVoteRequest{Term: 4}, &resp)
+			if err != nil || asked.Load() != c.asked || resp.Term != c.answer.Term || resp.Granted != c.answer.Granted {
+				t.Errorf("asked %d times instead of %d: %+v, %v", asked.Load(), c.asked, resp, err)
+			}
+		})
+	}
+}
+
 // Connections to a node that was started anew are found broken when they are used next. A vote that was
 // lost with one left a cluster without a leader until its timers fired.
 func TestRequestsOutliveConnectionsToANodeThatWasStartedAnew(t *testing.T) {
