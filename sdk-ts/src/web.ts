@@ -28,7 +28,7 @@ function webPlatform(): Platform {
     clock: leapClock(),
     soon: turns(),
     connect: (base) => {
-      const transport = createConnectTransport({ baseUrl: base, useBinaryFormat: true });
+      const transport = createConnectTransport({ baseUrl: base, useBinaryFormat: true, fetch: abortable });
       return {
         transport: () => transport,
         connected: () => Promise.resolve(),
@@ -39,6 +39,10 @@ function webPlatform(): Platform {
     ambient: () => ({ get: () => undefined, run: (_, fn) => fn() }),
   };
 }
+
+/** Follows no redirect. Connect would ask for `redirect: "error"`, and with that the fetch of Node 20
+ * no longer hears an abort once garbage was collected. */
+const abortable: typeof fetch = (url, init) => fetch(url, { ...init, redirect: "manual" });
 
 /** A turn of the event loop for each function; timers would be slowed down. */
 function turns(): (fn: () => void) => void {

@@ -30,6 +30,11 @@ test("HF-11.9: a program with closed clients ends by itself", async () => {
   assert.equal((await client.getLock("leaves/a")).holdersTotal, 0);
 });
 
+test("HF-11.9: the entry for browsers ends its streams in Node too, whenever garbage is collected", async () => {
+  const args = ["--expose-gc", program("collected.js"), server.url];
+  assert.equal((await run(process.execPath, args, { timeout: 60_000 })).stdout, "CLOSED\n");
+});
+
 test("worker threads exclude each other", async () => {
   const memory = new SharedArrayBuffer(4);
   const workerData = { endpoints: server.url, memory, rounds: 10 };
