@@ -20,21 +20,25 @@ type diskClock struct {
 // silent tells whether a write hangs.
 func (c *diskClock) silent() bool { return c.writes.Load() > 0 }
 
-// time runs a write.
+// time runs a write. The rest of its time counts from when it was found slow: a process that stood still has had no
+// chance to see it end, and its disk may be well.
 func (c *diskClock) time(what string, write func() error) error {
-	var late atomic.Bool
+	var late, done atomic.Bool
 	slow := time.AfterFunc(c.slow, func() {
-		if late.CompareAndSwap(false, true) {
-			c.writes.Add(1)
-			c.onSlow()
+		if !late.CompareAndSwap(false, true) {
+			return
 		}
-	})
-	stuck := time.AfterFunc(c.stuck, func() {
-		c.onStuck(fmt.Errorf("the disk has not finished %s for %v", what, c.stuck))
+		c.writes.Add(1)
+		time.AfterFunc(c.stuck-c.slow, func() {
+			if !done.Load() {
+				c.onStuck(fmt.Errorf("the disk has not finished %s for %v", what, c.stuck))
+			}
+		})
+		c.onSlow()
 	})
 	defer func() {
+		done.Store(true)
 		slow.Stop()
-		stuck.Stop()
 		if !late.CompareAndSwap(false, true) {
 			c.writes.Add(-1)
 		}
