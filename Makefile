@@ -223,6 +223,10 @@ bench: build .bin/bench ## Measure all targets with real servers, and write docs
 bench-quick: build .bin/bench ## The main ratios against the bare limits, on the terminal (2 minutes).
 	.bin/bench run -quick
 
+.PHONY: bench-leaders
+bench-leaders: build .bin/bench ## Leaders that fall silent, and a hot lock whose leader changes, on the terminal (7 minutes).
+	.bin/bench run -only leaders
+
 .PHONY: bench-peers
 bench-peers: build .bin/bench .bin/etcd ## The same locks with etcd, ZooKeeper and Redis; installs the last two (Debian).
 	conformance/bench/install-peers.sh

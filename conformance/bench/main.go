@@ -255,6 +255,8 @@ func chosen(o options) ([]scenario.Scenario, error) {
 	all, names := scenario.Order(), o.names()
 	if o.quick {
 		all = scenario.All()
+	} else if names != nil {
+		all = append(all, slices.DeleteFunc(scenario.All(), func(sc scenario.Scenario) bool { return !sc.Aside })...)
 	}
 	for _, name := range names {
 		if !slices.ContainsFunc(all, func(sc scenario.Scenario) bool { return sc.Name == name }) {

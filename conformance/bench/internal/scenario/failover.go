@@ -24,9 +24,11 @@ const (
 	whatTransfer = "clients resume after a planned transfer, P99 over all"
 )
 
+func failOverLoad() []string { return append([]string{"failover"}, openLoad[1:]...) }
+
 // failOver is row 11.
 func failOver() Scenario {
-	load := append([]string{"failover"}, openLoad[1:]...)
+	load := failOverLoad()
 	command := generator.Command(load...)
 	return Scenario{Name: "failover", About: "30 leaders killed and 10 transfers at 100 K operations a second",
 		Targets: []Target{

@@ -66,6 +66,7 @@ type Scenario struct {
 	About   string
 	Quick   bool // part of the quick run
 	Again   bool // it has several places in a whole run, and adds to what it has measured
+	Aside   bool // it has none, and is measured when it is named
 	Targets []Target
 	run     func(ctx context.Context, s *stage) error
 }
@@ -74,7 +75,7 @@ type Scenario struct {
 func All() []Scenario {
 	return []Scenario{
 		limits(), serial(), openLoop(), closedLoop(), manyHot(), unaryCalls(), manySessions(), millionLocks(),
-		depthLevels(), failOver(), tableBenchmarks(),
+		depthLevels(), failOver(), tableBenchmarks(), leaders(),
 	}
 }
 
@@ -86,7 +87,7 @@ func Order() []Scenario {
 	for _, sc := range all {
 		if sc.Again {
 			again = append(again, sc)
-		} else {
+		} else if !sc.Aside {
 			others = append(others, sc)
 		}
 	}

@@ -55,7 +55,7 @@ func TestAllTargets(t *testing.T) {
 	}
 }
 
-// A whole run has every scenario, and some again and again, far from each other.
+// A whole run has every scenario that is not set aside, and some again and again, far from each other.
 func TestOrder(t *testing.T) {
 	places := map[string][]int{}
 	for i, sc := range Order() {
@@ -63,7 +63,11 @@ func TestOrder(t *testing.T) {
 	}
 	for _, sc := range All() {
 		at := places[sc.Name]
-		if sc.Again && (len(at) < 3 || at[1]-at[0] < 2) || !sc.Again && len(at) != 1 {
+		want := 1
+		if sc.Aside {
+			want = 0
+		}
+		if sc.Again && (len(at) < 3 || at[1]-at[0] < 2) || !sc.Again && len(at) != want {
 			t.Errorf("%s has the places %v", sc.Name, at)
 		}
 	}
