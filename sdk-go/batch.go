@@ -299,6 +299,7 @@ func (s *session) send(b *batch) {
 	case s.ended != nil: // everything has failed already
 	case err == nil:
 		s.settleLocked(batch, answer, at)
+		s.followLocked()
 	case retryable(err):
 		s.againLocked(batch, err)
 	case len(batch) > 1:

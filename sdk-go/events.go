@@ -151,6 +151,14 @@ func (s *session) askAnew() {
 	s.pumpLocked()
 }
 
+// followLocked is called after an answer, and takes the events there if something waits. Thousands of sessions that
+// have no need of it would only add their connections to the work of a new leader.
+func (s *session) followLocked() {
+	if len(s.waits) > 0 {
+		s.t.drawEvents()
+	}
+}
+
 // willTellLocked says whether an event is sure to tell the outcome of a request, should the service forget it.
 func (s *session) willTellLocked(o *op) bool {
 	return o.waiting && s.cursor != "" && o.queuedAt > s.from
@@ -242,7 +250,7 @@ func (s *session) readLock(name string) (*v1.Lock, error) {
 	return answer.GetLock(), err
 }
 
-// streaming reads one stream from one node until it breaks, goes silent, or each returns false.
+// streaming reads one stream from one node until it breaks, goes silent, is drawn to another, or each returns false.
 func streaming[T any](ctx context.Context, t *transport, k callKind, silence time.Duration,
 	open func(context.Context, *clients) (*connect.ServerStreamForClient[T], error),
 	each func(*T) bool) error {
@@ -252,6 +260,11 @@ func streaming[T any](ctx context.Context, t *transport, k callKind, silence tim
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	if k.control {
+		r := &reading{node: n, leave: func() { cancel(nil) }}
+		t.events.Store(r)
+		defer t.events.CompareAndSwap(r, nil) // the next session may have begun
+	}
 	patience := callKind{timeout: streamFirst}.attempt(t.slow.level.Load())
 	quiet := time.AfterFunc(min(silence, patience), func() {
 		cancel(errSilence)

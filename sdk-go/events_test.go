@@ -2,6 +2,7 @@ package holdfast
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -82,6 +83,76 @@ func TestSilentStreamIsReplaced(t *testing.T) {
 		}
 		if took := time.Since(start); took > 2*streamSilenceMax {
 			t.Fatalf("took %v", took)
+		}
+	})
+}
+
+// hostsOfEvents notes where streams of events are asked for from now on, and has the script say what goes wrong.
+func hostsOfEvents(f *fake, script func(call) fault) func() []string {
+	var hosts []string
+	synctest.Wait()
+	f.on(func(k call) fault {
+		if k.method == "Events" {
+			hosts = append(hosts, k.host)
+		}
+		return script(k)
+	})
+	return func() []string {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		return slices.Clone(hosts)
+	}
+}
+
+// HF-11.7: while something waits the events go to a leader that has answered, but not again and again.
+func TestEventsFollowTheLeader(t *testing.T) {
+	for name, c := range map[string]struct {
+		leaders []string // each for a second
+		noWait  bool
+		want    []string
+	}{
+		"that answers":           {leaders: []string{"n2", "n2"}, want: []string{"n2"}},
+		"unless nothing waits":   {leaders: []string{"n2", "n2"}, noWait: true},
+		"that cannot be reached": {leaders: slices.Repeat([]string{"unreachable"}, 12)},
+		"not back at once":       {leaders: []string{"n2", "n1", "n2", "n2"}, want: []string{"n2", "n1"}},
+		"but later":              {leaders: append([]string{"n2", "n1"}, slices.Repeat([]string{"n2"}, 10)...), want: []string{"n2", "n1", "n2"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, f *fake, client *Client) {
+				f.serve("n2")
+				_ = must[*Handle](t)(client.Lock("held").Acquire(t.Context()))
+				if !c.noWait {
+					acquireLater(client, "held")
+				}
+				hosts := hostsOfEvents(f, func(call) fault { return fault{} })
+				for _, leader := range c.leaders {
+					f.mu.Lock()
+					f.leader = "http://" + leader
+					f.mu.Unlock()
+					_ = must[*Handle](t)(client.Lock("a").Acquire(t.Context())).Release(t.Context())
+					time.Sleep(time.Second)
+				}
+				if got := hosts(); !slices.Equal(got, c.want) {
+					t.Errorf("events were asked of %v, want %v", got, c.want)
+				}
+			})
+		})
+	}
+}
+
+// HF-11.7: the events leave a node that has failed a call for one that answers, whoever leads.
+func TestEventsLeaveASilentNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake(t)
+		c := f.client([]string{"n2", "n1"}) // n1 is asked first
+		defer f.stop(c)
+		_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
+		hosts := hostsOfEvents(f, func(k call) fault { return fault{hang: k.host == "n1"} })
+		acquireLater(c, "a")
+		time.Sleep(attemptTimeout + 2*backoffFirst) // one pause before the batch, one before the stream
+		synctest.Wait()
+		if got := hosts(); !slices.Equal(got, []string{"n2"}) {
+			t.Errorf("events were asked of %v", got)
 		}
 	})
 }

@@ -171,6 +171,7 @@ func (s *session) keepAlive() {
 		failures = 0
 		s.lock()
 		s.anchorLocked(at, answer.GetStamp(), answer.GetDeadlines())
+		s.followLocked()
 		s.unlock()
 		s.sameHistory(answer.GetCluster())
 	}

@@ -23,6 +23,7 @@ const (
 	readLongest    = 5 * time.Second // half of the call timeout: the other half is for another node
 	leaderHops     = 3               // how often in a row NOT_LEADER is followed at once
 	leaderDistrust = 10 * time.Second
+	drawEvery      = 10 * time.Second // at most, since a node that answers calls may refuse streams
 	responseBytes  = 64 << 20
 	redialFirst    = time.Second      // until an endpoint's connections may be given up again,
 	redialMost     = 30 * time.Second // doubling to this while the endpoint answers nothing
@@ -57,6 +58,8 @@ type transport struct {
 	dialBatches dialer // where there is no TLS; nil: they have no connections of their own
 	hangUp      func() // closes the connections of defaultHTTP, also those that are in use
 	slow        slowness
+	answering   atomic.Pointer[node]    // who has answered last
+	events      atomic.Pointer[reading] // nil between two streams
 
 	mu        sync.Mutex
 	nodes     []*node // the endpoints given
@@ -69,11 +72,18 @@ type transport struct {
 	lastFrom  *node // whose it is
 }
 
+// reading is a stream of the events of a session.
+type reading struct {
+	node  *node
+	leave context.CancelFunc
+}
+
 // node is one endpoint: its breaker and its connections.
 type node struct {
 	url     string
 	breaker *breaker
-	silent  atomic.Bool // nothing was answered since connections were given up
+	silent  atomic.Bool   // nothing was answered since connections were given up
+	drawsAt time.Duration // when it may draw the events again; guarded by the transport
 
 	mu         sync.Mutex
 	control    *way
@@ -372,6 +382,21 @@ func (t *transport) heard(leader string, from *node) bool {
 	return n != from
 }
 
+// drawEvents ends their stream if another node has answered last, and that leads or the stream's has failed.
+// A follower tells of grants later than the leader, and a node that stands still tells of none (HF-11.7).
+func (t *transport) drawEvents() {
+	n, stream := t.answering.Load(), t.events.Load()
+	if n == nil || stream == nil || stream.node == n {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if now := t.clock.Now(); now >= n.drawsAt && (t.leader == n || !stream.node.trusted(now)) {
+		n.drawsAt = now + drawEvery
+		stream.leave()
+	}
+}
+
 // accept refuses an answer of another cluster or of an older epoch (HF-11.7).
 func (t *transport) accept(ref *v1.ClusterRef) error {
 	if ref.GetClusterId() == "" {
@@ -461,6 +486,7 @@ func attempt[T any](ctx context.Context, t *transport, n *node, k callKind,
 				return answer, at, err
 			}
 			t.heard(answered.GetCluster().GetLeader(), n)
+			t.answering.Store(n)
 		}
 		return answer, at, nil
 	}

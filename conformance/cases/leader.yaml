@@ -9,6 +9,25 @@ cases:
       - A: read lock orders/42 -> lock
       - wire A read node=n2 -> calls least=1
 
+  - name: the events move with the leader once something waits
+    clauses: [HF-11.7, HF-11.6]
+    nodes: 3
+    story:
+      - A: acquire orders/42 -> granted $a
+      - B: acquire orders/42 -> queued $w
+      - A: release $a -> ok
+      - await $w -> granted $b # so its stream has begun
+      - clock
+      - transfer leadership
+      - B: acquire orders/43 -> granted # it hears who leads
+      - B: acquire orders/44 -> granted # and is answered there
+      - wait 200ms
+      - wire B events since=clock -> calls n=0
+      - B: acquire orders/42 -> queued $again
+      - wire B events since=clock within=2s -> calls least=1
+      - B: release $b -> ok
+      - await $again -> granted
+
   - name: a client that shall not follow stays with its endpoints
     clauses: [HF-11.7]
     nodes: 3

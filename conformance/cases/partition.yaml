@@ -72,3 +72,31 @@ cases:
       - freeze A nodes=n1
       - A: acquire orders/43 -> granted within=20s
       - A: check $a -> held
+
+  - name: a client that has left a silent leader hears of its grant elsewhere
+    clauses: [HF-11.7, HF-11.6]
+    nodes: 3
+    story:
+      - A: open ttl=2m
+      - B: open ttl=2m
+      - A: acquire orders/42 -> granted $a
+      - B: acquire orders/42 -> queued $w
+      - pause leader
+      - B: acquire orders/43 -> pending $other
+      - A: release $a deadline=40s -> ok within=40s
+      - await $other -> granted within=40s
+      - await $w -> granted within=3s
+      - resume nodes
+
+  - name: a client that only waits leaves a silent leader at its next renewal
+    clauses: [HF-11.7, HF-11.1]
+    nodes: 3
+    story:
+      - A: open ttl=2m
+      - B: open ttl=12s # a renewal is due after 4 s, and may take 2
+      - A: acquire orders/42 -> granted $a
+      - B: acquire orders/42 -> queued $w
+      - pause leader
+      - A: release $a deadline=40s -> ok within=40s
+      - await $w -> granted within=5s
+      - resume nodes

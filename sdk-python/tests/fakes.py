@@ -63,6 +63,9 @@ class Script:
 
     retrying = once
 
+    def draw_events(self) -> None:
+        pass
+
     async def stream(self, begin: Any) -> AsyncIterator[Any]:
         await asyncio.Event().wait()
         yield

@@ -112,6 +112,59 @@ async def test_streams_have_time_to_begin_while_the_service_is_slow(
     assert loop.time() - started >= 0.2
 
 
+async def events_at(world: World, node: int) -> asyncio.Task[None]:
+    """Read a stream of events that is silent after its first message, until it ends."""
+    begun = asyncio.Event()
+
+    async def events(n: _transport.Clients) -> AsyncIterator[lock_pb.GetLockResponse]:
+        yield lock_pb.GetLockResponse()
+        await asyncio.sleep(60)
+
+    async def read() -> None:
+        async for _ in world.t.stream(events, events=True):
+            begun.set()
+
+    world.t._leader = world.t.node(world.urls[node])
+    reading = asyncio.create_task(read())
+    await begun.wait()
+    return reading
+
+
+async def answered_by(world: World, node: int, *, leader: int) -> bool:
+    """Have a node answer a call, and tell whether that has ended the stream of events."""
+    world.nodes[node].answer = ok(leader=world.urls[leader])
+    reading, request = world.t._events, lock_pb.GetLockRequest(name="a")
+    assert reading is not None
+    await world.t.attempt(world.t.node(world.urls[node]), READ, lambda n: n.lock.get_lock(request))
+    world.t.draw_events()
+    return reading.left.done()
+
+
+async def test_events_follow_a_leader_that_answers(world: World) -> None:
+    """HF-11.7: but not again and again, since it may refuse them."""
+    reading = await events_at(world, 0)
+    assert not await answered_by(world, 0, leader=1)  # it may not be reached from here
+    assert not await answered_by(world, 1, leader=0)
+    assert await answered_by(world, 1, leader=1)
+    await reading
+    assert world.t.node(world.urls[0]).trusted(world.now)
+
+    reading = await events_at(world, 0)
+    assert not await answered_by(world, 1, leader=1)
+    world.now += _transport.DRAW_EVERY
+    assert await answered_by(world, 1, leader=1)
+    await reading
+
+
+async def test_events_leave_a_node_that_has_failed(world: World) -> None:
+    reading = await events_at(world, 0)
+    world.nodes[0].answer = drop
+    with pytest.raises(holdfast.UnavailableError):
+        await world.get()
+    assert await answered_by(world, 1, leader=0)
+    await reading
+
+
 def test_a_read_has_time_to_ask_another_node() -> None:
     """Else it would ask the same one again and again, if that stands still after a slow time."""
     assert 2 * _transport.READ.most <= CALL_TIMEOUT

@@ -195,6 +195,7 @@ export class Batcher {
     if (session.ended !== undefined) return; // everything has failed already
     if (failure === undefined && answer !== undefined) this.#settle(ops, answer, at);
     else this.#failed(ops, failure);
+    if (failure === undefined) session.listener.follow();
     if (this.inFlight === 0) session.early.clear();
     this.pump();
   }

@@ -123,6 +123,13 @@ export class Listener {
     }
   }
 
+  /** After an answer, take the events there if something waits. Thousands of sessions that have no need
+   * of it would only add their connections to the work of a new leader. */
+  follow(): void {
+    const { batcher, context } = this.session;
+    if ([...batcher.unfinished.values()].some((op) => op.waiting)) context.transport.drawEvents();
+  }
+
   /** Whether an event is sure to tell the outcome of a request, should the service forget it. */
   willTell(op: Op): boolean {
     return op.waiting && this.#cursor !== "" && op.queuedAt > this.beganAt;

@@ -31,7 +31,7 @@ const TELL_TIMEOUT = 5000;
 
 export interface SessionContext {
   readonly platform: Platform;
-  readonly transport: Pick<Transport, "once" | "retrying" | "stream" | "last">;
+  readonly transport: Pick<Transport, "once" | "retrying" | "stream" | "drawEvents" | "last">;
   readonly log: Logger;
   readonly namespace: string;
   readonly ttlMs: number;
@@ -208,6 +208,7 @@ export class Session {
         failures = 0;
         this.anchor(at, answer.stamp, answer.deadlines);
         this.sameHistory(answer.cluster);
+        this.listener.follow();
       } catch (e) {
         failures++;
         this.refused(e);

@@ -18,6 +18,7 @@ const ATTEMPT_TIMEOUT = 3000; // a node without a quorum says so within 2 s
 export const ADMIN_TIMEOUT = 30_000;
 const LEADER_HOPS = 3; // how often in a row NOT_LEADER is followed at once
 const DISTRUST = 10_000; // how long the address of a leader that failed is not followed
+const DRAW_EVERY = 10_000; // at most, since a node that answers calls may refuse streams
 const REDIAL_FIRST = 1000; // how often an endpoint's connections are given up, while it answers nothing
 const REDIAL_MOST = 30_000; // doubling up to this
 const STREAM_SILENCE = 45_000; // the server is never silent for longer than 10 s
@@ -68,6 +69,8 @@ function clusterOf(answer: object): ClusterRef | undefined {
 
 /** One endpoint: its breaker and its connections. */
 export class Node {
+  /** When it may draw the events again. */
+  drawsAt = Number.NEGATIVE_INFINITY;
   readonly #wire: Wire;
   readonly #services = new Map<Via, Services>();
   readonly #redialled = new Map<Via, number>();
@@ -153,6 +156,9 @@ export class Transport {
   readonly #known = new Map<string, Node>();
   readonly #nodes: readonly Node[];
   #leader: Node | undefined;
+  /** Who has answered last. */
+  #answering: Node | undefined;
+  #events: { node: Node; cut: AbortController } | undefined;
   #next = 0;
   #clusterId = "";
   #epoch = 0;
@@ -225,6 +231,17 @@ export class Transport {
     if (!node.trusted(this.platform.clock())) return false;
     this.#leader = node;
     return node !== source;
+  }
+
+  /** End their stream if another node has answered last, and that leads or the stream's has failed. A
+   * follower tells of grants later than the leader, and a node that stands still tells of none (HF-11.7). */
+  drawEvents(): void {
+    const node = this.#answering;
+    if (node === undefined || this.#events === undefined || this.#events.node === node) return;
+    const now = this.platform.clock();
+    if (now < node.drawsAt || (this.#leader !== node && this.#events.node.trusted(now))) return;
+    node.drawsAt = now + DRAW_EVERY;
+    this.#events.cut.abort();
   }
 
   /** Refuse an answer of another cluster or of an older epoch (HF-11.7); note the leader it tells. */
@@ -306,6 +323,7 @@ export class Transport {
     node.answered();
     if (kind !== WAIT) this.#slowness.answered(kind, timing.took); // locks may be held for long
     this.#take(answer, node);
+    this.#answering = node;
     return [answer, timing];
   }
 
@@ -325,7 +343,8 @@ export class Transport {
     }
   }
 
-  /** Read one stream from one node until it breaks, goes silent, or is not read any more. */
+  /** Read one stream from one node until it breaks, goes silent, or is not read any more. That of
+   * the events, which goes by "control", ends too when another node draws it. */
   async *stream<T extends object>(
     via: Via,
     begin: (services: Services, signal: AbortSignal) => AsyncIterable<T>,
@@ -336,6 +355,7 @@ export class Transport {
     let { attempt } = picked;
     const cut = new AbortController();
     const unfollow = follow(signal, cut);
+    if (via === "control") this.#events = { node, cut };
     let late = false;
     const expire = (): void => {
       late = true;
@@ -355,6 +375,7 @@ export class Transport {
       failure = undefined;
     } catch (e) {
       if (signal.aborted) throw gone(signal);
+      if (cut.signal.aborted && !late) return;
       failure = late
         ? onTheWay(`${node.base}: the stream is silent`, undefined)
         : callError(e, node.base, true);
@@ -364,6 +385,7 @@ export class Transport {
       clearTimeout(timer);
       unfollow();
       cut.abort();
+      if (this.#events?.cut === cut) this.#events = undefined;
       if (attempt !== undefined) node.breaker.report(attempt, judge(failure));
     }
   }

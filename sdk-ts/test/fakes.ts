@@ -120,7 +120,7 @@ export class World {
       const answer = await call({ lock: this.script, session: this.script });
       return [answer, { sent, took } satisfies Timing];
     };
-    const transport = { once, retrying: once, stream: () => undefined, last: undefined };
+    const transport = { once, retrying: once, stream: () => undefined, drawEvents: () => undefined, last: undefined };
     this.session = new Session(
       create(OpenSessionResponseSchema, {
         sessionId: 7n,

@@ -288,6 +288,57 @@ describe("which node", () => {
   });
 });
 
+describe("HF-11.7: the stream of events", () => {
+  /** Read one that tells nothing at the first node. */
+  function listen(): { over: Promise<unknown>; left: () => boolean } {
+    let cut: AbortSignal | undefined;
+    const silent = (_: unknown, signal: AbortSignal): AsyncIterable<object> => {
+      cut = signal;
+      const next = (): Promise<never> =>
+        new Promise((_, reject) => signal.addEventListener("abort", () => reject(new Error("aborted"))));
+      return { [Symbol.asyncIterator]: () => ({ next }) };
+    };
+    const over = w.t.stream("control", silent, new AbortController().signal).next();
+    return { over, left: () => cut!.aborted };
+  }
+
+  async function answer(by: 0 | 1, leader: 0 | 1): Promise<void> {
+    w.answers.set(w.urls[by], ok({ leader: w.urls[leader] }));
+    await w.t.attempt(w.t.node(w.urls[by]), READ, (s) => s.lock.getLock({ name: "a" }));
+    w.t.drawEvents();
+  }
+
+  test("follows a leader that answers, but not again and again: it may refuse it", async () => {
+    let stream = listen();
+    await answer(0, 1); // it may not be reached from here
+    await answer(1, 0);
+    assert.equal(stream.left(), false);
+    await answer(1, 1);
+    assert.equal(stream.left(), true);
+    await stream.over;
+    assert.ok(w.t.node(w.urls[0]).trusted(w.now));
+
+    await answer(0, 0);
+    stream = listen();
+    await answer(1, 1);
+    assert.equal(stream.left(), false);
+    w.now += 10_000;
+    await answer(1, 1);
+    assert.equal(stream.left(), true);
+    await stream.over;
+  });
+
+  test("leaves a node that has failed for one that answers", async () => {
+    const stream = listen();
+    w.answers.set(w.urls[0], drop);
+    await assert.rejects(w.get(), reason("UNAVAILABLE"));
+    assert.equal(stream.left(), false);
+    await answer(1, 0);
+    assert.equal(stream.left(), true);
+    await stream.over;
+  });
+});
+
 describe("breakers", () => {
   test("HF-11.8: all open; renewals and releases go past them, and are not counted", async () => {
     for (const url of w.urls) w.answers.set(url, drop);

@@ -242,6 +242,7 @@ class Batcher:
                 return  # everything has failed already
             if failure is None and answer is not None:
                 self._settle(ops, answer, at)
+                self._s.listener.follow()
             elif retryable(failure):
                 self._try_again(ops, failure)
             elif len(ops) > 1:

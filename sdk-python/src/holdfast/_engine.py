@@ -182,22 +182,24 @@ def drive(coroutine: Coroutine[Any, Any, T]) -> T:
     raise RuntimeError("holdfast: a blocking call tried to suspend")
 
 
-async def within(coroutine: Coroutine[Any, Any, T], timeout: float | None) -> T:
+async def within(
+    coroutine: Coroutine[Any, Any, T], timeout: float | None, *ends: asyncio.Future[Any]
+) -> T:
     """Await something for so long; raises `asyncio.TimeoutError` when the time is over.
 
     As `asyncio.wait_for`, which before Python 3.12 swallows a cancellation that comes together with
-    the result.
+    the result. The time is over too when one of `ends` is done.
     """
     task = asyncio.ensure_future(coroutine)
     try:
-        done, _ = await asyncio.wait({task}, timeout=timeout)
+        await asyncio.wait({task, *ends}, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
     except asyncio.CancelledError:
         task.cancel()
         await asyncio.wait({task})
         if not task.cancelled():
             task.exception()  # it is nobody's business any more
         raise
-    if not done:
+    if not task.done():
         task.cancel()
         await asyncio.wait({task})
         if task.cancelled():

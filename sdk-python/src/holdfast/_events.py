@@ -49,7 +49,8 @@ class Listener:
 
             failure: HoldfastError | None = None
             try:
-                async with contextlib.aclosing(self._s.transport.stream(begin)) as stream:
+                stream = self._s.transport.stream(begin, events=True)
+                async with contextlib.aclosing(stream):
                     async for event in stream:
                         heard = True
                         self._s.same_history(event.cluster)
@@ -72,6 +73,13 @@ class Listener:
                 if op.waiting and op.queued_at <= until:
                     self._s.batcher.enqueue(op)
             self._s.batcher.pump()
+
+    def follow(self) -> None:
+        """After an answer, take the events there if something waits. Thousands of sessions that have
+        no need of it would only add their connections to the work of a new leader."""
+        with self._s.lock:
+            if any(op.waiting for op in self._s.batcher.unfinished.values()):
+                self._s.transport.draw_events()
 
     def will_tell(self, op: Op) -> bool:
         """Whether an event is sure to tell the outcome of a request, should the service forget it."""

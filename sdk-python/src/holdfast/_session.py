@@ -233,6 +233,7 @@ class Session:
             failures = 0
             self.anchor(at, answer.stamp, answer.deadlines)
             self.same_history(answer.cluster)
+            self.listener.follow()
 
     async def _until_due(self) -> None:
         """Wait for the time of the next renewal, which another command that renews moves on. It looks

@@ -49,6 +49,7 @@ READ_MOST = 5.0  # half of the call timeout: the other half is for another node
 ADMIN_TIMEOUT = 30.0
 LEADER_HOPS = 3  # how often in a row NOT_LEADER is followed at once
 DISTRUST = 10 * 10**9  # how long the address of a leader that failed is not followed, ns
+DRAW_EVERY = 10 * 10**9  # at most, since a node that answers calls may refuse streams, ns
 REDIAL_FIRST, REDIAL_MOST = (
     10**9,
     30 * 10**9,
@@ -114,6 +115,7 @@ class Node:
     def __init__(self, base: str, breaker: Breaker, tls: ssl.SSLContext | None) -> None:
         self.base, self.breaker = base, breaker
         self.control, self.data = Clients(base, tls), Clients(base, tls)
+        self.draws_at = 0  # when it may draw the events again
         self._redial_after = REDIAL_FIRST
         self._in_vain = False  # it has answered nothing since
         self._distrusted = 0
@@ -143,6 +145,14 @@ class Node:
     def close(self) -> None:
         self.control.http.close()
         self.data.http.close()
+
+
+@dataclass(frozen=True)
+class Reading:
+    """A stream: where it is read, and what ends it."""
+
+    node: Node
+    left: asyncio.Future[None]
 
 
 def parse_endpoint(text: str) -> str:
@@ -189,6 +199,8 @@ class Transport:
         self._known: dict[str, Node] = {}
         self._nodes = list(dict.fromkeys(self.node(base) for base in endpoints))
         self._leader: Node | None = None
+        self._answering: Node | None = None  # who has answered last
+        self._events: Reading | None = None
         self._next = 0
         self._cluster_id, self._epoch = "", 0
         self._slack = 1.0  # by which attempts last longer, since others ran out of time
@@ -245,6 +257,20 @@ class Transport:
             return False
         self._leader = node
         return node is not source
+
+    def draw_events(self) -> None:
+        """End their stream if another node has answered last, and that leads or the stream's has failed.
+
+        A follower tells of grants later than the leader, and a node that stands still tells of none
+        (HF-11.7).
+        """
+        node = self._answering
+        if node is None or self._events is None or self._events.node is node:
+            return
+        now = self._clock()
+        if now >= node.draws_at and (self._leader is node or not self._events.node.trusted(now)):
+            node.draws_at = now + DRAW_EVERY
+            self._events.left.cancel()
 
     def _accept(self, ref: ClusterRef | None) -> None:
         """Refuse an answer of another cluster or of an older epoch (HF-11.7)."""
@@ -317,6 +343,7 @@ class Transport:
         self._accept(ref)
         if ref is not None:
             self._heard(ref.leader, node)
+            self._answering = node
         return answer, at
 
     def _slow(self) -> None:
@@ -336,9 +363,17 @@ class Transport:
                 wait = pause(failures, e)
             await asyncio.sleep(wait)
 
-    async def stream(self, begin: Callable[[Clients], AsyncIterator[T]]) -> AsyncGenerator[T, None]:
-        """Read one stream from one node until it breaks, goes silent, or is not read any more."""
+    async def stream(
+        self, begin: Callable[[Clients], AsyncIterator[T]], *, events: bool = False
+    ) -> AsyncGenerator[T, None]:
+        """Read one stream from one node until it breaks, goes silent, or is not read any more.
+
+        That of the `events` of a session ends too when another node draws it.
+        """
         node, attempt = self._pick(False)
+        reading = Reading(node, asyncio.get_running_loop().create_future())
+        if events:
+            self._events = reading
         messages: AsyncIterator[T] | None = None
         failure: BaseException | None = None
         patience = min(self._silence, STREAM_FIRST * self._slack)
@@ -346,7 +381,7 @@ class Transport:
             messages = begin(node.data)
             while True:
                 try:
-                    message = await within(_unmasked(messages.__anext__()), patience)
+                    message = await within(_unmasked(messages.__anext__()), patience, reading.left)
                 except StopAsyncIteration:
                     return
                 patience = self._silence
@@ -358,6 +393,9 @@ class Transport:
                     self._heard(message.cluster.leader, node)
                 yield message
         except Exception as e:
+            if reading.left.done():
+                failure = asyncio.CancelledError()  # which says nothing about the node
+                return
             failure = call_error(e)
             self._broken(node, failure)
             raise failure from failure.__cause__
@@ -365,6 +403,8 @@ class Transport:
             failure = e
             raise
         finally:
+            if self._events is reading:
+                self._events = None
             if attempt is not None:
                 node.breaker.report(attempt, judge(failure))
             close = getattr(messages, "aclose", None)

@@ -186,6 +186,7 @@ final class Attempt<Q, A> implements Cancellable {
       Failure refused = transport.accept(method.cluster().apply(message));
       if (refused == null) {
         transport.heard(method.cluster().apply(message).getLeader(), node);
+        transport.answering = node;
       }
       return refused;
     }

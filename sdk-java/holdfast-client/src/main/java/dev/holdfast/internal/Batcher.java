@@ -229,6 +229,7 @@ final class Batcher {
       }
       if (why == null) {
         settle(ops, answer);
+        s.events.followAnswer();
       } else if (why.retryable()) {
         tryAgain(ops, why);
       } else if (ops.size() > 1) {

@@ -76,6 +76,12 @@ public interface Calls {
   <Q, A> Cancellable stream(Method<Q, A> method, Q request, Reader<A> reader);
 
   /**
+   * Ends the stream of events if another node has answered last, and that leads or the stream's has failed. A follower
+   * tells of grants later than the leader, and a node that stands still tells of none (HF-11.7).
+   */
+  void drawEvents();
+
+  /**
    * The failure of the last attempt.
    *
    * @return null if it was answered

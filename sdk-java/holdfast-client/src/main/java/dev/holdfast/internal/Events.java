@@ -41,6 +41,16 @@ final class Events {
     return op.waiting && !cursor.isEmpty() && op.queuedAt > from;
   }
 
+  /**
+   * After an answer, takes the events there if something waits. Thousands of sessions that have no need of it would
+   * only add their connections to the work of a new leader.
+   */
+  void followAnswer() {
+    if (s.batcher.unfinished.values().stream().anyMatch(op -> op.waiting)) {
+      s.afterwards(s.calls::drawEvents);
+    }
+  }
+
   private void listen(int failures) {
     EventsRequest request;
     s.lock();

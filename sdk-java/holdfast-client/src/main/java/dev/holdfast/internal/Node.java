@@ -27,6 +27,7 @@ final class Node {
 
   final Endpoint endpoint;
   final Breaker breaker;
+  long drawsAt = Long.MIN_VALUE; // when it may draw the events again; guarded by the transport
   private final Config config;
   private final ReentrantLock lock = new ReentrantLock();
   private final List<ManagedChannel> old = new ArrayList<>();

@@ -284,6 +284,7 @@ final class Session {
       try {
         anchor(answer.sent(), answer.took(), answer.message().getStamp(),
             answer.message().getDeadlines());
+        events.followAnswer();
       } finally {
         unlock();
       }

@@ -55,7 +55,14 @@ final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellabl
     call.request(1);
     call.sendMessage(request);
     call.halfClose();
+    if (method.equals(Method.EVENTS)) {
+      transport.events.set(this); // not before: from now on it may be cancelled
+    }
     listenFor(patience);
+  }
+
+  Node node() {
+    return picked.node();
   }
 
   /** Looks later whether anything was heard by then. */
@@ -103,6 +110,7 @@ final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellabl
   @Override
   public void onClose(Status status, Metadata trailers) {
     over = true;
+    transport.events.compareAndSet(this, null);
     Failure failure = why(status, trailers);
     if (failure != null && failure.unreached() && !gone) {
       picked.node().failed(false, transport.clock.now());

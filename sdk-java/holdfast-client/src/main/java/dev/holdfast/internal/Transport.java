@@ -10,6 +10,7 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.ReentrantLock;
 
 /**
@@ -18,11 +19,14 @@ import java.util.concurrent.locks.ReentrantLock;
  */
 final class Transport implements Calls {
   private static final System.Logger LOG = System.getLogger("dev.holdfast");
+  private static final long DRAW_EVERY = 10_000_000_000L; // at most, since a node that answers calls may refuse streams
 
   final Clock clock;
   final Timers timers;
   final long streamSilence;
   final Slowness slowness = new Slowness();
+  final AtomicReference<Streaming<?, ?>> events = new AtomicReference<>(); // of the session, while they are read
+  volatile Node answering; // who has answered last
   private final Config config;
   private final ReentrantLock lock = new ReentrantLock();
   private final Map<Endpoint, Node> known = new LinkedHashMap<>();
@@ -143,6 +147,26 @@ final class Transport implements Calls {
       lock.unlock();
     }
     return n != from;
+  }
+
+  @Override
+  public void drawEvents() {
+    Node n = answering;
+    Streaming<?, ?> stream = events.get();
+    if (n == null || stream == null || stream.node() == n) {
+      return;
+    }
+    long now = clock.now();
+    lock.lock();
+    try {
+      if (now < n.drawsAt || leader != n && stream.node().trusted(now)) {
+        return;
+      }
+      n.drawsAt = now + DRAW_EVERY;
+    } finally {
+      lock.unlock();
+    }
+    stream.cancel();
   }
 
   /** Refuses an answer of another cluster or of an older epoch (HF-11.7); null if it is accepted. */

@@ -134,6 +134,9 @@ final class Fakes {
     }
 
     @Override
+    public void drawEvents() {}
+
+    @Override
     public Throwable lastError() {
       return null;
     }

@@ -20,6 +20,8 @@ import dev.holdfast.internal.gen.LockProto.Lock;
 import dev.holdfast.internal.gen.LockProto.LockEventKind;
 import dev.holdfast.internal.gen.LockProto.WatchLocksRequest;
 import dev.holdfast.internal.gen.LockProto.WatchLocksResponse;
+import dev.holdfast.internal.gen.SessionProto.EventsRequest;
+import dev.holdfast.internal.gen.SessionProto.EventsResponse;
 import dev.holdfast.internal.gen.TypesProto.ClusterRef;
 import io.grpc.Status;
 import java.io.IOException;
@@ -35,6 +37,7 @@ import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -315,6 +318,67 @@ class TransportTest {
     one.on(Method.GET_LOCK, r -> Status.UNAUTHENTICATED.asRuntimeException());
     assertThrows(dev.holdfast.errors.UnauthenticatedException.class,
         () -> client(one).getLock("x"));
+  }
+
+  /** Reads a stream of events that stays open; the result is done when it has ended. */
+  private CompletableFuture<Failure> listen(Transport transport) throws Exception {
+    one.on(Method.EVENTS, r -> List.of(EventsResponse.getDefaultInstance()));
+    CompletableFuture<EventsResponse> begun = new CompletableFuture<>();
+    CompletableFuture<Failure> ended = new CompletableFuture<>();
+    transport.stream(Method.EVENTS, EventsRequest.getDefaultInstance(), new Calls.Reader<>() {
+      @Override
+      public void message(EventsResponse e, Runnable more) {
+        begun.complete(e);
+        more.run();
+      }
+
+      @Override
+      public void end(Failure failure) {
+        ended.complete(failure);
+      }
+    });
+    begun.get(20, TimeUnit.SECONDS);
+    return ended;
+  }
+
+  /** Has a node answer a call, and tells whether it has drawn the events by that. */
+  private static boolean draws(Transport transport, FakeNode node, FakeNode leader) throws InterruptedException {
+    Node known = transport.node(Endpoint.parse(node.url()));
+    long before = known.drawsAt;
+    node.on(Method.GET_LOCK, r -> lock("a", cluster(1, leader.url())));
+    assertNull(onceAt(transport, node));
+    transport.drawEvents();
+    return known.drawsAt != before;
+  }
+
+  /** HF-11.7: but not again and again, since it may refuse them. */
+  @Test
+  void eventsFollowTheLeaderOnceItHasAnswered() throws Exception {
+    AtomicLong now = new AtomicLong();
+    Config config = config(one, two);
+    config.clock = now::get;
+    Transport transport = client(config).core().transport;
+    final CompletableFuture<Failure> ended = listen(transport);
+    assertFalse(draws(transport, one, two)); // it may not be reached from here
+    assertFalse(draws(transport, two, one));
+    assertTrue(draws(transport, two, two));
+    ended.get(5, TimeUnit.SECONDS);
+
+    assertFalse(draws(transport, one, one));
+    listen(transport);
+    assertFalse(draws(transport, two, two));
+    now.addAndGet(TimeUnit.SECONDS.toNanos(10));
+    assertTrue(draws(transport, two, two));
+  }
+
+  @Test
+  void eventsLeaveTheNodeThatHasFailed() throws Exception {
+    Transport transport = client(one, two).core().transport;
+    final CompletableFuture<Failure> ended = listen(transport);
+    one.on(Method.GET_LOCK, r -> Status.UNAVAILABLE.asRuntimeException());
+    assertEquals(Reason.UNAVAILABLE, onceAt(transport, one).reason());
+    assertTrue(draws(transport, two, one));
+    ended.get(5, TimeUnit.SECONDS);
   }
 
   private static WatchLocksResponse event(LockEventKind kind, String cursor) {
