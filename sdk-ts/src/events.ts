@@ -127,7 +127,11 @@ export class Listener {
    * of it would only add their connections to the work of a new leader. */
   follow(): void {
     const { batcher, context } = this.session;
-    if ([...batcher.unfinished.values()].some((op) => op.waiting)) context.transport.drawEvents();
+    for (const op of batcher.unfinished.values()) {
+      if (!op.waiting) continue;
+      context.transport.drawEvents();
+      return;
+    }
   }
 
   /** Whether an event is sure to tell the outcome of a request, should the service forget it. */
