@@ -66,7 +66,7 @@ class Script:
     def draw_events(self) -> None:
         pass
 
-    async def stream(self, begin: Any) -> AsyncIterator[Any]:
+    async def stream(self, begin: Any, *, events: bool = False) -> AsyncIterator[Any]:
         await asyncio.Event().wait()
         yield
 
