@@ -119,7 +119,16 @@ func (r *round) mustNotStart(i int) error {
 
 // diskStall has every fsync of a node take three seconds.
 func diskStall(r *round) (func() error, error) {
-	return trace(r.node(r.order()[0]).PID(), "inject=fdatasync:delay_enter=3000000")
+	i := r.order()[0]
+	undo, err := trace(r.node(i).PID(), "inject=fdatasync:delay_enter=3000000")
+	if err != nil {
+		return nil, err
+	}
+	return func() error {
+		err := undo()
+		_ = r.awaitReady(i) // or until it has ended: one that has given its disk up may still be on its way out
+		return err
+	}, nil
 }
 
 func powerLoss(r *round) (func() error, error) {
