@@ -45,7 +45,8 @@ type follower struct {
 	toldAt time.Time
 	before position // of the entry before the early ones
 	early  []*raft.Log
-	sender bool // a goroutine sends the early ones
+	urgent position // up to where it is to be told at once that the log is committed
+	sender bool     // a goroutine sends the early ones, and what is urgent
 }
 
 func newFollower(id raft.ServerID) *follower {
@@ -144,14 +145,28 @@ func (f *follower) add(address raft.ServerAddress, before position, logs []*raft
 		f.early = nil // it is behind, or does not answer: Raft sees to it
 		return false
 	}
-	f.address = address
+	return f.wakeLocked(address)
+}
+
+// urge has the follower told that the log is committed up to an entry of the leader's own term. It tells whether
+// somebody must begin to send.
+func (f *follower) urge(address raft.ServerAddress, committed position) (begin bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if committed.term > f.urgent.term || committed.term == f.urgent.term && committed.index > f.urgent.index {
+		f.urgent = committed
+	}
+	return f.wakeLocked(address)
+}
+
+func (f *follower) wakeLocked(address raft.ServerAddress) (begin bool) {
 	begin = !f.sender
-	f.sender = true
+	f.address, f.sender = address, true
 	return begin
 }
 
-// next waits for the turn of the early entries and makes a request of those that the follower has
-// not got yet. It is nil if there are none; then the sender ends.
+// next waits for the turn of the early entries and makes a request of those that the follower has not got yet, or
+// one without entries for what is urgent. It is nil if there is nothing to tell; then the sender ends.
 func (f *follower) next(
 	leads func(term uint64, id raft.ServerID, address raft.ServerAddress) bool,
 ) (*raft.AppendEntriesRequest, raft.ServerAddress) {
@@ -160,19 +175,38 @@ func (f *follower) next(
 	for f.busy {
 		f.turn.Wait()
 	}
-	logs, before := f.early, f.before
-	f.early = nil
-	for len(logs) > 0 && logs[0].Index <= f.has.index && f.has.term == logs[0].Term {
-		before, logs = position{logs[0].Index, logs[0].Term}, logs[1:]
+	args := f.earlyLocked()
+	if args == nil {
+		args = f.urgentLocked()
 	}
-	if len(logs) == 0 || f.has != (position{before.index, logs[0].Term}) || !leads(logs[0].Term, f.id, f.address) {
+	f.early, f.urgent = nil, position{} // either request says what is committed
+	if args == nil || !leads(args.Term, f.id, f.address) {
 		f.sender = false
 		return nil, ""
 	}
-	args := &raft.AppendEntriesRequest{
-		Term: logs[0].Term, PrevLogEntry: before.index, PrevLogTerm: before.term, Entries: logs}
 	f.busy, f.sent = true, position{lastOf(args), args.Term}
 	return args, f.address
+}
+
+func (f *follower) earlyLocked() *raft.AppendEntriesRequest {
+	logs, before := f.early, f.before
+	for len(logs) > 0 && logs[0].Index <= f.has.index && f.has.term == logs[0].Term {
+		before, logs = position{logs[0].Index, logs[0].Term}, logs[1:]
+	}
+	if len(logs) == 0 || f.has != (position{before.index, logs[0].Term}) {
+		return nil
+	}
+	return &raft.AppendEntriesRequest{
+		Term: logs[0].Term, PrevLogEntry: before.index, PrevLogTerm: before.term, Entries: logs}
+}
+
+// urgentLocked leaves a follower that lacks the entry to Raft.
+func (f *follower) urgentLocked() *raft.AppendEntriesRequest {
+	at := f.urgent
+	if f.has.term != at.term || f.has.index < at.index || f.told >= at.index {
+		return nil
+	}
+	return &raft.AppendEntriesRequest{Term: at.term, PrevLogEntry: at.index, PrevLogTerm: at.term}
 }
 
 // confirmed is the index up to which the follower has confirmed the log of the leader of a term.
@@ -229,12 +263,27 @@ func (n *Node) sendEarly(before position, logs []*raft.Log) {
 			return
 		}
 	}
+	n.tellFollowers(func(f *follower, address raft.ServerAddress) bool { return f.add(address, before, logs) })
+}
+
+// Announce tells the others now what is committed, if this node leads. They learn that by themselves with the next
+// entry, or after Timing.Commit; this is for when somebody waits at one of them. It does not block.
+func (n *Node) Announce() {
+	term := n.reign.Load() // first: from its beginning on, the last entry that is committed is of this term
+	committed := position{n.raft.CommitIndex(), term}
+	if n.raft.State() == raft.Leader && n.raft.CurrentTerm() == term {
+		n.tellFollowers(func(f *follower, address raft.ServerAddress) bool { return f.urge(address, committed) })
+	}
+}
+
+// tellFollowers gives each of them something to be sent, and begins to send where give says that nobody does.
+func (n *Node) tellFollowers(give func(*follower, raft.ServerAddress) (begin bool)) {
 	for _, s := range n.configuration().Servers {
 		if s.ID == n.members.self {
 			continue
 		}
-		if f := n.trans.follower(s.ID); f.add(s.Address, before, logs) {
-			n.trans.senders.Go(func() { n.trans.sendEarly(f, n.fillHeader) })
+		if f := n.trans.follower(s.ID); give(f, s.Address) {
+			n.trans.send(func() { n.trans.sendEarly(f, n.fillHeader) })
 		}
 	}
 }

@@ -326,9 +326,22 @@ func (t *transport) TimeoutNow(
 	return t.again(id, func() error { return t.NetworkTransport.TimeoutNow(id, at(id, target), args, resp) })
 }
 
+// send begins a goroutine that Close waits for, unless it is too late.
+func (t *transport) send(sender func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	select {
+	case <-t.closed:
+	default:
+		t.senders.Go(sender)
+	}
+}
+
 // Close implements raft.WithClose.
 func (t *transport) Close() error {
+	t.mu.Lock()
 	t.once.Do(func() { close(t.closed) })
+	t.mu.Unlock()
 	t.CloseStreams()
 	err := t.NetworkTransport.Close()
 	t.senders.Wait()

@@ -32,6 +32,7 @@ import (
 type unreachable struct{ Peers }
 
 func (unreachable) View(func(*locktable.Table))               { panic("the table was read") }
+func (unreachable) Announce()                                 { panic("the others were told") }
 func (unreachable) WaitApplied(context.Context, uint64) error { panic("an index was waited for") }
 func (unreachable) Leader() (id, addr string)                 { panic("the leader was looked for") }
 func (unreachable) Leaderless() time.Duration                 { panic("the leader was looked for") }

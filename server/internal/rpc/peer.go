@@ -89,6 +89,7 @@ func (s peerService) ReadIndex(ctx context.Context, _ *peerv1.ReadIndexRequest) 
 	if detail != nil {
 		return nil, connectError(detail)
 	}
+	s.Node.Announce() // who asks has the marker, and waits until it may apply it
 	return &peerv1.ReadIndexResponse{Index: index}, nil
 }
 

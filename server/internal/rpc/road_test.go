@@ -25,12 +25,13 @@ import (
 // follower is a node that does not lead, or does if it is told to, and the leader it knows.
 type follower struct {
 	peerv1connect.PeerServiceClient
-	leads   atomic.Bool
-	leader  atomic.Value // knownLeader
-	submit  func(context.Context, proposer.Batch) (proposer.Answer, error)
-	forward func(context.Context, *peerv1.ForwardRequest) (*peerv1.ForwardResponse, error)
-	await   func(context.Context, *peerv1.AwaitRequest) error // nil means that everything is granted at once
-	news    atomic.Pointer[chan struct{}]
+	leads     atomic.Bool
+	announced atomic.Int32
+	leader    atomic.Value // knownLeader
+	submit    func(context.Context, proposer.Batch) (proposer.Answer, error)
+	forward   func(context.Context, *peerv1.ForwardRequest) (*peerv1.ForwardResponse, error)
+	await     func(context.Context, *peerv1.AwaitRequest) error // nil means that everything is granted at once
+	news      atomic.Pointer[chan struct{}]
 }
 
 // knownLeader is what a node knows of the leader, and since when.
@@ -74,6 +75,7 @@ func (f *follower) Leaderless() time.Duration {
 	return time.Since(known.since)
 }
 func (f *follower) View(func(*locktable.Table))                   {}
+func (f *follower) Announce()                                     { f.announced.Add(1) }
 func (f *follower) WaitApplied(context.Context, uint64) error     { return nil }
 func (f *follower) Client(string) peerv1connect.PeerServiceClient { return f }
 func (f *follower) ClientURL(id string) string                    { return "http://" + id }

@@ -18,6 +18,8 @@ import (
 type Node interface {
 	View(f func(*locktable.Table))
 	WaitApplied(ctx context.Context, index uint64) error
+	// Announce has the other nodes told at once what is committed.
+	Announce()
 	Leader() (id, addr string)
 	// Leaderless is for how long no leader has been known; zero if one is.
 	Leaderless() time.Duration

@@ -22,6 +22,7 @@ type observers struct {
 	metrics  *metrics.Metrics
 	epoch    atomic.Uint32
 	leading  func(leads bool)
+	announce func() // set before this node proposes anything
 }
 
 func (o *observers) Applied(a raftnode.Applied) {
@@ -40,6 +41,9 @@ func (o *observers) Applied(a raftnode.Applied) {
 	o.proposer.Applied(applied)
 	o.waiters.Applied(applied)
 	o.hub.Applied(applied)
+	if !a.Unheard && o.hub.Elsewhere(a.Effects.Events) {
+		o.announce() // the next entry may be the release that this grant leads to
+	}
 	o.metrics.Applied(len(a.Commands))
 }
 

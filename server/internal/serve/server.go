@@ -149,7 +149,7 @@ func (s *Server) openNode(dir *raftnode.Dir) error {
 	if err != nil {
 		return err // Open has closed the directory
 	}
-	s.node = node
+	s.node, s.observers.announce = node, node.Announce
 	s.port.SetClusterID(node.ClusterID())
 	s.proposer.Start(raftLog{node})
 	s.services = rpc.New(rpc.Config{

@@ -90,6 +90,18 @@ func (h *Hub) Applied(a proposer.Applied) {
 	h.head = place{index: a.Effects.Index, seq: wholeBatch}
 }
 
+// Elsewhere tells whether a wait has ended of a session that nobody listens to at this node.
+func (h *Hub) Elsewhere(events []locktable.Event) bool {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	for i := range events {
+		if e := &events[i]; e.Kind == locktable.EventOutcome && h.sessions[e.Session] == nil {
+			return true
+		}
+	}
+	return false
+}
+
 // keepLife keeps an event that its session must hear of, in the place of the oldest if need be.
 func (h *Hub) keepLife(e *locktable.Event, at place) {
 	r := &h.lives
