@@ -135,7 +135,7 @@ func TestEventsFollowTheLeader(t *testing.T) {
 				if got := hosts(); !slices.Equal(got, c.want) {
 					t.Errorf("events were asked of %v, want %v", got, c.want)
 				}
-			})
+			}, Endpoints("http://n2"))
 		})
 	}
 }

@@ -23,10 +23,12 @@ const (
 
 // node is one endpoint: its breaker and its connections.
 type node struct {
-	url     string
-	breaker *breaker
-	silent  atomic.Bool   // nothing was answered since connections were given up
-	drawsAt time.Duration // when it may draw the events again; guarded by the transport
+	url       string
+	breaker   *breaker
+	silent    atomic.Bool   // nothing was answered since connections were given up
+	reachable atomic.Bool   // it was given or has answered, and has not failed since
+	drawsAt   time.Duration // when it may draw the events again; guarded by the transport
+	checkAt   time.Duration // when it may be checked again; likewise
 
 	mu         sync.Mutex
 	control    *way
@@ -80,6 +82,7 @@ func (n *node) failed(now time.Duration, k callKind) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.distrusted = now + leaderDistrust
+	n.reachable.Store(false)
 	if w := n.wayLocked(k); now >= w.redialAt {
 		n.redialWait = min(max(2*n.redialWait, redialFirst), redialMost)
 		w.redialAt = now + n.redialWait

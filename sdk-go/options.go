@@ -60,7 +60,8 @@ func WithCallTimeout(d time.Duration) Option { return func(c *config) { c.callTi
 func WithSafetyMargin(d time.Duration) Option { return func(c *config) { c.safetyMargin = d } }
 
 // WithLeaderFollowing says whether to go to the leader's own address when the service tells it:
-// true unless given. Turn it off if clients reach the nodes only through a proxy.
+// true unless given. One that is not among the endpoints is followed once it has answered a check.
+// Turn it off if all calls have to pass a proxy.
 func WithLeaderFollowing(follow bool) Option { return func(c *config) { c.followLeader = follow } }
 
 // WithTLS sets the TLS configuration for https endpoints.

@@ -22,6 +22,8 @@ const (
 	readLongest    = 5 * time.Second  // half of the call timeout: the other half is for another node
 	leaderHops     = 3                // how often in a row NOT_LEADER is followed at once
 	drawEvery      = 10 * time.Second // at most, since a node that answers calls may refuse streams
+	checkEvery     = 10 * time.Second // at most, for one address
+	checkName      = "holdfast"       // any name would do
 )
 
 // callKind says how a call is made.
@@ -37,6 +39,7 @@ type callKind struct {
 var (
 	readCall  = callKind{bounded: true, timeout: attemptTimeout, longest: readLongest}
 	adminCall = callKind{bounded: true, timeout: 30 * time.Second}
+	checkCall = callKind{control: true, timeout: attemptTimeout, longest: readLongest}
 )
 
 // timing is when an attempt that was answered began, and how long it took.
@@ -55,6 +58,9 @@ type transport struct {
 	slow        slowness
 	answering   atomic.Pointer[node]    // who has answered last
 	events      atomic.Pointer[reading] // nil between two streams
+	checking    context.Context         // ends with close
+	endChecks   context.CancelFunc
+	checks      sync.WaitGroup
 
 	mu        sync.Mutex
 	nodes     []*node // the endpoints given
@@ -85,6 +91,7 @@ func newTransport(cfg *config) (*transport, error) {
 	}
 	life, hangUp := context.WithCancel(context.Background())
 	t.hangUp = hangUp
+	t.checking, t.endChecks = context.WithCancel(life)
 	t.newHTTP = func(plain bool) http.RoundTripper {
 		if cfg.transport != nil {
 			return cfg.transport()
@@ -97,7 +104,9 @@ func newTransport(cfg *config) (*transport, error) {
 			return nil, err
 		}
 		if t.learned[base] == nil {
-			t.nodes = append(t.nodes, t.nodeLocked(base))
+			n := t.nodeLocked(base)
+			n.reachable.Store(true)
+			t.nodes = append(t.nodes, n)
 		}
 	}
 	return t, nil
@@ -189,26 +198,58 @@ func (t *transport) advance(n *node, err error) {
 	}
 }
 
-// heard notes where the leader is, and says whether that is news worth following at once.
-func (t *transport) heard(leader string, from *node) bool {
+// named is the node that another one calls the leader; nil if it is not to be followed.
+func (t *transport) named(leader string, from *node) *node {
 	if leader == "" || !t.follow {
-		return false
+		return nil
 	}
-	base, err := leader, error(nil)
-	if leader != from.url { // mostly the leader names itself
-		base, err = parseEndpoint(leader)
-	}
+	base, err := parseEndpoint(leader)
 	if err != nil || strings.HasPrefix(from.url, "https://") && !strings.HasPrefix(base, "https://") {
-		return false // an answer does not talk us out of encryption
+		return nil // an answer does not talk us out of encryption
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	n := t.nodeLocked(base)
-	if !n.trusted(t.clock.Now()) {
+	if n := t.nodeLocked(base); n.trusted(t.clock.Now()) {
+		return n
+	}
+	return nil
+}
+
+// sentTo notes the leader that a refusal names, and says whether that is news worth following at once.
+func (t *transport) sentTo(leader string, from *node) bool {
+	n := t.named(leader, from)
+	if n == nil {
 		return false
 	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	t.leader = n
 	return n != from
+}
+
+// heard notes the leader that an answer names. Who has answered will again, so no call is risked on an address that
+// may lead nowhere, as those behind a load balancer do: it is checked first, by a call that nobody waits for (HF-11.7).
+func (t *transport) heard(leader string, from *node) {
+	n := t.named(leader, from)
+	if n == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch now := t.clock.Now(); {
+	case n.reachable.Load():
+		t.leader = n
+	case now >= n.checkAt && t.checking.Err() == nil:
+		n.checkAt = now + checkEvery
+		t.checks.Go(func() { t.check(n) })
+	}
+}
+
+// check makes the cheapest of calls. The attempt notes what comes of it.
+func (t *transport) check(n *node) {
+	_, _, _ = attempt(t.checking, t, n, checkCall, func(ctx context.Context, c *clients) (*v1.GetLockResponse, error) {
+		return c.lock().GetLock(ctx, &v1.GetLockRequest{Name: checkName, Stale: true})
+	})
 }
 
 // drawEvents ends their stream if another node has answered last, and that leads or the stream's has failed.
@@ -257,6 +298,10 @@ func (t *transport) lastError() error {
 func (t *transport) close() {
 	defer t.hangUp()
 	t.mu.Lock()
+	t.endChecks()
+	t.mu.Unlock()
+	t.checks.Wait()
+	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, n := range t.learned {
 		n.mu.Lock()
@@ -283,7 +328,7 @@ func once[T any](ctx context.Context, t *transport, k callKind,
 			return answer, at, nil
 		case ctx.Err() != nil, !retryable(err) || e.Reason == ReasonRateLimited:
 			return answer, timing{}, err
-		case e.Reason == ReasonNotLeader && t.heard(e.leader, n) && hop < leaderHops:
+		case e.Reason == ReasonNotLeader && t.sentTo(e.leader, n) && hop < leaderHops:
 			continue
 		}
 		t.advance(n, err)
@@ -314,6 +359,7 @@ func attempt[T any](ctx context.Context, t *transport, n *node, k callKind,
 			if err := t.accept(answered.GetCluster()); err != nil {
 				return answer, at, err
 			}
+			n.reachable.Store(true)
 			t.heard(answered.GetCluster().GetLeader(), n)
 			t.answering.Store(n)
 		}

@@ -21,72 +21,6 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 )
 
-// HF-11.7: NOT_LEADER with an address is followed at once, to an address that was not given.
-func TestLeaderIsFollowed(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		f.serve("n3")
-		asked := map[string]int{}
-		f.on(func(k call) fault {
-			asked[k.host]++
-			if k.host == "n1" && k.method != "Events" {
-				return fault{err: notLeader("http://n3")}
-			}
-			return fault{}
-		})
-		start := time.Now()
-		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		_ = h.Release(t.Context())
-		if d := time.Since(start); d > 0 {
-			t.Errorf("took %v", d)
-		}
-		if asked["n1"] != 1 {
-			t.Errorf("n1 was asked %d times", asked["n1"])
-		}
-	})
-}
-
-// Answers tell the leader's address too, so that the next call goes there.
-func TestLeaderInAnAnswerIsFollowed(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		f.serve("n2")
-		f.leader = "http://n2"
-		asked := map[string]int{}
-		f.on(func(k call) fault { asked[k.host]++; return fault{} })
-		for range 10 {
-			_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context())).Release(t.Context())
-		}
-		if asked["n1"] > 2 || asked["n2"] < 20 {
-			t.Errorf("%v", asked)
-		}
-	})
-}
-
-func TestLeaderFollowingCanBeTurnedOff(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		f.leader = "http://unreachable"
-		for range 10 {
-			_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context())).Release(t.Context())
-		}
-	}, WithLeaderFollowing(false))
-}
-
-// A leader whose address cannot be reached from here is not tried again and again.
-func TestUnreachableLeaderIsLeftAlone(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		f.leader = "http://unreachable"
-		start := time.Now()
-		for range 100 {
-			_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context())).Release(t.Context())
-		}
-		if d := time.Since(start); d > time.Second {
-			t.Errorf("took %v", d)
-		}
-		if n := f.dialled("unreachable"); n == 0 || n > 3 {
-			t.Errorf("it was dialled %d times", n)
-		}
-	})
-}
-
 // HF-11.8: renewals and releases pass the breakers, and still go where a breaker is closed if they can.
 func TestBypassPrefersAClosedBreaker(t *testing.T) {
 	c, err := New(context.Background(), Endpoints("n1", "n2"))
@@ -430,10 +364,10 @@ func TestNoDowngradeFromTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = c.Close(context.Background()) }()
-	if c.transport.heard("http://n2", c.transport.nodes[0]) {
+	if c.transport.sentTo("http://n2", c.transport.nodes[0]) {
 		t.Fatal("an answer led from https to http")
 	}
-	if !c.transport.heard("https://n2", c.transport.nodes[0]) {
+	if !c.transport.sentTo("https://n2", c.transport.nodes[0]) {
 		t.Fatal("an address of the same kind is followed")
 	}
 }

@@ -9,6 +9,32 @@ cases:
       - A: read lock orders/42 -> lock
       - wire A read node=n2 -> calls least=1
 
+  - name: a leader that is not among the endpoints is followed once it has answered
+    clauses: [HF-11.7]
+    nodes: 3
+    story:
+      - A: open nodes=followers
+      - A: acquire orders/42 -> granted
+      - wire A read node=leader within=5s -> calls done=1 # the check
+      - wait 200ms
+      - A: acquire orders/43 -> granted
+      - A: acquire orders/44 -> granted
+      - wire A acquire node=leader -> calls least=1
+
+  - name: no call is risked on the address of a leader that has never answered
+    clauses: [HF-11.7]
+    nodes: 3
+    story:
+      - A: open nodes=followers # as behind a load balancer
+      - fault A any delay=1m node=leader times=1000
+      - A: acquire orders/42 -> granted $a
+      - A: release $a -> ok
+      - A: read lock orders/42 -> lock
+      - wire A acquire node=leader -> calls n=0
+      - wire A release node=leader -> calls n=0
+      - wire A events node=leader -> calls n=0
+      - wire A any node=leader -> calls most=2
+
   - name: the events move with the leader once something waits
     clauses: [HF-11.7, HF-11.6]
     nodes: 3

@@ -248,6 +248,35 @@ async def test_answers_tell_the_leader(world: World) -> None:
     assert [n.calls for n in world.nodes] == [1, 1]
 
 
+async def test_address_of_a_leader_is_checked_before_calls_go_there(world: World) -> None:
+    """HF-11.7: behind a load balancer it leads nowhere."""
+    world.t.close()
+    world.t = world.transport(world.urls[:1])
+    world.nodes[0].answer, world.nodes[1].answer = ok(leader=world.urls[1]), drop
+
+    async def asked_after_two_calls() -> list[int]:
+        for _ in range(2):
+            await world.get()
+            await asyncio.gather(*world.t._checks)
+        return [n.calls for n in world.nodes]
+
+    assert await asked_after_two_calls() == [2, 1]
+    world.now += _transport.CHECK_EVERY
+    world.nodes[1].answer = ok()
+    assert await asked_after_two_calls() == [4, 2]
+    assert await asked_after_two_calls() == [4, 4]
+
+
+async def test_check_ends_with_the_transport(world: World) -> None:
+    t, request = world.transport(world.urls[:1]), lock_pb.GetLockRequest(name="a")
+    world.nodes[0].answer, world.nodes[1].answer = ok(leader=world.urls[1]), hang
+    await t.once(READ, lambda n: n.lock.get_lock(request))
+    (check,) = t._checks
+    t.close()
+    await asyncio.wait({check})
+    assert check.cancelled()
+
+
 async def test_older_epoch_and_other_cluster_are_refused(world: World) -> None:
     """HF-11.7: an epoch that falls is refused."""
     world.nodes[0].answer = ok(epoch=2)
@@ -294,8 +323,8 @@ async def test_encryption_is_not_talked_away() -> None:
     t = Transport(["https://a:1"], clock=lambda: 0, log=logging.getLogger("test"), follow=True,
                   tls=None)
     secure = t.node("https://a:1")
-    assert not t._heard("http://a:2", secure)
-    assert t._heard("https://a:2", secure)
+    assert not t._sent_to("http://a:2", secure)
+    assert t._sent_to("https://a:2", secure)
     assert not t._heard("not a url at all?", secure)
 
 

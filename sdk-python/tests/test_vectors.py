@@ -17,11 +17,12 @@ import holdfast
 from fakes import MS, World
 from holdfast import Client
 from holdfast._breaker import FAILURES, OPEN_FOR, Breaker, Verdict, judge
+from holdfast._call_error import call_error
 from holdfast._errors import Reason, error, retryable
 from holdfast._gen.holdfast.v1 import errors_pb, types_pb
 from holdfast._hold import Hold
 from holdfast._retry import pause
-from holdfast._transport import Timing, call_error
+from holdfast._transport import Timing
 
 
 def vectors(name: str) -> Any:

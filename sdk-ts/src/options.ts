@@ -27,7 +27,8 @@ export interface ClientOptions {
   callTimeoutMs?: number | undefined;
   /** Count locks as lost this much earlier than the rules demand. Default: 0. */
   safetyMarginMs?: number | undefined;
-  /** Go to the leader's own address. Default: true. */
+  /** Go to the leader's own address; to one that is not among the endpoints once it has answered a check.
+   * Turn it off if all calls have to pass a proxy. Default: true. */
   followLeader?: boolean | undefined;
   /** Where people are told; `console` is one. Default: nowhere. */
   logger?: Logger | undefined;

@@ -19,6 +19,8 @@ export const ADMIN_TIMEOUT = 30_000;
 const LEADER_HOPS = 3; // how often in a row NOT_LEADER is followed at once
 const DISTRUST = 10_000; // how long the address of a leader that failed is not followed
 const DRAW_EVERY = 10_000; // at most, since a node that answers calls may refuse streams
+const CHECK_EVERY = 10_000; // at most, for one address
+const CHECK_NAME = "holdfast"; // any name would do
 const REDIAL_FIRST = 1000; // how often an endpoint's connections are given up, while it answers nothing
 const REDIAL_MOST = 30_000; // doubling up to this
 const STREAM_SILENCE = 45_000; // the server is never silent for longer than 10 s
@@ -41,6 +43,7 @@ export const ADMIN: Kind = { via: "data", bypass: false, timeoutMs: ADMIN_TIMEOU
 export const WAIT: Kind = { via: "data", bypass: true, timeoutMs: 25 * 3_600_000 };
 export const CONTROL: Kind = { via: "control", bypass: true, timeoutMs: ATTEMPT_TIMEOUT };
 export const OPEN: Kind = { via: "control", bypass: false, timeoutMs: ATTEMPT_TIMEOUT };
+const CHECK: Kind = { ...READ, via: "control" };
 export const BATCH: Kind = { via: "batch", bypass: false, timeoutMs: ATTEMPT_TIMEOUT };
 
 /** The first message of a stream: one that hangs must not keep its breaker from another probe. */
@@ -71,6 +74,10 @@ function clusterOf(answer: object): ClusterRef | undefined {
 export class Node {
   /** When it may draw the events again. */
   drawsAt = Number.NEGATIVE_INFINITY;
+  /** It was given or has answered, and has not failed since. */
+  reachable = false;
+  /** When it may be checked again. */
+  checkAt = Number.NEGATIVE_INFINITY;
   readonly #wire: Wire;
   readonly #services = new Map<Via, Services>();
   readonly #redialled = new Map<Via, number>();
@@ -112,6 +119,7 @@ export class Node {
   /** Note a failure on the way: the name is resolved again before the next call. */
   failed(via: Via, now: number): void {
     this.#distrusted = now + DISTRUST;
+    this.reachable = false;
     const last = this.#redialled.get(via);
     if (last !== undefined && now - last < this.#redialPause) return;
     if (last !== undefined) this.#redialPause = Math.min(REDIAL_MOST, 2 * this.#redialPause);
@@ -155,6 +163,7 @@ export class Transport {
   readonly #slowness = new Slowness();
   readonly #known = new Map<string, Node>();
   readonly #nodes: readonly Node[];
+  readonly #closed = new AbortController();
   #leader: Node | undefined;
   /** Who has answered last. */
   #answering: Node | undefined;
@@ -171,6 +180,7 @@ export class Transport {
     private readonly silence = STREAM_SILENCE,
   ) {
     this.#nodes = [...new Set(bases)].map((base) => this.node(base));
+    for (const node of this.#nodes) node.reachable = true;
   }
 
   /** Where the leader is, as far as it is known. */
@@ -216,21 +226,43 @@ export class Transport {
     if (this.#nodes[this.#next % this.#nodes.length] === node) this.#next++;
   }
 
-  /** Note where the leader is, and say whether that is news worth following at once. */
-  #heard(leader: string, source: Node): boolean {
-    if (leader === "" || !this.followLeader) return false;
+  /** The node that another one calls the leader; undefined if it is not to be followed. */
+  #named(leader: string, source: Node): Node | undefined {
+    if (leader === "" || !this.followLeader) return undefined;
     let base: string;
     try {
       base = parseEndpoint(leader);
     } catch {
-      return false;
+      return undefined;
     }
     // An answer does not talk us out of encryption.
-    if (source.base.startsWith("https:") && !base.startsWith("https:")) return false;
+    if (source.base.startsWith("https:") && !base.startsWith("https:")) return undefined;
     const node = this.node(base);
-    if (!node.trusted(this.platform.clock())) return false;
+    return node.trusted(this.platform.clock()) ? node : undefined;
+  }
+
+  /** Note the leader that a refusal names, and say whether that is news worth following at once. */
+  #sentTo(leader: string, source: Node): boolean {
+    const node = this.#named(leader, source);
+    if (node === undefined) return false;
     this.#leader = node;
     return node !== source;
+  }
+
+  /** Note the leader that an answer names. No call is risked on an address that may lead nowhere, as those
+   * behind a load balancer do: it is checked first, by a call that nobody waits for (HF-11.7). */
+  #heard(leader: string, source: Node): void {
+    const node = this.#named(leader, source);
+    if (node === undefined || this.#closed.signal.aborted) return;
+    const now = this.platform.clock();
+    if (node.reachable) {
+      this.#leader = node;
+    } else if (now >= node.checkAt) {
+      node.checkAt = now + CHECK_EVERY;
+      const cheapest: Call<object> = (s, signal) =>
+        s.lock.getLock({ name: CHECK_NAME, stale: true }, { signal });
+      this.attempt(node, CHECK, cheapest, this.#closed.signal).catch(() => undefined); // it notes what came
+    }
   }
 
   /** End their stream if another node has answered last, and that leads or the stream's has failed. A
@@ -278,7 +310,7 @@ export class Transport {
       } catch (e) {
         failure = e;
         if (!retryable(e) || e.reason === "RATE_LIMITED") throw e;
-        if (e.reason === "NOT_LEADER" && this.#heard(e.leader, node) && hop < LEADER_HOPS) continue;
+        if (e.reason === "NOT_LEADER" && this.#sentTo(e.leader, node) && hop < LEADER_HOPS) continue;
         this.#advance(node, e);
         throw e;
       } finally {
@@ -323,6 +355,7 @@ export class Transport {
     node.answered();
     if (kind !== WAIT) this.#slowness.answered(kind, timing.took); // locks may be held for long
     this.#take(answer, node);
+    node.reachable = true;
     this.#answering = node;
     return [answer, timing];
   }
@@ -393,11 +426,12 @@ export class Transport {
   #broken(node: Node, via: Via, e: HoldfastError): void {
     if (e.unreached) node.failed(via, this.platform.clock());
     if (!retryable(e)) return;
-    if (!(e.reason === "NOT_LEADER" && this.#heard(e.leader, node))) this.#advance(node, e);
+    if (!(e.reason === "NOT_LEADER" && this.#sentTo(e.leader, node))) this.#advance(node, e);
   }
 
   /** Close every connection. */
   close(): void {
+    this.#closed.abort();
     for (const node of this.#known.values()) node.close();
   }
 }

@@ -268,9 +268,39 @@ describe("which node", () => {
     assert.deepEqual(w.asked, [1, 1]);
   });
 
+  test("HF-11.7: the address of a leader is checked before calls go there", async () => {
+    w.t = w.transport([w.urls[0]]);
+    w.answers.set(w.urls[0], ok({ leader: w.urls[1] }));
+    const askedAfterTwoCalls = async (): Promise<number[]> => {
+      await w.get().then(turn);
+      await w.get().then(turn);
+      return w.asked;
+    };
+    w.answers.set(w.urls[1], drop);
+    assert.deepEqual(await askedAfterTwoCalls(), [2, 1]);
+    w.now += 10_000;
+    w.answers.set(w.urls[1], ok({ clusterId: "another" }));
+    assert.deepEqual(await askedAfterTwoCalls(), [4, 2]);
+    w.now += 10_000;
+    w.answers.set(w.urls[1], ok());
+    assert.deepEqual(await askedAfterTwoCalls(), [6, 3]);
+    assert.deepEqual(await askedAfterTwoCalls(), [6, 5]);
+  });
+
+  test("a check ends with the client", async () => {
+    let check: AbortSignal | undefined;
+    w.t = w.transport([w.urls[0]]);
+    w.answers.set(w.urls[0], ok({ leader: w.urls[1] }));
+    w.answers.set(w.urls[1], (context) => ((check = context.signal), hang(context)));
+    await w.get().then(turn);
+    assert.equal(check?.aborted, false);
+    w.t.close();
+    assert.equal(check.aborted, true);
+  });
+
   test("an answer does not talk us out of encryption", async () => {
     w.answers.set("https://a:1", ok({ leader: "http://one:1" }));
-    w.t = w.transport(["https://a:1"]);
+    w.t = w.transport(["https://a:1", "http://one:1", "https://b:1"]);
     await w.get();
     assert.equal(w.t.leader, "");
     w.answers.set("https://a:1", ok({ leader: "https://b:1" }));

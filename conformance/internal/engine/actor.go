@@ -89,9 +89,9 @@ func (p *play) ensureOpen(a *actor) error {
 }
 
 func (p *play) open(a *actor, s *story.Step) error {
-	var nodes []string
-	if text := s.Opt("nodes"); text != "" {
-		nodes = strings.Split(text, ",")
+	nodes, err := p.nodeNames(s.Opt("nodes"))
+	if err != nil {
+		return err
 	}
 	o := &pb.Open{Client: a.client, Flavor: a.role.Flavor, Endpoints: a.link.URLs(nodes),
 		Namespace: p.stage.Namespace, Metadata: "conformance actor " + a.name}

@@ -221,9 +221,9 @@ func (p *play) network(s *story.Step) error {
 	if a == nil {
 		return fmt.Errorf("%s is no actor of this story", s.Args[0])
 	}
-	var nodes []string
-	if text := s.Opt("nodes"); text != "" {
-		nodes = strings.Split(text, ",")
+	nodes, err := p.nodeNames(s.Opt("nodes"))
+	if err != nil {
+		return err
 	}
 	switch s.Verb {
 	case "cut":
@@ -248,7 +248,11 @@ func (p *play) network(s *story.Step) error {
 }
 
 func (p *play) fault(a *actor, s *story.Step) error {
-	r := proxy.Rule{Op: s.Args[1], Times: 1, Leader: s.Opt("leader"), Node: s.Opt("node")}
+	nodes, err := p.nodeNames(s.Opt("node"))
+	if err != nil {
+		return err
+	}
+	r := proxy.Rule{Op: s.Args[1], Times: 1, Leader: s.Opt("leader"), Nodes: nodes}
 	if len(s.Args) > 2 {
 		r.Action = s.Args[2]
 	}
@@ -291,10 +295,14 @@ func (p *play) wire(a *actor, s *story.Step) error {
 }
 
 func (p *play) wireNow(a *actor, s *story.Step) error {
+	nodes, err := p.nodeNames(s.Opt("node"))
+	if err != nil {
+		return err
+	}
 	calls, done, requests, nonces := 0, 0, map[uint64]bool{}, map[string]bool{}
 	var first time.Time
 	for _, c := range a.link.Calls() {
-		if s.Opt("node") != "" && c.Node != s.Opt("node") || s.Opt("since") == "clock" && c.At.Before(p.clock) {
+		if nodes != nil && !slices.Contains(nodes, c.Node) || s.Opt("since") == "clock" && c.At.Before(p.clock) {
 			continue
 		}
 		carried := false
@@ -436,6 +444,18 @@ func (p *play) nodes(what string) ([]*servers.Node, error) {
 		return []*servers.Node{n}, nil
 	}
 	return nil, fmt.Errorf("%q is neither an actor nor a node", what)
+}
+
+// nodeNames reads an option that says n1,n2 or leader or followers; nil if it is not given.
+func (p *play) nodeNames(option string) (names []string, _ error) {
+	if option != "leader" && option != "followers" {
+		return append(names, strings.FieldsFunc(option, func(r rune) bool { return r == ',' })...), nil
+	}
+	nodes, err := p.nodes(option)
+	for _, n := range nodes {
+		names = append(names, n.Name)
+	}
+	return names, err
 }
 
 func (p *play) harmActor(a *actor, s *story.Step) error {

@@ -19,11 +19,11 @@ type Rule struct {
 	Op     string // kind of operation, or any
 	Action string // lose-request, lose-reply, twice, delay, late, answer
 	Delay  time.Duration
-	Reason string // with answer: of the catalogue, or INTERNAL, UNKNOWN, UNAVAILABLE without a detail
-	Leader string // with answer: name of the node that the error calls the leader
-	Node   string // only at this node; empty: at all
-	Skip   int    // let so many pass first
-	Times  int    // do it so often; 0: for ever
+	Reason string   // with answer: of the catalogue, or INTERNAL, UNKNOWN, UNAVAILABLE without a detail
+	Leader string   // with answer: name of the node that the error calls the leader
+	Nodes  []string // only at these nodes; nil: at all
+	Skip   int      // let so many pass first
+	Times  int      // do it so often; 0: for ever
 }
 
 // Call is one call as it was seen.

@@ -116,7 +116,7 @@ func (l *Link) begin(c *Call) *Rule {
 }
 
 func (r *Rule) fits(c *Call) bool {
-	if r.Node != "" && r.Node != c.Node {
+	if r.Nodes != nil && !slices.Contains(r.Nodes, c.Node) {
 		return false
 	}
 	return r.Op == "any" || slices.ContainsFunc(c.Ops, func(o Op) bool { return o.Kind == r.Op })

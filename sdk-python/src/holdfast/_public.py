@@ -68,8 +68,8 @@ class ClientOptions(TypedDict, total=False):
     metadata: shown to those who list sessions (program, host, version ...), at most 4 KiB.
     call_timeout: for calls that do not wait for a lock; 10.
     safety_margin: count locks as lost this much earlier; 0.
-    follow_leader: go to the leader's own address; True. Turn it off if clients reach the nodes only
-        through a proxy.
+    follow_leader: go to the leader's own address; True. One that is not among the endpoints is
+        followed once it has answered a check. Turn it off if all calls have to pass a proxy.
     tls: for https endpoints; the system's certificates unless given.
     logger: where the client tells people what they may want to know; the logger "holdfast".
     tracer_provider, meter_provider: of OpenTelemetry; the global ones unless given.

@@ -1,4 +1,4 @@
-"""Which node to ask, and how. Nothing else in the package knows the RPC library.
+"""Which node to ask, and how.
 
 A transport finds the leader if its address is known, else the endpoints in turn, past those whose
 circuit breaker is open. It lives in the loop of the engine and is not used from anywhere else.
@@ -7,6 +7,7 @@ circuit breaker is open. It lives in the loop of the engine and is not used from
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 import ssl
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
@@ -14,18 +15,15 @@ from dataclasses import dataclass
 from typing import Any, Protocol, TypeVar
 from urllib.parse import urlsplit
 
-from connectrpc.code import Code
-from connectrpc.errors import ConnectError
 from pyqwest import Client as HTTPClient
 
 from . import _http
 from ._breaker import Attempt, Breaker, Verdict, judge
+from ._call_error import call_error, unmasked
 from ._clock import Clock
-from ._convert import error_in
 from ._engine import within
 from ._errors import (
     HoldfastError,
-    InternalError,
     InvalidArgumentError,
     NotLeaderError,
     RateLimitedError,
@@ -33,7 +31,7 @@ from ._errors import (
     error,
     retryable,
 )
-from ._gen.holdfast.v1.errors_pb import Error
+from ._gen.holdfast.v1.lock_pb import GetLockRequest
 from ._gen.holdfast.v1.types_pb import ClusterRef
 from ._retry import pause
 from ._services import (
@@ -50,6 +48,8 @@ ADMIN_TIMEOUT = 30.0
 LEADER_HOPS = 3  # how often in a row NOT_LEADER is followed at once
 DISTRUST = 10 * 10**9  # how long the address of a leader that failed is not followed, ns
 DRAW_EVERY = 10 * 10**9  # at most, since a node that answers calls may refuse streams, ns
+CHECK_EVERY = 10 * 10**9  # at most, for one address, ns
+CHECK_NAME = "holdfast"  # any name would do
 REDIAL_FIRST, REDIAL_MOST = (
     10**9,
     30 * 10**9,
@@ -81,6 +81,7 @@ class Kind:
 
 READ = Kind(most=READ_MOST)
 ADMIN = Kind(timeout=ADMIN_TIMEOUT, most=ADMIN_TIMEOUT)
+CHECK = Kind(control=True, most=READ_MOST)
 
 
 @dataclass(frozen=True)
@@ -116,6 +117,8 @@ class Node:
         self.base, self.breaker = base, breaker
         self.control, self.data = Clients(base, tls), Clients(base, tls)
         self.draws_at = 0  # when it may draw the events again
+        self.reachable = False  # it was given or has answered, and has not failed since
+        self.check_at = 0  # when it may be checked again
         self._redial_after = REDIAL_FIRST
         self._in_vain = False  # it has answered nothing since
         self._distrusted = 0
@@ -127,7 +130,7 @@ class Node:
         """Note a failure on the way: the name is resolved again before the next call of this kind (what
         was late for one may be on time for the other), but ever more rarely while the node answers
         nothing, since it may have too much to do."""
-        self._distrusted = now + DISTRUST
+        self._distrusted, self.reachable = now + DISTRUST, False
         late = self.clients(control)
         if late.redialled is None or now - late.redialled >= self._redial_after:
             if self._in_vain:
@@ -198,6 +201,9 @@ class Transport:
         self._silence = silence
         self._known: dict[str, Node] = {}
         self._nodes = list(dict.fromkeys(self.node(base) for base in endpoints))
+        for node in self._nodes:
+            node.reachable = True
+        self._checks: set[asyncio.Task[None]] = set()
         self._leader: Node | None = None
         self._answering: Node | None = None  # who has answered last
         self._events: Reading | None = None
@@ -242,21 +248,49 @@ class Transport:
         if self._nodes[self._next % len(self._nodes)] is node:
             self._next = (self._next + 1) % len(self._nodes)
 
-    def _heard(self, leader: str, source: Node) -> bool:
-        """Note where the leader is, and say whether that is news worth following at once."""
+    def _named(self, leader: str, source: Node) -> Node | None:
+        """The node that another one calls the leader; None if it is not to be followed."""
         if not leader or not self._follow:
-            return False
+            return None
         try:
             base = parse_endpoint(leader)
         except InvalidArgumentError:
-            return False
+            return None
         if source.base.startswith("https://") and not base.startswith("https://"):
-            return False  # an answer does not talk us out of encryption
+            return None  # an answer does not talk us out of encryption
         node = self.node(base)
-        if not node.trusted(self._clock()):
+        return node if node.trusted(self._clock()) else None
+
+    def _sent_to(self, leader: str, source: Node) -> bool:
+        """Note the leader that a refusal names, and say whether that is worth following at once."""
+        node = self._named(leader, source)
+        if node is None:
             return False
         self._leader = node
         return node is not source
+
+    def _heard(self, leader: str, source: Node) -> None:
+        """Note the leader that an answer names.
+
+        No call is risked on an address that may lead nowhere, as those behind a load balancer do:
+        it is checked first, by a call that nobody waits for (HF-11.7).
+        """
+        node = self._named(leader, source)
+        if node is None:
+            return
+        if node.reachable:
+            self._leader = node
+        elif self._clock() >= node.check_at:
+            node.check_at = self._clock() + CHECK_EVERY
+            task = asyncio.create_task(self._check(node))
+            self._checks.add(task)
+            task.add_done_callback(self._checks.discard)
+
+    async def _check(self, node: Node) -> None:
+        """Make the cheapest of calls. The attempt notes what comes of it."""
+        request = GetLockRequest(name=CHECK_NAME, stale=True)
+        with contextlib.suppress(HoldfastError):
+            await self.attempt(node, CHECK, lambda n: n.lock.get_lock(request))
 
     def draw_events(self) -> None:
         """End their stream if another node has answered last, and that leads or the stream's has failed.
@@ -304,7 +338,7 @@ class Transport:
                 failure = e
                 if not retryable(e) or isinstance(e, RateLimitedError):
                     raise
-                if isinstance(e, NotLeaderError) and self._heard(e._leader, node):
+                if isinstance(e, NotLeaderError) and self._sent_to(e._leader, node):
                     hop += 1
                     if hop <= LEADER_HOPS:
                         continue
@@ -323,7 +357,7 @@ class Transport:
         limit = min(kind.timeout * self._slack, kind.most)
         try:
             asked = call(node.clients(kind.control))
-            answer = await within(_unmasked(asked), limit or None)
+            answer = await within(unmasked(asked), limit or None)
         except Exception as e:
             failure = call_error(e)
             if failure._unreached:
@@ -342,6 +376,7 @@ class Transport:
         ref = getattr(answer, "cluster", None)  # some answers to operators have none
         self._accept(ref)
         if ref is not None:
+            node.reachable = True
             self._heard(ref.leader, node)
             self._answering = node
         return answer, at
@@ -381,7 +416,7 @@ class Transport:
             messages = begin(node.data)
             while True:
                 try:
-                    message = await within(_unmasked(messages.__anext__()), patience, reading.left)
+                    message = await within(unmasked(messages.__anext__()), patience, reading.left)
                 except StopAsyncIteration:
                     return
                 patience = self._silence
@@ -416,72 +451,13 @@ class Transport:
             node.failed(self._clock(), control=False)
         if not retryable(e):
             return
-        if not (isinstance(e, NotLeaderError) and self._heard(e._leader, node)):
+        if not (isinstance(e, NotLeaderError) and self._sent_to(e._leader, node)):
             self._advance(node, e)
 
     def close(self) -> None:
         """Close every connection."""
+        self._follow = False
+        for task in self._checks:
+            task.cancel()
         for node in self._known.values():
             node.close()
-
-
-_BY_CODE = {
-    Code.INVALID_ARGUMENT: Reason.INVALID_ARGUMENT,
-    Code.OUT_OF_RANGE: Reason.INVALID_ARGUMENT,
-    Code.PERMISSION_DENIED: Reason.PERMISSION_DENIED,
-    Code.UNAUTHENTICATED: Reason.UNAUTHENTICATED,
-    Code.RESOURCE_EXHAUSTED: Reason.RATE_LIMITED,
-    Code.UNAVAILABLE: Reason.UNAVAILABLE,
-    Code.DEADLINE_EXCEEDED: Reason.UNAVAILABLE,
-    Code.CANCELED: Reason.UNAVAILABLE,
-    Code.ABORTED: Reason.UNAVAILABLE,
-}
-
-
-def call_error(e: BaseException) -> HoldfastError:
-    """Turn the failure of a call into an error of ours.
-
-    By the detail that the server sends; else by what lies beneath, since the client calls whatever
-    it does not know unavailable; else by the code.
-    """
-    if isinstance(e, HoldfastError):
-        return e
-    if isinstance(e, asyncio.TimeoutError):
-        return _on_the_way("no answer in time", None)
-    if not isinstance(e, ConnectError):
-        if isinstance(e, OSError):
-            return _on_the_way("the call failed", e)
-        return error(Reason.INTERNAL, "the call failed", cause=e)
-    for detail in e.details:
-        if detail.type_name == "holdfast.v1.Error":
-            message = Error.from_binary(detail.message_bytes)
-            if int(message.reason) != 0:
-                return error_in(message)
-    cause = e.__cause__
-    if isinstance(cause, (OSError, asyncio.TimeoutError)):
-        return _on_the_way("the call failed", cause)
-    made = error(_BY_CODE.get(e.code, Reason.INTERNAL), "the call failed", cause=e)
-    if isinstance(made, InternalError) and e.code in (Code.UNIMPLEMENTED, Code.NOT_FOUND):
-        made._final = True
-        made.hint = "does the endpoint serve Holdfast, of this version?"
-    made._unreached = e.code in (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED)
-    return made
-
-
-V = TypeVar("V")
-
-
-async def _unmasked(asked: Awaitable[V]) -> V:
-    """The client disguises a cancelled task as a failed call, which would break time-outs."""
-    try:
-        return await asked
-    except ConnectError as e:
-        if isinstance(e.__cause__, asyncio.CancelledError):
-            raise e.__cause__ from None
-        raise
-
-
-def _on_the_way(message: str, cause: BaseException | None) -> HoldfastError:
-    made = error(Reason.UNAVAILABLE, message, cause=cause)
-    made._unreached = True
-    return made

@@ -120,8 +120,8 @@ public final class Holdfast {
     }
 
     /**
-     * Whether to go to the leader's own address when the service tells it. Turn it off if clients reach the
-     * nodes only through a proxy.
+     * Whether to go to the leader's own address when the service tells it. One that is not among the endpoints
+     * is followed once it has answered a check. Turn it off if all calls have to pass a proxy.
      *
      * @param follow true unless given
      * @return this

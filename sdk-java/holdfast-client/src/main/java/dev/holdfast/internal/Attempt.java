@@ -151,7 +151,7 @@ final class Attempt<Q, A> implements Cancellable {
         then.accept(null, failure);
         return;
       }
-      if (failure.reason() == Reason.NOT_LEADER && transport.heard(failure.leader(), node)
+      if (failure.reason() == Reason.NOT_LEADER && transport.sentTo(failure.leader(), node)
           && hops++ < LEADER_HOPS) {
         start();
         return;
@@ -185,6 +185,7 @@ final class Attempt<Q, A> implements Cancellable {
       }
       Failure refused = transport.accept(method.cluster().apply(message));
       if (refused == null) {
+        node.reachable = true;
         transport.heard(method.cluster().apply(message).getLeader(), node);
         transport.answering = node;
       }

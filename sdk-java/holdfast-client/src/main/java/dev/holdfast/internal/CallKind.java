@@ -19,6 +19,8 @@ public record CallKind(boolean control, boolean bypass, long timeout, long longe
   static final CallKind URGENT_BATCH = new CallKind(false, true);
   /** An attempt has half of the call timeout at most: the other half is for another node. */
   static final CallKind READ = new CallKind(false, false, ATTEMPT, 5_000_000_000L);
+  /** Whether the address of a leader leads anywhere. */
+  static final CallKind CHECK = new CallKind(true, true, ATTEMPT, READ.longest);
   /** A call that waits for a lock, and would keep a breaker from another probe. */
   static final CallKind WAIT = new CallKind(false, true, 0, 0);
   /** About a grant without a session of ours. */

@@ -28,6 +28,8 @@ final class Node {
   final Endpoint endpoint;
   final Breaker breaker;
   long drawsAt = Long.MIN_VALUE; // when it may draw the events again; guarded by the transport
+  long checkAt = Long.MIN_VALUE; // when it may be checked again; likewise
+  volatile boolean reachable; // it was given or has answered, and has not failed since
   private final Config config;
   private final ReentrantLock lock = new ReentrantLock();
   private final List<ManagedChannel> old = new ArrayList<>();
@@ -136,6 +138,7 @@ final class Node {
     lock.lock();
     try {
       distrusted = now + DISTRUST;
+      reachable = false;
       Way way = forControl ? control : data;
       if (way.channel == null || way.givenUp && now - way.givenUpAt < pause) {
         return;

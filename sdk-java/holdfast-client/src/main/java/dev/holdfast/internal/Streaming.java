@@ -120,7 +120,7 @@ final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellabl
     }
     boolean elsewhere = failure != null && !gone && failure.retryable()
         && !(failure.reason() == Reason.NOT_LEADER
-            && transport.heard(failure.leader(), picked.node()));
+            && transport.sentTo(failure.leader(), picked.node()));
     if (elsewhere) {
       transport.advance(picked.node(), failure);
     }

@@ -3,6 +3,7 @@ package dev.holdfast.internal;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.Reason;
+import dev.holdfast.internal.gen.LockProto.GetLockRequest;
 import dev.holdfast.internal.gen.TypesProto.ClusterRef;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
@@ -20,6 +21,8 @@ import java.util.concurrent.locks.ReentrantLock;
 final class Transport implements Calls {
   private static final System.Logger LOG = System.getLogger("dev.holdfast");
   private static final long DRAW_EVERY = 10_000_000_000L; // at most, since a node that answers calls may refuse streams
+  private static final long CHECK_EVERY = 10_000_000_000L; // at most, for one address
+  private static final String CHECK_NAME = "holdfast"; // any name would do
 
   final Clock clock;
   final Timers timers;
@@ -36,6 +39,7 @@ final class Transport implements Calls {
   private String clusterId = "";
   private int epoch;
   private Throwable last;
+  private boolean closed;
 
   Transport(Config config, Timers timers) {
     this.config = config;
@@ -45,6 +49,7 @@ final class Transport implements Calls {
     LinkedHashSet<Endpoint> endpoints = new LinkedHashSet<>();
     config.endpoints.forEach(e -> endpoints.add(Endpoint.parse(e)));
     nodes = endpoints.stream().map(this::node).toList();
+    nodes.forEach(n -> n.reachable = true);
   }
 
   /** The node at an endpoint, made if it is new. */
@@ -122,22 +127,27 @@ final class Transport implements Calls {
     }
   }
 
-  /** Notes where the leader is, and says whether that is news worth following at once. */
-  boolean heard(String address, Node from) {
+  /** The node that another one calls the leader; null if it is not to be followed. */
+  private Node named(String address, Node from) {
     if (address.isEmpty() || !config.followLeader) {
-      return false;
+      return null;
     }
-    Node n;
     try {
       Endpoint endpoint = Endpoint.parse(address);
       if (from.endpoint.secure() && !endpoint.secure()) {
-        return false; // an answer does not talk us out of encryption
+        return null; // an answer does not talk us out of encryption
       }
-      n = node(endpoint);
+      Node n = node(endpoint);
+      return n.trusted(clock.now()) ? n : null;
     } catch (HoldfastException e) {
-      return false;
+      return null;
     }
-    if (!n.trusted(clock.now())) {
+  }
+
+  /** Notes the leader that a refusal names, and says whether that is news worth following at once. */
+  boolean sentTo(String address, Node from) {
+    Node n = named(address, from);
+    if (n == null) {
       return false;
     }
     lock.lock();
@@ -147,6 +157,33 @@ final class Transport implements Calls {
       lock.unlock();
     }
     return n != from;
+  }
+
+  /**
+   * Notes the leader that an answer names. No call is risked on an address that may lead nowhere, as those behind a
+   * load balancer do: it is checked first, by a call that nobody waits for (HF-11.7).
+   */
+  void heard(String address, Node from) {
+    Node n = named(address, from);
+    if (n == null) {
+      return;
+    }
+    long now = clock.now();
+    lock.lock();
+    try {
+      if (n.reachable) {
+        leader = n;
+        return;
+      }
+      if (closed || now < n.checkAt) {
+        return;
+      }
+      n.checkAt = now + CHECK_EVERY;
+    } finally {
+      lock.unlock();
+    }
+    GetLockRequest cheapest = GetLockRequest.newBuilder().setName(CHECK_NAME).setStale(true).build();
+    onceAt(n, CallKind.CHECK, Method.GET_LOCK, cheapest, (answer, failure) -> { }); // the attempt notes what came
   }
 
   @Override
@@ -245,6 +282,7 @@ final class Transport implements Calls {
     List<Node> all;
     lock.lock();
     try {
+      closed = true;
       all = List.copyOf(known.values());
     } finally {
       lock.unlock();

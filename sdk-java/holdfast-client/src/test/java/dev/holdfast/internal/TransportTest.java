@@ -127,14 +127,31 @@ class TransportTest {
   void answersTellWhereTheLeaderIs() {
     one.on(Method.GET_LOCK, r -> lock("one", cluster(1, two.url())));
     two.on(Method.GET_LOCK, r -> lock("two", cluster(1, "")));
-    Client c = client(one);
+    Client c = client(one, two);
     assertEquals("one", c.getLock("x").name());
     assertEquals("two", c.getLock("x").name());
+    Client stranger = client(one);
+    eventually("it follows to an address that was not given", () -> stranger.getLock("x").name().equals("two"));
     Config stubborn = config(one);
     stubborn.followLeader = false;
     Client s = client(stubborn);
     assertEquals("one", s.getLock("x").name());
     assertEquals("one", s.getLock("x").name());
+  }
+
+  /** HF-11.7: behind a load balancer the address of the leader leads nowhere. */
+  @Test
+  void addressesAreCheckedBeforeCallsGoThere() throws Exception {
+    one.on(Method.GET_LOCK, r -> lock("one", cluster(1, two.url())));
+    two.on(Method.GET_LOCK, r -> FakeNode.SILENCE);
+    Client c = client(one);
+    assertNull(once(c));
+    eventually("it is checked", () -> !two.asked.isEmpty());
+    for (int i = 0; i < 10; i++) {
+      assertNull(once(c));
+    }
+    assertEquals(11, one.asked.size());
+    assertTrue(((GetLockRequest) two.asked.get(0)).getStale());
   }
 
   /** Two nodes that point at each other are not followed for ever. */
