@@ -224,7 +224,7 @@ bench-quick: build .bin/bench ## The main ratios against the bare limits, on the
 	.bin/bench run -quick
 
 .PHONY: bench-leaders
-bench-leaders: build .bin/bench ## Leaders that fall silent, and a hot lock whose leader changes, on the terminal (7 minutes).
+bench-leaders: build .bin/bench ## Leaders that fall silent, and a hot lock whose leader changes or cannot be called, on the terminal (7 minutes).
 	.bin/bench run -only leaders
 
 .PHONY: bench-peers

@@ -163,6 +163,7 @@ func (a *app) benchCommand(s benchScenario) *cobra.Command {
 	flags.DurationVar(&c.TTL, "ttl", c.TTL, "ttl of the sessions")
 	if s.scenario != loadgen.Unary {
 		flags.IntVar(&c.Connections, "connections", 0, "sets of connections that the clients share (0: each has its own)")
+		flags.BoolVar(&c.Stay, "stay", false, "call only --endpoints and not the leader itself, as behind a load balancer")
 	}
 	for _, name := range s.flags {
 		benchFlags[name](cmd, &c)

@@ -43,7 +43,7 @@ func openClients(ctx context.Context, c Config) (*clients, error) {
 		return nil, err
 	}
 	cs := &clients{}
-	observer, err := c.Connect()
+	observer, err := c.Connect(holdfast.WithLeaderFollowing(!c.Stay))
 	if err != nil {
 		return nil, err
 	}
@@ -55,8 +55,8 @@ func openClients(ctx context.Context, c Config) (*clients, error) {
 	}
 	cs.pools = newPools(c.Connections)
 	for i := range c.Clients {
-		opts := []holdfast.Option{holdfast.WithTTL(c.TTL)}
-		if leader != "" {
+		opts := []holdfast.Option{holdfast.WithTTL(c.TTL), holdfast.WithLeaderFollowing(!c.Stay)}
+		if leader != "" && !c.Stay {
 			opts = append(opts, holdfast.Endpoints(leader))
 		}
 		if len(cs.pools) > 0 {

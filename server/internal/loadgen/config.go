@@ -50,6 +50,7 @@ type Config struct {
 	Prefix      string        // names are PREFIX-RUN/..., where RUN is another one each time
 	TTL         time.Duration // of the sessions
 	Connections int           // sets of connections that the clients share; 0: each has its own
+	Stay        bool          // calls go to the endpoints, and not to the leader's own address
 	Locks       int           // names to queue for (Hot, ManyHot), locks to hold (Hold)
 	Watch       int           // names whose order of grants is checked (Hot, ManyHot)
 	Depth       int           // levels of the names

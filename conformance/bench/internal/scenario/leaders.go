@@ -18,10 +18,11 @@ const (
 
 	whatReplaced = "another node leads after the leader fell silent, P99"
 	whatMoved    = "hand-offs after a planned transfer / before it"
+	whatStaying  = "hand-offs of clients at a follower / at the leader"
 )
 
 // leaders is what rows 5 and 11 leave out: a leader that falls silent, as one does whose machine is gone, and what
-// becomes of a queue when the leader changes.
+// becomes of a queue when the leader changes or cannot be called.
 func leaders() Scenario {
 	return Scenario{Name: "leaders", About: "100 leaders that fall silent, and a hot lock whose leader changes", Aside: true,
 		Targets: []Target{
@@ -29,6 +30,8 @@ func leaders() Scenario {
 				Command: generator.Command(failOverLoad()...) + ", and kill -STOP"},
 			{Row: 5, What: whatMoved, Text: ">= 0.8", Unit: "x", Least: 0.8,
 				Command: generator.Command(hotLoad(queueClients)...) + ", and holdfast cluster transfer"},
+			{Row: 5, What: whatStaying, Text: ">= 0.5", Unit: "x", Least: 0.5,
+				Command: generator.Command(append(hotLoad(queueClients), "--stay")...)},
 		},
 		run: func(ctx context.Context, s *stage) error {
 			c, g, stop, err := s.cluster(ctx)
@@ -37,7 +40,7 @@ func leaders() Scenario {
 			}
 			defer stop()
 			l := loaded{c, g}
-			return errors.Join(s.failed(s.queueMoves(ctx, l), whatMoved),
+			return errors.Join(s.failed(s.queueStays(ctx, l), whatStaying), s.failed(s.queueMoves(ctx, l), whatMoved),
 				s.outage(ctx, l, "operations at 100 K a second", failOverLoad()),
 				s.outage(ctx, l, "hand-offs of a hot lock", hotLoad(queueClients)),
 				s.failed(s.silences(ctx, l), whatReplaced))
@@ -58,6 +61,31 @@ func (s *stage) during(ctx context.Context, c loaded, load []string, do func() e
 		return nil, err
 	}
 	return s.worked(l.Stop(ctx))
+}
+
+// queueStays compares a hot lock whose clients can only call a follower with one whose clients call the leader.
+func (s *stage) queueStays(ctx context.Context, c loaded) error {
+	leader, err := c.Leader(ctx)
+	if err != nil {
+		return err
+	}
+	at := func(n *cluster.Node) func() (float64, error) {
+		g := *c.generator
+		g.Endpoints = []string{n.URL}
+		return func() (float64, error) {
+			r, err := s.worked(g.Run(ctx, roundLimit, append(hotLoad(queueClients), "--stay", "--duration", "1s")...))
+			if err != nil {
+				return 0, err
+			}
+			return r.OperationsPerSecond, nil
+		}
+	}
+	follower := c.Nodes[(slices.Index(c.Nodes, leader)+1)%len(c.Nodes)]
+	compared, err := results.InTurns(s.count(5), at(follower), at(leader))
+	if err == nil {
+		s.got(whatStaying, compared.Ratio, "in turns")
+	}
+	return err
 }
 
 // queueMoves compares the first two whole seconds of a hot lock with its last two, between which the leader changes.
