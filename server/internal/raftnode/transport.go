@@ -104,6 +104,7 @@ func at(id raft.ServerID, address raft.ServerAddress) raft.ServerAddress {
 
 const (
 	transportTimeout = 2 * time.Second
+	partBytes        = 1 << 20 // of entries in one request: they get through in that time at 5 Mbit/s
 	transportPool    = 3
 	retryEvery       = 50 * time.Millisecond
 )
@@ -187,7 +188,7 @@ func (t *transport) AppendEntries(
 	for {
 		err := errSilent
 		if !t.disk.silent() {
-			err = t.again(id, func() error { return t.NetworkTransport.AppendEntries(id, at(id, target), args, resp) })
+			err = t.inParts(id, target, *args, resp)
 		}
 		if err == nil {
 			failpoint.Reach("after-send")
@@ -198,6 +199,38 @@ func (t *transport) AppendEntries(
 			return err
 		}
 	}
+}
+
+// inParts sends a large request as several, until one is refused. Raft bounds a request by its entries, which are
+// batches; one with more bytes than the way takes within the time-out would fail for ever.
+func (t *transport) inParts(
+	id raft.ServerID, target raft.ServerAddress, rest raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
+	for {
+		part := rest
+		n := firstPart(rest.Entries)
+		if n < len(rest.Entries) {
+			part.Entries = rest.Entries[:n]
+			part.LeaderCommitIndex = min(rest.LeaderCommitIndex, lastOf(&part))
+		}
+		err := t.again(id, func() error { return t.NetworkTransport.AppendEntries(id, at(id, target), &part, resp) })
+		if err != nil || !resp.Success || n == len(rest.Entries) {
+			return err
+		}
+		last := part.Entries[n-1]
+		rest.PrevLogEntry, rest.PrevLogTerm, rest.Entries = last.Index, last.Term, rest.Entries[n:]
+	}
+}
+
+// firstPart is how many entries fit into a request; one always does.
+func firstPart(entries []*raft.Log) int {
+	bytes := 0
+	for i, e := range entries {
+		if bytes += len(e.Data); bytes > partBytes && i > 0 {
+			return i
+		}
+	}
+	return len(entries)
 }
 
 // errSilent is why a node whose disk hangs sends nothing.

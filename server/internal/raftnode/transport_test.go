@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -43,6 +44,44 @@ func appendOf(term, index uint64) *raft.AppendEntriesRequest {
 func answer(tr *transport, resp raft.AppendEntriesResponse) {
 	rpc := <-tr.Consumer()
 	rpc.Respond(&resp, nil)
+}
+
+// A follower behind a link of 8 Mbit/s never caught up: each request had more than got through in its time.
+func TestLargeAppendsGoInParts(t *testing.T) {
+	a, _ := newTestTransport(t, "a")
+	b, port := newTestTransport(t, "b")
+	whole := heartbeatOf(5)
+	whole.PrevLogEntry, whole.PrevLogTerm, whole.LeaderCommitIndex = 10, 2, 14
+	for i, size := range []int{partBytes / 2, partBytes / 2, 2 * partBytes, 1, 1} {
+		whole.Entries = append(whole.Entries, &raft.Log{Index: uint64(11 + i), Term: uint64(2 + i/2), Data: make([]byte, size)})
+	}
+	type part struct{ prev, prevTerm, last, commit uint64 }
+	all := []part{{10, 2, 12, 12}, {12, 2, 13, 13}, {13, 3, 15, 14}}
+	for _, refused := range []int{0, 1, 2, -1} {
+		var resp raft.AppendEntriesResponse
+		sent := make(chan error, 1)
+		go func() { sent <- a.AppendEntries("b", raft.ServerAddress(port.Addr()), whole, &resp) }()
+		var got []part
+		for over := false; !over; {
+			select {
+			case rpc := <-b.Consumer():
+				r := rpc.Command.(*raft.AppendEntriesRequest)
+				rpc.Respond(&raft.AppendEntriesResponse{Term: 5, Success: len(got) != refused}, nil)
+				got = append(got, part{r.PrevLogEntry, r.PrevLogTerm, r.Entries[len(r.Entries)-1].Index, r.LeaderCommitIndex})
+			case err := <-sent:
+				if over = true; err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		want := all
+		if refused >= 0 {
+			want = all[:refused+1]
+		}
+		if !slices.Equal(got, want) || resp.Success != (refused < 0) {
+			t.Errorf("part %d is refused: sent %v, want %v; success: %v", refused, got, want, resp.Success)
+		}
+	}
 }
 
 // A heartbeat that Raft handled beside its main loop would change the term under it; from there
