@@ -47,6 +47,8 @@ type follower struct {
 	early  []*raft.Log
 	urgent position // up to where it is to be told at once that the log is committed
 	sender bool     // a goroutine sends the early ones, and what is urgent
+
+	snapshot position // the end of one that it is sent, until it has answered the append after that
 }
 
 func newFollower(id raft.ServerID) *follower {
@@ -93,7 +95,7 @@ func (f *follower) end(args *raft.AppendEntriesRequest, confirmed bool) {
 	} else { // it may have come back with older data: what it once confirmed says nothing any more
 		f.has, f.early = position{}, nil
 	}
-	f.busy = false
+	f.busy, f.snapshot = false, position{}
 	f.turn.Broadcast()
 }
 

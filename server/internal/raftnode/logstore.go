@@ -96,6 +96,8 @@ type logStore struct {
 	// early is told what is about to be written, and after which entry it comes.
 	early atomic.Pointer[func(before position, logs []*raft.Log)]
 	last  position // of the last entry that was written; for Raft's main loop alone
+	// needed is the first entry that stays when the head of the log is cut.
+	needed atomic.Pointer[func() uint64]
 }
 
 const (
@@ -226,6 +228,8 @@ func (s *logStore) DeleteRange(from, to uint64) error {
 	prefix := from <= first
 	if !prefix {
 		s.last = position{} // only a follower cuts the end off
+	} else if needed := s.needed.Load(); needed != nil {
+		to = min(to, (*needed)()-1)
 	}
 	from, to = max(from, first, 1), min(to, last)
 	for from <= to {

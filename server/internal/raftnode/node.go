@@ -220,9 +220,10 @@ func (n *Node) open(cfg Config) error {
 	}
 	n.raft.RegisterObserver(raft.NewObserver(nil, false, n.sawLeader))
 	n.shutdown = once(n.shutdownRaft)
-	leads, early := n.leads, n.sendEarly
+	leads, early, needed := n.leads, n.sendEarly, n.needed
 	n.trans.leads.Store(&leads)
 	logs.early.Store(&early)
+	logs.needed.Store(&needed)
 	cfg.Streams.Answer(n.hasLost)
 	return nil
 }

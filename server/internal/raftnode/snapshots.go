@@ -19,6 +19,7 @@ type snapshotTrigger struct {
 	due      chan struct{}
 	bytes    atomic.Int64
 	trailing uint64 // entries that stay in the log at least
+	kept     retention
 
 	mu   sync.Mutex // held while a snapshot is taken
 	last uint64     // index of the last snapshot
@@ -34,6 +35,7 @@ const entryCost = 512
 // By chance it is up to a quarter more or less. All nodes count the same bytes, and would else write their snapshots
 // together: a majority need not wait for one node that is busy, but it must for all.
 func (t *snapshotTrigger) follows(snapshot int64) {
+	t.kept.follows(snapshot)
 	mean := min(max(snapshot/2, t.least), snapshotBytesMost*t.least)
 	t.limit.Store(int64(float64(mean) * (0.75 + rand.Float64()/2))) //nolint:gosec // no secret
 }
@@ -91,6 +93,7 @@ func (n *Node) snapshot() error {
 	if err := n.reload(func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing }); err != nil {
 		return err
 	}
+	n.snapshots.kept.add(span{n.snapshots.last, taken})
 	err := n.raft.Snapshot().Error()
 	if errors.Is(err, raft.ErrRaftShutdown) {
 		return ErrStopped

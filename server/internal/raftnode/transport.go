@@ -349,7 +349,13 @@ func (t *transport) InstallSnapshot(
 	args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
 	failpoint.Reach("before-sending-snapshot")
-	return t.NetworkTransport.InstallSnapshot(id, at(id, target), args, resp, data)
+	f := t.follower(id)
+	f.gets(position{args.LastLogIndex, args.Term})
+	err := t.NetworkTransport.InstallSnapshot(id, at(id, target), args, resp, data)
+	if err != nil || !resp.Success {
+		f.gets(position{})
+	}
+	return err
 }
 
 func (t *transport) TimeoutNow(
