@@ -91,7 +91,8 @@ func (s *Server) open(ctx context.Context) error {
 		if s.admin, err = listen("admin", s.config.AdminAddr); err != nil {
 			return err
 		}
-		s.adminHTTP = s.run(s.adminHandler(), s.admin)
+		s.adminHTTP = s.run(s.adminHandler(), s.admin,
+			&connectionLimit{port: "admin", most: func() int64 { return adminConnections }, log: s.log})
 	}
 	if s.clientURL, err = advertisedURL(s.config.AdvertiseClient, s.clients.Addr()); err != nil {
 		return err
@@ -204,12 +205,16 @@ func listen(what, addr string) (net.Listener, error) {
 // serve begins to answer clients and other nodes.
 func (s *Server) serve() {
 	s.opened.Store(true)
-	s.clientHTTP = s.run(allowOrigins(s.config.AllowOrigins, s.services.Handler()), rpc.GivingWay(s.clients))
-	s.peerHTTP = s.run(s.services.PeerHandler(), s.peerListener())
+	s.clientHTTP = s.run(allowOrigins(s.config.AllowOrigins, s.services.Handler()), rpc.GivingWay(s.clients),
+		&connectionLimit{port: "client", most: clientConnections, log: s.log})
+	s.peerHTTP = s.run(s.services.PeerHandler(), s.peerListener(), nil)
 }
 
-func (s *Server) run(handler http.Handler, on net.Listener) *http.Server {
+func (s *Server) run(handler http.Handler, on net.Listener, limit *connectionLimit) *http.Server {
 	server := rpc.NewHTTPServer(handler)
+	if limit != nil {
+		server.ConnState = limit.count
+	}
 	server.ErrorLog = slog.NewLogLogger(s.log.Handler(), slog.LevelDebug) // broken connections and the like
 	s.serving.Go(func() {
 		if err := server.Serve(rpc.Buffered(on)); !errors.Is(err, http.ErrServerClosed) {
