@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"bytes"
+	"errors"
 	"testing"
 	"time"
 
@@ -57,9 +58,22 @@ func TestTheLogAfterASnapshotOnItsWayIsKept(t *testing.T) {
 	}
 }
 
+// A leader that was told to stop sent a snapshot to its end first, and did not close in time.
+func TestASnapshotBreaksOffWithTheReign(t *testing.T) {
+	a, _ := newTestTransport(t, "a")
+	_, port := newTestTransport(t, "b")
+	request := &raft.InstallSnapshotRequest{Term: 3, Size: 1}
+	err := a.InstallSnapshot("b", raft.ServerAddress(port.Addr()), request, new(raft.InstallSnapshotResponse), bytes.NewBufferString("x"))
+	if !errors.Is(err, errBrokenOff) {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestWhereAFollowerGoesOnFrom(t *testing.T) {
 	a, _ := newTestTransport(t, "a")
 	b, port := newTestTransport(t, "b")
+	leads := func(uint64, raft.ServerID, raft.ServerAddress) bool { return true }
+	a.leads.Store(&leads)
 	f := a.follower("b")
 	want := func(what string, index uint64) {
 		t.Helper()

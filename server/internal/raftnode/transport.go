@@ -217,10 +217,15 @@ func (t *transport) inParts(
 		if err != nil || !resp.Success || n == len(rest.Entries) {
 			return err
 		}
+		if t.disk.silent() || !t.stillLeads(rest.Term, id, target) { // Raft waits for this before it stops
+			return errBrokenOff
+		}
 		last := part.Entries[n-1]
 		rest.PrevLogEntry, rest.PrevLogTerm, rest.Entries = last.Index, last.Term, rest.Entries[n:]
 	}
 }
+
+var errBrokenOff = errors.New("the rest is not sent: this node does not lead, or its disk hangs")
 
 // firstPart is how many entries fit into a request; one always does.
 func firstPart(entries []*raft.Log) int {
@@ -351,11 +356,25 @@ func (t *transport) InstallSnapshot(
 	failpoint.Reach("before-sending-snapshot")
 	f := t.follower(id)
 	f.gets(position{args.LastLogIndex, args.Term})
-	err := t.NetworkTransport.InstallSnapshot(id, at(id, target), args, resp, data)
+	err := t.NetworkTransport.InstallSnapshot(id, at(id, target), args, resp,
+		whileLeading{data, func() bool { return t.stillLeads(args.Term, id, target) }})
 	if err != nil || !resp.Success {
 		f.gets(position{})
 	}
 	return err
+}
+
+// whileLeading is a snapshot that breaks off with the reign. Raft would not stop before it has been sent.
+type whileLeading struct {
+	snapshot io.Reader
+	leads    func() bool
+}
+
+func (w whileLeading) Read(b []byte) (int, error) {
+	if !w.leads() {
+		return 0, errBrokenOff
+	}
+	return w.snapshot.Read(b)
 }
 
 func (t *transport) TimeoutNow(

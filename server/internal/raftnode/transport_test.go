@@ -57,6 +57,9 @@ func TestLargeAppendsGoInParts(t *testing.T) {
 	}
 	type part struct{ prev, prevTerm, last, commit uint64 }
 	all := []part{{10, 2, 12, 12}, {12, 2, 13, 13}, {13, 3, 15, 14}}
+	var deposed atomic.Bool
+	leads := func(uint64, raft.ServerID, raft.ServerAddress) bool { return !deposed.Load() }
+	a.leads.Store(&leads)
 	for _, refused := range []int{0, 1, 2, -1} {
 		var resp raft.AppendEntriesResponse
 		sent := make(chan error, 1)
@@ -81,6 +84,14 @@ func TestLargeAppendsGoInParts(t *testing.T) {
 		if !slices.Equal(got, want) || resp.Success != (refused < 0) {
 			t.Errorf("part %d is refused: sent %v, want %v; success: %v", refused, got, want, resp.Success)
 		}
+	}
+
+	deposed.Store(true)
+	whole.Term++ // or the follower would be known to have it
+	go answer(b, raft.AppendEntriesResponse{Term: 6, Success: true})
+	err := a.AppendEntries("b", raft.ServerAddress(port.Addr()), whole, new(raft.AppendEntriesResponse))
+	if !errors.Is(err, errBrokenOff) {
+		t.Errorf("a node that has ceased to lead: %v", err)
 	}
 }
 
