@@ -85,10 +85,13 @@ class NodeWire implements Wire {
   }
 
   #http2(): Connection {
+    // The library leaves a socket that is still connecting, and the process would wait minutes for it.
+    const sockets = new AbortController();
+    const options: TlsOptions & { signal: AbortSignal } = { ...this.tls, signal: sockets.signal };
     const manager = new Http2Connections(
       this.base,
       { pingIntervalMs: PING_INTERVAL, pingTimeoutMs: PING_TIMEOUT, idleConnectionTimeoutMs: IDLE },
-      this.tls,
+      options,
     );
     const transport = createConnectTransport({
       baseUrl: this.base,
@@ -101,7 +104,10 @@ class NodeWire implements Wire {
       transport,
       connected: () => manager.connect(),
       idle: () => !["open", "connecting", "verifying"].includes(manager.state()),
-      close: () => manager.abort(),
+      close: () => {
+        manager.abort();
+        sockets.abort();
+      },
     };
   }
 

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { execFile, fork } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmdirSync } from "node:fs";
+import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import * as path from "node:path";
 import { after, before, test } from "node:test";
@@ -28,6 +29,26 @@ test("HF-11.9: a program with closed clients ends by itself", async () => {
   assert.equal(stderr, ""); // no warning of a leak either
   await using client = createClient({ endpoints: server.url });
   assert.equal((await client.getLock("leaves/a")).holdersTotal, 0);
+});
+
+test("HF-11.9: so does one whose client was connecting to an address that swallows packets", async (t) => {
+  // A listener whose thread stands still, and whose queue is full.
+  const listener = new Worker(
+    `const server = require("net").createServer().listen({ host: "127.0.0.1", port: 0, backlog: 1 }, () => {
+      require("worker_threads").parentPort.postMessage(server.address().port);
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
+    });`,
+    { eval: true },
+  );
+  const [port] = (await once(listener, "message")) as [number];
+  const queued = Array.from({ length: 4 }, () => connect(port, "127.0.0.1"));
+  t.after(() => {
+    for (const socket of queued) socket.destroy();
+    return listener.terminate();
+  });
+  const args = [program("swallowed.js"), `http://127.0.0.1:${port}`];
+  const { stdout, stderr } = await run(process.execPath, args, { timeout: 30_000 });
+  assert.deepEqual([stdout, stderr], ["UNAVAILABLE\n", ""]);
 });
 
 test("HF-11.9: the entry for browsers ends its streams in Node too, whenever garbage is collected", async () => {
