@@ -36,6 +36,10 @@ func TestLeaderFollowingCanBeTurnedOff(t *testing.T) {
 		for range 10 {
 			_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context())).Release(t.Context())
 		}
+		synctest.Wait()
+		if n := f.dialled("unreachable"); n > 0 {
+			t.Errorf("it was dialled %d times", n)
+		}
 	}, WithLeaderFollowing(false))
 }
 
@@ -78,6 +82,9 @@ func TestLeaderThatCannotBeReachedCostsNoCallAnyTime(t *testing.T) {
 				t.Fatalf("took %v", took)
 			}
 			time.Sleep(time.Second)
+			if synctest.Wait(); c.transport.slow.level.Load() > 0 {
+				t.Fatal("the service is taken for slow")
+			}
 		}
 		f.on(func(call) fault { return fault{} })
 		if n := asked["GetLock"]; len(asked) != 1 || n < 2 || n > 6 {

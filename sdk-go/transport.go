@@ -32,6 +32,7 @@ type callKind struct {
 	batch   bool          // on a connection of batches
 	bypass  bool          // past the circuit breakers, and not counted by them
 	bounded bool          // by the call timeout, if the caller gives no deadline
+	aside   bool          // how long it takes says nothing about the service
 	timeout time.Duration // of one attempt, the first
 	longest time.Duration // of any attempt; 0: no other bound
 }
@@ -39,7 +40,7 @@ type callKind struct {
 var (
 	readCall  = callKind{bounded: true, timeout: attemptTimeout, longest: readLongest}
 	adminCall = callKind{bounded: true, timeout: 30 * time.Second}
-	checkCall = callKind{control: true, timeout: attemptTimeout, longest: readLongest}
+	checkCall = callKind{control: true, aside: true, timeout: attemptTimeout, longest: readLongest}
 )
 
 // timing is when an attempt that was answered began, and how long it took.
@@ -350,7 +351,7 @@ func attempt[T any](ctx context.Context, t *transport, n *node, k callKind,
 	sent := t.clock.Now()
 	answer, err := f(callCtx, n.clients(k))
 	at := timing{sent: sent, took: t.clock.Now() - sent}
-	if ranOut := callCtx.Err() != nil && ctx.Err() == nil; err == nil || ranOut {
+	if ranOut := callCtx.Err() != nil && ctx.Err() == nil; !k.aside && (err == nil || ranOut) {
 		t.slow.note(level, at.took, timeout)
 	}
 	if err == nil {

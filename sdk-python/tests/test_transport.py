@@ -325,7 +325,7 @@ async def test_encryption_is_not_talked_away() -> None:
     secure = t.node("https://a:1")
     assert not t._sent_to("http://a:2", secure)
     assert t._sent_to("https://a:2", secure)
-    assert not t._heard("not a url at all?", secure)
+    assert not t._sent_to("not a url at all?", secure)
 
 
 async def test_reader_that_does_not_read_is_not_read_for(world: World) -> None:

@@ -341,7 +341,7 @@ export class Transport {
       answer = await call(node.services(kind.via), cut.signal);
     } catch (e) {
       if (signal?.aborted) throw gone(signal);
-      if (late) this.#slowness.late();
+      if (late && kind !== CHECK) this.#slowness.late();
       const failure = late
         ? onTheWay(`${node.base}: no answer in time`, undefined)
         : callError(e, node.base);
@@ -353,7 +353,8 @@ export class Transport {
     }
     const timing = { sent, took: this.platform.clock() - sent };
     node.answered();
-    if (kind !== WAIT) this.#slowness.answered(kind, timing.took); // locks may be held for long
+    // Locks may be held for long, and a check says nothing about the node that serves.
+    if (kind !== WAIT && kind !== CHECK) this.#slowness.answered(kind, timing.took);
     this.#take(answer, node);
     node.reachable = true;
     this.#answering = node;

@@ -364,14 +364,15 @@ class Transport:
                 node.failed(self._clock(), kind.control)
             elif not failure._unsent:
                 node.answered()
-            if isinstance(e, asyncio.TimeoutError):
+            if isinstance(e, asyncio.TimeoutError) and kind is not CHECK:
                 self._slow()
             raise failure from failure.__cause__
         at = Timing(sent, self._clock() - sent)
         node.answered()
-        if limit and at.took > limit / 4 * 10**9:
+        telling = limit and kind is not CHECK  # a check says nothing about the node that serves
+        if telling and at.took > limit / 4 * 10**9:
             self._slow()
-        elif limit and at.took < limit / 16 * 10**9:
+        elif telling and at.took < limit / 16 * 10**9:
             self._slack = max(self._slack / 2, 1.0)
         ref = getattr(answer, "cluster", None)  # some answers to operators have none
         self._accept(ref)

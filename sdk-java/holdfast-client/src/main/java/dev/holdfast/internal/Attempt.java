@@ -161,13 +161,16 @@ final class Attempt<Q, A> implements Cancellable {
     }
 
     private void learn(Status status, Failure failure, Node node, long took) {
+      boolean telling = kind != CallKind.CHECK; // a check says nothing about the node that serves
       if (failure == null || !failure.unreached()) {
         node.answered();
-        transport.slowness.answered(time, took);
+        if (telling) {
+          transport.slowness.answered(time, took);
+        }
         return;
       }
       node.failed(kind.control(), transport.clock.now());
-      if (status.getCode() == Status.Code.DEADLINE_EXCEEDED) {
+      if (telling && status.getCode() == Status.Code.DEADLINE_EXCEEDED) {
         transport.slowness.late(time);
       }
     }
