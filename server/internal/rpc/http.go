@@ -42,7 +42,7 @@ func (s *Services) Handler() http.Handler {
 		s.commonOptions(bodyBytesMax),
 		connect.WithInterceptors(observer{s}),
 	)
-	d := &door{methods: map[string]http.Handler{}, errors: connect.NewErrorWriter(codecOptions())}
+	d := &door{methods: map[string]http.Handler{}, errors: connect.NewErrorWriter(codecOptions()), node: s.Node}
 	d.open(holdfastv1connect.NewLockServiceHandler(lockService{s}, options))
 	const execute = holdfastv1connect.LockServiceExecuteProcedure
 	d.methods[execute] = shortcut{lockService: lockService{s}, connect: d.methods[execute], errors: d.errors}
@@ -106,6 +106,7 @@ type door struct {
 	methods map[string]http.Handler // of our services, by path
 	foreign *http.ServeMux          // health and reflection
 	errors  *connect.ErrorWriter
+	node    Node
 }
 
 // open lets in the calls of a service of the contract.
@@ -138,6 +139,10 @@ func (d *door) handler(r *http.Request) http.Handler {
 }
 
 func (d *door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	// Behind a load balancer, or a name of several nodes, a caller gets to another one only by another connection.
+	if d.node.Leaderless() >= patience {
+		w.Header().Set("Connection", "close") // of HTTP/2 net/http makes a GOAWAY
+	}
 	if contentType := r.Header.Get("Content-Type"); contentType == "application/proto" || isFramed(contentType) {
 		if handler := d.admit(w, r); handler != nil {
 			handler.ServeHTTP(w, r)

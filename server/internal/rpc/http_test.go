@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httptrace"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -284,7 +285,7 @@ func TestNoCompression(t *testing.T) {
 // Load balancers and tools find their services.
 func TestHealthAndReflection(t *testing.T) {
 	ready := true
-	s := New(Config{Ready: func() bool { return ready }, Observer: silent{}, Logger: slog.New(slog.DiscardHandler)})
+	s := New(Config{Node: unreachable{}, Ready: func() bool { return ready }, Observer: silent{}, Logger: slog.New(slog.DiscardHandler)})
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -335,5 +336,43 @@ func TestJSONReadsWell(t *testing.T) {
 	want := `{"outcome":"OUTCOME_GRANTED","grant":{"id":"7","token":"7","expiresIn":"29.700s"}}` + "\n"
 	if err != nil || string(got) != want {
 		t.Errorf("got %s, %v", got, err)
+	}
+}
+
+// HF-10.2 Behind a load balancer that leaves connections alone, the clients of a node that was cut off stayed with it until
+// their sessions had expired.
+func TestANodeWithoutALeaderEndsItsConnections(t *testing.T) {
+	for _, version := range []int{1, 2} {
+		f := &follower{}
+		server := httptest.NewUnstartedServer(nil)
+		server.Config = NewHTTPServer(f.services().Handler())
+		server.Start()
+		t.Cleanup(server.Close)
+		transport := &http.Transport{Protocols: new(http.Protocols)}
+		transport.Protocols.SetHTTP1(version == 1)
+		transport.Protocols.SetUnencryptedHTTP2(version == 2)
+		t.Cleanup(transport.CloseIdleConnections)
+		connections := func() int {
+			seen := map[net.Conn]bool{}
+			trace := &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) { seen[c.Conn] = true }}
+			for range 20 {
+				r, _ := http.NewRequestWithContext(httptrace.WithClientTrace(t.Context(), trace), http.MethodGet, server.URL, nil)
+				response, err := transport.RoundTrip(r)
+				if err != nil {
+					t.Fatal(err)
+				}
+				_, _ = io.Copy(io.Discard, response.Body)
+				_ = response.Body.Close()
+			}
+			return len(seen)
+		}
+		f.leaderIs("n2")
+		if n := connections(); n != 1 {
+			t.Errorf("HTTP/%d, with a leader: %d connections", version, n)
+		}
+		f.leader.Store(knownLeader{since: time.Now().Add(-patience)})
+		if n := connections(); n < 2 {
+			t.Errorf("HTTP/%d, without one: %d connections", version, n)
+		}
 	}
 }
