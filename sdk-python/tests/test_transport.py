@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator
 import pytest
 
 import holdfast
-from holdfast import _transport
+from holdfast import _http, _transport
 from holdfast._engine import within
 from holdfast._gen.holdfast.v1 import errors_pb, lock_pb, types_pb
 from holdfast._options import CALL_TIMEOUT
@@ -368,6 +368,12 @@ async def _set(event: asyncio.Event) -> None:
     await event.wait()
 
 
+def test_any_address_of_the_preferred_family_may_come_first() -> None:
+    """HF-11.7: a node that is cut off takes connections, and must not be the one of each."""
+    orders = {tuple(_http._shuffled(["10.0.0.1", "::1", "10.0.0.2"])) for _ in range(100)}
+    assert orders == {("10.0.0.1", "10.0.0.2", "::1"), ("10.0.0.2", "10.0.0.1", "::1")}
+
+
 async def test_address_that_swallows_calls_is_passed(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -387,6 +393,7 @@ async def test_address_that_swallows_calls_is_passed(
         return [(*kind, ("127.0.0.2", port)), (*kind, ("127.0.0.1", port))]
 
     monkeypatch.setattr(socket, "getaddrinfo", two)
+    monkeypatch.setattr(_http, "_shuffled", lambda addresses: addresses)
     world.t = world.transport([f"http://two.invalid:{port}"])
     await world.get()
     assert world.nodes[0].calls == 1

@@ -1,9 +1,11 @@
 /** The client in Node. */
 import { AsyncLocalStorage } from "node:async_hooks";
+import * as dns from "node:dns";
 import { setMaxListeners } from "node:events";
 import * as http from "node:http";
 import type { ClientHttp2Stream } from "node:http2";
 import * as https from "node:https";
+import type { LookupFunction } from "node:net";
 import * as os from "node:os";
 import type { ConnectionOptions } from "node:tls";
 
@@ -36,6 +38,21 @@ interface Connection {
 }
 
 const ignore = (): void => undefined;
+
+/** In an order of chance, so that a node that is cut off does not hide the others (HF-11.7). The family that
+ * the system prefers stays in front. */
+export function shuffled(addresses: readonly dns.LookupAddress[]): dns.LookupAddress[] {
+  return addresses
+    .map((address) => ({ address, rank: Math.random() + (address.family === addresses[0]!.family ? 0 : 1) }))
+    .sort((a, b) => a.rank - b.rank)
+    .map(({ address }) => address);
+}
+
+const lookup: LookupFunction = (host, options, found) => {
+  dns.lookup(host, options, (e, address, family) => {
+    found(e, Array.isArray(address) ? shuffled(address) : address, family);
+  });
+};
 
 /**
  * Listens to every connection to its end. The library stops when it gives up a connection that has failed,
@@ -87,7 +104,7 @@ class NodeWire implements Wire {
   #http2(): Connection {
     // The library leaves a socket that is still connecting, and the process would wait minutes for it.
     const sockets = new AbortController();
-    const options: TlsOptions & { signal: AbortSignal } = { ...this.tls, signal: sockets.signal };
+    const options = { ...this.tls, lookup, signal: sockets.signal };
     const manager = new Http2Connections(
       this.base,
       { pingIntervalMs: PING_INTERVAL, pingTimeoutMs: PING_TIMEOUT, idleConnectionTimeoutMs: IDLE },
@@ -112,7 +129,7 @@ class NodeWire implements Wire {
   }
 
   #http1(): Connection {
-    const options = { keepAlive: true, timeout: IDLE };
+    const options = { keepAlive: true, timeout: IDLE, lookup };
     const agent = this.base.startsWith("https:")
       ? new https.Agent({ ...options, ...this.tls })
       : new http.Agent(options);

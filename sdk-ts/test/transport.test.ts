@@ -13,6 +13,7 @@ import {
   GetLockResponseSchema,
   LockService,
 } from "../src/gen/holdfast/v1/lock_pb.js";
+import { shuffled } from "../src/node.js";
 import type { Platform, Via } from "../src/platform.js";
 import { Slowness } from "../src/slowness.js";
 import {
@@ -385,6 +386,12 @@ describe("breakers", () => {
     w.now += 2001;
     await w.get();
   });
+});
+
+test("HF-11.7: any address of the preferred family may come first", () => {
+  const found = ["a4", "b6", "c4"].map((address) => ({ address, family: Number(address[1]) }));
+  const order = (): string => shuffled(found).reduce((text, { address }) => text + address, "");
+  assert.deepEqual(new Set(Array.from({ length: 100 }, order)), new Set(["a4c4b6", "c4a4b6"]));
 });
 
 test("endpoints", () => {

@@ -11,6 +11,7 @@ import asyncio
 import contextlib
 import ipaddress
 import os
+import random
 import socket
 import ssl
 import threading
@@ -111,7 +112,7 @@ class Transport:
         await Awaiting().wait(lookup.done)
         if lookup.error is not None:
             raise lookup.error
-        return lookup.found
+        return _shuffled(lookup.found)
 
     async def _connect_to(self, address: str, share: float) -> _Connection:
         if self._secure and self._context is None:
@@ -155,6 +156,15 @@ class Transport:
         self._idle.clear()
         for connection in list(self._all):
             self._drop(connection)
+
+
+def _shuffled(addresses: list[str]) -> list[str]:
+    """In an order of chance, so that a node that is cut off does not hide the others (HF-11.7). The
+    family that the system prefers stays in front."""
+    mixed = random.SystemRandom().sample(
+        addresses, len(addresses)
+    )  # whatever the program has seeded
+    return sorted(mixed, key=lambda address: (":" in address) != (":" in addresses[0]))
 
 
 class _Lookup:

@@ -19,6 +19,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/holdfast-dev/holdfast/proto/dial"
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 )
@@ -55,7 +56,7 @@ func (a *app) connectTo() (*service, error) {
 	}
 	s := &service{words: a.stderr, http: &http.Client{Transport: &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
-		DialContext:         (&net.Dialer{Timeout: 2 * time.Second}).DialContext,
+		DialContext:         dial.TCP,
 		MaxIdleConnsPerHost: 4,
 	}}}
 	for _, e := range endpoints {

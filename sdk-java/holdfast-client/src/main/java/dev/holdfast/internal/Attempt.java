@@ -163,7 +163,11 @@ final class Attempt<Q, A> implements Cancellable {
     private void learn(Status status, Failure failure, Node node, long took) {
       boolean telling = kind != CallKind.CHECK; // a check says nothing about the node that serves
       if (failure == null || !failure.unreached()) {
-        node.answered();
+        if (failure != null && failure.reason() == Reason.NO_QUORUM) {
+          node.redial(kind.control(), transport.clock.now()); // gRPC would connect to the same address again
+        } else {
+          node.answered();
+        }
         if (telling) {
           transport.slowness.answered(time, took);
         }

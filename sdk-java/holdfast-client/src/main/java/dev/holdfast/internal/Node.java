@@ -8,6 +8,7 @@ import io.grpc.ManagedChannel;
 import io.grpc.TlsChannelCredentials;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantLock;
 import javax.net.ssl.KeyManager;
@@ -37,7 +38,7 @@ final class Node {
   private final Way data = new Way();
   private volatile boolean silent; // nothing was answered since connections were given up
   private long pause = REDIAL_FIRST; // before connections are given up again
-  private long distrusted = Long.MIN_VALUE;
+  private volatile long distrusted = Long.MIN_VALUE;
   private boolean closed;
 
   /** The connection for one kind of call. */
@@ -78,7 +79,7 @@ final class Node {
         leave(way);
       }
       if (way.channel == null) {
-        way.channel = dial();
+        way.channel = dial(way.givenUp);
       }
       channel = way.channel;
     } finally {
@@ -100,11 +101,14 @@ final class Node {
     }
   }
 
-  private ManagedChannel dial() {
+  /** After a failure the addresses of a name are tried in an order of chance: the first must not hide the others. */
+  private ManagedChannel dial(boolean shuffle) {
+    Map<String, ?> order = Map.of("pick_first", Map.of("shuffleAddressList", shuffle));
     // The callbacks of calls take a lock for a moment and never wait, so they run where they come in.
     return Grpc.newChannelBuilder(endpoint.target(), credentials())
         .directExecutor()
         .disableRetry()
+        .defaultServiceConfig(Map.of("loadBalancingConfig", List.of(order)))
         .maxInboundMessageSize(RESPONSE_BYTES)
         .maxInboundMetadataSize(METADATA_BYTES)
         .keepAliveTime(PING_AFTER, TimeUnit.SECONDS)
@@ -127,18 +131,23 @@ final class Node {
     return tls.build();
   }
 
-  /**
-   * Notes a failure on the way. The connection for calls of this kind is given up, so that the next one resolves the
-   * name again; calls under way go on over the old one. What was late for one kind may be on time for the other. And
-   * a node that is only slow is not helped by thousands of clients that connect again and again, so it happens less
-   * and less often while it answers nothing.
-   */
+  /** Notes a failure on the way. */
   void failed(boolean forControl, long now) {
+    distrusted = now + DISTRUST;
+    reachable = false;
+    redial(forControl, now);
+  }
+
+  /**
+   * Gives up the connection for calls of this kind, so that the next one resolves the name again; calls under way go on
+   * over the old one. What was late for one kind may be on time for the other. And a node that is only slow is not
+   * helped by thousands of clients that connect again and again, so it happens less and less often while it answers
+   * nothing.
+   */
+  void redial(boolean forControl, long now) {
     List<ManagedChannel> left;
     lock.lock();
     try {
-      distrusted = now + DISTRUST;
-      reachable = false;
       Way way = forControl ? control : data;
       if (way.channel == null || way.givenUp && now - way.givenUpAt < pause) {
         return;
@@ -180,12 +189,8 @@ final class Node {
 
   /** Whether the node may be followed to: not shortly after it could not be reached. */
   boolean trusted(long now) {
-    lock.lock();
-    try {
-      return distrusted == Long.MIN_VALUE || now - distrusted >= 0;
-    } finally {
-      lock.unlock();
-    }
+    long until = distrusted;
+    return until == Long.MIN_VALUE || now - until >= 0;
   }
 
   /** Closes every connection. */

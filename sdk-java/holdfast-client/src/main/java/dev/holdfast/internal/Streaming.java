@@ -114,6 +114,8 @@ final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellabl
     Failure failure = why(status, trailers);
     if (failure != null && failure.unreached() && !gone) {
       picked.node().failed(false, transport.clock.now());
+    } else if (failure != null && failure.reason() == Reason.NO_QUORUM) {
+      picked.node().redial(false, transport.clock.now()); // as after a call
     }
     if (!told) {
       picked.report(Verdict.of(failure, gone));

@@ -154,6 +154,18 @@ class TransportTest {
     assertTrue(((GetLockRequest) two.asked.get(0)).getStale());
   }
 
+  /** HF-11.7: a name may stand for several nodes, and this one is cut off from the others. */
+  @Test
+  void noQuorumGivesTheConnectionUp() throws Exception {
+    one.on(Method.GET_LOCK, r -> FakeNode.refusal(ErrorReason.ERROR_REASON_NO_QUORUM, ""));
+    Client c = client(one);
+    Node node = c.core().transport.node(Endpoint.parse(one.url()));
+    var channel = node.channel(false, 0);
+    assertEquals(Reason.NO_QUORUM, once(c).reason());
+    assertTrue(channel.isShutdown());
+    assertEquals(Reason.NO_QUORUM, once(c).reason());
+  }
+
   /** Two nodes that point at each other are not followed for ever. */
   @Test
   void hopsAreBounded() throws Exception {

@@ -1,0 +1,70 @@
+package dial
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func having(ips ...string) func(context.Context, string, string) ([]netip.Addr, error) {
+	return func(context.Context, string, string) (found []netip.Addr, _ error) {
+		for _, ip := range ips {
+			found = append(found, netip.MustParseAddr(ip))
+		}
+		return found, nil
+	}
+}
+
+// HF-11.7: a client never got past the first address of a name, if that swallowed packets.
+func TestEveryAddressHasItsTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := map[string]bool{}
+		for range 100 {
+			var tried []string
+			start := time.Now()
+			_, err := connect(t.Context(), "tcp", "locks:1", having("10.0.0.1", "::1", "::ffff:10.0.0.2", "10.0.0.3"),
+				func(ctx context.Context, _, address string) (net.Conn, error) {
+					if ctx.Err() == nil {
+						tried = append(tried, address)
+					}
+					<-ctx.Done()
+					return nil, ctx.Err()
+				})
+			if took := time.Since(start); err == nil || took != timeout || len(tried) != 4 {
+				t.Fatalf("after %v and %v: %v", took, tried, err)
+			}
+			began[tried[0]] = true
+			if slices.Sort(tried[:3]); !slices.Equal(tried, []string{"10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1", "[::1]:1"}) {
+				t.Fatalf("tried %v", tried)
+			}
+		}
+		if len(began) != 3 {
+			t.Errorf("it began only with %v", began)
+		}
+	})
+}
+
+func TestTCP(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	_, port, _ := net.SplitHostPort(l.Addr().String())
+	for _, host := range []string{"127.0.0.1", "localhost"} {
+		conn, err := TCP(t.Context(), "tcp", net.JoinHostPort(host, port))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = conn.Close()
+	}
+	var op *net.OpError // by which callers know that nothing was sent
+	if _, err := TCP(t.Context(), "tcp", "no..name:1"); !errors.As(err, &op) || op.Op != "dial" {
+		t.Errorf("got %v", err)
+	}
+}
