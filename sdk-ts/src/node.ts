@@ -5,9 +5,9 @@ import { setMaxListeners } from "node:events";
 import * as http from "node:http";
 import type { ClientHttp2Stream } from "node:http2";
 import * as https from "node:https";
-import type { LookupFunction } from "node:net";
+import { connect, isIP, type LookupFunction, type Socket } from "node:net";
 import * as os from "node:os";
-import type { ConnectionOptions } from "node:tls";
+import { type ConnectionOptions, connect as connectSecurely } from "node:tls";
 
 import type { Transport as ConnectTransport } from "@connectrpc/connect";
 import { createConnectTransport, Http2SessionManager } from "@connectrpc/connect-node";
@@ -53,6 +53,22 @@ const lookup: LookupFunction = (host, options, found) => {
     found(e, Array.isArray(address) ? shuffled(address) : address, family);
   });
 };
+
+/** Begins a connection for HTTP/2. */
+function dial(to: URL, tls: TlsOptions): Socket {
+  const host = to.hostname.replace(/^\[(.*)\]$/, "$1");
+  if (to.protocol === "http:") return connect({ host, port: Number(to.port || 80), lookup });
+  const name = isIP(host) === 0 ? { servername: host } : {};
+  const port = Number(to.port || 443);
+  return connectSecurely({ host, port, lookup, ALPNProtocols: ["h2"], ...name, ...tls });
+}
+
+/** Node 20 forgets `noDelay` where there is TLS, and the body of each call would wait 40 ms behind its head. */
+class PromptAgent extends https.Agent {
+  override createConnection(...asked: Parameters<https.Agent["createConnection"]>): Socket {
+    return (super.createConnection(...asked) as Socket).setNoDelay();
+  }
+}
 
 /**
  * Listens to every connection to its end. The library stops when it gives up a connection that has failed,
@@ -103,12 +119,17 @@ class NodeWire implements Wire {
 
   #http2(): Connection {
     // The library leaves a socket that is still connecting, and the process would wait minutes for it.
-    const sockets = new AbortController();
-    const options = { ...this.tls, lookup, signal: sockets.signal };
+    // An AbortSignal would end it too, but Node 20 lets that keep every socket for good.
+    const sockets = new Set<Socket>();
+    const createConnection = (to: URL): Socket => {
+      const socket = dial(to, this.tls);
+      sockets.add(socket);
+      return socket.once("close", () => sockets.delete(socket));
+    };
     const manager = new Http2Connections(
       this.base,
       { pingIntervalMs: PING_INTERVAL, pingTimeoutMs: PING_TIMEOUT, idleConnectionTimeoutMs: IDLE },
-      options,
+      { createConnection },
     );
     const transport = createConnectTransport({
       baseUrl: this.base,
@@ -123,7 +144,7 @@ class NodeWire implements Wire {
       idle: () => !["open", "connecting", "verifying"].includes(manager.state()),
       close: () => {
         manager.abort();
-        sockets.abort();
+        for (const socket of sockets) socket.destroy();
       },
     };
   }
@@ -131,7 +152,7 @@ class NodeWire implements Wire {
   #http1(): Connection {
     const options = { keepAlive: true, timeout: IDLE, lookup };
     const agent = this.base.startsWith("https:")
-      ? new https.Agent({ ...options, ...this.tls })
+      ? new PromptAgent({ ...options, ...this.tls })
       : new http.Agent(options);
     const transport = createConnectTransport({
       baseUrl: this.base,
