@@ -71,6 +71,7 @@ type eventsCall struct {
 
 func (s *eventsShortcut) begin(w http.ResponseWriter, r *http.Request) *eventsCall {
 	w.Header().Set("Content-Type", r.Header.Get("Content-Type"))
+	unbuffered(w.Header())
 	c := &eventsCall{eventsShortcut: s, request: r, writer: streamWriter{ResponseWriter: w}, began: time.Now()}
 	c.ctx = context.WithValue(r.Context(), writerKey{}, &c.writer)
 	return c

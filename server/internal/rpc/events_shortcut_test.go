@@ -71,6 +71,22 @@ func TestEventsShortcutAnswersAsConnect(t *testing.T) {
 	}
 }
 
+// Behind nginx with its defaults no event came through, and no stream began.
+func TestAStreamAsksProxiesNotToCollectIt(t *testing.T) {
+	for _, shortcut := range []bool{true, false} {
+		n := newEventsNode(t, shortcut)
+		response, err := n.client.Post(n.server.URL+holdfastv1connect.SessionServiceEventsProcedure, connectStreamType,
+			bytes.NewReader(framed(&v1.EventsRequest{SessionId: 1})))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = response.Body.Close()
+		if response.Header.Get("X-Accel-Buffering") != "no" {
+			t.Errorf("shortcut %v: %v", shortcut, response.Header)
+		}
+	}
+}
+
 // BenchmarkSleepingStreams shows what the stack of a stream takes while nothing happens, and how much of it the garbage
 // collector looks through, with a goroutine of its client: 4 KiB and 1 KiB. A stack that has once grown to 8 KiB stays so.
 func BenchmarkSleepingStreams(b *testing.B) {

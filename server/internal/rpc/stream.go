@@ -127,10 +127,14 @@ type writerKey struct{}
 // withWriter keeps the writer of a stream in the context of its call.
 func withWriter(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		unbuffered(w.Header())
 		writer := &streamWriter{ResponseWriter: w}
 		next.ServeHTTP(writer, r.WithContext(context.WithValue(r.Context(), writerKey{}, writer)))
 	})
 }
+
+// unbuffered asks nginx and its like to pass a stream on as it comes, instead of collecting it.
+func unbuffered(h http.Header) { h.Set("X-Accel-Buffering", "no") }
 
 // writerOf gives the writer of a stream; where there is no connection below, as in tests, one that
 // writes nothing.
