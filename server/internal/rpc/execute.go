@@ -3,7 +3,9 @@ package rpc
 import (
 	"bytes"
 	"context"
+	"errors"
 	"net/http"
+	"os"
 	"strconv"
 	"sync"
 	"time"
@@ -45,6 +47,8 @@ func (s shortcut) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, err := d.body.ReadFrom(r.Body)
 	if err == nil {
 		err = s.answer(ctx, d)
+	} else if errors.Is(err, os.ErrDeadlineExceeded) {
+		err = connect.NewError(connect.CodeDeadlineExceeded, err)
 	}
 	if err != nil {
 		_ = s.errors.Write(w, r, err) // it fails only if the caller has gone

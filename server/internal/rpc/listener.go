@@ -17,8 +17,8 @@ import (
 const streamsMax = 10_000
 
 // NewHTTPServer gives the HTTP server of a port, HTTP/1.1 and HTTP/2 without TLS. It has no limit
-// on the time of a whole request or response, which waits and streams may take: a connection is
-// given up when it is idle, when its headers do not come, or when it does not answer a ping.
+// on the time of a response, which waits and streams may take: a connection is given up when it is
+// idle, when its request does not come, or when it does not answer a ping.
 func NewHTTPServer(handler http.Handler) *http.Server {
 	protocols := &http.Protocols{}
 	protocols.SetHTTP1(true)
@@ -27,6 +27,7 @@ func NewHTTPServer(handler http.Handler) *http.Server {
 		Handler:           handler,
 		Protocols:         protocols,
 		ReadHeaderTimeout: 5 * time.Second,
+		ReadTimeout:       30 * time.Second, // it ends with the body
 		IdleTimeout:       2 * time.Minute,
 		MaxHeaderBytes:    16 << 10,
 		HTTP2: &http.HTTP2Config{
