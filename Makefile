@@ -465,8 +465,9 @@ conformance-full: conformance-testees ## The same ROUNDS=3 times in a row, witho
 	done
 
 .PHONY: conformance-core
-conformance-core: conformance-testees ## The core cases, each SDK in each part, on one node (90 s).
+conformance-core: conformance-testees ## The core cases and those of TLS, each SDK in each part, on one node (100 s).
 	$(CONFORMANCE) --level core --pairs=false --time-scale $(TIME_SCALE) --out .cache/conformance
+	$(CONFORMANCE) --only '^tls/' --pairs=false --time-scale $(TIME_SCALE) --out .cache/conformance/tls
 
 FAULTS ?= .
 .PHONY: conformance-faults

@@ -358,6 +358,7 @@ func TestEndpoints(t *testing.T) {
 	wantErr(t, err, ErrInvalidArgument)
 }
 
+// HF-11.11; the handshakes are cases of the conformance suite.
 func TestNoDowngradeFromTLS(t *testing.T) {
 	c, err := New(context.Background(), Endpoints("https://n1"))
 	if err != nil {

@@ -104,6 +104,9 @@ func (p *play) open(a *actor, s *story.Step) error {
 		follow := text == "true"
 		o.FollowLeader = &follow
 	}
+	if secured := a.link.TLS; secured != nil {
+		o.Authority, o.Identity = secured.Authority, secured.Identity
+	}
 	r, err := p.call(a, &pb.Command{Action: &pb.Command_Open{Open: o}})
 	if err != nil {
 		return err

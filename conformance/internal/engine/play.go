@@ -206,12 +206,26 @@ func (p *play) enter(name string, role Role) error {
 	if err != nil {
 		return err
 	}
-	link, err := proxy.NewLink(p.stage.Servers.URLs())
+	secured, err := p.tlsOf(name)
+	if err != nil {
+		return err
+	}
+	link, err := proxy.NewLink(p.stage.Servers.URLs(), secured)
 	if err != nil {
 		return err
 	}
 	p.actors[name] = &actor{name: name, role: role, t: t, link: link, client: p.stage.Namespace + "." + name}
 	return nil
+}
+
+// tlsOf gives the TLS with which an actor is going to be opened; nil if none.
+func (p *play) tlsOf(actor string) (*proxy.TLS, error) {
+	for _, s := range p.c.Steps {
+		if kind := s.Opt("tls"); s.Actor == actor && kind != "" {
+			return proxy.NewTLS(kind)
+		}
+	}
+	return nil, nil
 }
 
 func (p *play) say(format string, args ...any) {

@@ -42,6 +42,7 @@ type Call struct {
 
 // Link is all of one client's fronts.
 type Link struct {
+	TLS   *TLS // nil: none
 	start time.Time
 
 	mu       sync.Mutex
@@ -53,8 +54,8 @@ type Link struct {
 }
 
 // NewLink makes the fronts for a client, one for each node.
-func NewLink(nodes map[string]string) (*Link, error) {
-	l := &Link{start: time.Now()}
+func NewLink(nodes map[string]string, secured *TLS) (*Link, error) {
+	l := &Link{TLS: secured, start: time.Now()}
 	names := make([]string, 0, len(nodes))
 	for name := range nodes {
 		names = append(names, name)

@@ -6,7 +6,7 @@ import "testing"
 func TestFrontsDoNotInheritPorts(t *testing.T) {
 	had := map[string]int{}
 	for i := range 1000 {
-		l, err := NewLink(map[string]string{"n1": "http://127.0.0.1:1"})
+		l, err := NewLink(map[string]string{"n1": "http://127.0.0.1:1"}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

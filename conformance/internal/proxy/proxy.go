@@ -6,14 +6,17 @@ package proxy
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -53,7 +56,13 @@ func newFront(l *Link, node, backend string) (*Front, error) {
 	f.server = &http.Server{Handler: f, Protocols: both, ReadHeaderTimeout: time.Minute,
 		ErrorLog: log.New(io.Discard, "", 0), // it tells of every connection that a client ends politely
 		HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: 10_000}}
-	go func() { _ = f.server.Serve(&listener{Listener: inner, gate: f.gate}) }() // ends with Close
+	var on net.Listener = &listener{Listener: inner, gate: f.gate}
+	if l.TLS != nil {
+		both.SetHTTP2(true)
+		on = tls.NewListener(on, l.TLS.config)
+		f.url = "https://" + net.JoinHostPort(frontName, strconv.Itoa(inner.Addr().(*net.TCPAddr).Port))
+	}
+	go func() { _ = f.server.Serve(on) }() // ends with Close
 	return f, nil
 }
 

@@ -59,7 +59,7 @@ func setup(t *testing.T, options []connect.ClientOption) (*node, *Link, holdfast
 	server.Start()
 	t.Cleanup(server.Close)
 	n.url = server.URL
-	l, err := NewLink(map[string]string{"n1": server.URL})
+	l, err := NewLink(map[string]string{"n1": server.URL}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -34,8 +34,8 @@ var (
 
 // verbs is the whole language. The words after the arrow are in CASES.md.
 var verbs = map[string]verb{
-	"open": {usage: "A: open [ttl=] [call-timeout=] [safety-margin=] [follow-leader=false] [nodes=n1,n2] [namespace=]",
-		actor: true, opts: []string{"ttl", "call-timeout", "safety-margin", "follow-leader", "nodes", "namespace", "flavor"},
+	"open": {usage: "A: open [ttl=] [call-timeout=] [safety-margin=] [follow-leader=false] [nodes=n1,n2] [namespace=] [tls=]",
+		actor: true, opts: []string{"ttl", "call-timeout", "safety-margin", "follow-leader", "nodes", "namespace", "flavor", "tls"},
 		wants: true, maybe: true, calls: true, words: []string{"ok"}},
 	"close": {usage: "A: close -> ok", actor: true, wants: true, calls: true, words: []string{"ok"}},
 	"acquire": {usage: "A: acquire NAME[:MODE]... [options] -> granted $h | queued $w | pending $w | REASON", actor: true,

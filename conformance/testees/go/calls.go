@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"strings"
@@ -19,7 +21,7 @@ func (t *testee) answer(ctx context.Context, c *pb.Command) *pb.Result {
 	switch a := c.GetAction().(type) {
 	case *pb.Command_Hello:
 		return &pb.Result{Testee: &pb.Testee{Sdk: "go", Version: "dev", Flavors: []string{"sync"},
-			Features: []string{"deadline", "election", "explain", "run", "fence", "context", "context-cause"}}}
+			Features: []string{"deadline", "election", "explain", "run", "fence", "tls", "context", "context-cause"}}}
 	case *pb.Command_Open:
 		return t.open(ctx, a.Open)
 	case *pb.Command_Close:
@@ -124,6 +126,9 @@ func (t *testee) open(ctx context.Context, o *pb.Open) *pb.Result {
 	if o.FollowLeader != nil {
 		opts = append(opts, holdfast.WithLeaderFollowing(o.GetFollowLeader()))
 	}
+	if o.GetAuthority() != "" {
+		opts = append(opts, holdfast.WithTLS(tlsOf(o)))
+	}
 	c, err := holdfast.New(ctx, opts...)
 	if err != nil {
 		return result(err)
@@ -132,6 +137,15 @@ func (t *testee) open(ctx context.Context, o *pb.Open) *pb.Result {
 	defer t.mu.Unlock()
 	t.clients[o.GetClient()] = c
 	return &pb.Result{}
+}
+
+func tlsOf(o *pb.Open) *tls.Config {
+	config := &tls.Config{RootCAs: x509.NewCertPool()}
+	config.RootCAs.AppendCertsFromPEM([]byte(o.GetAuthority()))
+	if own, err := tls.X509KeyPair([]byte(o.GetIdentity()), []byte(o.GetIdentity())); err == nil {
+		config.Certificates = []tls.Certificate{own}
+	}
+	return config
 }
 
 func (t *testee) acquire(ctx context.Context, line string, a *pb.Acquire) *pb.Result {

@@ -12,7 +12,9 @@ import contextlib
 import inspect
 import os
 import queue
+import ssl
 import sys
+import tempfile
 import threading
 from collections.abc import AsyncIterator, Callable
 from typing import Any
@@ -24,7 +26,7 @@ from rows import row, rows_of
 import holdfast
 from holdfast import Cancel, DeadlockAction, Mode, fence
 
-FEATURES = ["deadline", "election", "explain", "run", "fence", "fork", "fork-exit", "unhandled"]
+FEATURES = ["deadline", "election", "explain", "run", "fence", "tls", "fork", "fork-exit", "unhandled"]
 AT_ONCE = ("hello", "open", "cancel", "proceed", "fence", "extra", "check")
 UNSUPPORTED = "UNSUPPORTED"
 
@@ -115,8 +117,19 @@ def given(message: Any, **names: str) -> dict[str, Any]:
 def open_client(a: pb.Open) -> None:
     options = given(a, ttl_ms="ttl", call_timeout_ms="call_timeout",
                     safety_margin_ms="safety_margin", follow_leader="follow_leader")
+    if a.authority:
+        options["tls"] = tls_of(a)
     make = holdfast.AsyncClient if a.flavor == "async" else holdfast.Client
     clients[a.client] = make(*a.endpoints, namespace=a.namespace, metadata=a.metadata, **options)
+
+
+def tls_of(a: pb.Open) -> ssl.SSLContext:
+    context = ssl.create_default_context(cadata=a.authority)
+    if a.identity:
+        with tempfile.NamedTemporaryFile("w") as file:
+            print(a.identity, file=file, flush=True)
+            context.load_cert_chain(file.name)
+    return context
 
 
 def lock_of(c: Any, claims: Any) -> Any:

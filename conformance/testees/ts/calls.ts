@@ -27,7 +27,8 @@ type Action = Exclude<Command["action"], { case: undefined }>;
 type Call<Value> = (value: Value, job: Job) => Outcome;
 
 const UNSUPPORTED = "UNSUPPORTED";
-const FEATURES = ["deadline", "election", "explain", "run", "fence", "context", "context-cause", "worker", "unhandled"];
+const EXTRAS = ["context", "context-cause", "worker", "unhandled"];
+const FEATURES = ["deadline", "election", "explain", "run", "fence", "tls", ...EXTRAS];
 
 /** What the runner has made so far, by its names. */
 const clients = new Map<string, { it: node.Client; open: Open }>();
@@ -81,10 +82,12 @@ const calls: { [A in Action as A["case"]]: Call<A["value"]> } = {
     testee: { sdk: "ts", version: "dev", flavors: ["async", "web"], features: FEATURES },
   }),
   open: (o) => {
-    const { endpoints, namespace, metadata } = o;
+    const { endpoints, namespace, metadata, authority, identity } = o;
+    if (authority !== "" && o.flavor === "web") return { reason: "UNSUPPORTED" }; // whom to trust is the browser's business
+    const tls = authority === "" ? {} : { tls: { ca: authority, cert: identity, key: identity } };
     const more = given(o, "ttlMs", "callTimeoutMs", "safetyMarginMs", "followLeader");
     const { createClient } = o.flavor === "web" ? web : node;
-    clients.set(o.client, { it: createClient({ endpoints, namespace, metadata, ...more }), open: o });
+    clients.set(o.client, { it: createClient({ endpoints, namespace, metadata, ...more, ...tls }), open: o });
     return undefined;
   },
   close: async (c) => {

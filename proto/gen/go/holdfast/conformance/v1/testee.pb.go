@@ -598,7 +598,11 @@ type Open struct {
 	// Whether to go to the leader's own address; not given means the SDK's default.
 	FollowLeader *bool `protobuf:"varint,8,opt,name=follow_leader,json=followLeader,proto3,oneof" json:"follow_leader,omitempty"`
 	// Metadata of the session.
-	Metadata      string `protobuf:"bytes,9,opt,name=metadata,proto3" json:"metadata,omitempty"`
+	Metadata string `protobuf:"bytes,9,opt,name=metadata,proto3" json:"metadata,omitempty"`
+	// With https endpoints: the one certificate that the client shall trust, as PEM.
+	Authority string `protobuf:"bytes,10,opt,name=authority,proto3" json:"authority,omitempty"`
+	// With https endpoints: the client's own certificate and then its key (PKCS #8, P-256), as PEM; empty means none.
+	Identity      string `protobuf:"bytes,11,opt,name=identity,proto3" json:"identity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -692,6 +696,20 @@ func (x *Open) GetFollowLeader() bool {
 func (x *Open) GetMetadata() string {
 	if x != nil {
 		return x.Metadata
+	}
+	return ""
+}
+
+func (x *Open) GetAuthority() string {
+	if x != nil {
+		return x.Authority
+	}
+	return ""
+}
+
+func (x *Open) GetIdentity() string {
+	if x != nil {
+		return x.Identity
 	}
 	return ""
 }
@@ -2276,7 +2294,7 @@ const file_holdfast_conformance_v1_testee_proto_rawDesc = "" +
 	"\x05fence\x18\x10 \x01(\v2\x1e.holdfast.conformance.v1.FenceH\x00R\x05fence\x126\n" +
 	"\x05extra\x18\x11 \x01(\v2\x1e.holdfast.conformance.v1.ExtraH\x00R\x05extraB\b\n" +
 	"\x06action\"\a\n" +
-	"\x05Hello\"\xf6\x02\n" +
+	"\x05Hello\"\xb0\x03\n" +
 	"\x04Open\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x16\n" +
 	"\x06flavor\x18\x02 \x01(\tR\x06flavor\x12\x1c\n" +
@@ -2286,7 +2304,10 @@ const file_holdfast_conformance_v1_testee_proto_rawDesc = "" +
 	"\x0fcall_timeout_ms\x18\x06 \x01(\rH\x01R\rcallTimeoutMs\x88\x01\x01\x12-\n" +
 	"\x10safety_margin_ms\x18\a \x01(\rH\x02R\x0esafetyMarginMs\x88\x01\x01\x12(\n" +
 	"\rfollow_leader\x18\b \x01(\bH\x03R\ffollowLeader\x88\x01\x01\x12\x1a\n" +
-	"\bmetadata\x18\t \x01(\tR\bmetadataB\t\n" +
+	"\bmetadata\x18\t \x01(\tR\bmetadata\x12\x1c\n" +
+	"\tauthority\x18\n" +
+	" \x01(\tR\tauthority\x12\x1a\n" +
+	"\bidentity\x18\v \x01(\tR\bidentityB\t\n" +
 	"\a_ttl_msB\x12\n" +
 	"\x10_call_timeout_msB\x13\n" +
 	"\x11_safety_margin_msB\x10\n" +

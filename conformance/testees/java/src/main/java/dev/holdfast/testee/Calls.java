@@ -25,6 +25,8 @@ import dev.holdfast.testee.gen.Release;
 import dev.holdfast.testee.gen.Result;
 import dev.holdfast.testee.gen.Run;
 import dev.holdfast.testee.gen.Testee;
+import java.io.IOException;
+import java.security.GeneralSecurityException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -146,7 +148,7 @@ final class Calls {
   private static Testee hello() {
     Testee.Builder t = Testee.newBuilder().setSdk("java").setVersion("0.1.0")
         .addAllFlavors(List.of("sync", "async", "lock"))
-        .addAllFeatures(List.of("deadline", "election", "explain", "run", "fence", "context", "unhandled",
+        .addAllFeatures(List.of("deadline", "election", "explain", "run", "fence", "tls", "context", "unhandled",
             "lock-unlock-other"));
     if (Runtime.version().feature() >= 21) {
       t.addFeatures("virtual-threads");
@@ -154,13 +156,15 @@ final class Calls {
     return t.build();
   }
 
-  private void open(Open o) {
+  private void open(Open o) throws GeneralSecurityException, IOException {
     Holdfast.Builder b = Holdfast.builder().endpoints(o.getEndpointsList().toArray(new String[0]))
         .namespace(o.getNamespace()).metadata(o.getMetadata());
     b = o.hasTtlMs() ? b.ttl(Duration.ofMillis(o.getTtlMs())) : b;
     b = o.hasCallTimeoutMs() ? b.callTimeout(Duration.ofMillis(o.getCallTimeoutMs())) : b;
     b = o.hasSafetyMarginMs() ? b.safetyMargin(Duration.ofMillis(o.getSafetyMarginMs())) : b;
     b = o.hasFollowLeader() ? b.followLeader(o.getFollowLeader()) : b;
+    b = o.getAuthority().isEmpty() ? b : b.trustManagers(Pem.trust(o.getAuthority()));
+    b = o.getIdentity().isEmpty() ? b : b.keyManagers(Pem.keys(o.getIdentity()));
     clients.put(o.getClient(),
         new Opened(b.build(), o.getFlavor(), new ConcurrentHashMap<>(), new ConcurrentHashMap<>()));
   }
