@@ -1,6 +1,7 @@
 package main
 
 import (
+	"log/slog"
 	"math"
 	"os"
 	"runtime"
@@ -8,6 +9,8 @@ import (
 	"runtime/metrics"
 	"sync"
 	"time"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
 // How many bytes of garbage a node, or `bench`, lets come together before it collects them. What lives is small,
@@ -38,6 +41,21 @@ const (
 	gogcLeast = 3
 	gogcMost  = 1600
 )
+
+// heapOfLimit is the share of a container's memory that Go may take. The rest is for the program, for sockets, and for what is
+// on its way to the disk.
+const heapOfLimit = 0.8
+
+// roomWithinLimit makes garbage give way before the limit of the node's container or service (its cgroup) is reached, unless the
+// operator has set GOMEMLIMIT. The system would kill the node there, and the others with it, which have as much garbage.
+func roomWithinLimit(log *slog.Logger, limit memlimit.Provider) {
+	bytes, err := memlimit.Set(memlimit.WithProvider(limit), memlimit.WithRatio(heapOfLimit))
+	if err != nil {
+		log.Debug("no limit of memory is known", "error", err)
+	} else if bytes < math.MaxInt64 {
+		log.Info("memory is limited", "go_mib", bytes>>20)
+	}
+}
 
 // gogcStart is for a node that reads its state: what lives there only grows, and to look through it each time that
 // the usual room is full takes a seventh of the time.

@@ -1,11 +1,15 @@
 package main
 
 import (
+	"log/slog"
+	"math"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"testing"
 	"time"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
 // A node of a few megabytes and one of a gigabyte both leave some room for garbage, and not more.
@@ -203,4 +207,25 @@ func forcedCollections() uint32 {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return m.NumForcedGC
+}
+
+// In containers of 128 MiB two nodes of three were killed under load, with nothing but garbage in them.
+func TestGarbageGivesWayBeforeTheLimitOfAContainer(t *testing.T) {
+	before := debug.SetMemoryLimit(math.MaxInt64)
+	t.Cleanup(func() { debug.SetMemoryLimit(before) })
+	for _, c := range []struct {
+		what, operator string
+		limit          memlimit.Provider
+		want           int64
+	}{
+		{"no container", "", func() (uint64, error) { return 0, memlimit.ErrNoCgroup }, math.MaxInt64},
+		{"a rule of the operator", "off", memlimit.Limit(10 << 30), math.MaxInt64},
+		{"a limit", "", memlimit.Limit(10 << 30), 8 << 30},
+	} {
+		t.Setenv("GOMEMLIMIT", c.operator)
+		roomWithinLimit(slog.New(slog.DiscardHandler), c.limit)
+		if got := debug.SetMemoryLimit(-1); got != c.want {
+			t.Errorf("%s: %d, want %d", c.what, got, c.want)
+		}
+	}
 }

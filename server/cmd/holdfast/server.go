@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
@@ -141,6 +142,7 @@ func runServer(ctx context.Context, f serverFlags, log io.Writer) error {
 	signal.Ignore(syscall.SIGPIPE) // a node does not end because nobody reads its log any more
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	roomWithinLimit(config.Logger, memlimit.FromCgroup)
 	roomForStart()
 	server, err := serve.Start(ctx, config)
 	if err != nil {
