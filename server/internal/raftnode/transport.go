@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -317,12 +318,20 @@ func (t *transport) follower(id raft.ServerID) *follower {
 	return f
 }
 
-// RequestVote implements raft.Transport, as those below.
+// DecodePeer implements raft.Transport, as those below. It gives the address, also where RequestVote has said more.
+func (t *transport) DecodePeer(peer []byte) raft.ServerAddress {
+	return raft.ServerAddress(peer[bytes.IndexByte(peer, '@')+1:])
+}
+
+// RequestVote puts the id of the candidate before its address. That is all by which a voter remembers whom it has voted for,
+// and another node that is started at the same address would get the same vote.
 func (t *transport) RequestVote(
 	id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
 ) error {
 	failpoint.Reach("before-asking-for-vote")
-	err := t.again(id, func() error { return t.NetworkTransport.RequestVote(id, at(id, target), args, resp) })
+	named := *args // Raft sends that to all voters
+	named.Addr = []byte(at(raft.ServerID(args.ID), raft.ServerAddress(args.Addr)))
+	err := t.again(id, func() error { return t.NetworkTransport.RequestVote(id, at(id, target), &named, resp) })
 	if err == nil && !resp.Granted && resp.Term == args.Term {
 		t.follower(id).refused.Store(args.Term)
 	}
