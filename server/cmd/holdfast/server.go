@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/signal"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -107,7 +108,7 @@ func (f serverFlags) config(log io.Writer) (serve.Config, error) {
 	at := func(offset int) string { return net.JoinHostPort(f.listen, strconv.Itoa(f.clientPort+offset)) }
 	config.ClientAddr, config.PeerAddr, config.AdminAddr = at(0), at(1), at(2)
 	if f.advertise != "" {
-		host := net.JoinHostPort(f.advertise, "")
+		host := net.JoinHostPort(strings.Trim(f.advertise, "[]"), "")
 		config.AdvertiseClient = fmt.Sprintf("http://%s%d", host, f.clientPort)
 		config.AdvertisePeer = fmt.Sprintf("%s%d", host, f.clientPort+1)
 	}
