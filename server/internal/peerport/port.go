@@ -55,6 +55,8 @@ type Port struct {
 	http *listener
 	gone atomic.Pointer[func(node string) bool] // see Streams.Answer
 
+	moved sync.Map // addresses by node id
+
 	handshakes chan struct{}
 	closed     chan struct{}
 	closeOnce  sync.Once
@@ -127,6 +129,17 @@ func (p *Port) SetClusterID(id string) { p.cluster.Store(&id) }
 
 // Addr is the address by which other nodes reach this one.
 func (p *Port) Addr() string { return p.advertise }
+
+// Moved notes that a node is at another address. It is dialled there from now on, whichever address comes with its id.
+func (p *Port) Moved(node, address string) { p.moved.Store(node, address) }
+
+// Where gives the address to which a node has moved, or else the one that it had.
+func (p *Port) Where(node, had string) string {
+	if address, moved := p.moved.Load(node); moved {
+		return address.(string)
+	}
+	return had
+}
 
 // ListenAddr is the address the port listens on.
 func (p *Port) ListenAddr() net.Addr { return p.listener.Addr() }

@@ -28,7 +28,7 @@ func (s *Streams) dial(kind Kind, node, address string, timeout time.Duration) (
 		return nil, net.ErrClosed
 	default:
 	}
-	return s.port.dial(ctx, kind, node, address)
+	return s.port.dial(ctx, kind, node, s.port.Where(node, address))
 }
 
 // Answer sets who answers when another node asks whether the process of a third one has ended.

@@ -15,8 +15,8 @@ import (
 // whoever asks decides whether to try again, here or elsewhere.
 type peerService struct{ *Services }
 
-func (s peerService) Describe(context.Context, *peerv1.DescribeRequest) (*peerv1.DescribeResponse, error) {
-	return s.Members.Describe(), nil
+func (s peerService) Describe(_ context.Context, r *peerv1.DescribeRequest) (*peerv1.DescribeResponse, error) {
+	return s.Members.Describe(r), nil
 }
 
 func (s peerService) Forward(ctx context.Context, r *peerv1.ForwardRequest) (*peerv1.ForwardResponse, error) {

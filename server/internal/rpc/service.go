@@ -52,8 +52,8 @@ type Members interface {
 	Has(nodeID string) bool
 	// Status fills in what the node knows of the cluster besides the lock table.
 	Status(ctx context.Context, into *v1.GetStatusResponse)
-	// Describe tells other nodes who this one is.
-	Describe() *peerv1.DescribeResponse
+	// Describe tells other nodes who this one is, and hears where they are.
+	Describe(*peerv1.DescribeRequest) *peerv1.DescribeResponse
 	// StateHashes are those at recent checkpoints, the oldest first.
 	StateHashes() []*peerv1.Checkpoint
 }

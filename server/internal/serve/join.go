@@ -42,7 +42,7 @@ func (s *Server) findCluster(ctx context.Context, dir *raftnode.Dir) error {
 	for pause := joinEvery; ; pause = min(2*pause, joinPauseMost) {
 		var errs []error
 		for _, addr := range s.config.Join {
-			answer, err := s.peers.ask(ctx, addr)
+			answer, err := s.peers.ask(ctx, addr, &peerv1.DescribeRequest{})
 			if err == nil && answer.GetClusterId() == "" {
 				err = fmt.Errorf("the node at %s belongs to no cluster itself", addr)
 			}
@@ -172,12 +172,12 @@ func (s *Server) findLeader(ctx context.Context) (string, error) {
 	addrs := s.config.Join
 	for _, m := range s.node.Members() {
 		if m.ID != s.node.ID() {
-			addrs = append(addrs[:len(addrs):len(addrs)], m.Address)
+			addrs = append(addrs[:len(addrs):len(addrs)], s.port.Where(m.ID, m.Address))
 		}
 	}
 	errs := []error{errors.New("no leader is known")}
 	for _, addr := range addrs {
-		answer, err := s.peers.ask(ctx, addr)
+		answer, err := s.ask(ctx, addr)
 		if err == nil && answer.GetLeaderAddress() != "" {
 			return answer.GetLeaderAddress(), nil
 		}

@@ -22,9 +22,16 @@ func (m members) Add(ctx context.Context, nodeID, peerAddr string) error {
 		if member.ID == nodeID && member.Address == peerAddr {
 			return nil
 		}
-		if member.ID != nodeID && member.Address == peerAddr {
+		if member.ID == nodeID || member.Address != peerAddr {
+			continue
+		}
+		if m.port.Where(member.ID, member.Address) == peerAddr {
 			return rpc.Invalid("peer_address", fmt.Sprintf("%s is that of member %s", peerAddr, member.ID),
 				"remove that member first if it is gone")
+		}
+		// That one has moved too, perhaps to where this one was, and no two may have the same. It will ask for its new one.
+		if err := m.node.AddLearner(ctx, member.ID, member.ID+".invalid:0"); err != nil {
+			return m.failure(err, member.ID)
 		}
 	}
 	return m.failure(m.node.AddLearner(ctx, nodeID, peerAddr), nodeID)
@@ -122,8 +129,9 @@ func (m members) isVoter(nodeID string) bool {
 	return false
 }
 
-// Describe tells other nodes who this one is.
-func (m members) Describe() *peerv1.DescribeResponse {
+// Describe tells other nodes who this one is, and hears where they are.
+func (m members) Describe(asker *peerv1.DescribeRequest) *peerv1.DescribeResponse {
+	m.heardOf(asker.GetNodeId(), asker.GetPeerAddress())
 	leader, address := m.node.Leader()
 	return &peerv1.DescribeResponse{
 		ClusterId:           m.node.ClusterID(),
@@ -135,6 +143,8 @@ func (m members) Describe() *peerv1.DescribeResponse {
 		LeaderId:            leader,
 		LeaderAddress:       address,
 		TakingOver:          leader == m.node.ID() && !m.proposer.Leads(),
+		PeerAddress:         m.port.Addr(),
+		MemberAddresses:     m.addresses(),
 	}
 }
 

@@ -103,11 +103,11 @@ func (p *peers) get(nodeID string) (peer, bool) {
 	return known, ok
 }
 
-// ask asks a node who and how it is.
-func (p *peers) ask(ctx context.Context, addr string) (*peerv1.DescribeResponse, error) {
+// ask asks a node who and how it is, and says who asks.
+func (p *peers) ask(ctx context.Context, addr string, asker *peerv1.DescribeRequest) (*peerv1.DescribeResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	return p.Client(addr).Describe(ctx, &peerv1.DescribeRequest{})
+	return p.Client(addr).Describe(ctx, asker)
 }
 
 // note keeps what came of asking a node.

@@ -19,6 +19,7 @@ const readyBehind = 1024
 // runTasks starts what the node does by itself.
 func (s *Server) runTasks() {
 	s.tasks.Go(func() { s.pollMembers(s.background) })
+	s.tasks.Go(func() { s.searchMembers(s.background) })
 	s.tasks.Go(func() { s.node.CheckHashes(s.background, hashEvery, s.askHashes) })
 	s.tasks.Go(func() { s.becomeVoter(s.background) })
 	s.tasks.Go(func() { s.watchMembership(s.background) })
@@ -84,7 +85,7 @@ func (s *Server) poll(ctx context.Context) {
 			continue
 		}
 		all.Go(func() {
-			answer, err := s.peers.ask(ctx, m.Address)
+			answer, err := s.ask(ctx, s.port.Where(m.ID, m.Address))
 			if err == nil || ctx.Err() == nil { // a caller who leaves says nothing about the member
 				s.peers.note(m.ID, answer, err)
 			}
@@ -96,7 +97,7 @@ func (s *Server) poll(ctx context.Context) {
 
 // askHashes asks another member for its checkpoints (HF-10.5).
 func (s *Server) askHashes(ctx context.Context, m raftnode.Member) ([]raftnode.Checkpoint, error) {
-	answer, err := s.peers.Client(m.Address).StateHash(ctx, &peerv1.StateHashRequest{})
+	answer, err := s.peers.Client(s.port.Where(m.ID, m.Address)).StateHash(ctx, &peerv1.StateHashRequest{})
 	if err != nil {
 		return nil, err
 	}

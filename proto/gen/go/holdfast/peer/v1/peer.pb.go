@@ -26,7 +26,11 @@ const (
 
 // DescribeRequest asks who a node is.
 type DescribeRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Id of the node that asks.
+	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// Host and port at which other nodes reach that one now, whatever the log says.
+	PeerAddress   string `protobuf:"bytes,2,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -61,6 +65,20 @@ func (*DescribeRequest) Descriptor() ([]byte, []int) {
 	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{0}
 }
 
+func (x *DescribeRequest) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *DescribeRequest) GetPeerAddress() string {
+	if x != nil {
+		return x.PeerAddress
+	}
+	return ""
+}
+
 // DescribeResponse tells who a node is.
 type DescribeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -81,9 +99,13 @@ type DescribeResponse struct {
 	// Host and port at which other nodes reach the leader.
 	LeaderAddress string `protobuf:"bytes,8,opt,name=leader_address,json=leaderAddress,proto3" json:"leader_address,omitempty"`
 	// Whether the node leads and does not serve yet: it still applies what came before its reign.
-	TakingOver    bool `protobuf:"varint,9,opt,name=taking_over,json=takingOver,proto3" json:"taking_over,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	TakingOver bool `protobuf:"varint,9,opt,name=taking_over,json=takingOver,proto3" json:"taking_over,omitempty"`
+	// Host and port at which other nodes reach this one now, whatever the log says.
+	PeerAddress string `protobuf:"bytes,10,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
+	// Where it calls the members.
+	MemberAddresses []string `protobuf:"bytes,11,rep,name=member_addresses,json=memberAddresses,proto3" json:"member_addresses,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *DescribeResponse) Reset() {
@@ -177,6 +199,20 @@ func (x *DescribeResponse) GetTakingOver() bool {
 		return x.TakingOver
 	}
 	return false
+}
+
+func (x *DescribeResponse) GetPeerAddress() string {
+	if x != nil {
+		return x.PeerAddress
+	}
+	return ""
+}
+
+func (x *DescribeResponse) GetMemberAddresses() []string {
+	if x != nil {
+		return x.MemberAddresses
+	}
+	return nil
 }
 
 // Call is one forwarded call with the identity of its caller.
@@ -1498,8 +1534,10 @@ var File_holdfast_peer_v1_peer_proto protoreflect.FileDescriptor
 
 const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x1bholdfast/peer/v1/peer.proto\x12\x10holdfast.peer.v1\x1a\x17holdfast/v1/admin.proto\x1a\x19holdfast/v1/cluster.proto\x1a\x18holdfast/v1/errors.proto\x1a\x16holdfast/v1/lock.proto\x1a\x19holdfast/v1/session.proto\"\x11\n" +
-	"\x0fDescribeRequest\"\xce\x02\n" +
+	"\x1bholdfast/peer/v1/peer.proto\x12\x10holdfast.peer.v1\x1a\x17holdfast/v1/admin.proto\x1a\x19holdfast/v1/cluster.proto\x1a\x18holdfast/v1/errors.proto\x1a\x16holdfast/v1/lock.proto\x1a\x19holdfast/v1/session.proto\"M\n" +
+	"\x0fDescribeRequest\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
+	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\"\x9c\x03\n" +
 	"\x10DescribeResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +
@@ -1512,7 +1550,10 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\tleader_id\x18\a \x01(\tR\bleaderId\x12%\n" +
 	"\x0eleader_address\x18\b \x01(\tR\rleaderAddress\x12\x1f\n" +
 	"\vtaking_over\x18\t \x01(\bR\n" +
-	"takingOver\"\xbe\x04\n" +
+	"takingOver\x12!\n" +
+	"\fpeer_address\x18\n" +
+	" \x01(\tR\vpeerAddress\x12)\n" +
+	"\x10member_addresses\x18\v \x03(\tR\x0fmemberAddresses\"\xbe\x04\n" +
 	"\x04Call\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x127\n" +
 	"\aexecute\x18\x02 \x01(\v2\x1b.holdfast.v1.ExecuteRequestH\x00R\aexecute\x126\n" +

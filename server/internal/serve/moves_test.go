@@ -1,0 +1,104 @@
+package serve_test
+
+import (
+	"log/slog"
+	"slices"
+	"testing"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/serve"
+)
+
+const anyAddress = "127.0.0.1:0"
+
+func startAt(t *testing.T, dir, peerAddr string, join ...string) *serve.Server {
+	t.Helper()
+	s, err := serve.Start(t.Context(), serve.Config{
+		Dir: dir, ClientAddr: anyAddress, PeerAddr: peerAddr,
+		Bootstrap: len(join) == 0, Join: join, Logger: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Kill)
+	return s
+}
+
+// startInDirs starts a node in each directory, at the address of the same index or any. All join the first.
+func startInDirs(t *testing.T, dirs, addresses []string) (nodes []*serve.Server) {
+	t.Helper()
+	var join []string
+	for i, dir := range dirs {
+		address := anyAddress
+		if i < len(addresses) {
+			address = addresses[i]
+		}
+		nodes = append(nodes, startAt(t, dir, address, join...))
+		join = []string{nodes[0].PeerAddr()}
+	}
+	return nodes
+}
+
+// settle waits until every node is ready, and has all as voters at their addresses in its log.
+func settle(t *testing.T, nodes ...*serve.Server) {
+	t.Helper()
+	for _, node := range nodes {
+		c := newClient(t, node.ClientURL())
+		waitFor(t, "all voters at their addresses", func() bool {
+			status, _ := c.cluster.GetStatus(t.Context(), &v1.GetStatusRequest{})
+			return node.Ready() && !slices.ContainsFunc(nodes, func(other *serve.Server) bool {
+				return !node.SeesVoter(other.NodeID()) || !slices.ContainsFunc(status.GetMembers(), func(m *v1.Member) bool {
+					return m.GetNodeId() == other.NodeID() && m.GetPeerAddress() == other.PeerAddr()
+				})
+			})
+		})
+	}
+}
+
+func tempDirs(t *testing.T, n int) (dirs []string) {
+	for range n {
+		dirs = append(dirs, t.TempDir())
+	}
+	return dirs
+}
+
+// A node that comes back at another address is found there by the others.
+func TestNodeMoves(t *testing.T) {
+	dirs := tempDirs(t, 3)
+	nodes := startInDirs(t, dirs, nil)
+	settle(t, nodes...)
+	nodes[1].Kill()
+	nodes[1] = startAt(t, dirs[1], anyAddress, nodes[0].PeerAddr())
+	settle(t, nodes...)
+	nodes[0].Kill() // now the one that has moved is needed for a majority
+	newClient(t, nodes[2].ClientURL()).acquired(&v1.AcquireRequest{Name: "a"})
+}
+
+// HF-10.8 Containers get new addresses, or each other's, when all are started anew. Such a cluster never had a leader again.
+func TestAllNodesMove(t *testing.T) {
+	for name, c := range map[string]struct {
+		nodes int
+		swap  bool
+	}{"three": {3, false}, "five, of which the one that all know cannot lead": {5, false}, "to each other's": {3, true}} {
+		t.Run(name, func(t *testing.T) {
+			dirs := tempDirs(t, c.nodes)
+			nodes := startInDirs(t, dirs, nil)
+			settle(t, nodes...)
+			if c.nodes == 5 {
+				nodes[0].Kill()
+				waitFor(t, "another leader", func() bool { return slices.ContainsFunc(nodes[1:], (*serve.Server).Leads) })
+			}
+			newClient(t, nodes[1].ClientURL()).acquired(&v1.AcquireRequest{Name: "a"})
+			var addresses []string
+			for i, node := range nodes {
+				node.Kill()
+				if c.swap {
+					addresses = append(addresses, nodes[(i+1)%c.nodes].PeerAddr())
+				}
+			}
+			nodes = startInDirs(t, dirs, addresses)
+			settle(t, nodes...)
+			newClient(t, nodes[0].ClientURL()).outcome(&v1.AcquireRequest{Name: "a"}, v1.Outcome_OUTCOME_HELD)
+		})
+	}
+}
