@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 from collections.abc import Iterator
 from typing import Any
 
 import pytest
 from opentelemetry import trace
+from opentelemetry.metrics import Counter
 from opentelemetry.sdk.metrics import MeterProvider
 from opentelemetry.sdk.metrics.export import InMemoryMetricReader
 from opentelemetry.sdk.trace import ReadableSpan, TracerProvider
@@ -161,3 +163,15 @@ def test_calls_carry_no_span_of_whoever_came_first(url: str, name: str, told: To
         c.admin.revoke_grant(h.grant_id)
         eventually(lambda: seen)
     assert seen == [trace.INVALID_SPAN]
+
+
+def test_clients_that_have_gone_leave_no_instruments(url: str) -> None:
+    """Without a provider OpenTelemetry keeps all that were ever made, for one that may come."""
+
+    def instruments_after_a_client() -> int:
+        Client(url).close()
+        gc.collect()
+        return sum(issubclass(type(o), Counter) for o in gc.get_objects())
+
+    first = instruments_after_a_client()
+    assert 0 < instruments_after_a_client() <= first

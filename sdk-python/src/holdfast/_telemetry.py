@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import threading
 import time
 from typing import TYPE_CHECKING, Any
@@ -22,30 +23,45 @@ except ImportError:  # pragma: no cover - the RPC library of today brings it alo
 INSTRUMENTATION = "holdfast"
 
 
-class Telemetry:
+class Instruments:
     """Names are the same in every SDK."""
+
+    def __init__(self, meter_provider: Any) -> None:
+        meter = metrics.get_meter(INSTRUMENTATION, meter_provider=meter_provider)
+        self.acquires = meter.create_counter(
+            "holdfast.client.acquires", description="Acquires by outcome"
+        )
+        self.losses = meter.create_counter(
+            "holdfast.client.losses", description="Locks lost while they were held, by reason"
+        )
+        self.wait = meter.create_histogram(
+            "holdfast.client.acquire.duration",
+            unit="s",
+            description="Time from the call to the outcome of an acquire",
+        )
+        self.held = meter.create_histogram(
+            "holdfast.client.hold.duration",
+            unit="s",
+            description="Time from the grant to the release by its holder",
+        )
+
+
+@functools.cache
+def _global_instruments() -> Instruments:
+    """One set for all clients: until a provider is set, OpenTelemetry keeps each for good."""
+    return Instruments(None)
+
+
+class Telemetry:
+    """The spans and measurements of one client."""
 
     def __init__(self, tracer_provider: Any = None, meter_provider: Any = None) -> None:
         self._on = trace is not None and metrics is not None
         if not self._on:
             return
         self._tracer = trace.get_tracer(INSTRUMENTATION, tracer_provider=tracer_provider)
-        meter = metrics.get_meter(INSTRUMENTATION, meter_provider=meter_provider)
-        self._acquires = meter.create_counter(
-            "holdfast.client.acquires", description="Acquires by outcome"
-        )
-        self._losses = meter.create_counter(
-            "holdfast.client.losses", description="Locks lost while they were held, by reason"
-        )
-        self._wait = meter.create_histogram(
-            "holdfast.client.acquire.duration",
-            unit="s",
-            description="Time from the call to the outcome of an acquire",
-        )
-        self._held = meter.create_histogram(
-            "holdfast.client.hold.duration",
-            unit="s",
-            description="Time from the grant to the release by its holder",
+        self._instruments = (
+            _global_instruments() if meter_provider is None else Instruments(meter_provider)
         )
 
     def acquire(self, claims: tuple[Claim, ...]) -> Acquiring | None:
@@ -55,7 +71,7 @@ class Telemetry:
     def lost(self, hold: Hold) -> None:
         """Tell of a loss."""
         if self._on and hold.lost is not None:
-            self._losses.add(1, {"holdfast.reason": hold.lost.lost_reason.value})
+            self._instruments.losses.add(1, {"holdfast.reason": hold.lost.lost_reason.value})
             for use in list(hold.uses):
                 if use.told is not None:
                     use.told.end(str(hold.lost))
@@ -63,7 +79,7 @@ class Telemetry:
     def released(self, use: Use) -> None:
         """End the time that a handle was held."""
         if use.told is not None:
-            self._held.record(time.monotonic() - use.told.since)
+            self._instruments.held.record(time.monotonic() - use.told.since)
             use.told.end(f"{use.hold.name} was released")
 
 
@@ -94,8 +110,8 @@ class Acquiring:
             if use.hold.lost is not None:
                 use.told.end(str(use.hold.lost))
         attributes = {"holdfast.outcome": outcome}
-        self._t._acquires.add(1, attributes)
-        self._t._wait.record(time.monotonic() - self._start, attributes)
+        self._t._instruments.acquires.add(1, attributes)
+        self._t._instruments.wait.record(time.monotonic() - self._start, attributes)
         self._span.end()
 
 
