@@ -138,8 +138,15 @@ func (n *Node) leads(term uint64, id raft.ServerID, address raft.ServerAddress) 
 // can, as with all below.
 func (n *Node) AddLearner(ctx context.Context, id, address string) error {
 	failpoint.Reach("before-learner")
-	return n.change(ctx, func(timeout time.Duration) raft.IndexFuture {
-		return n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(address), 0, timeout)
+	return n.change(ctx, func(timeout time.Duration) error {
+		return classify(n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(address), 0, timeout).Error())
+	})
+}
+
+// Move changes the address of a member, and adds nobody.
+func (n *Node) Move(ctx context.Context, id, address string) error {
+	return n.changeMember(ctx, id, func(s raft.Server, timeout time.Duration) raft.IndexFuture {
+		return n.raft.AddNonvoter(s.ID, raft.ServerAddress(address), 0, timeout) // a voter stays one
 	})
 }
 
@@ -161,7 +168,7 @@ func (n *Node) Promote(ctx context.Context, id string) error {
 		return &NotCaughtUpError{ID: id, Behind: last - min(has, last)}
 	}
 	failpoint.Reach("before-voter")
-	return n.change(ctx, func(timeout time.Duration) raft.IndexFuture {
+	return n.changeMember(ctx, id, func(s raft.Server, timeout time.Duration) raft.IndexFuture {
 		return n.raft.AddVoter(s.ID, s.Address, 0, timeout)
 	})
 }
@@ -176,7 +183,7 @@ func (n *Node) Remove(ctx context.Context, id string) error {
 		return ErrLastVoter
 	}
 	var index uint64
-	err := n.change(ctx, func(timeout time.Duration) raft.IndexFuture {
+	err := n.changeMember(ctx, id, func(s raft.Server, timeout time.Duration) raft.IndexFuture {
 		f := n.raft.RemoveServer(s.ID, 0, timeout)
 		if f.Error() == nil {
 			index = f.Index()
@@ -248,17 +255,37 @@ func (n *Node) goodbye(term, after, index uint64) (*raft.AppendEntriesRequest, e
 	}, nil
 }
 
-func (n *Node) change(ctx context.Context, do func(timeout time.Duration) raft.IndexFuture) error {
+// changeMember changes one who is still a member when the changes before are over. Raft would add him again.
+func (n *Node) changeMember(ctx context.Context, id string, do func(raft.Server, time.Duration) raft.IndexFuture) error {
+	return n.change(ctx, func(timeout time.Duration) error {
+		s, ok := n.member(id)
+		if !ok {
+			return fmt.Errorf("%w: %s", ErrNotMember, id)
+		}
+		return classify(do(s, timeout).Error())
+	})
+}
+
+// change makes one change of the members at a time.
+func (n *Node) change(ctx context.Context, do func(timeout time.Duration) error) error {
+	select {
+	case n.changing <- struct{}{}:
+	case <-ctx.Done():
+		return fmt.Errorf("%w: %w", ErrNotDone, context.Cause(ctx))
+	case <-n.stopped:
+		return fmt.Errorf("%w: %w", ErrNotDone, ErrStopped)
+	}
 	timeout := memberTimeout
 	if d, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, max(time.Until(d), time.Millisecond))
 	}
 	return n.await(ctx, func() error {
+		defer func() { <-n.changing }()
 		if !n.gate.enter(n.stopped) {
 			return fmt.Errorf("%w: %w", ErrNotDone, ErrStopped)
 		}
 		defer n.gate.leave()
-		return classify(do(timeout).Error())
+		return do(timeout)
 	})
 }
 

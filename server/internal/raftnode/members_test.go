@@ -3,6 +3,7 @@ package raftnode
 import (
 	"context"
 	"errors"
+	"sync"
 	"testing"
 	"time"
 
@@ -172,6 +173,31 @@ func TestMemberMayMove(t *testing.T) {
 		if k.ID == moved.ID() && (!k.Voter || k.Address != moved.addr) {
 			t.Errorf("the moved node is %+v", k)
 		}
+	}
+}
+
+// A change of a member that came while it was being removed added it again.
+func TestARemovedMemberIsNotMovedBackIn(t *testing.T) {
+	leader := leaderOf(t, threeNodes(t, nil))
+	for range 20 {
+		if err := leader.AddLearner(t.Context(), "n-away", "127.0.0.1:1"); err != nil {
+			t.Fatal(err)
+		}
+		var moving sync.WaitGroup
+		for range 4 {
+			moving.Go(func() {
+				for range 3 {
+					_ = leader.Move(t.Context(), "n-away", "127.0.0.1:2") // refused once it is gone
+				}
+			})
+		}
+		ctx, stop := context.WithCancel(t.Context())
+		var removing sync.WaitGroup
+		removing.Go(func() { _ = leader.Remove(ctx, "n-away") }) // it goes on with a goodbye that nobody hears
+		moving.Wait()
+		eventually(t, "it is gone", func() bool { _, is := leader.member("n-away"); return !is })
+		stop()
+		removing.Wait()
 	}
 }
 

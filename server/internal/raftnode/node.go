@@ -82,6 +82,7 @@ type Node struct {
 
 	gate      gate          // before Raft
 	handing   chan struct{} // full while leadership is handed over
+	changing  chan struct{} // full while the members are changed
 	reign     atomic.Uint64 // term in which this node last took over
 	news      news          // who leads, and whether that is this node
 	reloading sync.Mutex    // held while settings of Raft are changed
@@ -128,6 +129,7 @@ func newNode(cfg Config) *Node {
 		proposals: make(chan *Future, proposalsMax),
 		notify:    make(chan bool, notifyBuffer),
 		handing:   make(chan struct{}, 1),
+		changing:  make(chan struct{}, 1),
 		ends:      make(chan string, endsMax),
 		stopped:   make(chan struct{}),
 	}
