@@ -58,9 +58,9 @@ const lookup: LookupFunction = (host, options, found) => {
 function dial(to: URL, tls: TlsOptions): Socket {
   const host = to.hostname.replace(/^\[(.*)\]$/, "$1");
   if (to.protocol === "http:") return connect({ host, port: Number(to.port || 80), lookup });
-  const name = isIP(host) === 0 ? { servername: host } : {};
+  const servername = tls.servername ?? (isIP(host) === 0 ? host : "");
   const port = Number(to.port || 443);
-  return connectSecurely({ host, port, lookup, ALPNProtocols: ["h2"], ...name, ...tls });
+  return connectSecurely({ host, port, lookup, ALPNProtocols: ["h2"], ...tls, servername });
 }
 
 /** Node 20 forgets `noDelay` where there is TLS, and the body of each call would wait 40 ms behind its head. */
