@@ -79,7 +79,7 @@ func (s peerService) Admin(ctx context.Context, r *peerv1.AdminRequest) (*peerv1
 func (s peerService) StateHash(
 	context.Context, *peerv1.StateHashRequest,
 ) (*peerv1.StateHashResponse, error) {
-	return &peerv1.StateHashResponse{Checkpoints: s.Members.StateHashes()}, nil
+	return &peerv1.StateHashResponse{Checkpoints: s.Members.StateHashes(), NodeId: s.NodeID}, nil
 }
 
 func (s peerService) ReadIndex(ctx context.Context, _ *peerv1.ReadIndexRequest) (*peerv1.ReadIndexResponse, error) {

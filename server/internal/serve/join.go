@@ -42,7 +42,7 @@ func (s *Server) findCluster(ctx context.Context, dir *raftnode.Dir) error {
 	for pause := joinEvery; ; pause = min(2*pause, joinPauseMost) {
 		var errs []error
 		for _, addr := range s.config.Join {
-			answer, err := s.peers.ask(ctx, addr, &peerv1.DescribeRequest{})
+			answer, err := describe(ctx, s.peers.Client(addr), &peerv1.DescribeRequest{})
 			if err == nil && answer.GetClusterId() == "" {
 				err = fmt.Errorf("the node at %s belongs to no cluster itself", addr)
 			}
@@ -177,7 +177,7 @@ func (s *Server) findLeader(ctx context.Context) (string, error) {
 	}
 	errs := []error{errors.New("no leader is known")}
 	for _, addr := range addrs {
-		answer, err := s.ask(ctx, addr)
+		answer, err := s.ask(ctx, s.peers.Client(addr))
 		if err == nil && answer.GetLeaderAddress() != "" {
 			return answer.GetLeaderAddress(), nil
 		}

@@ -30,7 +30,7 @@ func (m members) Add(ctx context.Context, nodeID, peerAddr string) error {
 				"remove that member first if it is gone")
 		}
 		// That one has moved too, perhaps to where this one was, and no two may have the same. It will ask for its new one.
-		if err := m.node.AddLearner(ctx, member.ID, member.ID+".invalid:0"); err != nil {
+		if err := m.node.Move(ctx, member.ID, member.ID+".invalid:0"); err != nil {
 			return m.failure(err, member.ID)
 		}
 	}
@@ -144,7 +144,7 @@ func (m members) Describe(asker *peerv1.DescribeRequest) *peerv1.DescribeRespons
 		LeaderAddress:       address,
 		TakingOver:          leader == m.node.ID() && !m.proposer.Leads(),
 		PeerAddress:         m.port.Addr(),
-		MemberAddresses:     m.addresses(),
+		MemberAddresses:     append(m.addresses(), m.peers.strangers()...),
 	}
 }
 

@@ -1,8 +1,12 @@
 package serve_test
 
 import (
+	"io"
 	"log/slog"
+	"net"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -86,7 +90,7 @@ func TestAllNodesMove(t *testing.T) {
 			settle(t, nodes...)
 			if c.nodes == 5 {
 				nodes[0].Kill()
-				waitFor(t, "another leader", func() bool { return slices.ContainsFunc(nodes[1:], (*serve.Server).Leads) })
+				waitForLeader(t, nodes[1:]...)
 			}
 			newClient(t, nodes[1].ClientURL()).acquired(&v1.AcquireRequest{Name: "a"})
 			var addresses []string
@@ -101,4 +105,82 @@ func TestAllNodesMove(t *testing.T) {
 			newClient(t, nodes[0].ClientURL()).outcome(&v1.AcquireRequest{Name: "a"}, v1.Outcome_OUTCOME_HELD)
 		})
 	}
+}
+
+func waitForLeader(t *testing.T, among ...*serve.Server) {
+	t.Helper()
+	waitFor(t, "a leader", func() bool { return slices.ContainsFunc(among, (*serve.Server).Leads) })
+}
+
+// killed gives the directories and addresses of three nodes that were a cluster.
+func killed(t *testing.T) (dirs, addresses []string) {
+	t.Helper()
+	dirs = tempDirs(t, 3)
+	nodes := startInDirs(t, dirs, nil)
+	settle(t, nodes...)
+	for _, node := range nodes {
+		node.Kill()
+		addresses = append(addresses, node.PeerAddr())
+	}
+	return dirs, addresses
+}
+
+// HF-10.8 Each of them finds itself where it looks for the other.
+func TestTwoSwapWhileTheThirdIsDown(t *testing.T) {
+	dirs, at := killed(t)
+	waitForLeader(t, startAt(t, dirs[0], at[1], at[1], at[2]), startAt(t, dirs[1], at[0], at[0], at[2]))
+}
+
+// HF-10.8 The address to join is that of a service, and leads now here, now there.
+func TestTheAddressToJoinLeadsToTheNodeItselfAtFirst(t *testing.T) {
+	dirs, _ := killed(t)
+	service, err := net.Listen("tcp", anyAddress)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var carrying sync.WaitGroup
+	t.Cleanup(func() { _ = service.Close(); carrying.Wait() })
+	var to atomic.Pointer[serve.Server]
+	var carried atomic.Int32
+	carrying.Go(func() {
+		for in, err := service.Accept(); err == nil; in, err = service.Accept() {
+			node := to.Load()
+			if node == nil {
+				_ = in.Close()
+			} else if out, err := net.Dial("tcp", node.PeerAddr()); err == nil {
+				carried.Add(1)
+				carrying.Go(func() { _, _ = io.Copy(out, in); _ = out.Close() })
+				carrying.Go(func() { _, _ = io.Copy(in, out); _ = in.Close() })
+			}
+		}
+	})
+	first := startAt(t, dirs[0], anyAddress, service.Addr().String())
+	to.Store(first)
+	waitFor(t, "it has reached itself", func() bool { return carried.Load() > 1 })
+	second := startAt(t, dirs[1], anyAddress)
+	to.Store(second)
+	waitForLeader(t, first, second)
+}
+
+// HF-10.8 The one that all know has been away while they joined.
+func TestMembersAreLinkedByOneThatDoesNotKnowThem(t *testing.T) {
+	dirs := tempDirs(t, 5)
+	nodes := startInDirs(t, dirs[:3], nil)
+	settle(t, nodes...)
+	nodes[0].Kill()
+	for _, dir := range dirs[3:] {
+		nodes = append(nodes, startAt(t, dir, anyAddress, nodes[1].PeerAddr()))
+	}
+	settle(t, nodes[1:]...)
+	for _, node := range nodes {
+		node.Kill()
+	}
+	nodes = startInDirs(t, []string{dirs[0], dirs[3], dirs[4]}, nil)
+	c := newClient(t, nodes[1].ClientURL())
+	waitFor(t, "the two reach each other", func() bool {
+		status, _ := c.cluster.GetStatus(t.Context(), &v1.GetStatusRequest{})
+		return slices.ContainsFunc(status.GetMembers(), func(m *v1.Member) bool {
+			return m.GetNodeId() == nodes[2].NodeID() && m.GetReachable()
+		})
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -19,10 +20,12 @@ import (
 // peers are the other nodes: how to call them, and what they last said of themselves.
 type peers struct {
 	client *http.Client
+	anew   *http.Client // keeps no connections
 
 	mu      sync.RWMutex
 	clients map[string]peerv1connect.PeerServiceClient // by peer address
 	known   map[string]peer                            // by node id
+	strange []string                                   // addresses of the last nodes that were heard of and are no members
 }
 
 // peer is what a node said of itself.
@@ -48,24 +51,28 @@ func (p peer) unready(applied uint64, mayLag int64) string {
 func newPeers(port *peerport.Port) *peers {
 	protocols := &http.Protocols{}
 	protocols.SetUnencryptedHTTP2(true)
+	transport := &http.Transport{
+		Protocols: protocols,
+		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := port.DialContext(ctx, network, address)
+			if err != nil {
+				// What was never sent was surely not done.
+				return nil, fmt.Errorf("%w to %s: %w", rpc.ErrNotSent, address, err)
+			}
+			return conn, nil
+		},
+		HTTP2: &http.HTTP2Config{
+			// A leader that is cut off is noticed by the calls that wait there.
+			SendPingTimeout: time.Second,
+			PingTimeout:     time.Second,
+		},
+		IdleConnTimeout: 2 * time.Minute,
+	}
+	anew := transport.Clone()
+	anew.DisableKeepAlives = true
 	return &peers{
-		client: &http.Client{Transport: &http.Transport{
-			Protocols: protocols,
-			DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-				conn, err := port.DialContext(ctx, network, address)
-				if err != nil {
-					// What was never sent was surely not done.
-					return nil, fmt.Errorf("%w to %s: %w", rpc.ErrNotSent, address, err)
-				}
-				return conn, nil
-			},
-			HTTP2: &http.HTTP2Config{
-				// A leader that is cut off is noticed by the calls that wait there.
-				SendPingTimeout: time.Second,
-				PingTimeout:     time.Second,
-			},
-			IdleConnTimeout: 2 * time.Minute,
-		}},
+		client:  &http.Client{Transport: transport},
+		anew:    &http.Client{Transport: anew},
 		clients: make(map[string]peerv1connect.PeerServiceClient),
 		known:   make(map[string]peer),
 	}
@@ -103,11 +110,33 @@ func (p *peers) get(nodeID string) (peer, bool) {
 	return known, ok
 }
 
-// ask asks a node who and how it is, and says who asks.
-func (p *peers) ask(ctx context.Context, addr string, asker *peerv1.DescribeRequest) (*peerv1.DescribeResponse, error) {
+// once gives the peer service of whoever is at an address now: a connection that is kept stays with who was there first.
+func (p *peers) once(addr string) peerv1connect.PeerServiceClient {
+	return peerv1connect.NewPeerServiceClient(p.anew, "http://"+addr, connect.WithAcceptCompression("gzip", nil, nil))
+}
+
+// describe asks a node who and how it is, and says who asks.
+func describe(ctx context.Context, node peerv1connect.PeerServiceClient, asker *peerv1.DescribeRequest) (*peerv1.DescribeResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	return p.Client(addr).Describe(ctx, asker)
+	return node.Describe(ctx, asker)
+}
+
+const strangersMost = 8
+
+// noteStranger keeps the address of a node that is no member, as far as this one knows.
+func (p *peers) noteStranger(addr string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !slices.Contains(p.strange, addr) {
+		p.strange = append(p.strange[max(0, len(p.strange)+1-strangersMost):], addr)
+	}
+}
+
+func (p *peers) strangers() []string {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return slices.Clone(p.strange)
 }
 
 // note keeps what came of asking a node.

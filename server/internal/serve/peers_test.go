@@ -50,3 +50,14 @@ func TestCallerWhoLeavesSaysNothingAboutMembers(t *testing.T) {
 		t.Error("the leader is taken for unreachable")
 	}
 }
+
+// HF-10.5 One that has gone wrong, and is at the address of another member too, would outvote a node that is right.
+func TestStateHashesOfAnotherNodeAreNotTaken(t *testing.T) {
+	nodes := startNodes(t, 2, raftnode.LAN)
+	for id, taken := range map[string]bool{nodes[1].NodeID(): true, "n-elsewhere": false} {
+		_, err := nodes[0].askHashes(t.Context(), raftnode.Member{ID: id, Address: nodes[1].PeerAddr()})
+		if (err == nil) != taken {
+			t.Errorf("%s: %v", id, err)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package serve
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -85,7 +86,7 @@ func (s *Server) poll(ctx context.Context) {
 			continue
 		}
 		all.Go(func() {
-			answer, err := s.ask(ctx, s.port.Where(m.ID, m.Address))
+			answer, err := s.ask(ctx, s.peers.Client(s.port.Where(m.ID, m.Address)))
 			if err == nil || ctx.Err() == nil { // a caller who leaves says nothing about the member
 				s.peers.note(m.ID, answer, err)
 			}
@@ -100,6 +101,9 @@ func (s *Server) askHashes(ctx context.Context, m raftnode.Member) ([]raftnode.C
 	answer, err := s.peers.Client(s.port.Where(m.ID, m.Address)).StateHash(ctx, &peerv1.StateHashRequest{})
 	if err != nil {
 		return nil, err
+	}
+	if other := answer.GetNodeId(); other != "" && other != m.ID { // its hashes must not count twice
+		return nil, fmt.Errorf("node %s is at the address of node %s", other, m.ID)
 	}
 	points := make([]raftnode.Checkpoint, len(answer.GetCheckpoints()))
 	for i, p := range answer.GetCheckpoints() {

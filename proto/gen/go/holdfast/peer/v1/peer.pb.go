@@ -102,7 +102,7 @@ type DescribeResponse struct {
 	TakingOver bool `protobuf:"varint,9,opt,name=taking_over,json=takingOver,proto3" json:"taking_over,omitempty"`
 	// Host and port at which other nodes reach this one now, whatever the log says.
 	PeerAddress string `protobuf:"bytes,10,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
-	// Where it calls the members.
+	// Where it calls the members, and where others that have asked it lately are.
 	MemberAddresses []string `protobuf:"bytes,11,rep,name=member_addresses,json=memberAddresses,proto3" json:"member_addresses,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -1258,7 +1258,9 @@ func (*StateHashRequest) Descriptor() ([]byte, []int) {
 type StateHashResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Checkpoints, the oldest first.
-	Checkpoints   []*Checkpoint `protobuf:"bytes,1,rep,name=checkpoints,proto3" json:"checkpoints,omitempty"`
+	Checkpoints []*Checkpoint `protobuf:"bytes,1,rep,name=checkpoints,proto3" json:"checkpoints,omitempty"`
+	// Id of the node: another one may be at the address of the one that was meant.
+	NodeId        string `protobuf:"bytes,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1298,6 +1300,13 @@ func (x *StateHashResponse) GetCheckpoints() []*Checkpoint {
 		return x.Checkpoints
 	}
 	return nil
+}
+
+func (x *StateHashResponse) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
 }
 
 // Checkpoint is a state hash at an index.
@@ -1608,9 +1617,10 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\rremove_member\x18\x04 \x01(\v2!.holdfast.v1.RemoveMemberResponseH\x00R\fremoveMember\x12Z\n" +
 	"\x13transfer_leadership\x18\x05 \x01(\v2'.holdfast.v1.TransferLeadershipResponseH\x00R\x12transferLeadershipB\a\n" +
 	"\x05reply\"\x12\n" +
-	"\x10StateHashRequest\"S\n" +
+	"\x10StateHashRequest\"l\n" +
 	"\x11StateHashResponse\x12>\n" +
-	"\vcheckpoints\x18\x01 \x03(\v2\x1c.holdfast.peer.v1.CheckpointR\vcheckpoints\"6\n" +
+	"\vcheckpoints\x18\x01 \x03(\v2\x1c.holdfast.peer.v1.CheckpointR\vcheckpoints\x12\x17\n" +
+	"\anode_id\x18\x02 \x01(\tR\x06nodeId\"6\n" +
 	"\n" +
 	"Checkpoint\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
