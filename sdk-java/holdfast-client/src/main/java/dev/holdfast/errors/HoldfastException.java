@@ -39,6 +39,7 @@ public class HoldfastException extends RuntimeException {
    *
    * @param details what is known
    */
+  @SuppressWarnings("this-escape") // to Throwable; without a cause here, one may be given later
   public HoldfastException(Details details) {
     super(text(details));
     if (details.cause != null) {
