@@ -3,6 +3,8 @@ package chaos
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -45,6 +47,34 @@ func (r *round) replace(i int) error {
 		return errors.New("the old node cannot be removed")
 	}
 	return r.revive(i)
+}
+
+// swapNodes kills two nodes or more, and gives each the data of the next: so they come back at each other's addresses.
+func swapNodes(r *round) (func() error, error) {
+	ring := r.order()
+	if len(ring) < 2 {
+		return nil, nil
+	}
+	ring = ring[:2+r.chance.IntN(len(ring)-1)]
+	for _, i := range ring {
+		r.node(i).Kill()
+	}
+	return func() error {
+		aside, err := os.MkdirTemp(r.places.dir, "aside")
+		for k := 1; k < len(ring) && err == nil; k++ {
+			i, j := ring[k-1], ring[k]
+			a, b := r.node(i).Dir, r.node(j).Dir
+			err = errors.Join(moveAll(a, aside), moveAll(b, a), moveAll(aside, b))
+			r.flawed[i], r.flawed[j] = r.flawed[j], r.flawed[i]
+		}
+		return errors.Join(err, os.Remove(aside))
+	}, nil
+}
+
+// moveAll moves what is in one directory to another, and so that a power cut leaves it there.
+func moveAll(from, to string) error {
+	names, _ := filepath.Glob(filepath.Join(from, "*"))
+	return errors.Join(run(append([]string{"mv", "-t", to}, names...)...), run("sync", "-f", from, to))
 }
 
 // member is the id of the node that the cluster knows at an address.

@@ -30,6 +30,7 @@ var menu = []fault{
 	{name: "pause-client", inject: pauseClient},
 	{name: "kill-client", inject: killClient},
 	{name: "rolling-restart", ends: true, inject: rollingRestart},
+	{name: "nodes-swap", ends: true, inject: swapNodes},
 	{name: "transfer-storm", inject: transferStorm},
 
 	{name: "partition", needs: network, inject: partition},

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -168,13 +169,18 @@ func within(d time.Duration, ok func() bool) bool {
 	return true
 }
 
-// well tells whether all nodes run, know a leader, have a vote, and have caught up. Without the votes the next
-// fault could take the majority away for good.
+// well tells whether all nodes run, know a leader, have a vote, are noted at their addresses, and have caught up. Without
+// the votes the next fault could take the majority away for good.
 func (r *round) well() bool {
 	var applied []uint64
 	for _, n := range r.cluster.Nodes {
 		s, err := r.status(n)
 		if err != nil || !s.GetHealthy() || s.GetLeaderId() == "" || voters(s) != len(r.cluster.Nodes) {
+			return false
+		}
+		if !slices.ContainsFunc(s.GetMembers(), func(m *v1.Member) bool {
+			return m.GetNodeId() == s.GetNodeId() && m.GetPeerAddress() == n.PeerAddr
+		}) {
 			return false
 		}
 		applied = append(applied, s.GetStamp().GetIndex())
