@@ -54,8 +54,8 @@ the other nodes, and P+2 for health (/healthz, /readyz), /metrics and profiles. 
 is no TLS and no authentication yet: keep the ports in a network that you trust.
 
 A node takes about 100 MiB of memory beyond what it holds, and up to 500 MiB if it has
-thousands of connections, so that it rarely has to collect garbage; GOGC and GOMEMLIMIT
-in the environment set another rule.
+thousands of connections, so that it rarely has to collect garbage; less if its
+container has no room for that. GOGC and GOMEMLIMIT in the environment set another rule.
 
 On SIGTERM or SIGINT it hands leadership over, ends the calls that wait with a word
 to their callers, and stops. A second signal stops it at once.`,
@@ -89,6 +89,10 @@ to their callers, and stops. A second signal stops it at once.`,
 	return cmd
 }
 
+// bootstrapWait is longer than members leave between two calls to one that they miss. A node that only its own machine
+// can reach is for trying things out, and begins at once.
+const bootstrapWait = 2 * time.Second
+
 // config turns flags into the configuration of a node.
 func (f serverFlags) config(log io.Writer) (serve.Config, error) {
 	config := serve.Config{
@@ -111,6 +115,9 @@ func (f serverFlags) config(log io.Writer) (serve.Config, error) {
 		host := net.JoinHostPort(strings.Trim(f.advertise, "[]"), "")
 		config.AdvertiseClient = fmt.Sprintf("http://%s%d", host, f.clientPort)
 		config.AdvertisePeer = fmt.Sprintf("%s%d", host, f.clientPort+1)
+	}
+	if host := strings.Trim(cmp.Or(f.advertise, f.listen), "[]"); host != "localhost" && !net.ParseIP(host).IsLoopback() {
+		config.BootstrapWait = bootstrapWait
 	}
 	switch f.timing {
 	case "lan":

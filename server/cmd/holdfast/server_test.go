@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os/exec"
@@ -74,4 +75,16 @@ func TestClientsLeaveANodeFilesToOpen(t *testing.T) {
 	}
 	hangUp()
 	until("there is room again", func() bool { return ask(port, "/") != 0 })
+}
+
+func TestOnlyANodeThatOthersCanReachWaitsBeforeItBootstraps(t *testing.T) {
+	for hosts, waits := range map[[2]string]bool{
+		{"127.0.0.1", ""}: false, {"::", "[::1]"}: false, {"0.0.0.0", "localhost"}: false,
+		{"10.0.0.1", ""}: true, {"0.0.0.0", "n1.example"}: true,
+	} {
+		f := serverFlags{listen: hosts[0], advertise: hosts[1], clientPort: 7480, timing: "lan", logFormat: "text"}
+		if config, err := f.config(io.Discard); err != nil || config.BootstrapWait > 0 != waits {
+			t.Errorf("%v: %v, %v", hosts, config.BootstrapWait, err)
+		}
+	}
 }

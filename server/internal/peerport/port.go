@@ -55,7 +55,8 @@ type Port struct {
 	http *listener
 	gone atomic.Pointer[func(node string) bool] // see Streams.Answer
 
-	moved sync.Map // addresses by node id
+	moved   sync.Map    // addresses by node id
+	callers chan string // see Expected
 
 	handshakes chan struct{}
 	closed     chan struct{}
@@ -103,6 +104,7 @@ func Listen(cfg Config) (*Port, error) {
 		timeout:    cfg.HandshakeTimeout,
 		log:        cfg.Logger,
 		handshakes: make(chan struct{}, handshakesMax),
+		callers:    make(chan string, 1),
 		closed:     make(chan struct{}),
 	}
 	if p.advertise == "" {
@@ -126,6 +128,9 @@ func (p *Port) ClusterID() string { return *p.cluster.Load() }
 
 // SetClusterID is called when the node has learnt which cluster it joins.
 func (p *Port) SetClusterID(id string) { p.cluster.Store(&id) }
+
+// Expected gives the id of a cluster if one of its members has called while this node had none.
+func (p *Port) Expected() <-chan string { return p.callers }
 
 // Addr is the address by which other nodes reach this one.
 func (p *Port) Addr() string { return p.advertise }
@@ -228,6 +233,12 @@ func (p *Port) shake(conn net.Conn) (hello, error) {
 	}
 	if err != nil {
 		return hello{}, err
+	}
+	if p.ClusterID() == "" && theirs.cluster != "" {
+		select {
+		case p.callers <- theirs.cluster:
+		default:
+		}
 	}
 	verdict := judge(theirs, p.ClusterID())
 	answer := hello{version: version, kind: byte(verdict), cluster: p.ClusterID(), node: p.node}

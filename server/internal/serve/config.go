@@ -34,6 +34,9 @@ type Config struct {
 	// cluster to join. A node that has a cluster goes on in it, whatever these say.
 	Bootstrap bool
 	Join      []string
+	// BootstrapWait is for how long a node listens before it makes a new cluster. If a cluster calls meanwhile, the node was
+	// its member and has lost its data, and does not start.
+	BootstrapWait time.Duration
 
 	// AllowOrigins are the origins of web pages that may call the client port, like
 	// https://app.example.com; "*" means all of them. Empty means none.

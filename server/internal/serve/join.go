@@ -33,6 +33,9 @@ func (e *JoinError) Hint() string {
 
 // findCluster learns which cluster the node joins, if it has none.
 func (s *Server) findCluster(ctx context.Context, dir *raftnode.Dir) error {
+	if s.config.Bootstrap && dir.ClusterID() == "" {
+		return s.checkUnexpected(ctx)
+	}
 	if len(s.config.Join) == 0 {
 		return nil
 	}
@@ -64,6 +67,24 @@ func (s *Server) findCluster(ctx context.Context, dir *raftnode.Dir) error {
 		case <-ctx.Done():
 			return &JoinError{errors.Join(errs...)}
 		}
+	}
+}
+
+// checkUnexpected refuses to make a second cluster where clients expect the first: it would grant them what others hold.
+func (s *Server) checkUnexpected(ctx context.Context) error {
+	if s.config.BootstrapWait == 0 {
+		return nil
+	}
+	select {
+	case cluster := <-s.port.Expected():
+		return &ConfigError{
+			fmt.Sprintf("cluster %s looks for a member at %s, so no new cluster is made here", cluster, s.port.Addr()),
+			"if this node has lost its data, remove the old member and start with --join; to begin anew, stop all old nodes first",
+		}
+	case <-time.After(s.config.BootstrapWait):
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
 }
 

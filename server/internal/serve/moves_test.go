@@ -5,9 +5,11 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
@@ -183,4 +185,29 @@ func TestMembersAreLinkedByOneThatDoesNotKnowThem(t *testing.T) {
 			return m.GetNodeId() == nodes[2].NodeID() && m.GetReachable()
 		})
 	})
+}
+
+// The first node is often started with --bootstrap for good. With a new disk it began a second cluster, and granted its
+// clients what others held.
+func TestAMemberThatHasLostItsDataMakesNoSecondCluster(t *testing.T) {
+	nodes := startInDirs(t, tempDirs(t, 3), nil)
+	settle(t, nodes...)
+	nodes[0].Kill()
+	anew := serve.Config{
+		Dir: t.TempDir(), ClientAddr: anyAddress, PeerAddr: nodes[0].PeerAddr(),
+		Bootstrap: true, BootstrapWait: 20 * time.Second, Logger: slog.New(slog.DiscardHandler),
+	}
+	if s, err := serve.Start(t.Context(), anew); err == nil {
+		s.Kill()
+		t.Fatal("it has made a cluster")
+	} else if !strings.Contains(err.Error(), nodes[1].ClusterID()+" looks for a member") {
+		t.Fatal(err)
+	}
+
+	anew.PeerAddr, anew.BootstrapWait = anyAddress, time.Millisecond
+	s, err := serve.Start(t.Context(), anew)
+	if err != nil {
+		t.Fatalf("where nobody expects it: %v", err)
+	}
+	s.Kill()
 }
