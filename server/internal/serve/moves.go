@@ -2,6 +2,7 @@ package serve
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"slices"
 	"sync"
@@ -16,6 +17,20 @@ import (
 // for a majority at the old ones, would never have a leader again. So each says where it is whenever it asks or answers
 // who it is, and is called there (ADR 25).
 
+// checkNoCopy refuses to take the place of a node that still runs where this one seems to have moved from: the two would
+// have one vote, and neither all that it has acknowledged.
+func (s *Server) checkNoCopy(ctx context.Context) error {
+	me, belongs := s.self()
+	if !belongs || me.Address == s.port.Addr() {
+		return nil
+	}
+	if there, _ := describe(ctx, s.peers.once(me.Address), &peerv1.DescribeRequest{}); there.GetNodeId() != me.ID {
+		return nil // also if that address leads here, since nobody is answered yet
+	}
+	return &ConfigError{fmt.Sprintf("data directory %s is a copy: node %s runs at %s", s.config.Dir, me.ID, me.Address),
+		"a new node begins with an empty directory and --join"}
+}
+
 // ask asks a node who and how it is.
 func (s *Server) ask(ctx context.Context, node peerv1connect.PeerServiceClient) (*peerv1.DescribeResponse, error) {
 	answer, err := describe(ctx, node, &peerv1.DescribeRequest{NodeId: s.node.ID(), PeerAddress: s.port.Addr()})
@@ -28,10 +43,12 @@ func (s *Server) heardOf(nodeID, address string) {
 	if address == "" || nodeID == s.node.ID() {
 		return
 	}
+	known, _ := s.peers.get(nodeID)
 	members := s.node.Members()
 	switch i := slices.IndexFunc(members, func(m raftnode.Member) bool { return m.ID == nodeID }); {
 	case i < 0: // it may have joined while this one was away
 		s.peers.noteStranger(address)
+	case known.reachable: // where it was: the next poll will tell whether it has moved, or this is a copy
 	case address != s.port.Where(nodeID, members[i].Address):
 		s.log.Info("a member has moved", "member", nodeID, "to", address)
 		s.port.Moved(nodeID, address)

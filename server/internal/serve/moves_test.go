@@ -4,6 +4,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -210,4 +211,25 @@ func TestAMemberThatHasLostItsDataMakesNoSecondCluster(t *testing.T) {
 		t.Fatalf("where nobody expects it: %v", err)
 	}
 	s.Kill()
+}
+
+// A machine is cloned to have one node more. The clone took the place of its original, which went on beside it.
+func TestACopyOfANodeThatRunsDoesNotStart(t *testing.T) {
+	dirs, at := killed(t)
+	clone := t.TempDir()
+	if err := os.CopyFS(clone, os.DirFS(dirs[1])); err != nil {
+		t.Fatal(err)
+	}
+	nodes := startInDirs(t, dirs, at)
+	settle(t, nodes...)
+	s, err := serve.Start(t.Context(), serve.Config{
+		Dir: clone, ClientAddr: anyAddress, PeerAddr: anyAddress, Logger: slog.New(slog.DiscardHandler),
+	})
+	if err == nil {
+		s.Kill()
+		t.Fatal("it has started")
+	}
+	if !strings.Contains(err.Error(), "is a copy: node "+nodes[1].NodeID()+" runs at "+at[1]) {
+		t.Error(err)
+	}
 }

@@ -108,7 +108,10 @@ func (s *Server) open(ctx context.Context) error {
 	if err := s.findCluster(ctx, dir); err != nil {
 		return errors.Join(err, dir.Close())
 	}
-	return s.openNode(dir)
+	if err := s.openNode(dir); err != nil {
+		return err
+	}
+	return s.checkNoCopy(ctx)
 }
 
 func (s *Server) openPeerPort(dir *raftnode.Dir) error {
