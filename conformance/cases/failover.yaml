@@ -124,3 +124,19 @@ cases:
       - kill leader
       - await $w -> granted $a within=40s
       - server lock orders/42 within=30s -> 1 holder depth=1 token=$a
+
+  - name: locks and queues outlive nodes that come back at each other's addresses
+    clauses: [HF-10.8, HF-10.1]
+    nodes: 3
+    story:
+      - A: open ttl=2m
+      - B: open ttl=2m
+      - A: acquire orders/42 -> granted $a
+      - B: acquire orders/42 -> queued $w
+      - swap n1 n2
+      - swap n2 n3
+      - restart nodes
+      - server lock orders/42 -> 1 holder token=$a; 1 waiter
+      - A: release $a -> ok
+      - await $w -> granted $b
+      - expect $b.token > $a.token

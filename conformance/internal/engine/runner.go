@@ -54,6 +54,8 @@ func (p *play) runnerStep(s *story.Step) error {
 		return p.network(s)
 	case "pause", "resume", "kill", "restart", "transfer", "fill", "ended":
 		return p.harm(s)
+	case "swap":
+		return p.swap(s)
 	}
 	return fmt.Errorf("the engine cannot %s", s.Verb)
 }
@@ -367,6 +369,15 @@ func (p *play) quiet(a *actor, s *story.Step) error {
 			return fmt.Errorf("it called %s", c.Method)
 		}
 	}
+	return nil
+}
+
+func (p *play) swap(s *story.Step) error {
+	one, other := p.stage.Servers.Node(s.Args[0]), p.stage.Servers.Node(s.Args[1])
+	if one == nil || other == nil {
+		return fmt.Errorf("%s and %s are not both nodes", s.Args[0], s.Args[1])
+	}
+	one.Swap(other)
 	return nil
 }
 

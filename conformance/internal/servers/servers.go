@@ -254,6 +254,14 @@ func (n *Node) Restart() (err error) {
 // Kill ends the node as kill -9 does.
 func (n *Node) Kill() { n.process.Kill() }
 
+// Swap kills two nodes and gives each the data of the other, so that they come back at each other's addresses.
+func (n *Node) Swap(other *Node) {
+	n.Kill()
+	other.Kill()
+	dir := slices.Index(n.argv, "--dir") + 1
+	n.argv[dir], other.argv[dir] = other.argv[dir], n.argv[dir]
+}
+
 // WaitEnd waits until the node has ended by itself.
 func (n *Node) WaitEnd(limit time.Duration) error {
 	select {
