@@ -92,6 +92,16 @@ func (p *Process) Signal(s syscall.Signal) error {
 	return err
 }
 
+// Pause stops the process as it stands. It returns when all of its threads do: some may answer calls for a while after
+// the signal.
+func (p *Process) Pause() error {
+	err := p.Signal(syscall.SIGSTOP)
+	if err == nil {
+		awaitStop(p.PID())
+	}
+	return err
+}
+
 // Stop asks the process to end, and kills it if it does not within the limit.
 func (p *Process) Stop(limit time.Duration) {
 	_ = p.Signal(syscall.SIGCONT) // one that stands still could not end

@@ -275,7 +275,7 @@ func (n *Node) WaitEnd(limit time.Duration) error {
 // Pause stops the node as it stands.
 func (n *Node) Pause() error {
 	n.paused = true
-	return n.process.Signal(syscall.SIGSTOP)
+	return n.process.Pause()
 }
 
 // Resume lets a paused node go on.

@@ -190,7 +190,7 @@ func (t *Testee) Gone() bool {
 }
 
 // Pause stops the process as it stands; Resume lets it go on.
-func (t *Testee) Pause() error { return t.process.Signal(syscall.SIGSTOP) }
+func (t *Testee) Pause() error { return t.process.Pause() }
 
 // Resume lets a paused testee go on.
 func (t *Testee) Resume() error { return t.process.Signal(syscall.SIGCONT) }
