@@ -261,6 +261,9 @@ func (n *Node) sendEarly(before position, logs []*raft.Log) {
 		return
 	}
 	for _, l := range logs {
+		if l.Type == raft.LogConfiguration { // it comes alone
+			n.trans.members.Store(&membersInTerm{raft.DecodeConfiguration(l.Data), l.Term})
+		}
 		if l.Type != raft.LogCommand {
 			return
 		}

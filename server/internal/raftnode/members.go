@@ -255,7 +255,7 @@ func (n *Node) goodbye(term, after, index uint64) (*raft.AppendEntriesRequest, e
 	}, nil
 }
 
-// changeMember changes one who is still a member when the changes before are over. Raft would add him again.
+// changeMember changes a node that is still a member when the changes before are over. Raft would add it again.
 func (n *Node) changeMember(ctx context.Context, id string, do func(raft.Server, time.Duration) raft.IndexFuture) error {
 	return n.change(ctx, func(timeout time.Duration) error {
 		s, ok := n.member(id)

@@ -126,6 +126,8 @@ type transport struct {
 	// leads tells whether the node leads that term and that node is a member of the cluster at that
 	// address.
 	leads atomic.Pointer[func(term uint64, id raft.ServerID, address raft.ServerAddress) bool]
+	// members is the last entry of them that this node has begun to write as the leader.
+	members atomic.Pointer[membersInTerm]
 
 	mu        sync.Mutex
 	followers map[raft.ServerID]*follower
@@ -179,6 +181,31 @@ func (t *transport) AppendEntries(
 	if !t.ahead {
 		args.LeaderCommitIndex = min(args.LeaderCommitIndex, lastOf(args))
 	}
+	err := t.appendEntries(id, target, args, resp)
+	if err == nil && len(args.Entries) > 0 && t.members.Load().moves(args.Term, id, target) {
+		return errMoved
+	}
+	return err
+}
+
+// errMoved has Raft append once more. After a success it reads its record of the follower without the lock, under which it
+// is about to write the new address there.
+var errMoved = errors.New("the member has got another address")
+
+type membersInTerm struct {
+	raft.Configuration
+	term uint64
+}
+
+// moves tells whether a member is given another address in that term.
+func (m *membersInTerm) moves(term uint64, id raft.ServerID, from raft.ServerAddress) bool {
+	return m != nil && m.term == term &&
+		slices.ContainsFunc(m.Servers, func(s raft.Server) bool { return s.ID == id && s.Address != from })
+}
+
+func (t *transport) appendEntries(
+	id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	f := t.follower(id)
 	if f.begin(args, resp) {
 		return nil
