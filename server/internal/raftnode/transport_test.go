@@ -355,14 +355,7 @@ func TestMemberThatHasMovedIsNotCalledAtItsOldAddress(t *testing.T) {
 func TestFollowerVotesAfterALeaderHasFrozenAmidASnapshot(t *testing.T) {
 	m := newMember(t)
 	m.time.Stall = 50 * time.Millisecond
-	dir, err := OpenDir(m.path)
-	if err == nil {
-		err = errors.Join(dir.Join("c-1"), dir.Close())
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	m.mustStart(false)
+	m.startEmpty("c-1")
 	probe := newProbe(t, "c-1")
 	to, header := at("", raft.ServerAddress(m.addr)), heartbeatOf(0).RPCHeader
 	half, frozen := make([]byte, 1<<20), make(chan struct{})
@@ -381,7 +374,7 @@ func TestFollowerVotesAfterALeaderHasFrozenAmidASnapshot(t *testing.T) {
 		return len(begun) > 0
 	})
 	var vote raft.RequestVoteResponse
-	err = probe.RequestVote("x", to, &raft.RequestVoteRequest{RPCHeader: header, Term: 6, LeadershipTransfer: true}, &vote)
+	err := probe.RequestVote("x", to, &raft.RequestVoteRequest{RPCHeader: header, Term: 6, LeadershipTransfer: true}, &vote)
 	if err != nil || !vote.Granted {
 		t.Errorf("vote %+v, %v", vote, err)
 	}

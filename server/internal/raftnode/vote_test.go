@@ -1,7 +1,6 @@
 package raftnode
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -11,14 +10,7 @@ import (
 // same term as well, and could lead it beside the first.
 func TestAVoteIsForANodeAndNotForItsAddress(t *testing.T) {
 	m := newMember(t)
-	dir, err := OpenDir(m.path)
-	if err == nil {
-		err = errors.Join(dir.Join("c-1"), dir.Close())
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	m.mustStart(false)
+	m.startEmpty("c-1")
 	candidates, _ := newTestTransport(t, "a")
 	for i, c := range []struct {
 		node    string
