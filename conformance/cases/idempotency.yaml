@@ -147,7 +147,7 @@ cases:
     story:
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
-      - wire B acquire within=10s -> calls least=1 # it is asked again if the events begin after it
+      - wire B acquire within=10s -> calls least=1 most=2 ids=1 # it is asked again if the events begin after it
       - wait 200ms
       - fault B events lose-request times=2
       - cut B
