@@ -147,7 +147,7 @@ cases:
     story:
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
-      - wire B acquire within=10s -> calls least=1 most=2 ids=1 # it is asked again if the events begin after it
+      - wire B acquire within=10s -> calls done=1 most=2 ids=1 # it is asked again if the events begin after it
       - wait 200ms
       - fault B events lose-request times=2
       - cut B
@@ -162,7 +162,7 @@ cases:
     story:
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
-      - wire B acquire within=10s -> calls done=1
+      - wire B acquire within=10s -> calls done=1 most=2 ids=1
       - wait 200ms
       - cut B
       - A: release $a -> ok
@@ -196,7 +196,7 @@ cases:
       - B: flood 1100 bulk -> granted
       - B: cancel $w
       - await $w -> CANCELLED
-      - wire B cancel within=10s -> calls done=1
+      - wire B cancel within=10s -> calls done=1 most=1
       - wait 200ms
       - server lock orders/42 -> 1 holder session=B
       - heal B
@@ -217,7 +217,7 @@ cases:
       - server lock orders/42 -> 1 holder session=B
       - B: cancel $w
       - await $w -> CANCELLED
-      - wire B cancel within=10s -> calls done=1
+      - wire B cancel within=10s -> calls done=1 most=1
       - fault B events answer=COMPACTED
       - cut B
       - heal B

@@ -15,7 +15,7 @@ cases:
     story:
       - A: open nodes=followers
       - A: acquire orders/42 -> granted
-      - wire A read node=leader within=5s -> calls done=1 # the check
+      - wire A read node=leader within=5s -> calls done=1 most=1 # the check
       - wait 200ms
       - A: acquire orders/43 -> granted
       - A: acquire orders/44 -> granted

@@ -67,7 +67,7 @@ cases:
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
       - fault A keep-alive late=800ms
-      - wire A keep-alive within=15s -> calls done=1
+      - wire A keep-alive within=15s -> calls done=1 most=1
       - wait 100ms
       - A: check $a -> held
       - cut A

@@ -324,7 +324,7 @@ func (p *play) wireNow(a *actor, s *story.Step) error {
 			}
 		}
 	}
-	have := map[string]int{"n": calls, "done": done, "ids": len(requests), "nonces": len(nonces)}
+	have := map[string]int{"n": calls, "ids": len(requests), "nonces": len(nonces)}
 	for name, text := range s.Want[0].Conds {
 		if name == "before" {
 			if after := first.Sub(p.clock); calls > 0 && after >= story.Duration(text) {
@@ -340,6 +340,10 @@ func (p *play) wireNow(a *actor, s *story.Step) error {
 		case "least":
 			if calls < want {
 				return fmt.Errorf("%d calls, and at least %d are due", calls, want)
+			}
+		case "done": // an SDK may have asked again before the story looks
+			if done < want {
+				return fmt.Errorf("%d calls are answered, and at least %d are due", done, want)
 			}
 		case "most":
 			if calls > want {
