@@ -98,6 +98,12 @@ func (s *Services) administer(ctx context.Context, r *peerv1.AdminRequest) (*pee
 		return &peerv1.AdminResponse{Reply: &peerv1.AdminResponse_AddMember{
 			AddMember: &v1.AddMemberResponse{Cluster: s.ownCluster()},
 		}}, s.Members.Add(ctx, id, address)
+	case *peerv1.AdminRequest_MoveMember:
+		address := call.MoveMember.GetPeerAddress()
+		if invalid := at.peerAddress(address); invalid != nil {
+			return nil, &Failure{invalid}
+		}
+		return &peerv1.AdminResponse{}, s.Members.Move(ctx, call.MoveMember.GetNodeId(), address)
 	case *peerv1.AdminRequest_PromoteMember:
 		return &peerv1.AdminResponse{Reply: &peerv1.AdminResponse_PromoteMember{
 			PromoteMember: &v1.PromoteMemberResponse{},

@@ -45,6 +45,7 @@ type Peers interface {
 // Members changes who belongs to the cluster. Its errors are Failures. It is asked at the leader.
 type Members interface {
 	Add(ctx context.Context, nodeID, peerAddr string) error
+	Move(ctx context.Context, nodeID, peerAddr string) error
 	Promote(ctx context.Context, nodeID string) error
 	Remove(ctx context.Context, nodeID string) error
 	Transfer(ctx context.Context, nodeID string) (leaderID string, err error)

@@ -106,18 +106,18 @@ func (s *Server) checkCluster(ctx context.Context, dir *raftnode.Dir) error {
 	return nil
 }
 
-// becomeVoter asks to be a member and then a voter until the node is.
-func (s *Server) becomeVoter(ctx context.Context) {
+// beVoter asks to be a member, at this node's address, and then a voter. It looks again when all that is so: the log that
+// says it may be an old one.
+func (s *Server) beVoter(ctx context.Context) {
 	j := joining{Server: s}
 	for pause := joinEvery; ; {
-		done, err := j.nextStep(ctx)
-		if done {
-			return
-		}
-		if err != nil {
+		switch done, err := j.nextStep(ctx); {
+		case done:
+			pause = pollEvery
+		case err != nil:
 			s.log.Debug("not a voter yet", "error", err)
 			pause = min(2*pause, joinPauseMost)
-		} else {
+		default:
 			pause = joinEvery
 		}
 		select {
@@ -148,22 +148,18 @@ func (j *joining) nextStep(ctx context.Context) (done bool, err error) {
 	case j.belonged && !belongs: // or another leader is about to replace the end of its log
 		return false, nil
 	}
-	request := &peerv1.AdminRequest{Call: &peerv1.AdminRequest_PromoteMember{
-		PromoteMember: &v1.PromoteMemberRequest{NodeId: j.node.ID()},
-	}}
-	if !added || moved { // as if it were new: that makes its new address known
-		request.Call = &peerv1.AdminRequest_AddMember{
-			AddMember: &v1.AddMemberRequest{NodeId: j.node.ID(), PeerAddress: j.port.Addr()},
-		}
+	request, here := &peerv1.AdminRequest{}, &v1.AddMemberRequest{NodeId: j.node.ID(), PeerAddress: j.port.Addr()}
+	switch {
+	case !added:
+		request.Call = &peerv1.AdminRequest_AddMember{AddMember: here}
+	case moved: // and perhaps removed while it was away
+		request.Call = &peerv1.AdminRequest_MoveMember{MoveMember: here}
+	default:
+		request.Call = &peerv1.AdminRequest_PromoteMember{PromoteMember: &v1.PromoteMemberRequest{NodeId: j.node.ID()}}
 	}
 	leader, err := j.findLeader(ctx)
 	if err != nil {
 		return false, err
-	}
-	if added && moved { // while it was away it may have been removed too: then it must not ask to be added
-		if err := j.checkMembership(ctx, leader); err != nil {
-			return false, err
-		}
 	}
 	response, err := j.peers.Client(leader).Admin(ctx, request)
 	if err != nil {

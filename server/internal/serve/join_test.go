@@ -3,6 +3,7 @@ package serve
 import (
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -146,6 +147,22 @@ func TestANodeThatWasRemovedWhileItWasDownStops(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A node was elsewhere for a moment, and did not hear that the leader noted that. Back at its address it took its own log
+// for the last word, and the cluster's kept the other address.
+func TestAnAddressThatIsWrongInTheLogIsMended(t *testing.T) {
+	nodes := startNodes(t, 3, raftnode.LAN)
+	leader, away := nodes[0], nodes[2]
+	soon(t, "three voters", func() bool { return (members{away}).voters() == 3 })
+	away.Kill()
+	if err := leader.node.Move(t.Context(), away.NodeID(), "127.0.0.1:1"); err != nil {
+		t.Fatal(err)
+	}
+	startNode(t, Config{Dir: away.config.Dir, PeerAddr: away.PeerAddr()})
+	soon(t, "the log has its address", func() bool {
+		return slices.ContainsFunc(leader.node.Members(), func(m raftnode.Member) bool { return m.Address == away.PeerAddr() })
+	})
 }
 
 // A leader without a majority may have begun a removal that never comes to be: nobody may end because of that.

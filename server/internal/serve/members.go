@@ -18,6 +18,15 @@ import (
 type members struct{ *Server }
 
 func (m members) Add(ctx context.Context, nodeID, peerAddr string) error {
+	return m.place(ctx, nodeID, peerAddr, m.node.AddLearner)
+}
+
+func (m members) Move(ctx context.Context, nodeID, peerAddr string) error {
+	return m.place(ctx, nodeID, peerAddr, m.node.Move)
+}
+
+// place frees an address for a node, and has it put there.
+func (m members) place(ctx context.Context, nodeID, peerAddr string, put func(context.Context, string, string) error) error {
 	for _, member := range m.node.Members() {
 		if member.ID == nodeID && member.Address == peerAddr {
 			return nil
@@ -34,7 +43,7 @@ func (m members) Add(ctx context.Context, nodeID, peerAddr string) error {
 			return m.failure(err, member.ID)
 		}
 	}
-	return m.failure(m.node.AddLearner(ctx, nodeID, peerAddr), nodeID)
+	return m.failure(put(ctx, nodeID, peerAddr), nodeID)
 }
 
 func (m members) Promote(ctx context.Context, nodeID string) error {
@@ -213,18 +222,13 @@ func (s *Server) watchMembership(ctx context.Context) {
 		if s.node.Leaderless() < pollEvery || !s.node.Added() {
 			continue
 		}
-		if leader, err := s.findLeader(ctx); err == nil {
-			_ = s.checkMembership(ctx, leader) // or the next time
+		leader, err := s.findLeader(ctx)
+		if err != nil {
+			continue
+		}
+		answer, err := s.peers.Client(leader).Removed(ctx, &peerv1.RemovedRequest{NodeId: s.node.ID()})
+		if err == nil && answer.GetRemoved() {
+			s.node.Removed()
 		}
 	}
-}
-
-// checkMembership asks the leader whether this node, which was a member, still is one, and ends it if not.
-func (s *Server) checkMembership(ctx context.Context, leader string) error {
-	answer, err := s.peers.Client(leader).Removed(ctx, &peerv1.RemovedRequest{NodeId: s.node.ID()})
-	if err == nil && answer.GetRemoved() {
-		s.node.Removed()
-		return raftnode.ErrRemoved
-	}
-	return err
 }

@@ -22,7 +22,7 @@ func (s *Server) runTasks() {
 	s.tasks.Go(func() { s.pollMembers(s.background) })
 	s.tasks.Go(func() { s.searchMembers(s.background) })
 	s.tasks.Go(func() { s.node.CheckHashes(s.background, hashEvery, s.askHashes) })
-	s.tasks.Go(func() { s.becomeVoter(s.background) })
+	s.tasks.Go(func() { s.beVoter(s.background) })
 	s.tasks.Go(func() { s.watchMembership(s.background) })
 	s.tasks.Go(func() { s.services.WatchQuorum(s.background) })
 	go s.watchOver() // not a task: it ends the node, which waits for the tasks

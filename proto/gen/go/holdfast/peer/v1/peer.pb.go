@@ -962,6 +962,7 @@ type AdminRequest struct {
 	//	*AdminRequest_PromoteMember
 	//	*AdminRequest_RemoveMember
 	//	*AdminRequest_TransferLeadership
+	//	*AdminRequest_MoveMember
 	Call          isAdminRequest_Call `protobuf_oneof:"call"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1047,6 +1048,15 @@ func (x *AdminRequest) GetTransferLeadership() *v1.TransferLeadershipRequest {
 	return nil
 }
 
+func (x *AdminRequest) GetMoveMember() *v1.AddMemberRequest {
+	if x != nil {
+		if x, ok := x.Call.(*AdminRequest_MoveMember); ok {
+			return x.MoveMember
+		}
+	}
+	return nil
+}
+
 type isAdminRequest_Call interface {
 	isAdminRequest_Call()
 }
@@ -1071,6 +1081,11 @@ type AdminRequest_TransferLeadership struct {
 	TransferLeadership *v1.TransferLeadershipRequest `protobuf:"bytes,5,opt,name=transfer_leadership,json=transferLeadership,proto3,oneof"`
 }
 
+type AdminRequest_MoveMember struct {
+	// A member has another address. Who is no member does not become one. The answer is empty.
+	MoveMember *v1.AddMemberRequest `protobuf:"bytes,6,opt,name=move_member,json=moveMember,proto3,oneof"`
+}
+
 func (*AdminRequest_AddMember) isAdminRequest_Call() {}
 
 func (*AdminRequest_PromoteMember) isAdminRequest_Call() {}
@@ -1078,6 +1093,8 @@ func (*AdminRequest_PromoteMember) isAdminRequest_Call() {}
 func (*AdminRequest_RemoveMember) isAdminRequest_Call() {}
 
 func (*AdminRequest_TransferLeadership) isAdminRequest_Call() {}
+
+func (*AdminRequest_MoveMember) isAdminRequest_Call() {}
 
 // AdminResponse is its answer.
 type AdminResponse struct {
@@ -1600,14 +1617,16 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x05error\x18\x01 \x01(\v2\x12.holdfast.v1.ErrorH\x00R\x05error\x128\n" +
 	"\aacquire\x18\x02 \x01(\v2\x1c.holdfast.v1.AcquireResponseH\x00R\aacquire\x128\n" +
 	"\aconvert\x18\x03 \x01(\v2\x1c.holdfast.v1.ConvertResponseH\x00R\aconvertB\a\n" +
-	"\x05reply\"\xe4\x02\n" +
+	"\x05reply\"\xa6\x03\n" +
 	"\fAdminRequest\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12>\n" +
 	"\n" +
 	"add_member\x18\x02 \x01(\v2\x1d.holdfast.v1.AddMemberRequestH\x00R\taddMember\x12J\n" +
 	"\x0epromote_member\x18\x03 \x01(\v2!.holdfast.v1.PromoteMemberRequestH\x00R\rpromoteMember\x12G\n" +
 	"\rremove_member\x18\x04 \x01(\v2 .holdfast.v1.RemoveMemberRequestH\x00R\fremoveMember\x12Y\n" +
-	"\x13transfer_leadership\x18\x05 \x01(\v2&.holdfast.v1.TransferLeadershipRequestH\x00R\x12transferLeadershipB\x06\n" +
+	"\x13transfer_leadership\x18\x05 \x01(\v2&.holdfast.v1.TransferLeadershipRequestH\x00R\x12transferLeadership\x12@\n" +
+	"\vmove_member\x18\x06 \x01(\v2\x1d.holdfast.v1.AddMemberRequestH\x00R\n" +
+	"moveMemberB\x06\n" +
 	"\x04call\"\xf8\x02\n" +
 	"\rAdminResponse\x12*\n" +
 	"\x05error\x18\x01 \x01(\v2\x12.holdfast.v1.ErrorH\x00R\x05error\x12?\n" +
@@ -1729,31 +1748,32 @@ var file_holdfast_peer_v1_peer_proto_depIdxs = []int32{
 	38, // 24: holdfast.peer.v1.AdminRequest.promote_member:type_name -> holdfast.v1.PromoteMemberRequest
 	39, // 25: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
 	40, // 26: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
-	25, // 27: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
-	41, // 28: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
-	42, // 29: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
-	43, // 30: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
-	44, // 31: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
-	13, // 32: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
-	0,  // 33: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
-	5,  // 34: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
-	7,  // 35: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
-	9,  // 36: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
-	11, // 37: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
-	14, // 38: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
-	16, // 39: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
-	1,  // 40: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
-	6,  // 41: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
-	8,  // 42: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
-	10, // 43: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
-	12, // 44: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
-	15, // 45: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
-	17, // 46: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
-	40, // [40:47] is the sub-list for method output_type
-	33, // [33:40] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	37, // 27: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
+	25, // 28: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
+	41, // 29: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
+	42, // 30: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
+	43, // 31: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
+	44, // 32: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
+	13, // 33: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
+	0,  // 34: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
+	5,  // 35: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
+	7,  // 36: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
+	9,  // 37: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
+	11, // 38: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
+	14, // 39: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
+	16, // 40: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
+	1,  // 41: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
+	6,  // 42: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
+	8,  // 43: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
+	10, // 44: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
+	12, // 45: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
+	15, // 46: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
+	17, // 47: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
+	41, // [41:48] is the sub-list for method output_type
+	34, // [34:41] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_peer_v1_peer_proto_init() }
@@ -1795,6 +1815,7 @@ func file_holdfast_peer_v1_peer_proto_init() {
 		(*AdminRequest_PromoteMember)(nil),
 		(*AdminRequest_RemoveMember)(nil),
 		(*AdminRequest_TransferLeadership)(nil),
+		(*AdminRequest_MoveMember)(nil),
 	}
 	file_holdfast_peer_v1_peer_proto_msgTypes[10].OneofWrappers = []any{
 		(*AdminResponse_Error)(nil),
