@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -163,8 +164,8 @@ func (a *app) benchCommand(s benchScenario) *cobra.Command {
 	flags.DurationVar(&c.TTL, "ttl", c.TTL, "ttl of the sessions")
 	if s.scenario != loadgen.Unary {
 		flags.IntVar(&c.Connections, "connections", 0, "sets of connections that the clients share (0: each has its own)")
-		flags.BoolVar(&c.Stay, "stay", false, "call only --endpoints and not the leader itself, as behind a load balancer")
 	}
+	flags.BoolVar(&c.Stay, "stay", false, "call only --endpoints and not the leader itself, as behind a load balancer; always with https")
 	for _, name := range s.flags {
 		benchFlags[name](cmd, &c)
 	}
@@ -218,9 +219,14 @@ var benchFlags = map[string]func(*cobra.Command, *loadgen.Config){
 }
 
 func (a *app) bench(ctx context.Context, c loadgen.Config) error {
-	c.Endpoints, c.Namespace = a.endpoints, a.namespace
+	to, err := a.destination()
+	if err != nil {
+		return err
+	}
+	c.Endpoints, c.TLS, c.Namespace = to.endpoints, to.tls, a.namespace
+	c.Stay = c.Stay || slices.ContainsFunc(to.endpoints, hasTLS) // the leader itself has none
 	c.Connect = func(opts ...holdfast.Option) (*holdfast.Client, error) {
-		return a.connectSDK(ctx, append(opts, holdfast.WithClientMetadata(processMetadata("bench")))...)
+		return a.connectSDK(ctx, to, append(opts, holdfast.WithClientMetadata(processMetadata("bench")))...)
 	}
 	c.Ready = func(r loadgen.Ready) { a.benchReady(c, r) }
 	tty := isTerminal(a.stderr)

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -48,18 +49,33 @@ type service struct {
 	words io.Writer // where to say that nobody answers yet
 }
 
+// destination is whom the commands call, and how.
+type destination struct {
+	endpoints []string // base URLs
+	tls       *tls.Config
+}
+
+// destination checks the flags that say it.
+func (a *app) destination() (to destination, err error) {
+	if to.endpoints, err = baseURLs(a.endpoints); err == nil {
+		to.tls, err = a.tls.config(to.endpoints)
+	}
+	return to, err
+}
+
 // connectTo checks the endpoints and makes a service of them.
 func (a *app) connectTo() (*service, error) {
-	endpoints, err := baseURLs(a.endpoints)
+	to, err := a.destination()
 	if err != nil {
 		return nil, err
 	}
 	s := &service{words: a.stderr, http: &http.Client{Transport: &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
 		DialContext:         dial.TCP,
+		TLSClientConfig:     to.tls,
 		MaxIdleConnsPerHost: 4,
 	}}}
-	for _, e := range endpoints {
+	for _, e := range to.endpoints {
 		s.nodes = append(s.nodes, newNode(s.http, e))
 	}
 	return s, nil
@@ -131,7 +147,7 @@ func callUntilDone[Res any](ctx context.Context, s *service, repeatable bool,
 			if saysMore(err, last) {
 				last = err
 			}
-			s.follow(err)
+			s.follow(n, err)
 		}
 		if !told && time.Since(began) > patienceAlone {
 			told = true
@@ -187,9 +203,10 @@ func mayRetry(err error, repeatable bool) bool {
 	return repeatable && (connect.CodeOf(err) == connect.CodeUnavailable || hasBroken(err))
 }
 
-// hasBroken tells a connection that broke in the middle of an answer, whatever code that was given.
+// hasBroken tells a connection that broke in the middle of a call, whatever code that was given.
 func hasBroken(err error) bool {
-	return errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
+	return errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) ||
+		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
 func isDialError(err error) bool {
@@ -197,10 +214,10 @@ func isDialError(err error) bool {
 	return errors.As(err, &op) && op.Op == "dial"
 }
 
-// follow puts the leader that an answer named at the head of the endpoints.
-func (s *service) follow(err error) {
+// follow puts the leader that an answer named at the head of the endpoints, unless that gives up TLS (HF-11.11).
+func (s *service) follow(from *node, err error) {
 	leader := errorDetail(err).GetLeader()
-	if leader == "" {
+	if leader == "" || hasTLS(from.url) && !hasTLS(leader) {
 		return
 	}
 	for i, n := range s.nodes {

@@ -131,11 +131,11 @@ func fromCatalogue(detail *holdfastv1.Error) *exitError {
 // at which something else answers.
 func fromConnect(ce *connect.Error) *exitError {
 	e := &exitError{code: exitFailed, message: ce.Message(), reason: strings.ToUpper(ce.Code().String())}
-	switch ce.Code() {
-	case connect.CodeDeadlineExceeded:
+	switch {
+	case ce.Code() == connect.CodeDeadlineExceeded:
 		e.message = "no answer within the --timeout"
 		fallthrough
-	case connect.CodeUnavailable:
+	case ce.Code() == connect.CodeUnavailable, hasBroken(ce):
 		e.code = exitUnavailable
 		e.hint = unreachableHint
 	default:

@@ -80,7 +80,11 @@ func (a *app) lock(ctx context.Context, name string, command []string, f *acquir
 	// A word that nobody reads must not end the keeper of a lock. The command itself has the usual disposition.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 
-	client, err := a.connectSDK(ctx, holdfast.WithTTL(f.ttl), holdfast.WithClientMetadata(processMetadata("lock")))
+	to, err := a.destination()
+	if err != nil {
+		return err
+	}
+	client, err := a.connectSDK(ctx, to, holdfast.WithTTL(f.ttl), holdfast.WithClientMetadata(processMetadata("lock")))
 	if err != nil {
 		return err
 	}

@@ -20,6 +20,7 @@ type app struct {
 	format    outputFormat
 	timeout   time.Duration
 	namespace string
+	tls       tlsFiles
 	silence   time.Duration // of a stream, after which it is given up
 
 	stdin  io.Reader
@@ -47,7 +48,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	if isCobraUsage(err) {
 		err = usageError(cmd.CommandPath()+" --help", "%s", firstLine(err.Error()))
 	}
-	return report(stderr, a.format, err)
+	return report(stderr, a.format, a.tls.explain(err))
 }
 
 func newRootCommand(a *app) *cobra.Command {
@@ -72,6 +73,7 @@ lease ends and the next in line is granted.`,
 		"how long to try to reach the service")
 	flags.StringVarP(&a.namespace, "namespace", "n", os.Getenv("HOLDFAST_NAMESPACE"),
 		"namespace of names and sessions (HOLDFAST_NAMESPACE; default \"default\")")
+	a.tls.addFlags(flags)
 
 	root.AddGroup(
 		&cobra.Group{ID: "locks", Title: "Locks:"},

@@ -34,6 +34,7 @@ func TestMain(m *testing.M) {
 //	gone FILE                  wait until that process has ended
 //	save VAR RE                keep what the first group of RE matches in stdout
 //	free-port VAR [NODES]      find ports for `dev`
+//	tls-proxy                  start a proxy with TLS in front of the first node; PROXY then names it
 func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",
@@ -56,6 +57,7 @@ func TestScripts(t *testing.T) {
 			"gone":       scriptGone,
 			"save":       scriptSave,
 			"free-port":  scriptFreePort,
+			"tls-proxy":  scriptTLSProxy,
 		},
 	})
 }

@@ -11,12 +11,8 @@ import (
 )
 
 // connectSDK makes a client for the commands that keep a session: `lock` and `bench`.
-func (a *app) connectSDK(ctx context.Context, opts ...holdfast.Option) (*holdfast.Client, error) {
-	endpoints, err := baseURLs(a.endpoints)
-	if err != nil {
-		return nil, err
-	}
-	opts = append(opts, holdfast.Endpoints(endpoints...), holdfast.WithCallTimeout(a.timeout))
+func (a *app) connectSDK(ctx context.Context, to destination, opts ...holdfast.Option) (*holdfast.Client, error) {
+	opts = append(opts, holdfast.Endpoints(to.endpoints...), holdfast.WithTLS(to.tls), holdfast.WithCallTimeout(a.timeout))
 	if a.namespace != "" {
 		opts = append(opts, holdfast.WithNamespace(a.namespace))
 	}

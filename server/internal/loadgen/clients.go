@@ -2,6 +2,7 @@ package loadgen
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"math"
@@ -53,7 +54,7 @@ func openClients(ctx context.Context, c Config) (*clients, error) {
 		cs.close()
 		return nil, err
 	}
-	cs.pools = newPools(c.Connections)
+	cs.pools = newPools(c.Connections, c.TLS)
 	for i := range c.Clients {
 		opts := []holdfast.Option{holdfast.WithTTL(c.TTL), holdfast.WithLeaderFollowing(!c.Stay)}
 		if leader != "" && !c.Stay {
@@ -195,10 +196,10 @@ func each(ctx context.Context, n, atOnce int, do func(context.Context, int) erro
 // batches, which go over HTTP/1.1, so that those under way have a connection each.
 type pool struct{ control, data, batches *http.Transport }
 
-func newPools(n int) []*pool {
+func newPools(n int, secure *tls.Config) []*pool {
 	pools := make([]*pool, n)
 	for i := range pools {
-		pools[i] = &pool{newTransport(2), newTransport(2), newTransport(1)}
+		pools[i] = &pool{newTransport(2, secure), newTransport(2, secure), newTransport(1, secure)}
 		for _, t := range []*http.Transport{pools[i].control, pools[i].data, pools[i].batches} {
 			t.DialContext = dialFrom(i)
 		}
@@ -259,13 +260,14 @@ func choosePortLate(_, _ string, c syscall.RawConn) error {
 }
 
 // newTransport speaks one version of HTTP, without TLS or, to https endpoints, with it.
-func newTransport(version int) *http.Transport {
+func newTransport(version int, secure *tls.Config) *http.Transport {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(version == 1)
 	protocols.SetHTTP2(version == 2)
 	protocols.SetUnencryptedHTTP2(version == 2)
 	return &http.Transport{
 		DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
+		TLSClientConfig:     secure.Clone(),
 		Protocols:           protocols,
 		MaxIdleConnsPerHost: 1 << 16, // HTTP/1.1: every worker keeps its connection
 	}

@@ -2,6 +2,7 @@ package loadgen
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"slices"
 	"time"
@@ -64,6 +65,8 @@ type Config struct {
 
 	// Endpoints are the base URLs of the nodes, for calls without the SDK.
 	Endpoints []string
+	// TLS is for those of them that have it; nil means what the system trusts.
+	TLS *tls.Config
 	// Namespace is that of the names, for calls without the SDK; empty means the default one.
 	Namespace string
 	// Connect makes a client of the SDK.

@@ -13,6 +13,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
 // Protocols of Unary.
@@ -70,24 +71,24 @@ type unarySession struct {
 }
 
 // runUnary is a steady load of single calls, each worker with a session of its own. The calls go to
-// the leader, as those of a client do that has been told where it is.
+// the leader, as those of a client do that has been told where it is, unless they are to stay.
 func runUnary(ctx context.Context, c Config) (*Report, error) {
 	if err := enoughFiles(c, openFilesLimit()); err != nil {
 		return nil, err
 	}
-	observer, err := c.Connect()
+	observer, err := c.Connect(holdfast.WithLeaderFollowing(!c.Stay))
 	if err != nil {
 		return nil, err
 	}
 	cs := &clients{observer: observer}
 	defer cs.close()
-	rt := newTransport(c.version())
+	rt := newTransport(c.version(), c.TLS)
 	defer rt.CloseIdleConnections()
 	leader, err := leaderURL(ctx, observer)
 	if err != nil {
 		return nil, err
 	}
-	if leader == "" {
+	if leader == "" || c.Stay {
 		leader = c.Endpoints[0] // which forwards
 	}
 	bad := &violations{}
