@@ -360,6 +360,10 @@ ts-lint: ts-testee $(BUF) ## tsc and eslint on the TypeScript SDK and its testee
 	$(BUF) generate proto --path proto/holdfast/v1 --template $$fresh.yaml && \
 	diff -r $$fresh sdk-ts/src/gen
 
+.PHONY: ts-generate
+ts-generate: ts-setup $(BUF) ## Regenerate the messages of the TypeScript SDK.
+	$(BUF) generate proto --path proto/holdfast/v1 --template sdk-ts/buf.gen.yaml
+
 .PHONY: ts-testee
 ts-testee: ts-setup $(BUF) ## Build the testee of the TypeScript SDK for the conformance runner.
 	$(BUF) generate proto --path proto/holdfast/conformance/v1 --template conformance/testees/ts/buf.gen.yaml
