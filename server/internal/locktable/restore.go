@@ -42,16 +42,17 @@ func RestoreWith(tuning Tuning, from io.Reader) (table *Table, err error) {
 	return l.t, nil
 }
 
-// records gives the records of a snapshot. Many share a piece of memory, as long as one of them is needed.
+// records gives the records of a snapshot. Many share a piece of memory, as long as one of them is needed; a large one
+// is the last of its piece.
 func records(from io.Reader) iter.Seq2[string, error] {
-	const piece = 64 << 10
+	const piece, large = 64 << 10, 512
 	in := bufio.NewReaderSize(from, piece)
 	return func(yield func(string, error) bool) {
 		var room []byte
 		var ends []int
 		for size := uint64(1); size > 0; {
 			room, ends = room[:0], ends[:0]
-			for size > 0 && len(room) < piece {
+			for len(ends) == 0 || size > 0 && size < large && len(room) < piece {
 				var err error
 				if size, err = binary.ReadUvarint(in); err == nil && size > recordMax {
 					err = fmt.Errorf("record of %d bytes", size)
@@ -163,8 +164,8 @@ func appendOfMany[E any](to []E, e E) []E {
 	return append(to, e)
 }
 
-// grantsByID gives the records of the grants. Their ids are sorted apart: they are small, and the garbage collector has
-// no business with them.
+// grantsByID gives the records of the grants, and forgets them: a table that fills the memory must be restored in it too. Their
+// ids are sorted apart: they are small, and the garbage collector has no business with them.
 func (l *loader) grantsByID() iter.Seq[string] {
 	type place struct {
 		id GrantID
@@ -180,6 +181,7 @@ func (l *loader) grantsByID() iter.Seq[string] {
 			if !yield(l.grants[p.at].record) {
 				return
 			}
+			l.grants[p.at].record = ""
 		}
 	}
 }

@@ -1,0 +1,37 @@
+package locktable
+
+import (
+	"bytes"
+	"encoding/binary"
+	"runtime"
+	"testing"
+)
+
+// A restore kept all records of grants until the last one was made. With much metadata that is the table once more, and a
+// cluster whose memory was full could not be started again.
+func TestRestoreLetsGoOfTheRecordsThatItHasUsed(t *testing.T) {
+	const grants, size = 4000, 4000
+	var file []byte
+	for i := range grants {
+		record := binary.AppendVarint([]byte{byte(recordGrant)}, int64(i*7919%grants)) // in no order
+		file = append(binary.AppendUvarint(file, size), append(record, make([]byte, size-len(record))...)...)
+	}
+	var l loader
+	for record, err := range records(bytes.NewReader(append(file, 0))) {
+		if err != nil || l.load(record) != nil {
+			t.Fatal("a record is refused: ", err)
+		}
+	}
+	runtime.GC()
+	before, used := heap(), 0
+	for range l.grantsByID() {
+		if used++; used == grants/2 {
+			break
+		}
+	}
+	runtime.GC()
+	if freed := int(before) - int(heap()); freed < used*size*9/10 {
+		t.Errorf("%d bytes are freed after records of %d", freed, used*size)
+	}
+	runtime.KeepAlive(&l)
+}
