@@ -84,7 +84,7 @@ var (
 	ErrShuttingDown = sentinel(ReasonShuttingDown, "the node is shutting down")
 	// ErrQueueFull: too many wait for the name.
 	ErrQueueFull = sentinel(ReasonQueueFull, "the wait queue is full")
-	// ErrQuotaExceeded: the session or principal has as much as it may have.
+	// ErrQuotaExceeded: the session or principal has as much as it may have, or the cluster is full.
 	ErrQuotaExceeded = sentinel(ReasonQuotaExceeded, "the quota is used up")
 	// ErrRateLimited: too many requests are on their way.
 	ErrRateLimited = sentinel(ReasonRateLimited, "too many requests")

@@ -48,6 +48,14 @@ cases:
       - A: acquire orders/42 -> QUOTA_EXCEEDED
       - wire A acquire -> calls n=2
 
+  - name: a client that found the cluster full gets its session once there is room
+    clauses: [HF-10.6, HF-11.10]
+    story:
+      - fault A open answer=QUOTA_EXCEEDED
+      - A: acquire orders/42 -> QUOTA_EXCEEDED
+      - wire A open -> calls n=1
+      - A: acquire orders/42 -> granted
+
   - name: missing credentials are told
     clauses: [HF-11.10]
     story:

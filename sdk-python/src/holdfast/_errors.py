@@ -214,7 +214,7 @@ class QueueFullError(HoldfastError):
 
 
 class QuotaExceededError(HoldfastError):
-    """The session or principal has as much as it may have."""
+    """The session or principal has as much as it may have, or the cluster is full."""
 
     reason = Reason.QUOTA_EXCEEDED
 

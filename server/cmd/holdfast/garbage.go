@@ -42,11 +42,11 @@ const (
 	gogcMost  = 1600
 )
 
-// heapOfLimit is the share of a container's memory that Go may take. The rest is for the program, for sockets, and for what is
+// heapOfLimit is the share of a node's memory that Go may take. The rest is for the program, for sockets, and for what is
 // on its way to the disk.
 const heapOfLimit = 0.8
 
-// roomWithinLimit makes garbage give way before the limit of the node's container or service (its cgroup) is reached, unless the
+// roomWithinLimit makes garbage give way before the limit of the node's container, service or machine is reached, unless the
 // operator has set GOMEMLIMIT. The system would kill the node there, and the others with it, which have as much garbage.
 func roomWithinLimit(log *slog.Logger, limit memlimit.Provider) {
 	bytes, err := memlimit.Set(memlimit.WithProvider(limit), memlimit.WithRatio(heapOfLimit))
@@ -55,6 +55,19 @@ func roomWithinLimit(log *slog.Logger, limit memlimit.Provider) {
 	} else if bytes < math.MaxInt64 {
 		log.Info("memory is limited", "go_mib", bytes>>20)
 	}
+}
+
+// watchedLeast is the least limit at which locks are refused for lack of memory. In less, what a busy node keeps of its log
+// and its events can be most of it, whatever is held.
+const watchedLeast = 200 << 20
+
+// memoryInUse tells the share of what Go may take that it cannot collect; nil if it may take too little to judge by that.
+func memoryInUse() func() float64 {
+	limit := debug.SetMemoryLimit(-1)
+	if limit < watchedLeast {
+		return nil
+	}
+	return func() float64 { return float64(readMemory().lives) / float64(limit) }
 }
 
 // gogcStart is for a node that reads its state: what lives there only grows, and to look through it each time that

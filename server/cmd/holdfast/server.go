@@ -150,7 +150,8 @@ func runServer(ctx context.Context, f serverFlags, log io.Writer) error {
 	signal.Ignore(syscall.SIGPIPE) // a node does not end because nobody reads its log any more
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	roomWithinLimit(config.Logger, memlimit.FromCgroup)
+	roomWithinLimit(config.Logger, memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem))
+	config.MemoryInUse = memoryInUse()
 	roomForStart()
 	server, err := serve.Start(ctx, config)
 	if err != nil {

@@ -189,3 +189,6 @@ type Limits struct {
 
 // DefaultLimits are the limits of a new table (HF-12).
 var DefaultLimits = Limits{WaitersPerName: 100_000, GrantsPerSession: 100_000, SessionsPerPrincipal: 100_000}
+
+// FullLimits let no new session, grant or wait in: they are for a cluster whose memory is full (HF-10.6).
+var FullLimits = Limits{WaitersPerName: DefaultLimits.WaitersPerName}

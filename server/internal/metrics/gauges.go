@@ -26,6 +26,8 @@ func newGauges(state func() State) *gauges {
 		func(s *State) float64 { return float64(s.Grants) })
 	add(now, "waiters", "Requests that wait.",
 		func(s *State) float64 { return float64(s.Waiting) })
+	add(now, "memory_full", "1 while new sessions, grants and waits are refused for lack of memory.",
+		func(s *State) float64 { return bit(s.Full) })
 	add(now, "leader", "1 if this node leads.",
 		func(s *State) float64 { return bit(s.Leader) })
 	add(now, "has_leader", "1 if this node knows a leader.",

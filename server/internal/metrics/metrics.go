@@ -16,6 +16,7 @@ import (
 // State is what the gauges show, as of one moment.
 type State struct {
 	Sessions, Grants, Waiting uint64
+	Full                      bool // whether new ones are refused for lack of memory
 	Leader                    bool // whether this node leads
 	HasLeader                 bool // whether it knows a leader
 	Term, AppliedIndex        uint64

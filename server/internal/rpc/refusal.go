@@ -142,7 +142,12 @@ func quotaExceeded(of subject, command locktable.Command, a *answer) *v1.Error {
 			who, what = "the principal", "sessions"
 		}
 	}
-	return limited(fail(v1.ErrorReason_ERROR_REASON_QUOTA_EXCEEDED, who, a.Limit, what), a, who, what)
+	detail := limited(fail(v1.ErrorReason_ERROR_REASON_QUOTA_EXCEEDED, who, a.Limit, what), a, who, what)
+	if a.First == 0 && a.Limit == 0 { // locktable.FullLimits
+		detail.Message, detail.Limit = "the memory of the cluster is full, so it takes no new "+what, "the memory of the leader"
+		detail.Hint = "release or revoke something (holdfast sessions tells who holds how much), or give the nodes more memory"
+	}
+	return detail
 }
 
 // endWords says in words why something ended.

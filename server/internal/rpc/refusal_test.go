@@ -27,6 +27,10 @@ func TestRefusalsNameTheLimit(t *testing.T) {
 			"session 7 has 5 grants, the most allowed", "at most 5 grants",
 		},
 		{
+			locktable.Result{Refusal: locktable.QuotaExceeded},
+			"the memory of the cluster is full, so it takes no new grants", "the memory of the leader",
+		},
+		{
 			locktable.Result{Refusal: locktable.QuotaExceeded, First: 12},
 			"session 7 had the most grants allowed when this request was first answered, at index 12", "",
 		},

@@ -47,6 +47,9 @@ type Config struct {
 	// SnapshotBytes and Trailing are those of raftnode.Config.
 	SnapshotBytes int64
 	Trailing      uint64
+	// MemoryInUse tells the share that lives of the memory that the node may have, from 0 to 1, as of the last
+	// collection of garbage. Nil means that it may have any.
+	MemoryInUse func() float64
 	// Version of the server, for people.
 	Version string
 	// Logger; nil means slog.Default().

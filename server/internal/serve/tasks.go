@@ -24,6 +24,7 @@ func (s *Server) runTasks() {
 	s.tasks.Go(func() { s.node.CheckHashes(s.background, hashEvery, s.askHashes) })
 	s.tasks.Go(func() { s.beVoter(s.background) })
 	s.tasks.Go(func() { s.watchMembership(s.background) })
+	s.tasks.Go(func() { s.watchMemory(s.background) })
 	s.tasks.Go(func() { s.services.WatchQuorum(s.background) })
 	go s.watchOver() // not a task: it ends the node, which waits for the tasks
 }
@@ -135,12 +136,16 @@ func (s *Server) raiseSemantics(ctx context.Context) {
 	if version <= present {
 		return
 	}
+	err := s.submit(ctx, &locktable.SetSemantics{Version: version})
+	s.log.Info("semantics version", "from", present, "to", version, "error", err)
+}
+
+// submit has a command of the leader's own applied.
+func (s *Server) submit(ctx context.Context, command locktable.Command) error {
 	ctx, cancel := context.WithTimeout(ctx, transferLimit)
 	defer cancel()
-	_, err := s.proposer.Submit(ctx, proposer.Batch{
-		Commands: []locktable.Command{&locktable.SetSemantics{Version: version}},
-	})
-	s.log.Info("semantics version", "from", present, "to", version, "error", err)
+	_, err := s.proposer.Submit(ctx, proposer.Batch{Commands: []locktable.Command{command}})
+	return err
 }
 
 // commonSemantics is the highest version that all can apply.

@@ -72,8 +72,9 @@ const (
 	// Too many wait for the name already. Code: resource_exhausted. Retry: after the time given.
 	// Example: orders/42 has 100000 waiters, the most allowed.
 	ErrorReason_ERROR_REASON_QUEUE_FULL ErrorReason = 30
-	// The session or principal has as much as it may have. Code: resource_exhausted. Retry: after
-	// releasing something. Example: session 7 has 100000 grants, the most allowed.
+	// The session or principal has as much as it may have, or the memory of the cluster is full. Code:
+	// resource_exhausted. Retry: after releasing something. Example: session 7 has 100000 grants, the
+	// most allowed.
 	ErrorReason_ERROR_REASON_QUOTA_EXCEEDED ErrorReason = 31
 	// Too many requests wait to be proposed. Nothing was done. Code: resource_exhausted. Retry:
 	// after the time given. Example: session 7 has 4096 operations waiting.

@@ -216,8 +216,9 @@ export enum ErrorReason {
   QUEUE_FULL = 30,
 
   /**
-   * The session or principal has as much as it may have. Code: resource_exhausted. Retry: after
-   * releasing something. Example: session 7 has 100000 grants, the most allowed.
+   * The session or principal has as much as it may have, or the memory of the cluster is full. Code:
+   * resource_exhausted. Retry: after releasing something. Example: session 7 has 100000 grants, the
+   * most allowed.
    *
    * @generated from enum value: ERROR_REASON_QUOTA_EXCEEDED = 31;
    */

@@ -232,8 +232,9 @@ class ErrorReason(Enum):
             ERROR_REASON_QUEUE_FULL = 30
             ```
         QUOTA_EXCEEDED:
-            The session or principal has as much as it may have. Code: resource_exhausted. Retry: after
-            releasing something. Example: session 7 has 100000 grants, the most allowed.
+            The session or principal has as much as it may have, or the memory of the cluster is full. Code:
+            resource_exhausted. Retry: after releasing something. Example: session 7 has 100000 grants, the
+            most allowed.
 
             ```proto
             ERROR_REASON_QUOTA_EXCEEDED = 31

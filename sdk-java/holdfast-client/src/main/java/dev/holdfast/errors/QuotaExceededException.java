@@ -1,6 +1,6 @@
 package dev.holdfast.errors;
 
-/** The session or principal has as much as it may have. */
+/** The session or principal has as much as it may have, or the cluster is full. */
 public class QuotaExceededException extends HoldfastException {
   private static final long serialVersionUID = 1L;
 

@@ -34,7 +34,7 @@ public enum Reason {
   CIRCUIT_OPEN(CircuitOpenException::new),
   /** Too many wait for the name. */
   QUEUE_FULL(QueueFullException::new),
-  /** The session or principal has as much as it may have. */
+  /** The session or principal has as much as it may have, or the cluster is full. */
   QUOTA_EXCEEDED(QuotaExceededException::new),
   /** Too many requests are on their way. */
   RATE_LIMITED(RateLimitedException::new),

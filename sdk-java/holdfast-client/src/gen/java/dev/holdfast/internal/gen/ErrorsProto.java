@@ -156,8 +156,9 @@ public final class ErrorsProto {
     ERROR_REASON_QUEUE_FULL(30),
     /**
      * <pre>
-     * The session or principal has as much as it may have. Code: resource_exhausted. Retry: after
-     * releasing something. Example: session 7 has 100000 grants, the most allowed.
+     * The session or principal has as much as it may have, or the memory of the cluster is full. Code:
+     * resource_exhausted. Retry: after releasing something. Example: session 7 has 100000 grants, the
+     * most allowed.
      * </pre>
      *
      * <code>ERROR_REASON_QUOTA_EXCEEDED = 31;</code>
@@ -369,8 +370,9 @@ public final class ErrorsProto {
     public static final int ERROR_REASON_QUEUE_FULL_VALUE = 30;
     /**
      * <pre>
-     * The session or principal has as much as it may have. Code: resource_exhausted. Retry: after
-     * releasing something. Example: session 7 has 100000 grants, the most allowed.
+     * The session or principal has as much as it may have, or the memory of the cluster is full. Code:
+     * resource_exhausted. Retry: after releasing something. Example: session 7 has 100000 grants, the
+     * most allowed.
      * </pre>
      *
      * <code>ERROR_REASON_QUOTA_EXCEEDED = 31;</code>
