@@ -22,6 +22,9 @@ func (m members) Add(ctx context.Context, nodeID, peerAddr string) error {
 }
 
 func (m members) Move(ctx context.Context, nodeID, peerAddr string) error {
+	if !m.node.Has(nodeID) { // no member has to make way for it
+		return m.failure(raftnode.ErrNotMember, nodeID)
+	}
 	return m.place(ctx, nodeID, peerAddr, m.node.Move)
 }
 
