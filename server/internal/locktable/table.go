@@ -285,10 +285,13 @@ func (t *Table) session(id SessionID) *session {
 // NextDeadline is the first point of T at which something could end; there may be nothing to end
 // then, if it was renewed.
 func (t *Table) NextDeadline() (at Millis, ok bool) {
-	if len(t.deadlines) == 0 {
-		return 0, false
+	switch {
+	case len(t.deadlines) > 0:
+		return t.deadlines[0].at, true
+	case t.g.limits == FullLimits: // perhaps of sessions that have ended, which only time takes away
+		return t.g.time + memory, true
 	}
-	return t.deadlines[0].at, true
+	return 0, false
 }
 
 // freshen sets the first timer anew if it is that of a session that was renewed since.

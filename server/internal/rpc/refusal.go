@@ -143,7 +143,10 @@ func quotaExceeded(of subject, command locktable.Command, a *answer) *v1.Error {
 		}
 	}
 	detail := limited(fail(v1.ErrorReason_ERROR_REASON_QUOTA_EXCEEDED, who, a.Limit, what), a, who, what)
-	if a.First == 0 && a.Limit == 0 { // locktable.FullLimits
+	switch {
+	case a.First != 0:
+		detail.Hint = "release something first; or the memory of the cluster was full"
+	case a.Limit == 0: // locktable.FullLimits
 		detail.Message, detail.Limit = "the memory of the cluster is full, so it takes no new "+what, "the memory of the leader"
 		detail.Hint = "release or revoke something (holdfast sessions tells who holds how much), or give the nodes more memory"
 	}

@@ -48,7 +48,7 @@ type Config struct {
 	SnapshotBytes int64
 	Trailing      uint64
 	// MemoryInUse tells the share that lives of the memory that the node may have, from 0 to 1, as of the last
-	// collection of garbage. Nil means that it may have any.
+	// collection of garbage. Nil means none.
 	MemoryInUse func() float64
 	// Version of the server, for people.
 	Version string
@@ -66,6 +66,9 @@ func (e *ConfigError) Hint() string { return e.hint }
 
 func (c Config) withDefaults() Config {
 	c.Version = cmp.Or(c.Version, "dev")
+	if c.MemoryInUse == nil {
+		c.MemoryInUse = func() float64 { return 0 }
+	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()
 	}

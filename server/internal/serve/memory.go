@@ -21,9 +21,7 @@ const memoryEvery = 100 * time.Millisecond
 
 // watchMemory closes the cluster to what is new while the leader's memory is full.
 func (s *Server) watchMemory(ctx context.Context) {
-	if s.config.MemoryInUse == nil {
-		return
-	}
+	w := memoryWatch{Server: s}
 	for pause := memoryEvery; ; {
 		select {
 		case <-time.After(pause):
@@ -31,25 +29,47 @@ func (s *Server) watchMemory(ctx context.Context) {
 			return
 		}
 		pause = memoryEvery
-		if s.proposer.Leads() && s.fitLimits(ctx) {
+		if s.proposer.Leads() && w.look(ctx) {
 			pause = pollEvery
 		}
 	}
 }
 
-// fitLimits sets the limits that fit the memory, and tells whether that was full before.
-func (s *Server) fitLimits(ctx context.Context) (wasFull bool) {
-	s.node.View(func(t *locktable.Table) { wasFull = t.Status().Limits == locktable.FullLimits })
-	if wasFull {
-		runtime.GC() // a node that refuses everything makes too little garbage to learn soon what was released
+// memoryWatch is a node that looks at its memory.
+type memoryWatch struct {
+	*Server
+	most int // sessions, grants and waits, since memory is full
+}
+
+// look sets the limits that fit the memory, and tells whether that was full before.
+func (w *memoryWatch) look(ctx context.Context) (wasFull bool) {
+	var now locktable.Status
+	w.node.View(func(t *locktable.Table) { now = t.Status() })
+	size := now.Sessions + now.Grants + now.Waiting
+	if now.Limits != locktable.FullLimits {
+		if w.most = size; w.config.MemoryInUse() > memoryFull && w.set(ctx, locktable.FullLimits) {
+			w.log.Error("memory is full: new sessions, grants and waits are refused",
+				"sessions", now.Sessions, "grants", now.Grants, "waiters", now.Waiting)
+		}
+		return false
 	}
-	switch share := s.config.MemoryInUse(); {
-	case !wasFull && share > memoryFull:
-		err := s.submit(ctx, &locktable.SetLimits{Limits: locktable.FullLimits})
-		s.log.Error("memory is full: new sessions, grants and waits are refused", "percent", int(100*share), "error", err)
-	case wasFull && share < memoryRoomy:
-		err := s.submit(ctx, &locktable.SetLimits{Limits: locktable.DefaultLimits})
-		s.log.Info("memory has room again", "percent", int(100*share), "error", err)
+	runtime.GC() // a node that refuses everything makes too little garbage to learn soon what was released
+	w.most = max(w.most, size)
+	enough := memoryRoomy
+	if 10*size < 9*w.most { // the gaps that this has left are in use for Go, and room for the table
+		enough = memoryFull
 	}
-	return wasFull
+	if w.config.MemoryInUse() < enough && w.set(ctx, locktable.DefaultLimits) {
+		w.log.Info("memory has room again")
+	}
+	return true
+}
+
+// set tells whether the limits are in force now.
+func (w *memoryWatch) set(ctx context.Context, limits locktable.Limits) bool {
+	err := w.submit(ctx, &locktable.SetLimits{Limits: limits})
+	if err != nil {
+		w.log.Debug("limits are not changed yet", "error", err)
+	}
+	return err == nil
 }
