@@ -48,7 +48,7 @@ type Config struct {
 	SnapshotBytes int64
 	Trailing      uint64
 	// MemoryInUse tells the share that lives of the memory that the node may have, from 0 to 1, as of the last
-	// collection of garbage. Nil means none.
+	// collection of garbage. If it is nil, nothing is refused for lack of memory.
 	MemoryInUse func() float64
 	// Version of the server, for people.
 	Version string

@@ -47,7 +47,8 @@ func (w *memoryWatch) look(ctx context.Context) (wasFull bool) {
 	w.node.View(func(t *locktable.Table) { now = t.Status() })
 	size := now.Sessions + now.Grants + now.Waiting
 	if now.Limits != locktable.FullLimits {
-		if w.most = size; w.config.MemoryInUse() > memoryFull && w.set(ctx, locktable.FullLimits) {
+		w.most = size
+		if w.config.MemoryInUse() > memoryFull && w.set(ctx, locktable.FullLimits) {
 			w.log.Error("memory is full: new sessions, grants and waits are refused",
 				"sessions", now.Sessions, "grants", now.Grants, "waiters", now.Waiting)
 		}
