@@ -1,9 +1,19 @@
 package locktable
 
-// Views for those who look (HF-9.1, HF-9.2). They change nothing.
+import (
+	"cmp"
+	"math"
+	"slices"
+)
 
-// shownMax is how many holders, waiters or ghosts of one lock a view lists.
-const shownMax = 1000
+// Views for those who look (HF-9.1, HF-9.2). They change nothing, but the log waits while they are taken.
+
+const (
+	// shownMax is how many holders, waiters or ghosts of one lock a view lists.
+	shownMax = 1000
+	// pageEntriesMax is after how many of these a page of locks ends early.
+	pageEntriesMax = 5_000
+)
 
 // Status is the state in numbers.
 type Status struct {
@@ -120,11 +130,16 @@ func (t *Table) Locks(namespace, prefix, after string, limit int) (locks []LockV
 	if sp == nil {
 		return nil, false
 	}
+	entries := 0
+	show := func(l *lock) {
+		v := l.view()
+		locks, entries = append(locks, v), entries+len(v.Holders)+len(v.Waiters)+len(v.Ghosts)
+	}
 	below := ""
 	if prefix != "" {
 		below = prefix + "/"
 		if l := sp.find(prefix); l != nil && after < prefix {
-			locks = append(locks, l.view())
+			show(l)
 		}
 	}
 	for l := range sp.sorted.from(max(below, after), prefix) {
@@ -132,10 +147,10 @@ func (t *Table) Locks(namespace, prefix, after string, limit int) (locks []LockV
 		case !isBelow(l.name, prefix):
 			return locks, false
 		case l.name <= after:
-		case len(locks) == limit:
+		case len(locks) == limit || entries >= pageEntriesMax:
 			return locks, true
 		default:
-			locks = append(locks, l.view())
+			show(l)
 		}
 	}
 	return locks, false
@@ -222,16 +237,26 @@ func (t *Table) SessionEnd(id SessionID) (why EndReason, detail string, known bo
 
 // Sessions shows the sessions of a namespace that live, by id, from the one after the given one.
 func (t *Table) Sessions(namespace string, after SessionID, limit int) (sessions []SessionView, more bool) {
-	for _, s := range t.sessionsByID() {
-		if s.id <= after || !s.alive() || s.namespace != namespace {
-			continue
+	var first []*session
+	last := SessionID(math.MaxUint64) // none after it is on the page
+	keepFirst := func() {
+		slices.SortFunc(first, func(a, b *session) int { return cmp.Compare(a.id, b.id) })
+		if len(first) > limit {
+			first, last, more = first[:limit], first[limit].id, true
 		}
-		if len(sessions) == limit {
-			return sessions, true
+	}
+	for id, s := range t.sessions { // without sorting them all
+		if id > after && id < last && s.alive() && s.namespace == namespace {
+			if first = append(first, s); len(first)/2 > limit {
+				keepFirst()
+			}
 		}
+	}
+	keepFirst()
+	for _, s := range first {
 		sessions = append(sessions, s.view())
 	}
-	return sessions, false
+	return sessions, more
 }
 
 func (s *session) view() SessionView {

@@ -4,15 +4,16 @@ import (
 	"context"
 	"strconv"
 
+	"google.golang.org/protobuf/proto"
+
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
 const (
-	// pageEntriesMax bounds the holders, waiters and ghosts on one page of locks: a page with busy
-	// locks ends early, so that nobody keeps the log waiting while it is read.
-	pageEntriesMax = 5_000
-	explainSteps   = 64
+	// pageBytesMax bounds a page, and the holders and the waiters of a lock: clients of gRPC refuse an answer of over 4 MiB.
+	pageBytesMax = 1 << 20
+	explainSteps = 64
 )
 
 // stampOf is the state from which something was read.
@@ -39,8 +40,27 @@ func (s lockService) GetLock(ctx context.Context, r *v1.GetLockRequest) (*v1.Get
 		response.Lock = lockShown(&lock, t.Time())
 		response.Stamp = stampOf(t)
 	})
+	if err == nil {
+		shorten(response.Lock)
+	}
 	response.Cluster = s.clusterRef()
 	return response, toConnect(err)
+}
+
+// fitting gives as many of the first items as fit into pageBytesMax, and at least one.
+func fitting[M proto.Message](items []M) []M {
+	bytes := 0
+	for i, item := range items {
+		if bytes += proto.Size(item); bytes > pageBytesMax && i > 0 {
+			return items[:i]
+		}
+	}
+	return items
+}
+
+// shorten leaves out the holders and waiters of a lock that do not fit.
+func shorten(lock *v1.Lock) {
+	lock.Holders, lock.Waiters = fitting(lock.Holders), fitting(lock.Waiters)
 }
 
 // ListLocks lists a page of locks.
@@ -52,26 +72,21 @@ func (s lockService) ListLocks(ctx context.Context, r *v1.ListLocksRequest) (*v1
 	if invalid := first(at.prefix("prefix", r.GetPrefix()), invalid, invalidSize, invalidToken); invalid != nil {
 		return nil, connectError(invalid)
 	}
-	response := &v1.ListLocksResponse{}
+	response, more := &v1.ListLocksResponse{}, false
 	err := s.view(ctx, r.GetStale(), func(t *locktable.Table) {
-		entries := 0
-		for more := true; more && len(response.Locks) < size && entries < pageEntriesMax; {
-			var locks []locktable.LockView
-			locks, more = t.Locks(namespace, r.GetPrefix(), after, 1)
-			if len(locks) == 0 {
-				break
-			}
-			lock := &locks[0]
-			after = lock.Name
-			entries += len(lock.Holders) + len(lock.Waiters) + len(lock.Ghosts)
-			response.Locks = append(response.Locks, lockShown(lock, t.Time()))
-			response.NextPageToken = ""
-			if more {
-				response.NextPageToken = pageToken(lockPages, after)
-			}
+		var locks []locktable.LockView
+		locks, more = t.Locks(namespace, r.GetPrefix(), after, size)
+		for i := range locks {
+			response.Locks = append(response.Locks, lockShown(&locks[i], t.Time()))
 		}
 		response.Stamp = stampOf(t)
 	})
+	for _, lock := range response.Locks {
+		shorten(lock)
+	}
+	if page := fitting(response.Locks); more || len(page) < len(response.Locks) {
+		response.Locks, response.NextPageToken = page, pageToken(lockPages, page[len(page)-1].GetName())
+	}
 	response.Cluster = s.clusterRef()
 	return response, toConnect(err)
 }
@@ -200,18 +215,19 @@ func (s sessionService) ListSessions(
 	if invalid := first(invalid, invalidSize, invalidToken); invalid != nil {
 		return nil, connectError(invalid)
 	}
-	response := &v1.ListSessionsResponse{}
+	response, more := &v1.ListSessionsResponse{}, false
 	err := s.view(ctx, r.GetStale(), func(t *locktable.Table) {
-		sessions, more := t.Sessions(namespace, after, size)
+		var sessions []locktable.SessionView
+		sessions, more = t.Sessions(namespace, after, size)
 		for i := range sessions {
 			response.Sessions = append(response.Sessions, sessionShown(&sessions[i], t.Time()))
 		}
-		if more {
-			last := sessions[len(sessions)-1].ID
-			response.NextPageToken = pageToken(sessionPages, strconv.FormatUint(uint64(last), 10))
-		}
 		response.Stamp = stampOf(t)
 	})
+	if page := fitting(response.Sessions); more || len(page) < len(response.Sessions) {
+		last := page[len(page)-1].GetSessionId()
+		response.Sessions, response.NextPageToken = page, pageToken(sessionPages, strconv.FormatUint(last, 10))
+	}
 	response.Cluster = s.clusterRef()
 	return response, toConnect(err)
 }
