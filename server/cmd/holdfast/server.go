@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"syscall"
@@ -151,7 +152,7 @@ func runServer(ctx context.Context, f serverFlags, log io.Writer) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	roomWithinLimit(config.Logger, memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem))
-	config.MemoryInUse = memoryInUse()
+	config.Memory, config.MemoryInUse = debug.SetMemoryLimit(-1), memoryInUse()
 	roomForStart()
 	server, err := serve.Start(ctx, config)
 	if err != nil {

@@ -33,13 +33,8 @@ func TestClientsLeaveANodeFilesToOpen(t *testing.T) {
 		}
 	}
 	defer hangUp()
-	// ask keeps its connection, and gives the status of the answer; 0 if the connection was refused or closed.
-	ask := func(port int, path string) int {
-		c, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", port))
-		if err != nil {
-			return 0
-		}
-		conns = append(conns, c)
+	// askOn gives the status of the answer; 0 if the connection was closed.
+	askOn := func(c net.Conn, path string) int {
 		late := time.AfterFunc(patience, func() { _ = c.Close() })
 		fmt.Fprintf(c, "GET %s HTTP/1.1\r\nHost: a\r\n\r\n", path)
 		response, err := http.ReadResponse(bufio.NewReader(c), nil)
@@ -52,6 +47,15 @@ func TestClientsLeaveANodeFilesToOpen(t *testing.T) {
 		_ = response.Body.Close()
 		return response.StatusCode
 	}
+	// ask keeps its connection.
+	ask := func(port int, path string) int {
+		c, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", port))
+		if err != nil {
+			return 0
+		}
+		conns = append(conns, c)
+		return askOn(c, path)
+	}
 	until := func(what string, is func() bool) {
 		for began := time.Now(); !is(); time.Sleep(10 * time.Millisecond) {
 			if hangUp(); time.Since(began) > patience {
@@ -61,9 +65,12 @@ func TestClientsLeaveANodeFilesToOpen(t *testing.T) {
 	}
 
 	until("it is ready", func() bool { return ask(port+2, "/readyz") == http.StatusOK })
-	served := 0
 	for range 2 * files {
-		if ask(port, "/") != 0 {
+		ask(port, "/")
+	}
+	served := 0
+	for _, c := range conns[len(conns)-2*files:] { // the first ones, unless they were idle for so long that they gave way
+		if askOn(c, "/") != 0 {
 			served++
 		}
 	}

@@ -56,6 +56,8 @@ func newGauges(state func() State) *gauges {
 		func(s *State) float64 { return float64(s.ProposerStalls) })
 	add(total, "proposer_rate_limited_total", "Calls refused because too much waited to be proposed.",
 		func(s *State) float64 { return float64(s.ProposerRateLimited) })
+	add(total, "calls_shed_total", "Calls refused or given up because callers had too much of the node's memory or processors.",
+		func(s *State) float64 { return float64(s.CallsShed) })
 	return g
 }
 

@@ -31,6 +31,8 @@ type State struct {
 	ProposerEntriesOfTime uint64 // proposed for the sake of time alone
 	ProposerStalls        uint64
 	ProposerRateLimited   uint64
+
+	CallsShed uint64
 }
 
 // Metrics are the metrics of one node.

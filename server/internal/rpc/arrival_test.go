@@ -17,9 +17,16 @@ const hastyReading = 100 * time.Millisecond
 // hasty serves as a node does, but gives a request little time to arrive.
 func hasty(t *testing.T, handler http.Handler, version int) (url string, client *http.Client) {
 	t.Helper()
+	config := NewHTTPServer(handler)
+	config.ReadTimeout = min(config.ReadTimeout, hastyReading)
+	return served(t, config, version)
+}
+
+// served starts a server, and gives a client of one version of HTTP.
+func served(t *testing.T, config *http.Server, version int) (url string, client *http.Client) {
+	t.Helper()
 	server := httptest.NewUnstartedServer(nil)
-	server.Config = NewHTTPServer(handler)
-	server.Config.ReadTimeout = min(server.Config.ReadTimeout, hastyReading)
+	server.Config = config
 	server.Listener = Buffered(server.Listener)
 	server.Start()
 	t.Cleanup(server.Close)

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
@@ -33,25 +31,29 @@ func waits(op *v1.Operation) bool {
 	return op.GetAcquire().GetWait().AsDuration() > 0 || op.GetConvert().GetWait().AsDuration() > 0
 }
 
-// withNonce gives an acquire without a session a nonce if it has none, so that it can be tried
+// giveNonce gives an acquire without a session a nonce if it has none, so that it can be tried
 // again, at another node too, without being done twice (HF-4.12).
-func withNonce(op *v1.Operation) (_ *v1.Operation, nodeNonce bool) {
-	acquire := op.GetAcquire()
+func giveNonce(acquire *v1.AcquireRequest) (given bool) {
 	if acquire == nil || acquire.GetSessionId() != 0 || acquire.GetNonce() != "" {
-		return op, false
+		return false
 	}
-	acquire = proto.CloneOf(acquire)
 	acquire.Nonce = rand.Text()
-	return &v1.Operation{Operation: &v1.Operation_Acquire{Acquire: acquire}}, true
+	return true
 }
 
 // await brings an operation that may wait to the leader, and gives its final outcome. If that is not known, or the
 // caller has gone, and nobody could ask again, it looks after what an acquire without a session may have led to.
 func (s *Services) await(ctx context.Context, op *v1.Operation) (*v1.OperationResult, error) {
-	op, nodeNonce := withNonce(op)
+	nodeNonce := giveNonce(op.GetAcquire())
 	command, invalid := operation(alone, op, locktable.Caller{Principal: principal(ctx)}, new(commandRoom))
 	if invalid != nil {
 		return nil, &Failure{invalid}
+	}
+	if waits(op) {
+		if refusal := s.Budget.stay(callBytes); refusal != nil {
+			return nil, &Failure{refusal}
+		}
+		defer s.Budget.leave(callBytes)
 	}
 	result, detail := s.awaitOutcome(ctx, op, command)
 	left := ctx.Err() != nil

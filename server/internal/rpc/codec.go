@@ -21,6 +21,9 @@ import (
 const undecodable protowire.Number = 1<<29 - 1
 
 func leaveError(message proto.Message, detail *v1.Error) error {
+	if detail == nil {
+		return nil
+	}
 	data, err := proto.Marshal(detail)
 	if err != nil {
 		return err
@@ -51,7 +54,10 @@ func decodeError(message any) error {
 }
 
 // jsonCodec reads JSON strictly: unknown fields are refused by name.
-type jsonCodec struct{ name string }
+type jsonCodec struct {
+	name    string
+	decodes *turns
+}
 
 func (c jsonCodec) Name() string { return c.name }
 
@@ -96,37 +102,45 @@ func (c jsonCodec) Unmarshal(data []byte, message any) error {
 	if !ok {
 		return fmt.Errorf("%T is no message", message)
 	}
-	if err := (protojson.UnmarshalOptions{RecursionLimit: jsonDepthMax}).Unmarshal(data, m); err != nil {
-		return leaveError(m, explainJSON(data, m.ProtoReflect().Descriptor()))
-	}
-	return nil
+	return leaveError(m, c.decodes.decode(data, shortJSON, func() *v1.Error {
+		if (protojson.UnmarshalOptions{RecursionLimit: jsonDepthMax}).Unmarshal(data, m) == nil {
+			return nil
+		}
+		proto.Reset(m) // it may be large
+		return explainJSON(data, m.ProtoReflect().Descriptor())
+	}))
 }
 
 // protoCodec reads the binary form. Fields that this server does not know are left out, so that
 // clients may be newer than it.
-type protoCodec struct{ codec.Proto }
-
-func (c protoCodec) Unmarshal(data []byte, message any) error {
-	err := c.Proto.Unmarshal(data, message)
-	m, ok := message.(proto.Message)
-	if err == nil || !ok {
-		return err
-	}
-	return leaveError(m, noMessage(m))
+type protoCodec struct {
+	codec.Proto
+	decodes *turns
 }
 
-// noMessage is the error for bytes that should have been a message like m.
-func noMessage(m proto.Message) *v1.Error {
+func (c protoCodec) Unmarshal(data []byte, message any) error {
+	m, ok := message.(proto.Message)
+	if !ok {
+		return fmt.Errorf("%T is no message", message)
+	}
+	return leaveError(m, c.decodes.decode(data, shortBinary, func() *v1.Error { return noMessage(m, codec.Unmarshal(data, m)) }))
+}
+
+// noMessage is the error for bytes that should have been a message like m; nil if they were.
+func noMessage(m proto.Message, err error) *v1.Error {
+	if err == nil {
+		return nil
+	}
 	detail := notA(m.ProtoReflect().Descriptor())
 	detail.Hint = "the bytes are not a protobuf message of this type, or a text is not UTF-8"
 	return detail
 }
 
-func codecOptions() connect.HandlerOption {
+func codecOptions(decodes *turns) connect.HandlerOption {
 	return connect.WithHandlerOptions(
-		connect.WithCodec(jsonCodec{"json"}),
-		connect.WithCodec(jsonCodec{"json; charset=utf-8"}),
-		connect.WithCodec(protoCodec{}),
+		connect.WithCodec(jsonCodec{"json", decodes}),
+		connect.WithCodec(jsonCodec{"json; charset=utf-8", decodes}),
+		connect.WithCodec(protoCodec{decodes: decodes}),
 		connect.WithInterceptors(decodeGuard{}),
 	)
 }

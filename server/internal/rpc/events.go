@@ -21,7 +21,7 @@ func (s sessionService) Events(
 		return err
 	}
 	defer events.from.Close()
-	return s.stream(ctx, events.from, events)
+	return s.stream(ctx, events.from, events, callBytes)
 }
 
 // sessionEvents are the messages of a session's stream.
@@ -133,7 +133,7 @@ func (s lockService) WatchLocks(
 		return s.streamError(ctx, err)
 	}
 	defer subscription.Close()
-	return s.stream(ctx, subscription, lockEvents{s.Services, subscription, stream})
+	return s.stream(ctx, subscription, lockEvents{s.Services, subscription, stream}, callBytes)
 }
 
 // lockEvents are the messages of a watch.

@@ -33,7 +33,7 @@ func (s *eventsShortcut) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	call := s.begin(w, r)
 	defer func() { call.end(recover()) }()
 	if call.events, call.err = s.subscribe(call.ctx, request, call.send); call.err == nil {
-		call.err = s.stream(call.ctx, call.events.from, call.events)
+		call.err = s.stream(call.ctx, call.events.from, call.events, shortcutBytes)
 	}
 }
 

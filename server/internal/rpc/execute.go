@@ -13,6 +13,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/holdfast-dev/holdfast/proto/codec"
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 )
 
@@ -44,7 +45,7 @@ func (s shortcut) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	d := desks.Get().(*desk)
 	d.body.Reset()
-	_, err := d.body.ReadFrom(r.Body)
+	length, err := d.body.ReadFrom(r.Body)
 	if err == nil {
 		err = s.answer(ctx, d)
 	} else if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -57,7 +58,8 @@ func (s shortcut) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/proto")
 	w.Header().Set("Content-Length", strconv.Itoa(d.body.Len())) // else a long one goes in chunks, a write more
 	_, err = w.Write(d.body.Bytes())
-	if err == nil && ctx.Err() == nil { // else the answer, or a try that was given up, may still be on its way
+	done := err == nil && ctx.Err() == nil // else the answer, or a try that was given up, may still be on its way
+	if done && length <= shortBinary {     // a desk never shrinks
 		desks.Put(d)
 	}
 }
@@ -85,8 +87,10 @@ func (s shortcut) answer(ctx context.Context, d *desk) (err error) {
 		}
 	}()
 	request := &d.request.Message
-	if d.request.Unmarshal(d.body.Bytes()) != nil {
-		return connectError(noMessage(request))
+	if refusal := s.decodes.decode(d.body.Bytes(), shortBinary, func() *v1.Error {
+		return noMessage(request, d.request.Unmarshal(d.body.Bytes()))
+	}); refusal != nil {
+		return connectError(refusal)
 	}
 	start := time.Now()
 	d.room.reset()

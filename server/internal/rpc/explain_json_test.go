@@ -121,7 +121,7 @@ func TestJSONValuesOutOfRange(t *testing.T) {
 // refusedJSON reads JSON that cannot be read, and gives the error.
 func refusedJSON(t *testing.T, body string, request proto.Message) *v1.Error {
 	t.Helper()
-	if err := (jsonCodec{"json"}).Unmarshal([]byte(body), request); err != nil {
+	if err := (jsonCodec{"json", newTurns(NewBudget(0), "")}).Unmarshal([]byte(body), request); err != nil {
 		t.Fatal(err)
 	}
 	err := decodeError(request)

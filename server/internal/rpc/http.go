@@ -38,11 +38,13 @@ var serviceNames = []string{
 // Handler serves clients: Connect, gRPC and gRPC-Web, health and reflection.
 func (s *Services) Handler() http.Handler {
 	options := connect.WithHandlerOptions(
-		codecOptions(),
+		codecOptions(s.decodes),
 		s.commonOptions(bodyBytesMax),
 		connect.WithInterceptors(observer{s}),
 	)
-	d := &door{methods: map[string]http.Handler{}, errors: connect.NewErrorWriter(codecOptions()), node: s.Node}
+	d := &door{
+		methods: map[string]http.Handler{}, errors: connect.NewErrorWriter(codecOptions(s.decodes)), node: s.Node, budget: s.Budget,
+	}
 	d.open(holdfastv1connect.NewLockServiceHandler(lockService{s}, options))
 	const execute = holdfastv1connect.LockServiceExecuteProcedure
 	d.methods[execute] = shortcut{lockService: lockService{s}, connect: d.methods[execute], errors: d.errors}
@@ -51,6 +53,10 @@ func (s *Services) Handler() http.Handler {
 	d.methods[events] = &eventsShortcut{sessionService: sessionService{s}, connect: d.methods[events], errors: d.errors}
 	d.open(holdfastv1connect.NewAdminServiceHandler(adminService{s}, options))
 	d.open(holdfastv1connect.NewClusterServiceHandler(clusterService{s}, options))
+	d.takeTurns(newTurns(s.Budget, "locks to show"),
+		holdfastv1connect.LockServiceGetLockProcedure, holdfastv1connect.LockServiceExplainWaitProcedure)
+	d.takeTurns(newTurns(s.Budget, "lists to show"), holdfastv1connect.LockServiceListLocksProcedure,
+		holdfastv1connect.SessionServiceListSessionsProcedure, holdfastv1connect.AdminServiceListDeadlocksProcedure)
 	d.foreign = http.NewServeMux()
 	foreign := s.commonOptions(bodyBytesMax)
 	d.foreign.Handle(grpchealth.NewHandler(health{s}, foreign))
@@ -107,6 +113,7 @@ type door struct {
 	foreign *http.ServeMux          // health and reflection
 	errors  *connect.ErrorWriter
 	node    Node
+	budget  *Budget
 }
 
 // open lets in the calls of a service of the contract.
@@ -127,6 +134,13 @@ func (d *door) open(path string, handler http.Handler) {
 	}
 }
 
+// takeTurns has the calls of these methods share turns.
+func (d *door) takeTurns(t *turns, paths ...string) {
+	for _, path := range paths {
+		d.methods[path] = inTurns(t, d.methods[path])
+	}
+}
+
 // handler gives what serves a path; nil if there is no such method.
 func (d *door) handler(r *http.Request) http.Handler {
 	if h := d.methods[r.URL.Path]; h != nil {
@@ -143,14 +157,20 @@ func (d *door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if d.node.Leaderless() >= patience {
 		w.Header().Set("Connection", "close") // of HTTP/2 net/http makes a GOAWAY
 	}
+	p := d.budget.passage(w, r)
+	defer p.end()
+	if r.ProtoMajor == 1 {
+		// By the body of its own request net/http knows that some of it is left unread, and is not the next request.
+		r = r.WithContext(r.Context())
+	}
 	if contentType := r.Header.Get("Content-Type"); contentType == "application/proto" || isFramed(contentType) {
-		if handler := d.admit(w, r); handler != nil {
-			handler.ServeHTTP(w, r)
+		if handler := d.admit(w, r, &p.in); handler != nil {
+			handler.ServeHTTP(&p.out, r)
 		}
 		return
 	}
-	line := errorLine{ResponseWriter: w}
-	if handler := d.admit(&line, r); handler != nil {
+	line := errorLine{ResponseWriter: &p.out}
+	if handler := d.admit(&line, r, &p.in); handler != nil {
 		handler.ServeHTTP(&line, r)
 	}
 	if line.failed {
@@ -174,7 +194,7 @@ func (l *errorLine) WriteHeader(status int) {
 func (l *errorLine) Unwrap() http.ResponseWriter { return l.ResponseWriter }
 
 // admit gives what is to serve a request, or refuses it and gives nil.
-func (d *door) admit(w http.ResponseWriter, r *http.Request) http.Handler {
+func (d *door) admit(w http.ResponseWriter, r *http.Request, counted io.ReadCloser) http.Handler {
 	handler := d.handler(r)
 	if handler == nil {
 		d.refuse(w, r, http.StatusNotFound, connect.NewError(connect.CodeUnimplemented,
@@ -205,12 +225,13 @@ func (d *door) admit(w http.ResponseWriter, r *http.Request) http.Handler {
 		}
 	}
 	body := r.Body
+	r.Body = counted
 	if r.ContentLength < 0 {
 		// Streams of reflection may be long; each message of theirs is bounded by connect.
 		r.Body = http.MaxBytesReader(w, r.Body, 2*bodyBytesMax)
 	}
 	if r.ContentLength > bodyBytesMax || d.methods[r.URL.Path] != nil && overlong(r, isFramed(contentType)) {
-		r.Body = body // by its own one net/http knows that something is left, and does not close at once
+		r.Body = body // nothing of it is kept
 		hearOut(w, r)
 		w.Header().Set("Connection", "close")
 		d.refuse(w, r, http.StatusRequestEntityTooLarge, connectError(
@@ -238,24 +259,27 @@ func hearOut(w http.ResponseWriter, r *http.Request) {
 }
 
 // overlong tells whether a message is too long whose length the headers do not tell. connect would notice it
-// too, but has no word for the field and the limit. What was read to find out is put back.
+// too, but has no word for the field and the limit. And it would decode a message, which may make it fifty times as large,
+// before it waits for the end of the body. What was read to find out is put back.
 func overlong(r *http.Request, framed bool) bool {
-	var read []byte
-	switch {
-	case framed:
-		read = make([]byte, frameHead)
-		n, _ := io.ReadFull(r.Body, read) // whoever reads on gets the error again
-		read = read[:n]
-	case r.ContentLength < 0:
-		read, _ = io.ReadAll(io.LimitReader(r.Body, bodyBytesMax+1))
-	default:
+	if !framed && r.ContentLength >= 0 {
 		return false
 	}
-	putBack(r, read)
+	read := bytes.NewBuffer(make([]byte, 0, 2*bytes.MinRead)) // after an error, whoever reads on gets that again
+	defer func() { putBack(r, read.Bytes()) }()
+	most := int64(bodyBytesMax)
 	if framed {
-		return len(read) == frameHead && binary.BigEndian.Uint32(read[1:]) > bodyBytesMax
+		if most += frameHead; readUpTo(read, r.Body, frameHead) && binary.BigEndian.Uint32(read.Bytes()[1:]) > bodyBytesMax {
+			return true
+		}
 	}
-	return len(read) > bodyBytesMax
+	return readUpTo(read, r.Body, most+1)
+}
+
+// readUpTo tells whether it could fill a buffer to that length.
+func readUpTo(read *bytes.Buffer, from io.Reader, length int64) bool {
+	_, _ = read.ReadFrom(io.LimitReader(from, length-int64(read.Len())))
+	return int64(read.Len()) == length
 }
 
 // putBack puts back what was read of a body.

@@ -332,7 +332,7 @@ func TestJSONReadsWell(t *testing.T) {
 		Outcome: v1.Outcome_OUTCOME_GRANTED,
 		Grant:   &v1.Grant{Id: 7, Token: 7, ExpiresIn: duration(29_700)},
 	}
-	got, err := (jsonCodec{"json"}).Marshal(response)
+	got, err := (jsonCodec{name: "json"}).Marshal(response)
 	want := `{"outcome":"OUTCOME_GRANTED","grant":{"id":"7","token":"7","expiresIn":"29.700s"}}` + "\n"
 	if err != nil || string(got) != want {
 		t.Errorf("got %s, %v", got, err)

@@ -3,6 +3,7 @@ package rpc
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"net"
 	"net/http"
 	"time"
@@ -12,7 +13,7 @@ import (
 
 // streamsMax bounds the calls that share one HTTP/2 connection. A call that waits for a lock keeps
 // its stream, and a proxy may put the waits of a whole site on one connection, so this is far
-// above the usual hundreds; but each stream is a goroutine with its buffers (about 10 KiB), so it
+// above the usual hundreds; but each stream is a goroutine with its buffers (10 to 20 KiB), so it
 // is not without bound either. A Go client that needs more opens another connection by itself.
 const streamsMax = 10_000
 
@@ -26,6 +27,7 @@ func NewHTTPServer(handler http.Handler) *http.Server {
 	return &http.Server{
 		Handler:           handler,
 		Protocols:         protocols,
+		ConnContext:       func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
 		ReadHeaderTimeout: 5 * time.Second,
 		ReadTimeout:       30 * time.Second, // it ends with the body
 		IdleTimeout:       2 * time.Minute,
@@ -38,6 +40,9 @@ func NewHTTPServer(handler http.Handler) *http.Server {
 		},
 	}
 }
+
+// connKey is the key of a call's connection in its context.
+type connKey struct{}
 
 // Buffered gives a listener whose connections read no more often than they must. Without TLS, HTTP/2 reads the head
 // and the body of every frame from the socket on its own; here it has a buffer, as HTTP/1.1 has already. That one

@@ -51,6 +51,12 @@ func (s peerService) Await(ctx context.Context, r *peerv1.AwaitRequest) (*peerv1
 	if invalid != nil {
 		return &peerv1.AwaitResponse{Reply: &peerv1.AwaitResponse_Error{Error: invalid}}, nil
 	}
+	if waits(op) {
+		if refusal := s.Budget.stay(callBytes); refusal != nil {
+			return &peerv1.AwaitResponse{Reply: &peerv1.AwaitResponse_Error{Error: refusal}}, nil
+		}
+		defer s.Budget.leave(callBytes)
+	}
 	s.takenOver(ctx)
 	result := s.park(ctx, waiters.Call{Command: command, Lingers: isAlone(command)})
 	switch reply := result.GetResult().(type) {

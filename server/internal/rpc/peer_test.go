@@ -3,8 +3,12 @@ package rpc
 import (
 	"context"
 	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/proposer"
 )
 
@@ -25,5 +29,16 @@ func TestTheMarkerOfAnotherNodeIsAnnounced(t *testing.T) {
 	got, err := peerService{s}.ReadIndex(t.Context(), &peerv1.ReadIndexRequest{})
 	if err != nil || got.GetIndex() != 7 || f.announced.Load() != 1 {
 		t.Errorf("got %v, %v; announced %d times", got, err, f.announced.Load())
+	}
+}
+
+// HF-10.6 Each follower lets in as many waits as its memory holds, and all of them come to the leader.
+func TestWaitsOfOtherNodesCountAtTheLeader(t *testing.T) {
+	s := New(Config{Node: unreachable{}, Budget: NewBudget(callBytes)})
+	got, err := peerService{s}.Await(t.Context(), &peerv1.AwaitRequest{Call: &peerv1.AwaitRequest_Acquire{
+		Acquire: &v1.AcquireRequest{Name: "a", SessionId: 1, RequestId: 1, Wait: durationpb.New(time.Second)},
+	}})
+	if err != nil || got.GetError().GetReason() != v1.ErrorReason_ERROR_REASON_RATE_LIMITED {
+		t.Errorf("got %v, %v", got, err)
 	}
 }

@@ -123,6 +123,9 @@ func (s *Services) view(ctx context.Context, stale bool, read func(*locktable.Ta
 			return &Failure{noQuorum()}
 		}
 	}
+	if refusal := takeReadTurn(ctx); refusal != nil {
+		return &Failure{refusal}
+	}
 	s.Node.View(read)
 	return nil
 }

@@ -87,6 +87,8 @@ type Config struct {
 	Members  Members
 	Observer Observer
 	Logger   *slog.Logger
+	// Budget bounds the memory for callers; nil means that nothing does.
+	Budget *Budget
 	// Cluster tells id and epoch of the history that the table belongs to.
 	Cluster func() (id string, epoch uint32)
 	// Ready tells whether the node can serve: it knows a leader and has caught up.
@@ -101,6 +103,7 @@ type Services struct {
 	commands *lane // calls on their way to the leader
 	renewals *lane // renewals of sessions, which may wait there for company
 	reads    currentReads
+	decodes  *turns
 	streams  struct {
 		sync.Mutex
 		end    context.Context // of all of them
@@ -112,7 +115,10 @@ type Services struct {
 
 // New makes the services.
 func New(config Config) *Services {
-	s := &Services{Config: config}
+	if config.Budget == nil {
+		config.Budget = NewBudget(0)
+	}
+	s := &Services{Config: config, decodes: newTurns(config.Budget, "long requests to decode")}
 	s.commands, s.renewals = newLane(s), newLane(s)
 	s.reads.fetch = s.fetchIndex
 	s.stopping, s.stop = context.WithCancelCause(context.Background())

@@ -29,11 +29,15 @@ type streamOf interface {
 }
 
 // stream sends events until the caller goes, the subscription ends, or the node shuts down or is cut off from
-// the others: whoever reads then goes on at a node that hears what happens.
-func (s *Services) stream(ctx context.Context, from *watch.Subscription, to streamOf) error {
+// the others: whoever reads then goes on at a node that hears what happens. It takes so many bytes of the budget.
+func (s *Services) stream(ctx context.Context, from *watch.Subscription, to streamOf, bytes int64) error {
 	if s.Node.Leaderless() >= patience {
 		return s.streamError(ctx, errCutOff)
 	}
+	if refusal := s.Budget.stay(bytes); refusal != nil {
+		return connectError(refusal)
+	}
+	defer s.Budget.leave(bytes)
 	s.Observer.Streams(1)
 	defer s.Observer.Streams(-1)
 	w := writerOf(ctx)

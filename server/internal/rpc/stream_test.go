@@ -76,7 +76,7 @@ func TestStream(t *testing.T) {
 				first:   func(context.Context) error { return nil },
 				nothing: func() error { alive.Add(1); return nil },
 				event:   func(*watch.Item) (bool, error) { items.Add(1); w.Flush(); return false, nil },
-			})
+			}, callBytes)
 		}()
 		index := uint64(0)
 		batch := func(events int) {
@@ -141,7 +141,7 @@ func TestStreamsEndWithoutAQuorum(t *testing.T) {
 			err = s.stream(ctx, from, sends{
 				first:   func(context.Context) error { begun = true; return nil },
 				nothing: func() error { return nil },
-			})
+			}, callBytes)
 			return begun, err
 		}
 		for range 2 { // the second time after the node has found the others again

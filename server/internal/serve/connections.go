@@ -5,9 +5,11 @@ import (
 	"math"
 	"net"
 	"net/http"
-	"sync/atomic"
+	"sync"
 	"syscall"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/rpc"
 )
 
 // A node that cannot open a file for its snapshot stops, and one that cannot dial its peers does not lead. So callers
@@ -28,31 +30,99 @@ func clientConnections() int64 {
 	return max(files-filesKept, files/2)
 }
 
-// connectionLimit closes the connections that are too many as soon as they are accepted, so that their callers try another
-// node at once. In the queue of the listener they would wait until their time is over.
+// connectionLimit bounds the connections of a port, by files and by memory. For one too many it closes one that has been idle
+// for long, so that a program that forgets its connections keeps nobody out. If none is idle it closes the new one, whose caller
+// tries another node at once. In the queue of the listener it would wait until its time is over.
 type connectionLimit struct {
-	port string
-	most func() int64
-	log  *slog.Logger
-
-	open   atomic.Int64
+	port   string
+	most   func() int64
+	budget *rpc.Budget
+	log    *slog.Logger
 	warned time.Time // for the goroutine that accepts
+
+	mu        sync.Mutex
+	idleSince map[net.Conn]time.Time // of all that are open; zero if it is in use
+}
+
+const (
+	idleLeast  = time.Second // for less, a connection is only between two calls
+	idleSample = 100         // connections among which the one is looked for that has been idle for longest
+)
+
+func newConnectionLimit(port string, most func() int64, budget *rpc.Budget, log *slog.Logger) *connectionLimit {
+	l := &connectionLimit{port: port, most: most, budget: budget, log: log, idleSince: map[net.Conn]time.Time{}}
+	budget.CloseIdle = l.closeIdle
+	return l
 }
 
 // count is the ConnState of an HTTP server.
 func (l *connectionLimit) count(c net.Conn, state http.ConnState) {
-	if state == http.StateClosed {
-		l.open.Add(-1)
-	}
 	if state != http.StateNew {
+		l.note(c, state)
 		return
 	}
-	if most := l.most(); l.open.Add(1) > most {
+	open, fits := l.admit(c)
+	if fits {
+		return
+	}
+	if !l.closeIdle() {
+		l.note(c, http.StateClosed)
 		_ = c.Close()
-		if time.Since(l.warned) >= warnEvery {
-			l.warned = time.Now()
-			l.log.Warn("new connections are closed: there are too many", "port", l.port, "most", most,
-				"hint", "for clients, raise the limit of open files (ulimit -n, LimitNOFILE)")
+	}
+	if time.Since(l.warned) >= warnEvery {
+		l.warned = time.Now()
+		l.log.Warn("connections are closed: there are too many", "port", l.port, "open", open, "most_by_files", l.most(),
+			"hint", "for clients, raise the limit of open files (ulimit -n, LimitNOFILE) if it is reached, or else that of memory")
+	}
+}
+
+// admit counts a new connection.
+func (l *connectionLimit) admit(c net.Conn) (open int, fits bool) {
+	most := l.most()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.idleSince[c] = time.Time{}
+	return len(l.idleSince), l.budget.Connections(+1) && int64(len(l.idleSince)) <= most
+}
+
+// closeIdle tells whether there was a connection to close.
+func (l *connectionLimit) closeIdle() bool {
+	var idle net.Conn
+	oldest, looked := time.Now().Add(-idleLeast), 0
+	l.mu.Lock()
+	for c, since := range l.idleSince {
+		if !since.IsZero() && since.Before(oldest) {
+			idle, oldest = c, since
+		}
+		if looked++; looked == idleSample {
+			break
 		}
 	}
+	if idle == nil {
+		l.mu.Unlock()
+		return false
+	}
+	l.forget(idle)
+	l.mu.Unlock()
+	_ = idle.Close()
+	return true
+}
+
+func (l *connectionLimit) note(c net.Conn, state http.ConnState) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch _, open := l.idleSince[c]; {
+	case !open: // it was one too many
+	case state == http.StateClosed:
+		l.forget(c)
+	case state == http.StateIdle:
+		l.idleSince[c] = time.Now()
+	default:
+		l.idleSince[c] = time.Time{}
+	}
+}
+
+func (l *connectionLimit) forget(c net.Conn) {
+	delete(l.idleSince, c)
+	l.budget.Connections(-1)
 }

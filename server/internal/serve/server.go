@@ -38,6 +38,7 @@ type Server struct {
 	metrics        *metrics.Metrics
 	observers      *observers
 	peers          *peers
+	budget         *rpc.Budget
 	services       *rpc.Services
 
 	clientHTTP, peerHTTP, adminHTTP *http.Server
@@ -67,6 +68,7 @@ func Start(ctx context.Context, config Config) (*Server, error) {
 		config:  config,
 		log:     config.Logger,
 		started: time.Now(),
+		budget:  rpc.NewBudget(config.Memory),
 		pollNow: make(chan struct{}, 1),
 		ended:   make(chan struct{}),
 		failed:  make(chan error, 1),
@@ -92,7 +94,7 @@ func (s *Server) open(ctx context.Context) error {
 			return err
 		}
 		s.adminHTTP = s.run(s.adminHandler(), s.admin,
-			&connectionLimit{port: "admin", most: func() int64 { return adminConnections }, log: s.log})
+			newConnectionLimit("admin", func() int64 { return adminConnections }, rpc.NewBudget(0), s.log))
 	}
 	if s.clientURL, err = advertisedURL(s.config.AdvertiseClient, s.clients.Addr()); err != nil {
 		return err
@@ -166,6 +168,7 @@ func (s *Server) openNode(dir *raftnode.Dir) error {
 		Members:  members{s},
 		Observer: s.metrics,
 		Logger:   s.log,
+		Budget:   s.budget,
 		Cluster:  func() (string, uint32) { return node.ClusterID(), s.observers.epoch.Load() },
 		Ready:    s.Ready,
 		Version:  s.config.Version,
@@ -209,14 +212,14 @@ func listen(what, addr string) (net.Listener, error) {
 func (s *Server) serve() {
 	s.opened.Store(true)
 	s.clientHTTP = s.run(allowOrigins(s.config.AllowOrigins, s.services.Handler()), rpc.GivingWay(s.clients),
-		&connectionLimit{port: "client", most: clientConnections, log: s.log})
+		newConnectionLimit("client", clientConnections, s.budget, s.log))
 	s.peerHTTP = s.run(s.services.PeerHandler(), s.peerListener(), nil)
 }
 
 func (s *Server) run(handler http.Handler, on net.Listener, limit *connectionLimit) *http.Server {
 	server := rpc.NewHTTPServer(handler)
 	if limit != nil {
-		server.ConnState = limit.count
+		server.ConnState, server.HTTP2.MaxConcurrentStreams = limit.count, limit.budget.CallsOfAConnection()
 	}
 	server.ErrorLog = slog.NewLogLogger(s.log.Handler(), slog.LevelDebug) // broken connections and the like
 	s.serving.Go(func() {
@@ -328,6 +331,7 @@ func (s *Server) state() metrics.State {
 		ProposerEntriesOfTime: p.Ticks,
 		ProposerStalls:        p.Stalls,
 		ProposerRateLimited:   p.RateLimited,
+		CallsShed:             s.budget.Shed(),
 	}
 	s.node.View(func(t *locktable.Table) {
 		status := t.Status()
