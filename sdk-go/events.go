@@ -44,11 +44,12 @@ func (s *session) listen() {
 		failures++
 		if heard {
 			failures = 1
-		} else {
-			s.askAnew() // calls may get through where streams do not
 		}
 		if !sleep(s.ctx, pause(failures, err)) {
 			return
+		}
+		if !heard {
+			s.askAnew() // calls may get through where streams do not; an answer before the pause would lead back to the same node
 		}
 	}
 }
