@@ -190,9 +190,9 @@ type GhostInfo struct {
 // LockInfo shows one lock.
 type LockInfo struct {
 	Name         string
-	Holders      []HolderInfo // the first 1000
+	Holders      []HolderInfo // the first 1000, or as many as fit in 1 MiB
 	HoldersTotal int
-	Waiters      []WaiterInfo // in order; the first 1000
+	Waiters      []WaiterInfo // in order; the first 1000, or as many as fit in 1 MiB
 	WaitersTotal int
 	Ghosts       []GhostInfo
 }

@@ -1874,6 +1874,10 @@ components:
           type: boolean
           title: healthy
           description: 'Whether commands can be committed: there is a leader, and it reaches a majority.'
+        memoryFull:
+          type: boolean
+          title: memory_full
+          description: Whether new sessions, grants and waits are refused, since the leader's memory is full.
       title: GetStatusResponse
       additionalProperties: false
       description: GetStatusResponse is the cluster as one node sees it.
@@ -2051,7 +2055,7 @@ components:
           items:
             $ref: '#/components/schemas/holdfast.v1.Lock'
           title: locks
-          description: Locks, by name.
+          description: Locks, by name. A page of large ones has fewer than were asked for.
         nextPageToken:
           type: string
           title: next_page_token
@@ -2099,7 +2103,7 @@ components:
           items:
             $ref: '#/components/schemas/holdfast.v1.SessionInfo'
           title: sessions
-          description: Sessions, by id.
+          description: Sessions, by id. A page of large ones has fewer than were asked for.
         nextPageToken:
           type: string
           title: next_page_token
@@ -2127,7 +2131,7 @@ components:
           items:
             $ref: '#/components/schemas/holdfast.v1.Holder'
           title: holders
-          description: Those who hold it, by grant id; the first 1000.
+          description: Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
         holdersTotal:
           type: integer
           title: holders_total
@@ -2137,7 +2141,7 @@ components:
           items:
             $ref: '#/components/schemas/holdfast.v1.Waiter'
           title: waiters
-          description: Those who wait, in order; the first 1000.
+          description: Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
         waitersTotal:
           type: integer
           title: waiters_total

@@ -128,7 +128,7 @@ export interface GhostInfo {
   readonly expiresInMs: number;
 }
 
-/** One lock: who holds it, who waits (the first 1000 of each), what unclean ends left. */
+/** One lock: who holds it, who waits (up to 1000 of each), what unclean ends left. */
 export interface LockInfo {
   readonly name: string;
   readonly holders: readonly HolderInfo[];

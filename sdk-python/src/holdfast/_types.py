@@ -144,7 +144,7 @@ class GhostInfo:
 
 @dataclass(frozen=True)
 class LockInfo:
-    """One lock: who holds it, who waits (the first 1000 of each), what unclean ends left."""
+    """One lock: who holds it, who waits (up to 1000 of each), what unclean ends left."""
 
     name: str
     holders: tuple[HolderInfo, ...]

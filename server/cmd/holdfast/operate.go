@@ -152,6 +152,9 @@ func (a *app) printStatus(res *holdfastv1.GetStatusResponse) error {
 		res.GetCluster().GetEpoch(), res.GetTerm(), res.GetSemanticsVersion(), res.GetStateHash(),
 		res.GetStamp().GetIndex())
 	fmt.Fprintf(w, "%d sessions, %d grants, %d waiting\n", res.GetSessions(), res.GetGrants(), res.GetWaiting())
+	if res.GetMemoryFull() {
+		fmt.Fprintln(w, "memory is full: nothing new is taken until something is released or revoked")
+	}
 	fmt.Fprintf(w, "answered by %s (holdfast %s, up %s)\n\n", res.GetNodeId(), res.GetServerVersion(),
 		durationText(res.GetUptime()))
 	t := newTable(w, "NODE", "ROLE", "REACHABLE", "APPLIED", "CLIENTS", "PEERS")

@@ -75,6 +75,9 @@ func TestFullMemoryRefusesOnlyWhatIsNew(t *testing.T) {
 	f.queue(session, 2, "waiter", "a")
 
 	f.fill()
+	if status, err := f.cluster.GetStatus(t.Context(), &v1.GetStatusRequest{}); !status.GetMemoryFull() {
+		t.Errorf("the status does not say so: %v, %v", status, err)
+	}
 	f.refused(&v1.AcquireRequest{Name: "b"})
 	f.refused(&v1.AcquireRequest{Name: "b", SessionId: session, RequestId: 3})
 	if again := f.acquired(first).GetGrant().GetId(); again != held {

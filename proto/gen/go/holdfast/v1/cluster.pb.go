@@ -146,7 +146,9 @@ type GetStatusResponse struct {
 	// Time since the answering node started.
 	Uptime *durationpb.Duration `protobuf:"bytes,13,opt,name=uptime,proto3" json:"uptime,omitempty"`
 	// Whether commands can be committed: there is a leader, and it reaches a majority.
-	Healthy       bool `protobuf:"varint,14,opt,name=healthy,proto3" json:"healthy,omitempty"`
+	Healthy bool `protobuf:"varint,14,opt,name=healthy,proto3" json:"healthy,omitempty"`
+	// Whether new sessions, grants and waits are refused, since the leader's memory is full.
+	MemoryFull    bool `protobuf:"varint,15,opt,name=memory_full,json=memoryFull,proto3" json:"memory_full,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -275,6 +277,13 @@ func (x *GetStatusResponse) GetUptime() *durationpb.Duration {
 func (x *GetStatusResponse) GetHealthy() bool {
 	if x != nil {
 		return x.Healthy
+	}
+	return false
+}
+
+func (x *GetStatusResponse) GetMemoryFull() bool {
+	if x != nil {
+		return x.MemoryFull
 	}
 	return false
 }
@@ -734,7 +743,7 @@ var File_holdfast_v1_cluster_proto protoreflect.FileDescriptor
 const file_holdfast_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"\x19holdfast/v1/cluster.proto\x12\vholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17holdfast/v1/types.proto\"\x12\n" +
-	"\x10GetStatusRequest\"\xf7\x03\n" +
+	"\x10GetStatusRequest\"\x98\x04\n" +
 	"\x11GetStatusResponse\x121\n" +
 	"\acluster\x18\x01 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x1b\n" +
@@ -751,7 +760,9 @@ const file_holdfast_v1_cluster_proto_rawDesc = "" +
 	"\awaiting\x18\v \x01(\x04R\awaiting\x12%\n" +
 	"\x0eserver_version\x18\f \x01(\tR\rserverVersion\x121\n" +
 	"\x06uptime\x18\r \x01(\v2\x19.google.protobuf.DurationR\x06uptime\x12\x18\n" +
-	"\ahealthy\x18\x0e \x01(\bR\ahealthy\"\xd3\x01\n" +
+	"\ahealthy\x18\x0e \x01(\bR\ahealthy\x12\x1f\n" +
+	"\vmemory_full\x18\x0f \x01(\bR\n" +
+	"memoryFull\"\xd3\x01\n" +
 	"\x06Member\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
 	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\x12\x1d\n" +

@@ -76,8 +76,9 @@ const (
 	// resource_exhausted. Retry: after releasing something. Example: session 7 has 100000 grants, the
 	// most allowed.
 	ErrorReason_ERROR_REASON_QUOTA_EXCEEDED ErrorReason = 31
-	// Too many requests wait to be proposed. Nothing was done. Code: resource_exhausted. Retry:
-	// after the time given. Example: session 7 has 4096 operations waiting.
+	// Too many requests wait to be proposed, or callers have all that they get of the node's memory or
+	// processors. Nothing was done. Code: resource_exhausted. Retry: after the time given. Example:
+	// session 7 has 4096 operations waiting.
 	ErrorReason_ERROR_REASON_RATE_LIMITED ErrorReason = 32
 	// The lock name is malformed. Code: invalid_argument. Retry: no. Example: name: empty segment
 	// at byte 7.

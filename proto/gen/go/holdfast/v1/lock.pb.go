@@ -1803,7 +1803,7 @@ func (x *ListLocksRequest) GetStale() bool {
 // ListLocksResponse is a page of locks.
 type ListLocksResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Locks, by name.
+	// Locks, by name. A page of large ones has fewer than were asked for.
 	Locks []*Lock `protobuf:"bytes,1,rep,name=locks,proto3" json:"locks,omitempty"`
 	// Give it back for the next page; empty at the end.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
@@ -1878,11 +1878,11 @@ type Lock struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Its name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Those who hold it, by grant id; the first 1000.
+	// Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
 	Holders []*Holder `protobuf:"bytes,2,rep,name=holders,proto3" json:"holders,omitempty"`
 	// How many hold it.
 	HoldersTotal uint32 `protobuf:"varint,3,opt,name=holders_total,json=holdersTotal,proto3" json:"holders_total,omitempty"`
-	// Those who wait, in order; the first 1000.
+	// Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
 	Waiters []*Waiter `protobuf:"bytes,4,rep,name=waiters,proto3" json:"waiters,omitempty"`
 	// How many wait.
 	WaitersTotal uint32 `protobuf:"varint,5,opt,name=waiters_total,json=waitersTotal,proto3" json:"waiters_total,omitempty"`

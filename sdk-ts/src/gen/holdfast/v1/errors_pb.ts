@@ -225,8 +225,9 @@ export enum ErrorReason {
   QUOTA_EXCEEDED = 31,
 
   /**
-   * Too many requests wait to be proposed. Nothing was done. Code: resource_exhausted. Retry:
-   * after the time given. Example: session 7 has 4096 operations waiting.
+   * Too many requests wait to be proposed, or callers have all that they get of the node's memory or
+   * processors. Nothing was done. Code: resource_exhausted. Retry: after the time given. Example:
+   * session 7 has 4096 operations waiting.
    *
    * @generated from enum value: ERROR_REASON_RATE_LIMITED = 32;
    */

@@ -1026,7 +1026,7 @@ export const ListLocksRequestSchema: GenMessage<ListLocksRequest> = /*@__PURE__*
  */
 export type ListLocksResponse = Message<"holdfast.v1.ListLocksResponse"> & {
   /**
-   * Locks, by name.
+   * Locks, by name. A page of large ones has fewer than were asked for.
    *
    * @generated from field: repeated holdfast.v1.Lock locks = 1;
    */
@@ -1075,7 +1075,7 @@ export type Lock = Message<"holdfast.v1.Lock"> & {
   name: string;
 
   /**
-   * Those who hold it, by grant id; the first 1000.
+   * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
    *
    * @generated from field: repeated holdfast.v1.Holder holders = 2;
    */
@@ -1089,7 +1089,7 @@ export type Lock = Message<"holdfast.v1.Lock"> & {
   holdersTotal: number;
 
   /**
-   * Those who wait, in order; the first 1000.
+   * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
    *
    * @generated from field: repeated holdfast.v1.Waiter waiters = 4;
    */

@@ -276,7 +276,7 @@ export const ListSessionsRequestSchema: GenMessage<ListSessionsRequest> = /*@__P
  */
 export type ListSessionsResponse = Message<"holdfast.v1.ListSessionsResponse"> & {
   /**
-   * Sessions, by id.
+   * Sessions, by id. A page of large ones has fewer than were asked for.
    *
    * @generated from field: repeated holdfast.v1.SessionInfo sessions = 1;
    */

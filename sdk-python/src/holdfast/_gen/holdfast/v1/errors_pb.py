@@ -240,8 +240,9 @@ class ErrorReason(Enum):
             ERROR_REASON_QUOTA_EXCEEDED = 31
             ```
         RATE_LIMITED:
-            Too many requests wait to be proposed. Nothing was done. Code: resource_exhausted. Retry:
-            after the time given. Example: session 7 has 4096 operations waiting.
+            Too many requests wait to be proposed, or callers have all that they get of the node's memory or
+            processors. Nothing was done. Code: resource_exhausted. Retry: after the time given. Example:
+            session 7 has 4096 operations waiting.
 
             ```proto
             ERROR_REASON_RATE_LIMITED = 32

@@ -1216,7 +1216,7 @@ class ListLocksResponse(Message[_ListLocksResponseFields]):
 
     Attributes:
         locks:
-            Locks, by name.
+            Locks, by name. A page of large ones has fewer than were asked for.
 
             ```proto
             repeated holdfast.v1.Lock locks = 1;
@@ -1278,7 +1278,7 @@ class Lock(Message[_LockFields]):
             string name = 1;
             ```
         holders:
-            Those who hold it, by grant id; the first 1000.
+            Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
 
             ```proto
             repeated holdfast.v1.Holder holders = 2;
@@ -1290,7 +1290,7 @@ class Lock(Message[_LockFields]):
             uint32 holders_total = 3;
             ```
         waiters:
-            Those who wait, in order; the first 1000.
+            Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
 
             ```proto
             repeated holdfast.v1.Waiter waiters = 4;

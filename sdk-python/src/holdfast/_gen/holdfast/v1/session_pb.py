@@ -381,7 +381,7 @@ class ListSessionsResponse(Message[_ListSessionsResponseFields]):
 
     Attributes:
         sessions:
-            Sessions, by id.
+            Sessions, by id. A page of large ones has fewer than were asked for.
 
             ```proto
             repeated holdfast.v1.SessionInfo sessions = 1;

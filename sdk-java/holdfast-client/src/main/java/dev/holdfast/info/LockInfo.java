@@ -6,9 +6,9 @@ import java.util.List;
  * One lock.
  *
  * @param name its name
- * @param holders those who hold it, by grant id; the first 1000
+ * @param holders those who hold it, by grant id; at most the first 1000
  * @param holdersTotal how many hold it
- * @param waiters those who wait, in order; the first 1000
+ * @param waiters those who wait, in order; at most the first 1000
  * @param waitersTotal how many wait
  * @param ghosts what unclean ends left behind
  */

@@ -850,6 +850,16 @@ public final class ClusterProto {
      * @return The healthy.
      */
     boolean getHealthy();
+
+    /**
+     * <pre>
+     * Whether new sessions, grants and waits are refused, since the leader's memory is full.
+     * </pre>
+     *
+     * <code>bool memory_full = 15 [json_name = "memoryFull"];</code>
+     * @return The memoryFull.
+     */
+    boolean getMemoryFull();
   }
   /**
    * <pre>
@@ -1349,6 +1359,21 @@ public final class ClusterProto {
       return healthy_;
     }
 
+    public static final int MEMORY_FULL_FIELD_NUMBER = 15;
+    private boolean memoryFull_ = false;
+    /**
+     * <pre>
+     * Whether new sessions, grants and waits are refused, since the leader's memory is full.
+     * </pre>
+     *
+     * <code>bool memory_full = 15 [json_name = "memoryFull"];</code>
+     * @return The memoryFull.
+     */
+    @java.lang.Override
+    public boolean getMemoryFull() {
+      return memoryFull_;
+    }
+
     private byte memoizedIsInitialized = -1;
     @java.lang.Override
     public final boolean isInitialized() {
@@ -1404,6 +1429,9 @@ public final class ClusterProto {
       }
       if (healthy_ != false) {
         output.writeBool(14, healthy_);
+      }
+      if (memoryFull_ != false) {
+        output.writeBool(15, memoryFull_);
       }
       getUnknownFields().writeTo(output);
     }
@@ -1466,6 +1494,10 @@ public final class ClusterProto {
         size += com.google.protobuf.CodedOutputStream
           .computeBoolSize(14, healthy_);
       }
+      if (memoryFull_ != false) {
+        size += com.google.protobuf.CodedOutputStream
+          .computeBoolSize(15, memoryFull_);
+      }
       size += getUnknownFields().getSerializedSize();
       memoizedSize = size;
       return size;
@@ -1518,6 +1550,8 @@ public final class ClusterProto {
       }
       if (getHealthy()
           != other.getHealthy()) return false;
+      if (getMemoryFull()
+          != other.getMemoryFull()) return false;
       if (!getUnknownFields().equals(other.getUnknownFields())) return false;
       return true;
     }
@@ -1570,6 +1604,9 @@ public final class ClusterProto {
       hash = (37 * hash) + HEALTHY_FIELD_NUMBER;
       hash = (53 * hash) + com.google.protobuf.Internal.hashBoolean(
           getHealthy());
+      hash = (37 * hash) + MEMORY_FULL_FIELD_NUMBER;
+      hash = (53 * hash) + com.google.protobuf.Internal.hashBoolean(
+          getMemoryFull());
       hash = (29 * hash) + getUnknownFields().hashCode();
       memoizedHashCode = hash;
       return hash;
@@ -1746,6 +1783,7 @@ public final class ClusterProto {
           uptimeBuilder_ = null;
         }
         healthy_ = false;
+        memoryFull_ = false;
         return this;
       }
 
@@ -1840,6 +1878,9 @@ public final class ClusterProto {
         }
         if (((from_bitField0_ & 0x00002000) != 0)) {
           result.healthy_ = healthy_;
+        }
+        if (((from_bitField0_ & 0x00004000) != 0)) {
+          result.memoryFull_ = memoryFull_;
         }
         result.bitField0_ |= to_bitField0_;
       }
@@ -1961,6 +2002,9 @@ public final class ClusterProto {
         if (other.getHealthy() != false) {
           setHealthy(other.getHealthy());
         }
+        if (other.getMemoryFull() != false) {
+          setMemoryFull(other.getMemoryFull());
+        }
         this.mergeUnknownFields(other.getUnknownFields());
         onChanged();
         return this;
@@ -2071,6 +2115,11 @@ public final class ClusterProto {
                 bitField0_ |= 0x00002000;
                 break;
               } // case 112
+              case 120: {
+                memoryFull_ = input.readBool();
+                bitField0_ |= 0x00004000;
+                break;
+              } // case 120
               default: {
                 if (!super.parseUnknownField(input, extensionRegistry, tag)) {
                   done = true; // was an endgroup tag
@@ -3499,6 +3548,50 @@ public final class ClusterProto {
       public Builder clearHealthy() {
         bitField0_ = (bitField0_ & ~0x00002000);
         healthy_ = false;
+        onChanged();
+        return this;
+      }
+
+      private boolean memoryFull_ ;
+      /**
+       * <pre>
+       * Whether new sessions, grants and waits are refused, since the leader's memory is full.
+       * </pre>
+       *
+       * <code>bool memory_full = 15 [json_name = "memoryFull"];</code>
+       * @return The memoryFull.
+       */
+      @java.lang.Override
+      public boolean getMemoryFull() {
+        return memoryFull_;
+      }
+      /**
+       * <pre>
+       * Whether new sessions, grants and waits are refused, since the leader's memory is full.
+       * </pre>
+       *
+       * <code>bool memory_full = 15 [json_name = "memoryFull"];</code>
+       * @param value The memoryFull to set.
+       * @return This builder for chaining.
+       */
+      public Builder setMemoryFull(boolean value) {
+
+        memoryFull_ = value;
+        bitField0_ |= 0x00004000;
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * Whether new sessions, grants and waits are refused, since the leader's memory is full.
+       * </pre>
+       *
+       * <code>bool memory_full = 15 [json_name = "memoryFull"];</code>
+       * @return This builder for chaining.
+       */
+      public Builder clearMemoryFull() {
+        bitField0_ = (bitField0_ & ~0x00004000);
+        memoryFull_ = false;
         onChanged();
         return this;
       }
@@ -9577,7 +9670,7 @@ public final class ClusterProto {
     java.lang.String[] descriptorData = {
       "\n\031holdfast/v1/cluster.proto\022\013holdfast.v1" +
       "\032\036google/protobuf/duration.proto\032\027holdfa" +
-      "st/v1/types.proto\"\022\n\020GetStatusRequest\"\367\003" +
+      "st/v1/types.proto\"\022\n\020GetStatusRequest\"\230\004" +
       "\n\021GetStatusResponse\0221\n\007cluster\030\001 \001(\0132\027.h" +
       "oldfast.v1.ClusterRefR\007cluster\022\027\n\007node_i" +
       "d\030\002 \001(\tR\006nodeId\022\033\n\tleader_id\030\003 \001(\tR\010lead" +
@@ -9590,42 +9683,43 @@ public final class ClusterProto {
       "s\022\030\n\007waiting\030\013 \001(\004R\007waiting\022%\n\016server_ve" +
       "rsion\030\014 \001(\tR\rserverVersion\0221\n\006uptime\030\r \001" +
       "(\0132\031.google.protobuf.DurationR\006uptime\022\030\n" +
-      "\007healthy\030\016 \001(\010R\007healthy\"\323\001\n\006Member\022\027\n\007no" +
-      "de_id\030\001 \001(\tR\006nodeId\022!\n\014peer_address\030\002 \001(" +
-      "\tR\013peerAddress\022\035\n\nclient_url\030\003 \001(\tR\tclie" +
-      "ntUrl\022+\n\004role\030\004 \001(\0162\027.holdfast.v1.Member" +
-      "RoleR\004role\022\034\n\treachable\030\005 \001(\010R\treachable" +
-      "\022#\n\rapplied_index\030\006 \001(\004R\014appliedIndex\"N\n" +
-      "\020AddMemberRequest\022\027\n\007node_id\030\001 \001(\tR\006node" +
-      "Id\022!\n\014peer_address\030\002 \001(\tR\013peerAddress\"F\n" +
-      "\021AddMemberResponse\0221\n\007cluster\030\001 \001(\0132\027.ho" +
-      "ldfast.v1.ClusterRefR\007cluster\"/\n\024Promote" +
-      "MemberRequest\022\027\n\007node_id\030\001 \001(\tR\006nodeId\"\027" +
-      "\n\025PromoteMemberResponse\".\n\023RemoveMemberR" +
-      "equest\022\027\n\007node_id\030\001 \001(\tR\006nodeId\"\026\n\024Remov" +
-      "eMemberResponse\"4\n\031TransferLeadershipReq" +
-      "uest\022\027\n\007node_id\030\001 \001(\tR\006nodeId\"9\n\032Transfe" +
-      "rLeadershipResponse\022\033\n\tleader_id\030\001 \001(\tR\010" +
-      "leaderId*t\n\nMemberRole\022\033\n\027MEMBER_ROLE_UN" +
-      "SPECIFIED\020\000\022\026\n\022MEMBER_ROLE_LEADER\020\001\022\030\n\024M" +
-      "EMBER_ROLE_FOLLOWER\020\002\022\027\n\023MEMBER_ROLE_LEA" +
-      "RNER\020\0032\274\003\n\016ClusterService\022J\n\tGetStatus\022\035" +
-      ".holdfast.v1.GetStatusRequest\032\036.holdfast" +
-      ".v1.GetStatusResponse\022J\n\tAddMember\022\035.hol" +
-      "dfast.v1.AddMemberRequest\032\036.holdfast.v1." +
-      "AddMemberResponse\022V\n\rPromoteMember\022!.hol" +
-      "dfast.v1.PromoteMemberRequest\032\".holdfast" +
-      ".v1.PromoteMemberResponse\022S\n\014RemoveMembe" +
-      "r\022 .holdfast.v1.RemoveMemberRequest\032!.ho" +
-      "ldfast.v1.RemoveMemberResponse\022e\n\022Transf" +
-      "erLeadership\022&.holdfast.v1.TransferLeade" +
-      "rshipRequest\032\'.holdfast.v1.TransferLeade" +
-      "rshipResponseB\272\001\n\031dev.holdfast.internal." +
-      "genB\014ClusterProtoZDgithub.com/holdfast-d" +
-      "ev/holdfast/proto/gen/go/holdfast/v1;hol" +
-      "dfastv1\242\002\003HXX\252\002\013Holdfast.V1\312\002\013Holdfast\\V" +
-      "1\342\002\027Holdfast\\V1\\GPBMetadata\352\002\014Holdfast::" +
-      "V1b\006proto3"
+      "\007healthy\030\016 \001(\010R\007healthy\022\037\n\013memory_full\030\017" +
+      " \001(\010R\nmemoryFull\"\323\001\n\006Member\022\027\n\007node_id\030\001" +
+      " \001(\tR\006nodeId\022!\n\014peer_address\030\002 \001(\tR\013peer" +
+      "Address\022\035\n\nclient_url\030\003 \001(\tR\tclientUrl\022+" +
+      "\n\004role\030\004 \001(\0162\027.holdfast.v1.MemberRoleR\004r" +
+      "ole\022\034\n\treachable\030\005 \001(\010R\treachable\022#\n\rapp" +
+      "lied_index\030\006 \001(\004R\014appliedIndex\"N\n\020AddMem" +
+      "berRequest\022\027\n\007node_id\030\001 \001(\tR\006nodeId\022!\n\014p" +
+      "eer_address\030\002 \001(\tR\013peerAddress\"F\n\021AddMem" +
+      "berResponse\0221\n\007cluster\030\001 \001(\0132\027.holdfast." +
+      "v1.ClusterRefR\007cluster\"/\n\024PromoteMemberR" +
+      "equest\022\027\n\007node_id\030\001 \001(\tR\006nodeId\"\027\n\025Promo" +
+      "teMemberResponse\".\n\023RemoveMemberRequest\022" +
+      "\027\n\007node_id\030\001 \001(\tR\006nodeId\"\026\n\024RemoveMember" +
+      "Response\"4\n\031TransferLeadershipRequest\022\027\n" +
+      "\007node_id\030\001 \001(\tR\006nodeId\"9\n\032TransferLeader" +
+      "shipResponse\022\033\n\tleader_id\030\001 \001(\tR\010leaderI" +
+      "d*t\n\nMemberRole\022\033\n\027MEMBER_ROLE_UNSPECIFI" +
+      "ED\020\000\022\026\n\022MEMBER_ROLE_LEADER\020\001\022\030\n\024MEMBER_R" +
+      "OLE_FOLLOWER\020\002\022\027\n\023MEMBER_ROLE_LEARNER\020\0032" +
+      "\274\003\n\016ClusterService\022J\n\tGetStatus\022\035.holdfa" +
+      "st.v1.GetStatusRequest\032\036.holdfast.v1.Get" +
+      "StatusResponse\022J\n\tAddMember\022\035.holdfast.v" +
+      "1.AddMemberRequest\032\036.holdfast.v1.AddMemb" +
+      "erResponse\022V\n\rPromoteMember\022!.holdfast.v" +
+      "1.PromoteMemberRequest\032\".holdfast.v1.Pro" +
+      "moteMemberResponse\022S\n\014RemoveMember\022 .hol" +
+      "dfast.v1.RemoveMemberRequest\032!.holdfast." +
+      "v1.RemoveMemberResponse\022e\n\022TransferLeade" +
+      "rship\022&.holdfast.v1.TransferLeadershipRe" +
+      "quest\032\'.holdfast.v1.TransferLeadershipRe" +
+      "sponseB\272\001\n\031dev.holdfast.internal.genB\014Cl" +
+      "usterProtoZDgithub.com/holdfast-dev/hold" +
+      "fast/proto/gen/go/holdfast/v1;holdfastv1" +
+      "\242\002\003HXX\252\002\013Holdfast.V1\312\002\013Holdfast\\V1\342\002\027Hol" +
+      "dfast\\V1\\GPBMetadata\352\002\014Holdfast::V1b\006pro" +
+      "to3"
     };
     descriptor = com.google.protobuf.Descriptors.FileDescriptor
       .internalBuildGeneratedFileFrom(descriptorData,
@@ -9644,7 +9738,7 @@ public final class ClusterProto {
     internal_static_holdfast_v1_GetStatusResponse_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_GetStatusResponse_descriptor,
-        new java.lang.String[] { "Cluster", "NodeId", "LeaderId", "Term", "Members", "Stamp", "StateHash", "SemanticsVersion", "Sessions", "Grants", "Waiting", "ServerVersion", "Uptime", "Healthy", });
+        new java.lang.String[] { "Cluster", "NodeId", "LeaderId", "Term", "Members", "Stamp", "StateHash", "SemanticsVersion", "Sessions", "Grants", "Waiting", "ServerVersion", "Uptime", "Healthy", "MemoryFull", });
     internal_static_holdfast_v1_Member_descriptor =
       getDescriptor().getMessageTypes().get(2);
     internal_static_holdfast_v1_Member_fieldAccessorTable = new

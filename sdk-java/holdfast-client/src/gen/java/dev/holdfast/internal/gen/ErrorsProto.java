@@ -166,8 +166,9 @@ public final class ErrorsProto {
     ERROR_REASON_QUOTA_EXCEEDED(31),
     /**
      * <pre>
-     * Too many requests wait to be proposed. Nothing was done. Code: resource_exhausted. Retry:
-     * after the time given. Example: session 7 has 4096 operations waiting.
+     * Too many requests wait to be proposed, or callers have all that they get of the node's memory or
+     * processors. Nothing was done. Code: resource_exhausted. Retry: after the time given. Example:
+     * session 7 has 4096 operations waiting.
      * </pre>
      *
      * <code>ERROR_REASON_RATE_LIMITED = 32;</code>
@@ -380,8 +381,9 @@ public final class ErrorsProto {
     public static final int ERROR_REASON_QUOTA_EXCEEDED_VALUE = 31;
     /**
      * <pre>
-     * Too many requests wait to be proposed. Nothing was done. Code: resource_exhausted. Retry:
-     * after the time given. Example: session 7 has 4096 operations waiting.
+     * Too many requests wait to be proposed, or callers have all that they get of the node's memory or
+     * processors. Nothing was done. Code: resource_exhausted. Retry: after the time given. Example:
+     * session 7 has 4096 operations waiting.
      * </pre>
      *
      * <code>ERROR_REASON_RATE_LIMITED = 32;</code>

@@ -27745,7 +27745,7 @@ public final class LockProto {
 
     /**
      * <pre>
-     * Locks, by name.
+     * Locks, by name. A page of large ones has fewer than were asked for.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -27754,7 +27754,7 @@ public final class LockProto {
         getLocksList();
     /**
      * <pre>
-     * Locks, by name.
+     * Locks, by name. A page of large ones has fewer than were asked for.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -27762,7 +27762,7 @@ public final class LockProto {
     dev.holdfast.internal.gen.LockProto.Lock getLocks(int index);
     /**
      * <pre>
-     * Locks, by name.
+     * Locks, by name. A page of large ones has fewer than were asked for.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -27770,7 +27770,7 @@ public final class LockProto {
     int getLocksCount();
     /**
      * <pre>
-     * Locks, by name.
+     * Locks, by name. A page of large ones has fewer than were asked for.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -27779,7 +27779,7 @@ public final class LockProto {
         getLocksOrBuilderList();
     /**
      * <pre>
-     * Locks, by name.
+     * Locks, by name. A page of large ones has fewer than were asked for.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -27908,7 +27908,7 @@ public final class LockProto {
     private java.util.List<dev.holdfast.internal.gen.LockProto.Lock> locks_;
     /**
      * <pre>
-     * Locks, by name.
+     * Locks, by name. A page of large ones has fewer than were asked for.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -27919,7 +27919,7 @@ public final class LockProto {
     }
     /**
      * <pre>
-     * Locks, by name.
+     * Locks, by name. A page of large ones has fewer than were asked for.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -27931,7 +27931,7 @@ public final class LockProto {
     }
     /**
      * <pre>
-     * Locks, by name.
+     * Locks, by name. A page of large ones has fewer than were asked for.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -27942,7 +27942,7 @@ public final class LockProto {
     }
     /**
      * <pre>
-     * Locks, by name.
+     * Locks, by name. A page of large ones has fewer than were asked for.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -27953,7 +27953,7 @@ public final class LockProto {
     }
     /**
      * <pre>
-     * Locks, by name.
+     * Locks, by name. A page of large ones has fewer than were asked for.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -28587,7 +28587,7 @@ public final class LockProto {
 
       /**
        * <pre>
-       * Locks, by name.
+       * Locks, by name. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -28601,7 +28601,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Locks, by name.
+       * Locks, by name. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -28615,7 +28615,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Locks, by name.
+       * Locks, by name. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -28629,7 +28629,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Locks, by name.
+       * Locks, by name. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -28650,7 +28650,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Locks, by name.
+       * Locks, by name. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -28668,7 +28668,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Locks, by name.
+       * Locks, by name. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -28688,7 +28688,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Locks, by name.
+       * Locks, by name. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -28709,7 +28709,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Locks, by name.
+       * Locks, by name. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -28727,7 +28727,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Locks, by name.
+       * Locks, by name. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -28745,7 +28745,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Locks, by name.
+       * Locks, by name. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -28764,7 +28764,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Locks, by name.
+       * Locks, by name. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -28781,7 +28781,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Locks, by name.
+       * Locks, by name. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -28798,7 +28798,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Locks, by name.
+       * Locks, by name. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -28809,7 +28809,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Locks, by name.
+       * Locks, by name. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -28823,7 +28823,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Locks, by name.
+       * Locks, by name. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -28838,7 +28838,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Locks, by name.
+       * Locks, by name. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -28849,7 +28849,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Locks, by name.
+       * Locks, by name. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -28861,7 +28861,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Locks, by name.
+       * Locks, by name. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Lock locks = 1 [json_name = "locks"];</code>
@@ -29380,7 +29380,7 @@ public final class LockProto {
 
     /**
      * <pre>
-     * Those who hold it, by grant id; the first 1000.
+     * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -29389,7 +29389,7 @@ public final class LockProto {
         getHoldersList();
     /**
      * <pre>
-     * Those who hold it, by grant id; the first 1000.
+     * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -29397,7 +29397,7 @@ public final class LockProto {
     dev.holdfast.internal.gen.LockProto.Holder getHolders(int index);
     /**
      * <pre>
-     * Those who hold it, by grant id; the first 1000.
+     * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -29405,7 +29405,7 @@ public final class LockProto {
     int getHoldersCount();
     /**
      * <pre>
-     * Those who hold it, by grant id; the first 1000.
+     * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -29414,7 +29414,7 @@ public final class LockProto {
         getHoldersOrBuilderList();
     /**
      * <pre>
-     * Those who hold it, by grant id; the first 1000.
+     * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -29434,7 +29434,7 @@ public final class LockProto {
 
     /**
      * <pre>
-     * Those who wait, in order; the first 1000.
+     * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -29443,7 +29443,7 @@ public final class LockProto {
         getWaitersList();
     /**
      * <pre>
-     * Those who wait, in order; the first 1000.
+     * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -29451,7 +29451,7 @@ public final class LockProto {
     dev.holdfast.internal.gen.LockProto.Waiter getWaiters(int index);
     /**
      * <pre>
-     * Those who wait, in order; the first 1000.
+     * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -29459,7 +29459,7 @@ public final class LockProto {
     int getWaitersCount();
     /**
      * <pre>
-     * Those who wait, in order; the first 1000.
+     * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -29468,7 +29468,7 @@ public final class LockProto {
         getWaitersOrBuilderList();
     /**
      * <pre>
-     * Those who wait, in order; the first 1000.
+     * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -29625,7 +29625,7 @@ public final class LockProto {
     private java.util.List<dev.holdfast.internal.gen.LockProto.Holder> holders_;
     /**
      * <pre>
-     * Those who hold it, by grant id; the first 1000.
+     * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -29636,7 +29636,7 @@ public final class LockProto {
     }
     /**
      * <pre>
-     * Those who hold it, by grant id; the first 1000.
+     * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -29648,7 +29648,7 @@ public final class LockProto {
     }
     /**
      * <pre>
-     * Those who hold it, by grant id; the first 1000.
+     * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -29659,7 +29659,7 @@ public final class LockProto {
     }
     /**
      * <pre>
-     * Those who hold it, by grant id; the first 1000.
+     * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -29670,7 +29670,7 @@ public final class LockProto {
     }
     /**
      * <pre>
-     * Those who hold it, by grant id; the first 1000.
+     * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -29701,7 +29701,7 @@ public final class LockProto {
     private java.util.List<dev.holdfast.internal.gen.LockProto.Waiter> waiters_;
     /**
      * <pre>
-     * Those who wait, in order; the first 1000.
+     * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -29712,7 +29712,7 @@ public final class LockProto {
     }
     /**
      * <pre>
-     * Those who wait, in order; the first 1000.
+     * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -29724,7 +29724,7 @@ public final class LockProto {
     }
     /**
      * <pre>
-     * Those who wait, in order; the first 1000.
+     * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -29735,7 +29735,7 @@ public final class LockProto {
     }
     /**
      * <pre>
-     * Those who wait, in order; the first 1000.
+     * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -29746,7 +29746,7 @@ public final class LockProto {
     }
     /**
      * <pre>
-     * Those who wait, in order; the first 1000.
+     * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
      * </pre>
      *
      * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -30523,7 +30523,7 @@ public final class LockProto {
 
       /**
        * <pre>
-       * Those who hold it, by grant id; the first 1000.
+       * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -30537,7 +30537,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who hold it, by grant id; the first 1000.
+       * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -30551,7 +30551,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who hold it, by grant id; the first 1000.
+       * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -30565,7 +30565,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who hold it, by grant id; the first 1000.
+       * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -30586,7 +30586,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who hold it, by grant id; the first 1000.
+       * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -30604,7 +30604,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who hold it, by grant id; the first 1000.
+       * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -30624,7 +30624,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who hold it, by grant id; the first 1000.
+       * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -30645,7 +30645,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who hold it, by grant id; the first 1000.
+       * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -30663,7 +30663,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who hold it, by grant id; the first 1000.
+       * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -30681,7 +30681,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who hold it, by grant id; the first 1000.
+       * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -30700,7 +30700,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who hold it, by grant id; the first 1000.
+       * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -30717,7 +30717,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who hold it, by grant id; the first 1000.
+       * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -30734,7 +30734,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who hold it, by grant id; the first 1000.
+       * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -30745,7 +30745,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who hold it, by grant id; the first 1000.
+       * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -30759,7 +30759,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who hold it, by grant id; the first 1000.
+       * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -30774,7 +30774,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who hold it, by grant id; the first 1000.
+       * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -30785,7 +30785,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who hold it, by grant id; the first 1000.
+       * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -30797,7 +30797,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who hold it, by grant id; the first 1000.
+       * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Holder holders = 2 [json_name = "holders"];</code>
@@ -30879,7 +30879,7 @@ public final class LockProto {
 
       /**
        * <pre>
-       * Those who wait, in order; the first 1000.
+       * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -30893,7 +30893,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who wait, in order; the first 1000.
+       * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -30907,7 +30907,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who wait, in order; the first 1000.
+       * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -30921,7 +30921,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who wait, in order; the first 1000.
+       * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -30942,7 +30942,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who wait, in order; the first 1000.
+       * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -30960,7 +30960,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who wait, in order; the first 1000.
+       * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -30980,7 +30980,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who wait, in order; the first 1000.
+       * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -31001,7 +31001,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who wait, in order; the first 1000.
+       * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -31019,7 +31019,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who wait, in order; the first 1000.
+       * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -31037,7 +31037,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who wait, in order; the first 1000.
+       * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -31056,7 +31056,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who wait, in order; the first 1000.
+       * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -31073,7 +31073,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who wait, in order; the first 1000.
+       * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -31090,7 +31090,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who wait, in order; the first 1000.
+       * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -31101,7 +31101,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who wait, in order; the first 1000.
+       * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -31115,7 +31115,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who wait, in order; the first 1000.
+       * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -31130,7 +31130,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who wait, in order; the first 1000.
+       * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -31141,7 +31141,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who wait, in order; the first 1000.
+       * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>
@@ -31153,7 +31153,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Those who wait, in order; the first 1000.
+       * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
        * </pre>
        *
        * <code>repeated .holdfast.v1.Waiter waiters = 4 [json_name = "waiters"];</code>

@@ -7291,7 +7291,7 @@ public final class SessionProto {
 
     /**
      * <pre>
-     * Sessions, by id.
+     * Sessions, by id. A page of large ones has fewer than were asked for.
      * </pre>
      *
      * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -7300,7 +7300,7 @@ public final class SessionProto {
         getSessionsList();
     /**
      * <pre>
-     * Sessions, by id.
+     * Sessions, by id. A page of large ones has fewer than were asked for.
      * </pre>
      *
      * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -7308,7 +7308,7 @@ public final class SessionProto {
     dev.holdfast.internal.gen.SessionProto.SessionInfo getSessions(int index);
     /**
      * <pre>
-     * Sessions, by id.
+     * Sessions, by id. A page of large ones has fewer than were asked for.
      * </pre>
      *
      * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -7316,7 +7316,7 @@ public final class SessionProto {
     int getSessionsCount();
     /**
      * <pre>
-     * Sessions, by id.
+     * Sessions, by id. A page of large ones has fewer than were asked for.
      * </pre>
      *
      * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -7325,7 +7325,7 @@ public final class SessionProto {
         getSessionsOrBuilderList();
     /**
      * <pre>
-     * Sessions, by id.
+     * Sessions, by id. A page of large ones has fewer than were asked for.
      * </pre>
      *
      * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -7454,7 +7454,7 @@ public final class SessionProto {
     private java.util.List<dev.holdfast.internal.gen.SessionProto.SessionInfo> sessions_;
     /**
      * <pre>
-     * Sessions, by id.
+     * Sessions, by id. A page of large ones has fewer than were asked for.
      * </pre>
      *
      * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -7465,7 +7465,7 @@ public final class SessionProto {
     }
     /**
      * <pre>
-     * Sessions, by id.
+     * Sessions, by id. A page of large ones has fewer than were asked for.
      * </pre>
      *
      * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -7477,7 +7477,7 @@ public final class SessionProto {
     }
     /**
      * <pre>
-     * Sessions, by id.
+     * Sessions, by id. A page of large ones has fewer than were asked for.
      * </pre>
      *
      * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -7488,7 +7488,7 @@ public final class SessionProto {
     }
     /**
      * <pre>
-     * Sessions, by id.
+     * Sessions, by id. A page of large ones has fewer than were asked for.
      * </pre>
      *
      * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -7499,7 +7499,7 @@ public final class SessionProto {
     }
     /**
      * <pre>
-     * Sessions, by id.
+     * Sessions, by id. A page of large ones has fewer than were asked for.
      * </pre>
      *
      * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -8133,7 +8133,7 @@ public final class SessionProto {
 
       /**
        * <pre>
-       * Sessions, by id.
+       * Sessions, by id. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -8147,7 +8147,7 @@ public final class SessionProto {
       }
       /**
        * <pre>
-       * Sessions, by id.
+       * Sessions, by id. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -8161,7 +8161,7 @@ public final class SessionProto {
       }
       /**
        * <pre>
-       * Sessions, by id.
+       * Sessions, by id. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -8175,7 +8175,7 @@ public final class SessionProto {
       }
       /**
        * <pre>
-       * Sessions, by id.
+       * Sessions, by id. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -8196,7 +8196,7 @@ public final class SessionProto {
       }
       /**
        * <pre>
-       * Sessions, by id.
+       * Sessions, by id. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -8214,7 +8214,7 @@ public final class SessionProto {
       }
       /**
        * <pre>
-       * Sessions, by id.
+       * Sessions, by id. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -8234,7 +8234,7 @@ public final class SessionProto {
       }
       /**
        * <pre>
-       * Sessions, by id.
+       * Sessions, by id. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -8255,7 +8255,7 @@ public final class SessionProto {
       }
       /**
        * <pre>
-       * Sessions, by id.
+       * Sessions, by id. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -8273,7 +8273,7 @@ public final class SessionProto {
       }
       /**
        * <pre>
-       * Sessions, by id.
+       * Sessions, by id. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -8291,7 +8291,7 @@ public final class SessionProto {
       }
       /**
        * <pre>
-       * Sessions, by id.
+       * Sessions, by id. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -8310,7 +8310,7 @@ public final class SessionProto {
       }
       /**
        * <pre>
-       * Sessions, by id.
+       * Sessions, by id. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -8327,7 +8327,7 @@ public final class SessionProto {
       }
       /**
        * <pre>
-       * Sessions, by id.
+       * Sessions, by id. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -8344,7 +8344,7 @@ public final class SessionProto {
       }
       /**
        * <pre>
-       * Sessions, by id.
+       * Sessions, by id. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -8355,7 +8355,7 @@ public final class SessionProto {
       }
       /**
        * <pre>
-       * Sessions, by id.
+       * Sessions, by id. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -8369,7 +8369,7 @@ public final class SessionProto {
       }
       /**
        * <pre>
-       * Sessions, by id.
+       * Sessions, by id. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -8384,7 +8384,7 @@ public final class SessionProto {
       }
       /**
        * <pre>
-       * Sessions, by id.
+       * Sessions, by id. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -8395,7 +8395,7 @@ public final class SessionProto {
       }
       /**
        * <pre>
-       * Sessions, by id.
+       * Sessions, by id. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
@@ -8407,7 +8407,7 @@ public final class SessionProto {
       }
       /**
        * <pre>
-       * Sessions, by id.
+       * Sessions, by id. A page of large ones has fewer than were asked for.
        * </pre>
        *
        * <code>repeated .holdfast.v1.SessionInfo sessions = 1 [json_name = "sessions"];</code>
