@@ -293,7 +293,9 @@ func (t *Table) wait(r *request) {
 		Arrival: r.arrival, Converts: r.converts, Claims: r.named,
 	})
 	t.countPasses(r, nil)
-	r.space.touch(r.owner)
+	if len(r.owner.requests) == 1 || r.addsEdges() {
+		r.space.touch(r.owner)
+	}
 	t.placeFull(r.space)
 	t.answering = r
 	t.settleCommand(r.space)

@@ -332,6 +332,13 @@ func (l *lock) check() (stances int, err error) {
 	if l.holds.size == 0 && l.queued == 0 && len(l.ghosts) == 0 {
 		return 0, fmt.Errorf("a crowd of nobody")
 	}
+	var firstOf [modeCount]*place
+	for p := l.last; p != nil; p = p.prev {
+		firstOf[p.mode] = p
+	}
+	if firstOf != l.firstOf {
+		return 0, fmt.Errorf("other waiters are the first of their modes")
+	}
 	if held != l.held || owners != l.owners || waiting != l.waiting || queued != l.queued {
 		return 0, fmt.Errorf("counts: held %v, owners %v, waiting %v, queued %d", l.held, l.owners, l.waiting, l.queued)
 	}
@@ -363,6 +370,8 @@ func (t *Table) checkOrder() error {
 				return fmt.Errorf("waiter %s was passed %d times, at its limit: %v", r.arrival, len(r.passers), r.atLimit)
 			case r.isGrantable() && !t.hasBacklog():
 				return fmt.Errorf("waiter %s is grantable and waits", r.arrival)
+			case slices.ContainsFunc(sp.marks, r.belies):
+				return fmt.Errorf("waiter %s stands behind the mark of its rank", r.arrival)
 			case !slices.Contains(r.owner.requests, r):
 				return fmt.Errorf("waiter %s is not with its owner", r.arrival)
 			}

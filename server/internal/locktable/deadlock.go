@@ -1,6 +1,7 @@
 package locktable
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 
@@ -79,26 +80,28 @@ func (p *place) waitersAgainst(exact bool, visit func(*owner)) (all bool) {
 }
 
 // isWaitedFor tells whether somebody may wait for an owner: if nobody does, no search is needed
-// (HF-8.6). It looks at a few of its grants only; an owner with many is searched.
+// (HF-8.6). It looks for its grants among the newest of its session, no longer than a search of its queues would take.
 func (o *owner) isWaitedFor() bool {
+	looks := 64
 	for _, r := range o.requests {
 		for i := range r.places {
 			if next := r.places[i].next; next != nil && next.request.owner != o { // else its next wait has them behind it
 				return true
 			}
+			looks += int(r.places[i].lock.queued)
 		}
 	}
-	if o.grants == 0 {
-		return false
-	}
-	looks := 64
-	for g := range o.session.eachGrant() {
-		if looks--; looks < 0 {
+	grants := &o.session.space.t.es.grants
+	n := cmp.Or(o.grants.sole(), o.session.grants.last)
+	for left := o.grants.count(); left > 0 && n != 0; looks-- {
+		g := grants.at(n)
+		if n = g.links.prev; looks == 0 {
 			return true
 		}
 		if g.owner != o.self {
 			continue
 		}
+		left--
 		for h := range g.eachHold() {
 			if g.table().lockOf(h).queued > 0 {
 				return true
@@ -106,6 +109,20 @@ func (o *owner) isWaitedFor() bool {
 		}
 	}
 	return false
+}
+
+// addsEdges tells whether a new waiter is behind somebody who waits, or ahead of somebody. If not, it closes no cycle, and
+// the other waits of its owner need not be gone through.
+func (r *request) addsEdges() (adds bool) {
+	visit := func(*owner) { adds = true }
+	for i := range r.places {
+		if p := &r.places[i]; p.next != nil {
+			return true
+		} else if !p.satisfied && !p.waitersAgainst(false, visit) {
+			p.holdersAgainst(visit)
+		}
+	}
+	return adds
 }
 
 // resolve resolves one cycle, and tells whether there was one (HF-8.2).

@@ -59,3 +59,135 @@ func allocated() uint64 {
 	runtime.ReadMemStats(&m)
 	return m.TotalAlloc
 }
+
+// HF-8.6 What an owner holds is looked for among the newest grants of its session. If it is not found there, it may be waited for.
+func TestADeadlockByAnOldGrantIsFound(t *testing.T) {
+	w := opened(2)
+	w.do(t, w.wants(1, "old", "a"), Granted)
+	w.do(t, w.wants(1, "old", "beside"), Granted)
+	for i := range 1000 {
+		w.do(t, w.wants(1, fmt.Sprint(i), fmt.Sprint(i)), Granted)
+	}
+	w.do(t, w.wants(2, "", "b"), Granted)
+	w.do(t, w.wants(2, "", "a"), Queued)
+	w.do(t, w.wants(1, "old", "b"), DeadlockVictim)
+}
+
+// BenchmarkGrowthOfWaits is how much more a wait and its end cost beside ten thousand other waits than beside one.
+func BenchmarkGrowthOfWaits(b *testing.B) {
+	for name, of := range map[string]func(*testing.B, int) worker{
+		"priority": priorityBeside, "holder": holderBehind, "one-owner": oneOfAnOwners, "table": behindATable, "readers": behindAWriter,
+	} {
+		b.Run(name, func(b *testing.B) { inTurns(b, 1, 10_000, func(others int) worker { return of(b, others) }) })
+	}
+}
+
+// do applies a command of a session, which has to come to an outcome.
+func (w *world) do(b testing.TB, command Command, want Outcome) Result {
+	r := w.apply([]Command{command}).Results[0]
+	if r.Outcome != want {
+		b.Fatalf("%+v came to %+v", command, r)
+	}
+	return r
+}
+
+func (w *world) wants(s SessionID, owner, name string) *Acquire {
+	return &Acquire{Caller: w.caller(s, 1000), Owner: owner, Claims: []Claim{{name, X}}, WaitLimit: day}
+}
+
+// repeated measures a step of so many commands. It does a tenth of those that it is asked for: they come one by one.
+func repeated(each int, step func()) worker {
+	return func(commands int) float64 {
+		used, n := cpu(), 0
+		for ; n < commands/10; n += each {
+			step()
+		}
+		return float64((cpu() - used).Nanoseconds()) / float64(n)
+	}
+}
+
+// waitAndCancel has a request queued and cancelled.
+func (w *world) waitAndCancel(b *testing.B, request func() *Acquire) worker {
+	return repeated(2, func() {
+		wait := request()
+		w.do(b, wait, Queued)
+		w.do(b, &Cancel{Caller: wait.Caller}, Cancelled)
+	})
+}
+
+// priorityBeside is a wait with a priority, while others wait for another name.
+func priorityBeside(b *testing.B, others int) worker {
+	w := opened(2)
+	w.do(b, w.wants(1, "", "a"), Granted)
+	w.do(b, w.wants(1, "", "b"), Granted)
+	for i := range others {
+		w.do(b, w.wants(1, fmt.Sprint(i), "b"), Queued)
+	}
+	return w.waitAndCancel(b, func() *Acquire {
+		wait := w.wants(2, "", "a")
+		wait.Priority = 1
+		return wait
+	})
+}
+
+// holderBehind is a wait behind others, of an owner that holds something, in a session that holds much.
+func holderBehind(b *testing.B, others int) worker {
+	w := opened(2)
+	w.do(b, w.wants(1, "", "a"), Granted)
+	for i := range 1000 {
+		w.do(b, w.wants(2, fmt.Sprint(i), fmt.Sprint(i)), Granted)
+	}
+	for i := range others {
+		w.do(b, w.wants(1, fmt.Sprint(i), "a"), Queued)
+	}
+	return w.waitAndCancel(b, func() *Acquire { return w.wants(2, "500", "a") })
+}
+
+// oneOfAnOwners is a hand-off to an owner that waits for other names too.
+func oneOfAnOwners(b *testing.B, others int) worker {
+	w := opened(2)
+	for i := range 100 {
+		w.do(b, w.wants(2, "", fmt.Sprint("held-", i)), Granted)
+	}
+	for i := range others {
+		w.do(b, w.wants(1, "", fmt.Sprint(i)), Granted)
+		w.do(b, w.wants(2, "", fmt.Sprint(i)), Queued)
+	}
+	return repeated(4, func() {
+		first := w.do(b, w.wants(1, "", "a"), Granted).Grant.ID
+		w.do(b, w.wants(2, "", "a"), Queued)
+		w.do(b, &Release{Caller: w.caller(1, 1000), Grant: first}, Done)
+		w.do(b, &Release{Caller: w.caller(2, 1000), Grant: first + 1}, Done)
+	})
+}
+
+// behindATable is a wait for a row of a table, between those for another row and behind one for the table.
+func behindATable(b *testing.B, others int) worker {
+	w := opened(2)
+	w.do(b, w.wants(1, "", "table/other"), Granted)
+	for i := range 2 * others {
+		if i == others {
+			table := w.wants(1, "reader", "table")
+			table.Claims[0].Mode = S
+			w.do(b, table, Queued)
+		}
+		w.do(b, w.wants(1, fmt.Sprint(i), "table/other"), Queued)
+	}
+	return w.waitAndCancel(b, func() *Acquire { return w.wants(2, "", "table/row") })
+}
+
+// behindAWriter is a reader who comes and goes behind a writer and other readers.
+func behindAWriter(b *testing.B, others int) worker {
+	w := opened(2)
+	reader := func(s SessionID, owner string) *Acquire {
+		wait := w.wants(s, owner, "a")
+		wait.Claims[0].Mode = S
+		return wait
+	}
+	w.do(b, reader(1, ""), Granted)
+	w.do(b, w.wants(1, "writer", "a"), Queued)
+	for i := range others {
+		w.do(b, reader(1, fmt.Sprint(i)), Queued)
+	}
+	return w.waitAndCancel(b, func() *Acquire { return reader(2, "") })
+}

@@ -188,7 +188,16 @@ func (l *lock) eachHold() iter.Seq[*hold] {
 
 // wake notes that waiters whose claims are not compatible with mode may have become grantable.
 func (l *lock) wake(mode Mode) {
-	if !l.isDirty && l.waiting.against(mode) > 0 {
+	if l.waiting.against(mode) == 0 {
+		return
+	}
+	for m := range l.woken {
+		l.woken[m] = l.woken[m] || !compatible[mode][m]
+	}
+	if first := l.firstAgainst(mode); l.from == nil || first.isAheadOf(l.from) {
+		l.from = first
+	}
+	if !l.isDirty {
 		l.isDirty = true
 		l.space.dirty = append(l.space.dirty, l.crowd)
 	}
@@ -234,13 +243,8 @@ func (p *place) isBlocked() bool {
 	if l.isShut(p.request.owner, p.mode) {
 		return true
 	}
-	if l.waiting.against(p.mode) == 0 {
-		return false
-	}
-	for q := l.first; q != p; q = q.next {
-		if q.conflicts(p) {
-			return true
-		}
+	for range p.conflictsAhead() {
+		return true
 	}
 	return false
 }
@@ -271,7 +275,7 @@ func (sp *space) firstGrantable() *request {
 	for _, c := range sp.dirty {
 		r := c.firstGrantable()
 		if r == nil {
-			c.isDirty = false
+			c.isDirty, c.woken, c.from = false, [modeCount]bool{}, nil
 			continue
 		}
 		consider(r)
@@ -291,11 +295,17 @@ func (sp *space) firstGrantable() *request {
 	return first
 }
 
-// firstGrantable finds the first grantable waiter that this lock may have kept waiting. It stops
-// where nobody further back can be: behind two owners that shut everybody out.
+// firstGrantable finds the first grantable waiter that this lock may have kept waiting, and goes on there the next time. It stops
+// where nobody further back can be: behind the last that was woken, and behind owners that shut everybody out.
 func (l *crowd) firstGrantable() *request {
-	if l.first == nil {
+	if l.from == nil {
 		return nil
+	}
+	left := int32(0)
+	for m, woken := range l.woken {
+		if woken {
+			left += l.waiting[m]
+		}
 	}
 	var closed *owner // it alone may get past
 	if l.owners[X] > 0 {
@@ -304,10 +314,11 @@ func (l *crowd) firstGrantable() *request {
 			return nil
 		}
 	}
-	for p := l.first; p != nil; p = p.next {
-		if p.satisfied {
+	for p := l.from; p != nil && left > 0; p = p.next {
+		if p.satisfied || !l.woken[p.mode] {
 			continue
 		}
+		left--
 		o := p.request.owner
 		if closed != nil && o != closed {
 			if p.mode == X {
@@ -316,7 +327,11 @@ func (l *crowd) firstGrantable() *request {
 			continue
 		}
 		if p.request.isGrantable() {
+			l.from = p
 			return p.request
+		}
+		if p.mode == X && len(o.requests) == 1 {
+			return nil
 		}
 		if p.mode == X && closed == nil {
 			closed = o

@@ -1,35 +1,71 @@
 package locktable
 
+import (
+	"iter"
+	"slices"
+)
+
 // The order of waiters (HF-4.4): one list for a namespace, and on each name a queue that is the
 // part of it with a claim there. A waiter's label rises along the list, so that two waiters can be
 // compared without walking it.
 
 const labelGap = 1 << 32
 
-// outranks tells whether r may not be passed by a newcomer q: its rank is not lower (HF-4.4).
+// rank is higher for those who go first (HF-4.4): waiters at their limit, then conversions, then by priority.
+func (r *request) rank() int64 {
+	const aboveAnyPriority = 1 << 32
+	switch {
+	case r.atLimit:
+		return 2 * aboveAnyPriority
+	case r.conversion:
+		return aboveAnyPriority + int64(r.priority)
+	}
+	return int64(r.priority)
+}
+
+// outranks tells whether r may not be passed by a newcomer q: its rank is not lower, and if it is the same it came first.
 func (r *request) outranks(q *request) bool {
-	if r.atLimit || q.atLimit {
-		if r.atLimit != q.atLimit {
-			return r.atLimit
-		}
-		return !q.arrival.before(r.arrival)
-	}
-	if r.conversion != q.conversion {
-		return r.conversion
-	}
-	if r.priority != q.priority {
-		return r.priority > q.priority
-	}
-	return !q.arrival.before(r.arrival)
+	return r.rank() > q.rank() || r.rank() == q.rank() && !q.arrival.before(r.arrival)
 }
 
 // enqueue puts a request at its place as a newcomer: after the last waiter whose rank is not lower.
 func (t *Table) enqueue(r *request) {
-	at := r.space.order.last
+	at := r.space.lastOf(r.rank())
 	for at != nil && !at.outranks(r) {
 		at = at.order.prev
 	}
 	t.insertAfter(r, at)
+}
+
+// mark spares a newcomer of a high rank the way past all waiters of the namespace.
+type mark struct {
+	rank int64
+	at   *request // all behind it have a lower rank; nil: all have
+}
+
+// belies tells whether a waiter stands behind a mark that says that none of its rank does.
+func (r *request) belies(m mark) bool {
+	return r.rank() >= m.rank && (m.at == nil || m.at.label < r.label)
+}
+
+// lastOf gives the last waiter that has at least this rank, nil if none has.
+func (sp *space) lastOf(rank int64) *request {
+	last := sp.order.last
+	if last == nil {
+		sp.marks = nil
+	}
+	if last == nil || last.rank() >= rank {
+		return last
+	}
+	i := slices.IndexFunc(sp.marks, func(m mark) bool { return m.rank == rank })
+	if i < 0 {
+		i, sp.marks = len(sp.marks), append(sp.marks, mark{rank, last})
+	}
+	m := &sp.marks[i]
+	for m.at != nil && m.at.rank() < rank {
+		m.at = m.at.order.prev
+	}
+	return m.at
 }
 
 // insertAfter puts a request into the order behind at (first, if nil), and into its queues.
@@ -37,6 +73,11 @@ func (t *Table) insertAfter(r, at *request) {
 	order := &r.space.order
 	order.insertAfter(at, r)
 	r.label = r.space.label(r)
+	for i, m := range r.space.marks {
+		if r.belies(m) {
+			r.space.marks[i].at = r
+		}
+	}
 	t.linkAhead(r)
 	if next := r.order.next; next != nil {
 		t.linkAhead(next)
@@ -49,6 +90,11 @@ func (t *Table) insertAfter(r, at *request) {
 // leave takes a request out of the order and its queues.
 func (t *Table) leave(r *request) {
 	next := r.order.next
+	for i, m := range r.space.marks {
+		if m.at == r {
+			r.space.marks[i].at = r.order.prev
+		}
+	}
 	r.space.order.remove(r)
 	if next != nil {
 		t.linkAhead(next)
@@ -110,6 +156,9 @@ func (p *place) insert() {
 	} else {
 		p.next.prev = p
 	}
+	if first := l.firstOf[p.mode]; first == nil || p.next != nil && p.isAheadOf(first) {
+		l.firstOf[p.mode] = p
+	}
 	l.queued++
 	p.satisfied = l.coverOf(p.request.owner).Covers(p.mode)
 	if !p.satisfied {
@@ -129,10 +178,49 @@ func (p *place) remove() {
 	} else {
 		p.next.prev = p.prev
 	}
+	if l.firstOf[p.mode] == p {
+		next := p.next
+		for next != nil && next.mode != p.mode {
+			next = next.next
+		}
+		l.firstOf[p.mode] = next
+	}
+	if l.from == p {
+		l.from = p.next
+	}
 	p.prev, p.next = nil, nil
 	l.queued--
 	if !p.satisfied {
 		l.waiting[p.mode]--
+	}
+}
+
+func (p *place) isAheadOf(q *place) bool { return p.request.label < q.request.label }
+
+// firstAgainst gives a place ahead of which no waiter conflicts with a mode; nil if none does at all.
+func (l *crowd) firstAgainst(mode Mode) (first *place) {
+	for m, p := range l.firstOf {
+		if l.waiting[m] > 0 && !compatible[mode][m] && (first == nil || p.isAheadOf(first)) {
+			first = p
+		}
+	}
+	return first
+}
+
+// conflictsAhead goes through the waiters ahead that conflict with a place, from the first on.
+func (p *place) conflictsAhead() iter.Seq[*place] {
+	return func(yield func(*place) bool) {
+		q := p.lock.firstAgainst(p.mode)
+		if q == nil || p.isAheadOf(q) {
+			return
+		}
+		for left := p.lock.waiting.against(p.mode); q != p && left > 0; q = q.next {
+			if q.conflicts(p) {
+				if left--; !yield(q) {
+					return
+				}
+			}
+		}
 	}
 }
 

@@ -267,6 +267,7 @@ type space struct {
 	sorted   sortedLocks
 	noCrowd  crowd          // of its locks that have none
 	order    list[*request] // all waiters (HF-4.4)
+	marks    []mark         // in the order, for the ranks that have had to pass others
 	owed     *backlogItem   // its place in the backlog if grants are owed here
 
 	// What the present command left to be looked at.
@@ -358,9 +359,14 @@ type crowd struct {
 	shut   modeCounts // ghosts by their mode here
 
 	first, last *place
-	queued      int        // places
-	waiting     modeCounts // places that are not satisfied, by mode
-	isDirty     bool
+	firstOf     [modeCount]*place // by mode: nobody needs to pass ten thousand others to find who is in the way
+	queued      int               // places
+	waiting     modeCounts        // places that are not satisfied, by mode
+
+	// Who may have become grantable by a change here: those of these modes, from that place on.
+	woken   [modeCount]bool
+	isDirty bool
+	from    *place
 }
 
 // hold is a grant's mode on one name.

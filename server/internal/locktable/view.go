@@ -350,6 +350,9 @@ func (t *Table) explain(r *request, limit int) Explanation {
 			requests = []*request{r}
 		}
 		for _, q := range requests {
+			if len(e.Steps) == limit {
+				break
+			}
 			_, blockers, _ := q.inTheWay()
 			for _, b := range blockers {
 				if len(e.Steps) == limit {

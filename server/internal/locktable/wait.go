@@ -78,10 +78,11 @@ func (t *Table) finish(r *request, final Result) {
 	}
 }
 
-// give grants a waiter: it re-enters, is converted, or gets a new grant (HF-4.3, HF-5.1, HF-5.2).
+// give grants a waiter: it re-enters, is converted, or gets a new grant (HF-4.3, HF-5.1, HF-5.2). That closes no cycle:
+// whoever waits for its owner by the grant has done so by the wait.
 func (t *Table) give(r *request) {
 	t.es.touch(r.node())
-	o, sp := r.owner, r.space
+	o := r.owner
 	var final Result
 	if r.grant != nil {
 		t.leaveOrder(r)
@@ -90,7 +91,6 @@ func (t *Table) give(r *request) {
 	} else {
 		final = t.giveAcquire(r)
 	}
-	sp.touch(o)
 	t.finish(r, final)
 	t.tidyPlaces(r)
 	o.leave()
@@ -169,26 +169,27 @@ func (r *request) inTheWay() (position int, shown []Blocker, total int) {
 		if p.satisfied {
 			continue
 		}
-		for _, g := range p.lock.ghostsAgainst(p.mode) {
+		ghosts := p.lock.ghostsAgainst(p.mode)
+		for _, g := range ghosts {
 			show(g)
 		}
+		total += int(p.lock.shut.against(p.mode)) - len(ghosts)
 	}
 	most := 0
 	for i := range r.places {
 		p := &r.places[i]
 		ahead := 0
-		if !p.satisfied && p.lock.waiting.against(p.mode) > 0 {
-			for q := p.lock.first; q != p; q = q.next {
-				if p.next == nil && len(shown) == blockersShown { // the rest need not be walked
-					rest := p.aheadOfLast() - ahead
-					ahead, total = ahead+rest, total+rest
-					break
-				}
-				if q.conflicts(p) {
-					ahead++
-					show(q.blocker())
-				}
+		if p.satisfied {
+			continue
+		}
+		for q := range p.conflictsAhead() {
+			if p.next == nil && len(shown) == blockersShown { // the rest need not be walked
+				rest := p.aheadOfLast() - ahead
+				ahead, total = ahead+rest, total+rest
+				break
 			}
+			ahead++
+			show(q.blocker())
 		}
 		most = max(most, ahead)
 	}
@@ -231,13 +232,16 @@ func (p *place) blocker() Blocker {
 	}
 }
 
-// ghostsAgainst lists the ghosts that are not compatible with mode, by the grant that left them.
+// ghostsAgainst lists the first ghosts that are not compatible with mode, by the grant that left them.
 func (l *lock) ghostsAgainst(mode Mode) []Blocker {
 	if l.shut.against(mode) == 0 {
 		return nil
 	}
 	var all []Blocker
 	for _, h := range l.ghosts {
+		if len(all) == blockersShown {
+			break
+		}
 		for _, c := range h.claims {
 			if c.Name == l.name && !compatible[mode][c.Mode] {
 				all = append(all, Blocker{Kind: GhostLeft, Name: l.name, Mode: c.Mode, Grant: h.grant})
