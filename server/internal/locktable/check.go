@@ -387,13 +387,25 @@ func (t *Table) checkOrder() error {
 	return nil
 }
 
+// eachEdge visits all waiting owners that a waiter points at, without the short cuts of a search (HF-8.1).
+func (r *request) eachEdge(visit func(*owner)) {
+	for i := range r.places {
+		if p := &r.places[i]; !p.satisfied {
+			p.lock.holdersAgainst(p.mode, r.owner, visit)
+			for q := range p.conflictsAhead() {
+				visit(q.request.owner)
+			}
+		}
+	}
+}
+
 // checkGraph: after no index does the wait-for graph hold a cycle (HF-8.2). Owners nobody of whom
 // waits are taken away again and again; on a cycle somebody is left.
 func (t *Table) checkGraph() error {
 	for _, sp := range t.spacesByName() {
 		left := map[*owner][]*owner{}
 		for r := sp.order.first; r != nil; r = r.order.next {
-			exactly(r.owner, func(o *owner) { left[r.owner] = append(left[r.owner], o) })
+			r.eachEdge(func(o *owner) { left[r.owner] = append(left[r.owner], o) })
 			if left[r.owner] == nil {
 				left[r.owner] = []*owner{}
 			}

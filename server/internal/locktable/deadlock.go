@@ -17,61 +17,81 @@ const (
 	stepsShown  = 100  // of a cycle
 )
 
-// waitsFor visits the owners that o waits for. Without exact it leaves out edges that change
-// nothing about who reaches whom (HF-8.6).
-func waitsFor(o *owner, exact bool, visit func(*owner)) {
+// waitsFor visits owners that o waits for, enough of them to reach all the others through these (HF-8.6). If wide, a waiter ahead
+// that has the same mode stands for all that it waits for: then no queue has many more edges than waiters, but more owners may be
+// reached than truly are.
+func waitsFor(o *owner, wide bool, visit func(*owner)) {
 	for _, r := range o.requests {
 		for i := range r.places {
-			if p := &r.places[i]; !p.satisfied && !p.waitersAgainst(exact, visit) {
-				p.holdersAgainst(visit)
+			if p := &r.places[i]; p.isContested() {
+				p.waitsFor(wide, visit)
 			}
 		}
 	}
 }
 
-func exactly(o *owner, visit func(*owner)) { waitsFor(o, true, visit) }
+func truly(o *owner, visit func(*owner)) { waitsFor(o, false, visit) }
+
+func widely(o *owner, visit func(*owner)) { waitsFor(o, true, visit) }
 
 func (o *owner) searchPlace() *uint32 { return &o.place }
 
-func roughly(o *owner, visit func(*owner)) { waitsFor(o, false, visit) }
+// isContested tells whether a place may have edges, from it or to it. A thousand that wait below a name have none there.
+func (p *place) isContested() bool {
+	return !p.satisfied && (p.mode == X || p.lock.waiting.against(p.mode)+p.lock.owners.against(p.mode) > 0)
+}
 
-// holdersAgainst visits the other owners that hold the name against a place, as far as they wait
+func (p *place) waitsFor(wide bool, visit func(*owner)) {
+	if !p.waitersAgainst(wide, visit) {
+		p.lock.holdersAgainst(p.mode, p.request.owner, visit)
+	}
+}
+
+// holdersAgainst visits the owners but o that hold the name against a mode, as far as they wait
 // themselves: nobody else can be on a cycle.
-func (p *place) holdersAgainst(visit func(*owner)) {
-	l, o := p.lock, p.request.owner
-	if l.owners.against(p.mode) == 0 {
+func (l *lock) holdersAgainst(mode Mode, o *owner, visit func(*owner)) {
+	if l.owners.against(mode) == 0 {
 		return
 	}
 	if l.holders() > l.space.order.size {
 		for r := l.space.order.first; r != nil; r = r.order.next {
-			if w := r.owner; w != o && !compatible[p.mode][l.coverOf(w)] {
+			if w := r.owner; w != o && !compatible[mode][l.coverOf(w)] {
 				visit(w)
 			}
 		}
 		return
 	}
 	for h := range l.eachHold() {
-		if w := l.space.t.ownerOf(h); w != o && len(w.requests) > 0 && !compatible[p.mode][l.coverOf(w)] {
+		if w := l.space.t.ownerOf(h); w != o && len(w.requests) > 0 && !compatible[mode][l.coverOf(w)] {
 			visit(w)
 		}
 	}
 }
 
+// manyHolders are worth being visited only for the first who waits for them in a mode.
+const manyHolders = 16
+
 // waitersAgainst visits the owners of conflicting waiters ahead. Behind one that waits for X the
 // rest can be reached through it, and so can the holders: then all is done for this place. An owner that
 // waits a thousand times for one thing has the same ahead of it each time, and what its wait before has
 // ahead is visited for that one.
-func (p *place) waitersAgainst(exact bool, visit func(*owner)) (all bool) {
-	if p.prev == nil || p.lock.waiting.against(p.mode) == 0 { // a thousand that wait below a name do not conflict there
+func (p *place) waitersAgainst(wide bool, visit func(*owner)) (all bool) {
+	if p.prev == nil {
 		return false
+	}
+	if l := p.lock; p.mode != X && (!wide || l.owners.against(p.mode) < manyHolders) {
+		if first := l.firstAgainst(p.mode); first == nil || !first.isAheadOf(p) {
+			return false
+		}
 	}
 	for q := p.prev; q != nil; q = q.prev {
 		if q.request.owner == p.request.owner && q.mode == p.mode {
 			return true
 		}
-		if q.conflicts(p) {
+		alike := wide && q.mode == p.mode && !q.satisfied
+		if alike || q.conflicts(p) {
 			visit(q.request.owner)
-			if !exact && q.mode == X {
+			if alike || q.mode == X {
 				return true
 			}
 		}
@@ -88,7 +108,7 @@ func (o *owner) isWaitedFor() bool {
 			if next := r.places[i].next; next != nil && next.request.owner != o { // else its next wait has them behind it
 				return true
 			}
-			looks += int(r.places[i].lock.queued)
+			looks += r.places[i].lock.queued
 		}
 	}
 	grants := &o.session.space.t.es.grants
@@ -103,7 +123,7 @@ func (o *owner) isWaitedFor() bool {
 		}
 		left--
 		for h := range g.eachHold() {
-			if g.table().lockOf(h).queued > 0 {
+			if g.table().lockOf(h).waiting.against(h.mode) > 0 {
 				return true
 			}
 		}
@@ -111,15 +131,13 @@ func (o *owner) isWaitedFor() bool {
 	return false
 }
 
-// addsEdges tells whether a new waiter is behind somebody who waits, or ahead of somebody. If not, it closes no cycle, and
+// addsEdges tells whether a new waiter may be behind somebody who waits, or ahead of somebody. If not, it closes no cycle, and
 // the other waits of its owner need not be gone through.
 func (r *request) addsEdges() (adds bool) {
-	visit := func(*owner) { adds = true }
 	for i := range r.places {
-		if p := &r.places[i]; p.next != nil {
-			return true
-		} else if !p.satisfied && !p.waitersAgainst(false, visit) {
-			p.holdersAgainst(visit)
+		if p := &r.places[i]; p.isContested() {
+			adds = adds || p.next != nil
+			p.waitsFor(true, func(*owner) { adds = true })
 		}
 	}
 	return adds
@@ -139,7 +157,7 @@ func (t *Table) resolve(sp *space) bool {
 				o.touched = false
 				continue
 			}
-			component := t.cycles.Component(o, roughly, (*owner).searchPlace)
+			component := t.cycles.Component(o, widely, (*owner).searchPlace)
 			if component == nil {
 				o.touched = false
 				continue
@@ -156,14 +174,94 @@ func (t *Table) resolve(sp *space) bool {
 	if len(nodes) == 0 {
 		return false
 	}
-	slices.SortFunc(nodes, (*owner).compare)
-	cycle := waitgraph.Shortest(nodes, touched, exactly, (*owner).searchPlace)
+	cycle := t.shortestCycle(nodes, touched)
+	if cycle == nil { // there only seemed to be one
+		for _, o := range touched {
+			o.touched = false
+		}
+		sp.touched = nil
+		return false
+	}
 	bearers := bearersOf(cycle)
 	steps := stepsOf(bearers)
 	if !t.turn(sp, cycle, steps) {
 		t.abort(sp, bearers, steps)
 	}
 	return true
+}
+
+// shortestCycle gives the cycle among some owners that is to be resolved first, nil if there is none. Each goes through one that was touched.
+func (t *Table) shortestCycle(nodes, touched []*owner) (cycle []*owner) {
+	slices.SortFunc(nodes, (*owner).compare)
+	places := make([]*place, 0, 2*len(nodes))
+	for i, o := range nodes {
+		o.place = uint32(i + 1)
+		for _, r := range o.requests {
+			for i := range r.places {
+				if p := &r.places[i]; p.isContested() {
+					places = append(places, p)
+				}
+			}
+		}
+	}
+	slices.SortFunc(places, func(p, q *place) int {
+		if p.lock != q.lock {
+			return cmp.Compare(p.lock.self, q.lock.self)
+		}
+		return cmp.Compare(p.request.label, q.request.label)
+	})
+	t.graph.Reset(len(nodes))
+	for len(places) > 0 {
+		n := 1
+		for n < len(places) && places[n].lock == places[0].lock {
+			n++
+		}
+		drawQueue(&t.graph, places[:n])
+		places = places[n:]
+	}
+	through := make([]int32, len(touched))
+	for i, o := range touched {
+		through[i] = o.node()
+	}
+	for _, o := range nodes {
+		o.place = 0
+	}
+	for _, n := range t.graph.Shortest(through) {
+		cycle = append(cycle, nodes[n])
+	}
+	return cycle
+}
+
+// node is the number of an owner in the graph that is being drawn, -1 if it is not there.
+func (o *owner) node() int32 { return int32(o.place) - 1 }
+
+// drawQueue draws the edges of some waiters of a lock, which are in order (HF-8.1).
+func drawQueue(g *waitgraph.Graph, queue []*place) {
+	var drawn [modeCount]bool
+	for _, first := range queue {
+		mode := first.mode
+		if drawn[mode] {
+			continue
+		}
+		drawn[mode] = true
+		against := g.Group() // all who are in the way of a waiter of this mode so far
+		first.lock.holdersAgainst(mode, nil, func(o *owner) {
+			if o.node() >= 0 {
+				g.Edge(against, o.node())
+			}
+		})
+		for i, p := range queue {
+			if p.mode == mode {
+				g.Edge(p.request.owner.node(), against)
+			}
+			if !compatible[mode][p.mode] && i < len(queue)-1 {
+				before := against
+				against = g.Group()
+				g.Edge(against, before)
+				g.Edge(against, p.request.owner.node())
+			}
+		}
+	}
 }
 
 // bearer is a wait that makes an edge of a cycle, and the first name at which it does.
@@ -341,7 +439,7 @@ func (t *Table) tryTurn(e softEdge) bool {
 		if !u.conflictsWith(w) {
 			continue
 		}
-		if u.atLimit && !waitgraph.Reaches(u.owner, w.owner, roughly) {
+		if u.atLimit && !waitgraph.Reached(u.owner, truly)[w.owner] {
 			return false
 		}
 		if !u.owner.pointsAt(w.owner) {
@@ -352,12 +450,13 @@ func (t *Table) tryTurn(e softEdge) bool {
 	t.leave(w)
 	t.insertAfter(w, e.ahead.order.prev)
 	ok := !w.owner.pointsAt(e.ahead.owner)
-	for _, o := range gains {
-		ok = ok && !waitgraph.Reaches(w.owner, o, roughly)
+	if ok && len(gains) > 0 {
+		reached := waitgraph.Reached(w.owner, truly)
+		ok = !slices.ContainsFunc(gains, func(o *owner) bool { return reached[o] })
 	}
 	if !ok {
 		t.leave(w)
-		t.insertAfter(w, before)
+		t.insertAfter(w, before) // where it is not grantable, so nothing needs to find it
 		return false
 	}
 	t.es.touch(w.node())

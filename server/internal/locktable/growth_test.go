@@ -73,6 +73,53 @@ func TestADeadlockByAnOldGrantIsFound(t *testing.T) {
 	w.do(t, w.wants(1, "old", "b"), DeadlockVictim)
 }
 
+// HF-8.6 Each waiter of a queue had an edge to each one ahead: behind 20,000 a deadlock of two took all memory of every node.
+func TestADeadlockBehindALongQueueTakesLittleMemory(t *testing.T) {
+	const waiters = 3000
+	for _, modes := range [][]Mode{{X}, {S, IX}} {
+		w := opened(3)
+		w.do(t, w.wants(1, "", "a"), Granted)
+		w.do(t, w.wants(2, "", "b"), Granted)
+		for i := range waiters {
+			w.do(t, w.wantsIn(modes[i%len(modes)], 3, fmt.Sprint(i), "a"), Queued)
+		}
+		w.do(t, w.wants(2, "", "a"), Queued)
+		before := allocated()
+		cycle := w.do(t, w.wants(1, "", "b"), DeadlockVictim).Cycle
+		if bytes := allocated() - before; len(cycle) != 2 || bytes > 1000*waiters {
+			t.Errorf("%v: a cycle of %d took %d bytes", modes, len(cycle), bytes)
+		}
+	}
+}
+
+// HF-4.3 Where more has changed than is followed one by one, all get their grants all the same, and in order.
+func TestGrantsAfterManyChanges(t *testing.T) {
+	const locks = 2000
+	w := opened(3)
+	for i := range locks {
+		w.do(t, w.wantsIn(S, 1, "", fmt.Sprint(i)), Granted)
+		w.do(t, w.wants(2, fmt.Sprint(i), fmt.Sprint(i)), Queued)
+	}
+	for i := range locks {
+		w.do(t, w.wantsIn(S, 3, fmt.Sprint(i), fmt.Sprint(locks-1-i)), Queued)
+	}
+	granted := 0
+	for commands := []Command{&CloseSession{Session: 2}}; commands != nil || w.hasBacklog(); commands = nil {
+		for _, e := range w.apply(commands).Events {
+			if e.Outcome != Granted {
+				continue
+			}
+			if e.Owner != fmt.Sprint(granted) {
+				t.Fatalf("grant %d goes to %s", granted, e.Owner)
+			}
+			granted++
+		}
+	}
+	if granted != locks {
+		t.Errorf("%d were granted", granted)
+	}
+}
+
 // BenchmarkGrowthOfWaits is how much more a wait and its end cost beside ten thousand other waits than beside one.
 func BenchmarkGrowthOfWaits(b *testing.B) {
 	for name, of := range map[string]func(*testing.B, int) worker{
@@ -91,8 +138,10 @@ func (w *world) do(b testing.TB, command Command, want Outcome) Result {
 	return r
 }
 
-func (w *world) wants(s SessionID, owner, name string) *Acquire {
-	return &Acquire{Caller: w.caller(s, 1000), Owner: owner, Claims: []Claim{{name, X}}, WaitLimit: day}
+func (w *world) wants(s SessionID, owner, name string) *Acquire { return w.wantsIn(X, s, owner, name) }
+
+func (w *world) wantsIn(mode Mode, s SessionID, owner, name string) *Acquire {
+	return &Acquire{Caller: w.caller(s, 1000), Owner: owner, Claims: []Claim{{name, mode}}, WaitLimit: day}
 }
 
 // repeated measures a step of so many commands. It does a tenth of those that it is asked for: they come one by one.
@@ -167,9 +216,7 @@ func behindATable(b *testing.B, others int) worker {
 	w.do(b, w.wants(1, "", "table/other"), Granted)
 	for i := range 2 * others {
 		if i == others {
-			table := w.wants(1, "reader", "table")
-			table.Claims[0].Mode = S
-			w.do(b, table, Queued)
+			w.do(b, w.wantsIn(S, 1, "reader", "table"), Queued)
 		}
 		w.do(b, w.wants(1, fmt.Sprint(i), "table/other"), Queued)
 	}
@@ -179,11 +226,7 @@ func behindATable(b *testing.B, others int) worker {
 // behindAWriter is a reader who comes and goes behind a writer and other readers.
 func behindAWriter(b *testing.B, others int) worker {
 	w := opened(2)
-	reader := func(s SessionID, owner string) *Acquire {
-		wait := w.wants(s, owner, "a")
-		wait.Claims[0].Mode = S
-		return wait
-	}
+	reader := func(s SessionID, owner string) *Acquire { return w.wantsIn(S, s, owner, "a") }
 	w.do(b, reader(1, ""), Granted)
 	w.do(b, w.wants(1, "writer", "a"), Queued)
 	for i := range others {

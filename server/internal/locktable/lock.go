@@ -262,10 +262,17 @@ func (r *request) isGrantable() bool {
 // firstGrantable finds the first waiter in the order that is grantable (HF-4.3). Only those can
 // have become so that wait where something changed.
 func (sp *space) firstGrantable() *request {
-	if len(sp.dirty)+len(sp.ready) == 0 {
+	noted := len(sp.dirty) + len(sp.ready)
+	if noted == 0 && sp.sweep == nil {
 		return nil
 	}
-	var first *request
+	if noted*noted > sp.order.size+notedFew*notedFew { // they would all be looked at for each grant
+		sp.sweepAll()
+	}
+	for sp.sweep != nil && !sp.sweep.isGrantable() {
+		sp.sweep = sp.sweep.order.next
+	}
+	first := sp.sweep
 	consider := func(r *request) {
 		if r != nil && (first == nil || r.label < first.label) {
 			first = r
@@ -275,7 +282,7 @@ func (sp *space) firstGrantable() *request {
 	for _, c := range sp.dirty {
 		r := c.firstGrantable()
 		if r == nil {
-			c.isDirty, c.woken, c.from = false, [modeCount]bool{}, nil
+			c.rest()
 			continue
 		}
 		consider(r)
@@ -295,6 +302,20 @@ func (sp *space) firstGrantable() *request {
 	return first
 }
 
+// notedFew changes are always followed one by one.
+const notedFew = 64
+
+// sweepAll has all waiters looked at once, instead of those that were noted.
+func (sp *space) sweepAll() {
+	for _, c := range sp.dirty {
+		c.rest()
+	}
+	sp.dirty, sp.ready, sp.sweep = nil, nil, sp.order.first
+}
+
+// rest forgets who was woken here.
+func (l *crowd) rest() { l.isDirty, l.woken, l.from = false, [modeCount]bool{}, nil }
+
 // firstGrantable finds the first grantable waiter that this lock may have kept waiting, and goes on there the next time. It stops
 // where nobody further back can be: behind the last that was woken, and behind owners that shut everybody out.
 func (l *crowd) firstGrantable() *request {
@@ -302,8 +323,9 @@ func (l *crowd) firstGrantable() *request {
 		return nil
 	}
 	left := int32(0)
-	for m, woken := range l.woken {
-		if woken {
+	for m := range modeCount {
+		l.woken[m] = l.woken[m] && l.owners.against(m) <= 1 && l.shut.against(m) == 0 // else nobody gets in, whatever its owner
+		if l.woken[m] {
 			left += l.waiting[m]
 		}
 	}

@@ -95,6 +95,9 @@ func (t *Table) leave(r *request) {
 			r.space.marks[i].at = r.order.prev
 		}
 	}
+	if r.space.sweep == r {
+		r.space.sweep = next
+	}
 	r.space.order.remove(r)
 	if next != nil {
 		t.linkAhead(next)
@@ -142,8 +145,11 @@ func (sp *space) label(r *request) uint64 {
 func (p *place) insert() {
 	l := p.lock
 	at := l.last
-	for at != nil && at.request.label > p.request.label {
-		at = at.prev
+	for front := l.first; at != nil && p.isAheadOf(at); at, front = at.prev, front.next { // from both ends
+		if p.isAheadOf(front) {
+			at = front.prev
+			break
+		}
 	}
 	p.prev = at
 	if at == nil {
@@ -236,6 +242,9 @@ func (p *place) conflicts(q *place) bool {
 func (t *Table) countPasses(r *request, until *request) {
 	for i := range r.places {
 		p := &r.places[i]
+		if p.lock.waiting.against(p.mode) == 0 {
+			continue
+		}
 		var passed *request
 		for q := p.next; q != nil && (until == nil || q.request.label < until.label); q = q.next {
 			w := q.request

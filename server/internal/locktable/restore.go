@@ -239,9 +239,7 @@ func (l *loader) build() error {
 		return err
 	}
 	for _, sp := range t.spaces { // grants may be owed: all waiters are looked at
-		for r := sp.order.first; r != nil; r = r.order.next {
-			sp.ready = append(sp.ready, r)
-		}
+		sp.sweep = sp.order.first
 	}
 	t.es.settle(0)
 	t.expanded = nil // its names are parts of the snapshot

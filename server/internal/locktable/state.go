@@ -274,6 +274,7 @@ type space struct {
 	full    []*request // passed as often as may be, to be moved (HF-4.6)
 	dirty   []*crowd   // where something may have become grantable
 	ready   []*request // requests that may have become grantable
+	sweep   *request   // from which on all may have, if there were too many to note
 	touched []*owner   // through whom a cycle may have closed
 }
 

@@ -69,6 +69,7 @@ type Table struct {
 	recent    *session // that a command named last
 	waits     int      // requests in the order
 	cycles    waitgraph.Search[*owner]
+	graph     waitgraph.Graph
 	ahead     ahead
 }
 

@@ -3,6 +3,7 @@ package waitgraph
 import (
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"testing"
 )
 
@@ -24,6 +25,43 @@ func (p places) of(n string) *uint32 {
 	return p[n]
 }
 
+// shortest writes the graph out, if asked with a group for each beginning of a list, which all lists share that begin so.
+func (g waits) shortest(nodes, through []string, grouped bool) (cycle []string) {
+	var graph Graph
+	graph.Reset(len(nodes))
+	number := func(n string) int32 { return int32(slices.Index(nodes, n)) }
+	groups := map[string]int32{}
+	for _, n := range nodes {
+		list := ""
+		for _, m := range g[n] {
+			before := list
+			list += m
+			switch _, known := groups[list]; {
+			case number(m) < 0:
+			case !grouped:
+				graph.Edge(number(n), number(m))
+			case !known:
+				groups[list] = graph.Group()
+				graph.Edge(groups[list], number(m))
+				if before != "" {
+					graph.Edge(groups[list], groups[before])
+				}
+			}
+		}
+		if all, known := groups[list]; known {
+			graph.Edge(number(n), all)
+		}
+	}
+	var numbers []int32
+	for _, n := range through {
+		numbers = append(numbers, number(n))
+	}
+	for _, i := range graph.Shortest(numbers) {
+		cycle = append(cycle, nodes[i])
+	}
+	return cycle
+}
+
 // HF-8.2: the shortest cycle is taken; each is written from its least owner, and the least
 // sequence wins.
 func TestShortest(t *testing.T) {
@@ -41,14 +79,14 @@ func TestShortest(t *testing.T) {
 		"nodes not given are out":   {waits{"a": {"b"}, "b": {"a"}}, []string{"a"}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := Shortest(test.nodes, test.nodes, test.graph.next, places{}.of); !reflect.DeepEqual(got, test.want) {
+			if got := test.graph.shortest(test.nodes, test.nodes, false); !reflect.DeepEqual(got, test.want) {
 				t.Errorf("got %v, want %v", got, test.want)
 			}
 		})
 	}
 }
 
-// Every cycle goes through a node that was touched, so it is enough to look from there.
+// Every cycle goes through a node that was touched, so it is enough to look from there. Groups change nothing.
 func TestShortestThroughANode(t *testing.T) {
 	seed := rand.Uint64()
 	chance := rand.New(rand.NewPCG(seed, 0))
@@ -64,11 +102,11 @@ func TestShortestThroughANode(t *testing.T) {
 				}
 			}
 		}
-		want := Shortest(nodes, nodes, g.next, places{}.of)
+		want := g.shortest(nodes, nodes, false)
 		if want != nil {
 			found++
 		}
-		if got := Shortest(nodes, nodes[touched:touched+1], g.next, places{}.of); !reflect.DeepEqual(got, want) {
+		if got := g.shortest(nodes, nodes[touched:touched+1], true); !reflect.DeepEqual(got, want) {
 			t.Fatalf("seed %d: %v: got %v through %s, want %v", seed, g, got, nodes[touched], want)
 		}
 	}
@@ -96,12 +134,12 @@ func TestComponent(t *testing.T) {
 	}
 }
 
-func TestReaches(t *testing.T) {
+func TestReached(t *testing.T) {
 	g := waits{"a": {"b"}, "b": {"c"}, "c": {"b"}}
-	if !Reaches("a", "c", g.next) || Reaches("c", "a", g.next) {
+	if !Reached("a", g.next)["c"] || Reached("c", g.next)["a"] {
 		t.Error("a reaches c and not the other way round")
 	}
-	if Reaches("a", "a", g.next) || !Reaches("b", "b", g.next) {
+	if Reached("a", g.next)["a"] || !Reached("b", g.next)["b"] {
 		t.Error("a node reaches itself only on a cycle")
 	}
 }
