@@ -77,10 +77,16 @@ func (e *sessionEvents) sendState(state *v1.EventsResponse) error {
 	return e.send(state)
 }
 
-func (e *sessionEvents) item(item *watch.Item) (last bool, err error) {
+// turns are none: somebody waits for these events, and each has one reader.
+func (e *sessionEvents) turns() *turns { return nil }
+
+func (e *sessionEvents) item(item *watch.Item) error {
 	room := eventRooms.Get().(*eventRoom)
 	defer eventRooms.Put(room)
-	return item.Event.Kind == locktable.EventSessionEnded, e.send(room.show(item))
+	if err := e.send(room.show(item)); err != nil || item.Event.Kind != locktable.EventSessionEnded {
+		return err
+	}
+	return errLast
 }
 
 // eventRoom is the message of an event with what is in it. Each hand-off has one, until it is written.
@@ -154,12 +160,13 @@ func (e lockEvents) alive() error {
 	})
 }
 
-func (e lockEvents) item(item *watch.Item) (last bool, err error) {
-	out := lockEvent(item)
-	if out == nil {
-		return false, nil
+func (e lockEvents) turns() *turns { return e.watchers }
+
+func (e lockEvents) item(item *watch.Item) error {
+	if out := lockEvent(item); out != nil {
+		return e.to.Send(out)
 	}
-	return false, e.to.Send(out)
+	return nil
 }
 
 // lockEvent shows an event of locks; nil if it is none of theirs.

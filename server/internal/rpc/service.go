@@ -104,6 +104,7 @@ type Services struct {
 	renewals *lane // renewals of sessions, which may wait there for company
 	reads    currentReads
 	decodes  *turns
+	watchers *turns
 	streams  struct {
 		sync.Mutex
 		end    context.Context // of all of them
@@ -119,6 +120,7 @@ func New(config Config) *Services {
 		config.Budget = NewBudget(0)
 	}
 	s := &Services{Config: config, decodes: newTurns(config.Budget, "long requests to decode")}
+	s.watchers = newTurns(config.Budget, "events to tell")
 	s.commands, s.renewals = newLane(s), newLane(s)
 	s.reads.fetch = s.fetchIndex
 	s.stopping, s.stop = context.WithCancelCause(context.Background())

@@ -1,9 +1,12 @@
 package rpc
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
+	"sync"
 	"time"
 
 	"connectrpc.com/connect"
@@ -25,8 +28,11 @@ const (
 type streamOf interface {
 	open(context.Context) error // the first message
 	alive() error               // a message that says that nothing happened
-	item(*watch.Item) (last bool, err error)
+	item(*watch.Item) error     // errLast if nothing is to follow
+	turns() *turns              // in which items are read and encoded; nil: at once
 }
+
+var errLast = errors.New("the last message of the stream")
 
 // stream sends events until the caller goes, the subscription ends, or the node shuts down or is cut off from
 // the others: whoever reads then goes on at a node that hears what happens. It takes so many bytes of the budget.
@@ -50,22 +56,32 @@ func (s *Services) stream(ctx context.Context, from *watch.Subscription, to stre
 	tick := time.NewTicker(aliveEvery)
 	defer tick.Stop()
 	for {
-		items, err := from.NextUntil(ctx, end, tick.C)
-		w.extendDeadline(time.Now())
-		if err == nil && len(items) == 0 {
+		var ticked bool
+		w.gather()
+		n, err := encodeSome(ctx, end, from, to)
+		err = cmp.Or(w.sendGathered(), err)
+		if err == nil && n == 0 {
+			ticked, err = from.Wait(ctx, end, tick.C)
+		}
+		if ticked {
+			w.extendDeadline(time.Now())
 			err = to.alive()
 		}
 		if err != nil {
 			return s.streamError(ctx, err)
 		}
-		for i := range items {
-			w.hold(i < len(items)-1)
-			last, err := to.item(&items[i])
-			if err != nil || last {
-				return s.streamError(ctx, err)
-			}
-		}
 	}
+}
+
+// encodeSome makes messages of some of the events that there are, and tells of how many.
+func encodeSome(ctx, end context.Context, from *watch.Subscription, to streamOf) (int, error) {
+	if turns := to.turns(); turns != nil {
+		if err := turns.await(ctx, end); err != nil {
+			return 0, err
+		}
+		defer turns.giveBack()
+	}
+	return from.Read(to.item)
 }
 
 // errCutOff ends the streams of a node that has known no leader for as long as calls are held (HF-10.2).
@@ -105,7 +121,7 @@ func (s *Services) endStreams() {
 // streamError gives the error by which a stream ends; none if its caller has gone.
 func (s *Services) streamError(ctx context.Context, err error) error {
 	switch {
-	case err == nil:
+	case errors.Is(err, errLast):
 		return nil
 	case errors.Is(err, watch.ErrCursor):
 		return connectError(place{}.invalid("cursor", "not a cursor", "give back one that this cluster gave"))
@@ -149,21 +165,44 @@ func writerOf(ctx context.Context) *streamWriter {
 	return &streamWriter{}
 }
 
-// streamWriter writes a stream. connect flushes after each message; messages that come together are
-// flushed together. Each message has its time to be sent: a deadline for all of a response would end
+// streamWriter writes a stream. connect flushes after each message; messages that come together are gathered, which
+// waits for no reader, and written together. Each message has its time to be sent: a deadline for all of a response would end
 // streams that are healthy.
 type streamWriter struct {
 	http.ResponseWriter
-	held     bool
+	gathered *bytes.Buffer // nil: messages go at once
 	deadline time.Time
 }
 
-// hold tells whether more will be written at once.
-func (w *streamWriter) hold(more bool) { w.held = more }
+var gatherings = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
+// gather keeps what is written until sendGathered.
+func (w *streamWriter) gather() { w.gathered = gatherings.Get().(*bytes.Buffer) }
+
+func (w *streamWriter) sendGathered() error {
+	gathered := w.gathered
+	w.gathered = nil
+	if gathered.Len() > 0 {
+		w.extendDeadline(time.Now())
+		if _, err := gathered.WriteTo(w.ResponseWriter); err != nil {
+			return connect.NewError(connect.CodeCanceled, err) // its reader has gone, or does not read
+		}
+		w.Flush()
+	}
+	gatherings.Put(gathered)
+	return nil
+}
+
+func (w *streamWriter) Write(p []byte) (int, error) {
+	if w.gathered != nil {
+		return w.gathered.Write(p)
+	}
+	return w.ResponseWriter.Write(p)
+}
 
 // Flush implements http.Flusher.
 func (w *streamWriter) Flush() {
-	if !w.held {
+	if w.gathered == nil {
 		_ = http.NewResponseController(w.ResponseWriter).Flush() // an error shows at the next write
 	}
 }

@@ -1,9 +1,11 @@
 package rpc
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"net/http"
+	"net/http/httptest"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -11,6 +13,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/watch"
@@ -23,6 +26,8 @@ type line struct {
 	flushes   int
 	deadlines []time.Duration // from now, as they were set; 0 for none
 }
+
+func (w *line) Write(p []byte) (int, error) { return len(p), nil }
 
 func (w *line) Flush() {
 	w.mu.Lock()
@@ -45,12 +50,13 @@ func (w *line) SetWriteDeadline(at time.Time) error {
 type sends struct {
 	first   func(context.Context) error
 	nothing func() error
-	event   func(*watch.Item) (bool, error)
+	event   func(*watch.Item) error
 }
 
-func (s sends) open(ctx context.Context) error      { return s.first(ctx) }
-func (s sends) alive() error                        { return s.nothing() }
-func (s sends) item(item *watch.Item) (bool, error) { return s.event(item) }
+func (s sends) open(ctx context.Context) error { return s.first(ctx) }
+func (s sends) alive() error                   { return s.nothing() }
+func (s sends) item(item *watch.Item) error    { return s.event(item) }
+func (s sends) turns() *turns                  { return nil }
 
 // What comes together is flushed together, no message has less than 25 s to be sent, and 10 s of
 // silence are broken.
@@ -75,7 +81,7 @@ func TestStream(t *testing.T) {
 			ended <- s.stream(ctx, from, sends{
 				first:   func(context.Context) error { return nil },
 				nothing: func() error { alive.Add(1); return nil },
-				event:   func(*watch.Item) (bool, error) { items.Add(1); w.Flush(); return false, nil },
+				event:   func(*watch.Item) error { items.Add(1); _, err := w.Write([]byte("event")); w.Flush(); return err },
 			}, callBytes)
 		}()
 		index := uint64(0)
@@ -161,4 +167,50 @@ func TestStreamsEndWithoutAQuorum(t *testing.T) {
 			f.leaderIs("n2")
 		}
 	})
+}
+
+// HF-10.6 Two hundred watchers of a busy prefix kept calls waiting for a second. They take turns now, and who does not
+// read keeps none.
+func TestWatchersTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := showing(0, scattered)
+		s.Watch = watch.New(watch.Config{})
+		handler, watchers := s.Handler(), cap(s.watchers.busy)+3
+		var told atomic.Int64
+		for range watchers {
+			r := httptest.NewRequestWithContext(t.Context(), http.MethodPost,
+				holdfastv1connect.LockServiceWatchLocksProcedure, bytes.NewReader(framed(&v1.WatchLocksRequest{})))
+			r.Header.Set("Content-Type", connectStreamType)
+			go handler.ServeHTTP(deafAt{deaf{httptest.NewRecorder(), t.Context()}, "busy", &told}, r)
+		}
+		synctest.Wait()
+		for range cap(s.watchers.busy) {
+			s.watchers.busy <- struct{}{}
+		}
+		s.Watch.Applied(proposer.Applied{Effects: locktable.Effects{Index: 1, Events: []locktable.Event{
+			{Kind: locktable.EventGranted, Namespace: "default", Claims: []locktable.Claim{{Name: "busy"}}},
+		}}})
+		if synctest.Wait(); told.Load() != 0 {
+			t.Errorf("%d were told without a turn", told.Load())
+		}
+		s.watchers.giveBack()
+		if synctest.Wait(); told.Load() != int64(watchers) {
+			t.Errorf("%d of %d were told", told.Load(), watchers)
+		}
+	})
+}
+
+// deafAt is a caller who stops reading at a word.
+type deafAt struct {
+	deaf
+	word  string
+	count *atomic.Int64
+}
+
+func (d deafAt) Write(p []byte) (int, error) {
+	if !bytes.Contains(p, []byte(d.word)) {
+		return len(p), nil
+	}
+	d.count.Add(1)
+	return d.deaf.Write(p)
 }

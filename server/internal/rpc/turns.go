@@ -10,7 +10,8 @@ import (
 )
 
 // turns are for work that may take a thousand times the processor time and the memory of an acquire: to decode a long body, to
-// show many holders. Half of the processors do it, and who finds them busy waits, so that everything else goes on (HF-10.6).
+// show many holders, to tell all watchers of an event. Half of the processors do it, and who finds them busy waits, so that
+// everything else goes on (HF-10.6).
 type turns struct {
 	budget *Budget
 	what   string // is done, for the error
@@ -49,6 +50,19 @@ func (t *turns) take(ctx context.Context, bytes int) *v1.Error {
 			return fail(v1.ErrorReason_ERROR_REASON_RATE_LIMITED, "the call has ended before its turn")
 		}
 		return t.budget.refuse("the node has had too many " + t.what + " for " + patience.String())
+	}
+}
+
+// await waits for a turn, which is to be given back, as long as it takes: a stream holds nothing meanwhile.
+// Its error is the cause of ctx or of end.
+func (t *turns) await(ctx, end context.Context) error {
+	select {
+	case t.busy <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-end.Done():
+		return context.Cause(end)
 	}
 }
 

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	scanMax  = 2048 // events looked at under one lock
-	itemsMax = 256  // items given at once
+	scanMax      = 2048     // events looked at under one lock
+	portionBytes = 16 << 10 // some 150 usual events; the last one may go beyond
 )
 
 // Subscription is one reader of the hub. It is used by one goroutine.
@@ -31,21 +31,18 @@ type Subscription struct {
 	closed bool
 	asleep bool
 	alarm  chan struct{}
-	given  *[]Item // by the last Next
 }
 
-// rooms are for the items that Next gives. A subscription that sleeps has none: there are thousands.
-var rooms = sync.Pool{New: func() any { return new([]Item) }}
-
-// room gives memory for so many items, which lasts until the next read.
-func (s *Subscription) room(items int) []Item {
-	if items == 0 {
-		return nil
-	}
-	s.given = rooms.Get().(*[]Item)
-	*s.given = slices.Grow((*s.given)[:0], items)
-	return *s.given
+// portion is what is read at once.
+type portion struct {
+	items []Item
+	bytes int // that they have in the ring
 }
+
+// portions are shared. A subscription that sleeps has none: there are thousands.
+var portions = sync.Pool{New: func() any { return new(portion) }}
+
+func (p *portion) full() bool { return p.bytes >= portionBytes }
 
 // Session subscribes to what happens to a session: final outcomes of its waits, grants that ended
 // otherwise than by release, its own end. An empty cursor begins now; otherwise the events after
@@ -89,37 +86,37 @@ func (h *Hub) gone() error {
 	return nil
 }
 
-// Next waits for events and returns at least one, in order; the list is good until the next call. Its
-// error is ErrCompacted if events were lost because the reader was too slow or the node was given a
-// snapshot, ErrClosed, or the cause of ctx.
-func (s *Subscription) Next(ctx context.Context) ([]Item, error) {
-	return s.NextUntil(ctx, context.Background(), nil)
+// Read calls each with some of the events that there are, in order, and tells how many; if none, it is time to Wait.
+// An item is good until each returns. The error is that of each, ErrClosed, or ErrCompacted if events were lost because
+// the reader was too slow or the node was given a snapshot. There is no reading on after one.
+func (s *Subscription) Read(each func(*Item) error) (n int, err error) {
+	p := portions.Get().(*portion)
+	defer portions.Put(p)
+	p.items, p.bytes = p.items[:0], 0
+	for err = s.read(p); err == nil && len(p.items) == 0 && s.topic == nil; err = s.read(p) {
+		s.attach()
+	}
+	for ; err == nil && n < len(p.items); n++ {
+		err = each(&p.items[n])
+	}
+	return n, err
 }
 
-// NextUntil is Next, but returns nothing if a tick comes first, and the cause of end if that ends.
-func (s *Subscription) NextUntil(ctx, end context.Context, tick <-chan time.Time) ([]Item, error) {
-	for {
-		items, err := s.read()
-		if len(items) > 0 || err != nil {
-			return items, err
-		}
-		if s.topic == nil {
-			s.attach()
-			continue
-		}
-		select {
-		case <-s.alarm:
-		case <-tick:
-			return nil, nil
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		case <-end.Done():
-			return nil, context.Cause(end)
-		}
+// Wait waits until there may be something to Read, or a tick comes. Its error is the cause of ctx or of end.
+func (s *Subscription) Wait(ctx, end context.Context, tick <-chan time.Time) (ticked bool, err error) {
+	select {
+	case <-s.alarm:
+		return false, nil
+	case <-tick:
+		return true, nil
+	case <-ctx.Done():
+		return false, context.Cause(ctx)
+	case <-end.Done():
+		return false, context.Cause(end)
 	}
 }
 
-// Cursor is the place up to which everything has been given by Next. It moves on even if nothing
+// Cursor is the place up to which everything has been given by Read. It moves on even if nothing
 // happens that concerns the subscription, so send it from time to time.
 func (s *Subscription) Cursor() string {
 	s.hub.mu.RLock()
@@ -142,82 +139,72 @@ func (s *Subscription) Close() {
 }
 
 // read takes what there is, or goes to sleep if it is not catching up.
-func (s *Subscription) read() ([]Item, error) {
-	if s.given != nil {
-		rooms.Put(s.given)
-		s.given = nil
-	}
+func (s *Subscription) read(p *portion) error {
 	h := s.hub
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	switch {
 	case h.closed || s.closed:
-		return nil, ErrClosed
+		return ErrClosed
 	case s.era != h.era:
-		return nil, ErrCompacted
+		return ErrCompacted
 	case s.topic == nil:
-		return s.scan()
+		return s.scan(p)
 	case s.topic.lost > s.next:
-		return nil, ErrCompacted
+		return ErrCompacted
 	}
-	numbers := s.unread()
-	now := numbers[:min(len(numbers), itemsMax)]
-	items := s.room(len(now))
-	for _, n := range now {
-		items = s.take(items, n)
+	for _, n := range s.unread() {
+		if p.full() {
+			return nil
+		}
+		s.take(p, n)
 	}
-	if len(numbers) <= itemsMax {
-		s.skip()
-	}
-	s.asleep = len(items) == 0
-	return items, nil
+	s.skip()
+	s.asleep = len(p.items) == 0
+	return nil
 }
 
 // scan reads the ring itself, some of it at a time.
-func (s *Subscription) scan() ([]Item, error) {
+func (s *Subscription) scan(p *portion) error {
 	r := s.ring
-	var items []Item
 	for {
 		if s.next < r.from || s.era != s.hub.era {
-			return nil, ErrCompacted
+			return ErrCompacted
 		}
-		for end := min(s.next+scanMax, r.to); s.next < end && len(items) < itemsMax; {
-			items = s.look(items, s.next)
+		for end := min(s.next+scanMax, r.to); s.next < end && !p.full(); {
+			if s.concerns(s.next) {
+				s.take(p, s.next)
+			} else {
+				s.pass(s.next)
+			}
 		}
-		if len(items) > 0 || s.next == r.to {
-			return items, nil
+		if len(p.items) > 0 || s.next == r.to {
+			return nil
 		}
 		s.hub.mu.RUnlock() // let the log go on
 		s.hub.mu.RLock()
 	}
 }
 
-// look appends event n if it concerns the subscription.
-func (s *Subscription) look(items []Item, n uint64) []Item {
+// concerns tells whether event n is one for the subscription.
+func (s *Subscription) concerns(n uint64) (found bool) {
 	if s.session != 0 {
-		if s.ring.at(n).session == s.session {
-			return s.take(items, n)
-		}
-	} else if event := s.ring.item(n).Event; event.Namespace == s.namespace {
-		found := false
-		names(&event, func(name string) { found = found || below(name, s.prefix) })
-		if found {
-			return s.take(items, n)
-		}
+		return s.ring.at(n).session == s.session
 	}
-	s.pass(n)
-	return items
+	if event := s.ring.item(n).Event; event.Namespace == s.namespace {
+		names(&event, func(name string) { found = found || below(name, s.prefix) })
+	}
+	return found
 }
 
-// take appends event n, unless a cursor says that it was seen on another node.
-func (s *Subscription) take(items []Item, n uint64) []Item {
-	if s.ring.at(n).place.compare(s.seen) > 0 {
+// take adds event n, unless a cursor says that it was seen on another node.
+func (s *Subscription) take(p *portion, n uint64) {
+	if at := s.ring.at(n); at.place.compare(s.seen) > 0 {
 		item := s.ring.item(n)
 		item.History.ClusterID = s.hub.history.ClusterID
-		items = append(items, item)
+		p.items, p.bytes = append(p.items, item), p.bytes+slotBytes+int(at.size)
 	}
 	s.pass(n)
-	return items
 }
 
 // pass notes that event n has been dealt with.

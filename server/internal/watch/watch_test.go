@@ -80,23 +80,6 @@ func (f *feed) prefix(prefix, cursor string) *Subscription {
 	return s
 }
 
-// have reads what there is without waiting.
-func have(t *testing.T, s *Subscription) (items []Item) {
-	t.Helper()
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	for {
-		more, err := s.Next(ctx)
-		if errors.Is(err, context.Canceled) {
-			return items
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		items = append(items, more...)
-	}
-}
-
 func requests(items []Item) (ids []uint64) {
 	for _, i := range items {
 		ids = append(ids, i.Event.Request)
@@ -114,7 +97,7 @@ func firstNames(items []Item) (names []string) {
 func wantErr(t *testing.T, s *Subscription, want error) {
 	t.Helper()
 	for {
-		items, err := s.Next(t.Context())
+		items, err := next(t.Context(), s)
 		if err == nil {
 			t.Logf("first %d events", len(items))
 			continue
@@ -313,7 +296,7 @@ func TestCloseEndsSubscriptions(t *testing.T) {
 		s, catchingUp := f.session(7, ""), f.session(7, f.startCursor())
 		done := make(chan error)
 		go func() {
-			_, err := s.Next(t.Context())
+			_, err := next(t.Context(), s)
 			done <- err
 		}()
 		synctest.Wait()
@@ -342,7 +325,7 @@ func TestOthersOfATopicAreWokenWhenSomeHaveGone(t *testing.T) {
 		for _, left := range []int{1, 2, 4} {
 			all.Go(func() {
 				defer subs[left].Close()
-				if items, err := subs[left].Next(t.Context()); err != nil || len(items) != 1 {
+				if items, err := next(t.Context(), subs[left]); err != nil || len(items) != 1 {
 					t.Errorf("subscription %d got %v, %v", left, items, err)
 				}
 			})
@@ -368,7 +351,7 @@ func TestOnlyThoseConcernedAreWoken(t *testing.T) {
 			all.Go(func() {
 				defer s.Close()
 				for {
-					items, err := s.Next(ctx)
+					items, err := next(ctx, s)
 					if err != nil {
 						return
 					}
@@ -402,14 +385,14 @@ func TestAStaleWakeUpBlocksNobody(t *testing.T) {
 	gone, cancel := context.WithCancel(t.Context())
 	cancel()
 	for i := range uint64(10) {
-		if _, err := s.Next(gone); !errors.Is(err, context.Canceled) && err != nil {
+		if _, err := next(gone, s); !errors.Is(err, context.Canceled) && err != nil {
 			t.Fatal(err)
 		}
 		f.events(outcomeOf(7, i))
-		if _, err := s.read(); err != nil {
+		if err := s.read(new(portion)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := s.read(); err != nil { // asleep again, and the alarm has rung
+		if err := s.read(new(portion)); err != nil { // asleep again, and the alarm has rung
 			t.Fatal(err)
 		}
 		f.events(outcomeOf(7, i))
@@ -492,7 +475,7 @@ func (f *feed) reader(stop context.Context, kind, pauses, resume int) (lost bool
 	from = s.seen.index + 1
 	for n := 1; err == nil; n++ {
 		var items []Item
-		items, err = s.Next(stop)
+		items, err = next(stop, s)
 		for _, item := range items {
 			got = append(got, fmt.Sprint(item.Event.At))
 		}

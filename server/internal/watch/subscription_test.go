@@ -1,0 +1,52 @@
+package watch
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+)
+
+// next waits for events, and gives at least one.
+func next(ctx context.Context, s *Subscription) (items []Item, err error) {
+	for {
+		if n, err := s.Read(func(i *Item) error { items = append(items, *i); return nil }); n > 0 || err != nil {
+			return items, err
+		}
+		if _, err := s.Wait(ctx, context.Background(), nil); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// have reads what there is without waiting.
+func have(t *testing.T, s *Subscription) (items []Item) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	for {
+		more, err := next(ctx, s)
+		if errors.Is(err, context.Canceled) {
+			return items
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		items = append(items, more...)
+	}
+}
+
+// HF-10.6 A hundred watchers who did not read kept 256 events each, of whatever size: 1.6 GiB.
+func TestLargeEventsAreReadFewAtATime(t *testing.T) {
+	f := newFeed(t, Config{})
+	subscriptions := []*Subscription{f.prefix("", ""), f.prefix("", f.startCursor())}
+	for range 10 {
+		f.events(grantedAt(strings.Repeat("a", portionBytes/2)))
+	}
+	for i, s := range subscriptions {
+		items, err := next(t.Context(), s)
+		if rest := have(t, s); len(items) != 2 || len(rest) != 8 || err != nil {
+			t.Errorf("subscription %d got %d events and then %d: %v", i, len(items), len(rest), err)
+		}
+	}
+}
