@@ -60,13 +60,16 @@ func (b *Budget) CallsOfAConnection() int {
 // Shed tells how many calls were refused or given up for lack of memory or time.
 func (b *Budget) Shed() uint64 { return b.shed.Load() }
 
-// stay lets in a stream or a wait, if need be in the place of an idle connection, or tells why not. Who was let in has to leave.
+// stay lets in a stream or a wait, if need be in the place of idle connections, or tells why not. Who was let in has to leave.
+// One connection for each would not do: those that renew sessions come back, and streams would get their room as well.
 func (b *Budget) stay(bytes int64) *v1.Error {
-	if b.staying.Add(bytes) <= stayingPercent*b.percent || b.CloseIdle != nil && b.CloseIdle() {
-		return nil
+	for b.staying.Add(bytes); b.staying.Load() > stayingPercent*b.percent; {
+		if b.CloseIdle == nil || !b.CloseIdle() {
+			b.leave(bytes)
+			return b.refuse("the node has as many connections, streams and waits as half of its memory holds")
+		}
 	}
-	b.leave(bytes)
-	return b.refuse("the node has as many connections, streams and waits as half of its memory holds")
+	return nil
 }
 
 func (b *Budget) leave(bytes int64) { b.staying.Add(-bytes) }

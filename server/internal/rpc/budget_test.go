@@ -102,6 +102,31 @@ func TestTheOldestRequestGivesWay(t *testing.T) {
 	}
 }
 
+// HF-10.6 Streams that were tried again and again took the place of one idle connection after the other, until no session could
+// be renewed.
+func TestStreamsLeaveRoomForConnectionsThatComeBack(t *testing.T) {
+	const renewing = 5
+	budget, open := NewBudget(100*callBytes), 0
+	budget.CloseIdle = func() bool {
+		if open == 0 {
+			return false
+		}
+		open--
+		budget.Connections(-1)
+		return true
+	}
+	for streams := range 100 {
+		for ; open < renewing; open++ {
+			if !budget.Connections(+1) {
+				t.Fatalf("no connection after %d tries at a stream", streams)
+			}
+		}
+		if refusal := budget.stay(callBytes); (refusal == nil) != (streams < stayingPercent) {
+			t.Errorf("stream %d: %v", streams, refusal)
+		}
+	}
+}
+
 // answering gives a door with one method.
 func answering(budget *Budget, method http.HandlerFunc) *door {
 	return &door{node: unreachable{}, budget: budget, methods: map[string]http.Handler{"/": method}}
