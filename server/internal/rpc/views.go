@@ -292,7 +292,7 @@ func (s adminService) ListDeadlocks(
 		}
 		response.Stamp = stampOf(t)
 	})
-	response.Cluster = s.clusterRef()
+	response.Deadlocks, response.Cluster = fitting(response.Deadlocks), s.clusterRef()
 	return response, toConnect(err)
 }
 

@@ -138,6 +138,24 @@ func TestALockShowsTheHoldersAndWaitersThatFit(t *testing.T) {
 	}
 }
 
+// HF-8.5
+func TestTheNewestDeadlocksThatFitAreShown(t *testing.T) {
+	const deadlocks = 1000
+	s, _ := showing(2*deadlocks+2, func(i int) locktable.Command {
+		name := []string{"a", "b", "b", "a"}[min(i, 2+i%2)] + long(500)
+		c := acquiring(name, i%2, locktable.X, "").(*locktable.Acquire)
+		c.Request = uint64(i + 1)
+		return c
+	})
+	report, err := adminService{s}.ListDeadlocks(t.Context(), &v1.ListDeadlocksRequest{PageSize: deadlocks, Stale: true})
+	if size := proto.Size(report); err != nil || size < pageBytesMax*99/100 || size > pageBytesMax*101/100 {
+		t.Fatalf("%d deadlocks in %d bytes: %v", len(report.GetDeadlocks()), size, err)
+	}
+	if newest := report.GetDeadlocks()[0].GetVictim().GetRequestId(); newest != 2*deadlocks+2 {
+		t.Errorf("the first is that of request %d", newest)
+	}
+}
+
 // BenchmarkPages shows for how long a page of 1,000 among 100,000 keeps the log waiting, at most.
 func BenchmarkPages(b *testing.B) {
 	b.Run("locks", func(b *testing.B) {
