@@ -1,5 +1,10 @@
 package locktable
 
+import (
+	"slices"
+	"strings"
+)
+
 // Bounded work (HF-2.3a): ends and grants beyond those of a batch's own commands are carried out
 // from one backlog, oldest first, as far as the budget of the batch goes.
 
@@ -201,10 +206,13 @@ func (t *Table) hasBacklog() bool { return len(t.backlog.all()) > 0 }
 // resolveRest resolves the deadlocks that the rise has closed where the backlog did not come, for
 // want of room: after no index does the graph hold a cycle (HF-8.2).
 func (t *Table) resolveRest() {
-	if t.budget > 0 {
-		return
-	}
-	for _, sp := range t.spacesByName() {
+	spaces := slices.DeleteFunc(t.touched, func(sp *space) bool {
+		sp.listed = false
+		return len(sp.touched) == 0
+	})
+	t.touched = nil
+	slices.SortFunc(spaces, func(a, b *space) int { return strings.Compare(a.name, b.name) })
+	for _, sp := range spaces {
 		if t.resolve(sp) {
 			t.settleCommand(sp)
 		}

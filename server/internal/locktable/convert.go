@@ -98,27 +98,36 @@ func (t *Table) arriveConversion(s *session, c *Convert, g *grant, to Claim, dig
 // with the mode it would have there.
 func (g *grant) raised(to Claim) []Claim {
 	var changed []Claim
-	for _, c := range expand(nil, g.with(to)) {
-		if g.modeOn(c.Name) != c.Mode {
-			changed = append(changed, c)
+	path := g.pathWith(to)
+	for h := range g.eachHold() {
+		if len(path) > 0 && g.table().lockOf(h).name == path[0].Name {
+			if h.mode != path[0].Mode {
+				changed = append(changed, path[0])
+			}
+			path = path[1:]
 		}
 	}
 	return changed
 }
 
-// with gives the named claims as they would be with one of them changed, or dropped.
-func (g *grant) with(to Claim) []Claim {
-	named := g.named(nil)
-	changed := named[:0]
-	for _, c := range named {
+// pathWith gives the modes that a grant would have on a name and its ancestors with its claim there changed, or dropped; None
+// where nothing would be left. No other name changes.
+func (g *grant) pathWith(to Claim) []Claim {
+	path := expand(nil, []Claim{to})
+	for _, c := range g.named(nil) {
 		if c.Name == to.Name {
-			c = to
+			continue
 		}
-		if c.Mode != None {
-			changed = append(changed, c)
+		for i, on := range path {
+			switch rest, within := strings.CutPrefix(c.Name, on.Name); {
+			case rest == "":
+				path[i].Mode = on.Mode.Join(c.Mode)
+			case within && rest[0] == '/':
+				path[i].Mode = on.Mode.Join(c.Mode.Implied())
+			}
 		}
 	}
-	return changed
+	return path
 }
 
 // raiseMode carries out a raising conversion; it brings a new token (HF-6.1).
@@ -130,26 +139,26 @@ func (t *Table) raiseMode(g *grant, to Claim) {
 // setClaim changes one claim of a grant, and what it implies.
 func (t *Table) setClaim(g *grant, to Claim) {
 	t.es.touch(g.node())
-	named := g.with(to)
-	claims := t.expand(named)
-	for end := &g.holds; *end != 0; {
+	path := g.pathWith(to)
+	for end := &g.holds; len(path) > 0; {
 		n := *end
 		h := t.holds.at(n)
-		name := t.lockOf(h).name
-		at, implied := search(claims, name)
-		if !implied {
-			*end = h.next
-			t.dropHold(n)
+		if t.lockOf(h).name != path[0].Name {
+			end = &h.next
 			continue
 		}
-		h.named = None
-		if at, ok := search(named, name); ok {
-			h.named = named[at].Mode
+		mode := path[0].Mode
+		if path = path[1:]; len(path) == 0 {
+			h.named = to.Mode
 		}
-		if mode := claims[at].Mode; mode != h.mode {
+		switch mode {
+		case h.mode:
+		case None:
+			*end = h.next
+			t.dropHold(n)
+		default:
 			t.setHold(h, mode, h.ending)
 		}
-		end = &h.next
 	}
 }
 

@@ -3,7 +3,6 @@ package locktable
 import (
 	"cmp"
 	"slices"
-	"sort"
 
 	"github.com/holdfast-dev/holdfast/server/internal/waitgraph"
 )
@@ -12,27 +11,22 @@ import (
 // there is no cycle, so one can only have closed through an owner that was touched since.
 
 const (
-	turnsTried  = 64   // soft edges of a cycle that are tried (HF-8.3)
 	reportsKept = 1000 // resolved deadlocks (HF-8.5)
 	stepsShown  = 100  // of a cycle
 )
 
-// waitsFor visits owners that o waits for, enough of them to reach all the others through these (HF-8.6). If wide, a waiter ahead
-// that has the same mode stands for all that it waits for: then no queue has many more edges than waiters, but more owners may be
+// widely visits owners that o waits for, enough of them to reach all the others through these (HF-8.6). A waiter ahead
+// that has the same mode stands for all that it waits for: so no queue has many more edges than waiters, but more owners may be
 // reached than truly are.
-func waitsFor(o *owner, wide bool, visit func(*owner)) {
+func widely(o *owner, visit func(*owner)) {
 	for _, r := range o.requests {
 		for i := range r.places {
 			if p := &r.places[i]; p.isContested() {
-				p.waitsFor(wide, visit)
+				p.waitsFor(visit)
 			}
 		}
 	}
 }
-
-func truly(o *owner, visit func(*owner)) { waitsFor(o, false, visit) }
-
-func widely(o *owner, visit func(*owner)) { waitsFor(o, true, visit) }
 
 func (o *owner) searchPlace() *uint32 { return &o.place }
 
@@ -41,8 +35,8 @@ func (p *place) isContested() bool {
 	return !p.satisfied && (p.mode == X || p.lock.waiting.against(p.mode)+p.lock.owners.against(p.mode) > 0)
 }
 
-func (p *place) waitsFor(wide bool, visit func(*owner)) {
-	if !p.waitersAgainst(wide, visit) {
+func (p *place) waitsFor(visit func(*owner)) {
+	if !p.waitersAgainst(visit) {
 		p.lock.holdersAgainst(p.mode, p.request.owner, visit)
 	}
 }
@@ -75,11 +69,11 @@ const manyHolders = 16
 // rest can be reached through it, and so can the holders: then all is done for this place. An owner that
 // waits a thousand times for one thing has the same ahead of it each time, and what its wait before has
 // ahead is visited for that one.
-func (p *place) waitersAgainst(wide bool, visit func(*owner)) (all bool) {
+func (p *place) waitersAgainst(visit func(*owner)) (all bool) {
 	if p.prev == nil {
 		return false
 	}
-	if l := p.lock; p.mode != X && (!wide || l.owners.against(p.mode) < manyHolders) {
+	if l := p.lock; p.mode != X && l.owners.against(p.mode) < manyHolders {
 		if first := l.firstAgainst(p.mode); first == nil || !first.isAheadOf(p) {
 			return false
 		}
@@ -88,7 +82,7 @@ func (p *place) waitersAgainst(wide bool, visit func(*owner)) (all bool) {
 		if q.request.owner == p.request.owner && q.mode == p.mode {
 			return true
 		}
-		alike := wide && q.mode == p.mode && !q.satisfied
+		alike := q.mode == p.mode && !q.satisfied
 		if alike || q.conflicts(p) {
 			visit(q.request.owner)
 			if alike || q.mode == X {
@@ -137,7 +131,7 @@ func (r *request) addsEdges() (adds bool) {
 	for i := range r.places {
 		if p := &r.places[i]; p.isContested() {
 			adds = adds || p.next != nil
-			p.waitsFor(true, func(*owner) { adds = true })
+			p.waitsFor(func(*owner) { adds = true })
 		}
 	}
 	return adds
@@ -148,6 +142,44 @@ func (t *Table) resolve(sp *space) bool {
 	if len(sp.touched) == 0 {
 		return false
 	}
+	cycle := sp.fan.next()
+	if cycle == nil {
+		cycle = t.findCycle(sp)
+	}
+	if cycle == nil {
+		return false
+	}
+	bearers := bearersOf(cycle)
+	steps := stepsOf(bearers)
+	if !t.turn(sp, cycle, steps) {
+		t.abort(sp, bearers, steps)
+	}
+	return true
+}
+
+// fan is shortest cycles that differ in one owner, as when one asks for a table whose rows are held by thousands who wait for it.
+// As long as edges only go, those that are left are the shortest still, and nobody needs to search for each.
+type fan struct {
+	cycle  []*owner
+	at     int      // where they differ
+	spokes []*owner // who stands there, the least first
+}
+
+// next gives the least of them that is still a cycle, nil if none is.
+func (f *fan) next() []*owner {
+	for ; len(f.spokes) > 0; f.spokes = f.spokes[1:] {
+		f.cycle[f.at] = f.spokes[0]
+		if !slices.Contains(bearersOf(f.cycle), bearer{}) {
+			least := slices.Index(f.cycle, slices.MinFunc(f.cycle, (*owner).compare))
+			return slices.Concat(f.cycle[least:], f.cycle[:least])
+		}
+	}
+	*f = fan{}
+	return nil
+}
+
+// findCycle gives the cycle that is to be resolved first. If there is none, nobody counts as touched any more.
+func (t *Table) findCycle(sp *space) []*owner {
 	var nodes []*owner
 	on := map[*owner]bool{}
 	touched := sp.touched[:0]
@@ -172,26 +204,20 @@ func (t *Table) resolve(sp *space) bool {
 	clear(sp.touched[len(touched):])
 	sp.touched = touched
 	if len(nodes) == 0 {
-		return false
+		return nil
 	}
-	cycle := t.shortestCycle(nodes, touched)
+	cycle := t.shortestCycle(sp, nodes)
 	if cycle == nil { // there only seemed to be one
 		for _, o := range touched {
 			o.touched = false
 		}
 		sp.touched = nil
-		return false
 	}
-	bearers := bearersOf(cycle)
-	steps := stepsOf(bearers)
-	if !t.turn(sp, cycle, steps) {
-		t.abort(sp, bearers, steps)
-	}
-	return true
+	return cycle
 }
 
 // shortestCycle gives the cycle among some owners that is to be resolved first, nil if there is none. Each goes through one that was touched.
-func (t *Table) shortestCycle(nodes, touched []*owner) (cycle []*owner) {
+func (t *Table) shortestCycle(sp *space, nodes []*owner) []*owner {
 	slices.SortFunc(nodes, (*owner).compare)
 	places := make([]*place, 0, 2*len(nodes))
 	for i, o := range nodes {
@@ -219,17 +245,24 @@ func (t *Table) shortestCycle(nodes, touched []*owner) (cycle []*owner) {
 		drawQueue(&t.graph, places[:n])
 		places = places[n:]
 	}
-	through := make([]int32, len(touched))
-	for i, o := range touched {
+	through := make([]int32, len(sp.touched))
+	for i, o := range sp.touched {
 		through[i] = o.node()
 	}
 	for _, o := range nodes {
 		o.place = 0
 	}
-	for _, n := range t.graph.Shortest(through) {
-		cycle = append(cycle, nodes[n])
+	owners := func(numbers []int32) (all []*owner) {
+		for _, n := range numbers {
+			all = append(all, nodes[n])
+		}
+		return all
 	}
-	return cycle
+	cycle := t.graph.Shortest(through)
+	if spokes := t.graph.Spokes(); spokes != nil {
+		sp.fan = fan{owners(cycle), slices.Index(cycle, spokes[0]), owners(spokes)}
+	}
+	return owners(cycle)
 }
 
 // node is the number of an owner in the graph that is being drawn, -1 if it is not there.
@@ -297,10 +330,8 @@ func (r *request) pointsAt(o *owner) *place {
 		if !compatible[p.mode][p.lock.coverOf(o)] {
 			return p
 		}
-		for _, w := range o.requests {
-			if w.label < r.label && w.conflictsAt(p) {
-				return p
-			}
+		for range p.behind(o) {
+			return p
 		}
 	}
 	return nil
@@ -308,12 +339,8 @@ func (r *request) pointsAt(o *owner) *place {
 
 // conflictsAt tells whether a waiter conflicts with a place of another on that place's name.
 func (r *request) conflictsAt(p *place) bool {
-	for i := range r.places {
-		if q := &r.places[i]; q.lock == p.lock {
-			return q.conflicts(p)
-		}
-	}
-	return false
+	q := r.placeAt(p.lock)
+	return q != nil && q.conflicts(p)
 }
 
 func (r *request) conflictsWith(w *request) bool {
@@ -397,71 +424,4 @@ func (t *Table) report(sp *space, steps []CycleStep, victim Index) {
 		t.es.drop(t.reports.pop())
 	}
 	t.emit(Event{Kind: EventDeadlock, Namespace: sp.name, Cycle: steps, Victim: victim})
-}
-
-// softEdge is a waiter that waits behind another on some name.
-type softEdge struct{ bearer, ahead *request }
-
-// turn tries to resolve a cycle without a victim: a waiter of it goes just ahead of one that it
-// waits behind (HF-8.3).
-func (t *Table) turn(sp *space, cycle []*owner, steps []CycleStep) bool {
-	var edges []softEdge
-	for i, o := range cycle {
-		for _, r := range o.requests {
-			for _, w := range cycle[(i+1)%len(cycle)].requests {
-				if w.label < r.label && w.conflictsWith(r) {
-					edges = append(edges, softEdge{r, w})
-				}
-			}
-		}
-	}
-	sort.Slice(edges, func(i, j int) bool {
-		if edges[i].bearer != edges[j].bearer {
-			return edges[i].bearer.label < edges[j].bearer.label
-		}
-		return edges[i].ahead.label < edges[j].ahead.label
-	})
-	for _, e := range edges[:min(len(edges), turnsTried)] {
-		if t.tryTurn(e) {
-			t.report(sp, steps, Index{})
-			t.placeFull(sp)
-			return true
-		}
-	}
-	return false
-}
-
-// tryTurn makes a turn if it ends the edge and closes nothing else, and undoes it otherwise.
-func (t *Table) tryTurn(e softEdge) bool {
-	w := e.bearer
-	var gains []*owner // owners that would wait for w's owner and did not
-	for u := e.ahead; u != w; u = u.order.next {
-		if !u.conflictsWith(w) {
-			continue
-		}
-		if u.atLimit && !waitgraph.Reached(u.owner, truly)[w.owner] {
-			return false
-		}
-		if !u.owner.pointsAt(w.owner) {
-			gains = append(gains, u.owner)
-		}
-	}
-	before, behind := w.order.prev, w.order.next
-	t.leave(w)
-	t.insertAfter(w, e.ahead.order.prev)
-	ok := !w.owner.pointsAt(e.ahead.owner)
-	if ok && len(gains) > 0 {
-		reached := waitgraph.Reached(w.owner, truly)
-		ok = !slices.ContainsFunc(gains, func(o *owner) bool { return reached[o] })
-	}
-	if !ok {
-		t.leave(w)
-		t.insertAfter(w, before) // where it is not grantable, so nothing needs to find it
-		return false
-	}
-	t.es.touch(w.node())
-	t.countPasses(w, behind)
-	w.space.ready = append(w.space.ready, w)
-	w.space.touch(w.owner)
-	return true
 }

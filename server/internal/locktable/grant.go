@@ -61,7 +61,7 @@ func (sp *space) covering(o *owner, claims []Claim, at []*lock) *grant {
 			return nil
 		}
 	}
-	var least *lock // the name on which the owner has the fewest grants
+	var least *lock // the name on which the owner has the fewest grants, and then others
 	fewest := int32(0)
 	for i, c := range claims {
 		l := at[i]
@@ -69,7 +69,7 @@ func (sp *space) covering(o *owner, claims []Claim, at []*lock) *grant {
 		if holds == 0 || !s.cover.Covers(c.Mode) {
 			return nil
 		}
-		if least == nil || holds < fewest {
+		if least == nil || holds < fewest || holds == fewest && l.holders() < least.holders() {
 			least, fewest = l, holds
 		}
 	}
@@ -101,13 +101,14 @@ func (sp *space) coveringHold(h *hold, claims []Claim) *grant {
 	return nil
 }
 
+// covers takes claims in the order of their names.
 func (g *grant) covers(claims []Claim) bool {
-	for _, c := range claims {
-		if !g.modeOn(c.Name).Covers(c.Mode) {
-			return false
+	for h := range g.eachHold() {
+		if len(claims) > 0 && g.table().lockOf(h).name == claims[0].Name && h.mode.Covers(claims[0].Mode) {
+			claims = claims[1:]
 		}
 	}
-	return true
+	return len(claims) == 0
 }
 
 // modeOn is the grant's mode on a name, implied ones too.

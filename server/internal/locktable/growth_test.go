@@ -120,10 +120,11 @@ func TestGrantsAfterManyChanges(t *testing.T) {
 	}
 }
 
-// BenchmarkGrowthOfWaits is how much more a wait and its end cost beside ten thousand other waits than beside one.
+// BenchmarkGrowthOfWaits is how much more a wait and its end cost beside ten thousand other waits, or holders, than beside one.
 func BenchmarkGrowthOfWaits(b *testing.B) {
 	for name, of := range map[string]func(*testing.B, int) worker{
 		"priority": priorityBeside, "holder": holderBehind, "one-owner": oneOfAnOwners, "table": behindATable, "readers": behindAWriter,
+		"try-table": tryAboveRows, "re-entry": reentryAmongRows,
 	} {
 		b.Run(name, func(b *testing.B) { inTurns(b, 1, 10_000, func(others int) worker { return of(b, others) }) })
 	}
@@ -233,4 +234,31 @@ func behindAWriter(b *testing.B, others int) worker {
 		w.do(b, reader(1, fmt.Sprint(i)), Queued)
 	}
 	return w.waitAndCancel(b, func() *Acquire { return reader(2, "") })
+}
+
+// rows is a world in which so many rows of a table are read, and then one is written by an owner who reads it too.
+func rows(b *testing.B, read int) *world {
+	w := opened(2)
+	for i := range read {
+		w.do(b, w.wantsIn(S, 1, fmt.Sprint(i), fmt.Sprint("table/", i)), Granted)
+	}
+	w.do(b, w.wantsIn(S, 2, "", "table/row"), Granted)
+	w.do(b, w.wants(2, "", "table/row"), Granted)
+	return w
+}
+
+// tryAboveRows is a try to read all of that table.
+func tryAboveRows(b *testing.B, others int) worker {
+	w := rows(b, others)
+	return repeated(1, func() {
+		try := w.wantsIn(S, 2, "reader", "table")
+		try.WaitLimit = 0
+		w.do(b, try, Held)
+	})
+}
+
+// reentryAmongRows has the writer of that row acquire it again.
+func reentryAmongRows(b *testing.B, others int) worker {
+	w := rows(b, others)
+	return repeated(1, func() { w.do(b, w.wants(2, "", "table/row"), Granted) })
 }

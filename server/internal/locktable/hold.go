@@ -293,20 +293,18 @@ func (l *lock) recover(o *owner, cover Mode) {
 		return
 	}
 	for _, r := range o.requests {
-		for i := range r.places {
-			p := &r.places[i]
-			if p.lock != l || p.satisfied == cover.Covers(p.mode) {
-				continue
-			}
-			p.satisfied = !p.satisfied
-			if p.satisfied {
-				l.waiting[p.mode]--
-				l.wake(p.mode)
-				l.space.ready = append(l.space.ready, r)
-			} else {
-				l.waiting[p.mode]++
-				l.space.touch(o)
-			}
+		p := r.placeAt(l)
+		if p == nil || p.satisfied == cover.Covers(p.mode) {
+			continue
+		}
+		p.satisfied = !p.satisfied
+		if p.satisfied {
+			l.waiting[p.mode]--
+			l.wake(p.mode)
+			l.space.ready = append(l.space.ready, r)
+		} else {
+			l.waiting[p.mode]++
+			l.space.touch(o)
 		}
 	}
 }

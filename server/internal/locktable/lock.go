@@ -186,6 +186,34 @@ func (l *lock) eachHold() iter.Seq[*hold] {
 	}
 }
 
+// holdsAgainst goes through the holds of others that conflict with a mode, which are so many, by grant id. It looks from both ends:
+// a few who write rows are mostly the newest, behind thousands who read.
+func (l *lock) holdsAgainst(o *owner, mode Mode, left int32) iter.Seq[*hold] {
+	return func(yield func(*hold) bool) {
+		t := l.space.t
+		against := func(h *hold) bool { return !compatible[mode][h.mode] && t.grantOf(h).owner != o.self }
+		front, back := l.firstHold(), l.holds.last
+		behind, earliest := int32(0), back // of those that were found from the back
+		for left > 0 {
+			if back != 0 && behind == left {
+				front, back = earliest, 0
+			}
+			h := t.holds.at(front)
+			if front = h.links.next; against(h) {
+				if left--; !yield(h) {
+					return
+				}
+			}
+			if back != 0 && behind < left {
+				if h = t.holds.at(back); against(h) {
+					behind, earliest = behind+1, back
+				}
+				back = h.links.prev
+			}
+		}
+	}
+}
+
 // wake notes that waiters whose claims are not compatible with mode may have become grantable.
 func (l *lock) wake(mode Mode) {
 	if l.waiting.against(mode) == 0 {
@@ -214,9 +242,17 @@ func (t *Table) wakeBehind(r *request) {
 
 // touch notes that a cycle through an owner may have closed (HF-8.2). None goes through one that does not wait.
 func (sp *space) touch(o *owner) {
-	if len(o.requests) > 0 && !o.touched {
+	if len(o.requests) == 0 {
+		return
+	}
+	sp.fan.spokes = nil
+	if !o.touched {
 		o.touched = true
 		sp.touched = append(sp.touched, o)
+	}
+	if !sp.listed {
+		sp.listed = true
+		sp.t.touched = append(sp.t.touched, sp)
 	}
 }
 

@@ -201,6 +201,24 @@ func (p *place) remove() {
 	}
 }
 
+// placeAt gives the place of a request at a lock, nil if it has none. It may have two thousand, by name.
+func (r *request) placeAt(l *lock) *place {
+	places := r.places
+	for len(places) > 8 {
+		if half := len(places) / 2; l.name < places[half].lock.name {
+			places = places[:half]
+		} else {
+			places = places[half:]
+		}
+	}
+	for i := range places {
+		if places[i].lock == l {
+			return &places[i]
+		}
+	}
+	return nil
+}
+
 func (p *place) isAheadOf(q *place) bool { return p.request.label < q.request.label }
 
 // firstAgainst gives a place ahead of which no waiter conflicts with a mode; nil if none does at all.

@@ -276,6 +276,8 @@ type space struct {
 	ready   []*request // requests that may have become grantable
 	sweep   *request   // from which on all may have, if there were too many to note
 	touched []*owner   // through whom a cycle may have closed
+	listed  bool       // in Table.touched
+	fan     fan        // cycles that are next, if nobody was touched since they were found
 }
 
 // owner is one line of work: a session and an owner key (HF-2.4). Most have no such value: see owner.go.

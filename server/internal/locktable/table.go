@@ -68,6 +68,7 @@ type Table struct {
 	live      int      // grants that are held
 	recent    *session // that a command named last
 	waits     int      // requests in the order
+	touched   []*space // where an owner was touched since the last rise
 	cycles    waitgraph.Search[*owner]
 	graph     waitgraph.Graph
 	ahead     ahead

@@ -149,19 +149,16 @@ func (r *request) inTheWay() (position int, shown []Blocker, total int) {
 			continue
 		}
 		left := l.heldAgainst(p.mode) - l.ownAgainst(r.owner, p.mode)
-		for h := range l.eachHold() {
-			if left == 0 || len(shown) == blockersShown { // the rest need not be walked
-				total += int(left)
+		total += int(left)
+		for h := range l.holdsAgainst(r.owner, p.mode, left) {
+			if len(shown) == blockersShown { // the rest need not be walked
 				break
 			}
 			g := l.space.t.grantOf(h)
-			if g.owner != r.owner.self && !compatible[p.mode][h.mode] {
-				left--
-				show(Blocker{
-					Kind: Holder, Name: l.name, Mode: h.mode, Session: g.session().id,
-					Owner: g.ownerKey(), Grant: g.id,
-				})
-			}
+			shown = append(shown, Blocker{
+				Kind: Holder, Name: l.name, Mode: h.mode, Session: g.session().id,
+				Owner: g.ownerKey(), Grant: g.id,
+			})
 		}
 	}
 	for i := range r.places {
@@ -214,11 +211,8 @@ func (p *place) aheadOfLast() int {
 		n-- // itself
 	}
 	for _, r := range p.request.owner.requests {
-		for i := range r.places {
-			q := &r.places[i]
-			if q != p && q.lock == p.lock && !q.satisfied && !compatible[p.mode][q.mode] {
-				n--
-			}
+		if q := r.placeAt(p.lock); q != nil && q != p && !q.satisfied && !compatible[p.mode][q.mode] {
+			n--
 		}
 	}
 	return n
@@ -242,10 +236,8 @@ func (l *lock) ghostsAgainst(mode Mode) []Blocker {
 		if len(all) == blockersShown {
 			break
 		}
-		for _, c := range h.claims {
-			if c.Name == l.name && !compatible[mode][c.Mode] {
-				all = append(all, Blocker{Kind: GhostLeft, Name: l.name, Mode: c.Mode, Grant: h.grant})
-			}
+		if at, _ := search(h.claims, l.name); !compatible[mode][h.claims[at].Mode] {
+			all = append(all, Blocker{Kind: GhostLeft, Name: l.name, Mode: h.claims[at].Mode, Grant: h.grant})
 		}
 	}
 	return all

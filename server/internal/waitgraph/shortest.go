@@ -9,6 +9,7 @@ type Graph struct {
 	nodes    int32 // the numbers from here on are groups
 	out, in  edges
 	to, from ways
+	spokes   []int32
 }
 
 // Reset makes it a graph of so many nodes and no edges.
@@ -54,8 +55,12 @@ func (g *Graph) Shortest(through []int32) []int32 {
 			}
 		}
 	}
+	g.spokes = nil
 	if length == 0 {
 		return nil
+	}
+	if len(through) == 1 {
+		g.spokes = spokes(shortest, g.from.length, length)
 	}
 	at := int32(slices.Index(shortest, true))
 	g.measure(&g.to, at, &g.in, shortest)
@@ -72,6 +77,33 @@ func (g *Graph) Shortest(through []int32) []int32 {
 		cycle = append(cycle, at)
 	}
 	return cycle
+}
+
+// Spokes tells whether the last Shortest has found several cycles that all differ in the same place, and gives the nodes that stand
+// there, in the order of their cycles. It may give nil although there are such.
+func (g *Graph) Spokes() []int32 { return g.spokes }
+
+// spokes finds them among the nodes on the shortest cycles through one node: they are as far from that, and no others are.
+func spokes(shortest []bool, far []int32, length int32) (found []int32) {
+	there := make([]int32, length) // how many are so far away
+	wide := int32(none)
+	for i, on := range shortest {
+		if !on {
+			continue
+		}
+		if there[far[i]]++; there[far[i]] == 2 {
+			if wide != none {
+				return nil
+			}
+			wide = far[i]
+		}
+	}
+	for i, on := range shortest {
+		if on && far[i] == wide {
+			found = append(found, int32(i))
+		}
+	}
+	return found
 }
 
 // ways tell how many edges each node is away from one, -1 if it cannot be reached; and for groups, whether they were gone through.

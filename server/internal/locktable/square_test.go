@@ -1,0 +1,127 @@
+package locktable
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// Commands that each stopped all nodes for seconds, since their work grew with the square of something. The memory that they
+// allocate grew with it, and is the same on any machine.
+
+// applyWithin applies a batch, which may allocate so many bytes.
+func (w *world) applyWithin(t *testing.T, most int, commands ...Command) Effects {
+	t.Helper()
+	before := allocated()
+	effects := w.apply(commands)
+	if bytes := allocated() - before; bytes > uint64(most) {
+		t.Errorf("%d bytes were allocated, not %d at most", bytes, most)
+	}
+	return effects
+}
+
+// HF-8.2, HF-8.6 One asks with priority for a table, whose rows are held by many who wait for it, perhaps by way of another.
+func TestManyVictimsOfOneRequest(t *testing.T) {
+	const rows = 1000
+	for _, wanted := range []string{"a", "b"} {
+		w := opened(1)
+		w.do(t, w.wants(1, "0500 asks", "a"), Granted)
+		w.do(t, w.wants(1, "between", "b"), Granted)
+		if wanted == "b" {
+			w.do(t, w.wants(1, "between", "a"), Queued)
+		}
+		var want, victims []string
+		for i := range rows {
+			want = append(want, fmt.Sprintf("%04d", i))
+			owner := fmt.Sprintf("%04d", i*7%rows)
+			w.do(t, w.wants(1, owner, "table/"+owner), Granted)
+			w.do(t, w.wantsIn(S, 1, owner, wanted), Queued)
+		}
+		table := w.wants(1, "0500 asks", "table")
+		table.Priority = 1
+		for _, e := range w.applyWithin(t, rows*10_000, table).Events {
+			if e.Outcome != DeadlockVictim {
+				continue
+			}
+			if victims = append(victims, e.Owner); e.Cycle[0].Owner != min(e.Owner, table.Owner) {
+				t.Errorf("a cycle is written %v", e.Cycle)
+			}
+		}
+		if !slices.Equal(victims, want) {
+			t.Errorf("the victims are %v", victims)
+		}
+	}
+}
+
+// HF-8.3, HF-8.6 All pairs were listed, to try 64 of them.
+func TestACycleOfOwnersWithManyWaits(t *testing.T) {
+	const waits = 300
+	w := opened(3)
+	w.do(t, w.wants(1, "", "a"), Granted)
+	w.do(t, w.wants(3, "", "b"), Granted)
+	for i := range 2 * waits {
+		w.do(t, w.wants(SessionID(2+i/waits), "", "a"), Queued)
+	}
+	if got := w.applyWithin(t, waits*2000, w.wants(2, "", "b")).Results[0]; got.Outcome != DeadlockVictim {
+		t.Errorf("%+v", got)
+	}
+}
+
+// HF-5.2 Only the name of a conversion and its ancestors change, of the two thousand that a grant may hold.
+func TestAConversionOfOneDeepClaimAmongMany(t *testing.T) {
+	w := opened(1)
+	all := w.wants(1, "", "")
+	all.Claims = nil
+	for i := range 64 {
+		all.Claims = append(all.Claims, Claim{fmt.Sprint("root/", i, strings.Repeat("/a", 30)), S})
+	}
+	grant := w.do(t, all, Granted).Grant.ID
+	for _, mode := range []Mode{X, S, None} {
+		convert := &Convert{Caller: w.caller(1, 1000), Grant: grant, Name: all.Claims[1].Name, Mode: mode}
+		if got := w.applyWithin(t, 80_000, convert).Results[0]; got.Outcome != Granted {
+			t.Errorf("%+v", got)
+		}
+	}
+	if err := w.Check(); err != nil {
+		t.Error(err)
+	}
+}
+
+// HF-2.3a Each batch that left a backlog sorted all namespaces.
+func TestABacklogBesideManyNamespaces(t *testing.T) {
+	const namespaces = 20_000
+	w := &world{Table: NewWith(Tuning{BatchWork: 1, PassLimit: 1, KeptAnswers: 1, Remembered: 1})}
+	for i := range namespaces {
+		w.apply([]Command{&OpenSession{Namespace: fmt.Sprint("n", i), TTL: day}})
+	}
+	for i := range 10 {
+		w.do(t, &Acquire{Caller: Caller{Session: 1}, Claims: []Claim{{fmt.Sprint(i), X}}}, Granted)
+	}
+	w.apply([]Command{&CloseSession{Session: 1}})
+	if !w.applyWithin(t, namespaces).Backlog {
+		t.Error("no backlog is left")
+	}
+}
+
+// Among many places one is found by halves.
+func TestPlacesOfALargeRequestAreFound(t *testing.T) {
+	w := opened(2)
+	w.do(t, w.wants(1, "", "0"), Granted)
+	w.do(t, w.wants(1, "", "10a"), Granted)
+	all := w.wants(2, "", "0")
+	for i := range 40 {
+		all.Claims = append(all.Claims, Claim{fmt.Sprint(i+1, "/a"), X})
+	}
+	w.do(t, all, Queued)
+	sp := w.session(2).space
+	r := sp.order.first
+	for i := range r.places {
+		if p := &r.places[i]; r.placeAt(p.lock) != p {
+			t.Errorf("that at %s is not", p.lock.name)
+		}
+	}
+	if r.placeAt(sp.find("10a")) != nil {
+		t.Error("one is found where it has none")
+	}
+}

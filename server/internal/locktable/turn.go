@@ -1,0 +1,146 @@
+package locktable
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/waitgraph"
+)
+
+// turnsTried is how many soft edges of a cycle are tried (HF-8.3).
+const turnsTried = 64
+
+// softEdge is a waiter that waits behind another on some name.
+type softEdge struct{ bearer, ahead *request }
+
+// softEdges gives those of a cycle that are tried, by the place of their bearers and then of those ahead.
+func softEdges(cycle []*owner) (edges []softEdge) {
+	type wait struct {
+		*request
+		next *owner // on the cycle
+	}
+	var waits []wait
+	for i, o := range cycle {
+		for _, r := range o.requests {
+			waits = append(waits, wait{r, cycle[(i+1)%len(cycle)]})
+		}
+	}
+	slices.SortFunc(waits, func(a, b wait) int { return byLabel(a.request, b.request) })
+	for _, w := range waits {
+		var ahead []*request
+		for i := range w.places {
+			ahead = slices.AppendSeq(ahead, w.places[i].behind(w.next))
+		}
+		slices.SortFunc(ahead, byLabel)
+		for _, r := range slices.Compact(ahead) {
+			if edges = append(edges, softEdge{w.request, r}); len(edges) == turnsTried {
+				return edges
+			}
+		}
+	}
+	return edges
+}
+
+func byLabel(a, b *request) int { return cmp.Compare(a.label, b.label) }
+
+// behind goes through the waits of an owner that are ahead of a place and conflict with it. It looks among that owner's waits
+// or in the queue, whichever are fewer.
+func (p *place) behind(o *owner) iter.Seq[*request] {
+	return func(yield func(*request) bool) {
+		if p.lock.queued < len(o.requests) {
+			for q := range p.conflictsAhead() {
+				if q.request.owner == o && !yield(q.request) {
+					return
+				}
+			}
+			return
+		}
+		for _, w := range o.requests {
+			if w.label < p.request.label && w.conflictsAt(p) && !yield(w) {
+				return
+			}
+		}
+	}
+}
+
+// turn tries to resolve a cycle without a victim: a waiter of it goes just ahead of one that it
+// waits behind (HF-8.3).
+func (t *Table) turn(sp *space, cycle []*owner, steps []CycleStep) bool {
+	for _, e := range softEdges(cycle) {
+		if t.tryTurn(e) {
+			t.report(sp, steps, Index{})
+			t.placeFull(sp)
+			return true
+		}
+	}
+	return false
+}
+
+// tryTurn makes a turn if it ends the edge and closes nothing else, and undoes it otherwise.
+func (t *Table) tryTurn(e softEdge) bool {
+	w := e.bearer
+	var gains []*owner // owners that would wait for w's owner and did not
+	asked := map[*owner]bool{}
+	for u := e.ahead; u != w; u = u.order.next {
+		if !u.conflictsWith(w) {
+			continue
+		}
+		if u.atLimit && !reachedFrom(u.owner)[w.owner] {
+			return false
+		}
+		if !asked[u.owner] && !u.owner.pointsAt(w.owner) {
+			gains = append(gains, u.owner)
+		}
+		asked[u.owner] = true
+	}
+	before, behind := w.order.prev, w.order.next
+	t.leave(w)
+	t.insertAfter(w, e.ahead.order.prev)
+	ok := !w.owner.pointsAt(e.ahead.owner)
+	if ok && len(gains) > 0 {
+		reached := reachedFrom(w.owner)
+		ok = !slices.ContainsFunc(gains, func(o *owner) bool { return reached[o] })
+	}
+	if !ok {
+		t.leave(w)
+		t.insertAfter(w, before) // where it is not grantable, so nothing needs to find it
+		return false
+	}
+	t.es.touch(w.node())
+	t.countPasses(w, behind)
+	w.space.ready = append(w.space.ready, w)
+	w.space.touch(w.owner)
+	return true
+}
+
+// reachedFrom gives the owners that one waits for, by itself or through others; whether it is among them itself means nothing.
+// Each queue is gone through once for each mode.
+func reachedFrom(o *owner) map[*owner]bool {
+	type line struct {
+		lock *lock
+		mode Mode
+	}
+	rest := map[line]*place{} // all that is in the way ahead of this place was visited
+	return waitgraph.Reached(o, func(o *owner, visit func(*owner)) {
+		for _, r := range o.requests {
+			for i := range r.places {
+				p := &r.places[i]
+				if !p.isContested() {
+					continue
+				}
+				q := rest[line{p.lock, p.mode}]
+				if q == nil {
+					q = p.lock.first
+					p.lock.holdersAgainst(p.mode, nil, visit)
+				}
+				for ; q.isAheadOf(p); q = q.next {
+					if q.conflicts(p) {
+						visit(q.request.owner)
+					}
+				}
+				rest[line{p.lock, p.mode}] = q
+			}
+		}
+	})
+}
