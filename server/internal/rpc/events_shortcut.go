@@ -106,8 +106,7 @@ func (c *eventsCall) end(cause any) {
 	}
 	last := lastWords{ResponseWriter: c.writer.ResponseWriter, header: http.Header{}}
 	_ = c.errors.Write(last, c.request, c.err) // it fails only if the caller has gone
-	c.writer.gathered = nil
-	c.writer.Flush() // else a response without a message would tell its length, and a proxy might not wait for trailers
+	c.writer.Flush()                           // else a response without a message would tell its length, and a proxy might not wait for trailers
 	for name, values := range last.header {
 		if name != "Content-Type" && name != "Trailer" {
 			c.writer.Header()[http.TrailerPrefix+name] = values

@@ -47,7 +47,7 @@ func (s *Services) stream(ctx context.Context, from *watch.Subscription, to stre
 	s.Observer.Streams(1)
 	defer s.Observer.Streams(-1)
 	w := writerOf(ctx)
-	defer w.clearDeadline()
+	defer w.reset()
 	end := s.streamsEnd()
 	w.extendDeadline(time.Now())
 	if err := to.open(ctx); err != nil {
@@ -55,17 +55,23 @@ func (s *Services) stream(ctx context.Context, from *watch.Subscription, to stre
 	}
 	tick := time.NewTicker(aliveEvery)
 	defer tick.Stop()
-	for {
+	for more, turns := true, to.turns(); ; {
 		var ticked bool
-		w.gather()
-		n, err := encodeSome(ctx, end, from, to)
-		err = cmp.Or(w.sendGathered(), err)
-		if err == nil && n == 0 {
+		var err error
+		if !more {
 			ticked, err = from.Wait(ctx, end, tick.C)
+			more = err == nil && !ticked
+		}
+		if more && turns != nil {
+			ticked, err = turns.await(ctx, end, tick.C)
 		}
 		if ticked {
 			w.extendDeadline(time.Now())
 			err = to.alive()
+		} else if err == nil {
+			w.gather()
+			more, err = encodeSome(from, to)
+			err = cmp.Or(w.sendGathered(), err)
 		}
 		if err != nil {
 			return s.streamError(ctx, err)
@@ -73,12 +79,9 @@ func (s *Services) stream(ctx context.Context, from *watch.Subscription, to stre
 	}
 }
 
-// encodeSome makes messages of some of the events that there are, and tells of how many.
-func encodeSome(ctx, end context.Context, from *watch.Subscription, to streamOf) (int, error) {
+// encodeSome makes messages of some of the events that there are, and ends the turn.
+func encodeSome(from *watch.Subscription, to streamOf) (more bool, err error) {
 	if turns := to.turns(); turns != nil {
-		if err := turns.await(ctx, end); err != nil {
-			return 0, err
-		}
 		defer turns.giveBack()
 	}
 	return from.Read(to.item)
@@ -217,8 +220,11 @@ func (w *streamWriter) extendDeadline(now time.Time) {
 	}
 }
 
-// clearDeadline leaves the connection as it was, for the calls that come after on it.
-func (w *streamWriter) clearDeadline() { w.setDeadline(time.Time{}) }
+// reset leaves the connection as it was, for the last words of a stream, even after a panic, and for the calls that come after it.
+func (w *streamWriter) reset() {
+	w.gathered = nil
+	w.setDeadline(time.Time{})
+}
 
 func (w *streamWriter) setDeadline(at time.Time) {
 	w.deadline = at

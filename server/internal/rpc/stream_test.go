@@ -176,12 +176,12 @@ func TestWatchersTakeTurns(t *testing.T) {
 		s, _ := showing(0, scattered)
 		s.Watch = watch.New(watch.Config{})
 		handler, watchers := s.Handler(), cap(s.watchers.busy)+3
-		var told atomic.Int64
+		var told, heard atomic.Int64
 		for range watchers {
 			r := httptest.NewRequestWithContext(t.Context(), http.MethodPost,
 				holdfastv1connect.LockServiceWatchLocksProcedure, bytes.NewReader(framed(&v1.WatchLocksRequest{})))
 			r.Header.Set("Content-Type", connectStreamType)
-			go handler.ServeHTTP(deafAt{deaf{httptest.NewRecorder(), t.Context()}, "busy", &told}, r)
+			go handler.ServeHTTP(deafAt{deaf{httptest.NewRecorder(), t.Context()}, "busy", &told, &heard}, r)
 		}
 		synctest.Wait()
 		for range cap(s.watchers.busy) {
@@ -190,8 +190,10 @@ func TestWatchersTakeTurns(t *testing.T) {
 		s.Watch.Applied(proposer.Applied{Effects: locktable.Effects{Index: 1, Events: []locktable.Event{
 			{Kind: locktable.EventGranted, Namespace: "default", Claims: []locktable.Claim{{Name: "busy"}}},
 		}}})
-		if synctest.Wait(); told.Load() != 0 {
-			t.Errorf("%d were told without a turn", told.Load())
+		opened := heard.Load()
+		<-time.After(aliveEvery + time.Second)
+		if told.Load() != 0 || heard.Load() != 2*opened { // HF-9.3
+			t.Errorf("%d were told without a turn; %d writes to open, %d after a sign of life", told.Load(), opened, heard.Load())
 		}
 		s.watchers.giveBack()
 		if synctest.Wait(); told.Load() != int64(watchers) {
@@ -204,13 +206,32 @@ func TestWatchersTakeTurns(t *testing.T) {
 type deafAt struct {
 	deaf
 	word  string
-	count *atomic.Int64
+	count *atomic.Int64 // of writes with it
+	other *atomic.Int64
 }
 
 func (d deafAt) Write(p []byte) (int, error) {
 	if !bytes.Contains(p, []byte(d.word)) {
+		d.other.Add(1)
 		return len(p), nil
 	}
 	d.count.Add(1)
 	return d.deaf.Write(p)
+}
+
+// connect tells the caller of a panic by the same writer.
+func TestAPanicEndsAGathering(t *testing.T) {
+	s, _ := showing(0, scattered)
+	hub, w := watch.New(watch.Config{}), &streamWriter{ResponseWriter: &line{}}
+	from, _ := hub.Session(7, "")
+	hub.Applied(proposer.Applied{Effects: locktable.Effects{Index: 1, Events: []locktable.Event{{Kind: locktable.EventOutcome, Session: 7}}}})
+	defer func() {
+		if cause := recover(); cause != "planted" || w.gathered != nil {
+			t.Errorf("after %v what is written is kept: %v", cause, w.gathered != nil)
+		}
+	}()
+	_ = s.stream(context.WithValue(t.Context(), writerKey{}, w), from, sends{
+		first: func(context.Context) error { return nil },
+		event: func(*watch.Item) error { panic("planted") },
+	}, callBytes)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"runtime"
+	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
@@ -53,16 +54,18 @@ func (t *turns) take(ctx context.Context, bytes int) *v1.Error {
 	}
 }
 
-// await waits for a turn, which is to be given back, as long as it takes: a stream holds nothing meanwhile.
+// await waits for a turn, which is to be given back, unless a tick comes first: a stream holds nothing meanwhile.
 // Its error is the cause of ctx or of end.
-func (t *turns) await(ctx, end context.Context) error {
+func (t *turns) await(ctx, end context.Context, tick <-chan time.Time) (ticked bool, err error) {
 	select {
 	case t.busy <- struct{}{}:
-		return nil
+		return false, nil
+	case <-tick:
+		return true, nil
 	case <-ctx.Done():
-		return context.Cause(ctx)
+		return false, context.Cause(ctx)
 	case <-end.Done():
-		return context.Cause(end)
+		return false, context.Cause(end)
 	}
 }
 

@@ -86,20 +86,22 @@ func (h *Hub) gone() error {
 	return nil
 }
 
-// Read calls each with some of the events that there are, in order, and tells how many; if none, it is time to Wait.
+// Read calls each with some of the events that there are, in order, and takes a millisecond or so. Unless there may be more, it is time to Wait.
 // An item is good until each returns. The error is that of each, ErrClosed, or ErrCompacted if events were lost because
 // the reader was too slow or the node was given a snapshot. There is no reading on after one.
-func (s *Subscription) Read(each func(*Item) error) (n int, err error) {
+func (s *Subscription) Read(each func(*Item) error) (more bool, err error) {
 	p := portions.Get().(*portion)
 	defer portions.Put(p)
 	p.items, p.bytes = p.items[:0], 0
-	for err = s.read(p); err == nil && len(p.items) == 0 && s.topic == nil; err = s.read(p) {
+	err = s.read(p)
+	for i := 0; err == nil && i < len(p.items); i++ {
+		err = each(&p.items[i])
+	}
+	if err == nil && s.topic == nil {
 		s.attach()
+		return true, nil
 	}
-	for ; err == nil && n < len(p.items); n++ {
-		err = each(&p.items[n])
-	}
-	return n, err
+	return len(p.items) > 0, err
 }
 
 // Wait waits until there may be something to Read, or a tick comes. Its error is the cause of ctx or of end.
@@ -164,26 +166,19 @@ func (s *Subscription) read(p *portion) error {
 	return nil
 }
 
-// scan reads the ring itself, some of it at a time.
+// scan reads some of the ring itself.
 func (s *Subscription) scan(p *portion) error {
-	r := s.ring
-	for {
-		if s.next < r.from || s.era != s.hub.era {
-			return ErrCompacted
-		}
-		for end := min(s.next+scanMax, r.to); s.next < end && !p.full(); {
-			if s.concerns(s.next) {
-				s.take(p, s.next)
-			} else {
-				s.pass(s.next)
-			}
-		}
-		if len(p.items) > 0 || s.next == r.to {
-			return nil
-		}
-		s.hub.mu.RUnlock() // let the log go on
-		s.hub.mu.RLock()
+	if s.next < s.ring.from {
+		return ErrCompacted
 	}
+	for end := min(s.next+scanMax, s.ring.to); s.next < end && !p.full(); {
+		if s.concerns(s.next) {
+			s.take(p, s.next)
+		} else {
+			s.pass(s.next)
+		}
+	}
+	return nil
 }
 
 // concerns tells whether event n is one for the subscription.

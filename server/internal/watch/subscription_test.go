@@ -10,11 +10,12 @@ import (
 // next waits for events, and gives at least one.
 func next(ctx context.Context, s *Subscription) (items []Item, err error) {
 	for {
-		if n, err := s.Read(func(i *Item) error { items = append(items, *i); return nil }); n > 0 || err != nil {
-			return items, err
+		more, err := s.Read(func(i *Item) error { items = append(items, *i); return nil })
+		if err == nil && !more {
+			_, err = s.Wait(ctx, context.Background(), nil)
 		}
-		if _, err := s.Wait(ctx, context.Background(), nil); err != nil {
-			return nil, err
+		if err != nil || len(items) > 0 {
+			return items, err
 		}
 	}
 }
@@ -48,5 +49,17 @@ func TestLargeEventsAreReadFewAtATime(t *testing.T) {
 		if rest := have(t, s); len(items) != 2 || len(rest) != 8 || err != nil {
 			t.Errorf("subscription %d got %d events and then %d: %v", i, len(items), len(rest), err)
 		}
+	}
+}
+
+// One that catches up has a turn for each read, while others wait.
+func TestAReadLooksAtAPartOfTheRing(t *testing.T) {
+	f := newFeed(t, Config{})
+	for range scanMax + 1 {
+		f.events(grantedAt("busy"))
+	}
+	s := f.prefix("quiet", f.startCursor())
+	if more, err := s.Read(nil); !more || err != nil || s.next != scanMax {
+		t.Errorf("after %d events there is more: %v, %v", s.next, more, err)
 	}
 }
