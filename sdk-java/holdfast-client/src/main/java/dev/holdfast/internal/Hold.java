@@ -93,11 +93,7 @@ final class Hold {
   }
 
   /** The earlier of its own deadlines, in cluster time; 0 if it has none. */
-  long runsOut() {
-    return runsOut(leaseMs, maxHoldMs);
-  }
-
-  static long runsOut(long leaseMs, long maxHoldMs) {
+  private long runsOut() {
     return leaseMs > 0 && maxHoldMs > 0 ? Math.min(leaseMs, maxHoldMs) : Math.max(leaseMs, maxHoldMs);
   }
 

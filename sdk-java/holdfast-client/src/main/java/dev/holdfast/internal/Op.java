@@ -128,6 +128,11 @@ final class Op {
     return op;
   }
 
+  /** Whether an acquire wants a lease of its own. */
+  boolean asksForLease() {
+    return acquires.hasLease();
+  }
+
   /** Whether a batch with this goes past the circuit breakers (HF-11.8). */
   boolean urgent() {
     return kind == Kind.RELEASE || kind == Kind.RENEW || kind == Kind.CANCEL;

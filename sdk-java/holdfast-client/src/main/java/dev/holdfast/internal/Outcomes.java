@@ -195,17 +195,26 @@ final class Outcomes {
   }
 
   /**
-   * When to ask an acquire anew that was answered with a grant; null if the answer is good. If it has re-entered one
-   * that is lost here, and has not made it last longer, it would be lost as well. Then it is asked anew at once: in the
-   * queue it comes after the releases.
+   * When to ask an acquire anew that was answered with a grant; null if the answer is good. If the grant is running
+   * out it is asked anew at once: in the queue it comes after the releases.
    */
   private CompletableFuture<Void> anewAfter(Op acquire, Grant grant) {
-    Hold lost = forsaken.get(grant.getId());
-    Deadlines d = grant.getDeadlines();
-    if (lost != null && Hold.runsOut(d.getLeaseMs(), d.getMaxHoldMs()) <= lost.runsOut()) {
+    if (isRunningOut(acquire, grant)) {
       return CompletableFuture.completedFuture(null);
     }
     return s.lowerings.outdated(acquire, grant.getId());
+  }
+
+  /**
+   * Whether an acquire has re-entered a grant that nobody here holds, since it is lost or its caller has gone, and
+   * would inherit an end that it has not asked for.
+   */
+  private boolean isRunningOut(Op acquire, Grant grant) {
+    if (grant.getDepth() < 2 || s.holds.containsKey(grant.getId())) {
+      return false;
+    }
+    Deadlines d = grant.getDeadlines();
+    return d.getMaxHoldMs() > 0 || d.getLeaseMs() > 0 && !acquire.asksForLease();
   }
 
   /** A new hold, or one more use of one. */

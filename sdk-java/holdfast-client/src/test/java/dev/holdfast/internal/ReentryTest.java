@@ -12,16 +12,20 @@ import dev.holdfast.Claim;
 import dev.holdfast.Handle;
 import dev.holdfast.Mode;
 import dev.holdfast.internal.Fakes.World;
+import dev.holdfast.internal.gen.LockProto.CancelResponse;
 import dev.holdfast.internal.gen.LockProto.Operation;
 import dev.holdfast.internal.gen.LockProto.OperationResult;
 import dev.holdfast.internal.gen.LockProto.ReleaseResponse;
 import dev.holdfast.internal.gen.TypesProto.Deadlines;
 import dev.holdfast.internal.gen.TypesProto.Grant;
+import dev.holdfast.internal.gen.TypesProto.Outcome;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** An owner that acquires again what it holds, or has just lost. */
 class ReentryTest {
@@ -95,7 +99,7 @@ class ReentryTest {
     assertFalse(first.join().isHeld());
 
     CompletableFuture<Handle> again = acquire(options, Mode.EXCLUSIVE, "a");
-    w.service.batch(r -> results(grant(2, 1500, Mode.EXCLUSIVE, "a")));
+    w.service.batch(r -> results(reentered(2, Deadlines.newBuilder().setLeaseMs(1500))));
     assertFalse(again.isDone());
     List<Operation> asked = asked();
     assertEquals(List.of(2L, 2L), asked.subList(0, 2).stream().map(o -> o.getRelease().getGrantId()).toList());
@@ -103,6 +107,47 @@ class ReentryTest {
     w.service.batch(r -> results(released(1), released(0), grant(3, 0, Mode.EXCLUSIVE, "a")));
     assertTrue(again.join().isHeld());
     assertEquals(3, again.join().grantId());
+  }
+
+  /** The acquire overtakes the release of a grant whose caller has gone, and would inherit its end. */
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void theTermsOfAnAbandonedGrantAreNotInherited(boolean maxHold) {
+    Duration second = Duration.ofSeconds(1);
+    Deadlines.Builder terms =
+        maxHold ? Deadlines.newBuilder().setMaxHoldMs(2000) : Deadlines.newBuilder().setLeaseMs(2000);
+    acquire(maxHold ? options.maxHold(second) : options.lease(second), Mode.EXCLUSIVE, "a").cancel(false);
+    final CompletableFuture<Handle> again = acquire(options, Mode.EXCLUSIVE, "a");
+    w.time.pass(10 * MS); // it goes beside the first batch, with the cancel
+    Grant.Builder first = Grant.newBuilder().setId(1).setToken(1).setDepth(1).setDeadlines(terms);
+    w.service.batch(r -> results(granted(first, 1)));
+    w.service.batch(r -> results(OperationResult.newBuilder().setCancel(CancelResponse.newBuilder()
+        .setOutcome(Outcome.OUTCOME_GRANTED).setGrant(first)).build(), reentered(1, terms)));
+    assertFalse(again.isDone());
+    w.time.pass(10 * MS);
+    while (w.service.called(Method.EXECUTE)) {
+      w.service.batch(r -> results(r.getOperationsList().stream()
+          .map(o -> o.hasRelease() ? released(0) : grant(2, 0, Mode.EXCLUSIVE, "a")).toList()));
+    }
+    assertEquals(List.of(1L, 1L), w.service.batches.stream().flatMap(b -> b.getOperationsList().stream())
+        .filter(Operation::hasRelease).map(o -> o.getRelease().getGrantId()).toList());
+    w.time.pass(second.toNanos());
+    assertEquals(2, again.getNow(null).grantId());
+    assertTrue(again.join().isHeld());
+  }
+
+  /** The service has made the lease last at least as long as was asked for. */
+  @Test
+  void aReentryWithItsOwnLeaseIsKept() {
+    CompletableFuture<Handle> acquiring = acquire(options.lease(Duration.ofSeconds(5)), Mode.EXCLUSIVE, "a");
+    w.service.batch(r -> results(reentered(1, Deadlines.newBuilder().setLeaseMs(6000))));
+    assertTrue(acquiring.isDone());
+    assertTrue(acquiring.join().isHeld());
+  }
+
+  private static OperationResult reentered(long id, Deadlines.Builder terms) {
+    return granted(Grant.newBuilder().setId(id).setToken(id).setDepth(2).setDeadlines(terms)
+        .addClaims(Convert.claimOut(new Claim("a", Mode.EXCLUSIVE))), id);
   }
 
   private static OperationResult released(int depth) {
