@@ -276,7 +276,7 @@ final class Batcher {
       tryAgain(List.of(op), failure);
     } else if (failure.reason() == Reason.SESSION_EXPIRED) {
       s.lose(Convert.lostIn(failure.error().ended()), failure.error().getMessage(), false);
-    } else if (failure.reason() != Reason.STALE_REQUEST || !s.events.willTell(op)) {
+    } else if (failure.reason() != Reason.STALE_REQUEST || !s.events.leaveToEvents(op)) {
       finish(op, withoutPath(failure.error()));
     }
   }

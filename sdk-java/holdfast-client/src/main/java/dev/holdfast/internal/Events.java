@@ -12,6 +12,8 @@ import dev.holdfast.internal.gen.SessionProto.EventsResponse;
  * the session's lock.
  */
 final class Events {
+  private static final int STALE_MOST = 3; // then no stream may ever begin again
+
   private final Session s;
   private boolean begun; // a stream was begun, and what happened after `from` will be told
   private long from; // index from which the present chain of cursors goes on
@@ -38,7 +40,13 @@ final class Events {
 
   /** Whether an event is sure to tell the outcome of a request, should the service forget it. */
   boolean willTell(Op op) {
-    return op.waiting && !cursor.isEmpty() && op.queuedAt > from;
+    return op.waiting && !cursor.isEmpty() && op.queuedAt > from && op.stale < STALE_MOST;
+  }
+
+  /** Counts an answer that a request is forgotten, and says whether its outcome is still left to the events. */
+  boolean leaveToEvents(Op op) {
+    op.stale++;
+    return willTell(op);
   }
 
   /**
@@ -110,6 +118,7 @@ final class Events {
       follow(s.timers.after(Backoff.after(count, failure), () -> {
         if (silent) { // there may be a proxy that lets only short answers through
           repeatWaits(Long.MAX_VALUE);
+          countForgotten();
         }
         listen(count);
       }));
@@ -126,6 +135,16 @@ final class Events {
         }
       }
       s.batcher.pump();
+    } finally {
+      s.unlock();
+    }
+  }
+
+  /** What was forgotten when it was cancelled is not repeated, since the answer is known. It counts all the same. */
+  private void countForgotten() {
+    s.lock();
+    try {
+      s.batcher.forgotten.values().forEach(op -> op.stale++);
     } finally {
       s.unlock();
     }

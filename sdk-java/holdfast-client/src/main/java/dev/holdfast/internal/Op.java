@@ -54,6 +54,7 @@ final class Op {
   HoldfastException error;
   HoldfastException failure; // of the last attempt to send it
   int refusals; // of what must be done
+  int stale; // how often the service has said that it is forgotten, or would have
   int position; // as last heard
   int blocking;
   List<Blocker> blockers = List.of();
