@@ -196,11 +196,12 @@ final class Outcomes {
 
   /**
    * When to ask an acquire anew that was answered with a grant; null if the answer is good. If the grant is running
-   * out it is asked anew at once: in the queue it comes after the releases.
+   * out it is asked anew at once: in the queue it comes after the releases. But it may be a stray, which is released
+   * only while its owner asks for nothing.
    */
   private CompletableFuture<Void> anewAfter(Op acquire, Grant grant) {
     if (isRunningOut(acquire, grant)) {
-      return CompletableFuture.completedFuture(null);
+      return s.strays.afterLook();
     }
     return s.lowerings.outdated(acquire, grant.getId());
   }

@@ -350,6 +350,7 @@ final class Session {
     ended = why;
     List.copyOf(holds.values()).forEach(h -> h.lose(reason, detail));
     batcher.failAll(why);
+    strays.wake();
     watching.cancel();
     renewing.cancel();
     afterwards(events::end);

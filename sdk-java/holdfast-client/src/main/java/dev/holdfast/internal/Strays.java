@@ -5,6 +5,7 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Queue;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 
@@ -19,6 +20,7 @@ final class Strays {
   private final Session s;
   private final List<Op> sought = new ArrayList<>(); // acquires for the next look
   private boolean seeking;
+  private CompletableFuture<Void> looked = new CompletableFuture<>();
 
   Strays(Session session) {
     s = session;
@@ -30,6 +32,18 @@ final class Strays {
       seeking = true;
       s.timers.after(PAUSE, () -> look(takeUntold()));
     }
+  }
+
+  /** Complete after the next look, or at once if no stray is sought. */
+  CompletableFuture<Void> afterLook() {
+    return seeking ? looked : CompletableFuture.completedFuture(null);
+  }
+
+  /** Wakes those who wait for a look: it is over, or the session is. */
+  void wake() {
+    CompletableFuture<Void> over = looked;
+    looked = new CompletableFuture<>();
+    s.afterwards(() -> over.complete(null));
   }
 
   /** The acquires that are forgotten, and left to the events. */
@@ -62,6 +76,7 @@ final class Strays {
       s.lock();
       try {
         seeking = false;
+        wake();
         seek();
       } finally {
         s.unlock();

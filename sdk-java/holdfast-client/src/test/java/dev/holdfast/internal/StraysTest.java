@@ -2,6 +2,7 @@ package dev.holdfast.internal;
 
 import static dev.holdfast.internal.Fakes.SECOND;
 import static dev.holdfast.internal.Fakes.error;
+import static dev.holdfast.internal.Fakes.granted;
 import static dev.holdfast.internal.Fakes.queued;
 import static dev.holdfast.internal.Fakes.results;
 import static org.junit.jupiter.api.Assertions.assertEquals;
@@ -14,8 +15,11 @@ import dev.holdfast.internal.gen.ErrorsProto;
 import dev.holdfast.internal.gen.ErrorsProto.ErrorReason;
 import dev.holdfast.internal.gen.LockProto.GetLockResponse;
 import dev.holdfast.internal.gen.LockProto.Operation;
+import dev.holdfast.internal.gen.LockProto.OperationResult;
+import dev.holdfast.internal.gen.LockProto.ReleaseResponse;
 import dev.holdfast.internal.gen.SessionProto.EventsResponse;
 import dev.holdfast.internal.gen.SessionProto.SessionEventKind;
+import dev.holdfast.internal.gen.TypesProto.Deadlines;
 import dev.holdfast.internal.gen.TypesProto.Grant;
 import dev.holdfast.internal.gen.TypesProto.Stamp;
 import java.util.List;
@@ -83,5 +87,34 @@ class StraysTest {
       refuseStream();
     }
     assertStrayIsReleased();
+  }
+
+  /** An acquire that has re-entered a stray with a longest hold, and has given it back. */
+  private Op reenteredStray() {
+    w.submit("a");
+    answerStale();
+    Op again = w.submit("a");
+    w.service.batch(r -> results(granted(Grant.newBuilder().setId(1).setDepth(2)
+        .setDeadlines(Deadlines.newBuilder().setMaxHoldMs(3_600_000)), 11)));
+    w.service.batch(r -> results(
+        OperationResult.newBuilder().setRelease(ReleaseResponse.newBuilder().setDepth(1)).build()));
+    return again;
+  }
+
+  /** It would re-enter again and again, and the stray is released only while its owner asks for nothing. */
+  @Test
+  void whoReentersAStrayAsksAnewAfterItsRelease() {
+    Op again = reenteredStray();
+    assertFalse(again.anewAfter.isDone());
+    assertStrayIsReleased();
+    assertTrue(w.service.called(Method.EXECUTE));
+    assertTrue(again.anewAfter.isDone());
+  }
+
+  @Test
+  void whoWaitsForTheReleaseOfAStrayHearsOfTheEnd() {
+    Op again = reenteredStray();
+    w.session.close(SECOND);
+    assertTrue(again.anewAfter.isDone());
   }
 }
