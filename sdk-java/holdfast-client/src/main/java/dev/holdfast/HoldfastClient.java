@@ -63,7 +63,8 @@ public interface HoldfastClient extends AutoCloseable {
    * Runs work as one line of work of this thread: what it acquires and still holds is released at its end.
    *
    * <p>If it fails because it was the victim of a deadlock, it is run again after a pause, so it must be able
-   * to begin anew. Within another {@code run} that is left to the outermost one.
+   * to begin anew. Within another {@code run} that is left to the outermost one. If the thread holds a lock
+   * from outside, which the run cannot release, the exception is thrown.
    *
    * @param work what to do
    * @param <T> what it returns

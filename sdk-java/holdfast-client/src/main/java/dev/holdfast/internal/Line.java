@@ -30,6 +30,15 @@ final class Line {
     }
   }
 
+  boolean holdsNothing() {
+    session.lock();
+    try {
+      return holds.isEmpty();
+    } finally {
+      session.unlock();
+    }
+  }
+
   /**
    * Counts one more use of a grant that covers the claims, if there is one that may be relied on; null if not. A
    * grant that is being converted is left to the server to judge.

@@ -19,10 +19,12 @@ final class Runs {
     this.core = core;
   }
 
+  /** Says whether the run is the outermost: whether its end releases all that its owner holds. */
   private boolean begin(OwnerImpl owner, Run run) {
     core.lock.lock();
     try {
-      boolean outermost = owner.runs.isEmpty();
+      Line line = owner.line();
+      boolean outermost = owner.runs.isEmpty() && (line == null || line.holdsNothing());
       owner.runs.add(run);
       return outermost;
     } finally {

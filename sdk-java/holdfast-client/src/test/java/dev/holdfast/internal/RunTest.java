@@ -4,12 +4,21 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import dev.holdfast.AcquireOptions;
+import dev.holdfast.Claim;
+import dev.holdfast.Mode;
 import dev.holdfast.errors.ClosedException;
+import dev.holdfast.errors.DeadlockVictimException;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.Fakes.World;
+import dev.holdfast.internal.gen.TypesProto.Grant;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
@@ -35,6 +44,28 @@ class RunTest {
     HandleImpl handle = new HandleImpl(core, new World().hold(), new OwnerImpl(core));
     run.add(handle);
     assertFalse(handle.isHeld());
+  }
+
+  /** What it cannot release would make it the victim again and again. */
+  @Test
+  void aRunIsNotRepeatedWhileItsOwnerHoldsSomethingFromOutside() throws Exception {
+    World w = new World();
+    Line line = core.thread().line(w.session);
+    Op outside = Op.acquire(line, List.of(new Claim("a", Mode.EXCLUSIVE)), AcquireOptions.defaults(), Duration.ZERO);
+    w.session.batcher.submit(outside);
+    w.time.settle();
+    w.service.batch(r -> Fakes.results(Fakes.granted(Grant.newBuilder().setId(1).setToken(1), 2)));
+    AtomicInteger attempts = new AtomicInteger();
+    Callable<Integer> victimTwice = () -> {
+      if (attempts.incrementAndGet() <= 2) {
+        throw Reason.DEADLOCK_VICTIM.exception("planted");
+      }
+      return attempts.get();
+    };
+    assertThrows(DeadlockVictimException.class, () -> new Runs(core).run(victimTwice));
+    assertEquals(1, attempts.get());
+    new HandleImpl(core, outside.hold, core.thread()).releaseAsync();
+    assertEquals(3, new Runs(core).run(victimTwice));
   }
 
   /** The timers of the client end with it, and nobody would begin the next attempt. */
