@@ -23,7 +23,6 @@ import java.util.function.Consumer;
 
 /** The client beneath its face: the present session, the threads, and what is under way. */
 final class Core {
-  static final System.Logger LOG = System.getLogger("dev.holdfast");
   private static final SecureRandom RANDOM = new SecureRandom();
 
   final Config config;
@@ -48,7 +47,7 @@ final class Core {
     telemetry = Telemetry.of(config);
     transport = new Transport(config, timers);
     if (config.ttl.compareTo(Config.TTL_SURVIVES) < 0) {
-      LOG.log(System.Logger.Level.WARNING, "a session with a ttl of {0} does not survive a fail-over "
+      Log.LOGGER.log(System.Logger.Level.WARNING, "a session with a ttl of {0} does not survive a fail-over "
           + "of the server; at least {1} are advised", config.ttl, Config.TTL_SURVIVES);
     }
   }
@@ -72,7 +71,7 @@ final class Core {
       executor.execute(task);
     } catch (RejectedExecutionException e) {
       if (own == null) {
-        LOG.log(System.Logger.Level.WARNING, "the executor of the client takes no more", e);
+        Log.soon(System.Logger.Level.WARNING, "the executor of the client takes no more", e);
       }
       callback(task).start(); // somebody waits for it, and if it blocks it must not do so in the calling thread
     }

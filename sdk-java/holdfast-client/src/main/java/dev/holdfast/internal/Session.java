@@ -26,7 +26,6 @@ import java.util.function.Consumer;
  * is made and no code of a user runs while it is held; those who wait are woken after it is free.
  */
 final class Session {
-  private static final System.Logger LOG = System.getLogger("dev.holdfast");
   private static final long MARGIN_LEAST = 50_000_000;
   private static final long LOOK_MOST = 1_000_000_000; // in case the machine slept
   /**
@@ -208,7 +207,7 @@ final class Session {
     }
     if (!risky && overdue() <= now) {
       risky = true;
-      LOG.log(System.Logger.Level.WARNING,
+      Log.soon(System.Logger.Level.WARNING,
           "a renewal of session " + id + " is overdue; locks are at risk", calls.lastError());
       holds.values().forEach(h -> h.atRisk.forEach(this::tell));
     }
@@ -334,8 +333,7 @@ final class Session {
     end(Reason.SESSION_EXPIRED.exception(new Details()
         .message("session " + id + " is lost: " + reason + ": " + detail)), reason, detail);
     if (reason != LostReason.CLOSED) {
-      LOG.log(System.Logger.Level.ERROR, "session {0} is lost: {1}: {2}", Long.toString(id), reason,
-          detail);
+      Log.soon(System.Logger.Level.ERROR, "session " + id + " is lost: " + reason + ": " + detail, null);
     }
     if (tell) {
       CompletableFuture<Void> telling = new CompletableFuture<>();

@@ -8,7 +8,6 @@ import java.util.concurrent.atomic.AtomicInteger;
 
 /** Timers by one thread of the client's own. */
 final class ThreadTimers implements Timers {
-  private static final System.Logger LOG = System.getLogger("dev.holdfast");
   private static final AtomicInteger COUNT = new AtomicInteger();
 
   private final ScheduledThreadPoolExecutor thread;
@@ -31,7 +30,7 @@ final class ThreadTimers implements Timers {
     try {
       thread.execute(guarded(task));
     } catch (RejectedExecutionException e) {
-      LOG.log(System.Logger.Level.TRACE, "the client is closed", e);
+      Log.soon(System.Logger.Level.TRACE, "the client is closed", e);
     }
   }
 
@@ -51,7 +50,7 @@ final class ThreadTimers implements Timers {
       try {
         task.run();
       } catch (RuntimeException | Error e) {
-        LOG.log(System.Logger.Level.ERROR, "a task of the client failed", e);
+        Log.soon(System.Logger.Level.ERROR, "a task of the client failed", e);
         throw e;
       }
     };

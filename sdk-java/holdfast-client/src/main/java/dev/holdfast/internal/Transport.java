@@ -19,7 +19,6 @@ import java.util.concurrent.locks.ReentrantLock;
  * is open. With {@link Node}, {@link Attempt} and {@link Streaming} all that knows how calls are made.
  */
 final class Transport implements Calls {
-  private static final System.Logger LOG = System.getLogger("dev.holdfast");
   private static final long DRAW_EVERY = 10_000_000_000L; // at most, since a node that answers calls may refuse streams
   private static final long CHECK_EVERY = 10_000_000_000L; // at most, for one address
   private static final String CHECK_NAME = "holdfast"; // any name would do
@@ -57,8 +56,8 @@ final class Transport implements Calls {
     lock.lock();
     try {
       return known.computeIfAbsent(endpoint, e -> new Node(e, new Breaker(e.toString(), clock,
-          (from, to) -> LOG.log(System.Logger.Level.INFO,
-              "circuit breaker of {0}: {1}, was {2}", e, to, from)), config));
+          (from, to) -> Log.soon(System.Logger.Level.INFO,
+              "circuit breaker of " + e + ": " + to + ", was " + from, null)), config));
     } finally {
       lock.unlock();
     }
