@@ -147,7 +147,12 @@ final class Attempt<Q, A> implements Cancellable {
         then.accept(new Calls.Answer<>(message, sent, took), null);
         return;
       }
-      if (gone || !failure.retryable() || failure.reason() == Reason.RATE_LIMITED) {
+      if (gone || !failure.retryable()) {
+        then.accept(null, failure);
+        return;
+      }
+      if (failure.reason() == Reason.RATE_LIMITED) {
+        transport.note(failure);
         then.accept(null, failure);
         return;
       }

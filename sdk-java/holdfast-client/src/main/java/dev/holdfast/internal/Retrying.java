@@ -1,6 +1,7 @@
 package dev.holdfast.internal;
 
 import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.Reason;
 import java.util.concurrent.CompletableFuture;
 
 /** A call that is repeated until it is answered, its error is final, or its time is over. */
@@ -13,6 +14,7 @@ final class Retrying<Q, A> implements Waiting<Calls.Answer<A>> {
   private final CompletableFuture<Calls.Answer<A>> outcome = new CompletableFuture<>();
   private volatile Cancellable step = Cancellable.NOTHING;
   private volatile int failures;
+  private volatile Throwable refusal; // if its last attempt was rate limited; other calls may be answered meanwhile
 
   private Retrying(Calls calls, Timers timers, CallKind kind, Method<Q, A> method, Q request) {
     this.calls = calls;
@@ -28,7 +30,7 @@ final class Retrying<Q, A> implements Waiting<Calls.Answer<A>> {
     Retrying<Q, A> call = new Retrying<>(calls, timers, kind, method, request);
     if (patience > 0) {
       Cancellable bound = timers.after(patience, () -> call.leave(
-          CallErrors.late(what + ": no answer in time", calls.lastError())));
+          CallErrors.late(what + ": no answer in time", call.cause())));
       call.outcome.whenComplete((answer, e) -> bound.cancel());
     }
     call.next();
@@ -38,6 +40,11 @@ final class Retrying<Q, A> implements Waiting<Calls.Answer<A>> {
   /** Whether it was sent more than once. */
   boolean repeated() {
     return failures > 0;
+  }
+
+  private Throwable cause() {
+    Throwable own = refusal;
+    return own != null ? own : calls.lastError();
   }
 
   private void next() {
@@ -52,6 +59,7 @@ final class Retrying<Q, A> implements Waiting<Calls.Answer<A>> {
       outcome.complete(answer);
     } else if (failure.retryable()) {
       failures = failures + 1;
+      refusal = failure.reason() == Reason.RATE_LIMITED ? failure.error() : null;
       follow(timers.after(Backoff.after(failures, failure), this::next));
     } else {
       outcome.completeExceptionally(failure.error());

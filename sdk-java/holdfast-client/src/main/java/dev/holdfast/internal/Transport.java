@@ -110,6 +110,16 @@ final class Transport implements Calls {
     }
   }
 
+  /** Notes a failure that is no reason to go elsewhere. */
+  void note(Failure failure) {
+    lock.lock();
+    try {
+      last = failure.error();
+    } finally {
+      lock.unlock();
+    }
+  }
+
   /** Makes the next attempt go elsewhere after a failure. */
   void advance(Node n, Failure failure) {
     lock.lock();
