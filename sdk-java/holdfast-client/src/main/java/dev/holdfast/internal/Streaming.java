@@ -12,6 +12,7 @@ import io.grpc.Status;
 /**
  * One stream from one node. Its breaker is told of the first message, which must come within 5 s, or a little later
  * while the service is slow; then the stream may be silent for as long as the server promises, and a good deal longer.
+ * Silence counts only while a message is asked for.
  */
 final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellable {
   private final Transport transport;
@@ -22,7 +23,8 @@ final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellabl
   private ClientCall<Q, A> call;
   private boolean told; // to the breaker; used by the callbacks alone, which come one by one
   private Failure refused;
-  private volatile long heard;
+  private volatile boolean asking = true; // for a message
+  private volatile long askedAt;
   private volatile long patience;
   private volatile boolean gone;
   private volatile boolean stalled;
@@ -42,8 +44,8 @@ final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellabl
       reader.end(Failure.of(e));
       return;
     }
-    heard = transport.clock.now();
-    ManagedChannel channel = picked.node().channel(false, heard);
+    askedAt = transport.clock.now();
+    ManagedChannel channel = picked.node().channel(false, askedAt);
     if (channel == null) {
       picked.report(Verdict.EXCLUDED);
       reader.end(Failure.last(Reason.CLOSED.exception("the client is closed")));
@@ -68,7 +70,7 @@ final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellabl
   /** Looks later whether anything was heard by then. */
   private void listenFor(long nanos) {
     transport.timers.after(nanos, () -> {
-      long left = heard + patience - transport.clock.now();
+      long left = asking ? askedAt + patience - transport.clock.now() : patience;
       if (over) {
         return;
       }
@@ -91,7 +93,7 @@ final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellabl
 
   @Override
   public void onMessage(A message) {
-    heard = transport.clock.now();
+    asking = false;
     patience = transport.streamSilence;
     if (!told) {
       told = true;
@@ -104,7 +106,13 @@ final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellabl
       return;
     }
     transport.heard(method.cluster().apply(message).getLeader(), picked.node());
-    reader.message(message, () -> call.request(1));
+    reader.message(message, this::askForMore);
+  }
+
+  private void askForMore() {
+    askedAt = transport.clock.now(); // first, or the timer could count from the last time
+    asking = true;
+    call.request(1);
   }
 
   @Override

@@ -1,0 +1,77 @@
+package dev.holdfast.internal;
+
+import static dev.holdfast.internal.Fakes.SECOND;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import dev.holdfast.internal.gen.LockProto.WatchLocksRequest;
+import dev.holdfast.internal.gen.LockProto.WatchLocksResponse;
+import java.io.IOException;
+import java.util.List;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+/** Streams from a small server, in virtual time. */
+class StreamingTest {
+  private final Fakes.VirtualTime time = new Fakes.VirtualTime();
+  private final BlockingQueue<Runnable> messages = new LinkedBlockingQueue<>(); // what asks for the next
+  private final CompletableFuture<Failure> ended = new CompletableFuture<>();
+  private FakeNode server;
+  private Transport transport;
+  private Node node;
+
+  @BeforeEach
+  void start() throws IOException {
+    server = new FakeNode();
+    Config config = new Config();
+    config.endpoints.add(server.url());
+    config.clock = time;
+    transport = new Transport(config, time);
+    node = transport.node(Endpoint.parse(server.url()));
+  }
+
+  @AfterEach
+  void stop() {
+    transport.close();
+    server.close();
+  }
+
+  private <Q, A> void read(Method<Q, A> method, Q request) {
+    transport.stream(method, request, new Calls.Reader<>() {
+      @Override
+      public void message(A message, Runnable more) {
+        messages.add(more);
+      }
+
+      @Override
+      public void end(Failure failure) {
+        ended.complete(failure);
+      }
+    });
+  }
+
+  @Test
+  void silenceCountsOnlyWhileTheNextMessageIsAskedFor() throws Exception {
+    WatchLocksResponse event = WatchLocksResponse.getDefaultInstance();
+    server.on(Method.WATCH_LOCKS, r -> List.of(event, event));
+    read(Method.WATCH_LOCKS, WatchLocksRequest.getDefaultInstance());
+    Runnable more = messages.poll(20, TimeUnit.SECONDS);
+    time.pass(10 * transport.streamSilence);
+    assertTrue(time.waiting() > 0, "it is not given up");
+    more.run();
+    more = messages.poll(20, TimeUnit.SECONDS);
+    time.pass(10 * transport.streamSilence + SECOND);
+    more.run();
+    time.pass(transport.streamSilence - 1);
+    assertTrue(time.waiting() > 0, "the silence begins when a message is asked for");
+    assertTrue(node.trusted(time.now()));
+    time.pass(1);
+    assertTrue(ended.get(20, TimeUnit.SECONDS).unreached());
+    assertFalse(node.trusted(time.now()));
+  }
+}
