@@ -15,7 +15,7 @@ import javax.net.ssl.KeyManager;
 import javax.net.ssl.TrustManager;
 
 /**
- * One endpoint: its breaker and its two connections, of which renewals have one to themselves. No channel is closed
+ * One endpoint: its breaker and its two connections, of which renewals and events have one. No channel is closed
  * under the lock: the callbacks of its calls run there and then, and look for other nodes.
  */
 final class Node {

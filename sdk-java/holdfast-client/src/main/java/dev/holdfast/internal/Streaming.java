@@ -19,6 +19,7 @@ final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellabl
   private final Method<Q, A> method;
   private final Q request;
   private final Calls.Reader<A> reader;
+  private final boolean control; // the events go with the renewals, whose connection is then never idle
   private Transport.Picked picked;
   private ClientCall<Q, A> call;
   private boolean told; // to the breaker; used by the callbacks alone, which come one by one
@@ -35,6 +36,7 @@ final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellabl
     this.method = method;
     this.request = request;
     this.reader = reader;
+    control = method.equals(Method.EVENTS);
   }
 
   void start() {
@@ -45,7 +47,7 @@ final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellabl
       return;
     }
     askedAt = transport.clock.now();
-    ManagedChannel channel = picked.node().channel(false, askedAt);
+    ManagedChannel channel = picked.node().channel(control, askedAt);
     if (channel == null) {
       picked.report(Verdict.EXCLUDED);
       reader.end(Failure.last(Reason.CLOSED.exception("the client is closed")));
@@ -121,9 +123,9 @@ final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellabl
     transport.events.compareAndSet(this, null);
     Failure failure = why(status, trailers);
     if (failure != null && failure.unreached() && !gone) {
-      picked.node().failed(false, transport.clock.now());
+      picked.node().failed(control, transport.clock.now());
     } else if (failure != null && failure.reason() == Reason.NO_QUORUM) {
-      picked.node().redial(false, transport.clock.now()); // as after a call
+      picked.node().redial(control, transport.clock.now()); // as after a call
     }
     if (!told) {
       picked.report(Verdict.of(failure, gone));

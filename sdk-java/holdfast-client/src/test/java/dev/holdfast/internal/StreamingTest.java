@@ -1,11 +1,17 @@
 package dev.holdfast.internal;
 
 import static dev.holdfast.internal.Fakes.SECOND;
+import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import dev.holdfast.internal.gen.ErrorsProto.ErrorReason;
 import dev.holdfast.internal.gen.LockProto.WatchLocksRequest;
 import dev.holdfast.internal.gen.LockProto.WatchLocksResponse;
+import dev.holdfast.internal.gen.SessionProto.EventsRequest;
+import dev.holdfast.internal.gen.SessionProto.EventsResponse;
+import io.grpc.ConnectivityState;
+import io.grpc.ManagedChannel;
 import java.io.IOException;
 import java.util.List;
 import java.util.concurrent.BlockingQueue;
@@ -73,5 +79,33 @@ class StreamingTest {
     time.pass(1);
     assertTrue(ended.get(20, TimeUnit.SECONDS).unreached());
     assertFalse(node.trusted(time.now()));
+  }
+
+  /** A node that is short of memory closes connections that are idle. */
+  @Test
+  void eventsKeepTheConnectionOfRenewalsInUse() throws Exception {
+    server.on(Method.EVENTS, r -> List.of(EventsResponse.getDefaultInstance()));
+    read(Method.EVENTS, EventsRequest.getDefaultInstance());
+    Runnable more = messages.poll(20, TimeUnit.SECONDS);
+    ManagedChannel control = node.channel(true, time.now());
+    ManagedChannel data = node.channel(false, time.now());
+    assertEquals(ConnectivityState.READY, control.getState(false));
+    assertEquals(ConnectivityState.IDLE, data.getState(false));
+    more.run();
+    time.pass(transport.streamSilence);
+    assertTrue(ended.get(20, TimeUnit.SECONDS).unreached());
+    assertTrue(control.isShutdown());
+    assertFalse(data.isShutdown());
+  }
+
+  @Test
+  void eventsWithoutAQuorumGiveTheirOwnConnectionUp() throws Exception {
+    server.on(Method.EVENTS, r -> FakeNode.refusal(ErrorReason.ERROR_REASON_NO_QUORUM, ""));
+    ManagedChannel control = node.channel(true, time.now());
+    ManagedChannel data = node.channel(false, time.now());
+    read(Method.EVENTS, EventsRequest.getDefaultInstance());
+    ended.get(20, TimeUnit.SECONDS);
+    assertTrue(control.isShutdown());
+    assertFalse(data.isShutdown());
   }
 }
