@@ -10,12 +10,14 @@ from typing import Any
 from protobuf import Oneof
 from protobuf.wkt.google.protobuf.duration_pb import Duration
 
+from holdfast._acquire import acquire
 from holdfast._batch import Op
-from holdfast._engine import Job, Latch
+from holdfast._core import Core
+from holdfast._engine import Awaiting, Job, Latch
 from holdfast._errors import HoldfastError
-from holdfast._gen.holdfast.v1 import lock_pb, session_pb, types_pb
+from holdfast._gen.holdfast.v1 import errors_pb, lock_pb, session_pb, types_pb
 from holdfast._hold import Hold, Owner, Use, acquire_op
-from holdfast._options import Options
+from holdfast._options import Config, Options
 from holdfast._session import Session
 from holdfast._transport import Timing
 from holdfast._types import Claim
@@ -162,3 +164,53 @@ def results(*made: tuple[str, Any], session_ms: int = 31000) -> lock_pb.ExecuteR
 
 def done(latch: Latch) -> bool:
     return latch.is_set()
+
+
+async def hold(w: World, grant_id: int = 1, **more: int) -> Hold:
+    op = w.submit()
+    w.script.answer(lambda r: results(("acquire", granted(grant_id, **more))))
+    await settle()
+    assert op.error is None
+    assert op.hold is not None
+    return op.hold
+
+
+def begin_stream(w: World, index: int) -> None:
+    """Have the events begin anew at an index."""
+    w.session.listener._take(
+        session_pb.EventsResponse(kind=session_pb.SessionEventKind.STATE, cursor="c",
+                                  stamp=types_pb.Stamp(index=index), cluster=CLUSTER),
+        anew=True,
+    )
+
+
+STALE = ("error", errors_pb.Error(reason=errors_pb.ErrorReason.STALE_REQUEST))
+
+
+def lost_event(grant_id: int) -> session_pb.EventsResponse:
+    return session_pb.EventsResponse(kind=session_pb.SessionEventKind.LOST,
+                                     grant=types_pb.Grant(id=grant_id),
+                                     ended=types_pb.EndReason.REVOKED, cluster=CLUSTER)
+
+
+def releases(w: World) -> list[int]:
+    sent = [o.operation for b in w.script.batches for o in b.operations]
+    return [o.value.grant_id for o in sent if o is not None and o.field == "release"]
+
+
+def acquire_within(h: Hold, use: Use) -> asyncio.Task[None]:
+    """Acquire the lock for the owner that holds it."""
+    core = Core(Config(("http://a",)))
+
+    async def session(*_: object) -> Session:
+        return h.s
+
+    core.session = session  # type: ignore[method-assign]
+    task = asyncio.create_task(acquire(core, Awaiting(), (Claim("a"),), Options(), use))
+    core._owners[task] = h.owner
+    return task
+
+
+def fields(w: World) -> list[str]:
+    """What the last batch asks for."""
+    return [o.operation.field for o in w.script.batches[-1].operations if o.operation is not None]

@@ -9,8 +9,22 @@ import pytest
 from protobuf.wkt.google.protobuf.duration_pb import Duration
 
 import holdfast
-from fakes import CLUSTER, MS, World, granted, queued, results, settle
-from holdfast._acquire import acquire
+from fakes import (
+    CLUSTER,
+    MS,
+    STALE,
+    World,
+    acquire_within,
+    begin_stream,
+    fields,
+    granted,
+    hold,
+    lost_event,
+    queued,
+    releases,
+    results,
+    settle,
+)
 from holdfast._batch import WINDOW, Op
 from holdfast._convert import claims_out, mode_in
 from holdfast._core import Core
@@ -20,19 +34,9 @@ from holdfast._gen.holdfast.v1 import errors_pb, lock_pb, session_pb, types_pb
 from holdfast._handle import convert_all
 from holdfast._hold import Hold, Owner, Use, convert_op, renew_op
 from holdfast._options import Config, Options
-from holdfast._session import Session
 from holdfast._transport import Timing
 
 Kind = session_pb.SessionEventKind
-
-
-async def hold(w: World, grant_id: int = 1, **more: int):
-    op = w.submit()
-    w.script.answer(lambda r: results(("acquire", granted(grant_id, **more))))
-    await settle()
-    assert op.error is None
-    assert op.hold is not None
-    return op.hold
 
 
 async def test_usable_until_99_percent_less_the_margin() -> None:
@@ -411,18 +415,6 @@ async def test_wait_while_no_stream_begins(
     assert len({b.operations[0].to_binary() for b in w.script.batches}) == 1  # the same request
 
 
-def begin_stream(w: World, index: int) -> None:
-    """Have the events begin anew at an index."""
-    w.session.listener._take(
-        session_pb.EventsResponse(kind=Kind.STATE, stamp=types_pb.Stamp(index=index), cursor="c",
-                                  cluster=CLUSTER),
-        anew=True,
-    )
-
-
-STALE = ("error", errors_pb.Error(reason=errors_pb.ErrorReason.STALE_REQUEST))
-
-
 @pytest.mark.parametrize("entered", [False, True])
 async def test_grant_of_a_request_that_the_service_has_forgotten(entered: bool) -> None:
     """Only a late event tells it. Once such a lock was held until the client closed. It is one use more if
@@ -630,16 +622,6 @@ async def test_refused_after_a_lost_answer(kind: str, monkeypatch: pytest.Monkey
     assert not h.turns
 
 
-def lost_event(grant_id: int) -> session_pb.EventsResponse:
-    return session_pb.EventsResponse(kind=Kind.LOST, grant=types_pb.Grant(id=grant_id),
-                                     ended=types_pb.EndReason.REVOKED, cluster=CLUSTER)
-
-
-def releases(w: World) -> list[int]:
-    sent = [o.operation for b in w.script.batches for o in b.operations]
-    return [o.value.grant_id for o in sent if o is not None and o.field == "release"]
-
-
 async def again(w: World, owner: Owner, **more: int) -> Hold:
     """An acquire of an owner that re-enters grant 1 at the server."""
     op = w.submit(owner=owner)
@@ -830,24 +812,6 @@ def upgrade(h: Hold) -> asyncio.Task[None]:
     """Upgrade a shared lock."""
     h.claims = (holdfast.Claim("a", holdfast.Mode.SHARED),)
     return change(h, holdfast.Mode.EXCLUSIVE)
-
-
-def acquire_within(h: Hold, use: Use) -> asyncio.Task[None]:
-    """Acquire the lock for the owner that holds it."""
-    core = Core(Config(("http://a",)))
-
-    async def session(*_: object) -> Session:
-        return h.s
-
-    core.session = session  # type: ignore[method-assign]
-    task = asyncio.create_task(acquire(core, Awaiting(), (holdfast.Claim("a"),), Options(), use))
-    core._owners[task] = h.owner
-    return task
-
-
-def fields(w: World) -> list[str]:
-    """What the last batch asks for."""
-    return [o.operation.field for o in w.script.batches[-1].operations if o.operation is not None]
 
 
 @pytest.mark.parametrize("released", [False, True])
