@@ -623,8 +623,8 @@ async def test_refused_after_a_lost_answer(kind: str, monkeypatch: pytest.Monkey
 
 
 async def again(w: World, owner: Owner, **more: int) -> Hold:
-    """An acquire of an owner that re-enters grant 1 at the server."""
-    op = w.submit(owner=owner)
+    """An acquire of an owner that re-enters grant 1 at the server, and asks for the lease it gets."""
+    op = w.submit(owner=owner, lease=1.0 if "lease_ms" in more else None)
     w.script.answer(lambda r: results(("acquire", granted(1, **more))))
     await settle()
     assert op.hold is not None

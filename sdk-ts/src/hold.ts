@@ -18,7 +18,7 @@ import {
   ReleaseRequestSchema,
   RenewRequestSchema,
 } from "./gen/holdfast/v1/lock_pb.js";
-import type { Deadlines, Grant, Stamp } from "./gen/holdfast/v1/types_pb.js";
+import type { Grant, Stamp } from "./gen/holdfast/v1/types_pb.js";
 import type { Session } from "./session.js";
 import { type Claim, covers, type DeadlockAction, label, type Mode } from "./types.js";
 
@@ -250,8 +250,8 @@ export class Hold {
 }
 
 /** The earlier of a grant's own deadlines in cluster time; 0 if it has none. */
-export function runsOut(d: Hold | Deadlines | undefined): number {
-  const own = [Number(d?.leaseMs), Number(d?.maxHoldMs)].filter((ms) => ms > 0);
+function runsOut(hold: Hold): number {
+  const own = [hold.leaseMs, hold.maxHoldMs].filter((ms) => ms > 0);
   return own.length > 0 ? Math.min(...own) : 0;
 }
 

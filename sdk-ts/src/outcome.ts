@@ -10,7 +10,7 @@ import {
   Outcome,
   type Stamp,
 } from "./gen/holdfast/v1/types_pb.js";
-import { convertOp, Hold, releaseOp, runsOut } from "./hold.js";
+import { convertOp, Hold, releaseOp } from "./hold.js";
 import type { Op } from "./op.js";
 import type { Session } from "./session.js";
 import { covers, type CycleStep } from "./types.js";
@@ -123,15 +123,21 @@ export class Outcomes {
     session.batcher.finish(op, undefined);
   }
 
-  /**
-   * When to ask an acquire anew that was answered with a grant; undefined if the answer is good. If it has
-   * entered a grant again that is lost here, and has not made it last longer, it would be lost as well. Then
-   * it is asked anew at once: in the queue it comes after the releases.
-   */
+  /** When to ask an acquire anew that was answered with a grant; undefined if the answer is good. */
   #anewAfter(op: Op, grant: Grant): Promise<void> | undefined {
-    const lost = this.session.forsaken.get(grant.id);
-    if (lost !== undefined && runsOut(grant.deadlines) <= runsOut(lost)) return Promise.resolve();
+    // At once: in the queue it comes after the releases.
+    if (this.#runningOut(op, grant)) return Promise.resolve();
     return this.session.lowerings.outdated(op, grant.id)?.over;
+  }
+
+  /**
+   * Whether an acquire has re-entered a grant that was given up here, lost or abandoned, and would end with
+   * a deadline that it has not asked for.
+   */
+  #runningOut({ request }: Op, { id, depth, deadlines: d }: Grant): boolean {
+    if (d === undefined || depth < 2 || this.session.holds.has(id)) return false;
+    const leased = request.case === "acquire" && request.value.lease !== undefined;
+    return d.maxHoldMs > 0n || (d.leaseMs > 0n && !leased);
   }
 
   /**

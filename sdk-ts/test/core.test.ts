@@ -415,6 +415,7 @@ test("HF-11.5: an owner that acquires again right after a loss gets a lock that 
   world.now = 945;
   assert.equal(lost.held, false);
   world.asked.length = 0;
+  world.answers.set("acquire a", ["acquire", granted(9n, { leaseMs: 2000n, depth: 2 })]);
   world.answers.set("release nothing", () => world.answers.delete("acquire a"));
   const again = await Promise.all([1, 2].map(() => world.acquire("a", { owner })));
   const back = ["release nothing", "release nothing", "release nothing"];

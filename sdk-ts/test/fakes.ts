@@ -156,11 +156,11 @@ export class World {
     this.now = this.start + seconds * 1000;
   }
 
-  submit(name = "a", line = this.session.newLine()): Op {
+  submit(name = "a", line = this.session.newLine(), leaseMs?: number): Op {
     const asked: Asked = {
       waitMs: 1000,
       priority: 0,
-      leaseMs: undefined,
+      leaseMs,
       maxHoldMs: undefined,
       lockDelayMs: 0,
       onDeadlock: "abort-wait",

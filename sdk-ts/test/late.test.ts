@@ -75,7 +75,7 @@ describe("a lease that has run out here alone", () => {
     w.script.answer(() => results(["acquire", granted(1n, { leaseMs: 2000n, depth: 2 })]));
     await settle();
     runOut();
-    const again = w.submit("a", h.line);
+    const again = w.submit("a", h.line, 8000);
     w.script.answer(() => results(["acquire", granted(1n, { leaseMs: 9000n, depth: 3 })]));
     w.script.answer(() => results(["release", {}], ["release", {}]));
     await settle();
@@ -115,6 +115,23 @@ describe("a lease that has run out here alone", () => {
     assert.equal(w.session.forsaken.size, 0);
   });
 });
+
+for (const deadline of ["leaseMs", "maxHoldMs"]) {
+  test(`HF-11.5: ${deadline} of a grant whose caller has gone is not inherited`, async () => {
+    const w = new World();
+    const gone = w.submit();
+    await settle();
+    w.session.batcher.abandon(gone);
+    const next = w.submit("a", gone.line);
+    const timed = (depth: number) => granted(1n, { [deadline]: 2000n, depth });
+    w.script.answer(() => results(["acquire", timed(1)]));
+    w.script.answer(() => results(["cancel", {}], ["acquire", timed(2)], ["release", {}]));
+    await settle();
+    assert.deepEqual(cases(w.script.batches[1]!), ["cancel", "acquire", "release"]);
+    assert.deepEqual(released(w), [1n, 1n]);
+    assert.ok(next.hold === undefined && next.anewAfter !== undefined);
+  });
+}
 
 for (const leaseMs of [0n, 20_000n]) {
   const what = leaseMs === 0n ? "a grant" : "a lease";

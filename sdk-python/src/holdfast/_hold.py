@@ -224,11 +224,6 @@ class Hold:
             self.turns[0].set()
 
 
-def runs_out(d: Hold | types_pb.Deadlines) -> int:
-    """The earlier of a grant's own deadlines in cluster time; 0 if it has none."""
-    return min((ms for ms in (d.lease_ms, d.max_hold_ms) if ms > 0), default=0)
-
-
 def acquire_op(owner: Owner, claims: tuple[Claim, ...], o: Options, use: Use) -> Op:
     request = lock_pb.AcquireRequest(
         claims=claims_out(claims),

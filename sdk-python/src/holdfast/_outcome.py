@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any
 from ._batch import Op, OpKind
 from ._convert import blockers_in, cycle_in, lost_in, name_in
 from ._errors import HoldfastError, Reason, error
-from ._gen.holdfast.v1.types_pb import Outcome
-from ._hold import Hold, convert_op, release_op, runs_out
+from ._gen.holdfast.v1.types_pb import Grant, Outcome
+from ._hold import Hold, convert_op, release_op
 from ._lowering import raises
 from ._options import Options
 from ._types import CycleStep
@@ -72,8 +72,9 @@ class Outcomes:
 
     def _granted(self, op: Op, out: Any) -> None:
         """Take a grant. It is given back if its caller has gone, or is to ask anew."""
-        lost = self._return_forsaken(op, out.grant.id) if int(out.ended) == 0 else None
-        if lost is not None and runs_out(out.grant.deadlines or lost) <= runs_out(lost):
+        if int(out.ended) == 0:
+            self._return_forsaken(op, out.grant.id)
+        if self._running_out(op, out.grant):
             op.anew = op.over  # at once: in the queue it comes after the releases
         else:
             op.anew = self._s.lowerings.outdated(op, out.grant.id)
@@ -105,7 +106,15 @@ class Outcomes:
             hold.lose(lost_in(out.ended), _detail(out))
         self._s.batcher.finish(op, None)
 
-    def _return_forsaken(self, op: Op, grant_id: int) -> Hold | None:
+    def _running_out(self, op: Op, grant: Grant) -> bool:
+        """Whether an acquire has re-entered a grant that was given up here, lost or abandoned, and would
+        end with a deadline that it has not asked for."""
+        d = grant.deadlines
+        if d is None or grant.depth < 2 or grant.id in self._s.holds:
+            return False
+        return d.max_hold_ms > 0 or (d.lease_ms > 0 and op.request.lease is None)
+
+    def _return_forsaken(self, op: Op, grant_id: int) -> None:
         """Release the uses of a grant that were given up as lost, and that the service still counts: it
         was renewed after all, or its owner has acquired the same again."""
         lost = self._s.forsaken.get(grant_id)
@@ -113,7 +122,6 @@ class Outcomes:
             lost.depth -= 1
             self._s.batcher.enqueue(release_op(op.owner, grant_id, op.label))
             self._s.batcher.pump()
-        return lost
 
     def _converted(self, op: Op, out: Any) -> None:
         hold = op.hold

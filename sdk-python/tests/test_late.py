@@ -1,0 +1,57 @@
+"""What is left behind when a caller goes, or no event comes: on a virtual clock."""
+
+from __future__ import annotations
+
+import pytest
+
+import holdfast
+from fakes import (
+    World,
+    acquire_within,
+    fields,
+    granted,
+    hold,
+    releases,
+    results,
+    settle,
+)
+from holdfast._gen.holdfast.v1 import lock_pb
+from holdfast._hold import Use
+
+RELEASED = ("release", lock_pb.ReleaseResponse())
+
+
+async def answer(w: World, *made: tuple[str, object]) -> None:
+    w.script.answer(lambda r: results(*made))
+    await settle()
+
+
+def timed(depth: int, deadline: str) -> tuple[str, lock_pb.AcquireResponse]:
+    """Grant 1, with a deadline of its own."""
+    made = granted(1, depth=depth)
+    assert made.grant is not None
+    setattr(made.grant.deadlines, deadline, 2000)
+    return "acquire", made
+
+
+@pytest.mark.parametrize("deadline", ["lease_ms", "max_hold_ms"])
+async def test_deadline_of_an_abandoned_grant_is_not_inherited(deadline: str) -> None:
+    """HF-11.5: the next acquire of its owner may come before its release. Once that was lost with it."""
+    w = World()
+    other = await hold(w, 2)
+    other.claims = (holdfast.Claim("b"),)
+    gone = w.submit(owner=other.owner)
+    await settle()
+    w.session.batcher.abandon(gone)
+    use = Use()
+    acquired = acquire_within(other, use)
+    await settle()
+    await answer(w, timed(1, deadline))
+    assert fields(w) == ["cancel", "acquire", "release"]
+    await answer(w, ("cancel", lock_pb.CancelResponse()), timed(2, deadline), RELEASED)
+    assert releases(w) == [1, 1]
+    await answer(w, RELEASED)
+    await answer(w, ("acquire", granted(3)))
+    await acquired
+    w.at(5)
+    assert (use.hold.id, use.hold.check()) == (3, None)
