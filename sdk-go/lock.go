@@ -166,7 +166,7 @@ func (l *Lock) acquire(ctx context.Context, cfg *acquireConfig) (h *Handle, err 
 			return newHandle(ctx, hold, sc, room), nil
 		}
 	}
-	for {
+	for ranOut := 0; ; {
 		o := l.c.ops.get()
 		o.kind, o.owner, o.label, o.claims, o.cfg = opAcquire, own, l.label(), l.claims, cfg
 		o.wait, o.hold = wireWait(ctx, cfg), &room.hold
@@ -185,6 +185,9 @@ func (l *Lock) acquire(ctx context.Context, cfg *acquireConfig) (h *Handle, err 
 		case errors.As(err, &since):
 			since.wait(ctx, l.c.patience(ctx, cfg))
 		case errors.Is(err, errRunningOut):
+			if ranOut++; ranOut > 1 { // it may be a stray, which is released only while its owner is idle
+				sleep(ctx, backoff(ranOut-1))
+			}
 		case reasonOf(err) == ReasonWaitLimitReached && !cfg.hasLimit && ctx.Err() == nil:
 			// the longest wait the service allows has passed, not one of the caller's
 		default:

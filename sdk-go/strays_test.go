@@ -8,7 +8,7 @@ import (
 )
 
 // stray has a wait for "a" granted, given up and forgotten, and no event tell of it. It returns a handle of its owner.
-func stray(t *testing.T, f *fake, c *Client) *Handle {
+func stray(t *testing.T, f *fake, c *Client, opts ...AcquireOption) *Handle {
 	t.Helper()
 	f.on(func(k call) fault { return fault{hang: k.method == "Events"} })
 	a := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -17,7 +17,7 @@ func stray(t *testing.T, f *fake, c *Client) *Handle {
 	defer cancel()
 	given := make(chan error)
 	go func() {
-		_, err := c.Lock("a").Acquire(ctx)
+		_, err := c.Lock("a").Acquire(ctx, opts...)
 		given <- err
 	}()
 	synctest.Wait()
@@ -71,6 +71,22 @@ func TestStrayThatIsReentered(t *testing.T) {
 		time.Sleep(10 * strayPause)
 		if f.held() != 1 {
 			t.Error("the lock is held for ever")
+		}
+	})
+}
+
+// An acquire that re-enters a stray with a longest hold is given back and asked anew, but leaves its owner idle between
+// the tries: only then is the stray released.
+func TestStrayThatRunsOutIsNotAskedForWithoutEnd(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		b := stray(t, f, c, WithMaxHold(time.Hour))
+		f.on(func(k call) fault { return fault{hang: k.method == "Events", before: 7 * time.Millisecond} })
+		ctx, cancel := context.WithTimeout(b.Context(), 30*strayPause)
+		defer cancel()
+		calls := f.count("Execute")
+		_, err := c.Lock("a").Acquire(ctx)
+		if calls = f.count("Execute") - calls; err != nil || calls > 100 {
+			t.Errorf("after %d calls: %v", calls, err)
 		}
 	})
 }

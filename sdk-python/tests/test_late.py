@@ -55,3 +55,22 @@ async def test_deadline_of_an_abandoned_grant_is_not_inherited(deadline: str) ->
     await acquired
     w.at(5)
     assert (use.hold.id, use.hold.check()) == (3, None)
+
+
+async def test_stray_that_runs_out_is_not_asked_for_without_a_pause(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """It is released only while nothing of its owner is under way."""
+    monkeypatch.setattr("holdfast._acquire.backoff", lambda failures: 3600.0)
+    w = World()
+    other = await hold(w, 2)
+    other.claims = (holdfast.Claim("b"),)
+    acquired = acquire_within(other, Use())
+    await settle()
+    for _ in range(2):
+        assert fields(w) == ["acquire"]
+        await answer(w, timed(2, "max_hold_ms"))
+        await answer(w, RELEASED)
+    assert w.session.batcher.under_way() == []
+    assert not acquired.done()
+    acquired.cancel()

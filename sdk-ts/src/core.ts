@@ -262,13 +262,16 @@ export class Core {
     const session = await this.session(wait.signal);
     cancelled(signals, label(claims));
     const line = owner.lineIn(session);
-    for (;;) {
+    for (let givenBack = 0; ; ) {
       const op = acquireOp(line, claims, wait);
       session.batcher.submit(op);
       await this.#outcome(session, op, wait, signals);
       if (op.anewAfter !== undefined) {
         const limit = new Limit(patienceOf(wait, this.config), signals);
         await unless(limit.signal, op.anewAfter).catch(() => undefined);
+        // It may be a stray, which is released only while its owner is idle.
+        if (givenBack > 0) await sleep(backoff(givenBack), limit.signal);
+        givenBack++;
         limit.done();
         continue;
       }

@@ -6,11 +6,14 @@ import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
 
 import { callError } from "../src/call_error.js";
+import { Core } from "../src/core.js";
 import { ErrorReason, ErrorSchema } from "../src/gen/holdfast/v1/errors_pb.js";
 import type { ExecuteRequest, ExecuteResponse } from "../src/gen/holdfast/v1/lock_pb.js";
 import { EventsResponseSchema, SessionEventKind } from "../src/gen/holdfast/v1/session_pb.js";
 import { EndReason, Outcome } from "../src/gen/holdfast/v1/types_pb.js";
 import { convertOp, type Hold, renewOp } from "../src/hold.js";
+import { nodePlatform } from "../src/node.js";
+import { configOf } from "../src/options.js";
 import { endWorlds, granted, queued, results, settle, World } from "./fakes.js";
 
 const cases = (batch: ExecuteRequest) => batch.operations.map((o) => o.operation.case);
@@ -132,6 +135,28 @@ for (const deadline of ["leaseMs", "maxHoldMs"]) {
     assert.ok(next.hold === undefined && next.anewAfter !== undefined);
   });
 }
+
+test("a stray that runs out is not asked for without a pause, in which it can be released", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const w = new World();
+  const core = new Core(configOf({ endpoints: "one:1" }), nodePlatform());
+  t.mock.method(core, "session", () => Promise.resolve(w.session));
+  const acquired = core.acquire([{ name: "a", mode: "exclusive" }], {});
+  const answer = ({ operations }: ExecuteRequest): ExecuteResponse =>
+    results(
+      ...operations.map(({ operation: o }): [typeof o.case, unknown] => [
+        o.case,
+        o.case === "acquire" ? granted(1n, { maxHoldMs: 20_000n, depth: 2 }) : {},
+      ]),
+    );
+  for (let i = 0; i < 3; i++) w.script.answer(answer);
+  await settle();
+  assert.deepEqual(w.script.batches.flatMap(cases), ["acquire", "release", "acquire", "release"]);
+  assert.deepEqual(w.session.batcher.underWay(), []);
+  w.script.answer(() => results(["acquire", granted(2n)]));
+  t.mock.timers.tick(50);
+  assert.equal((await acquired).grantId, 2n);
+});
 
 for (const leaseMs of [0n, 20_000n]) {
   const what = leaseMs === 0n ? "a grant" : "a lease";

@@ -54,6 +54,7 @@ async def _acquire(core: Core, face: Face, claims: tuple[Claim, ...], o: Options
         return
     own = core.owner(face, await core.session(face, o.latch))
     assert own is not None
+    given_back = 0
     while True:
         op = use.op = acquire_op(own, claims, o, use)
         if o.limit is None and face.holds_up(threading.get_ident()):
@@ -67,6 +68,9 @@ async def _acquire(core: Core, face: Face, claims: tuple[Claim, ...], o: Options
         await settle(core, face, own.s, op, o)
         if op.anew is not None:
             await face.wait(op.anew, o.latch, timeout=patience(core, o))
+            if given_back:  # it may be a stray, which is released only while its owner is idle
+                await face.wait(o.latch, timeout=backoff(given_back))
+            given_back += 1
             continue
         if isinstance(op.error, WaitLimitError) and o.limit is None:
             continue  # the longest wait the service allows has passed, not one of the caller's
