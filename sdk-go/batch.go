@@ -340,6 +340,9 @@ func (s *session) settleLocked(batch []*op, answer *v1.ExecuteResponse, at timin
 				s.loseLocked(lostByEnd(err.Ended), err.Message, false)
 				return
 			}
+			if err.Reason == ReasonStaleRequest {
+				o.stale++
+			}
 			if err.Reason != ReasonStaleRequest || !s.willTellLocked(o) {
 				s.finishLocked(o, withoutPath(err))
 			}

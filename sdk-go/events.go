@@ -19,6 +19,10 @@ const streamSilenceMax = 45 * time.Second
 // breaker from another probe. It may take longer while the service is slow, like every attempt.
 const streamFirst = 5 * time.Second
 
+// staleMost is the answer STALE_REQUEST with which a request is not left to the events any more: streams may be
+// refused for ever.
+const staleMost = 3
+
 // stream is how far the events of a session have been read.
 type stream struct {
 	begun   bool   // a stream was begun, and what happened after from will be told
@@ -148,6 +152,9 @@ func (s *session) repeatLocked(index uint64) {
 func (s *session) askAnew() {
 	s.lock()
 	defer s.unlock()
+	for _, o := range s.forgotten {
+		o.stale++ // as it would be answered
+	}
 	s.repeatLocked(math.MaxUint64)
 	s.pumpLocked()
 }
@@ -162,7 +169,7 @@ func (s *session) followLocked() {
 
 // willTellLocked says whether an event is sure to tell the outcome of a request, should the service forget it.
 func (s *session) willTellLocked(o *op) bool {
-	return o.waiting && s.cursor != "" && o.queuedAt > s.from
+	return o.waiting && s.cursor != "" && o.queuedAt > s.from && o.stale < staleMost
 }
 
 // doubtLocked has somebody look at a hold that may have ended before the place where the events begin.

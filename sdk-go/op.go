@@ -53,6 +53,7 @@ type op struct {
 	blockers  []*v1.Blocker
 	failure   error // of the last attempt to send it
 	refusals  int   // how often it was refused alone, with all of its call
+	stale     int   // how often it was answered STALE_REQUEST
 
 	hold   *hold // where a grant goes; of the handle that is converted or renewed
 	before Mode  // of a conversion: the mode to go back to

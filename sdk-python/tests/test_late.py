@@ -2,20 +2,27 @@
 
 from __future__ import annotations
 
+import asyncio
+from collections.abc import AsyncIterator
+
 import pytest
 
 import holdfast
 from fakes import (
+    STALE,
     World,
     acquire_within,
+    begin_stream,
     fields,
     granted,
     hold,
+    queued,
     releases,
     results,
     settle,
 )
-from holdfast._gen.holdfast.v1 import lock_pb
+from holdfast._errors import Reason, error
+from holdfast._gen.holdfast.v1 import lock_pb, session_pb, types_pb
 from holdfast._hold import Use
 
 RELEASED = ("release", lock_pb.ReleaseResponse())
@@ -74,3 +81,41 @@ async def test_stray_that_runs_out_is_not_asked_for_without_a_pause(
     assert w.session.batcher.under_way() == []
     assert not acquired.done()
     acquired.cancel()
+
+
+@pytest.mark.parametrize("gone", [False, True])
+async def test_forgotten_wait_while_streams_are_refused(
+    gone: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """HF-11.6: it is left to the events for three tries; then its grant is a stray."""
+    monkeypatch.setattr("holdfast._events.pause", lambda failures, e: 0.0)
+    monkeypatch.setattr("holdfast._strays.PAUSE", 0.0)
+    w = World()
+    begin_stream(w, 5)
+    op = w.submit(wait=None)
+    await answer(w, ("acquire", queued()))
+    tries = asyncio.Semaphore(0)
+
+    async def stream(begin: object, *, events: bool) -> AsyncIterator[session_pb.EventsResponse]:
+        await tries.acquire()
+        raise error(Reason.RATE_LIMITED)
+        yield
+
+    async def read_lock(name: str) -> lock_pb.Lock:
+        stray = lock_pb.Holder(session_id=7, owner=op.request.owner, grant=types_pb.Grant(id=1))
+        return lock_pb.Lock(holders=[] if releases(w) else [stray])
+
+    monkeypatch.setattr(w.script, "stream", stream)
+    monkeypatch.setattr(w.session.listener, "read_lock", read_lock)
+    listening = asyncio.create_task(w.session.listener.run())
+    if gone:
+        w.session.batcher.abandon(op)
+        await answer(w, STALE)
+    for _ in range(3):
+        assert (op.final, releases(w)) == (gone, [])
+        tries.release()
+        await (settle() if gone else answer(w, STALE))
+    listening.cancel()
+    await settle()
+    assert isinstance(op.error, holdfast.StaleRequestError)
+    assert releases(w) == [1]

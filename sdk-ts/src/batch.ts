@@ -227,6 +227,7 @@ export class Batcher {
           this.session.lose(lostByName(e.ended), e.message, false);
           return;
         }
+        if (e.reason === "STALE_REQUEST") op.stale++;
         if (e.reason === "STALE_REQUEST" && this.session.listener.willTell(op)) continue;
         if (retryable(e)) this.#tryAgain([op], e);
         else this.finish(op, withoutPath(e));

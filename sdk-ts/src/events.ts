@@ -22,6 +22,9 @@ import { pause, sleep } from "./retry.js";
 import type { Session } from "./session.js";
 import { READ } from "./transport.js";
 
+/** So many answers STALE_REQUEST end the trust in events: streams may be refused for ever. */
+const STALE_MOST = 3;
+
 /** Reads the events of one session. */
 export class Listener {
   /** A stream was begun, and what happened after `beganAt` will be told. */
@@ -62,8 +65,14 @@ export class Listener {
       }
       failures = heard ? 1 : failures + 1;
       await sleep(pause(failures, failure), signal);
-      if (!heard) this.#repeatWaits(); // there may be a proxy that lets only short answers through
+      if (!heard) this.#askAnew(); // there may be a proxy that lets only short answers through
     } while (!signal.aborted);
+  }
+
+  /** Ask again for all that waits: nobody has told what became of it. */
+  #askAnew(): void {
+    for (const op of this.session.batcher.forgotten.values()) op.stale++; // as it would be answered
+    this.#repeatWaits();
   }
 
   /** Take one event; `anew` if it is the first of a stream that begins anew. */
@@ -136,6 +145,7 @@ export class Listener {
 
   /** Whether an event is sure to tell the outcome of a request, should the service forget it. */
   willTell(op: Op): boolean {
+    if (op.stale >= STALE_MOST) return false;
     return op.waiting && this.#cursor !== "" && op.queuedAt > this.beganAt;
   }
 

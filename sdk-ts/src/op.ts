@@ -45,6 +45,8 @@ export class Op {
   failure: HoldfastError | undefined;
   /** How often it was refused alone, with all of its call. */
   refusals = 0;
+  /** How often it was answered STALE_REQUEST. */
+  stale = 0;
   /** As last heard. */
   position = 0;
   blockers: readonly Blocker[] = [];

@@ -7,8 +7,9 @@ import { Code, ConnectError } from "@connectrpc/connect";
 
 import { callError } from "../src/call_error.js";
 import { Core } from "../src/core.js";
+import { HoldfastError } from "../src/errors.js";
 import { ErrorReason, ErrorSchema } from "../src/gen/holdfast/v1/errors_pb.js";
-import type { ExecuteRequest, ExecuteResponse } from "../src/gen/holdfast/v1/lock_pb.js";
+import { type ExecuteRequest, type ExecuteResponse, LockSchema } from "../src/gen/holdfast/v1/lock_pb.js";
 import { EventsResponseSchema, SessionEventKind } from "../src/gen/holdfast/v1/session_pb.js";
 import { EndReason, Outcome } from "../src/gen/holdfast/v1/types_pb.js";
 import { convertOp, type Hold, renewOp } from "../src/hold.js";
@@ -214,6 +215,42 @@ describe("when the service has forgotten a request that waited", () => {
     w.tell(op, granted(1n, { index: 21n }));
     assert.equal(op.hold?.id, 1n);
   });
+
+  for (const gone of [false, true]) {
+    const what = gone ? ", also if its caller has gone" : "";
+    test(`its grant is a stray after three tries at a stream${what}`, async (t) => {
+      t.mock.timers.enable({ apis: ["setTimeout"] });
+      const w = new World();
+      const { listener, context } = w.session;
+      w.beginStream(5n);
+      const op = w.submit();
+      w.script.answer(() => results(["acquire", queued()]));
+      await settle();
+      const stray = { sessionId: 7n, owner: op.line!.key, grant: { id: 1n } };
+      t.mock.method(listener, "readLock", () => Promise.resolve(create(LockSchema, { holders: [stray] })));
+      t.mock.method(context.transport, "stream", () => {
+        throw new HoldfastError("RATE_LIMITED");
+      });
+      const pause = async (): Promise<void> => {
+        t.mock.timers.tick(2000); // the longest between two streams
+        await settle();
+      };
+      if (gone) {
+        w.session.batcher.abandon(op);
+        w.script.answer(stale);
+        await settle();
+      }
+      void listener.run();
+      for (let i = 0; i < 3; i++) {
+        assert.deepEqual([op.final, released(w)], [gone, []]);
+        if (!gone) w.script.answer(stale);
+        await pause();
+      }
+      assert.equal(op.error?.reason, "STALE_REQUEST");
+      await pause();
+      assert.deepEqual(released(w), [1n]);
+    });
+  }
 
   test("its wait fails if the events begin anew; a grant that they tell after all is given back", async () => {
     const w = new World();

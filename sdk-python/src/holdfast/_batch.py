@@ -88,6 +88,7 @@ class Op:
     error: HoldfastError | None = None
     failure: HoldfastError | None = None  # of the last attempt to send it
     refused: int = 0  # how often whoever stands in between has refused it alone
+    stale: int = 0  # how often it was answered STALE_REQUEST
     position: int = 0  # as last heard
     blockers: tuple[types_pb.Blocker, ...] = ()
     blocking: int = 0
@@ -274,13 +275,18 @@ class Batcher:
                 elif isinstance(e, SessionExpiredError):
                     self._s.lose(lost_by_name(e.ended), e.message, tell=False)
                     return
-                elif not (isinstance(e, StaleRequestError) and self._s.listener.will_tell(op)):
+                elif not (isinstance(e, StaleRequestError) and self._left_to_events(op)):
                     self.finish(op, _without_path(e))
             else:
                 self.answered(op)
                 op.failure = None
                 if not op.final:  # otherwise an event was faster
                     self._s.outcomes.answer(op, r.result.value)
+
+    def _left_to_events(self, op: Op) -> bool:
+        """Count an answer STALE_REQUEST, and say whether an event is to tell the outcome instead."""
+        op.stale += 1
+        return self._s.listener.will_tell(op)
 
     def _try_again(self, ops: list[Op], e: HoldfastError | None) -> None:
         """Try operations again after a pause, in their old places."""

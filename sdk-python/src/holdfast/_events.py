@@ -25,6 +25,8 @@ if TYPE_CHECKING:
     from ._batch import Op
     from ._session import Session
 
+STALE_MOST = 3  # answers STALE_REQUEST end the trust in events: streams may be refused for ever
+
 
 class Listener:
     """Reads the events of one session."""
@@ -64,7 +66,14 @@ class Listener:
             failures = 1 if heard else failures + 1
             await asyncio.sleep(pause(failures, failure))
             if not heard:  # there may be a proxy that lets only short answers through
-                self._repeat_waits()
+                self._ask_anew()
+
+    def _ask_anew(self) -> None:
+        """Ask again for all that waits: nobody has told what became of it."""
+        with self._s.lock:
+            for op in self._s.batcher.forgotten.values():
+                op.stale += 1  # as it would be answered
+            self._repeat_waits()
 
     def _repeat_waits(self, until: float = math.inf) -> None:
         """Repeat the requests that were queued up to an index, which tells their outcome."""
@@ -83,6 +92,8 @@ class Listener:
 
     def will_tell(self, op: Op) -> bool:
         """Whether an event is sure to tell the outcome of a request, should the service forget it."""
+        if op.stale >= STALE_MOST:
+            return False
         return op.waiting and self._cursor != "" and op.queued_at > self.began_at
 
     def _take(self, e: session_pb.EventsResponse, anew: bool) -> None:

@@ -1,0 +1,67 @@
+package holdfast
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+)
+
+// tooMany is the refusal of a node that wants to be asked again in a second.
+func tooMany() fault {
+	return fault{err: wireError(connect.CodeResourceExhausted, &v1.Error{Message: "too many",
+		Reason: v1.ErrorReason_ERROR_REASON_RATE_LIMITED, RetryAfter: durationpb.New(time.Second)})}
+}
+
+// HF-11.6: a forgotten wait is left to the events for three tries at a stream; then its grant is a stray.
+func TestForgottenWaitWhileStreamsAreRefused(t *testing.T) {
+	for _, gone := range []bool{false, true} {
+		t.Run(fmt.Sprint("caller has gone: ", gone), func(t *testing.T) {
+			inBubble(t, func(t *testing.T, f *fake, c *Client) {
+				h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
+				synctest.Wait()
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				got := make(chan error, 1)
+				go func() {
+					_, err := c.Lock("a").Acquire(ctx)
+					got <- err
+				}()
+				synctest.Wait()
+				f.on(func(k call) fault {
+					if k.method == "Events" {
+						return tooMany()
+					}
+					return fault{}
+				})
+				f.breakStreams()
+				synctest.Wait()
+				_ = h.Release(t.Context())
+				f.forget()
+				if calls := f.count("Execute"); gone {
+					cancel()
+					wantErr(t, <-got, context.Canceled)
+				} else {
+					wantErr(t, <-got, ErrStaleRequest)
+					if repeats := f.count("Execute") - calls; repeats != 3 {
+						t.Errorf("it was repeated %d times", repeats)
+					}
+				}
+				if f.held() != 1 {
+					t.Fatal("the test wants it to be granted")
+				}
+				time.Sleep(time.Minute)
+				if f.held() != 0 {
+					t.Error("the lock is held for ever")
+				}
+			})
+		})
+	}
+}
