@@ -16,12 +16,13 @@ from fakes import (
     fields,
     granted,
     hold,
+    lost_event,
     queued,
     releases,
     results,
     settle,
 )
-from holdfast._errors import Reason, error
+from holdfast._errors import LostReason, Reason, error
 from holdfast._gen.holdfast.v1 import lock_pb, session_pb, types_pb
 from holdfast._hold import Use
 
@@ -119,3 +120,20 @@ async def test_forgotten_wait_while_streams_are_refused(
     await settle()
     assert isinstance(op.error, holdfast.StaleRequestError)
     assert releases(w) == [1]
+
+
+async def test_losses_are_not_kept_for_a_long_wait() -> None:
+    """Only the answer to a batch in flight can be older than they."""
+    w = World()
+    w.submit(wait=None)
+    await answer(w, ("acquire", queued()))
+    w.session.listener._take(lost_event(1), anew=False)
+    assert w.session.early == {}
+    op = w.submit("b")
+    await settle()
+    w.session.listener._take(lost_event(2), anew=False)
+    await answer(w, ("acquire", granted(2)))
+    assert op.hold is not None
+    assert op.hold.lost is not None
+    assert op.hold.lost.lost_reason is LostReason.REVOKED
+    assert w.session.early == {}

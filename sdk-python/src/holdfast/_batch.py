@@ -109,7 +109,7 @@ class Batcher:
         self._s = session
         self._again: list[Op] = []  # what was sent before, and cancels: these go first
         self._fresh: list[Op] = []  # what has no id yet
-        self._in_flight = 0
+        self.in_flight = 0
         self._paused = False
         self._failures = 0
         self.last_id = 0
@@ -144,13 +144,13 @@ class Batcher:
     def _pump(self) -> None:
         with self._s.lock:
             self._scheduled = False
-            while self._in_flight < IN_FLIGHT_MOST and not self._paused and self._s.ended is None:
-                if self._in_flight > 0 and not self._worth_another():
+            while self.in_flight < IN_FLIGHT_MOST and not self._paused and self._s.ended is None:
+                if self.in_flight > 0 and not self._worth_another():
                     return
                 ops = self._take()
                 if not ops:
                     return
-                self._in_flight += 1
+                self.in_flight += 1
                 self._sent = self._s.clock()
                 request = lock_pb.ExecuteRequest(
                     session_id=self._s.id,
@@ -238,7 +238,7 @@ class Batcher:
         elif answer is not None:
             self._s.same_history(answer.cluster)
         with self._s.lock:
-            self._in_flight -= 1
+            self.in_flight -= 1
             if self._s.ended is not None:
                 return  # everything has failed already
             if failure is None and answer is not None:
@@ -254,6 +254,8 @@ class Batcher:
                 self._once_more(ops[0], failure)
             else:
                 self._reject(ops[0], _without_path(failure))
+            if self.in_flight == 0:
+                self._s.early.clear()
         self._pump()
 
     def _settle(self, ops: list[Op], answer: lock_pb.ExecuteResponse, at: Timing) -> None:

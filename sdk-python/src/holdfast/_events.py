@@ -125,11 +125,10 @@ class Listener:
                         wordless.name, wordless.token, lost_in(e.ended), e.detail
                     )
                 s.forsaken.pop(e.grant.id, None)
-                s.early[e.grant.id] = e  # an answer under way may have it, as new or re-entered
+                if s.batcher.in_flight:  # its answer may have the grant, as new or re-entered
+                    s.early[e.grant.id] = e
             elif e.kind == SessionEventKind.ENDED:
                 s.lose(lost_in(e.ended), e.detail, tell=False)
-            if not s.batcher.unfinished:
-                s.early.clear()
 
     def _begin(self, index: int) -> None:
         """Events begin anew at an index: whatever happened up to there was not told.
