@@ -65,3 +65,16 @@ func TestForgottenWaitWhileStreamsAreRefused(t *testing.T) {
 		})
 	}
 }
+
+// HF-11.7: who gives up is told of the rate limit that was in the way.
+func TestRateLimitIsWhyNoSessionWasOpened(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		f.on(func(call) fault { return tooMany() })
+		_, err := c.Lock("a").Acquire(t.Context())
+		wantErr(t, err, ErrUnavailable)
+		wantErr(t, err, ErrRateLimited)
+		if f.dialled("n1") > 0 && f.dialled("n2") > 0 {
+			t.Error("another node was asked")
+		}
+	}, Endpoints("http://n2"))
+}

@@ -183,14 +183,21 @@ func (t *transport) pick(bypass bool) (*node, func(verdict), error) {
 		Message: "the circuit breakers of all endpoints are open"}
 }
 
-// advance makes the next attempt go elsewhere after a failure at n.
-func (t *transport) advance(n *node, err error) {
+// note keeps a failure at n for those who give up.
+func (t *transport) note(n *node, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	// A node that answers knows more than a broken connection to another one.
 	if t.last == nil || t.lastFrom == n || !unreached(asError(err)) {
 		t.last, t.lastFrom = err, n
 	}
+}
+
+// advance makes the next attempt go elsewhere after a failure at n.
+func (t *transport) advance(n *node, err error) {
+	t.note(n, err)
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	if t.leader == n {
 		t.leader = nil
 	}
@@ -327,7 +334,10 @@ func once[T any](ctx context.Context, t *transport, k callKind,
 		switch {
 		case err == nil:
 			return answer, at, nil
-		case ctx.Err() != nil, !retryable(err) || e.Reason == ReasonRateLimited:
+		case ctx.Err() != nil, !retryable(err):
+			return answer, timing{}, err
+		case e.Reason == ReasonRateLimited:
+			t.note(n, err)
 			return answer, timing{}, err
 		case e.Reason == ReasonNotLeader && t.sentTo(e.leader, n) && hop < leaderHops:
 			continue

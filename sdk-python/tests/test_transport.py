@@ -461,3 +461,13 @@ async def test_request_that_cannot_be_sent_says_nothing_about_the_node(world: Wo
     with pytest.raises(holdfast.UnavailableError):
         await world.get()
     assert world.t.node(world.urls[0]).breaker.state() == "open"  # five in a row
+
+
+async def test_rate_limit_is_kept_for_those_who_give_up(world: World) -> None:
+    """It is the cause of their error, and no reason to ask another node."""
+    world.nodes[0].answer = refused(errors_pb.ErrorReason.RATE_LIMITED, code="resource_exhausted")
+    for _ in range(2):
+        with pytest.raises(holdfast.RateLimitedError):
+            await world.get()
+    assert isinstance(world.t.last, holdfast.RateLimitedError)
+    assert [n.calls for n in world.nodes] == [2, 0]

@@ -309,7 +309,11 @@ export class Transport {
         return await this.attempt(node, kind, call, signal);
       } catch (e) {
         failure = e;
-        if (!retryable(e) || e.reason === "RATE_LIMITED") throw e;
+        if (!retryable(e)) throw e;
+        if (e.reason === "RATE_LIMITED") {
+          this.last = e; // for those who give up; it is no reason to go elsewhere
+          throw e;
+        }
         if (e.reason === "NOT_LEADER" && this.#sentTo(e.leader, node) && hop < LEADER_HOPS) continue;
         this.#advance(node, e);
         throw e;

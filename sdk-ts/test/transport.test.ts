@@ -399,3 +399,10 @@ test("endpoints", () => {
   assert.equal(parseEndpoint(" https://h/holdfast/ "), "https://h/holdfast");
   assert.equal(parseEndpoint("[::1]:7480"), "http://[::1]:7480");
 });
+
+test("a rate limit is kept for those who give up, and is no reason to ask another node", async () => {
+  w.answers.set(w.urls[0], refused(ErrorReason.RATE_LIMITED));
+  for (let i = 0; i < 2; i++) await assert.rejects(w.get(), reason("RATE_LIMITED"));
+  assert.equal(w.t.last?.reason, "RATE_LIMITED");
+  assert.deepEqual(w.asked, [2, 0]);
+});

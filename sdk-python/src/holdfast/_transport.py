@@ -336,7 +336,10 @@ class Transport:
                 return await self.attempt(node, kind, call)
             except HoldfastError as e:
                 failure = e
-                if not retryable(e) or isinstance(e, RateLimitedError):
+                if not retryable(e):
+                    raise
+                if isinstance(e, RateLimitedError):
+                    self.last = e  # for those who give up; it is no reason to go elsewhere
                     raise
                 if isinstance(e, NotLeaderError) and self._sent_to(e._leader, node):
                     hop += 1
