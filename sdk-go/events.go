@@ -282,7 +282,7 @@ func streaming[T any](ctx context.Context, t *transport, k callKind, silence tim
 	str, err := open(ctx, n.clients(k))
 	first := true
 	for err == nil && str.Receive() {
-		quiet.Reset(silence)
+		quiet.Stop() // the time that each takes is no silence of the node
 		if first {
 			report(verdictSuccess)
 			first = false
@@ -297,6 +297,7 @@ func streaming[T any](ctx context.Context, t *transport, k callKind, silence tim
 		if !each(msg) {
 			break
 		}
+		quiet.Reset(silence)
 	}
 	if err == nil && str != nil {
 		err = str.Err()

@@ -6,6 +6,10 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"connectrpc.com/connect"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
 // HF-7.5, HF-11.6: a wait ends by an event.
@@ -172,5 +176,24 @@ func TestWaitEndsWithoutEvents(t *testing.T) {
 			_ = h.Release(t.Context())
 		}()
 		must[*Handle](t)(two.Lock("a").Acquire(ctx))
+	})
+}
+
+// The time that the reader of a watch takes over a message is no silence of its node.
+func TestSlowReaderIsNoSilence(t *testing.T) {
+	inBubble(t, func(t *testing.T, _ *fake, c *Client) {
+		read := 0
+		err := streaming(t.Context(), c.transport, callKind{}, streamSilenceMax,
+			func(ctx context.Context, n *clients) (*connect.ServerStreamForClient[v1.EventsResponse], error) {
+				return n.lockEvents(ctx, &v1.EventsRequest{})
+			},
+			func(*v1.EventsResponse) bool {
+				time.Sleep(2 * streamSilenceMax)
+				read++
+				return read < 2
+			})
+		if trusted := c.transport.nodes[0].trusted(c.transport.clock.Now()); err != nil || !trusted {
+			t.Errorf("after %d messages: %v; the node is trusted: %v", read, err, trusted)
+		}
 	})
 }
