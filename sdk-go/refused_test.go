@@ -78,3 +78,26 @@ func TestRateLimitIsWhyNoSessionWasOpened(t *testing.T) {
 		}
 	}, Endpoints("http://n2"))
 }
+
+// Waits are repeated after the pause: an answer before it would name the leader, and lead the next stream back there.
+func TestEventsLeaveALeaderThatRefusesThem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake(t)
+		f.leader = "http://n1"
+		c := f.client([]string{"n2", "n1"}) // n1 is asked first
+		defer f.stop(c)
+		_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
+		acquireLater(c, "a")
+		hosts := hostsOfEvents(f, func(k call) fault {
+			if k.method == "Events" && k.host == "n1" {
+				return tooMany()
+			}
+			return fault{before: 100 * time.Millisecond}
+		})
+		c.transport.events.Load().leave() // unlike a break, this is nothing against n1
+		time.Sleep(5 * time.Second)
+		if got := hosts(); !slices.Equal(got, []string{"n1", "n2"}) {
+			t.Errorf("events were asked of %v", got)
+		}
+	})
+}
