@@ -21,7 +21,7 @@ const streamFirst = 5 * time.Second
 
 // staleMost is the answer STALE_REQUEST with which a request is not left to the events any more: streams may be
 // refused for ever.
-const staleMost = 3
+const staleMost = 10
 
 // stream is how far the events of a session have been read.
 type stream struct {

@@ -20,7 +20,7 @@ func tooMany() fault {
 		Reason: v1.ErrorReason_ERROR_REASON_RATE_LIMITED, RetryAfter: durationpb.New(time.Second)})}
 }
 
-// HF-11.6: a forgotten wait is left to the events for three tries at a stream; then its grant is a stray.
+// HF-11.6: a forgotten wait is left to the events for ten tries at a stream; then its grant is a stray.
 func TestForgottenWaitWhileStreamsAreRefused(t *testing.T) {
 	for _, gone := range []bool{false, true} {
 		t.Run(fmt.Sprint("caller has gone: ", gone), func(t *testing.T) {
@@ -50,7 +50,7 @@ func TestForgottenWaitWhileStreamsAreRefused(t *testing.T) {
 					wantErr(t, <-got, context.Canceled)
 				} else {
 					wantErr(t, <-got, ErrStaleRequest)
-					if repeats := f.count("Execute") - calls; repeats != 3 {
+					if repeats := f.count("Execute") - calls; repeats != 10 {
 						t.Errorf("it was repeated %d times", repeats)
 					}
 				}

@@ -88,7 +88,7 @@ async def test_stray_that_runs_out_is_not_asked_for_without_a_pause(
 async def test_forgotten_wait_while_streams_are_refused(
     gone: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """HF-11.6: it is left to the events for three tries; then its grant is a stray."""
+    """HF-11.6: it is left to the events for ten tries; then its grant is a stray."""
     monkeypatch.setattr("holdfast._events.pause", lambda failures, e: 0.0)
     monkeypatch.setattr("holdfast._strays.PAUSE", 0.0)
     w = World()
@@ -112,7 +112,7 @@ async def test_forgotten_wait_while_streams_are_refused(
     if gone:
         w.session.batcher.abandon(op)
         await answer(w, STALE)
-    for _ in range(3):
+    for _ in range(10):
         assert (op.final, releases(w)) == (gone, [])
         tries.release()
         await (settle() if gone else answer(w, STALE))

@@ -23,7 +23,7 @@ import type { Session } from "./session.js";
 import { READ } from "./transport.js";
 
 /** So many answers STALE_REQUEST end the trust in events: streams may be refused for ever. */
-const STALE_MOST = 3;
+const STALE_MOST = 10;
 
 /** Reads the events of one session. */
 export class Listener {

@@ -218,7 +218,7 @@ describe("when the service has forgotten a request that waited", () => {
 
   for (const gone of [false, true]) {
     const what = gone ? ", also if its caller has gone" : "";
-    test(`its grant is a stray after three tries at a stream${what}`, async (t) => {
+    test(`its grant is a stray after ten tries at a stream${what}`, async (t) => {
       t.mock.timers.enable({ apis: ["setTimeout"] });
       const w = new World();
       const { listener, context } = w.session;
@@ -241,7 +241,7 @@ describe("when the service has forgotten a request that waited", () => {
         await settle();
       }
       void listener.run();
-      for (let i = 0; i < 3; i++) {
+      for (let i = 0; i < 10; i++) {
         assert.deepEqual([op.final, released(w)], [gone, []]);
         if (!gone) w.script.answer(stale);
         await pause();

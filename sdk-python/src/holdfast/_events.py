@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from ._batch import Op
     from ._session import Session
 
-STALE_MOST = 3  # answers STALE_REQUEST end the trust in events: streams may be refused for ever
+STALE_MOST = 10  # answers STALE_REQUEST end the trust in events: streams may be refused for ever
 
 
 class Listener:

@@ -12,7 +12,7 @@ import dev.holdfast.internal.gen.SessionProto.EventsResponse;
  * the session's lock.
  */
 final class Events {
-  private static final int STALE_MOST = 3; // then no stream may ever begin again
+  private static final int STALE_MOST = 10; // then no stream may ever begin again
 
   private final Session s;
   private boolean begun; // a stream was begun, and what happened after `from` will be told

@@ -41,7 +41,7 @@ class StraysTest {
   /** Ends the stream, and lets the next one be asked for. */
   private void refuseStream() {
     w.service.events.end(Failure.of(Reason.RATE_LIMITED, "no room for a stream"));
-    w.time.pass(SECOND);
+    w.time.pass(2 * SECOND); // the longest pause
   }
 
   private void answerStale() {
@@ -63,7 +63,7 @@ class StraysTest {
   void aForgottenWaitDoesNotHangWhileStreamsAreRefused() {
     Op op = waiting();
     refuseStream(); // this one had brought something
-    for (int i = 0; i < 3; i++) {
+    for (int i = 0; i < 10; i++) {
       assertFalse(op.done.isDone());
       refuseStream();
       answerStale();
@@ -82,7 +82,7 @@ class StraysTest {
     w.session.unlock();
     w.time.settle();
     answerStale();
-    for (int i = 0; i < 3; i++) {
+    for (int i = 0; i < 10; i++) {
       assertFalse(w.service.called(Method.GET_LOCK), "it is left to the events");
       refuseStream();
     }
