@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import gc
 import inspect
 import os
 import queue
@@ -480,6 +481,7 @@ def main() -> None:
     while head := stdin.read(4):
         dispatch(Job(pb.Command.from_binary(stdin.read(int.from_bytes(head, "big")))))
     asyncio.run_coroutine_threadsafe(close_all(), loop).result(4)
+    gc.freeze()  # the clients and handles of all cases are kept: to collect them at the end takes seconds
 
 
 if __name__ == "__main__":
