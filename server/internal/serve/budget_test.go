@@ -100,7 +100,9 @@ func TestIdleConnectionsGiveWay(t *testing.T) {
 			return response.Body.Close() == nil
 		}
 		const room = 23 // beside the watcher
-		for range room + 1 {
+		waitFor(t, "the first connection is served", forget)
+		<-time.After(time.Second) // the server notes that it is idle only after its answer: one right behind it may seem older
+		for range room {
 			waitFor(t, "a new connection is served", forget)
 		}
 		closed := func(c net.Conn) bool { return c.SetWriteDeadline(time.Time{}) != nil } // by its client, who has seen its end
