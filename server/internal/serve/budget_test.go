@@ -110,8 +110,9 @@ func TestIdleConnectionsGiveWay(t *testing.T) {
 		if closed(conns[room-1]) {
 			t.Errorf("HTTP/%d: more connections were closed than necessary", version)
 		}
+		waiter := newClient(t, node.ClientURL()) // one for each try would keep the node full of connections too new to close
 		waitFor(t, "a call that may wait is served", func() bool {
-			_, err := newClient(t, node.ClientURL()).Acquire(t.Context(), &v1.AcquireRequest{Name: "a", Wait: durationpb.New(time.Second)})
+			_, err := waiter.Acquire(t.Context(), &v1.AcquireRequest{Name: "a", Wait: durationpb.New(time.Second)})
 			return err == nil
 		})
 		if !watcher.Receive() {
