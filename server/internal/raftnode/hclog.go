@@ -45,7 +45,7 @@ type said struct {
 
 // Accept implements hclog.SinkAdapter.
 func (s *slogSink) Accept(_ string, level hclog.Level, msg string, args ...any) {
-	if level < hclog.Warn || slices.ContainsFunc(args, isOwnClose) || seeksFirstLeader(args) {
+	if level < hclog.Warn || slices.ContainsFunc(args, isOwnDoing) || seeksFirstLeader(args) {
 		return
 	}
 	leftOut, say := s.due(aboutPeer{msg, peerIn(args)})
@@ -62,10 +62,11 @@ func (s *slogSink) Accept(_ string, level hclog.Level, msg string, args ...any) 
 	s.log.Log(context.Background(), to, "raft: "+msg, args...)
 }
 
-// isOwnClose tells an error that is none: Raft reads from a connection that this node has closed, when it stops.
-func isOwnClose(arg any) bool {
+// isOwnDoing tells an error that is none: Raft reads from a connection that this node has closed, when it stops, or is kept
+// from sending to a member that it removes.
+func isOwnDoing(arg any) bool {
 	err, ok := arg.(error)
-	return ok && errors.Is(err, net.ErrClosed)
+	return ok && (errors.Is(err, net.ErrClosed) || errors.Is(err, errLeaving))
 }
 
 // seeksFirstLeader tells a node that misses no leader because it has not known one, as after each start.

@@ -173,7 +173,8 @@ func (n *Node) Promote(ctx context.Context, id string) error {
 	})
 }
 
-// Remove takes a member out of the cluster for good. A leader that removes itself steps down.
+// Remove takes a member out of the cluster for good. A leader does not remove itself, for the reason of errLeaving: it
+// hands over, and returns ErrNotLeader so that the next one is asked.
 func (n *Node) Remove(ctx context.Context, id string) error {
 	s, ok := n.member(id)
 	if !ok {
@@ -181,6 +182,12 @@ func (n *Node) Remove(ctx context.Context, id string) error {
 	}
 	if isVoter(s) && n.voters() == 1 {
 		return ErrLastVoter
+	}
+	if id == n.ID() {
+		if err := n.TransferLeadership(ctx, ""); err != nil {
+			return fmt.Errorf("%w: the leader cannot hand over: %v", ErrNotDone, err) //nolint:errorlint // only that is unknown
+		}
+		return ErrNotLeader
 	}
 	var index uint64
 	err := n.changeMember(ctx, id, func(s raft.Server, timeout time.Duration) raft.IndexFuture {
@@ -190,10 +197,7 @@ func (n *Node) Remove(ctx context.Context, id string) error {
 		}
 		return f
 	})
-	if id == n.ID() && errors.Is(n.Err(), ErrRemoved) {
-		return nil // the node has ended before Raft could answer
-	}
-	if err == nil && id != n.ID() {
+	if err == nil {
 		_ = n.await(ctx, func() error { n.sayGoodbye(ctx, s, index); return nil })
 	}
 	return err
@@ -205,8 +209,7 @@ const (
 )
 
 // sayGoodbye tells a removed member that its removal is committed. Raft stops sending to it before
-// that, at times even before it has sent the entry, and so leaves it asking for votes that nobody
-// gives it.
+// that, and so leaves it asking for votes that nobody gives it.
 func (n *Node) sayGoodbye(ctx context.Context, to raft.Server, index uint64) {
 	term := n.raft.CurrentTerm()
 	after := index // the entry after which the member's log is to be continued
@@ -380,8 +383,7 @@ var ErrRemoved = errors.New("this node was removed from its cluster")
 // Removed ends this node, which has heard from the leader that it was removed while it was away.
 func (n *Node) Removed() { n.leaveForGood() }
 
-// leaveForGood ends a node that was removed. Raft also shuts down because Close told it to, which is
-// no removal: then the node has ended before.
+// leaveForGood ends a node that was removed, unless it has ended: its directory may be closed then.
 func (n *Node) leaveForGood() {
 	n.members.leave.Do(func() {
 		select {

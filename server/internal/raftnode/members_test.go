@@ -93,11 +93,14 @@ func TestRemovedLeaderLeavesForGood(t *testing.T) {
 	members := threeNodes(t, nil)
 	ctx, cancel := members[0].in(patience)
 	defer cancel()
-	if err := members[0].Remove(ctx, members[0].ID()); err != nil {
+	rest := members[1:]
+	if err := members[0].Remove(ctx, members[0].ID()); !errors.Is(err, ErrNotLeader) {
+		t.Fatalf("it has not handed over: %v", err)
+	}
+	if err := leaderOf(t, rest).Remove(ctx, members[0].ID()); err != nil {
 		t.Fatal(err)
 	}
 	members[0].gone()
-	rest := members[1:]
 	eventually(t, "the others go on", func() bool { return leaderOf(t, rest).propose(1) == nil })
 	agree(t, rest)
 	if n := len(rest[0].Members()); n != 2 {

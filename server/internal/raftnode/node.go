@@ -222,8 +222,9 @@ func (n *Node) open(cfg Config) error {
 	}
 	n.raft.RegisterObserver(raft.NewObserver(nil, false, n.sawLeader))
 	n.shutdown = once(n.shutdownRaft)
-	leads, early, needed := n.leads, n.sendEarly, n.needed
+	leads, someVoter, early, needed := n.leads, n.someVoter, n.sendEarly, n.needed
 	n.trans.leads.Store(&leads)
+	n.trans.someVoter.Store(&someVoter)
 	logs.early.Store(&early)
 	logs.needed.Store(&needed)
 	cfg.Streams.Answer(n.hasLost)
@@ -395,18 +396,9 @@ func (n *Node) end(err error) {
 
 // watchEnd stops Raft when something below has failed.
 func (n *Node) watchEnd() {
-	shutdown := make(chan raft.Observation, 1)
-	o := raft.NewObserver(shutdown, false, func(o *raft.Observation) bool {
-		state, ok := o.Data.(raft.RaftState)
-		return ok && state == raft.Shutdown
-	})
-	n.raft.RegisterObserver(o)
-	defer n.raft.DeregisterObserver(o)
 	select {
 	case <-n.stop.failed:
 		n.end(n.stop.Err())
-	case <-shutdown:
-		n.leaveForGood() // Raft ends by itself only when the node was removed as the leader
 	case <-n.stopped:
 	}
 	_ = n.shutdown()

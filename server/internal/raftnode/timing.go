@@ -93,7 +93,7 @@ func (n *Node) raftConfig() *raft.Config {
 	// Off: entries that wait in its buffer when Raft stops would get no answer. They are batches
 	// already.
 	c.BatchApplyCh = false
-	c.ShutdownOnRemove = true
+	c.ShutdownOnRemove = false        // see Node.Remove
 	c.NoSnapshotRestoreOnStart = true // see Node.restore
 	c.TrailingLogs = n.snapshots.trailing
 	c.SnapshotInterval = raftSnapshotEvery

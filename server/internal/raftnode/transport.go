@@ -1,7 +1,6 @@
 package raftnode
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -128,6 +127,9 @@ type transport struct {
 	leads atomic.Pointer[func(term uint64, id raft.ServerID, address raft.ServerAddress) bool]
 	// members is the last entry of them that this node has begun to write as the leader.
 	members atomic.Pointer[membersInTerm]
+	// someVoter names one of those that this node knows.
+	someVoter atomic.Pointer[func() raft.ServerID]
+	requests  chan raft.RPC // of other nodes, on their way to Raft
 
 	mu        sync.Mutex
 	followers map[raft.ServerID]*follower
@@ -135,7 +137,7 @@ type transport struct {
 }
 
 func newTransport(streams streamLayer, disk *diskClock, stop *failStop, log hclogger) *transport {
-	return &transport{
+	t := &transport{
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream:  streams,
 			Logger:  log,
@@ -149,8 +151,11 @@ func newTransport(streams streamLayer, disk *diskClock, stop *failStop, log hclo
 		disk:      disk,
 		stop:      stop,
 		closed:    make(chan struct{}),
+		requests:  make(chan raft.RPC),
 		followers: map[raft.ServerID]*follower{},
 	}
+	t.send(t.receive)
+	return t
 }
 
 // SetHeartbeatHandler does nothing, so that heartbeats go through Raft's main loop like every
@@ -178,6 +183,9 @@ func (t *transport) AppendEntries(
 	if isHeartbeat(args) {
 		return t.heartbeat(id, target, args, resp)
 	}
+	if t.members.Load().removes(args.Term, id) {
+		return errLeaving
+	}
 	if !t.ahead {
 		args.LeaderCommitIndex = min(args.LeaderCommitIndex, lastOf(args))
 	}
@@ -192,6 +200,10 @@ func (t *transport) AppendEntries(
 // is about to write the new address there.
 var errMoved = errors.New("the member has got another address")
 
+// errLeaving keeps its removal from a member until that is committed; sayGoodbye brings it then. With that entry it would
+// not stand for election, nor vote for those who lack it and still need its vote.
+var errLeaving = errors.New("the member is being removed")
+
 type membersInTerm struct {
 	raft.Configuration
 	term uint64
@@ -201,6 +213,11 @@ type membersInTerm struct {
 func (m *membersInTerm) moves(term uint64, id raft.ServerID, from raft.ServerAddress) bool {
 	return m != nil && m.term == term &&
 		slices.ContainsFunc(m.Servers, func(s raft.Server) bool { return s.ID == id && s.Address != from })
+}
+
+// removes tells whether a node is no member any more in that term.
+func (m *membersInTerm) removes(term uint64, id raft.ServerID) bool {
+	return m != nil && m.term == term && !slices.ContainsFunc(m.Servers, func(s raft.Server) bool { return s.ID == id })
 }
 
 func (t *transport) appendEntries(
@@ -345,46 +362,7 @@ func (t *transport) follower(id raft.ServerID) *follower {
 	return f
 }
 
-// DecodePeer implements raft.Transport, as those below. It gives the address, also where RequestVote has said more.
-func (t *transport) DecodePeer(peer []byte) raft.ServerAddress {
-	return raft.ServerAddress(peer[bytes.IndexByte(peer, '@')+1:])
-}
-
-// RequestVote puts the id of the candidate before its address. That is all by which a voter remembers whom it has voted for,
-// and another node that is started at the same address would get the same vote.
-func (t *transport) RequestVote(
-	id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
-) error {
-	failpoint.Reach("before-asking-for-vote")
-	named := *args // Raft sends that to all voters
-	named.Addr = []byte(at(raft.ServerID(args.ID), raft.ServerAddress(args.Addr)))
-	err := t.again(id, func() error { return t.NetworkTransport.RequestVote(id, at(id, target), &named, resp) })
-	if err == nil && !resp.Granted && resp.Term == args.Term {
-		t.follower(id).refused.Store(args.Term)
-	}
-	return err
-}
-
-// RequestPreVote implements raft.WithPreVote. A voter that still knows a leader refuses in its old term, and is asked
-// again each turn of this election. It may miss that leader a moment later, and lack an entry to be elected itself;
-// Raft would leave both waiting for an election timeout.
-func (t *transport) RequestPreVote(
-	id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
-) error {
-	failpoint.Reach("before-asking-for-pre-vote")
-	for left := t.timing.Election; ; {
-		err := t.again(id, func() error { return t.NetworkTransport.RequestPreVote(id, at(id, target), args, resp) })
-		if left -= t.timing.turn(); err != nil || resp.Granted || resp.Term >= args.Term || left <= 0 {
-			return err
-		}
-		select {
-		case <-time.After(t.timing.turn()):
-		case <-t.stopped:
-			return nil
-		}
-	}
-}
-
+// InstallSnapshot implements raft.Transport, as TimeoutNow does.
 func (t *transport) InstallSnapshot(
 	id raft.ServerID, target raft.ServerAddress,
 	args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,

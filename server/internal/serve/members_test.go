@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -290,4 +291,26 @@ func TestARemovalLeavesAMajority(t *testing.T) {
 		t.Errorf("removing the one that is down: %v", err)
 	}
 	c.acquired(&v1.AcquireRequest{Name: "a"})
+}
+
+// HF-10.3 The leader is removed by the next one, whichever node was asked, also where only that one is left.
+func TestTheLeaderIsRemoved(t *testing.T) {
+	cluster := holdfasttest.StartCluster(t, 3)
+	left := cluster.Servers()
+	for _, askItself := range []bool{true, false} {
+		leader := left[slices.IndexFunc(left, (*holdfasttest.Server).Leads)]
+		left = slices.DeleteFunc(slices.Clone(left), func(s *holdfasttest.Server) bool { return s == leader })
+		asked := left[0]
+		if askItself {
+			asked = leader
+		}
+		_, err := newClient(t, asked.URL()).cluster.RemoveMember(t.Context(), &v1.RemoveMemberRequest{NodeId: leader.NodeID()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := leader.Wait(); err != nil {
+			t.Errorf("a removed node ends with %v", err)
+		}
+		newClient(t, left[0].URL()).acquired(&v1.AcquireRequest{Name: leader.NodeID()})
+	}
 }

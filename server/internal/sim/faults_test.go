@@ -105,7 +105,7 @@ var allFaults = []fault{
 	{"pause", pause}, {"pause-all", pauseAll},
 	{"kill", kill}, {"kill-all", killAll}, {"power", power}, {"power-all", powerAll},
 	{"disk-slow", diskSlow}, {"disk-stall", diskStall}, {"disk-full", diskFull}, {"disk-broken", diskBroken},
-	{"bit-flip", bitFlip},
+	{"bit-flip", bitFlip}, {"retire", retire},
 	{"lag", lag}, {"transfer-storm", transferStorm},
 	{"clock-fast", clockFast}, {"clock-slow", clockSlow}, {"clock-stop", clockStop}, {"clock-jump", clockJump},
 }
@@ -340,6 +340,21 @@ func bitFlip(w *world, c *chance) (func(), string) {
 	}, h.name + " " + what
 }
 
+// retire replaces a node that is well: the new one joins first, and the old one runs until it has been removed.
+func retire(w *world, c *chance) (func(), string) {
+	if !w.replacing.CompareAndSwap(false, true) {
+		return nil, ""
+	}
+	h := victim(w, c)
+	return func() {
+		w.add()
+		h.excused()
+		h.doomed.Store(true)
+		w.remove(h)
+		w.replacing.Store(false)
+	}, h.name
+}
+
 // lag keeps a follower away until the others have cut the log that it would need.
 func lag(w *world, c *chance) (func(), string) {
 	all := shuffled(w, c)
@@ -401,6 +416,12 @@ func (w *world) transfer(to *host) {
 func (w *world) replace(h *host) {
 	h.kill()
 	h.awaitEnd()
+	w.remove(h)
+	w.add()
+}
+
+// remove takes a node out of the cluster, and its host out of the world.
+func (w *world) remove(h *host) {
 	removed := w.within(time.Minute, func() bool {
 		leader := w.leader()
 		if leader == nil {
@@ -419,9 +440,17 @@ func (w *world) replace(h *host) {
 		w.tape.fail("%s cannot be removed", h.name)
 		return
 	}
+	h.starting <- struct{}{} // another fault may be starting it
+	h.kill()
+	h.awaitEnd()
+	<-h.starting
 	w.mu.Lock()
+	defer w.mu.Unlock()
 	w.hosts = slices.DeleteFunc(w.hosts, func(other *host) bool { return other == h })
-	w.mu.Unlock()
+}
+
+// add brings a new node into the cluster.
+func (w *world) add() {
 	next := w.newHost()
 	if err := next.start(false); err != nil {
 		w.tape.fail("%s does not start: %v", next.name, err)

@@ -22,7 +22,13 @@ import (
 // bubble runs a test with a cluster of three that works, in a world without faults of its own.
 func bubble(t *testing.T, config func(*raftnode.Config), test func(t *testing.T, w *world)) {
 	t.Helper()
-	dir := t.TempDir()
+	bubbleOf(t, 3, config, test)
+}
+
+func bubbleOf(t *testing.T, nodes int, config func(*raftnode.Config), test func(t *testing.T, w *world)) {
+	t.Helper()
+	dir, remove := fastDir(t)
+	defer remove()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(1, dir)
 		defer w.end()
@@ -30,7 +36,7 @@ func bubble(t *testing.T, config func(*raftnode.Config), test func(t *testing.T,
 		if config != nil {
 			config(&w.config)
 		}
-		if err := w.build(3); err != nil {
+		if err := w.build(nodes); err != nil {
 			t.Fatal(err)
 		}
 		test(t, w)

@@ -58,11 +58,8 @@ type result struct {
 // live lives through a world in a bubble of its own, and fails the test if a promise was broken.
 func live(t *testing.T, seed uint64, p plan) (r result) {
 	t.Helper()
-	dir, err := os.MkdirTemp(fastDir(), "sim")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
+	dir, remove := fastDir(t)
+	defer remove()
 	var trouble string
 	synctest.Test(t, func(*testing.T) {
 		w := newWorld(seed, dir)
@@ -76,12 +73,13 @@ func live(t *testing.T, seed uint64, p plan) (r result) {
 
 // fastDir is a place for files whose fsync costs nothing, if the machine has one: what is durable in a
 // world is decided by its disks, not by that of the machine.
-func fastDir() string {
-	const memory = "/dev/shm"
-	if info, err := os.Stat(memory); err == nil && info.IsDir() {
-		return memory
+func fastDir(t *testing.T) (dir string, remove func()) {
+	t.Helper()
+	dir, err := os.MkdirTemp("/dev/shm", "sim")
+	if err != nil {
+		dir = t.TempDir()
 	}
-	return ""
+	return dir, func() { _ = os.RemoveAll(dir) }
 }
 
 func newWorld(seed uint64, dir string) *world {
