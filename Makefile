@@ -140,7 +140,7 @@ lateness: ## How late locks end that nobody renews, LEASES=30 times in each situ
 
 .PHONY: sim
 sim: ## Live through ROUNDS=200 simulated clusters with every fault of the menu, on virtual time.
-	go -C server test ./internal/sim -run 'TestWorlds|TestPlainLocks' -count=1 -v -timeout 0 -args -rounds $(ROUNDS)
+	go -C server test ./internal/sim -run 'TestWorlds|TestPlainLocks|TestTheRest' -count=1 -v -timeout 0 -args -rounds $(ROUNDS)
 
 .PHONY: sim-leaders
 sim-leaders: CHANGES = 10000

@@ -255,7 +255,7 @@ func (t *transport) sendEarly(f *follower, complete func(*raft.AppendEntriesRequ
 }
 
 // sendEarly is called on Raft's main loop with entries that are about to be written. Only commands
-// go early: what changes the members, or begins a reign, takes Raft's own way.
+// go early, and to voters: what changes the members, or begins a reign, takes Raft's own way.
 func (n *Node) sendEarly(before position, logs []*raft.Log) {
 	if n.raft.State() != raft.Leader {
 		return
@@ -268,7 +268,7 @@ func (n *Node) sendEarly(before position, logs []*raft.Log) {
 			return
 		}
 	}
-	n.tellFollowers(func(f *follower, address raft.ServerAddress) bool { return f.add(address, before, logs) })
+	n.tellFollowers(func(f *follower, s raft.Server) bool { return isVoter(s) && f.add(s.Address, before, logs) })
 }
 
 // Announce tells the others now what is committed, if this node leads. They learn that by themselves with the next
@@ -277,17 +277,17 @@ func (n *Node) Announce() {
 	term := n.reign.Load() // first: from its beginning on, the last entry that is committed is of this term
 	committed := position{n.raft.CommitIndex(), term}
 	if n.raft.State() == raft.Leader && n.raft.CurrentTerm() == term {
-		n.tellFollowers(func(f *follower, address raft.ServerAddress) bool { return f.urge(address, committed) })
+		n.tellFollowers(func(f *follower, s raft.Server) bool { return f.urge(s.Address, committed) })
 	}
 }
 
 // tellFollowers gives each of them something to be sent, and begins to send where give says that nobody does.
-func (n *Node) tellFollowers(give func(*follower, raft.ServerAddress) (begin bool)) {
+func (n *Node) tellFollowers(give func(*follower, raft.Server) (begin bool)) {
 	for _, s := range n.configuration().Servers {
 		if s.ID == n.members.self {
 			continue
 		}
-		if f := n.trans.follower(s.ID); give(f, s.Address) {
+		if f := n.trans.follower(s.ID); give(f, s) {
 			n.trans.send(func() { n.trans.sendEarly(f, n.fillHeader) })
 		}
 	}

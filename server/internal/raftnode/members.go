@@ -54,6 +54,9 @@ var ErrNotMember = errors.New("no such member of the cluster")
 // ErrLastVoter says that a cluster cannot lose its last voter.
 var ErrLastVoter = errors.New("the last voter cannot be removed")
 
+// ErrStillLeads says that a leader was not removed, because it could not hand over.
+var ErrStillLeads = errors.New("it leads, and cannot hand over")
+
 // State of this node.
 func (n *Node) State() State {
 	switch n.raft.State() {
@@ -134,6 +137,17 @@ func (n *Node) leads(term uint64, id raft.ServerID, address raft.ServerAddress) 
 	return ok && s.Address == address && n.raft.State() == raft.Leader && n.raft.CurrentTerm() == term
 }
 
+// withholds tells whether the leader of a term has to keep the entries up to an index from a node for now. One that is no voter
+// gets only what is committed, its own removal too. It does not stand for election, but some may still or already need its vote,
+// and it would refuse them for a log that is longer than theirs.
+func (n *Node) withholds(term uint64, id raft.ServerID, index uint64) bool {
+	members := n.configuration()
+	if newest := n.trans.members.Load(); newest != nil && newest.term == term {
+		members = newest.Configuration
+	}
+	return index > n.raft.CommitIndex() && !hasVote(members, id)
+}
+
 // AddLearner adds a node that has no vote yet, or changes the address of a member. Only the leader
 // can, as with all below.
 func (n *Node) AddLearner(ctx context.Context, id, address string) error {
@@ -173,7 +187,7 @@ func (n *Node) Promote(ctx context.Context, id string) error {
 	})
 }
 
-// Remove takes a member out of the cluster for good. A leader does not remove itself, for the reason of errLeaving: it
+// Remove takes a member out of the cluster for good. A leader does not remove itself, for the reason of withholds: it
 // hands over, and returns ErrNotLeader so that the next one is asked.
 func (n *Node) Remove(ctx context.Context, id string) error {
 	s, ok := n.member(id)
@@ -184,8 +198,8 @@ func (n *Node) Remove(ctx context.Context, id string) error {
 		return ErrLastVoter
 	}
 	if id == n.ID() {
-		if err := n.TransferLeadership(ctx, ""); err != nil {
-			return fmt.Errorf("%w: the leader cannot hand over: %v", ErrNotDone, err) //nolint:errorlint // only that is unknown
+		if err := n.TransferLeadership(ctx, ""); err != nil && n.raft.State() == raft.Leader {
+			return fmt.Errorf("%w: %w", ErrStillLeads, err)
 		}
 		return ErrNotLeader
 	}
@@ -198,13 +212,15 @@ func (n *Node) Remove(ctx context.Context, id string) error {
 		return f
 	})
 	if err == nil {
+		ctx, cancel := context.WithTimeout(ctx, goodbyeFor)
+		defer cancel()
 		_ = n.await(ctx, func() error { n.sayGoodbye(ctx, s, index); return nil })
 	}
 	return err
 }
 
 const (
-	goodbyeTries = 20
+	goodbyeFor   = time.Second // a member that has not heard it by then finds out by asking
 	goodbyeEvery = 50 * time.Millisecond
 )
 
@@ -213,7 +229,7 @@ const (
 func (n *Node) sayGoodbye(ctx context.Context, to raft.Server, index uint64) {
 	term := n.raft.CurrentTerm()
 	after := index // the entry after which the member's log is to be continued
-	for range goodbyeTries {
+	for ctx.Err() == nil {
 		request, err := n.goodbye(term, after, index)
 		if err != nil || n.raft.State() != raft.Leader || n.raft.CurrentTerm() != term {
 			return
@@ -396,6 +412,10 @@ func (n *Node) leaveForGood() {
 		}
 		n.end(ErrRemoved)
 	})
+}
+
+func hasVote(c raft.Configuration, id raft.ServerID) bool {
+	return slices.ContainsFunc(c.Servers, func(s raft.Server) bool { return s.ID == id && isVoter(s) })
 }
 
 func isVoter(s raft.Server) bool { return s.Suffrage == raft.Voter && s.ID != "" }

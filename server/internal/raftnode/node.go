@@ -222,9 +222,9 @@ func (n *Node) open(cfg Config) error {
 	}
 	n.raft.RegisterObserver(raft.NewObserver(nil, false, n.sawLeader))
 	n.shutdown = once(n.shutdownRaft)
-	leads, someVoter, early, needed := n.leads, n.someVoter, n.sendEarly, n.needed
+	leads, early, needed := n.leads, n.sendEarly, n.needed
 	n.trans.leads.Store(&leads)
-	n.trans.someVoter.Store(&someVoter)
+	n.trans.rules.Store(&memberRules{n.withholds, n.admit})
 	logs.early.Store(&early)
 	logs.needed.Store(&needed)
 	cfg.Streams.Answer(n.hasLost)

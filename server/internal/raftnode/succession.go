@@ -232,7 +232,11 @@ func (n *Node) patience() time.Duration {
 	limit := n.timing.Heartbeat + n.timing.Heartbeat/4
 	leader, _ := n.Leader()
 	heard := n.raft.LastContact() // zero: nothing since the start
-	if leader == "" && !heard.IsZero() || n.raft.State() != raft.Follower {
+	look := n.look
+	switch state := n.raft.State(); {
+	case state == raft.Candidate && leader != "":
+		look = n.forgetLeader
+	case state != raft.Follower, leader == "" && !heard.IsZero():
 		return limit
 	}
 	turn, _ := n.turnAfter(leader) // so that two do not look at the same moment
@@ -240,10 +244,16 @@ func (n *Node) patience() time.Duration {
 	if left > 0 {
 		return left
 	}
-	if err := n.look(); err != nil {
+	if err := look(); err != nil {
 		n.log.Warn("cannot make Raft look at its clock", "error", err)
 	}
 	return limit
+}
+
+// forgetLeader is for a candidate, which has no clock for its leader. It has one if it was called to lead and another has won
+// that term, and would refuse every vote for its sake. A call to lead changes nothing else in a candidate.
+func (n *Node) forgetLeader() error {
+	return n.trans.standForElection(n.members.self, n.members.self, n.trans.LocalAddr())
 }
 
 // look makes Raft compare now what it has heard last with its timeout: it does when that has become

@@ -126,14 +126,19 @@ type transport struct {
 	// address.
 	leads atomic.Pointer[func(term uint64, id raft.ServerID, address raft.ServerAddress) bool]
 	// members is the last entry of them that this node has begun to write as the leader.
-	members atomic.Pointer[membersInTerm]
-	// someVoter names one of those that this node knows.
-	someVoter atomic.Pointer[func() raft.ServerID]
-	requests  chan raft.RPC // of other nodes, on their way to Raft
+	members  atomic.Pointer[membersInTerm]
+	rules    atomic.Pointer[memberRules]
+	requests chan raft.RPC // of other nodes, on their way to Raft
 
 	mu        sync.Mutex
 	followers map[raft.ServerID]*follower
 	senders   sync.WaitGroup
+}
+
+// memberRules are those of ADR 29, which need to know the members: the methods of Node with these names.
+type memberRules struct {
+	withholds func(term uint64, id raft.ServerID, index uint64) bool
+	admit     func(request any) error
 }
 
 func newTransport(streams streamLayer, disk *diskClock, stop *failStop, log hclogger) *transport {
@@ -183,8 +188,8 @@ func (t *transport) AppendEntries(
 	if isHeartbeat(args) {
 		return t.heartbeat(id, target, args, resp)
 	}
-	if t.members.Load().removes(args.Term, id) {
-		return errLeaving
+	if err := t.awaitDue(id, target, args); err != nil {
+		return err
 	}
 	if !t.ahead {
 		args.LeaderCommitIndex = min(args.LeaderCommitIndex, lastOf(args))
@@ -200,9 +205,24 @@ func (t *transport) AppendEntries(
 // is about to write the new address there.
 var errMoved = errors.New("the member has got another address")
 
-// errLeaving keeps its removal from a member until that is committed; sayGoodbye brings it then. With that entry it would
-// not stand for election, nor vote for those who lack it and still need its vote.
-var errLeaving = errors.New("the member is being removed")
+// errWithheld ends a request whose entries were never due.
+var errWithheld = errors.New("not committed while this node leads and that one is a member")
+
+// awaitDue waits until the entries of a request may go to a node.
+func (t *transport) awaitDue(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest) error {
+	rules := t.rules.Load()
+	for len(args.Entries) > 0 && rules != nil && rules.withholds(args.Term, id, lastOf(args)) {
+		if !t.stillLeads(args.Term, id, target) {
+			return errWithheld
+		}
+		select {
+		case <-time.After(lookAgain):
+		case <-t.stopped:
+			return errWithheld
+		}
+	}
+	return nil
+}
 
 type membersInTerm struct {
 	raft.Configuration
@@ -213,11 +233,6 @@ type membersInTerm struct {
 func (m *membersInTerm) moves(term uint64, id raft.ServerID, from raft.ServerAddress) bool {
 	return m != nil && m.term == term &&
 		slices.ContainsFunc(m.Servers, func(s raft.Server) bool { return s.ID == id && s.Address != from })
-}
-
-// removes tells whether a node is no member any more in that term.
-func (m *membersInTerm) removes(term uint64, id raft.ServerID) bool {
-	return m != nil && m.term == term && !slices.ContainsFunc(m.Servers, func(s raft.Server) bool { return s.ID == id })
 }
 
 func (t *transport) appendEntries(

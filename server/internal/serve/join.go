@@ -145,7 +145,7 @@ func (j *joining) nextStep(ctx context.Context) (done bool, err error) {
 	switch {
 	case belongs && me.Voter && !moved:
 		return true, nil
-	case j.belonged && !belongs: // or another leader is about to replace the end of its log
+	case j.belonged && !belongs:
 		return false, nil
 	}
 	request, here := &peerv1.AdminRequest{}, &v1.AddMemberRequest{NodeId: j.node.ID(), PeerAddress: j.port.Addr()}

@@ -58,7 +58,7 @@ func TestANodeWhoseAdditionWasLostIsAddedAgain(t *testing.T) {
 		killing.Go(s.Kill)
 	}
 	killing.Wait()
-	dir, address := hearOfAddition(t, old)
+	dir, address := beginAddition(t, old)
 	for _, s := range others {
 		startNode(t, Config{Dir: s.config.Dir, PeerAddr: s.PeerAddr()})
 	}
@@ -66,9 +66,9 @@ func TestANodeWhoseAdditionWasLostIsAddedAgain(t *testing.T) {
 	soon(t, "the node is a voter", func() bool { return late.SeesVoter(late.NodeID()) })
 }
 
-// hearOfAddition makes a directory for a node that has heard from a leader without a majority that it is added, and from
-// nobody else. That leader is heard of no more.
-func hearOfAddition(t *testing.T, leader *Server) (dir, peerAddr string) {
+// beginAddition makes a directory for a node that a leader without a majority has begun to add. It gets what was committed
+// before that at most, and that leader is heard of no more.
+func beginAddition(t *testing.T, leader *Server) (dir, peerAddr string) {
 	t.Helper()
 	path := t.TempDir()
 	d, err := raftnode.OpenDir(path)
@@ -87,7 +87,11 @@ func hearOfAddition(t *testing.T, leader *Server) (dir, peerAddr string) {
 		t.Fatal(err)
 	}
 	go func() { _ = leader.node.AddLearner(t.Context(), node.ID(), port.Addr()) }()
-	soon(t, "the node has heard of it", func() bool { return len(node.Members()) == 4 })
+	soon(t, "the node has heard from it", func() bool { return node.Leaderless() == 0 })
+	soon(t, "the leader has given up", func() bool { return leader.node.State() != raftnode.Leader })
+	if got := node.Members(); len(got) == 4 {
+		t.Errorf("it was sent what is not committed: %v", got)
+	}
 	if err := errors.Join(leader.port.Close(), node.Close(), port.Close()); err != nil {
 		t.Fatal(err)
 	}

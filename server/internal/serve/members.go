@@ -97,6 +97,8 @@ func (m members) failure(err error, nodeID string) error {
 		return rpc.Invalid("node_id", nodeID+" is no member of this cluster", "")
 	case errors.Is(err, raftnode.ErrLastVoter):
 		return rpc.Invalid("node_id", nodeID+" is the last voter", "a cluster needs at least one")
+	case errors.Is(err, raftnode.ErrStillLeads):
+		return rpc.Invalid("node_id", fmt.Sprintf("%s was not removed: %v", nodeID, err), "try again when the other voters have caught up")
 	case errors.As(err, &behind):
 		return rpc.Invalid("node_id", fmt.Sprintf("%s is %d entries behind", nodeID, behind.Behind),
 			"it must have caught up; try again")

@@ -423,17 +423,9 @@ func (w *world) replace(h *host) {
 // remove takes a node out of the cluster, and its host out of the world.
 func (w *world) remove(h *host) {
 	removed := w.within(time.Minute, func() bool {
-		leader := w.leader()
-		if leader == nil {
-			return false
-		}
-		p := leader.process()
-		if p == nil {
-			return false
-		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		err := p.node.Remove(ctx, h.id())
+		err := isRemoved(ctx, w, h)
 		return err == nil || errors.Is(err, raftnode.ErrNotMember)
 	})
 	if !removed {

@@ -2,9 +2,15 @@ package sim
 
 import (
 	"context"
+	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
 )
 
 // Bugs that random worlds have found, as short as they could be made.
@@ -68,6 +74,117 @@ func TestWriteThatHungFindsTheDiskAsItIs(t *testing.T) {
 		resume()
 		if err := <-done; err != nil {
 			t.Errorf("there is room: %v", err)
+		}
+	})
+}
+
+// HF-10.3 One that was called to lead stays a candidate when another wins that term, but notes it as the leader. When that
+// one was lost, it refused every vote for its sake, for ever.
+func TestACandidateForgetsALeaderThatIsLost(t *testing.T) {
+	const tries = 20 // the other must win before the candidate gives up
+	for range tries {
+		met := false
+		bubble(t, nil, func(t *testing.T, w *world) {
+			w.within(patience, w.works)
+			called := w.all()[2]
+			w.net.hold(func(from, _ string, message []byte) bool { return from == called.name && isVote(message) })
+			w.stray.Go(func() { w.transfer(called) })
+			defer w.stray.Wait()
+			node := called.process().node
+			met = w.within(3*time.Second, func() bool {
+				id, _ := node.Leader()
+				return node.State() == raftnode.Candidate && w.leader() != nil && w.leader().id() == id
+			})
+			if !met {
+				return
+			}
+			winner := w.leader()
+			w.net.cuts([][2]string{{winner.name, called.name}})
+			if _, err := winner.process().submit(openSession("the candidate falls behind"), time.Second); err != nil {
+				t.Fatal(err)
+			}
+			w.loses(winner)
+			w.net.hold(nil)
+			if !w.within(5*time.Second, w.works) {
+				t.Error("nobody leads")
+			}
+		})
+		if met {
+			return
+		}
+	}
+	t.Errorf("not brought about in %d tries", tries)
+}
+
+// HF-10.3 A learner had the only entry of a lost leader, and refused its vote to the leader before. That one needed it, having
+// begun to promote it, and refused the last voter, which had not heard of that.
+func TestALearnerIsAheadOfNoVoter(t *testing.T) {
+	bubble(t, nil, func(t *testing.T, w *world) {
+		learner := change{adds: true, prepare: learns}.begin(t, w)
+		first := w.all()[0]
+		heal := w.net.cuts(ways(w.all(), []*host{first}, true))
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		if err := isPromoted(ctx, w, learner); !errors.Is(err, raftnode.ErrUnknown) {
+			t.Fatalf("a promotion that nobody hears: %v", err)
+		}
+		w.net.hold(func(_, to string, message []byte) bool { return to != learner.name && isAppend(message) })
+		_, term := w.elected()
+		if !w.within(patience, func() bool { return w.newestReign() > term }) {
+			t.Fatal("the other voters elect nobody")
+		}
+		time.Sleep(50 * time.Millisecond)
+		second, _ := w.elected()
+		w.loses(second)
+		for _, h := range w.all() {
+			w.net.separate(first.name, h.name)
+		}
+		heal()
+		w.net.hold(nil)
+		if !w.within(10*time.Second, w.works) {
+			t.Error("nobody leads")
+		}
+	})
+}
+
+// One that has begun to promote a learner may call it to lead. It would be elected, and could not make itself a voter.
+func TestALearnerDoesNotStandForElection(t *testing.T) {
+	bubble(t, nil, func(t *testing.T, w *world) {
+		learner := change{adds: true, prepare: learns}.begin(t, w)
+		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
+		err := newBallot(t, w.newHost()).trans.TimeoutNow(raft.ServerID(learner.id()), raft.ServerAddress(learner.id()+"@"+learner.addr),
+			&raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{})
+		if w.within(time.Second, learner.leads) || err == nil || !strings.Contains(err.Error(), "no voter") {
+			t.Errorf("it is %s, and says %v", learner.process().node.State(), err)
+		}
+	})
+}
+
+// The goodbye to a machine that was gone took 41 s: its operator was told of a time-out, and then that it was no member.
+func TestASilentMachineIsRemovedAtOnce(t *testing.T) {
+	bubble(t, nil, func(t *testing.T, w *world) {
+		w.within(patience, w.works)
+		gone := w.all()[2]
+		w.loses(gone)
+		began := time.Now()
+		if err := isRemoved(t.Context(), w, gone); err != nil || time.Since(began) > 2*time.Second {
+			t.Errorf("after %v: %v", time.Since(began), err)
+		}
+	})
+}
+
+func TestALeaderThatCannotHandOverSaysSoAndStays(t *testing.T) {
+	bubble(t, nil, func(t *testing.T, w *world) {
+		w.within(patience, w.works)
+		w.net.hold(func(_, _ string, message []byte) bool { return isAppend(message) })
+		leader := w.leader()
+		_, _ = leader.process().submit(openSession("nobody else gets this"), 10*time.Millisecond)
+		err := isRemoved(t.Context(), w, leader)
+		if !errors.Is(err, raftnode.ErrStillLeads) || !strings.Contains(err.Error(), "does not have all entries") {
+			t.Errorf("got %v", err)
+		}
+		if members := leader.process().node.Members(); len(members) != 3 {
+			t.Errorf("members: %v", members)
 		}
 	})
 }

@@ -17,6 +17,8 @@ type lot struct {
 	lost  bool // for good, right after it
 }
 
+func (l lot) runs() bool { return !l.lost }
+
 func (l lot) String() string {
 	return map[bool]string{true: "hears", false: "deaf"}[l.hears] + map[bool]string{true: "+lost"}[l.lost]
 }
@@ -53,12 +55,12 @@ var changes = []change{
 }
 
 func learns(ctx context.Context, w *world, h *host) error {
-	return w.leader().process().node.AddLearner(ctx, h.id(), h.addr)
+	return w.atLeader(func(n *raftnode.Node) error { return n.AddLearner(ctx, h.id(), h.addr) })
 }
 
 func isPromoted(ctx context.Context, w *world, h *host) error {
 	time.Sleep(50 * time.Millisecond) // it catches up
-	return w.leader().process().node.Promote(ctx, h.id())
+	return w.atLeader(func(n *raftnode.Node) error { return n.Promote(ctx, h.id()) })
 }
 
 func joins(ctx context.Context, w *world, h *host) error {
@@ -69,11 +71,12 @@ func joins(ctx context.Context, w *world, h *host) error {
 }
 
 func isRemoved(ctx context.Context, w *world, h *host) error {
-	err := w.leader().process().node.Remove(ctx, h.id())
-	if errors.Is(err, raftnode.ErrNotLeader) && w.within(50*time.Millisecond, w.works) {
-		return isRemoved(ctx, w, h)
+	remove := func(n *raftnode.Node) error { return n.Remove(ctx, h.id()) }
+	if err := w.atLeader(remove); !errors.Is(err, raftnode.ErrNotLeader) {
+		return err
 	}
-	return err
+	time.Sleep(50 * time.Millisecond) // the next leader takes over
+	return w.atLeader(remove)
 }
 
 // HF-10.3 The leader loses power amid a change of the members, of which only some have heard. Whoever they are, and
@@ -94,7 +97,7 @@ func TestVotersElectALeaderWhoeverHasHeardOfAChange(t *testing.T) {
 
 // fates lists what may happen to the nodes, as long as enough are left. The leader is the first.
 func (c change) fates(nodes int) (all [][]lot) {
-	hears, runs := func(l lot) bool { return l.hears }, func(l lot) bool { return !l.lost }
+	hears, runs := func(l lot) bool { return l.hears }, lot.runs
 	for _, leader := range []lot{{hears: true}, {hears: true, lost: true}} {
 		for _, others := range lotsOf(nodes-2, lots) {
 			for _, last := range lots {
@@ -146,9 +149,7 @@ func (c change) breakOff(t *testing.T, fate []lot) {
 		var back []func()
 		for i, h := range hosts {
 			if i == 0 || fate[i].lost {
-				back = append(back, w.net.stills(h.name))
-				h.kill()
-				h.awaitEnd()
+				back = append(back, w.loses(h))
 			}
 		}
 		for _, way := range ways(hosts, deaf, false) {

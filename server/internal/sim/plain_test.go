@@ -55,12 +55,8 @@ func (l *plainLine) plainCaller(session locktable.SessionID) locktable.Caller {
 
 // Porcupine, which knows nothing of the log, agrees that plain locks are what they seem.
 func TestPlainLocksAreLinearizable(t *testing.T) {
-	budget, seed, worlds, operations := *budgetFlag/3, *seedFlag, 0, 0
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
-	t.Logf("seeds from %d on", seed)
-	for start := time.Now(); *roundsFlag > 0 && worlds < *roundsFlag || *roundsFlag == 0 && time.Since(start) < budget; seed++ {
+	worlds, operations := 0, 0
+	for seed := range seeds(t, *budgetFlag/3) {
 		p := planOf(seed)
 		p.plain, p.length, p.clients = true, 15*time.Second, 4
 		r := live(t, seed, p)

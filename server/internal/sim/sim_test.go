@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
+	"iter"
 	"maps"
 	"os"
 	"slices"
@@ -29,6 +30,25 @@ func envDuration(name string, otherwise time.Duration) time.Duration {
 	return otherwise
 }
 
+// firstSeed is that of the flag, or one from the clock.
+func firstSeed(t *testing.T) uint64 {
+	seed := cmp.Or(*seedFlag, uint64(time.Now().UnixNano()))
+	t.Logf("seeds from %d on", seed)
+	return seed
+}
+
+// seeds gives as many as -rounds says, or as fit into a time.
+func seeds(t *testing.T, budget time.Duration) iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		first, start := firstSeed(t), time.Now()
+		for i := 0; i < *roundsFlag || *roundsFlag == 0 && time.Since(start) < budget; i++ {
+			if !yield(first + uint64(i)) {
+				return
+			}
+		}
+	}
+}
+
 // planOf chooses what kind of world it is to be.
 func planOf(seed uint64) plan {
 	c := newChance(seed, 0)
@@ -48,14 +68,10 @@ func TestWorlds(t *testing.T) {
 		live(t, *worldFlag, planOf(*worldFlag))
 		return
 	}
-	seed, budget := *seedFlag, *budgetFlag
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed, budget := firstSeed(t), *budgetFlag
 	if testing.Short() {
 		budget = 3 * time.Second
 	}
-	t.Logf("seeds from %d on", seed)
 	all := totals{faults: map[string]int{}}
 	start := time.Now()
 	more := func() bool {

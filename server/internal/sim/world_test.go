@@ -206,18 +206,31 @@ func (w *world) build(nodes int) error {
 // admit makes a host's node a voter.
 func (w *world) admit(h *host, limit time.Duration) bool {
 	return w.within(limit, func() bool {
-		leader := w.leader()
-		if leader == nil {
-			return false
-		}
-		p := leader.process()
-		if p == nil {
-			return false
-		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		return p.node.AddLearner(ctx, h.id(), h.addr) == nil && p.node.Promote(ctx, h.id()) == nil
+		return learns(ctx, w, h) == nil && w.atLeader(func(n *raftnode.Node) error { return n.Promote(ctx, h.id()) }) == nil
 	})
+}
+
+// atLeader has the node do something that leads, or believes so.
+func (w *world) atLeader(do func(*raftnode.Node) error) error {
+	if leader := w.leader(); leader != nil {
+		if p := leader.process(); p != nil {
+			return do(p.node)
+		}
+	}
+	return raftnode.ErrNotLeader
+}
+
+// loses takes the power from a host: nothing that it has sent arrives any more, and nobody is told.
+func (w *world) loses(h *host) (back func()) {
+	back = w.net.stills(h.name)
+	h.kill()
+	h.awaitEnd()
+	for _, other := range w.all() {
+		w.net.separate(h.name, other.name)
+	}
+	return back
 }
 
 // compareHashes keeps comparing the state hashes of all nodes.
