@@ -54,6 +54,9 @@ var ErrNotMember = errors.New("no such member of the cluster")
 // ErrLastVoter says that a cluster cannot lose its last voter.
 var ErrLastVoter = errors.New("the last voter cannot be removed")
 
+// ErrNoAnswer says that a learner cannot become a voter, because it does not answer the leader.
+var ErrNoAnswer = errors.New("it does not answer")
+
 // ErrStillLeads says that a leader was not removed, because it could not hand over.
 var ErrStillLeads = errors.New("it leads, and cannot hand over")
 
@@ -164,7 +167,7 @@ func (n *Node) Move(ctx context.Context, id, address string) error {
 	})
 }
 
-// Promote gives a learner its vote, provided that it has nearly all of the log: otherwise the
+// Promote gives a learner its vote, provided that it answers and has nearly all of the log: otherwise the
 // cluster could lose its majority by gaining a member.
 func (n *Node) Promote(ctx context.Context, id string) error {
 	s, ok := n.member(id)
@@ -177,7 +180,11 @@ func (n *Node) Promote(ctx context.Context, id string) error {
 	if n.raft.State() != raft.Leader {
 		return ErrNotLeader
 	}
-	last, has := n.raft.LastIndex(), n.trans.follower(s.ID).confirmed(n.raft.CurrentTerm())
+	learner := n.trans.follower(s.ID)
+	if at := learner.lastAnswer(); !at.IsZero() && time.Since(at) > n.timing.Heartbeat {
+		return ErrNoAnswer
+	}
+	last, has := n.raft.LastIndex(), learner.confirmed(n.raft.CurrentTerm())
 	if has+caughtUp < last || has == 0 {
 		return &NotCaughtUpError{ID: id, Behind: last - min(has, last)}
 	}

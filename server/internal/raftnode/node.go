@@ -216,6 +216,7 @@ func (n *Node) open(cfg Config) error {
 		return err
 	}
 	n.snapshots.last = snapIndex
+	n.snapshots.restored.Store(snapIndex)
 	n.raft, err = raft.NewRaft(conf, n.fsm, n.logs, stable, n.snaps, n.trans)
 	if err != nil {
 		return err
@@ -224,7 +225,7 @@ func (n *Node) open(cfg Config) error {
 	n.shutdown = once(n.shutdownRaft)
 	leads, early, needed := n.leads, n.sendEarly, n.needed
 	n.trans.leads.Store(&leads)
-	n.trans.rules.Store(&memberRules{n.withholds, n.admit})
+	n.trans.rules.Store(&rules{n.withholds, n.admit})
 	logs.early.Store(&early)
 	logs.needed.Store(&needed)
 	cfg.Streams.Answer(n.hasLost)

@@ -59,12 +59,15 @@ func TestTheLogAfterASnapshotOnItsWayIsKept(t *testing.T) {
 }
 
 // A leader that was told to stop sent a snapshot to its end first, and did not close in time.
-func TestASnapshotBreaksOffWithTheReign(t *testing.T) {
+func TestASnapshotBreaksOffWhenTheNodeEnds(t *testing.T) {
 	a, _ := newTestTransport(t, "a")
+	ended := make(chan struct{})
+	close(ended)
+	a.stopped = ended
 	_, port := newTestTransport(t, "b")
 	request := &raft.InstallSnapshotRequest{Term: 3, Size: 1}
 	err := a.InstallSnapshot("b", raft.ServerAddress(port.Addr()), request, new(raft.InstallSnapshotResponse), bytes.NewBufferString("x"))
-	if !errors.Is(err, errBrokenOff) {
+	if !errors.Is(err, ErrStopped) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -23,6 +23,8 @@ type snapshotTrigger struct {
 
 	mu   sync.Mutex // held while a snapshot is taken
 	last uint64     // index of the last snapshot
+
+	restored atomic.Uint64 // index of the one that the table was last restored from
 }
 
 // entryCost is what an entry costs besides its bytes, in the database and at a restart: without it a
@@ -124,6 +126,7 @@ func (n *Node) installing() error {
 		return err
 	}
 	snapshot := metas[0]
+	n.snapshots.restored.Store(snapshot.Index)
 	last, err := n.logs.LastIndex()
 	if err != nil {
 		return err
@@ -136,6 +139,12 @@ func (n *Node) installing() error {
 		return n.installs.saw(snapshot.Index, time.Now())
 	}
 	return nil
+}
+
+// isOnlyInSnapshot tells the last entry of a snapshot that the log does not reach back to. Raft knows its term only until another
+// entry follows, and from then on refuses every append that goes on from there. But it is committed, so each leader has the same.
+func (n *Node) isOnlyInSnapshot(index uint64) bool {
+	return index > 0 && index == n.snapshots.restored.Load() && errors.Is(n.logs.GetLog(index, &raft.Log{}), raft.ErrLogNotFound)
 }
 
 // reload changes settings of Raft.

@@ -127,7 +127,7 @@ type transport struct {
 	leads atomic.Pointer[func(term uint64, id raft.ServerID, address raft.ServerAddress) bool]
 	// members is the last entry of them that this node has begun to write as the leader.
 	members  atomic.Pointer[membersInTerm]
-	rules    atomic.Pointer[memberRules]
+	rules    atomic.Pointer[rules]
 	requests chan raft.RPC // of other nodes, on their way to Raft
 
 	mu        sync.Mutex
@@ -135,8 +135,8 @@ type transport struct {
 	senders   sync.WaitGroup
 }
 
-// memberRules are those of ADR 29, which need to know the members: the methods of Node with these names.
-type memberRules struct {
+// rules need to know the members and the log: they are the methods of Node with these names.
+type rules struct {
 	withholds func(term uint64, id raft.ServerID, index uint64) bool
 	admit     func(request any) error
 }
@@ -385,25 +385,32 @@ func (t *transport) InstallSnapshot(
 	failpoint.Reach("before-sending-snapshot")
 	f := t.follower(id)
 	f.gets(position{args.LastLogIndex, args.Term})
-	err := t.NetworkTransport.InstallSnapshot(id, at(id, target), args, resp,
-		whileLeading{data, func() bool { return t.stillLeads(args.Term, id, target) }})
+	err := t.NetworkTransport.InstallSnapshot(id, at(id, target), args, resp, whileRunning{data, t.stopped})
 	if err != nil || !resp.Success {
 		f.gets(position{})
+	}
+	// Raft is told of a node that cannot be dialled when it is back, and then sends the snapshot that is the newest.
+	ping := &raft.AppendEntriesRequest{RPCHeader: args.RPCHeader, Term: args.Term}
+	for away := err; t.retry(id, target, args.Term, away); {
+		away = t.heartbeat(id, target, ping, &raft.AppendEntriesResponse{})
 	}
 	return err
 }
 
-// whileLeading is a snapshot that breaks off with the reign. Raft would not stop before it has been sent.
-type whileLeading struct {
+// whileRunning is a snapshot that breaks off when the node ends: Raft would not stop before it has been sent. It does outlast the
+// reign, which ends for lack of this very follower if that is needed for a majority.
+type whileRunning struct {
 	snapshot io.Reader
-	leads    func() bool
+	stopped  <-chan struct{}
 }
 
-func (w whileLeading) Read(b []byte) (int, error) {
-	if !w.leads() {
-		return 0, errBrokenOff
+func (w whileRunning) Read(b []byte) (int, error) {
+	select {
+	case <-w.stopped:
+		return 0, ErrStopped
+	default:
+		return w.snapshot.Read(b)
 	}
-	return w.snapshot.Read(b)
 }
 
 func (t *transport) TimeoutNow(

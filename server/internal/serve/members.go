@@ -99,6 +99,8 @@ func (m members) failure(err error, nodeID string) error {
 		return rpc.Invalid("node_id", nodeID+" is the last voter", "a cluster needs at least one")
 	case errors.Is(err, raftnode.ErrStillLeads):
 		return rpc.Invalid("node_id", fmt.Sprintf("%s was not removed: %v", nodeID, err), "try again when the other voters have caught up")
+	case errors.Is(err, raftnode.ErrNoAnswer):
+		return rpc.Invalid("node_id", nodeID+" does not answer the leader", "start it, or remove it if it is gone")
 	case errors.As(err, &behind):
 		return rpc.Invalid("node_id", fmt.Sprintf("%s is %d entries behind", nodeID, behind.Behind),
 			"it must have caught up; try again")

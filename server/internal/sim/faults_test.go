@@ -105,7 +105,7 @@ var allFaults = []fault{
 	{"pause", pause}, {"pause-all", pauseAll},
 	{"kill", kill}, {"kill-all", killAll}, {"power", power}, {"power-all", powerAll},
 	{"disk-slow", diskSlow}, {"disk-stall", diskStall}, {"disk-full", diskFull}, {"disk-broken", diskBroken},
-	{"bit-flip", bitFlip}, {"retire", retire},
+	{"bit-flip", bitFlip}, {"retire", retire}, {"loss", loss},
 	{"lag", lag}, {"transfer-storm", transferStorm},
 	{"clock-fast", clockFast}, {"clock-slow", clockSlow}, {"clock-stop", clockStop}, {"clock-jump", clockJump},
 }
@@ -351,6 +351,28 @@ func retire(w *world, c *chance) (func(), string) {
 		h.excused()
 		h.doomed.Store(true)
 		w.remove(h)
+		w.replacing.Store(false)
+	}, h.name
+}
+
+// loss takes a node away for as long as the others need to do without it, whatever else happens to them.
+func loss(w *world, c *chance) (func(), string) {
+	if !w.replacing.CompareAndSwap(false, true) {
+		return nil, ""
+	}
+	h := victim(w, c)
+	h.doomed.Store(true)
+	h.starting <- struct{}{} // another fault may be starting it
+	back := w.loses(h)
+	<-h.starting
+	return func() {
+		w.sleep(5 * time.Second)
+		if !w.within(time.Minute, w.works) {
+			w.tape.fail("the cluster does not work without %s: %s", h.name, w.states())
+		}
+		back()
+		h.doomed.Store(false)
+		w.restart(h)
 		w.replacing.Store(false)
 	}, h.name
 }

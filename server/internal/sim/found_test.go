@@ -188,3 +188,15 @@ func TestALeaderThatCannotHandOverSaysSoAndStays(t *testing.T) {
 		}
 	})
 }
+
+// What a learner had confirmed counted for ever. Its promotion after it had died took the majority from a single voter for good.
+func TestALearnerThatIsGoneIsNotPromoted(t *testing.T) {
+	bubbleOf(t, 1, nil, func(t *testing.T, w *world) {
+		learner := change{adds: true, prepare: learns}.begin(t, w)
+		learner.kill()
+		time.Sleep(time.Second)
+		if err := isPromoted(t.Context(), w, learner); !errors.Is(err, raftnode.ErrNoAnswer) || !w.works() {
+			t.Errorf("got %v; %s", err, w.states())
+		}
+	})
+}
