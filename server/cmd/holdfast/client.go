@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -63,8 +64,11 @@ func (a *app) destination() (to destination, err error) {
 	return to, err
 }
 
-// connectTo checks the endpoints and makes a service of them.
+// connectTo checks the endpoints and makes a service of them, once: it learns whom to ask first.
 func (a *app) connectTo() (*service, error) {
+	if a.service != nil {
+		return a.service, nil
+	}
 	to, err := a.destination()
 	if err != nil {
 		return nil, err
@@ -78,6 +82,7 @@ func (a *app) connectTo() (*service, error) {
 	for _, e := range to.endpoints {
 		s.nodes = append(s.nodes, newNode(s.http, e))
 	}
+	a.service = s
 	return s, nil
 }
 
@@ -134,7 +139,15 @@ func callUntilDone[Res any](ctx context.Context, s *service, repeatable bool,
 	began, told := time.Now(), false
 	for {
 		for _, n := range slices.Clone(s.nodes) {
-			res, err := do(ctx, n)
+			if !repeatable && len(s.nodes) > 1 && s.isSilent(ctx, n) { // afterwards nobody could tell what it has done
+				last = cmp.Or(last, n.silence())
+				continue
+			}
+			var res Res
+			err := s.attend(ctx, n, func(ctx context.Context) (err error) {
+				res, err = do(ctx, n)
+				return err
+			})
 			if err == nil {
 				return res, nil
 			}

@@ -85,7 +85,7 @@ func newClusterCommand(a *app) *cobra.Command {
 		Use: "remove NODE", Short: "Take a node out of the cluster", Args: cobra.ExactArgs(1),
 		Example: `  holdfast cluster remove n4`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			res, err := callService(cmd.Context(), a, true,
+			res, err := callService(cmd.Context(), a, false, // a second try would be told that there is no such member
 				func(ctx context.Context, n *node) (*holdfastv1.RemoveMemberResponse, error) {
 					return n.cluster.RemoveMember(ctx, &holdfastv1.RemoveMemberRequest{NodeId: args[0]})
 				})

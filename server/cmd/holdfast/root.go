@@ -22,6 +22,7 @@ type app struct {
 	namespace string
 	tls       tlsFiles
 	silence   time.Duration // of a stream, after which it is given up
+	service   *service      // nil until a command calls it
 
 	stdin  io.Reader
 	stdout io.Writer

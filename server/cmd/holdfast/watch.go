@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -47,31 +47,32 @@ the command fails with COMPACTED.`,
 }
 
 // watch follows the stream through as many connections as it takes. The time-out counts from the
-// last message on, so that it means the same as for other calls: how long to try.
+// end of the last stream that said something, so that it means the same as for other calls: how long to try.
 func (a *app) watch(ctx context.Context, request *holdfastv1.WatchLocksRequest, count int) error {
 	s, err := a.connectTo()
 	if err != nil {
 		return err
 	}
 	defer s.close()
-	giveUp := time.Now().Add(a.timeout)
-	seen := 0
+	heard, seen := time.Now(), 0
 	for {
-		for _, n := range s.nodes {
-			before := request.GetCursor()
-			err := a.watchNode(ctx, n, request, func() bool { seen++; return count > 0 && seen >= count })
-			if err == nil || ctx.Err() != nil {
+		for _, n := range slices.Clone(s.nodes) {
+			spoke := false
+			err = s.attend(ctx, n, func(ctx context.Context) error {
+				return a.watchNode(ctx, n, request, func(events int) bool {
+					spoke, seen = true, seen+events
+					return count > 0 && seen >= count
+				})
+			})
+			if err == nil || ctx.Err() != nil || !mayRetry(err, true) {
 				return err
 			}
-			if !mayRetry(err, true) {
-				return err
+			if spoke {
+				heard = time.Now()
 			}
-			if request.GetCursor() != before {
-				giveUp = time.Now().Add(a.timeout)
-			}
-			if time.Now().After(giveUp) {
-				return err
-			}
+		}
+		if time.Since(heard) > a.timeout {
+			return err
 		}
 		select {
 		case <-ctx.Done():
@@ -85,9 +86,9 @@ func (a *app) watch(ctx context.Context, request *holdfastv1.WatchLocksRequest, 
 const silenceMost = 15 * time.Second
 
 // watchNode prints the events of one stream; nil means that enough were seen. The request's cursor
-// follows what was printed.
-func (a *app) watchNode(ctx context.Context, n *node, request *holdfastv1.WatchLocksRequest, enough func() bool) (err error) {
-	silent := connect.NewError(connect.CodeUnavailable, fmt.Errorf("%s has fallen silent", n.url))
+// follows what was printed. For each message enough is told how many events it had.
+func (a *app) watchNode(ctx context.Context, n *node, request *holdfastv1.WatchLocksRequest, enough func(int) bool) (err error) {
+	silent := n.silence()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	alarm := time.AfterFunc(a.silence, func() { cancel(silent) })
@@ -110,13 +111,14 @@ func (a *app) watchNode(ctx context.Context, n *node, request *holdfastv1.WatchL
 				fmt.Fprintf(a.stderr, "watching %s\n", orAll(request.GetPrefix()))
 			}
 			request.Cursor = event.GetCursor()
+			enough(0)
 			continue
 		}
 		if err := a.printEvent(event); err != nil {
 			return err
 		}
 		request.Cursor = event.GetCursor()
-		if enough() {
+		if enough(1) {
 			return nil
 		}
 	}
