@@ -1,6 +1,7 @@
 package peerport
 
 import (
+	"context"
 	"net"
 	"sync"
 )
@@ -15,7 +16,8 @@ func (a addr) String() string { return string(a) }
 type listener struct {
 	addr  net.Addr
 	conns chan net.Conn
-	done  chan struct{}
+	lasts context.Context // until it is closed
+	end   context.CancelFunc
 	once  sync.Once
 
 	mu   sync.Mutex
@@ -23,7 +25,8 @@ type listener struct {
 }
 
 func newListener(a net.Addr) *listener {
-	return &listener{addr: a, conns: make(chan net.Conn), done: make(chan struct{}), open: map[*conn]struct{}{}}
+	lasts, end := context.WithCancel(context.Background())
+	return &listener{addr: a, conns: make(chan net.Conn), lasts: lasts, end: end, open: map[*conn]struct{}{}}
 }
 
 // hand gives a connection that a node has dialled to whoever accepts next.
@@ -39,7 +42,7 @@ func (l *listener) hand(c net.Conn, node string) {
 	l.mu.Unlock()
 	select {
 	case l.conns <- tracked:
-	case <-l.done:
+	case <-l.lasts.Done():
 		_ = tracked.Close()
 	}
 }
@@ -49,7 +52,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.conns:
 		return c, nil
-	case <-l.done:
+	case <-l.lasts.Done():
 		return nil, net.ErrClosed
 	}
 }
@@ -57,7 +60,7 @@ func (l *listener) Accept() (net.Conn, error) {
 // Close ends Accept and closes every connection that was given out.
 func (l *listener) Close() error {
 	l.once.Do(func() {
-		close(l.done)
+		l.end()
 		l.mu.Lock()
 		open := l.open
 		l.open = nil

@@ -377,3 +377,36 @@ func TestQuestionAboutAThirdNode(t *testing.T) {
 		t.Errorf("another node is there: %v", err)
 	}
 }
+
+// A leader that was stopped beside a frozen node waited for its dials one after the other, and could miss its time.
+func TestCloseBreaksOffADial(t *testing.T) {
+	frozen, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = frozen.Close() }()
+	p, err := Listen(Config{Listen: "127.0.0.1:0", NodeID: "a", ClusterID: "c-1", HandshakeTimeout: time.Hour})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = p.Close() }()
+	dialled := make(chan error, 1)
+	go func() {
+		_, err := p.Raft().Dial("b", frozen.Addr().String(), time.Hour)
+		dialled <- err
+	}()
+	conn, err := frozen.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = conn.Close() }()
+	_ = p.Raft().Close()
+	select {
+	case err := <-dialled:
+		if !errors.Is(err, net.ErrClosed) {
+			t.Errorf("got %v", err)
+		}
+	case <-time.After(20 * time.Second):
+		t.Error("it goes on")
+	}
+}

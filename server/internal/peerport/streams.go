@@ -15,20 +15,19 @@ type Streams struct {
 }
 
 // Dial opens a Raft stream to a node. If another node is found at the address, that is an error:
-// what one node has stored must not be counted for another.
+// what one node has stored must not be counted for another. Close breaks it off.
 func (s *Streams) Dial(node, address string, timeout time.Duration) (net.Conn, error) {
 	return s.dial(kindRaft, node, address, timeout)
 }
 
 func (s *Streams) dial(kind Kind, node, address string, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	ctx, cancel := context.WithTimeout(s.lasts, timeout)
 	defer cancel()
-	select {
-	case <-s.done:
+	conn, err := s.port.dial(ctx, kind, node, s.port.Where(node, address))
+	if err != nil && s.lasts.Err() != nil {
 		return nil, net.ErrClosed
-	default:
 	}
-	return s.port.dial(ctx, kind, node, s.port.Where(node, address))
+	return conn, err
 }
 
 // Answer sets who answers when another node asks whether the process of a third one has ended.

@@ -441,7 +441,9 @@ func (n *Node) shutdownRaft() error {
 			waiting = false
 		}
 	}
-	return n.raft.Shutdown().Error()
+	down := n.raft.Shutdown()
+	_ = n.trans.NetworkTransport.Close() // Raft would first wait for each dial of a silent node
+	return down.Error()
 }
 
 // Close stops the node, after what it has proposed is answered or its lease is over. If its disk hangs it gives up some

@@ -172,7 +172,7 @@ func (s *Services) tryAwait(ctx context.Context, op *v1.Operation, command lockt
 	case *v1.Operation_Convert:
 		request.Call = &peerv1.AwaitRequest_Convert{Convert: o.Convert}
 	}
-	response, err := s.Peers.Client(addr).Await(ctx, request)
+	response, err := s.Peers.Client(addr).Await(s.whileLeading(ctx, addr), request)
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return errorResult(unknownOutcome(fmt.Errorf("%w: %w", proposer.ErrOutcomeUnknown, context.Cause(ctx))))

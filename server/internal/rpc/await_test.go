@@ -127,3 +127,29 @@ func TestAcquiresOfUnknownOutcome(t *testing.T) {
 		})
 	}
 }
+
+// HF-10.3 An acquire stayed with a leader that had fallen silent until a ping failed, and by then its two seconds were over.
+func TestAWaitGoesOnToTheNextLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &follower{}
+		f.cleaned()
+		f.leaderIs("n2")
+		f.await = func(ctx context.Context, _ *peerv1.AwaitRequest) error {
+			if _, leader := f.Leader(); leader == "n3" {
+				return nil
+			}
+			select {
+			case <-ctx.Done():
+			case <-time.After(patience):
+			}
+			return errors.New("no answer")
+		}
+		time.AfterFunc(700*time.Millisecond, func() { f.leaderIs("") })
+		time.AfterFunc(time.Second, func() { f.leaderIs("n3") })
+		begin := time.Now()
+		_, err := f.services().await(t.Context(), &v1.Operation{Operation: &v1.Operation_Acquire{Acquire: &v1.AcquireRequest{Name: "a"}}})
+		if took := time.Since(begin); err != nil || took > time.Second+lastWord {
+			t.Errorf("after %v: %v", took, err)
+		}
+	})
+}

@@ -57,7 +57,13 @@ func (s *Services) lead(ctx context.Context, r *peerv1.AdminRequest) (*peerv1.Ad
 	for again := s.retry(nil); ; {
 		response, err := s.tryLead(ctx, r)
 		var failed *Failure
-		if err == nil || !errors.As(err, &failed) || !surelyNotDone(failed.Detail) || !again.again(ctx, failed.Detail) {
+		if !errors.As(err, &failed) {
+			return response, err
+		}
+		if failed.Detail.GetReason() == v1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN {
+			failed.Detail.Hint = "see with `holdfast cluster status` what has come of it"
+		}
+		if !surelyNotDone(failed.Detail) || !again.again(ctx, failed.Detail) {
 			return response, err
 		}
 	}

@@ -199,4 +199,4 @@ func NotLeader(nodeID string) error {
 }
 
 // Unknown is the error of a change that was proposed and whose fate is not known.
-func Unknown() error { return &Failure{unknownOutcome(nil)} }
+func Unknown(why error) error { return &Failure{unknownOutcome(why)} }

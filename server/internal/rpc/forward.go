@@ -170,29 +170,26 @@ func (s *Services) sendForward(batch []*forwarded) []*peerv1.Reply {
 	return response.GetReplies()
 }
 
-// lookEvery is how often a call that is on its way to the leader looks whether that is still true.
-const lookEvery = 50 * time.Millisecond
+// lastWord is the time that a leader has to say what became of a call, once another is known to lead.
+const lastWord = 50 * time.Millisecond
 
 // whileLeading gives a context, for a call to the leader, that ends also when another node leads: a
-// leader that hangs does not hold up what the next one could do. One that does not hang has the time
-// between two looks to say what became of the call.
+// leader that hangs does not hold up what the next one could do.
 func (s *Services) whileLeading(ctx context.Context, addr string) context.Context {
 	ctx, cancel := context.WithCancel(ctx)
-	moved := false
-	var look func()
-	look = func() {
-		if ctx.Err() != nil {
-			return
+	time.AfterFunc(lastWord, func() { // mostly the call has ended by then
+		for ctx.Err() == nil {
+			news := s.Node.News()
+			if _, now := s.otherLeader(); now != "" && now != addr || s.Proposer.Leads() {
+				time.AfterFunc(lastWord, cancel)
+				return
+			}
+			select {
+			case <-news:
+			case <-ctx.Done():
+			}
 		}
-		if moved {
-			cancel()
-			return
-		}
-		_, now := s.otherLeader()
-		moved = now != "" && now != addr || s.Proposer.Leads()
-		time.AfterFunc(lookEvery, look)
-	}
-	time.AfterFunc(lookEvery, look) // mostly the call has ended by then
+	})
 	return ctx
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -91,10 +92,10 @@ func (s *Server) checkUnexpected(ctx context.Context) error {
 // checkCluster refuses a directory of another cluster than the one to join. Members say which is theirs when they
 // are called, even before they have read their data.
 func (s *Server) checkCluster(ctx context.Context, dir *raftnode.Dir) error {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
-	defer cancel()
 	for _, addr := range s.config.Join {
+		ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 		conn, err := s.port.DialContext(ctx, "tcp", addr)
+		cancel()
 		var refused *peerport.RefusedError
 		switch {
 		case err == nil:
@@ -109,14 +110,17 @@ func (s *Server) checkCluster(ctx context.Context, dir *raftnode.Dir) error {
 // beVoter asks to be a member, at this node's address, and then a voter. It looks again when all that is so: the log that
 // says it may be an old one.
 func (s *Server) beVoter(ctx context.Context) {
-	j := joining{Server: s}
+	j, said := joining{Server: s}, ""
 	for pause := joinEvery; ; {
 		switch done, err := j.nextStep(ctx); {
 		case done:
 			pause = pollEvery
 		case err != nil:
-			s.log.Debug("not a voter yet", "error", err)
-			pause = min(2*pause, joinPauseMost)
+			level := slog.LevelDebug
+			if pause = min(2*pause, joinPauseMost); pause == joinPauseMost && err.Error() != said {
+				level, said = slog.LevelWarn, err.Error()
+			}
+			s.log.Log(ctx, level, "this node is not yet a voter at its address", "error", err)
 		default:
 			pause = joinEvery
 		}

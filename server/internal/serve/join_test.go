@@ -3,7 +3,9 @@ package serve
 import (
 	"errors"
 	"log/slog"
+	"net"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -191,5 +193,65 @@ func TestOnlyACommittedRemovalIsTold(t *testing.T) {
 	if answer, err := leader.peers.Client(leader.PeerAddr()).Removed(
 		t.Context(), &peerv1.RemovedRequest{NodeId: gone.NodeID()}); err == nil {
 		t.Errorf("without a majority the leader says %v", answer)
+	}
+}
+
+// heard is closed when something with that text is written.
+type heard struct {
+	text string
+	once sync.Once
+	done chan struct{}
+}
+
+func (h *heard) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), h.text) {
+		h.once.Do(func() { close(h.done) })
+	}
+	return len(line), nil
+}
+
+// A node that was started in the place of a dead one, before that was removed, waited for ever and did not say why.
+func TestANodeSaysWhyItIsNotLetIn(t *testing.T) {
+	nodes := startNodes(t, 3, raftnode.LAN)
+	leader, dead := nodes[0], nodes[2]
+	soon(t, "three voters", func() bool { return (members{dead}).voters() == 3 })
+	dead.Kill()
+	log := &heard{text: "is that of member " + dead.NodeID(), done: make(chan struct{})}
+	next, err := Start(t.Context(), Config{
+		Dir: t.TempDir(), ClientAddr: "127.0.0.1:0", PeerAddr: dead.PeerAddr(), Join: []string{leader.PeerAddr()},
+		Logger: slog.New(slog.NewTextHandler(log, nil)),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer next.Kill()
+	select {
+	case <-log.done:
+	case <-time.After(20 * time.Second):
+		t.Error("it does not say")
+	}
+	// Nor is leadership handed to the dead one, which would hold up all commands for each try.
+	if _, err := (members{leader}).Transfer(t.Context(), dead.NodeID()); err == nil || !strings.Contains(err.Error(), "cannot be reached") {
+		t.Errorf("transfer: %v", err)
+	}
+}
+
+// A frozen node that was named first used up the time for all, and the directory of another cluster went unnoticed.
+func TestAForeignDirectoryIsNoticedBehindAFrozenNode(t *testing.T) {
+	frozen, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = frozen.Close() }()
+	ours, foreign := startNodes(t, 1, raftnode.LAN)[0], startNodes(t, 1, raftnode.LAN)[0]
+	foreign.Kill()
+	config := foreign.config
+	config.Bootstrap, config.Join = false, []string{frozen.Addr().String(), ours.PeerAddr()}
+	started, err := Start(t.Context(), config)
+	if err == nil {
+		started.Kill()
+	}
+	if refused := new(raftnode.StartError); !errors.As(err, &refused) || refused.Failure != raftnode.ForeignCluster {
+		t.Errorf("got %v", err)
 	}
 }

@@ -75,6 +75,9 @@ func (m members) Transfer(ctx context.Context, nodeID string) (leaderID string, 
 	if nodeID != "" && !m.isVoter(nodeID) {
 		return "", rpc.Invalid("node_id", nodeID+" is no voter of this cluster", "")
 	}
+	if nodeID != "" && !m.answers(ctx, nodeID) { // each try would hold up all commands for a moment
+		return "", rpc.Invalid("node_id", nodeID+" cannot be reached", "name another voter, or none")
+	}
 	if m.voters() < 2 {
 		return "", rpc.Invalid("node_id", "there is no other voter", "add a node first")
 	}
@@ -109,7 +112,7 @@ func (m members) failure(err error, nodeID string) error {
 	case errors.Is(err, raftnode.ErrNotDone):
 		return rpc.NotDone()
 	}
-	return rpc.Unknown()
+	return rpc.Unknown(err)
 }
 
 func (m members) voters() int {
@@ -134,6 +137,17 @@ func (m members) reachable(without string) (reachable, voters int) {
 		}
 	}
 	return reachable, voters
+}
+
+// answers asks a member whether it is there.
+func (m members) answers(ctx context.Context, nodeID string) bool {
+	for _, member := range m.node.Members() {
+		if member.ID == nodeID {
+			answer, err := m.ask(ctx, m.peers.Client(m.port.Where(member.ID, member.Address)))
+			return err == nil && answer.GetNodeId() == nodeID
+		}
+	}
+	return false
 }
 
 func (m members) isVoter(nodeID string) bool {
