@@ -289,9 +289,9 @@ else holds, use 'revoke'.`,
 				request.RequestId = requestID()
 			}
 			res, err := callService(cmd.Context(), a, session == 0,
-				func(ctx context.Context, n *node) (*holdfastv1.ReleaseResponse, error) {
+				ending(func(ctx context.Context, n *node) (*holdfastv1.ReleaseResponse, error) {
 					return n.locks.Release(ctx, request)
-				})
+				}))
 			if err != nil {
 				return err
 			}

@@ -174,6 +174,21 @@ func callUntilDone[Res any](ctx context.Context, s *service, repeatable bool,
 	}
 }
 
+// ending is for a call that ends a grant or a session. If that is gone after a try whose fate is not known, the call has succeeded, as
+// in the SDKs.
+func ending[Res any](do func(context.Context, *node) (*Res, error)) func(context.Context, *node) (*Res, error) {
+	unsure := false
+	return func(ctx context.Context, n *node) (*Res, error) {
+		res, err := do(ctx, n)
+		reason := errorDetail(err).GetReason()
+		if unsure && (reason == holdfastv1.ErrorReason_ERROR_REASON_NOT_HOLDER || reason == holdfastv1.ErrorReason_ERROR_REASON_SESSION_EXPIRED) {
+			return new(Res), nil
+		}
+		unsure = unsure || err != nil && !mayRetry(err, false)
+		return res, err
+	}
+}
+
 // saysMore tells whether a failure is to be reported rather than the last one. A node that answers knows
 // more than a broken connection. What may have been done stays so, whatever later tries came to.
 func saysMore(err, last error) bool {

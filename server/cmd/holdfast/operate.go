@@ -44,9 +44,9 @@ writes may still be under way: only fencing tokens keep them out.`,
 				return err
 			}
 			res, err := callService(cmd.Context(), a, true,
-				func(ctx context.Context, n *node) (*holdfastv1.RevokeGrantResponse, error) {
+				ending(func(ctx context.Context, n *node) (*holdfastv1.RevokeGrantResponse, error) {
 					return n.admin.RevokeGrant(ctx, &holdfastv1.RevokeGrantRequest{GrantId: id, Reason: reason})
-				})
+				}))
 			if err != nil {
 				return err
 			}
@@ -61,9 +61,9 @@ writes may still be under way: only fencing tokens keep them out.`,
 				return err
 			}
 			res, err := callService(cmd.Context(), a, true,
-				func(ctx context.Context, n *node) (*holdfastv1.RevokeSessionResponse, error) {
+				ending(func(ctx context.Context, n *node) (*holdfastv1.RevokeSessionResponse, error) {
 					return n.admin.RevokeSession(ctx, &holdfastv1.RevokeSessionRequest{SessionId: id, Reason: reason})
-				})
+				}))
 			if err != nil {
 				return err
 			}

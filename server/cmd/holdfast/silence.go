@@ -22,7 +22,8 @@ func (n *node) silence() error {
 	return connect.NewError(connect.CodeUnavailable, fmt.Errorf("%s has fallen silent", n.url))
 }
 
-// attend runs a call at a node, and breaks it off if the node falls silent. That one is the last to be asked from then on.
+// attend runs a call at a node, and breaks it off if the node falls silent. That one is the last to be asked
+// from then on, as is one whose call was interrupted before that could be told.
 func (s *service) attend(ctx context.Context, n *node, call func(context.Context) error) error {
 	if len(s.nodes) == 1 {
 		return call(ctx)
@@ -43,11 +44,14 @@ func (s *service) attend(ctx context.Context, n *node, call func(context.Context
 		}
 	}()
 	err := call(ctx)
-	if err == nil || !errors.Is(context.Cause(ctx), silent) {
+	if err == nil || ctx.Err() == nil {
 		return err
 	}
 	s.nodes = append(slices.DeleteFunc(s.nodes, func(other *node) bool { return other == n }), n)
-	return silent
+	if errors.Is(context.Cause(ctx), silent) {
+		return silent
+	}
+	return err
 }
 
 // isSilent tells whether a node neither answers nor refuses in time. Any answer will do.
