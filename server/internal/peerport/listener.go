@@ -31,20 +31,28 @@ func newListener(a net.Addr) *listener {
 
 // hand gives a connection that a node has dialled to whoever accepts next.
 func (l *listener) hand(c net.Conn, node string) {
-	tracked := &conn{Conn: c, of: l, node: node}
-	l.mu.Lock()
-	if l.open == nil {
-		l.mu.Unlock()
-		_ = c.Close()
+	tracked, err := l.track(c, node)
+	if err != nil {
 		return
 	}
-	l.open[tracked] = struct{}{}
-	l.mu.Unlock()
 	select {
 	case l.conns <- tracked:
 	case <-l.lasts.Done():
 		_ = tracked.Close()
 	}
+}
+
+// track has a connection with a node closed together with the listener; at once if that is closed.
+func (l *listener) track(c net.Conn, node string) (net.Conn, error) {
+	tracked := &conn{Conn: c, of: l, node: node}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.open == nil {
+		_ = c.Close()
+		return nil, net.ErrClosed
+	}
+	l.open[tracked] = struct{}{}
+	return tracked, nil
 }
 
 // Accept implements net.Listener.
@@ -75,14 +83,14 @@ func (l *listener) Close() error {
 // Addr implements net.Listener.
 func (l *listener) Addr() net.Addr { return l.addr }
 
-// conn is an accepted connection that its listener can close.
+// conn is a connection that its listener can close.
 type conn struct {
 	net.Conn
 	of   *listener
 	node string
 }
 
-// Node is the id of the node that has dialled.
+// Node is the id of the node at the other end.
 func (c *conn) Node() string { return c.node }
 
 func (c *conn) Close() error {

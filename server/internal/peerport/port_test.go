@@ -410,3 +410,17 @@ func TestCloseBreaksOffADial(t *testing.T) {
 		t.Error("it goes on")
 	}
 }
+
+// Nor was a snapshot broken off that a frozen node did not read.
+func TestCloseEndsWhatWasDialled(t *testing.T) {
+	a, b := listen(t, "a", "c-1"), listen(t, "b", "c-1")
+	echo(t, b.Raft())
+	conn, err := a.Raft().Dial("b", b.Addr(), time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = a.Raft().Close()
+	if err := roundTrip(conn, "still there?"); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("got %v", err)
+	}
+}

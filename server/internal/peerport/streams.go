@@ -15,7 +15,7 @@ type Streams struct {
 }
 
 // Dial opens a Raft stream to a node. If another node is found at the address, that is an error:
-// what one node has stored must not be counted for another. Close breaks it off.
+// what one node has stored must not be counted for another. Close breaks off the dial, and the stream.
 func (s *Streams) Dial(node, address string, timeout time.Duration) (net.Conn, error) {
 	return s.dial(kindRaft, node, address, timeout)
 }
@@ -24,10 +24,13 @@ func (s *Streams) dial(kind Kind, node, address string, timeout time.Duration) (
 	ctx, cancel := context.WithTimeout(s.lasts, timeout)
 	defer cancel()
 	conn, err := s.port.dial(ctx, kind, node, s.port.Where(node, address))
-	if err != nil && s.lasts.Err() != nil {
+	switch {
+	case err == nil:
+		return s.track(conn, node)
+	case s.lasts.Err() != nil:
 		return nil, net.ErrClosed
 	}
-	return conn, err
+	return nil, err
 }
 
 // Answer sets who answers when another node asks whether the process of a third one has ended.

@@ -88,7 +88,6 @@ type Node struct {
 	reloading sync.Mutex    // held while settings of Raft are changed
 	observer  Observer
 	snapshots snapshotTrigger
-	installs  installWatch
 	proposals chan *Future
 	notify    chan bool
 	ends      chan string // nodes whose streams to this one have ended
@@ -225,7 +224,7 @@ func (n *Node) open(cfg Config) error {
 	n.shutdown = once(n.shutdownRaft)
 	leads, early, needed := n.leads, n.sendEarly, n.needed
 	n.trans.leads.Store(&leads)
-	n.trans.rules.Store(&rules{n.withholds, n.admit})
+	n.trans.rules.Store(&rules{n.withholds, n.admit, n.hasAllOf})
 	logs.early.Store(&early)
 	logs.needed.Store(&needed)
 	cfg.Streams.Answer(n.hasLost)

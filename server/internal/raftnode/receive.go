@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"fmt"
+	"io"
 
 	"github.com/hashicorp/raft"
 )
@@ -21,13 +22,31 @@ func (t *transport) receive() {
 	}
 }
 
+// pass gives a request to Raft, unless a rule has the answer.
 func (t *transport) pass(rpc raft.RPC) {
-	if rules := t.rules.Load(); rules != nil {
-		if err := rules.admit(rpc.Command); err != nil {
-			rpc.Respond(nil, err)
+	rules := t.rules.Load()
+	if rules == nil {
+		t.give(rpc)
+		return
+	}
+	if snapshot, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
+		t.give(raft.RPC{RespChan: make(chan raft.RPCResponse, 1)}) // Raft refuses this, once it is done with the request before
+		if rules.hasAllOf(snapshot) {
+			t.send(func() {
+				_, err := io.Copy(io.Discard, rpc.Reader)
+				rpc.Respond(&raft.InstallSnapshotResponse{Term: snapshot.Term, Success: true}, err)
+			})
 			return
 		}
 	}
+	if err := rules.admit(rpc.Command); err != nil {
+		rpc.Respond(nil, err)
+		return
+	}
+	t.give(rpc)
+}
+
+func (t *transport) give(rpc raft.RPC) {
 	select {
 	case t.requests <- rpc:
 	case <-t.closed:

@@ -355,21 +355,6 @@ func TestInstalledSnapshotLeavesNothingOfALostBranch(t *testing.T) {
 	}
 }
 
-func TestRepeatedInstallIsNoticed(t *testing.T) {
-	var w installWatch
-	now := time.Unix(1, 0)
-	for _, c := range []struct {
-		index uint64
-		after time.Duration
-		again bool
-	}{{5, 0, false}, {6, time.Second, false}, {6, time.Second, true}, {6, 2 * time.Minute, false}, {7, 0, false}} {
-		now = now.Add(c.after)
-		if err := w.saw(c.index, now); (err != nil) != c.again {
-			t.Errorf("install at %d: %v", c.index, err)
-		}
-	}
-}
-
 // withSnapshot starts a member that leads and has a snapshot of all that it has applied.
 func withSnapshot(t *testing.T) *member {
 	t.Helper()
@@ -397,40 +382,6 @@ func (m *member) restoreNewest() error {
 	}
 	defer func() { _ = r.Close() }()
 	return m.fsm.Restore(r)
-}
-
-// A snapshot whose answer was lost is sent again. Only a log that contradicts it makes that a loop, which
-// a restart ends.
-func TestSecondInstallStopsOnlyANodeWhoseLogContradictsIt(t *testing.T) {
-	m := withSnapshot(t)
-	install := func() {
-		done := make(chan struct{})
-		go func() { // it is ended if the node stops
-			defer close(done)
-			if err := m.restoreNewest(); err != nil {
-				t.Error(err)
-			}
-		}()
-		<-done
-	}
-	install()
-	install()
-	if err := m.Err(); err != nil {
-		t.Fatalf("stopped because of %v", err)
-	}
-	metas, err := m.snaps.List()
-	if err != nil {
-		t.Fatal(err)
-	}
-	other := &raft.Log{Index: metas[0].Index, Term: metas[0].Term + 1, Type: raft.LogNoop}
-	if err := m.logs.StoreLog(other); err != nil {
-		t.Fatal(err)
-	}
-	install()
-	install()
-	if err := m.fatal(); !strings.Contains(err.Error(), "installed twice") {
-		t.Errorf("stopped because of %v", err)
-	}
 }
 
 // The request of a leader that had given up waiting for the answer may be read long after.

@@ -3,7 +3,6 @@ package raftnode
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -113,32 +112,24 @@ func (n *Node) snapshot() error {
 }
 
 // installing makes the log fit the newest snapshot, which the leader has sent, while Raft waits for it to be
-// restored. Raft leaves the log as it is, and what follows the last entry that was applied may have lost to
-// another leader's. Below the snapshot nobody would compare it any more, and this node, once it leads, would
-// send it to a node that lacks these entries, as committed.
-//
-// Where the log goes on beyond the snapshot but has an entry of another term there, Raft asks for the snapshot
-// again and again, until a restart drops the log. Without one a second install is none but a repeated request,
-// whose first answer was lost.
+// restored. Raft leaves the log as it is, which may have lost to another leader's. Below the snapshot nobody would
+// compare it any more, and this node, once it leads, would send it to a node that lacks these entries, as committed.
+// What is beyond the snapshot stays, since Raft knows where the log ends; the leader's next append replaces it.
 func (n *Node) installing() error {
 	metas, err := n.snaps.List()
 	if err != nil || len(metas) == 0 {
 		return err
 	}
-	snapshot := metas[0]
-	n.snapshots.restored.Store(snapshot.Index)
-	last, err := n.logs.LastIndex()
-	if err != nil {
-		return err
-	}
-	if applied := n.AppliedIndex(); applied < last && last < snapshot.Index {
-		return n.logs.DeleteRange(applied+1, last)
-	}
+	n.snapshots.restored.Store(metas[0].Index)
+	return n.logs.DeleteRange(0, metas[0].Index)
+}
+
+// hasAllOf tells a snapshot of the present leader that brings nothing new: a request that is repeated, or has come late.
+// Raft would install it, and take its members for the newest although the log has later ones.
+func (n *Node) hasAllOf(r *raft.InstallSnapshotRequest) bool {
 	var l raft.Log
-	if n.logs.GetLog(snapshot.Index, &l) == nil && l.Term != snapshot.Term {
-		return n.installs.saw(snapshot.Index, time.Now())
-	}
-	return nil
+	return r.Term == n.raft.CurrentTerm() &&
+		(r.LastLogIndex <= n.raft.AppliedIndex() || n.logs.GetLog(r.LastLogIndex, &l) == nil && l.Term == r.LastLogTerm)
 }
 
 // isOnlyInSnapshot tells the last entry of a snapshot that the log does not reach back to. Raft knows its term only until another
@@ -159,21 +150,3 @@ func (n *Node) reload(change func(*raft.ReloadableConfig)) error {
 // SnapshotPause is the longest time for which a snapshot has kept entries from being applied since the
 // node started.
 func (n *Node) SnapshotPause() time.Duration { return n.fsm.pause.load() }
-
-// installWatch notices a follower that is sent the same snapshot again and again, because its log
-// does not fit the leader's. A restart drops such a log (see Node.load).
-type installWatch struct {
-	index uint64
-	at    time.Time
-}
-
-const installAgain = time.Minute
-
-func (w *installWatch) saw(index uint64, now time.Time) error {
-	again := w.index == index && now.Sub(w.at) < installAgain
-	w.index, w.at = index, now
-	if again {
-		return fmt.Errorf("the snapshot at %d was installed twice within %v; a restart repairs the log", index, installAgain)
-	}
-	return nil
-}

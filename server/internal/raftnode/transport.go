@@ -139,6 +139,7 @@ type transport struct {
 type rules struct {
 	withholds func(term uint64, id raft.ServerID, index uint64) bool
 	admit     func(request any) error
+	hasAllOf  func(*raft.InstallSnapshotRequest) bool
 }
 
 func newTransport(streams streamLayer, disk *diskClock, stop *failStop, log hclogger) *transport {
