@@ -69,7 +69,7 @@ func (c *Client) acquireAlone(ctx context.Context, l *Lock, cfg acquireConfig) (
 	if req.GetNonce() == "" {
 		req.Nonce = newNonce()
 	}
-	kind := callKind{bypass: true} // a call that waits would keep the breaker from another probe
+	kind := callKind{bypass: true, long: true} // a call that waits would keep the breaker from another probe
 	answer, err := ask(ctx, c, kind, l.label(),
 		func(ctx context.Context, n *clients) (*v1.AcquireResponse, error) {
 			return n.lock().Acquire(ctx, req)

@@ -12,8 +12,8 @@ import (
 )
 
 // streamSilenceMax is how long a stream may be silent before it is taken for dead; the server sends
-// its state more often than that.
-const streamSilenceMax = 45 * time.Second
+// its state twice as often.
+const streamSilenceMax = 20 * time.Second
 
 // streamFirst is how long the first message may take: a stream that hangs must not keep its node's
 // breaker from another probe. It may take longer while the service is slow, like every attempt.

@@ -29,6 +29,7 @@ type node struct {
 	reachable atomic.Bool   // it was given or has answered, and has not failed since
 	drawsAt   time.Duration // when it may draw the events again; guarded by the transport
 	checkAt   time.Duration // when it may be checked again; likewise
+	isSilent  chan struct{} // closed when a check finds that; nil if nobody wants to know; likewise
 
 	mu         sync.Mutex
 	control    *way

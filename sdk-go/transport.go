@@ -22,8 +22,6 @@ const (
 	readLongest    = 5 * time.Second  // half of the call timeout: the other half is for another node
 	leaderHops     = 3                // how often in a row NOT_LEADER is followed at once
 	drawEvery      = 10 * time.Second // at most, since a node that answers calls may refuse streams
-	checkEvery     = 10 * time.Second // at most, for one address
-	checkName      = "holdfast"       // any name would do
 )
 
 // callKind says how a call is made.
@@ -32,6 +30,7 @@ type callKind struct {
 	batch   bool          // on a connection of batches
 	bypass  bool          // past the circuit breakers, and not counted by them
 	bounded bool          // by the call timeout, if the caller gives no deadline
+	long    bool          // an attempt does not run out of time soon, so its node is checked meanwhile
 	aside   bool          // how long it takes says nothing about the service
 	timeout time.Duration // of one attempt, the first
 	longest time.Duration // of any attempt; 0: no other bound
@@ -39,8 +38,7 @@ type callKind struct {
 
 var (
 	readCall  = callKind{bounded: true, timeout: attemptTimeout, longest: readLongest}
-	adminCall = callKind{bounded: true, timeout: 30 * time.Second}
-	checkCall = callKind{control: true, aside: true, timeout: attemptTimeout, longest: readLongest}
+	adminCall = callKind{bounded: true, long: true, timeout: 30 * time.Second}
 )
 
 // timing is when an attempt that was answered began, and how long it took.
@@ -198,6 +196,10 @@ func (t *transport) advance(n *node, err error) {
 	t.note(n, err)
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.leaveLocked(n)
+}
+
+func (t *transport) leaveLocked(n *node) {
 	if t.leader == n {
 		t.leader = nil
 	}
@@ -244,20 +246,11 @@ func (t *transport) heard(leader string, from *node) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	switch now := t.clock.Now(); {
-	case n.reachable.Load():
+	if n.reachable.Load() {
 		t.leader = n
-	case now >= n.checkAt && t.checking.Err() == nil:
-		n.checkAt = now + checkEvery
-		t.checks.Go(func() { t.check(n) })
+	} else {
+		t.checkLocked(n)
 	}
-}
-
-// check makes the cheapest of calls. The attempt notes what comes of it.
-func (t *transport) check(n *node) {
-	_, _, _ = attempt(t.checking, t, n, checkCall, func(ctx context.Context, c *clients) (*v1.GetLockResponse, error) {
-		return c.lock().GetLock(ctx, &v1.GetLockRequest{Name: checkName, Stale: true})
-	})
 }
 
 // drawEvents ends their stream if another node has answered last, and that leads or the stream's has failed.
@@ -334,7 +327,10 @@ func once[T any](ctx context.Context, t *transport, k callKind,
 		switch {
 		case err == nil:
 			return answer, at, nil
-		case ctx.Err() != nil, !retryable(err):
+		case ctx.Err() != nil:
+			t.doubt(n)
+			return answer, timing{}, err
+		case !retryable(err):
 			return answer, timing{}, err
 		case e.Reason == ReasonRateLimited:
 			t.note(n, err)
@@ -359,7 +355,13 @@ func attempt[T any](ctx context.Context, t *transport, n *node, k callKind,
 		defer cancel()
 	}
 	sent := t.clock.Now()
-	answer, err := f(callCtx, n.clients(k))
+	var answer T
+	var err error
+	if k.long {
+		answer, err = attended(callCtx, t, n, k, f)
+	} else {
+		answer, err = f(callCtx, n.clients(k))
+	}
 	at := timing{sent: sent, took: t.clock.Now() - sent}
 	if ranOut := callCtx.Err() != nil && ctx.Err() == nil; !k.aside && (err == nil || ranOut) {
 		t.slow.note(level, at.took, timeout)

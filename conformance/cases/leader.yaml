@@ -103,3 +103,13 @@ cases:
       - cut A nodes=n1
       - A: acquire orders/42 -> granted $a
       - A: check $a -> held
+
+  - name: callers without patience get past a first endpoint that is frozen
+    clauses: [HF-11.7]
+    nodes: 3
+    story:
+      - A: open
+      - freeze A nodes=n1
+      - A: acquire orders/42 deadline=1s -> CANCELLED|UNAVAILABLE
+      - wait 4s # for the check
+      - A: acquire orders/42 deadline=2500ms -> granted

@@ -1,0 +1,83 @@
+package holdfast
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// besideAFrozenNode runs a test with a client of two nodes. The one that it asks first says nothing.
+func besideAFrozenNode(t *testing.T, test func(t *testing.T, c *Client)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake(t)
+		c := f.client([]string{"n1", "n2"})
+		defer f.stop(c)
+		first := c.transport.nodes[0].url
+		f.on(func(k call) fault { return fault{hang: "http://"+k.host == first} })
+		test(t, c)
+	})
+}
+
+// HF-11.7: a detached acquire may take any time, and so stayed with a frozen node for ever.
+func TestDetachedAcquireGetsPastAFrozenNode(t *testing.T) {
+	besideAFrozenNode(t, func(t *testing.T, c *Client) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		began := time.Now()
+		_, err := c.AcquireDetached(ctx, c.Lock("a"))
+		if took := time.Since(began); err != nil || took > doubtEvery+attemptTimeout+backoffFirst {
+			t.Errorf("after %v: %v", took, err)
+		}
+		if c.transport.slow.level.Load() > 0 {
+			t.Error("the service is taken for slow")
+		}
+	})
+}
+
+// HF-11.7: the time of an operator's call was over before that of its attempt, and the next call began at the same node.
+func TestOperatorGetsPastAFrozenNode(t *testing.T) {
+	besideAFrozenNode(t, func(t *testing.T, c *Client) {
+		if _, err := command(t.Context(), c, "a call", getAnyLock); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// HF-11.7: nothing was noted of a node whose callers all left before an attempt ran out of time.
+func TestImpatientCallersGetPastAFrozenNode(t *testing.T) {
+	besideAFrozenNode(t, func(t *testing.T, c *Client) {
+		failed := 0
+		for range 10 {
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+			if h, err := c.Lock("a").Acquire(ctx); err != nil || h.Release(ctx) != nil {
+				failed++
+			}
+			cancel()
+		}
+		if failed > 3 {
+			t.Errorf("%d of 10 calls failed", failed)
+		}
+	})
+}
+
+// HF-11.7: a long wait at a node that is well goes on, and costs a read in ten seconds; none if there is no other node.
+func TestLongWaitAtANodeThatIsWellIsNotCut(t *testing.T) {
+	for most, hosts := range map[int][]string{0: {"n1"}, 6: {"n1", "n2"}} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFake(t)
+			c := f.client(hosts)
+			defer f.stop(c)
+			h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
+			asked := map[string]int{}
+			f.on(func(k call) fault { asked[k.method]++; return fault{} })
+			got := detachedLater(t.Context(), c)
+			time.Sleep(time.Minute)
+			_ = h.Release(t.Context())
+			if err := <-got; err != nil || asked["Acquire"] != 1 || asked["GetLock"] != most {
+				t.Errorf("%v: asked %v; %v", hosts, asked, err)
+			}
+		})
+	}
+}
