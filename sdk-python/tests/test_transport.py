@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator
 import pytest
 
 import holdfast
-from holdfast import _http, _transport
+from holdfast import _checks, _http, _transport
 from holdfast._engine import within
 from holdfast._gen.holdfast.v1 import errors_pb, lock_pb, types_pb
 from holdfast._options import CALL_TIMEOUT
@@ -257,11 +257,11 @@ async def test_address_of_a_leader_is_checked_before_calls_go_there(world: World
     async def asked_after_two_calls() -> list[int]:
         for _ in range(2):
             await world.get()
-            await asyncio.gather(*world.t._checks)
+            await asyncio.gather(*world.t.checks.running)
         return [n.calls for n in world.nodes]
 
     assert await asked_after_two_calls() == [2, 1]
-    world.now += _transport.CHECK_EVERY
+    world.now += _checks.CHECK_EVERY
     world.nodes[1].answer = ok()
     assert await asked_after_two_calls() == [4, 2]
     assert await asked_after_two_calls() == [4, 4]
@@ -271,7 +271,7 @@ async def test_check_ends_with_the_transport(world: World) -> None:
     t, request = world.transport(world.urls[:1]), lock_pb.GetLockRequest(name="a")
     world.nodes[0].answer, world.nodes[1].answer = ok(leader=world.urls[1]), hang
     await t.once(READ, lambda n: n.lock.get_lock(request))
-    (check,) = t._checks
+    (check,) = t.checks.running
     t.close()
     await asyncio.wait({check})
     assert check.cancelled()

@@ -12,6 +12,7 @@ from connectrpc.errors import ConnectError
 from ._convert import error_in
 from ._errors import HoldfastError, InternalError, Reason, error
 from ._gen.holdfast.v1.errors_pb import Error
+from ._http import ConnectTimeoutError
 
 _BY_CODE = {
     Code.INVALID_ARGUMENT: Reason.INVALID_ARGUMENT,
@@ -35,7 +36,9 @@ def call_error(e: BaseException) -> HoldfastError:
     if isinstance(e, HoldfastError):
         return e
     if isinstance(e, asyncio.TimeoutError):
-        return _on_the_way("no answer in time", None)
+        late = _on_the_way("no answer in time", None)
+        late._timed_out = True
+        return late
     if not isinstance(e, ConnectError):
         if isinstance(e, OSError):
             return _on_the_way("the call failed", e)
@@ -72,4 +75,5 @@ async def unmasked(asked: Awaitable[V]) -> V:
 def _on_the_way(message: str, cause: BaseException | None) -> HoldfastError:
     made = error(Reason.UNAVAILABLE, message, cause=cause)
     made._unreached = True
+    made._timed_out = isinstance(cause, (ConnectTimeoutError, asyncio.TimeoutError))
     return made

@@ -305,6 +305,7 @@ async def _shut_down(
     sessions: weakref.WeakSet[Session],
     patience: float,
 ) -> None:
+    transport.checks.close()  # first: the attempts that end from here on say nothing about their nodes
     try:
         if opening is not None:
             if not opening.job.done.is_set():

@@ -31,7 +31,8 @@ from ._retry import backoff
 from ._transport import Clients, Kind, Transport
 from ._types import Claim, GrantInfo, label
 
-WAIT = Kind(bypass=True, timeout=0)  # a call that waits would keep a breaker from another probe
+# A call that waits would keep a breaker from another probe.
+WAIT = Kind(bypass=True, timeout=0, long=True)
 CONTROL = Kind(control=True, bypass=True)
 
 

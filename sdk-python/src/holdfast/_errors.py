@@ -118,6 +118,7 @@ class HoldfastError(Exception):
         self._leader = ""  # with NOT_LEADER: where to go
         self._final = False  # no other attempt can do better
         self._unreached = False  # not the server's word, but that of the way to it
+        self._timed_out = False  # unreached, since nothing came in time
         self._unsent = False  # it never got out of this process
 
     def __init_subclass__(cls) -> None:

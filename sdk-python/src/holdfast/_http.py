@@ -30,6 +30,10 @@ HEADER_BYTES_MOST = 64 << 10
 KEEP_ALIVE_AFTER = 5  # seconds of silence on a connection
 
 
+class ConnectTimeoutError(ConnectionError):
+    """No connection was made in time, and none was refused."""
+
+
 class Transport:
     """Connections to one node. Every call under way has one of its own."""
 
@@ -85,7 +89,7 @@ class Transport:
         try:
             return await within(self._connect(), CONNECT_TIMEOUT)
         except asyncio.TimeoutError:
-            raise ConnectionError(f"no connection to {self._authority} within 2 s") from None
+            raise ConnectTimeoutError(f"no connection to {self._authority} within 2 s") from None
 
     async def _connect(self) -> _Connection:
         """Connect to one of the addresses, each of which has its share of the time: one that swallows

@@ -7,7 +7,6 @@ circuit breaker is open. It lives in the loop of the engine and is not used from
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import logging
 import ssl
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
@@ -20,6 +19,7 @@ from pyqwest import Client as HTTPClient
 from . import _http
 from ._breaker import Attempt, Breaker, Verdict, judge
 from ._call_error import call_error, unmasked
+from ._checks import Checks
 from ._clock import Clock
 from ._engine import within
 from ._errors import (
@@ -48,14 +48,13 @@ ADMIN_TIMEOUT = 30.0
 LEADER_HOPS = 3  # how often in a row NOT_LEADER is followed at once
 DISTRUST = 10 * 10**9  # how long the address of a leader that failed is not followed, ns
 DRAW_EVERY = 10 * 10**9  # at most, since a node that answers calls may refuse streams, ns
-CHECK_EVERY = 10 * 10**9  # at most, for one address, ns
 CHECK_NAME = "holdfast"  # any name would do
 REDIAL_FIRST, REDIAL_MOST = (
     10**9,
     30 * 10**9,
 )  # how often an endpoint's connections are given up, ns
 STREAM_FIRST = 5.0  # a stream that hangs must not keep its breaker from another probe
-STREAM_SILENCE = 45.0  # the server is never silent for longer than 10 s
+STREAM_SILENCE = 20.0  # the server is never silent for longer than 10 s
 RESPONSE_BYTES = 64 << 20
 
 
@@ -77,10 +76,11 @@ class Kind:
     bypass: bool = False  # past the circuit breakers, and not counted by them
     timeout: float = ATTEMPT_TIMEOUT  # of one attempt, seconds; 0 means none
     most: float = ATTEMPT_MOST  # what that may grow to
+    long: bool = False  # too long to find out by waiting that its node stands still
 
 
 READ = Kind(most=READ_MOST)
-ADMIN = Kind(timeout=ADMIN_TIMEOUT, most=ADMIN_TIMEOUT)
+ADMIN = Kind(timeout=ADMIN_TIMEOUT, most=ADMIN_TIMEOUT, long=True)
 CHECK = Kind(control=True, most=READ_MOST)
 
 
@@ -119,6 +119,7 @@ class Node:
         self.draws_at = 0  # when it may draw the events again
         self.reachable = False  # it was given or has answered, and has not failed since
         self.check_at = 0  # when it may be checked again
+        self.cuts: set[asyncio.Future[None]] = set()  # what ends each long attempt that is here
         self._redial_after = REDIAL_FIRST
         self._in_vain = False  # it has answered nothing since
         self._distrusted = 0
@@ -203,7 +204,7 @@ class Transport:
         self._nodes = list(dict.fromkeys(self.node(base) for base in endpoints))
         for node in self._nodes:
             node.reachable = True
-        self._checks: set[asyncio.Task[None]] = set()
+        self.checks = Checks(self._nodes, clock, self._check, self._avoid)
         self._leader: Node | None = None
         self._answering: Node | None = None  # who has answered last
         self._events: Reading | None = None
@@ -243,6 +244,9 @@ class Transport:
     def _advance(self, node: Node, e: HoldfastError) -> None:
         """Make the next attempt go elsewhere after a failure."""
         self.last = e
+        self._avoid(node)
+
+    def _avoid(self, node: Node) -> None:
         if self._leader is node:
             self._leader = None
         if self._nodes[self._next % len(self._nodes)] is node:
@@ -280,17 +284,13 @@ class Transport:
             return
         if node.reachable:
             self._leader = node
-        elif self._clock() >= node.check_at:
-            node.check_at = self._clock() + CHECK_EVERY
-            task = asyncio.create_task(self._check(node))
-            self._checks.add(task)
-            task.add_done_callback(self._checks.discard)
+        else:
+            self.checks.begin(node)
 
     async def _check(self, node: Node) -> None:
         """Make the cheapest of calls. The attempt notes what comes of it."""
         request = GetLockRequest(name=CHECK_NAME, stale=True)
-        with contextlib.suppress(HoldfastError):
-            await self.attempt(node, CHECK, lambda n: n.lock.get_lock(request))
+        await self.attempt(node, CHECK, lambda n: n.lock.get_lock(request))
 
     def draw_events(self) -> None:
         """End their stream if another node has answered last, and that leads or the stream's has failed.
@@ -356,27 +356,39 @@ class Transport:
 
     async def attempt(self, node: Node, kind: Kind, call: Call[T]) -> tuple[T, Timing]:
         """Make one call to one node."""
-        sent = self._clock()
-        limit = min(kind.timeout * self._slack, kind.most)
+        sent, slack = self._clock(), self._slack
+        limit = min(kind.timeout * slack, kind.most)
+        cut: asyncio.Future[None] | None = None
         try:
-            asked = call(node.clients(kind.control))
-            answer = await within(unmasked(asked), limit or None)
+            asked = unmasked(call(node.clients(kind.control)))
+            if kind.long:
+                with self.checks.attending(node) as cut:
+                    answer = await within(asked, limit or None, cut)
+            else:
+                answer = await within(asked, limit or None)
+        except asyncio.CancelledError:
+            self.checks.doubt(node)  # else callers with little patience would come here for ever
+            raise
         except Exception as e:
             failure = call_error(e)
             if failure._unreached:
                 node.failed(self._clock(), kind.control)
             elif not failure._unsent:
                 node.answered()
-            if isinstance(e, asyncio.TimeoutError) and kind is not CHECK:
-                self._slow()
+            if (
+                isinstance(e, asyncio.TimeoutError)
+                and kind is not CHECK
+                and not (cut and cut.done())
+            ):
+                self._pace(slack, 2)
             raise failure from failure.__cause__
         at = Timing(sent, self._clock() - sent)
         node.answered()
         telling = limit and kind is not CHECK  # a check says nothing about the node that serves
         if telling and at.took > limit / 4 * 10**9:
-            self._slow()
+            self._pace(slack, 2)
         elif telling and at.took < limit / 16 * 10**9:
-            self._slack = max(self._slack / 2, 1.0)
+            self._pace(slack, 1 / 2)
         ref = getattr(answer, "cluster", None)  # some answers to operators have none
         self._accept(ref)
         if ref is not None:
@@ -385,9 +397,11 @@ class Transport:
             self._answering = node
         return answer, at
 
-    def _slow(self) -> None:
-        """Give the next attempts more time: to ask a slow service again and again would help nobody."""
-        self._slack = min(2 * self._slack, ATTEMPT_MOST / ATTEMPT_TIMEOUT)
+    def _pace(self, began_with: float, factor: float) -> None:
+        """Give the next attempts more time, or less: to ask a slow service again and again would help
+        nobody. Attempts that were under way together say the same, and count once."""
+        if self._slack == began_with:
+            self._slack = min(max(factor * began_with, 1.0), ATTEMPT_MOST / ATTEMPT_TIMEOUT)
 
     async def retrying(self, kind: Kind, call: Call[T]) -> tuple[T, Timing]:
         """Make a call until it is answered or its error is final."""
@@ -461,7 +475,6 @@ class Transport:
     def close(self) -> None:
         """Close every connection."""
         self._follow = False
-        for task in self._checks:
-            task.cancel()
+        self.checks.close()
         for node in self._known.values():
             node.close()
