@@ -203,6 +203,7 @@ export class Core {
     this.life.abort(new HoldfastError("CLOSED", "the client is closed"));
     opening?.cut.abort();
     if (transport === undefined) return;
+    transport.endChecks();
     const limit = new Limit(this.releaseTimeoutMs, []);
     try {
       await opening?.promise.catch(() => undefined); // it may have been answered just now

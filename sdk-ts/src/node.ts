@@ -85,6 +85,17 @@ class Http2Connections extends Http2SessionManager {
   }
 }
 
+/** Keeps no process alive, as a check would that nobody waits for. What else goes here has a timer that does. */
+class ControlConnections extends Http2Connections {
+  override async request(
+    ...asked: Parameters<Http2SessionManager["request"]>
+  ): Promise<ClientHttp2Stream> {
+    const stream = await super.request(...asked);
+    stream.session?.unref();
+    return stream;
+  }
+}
+
 /**
  * The connections to one node. Renewals have an HTTP/2 connection that nothing else can block;
  * streams and reads share another. Batches go over HTTP/1.1, one connection for each in flight, which
@@ -103,7 +114,7 @@ class NodeWire implements Wire {
   #connection(via: Via): Connection {
     let made = this.#open.get(via);
     if (made === undefined) {
-      made = via === "batch" ? this.#http1() : this.#http2();
+      made = via === "batch" ? this.#http1() : this.#http2(via);
       this.#open.set(via, made);
     }
     return made;
@@ -117,7 +128,7 @@ class NodeWire implements Wire {
     return this.#connection(via).connected();
   }
 
-  #http2(): Connection {
+  #http2(via: Via): Connection {
     // The library leaves a socket that is still connecting, and the process would wait minutes for it.
     // An AbortSignal would end it too, but Node 20 lets that keep every socket for good.
     const sockets = new Set<Socket>();
@@ -126,7 +137,8 @@ class NodeWire implements Wire {
       sockets.add(socket);
       return socket.once("close", () => sockets.delete(socket));
     };
-    const manager = new Http2Connections(
+    const Connections = via === "control" ? ControlConnections : Http2Connections;
+    const manager = new Connections(
       this.base,
       { pingIntervalMs: PING_INTERVAL, pingTimeoutMs: PING_TIMEOUT, idleConnectionTimeoutMs: IDLE },
       { createConnection },

@@ -39,6 +39,11 @@ export function sleep(ms: number, signal?: AbortSignal): Promise<boolean> {
   });
 }
 
+/** Let a process end although a timer is set. The timers of browsers are numbers, and keep nothing alive. */
+export function unref(timer: number | { unref(): unknown }): void {
+  if (typeof timer !== "number") timer.unref();
+}
+
 /** A promise, unless the signal is aborted first. */
 export function unless<T>(signal: AbortSignal, promise: Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {

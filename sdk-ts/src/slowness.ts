@@ -1,30 +1,38 @@
 /** How long an attempt may take while the service is slow (HF-11.7). */
 import type { Kind } from "./transport.js";
 
-const MOST = 4;
+const SLOWEST = 2;
 
 /**
- * How many times as long an attempt may take as usual. A service that is only slow is not helped by clients that
+ * How often the time of an attempt is doubled. A service that is only slow is not helped by clients that
  * give up and ask the same again: each such question costs it as much as the first. So an attempt gets more time
  * before others run out of theirs, once answers take long.
+ *
+ * An attempt counts against the level at which it began: those that were under way beside it say the same, and
+ * count once.
  */
 export class Slowness {
-  #stretch = 1;
+  #level = 0;
 
-  /** How long an attempt may take. */
+  get level(): number {
+    return this.#level;
+  }
+
+  /** How long an attempt may take that begins now. */
   patience(kind: Kind): number {
-    return Math.min(kind.timeoutMs * this.#stretch, kind.longestMs ?? Infinity);
+    return Math.min(kind.timeoutMs * 2 ** this.#level, kind.longestMs ?? Infinity);
   }
 
-  /** Note an attempt that ran out of time. */
-  late(): void {
-    this.#stretch = Math.min(MOST, this.#stretch * 2);
+  /** Note an attempt that began at a level and ran out of time. */
+  late(level: number): void {
+    if (level === this.#level) this.#level = Math.min(SLOWEST, level + 1);
   }
 
-  /** Note an answer, and how long it took. */
-  answered(kind: Kind, took: number): void {
+  /** Note the answer to an attempt that began at a level, and how long it took. */
+  answered(level: number, kind: Kind, took: number): void {
+    if (level !== this.#level) return;
     const limit = this.patience(kind);
-    if (took > limit / 4) this.late();
-    else if (took < limit / 16) this.#stretch = Math.max(1, this.#stretch / 2);
+    if (took > limit / 4) this.late(level);
+    else if (took < limit / 16) this.#level = Math.max(0, level - 1);
   }
 }

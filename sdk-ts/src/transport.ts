@@ -11,7 +11,7 @@ import { SessionService } from "./gen/holdfast/v1/session_pb.js";
 import type { ClusterRef } from "./gen/holdfast/v1/types_pb.js";
 import type { Logger } from "./logger.js";
 import type { Platform, Via, Wire } from "./platform.js";
-import { follow, pause, sleep, unless } from "./retry.js";
+import { follow, pause, sleep, unless, unref } from "./retry.js";
 import { Slowness } from "./slowness.js";
 
 const ATTEMPT_TIMEOUT = 3000; // a node without a quorum says so within 2 s
@@ -20,10 +20,11 @@ const LEADER_HOPS = 3; // how often in a row NOT_LEADER is followed at once
 const DISTRUST = 10_000; // how long the address of a leader that failed is not followed
 const DRAW_EVERY = 10_000; // at most, since a node that answers calls may refuse streams
 const CHECK_EVERY = 10_000; // at most, for one address
+const LOOK_EVERY = 1000; // whether the node of a long attempt is due for a check
 const CHECK_NAME = "holdfast"; // any name would do
 const REDIAL_FIRST = 1000; // how often an endpoint's connections are given up, while it answers nothing
 const REDIAL_MOST = 30_000; // doubling up to this
-const STREAM_SILENCE = 45_000; // the server is never silent for longer than 10 s
+const STREAM_SILENCE = 20_000; // the server is never silent for longer than 10 s
 
 /** How a call is made. */
 export interface Kind {
@@ -34,13 +35,15 @@ export interface Kind {
   readonly timeoutMs: number;
   /** Of any attempt. Default: four times the first. */
   readonly longestMs?: number;
+  /** Its limit is too far away to tell of a silent node, so its node is checked while it waits. */
+  readonly long?: boolean;
 }
 
 /** An attempt has half of the call timeout at most: the other half is for another node. */
 export const READ: Kind = { via: "data", bypass: false, timeoutMs: ATTEMPT_TIMEOUT, longestMs: 5000 };
-export const ADMIN: Kind = { via: "data", bypass: false, timeoutMs: ADMIN_TIMEOUT };
+export const ADMIN: Kind = { via: "data", bypass: false, timeoutMs: ADMIN_TIMEOUT, long: true };
 /** A call that waits would keep a breaker from another probe. No wait takes longer than a day. */
-export const WAIT: Kind = { via: "data", bypass: true, timeoutMs: 25 * 3_600_000 };
+export const WAIT: Kind = { via: "data", bypass: true, timeoutMs: 25 * 3_600_000, long: true };
 export const CONTROL: Kind = { via: "control", bypass: true, timeoutMs: ATTEMPT_TIMEOUT };
 export const OPEN: Kind = { via: "control", bypass: false, timeoutMs: ATTEMPT_TIMEOUT };
 const CHECK: Kind = { ...READ, via: "control" };
@@ -78,6 +81,8 @@ export class Node {
   reachable = false;
   /** When it may be checked again. */
   checkAt = Number.NEGATIVE_INFINITY;
+  /** What cuts the long attempts that wait for it. */
+  readonly long = new Set<AbortController>();
   readonly #wire: Wire;
   readonly #services = new Map<Via, Services>();
   readonly #redialled = new Map<Via, number>();
@@ -163,7 +168,8 @@ export class Transport {
   readonly #slowness = new Slowness();
   readonly #known = new Map<string, Node>();
   readonly #nodes: readonly Node[];
-  readonly #closed = new AbortController();
+  /** Aborted once the client begins to close. */
+  readonly #checks = new AbortController();
   #leader: Node | undefined;
   /** Who has answered last. */
   #answering: Node | undefined;
@@ -253,16 +259,42 @@ export class Transport {
    * behind a load balancer do: it is checked first, by a call that nobody waits for (HF-11.7). */
   #heard(leader: string, source: Node): void {
     const node = this.#named(leader, source);
-    if (node === undefined || this.#closed.signal.aborted) return;
+    if (node === undefined) return;
+    if (node.reachable) this.#leader = node;
+    else this.#check(node);
+  }
+
+  /** Make the cheapest of calls, if one is due. The attempt notes what comes of it. */
+  #check(node: Node): void {
     const now = this.platform.clock();
-    if (node.reachable) {
-      this.#leader = node;
-    } else if (now >= node.checkAt) {
-      node.checkAt = now + CHECK_EVERY;
-      const cheapest: Call<object> = (s, signal) =>
-        s.lock.getLock({ name: CHECK_NAME, stale: true }, { signal });
-      this.attempt(node, CHECK, cheapest, this.#closed.signal).catch(() => undefined); // it notes what came
-    }
+    if (now < node.checkAt || this.#checks.signal.aborted) return;
+    node.checkAt = now + CHECK_EVERY;
+    const cheapest: Call<object> = (s, signal) =>
+      s.lock.getLock({ name: CHECK_NAME, stale: true }, { signal });
+    this.attempt(node, CHECK, cheapest, this.#checks.signal).catch(() => undefined);
+  }
+
+  /** Check a node that has not answered, if calls could go elsewhere (HF-11.7). */
+  #suspect(node: Node): void {
+    if (this.#nodes.some((other) => other !== node)) this.#check(node);
+  }
+
+  /** Have the node of a long attempt checked while that waits. Returns how to stop that. */
+  #attend(node: Node, cut: AbortController): () => void {
+    const timer = setInterval(() => this.#suspect(node), LOOK_EVERY);
+    unref(timer);
+    node.long.add(cut);
+    return () => {
+      clearInterval(timer);
+      node.long.delete(cut);
+    };
+  }
+
+  /** Leave a node that a check did not reach. Only silence cuts the long attempts there: a node that
+   * refuses connections may be shutting down, and still answers what it has taken. */
+  #leave(node: Node, e: HoldfastError, silent: boolean): void {
+    this.#advance(node, e);
+    if (silent) for (const cut of node.long) cut.abort();
   }
 
   /** End their stream if another node has answered last, and that leads or the stream's has failed. A
@@ -332,11 +364,14 @@ export class Transport {
   ): Promise<[T, Timing]> {
     const cut = new AbortController();
     const unfollow = follow(signal, cut);
+    const unattend = kind.long ? this.#attend(node, cut) : undefined;
+    const { level } = this.#slowness;
     let late = false;
     const timer = setTimeout(() => {
       late = true;
       cut.abort();
     }, this.#slowness.patience(kind));
+    if (kind === CHECK) unref(timer);
     let sent: number;
     let answer: T;
     try {
@@ -344,21 +379,26 @@ export class Transport {
       sent = this.platform.clock();
       answer = await call(node.services(kind.via), cut.signal);
     } catch (e) {
-      if (signal?.aborted) throw gone(signal);
-      if (late && kind !== CHECK) this.#slowness.late();
-      const failure = late
+      if (signal?.aborted) {
+        this.#suspect(node);
+        throw gone(signal);
+      }
+      if (late && kind !== CHECK) this.#slowness.late(level);
+      const failure = cut.signal.aborted
         ? onTheWay(`${node.base}: no answer in time`, undefined)
         : callError(e, node.base);
       if (failure.unreached) node.failed(kind.via, this.platform.clock());
+      if (failure.unreached && kind === CHECK) this.#leave(node, failure, late);
       throw failure;
     } finally {
       clearTimeout(timer);
+      unattend?.();
       unfollow();
     }
     const timing = { sent, took: this.platform.clock() - sent };
     node.answered();
     // Locks may be held for long, and a check says nothing about the node that serves.
-    if (kind !== WAIT && kind !== CHECK) this.#slowness.answered(kind, timing.took);
+    if (kind !== WAIT && kind !== CHECK) this.#slowness.answered(level, kind, timing.took);
     this.#take(answer, node);
     node.reachable = true;
     this.#answering = node;
@@ -434,9 +474,14 @@ export class Transport {
     if (!(e.reason === "NOT_LEADER" && this.#sentTo(e.leader, node))) this.#advance(node, e);
   }
 
+  /** End the checks under way, and make no more. */
+  endChecks(): void {
+    this.#checks.abort();
+  }
+
   /** Close every connection. */
   close(): void {
-    this.#closed.abort();
+    this.endChecks();
     for (const node of this.#known.values()) node.close();
   }
 }

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { execFile, fork } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmdirSync } from "node:fs";
-import { connect } from "node:net";
+import { type AddressInfo, connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import * as path from "node:path";
 import { after, before, test } from "node:test";
@@ -49,6 +49,15 @@ test("HF-11.9: so does one whose client was connecting to an address that swallo
   const args = [program("swallowed.js"), `http://127.0.0.1:${port}`];
   const { stdout, stderr } = await run(process.execPath, args, { timeout: 30_000 });
   assert.deepEqual([stdout, stderr], ["UNAVAILABLE\n", ""]);
+});
+
+test("HF-11.7: a check of a silent node keeps no program alive", async (t) => {
+  const silent = createServer((socket) => void socket.on("error", () => undefined).resume());
+  await once(silent.listen(0, "127.0.0.1"), "listening");
+  t.after(() => silent.close());
+  const args = [program("checks.js"), `127.0.0.1:${(silent.address() as AddressInfo).port}`, server.url];
+  const { stdout } = await run(process.execPath, args, { timeout: 30_000 });
+  assert.ok(Number.parseInt(stdout) < 2000, `it stayed for ${stdout} ms`); // a check has 3 s
 });
 
 test("HF-11.9: the entry for browsers ends its streams in Node too, whenever garbage is collected", async () => {

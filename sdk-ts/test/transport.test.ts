@@ -128,7 +128,9 @@ describe("one attempt", () => {
     }
     w.answers.set(w.urls[0], ok());
     await w.get();
-    assert.deepEqual(w.asked, [11, 0]);
+    assert.deepEqual(w.asked, [12, 0]);
+    assert.equal(w.calls.filter((call) => call.endsWith("control")).length, 1); // the check
+    w.t.close();
   });
 
   test("HF-11.2: what it takes to connect is no part of the round trip", async () => {
@@ -187,7 +189,7 @@ describe("a node that is overloaded", () => {
       [749, 6000],
       [374, 3000],
     ]) {
-      slowness.answered(BATCH, took!);
+      slowness.answered(slowness.level, BATCH, took!);
       assert.equal(slowness.patience(BATCH), next, `after ${took} ms`);
     }
   });
@@ -205,7 +207,7 @@ describe("a node that is overloaded", () => {
 
   test("leaves a renewal and a read time for another node", () => {
     const slowness = new Slowness();
-    for (let i = 0; i < 3; i++) slowness.late();
+    for (let i = 0; i < 3; i++) slowness.late(slowness.level);
     assert.equal(slowness.patience(BATCH), 12_000);
     assert.equal(slowness.patience(READ), 5000); // of 10 s
     assert.equal(slowness.patience(STREAM), 20_000);
