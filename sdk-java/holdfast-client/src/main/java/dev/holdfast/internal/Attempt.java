@@ -14,6 +14,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 /** One unary call at the best node, which follows NOT_LEADER to the address that it names. */
 final class Attempt<Q, A> implements Cancellable {
   private static final int LEADER_HOPS = 3;
+  private static final Status CUT = Status.DEADLINE_EXCEEDED.withDescription("no answer, nor to a check of the node");
 
   private final Transport transport;
   private final CallKind kind;
@@ -23,7 +24,7 @@ final class Attempt<Q, A> implements Cancellable {
   private int hops;
   private volatile long begun;
   private volatile Slowness.Time time;
-  private volatile ClientCall<Q, A> call;
+  private volatile Hop unanswered; // null while no node is asked
   private volatile boolean gone;
 
   Attempt(Transport transport, CallKind kind, Method<Q, A> method, Q request, Calls.Then<A> then) {
@@ -54,82 +55,103 @@ final class Attempt<Q, A> implements Cancellable {
       then.accept(null, Failure.last(Reason.CLOSED.exception("the client is closed")));
       return;
     }
-    Connecting connecting = new Connecting(channel, picked);
-    connecting.look();
-    if (!connecting.over.get()) {
-      long most = time.timeout() > 0 ? time.timeout() : CallKind.ATTEMPT;
-      Cancellable bound = transport.timers.after(most, connecting::over);
-      connecting.bound = bound;
-    }
-  }
-
-  /**
-   * Waits for the connection before the call is made: what it takes to connect is no part of its round trip, and its
-   * anchor is the instant before the request left (HF-2.9).
-   */
-  private final class Connecting {
-    private final ManagedChannel channel;
-    private final Transport.Picked picked;
-    private final AtomicBoolean over = new AtomicBoolean();
-    private volatile Cancellable bound = Cancellable.NOTHING;
-
-    Connecting(ManagedChannel channel, Transport.Picked picked) {
-      this.channel = channel;
-      this.picked = picked;
-    }
-
-    void look() {
-      ConnectivityState state = channel.getState(true);
-      if (state == ConnectivityState.CONNECTING || state == ConnectivityState.IDLE) {
-        channel.notifyWhenStateChanged(state, this::look);
-      } else {
-        over(); // it is there, or a call fails at once
-      }
-    }
-
-    void over() {
-      if (over.compareAndSet(false, true)) {
-        bound.cancel();
-        call(channel, picked);
-      }
-    }
-  }
-
-  private void call(ManagedChannel channel, Transport.Picked picked) {
-    long sent = transport.clock.now();
-    CallOptions options = CallOptions.DEFAULT;
-    if (time.timeout() > 0) {
-      long left = Math.max(1_000_000, begun + time.timeout() - sent);
-      options = options.withDeadlineAfter(left, TimeUnit.NANOSECONDS);
-    }
-    ClientCall<Q, A> started = channel.newCall(method.descriptor(), options);
-    started.start(new Listener(picked, sent), new Metadata());
-    started.request(2); // one answer, and what would be one too many
-    started.sendMessage(request);
-    started.halfClose();
-    call = started; // from now on it may be cancelled, which must not come before its start
-    if (gone) {
-      cancel();
-    }
+    Hop hop = new Hop(channel, picked);
+    unanswered = hop;
+    hop.begin();
   }
 
   @Override
   public void cancel() {
     gone = true;
-    ClientCall<Q, A> started = call;
-    if (started != null) {
-      started.cancel("the caller has gone", null);
+    Hop hop = unanswered;
+    if (hop != null) {
+      hop.vigil.cancel();
+      hop.abort();
+      transport.checks.left(hop.picked.node());
     }
   }
 
-  private final class Listener extends ClientCall.Listener<A> {
+  /** The attempt at one node. */
+  private final class Hop extends ClientCall.Listener<A> {
+    private final ManagedChannel channel;
     private final Transport.Picked picked;
-    private final long sent;
+    private final AtomicBoolean called = new AtomicBoolean();
+    private volatile Cancellable bound = Cancellable.NOTHING; // of the wait for the connection
+    private volatile Cancellable vigil = Cancellable.NOTHING;
+    private volatile ClientCall<Q, A> call;
+    private volatile boolean cut;
+    private long sent;
     private A message;
 
-    Listener(Transport.Picked picked, long sent) {
+    Hop(ManagedChannel channel, Transport.Picked picked) {
+      this.channel = channel;
       this.picked = picked;
-      this.sent = sent;
+    }
+
+    void begin() {
+      if (kind == CallKind.CHECK) {
+        call(); // at once, or it would end before its time when another attempt gives the connection up
+        return;
+      }
+      if (kind.takesLong()) {
+        vigil = transport.checks.during(picked.node(), this::cut);
+        if (cut) {
+          vigil.cancel(); // it may have ended before there was one to cancel
+        }
+      }
+      connect();
+      if (!called.get()) {
+        bound = transport.timers.after(time.timeout() > 0 ? time.timeout() : CallKind.ATTEMPT, this::call);
+      }
+    }
+
+    /**
+     * Waits for the connection before the call is made: what it takes to connect is no part of its round trip, and its
+     * anchor is the instant before the request left (HF-2.9).
+     */
+    private void connect() {
+      ConnectivityState state = channel.getState(true);
+      if (state == ConnectivityState.CONNECTING || state == ConnectivityState.IDLE) {
+        channel.notifyWhenStateChanged(state, this::connect);
+      } else {
+        call(); // it is there, or a call fails at once
+      }
+    }
+
+    private void call() {
+      if (!called.compareAndSet(false, true)) {
+        return;
+      }
+      bound.cancel();
+      sent = transport.clock.now();
+      CallOptions options = CallOptions.DEFAULT;
+      if (time.timeout() > 0) {
+        long left = Math.max(1_000_000, begun + time.timeout() - sent);
+        options = options.withDeadlineAfter(left, TimeUnit.NANOSECONDS);
+      }
+      ClientCall<Q, A> started = channel.newCall(method.descriptor(), options);
+      started.start(this, new Metadata());
+      started.request(2); // one answer, and what would be one too many
+      started.sendMessage(request);
+      started.halfClose();
+      call = started; // from now on it may be cancelled, which must not come before its start
+      if (gone || cut) {
+        abort();
+      }
+    }
+
+    /** Ends it as if it had run out of time, also while it waits for the connection. */
+    private void cut() {
+      cut = true;
+      call();
+      abort();
+    }
+
+    private void abort() {
+      ClientCall<Q, A> started = call;
+      if (started != null) {
+        started.cancel("the answer is not waited for any more", null);
+      }
     }
 
     @Override
@@ -138,7 +160,10 @@ final class Attempt<Q, A> implements Cancellable {
     }
 
     @Override
-    public void onClose(Status status, Metadata trailers) {
+    public void onClose(Status closed, Metadata trailers) {
+      unanswered = null;
+      vigil.cancel();
+      Status status = cut && closed.getCode() == Status.Code.CANCELLED ? CUT : closed;
       long took = transport.clock.now() - sent;
       Node node = picked.node();
       Failure failure = judged(status, trailers, node, took);
@@ -162,6 +187,9 @@ final class Attempt<Q, A> implements Cancellable {
         return;
       }
       transport.advance(node, failure);
+      if (kind == CallKind.CHECK && failure.unreached() && status.getCode() == Status.Code.DEADLINE_EXCEEDED) {
+        transport.checks.ranOut(node); // not before, so that those who are cut go elsewhere
+      }
       then.accept(null, failure);
     }
 
@@ -179,7 +207,7 @@ final class Attempt<Q, A> implements Cancellable {
         return;
       }
       node.failed(kind.control(), transport.clock.now());
-      if (telling && status.getCode() == Status.Code.DEADLINE_EXCEEDED) {
+      if (telling && !cut && status.getCode() == Status.Code.DEADLINE_EXCEEDED) {
         transport.slowness.late(time);
       }
     }

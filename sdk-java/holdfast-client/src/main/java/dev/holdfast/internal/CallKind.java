@@ -19,7 +19,7 @@ public record CallKind(boolean control, boolean bypass, long timeout, long longe
   static final CallKind URGENT_BATCH = new CallKind(false, true);
   /** An attempt has half of the call timeout at most: the other half is for another node. */
   static final CallKind READ = new CallKind(false, false, ATTEMPT, 5_000_000_000L);
-  /** Whether the address of a leader leads anywhere. */
+  /** Whether a node is there. */
   static final CallKind CHECK = new CallKind(true, true, ATTEMPT, READ.longest);
   /** A call that waits for a lock, and would keep a breaker from another probe. */
   static final CallKind WAIT = new CallKind(false, true, 0, 0);
@@ -31,6 +31,11 @@ public record CallKind(boolean control, boolean bypass, long timeout, long longe
 
   private CallKind(boolean control, boolean bypass) {
     this(control, bypass, ATTEMPT, ATTEMPT_MOST);
+  }
+
+  /** Whether an attempt is without the usual limit, so that only a check shows that its node is silent. */
+  boolean takesLong() {
+    return this == WAIT || this == ADMIN;
   }
 
   /** A renewal, whose attempts must leave time for others. */

@@ -30,7 +30,7 @@ public final class Config {
 
   Clock clock = new SystemClock();
   /** A stream that is silent for longer is taken for dead; the server speaks every 10 s. */
-  long streamSilence = 45_000_000_000L;
+  long streamSilence = 20_000_000_000L;
 
   /** Nothing is given yet. */
   public Config() {}

@@ -318,6 +318,7 @@ final class Core {
     } finally {
       lock.unlock();
     }
+    transport.checks.stop(); // the calls that are left now say nothing about their nodes
     long patience = Math.max(callTimeout(), Client.RELEASE_GRACE);
     CompletableFuture<?>[] ends =
         all.stream().map(s -> s.close(patience)).toArray(CompletableFuture<?>[]::new);

@@ -10,6 +10,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.ReentrantLock;
 import javax.net.ssl.KeyManager;
 import javax.net.ssl.TrustManager;
@@ -29,7 +30,7 @@ final class Node {
   final Endpoint endpoint;
   final Breaker breaker;
   long drawsAt = Long.MIN_VALUE; // when it may draw the events again; guarded by the transport
-  long checkAt = Long.MIN_VALUE; // when it may be checked again; likewise
+  final AtomicLong checkAt = new AtomicLong(Long.MIN_VALUE); // when it may be checked again
   volatile boolean reachable; // it was given or has answered, and has not failed since
   private final Config config;
   private final ReentrantLock lock = new ReentrantLock();

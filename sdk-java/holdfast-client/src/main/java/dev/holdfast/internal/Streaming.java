@@ -11,7 +11,7 @@ import io.grpc.Status;
 
 /**
  * One stream from one node. Its breaker is told of the first message, which must come within 5 s, or a little later
- * while the service is slow; then the stream may be silent for as long as the server promises, and a good deal longer.
+ * while the service is slow; then the stream may be silent for as long as the server promises, and as long again.
  * Silence counts only while a message is asked for.
  */
 final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellable {

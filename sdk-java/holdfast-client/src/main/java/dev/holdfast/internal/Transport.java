@@ -3,7 +3,6 @@ package dev.holdfast.internal;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.Reason;
-import dev.holdfast.internal.gen.LockProto.GetLockRequest;
 import dev.holdfast.internal.gen.TypesProto.ClusterRef;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
@@ -20,13 +19,12 @@ import java.util.concurrent.locks.ReentrantLock;
  */
 final class Transport implements Calls {
   private static final long DRAW_EVERY = 10_000_000_000L; // at most, since a node that answers calls may refuse streams
-  private static final long CHECK_EVERY = 10_000_000_000L; // at most, for one address
-  private static final String CHECK_NAME = "holdfast"; // any name would do
 
   final Clock clock;
   final Timers timers;
   final long streamSilence;
   final Slowness slowness = new Slowness();
+  final Checks checks = new Checks(this);
   final AtomicReference<Streaming<?, ?>> events = new AtomicReference<>(); // of the session, while they are read
   volatile Node answering; // who has answered last
   private final Config config;
@@ -38,7 +36,6 @@ final class Transport implements Calls {
   private String clusterId = "";
   private int epoch;
   private Throwable last;
-  private boolean closed;
 
   Transport(Config config, Timers timers) {
     this.config = config;
@@ -61,6 +58,11 @@ final class Transport implements Calls {
     } finally {
       lock.unlock();
     }
+  }
+
+  /** Whether one of the endpoints given is not this node. */
+  boolean knowsOtherThan(Node n) {
+    return nodes.size() > 1 || nodes.get(0) != n;
   }
 
   /** The node for an attempt, and what to tell its breaker by; null if the attempt is not counted. */
@@ -177,22 +179,16 @@ final class Transport implements Calls {
     if (n == null) {
       return;
     }
-    long now = clock.now();
     lock.lock();
     try {
       if (n.reachable) {
         leader = n;
         return;
       }
-      if (closed || now < n.checkAt) {
-        return;
-      }
-      n.checkAt = now + CHECK_EVERY;
     } finally {
       lock.unlock();
     }
-    GetLockRequest cheapest = GetLockRequest.newBuilder().setName(CHECK_NAME).setStale(true).build();
-    onceAt(n, CallKind.CHECK, Method.GET_LOCK, cheapest, (answer, failure) -> { }); // the attempt notes what came
+    checks.check(n);
   }
 
   @Override
@@ -291,7 +287,6 @@ final class Transport implements Calls {
     List<Node> all;
     lock.lock();
     try {
-      closed = true;
       all = List.copyOf(known.values());
     } finally {
       lock.unlock();
