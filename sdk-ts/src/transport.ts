@@ -228,6 +228,10 @@ export class Transport {
   /** Make the next attempt go elsewhere after a failure. */
   #advance(node: Node, e: HoldfastError): void {
     this.last = e;
+    this.#avoid(node);
+  }
+
+  #avoid(node: Node): void {
     if (this.#leader === node) this.#leader = undefined;
     if (this.#nodes[this.#next % this.#nodes.length] === node) this.#next++;
   }
@@ -292,8 +296,8 @@ export class Transport {
 
   /** Leave a node that a check did not reach. Only silence cuts the long attempts there: a node that
    * refuses connections may be shutting down, and still answers what it has taken. */
-  #leave(node: Node, e: HoldfastError, silent: boolean): void {
-    this.#advance(node, e);
+  #leave(node: Node, silent: boolean): void {
+    this.#avoid(node);
     if (silent) for (const cut of node.long) cut.abort();
   }
 
@@ -388,7 +392,7 @@ export class Transport {
         ? onTheWay(`${node.base}: no answer in time`, undefined)
         : callError(e, node.base);
       if (failure.unreached) node.failed(kind.via, this.platform.clock());
-      if (failure.unreached && kind === CHECK) this.#leave(node, failure, late);
+      if (failure.unreached && kind === CHECK) this.#leave(node, late);
       throw failure;
     } finally {
       clearTimeout(timer);
