@@ -63,10 +63,10 @@ func (s *slogSink) Accept(_ string, level hclog.Level, msg string, args ...any) 
 }
 
 // isOwnDoing tells an error that is none: Raft reads from a connection that this node has closed, when it stops, or is kept
-// from sending what is not committed.
+// from sending what it must not.
 func isOwnDoing(arg any) bool {
 	err, ok := arg.(error)
-	return ok && (errors.Is(err, net.ErrClosed) || errors.Is(err, errWithheld))
+	return ok && (errors.Is(err, net.ErrClosed) || errors.Is(err, errWithheld) || errors.Is(err, errReignOver))
 }
 
 // seeksFirstLeader tells a node that misses no leader because it has not known one, as after each start.

@@ -2,83 +2,146 @@ package raftnode
 
 import (
 	"errors"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
 
-// sendSnapshot sends the newest snapshot of one member to another by hand, in the name of the leader of a term. That it ends with an
-// entry of that term is not checked by anybody.
-func sendSnapshot(t *testing.T, from, to *member, term uint64) (index uint64) {
-	t.Helper()
-	metas, err := from.snaps.List()
-	if err != nil {
-		t.Fatal(err)
+// A request that has timed out may still be read, at any time. A node that is left with too few members by one can be elected by two
+// of five, beside the leader of the other three.
+
+// HF-10.1 A snapshot came after changes of the members, with no command in between.
+func TestALateSnapshotTakesNoMembersBack(t *testing.T) {
+	h := newByHand(t, noElection)
+	h.takes(h.entries(5, 0, 20, map[uint64]int{1: 3, 15: 4, 16: 5}))
+	h.installs(5, 10, h.voters(3))
+	h.knows(5)
+
+	// Also as the first request of all, which waits while the node starts.
+	three := h.voters(3)
+	h.kill()
+	var sending sync.WaitGroup
+	h.cfg = func(c *Config) {
+		c.Seams.Store = func(dir string) (Store, error) {
+			sending.Go(func() { h.installs(5, 10, three) })
+			time.Sleep(200 * time.Millisecond) // no node tells that a request waits
+			return storeIn(dir)
+		}
 	}
-	meta, state, err := from.snaps.Open(metas[0].ID)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = state.Close() }()
-	var answer raft.InstallSnapshotResponse
-	err = newProbe(t, to.ClusterID()).InstallSnapshot("x", at("", raft.ServerAddress(to.addr)), &raft.InstallSnapshotRequest{
-		RPCHeader: heartbeatOf(0).RPCHeader, SnapshotVersion: meta.Version, Term: term, LastLogIndex: meta.Index, LastLogTerm: term,
-		Size: meta.Size, Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex,
-	}, &answer, state)
-	if err != nil || !answer.Success {
-		t.Fatalf("the snapshot is answered by %+v, %v", answer, err)
-	}
-	return meta.Index
+	h.mustStart(false)
+	sending.Wait()
+	h.knows(5)
 }
 
-// HF-10.1 A request that had timed out arrived after changes of the members, with no command in between. The follower went back to
-// the members of the snapshot for good, and could be elected by two of five, beside the leader of the other three.
-func TestALateSnapshotTakesNoMembersBack(t *testing.T) {
-	members := threeNodes(t, nil)
-	leader, follower := members[0], members[1]
-	if err := errors.Join(leader.Snapshot(t.Context()), leader.AddLearner(t.Context(), "n-new", "127.0.0.1:1")); err != nil {
-		t.Fatal(err)
+// HF-10.1 Raft takes whatever is beyond its log for new, also what is below a snapshot.
+func TestALateAppendTakesNoMembersBack(t *testing.T) {
+	h := newByHand(t, noElection)
+	h.installs(5, 100, h.voters(4))
+	h.takes(h.entries(5, 0, 10, map[uint64]int{1: 3}))
+	h.knows(4)
+
+	// Also if it comes while the next one is installed.
+	late, five := h.entries(5, 100, 110, map[uint64]int{105: 3}), h.voters(5)
+	var sending sync.WaitGroup
+	h.snaps.created = func(uint64, raft.Configuration) {
+		sending.Go(func() { h.takes(late) })
+		time.Sleep(200 * time.Millisecond) // no node tells that a request waits
 	}
-	eventually(t, "the follower has heard of it", func() bool { return len(follower.Members()) == 4 })
-	sendSnapshot(t, leader, follower, follower.Term())
-	if got := follower.Members(); len(got) != 4 {
-		t.Errorf("members: %v", got)
-	}
+	h.installs(5, 200, five)
+	sending.Wait()
+	h.knows(5)
+
+	// Of one that reaches beyond the snapshot the rest counts.
+	h.takes(h.entries(5, 190, 210, map[uint64]int{195: 3, 205: 6}))
+	h.knows(6)
 }
 
 // HF-10.1 A lost branch that went beyond the end of a snapshot stayed in the log. What it had below was taken for committed from then
 // on, and if the next snapshot was a newer one, for ever. If it was the same, the node had to be started anew.
 func TestALostBranchGoesThatReachesBeyondASnapshot(t *testing.T) {
-	const lost, won = 5, 6 // terms
-	source, m := withSnapshot(t), newMember(t)
-	m.startEmpty(source.ClusterID())
-	send := func(term, after, upTo uint64) {
-		t.Helper()
-		request := heartbeatOf(term)
-		request.PrevLogEntry, request.PrevLogTerm = after, term
-		for i := after + 1; i <= upTo; i++ {
-			request.Entries = append(request.Entries, &raft.Log{Index: i, Term: term, Type: raft.LogNoop})
-		}
-		var answer raft.AppendEntriesResponse
-		err := newProbe(t, source.ClusterID()).AppendEntries("x", at("", raft.ServerAddress(m.addr)), request, &answer)
-		if err != nil || !answer.Success {
-			t.Fatalf("the append after %d is answered by %+v, %v", after, answer, err)
-		}
-	}
-	send(lost, 0, 20)
-	end := sendSnapshot(t, source, m, won)
-	sendSnapshot(t, source, m, won) // the answer was lost
+	const lost, won, end = 5, 6, 10
+	h := newByHand(t, noElection)
+	h.takes(h.entries(lost, 0, 2*end, nil))
+	h.installs(won, end, h.voters(3))
+	h.installs(won, end, h.voters(3)) // the answer was lost
 	for _, restarted := range []bool{false, true} {
 		if restarted {
-			m.kill()
-			m.mustStart(false)
+			h.kill()
+			h.mustStart(false)
 		}
-		send(won, end, end+1)
-		for i := range uint64(21) {
+		h.takes(h.entries(won, end, end+1, nil))
+		for i := range uint64(2*end + 1) {
 			var l raft.Log
-			if has := m.logs.GetLog(i, &l) == nil; has != (i == end+1) || has && l.Term != won {
+			if has := h.logs.GetLog(i, &l) == nil; has != (i == end+1) || has && l.Term != won {
 				t.Errorf("started anew: %v; entry %d is there: %v, of term %d", restarted, i, has, l.Term)
 			}
+		}
+	}
+}
+
+// cuts notes where the ranges begin that are deleted.
+type cuts struct {
+	Store
+	from []uint64
+}
+
+func (c *cuts) DeleteRange(from, to uint64) error {
+	c.from = append(c.from, from)
+	return c.Store.DeleteRange(from, to)
+}
+
+// What a lost branch has beyond a snapshot is all of the log. Cut from below, a crash would leave a hole after the snapshot.
+func TestALogThatIsReplacedAsAWholeGoesFromItsEnd(t *testing.T) {
+	s := openStores(t, t.TempDir())
+	s.append(t, 101, 101+deleteChunk, 1)
+	noted := &cuts{Store: s.logStore.store}
+	s.logStore.store = noted
+	if err := s.DeleteRange(101, 101+deleteChunk); err != nil || len(noted.from) != 2 || noted.from[1] != 101 {
+		t.Errorf("ranges from %v: %v", noted.from, err)
+	}
+}
+
+// HF-10.1 Raft works out how many votes it needs when it asks for pre-votes, and whom it asks for votes afterwards.
+func TestACandidateIsNotElectedByTheMajorityOfOtherMembers(t *testing.T) {
+	h := newByHand(t, clusterTiming)
+	var preVotes atomic.Int32
+	h.play(func(request any) any {
+		switch r := request.(type) {
+		case *raft.RequestPreVoteRequest:
+			if preVotes.Add(1) == 1 {
+				h.installs(5, 100, h.voters(5))
+			}
+			return &raft.RequestPreVoteResponse{Term: r.Term, Granted: true}
+		case *raft.RequestVoteRequest:
+			return &raft.RequestVoteResponse{Term: r.Term, Granted: true}
+		}
+		return nil
+	})
+	h.installs(5, 10, h.voters(3))
+	eventually(t, "its next try", func() bool { return preVotes.Load() > 1 })
+	if h.raft.LastIndex() != 100 {
+		t.Error("it has led with two votes of five")
+	}
+}
+
+// Raft reads the log for a follower after its pause, and does not look whether its reign is over. The follower took entries of a term
+// that it had not heard of, and at its next start called that damage.
+func TestADeposedLeaderSendsNothingOfTheNext(t *testing.T) {
+	m := withSnapshot(t)
+	var reached atomic.Bool
+	h := &byHand{member: m, cluster: m.ClusterID()}
+	h.play(func(any) any { reached.Store(true); return nil })
+	over := m.Term() - 1
+	for _, err := range []error{
+		m.trans.AppendEntries("n-1", h.others[0], appendOf(over, 2), &raft.AppendEntriesResponse{}),
+		m.trans.InstallSnapshot("n-1", h.others[0], &raft.InstallSnapshotRequest{Term: over}, &raft.InstallSnapshotResponse{}, strings.NewReader("")),
+	} {
+		if !errors.Is(err, errReignOver) || reached.Load() {
+			t.Errorf("sent: %v; %v", reached.Load(), err)
 		}
 	}
 }

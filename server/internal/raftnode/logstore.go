@@ -225,7 +225,7 @@ func (s *logStore) DeleteRange(from, to uint64) error {
 	if err != nil {
 		return err
 	}
-	prefix := from <= first
+	prefix := from == 0 || from <= first && to < last // all of the log, by its bounds, is what follows a snapshot and has lost
 	if !prefix {
 		s.last = position{} // only a follower cuts the end off
 	} else if needed := s.needed.Load(); needed != nil {

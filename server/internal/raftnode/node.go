@@ -224,9 +224,10 @@ func (n *Node) open(cfg Config) error {
 	n.shutdown = once(n.shutdownRaft)
 	leads, early, needed := n.leads, n.sendEarly, n.needed
 	n.trans.leads.Store(&leads)
-	n.trans.rules.Store(&rules{n.withholds, n.admit, n.hasAllOf})
+	n.trans.rules.Store(&rules{n.withholds, n.Term})
 	logs.early.Store(&early)
 	logs.needed.Store(&needed)
+	n.trans.send(n.receive)
 	cfg.Streams.Answer(n.hasLost)
 	return nil
 }

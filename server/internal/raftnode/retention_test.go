@@ -90,7 +90,7 @@ func TestWhereAFollowerGoesOnFrom(t *testing.T) {
 			request := &raft.InstallSnapshotRequest{Term: 3, LastLogIndex: 40}
 			sent <- a.InstallSnapshot("b", raft.ServerAddress(port.Addr()), request, new(raft.InstallSnapshotResponse), &bytes.Buffer{})
 		}()
-		rpc := <-b.Consumer()
+		rpc := <-b.NetworkTransport.Consumer()
 		want("while a snapshot travels", 40)
 		rpc.Respond(&raft.InstallSnapshotResponse{Success: taken}, nil)
 		if err := <-sent; err != nil {

@@ -124,20 +124,6 @@ func (n *Node) installing() error {
 	return n.logs.DeleteRange(0, metas[0].Index)
 }
 
-// hasAllOf tells a snapshot of the present leader that brings nothing new: a request that is repeated, or has come late.
-// Raft would install it, and take its members for the newest although the log has later ones.
-func (n *Node) hasAllOf(r *raft.InstallSnapshotRequest) bool {
-	var l raft.Log
-	return r.Term == n.raft.CurrentTerm() &&
-		(r.LastLogIndex <= n.raft.AppliedIndex() || n.logs.GetLog(r.LastLogIndex, &l) == nil && l.Term == r.LastLogTerm)
-}
-
-// isOnlyInSnapshot tells the last entry of a snapshot that the log does not reach back to. Raft knows its term only until another
-// entry follows, and from then on refuses every append that goes on from there. But it is committed, so each leader has the same.
-func (n *Node) isOnlyInSnapshot(index uint64) bool {
-	return index > 0 && index == n.snapshots.restored.Load() && errors.Is(n.logs.GetLog(index, &raft.Log{}), raft.ErrLogNotFound)
-}
-
 // reload changes settings of Raft.
 func (n *Node) reload(change func(*raft.ReloadableConfig)) error {
 	n.reloading.Lock()

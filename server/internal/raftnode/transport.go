@@ -126,8 +126,10 @@ type transport struct {
 	// address.
 	leads atomic.Pointer[func(term uint64, id raft.ServerID, address raft.ServerAddress) bool]
 	// members is the last entry of them that this node has begun to write as the leader.
-	members  atomic.Pointer[membersInTerm]
-	rules    atomic.Pointer[rules]
+	members atomic.Pointer[membersInTerm]
+	rules   atomic.Pointer[rules]
+	// canvass is what this node has last asked for pre-votes with, while it is a candidate.
+	canvass  atomic.Pointer[raft.RequestPreVoteRequest]
 	requests chan raft.RPC // of other nodes, on their way to Raft
 
 	mu        sync.Mutex
@@ -135,15 +137,14 @@ type transport struct {
 	senders   sync.WaitGroup
 }
 
-// rules need to know the members and the log: they are the methods of Node with these names.
+// rules are what a sender has to ask its node: the methods with these names.
 type rules struct {
 	withholds func(term uint64, id raft.ServerID, index uint64) bool
-	admit     func(request any) error
-	hasAllOf  func(*raft.InstallSnapshotRequest) bool
+	term      func() uint64
 }
 
 func newTransport(streams streamLayer, disk *diskClock, stop *failStop, log hclogger) *transport {
-	t := &transport{
+	return &transport{
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream:  streams,
 			Logger:  log,
@@ -160,8 +161,6 @@ func newTransport(streams streamLayer, disk *diskClock, stop *failStop, log hclo
 		requests:  make(chan raft.RPC),
 		followers: map[raft.ServerID]*follower{},
 	}
-	t.send(t.receive)
-	return t
 }
 
 // SetHeartbeatHandler does nothing, so that heartbeats go through Raft's main loop like every
@@ -189,6 +188,9 @@ func (t *transport) AppendEntries(
 	if isHeartbeat(args) {
 		return t.heartbeat(id, target, args, resp)
 	}
+	if t.isOver(args.Term) {
+		return errReignOver
+	}
 	if err := t.awaitDue(id, target, args); err != nil {
 		return err
 	}
@@ -205,6 +207,15 @@ func (t *transport) AppendEntries(
 // errMoved has Raft append once more. After a success it reads its record of the follower without the lock, under which it
 // is about to write the new address there.
 var errMoved = errors.New("the member has got another address")
+
+// errReignOver ends a request of a term that is over. Raft makes one after a pause without a look at that, from a log or a snapshot
+// that the next leader may have written.
+var errReignOver = errors.New("this node is in a later term")
+
+func (t *transport) isOver(term uint64) bool {
+	rules := t.rules.Load()
+	return rules != nil && rules.term() != term
+}
 
 // errWithheld ends a request whose entries were never due.
 var errWithheld = errors.New("not committed while this node leads and that one is a member")
@@ -383,6 +394,9 @@ func (t *transport) InstallSnapshot(
 	id raft.ServerID, target raft.ServerAddress,
 	args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
+	if t.isOver(args.Term) {
+		return errReignOver
+	}
 	failpoint.Reach("before-sending-snapshot")
 	f := t.follower(id)
 	f.gets(position{args.LastLogIndex, args.Term})

@@ -19,7 +19,12 @@ import (
 
 func newTestTransport(t *testing.T, node string) (*transport, *peerport.Port) {
 	t.Helper()
-	port, err := peerport.Listen(peerport.Config{Listen: "127.0.0.1:0", NodeID: node, ClusterID: "c-1", Logger: quiet()})
+	return newTestTransportOf(t, node, "c-1")
+}
+
+func newTestTransportOf(t testing.TB, node, cluster string) (*transport, *peerport.Port) {
+	t.Helper()
+	port, err := peerport.Listen(peerport.Config{Listen: "127.0.0.1:0", NodeID: node, ClusterID: cluster, Logger: quiet()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +47,7 @@ func appendOf(term, index uint64) *raft.AppendEntriesRequest {
 
 // answer replies to the next request that reaches Raft's main loop.
 func answer(tr *transport, resp raft.AppendEntriesResponse) {
-	rpc := <-tr.Consumer()
+	rpc := <-tr.NetworkTransport.Consumer()
 	rpc.Respond(&resp, nil)
 }
 
@@ -67,7 +72,7 @@ func TestLargeAppendsGoInParts(t *testing.T) {
 		var got []part
 		for over := false; !over; {
 			select {
-			case rpc := <-b.Consumer():
+			case rpc := <-b.NetworkTransport.Consumer():
 				r := rpc.Command.(*raft.AppendEntriesRequest)
 				rpc.Respond(&raft.AppendEntriesResponse{Term: 5, Success: len(got) != refused}, nil)
 				got = append(got, part{r.PrevLogEntry, r.PrevLogTerm, r.Entries[len(r.Entries)-1].Index, r.LeaderCommitIndex})
@@ -150,7 +155,7 @@ func TestNoHeartbeatIsAnsweredDuringAWrite(t *testing.T) {
 }
 
 // newProbe makes a transport of Raft's own that speaks as a node of a cluster.
-func newProbe(t *testing.T, cluster string) *raft.NetworkTransport {
+func newProbe(t testing.TB, cluster string) *raft.NetworkTransport {
 	t.Helper()
 	port, err := peerport.Listen(peerport.Config{Listen: "127.0.0.1:0", NodeID: "n-probe", ClusterID: cluster, Logger: quiet()})
 	if err != nil {
@@ -270,7 +275,7 @@ func TestWhoIsAskedAgainForAPreVote(t *testing.T) {
 			go func() {
 				for {
 					select {
-					case rpc := <-b.Consumer():
+					case rpc := <-b.NetworkTransport.Consumer():
 						asked.Add(1)
 						rpc.Respond(&c.answer, nil)
 					case <-b.closed:
@@ -314,7 +319,7 @@ func TestRequestsOutliveConnectionsToANodeThatWasStartedAnew(t *testing.T) {
 			}
 		})
 	}
-	for _, rpc := range []raft.RPC{<-b.Consumer(), <-b.Consumer(), <-b.Consumer()} {
+	for _, rpc := range []raft.RPC{<-b.NetworkTransport.Consumer(), <-b.NetworkTransport.Consumer(), <-b.NetworkTransport.Consumer()} {
 		rpc.Respond(&raft.RequestVoteResponse{Granted: true}, nil)
 	}
 	asking.Wait()
@@ -322,7 +327,7 @@ func TestRequestsOutliveConnectionsToANodeThatWasStartedAnew(t *testing.T) {
 	_ = port.Close()
 	b, _ = start(string(address))
 	go func() {
-		rpc := <-b.Consumer()
+		rpc := <-b.NetworkTransport.Consumer()
 		rpc.Respond(&raft.RequestVoteResponse{Granted: true}, nil)
 	}()
 	if err := ask(); err != nil {

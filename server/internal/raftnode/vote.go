@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"bytes"
+	"errors"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -14,12 +15,18 @@ func (t *transport) DecodePeer(peer []byte) raft.ServerAddress {
 	return raft.ServerAddress(peer[bytes.IndexByte(peer, '@')+1:])
 }
 
+// errLogChanged ends an election. Raft has worked out how many votes it needs before the pre-vote, and the members may be others now.
+var errLogChanged = errors.New("the log has changed since the pre-vote")
+
 // RequestVote puts the id of the candidate before its address. That is all by which a voter remembers whom it has voted for,
 // and another node that is started at the same address would get the same vote.
 func (t *transport) RequestVote(
 	id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
 ) error {
 	failpoint.Reach("before-asking-for-vote")
+	if before := t.canvass.Load(); before != nil && (before.LastLogIndex != args.LastLogIndex || before.LastLogTerm != args.LastLogTerm) {
+		return errLogChanged
+	}
 	named := *args // Raft sends that to all voters
 	named.Addr = []byte(at(raft.ServerID(args.ID), raft.ServerAddress(args.Addr)))
 	err := t.again(id, func() error { return t.NetworkTransport.RequestVote(id, at(id, target), &named, resp) })
@@ -36,6 +43,7 @@ func (t *transport) RequestPreVote(
 	id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
 ) error {
 	failpoint.Reach("before-asking-for-pre-vote")
+	t.canvass.Store(args)
 	for left := t.timing.Election; ; {
 		err := t.again(id, func() error { return t.NetworkTransport.RequestPreVote(id, at(id, target), args, resp) })
 		if left -= t.timing.turn(); err != nil || resp.Granted || resp.Term >= args.Term || left <= 0 {
