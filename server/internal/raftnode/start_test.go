@@ -3,8 +3,10 @@ package raftnode
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -40,7 +42,7 @@ func TestEveryFailureToStartIsNamed(t *testing.T) {
 		name    string
 		prepare func(t *testing.T) *member
 		failure StartFailure
-		says    string
+		says    string // $LED is the term in which the node has led: it stands again if its vote takes long to be saved
 	}{
 		{"neither bootstrapped nor joined", func(t *testing.T) *member { return newMember(t) }, NotInitialised, "belongs to no cluster yet"},
 		{"in use", func(t *testing.T) *member {
@@ -147,7 +149,7 @@ func TestEveryFailureToStartIsNamed(t *testing.T) {
 			m := used(t)
 			change(t, m.path, "conf", func(b *bbolt.Bucket) error { return b.Delete(hardStateKey) })
 			return m
-		}, Damaged, "has saved term 0, and what it has is of term 1"},
+		}, Damaged, "has saved term 0, and what it has is of term $LED"},
 		{"term of the snapshot forgotten", func(t *testing.T) *member {
 			m, _ := snapshotOf(t)
 			change(t, m.path, "conf", func(b *bbolt.Bucket) error { return b.Delete(hardStateKey) })
@@ -158,7 +160,7 @@ func TestEveryFailureToStartIsNamed(t *testing.T) {
 				return err
 			})
 			return m
-		}, Damaged, "has saved term 0, and what it has is of term 1"},
+		}, Damaged, "has saved term 0, and what it has is of term $LED"},
 		{"log is no database", func(t *testing.T) *member {
 			m := used(t)
 			m.write(logFile, strings.Repeat("not a database. ", 4096))
@@ -206,6 +208,9 @@ func TestEveryFailureToStartIsNamed(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := c.prepare(t)
+			if strings.Contains(c.says, "$LED") {
+				c.says = strings.ReplaceAll(c.says, "$LED", fmt.Sprint(slices.Max(m.seen.leading)))
+			}
 			err := m.start(false)
 			var start *StartError
 			if !errors.As(err, &start) {
