@@ -111,6 +111,14 @@ func (h *byHand) installs(term, index uint64, voters []byte) {
 	}
 }
 
+func (h *byHand) isCalledToLead() {
+	h.t.Helper()
+	request := &raft.TimeoutNowRequest{RPCHeader: heartbeatOf(0).RPCHeader}
+	if err := newProbe(h.t, h.cluster).TimeoutNow("x", at("", raft.ServerAddress(h.addr)), request, &raft.TimeoutNowResponse{}); err != nil {
+		h.t.Errorf("the call to lead is answered by %v", err)
+	}
+}
+
 func (h *byHand) knows(members int) {
 	h.t.Helper()
 	if got := h.Members(); len(got) != members {

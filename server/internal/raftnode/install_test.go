@@ -107,25 +107,86 @@ func TestALogThatIsReplacedAsAWholeGoesFromItsEnd(t *testing.T) {
 
 // HF-10.1 Raft works out how many votes it needs when it asks for pre-votes, and whom it asks for votes afterwards.
 func TestACandidateIsNotElectedByTheMajorityOfOtherMembers(t *testing.T) {
-	h := newByHand(t, clusterTiming)
-	var preVotes atomic.Int32
-	h.play(func(request any) any {
-		switch r := request.(type) {
-		case *raft.RequestPreVoteRequest:
-			if preVotes.Add(1) == 1 {
-				h.installs(5, 100, h.voters(5))
+	for name, c := range map[string]struct {
+		meanwhile func(h *byHand) // tells it of five voters
+		last      uint64
+	}{
+		"a snapshot":                    {func(h *byHand) { h.installs(6, 100, h.voters(5)) }, 100},
+		"a snapshot amid a lost branch": {func(h *byHand) { h.installs(6, 15, h.voters(5)) }, 20},
+		"an append after a call to lead": {func(h *byHand) {
+			h.isCalledToLead()
+			request := h.entries(6, 20, 21, map[uint64]int{21: 5})
+			request.PrevLogTerm = 5
+			h.takes(request)
+		}, 21},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newByHand(t, clusterTiming)
+			var preVotes atomic.Int32
+			h.play(func(request any) any {
+				switch r := request.(type) {
+				case *raft.RequestPreVoteRequest:
+					if preVotes.Add(1) == 1 {
+						c.meanwhile(h)
+					}
+					return &raft.RequestPreVoteResponse{Term: r.Term, Granted: true}
+				case *raft.RequestVoteRequest:
+					return &raft.RequestVoteResponse{Term: r.Term, Granted: true}
+				}
+				return nil
+			})
+			request := h.entries(5, 0, 20, map[uint64]int{1: 3})
+			request.Term = 6
+			h.takes(request)
+			eventually(t, "its next try", func() bool { return preVotes.Load() > 1 })
+			h.knows(5)
+			if h.raft.LastIndex() != c.last {
+				t.Error("it has led with two votes of five")
 			}
-			return &raft.RequestPreVoteResponse{Term: r.Term, Granted: true}
-		case *raft.RequestVoteRequest:
-			return &raft.RequestVoteResponse{Term: r.Term, Granted: true}
-		}
-		return nil
-	})
-	h.installs(5, 10, h.voters(3))
-	eventually(t, "its next try", func() bool { return preVotes.Load() > 1 })
-	if h.raft.LastIndex() != 100 {
-		t.Error("it has led with two votes of five")
+		})
 	}
+}
+
+// Raft goes by the snapshot that was finished last. If that was the node's own and the older one, it did not know, as a leader, how its
+// log began: it sent the same snapshot to a follower again and again, and nothing was committed.
+func TestASnapshotIsNotInstalledBesideOneThatIsTaken(t *testing.T) {
+	h := newByHand(t, noElection)
+	h.installs(5, 50, h.voters(3))
+	var sending sync.WaitGroup
+	h.snaps.created = func(index uint64, _ raft.Configuration) {
+		if index == 50 {
+			sending.Go(func() { h.installs(5, 100, h.voters(3)) })
+			time.Sleep(200 * time.Millisecond) // no node tells that a request waits
+		}
+	}
+	if err := h.Snapshot(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	sending.Wait()
+	if got := h.raft.Stats()["last_snapshot_index"]; got != "100" {
+		t.Errorf("Raft goes by the snapshot at %s", got)
+	}
+}
+
+// A node whose own snapshot had left only a lost branch in its log refused every append, and had no need of the leader's snapshot.
+func TestAnAppendGoesOnFromTheEndOfTheNodesOwnSnapshot(t *testing.T) {
+	const lost, won, end = 5, 6, 100
+	h := newByHand(t, noElection)
+	request := h.entries(lost, 0, end+trailingMin, map[uint64]int{end: 3})
+	request.LeaderCommitIndex = end
+	h.takes(request)
+	eventually(t, "applied", func() bool { return h.AppliedIndex() == end })
+	for range 2 { // the first leaves the log as it is
+		if err := h.Snapshot(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if first, err := h.logs.FirstIndex(); first != end+1 {
+		t.Fatalf("the log begins at %d: %v", first, err)
+	}
+	request = h.entries(won, end, end+1, nil)
+	request.PrevLogTerm = lost
+	h.takes(request)
 }
 
 // Raft reads the log for a follower after its pause, and does not look whether its reign is over. The follower took entries of a term

@@ -93,6 +93,8 @@ type logStore struct {
 	stop  *failStop
 	disk  *diskClock
 
+	// changes is called before entries are written.
+	changes atomic.Pointer[func()]
 	// early is told what is about to be written, and after which entry it comes.
 	early atomic.Pointer[func(before position, logs []*raft.Log)]
 	last  position // of the last entry that was written; for Raft's main loop alone
@@ -201,6 +203,9 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 		copies[i] = *l
 		copies[i].Extensions = seal(l)
 		sealed[i] = &copies[i]
+	}
+	if changes := s.changes.Load(); changes != nil {
+		(*changes)()
 	}
 	if early := s.early.Load(); early != nil && s.last.index+1 == logs[0].Index {
 		(*early)(s.last, logs)

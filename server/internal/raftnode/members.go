@@ -94,7 +94,7 @@ func (n *Node) Leaderless() time.Duration {
 // sawLeader is called by Raft, on its main loop, with everything that it lets observers know.
 func (n *Node) sawLeader(o *raft.Observation) bool {
 	if _, changed := o.Data.(raft.RaftState); changed {
-		n.trans.canvass.Store(nil)
+		n.trans.forfeited.Store(0)
 	}
 	if seen, ok := o.Data.(raft.LeaderObservation); ok {
 		if seen.LeaderID == "" {

@@ -153,6 +153,7 @@ func newNode(cfg Config) *Node {
 		n.disk.slow, n.disk.stuck = math.MaxInt64, math.MaxInt64
 	}
 	n.snapshots.least, n.snapshots.due = cmp.Or(cfg.SnapshotBytes, defaultSnapshotBytes), make(chan struct{}, 1)
+	n.snapshots.turn = make(chan struct{}, 1)
 	n.snapshots.follows(0)
 	n.snapshots.trailing = cmp.Or(cfg.Trailing, trailingMin)
 	streams := streamLayer{Streams: cfg.Streams, ended: n.streamEnded, stall: n.timing.Stall}
@@ -215,16 +216,16 @@ func (n *Node) open(cfg Config) error {
 		return err
 	}
 	n.snapshots.last = snapIndex
-	n.snapshots.restored.Store(snapIndex)
 	n.raft, err = raft.NewRaft(conf, n.fsm, n.logs, stable, n.snaps, n.trans)
 	if err != nil {
 		return err
 	}
 	n.raft.RegisterObserver(raft.NewObserver(nil, false, n.sawLeader))
 	n.shutdown = once(n.shutdownRaft)
-	leads, early, needed := n.leads, n.sendEarly, n.needed
+	leads, changes, early, needed := n.leads, n.logChanges, n.sendEarly, n.needed
 	n.trans.leads.Store(&leads)
 	n.trans.rules.Store(&rules{n.withholds, n.Term})
+	logs.changes.Store(&changes)
 	logs.early.Store(&early)
 	logs.needed.Store(&needed)
 	n.trans.send(n.receive)

@@ -43,7 +43,7 @@ func (n *Node) receive() {
 func (n *Node) pass(rpc raft.RPC) {
 	switch r := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
-		beyondSnapshot(r, n.snapshots.restored.Load())
+		beyondApplied(r, n.raft.AppliedIndex())
 	case *raft.InstallSnapshotRequest:
 		n.install(rpc, r)
 		return
@@ -60,10 +60,10 @@ func (n *Node) pass(rpc raft.RPC) {
 	n.trans.give(rpc)
 }
 
-// beyondSnapshot leaves of an append what comes after the snapshot that was restored. All up to there is committed, so each leader
-// has the same. Raft would take entries below it for new, and their members for the newest; and it knows the term at the end of a
-// snapshot only until an entry follows, and from then on refuses every append that goes on from there.
-func beyondSnapshot(r *raft.AppendEntriesRequest, end uint64) {
+// beyondApplied leaves of an append what has not been applied. All up to there is committed, so each leader has the same, and
+// here it may be in a snapshot only. Raft would take entries below that for new, and their members for the newest; and it knows the
+// term at the end of a snapshot only until an entry follows, and from then on refuses every append that goes on from there.
+func beyondApplied(r *raft.AppendEntriesRequest, end uint64) {
 	if r.PrevLogEntry <= end {
 		r.Entries = r.Entries[min(end-r.PrevLogEntry, uint64(len(r.Entries))):]
 		r.PrevLogEntry, r.PrevLogTerm = 0, 0
@@ -83,8 +83,10 @@ func (n *Node) install(rpc raft.RPC, r *raft.InstallSnapshotRequest) {
 		})
 		return
 	}
-	n.trans.give(rpc)
-	n.trans.settle() // the next append is cut to this snapshot
+	n.alone(func() {
+		n.trans.give(rpc)
+		n.trans.settle() // the next append is cut to this snapshot
+	})
 }
 
 // someVoter is any that this node knows; nil if it knows no members, and then Raft asks for none.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,10 +19,8 @@ type snapshotTrigger struct {
 	trailing uint64 // entries that stay in the log at least
 	kept     retention
 
-	mu   sync.Mutex // held while a snapshot is taken
-	last uint64     // index of the last snapshot
-
-	restored atomic.Uint64 // index of the one that the table was last restored from
+	turn chan struct{} // see Node.alone
+	last uint64        // index of the last snapshot
 }
 
 // entryCost is what an entry costs besides its bytes, in the database and at a restart: without it a
@@ -71,7 +68,7 @@ func (n *Node) runSnapshots() {
 // the log, so that a follower that is not far behind needs no snapshot.
 func (n *Node) Snapshot(ctx context.Context) error {
 	done := make(chan error, 1)
-	go func() { done <- n.snapshot() }()
+	go n.alone(func() { done <- n.snapshot() })
 	select {
 	case err := <-done:
 		return err
@@ -82,9 +79,18 @@ func (n *Node) Snapshot(ctx context.Context) error {
 	}
 }
 
+// alone takes or installs a snapshot when no other one is, unless the node ends first. Raft goes by the one that was finished last,
+// also if that is the older.
+func (n *Node) alone(do func()) {
+	select {
+	case n.snapshots.turn <- struct{}{}:
+		defer func() { <-n.snapshots.turn }()
+		do()
+	case <-n.stopped:
+	}
+}
+
 func (n *Node) snapshot() error {
-	n.snapshots.mu.Lock()
-	defer n.snapshots.mu.Unlock()
 	taken := n.snapshots.bytes.Load()
 	index := n.AppliedIndex()
 	trailing := n.snapshots.trailing
@@ -120,7 +126,7 @@ func (n *Node) installing() error {
 	if err != nil || len(metas) == 0 {
 		return err
 	}
-	n.snapshots.restored.Store(metas[0].Index)
+	n.logChanges()
 	return n.logs.DeleteRange(0, metas[0].Index)
 }
 

@@ -128,9 +128,9 @@ type transport struct {
 	// members is the last entry of them that this node has begun to write as the leader.
 	members atomic.Pointer[membersInTerm]
 	rules   atomic.Pointer[rules]
-	// canvass is what this node has last asked for pre-votes with, while it is a candidate.
-	canvass  atomic.Pointer[raft.RequestPreVoteRequest]
-	requests chan raft.RPC // of other nodes, on their way to Raft
+	// forfeited is the term in which this node asks for no votes, while it is a candidate.
+	forfeited atomic.Uint64
+	requests  chan raft.RPC // of other nodes, on their way to Raft
 
 	mu        sync.Mutex
 	followers map[raft.ServerID]*follower

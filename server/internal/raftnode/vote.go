@@ -18,13 +18,20 @@ func (t *transport) DecodePeer(peer []byte) raft.ServerAddress {
 // errLogChanged ends an election. Raft has worked out how many votes it needs before the pre-vote, and the members may be others now.
 var errLogChanged = errors.New("the log has changed since the pre-vote")
 
+// logChanges is called before entries or a snapshot are taken, while Raft's main loop waits. Raft lets a candidate do that, and stay one.
+func (n *Node) logChanges() {
+	if n.raft.State() == raft.Candidate {
+		n.trans.forfeited.Store(n.Term() + 1)
+	}
+}
+
 // RequestVote puts the id of the candidate before its address. That is all by which a voter remembers whom it has voted for,
 // and another node that is started at the same address would get the same vote.
 func (t *transport) RequestVote(
 	id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
 ) error {
 	failpoint.Reach("before-asking-for-vote")
-	if before := t.canvass.Load(); before != nil && (before.LastLogIndex != args.LastLogIndex || before.LastLogTerm != args.LastLogTerm) {
+	if args.Term <= t.forfeited.Load() {
 		return errLogChanged
 	}
 	named := *args // Raft sends that to all voters
@@ -43,7 +50,6 @@ func (t *transport) RequestPreVote(
 	id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
 ) error {
 	failpoint.Reach("before-asking-for-pre-vote")
-	t.canvass.Store(args)
 	for left := t.timing.Election; ; {
 		err := t.again(id, func() error { return t.NetworkTransport.RequestPreVote(id, at(id, target), args, resp) })
 		if left -= t.timing.turn(); err != nil || resp.Granted || resp.Term >= args.Term || left <= 0 {
