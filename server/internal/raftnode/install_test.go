@@ -147,6 +147,22 @@ func TestACandidateIsNotElectedByTheMajorityOfOtherMembers(t *testing.T) {
 	}
 }
 
+// A candidate that a snapshot makes a learner stays a candidate, and the voters would elect it.
+func TestALearnerAsksForNoPreVotes(t *testing.T) {
+	h := newByHand(t, noElection)
+	h.play(func(any) any { return &raft.RequestPreVoteResponse{Granted: true} })
+	members := raft.DecodeConfiguration(h.voters(2))
+	for i, suffrage := range []raft.ServerSuffrage{raft.Voter, raft.Nonvoter} {
+		members.Servers[0].Suffrage = suffrage
+		h.installs(5, uint64(100+i), raft.EncodeConfiguration(members))
+		var answer raft.RequestPreVoteResponse
+		err := h.trans.RequestPreVote("n-1", h.others[0], &raft.RequestPreVoteRequest{Term: 6}, &answer)
+		if answer.Granted != (suffrage == raft.Voter) {
+			t.Errorf("as a %v it gets %+v, %v", suffrage, answer, err)
+		}
+	}
+}
+
 // Raft goes by the snapshot that was finished last. If that was the node's own and the older one, it did not know, as a leader, how its
 // log began: it sent the same snapshot to a follower again and again, and nothing was committed.
 func TestASnapshotIsNotInstalledBesideOneThatIsTaken(t *testing.T) {

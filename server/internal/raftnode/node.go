@@ -224,7 +224,7 @@ func (n *Node) open(cfg Config) error {
 	n.shutdown = once(n.shutdownRaft)
 	leads, changes, early, needed := n.leads, n.logChanges, n.sendEarly, n.needed
 	n.trans.leads.Store(&leads)
-	n.trans.rules.Store(&rules{n.withholds, n.Term})
+	n.trans.rules.Store(&rules{n.withholds, n.Term, n.mayStand})
 	logs.changes.Store(&changes)
 	logs.early.Store(&early)
 	logs.needed.Store(&needed)

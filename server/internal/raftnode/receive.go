@@ -52,7 +52,7 @@ func (n *Node) pass(rpc raft.RPC) {
 	case *raft.RequestVoteRequest:
 		r.ID = n.someVoter()
 	case *raft.TimeoutNowRequest:
-		if !hasVote(n.configuration(), n.members.self) && n.raft.State() != raft.Candidate { // see forgetLeader
+		if !n.mayStand() && n.raft.State() != raft.Candidate { // see forgetLeader
 			rpc.Respond(nil, fmt.Errorf("node %s is no voter", n.ID()))
 			return
 		}

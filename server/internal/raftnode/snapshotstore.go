@@ -245,8 +245,8 @@ type snapshotSink struct {
 // it would wait for a quarter of a second.
 const snapshotSyncEvery = 1 << 20
 
-// Write is not timed: our own snapshots hold nobody up. One that the leader sends keeps Raft's main loop from all else,
-// for as long as the leader goes on: see stream.
+// Write is not timed: our own snapshots hold nobody up, unless the leader sends one meanwhile. That keeps Raft's main loop from
+// all else, for as long as the leader goes on: see stream.
 func (k *snapshotSink) Write(b []byte) (int, error) {
 	failpoint.Reach("amid-snapshot")
 	n, err := k.SnapshotSink.Write(b)

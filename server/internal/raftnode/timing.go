@@ -72,11 +72,11 @@ const (
 	// notifyBuffer changes of leadership may wait while one is being dealt with; Raft blocks when
 	// it is full.
 	notifyBuffer = 64
-	// Raft's own trigger of snapshots is as good as off; snapshotTrigger counts bytes.
-	raftSnapshotEvery     = 24 * time.Hour
-	raftSnapshotThreshold = 1 << 40
-	defaultSnapshotBytes  = 16 << 20
-	snapshotBytesMost     = 4 // times as many, after a large snapshot
+	// Raft's own trigger of snapshots is off; snapshotTrigger counts bytes. No threshold would do that: Raft takes an empty log
+	// after a snapshot for an endless one.
+	raftSnapshotEvery    = 100 * 365 * 24 * time.Hour
+	defaultSnapshotBytes = 16 << 20
+	snapshotBytesMost    = 4 // times as many, after a large snapshot
 	// trailingMin entries stay in the log after a snapshot in any case. They may have 256 KiB each; what
 	// a follower that was away for a while needs are the entries since the snapshot before, which stay.
 	trailingMin = 256
@@ -97,7 +97,6 @@ func (n *Node) raftConfig() *raft.Config {
 	c.NoSnapshotRestoreOnStart = true // see Node.restore
 	c.TrailingLogs = n.snapshots.trailing
 	c.SnapshotInterval = raftSnapshotEvery
-	c.SnapshotThreshold = raftSnapshotThreshold
 	c.NotifyCh = n.notify
 	c.Logger = newHCLog(n.log)
 	c.NoLegacyTelemetry = true

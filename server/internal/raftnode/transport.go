@@ -141,6 +141,7 @@ type transport struct {
 type rules struct {
 	withholds func(term uint64, id raft.ServerID, index uint64) bool
 	term      func() uint64
+	mayStand  func() bool
 }
 
 func newTransport(streams streamLayer, disk *diskClock, stop *failStop, log hclogger) *transport {

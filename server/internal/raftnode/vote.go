@@ -43,6 +43,11 @@ func (t *transport) RequestVote(
 	return err
 }
 
+// errNoVoter keeps a node from being elected that a snapshot has made a learner while it was a candidate.
+var errNoVoter = errors.New("this node is no voter")
+
+func (n *Node) mayStand() bool { return hasVote(n.configuration(), n.members.self) }
+
 // RequestPreVote implements raft.WithPreVote. A voter that still knows a leader refuses in its old term, and is asked
 // again each turn of this election. It may miss that leader a moment later, and lack an entry to be elected itself;
 // Raft would leave both waiting for an election timeout.
@@ -50,6 +55,9 @@ func (t *transport) RequestPreVote(
 	id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
 ) error {
 	failpoint.Reach("before-asking-for-pre-vote")
+	if rules := t.rules.Load(); rules != nil && !rules.mayStand() {
+		return errNoVoter
+	}
 	for left := t.timing.Election; ; {
 		err := t.again(id, func() error { return t.NetworkTransport.RequestPreVote(id, at(id, target), args, resp) })
 		if left -= t.timing.turn(); err != nil || resp.Granted || resp.Term >= args.Term || left <= 0 {
