@@ -83,6 +83,24 @@ func TestALostBranchGoesThatReachesBeyondASnapshot(t *testing.T) {
 	}
 }
 
+// The checks of a real cluster read all that it has committed from the disks of nodes that keep their whole log.
+func TestANodeThatKeepsItsLogKeepsWhatItHadAppliedBeforeASnapshot(t *testing.T) {
+	const applied, last, end = 10, 20, trailingMin
+	h := newByHand(t, noElection)
+	request := h.entries(5, 0, last, map[uint64]int{applied: 3})
+	request.LeaderCommitIndex = applied
+	h.takes(request)
+	h.installs(6, end, h.voters(3))
+	h.takes(h.entries(6, end, end+1, nil))
+	h.kill()
+	h.mustStart(false)
+	for i := uint64(1); i <= end+1; i++ {
+		if has := h.logs.GetLog(i, &raft.Log{}) == nil; has != (i <= applied || i > end) {
+			t.Errorf("entry %d is there: %v", i, has)
+		}
+	}
+}
+
 // cuts notes where the ranges begin that are deleted.
 type cuts struct {
 	Store

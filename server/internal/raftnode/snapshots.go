@@ -120,14 +120,24 @@ func (n *Node) snapshot() error {
 // installing makes the log fit the newest snapshot, which the leader has sent, while Raft waits for it to be
 // restored. Raft leaves the log as it is, which may have lost to another leader's. Below the snapshot nobody would
 // compare it any more, and this node, once it leads, would send it to a node that lacks these entries, as committed.
-// What is beyond the snapshot stays, since Raft knows where the log ends; the leader's next append replaces it.
+// What is beyond the snapshot stays, since Raft knows where the log ends; the leader's next append replaces it. A node
+// that is told to keep all of a log so long keeps what it has applied.
 func (n *Node) installing() error {
 	metas, err := n.snaps.List()
 	if err != nil || len(metas) == 0 {
 		return err
 	}
 	n.logChanges()
-	return n.logs.DeleteRange(0, metas[0].Index)
+	end := metas[0].Index
+	last, err := n.logs.LastIndex()
+	if err != nil {
+		return err
+	}
+	from := uint64(0)
+	if last < end && end <= n.snapshots.trailing {
+		from = n.AppliedIndex() + 1
+	}
+	return n.logs.DeleteRange(from, end)
 }
 
 // reload changes settings of Raft.
