@@ -30,6 +30,7 @@ from holdfast import Cancel, DeadlockAction, Mode, fence
 FEATURES = ["deadline", "election", "explain", "run", "fence", "tls", "fork", "fork-exit", "unhandled"]
 AT_ONCE = ("hello", "open", "cancel", "proceed", "fence", "extra", "check")
 UNSUPPORTED = "UNSUPPORTED"
+KEEP_CLOSED = 30  # seconds, in which its case may still ask about a client
 
 
 class Unsupported(Exception):
@@ -63,6 +64,7 @@ class Held:
 
 clients: dict[str, Any] = {}
 handles: dict[str, Held] = {}
+handles_of: dict[str, list[str]] = {}  # by client
 jobs: dict[int, Job] = {}
 lines: dict[str, Callable[[Job], None]] = {}
 guard = fence.Guard()
@@ -124,6 +126,13 @@ def open_client(a: pb.Open) -> None:
     clients[a.client] = make(*a.endpoints, namespace=a.namespace, metadata=a.metadata, **options)
 
 
+def forget(client: str) -> None:
+    """With the clients of all cases kept, one collection of garbage would stop the process for seconds."""
+    clients.pop(client, None)
+    for handle in handles_of.pop(client, []):
+        handles.pop(handle, None)
+
+
 def tls_of(a: pb.Open) -> ssl.SSLContext:
     context = ssl.create_default_context(cadata=a.authority)
     if a.identity:
@@ -179,6 +188,7 @@ async def acquire(job: Job, a: pb.Acquire) -> str:
     if held.it is None:
         raise holdfast.HeldError("held")
     handles[a.handle] = held
+    handles_of.setdefault(a.client, []).append(a.handle)
     held.it.on_lost(lambda reason: push("LOST", handle=a.handle, lost=reason.value))
     held.it.on_at_risk(lambda: push("AT_RISK", handle=a.handle))
     return a.handle
@@ -305,6 +315,7 @@ async def answer(job: Job, result: pb.Result) -> str:
     elif kind == "open":
         open_client(a)
     elif kind == "close":
+        loop.call_soon_threadsafe(loop.call_later, KEEP_CLOSED, forget, a.client)
         await get(clients[a.client].close())
     elif kind == "acquire":
         return await acquire(job, a)
@@ -468,7 +479,7 @@ def dispatch(job: Job) -> None:
 async def close_all() -> None:
     for job in list(jobs.values()):
         job.stop()
-    for c in clients.values():
+    for c in list(clients.values()):
         with contextlib.suppress(Exception):
             await get(c.close()) if is_async(c) else await asyncio.to_thread(c.close)
 
@@ -481,7 +492,7 @@ def main() -> None:
     while head := stdin.read(4):
         dispatch(Job(pb.Command.from_binary(stdin.read(int.from_bytes(head, "big")))))
     asyncio.run_coroutine_threadsafe(close_all(), loop).result(4)
-    gc.freeze()  # the clients and handles of all cases are kept: to collect them at the end takes seconds
+    gc.freeze()  # to collect the clients and handles of the last cases may take seconds
 
 
 if __name__ == "__main__":
