@@ -120,8 +120,8 @@ func (n *Node) snapshot() error {
 // installing makes the log fit the newest snapshot, which the leader has sent, while Raft waits for it to be
 // restored. Raft leaves the log as it is, which may have lost to another leader's. Below the snapshot nobody would
 // compare it any more, and this node, once it leads, would send it to a node that lacks these entries, as committed.
-// What is beyond the snapshot stays, since Raft knows where the log ends; the leader's next append replaces it. A node
-// that is told to keep all of a log so long keeps what it has applied.
+// What is beyond the snapshot stays, since Raft knows where the log ends; the leader's next append replaces it. Where
+// the trailing entries reach back to the first one, those that were applied stay too: they are committed.
 func (n *Node) installing() error {
 	metas, err := n.snaps.List()
 	if err != nil || len(metas) == 0 {
