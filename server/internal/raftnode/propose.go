@@ -26,7 +26,7 @@ type Future struct {
 }
 
 // Err blocks until the entry was applied (nil), surely has no effect (ErrNotDone, ErrNotLeader),
-// or its fate is unknown (ErrUnknown), which it is at the latest after Timing.Propose.
+// or its fate is unknown (ErrUnknown), which it is after Timing.Propose (but see the end of hand).
 func (f *Future) Err() error {
 	<-f.done
 	return f.err
@@ -135,8 +135,13 @@ func (n *Node) hand(f *Future) {
 		}
 		f.resolve(classify(err))
 	}()
+	if left = time.Until(f.deadline); left <= 0 {
+		// Raft has not taken it in time, and says so at once. "Unknown" must not come first: the proposer would wait for the
+		// entry for as long as the node leads. One that it took in the very last moment ends with its commit or the reign.
+		return
+	}
 	n.running.Go(func() {
-		late := time.NewTimer(time.Until(f.deadline))
+		late := time.NewTimer(left)
 		defer late.Stop()
 		select {
 		case <-f.done:

@@ -7,6 +7,7 @@ import (
 	"math"
 	"net"
 	"path/filepath"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -70,6 +71,32 @@ func TestWithoutAMajorityTheFateIsUnknownInTime(t *testing.T) {
 	eventually(t, "both know a leader", func() bool {
 		return members[0].Leaderless() == 0 && members[1].Leaderless() == 0
 	})
+}
+
+// An entry that Raft never took, since its disk was slow, was called unknown. The proposer waited for it, and a single node refused
+// every command until it was restarted.
+func TestAnEntryThatRaftDidNotTakeInTimeIsNotDone(t *testing.T) {
+	m := newMember(t)
+	m.time.Propose = 50 * time.Millisecond
+	faults := faulty(m)
+	m.mustStart(true)
+	m.waitLeading()
+	var once sync.Once
+	writing, written := make(chan struct{}), make(chan struct{})
+	defer close(written)
+	faults.on(func(f *faultStore) {
+		f.store = func([]*raft.Log) error {
+			once.Do(func() { close(writing); <-written })
+			return nil
+		}
+	})
+	go m.raft.Barrier(0)
+	<-writing
+	for i := range uint64(10) {
+		if err := m.propose(i + 1); !errors.Is(err, ErrNotDone) {
+			t.Errorf("got %v", err)
+		}
+	}
 }
 
 func TestEntriesAreAppliedInTheOrderInWhichTheyWereProposed(t *testing.T) {
