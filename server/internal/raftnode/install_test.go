@@ -181,6 +181,25 @@ func TestALearnerAsksForNoPreVotes(t *testing.T) {
 	}
 }
 
+// A learner that was a candidate until the request before was taken for one still, and followed a call to lead.
+func TestALearnerThatHasJustCeasedToBeACandidateIsNotCalledToLead(t *testing.T) {
+	h := newByHand(t, noElection)
+	members := raft.DecodeConfiguration(h.voters(3))
+	members.Servers[0].Suffrage = raft.Nonvoter
+	for term := uint64(10); term <= 100; term += 10 {
+		h.installs(term, term, h.voters(3))
+		h.isCalledToLead()
+		eventually(t, "it is a candidate", func() bool { return h.Term() == term+1 })
+		h.installs(term+1, term+1, raft.EncodeConfiguration(members))
+		answers := make(chan raft.RPCResponse, 1)
+		h.pass(raft.RPC{Command: heartbeatOf(term + 2), RespChan: make(chan raft.RPCResponse, 1)})
+		h.pass(raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: heartbeatOf(0).RPCHeader}, RespChan: answers})
+		if answer := <-answers; answer.Error == nil {
+			t.Fatalf("it follows the call in term %d", term+2)
+		}
+	}
+}
+
 // Raft goes by the snapshot that was finished last. If that was the node's own and the older one, it did not know, as a leader, how its
 // log began: it sent the same snapshot to a follower again and again, and nothing was committed.
 func TestASnapshotIsNotInstalledBesideOneThatIsTaken(t *testing.T) {

@@ -52,6 +52,8 @@ func (n *Node) pass(rpc raft.RPC) {
 	case *raft.RequestVoteRequest:
 		r.ID = n.someVoter()
 	case *raft.TimeoutNowRequest:
+		// The request before may make a candidate a follower.
+		n.trans.settle()
 		if !n.mayStand() && n.raft.State() != raft.Candidate { // see forgetLeader
 			rpc.Respond(nil, fmt.Errorf("node %s is no voter", n.ID()))
 			return

@@ -334,6 +334,17 @@ func TestInstalledSnapshotLeavesNothingOfALostBranch(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	// The first append of that reign is still being tried, and may have an entry that would cut the lost branch off.
+	other := members[0]
+	if other == leader {
+		other = members[1]
+	}
+	for _, turn := range [][2]*member{{leader, other}, {other, leader}} {
+		if err := turn[0].TransferLeadership(t.Context(), turn[1].ID()); err != nil {
+			t.Fatal(err)
+		}
+		turn[1].waitLeading()
+	}
 	away.cfg = nil
 	away.mustStart(false)
 	agree(t, members)
