@@ -11,6 +11,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -129,10 +130,8 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	if err != nil {
 		return nil, s.stop.check(damage{fmt.Errorf("list snapshots: %w", err)})
 	}
+	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), tmpSuffix) })
 	for _, e := range entries {
-		if strings.HasSuffix(e.Name(), tmpSuffix) {
-			continue
-		}
 		if err := s.verifyMeta(e.Name()); err != nil {
 			return nil, s.stop.check(err)
 		}
@@ -140,6 +139,9 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	metas, err := s.files.List()
 	if err != nil {
 		return nil, s.stop.check(damage{fmt.Errorf("list snapshots: %w", err)})
+	}
+	if len(metas) != len(entries) { // Raft passes over one that it cannot open just now, and that may be the newest
+		return nil, s.stop.check(fmt.Errorf("list snapshots: only %d of %d can be read", len(metas), len(entries)))
 	}
 	return metas[:min(1, len(metas))], nil
 }

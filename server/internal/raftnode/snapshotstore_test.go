@@ -185,6 +185,28 @@ func TestSnapshotsMayBeListedWhileOneIsFinished(t *testing.T) {
 	<-done
 }
 
+// Raft only logs that it cannot read a description, as when no more files may be opened, and lists the others.
+func TestNoOlderSnapshotIsListedForOneThatRaftPassesOver(t *testing.T) {
+	s := openTestSnapshots(t, t.TempDir(), newFailStop(nil, quiet(), func(err error) { t.Errorf("fatal: %v", err) }))
+	var newest string
+	for i := range uint64(2) {
+		sink, err := s.Create(1, i+1, 1, raft.Configuration{}, 1, &transport{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := sink.Close(); err != nil {
+			t.Fatal(err)
+		}
+		newest = sink.ID()
+	}
+	if err := errors.Join(os.WriteFile(filepath.Join(s.dir, newest, snapshotMeta), nil, 0o600), s.sealMeta(newest)); err != nil {
+		t.Fatal(err)
+	}
+	if metas, err := s.List(); err == nil || isDamage(err) {
+		t.Errorf("got %v, %v", metas, err)
+	}
+}
+
 // Raft names a snapshot by its place and the millisecond. Two of one place in one millisecond, our own and
 // the leader's, were put into one directory, and the second stopped the node for good.
 func TestTwoSnapshotsOfOnePlaceStandApart(t *testing.T) {
