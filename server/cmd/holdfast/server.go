@@ -48,7 +48,7 @@ func newServerCommand() *cobra.Command {
 		Short: "Run one node of a cluster",
 		Long: `Run one node. The first node of a cluster is started with --bootstrap, every other one
 with --join and the peer address of a member. A node that has been started before
-goes on where it was, whatever these two say.
+goes on where it was; if --join leads to another cluster, it does not start.
 
 A node listens on three ports: P for clients (Connect, gRPC and gRPC-Web), P+1 for
 the other nodes, and P+2 for health (/healthz, /readyz), /metrics and profiles. There

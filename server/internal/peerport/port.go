@@ -57,6 +57,8 @@ type Port struct {
 
 	moved   sync.Map    // addresses by node id
 	callers chan string // see Expected
+	// ownCalls counts the connections that were dialled under this node's own id; see TwinAt.
+	ownCalls atomic.Uint64
 
 	handshakes chan struct{}
 	closed     chan struct{}
@@ -131,6 +133,17 @@ func (p *Port) SetClusterID(id string) { p.cluster.Store(&id) }
 
 // Expected gives the id of a cluster if one of its members has called while this node had none.
 func (p *Port) Expected() <-chan string { return p.callers }
+
+// TwinAt tells whether another process answers at an address under this node's id. The address may well lead here.
+func (p *Port) TwinAt(ctx context.Context, address string) bool {
+	before := p.ownCalls.Load()
+	conn, err := p.dial(ctx, kindHTTP, p.node, address)
+	if err != nil {
+		return false
+	}
+	_ = conn.Close()
+	return p.ownCalls.Load() == before
+}
 
 // Addr is the address by which other nodes reach this one.
 func (p *Port) Addr() string { return p.advertise }
@@ -239,6 +252,9 @@ func (p *Port) shake(conn net.Conn) (hello, error) {
 		case p.callers <- theirs.cluster:
 		default:
 		}
+	}
+	if theirs.node == p.node {
+		p.ownCalls.Add(1)
 	}
 	verdict := judge(theirs, p.ClusterID())
 	answer := hello{version: version, kind: byte(verdict), cluster: p.ClusterID(), node: p.node}

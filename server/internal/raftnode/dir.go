@@ -213,6 +213,9 @@ func (d *Dir) Join(clusterID string) error {
 	return d.save()
 }
 
+// YetToJoin tells whether the node has noted a cluster to join, and has never run in it.
+func (d *Dir) YetToJoin() bool { return d.id.Arrival == joining && !d.id.Started }
+
 // started notes that the log exists, in the present format, and has begun if the node founds its cluster.
 func (d *Dir) started() error {
 	if d.id.Started && d.id.Format == nodeFormat {
@@ -227,11 +230,16 @@ func (d *Dir) started() error {
 
 // added notes that the cluster has the node for a member.
 func (d *Dir) added() error {
-	if d.id.Arrival == "" {
+	was := d.id.Arrival
+	if was == "" {
 		return nil
 	}
 	d.id.Arrival = ""
-	return d.save()
+	err := d.save()
+	if err != nil {
+		d.id.Arrival = was // so that it is tried again
+	}
+	return err
 }
 
 // removed notes that the node has left its cluster for good.

@@ -387,3 +387,18 @@ func TestDamageIsMarkedOnADiskThatSyncsNothing(t *testing.T) {
 		t.Errorf("opened again: %v", err)
 	}
 }
+
+func TestMembershipIsNotedAgainAfterAWriteThatFailed(t *testing.T) {
+	d, err := OpenDir(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = d.Close() }()
+	inTheWay := d.file(nodeFile + tmpSuffix)
+	if err := errors.Join(d.Join("c-1"), os.Mkdir(inTheWay, 0o700)); err != nil || d.added() == nil {
+		t.Fatalf("the write has not failed: %v", err)
+	}
+	if err := errors.Join(os.Remove(inTheWay), d.added(), d.load()); err != nil || d.id.Arrival != "" {
+		t.Errorf("the directory says %q: %v", d.id.Arrival, err)
+	}
+}

@@ -31,7 +31,7 @@ type Config struct {
 	AdvertisePeer   string
 
 	// Bootstrap makes the first node of a new cluster; Join names peer addresses of members of the
-	// cluster to join. A node that has a cluster goes on in it, whatever these say.
+	// cluster to join. A node that has run in a cluster goes on in it; if Join leads to another one, it does not start.
 	Bootstrap bool
 	Join      []string
 	// BootstrapWait is for how long a node listens before it makes a new cluster. If a cluster calls meanwhile, the node was
@@ -146,5 +146,6 @@ const (
 	hashEvery     = 5 * time.Second        // it compares state hashes
 	joinEvery     = 100 * time.Millisecond // it asks to be a member, to be a voter
 	joinPauseMost = 2 * time.Second        // between two such tries
+	reachLimit    = 3 * time.Second        // for a new connection to a node that is to be added, and its answer
 	transferLimit = 3 * time.Second        // to hand leadership over when it stops
 )

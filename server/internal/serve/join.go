@@ -34,8 +34,8 @@ func (e *JoinError) Hint() string {
 
 // findCluster learns which cluster the node joins, if it has none.
 func (s *Server) findCluster(ctx context.Context, dir *raftnode.Dir) error {
-	if s.config.Bootstrap && dir.ClusterID() == "" {
-		return s.checkUnexpected(ctx)
+	if s.config.Bootstrap {
+		return s.checkUnexpected(ctx, dir)
 	}
 	if len(s.config.Join) == 0 {
 		return nil
@@ -72,20 +72,26 @@ func (s *Server) findCluster(ctx context.Context, dir *raftnode.Dir) error {
 }
 
 // checkUnexpected refuses to make a second cluster where clients expect the first: it would grant them what others hold.
-func (s *Server) checkUnexpected(ctx context.Context) error {
-	if s.config.BootstrapWait == 0 {
+// The directory remembers who has called, since they cease to when the old member is removed.
+func (s *Server) checkUnexpected(ctx context.Context, dir *raftnode.Dir) error {
+	if dir.ClusterID() == "" && s.config.BootstrapWait > 0 {
+		select {
+		case cluster := <-s.port.Expected():
+			if err := dir.Join(cluster); err != nil {
+				return err
+			}
+		case <-time.After(s.config.BootstrapWait):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	if !dir.YetToJoin() {
 		return nil
 	}
-	select {
-	case cluster := <-s.port.Expected():
-		return &ConfigError{
-			fmt.Sprintf("cluster %s looks for a member at %s, so no new cluster is made here", cluster, s.port.Addr()),
-			"if this node has lost its data, remove the old member and start with --join; to begin anew, stop all old nodes first",
-		}
-	case <-time.After(s.config.BootstrapWait):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
+	return &ConfigError{
+		fmt.Sprintf("cluster %s has looked for a member at %s, so no new cluster is made here", dir.ClusterID(), s.port.Addr()),
+		"if this node has lost its data, start it with --join instead of --bootstrap, and remove the old member; " +
+			"to begin anew, stop all old nodes and empty the directory",
 	}
 }
 

@@ -236,6 +236,29 @@ func TestANodeSaysWhyItIsNotLetIn(t *testing.T) {
 	}
 }
 
+// A node with a wrong --listen or --advertise was made a learner, never heard of it, and said nothing. When it was removed it
+// had itself added again.
+func TestANodeThatTheLeaderDoesNotReachIsNotLetIn(t *testing.T) {
+	leader := startNodes(t, 1, raftnode.LAN)[0]
+	log := &heard{text: "the leader does not reach", done: make(chan struct{})}
+	lost, err := Start(t.Context(), Config{
+		Dir: t.TempDir(), ClientAddr: "127.0.0.1:0", PeerAddr: "127.0.0.1:0", AdvertisePeer: "127.0.0.1:1",
+		Join: []string{leader.PeerAddr()}, Logger: slog.New(slog.NewTextHandler(log, nil)),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer lost.Kill()
+	select {
+	case <-log.done:
+	case <-time.After(20 * time.Second):
+		t.Error("it does not say")
+	}
+	if got := leader.node.Members(); len(got) != 1 {
+		t.Errorf("members: %v", got)
+	}
+}
+
 // A frozen node that was named first used up the time for all, and the directory of another cluster went unnoticed.
 func TestAForeignDirectoryIsNoticedBehindAFrozenNode(t *testing.T) {
 	frozen, err := net.Listen("tcp", "127.0.0.1:0")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -28,12 +29,16 @@ func (m members) Move(ctx context.Context, nodeID, peerAddr string) error {
 	return m.place(ctx, nodeID, peerAddr, m.node.Move)
 }
 
-// place frees an address for a node, and has it put there.
+// place frees an address for a node, and has it put there. The node must answer there, or it would never hear that it was.
 func (m members) place(ctx context.Context, nodeID, peerAddr string, put func(context.Context, string, string) error) error {
+	if slices.ContainsFunc(m.node.Members(), func(has raftnode.Member) bool { return has.ID == nodeID && has.Address == peerAddr }) {
+		return nil
+	}
+	if err := m.reach(ctx, nodeID, peerAddr); err != nil {
+		return rpc.Invalid("peer_address", fmt.Sprintf("the leader does not reach %s at %s: %v", nodeID, peerAddr, err),
+			"check its --listen and --advertise, and that its peer port is open")
+	}
 	for _, member := range m.node.Members() {
-		if member.ID == nodeID && member.Address == peerAddr {
-			return nil
-		}
 		if member.ID == nodeID || member.Address != peerAddr {
 			continue
 		}
@@ -47,6 +52,17 @@ func (m members) place(ctx context.Context, nodeID, peerAddr string, put func(co
 		}
 	}
 	return m.failure(put(ctx, nodeID, peerAddr), nodeID)
+}
+
+// reach calls a node at an address.
+func (m members) reach(ctx context.Context, nodeID, peerAddr string) error {
+	ctx, cancel := context.WithTimeout(ctx, reachLimit)
+	defer cancel()
+	there, err := m.peers.once(peerAddr).Describe(ctx, &peerv1.DescribeRequest{})
+	if err == nil && there.GetNodeId() != nodeID {
+		return fmt.Errorf("node %s is there", there.GetNodeId())
+	}
+	return err
 }
 
 func (m members) Promote(ctx context.Context, nodeID string) error {

@@ -17,15 +17,14 @@ import (
 // for a majority at the old ones, would never have a leader again. So each says where it is whenever it asks or answers
 // who it is, and is called there (ADR 25).
 
-// checkNoCopy refuses to take the place of a node that still runs where this one seems to have moved from: the two would
-// have one vote, and neither all that it has acknowledged.
+// checkNoCopy refuses to take the place of a node that still runs where the log has this one: the two would have one vote,
+// and neither all that it has acknowledged. A cloned machine may even advertise the address of its original.
 func (s *Server) checkNoCopy(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
 	me, belongs := s.self()
-	if !belongs || me.Address == s.port.Addr() {
+	if !belongs || !s.port.TwinAt(ctx, me.Address) {
 		return nil
-	}
-	if there, _ := describe(ctx, s.peers.once(me.Address), &peerv1.DescribeRequest{}); there.GetNodeId() != me.ID {
-		return nil // also if that address leads here, since nobody is answered yet
 	}
 	return &ConfigError{fmt.Sprintf("data directory %s is a copy: node %s runs at %s", s.config.Dir, me.ID, me.Address),
 		"a new node begins with an empty directory and --join"}

@@ -198,14 +198,28 @@ func TestAMemberThatHasLostItsDataMakesNoSecondCluster(t *testing.T) {
 		Dir: t.TempDir(), ClientAddr: anyAddress, PeerAddr: nodes[0].PeerAddr(),
 		Bootstrap: true, BootstrapWait: 20 * time.Second, Logger: slog.New(slog.DiscardHandler),
 	}
-	if s, err := serve.Start(t.Context(), anew); err == nil {
-		s.Kill()
-		t.Fatal("it has made a cluster")
-	} else if !strings.Contains(err.Error(), nodes[1].ClusterID()+" looks for a member") {
+	refused := func() {
+		t.Helper()
+		if s, err := serve.Start(t.Context(), anew); err == nil {
+			s.Kill()
+			t.Fatal("it has made a cluster")
+		} else if !strings.Contains(err.Error(), nodes[1].ClusterID()+" has looked for a member") {
+			t.Fatal(err)
+		}
+	}
+	refused()
+
+	// Once the old member is removed nobody calls any more, and whatever restarts the node does so with the same flags.
+	waitForLeader(t, nodes[1:]...)
+	removal := &v1.RemoveMemberRequest{NodeId: nodes[0].NodeID()}
+	if _, err := newClient(t, nodes[1].ClientURL()).cluster.RemoveMember(t.Context(), removal); err != nil {
 		t.Fatal(err)
 	}
+	anew.BootstrapWait = time.Millisecond
+	refused()
+	settle(t, startAt(t, anew.Dir, anew.PeerAddr, nodes[1].PeerAddr()), nodes[1], nodes[2])
 
-	anew.PeerAddr, anew.BootstrapWait = anyAddress, time.Millisecond
+	anew.Dir, anew.PeerAddr = t.TempDir(), anyAddress
 	s, err := serve.Start(t.Context(), anew)
 	if err != nil {
 		t.Fatalf("where nobody expects it: %v", err)
@@ -222,14 +236,16 @@ func TestACopyOfANodeThatRunsDoesNotStart(t *testing.T) {
 	}
 	nodes := startInDirs(t, dirs, at)
 	settle(t, nodes...)
-	s, err := serve.Start(t.Context(), serve.Config{
-		Dir: clone, ClientAddr: anyAddress, PeerAddr: anyAddress, Logger: slog.New(slog.DiscardHandler),
-	})
-	if err == nil {
-		s.Kill()
-		t.Fatal("it has started")
-	}
-	if !strings.Contains(err.Error(), "is a copy: node "+nodes[1].NodeID()+" runs at "+at[1]) {
-		t.Error(err)
+	for _, advertise := range []string{"", at[1]} { // an address of its own, or the flags of the original
+		s, err := serve.Start(t.Context(), serve.Config{
+			Dir: clone, ClientAddr: anyAddress, PeerAddr: anyAddress, AdvertisePeer: advertise, Logger: slog.New(slog.DiscardHandler),
+		})
+		if err == nil {
+			s.Kill()
+			t.Fatalf("it has started as %s", s.PeerAddr())
+		}
+		if !strings.Contains(err.Error(), "is a copy: node "+nodes[1].NodeID()+" runs at "+at[1]) {
+			t.Error(err)
+		}
 	}
 }
