@@ -29,7 +29,7 @@ func (s *Server) watchMemory(ctx context.Context) {
 			return
 		}
 		pause = memoryEvery
-		if s.proposer.Leads() && w.look(ctx) {
+		if w.look(ctx) {
 			pause = pollEvery
 		}
 	}
@@ -41,13 +41,20 @@ type memoryWatch struct {
 	most int // sessions, grants and waits, since memory is full
 }
 
-// look sets the limits that fit the memory, and tells whether that was full before.
+// look sets the limits that fit the memory, if the node leads, and then tells whether that was full before. A follower only
+// counts: it may come to lead when much has been released already.
 func (w *memoryWatch) look(ctx context.Context) (wasFull bool) {
 	var now locktable.Status
 	w.node.View(func(t *locktable.Table) { now = t.Status() })
 	size := now.Sessions + now.Grants + now.Waiting
-	if now.Limits != locktable.FullLimits {
+	full := now.Limits == locktable.FullLimits
+	if !full || size > w.most {
 		w.most = size
+	}
+	if !w.proposer.Leads() {
+		return false
+	}
+	if !full {
 		if w.config.MemoryInUse() > memoryFull && w.set(ctx, locktable.FullLimits) {
 			w.log.Error("memory is full: new sessions, grants and waits are refused",
 				"sessions", now.Sessions, "grants", now.Grants, "waiters", now.Waiting)
@@ -55,7 +62,6 @@ func (w *memoryWatch) look(ctx context.Context) (wasFull bool) {
 		return false
 	}
 	runtime.GC() // a node that refuses everything makes too little garbage to learn soon what was released
-	w.most = max(w.most, size)
 	enough := memoryRoomy
 	if 10*size < 9*w.most { // the gaps that this has left are in use for Go, and room for the table
 		enough = memoryFull

@@ -1,0 +1,41 @@
+package serve
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+)
+
+// A new leader did not know how much had been released under the one before, and kept the cluster closed.
+func TestANewLeaderKnowsWhatWasReleasedSinceMemoryIsFull(t *testing.T) {
+	var percent atomic.Int32
+	config := Config{
+		Dir: t.TempDir(), PeerAddr: "127.0.0.1:0", Bootstrap: true, Timing: raftnode.LAN,
+		MemoryInUse: func() float64 { return float64(percent.Load()) / 100 },
+	}
+	old := startNode(t, config)
+	config.Dir, config.Bootstrap, config.Join = t.TempDir(), false, []string{old.PeerAddr()}
+	next := startNode(t, config)
+	soon(t, "two voters", func() bool { return old.Leads() && (members{next}).voters() == 2 })
+	if err := old.submit(t.Context(), &locktable.OpenSession{Namespace: locktable.DefaultNamespace, TTL: 600_000}); err != nil {
+		t.Fatal(err)
+	}
+	percent.Store(90)
+	soon(t, "memory is full", next.Full)
+	since := next.Time()
+	soon(t, "the follower has had time for ten looks", func() bool { return next.Time() > since+10*memoryEvery })
+
+	var sessions []locktable.SessionView
+	old.node.View(func(table *locktable.Table) { sessions, _ = table.Sessions(locktable.DefaultNamespace, 0, 1) })
+	if err := old.submit(t.Context(), &locktable.RevokeSession{Session: sessions[0].ID}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := (members{old}).Transfer(t.Context(), next.NodeID()); err != nil {
+		t.Fatal(err)
+	}
+	soon(t, "the other leads", next.Leads)
+	percent.Store(80)
+	soon(t, "memory has room", func() bool { return !next.Full() })
+}
