@@ -154,15 +154,15 @@ func (s *Services) takenOver(ctx context.Context) {
 	}
 }
 
-// hasSecondEffect tells whether a command that is given again could be done twice (HF-7.1).
+// hasSecondEffect tells whether a command that is given again could be done twice, or be refused because it was done (HF-7.1).
 func hasSecondEffect(command locktable.Command) bool {
 	switch c := command.(type) {
 	case *locktable.OpenSession:
 		return c.Nonce == ""
 	case *locktable.Acquire:
 		return c.Request == 0 && (c.Session != 0 || c.Nonce == "")
-	case *locktable.Release:
-		return c.Request == 0
+	case *locktable.Release: // without a session its answer is found by the grant, which is gone
+		return c.Request == 0 || c.Session == 0
 	case *locktable.Convert:
 		return c.Request == 0
 	case *locktable.RenewSession, *locktable.Renew, *locktable.Cancel:

@@ -36,7 +36,8 @@ type Config struct {
 type Call struct {
 	Command locktable.Command // Acquire or Convert
 	// Lingers is for a call whose caller may come back at once, over another connection. If nobody
-	// has when the call ends, and the request still waits, the error is ErrDeserted.
+	// has when the call ends, and the request still waits, the error is ErrDeserted; unless the
+	// leader has changed meanwhile, so that the caller may have come back at another node.
 	Lingers bool
 }
 
@@ -60,6 +61,7 @@ type Waiters struct {
 	mu     sync.Mutex
 	parked map[locktable.Index]map[*wait]struct{} // by arrival of the request
 	count  int
+	reigns int // of this node, that have ended
 	closed bool
 	closes chan struct{}  // closed then
 	calls  sync.WaitGroup // that have not returned
@@ -70,6 +72,7 @@ type Waiters struct {
 // wait is one parked call.
 type wait struct {
 	arrival locktable.Index
+	reigns  int // that had ended when it began
 	done    chan struct{}
 	over    bool // it has its answer, or its caller has gone
 	answer  Answer
@@ -97,11 +100,11 @@ func (w *Waiters) Await(ctx context.Context, call Call) (Answer, error) {
 		return Answer{}, proposer.ErrShuttingDown
 	}
 	w.calls.Add(1)
+	mine := &wait{reigns: w.reigns, done: make(chan struct{})}
 	w.mu.Unlock()
 	defer w.calls.Done()
 
 	session := sessionOf(call.Command)
-	mine := &wait{done: make(chan struct{})}
 	_, err := w.submit.Submit(ctx, proposer.Batch{
 		Session:   session,
 		Commands:  []locktable.Command{call.Command},
@@ -202,9 +205,13 @@ func (w *Waiters) Applied(a proposer.Applied) {
 // Leading changes nothing for calls that are parked.
 func (w *Waiters) Leading(uint64) {}
 
-// Following changes nothing either: a follower applies the same log a little later. If it is cut
+// Following leaves them parked too: a follower applies the same log a little later. If it is cut
 // off, the silence ends the calls.
-func (w *Waiters) Following() {}
+func (w *Waiters) Following() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.reigns++
+}
 
 // Restored tells that the table was replaced by a snapshot. The outcomes of parked calls may have
 // come in between, untold, so all of them end; their retries find what there is.
@@ -234,8 +241,8 @@ func (m *wait) end(a Answer, err error) {
 	}
 }
 
-// leave ends a call whose caller waits no longer, unless it has its answer. It tells whether it was the last
-// one that listened to a request.
+// leave ends a call whose caller waits no longer, unless it has its answer. It tells whether it was surely
+// the last one that listened to a request.
 func (w *Waiters) leave(mine *wait, err error) (last bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -252,7 +259,7 @@ func (w *Waiters) leave(mine *wait, err error) (last bool) {
 	if len(set) == 0 {
 		delete(w.parked, mine.arrival)
 	}
-	return len(set) == 0
+	return len(set) == 0 && mine.reigns == w.reigns
 }
 
 // listen begins to look out for silence.

@@ -290,6 +290,24 @@ func TestALingeringCallIsForThoseWhoComeBack(t *testing.T) {
 	}
 }
 
+// HF-10.3 The node that had brought the call was elected, parked it itself, and gave the leadership back. Its wait was cancelled.
+func TestALingeringCallIsNotDesertedIfAnotherHasLed(t *testing.T) {
+	bubble(t, func(r *rig) {
+		a := r.open()
+		r.do(a, acquire(a, 1, "x"))
+		ctx, cancel := context.WithCancel(r.Context())
+		parked := r.await(ctx, waiters.Call{Command: anonymous("nonce", "x"), Lingers: true})
+		r.Following()
+		cancel()
+		r.Leading(3)
+		o := <-parked
+		r.wantUnknown(o)
+		if errors.Is(o.err, waiters.ErrDeserted) {
+			t.Error("its caller may listen at another node")
+		}
+	})
+}
+
 func TestALingeringCallEndsWithTheOutcome(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a := r.open()
