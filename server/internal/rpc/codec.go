@@ -123,8 +123,19 @@ func (c protoCodec) Unmarshal(data []byte, message any) error {
 	if !ok {
 		return fmt.Errorf("%T is no message", message)
 	}
-	return leaveError(m, c.decodes.decode(data, shortBinary, func() *v1.Error { return noMessage(m, codec.Unmarshal(data, m)) }))
+	unmarshal := codec.Unmarshal
+	switch m.(type) {
+	case *v1.AcquireRequest, *v1.ConvertRequest:
+		if len(data) > sharedMost {
+			unmarshal = proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal
+		}
+	}
+	return leaveError(m, c.decodes.decode(data, shortBinary, func() *v1.Error { return noMessage(m, unmarshal(data, m)) }))
 }
+
+// sharedMost is the longest request that may wait and whose texts are cut from one copy of all its bytes. The call keeps that
+// copy while it waits, with whatever its caller has put in to fill it.
+const sharedMost = 2 << 10
 
 // noMessage is the error for bytes that should have been a message like m; nil if they were.
 func noMessage(m proto.Message, err error) *v1.Error {
