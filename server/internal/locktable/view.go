@@ -11,7 +11,7 @@ import (
 const (
 	// shownMax is how many holders, waiters or ghosts of one lock a view lists.
 	shownMax = 1000
-	// pageEntriesMax is after how many of these a page of locks ends early.
+	// pageEntriesMax is after how many of these, each counted once for every claim, a page of locks ends early.
 	pageEntriesMax = 5_000
 )
 
@@ -76,6 +76,18 @@ type LockView struct {
 	Ghosts       []GhostView // by the grant that left them, the first 1,000
 }
 
+// entries counts what is shown, for pageEntriesMax.
+func (v *LockView) entries() int {
+	n := len(v.Ghosts)
+	for i := range v.Holders {
+		n += len(v.Holders[i].Grant.Claims)
+	}
+	for i := range v.Waiters {
+		n += len(v.Waiters[i].Claims)
+	}
+	return n
+}
+
 // HolderView shows a grant on one name.
 type HolderView struct {
 	Grant     GrantInfo
@@ -133,7 +145,7 @@ func (t *Table) Locks(namespace, prefix, after string, limit int) (locks []LockV
 	entries := 0
 	show := func(l *lock) {
 		v := l.view()
-		locks, entries = append(locks, v), entries+len(v.Holders)+len(v.Waiters)+len(v.Ghosts)
+		locks, entries = append(locks, v), entries+v.entries()
 	}
 	below := ""
 	if prefix != "" {
@@ -328,7 +340,9 @@ func (t *Table) ExplainLock(namespace, name string, limit int) Explanation {
 	if l == nil || l.last == nil {
 		return Explanation{}
 	}
-	return t.explain(l.last.request, limit)
+	e := t.explain(l.last.request, limit)
+	e.Waiter.Mode = l.last.mode
+	return e
 }
 
 func (t *Table) explain(r *request, limit int) Explanation {

@@ -152,10 +152,12 @@ type lockEvents struct {
 func (e lockEvents) open(context.Context) error { return e.alive() }
 
 func (e lockEvents) alive() error {
+	cursor, stamp := e.from.Cursor(), e.now()
+	stamp.Index = e.from.Index() // the watcher may be far behind the table
 	return e.to.Send(&v1.WatchLocksResponse{
 		Kind:    v1.LockEventKind_LOCK_EVENT_KIND_PROGRESS,
-		Cursor:  e.from.Cursor(),
-		Stamp:   e.now(),
+		Cursor:  cursor,
+		Stamp:   stamp,
 		Cluster: e.clusterRef(),
 	})
 }

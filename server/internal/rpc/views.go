@@ -99,12 +99,16 @@ func lockShown(l *locktable.LockView, now locktable.Millis) *v1.Lock {
 	}
 	for i := range l.Holders {
 		h := &l.Holders[i]
+		shown := grantAt(h.Grant, now)
+		if h.Ending { // whatever its deadlines say
+			shown.ExpiresIn = duration(0)
+		}
 		out.Holders = append(out.Holders, &v1.Holder{
 			SessionId:       uint64(h.Session),
 			Owner:           h.Owner,
 			Mode:            modes[h.Mode],
 			Implied:         h.Implied,
-			Grant:           grantAt(h.Grant, now),
+			Grant:           shown,
 			Metadata:        h.Metadata,
 			Age:             duration(now - h.GrantedAt),
 			SessionMetadata: h.SessionMetadata,

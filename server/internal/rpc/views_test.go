@@ -65,6 +65,31 @@ func TestAPageOfLocksIsFoundInOneGo(t *testing.T) {
 	}
 }
 
+// HF-10.6 A page took all claims of thousands of holders out of the table while commands waited, and most were thrown away.
+func TestAPageOfLocksCountsClaims(t *testing.T) {
+	_, n := showing(100, func(i int) locktable.Command {
+		acquire := acquiring("0", i, locktable.S, "").(*locktable.Acquire)
+		for name := 1; name < 64; name++ {
+			acquire.Claims = append(acquire.Claims, locktable.Claim{Name: fmt.Sprint(name), Mode: locktable.S})
+		}
+		return acquire
+	})
+	if locks, more := n.table.Locks(locktable.DefaultNamespace, "", "", 1000); len(locks) != 1 || !more {
+		t.Errorf("%d locks with 6,400 claims each", len(locks))
+	}
+}
+
+// HF-9.1 The last grants of a revoked session were shown with all the time that it would have had.
+func TestAGrantThatIsEndingHasNoTimeLeft(t *testing.T) {
+	const grants = 1100 // more than end in one batch
+	s, n := showing(grants, func(i int) locktable.Command { return acquiring(fmt.Sprint(i), i, locktable.X, "") })
+	n.table.Apply(locktable.Batch{Index: 2, Version: 1, Commands: []locktable.Command{&locktable.RevokeSession{Session: 1}}})
+	got, err := lockService{s}.GetLock(t.Context(), &v1.GetLockRequest{Name: fmt.Sprint(grants - 1), Stale: true})
+	if holders := got.GetLock().GetHolders(); len(holders) != 1 || holders[0].GetGrant().GetExpiresIn().AsDuration() != 0 {
+		t.Errorf("got %v, %v", got, err)
+	}
+}
+
 // HF-9.1 A page had up to 40 MB, ten times what clients of gRPC take.
 func TestPagesEndEarlyAndMissNothing(t *testing.T) {
 	for _, c := range []struct {

@@ -134,7 +134,7 @@ func TestWatchLocks(t *testing.T) {
 	if err != nil || !stream.Receive() || stream.Msg().GetKind() != v1.LockEventKind_LOCK_EVENT_KIND_PROGRESS {
 		t.Fatalf("no first message: %v", err)
 	}
-	from := stream.Msg().GetCursor()
+	from, index := stream.Msg().GetCursor(), stream.Msg().GetStamp().GetIndex()
 	here.acquired(&v1.AcquireRequest{Name: "ab"})
 	held := here.acquired(&v1.AcquireRequest{Name: "a/1"})
 	if _, err := here.admin.RevokeGrant(t.Context(), &v1.RevokeGrantRequest{GrantId: held.GetGrant().GetId(), Reason: "why"}); err != nil {
@@ -152,8 +152,8 @@ func TestWatchLocks(t *testing.T) {
 	}
 	check(stream)
 	again, err := here.WatchLocks(t.Context(), &v1.WatchLocksRequest{Prefix: "a", Cursor: from})
-	if err != nil {
-		t.Fatal(err)
+	if err != nil || !again.Receive() || again.Msg().GetStamp().GetIndex() != index {
+		t.Fatalf("it does not go on from %d: %v, %v", index, again.Msg(), err)
 	}
 	check(again)
 

@@ -129,6 +129,9 @@ func (s *Subscription) Cursor() string {
 	return s.hub.history.cursor(s.seen)
 }
 
+// Index is that of the batch in which the last Cursor stands. No event that is yet to be read has a lower one.
+func (s *Subscription) Index() uint64 { return s.seen.index }
+
 // Close ends the subscription.
 func (s *Subscription) Close() {
 	h := s.hub
