@@ -10,6 +10,7 @@ import (
 	"os/signal"
 	"runtime"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -27,6 +28,7 @@ type child struct {
 	pid     int
 	states  chan syscall.WaitStatus // every stop, and the end
 	hasTerm bool                    // its group is the terminal's foreground group
+	asked   time.Time               // when it was last asked to suspend itself
 }
 
 // startChild starts the command. It keeps the calling goroutine on its thread for good: the kernel
@@ -44,6 +46,8 @@ func startChild(args, env []string, stdin, stdout, stderr *os.File) (*child, err
 	// From now on we may have to take the terminal back from the background, which is a SIGTTOU
 	// to whoever does not ignore it. Not before: the command would inherit it.
 	signal.Ignore(syscall.SIGTTOU)
+	// A pager in our pipeline that reads the terminal meanwhile must not stop us while the command runs on.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGTTIN)
 	c := &child{pid: cmd.Process.Pid, states: make(chan syscall.WaitStatus)}
 	go c.wait()
 	return c, nil
@@ -80,6 +84,25 @@ func (c *child) wait() {
 // signal sends a signal to the command and everything in its group. What has ended needs none.
 func (c *child) signal(sig syscall.Signal) { _ = syscall.Kill(-c.pid, sig) }
 
+// remains tells whether anything is left of the command's group.
+func (c *child) remains() bool { return syscall.Kill(-c.pid, 0) == nil }
+
+// forward passes a signal on. A stopped command is made to hear one that is meant to end it, if it may go on.
+func (c *child) forward(sig syscall.Signal, mayGoOn func() bool) {
+	c.signal(sig)
+	if sig == syscall.SIGTSTP {
+		c.asked = time.Now()
+	}
+	if ends(sig) && mayGoOn() {
+		c.signal(syscall.SIGCONT)
+	}
+}
+
+// ends tells the signals that are meant to end a process.
+func ends(sig os.Signal) bool {
+	return sig == syscall.SIGINT || sig == syscall.SIGTERM || sig == syscall.SIGQUIT || sig == syscall.SIGHUP
+}
+
 // terminate asks the command to end. A stopped one is made to go on, else it could not hear it.
 func (c *child) terminate() {
 	c.signal(syscall.SIGTERM)
@@ -89,8 +112,15 @@ func (c *child) terminate() {
 // kill ends the command and everything in its group.
 func (c *child) kill() { c.signal(syscall.SIGKILL) }
 
+// suspendLimit is for how long after a SIGTSTP a SIGSTOP is taken for the command's answer to it, as that of a nested `lock` is.
+const suspendLimit = 5 * time.Second
+
 // stopped deals with a command that has stopped; mayGoOn is asked before it runs again.
 func (c *child) stopped(sig syscall.Signal, mayGoOn func() bool) {
+	if sig == syscall.SIGSTOP && time.Since(c.asked) < suspendLimit {
+		sig = syscall.SIGTSTP
+	}
+	c.asked = time.Time{}
 	switch sig {
 	case syscall.SIGTTIN, syscall.SIGTTOU:
 		if !c.giveTerminal() {
@@ -98,9 +128,12 @@ func (c *child) stopped(sig syscall.Signal, mayGoOn func() bool) {
 			c.giveTerminal()
 		}
 	case syscall.SIGTSTP:
+		had := c.hasTerm
 		c.takeTerminal()
 		suspendSelf()
-		c.giveTerminal()
+		if had {
+			c.giveTerminal()
+		}
 	default: // SIGSTOP: somebody stopped the command alone and will let it go on
 		return
 	}

@@ -79,7 +79,10 @@ func (a *app) dev(ctx context.Context, config dev.Config) error {
 		return usageError("holdfast dev --help", "%v", err)
 	}
 	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	if !signal.Ignored(syscall.SIGHUP) { // nohup
+		signal.Notify(signals, syscall.SIGHUP)
+	}
 	defer signal.Stop(signals)
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // the nodes are stopped even if nobody reads of it
 	ctx, stop := context.WithCancel(ctx)

@@ -38,14 +38,14 @@ The exit code is the command's own; 75 means that the lock was not got in time.
 The command finds HOLDFAST_TOKEN (the fencing token, to hand to what it writes to)
 and HOLDFAST_NAME in its environment. It runs in a process group of its own: INT,
 TERM, HUP, QUIT, USR1, USR2, WINCH and TSTP are passed on to all of the group, and
-the terminal is handed to it when it asks for it.
+the terminal is handed to it when it asks for it (not through a nested lock).
 
 If the lock is lost the command is stopped: when it cannot be renewed, with TERM
 --kill-after before the lease can end and with KILL when it is about to; when it
 was revoked, with TERM at once and KILL after --kill-after. The exit code is then
 76, whatever the command made of it. If holdfast itself is killed the kernel kills
-the command (Linux). Processes that leave the command's group, or outlive the
-command, are not under the lock.`,
+the command (Linux). Processes that leave the command's group, or outlive a
+command that ends while the lock is held, are not under the lock.`,
 		Example: `  holdfast lock nightly-report -- ./report.sh
   holdfast lock db/migrate --wait 0 -- ./migrate         # try once, 75 if held
   holdfast lock cache --shared -- ./read-cache
@@ -155,10 +155,10 @@ func (a *app) waitFor(ctx context.Context, client *holdfast.Client, name string,
 		case <-patience.C:
 			go a.sayWhyItWaits(ctx, name)
 		case sig := <-signals:
-			switch sig {
-			case syscall.SIGTSTP:
+			switch {
+			case sig == syscall.SIGTSTP:
 				suspendSelf()
-			case syscall.SIGINT, syscall.SIGTERM, syscall.SIGQUIT, syscall.SIGHUP:
+			case ends(sig):
 				cancel()
 				if r := <-results; r.err == nil {
 					a.release(r.h, name)
@@ -241,8 +241,10 @@ type keeper struct {
 
 	holdEnds time.Time // when --max-hold is over, or a little later; zero if there is none
 
-	lost     bool      // the command was, or is being, stopped because of the lock
-	killTime time.Time // when to kill it, once the lock is gone; zero before
+	lost     bool          // the command was, or is being, stopped because of the lock
+	said     chan struct{} // closed when that has been written
+	killTime time.Time     // when to kill it, once the lock is gone; zero before
+	killed   bool
 }
 
 // run passes signals on until the command ends, and ends it before the lock does.
@@ -254,11 +256,12 @@ func (k *keeper) run(signals <-chan os.Signal) syscall.WaitStatus {
 		select {
 		case status := <-k.child.states:
 			if !status.Stopped() {
+				k.finish(signals)
 				return status
 			}
 			k.child.stopped(status.StopSignal(), k.mayGoOn)
 		case sig := <-signals:
-			k.child.signal(sig.(syscall.Signal))
+			k.child.forward(sig.(syscall.Signal), k.mayGoOn)
 		case <-gone:
 			gone = nil
 			k.afterLoss()
@@ -266,6 +269,34 @@ func (k *keeper) run(signals <-chan os.Signal) syscall.WaitStatus {
 			k.onTimer()
 		}
 		timer.Reset(k.untilNext())
+	}
+}
+
+// finish looks after a command that has ended. Its lock may have gone before it, while this process stood still. And if it
+// was stopped, the rest of its group has until the kill is due: a script that dies of the TERM leaves its worker behind.
+func (k *keeper) finish(signals <-chan os.Signal) {
+	if !k.lost && k.lock.Remaining() == 0 {
+		k.afterLoss()
+	}
+	if !k.lost {
+		return
+	}
+	if k.killTime.IsZero() {
+		k.killTime = time.Now().Add(min(k.grace, k.lock.Remaining()))
+	}
+	for !k.killed && k.child.remains() && time.Now().Before(k.killTime) {
+		select {
+		case sig := <-signals:
+			k.child.signal(sig.(syscall.Signal))
+		case <-time.After(10 * time.Millisecond): // they are not our children, so nothing tells of their end
+		}
+	}
+	if k.child.remains() {
+		k.child.kill()
+	}
+	select {
+	case <-k.said:
+	case <-time.After(closeLimitLost):
 	}
 }
 
@@ -288,6 +319,7 @@ func (k *keeper) onTimer() {
 	if !k.killTime.IsZero() {
 		if !time.Now().Before(k.killTime) {
 			k.child.kill()
+			k.killed = true
 			k.killTime = time.Now().Add(time.Second) // again, for what was forked meanwhile
 		}
 		return
@@ -303,10 +335,13 @@ func (k *keeper) onTimer() {
 	k.stop(fmt.Sprintf("%s ends in %s", why, roundDuration(left)))
 }
 
-// stop asks the command to end.
+// stop asks the command to end. It does not wait for whoever reads why: a pipe may be full.
 func (k *keeper) stop(why string) {
-	k.lost = true
-	fmt.Fprintf(k.stderr, "error: %s %s; stopping the command\n", printable(k.name), why)
+	k.lost, k.said = true, make(chan struct{})
+	go func() {
+		defer close(k.said)
+		fmt.Fprintf(k.stderr, "error: %s %s; stopping the command\n", printable(k.name), why)
+	}()
 	k.child.terminate()
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -191,6 +192,31 @@ func TestASuspendedCommandIsEndedWhenItsLockIsLost(t *testing.T) {
 	time.AfterFunc(50*time.Millisecond, func() { l.lose(holdfast.LostRevoked) })
 	if status := k.keeper.run(k.signals); status.ExitStatus() != 3 {
 		t.Errorf("status %v, want the exit that its trap makes", status)
+	}
+}
+
+// The keeper stood still, and finds both the command and the lock at their end. It left with the command's exit code.
+func TestALossIsToldAlthoughTheCommandHasEnded(t *testing.T) {
+	l := newFakeLock(time.Hour)
+	l.reason = holdfast.LostExpired // and nobody has been woken by it yet
+	k := keep(t, l, time.Second, "exit 0")
+	if k.keeper.run(k.signals); !k.keeper.lost || !strings.Contains(k.words.String(), "was lost") {
+		t.Errorf("lost %v, it said %q", k.keeper.lost, k.words)
+	}
+}
+
+// A keeper that could not say that the lock was lost, since its pipe was full, let the command run on.
+func TestACommandIsKilledAlthoughNobodyReadsWhy(t *testing.T) {
+	l := newFakeLock(time.Hour)
+	k := keep(t, l, 50*time.Millisecond, stubbornScript)
+	unread, full := io.Pipe()
+	k.keeper.stderr = full
+	relief := time.AfterFunc(patience, func() { _ = unread.Close() })
+	defer func() { _ = unread.Close() }()
+	k.appears(t, "started")
+	l.lose(holdfast.LostRevoked)
+	if status := k.keeper.run(k.signals); status.Signal() != syscall.SIGKILL || !relief.Stop() {
+		t.Errorf("status %v, or only when the pipe was closed", status)
 	}
 }
 
