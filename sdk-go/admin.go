@@ -65,7 +65,7 @@ type Deadlock struct {
 // RevokeGrant ends a grant, whoever holds it. Its holder is told the reason.
 func (a *Admin) RevokeGrant(ctx context.Context, grantID int64, reason string) error {
 	req := &v1.RevokeGrantRequest{GrantId: grantID, Reason: reason}
-	_, err := command(ctx, a.c, fmt.Sprintf("revoke grant %d", grantID),
+	_, err := ending(ctx, a.c, adminCall, fmt.Sprintf("revoke grant %d", grantID),
 		func(ctx context.Context, n *clients) (*v1.RevokeGrantResponse, error) {
 			return n.admin().RevokeGrant(ctx, req)
 		})
@@ -75,7 +75,7 @@ func (a *Admin) RevokeGrant(ctx context.Context, grantID int64, reason string) e
 // RevokeSession ends a session with all it holds and waits for.
 func (a *Admin) RevokeSession(ctx context.Context, sessionID uint64, reason string) error {
 	req := &v1.RevokeSessionRequest{SessionId: sessionID, Reason: reason}
-	_, err := command(ctx, a.c, fmt.Sprintf("revoke session %d", sessionID),
+	_, err := ending(ctx, a.c, adminCall, fmt.Sprintf("revoke session %d", sessionID),
 		func(ctx context.Context, n *clients) (*v1.RevokeSessionResponse, error) {
 			return n.admin().RevokeSession(ctx, req)
 		})
@@ -172,7 +172,7 @@ func (a *Admin) PromoteMember(ctx context.Context, nodeID string) error {
 	return err
 }
 
-// RemoveMember takes a node out.
+// RemoveMember takes a node out. If an answer is lost the call is repeated, and may then find that it is no member.
 func (a *Admin) RemoveMember(ctx context.Context, nodeID string) error {
 	req := &v1.RemoveMemberRequest{NodeId: nodeID}
 	_, err := command(ctx, a.c, "remove member "+nodeID,
@@ -183,7 +183,8 @@ func (a *Admin) RemoveMember(ctx context.Context, nodeID string) error {
 }
 
 // TransferLeadership hands leadership to a voter, or to one of the leader's choice if nodeID is
-// empty. It returns the new leader's id, empty if it is not known yet.
+// empty. It returns the new leader's id, empty if it is not known yet. If an answer is lost the call is
+// repeated, so without a nodeID leadership may move twice.
 func (a *Admin) TransferLeadership(ctx context.Context, nodeID string) (string, error) {
 	req := &v1.TransferLeadershipRequest{NodeId: nodeID}
 	answer, err := command(ctx, a.c, "transfer leadership",
@@ -193,7 +194,7 @@ func (a *Admin) TransferLeadership(ctx context.Context, nodeID string) (string, 
 	return answer.GetLeaderId(), err
 }
 
-// command makes a call of an operator. These are repeatable: done twice they do the same.
+// command makes a call of an operator, and repeats it until it is answered.
 func command[T any](ctx context.Context, c *Client, what string,
 	f func(context.Context, *clients) (T, error)) (T, error) {
 	return ask(ctx, c, adminCall, what, f)

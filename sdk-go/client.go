@@ -178,6 +178,21 @@ func ask[T any](ctx context.Context, c *Client, k callKind, what string,
 	return answer, c.closedOr(err)
 }
 
+// ending is ask for a call that ends a grant or a session. If that is gone after an attempt that failed, the call has succeeded,
+// and its answer is empty.
+func ending[T any](ctx context.Context, c *Client, k callKind, what string,
+	f func(context.Context, *clients) (T, error)) (T, error) {
+	attempts := 0
+	answer, err := ask(ctx, c, k, what, func(ctx context.Context, n *clients) (T, error) {
+		attempts++
+		return f(ctx, n)
+	})
+	if attempts > 1 && (reasonOf(err) == ReasonNotHolder || reasonOf(err) == ReasonSessionExpired) {
+		err = nil
+	}
+	return answer, err
+}
+
 // closedOr is the error of a call without a session: ErrClosed if it failed and the client is closed.
 func (c *Client) closedOr(err error) error {
 	if err != nil && c.ctx.Err() != nil {

@@ -108,15 +108,8 @@ func (c *Client) ReleaseDetached(ctx context.Context, grantID int64) (depth int,
 	defer cancel()
 	req := &v1.ReleaseRequest{GrantId: grantID, RequestId: randomID()}
 	kind := callKind{control: true, bypass: true, timeout: attemptTimeout}
-	attempts := 0
-	answer, err := ask(ctx, c, kind, fmt.Sprintf("release grant %d", grantID),
-		func(ctx context.Context, n *clients) (*v1.ReleaseResponse, error) {
-			attempts++
-			return n.lock().Release(ctx, req)
-		})
-	if attempts > 1 && (reasonOf(err) == ReasonNotHolder || reasonOf(err) == ReasonSessionExpired) {
-		return 0, nil
-	}
+	answer, err := ending(ctx, c, kind, fmt.Sprintf("release grant %d", grantID),
+		func(ctx context.Context, n *clients) (*v1.ReleaseResponse, error) { return n.lock().Release(ctx, req) })
 	return int(answer.GetDepth()), err
 }
 

@@ -31,9 +31,10 @@ func (c *Client) Election(name string, opts ...AcquireOption) *Election {
 
 // Campaign waits until this client leads, and announces value. Do the leader's work within the
 // handle's context, which ends when leadership is lost. Every Campaign is a candidate of its own,
-// so one that is called while it leads waits for itself to resign.
+// so one that is called while it leads waits for itself to resign; within the context of a
+// handle, where both would have one owner, it fails with ErrHeld instead.
 func (e *Election) Campaign(ctx context.Context, value string) (*Handle, error) {
-	opts := append(append([]AcquireOption(nil), e.opts...), WithMetadata(value))
+	opts := append(append([]AcquireOption(nil), e.opts...), WithMetadata(value), WithoutReentry())
 	h, err := e.c.Lock(e.name).Acquire(ctx, opts...)
 	if err != nil {
 		return nil, err
@@ -84,6 +85,9 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 				continue
 			}
 			leader, ok, err := e.Leader(ctx)
+			if reasonOf(err).unavailable() && ctx.Err() == nil {
+				continue // the watch outlasts that, and its next sign of life is reason to look again
+			}
 			if err != nil {
 				yield(Leader{}, err)
 				return

@@ -83,6 +83,9 @@ func (f *fake) first(session uint64, s *fakeSession, id uint64, o *v1.Operation,
 	case o.GetAcquire() != nil:
 		for gid, g := range f.grants {
 			if g.session == session && g.owner == o.GetAcquire().GetOwner() && f.covered(g, o.GetAcquire()) {
+				if a := o.GetAcquire(); a.Reentrant != nil && !a.GetReentrant() {
+					return f.result(w, v1.Outcome_OUTCOME_HELD, stamp)
+				}
 				g.depth++
 				if lease := o.GetAcquire().GetLease().AsDuration(); g.lease > 0 && lease > 0 {
 					g.until = max(g.until, f.now()+lease.Milliseconds())

@@ -46,15 +46,18 @@ func retryable(err error) bool {
 }
 
 // retrying makes a call until it is answered, its error is final, or ctx ends; a ctx without a
-// deadline is given the call timeout. With the end of ctx the error of the last attempt is told that it did
+// deadline is given the call timeout, or the time of one long attempt. With the end of ctx the error of the last attempt is told that it did
 // not cut short.
 func retrying[T any](ctx context.Context, t *transport, k callKind, what string,
 	f func(context.Context, *clients) (T, error)) (T, timing, error) {
 	var zero T
 	if _, ok := ctx.Deadline(); !ok && k.bounded {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, t.callTimeout,
-			&Error{Reason: ReasonUnavailable, Message: "no answer within " + t.callTimeout.String()})
+		limit := t.callTimeout
+		if k.long {
+			limit = max(limit, k.timeout)
+		}
+		ctx, cancel = context.WithTimeoutCause(ctx, limit, &Error{Reason: ReasonUnavailable, Message: "no answer within " + limit.String()})
 		defer cancel()
 	}
 	var last error

@@ -1,0 +1,83 @@
+package holdfast
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+)
+
+// WatchLocks of the fake tells of nothing but progress.
+func (f *fake) WatchLocks(ctx context.Context, _ *v1.WatchLocksRequest, out *connect.ServerStream[v1.WatchLocksResponse]) error {
+	for {
+		if err := out.Send(&v1.WatchLocksResponse{Kind: v1.LockEventKind_LOCK_EVENT_KIND_PROGRESS}); err != nil {
+			return err
+		}
+		select {
+		case <-time.After(10 * time.Second):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// Two goroutines that campaigned under one handle both led.
+func TestACampaignDoesNotEnterLeadershipAgain(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		e := c.Election("boss")
+		h := must[*Handle](t)(e.Campaign(t.Context(), "one"))
+		_, err := e.Campaign(h.Context(), "two")
+		wantErr(t, err, ErrHeld)
+	})
+}
+
+func TestAnObserverOutlastsAnOutage(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		e := c.Election("boss")
+		must[*Handle](t)(e.Campaign(t.Context(), "one"))
+		over := time.Now().Add(time.Minute)
+		f.on(func(k call) fault {
+			if k.method == "GetLock" && time.Now().Before(over) {
+				return fault{err: wireError(connect.CodeUnavailable, &v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NO_QUORUM})}
+			}
+			return fault{}
+		})
+		for leader, err := range e.Observe(t.Context()) {
+			if err != nil || leader.Value != "one" {
+				t.Error(leader, err)
+			}
+			return
+		}
+		t.Error("nothing was seen")
+	})
+}
+
+// A revocation whose answer was lost was repeated, and failed because it had succeeded.
+func TestWhatIsGoneAfterALostAnswerWasRevoked(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		f.on(func(k call) fault {
+			if k.n == 1 {
+				return fault{lose: true}
+			}
+			return fault{err: wireError(connect.CodeFailedPrecondition, &v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NOT_HOLDER})}
+		})
+		if err := c.Admin().RevokeGrant(t.Context(), 7, ""); err != nil {
+			t.Error(err)
+		}
+		wantErr(t, c.Admin().RevokeGrant(t.Context(), 7, ""), ErrNotHolder)
+	})
+}
+
+func TestACallOfAnOperatorHasHalfAMinute(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		f.on(func(k call) fault { return fault{hang: k.method == "RemoveMember"} })
+		began := time.Now()
+		wantErr(t, c.Admin().RemoveMember(t.Context(), "n2"), ErrUnavailable)
+		if took := time.Since(began); took != 30*time.Second {
+			t.Errorf("after %v", took)
+		}
+	})
+}
