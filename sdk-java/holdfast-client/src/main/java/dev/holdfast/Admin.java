@@ -62,14 +62,15 @@ public interface Admin {
   void promoteMember(String nodeId);
 
   /**
-   * Takes a node out.
+   * Takes a node out. If an answer is lost the call is repeated, and may then find that it is no member.
    *
    * @param nodeId its id
    */
   void removeMember(String nodeId);
 
   /**
-   * Hands leadership to a voter.
+   * Hands leadership to a voter. If an answer is lost the call is repeated, so without an id leadership may
+   * move twice.
    *
    * @param nodeId its id; empty leaves the choice to the leader
    * @return the new leader, if it is known already

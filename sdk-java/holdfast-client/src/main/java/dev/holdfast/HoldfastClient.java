@@ -47,6 +47,9 @@ public interface HoldfastClient extends AutoCloseable {
   /**
    * A lock for reading and a lock for writing, as the interface of the JDK. See {@link HoldfastLock#asLock}.
    *
+   * <p>It does not downgrade: a thread that takes the read lock within the write lock keeps other readers out
+   * until it has unlocked both. {@link Handle#downgrade} lets them in.
+   *
    * @param name the name
    * @return the view
    */

@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import dev.holdfast.errors.HeldException;
 import dev.holdfast.errors.InvalidNameException;
 import dev.holdfast.info.Explanation;
 import dev.holdfast.info.LockEvent;
@@ -90,6 +91,14 @@ class SeeingTest {
         events.next();
       }
     });
+  }
+
+  @Test
+  void anOwnerThatLeadsIsNotElectedAgain() {
+    Election election = client.election(name(), AcquireOptions.defaults().owner(client.newOwner()));
+    Handle lead = election.campaign("one");
+    assertThrows(HeldException.class, () -> election.campaign("two"));
+    lead.release();
   }
 
   @Test

@@ -2,6 +2,8 @@ package dev.holdfast.internal;
 
 import dev.holdfast.Admin;
 import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.NotHolderException;
+import dev.holdfast.errors.SessionExpiredException;
 import dev.holdfast.info.Deadlock;
 import dev.holdfast.info.Status;
 import dev.holdfast.internal.gen.AdminProto.ListDeadlocksRequest;
@@ -17,7 +19,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 
-/** The calls of operators. Done twice they do the same, so they are repeated like reads. */
+/** The calls of operators, each repeated until it is answered. */
 final class AdminImpl implements Admin {
   private final Core core;
 
@@ -29,15 +31,27 @@ final class AdminImpl implements Admin {
     return core.await(core.call(CallKind.ADMIN, method, request, what), what, null).message();
   }
 
+  /** Ends a grant or a session. If it is gone after an attempt that failed, that is success. */
+  private <Q, A> void end(Method<Q, A> method, Q request, String what) {
+    Retrying<Q, A> call = core.call(CallKind.ADMIN, method, request, what);
+    try {
+      core.await(call, what, null);
+    } catch (NotHolderException | SessionExpiredException gone) {
+      if (!call.repeated()) {
+        throw gone;
+      }
+    }
+  }
+
   @Override
   public void revokeGrant(long grantId, String reason) {
-    ask(Method.REVOKE_GRANT, RevokeGrantRequest.newBuilder().setGrantId(grantId).setReason(reason)
+    end(Method.REVOKE_GRANT, RevokeGrantRequest.newBuilder().setGrantId(grantId).setReason(reason)
         .build(), "revoke grant " + grantId);
   }
 
   @Override
   public void revokeSession(long sessionId, String reason) {
-    ask(Method.REVOKE_SESSION, RevokeSessionRequest.newBuilder().setSessionId(sessionId)
+    end(Method.REVOKE_SESSION, RevokeSessionRequest.newBuilder().setSessionId(sessionId)
         .setReason(reason).build(), "revoke session " + sessionId);
   }
 

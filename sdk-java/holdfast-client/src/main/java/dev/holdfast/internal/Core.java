@@ -243,7 +243,7 @@ final class Core {
   // Waiting.
 
   /** Begins a call that is repeated until it is answered, for as long as a call may take. */
-  <Q, A> Waiting<Calls.Answer<A>> call(CallKind kind, Method<Q, A> method, Q request, String what) {
+  <Q, A> Retrying<Q, A> call(CallKind kind, Method<Q, A> method, Q request, String what) {
     return begin(kind, method, request, what,
         kind == CallKind.ADMIN ? Math.max(callTimeout(), kind.timeout()) : callTimeout());
   }

@@ -7,6 +7,7 @@ import dev.holdfast.Handle;
 import dev.holdfast.Mode;
 import dev.holdfast.Watch;
 import dev.holdfast.errors.CompactedException;
+import dev.holdfast.errors.UnavailableException;
 import dev.holdfast.info.HolderInfo;
 import dev.holdfast.info.Leader;
 import dev.holdfast.info.LockEvent;
@@ -32,9 +33,9 @@ final class ElectionImpl implements Election {
     lock = new LockImpl(core, List.of(new Claim(name, Mode.EXCLUSIVE)), options);
   }
 
-  /** Each campaign is an owner of its own, so that one waits for another. */
+  /** Each campaign is an owner of its own, so that one waits for another; those of a given owner do not both lead. */
   private AcquireOptions candidate(String value) {
-    AcquireOptions o = lock.options().metadata(value);
+    AcquireOptions o = lock.options().metadata(value).reentrant(false);
     return o.owner().isPresent() ? o : o.owner(client.newOwner());
   }
 
@@ -126,7 +127,12 @@ final class ElectionImpl implements Election {
         if (!mayChange(event.get())) {
           continue;
         }
-        Optional<Leader> leader = leader().filter(l -> l.token() > last);
+        Optional<Leader> leader;
+        try {
+          leader = leader().filter(l -> l.token() > last);
+        } catch (UnavailableException e) {
+          continue; // the watch outlasts that, and its next sign of life is reason to look again
+        }
         if (leader.isPresent()) {
           last = leader.get().token();
           return leader;

@@ -50,8 +50,10 @@ final class FakeNode implements AutoCloseable {
     add(sessions, Method.RENEW_SESSION);
     add(sessions, Method.CLOSE_SESSION);
     add(sessions, Method.EVENTS);
+    ServerServiceDefinition.Builder admin = ServerServiceDefinition.builder("holdfast.v1.AdminService");
+    add(admin, Method.REVOKE_GRANT);
     return Grpc.newServerBuilderForPort(at, InsecureServerCredentials.create())
-        .addService(locks.build()).addService(sessions.build()).build().start();
+        .addService(locks.build()).addService(sessions.build()).addService(admin.build()).build().start();
   }
 
   /** What it answers from now on: a message, or a list of them for a stream, a status, SILENCE. */

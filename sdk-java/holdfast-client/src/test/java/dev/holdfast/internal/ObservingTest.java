@@ -1,0 +1,49 @@
+package dev.holdfast.internal;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import dev.holdfast.errors.NotHolderException;
+import dev.holdfast.internal.gen.ErrorsProto.ErrorReason;
+import dev.holdfast.internal.gen.LockProto;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import org.junit.jupiter.api.Test;
+
+/** Observers and operators when things go wrong, with a node of the test's own. */
+class ObservingTest {
+  private static Client clientOf(FakeNode node) {
+    Config config = new Config();
+    config.endpoints.add(node.url());
+    config.callTimeout = Duration.ofSeconds(1);
+    return new Client(config);
+  }
+
+  @Test
+  void anObserverOutlastsAnOutage() throws IOException {
+    var progress = LockProto.WatchLocksResponse.newBuilder()
+        .setKind(LockProto.LockEventKind.LOCK_EVENT_KIND_PROGRESS).build();
+    try (FakeNode node = new FakeNode(); Client client = clientOf(node)) {
+      node.on(Method.WATCH_LOCKS, r -> List.of(progress)).on(Method.GET_LOCK, r -> FakeNode.SILENCE);
+      try (var leaders = client.election("boss").observe()) {
+        for (int tries = 0; node.asked.stream().noneMatch(r -> r instanceof LockProto.GetLockRequest); tries++) {
+          assertTrue(tries < 300, "it never looks who leads");
+          assertEquals(Optional.empty(), leaders.next(Duration.ofMillis(100)));
+        }
+      }
+    }
+  }
+
+  @Test
+  void whatIsGoneAfterALostAnswerWasRevoked() throws IOException {
+    try (FakeNode node = new FakeNode(); Client client = clientOf(node)) {
+      node.on(Method.REVOKE_GRANT, r -> FakeNode.refusal(node.asked.size() == 1
+          ? ErrorReason.ERROR_REASON_OUTCOME_UNKNOWN : ErrorReason.ERROR_REASON_NOT_HOLDER, ""));
+      client.admin().revokeGrant(7, "");
+      assertThrows(NotHolderException.class, () -> client.admin().revokeGrant(7, ""));
+    }
+  }
+}
