@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import contextlib
+import functools
 import math
 import pickle
 import threading
@@ -118,6 +120,23 @@ def test_decorated_function_must_run_while_the_lock_is_held(client: Client, url:
         with pytest.raises(TypeError, match="runs when the lock is released"):
             AsyncClient(url).locked("a")(fn)  # type: ignore[type-var, arg-type]
     assert AsyncClient(url).locked("a")(later) is not later
+
+
+def test_locked_refuses_what_only_wraps_work_to_come(client: Client, name: str) -> None:
+    """The lock was released before the body of a context manager or a wrapped coroutine began."""
+
+    async def later() -> None:
+        pass
+
+    def items() -> Iterator[int]:
+        yield 1
+
+    wrappers: list[Callable[[], object]] = [contextlib.contextmanager(items), lambda: later()]
+    for fn in wrappers:
+        with pytest.raises(TypeError, match="runs when the lock is released"):
+            client.locked(name)(fn)()
+    assert client.locked(name)(functools.wraps(items)(lambda: list(items())))() == [1]
+    assert client.get_lock(name).holders == ()
 
 
 def test_lock_all_keeps_what_its_locks_were_given(client: Client, other: Client, name: str) -> None:

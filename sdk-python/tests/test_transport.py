@@ -112,6 +112,26 @@ async def test_streams_have_time_to_begin_while_the_service_is_slow(
     assert loop.time() - started >= 0.2
 
 
+async def test_stream_that_falls_silent_is_given_up(world: World) -> None:
+    """The silence begins when a message is asked for, and its node is not trusted afterwards."""
+    world.t._silence = 0.05
+
+    async def two(n: _transport.Clients) -> AsyncIterator[lock_pb.GetLockResponse]:
+        yield lock_pb.GetLockResponse()
+        yield lock_pb.GetLockResponse()
+        await asyncio.sleep(60)
+
+    stream = world.t.stream(two)
+    await anext(stream)
+    await asyncio.sleep(0.1)  # a slow reader
+    await anext(stream)
+    with pytest.raises(holdfast.UnavailableError):
+        await anext(stream)
+    await world.get()
+    assert (world.nodes[0].calls, world.nodes[1].calls) == (0, 1)
+    assert _transport.STREAM_SILENCE == 2 * 10  # a node says something every 10 s
+
+
 async def events_at(world: World, node: int) -> asyncio.Task[None]:
     """Read a stream of events that is silent after its first message, until it ends."""
     begun = asyncio.Event()

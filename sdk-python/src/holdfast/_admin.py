@@ -9,6 +9,7 @@ from typing import Any
 from ._convert import cycle_in, mode_in, name_in, seconds_in, stamp_in
 from ._core import Core
 from ._engine import Awaiting, Blocking, Face, drive
+from ._errors import NotHolderError, SessionExpiredError
 from ._gen.holdfast.v1 import admin_pb, cluster_pb
 from ._transport import ADMIN, ADMIN_TIMEOUT, Clients, Kind, Transport, parse_endpoint
 from ._types import Claim, CycleStep, Stamp
@@ -63,7 +64,7 @@ class Deadlock:
 
 
 class Operator:
-    """The calls of operators. Done twice they do the same, so they are repeated freely."""
+    """The calls of operators, each repeated until it is answered."""
 
     def __init__(self, core: Core, face: Face) -> None:
         self._core, self._face = core, face
@@ -71,13 +72,28 @@ class Operator:
     async def _do(self, what: str, ask: Callable[[Clients], Any]) -> Any:
         return await self._core.call(self._face, what, ADMIN, ask, ADMIN_TIMEOUT)
 
+    async def _end(self, what: str, ask: Callable[[Clients], Any]) -> None:
+        """End a grant or a session. If it is gone after an attempt that failed, that is success."""
+        attempts = 0
+
+        def counted(n: Clients) -> Any:
+            nonlocal attempts
+            attempts += 1
+            return ask(n)
+
+        try:
+            await self._do(what, counted)
+        except (NotHolderError, SessionExpiredError):
+            if attempts == 1:
+                raise
+
     async def revoke_grant(self, grant_id: int, reason: str) -> None:
         request = admin_pb.RevokeGrantRequest(grant_id=grant_id, reason=reason)
-        await self._do(f"revoke grant {grant_id}", lambda n: n.admin.revoke_grant(request))
+        await self._end(f"revoke grant {grant_id}", lambda n: n.admin.revoke_grant(request))
 
     async def revoke_session(self, session_id: int, reason: str) -> None:
         request = admin_pb.RevokeSessionRequest(session_id=session_id, reason=reason)
-        await self._do(f"revoke session {session_id}", lambda n: n.admin.revoke_session(request))
+        await self._end(f"revoke session {session_id}", lambda n: n.admin.revoke_session(request))
 
     async def deadlocks(self, most: int, stale: bool) -> list[Deadlock]:
         request = admin_pb.ListDeadlocksRequest(
@@ -192,12 +208,14 @@ class Admin:
         drive(self._do.promote_member(node_id))
 
     def remove_member(self, node_id: str) -> None:
-        """Take a node out."""
+        """Take a node out. If an answer is lost the call is repeated, and may then find that it is no
+        member."""
         drive(self._do.remove_member(node_id))
 
     def transfer_leadership(self, node_id: str = "") -> str:
         """Hand leadership to a voter, or to one of the leader's choice. Returns the new leader's id,
-        empty if it is not known yet."""
+        empty if it is not known yet. If an answer is lost the call is repeated, so without a
+        `node_id` leadership may move twice."""
         return drive(self._do.transfer_leadership(node_id))
 
 
@@ -232,10 +250,12 @@ class AsyncAdmin:
         await self._do.promote_member(node_id)
 
     async def remove_member(self, node_id: str) -> None:
-        """Take a node out."""
+        """Take a node out. If an answer is lost the call is repeated, and may then find that it is no
+        member."""
         await self._do.remove_member(node_id)
 
     async def transfer_leadership(self, node_id: str = "") -> str:
         """Hand leadership to a voter, or to one of the leader's choice. Returns the new leader's id,
-        empty if it is not known yet."""
+        empty if it is not known yet. If an answer is lost the call is repeated, so without a
+        `node_id` leadership may move twice."""
         return await self._do.transfer_leadership(node_id)

@@ -25,6 +25,7 @@ from ._public import (
     ClientOptions,
     claims_of,
     core_of,
+    demand_done,
     demand_function,
     name_for,
     options_of,
@@ -106,7 +107,9 @@ class Client:
                             return None
                         raise
                     with handle:
-                        return fn(*args, **kwargs)
+                        result = fn(*args, **kwargs)
+                        demand_done(fn, result)
+                        return result
                 finally:
                     use.give_back()  # an interrupt may come before the first line of `__exit__`
 

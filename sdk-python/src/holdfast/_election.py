@@ -9,7 +9,7 @@ from typing_extensions import Unpack
 from ._alock import AsyncHandle, AsyncLock
 from ._core import Core
 from ._engine import Awaiting, Blocking, Face, drive
-from ._errors import CompactedError
+from ._errors import CompactedError, UnavailableError
 from ._lock import Handle, Lock
 from ._options import Cancel, Options
 from ._public import AcquireOptions
@@ -43,7 +43,10 @@ class Observer:
                     continue
             except CompactedError:
                 pass  # events were missed: look
-            found = await leader_of(self._core, face, self._name)
+            try:
+                found = await leader_of(self._core, face, self._name)
+            except UnavailableError:
+                continue  # the watch outlasts that, and its next sign of life is reason to look again
             if found is not None and found.token > self._last:
                 self._last = found.token
                 return found

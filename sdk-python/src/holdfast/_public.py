@@ -6,7 +6,8 @@ import inspect
 import logging
 import ssl
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator
+from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from dataclasses import fields
 from typing import Any, Generic, TypeVar
 
@@ -309,6 +310,18 @@ def demand_function(fn: Callable[..., Any], *, waits: bool) -> None:
     if lazy or (inspect.iscoroutinefunction(fn) and not waits):
         hint = "a generator" if lazy else "a coroutine function; AsyncClient.locked is for those"
         raise TypeError(f"locked: {fn.__qualname__} is {hint}, and runs when the lock is released")
+
+
+def demand_done(fn: Callable[..., Any], result: object) -> None:
+    """Refuse the result of a decorated function that only wraps one whose work is yet to begin."""
+    inner = inspect.unwrap(fn)
+    lazy = inspect.isgeneratorfunction(inner) or inspect.isasyncgenfunction(inner)
+    waiting = (Iterator, AsyncIterator, AbstractContextManager, AbstractAsyncContextManager)
+    if inspect.iscoroutine(result):
+        result.close()
+    elif not (lazy and isinstance(result, waiting)):
+        return  # a wrapper may well run a generator to its end
+    raise TypeError(f"locked: what {fn.__qualname__} returns runs when the lock is released")
 
 
 def name_for(name: str | Callable[..., str], fn: Callable[..., Any], args: Any, kwargs: Any) -> str:

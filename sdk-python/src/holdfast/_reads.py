@@ -130,6 +130,8 @@ class Watcher:
         while True:
             if self._pid != os.getpid():
                 raise ClosedError("the watch is that of the process which forked this one")
+            if cancel is not None and cancel.cancelled:
+                raise End
             arrived = self._arrived
             if self._queue:
                 item = self._queue.popleft()
@@ -140,8 +142,6 @@ class Watcher:
                 return item
             if self._job.done.is_set():
                 self._job.outcome()
-                raise End
-            if cancel is not None and cancel.cancelled:
                 raise End
             await face.wait(arrived, self._job.done, cancel._latch if cancel else None)
 
