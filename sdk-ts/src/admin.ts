@@ -1,8 +1,9 @@
-/** What operators do. Done twice it does the same, so it is repeated freely. */
+/** What operators do, repeated until it is answered. */
 import { create } from "@bufbuild/protobuf";
 
 import { deadlockIn, statusIn } from "./convert.js";
 import type { Core } from "./core.js";
+import { HoldfastError } from "./errors.js";
 import {
   ListDeadlocksRequestSchema,
   RevokeGrantRequestSchema,
@@ -28,10 +29,23 @@ export class Admin {
     return await this.core.call(what, ADMIN, call, undefined, ADMIN_TIMEOUT);
   }
 
+  /** End a grant or a session. If it is gone after an attempt that failed, that is success. */
+  async #end<T extends object>(what: string, call: Call<T>): Promise<void> {
+    let attempts = 0;
+    try {
+      await this.#do(what, (s, signal) => {
+        attempts++;
+        return call(s, signal);
+      });
+    } catch (e) {
+      if (attempts === 1 || !HoldfastError.is(e, "NOT_HOLDER", "SESSION_EXPIRED")) throw e;
+    }
+  }
+
   /** End a grant, whoever holds it. Its holder is told the reason. */
   async revokeGrant(grantId: bigint, reason = ""): Promise<void> {
     const request = create(RevokeGrantRequestSchema, { grantId, reason });
-    await this.#do(`revoke grant ${grantId}`, (s, signal) =>
+    await this.#end(`revoke grant ${grantId}`, (s, signal) =>
       s.admin.revokeGrant(request, { signal }),
     );
   }
@@ -39,7 +53,7 @@ export class Admin {
   /** End a session with all it holds and waits for. */
   async revokeSession(sessionId: bigint, reason = ""): Promise<void> {
     const request = create(RevokeSessionRequestSchema, { sessionId, reason });
-    await this.#do(`revoke session ${sessionId}`, (s, signal) =>
+    await this.#end(`revoke session ${sessionId}`, (s, signal) =>
       s.admin.revokeSession(request, { signal }),
     );
   }
@@ -90,7 +104,7 @@ export class Admin {
     );
   }
 
-  /** Take a node out. */
+  /** Take a node out. If an answer is lost the call is repeated, and may then find that it is no member. */
   async removeMember(nodeId: string): Promise<void> {
     const request = create(RemoveMemberRequestSchema, { nodeId });
     await this.#do(`remove member ${nodeId}`, (s, signal) =>
@@ -99,7 +113,8 @@ export class Admin {
   }
 
   /** Hand leadership to a voter, or to one of the leader's choice. Returns the id of the new leader,
-   * empty if it is not known yet. */
+   * empty if it is not known yet. If an answer is lost the call is repeated, so without a `nodeId`
+   * leadership may move twice. */
   async transferLeadership(nodeId = ""): Promise<string> {
     const request = create(TransferLeadershipRequestSchema, { nodeId });
     const answer = await this.#do("transfer leadership", (s, signal) =>

@@ -154,7 +154,8 @@ export async function* observe(
         yield found;
       }
     } catch (e) {
-      if (!HoldfastError.is(e, "COMPACTED")) throw e; // events were missed: look anew
+      // Events were missed, or nobody said in time who leads: look anew once a watch begins.
+      if (!HoldfastError.is(e, "COMPACTED") && !(e instanceof HoldfastError && e.unavailable)) throw e;
     }
   }
 }

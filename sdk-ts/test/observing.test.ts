@@ -1,0 +1,71 @@
+/** Observers and operators when things go wrong, with a service of the test's own. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { test, type TestContext } from "node:test";
+
+import { create } from "@bufbuild/protobuf";
+import { Code, ConnectError, type ConnectRouter, createRouterTransport } from "@connectrpc/connect";
+
+import { Client } from "../src/client.js";
+import { Core } from "../src/core.js";
+import { AdminService } from "../src/gen/holdfast/v1/admin_pb.js";
+import { ErrorReason, ErrorSchema } from "../src/gen/holdfast/v1/errors_pb.js";
+import { LockEventKind, LockService } from "../src/gen/holdfast/v1/lock_pb.js";
+import { Mode } from "../src/gen/holdfast/v1/types_pb.js";
+import { nodePlatform } from "../src/node.js";
+import { configOf } from "../src/options.js";
+
+function clientOf(t: TestContext, routes: (router: ConnectRouter) => void, callTimeoutMs = 10_000): Client {
+  const wire = createRouterTransport(routes);
+  const connect = () => ({
+    transport: () => wire,
+    connected: () => Promise.resolve(),
+    redial: () => undefined,
+    close: () => undefined,
+  });
+  const client = new Client(new Core(configOf({ endpoints: "one:1", callTimeoutMs }), { ...nodePlatform(), connect }));
+  t.after(() => client.close());
+  return client;
+}
+
+function refusal(reason: ErrorReason): ConnectError {
+  return new ConnectError("no", Code.Unavailable, undefined, [
+    { desc: ErrorSchema, value: create(ErrorSchema, { reason, message: "no" }) },
+  ]);
+}
+
+test("an observer outlasts an outage", async (t) => {
+  let watches = 0;
+  const client = clientOf(
+    t,
+    ({ service }) =>
+      service(LockService, {
+        async *watchLocks(_, { signal }) {
+          watches++;
+          yield { kind: LockEventKind.PROGRESS };
+          await once(signal, "abort");
+        },
+        getLock() {
+          if (watches === 1) throw refusal(ErrorReason.NO_QUORUM);
+          return { lock: { holders: [{ mode: Mode.EXCLUSIVE, metadata: "one", grant: { token: 1n } }] } };
+        },
+      }),
+    100,
+  );
+  const seen = client.election("boss").observe();
+  assert.equal((await seen.next()).value?.value, "one");
+  await seen.return();
+});
+
+test("what is gone after a lost answer was revoked", async (t) => {
+  let calls = 0;
+  const client = clientOf(t, ({ service }) =>
+    service(AdminService, {
+      revokeGrant() {
+        throw refusal(++calls === 1 ? ErrorReason.OUTCOME_UNKNOWN : ErrorReason.NOT_HOLDER);
+      },
+    }),
+  );
+  await client.admin.revokeGrant(7n);
+  await assert.rejects(client.admin.revokeGrant(7n), { reason: "NOT_HOLDER" });
+});
