@@ -15,7 +15,8 @@ type Store interface {
 }
 
 // CompareAndSet admits an access by a mark that is kept under a key of a store, or returns a
-// *StaleError. If the data lives under the same key, keep the mark inside the value instead and
+// *StaleError. It changes only the mark, so whoever pauses between it and a write elsewhere can still
+// be overtaken. To fence a write in that store, keep the mark inside the value that is written and
 // apply Mark.Admit yourself, so that the check and the write are one.
 func CompareAndSet(ctx context.Context, store Store, key string, token int64, access Access) error {
 	for {

@@ -7,7 +7,8 @@
 // seen with a write; it refuses a write below the first and a read below the second.
 //
 // Guard keeps the two numbers in memory, SQL in a table beside the data, and CompareAndSet in any
-// store that can replace a value only if nobody else did.
+// store that can replace a value only if nobody else did. The check and the access must be one step:
+// in one transaction, under one mutex, or in one value. Else a later holder may come between them.
 package fence
 
 import (

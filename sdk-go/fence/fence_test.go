@@ -2,10 +2,12 @@ package fence
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 )
@@ -136,5 +138,11 @@ func TestStatements(t *testing.T) {
 		"DO UPDATE SET seen = excluded.seen, written = excluded.written WHERE f.seen <= excluded.seen"
 	if got := (SQL{Table: "f", Dollars: true}).Statement(Write); got != want {
 		t.Error(got)
+	}
+}
+
+func TestSQLRefusesACheckOutsideATransaction(t *testing.T) {
+	if err := (SQL{}).Check(t.Context(), new(sql.DB), "r", 1, Write); err == nil || !strings.Contains(err.Error(), "transaction") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -30,6 +30,9 @@ type Checker interface {
 // Handler lets requests through whose token is not stale. GET, HEAD and OPTIONS are reads, everything
 // else writes. It answers 428 Precondition Required without a token and 412 Precondition Failed with
 // a stale one. resource names what a request is about.
+//
+// It checks when a request begins. One whose sender pauses amid its body may be overtaken by the next holder's: so next must
+// check once more when it writes, and hold a mutex of its own from that check to the end of the write.
 func Handler(guard Checker, resource func(*http.Request) string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		token, err := FromHeader(r.Header)

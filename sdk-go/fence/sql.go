@@ -43,7 +43,11 @@ func (s SQL) Schema() string {
 }
 
 // Check admits an access to a resource, or returns a *StaleError. Roll back if it returns an error.
+// It refuses a *sql.DB, with which the check would be committed before the write begins.
 func (s SQL) Check(ctx context.Context, tx Execer, resource string, token int64, access Access) error {
+	if _, pool := tx.(*sql.DB); pool {
+		return fmt.Errorf("fence %s: check with the transaction that writes, not with the database", resource)
+	}
 	if token <= 0 {
 		return &StaleError{Resource: resource, Token: token}
 	}

@@ -285,3 +285,14 @@ def test_fence_over_http() -> None:
         ("PUT", "6", "412"), ("GET", "6", "412"), ("GET", "8", "200"), ("PUT", "7", "412"),
     ]:
         assert ask(method, token) == want
+
+
+def test_sql_fence_admits_nobody_by_an_unknown_count_of_rows() -> None:
+    class Unknowing:
+        rowcount = -1
+
+        def execute(self, query: str, params: object, /) -> None:
+            pass
+
+    with pytest.raises(TypeError, match="-1 rows"):
+        fence.SQL().check(Unknowing(), "r", 1)

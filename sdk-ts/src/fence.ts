@@ -8,7 +8,8 @@
  * write; it refuses a write below the first and a read below the second.
  *
  * `Guard` keeps the two numbers in memory, `Sql` in a table beside the data, and `compareAndSet` in any
- * store that can replace a value only if nobody else did.
+ * store that can replace a value only if nobody else did. The check and the access must be one step: in
+ * one transaction, without an `await` between them, or in one value. Else a later holder may come between.
  *
  * @module
  */
@@ -89,7 +90,8 @@ export interface Store<Version> {
 /**
  * Admit an access by a mark that is kept under a key of a store, or throw a `StaleError`.
  *
- * If the data lives under the same key, keep the mark inside the value instead and apply `Mark.admit`
+ * It changes only the mark, so whoever pauses between it and a write elsewhere can still be overtaken. To
+ * fence a write in that store, keep the mark inside the value that is written and apply `Mark.admit`
  * yourself, so that the check and the write are one.
  */
 export async function compareAndSet<Version>(
@@ -109,6 +111,13 @@ export async function compareAndSet<Version>(
 
 /** Runs a statement and returns how many rows it changed. */
 export type Execute<Changed> = (statement: string, parameters: [string, bigint, bigint]) => Changed;
+
+/** Whether the upsert has changed its row. What is no count, such as a driver's whole result, admits nobody. */
+function admitted(resource: string, changed: unknown): boolean {
+  if (changed === 1 || changed === 1n) return true;
+  if (changed === 0 || changed === 0n) return false;
+  throw new TypeError(`fence ${resource}: execute must return how many rows it changed, not ${String(changed)}`);
+}
 
 /** How a table of marks is called. */
 export interface SqlOptions {
@@ -150,7 +159,7 @@ export class Sql {
   ): Promise<void> {
     if (token > 0n) {
       const changed = await execute(this.statement(access), this.parameters(resource, token, access));
-      if (changed !== 0) return;
+      if (admitted(resource, changed)) return;
     }
     throw new StaleError(resource, token);
   }
@@ -163,7 +172,8 @@ export class Sql {
     access: Access = "write",
   ): void {
     if (token > 0n) {
-      if (execute(this.statement(access), this.parameters(resource, token, access)) !== 0) return;
+      const changed = execute(this.statement(access), this.parameters(resource, token, access));
+      if (admitted(resource, changed)) return;
     }
     throw new StaleError(resource, token);
   }
@@ -239,6 +249,9 @@ async function refused(
  * Let requests through to a handler of fetch's kind whose token is not stale. GET, HEAD and OPTIONS are
  * reads, everything else writes. It answers 428 Precondition Required without a token and 412
  * Precondition Failed with a stale one. `resource` names what a request is about.
+ *
+ * It checks when a request begins. One whose sender pauses amid its body may be overtaken by the next
+ * holder's: so the handler must check once more, in one step with its write.
  */
 export function guardFetch(
   guard: Checker,

@@ -20,7 +20,7 @@ import {
 } from "../src/fence.js";
 
 /** HF-6.4: what is done in turn, and whether it is admitted. Tokens are far above 2^53. */
-const BASE = 5n << 48n;
+const BASE = 5n << 58n;
 const STORY: [bigint, Access, boolean][] = [
   [BASE + 1n, "write", true],
   [BASE + 1n, "write", true],
@@ -85,6 +85,12 @@ describe("HF-6.4", () => {
       assert.deepEqual(rows?.values, [[String(BASE + 4n), "integer"]]);
     }
     assert.match(new Sql({ placeholder: "$" }).statement("read"), /VALUES \(\$1, \$2, \$3\)/);
+  });
+
+  test("what is no count of rows admits nobody", async () => {
+    await assert.rejects(new Sql().check(() => ({ rowCount: 0 }) as never, "r", 1n), TypeError);
+    assert.throws(() => new Sql().checkSync(() => Promise.resolve(0) as never, "r", 1n), TypeError);
+    assert.throws(() => new Sql().checkSync(() => 0n as never, "r", 1n), StaleError);
   });
 
   test("a mark as text", () => {

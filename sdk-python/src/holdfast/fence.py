@@ -7,7 +7,8 @@ same (HF-6.4): a resource keeps the greatest token it has seen, and the greatest
 write; it refuses a write below the first and a read below the second.
 
 `Guard` keeps the two numbers in memory, `SQL` in a table beside the data, and `compare_and_set` in
-any store that can replace a value only if nobody else did.
+any store that can replace a value only if nobody else did. The check and the access must be one step:
+in one transaction, under one mutex, or in one value. Else a later holder may come between them.
 """
 
 from __future__ import annotations
@@ -106,8 +107,9 @@ class Store(Protocol):
 def compare_and_set(store: Store, key: str, token: int, access: Access = Access.WRITE) -> None:
     """Admit an access by a mark that is kept under a key of a store, or raise `StaleError`.
 
-    If the data lives under the same key, keep the mark inside the value instead and apply
-    `Mark.admit` yourself, so that the check and the write are one.
+    It changes only the mark, so whoever pauses between it and a write elsewhere can still be
+    overtaken. To fence a write in that store, keep the mark inside the value that is written and
+    apply `Mark.admit` yourself, so that the check and the write are one.
     """
     while True:
         text, version = store.get(key)
@@ -152,11 +154,16 @@ class SQL:
     def check(
         self, cursor: Cursor, resource: str, token: int, access: Access = Access.WRITE
     ) -> None:
-        """Admit an access, or raise `StaleError`: roll back then."""
+        """Admit an access, or raise `StaleError`: roll back then. The connection must not be one that
+        commits each statement by itself."""
         if token > 0:
             cursor.execute(self.statement(access), self.parameters(resource, token, access))
-            if cursor.rowcount != 0:
+            if cursor.rowcount == 1:
                 return
+            if cursor.rowcount != 0:
+                raise TypeError(
+                    f"fence {resource}: the cursor says {cursor.rowcount!r} rows changed"
+                )
         raise StaleError(resource, token)
 
     def statement(self, access: Access = Access.WRITE) -> str:
@@ -216,6 +223,10 @@ def wsgi(guard: Checker, resource: Callable[[dict[str, Any]], str], app: WSGI) -
     GET, HEAD and OPTIONS are reads, everything else writes. It answers 428 Precondition Required
     without a token and 412 Precondition Failed with a stale one. `resource` names what a request is
     about.
+
+    It checks when a request begins. One whose sender pauses amid its body may be overtaken by the next
+    holder's: so `app` must check once more when it writes, and hold a mutex of its own from that check
+    to the end of the write.
     """
 
     def refuse(start: Callable[..., Any], status: str, why: Exception) -> Iterable[bytes]:

@@ -41,8 +41,9 @@ public final class CompareAndSet {
   }
 
   /**
-   * Admits an access by a mark that is kept under a key. If the data lives under the same key, keep the mark inside
-   * the value instead and apply {@link Mark#admit} yourself, so that the check and the write are one.
+   * Admits an access by a mark that is kept under a key. It changes only the mark, so whoever pauses between
+   * it and a write elsewhere can still be overtaken. To fence a write in that store, keep the mark inside the value
+   * that is written and apply {@link Mark#admit} yourself, so that the check and the write are one.
    *
    * @param store where the mark is
    * @param key its key

@@ -10,7 +10,8 @@ public final class Guard {
   public Guard() {}
 
   /**
-   * Admits an access.
+   * Admits an access. Hold a lock of your own from the check to the end of the access, or a later holder may come
+   * between them.
    *
    * @param resource what is accessed
    * @param token the token of the lock under which it is
