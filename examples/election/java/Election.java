@@ -6,7 +6,6 @@ import dev.holdfast.info.Leader;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CountDownLatch;
 
 /**
  * Election lets three candidates lead one after the other, while an observer watches.
@@ -23,9 +22,9 @@ public final class Election {
 
   public static void main(String[] args) {
     // Each leader goes on leading until the observer has seen it.
-    Map<String, CountDownLatch> seen = new TreeMap<>();
+    Map<String, CompletableFuture<Void>> seen = new TreeMap<>();
     for (int i = 0; i < CANDIDATES; i++) {
-      seen.put("candidate-" + i, new CountDownLatch(1));
+      seen.put("candidate-" + i, new CompletableFuture<>());
     }
     CompletableFuture<?>[] campaigns = seen.entrySet().stream()
         .map(e -> candidate(e.getKey(), e.getValue())).toArray(CompletableFuture<?>[]::new);
@@ -34,7 +33,7 @@ public final class Election {
       for (int led = 1; led <= CANDIDATES; led++) {
         Leader leader = leaders.next();
         System.out.println("leader " + led + " of " + CANDIDATES);
-        seen.get(leader.value()).countDown();
+        seen.get(leader.value()).complete(null);
       }
       CompletableFuture.allOf(campaigns).join();
     }
@@ -42,23 +41,24 @@ public final class Election {
   }
 
   /** A thread that waits until it leads, does the leader's work while it does, and resigns. */
-  private static CompletableFuture<Void> candidate(String name, CountDownLatch done) {
+  private static CompletableFuture<Void> candidate(String name, CompletableFuture<Void> done) {
     CompletableFuture<Void> over = new CompletableFuture<>();
     new Thread(() -> {
       try {
         campaign(name, done);
         over.complete(null);
-      } catch (InterruptedException | RuntimeException e) {
+      } catch (RuntimeException e) {
         over.completeExceptionally(e);
       }
     }).start();
     return over;
   }
 
-  private static void campaign(String name, CountDownLatch done) throws InterruptedException {
+  private static void campaign(String name, CompletableFuture<Void> done) {
     try (HoldfastClient client = Holdfast.connect(ENDPOINTS);
         Handle handle = client.election(ELECTION).campaign(name)) {
-      done.await();
+      // The work ends when leadership is lost.
+      CompletableFuture.anyOf(done, handle.lost().toCompletableFuture()).join();
       handle.check();
     }
   }

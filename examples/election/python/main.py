@@ -33,8 +33,11 @@ async def campaign(name: str, done: asyncio.Event) -> None:
     """Wait until it leads, do the leader's work while it does, and resign."""
     async with holdfast.AsyncClient(*ENDPOINTS) as client:
         election = client.election(ELECTION)
-        async with await election.campaign(name):
-            await done.wait()
+        async with await election.campaign(name) as lead:
+            ends = [asyncio.create_task(done.wait()), asyncio.create_task(lead.lost.wait())]
+            await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)  # the work ends at a loss
+            for end in ends:
+                end.cancel()
 
 
 if __name__ == "__main__":

@@ -25,6 +25,7 @@ console.log("every candidate has led");
 async function campaign(name: string, done: AbortSignal): Promise<void> {
   await using client = createClient({ endpoints });
   await using lead = await client.election(election).campaign(name);
+  const over = AbortSignal.any([done, lead.signal]); // the work ends when leadership is lost
+  if (!over.aborted) await new Promise((resolve) => over.addEventListener("abort", resolve));
   lead.check();
-  if (!done.aborted) await new Promise((resolve) => done.addEventListener("abort", resolve));
 }
