@@ -25,6 +25,7 @@ const (
 	handshakesMax = 256
 	// acceptDelay is the pause after a failed accept (too many open files, usually).
 	acceptDelay = 10 * time.Millisecond
+	warnEvery   = 10 * time.Second
 )
 
 // Config of a Port.
@@ -50,6 +51,7 @@ type Port struct {
 	cluster   atomic.Pointer[string]
 	timeout   time.Duration
 	log       *slog.Logger
+	warned    atomic.Pointer[time.Time] // last, of a refusal
 
 	raft *listener
 	http *listener
@@ -220,7 +222,7 @@ func (p *Port) receive(conn net.Conn) {
 	if !stop() || err != nil {
 		_ = conn.Close()
 		if err != nil && !errors.Is(err, io.EOF) {
-			p.log.Warn("peer connection refused", "remote", conn.RemoteAddr().String(), "error", err)
+			p.log.Log(context.Background(), p.refusalLevel(), "peer connection refused", "remote", conn.RemoteAddr().String(), "error", err)
 		}
 		return
 	}
@@ -232,6 +234,15 @@ func (p *Port) receive(conn net.Conn) {
 	default:
 		p.http.hand(conn, theirs.node)
 	}
+}
+
+// refusalLevel makes a warning of one refusal in each warnEvery: anybody can bring them about.
+func (p *Port) refusalLevel() slog.Level {
+	now, last := time.Now(), p.warned.Load()
+	if (last == nil || now.Sub(*last) >= warnEvery) && p.warned.CompareAndSwap(last, &now) {
+		return slog.LevelWarn
+	}
+	return slog.LevelDebug
 }
 
 func (p *Port) shake(conn net.Conn) (hello, error) {

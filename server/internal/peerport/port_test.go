@@ -424,3 +424,14 @@ func TestCloseEndsWhatWasDialled(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestRefusalsDoNotFloodTheLog(t *testing.T) {
+	p := listen(t, "n1", "c")
+	if first, second := p.refusalLevel(), p.refusalLevel(); first != slog.LevelWarn || second != slog.LevelDebug {
+		t.Errorf("%v, then %v", first, second)
+	}
+	p.warned.Store(new(time.Now().Add(-warnEvery)))
+	if later := p.refusalLevel(); later != slog.LevelWarn {
+		t.Errorf("later: %v", later)
+	}
+}
