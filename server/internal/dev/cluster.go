@@ -175,24 +175,67 @@ func (c *Cluster) Start(ctx context.Context) error {
 	return err
 }
 
-// startAll starts the nodes of a new cluster one by one, since one joins at a time, and those of an
-// old one together, since alone they have no majority.
+// startAll starts the nodes that have data together, since alone they have no majority, and then
+// the others one by one, since one joins at a time.
 func (c *Cluster) startAll(ctx context.Context) error {
+	var started, fresh []*Node
 	for _, n := range c.Nodes {
-		fresh := !hasData(n.Dir)
-		if fresh && n != c.Nodes[0] {
-			if err := c.waitReady(ctx, n); err != nil {
-				return err
-			}
+		if !hasData(n.Dir) {
+			fresh = append(fresh, n)
+			continue
 		}
 		if err := n.Start(); err != nil {
 			return err
 		}
+		started = append(started, n)
 	}
-	if err := c.waitReady(ctx, nil); err != nil {
+	for _, n := range fresh {
+		if err := waitReady(ctx, started); err != nil {
+			return err
+		}
+		if err := makeRoom(ctx, started, n); err != nil {
+			return err
+		}
+		if err := n.Start(); err != nil {
+			return err
+		}
+		started = append(started, n)
+	}
+	if err := waitReady(ctx, started); err != nil {
 		return err
 	}
 	return c.waitWhole(ctx)
+}
+
+// makeRoom has one of the other nodes remove the member that a node without data was before, as soon as one can.
+func makeRoom(ctx context.Context, others []*Node, fresh *Node) error {
+	for i := 0; len(others) > 0; i++ {
+		err := others[i%len(others)].vacate(ctx, fresh.PeerAddr)
+		if err == nil {
+			break
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("no room is made for %s: %w", fresh.Name, err)
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+	return nil
+}
+
+// vacate has the node remove the member at a peer address, if there is one.
+func (n *Node) vacate(ctx context.Context, address string) error {
+	client := holdfastv1connect.NewClusterServiceClient(http.DefaultClient, n.ClientURL)
+	status, err := client.GetStatus(ctx, &holdfastv1.GetStatusRequest{})
+	if err == nil && !status.GetHealthy() {
+		return fmt.Errorf("%s has no leader with a majority", n.Name)
+	}
+	for _, m := range status.GetMembers() {
+		if m.GetPeerAddress() == address {
+			_, err = client.RemoveMember(ctx, &holdfastv1.RemoveMemberRequest{NodeId: m.GetNodeId()})
+		}
+	}
+	return err
 }
 
 // waitWhole waits until all nodes have a vote, so that any one of them may die.
@@ -217,12 +260,8 @@ func voters(status *holdfastv1.GetStatusResponse) []*holdfastv1.Member {
 	})
 }
 
-// waitReady waits for the nodes before one, or for all.
-func (c *Cluster) waitReady(ctx context.Context, before *Node) error {
-	for _, n := range c.Nodes {
-		if n == before {
-			break
-		}
+func waitReady(ctx context.Context, nodes []*Node) error {
+	for _, n := range nodes {
 		if err := n.WaitReady(ctx); err != nil {
 			return err
 		}
@@ -314,9 +353,12 @@ func (c *Cluster) Supervise(ctx context.Context, say func(format string, args ..
 	var all sync.WaitGroup
 	var left atomic.Int64
 	left.Store(int64(len(c.Nodes)))
+	if len(c.Nodes) > 1 {
+		c.Nodes[0].JoinAt(c.Nodes[1].PeerAddr) // should it lose its data, it must not begin another history
+	}
 	for _, n := range c.Nodes {
 		all.Go(func() {
-			err := n.supervise(ctx, c.restartPause, say)
+			err := c.supervise(ctx, n, say)
 			if err == nil {
 				return
 			}
@@ -335,7 +377,7 @@ func (c *Cluster) Supervise(ctx context.Context, say func(format string, args ..
 }
 
 // supervise returns an error when the node is not worth starting again.
-func (n *Node) supervise(ctx context.Context, pause time.Duration, say func(format string, args ...any)) error {
+func (c *Cluster) supervise(ctx context.Context, n *Node, say func(format string, args ...any)) error {
 	quick := 0
 	for {
 		p := n.current()
@@ -350,11 +392,17 @@ func (n *Node) supervise(ctx context.Context, pause time.Duration, say func(form
 		if quick > restartsMax {
 			return fmt.Errorf("%s ended %d times in a row (%s); its log ends:\n%s", n.Name, quick, n.how(), n.LastWords())
 		}
-		say("%s (pid %d) ended: %s; starting it again in %s", n.Name, p.cmd.Process.Pid, n.how(), pause)
+		say("%s (pid %d) ended: %s; starting it again in %s", n.Name, p.cmd.Process.Pid, n.how(), c.restartPause)
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(pause):
+		case <-time.After(c.restartPause):
+		}
+		if !hasData(n.Dir) {
+			others := slices.DeleteFunc(slices.Clone(c.Nodes), func(other *Node) bool { return other == n })
+			if makeRoom(ctx, others, n) != nil {
+				return nil //nolint:nilerr // it gives up only with the context
+			}
 		}
 		if err := n.Start(); err != nil {
 			return err
