@@ -94,7 +94,7 @@ the resource wants). Exit code 75 if the lock was not got in time.`,
 
 func (f *acquireFlags) request(a *app, names []string, mode holdfastv1.Mode) *holdfastv1.AcquireRequest {
 	request := &holdfastv1.AcquireRequest{
-		Wait: optionalDuration(f.wait), Ttl: optionalDuration(f.ttl), Priority: f.priority,
+		Wait: optionalDuration(f.wait), Ttl: durationpb.New(f.ttl), Priority: f.priority,
 		Lease: optionalDuration(f.lease), MaxHold: optionalDuration(f.maxHold),
 		LockDelay: optionalDuration(f.lockDelay), Metadata: f.metadata, Namespace: a.namespace,
 	}

@@ -38,7 +38,7 @@ If dev itself is killed, so are the nodes (Linux). Everything listens on 127.0.0
 only and there is no authentication.`,
 		Example: `  holdfast dev
   holdfast dev --nodes 3 --dir /var/tmp/holdfast --client-port 7480`,
-		Args: cobra.NoArgs,
+		Args: cobra.NoArgs, PreRunE: refuseTLS,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if verbose {
 				config.Echo = a.stderr

@@ -62,7 +62,7 @@ On SIGTERM or SIGINT it hands leadership over, ends the calls that wait with a w
 to their callers, and stops. A second signal stops it at once.`,
 		Example: `  holdfast server --dir /var/lib/holdfast --bootstrap
   holdfast server --dir /var/lib/holdfast --join 10.0.0.1:7481 --listen 0.0.0.0 --advertise 10.0.0.2`,
-		Args: cobra.NoArgs,
+		Args: cobra.NoArgs, PreRunE: refuseTLS,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return runServer(cmd.Context(), f, cmd.ErrOrStderr())
 		},

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
 
@@ -87,4 +88,14 @@ func (f *tlsFiles) explain(err error) error {
 		e.hint = "it asks for a certificate: unless its nodes are down, give one that it trusts with --cert and --key"
 	}
 	return e
+}
+
+// refuseTLS is for commands that serve. They inherit the flags of clients, and whoever gives these believes that the node is protected.
+func refuseTLS(cmd *cobra.Command, _ []string) error {
+	for _, name := range []string{"cacert", "cert", "key"} {
+		if cmd.Flags().Changed(name) {
+			return usageError("put a proxy with TLS in front of the nodes", "--%s is for clients: a node has no TLS yet", name)
+		}
+	}
+	return nil
 }
