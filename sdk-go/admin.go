@@ -63,6 +63,7 @@ type Deadlock struct {
 }
 
 // RevokeGrant ends a grant, whoever holds it. Its holder is told the reason.
+// If it is gone after an attempt that failed, that counts as success.
 func (a *Admin) RevokeGrant(ctx context.Context, grantID int64, reason string) error {
 	req := &v1.RevokeGrantRequest{GrantId: grantID, Reason: reason}
 	_, err := ending(ctx, a.c, adminCall, fmt.Sprintf("revoke grant %d", grantID),
@@ -73,6 +74,7 @@ func (a *Admin) RevokeGrant(ctx context.Context, grantID int64, reason string) e
 }
 
 // RevokeSession ends a session with all it holds and waits for.
+// If it is gone after an attempt that failed, that counts as success.
 func (a *Admin) RevokeSession(ctx context.Context, sessionID uint64, reason string) error {
 	req := &v1.RevokeSessionRequest{SessionId: sessionID, Reason: reason}
 	_, err := ending(ctx, a.c, adminCall, fmt.Sprintf("revoke session %d", sessionID),

@@ -51,7 +51,7 @@ func WithTTL(ttl time.Duration) Option { return func(c *config) { c.ttl = ttl } 
 func WithClientMetadata(text string) Option { return func(c *config) { c.metadata = text } }
 
 // WithCallTimeout bounds calls whose context has no deadline of its own and that do not wait for a
-// lock (TryAcquire, reads, releases): 10 s unless given.
+// lock (TryAcquire, reads, releases): 10 s unless given. Calls of operators have 30 s at least.
 func WithCallTimeout(d time.Duration) Option { return func(c *config) { c.callTimeout = d } }
 
 // WithSafetyMargin makes locks count as lost this much earlier than they would: time to stop the

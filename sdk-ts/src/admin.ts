@@ -42,7 +42,8 @@ export class Admin {
     }
   }
 
-  /** End a grant, whoever holds it. Its holder is told the reason. */
+  /** End a grant, whoever holds it. Its holder is told the reason.
+   * If it is gone after an attempt that failed, that counts as success. */
   async revokeGrant(grantId: bigint, reason = ""): Promise<void> {
     const request = create(RevokeGrantRequestSchema, { grantId, reason });
     await this.#end(`revoke grant ${grantId}`, (s, signal) =>
@@ -50,7 +51,8 @@ export class Admin {
     );
   }
 
-  /** End a session with all it holds and waits for. */
+  /** End a session with all it holds and waits for.
+   * If it is gone after an attempt that failed, that counts as success. */
   async revokeSession(sessionId: bigint, reason = ""): Promise<void> {
     const request = create(RevokeSessionRequestSchema, { sessionId, reason });
     await this.#end(`revoke session ${sessionId}`, (s, signal) =>

@@ -154,6 +154,7 @@ export async function* observe(
         yield found;
       }
     } catch (e) {
+      if (o.signal?.aborted) throw e; // whatever its reason is
       // Events were missed, or nobody said in time who leads: look anew once a watch begins.
       if (!HoldfastError.is(e, "COMPACTED") && !(e instanceof HoldfastError && e.unavailable)) throw e;
     }

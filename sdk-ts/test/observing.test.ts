@@ -8,6 +8,7 @@ import { Code, ConnectError, type ConnectRouter, createRouterTransport } from "@
 
 import { Client } from "../src/client.js";
 import { Core } from "../src/core.js";
+import { HoldfastError } from "../src/errors.js";
 import { AdminService } from "../src/gen/holdfast/v1/admin_pb.js";
 import { ErrorReason, ErrorSchema } from "../src/gen/holdfast/v1/errors_pb.js";
 import { LockEventKind, LockService } from "../src/gen/holdfast/v1/lock_pb.js";
@@ -55,6 +56,12 @@ test("an observer outlasts an outage", async (t) => {
   const seen = client.election("boss").observe();
   assert.equal((await seen.next()).value?.value, "one");
   await seen.return();
+});
+
+test("an observer ends with its signal, even if the reason is an outage", async (t) => {
+  const signal = AbortSignal.abort(new HoldfastError("NO_QUORUM", "of another call"));
+  const client = clientOf(t, () => undefined);
+  await assert.rejects(client.election("boss").observe({ signal }).next(), { reason: "NO_QUORUM" });
 });
 
 test("what is gone after a lost answer was revoked", async (t) => {

@@ -184,11 +184,13 @@ class Admin:
         self._do = Operator(core, Blocking())
 
     def revoke_grant(self, grant_id: int, reason: str = "") -> None:
-        """End a grant, whoever holds it. Its holder is told the reason."""
+        """End a grant, whoever holds it. Its holder is told the reason.
+        If it is gone after an attempt that failed, that counts as success."""
         drive(self._do.revoke_grant(grant_id, reason))
 
     def revoke_session(self, session_id: int, reason: str = "") -> None:
-        """End a session with all it holds and waits for."""
+        """End a session with all it holds and waits for.
+        If it is gone after an attempt that failed, that counts as success."""
         drive(self._do.revoke_session(session_id, reason))
 
     def deadlocks(self, most: int = 100, *, stale: bool = False) -> list[Deadlock]:
@@ -226,11 +228,13 @@ class AsyncAdmin:
         self._do = Operator(core, Awaiting())
 
     async def revoke_grant(self, grant_id: int, reason: str = "") -> None:
-        """End a grant, whoever holds it. Its holder is told the reason."""
+        """End a grant, whoever holds it. Its holder is told the reason.
+        If it is gone after an attempt that failed, that counts as success."""
         await self._do.revoke_grant(grant_id, reason)
 
     async def revoke_session(self, session_id: int, reason: str = "") -> None:
-        """End a session with all it holds and waits for."""
+        """End a session with all it holds and waits for.
+        If it is gone after an attempt that failed, that counts as success."""
         await self._do.revoke_session(session_id, reason)
 
     async def deadlocks(self, most: int = 100, *, stale: bool = False) -> list[Deadlock]:

@@ -9,6 +9,7 @@ import java.util.Optional;
 public interface Admin {
   /**
    * Ends a grant, whoever holds it. Its holder is told the reason.
+   * If it is gone after an attempt that failed, that counts as success.
    *
    * @param grantId the grant
    * @param reason why, at most 4 KiB
@@ -17,6 +18,7 @@ public interface Admin {
 
   /**
    * Ends a session with all it holds and waits for.
+   * If it is gone after an attempt that failed, that counts as success.
    *
    * @param sessionId the session
    * @param reason why, at most 4 KiB

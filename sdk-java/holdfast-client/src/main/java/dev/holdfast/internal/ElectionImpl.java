@@ -131,6 +131,9 @@ final class ElectionImpl implements Election {
         try {
           leader = leader().filter(l -> l.token() > last);
         } catch (UnavailableException e) {
+          if (System.nanoTime() - until >= 0) {
+            return Optional.empty();
+          }
           continue; // the watch outlasts that, and its next sign of life is reason to look again
         }
         if (leader.isPresent()) {
