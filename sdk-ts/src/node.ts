@@ -195,15 +195,20 @@ class NodeWire implements Wire {
   }
 }
 
-class NodeAmbient<T> implements Ambient<T> {
-  readonly #storage = new AsyncLocalStorage<T | undefined>();
+/** One for all clients: in Node 20 every promise of the process pays for each storage that was ever used. */
+const ambients = new AsyncLocalStorage<ReadonlyMap<object, unknown> | undefined>();
 
+class NodeAmbient<T> implements Ambient<T> {
   get(): T | undefined {
-    return this.#storage.getStore();
+    return ambients.getStore()?.get(this) as T | undefined;
   }
 
   run<R>(value: T | undefined, fn: () => R): R {
-    return this.#storage.run(value, fn);
+    if (value === this.get()) return fn();
+    const values = new Map(ambients.getStore());
+    if (value === undefined) values.delete(this);
+    else values.set(this, value);
+    return ambients.run(values, fn);
   }
 }
 
