@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/ports"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
@@ -97,9 +98,9 @@ func configuration(t testing.TB, opts []Option) serve.Config {
 	}
 	return serve.Config{
 		Dir:        t.TempDir(),
-		ClientAddr: "127.0.0.1:0",
-		PeerAddr:   "127.0.0.1:0",
-		AdminAddr:  "127.0.0.1:0",
+		ClientAddr: ports.For(t),
+		PeerAddr:   ports.For(t),
+		AdminAddr:  ports.For(t),
 		Timing:     timing,
 		Version:    "test",
 		Logger:     logger,
@@ -169,9 +170,6 @@ func (s *Server) Wait() error { return s.server.Wait() }
 // until it is ready.
 func (s *Server) Restart() {
 	s.t.Helper()
-	if s.config.ClientAddr == "127.0.0.1:0" {
-		s.config.ClientAddr, s.config.PeerAddr = s.server.ClientAddr(), s.server.PeerAddr()
-	}
 	s.start()
 	s.waitReady()
 }

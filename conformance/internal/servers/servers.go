@@ -30,6 +30,8 @@ const (
 type Cluster struct {
 	Nodes []*Node
 	dir   string // of the data; empty if the servers are not ours
+
+	claims []net.PacketConn // of its ports
 }
 
 // Node is one server.
@@ -73,7 +75,7 @@ func startOn(ctx context.Context, binary string, nodes int) (*Cluster, error) {
 		return nil, err
 	}
 	c := &Cluster{dir: dir}
-	port, err := freePorts(3 * nodes)
+	port, err := c.claimPorts(3 * nodes)
 	if err != nil {
 		return c, err
 	}
@@ -112,6 +114,7 @@ func (c *Cluster) Stop() {
 	for _, n := range c.Nodes {
 		n.process.Kill()
 	}
+	c.releasePorts()
 	_ = os.RemoveAll(c.dir)
 }
 
@@ -290,20 +293,27 @@ func (n *Node) Paused() bool { return n.paused }
 // Ended says whether the node has ended.
 func (n *Node) Ended() bool { return isDone(n.process.Exited()) }
 
-// freePorts finds free ports in a row, below those that the system gives to outgoing connections.
-func freePorts(n int) (int, error) {
+// claimPorts finds free ports in a row, below those that the system gives to outgoing connections. The cluster holds the
+// UDP ports of the same numbers until it stops, as the server's own tests do: so none takes those of a node that is down.
+func (c *Cluster) claimPorts(n int) (int, error) {
 	const low, high = 10_000, 32_000
 	for range 200 {
 		first := low + rand.IntN(high-low-n)
-		if free(first, n) {
+		if c.claim(first, n) {
 			return first, nil
 		}
+		c.releasePorts()
 	}
 	return 0, errors.New("no free ports were found")
 }
 
-func free(first, n int) bool {
+func (c *Cluster) claim(first, n int) bool {
 	for port := first; port < first+n; port++ {
+		claim, err := net.ListenPacket("udp", address(port))
+		if err != nil {
+			return false
+		}
+		c.claims = append(c.claims, claim)
 		l, err := net.Listen("tcp", address(port))
 		if err != nil {
 			return false
@@ -311,6 +321,13 @@ func free(first, n int) bool {
 		_ = l.Close()
 	}
 	return true
+}
+
+func (c *Cluster) releasePorts() {
+	for _, claim := range c.claims {
+		_ = claim.Close()
+	}
+	c.claims = nil
 }
 
 func address(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"path/filepath"
@@ -16,11 +15,11 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/ports"
 )
 
 // portStep is how far apart the ports of two nodes are. A node's client port is P, its peer port
@@ -142,8 +141,6 @@ func howToBegin(config Config, dir string, i int) []string {
 }
 
 func nodeName(i int) string { return "n" + strconv.Itoa(i+1) }
-
-func address(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
 // nodesIn counts the nodes that have run in a directory.
 func nodesIn(dir string) int {
@@ -274,16 +271,11 @@ func (c *Cluster) checkPorts() error {
 	if c.elsewhere {
 		return nil
 	}
-	// A process that starts meanwhile would have a copy of the listener, and hold the port after it was closed.
-	syscall.ForkLock.RLock()
-	defer syscall.ForkLock.RUnlock()
 	for _, n := range c.Nodes {
 		for _, a := range []string{strings.TrimPrefix(n.ClientURL, "http://"), n.PeerAddr, strings.TrimPrefix(n.AdminURL, "http://")} {
-			l, err := net.Listen("tcp", a)
-			if err != nil {
+			if err := ports.Check(a); err != nil {
 				return fmt.Errorf("%s cannot use %s: %w", n.Name, a, errors.Unwrap(err))
 			}
-			_ = l.Close()
 		}
 	}
 	return nil
@@ -298,34 +290,26 @@ func (c *Cluster) Stop(ctx context.Context) {
 	all.Wait()
 }
 
-// claims are the ports that FreePorts keeps taken, each next to those it gave away, so that no other
-// process or test is given the same while this process lives.
+// claims keeps the ports that FreePorts gave away for as long as this process lives.
 var claims struct {
 	sync.Mutex
-	held []net.Listener
+	releases []func()
 }
 
-// FreePorts finds a client port such that the ports of so many nodes are free, and are given to
-// nobody else who asks for ports in this way. It looks below the ports that the system gives to
-// outgoing connections. Ports come in fours, so that no two choices overlap.
+// FreePorts finds a client port such that the ports of so many nodes are free, and stay so: see package ports.
 func FreePorts(nodes int) (int, error) {
-	const low, blocks, width, each = 10_000, 44, 500, 4
-	for range 100 {
-		port := low + width*rand.IntN(blocks) + each*rand.IntN(100/each)
-		claim, err := net.Listen("tcp", address(port+each-1))
-		if err != nil {
-			continue
-		}
-		c, err := New(Config{Nodes: nodes, ClientPort: port})
-		if err == nil && c.checkPorts() == nil {
-			claims.Lock()
-			claims.held = append(claims.held, claim)
-			claims.Unlock()
-			return port, nil
-		}
-		_ = claim.Close()
+	var offsets []int
+	for i := range nodes {
+		offsets = append(offsets, portStep*i, portStep*i+1, portStep*i+2)
 	}
-	return 0, errors.New("no free ports were found")
+	port, release, err := ports.Claim(offsets...)
+	if err != nil {
+		return 0, err
+	}
+	claims.Lock()
+	defer claims.Unlock()
+	claims.releases = append(claims.releases, release)
+	return port, nil
 }
 
 // Endpoints are the base URLs of the nodes, for clients.

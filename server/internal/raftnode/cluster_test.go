@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/peerport"
+	"github.com/holdfast-dev/holdfast/server/internal/ports"
 )
 
 // A cluster in a test is patient with a machine that has other things to do. A single node need not
@@ -106,7 +107,7 @@ func (r *recorder) find(proposal uint64) (Applied, bool) {
 func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)) }
 
 func newMember(t testing.TB) *member {
-	return &member{t: t, path: filepath.Join(t.TempDir(), "data"), addr: "127.0.0.1:0", time: singleTiming}
+	return &member{t: t, path: filepath.Join(t.TempDir(), "data"), addr: ports.For(t), time: singleTiming}
 }
 
 // newMembers are three that are to be one cluster.
@@ -134,7 +135,6 @@ func (m *member) start(bootstrap bool) error {
 	if err != nil {
 		return errors.Join(err, dir.Close())
 	}
-	m.addr = m.port.Addr()
 	m.seen, m.died = &recorder{}, make(chan error, 1)
 	died := m.died
 	cfg := Config{

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfast-dev/holdfast/server/internal/ports"
 )
 
 func (m *member) in(d time.Duration) (context.Context, context.CancelFunc) {
@@ -161,7 +163,7 @@ func TestMemberMayMove(t *testing.T) {
 	members := threeNodes(t, nil)
 	moved := members[2]
 	moved.kill()
-	moved.addr = "127.0.0.1:0"
+	moved.addr = ports.For(t)
 	moved.mustStart(false)
 	ctx, cancel := members[0].in(patience)
 	defer cancel()
@@ -209,7 +211,7 @@ func TestSingleNodeMayMove(t *testing.T) {
 	m.mustStart(true)
 	m.waitLeading()
 	m.kill()
-	m.addr = "127.0.0.1:0"
+	m.addr = ports.For(t)
 	m.mustStart(false)
 	m.waitLeading()
 	eventually(t, "the new address is known", func() bool { return m.Members()[0].Address == m.addr })

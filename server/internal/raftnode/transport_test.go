@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"net"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -15,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfast-dev/holdfast/server/internal/peerport"
+	"github.com/holdfast-dev/holdfast/server/internal/ports"
 )
 
 func newTestTransport(t *testing.T, node string) (*transport, *peerport.Port) {
@@ -201,12 +201,7 @@ func TestThereIsNoPipeline(t *testing.T) {
 // without entries when it is back.
 func TestNodeThatIsBackIsReachedAtOnce(t *testing.T) {
 	a, _ := newTestTransport(t, "a")
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := l.Addr().String()
-	_ = l.Close() // nobody there yet
+	address := ports.For(t) // nobody there yet
 	asked := make(chan struct{}, 100)
 	leads := func(term uint64, id raft.ServerID, at raft.ServerAddress) bool {
 		asked <- struct{}{}
@@ -305,7 +300,7 @@ func TestRequestsOutliveConnectionsToANodeThatWasStartedAnew(t *testing.T) {
 		t.Cleanup(func() { _ = b.Close(); _ = port.Close() })
 		return b, port
 	}
-	b, port := start("127.0.0.1:0")
+	b, port := start(ports.For(t))
 	address := raft.ServerAddress(port.Addr())
 	ask := func() error {
 		var resp raft.RequestVoteResponse
@@ -338,12 +333,7 @@ func TestRequestsOutliveConnectionsToANodeThatWasStartedAnew(t *testing.T) {
 // A member that has moved is not called at its old address for ever.
 func TestMemberThatHasMovedIsNotCalledAtItsOldAddress(t *testing.T) {
 	a, _ := newTestTransport(t, "a")
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	old := raft.ServerAddress(l.Addr().String())
-	_ = l.Close()
+	old := raft.ServerAddress(ports.For(t))
 	asked := 0
 	leads := func(_ uint64, _ raft.ServerID, at raft.ServerAddress) bool {
 		asked++

@@ -12,15 +12,16 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/peerport"
+	"github.com/holdfast-dev/holdfast/server/internal/ports"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
 )
 
 // startNodes starts the first node of a cluster, and others that join it.
 func startNodes(t *testing.T, n int, timing raftnode.Timing) (nodes []*Server) {
 	t.Helper()
-	config := Config{PeerAddr: "127.0.0.1:0", Timing: timing}
+	config := Config{Timing: timing}
 	for i := range n {
-		config.Dir, config.Bootstrap = t.TempDir(), i == 0
+		config.Dir, config.PeerAddr, config.Bootstrap = t.TempDir(), ports.For(t), i == 0
 		nodes = append(nodes, startNode(t, config))
 		config.Join = []string{nodes[0].PeerAddr()}
 	}
@@ -80,7 +81,7 @@ func beginAddition(t *testing.T, leader *Server) (dir, peerAddr string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	port, err := peerport.Listen(peerport.Config{Listen: "127.0.0.1:0", NodeID: d.NodeID(), ClusterID: d.ClusterID()})
+	port, err := peerport.Listen(peerport.Config{Listen: ports.For(t), NodeID: d.NodeID(), ClusterID: d.ClusterID()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,7 +128,7 @@ func TestARemovedNodeDoesNotAskToBeAdded(t *testing.T) {
 func TestANodeThatWasRemovedWhileItWasDownStops(t *testing.T) {
 	for name, address := range map[string]func(*Server) string{
 		"at its address":   (*Server).PeerAddr,
-		"at a new address": func(*Server) string { return "127.0.0.1:0" },
+		"at a new address": func(*Server) string { return ports.For(t) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			nodes := startNodes(t, 3, raftnode.LAN)

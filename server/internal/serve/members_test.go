@@ -14,6 +14,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
+	"github.com/holdfast-dev/holdfast/server/internal/ports"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 
@@ -208,12 +209,7 @@ func TestAdminPort(t *testing.T) {
 
 // A node that waits for its cluster lives: whatever restarts what does not must hear so.
 func TestAdminPortWhileTheNodeStarts(t *testing.T) {
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	admin := free.Addr().String()
-	free.Close()
+	admin := ports.For(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() {

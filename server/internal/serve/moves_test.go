@@ -13,6 +13,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/ports"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 
@@ -31,12 +32,12 @@ func startAt(t *testing.T, dir, peerAddr string, join ...string) *serve.Server {
 	return s
 }
 
-// startInDirs starts a node in each directory, at the address of the same index or any. All join the first.
+// startInDirs starts a node in each directory, at the address of the same index or a new one. All join the first.
 func startInDirs(t *testing.T, dirs, addresses []string) (nodes []*serve.Server) {
 	t.Helper()
 	var join []string
 	for i, dir := range dirs {
-		address := anyAddress
+		address := ports.For(t)
 		if i < len(addresses) {
 			address = addresses[i]
 		}
