@@ -46,8 +46,8 @@ func retryable(err error) bool {
 }
 
 // retrying makes a call until it is answered, its error is final, or ctx ends; a ctx without a
-// deadline is given the call timeout, or the time of one long attempt. With the end of ctx the error of the last attempt is told that it did
-// not cut short.
+// deadline is given the call timeout, or the time of one long attempt. With the end of ctx the error of the last
+// attempt is told that it did not cut short.
 func retrying[T any](ctx context.Context, t *transport, k callKind, what string,
 	f func(context.Context, *clients) (T, error)) (T, timing, error) {
 	var zero T

@@ -223,7 +223,7 @@ func (a *app) bench(ctx context.Context, c loadgen.Config) error {
 	if err != nil {
 		return err
 	}
-	c.Endpoints, c.TLS, c.Namespace = to.endpoints, to.tls, a.namespace
+	c.Endpoints, c.TLS, c.Namespace, c.Timeout = to.endpoints, to.tls, a.namespace, a.timeout
 	c.Stay = c.Stay || slices.ContainsFunc(to.endpoints, hasTLS) // the leader itself has none
 	c.Connect = func(opts ...holdfast.Option) (*holdfast.Client, error) {
 		return a.connectSDK(ctx, to, append(opts, holdfast.WithClientMetadata(processMetadata("bench")))...)

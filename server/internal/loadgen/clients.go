@@ -49,7 +49,7 @@ func openClients(ctx context.Context, c Config) (*clients, error) {
 		return nil, err
 	}
 	cs.observer = observer
-	leader, err := leaderURL(ctx, observer)
+	leader, err := leaderURL(ctx, observer, c.Timeout)
 	if err != nil {
 		cs.close()
 		return nil, err
@@ -101,7 +101,10 @@ func (cs *clients) lost(ctx context.Context) (n int64) {
 // leaderURL is where the leader is, or empty if nobody leads just now. Clients are told to ask there
 // first. They would find it by themselves, but each would keep the connection on which it asked
 // somebody else, and ten thousand of those are in the way.
-func leaderURL(ctx context.Context, observer *holdfast.Client) (string, error) {
+func leaderURL(ctx context.Context, observer *holdfast.Client, timeout time.Duration) (string, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout,
+		&holdfast.Error{Reason: holdfast.ReasonUnavailable, Message: "no answer within " + timeout.String()})
+	defer cancel()
 	status, err := observer.Admin().Status(ctx)
 	if err != nil {
 		return "", err

@@ -50,6 +50,7 @@ type Config struct {
 	Rate        float64       // operations per second, acquires and releases; 0 means a closed loop
 	Prefix      string        // names are PREFIX-RUN/..., where RUN is another one each time
 	TTL         time.Duration // of the sessions
+	Timeout     time.Duration // for the first answer of the service
 	Connections int           // sets of connections that the clients share; 0: each has its own
 	Stay        bool          // calls go to the endpoints, and not to the leader's own address
 	Locks       int           // names to queue for (Hot, ManyHot), locks to hold (Hold)
@@ -90,7 +91,7 @@ type Ready struct {
 // Default is what a scenario does unless told otherwise.
 func Default(s Scenario) Config {
 	c := Config{Scenario: s, Clients: 4, Outstanding: 16, Duration: 10 * time.Second, WarmUp: time.Second,
-		Prefix: "bench", TTL: 30 * time.Second, Depth: 2}
+		Prefix: "bench", TTL: 30 * time.Second, Timeout: 10 * time.Second, Depth: 2}
 	switch s {
 	case Hot:
 		c.Clients, c.Outstanding, c.Locks, c.Watch = 16, 1, 1, 1

@@ -211,13 +211,12 @@ func TestAGapInServiceIsFound(t *testing.T) {
 func TestUnreachableServiceIsAnError(t *testing.T) {
 	for _, s := range []loadgen.Scenario{loadgen.Uncontended, loadgen.Unary, loadgen.Hold, loadgen.Deadlock} {
 		c := configure(s, "http://127.0.0.1:1")
-		c.Connect = func(opts ...holdfast.Option) (*holdfast.Client, error) {
-			return holdfast.New(t.Context(), append(opts, holdfast.Endpoints("http://127.0.0.1:1"),
-				holdfast.WithCallTimeout(50*time.Millisecond))...)
+		c.Timeout = 50 * time.Millisecond
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second) // the SDK would try for 30 s
+		if r, err := loadgen.Run(ctx, c); err == nil || ctx.Err() != nil {
+			t.Errorf("%s: report %+v and %v, want an error in time", s, r, err)
 		}
-		if r, err := loadgen.Run(t.Context(), c); err == nil {
-			t.Errorf("%s: report %+v, want an error", s, r)
-		}
+		cancel()
 	}
 }
 

@@ -84,7 +84,7 @@ func runUnary(ctx context.Context, c Config) (*Report, error) {
 	defer cs.close()
 	rt := newTransport(c.version(), c.TLS)
 	defer rt.CloseIdleConnections()
-	leader, err := leaderURL(ctx, observer)
+	leader, err := leaderURL(ctx, observer, c.Timeout)
 	if err != nil {
 		return nil, err
 	}
