@@ -262,3 +262,20 @@ func reentryAmongRows(b *testing.B, others int) worker {
 	w := rows(b, others)
 	return repeated(1, func() { w.do(b, w.wants(2, "", "table/row"), Granted) })
 }
+
+// BenchmarkViewOfAQueue is for how long a look at a lock keeps Apply waiting.
+func BenchmarkViewOfAQueue(b *testing.B) {
+	for _, waiters := range []int{10, shownMax} {
+		b.Run(fmt.Sprintf("waiters=%d", waiters), func(b *testing.B) {
+			w := opened(1)
+			w.do(b, w.wants(1, "", "hot"), Granted)
+			for i := range waiters {
+				w.do(b, w.wants(1, fmt.Sprint(i), "hot"), Queued)
+			}
+			b.ReportAllocs()
+			for b.Loop() {
+				w.Lock(DefaultNamespace, "hot")
+			}
+		})
+	}
+}

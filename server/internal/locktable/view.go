@@ -169,7 +169,7 @@ func (t *Table) Locks(namespace, prefix, after string, limit int) (locks []LockV
 }
 
 func (l *lock) view() LockView {
-	v := LockView{Name: l.name, HoldersTotal: l.holders(), WaitersTotal: l.queued}
+	v := LockView{Name: l.name, HoldersTotal: l.holders(), Waiters: l.waiterViews(), WaitersTotal: l.queued}
 	for h := range l.eachHold() {
 		if len(v.Holders) == shownMax {
 			break
@@ -182,9 +182,6 @@ func (l *lock) view() LockView {
 			SessionMetadata: s.metadata,
 		})
 	}
-	for p := l.first; p != nil && len(v.Waiters) < shownMax; p = p.next {
-		v.Waiters = append(v.Waiters, p.view())
-	}
 	for _, h := range l.ghosts[:min(len(l.ghosts), shownMax)] {
 		for _, c := range h.claims {
 			if c.Name == l.name {
@@ -195,17 +192,26 @@ func (l *lock) view() LockView {
 	return v
 }
 
-// view shows a place; its position counts the conflicting waiters ahead on this name.
-func (p *place) view() WaiterView {
-	v := p.request.view()
-	v.Mode = p.mode
-	v.Position = 1
-	for q := p.lock.first; q != p; q = q.next {
-		if q.conflicts(p) {
-			v.Position++
+// waiterViews shows the first waiters. A position counts those ahead on this name that conflict (see place.conflicts), in
+// one pass: Apply waits meanwhile.
+func (l *lock) waiterViews() (views []WaiterView) {
+	shown := min(l.queued, shownMax)
+	views = slices.Grow(views, shown)
+	var ahead modeCounts
+	aheadOf := make(map[*owner]modeCounts, shown)
+	for p := l.first; p != nil && len(views) < shown; p = p.next {
+		v := p.request.view()
+		v.Mode, v.Position = p.mode, 1
+		if !p.satisfied {
+			own := aheadOf[p.request.owner]
+			v.Position += int(ahead.against(p.mode) - own.against(p.mode))
+			ahead[p.mode]++
+			own[p.mode]++
+			aheadOf[p.request.owner] = own
 		}
+		views = append(views, v)
 	}
-	return v
+	return views
 }
 
 func (r *request) view() WaiterView {
