@@ -36,7 +36,7 @@ run: build ## Start a durable node on 127.0.0.1:7480 with its data in ./holdfast
 
 ## Check it
 
-# $(call beside,ONE,OTHER,NICENESS) makes ONE while OTHER is made, shows its output afterwards, and fails if either has.
+# $(call beside,ONE,OTHERS,NICENESS) makes ONE while the OTHERS are made, shows its output afterwards, and fails if either has.
 beside = mkdir -p .cache; failed=; \
 	nice -n $(3) $(MAKE) --no-print-directory $(1) > .cache/$(1).txt 2>&1 & one=$$!; \
 	$(MAKE) --no-print-directory $(2) || failed=yes; \
@@ -44,12 +44,13 @@ beside = mkdir -p .cache; failed=; \
 
 # Tests wait a lot, for leases and elections: the linter of Go is built and run with what they leave of the processors.
 .PHONY: test
-test: setup check-generate check-breaking check-tidy python-lint java-lint ts-lint docs-check clauses ## Everything that has to hold before a change goes in.
+test: setup check-generate ## Everything that has to hold before a change goes in.
+	@$(call beside,ts-lint,check-breaking check-tidy python-lint java-lint docs-check clauses,0)
 	@$(call beside,lint,test-only,19)
 
-# Clusters under faults wait most of all.
+# Clusters under faults wait most of all. The server is built first, or two tests would compile it at the same time.
 .PHONY: test-only
-test-only: unit chaos-build ## The tests of `make test`, without its linters and checks.
+test-only: chaos-build unit ## The tests of `make test`, without its linters and checks.
 	@$(call beside,chaos-quick,test-sdks,0)
 
 .PHONY: test-sdks

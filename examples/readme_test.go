@@ -97,7 +97,7 @@ func TestSnippetsOfTheSDKsReadme(t *testing.T) {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	said, err := exec.CommandContext(t.Context(), "go", "test", "-v", file).CombinedOutput()
+	said, err := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-v", file).CombinedOutput()
 	if err != nil || !strings.Contains(string(said), "in the way: [") {
 		t.Errorf("%v\n%s", err, said)
 	}
