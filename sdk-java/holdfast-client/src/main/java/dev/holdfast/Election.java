@@ -53,7 +53,8 @@ public interface Election {
   CompletableFuture<Optional<Leader>> leaderAsync();
 
   /**
-   * The present leader and then each new one. It may skip those that lead for a moment.
+   * The present leader and then each new one. It may skip those that lead for a moment. While the service is out
+   * of reach {@link Watch#next(java.time.Duration)} may take up to one call timeout longer than its patience.
    *
    * @return the leaders as they come
    */
