@@ -339,11 +339,14 @@ func TestInstalledSnapshotLeavesNothingOfALostBranch(t *testing.T) {
 	if other == leader {
 		other = members[1]
 	}
-	for _, turn := range [][2]*member{{leader, other}, {other, leader}} {
-		if err := turn[0].TransferLeadership(t.Context(), turn[1].ID()); err != nil {
-			t.Fatal(err)
-		}
-		turn[1].waitLeading()
+	for _, to := range []*member{other, leader} {
+		eventually(t, "it leads, although one slow sync of the two ends a reign", func() bool {
+			now := leaderOf(t, members)
+			if now != to {
+				_ = now.TransferLeadership(t.Context(), to.ID())
+			}
+			return now == to
+		})
 	}
 	away.cfg = nil
 	away.mustStart(false)

@@ -3,6 +3,7 @@ package serve
 import (
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
@@ -11,8 +12,10 @@ import (
 // A new leader did not know how much had been released under the one before, and kept the cluster closed.
 func TestANewLeaderKnowsWhatWasReleasedSinceMemoryIsFull(t *testing.T) {
 	var percent atomic.Int32
+	long := 3 * time.Second // with two voters, one slow sync would otherwise end the first one's lead
 	config := Config{
-		Dir: t.TempDir(), PeerAddr: "127.0.0.1:0", Bootstrap: true, Timing: raftnode.LAN,
+		Dir: t.TempDir(), PeerAddr: "127.0.0.1:0", Bootstrap: true,
+		Timing:      raftnode.Timing{Heartbeat: long, Election: long, Lease: long},
 		MemoryInUse: func() float64 { return float64(percent.Load()) / 100 },
 	}
 	old := startNode(t, config)

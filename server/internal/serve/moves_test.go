@@ -213,9 +213,11 @@ func TestAMemberThatHasLostItsDataMakesNoSecondCluster(t *testing.T) {
 	// Once the old member is removed nobody calls any more, and whatever restarts the node does so with the same flags.
 	waitForLeader(t, nodes[1:]...)
 	removal := &v1.RemoveMemberRequest{NodeId: nodes[0].NodeID()}
-	if _, err := newClient(t, nodes[1].ClientURL()).cluster.RemoveMember(t.Context(), removal); err != nil {
-		t.Fatal(err)
-	}
+	c := newClient(t, nodes[1].ClientURL())
+	waitFor(t, "the removal, for which both have to be quick", func() bool {
+		_, err := c.cluster.RemoveMember(t.Context(), removal)
+		return err == nil || strings.Contains(err.Error(), "is no member")
+	})
 	anew.BootstrapWait = time.Millisecond
 	refused()
 	settle(t, startAt(t, anew.Dir, anew.PeerAddr, nodes[1].PeerAddr()), nodes[1], nodes[2])

@@ -21,7 +21,6 @@ import dev.holdfast.errors.UnavailableException;
 import dev.holdfast.errors.WaitCancelledException;
 import dev.holdfast.errors.WaitLimitException;
 import java.io.IOException;
-import java.net.ServerSocket;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -438,12 +437,8 @@ class BlockingTest {
   }
 
   @Test
-  void nobodyThere() throws IOException {
-    int port;
-    try (ServerSocket s = new ServerSocket(0)) {
-      port = s.getLocalPort();
-    }
-    try (HoldfastClient lonely = Holdfast.builder().endpoint("127.0.0.1:" + port)
+  void nobodyThere() {
+    try (HoldfastClient lonely = Holdfast.builder().endpoint("127.0.0.1:1")
         .callTimeout(Duration.ofMillis(700)).build()) {
       long begun = System.nanoTime();
       assertThrows(UnavailableException.class, () -> lonely.lock("a").acquire());

@@ -14,10 +14,13 @@ import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import io.grpc.protobuf.StatusProto;
 import java.io.IOException;
+import java.net.DatagramSocket;
+import java.net.InetSocketAddress;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 
@@ -25,15 +28,27 @@ import java.util.function.Function;
 final class FakeNode implements AutoCloseable {
   /** Answers nothing at all. */
   static final Object SILENCE = new Object();
+  /** The UDP ports of the same numbers keep other tests away; see server/internal/ports. */
+  private static final List<DatagramSocket> CLAIMS = new CopyOnWriteArrayList<>();
 
   final List<Object> asked = new CopyOnWriteArrayList<>();
   private final Map<String, Function<Object, Object>> answers = new ConcurrentHashMap<>();
   private Server server;
-  private final int port;
+  private int port;
 
+  /** Its port is below those that the system gives out, so that it is still free after the node was down. */
   FakeNode() throws IOException {
-    server = start(0);
-    port = server.getPort();
+    for (int tries = 1; server == null; tries++) {
+      port = ThreadLocalRandom.current().nextInt(10_000, 32_000);
+      try {
+        CLAIMS.add(new DatagramSocket(new InetSocketAddress("127.0.0.1", port)));
+        server = start(port);
+      } catch (IOException e) {
+        if (tries == 200) {
+          throw e;
+        }
+      }
+    }
   }
 
   private Server start(int at) throws IOException {

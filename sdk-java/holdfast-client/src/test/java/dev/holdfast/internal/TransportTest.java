@@ -201,7 +201,9 @@ class TransportTest {
   void breakersOpen() throws Exception {
     one.on(Method.GET_LOCK, r -> FakeNode.refusal(ErrorReason.ERROR_REASON_NO_QUORUM, ""));
     Client c = client(one);
+    long begun = 0; // the call that opens it
     for (int i = 0; i < 5; i++) {
+      begun = System.nanoTime();
       assertInstanceOf(NoQuorumException.class, once(c).error());
     }
     Failure open = once(c);
@@ -209,7 +211,6 @@ class TransportTest {
     assertInstanceOf(NoQuorumException.class, open.error().getCause());
     assertEquals(5, one.asked.size());
     one.on(Method.GET_LOCK, r -> lock("one", cluster(1, "")));
-    long begun = System.nanoTime();
     assertEquals("one", c.getLock("x").name()); // it waits for the probe
     assertTrue(System.nanoTime() - begun > TimeUnit.MILLISECONDS.toNanos(1500));
     // Renewals pass by, and are not counted.
