@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -96,9 +97,13 @@ func (h *harness) late(ctx context.Context, others int, during func(context.Cont
 	}
 	next := make(chan grant, 1)
 	go func() {
-		got, err := at.locks.Acquire(ctx, &v1.AcquireRequest{
-			Name: name, Wait: durationpb.New(roundLimit), Ttl: durationpb.New(leaseTTL), Nonce: rand.Text(),
-		})
+		wait := &v1.AcquireRequest{Name: name, Wait: durationpb.New(roundLimit), Ttl: durationpb.New(leaseTTL), Nonce: rand.Text()}
+		got, err := at.locks.Acquire(ctx, wait)
+		// A standstill and an election may take longer than a call waits for a leader (HF-10.2); a client asks again then.
+		for during != nil && connect.CodeOf(err) == connect.CodeUnavailable && time.Since(asked) > standstill {
+			time.Sleep(10 * time.Millisecond)
+			got, err = at.locks.Acquire(ctx, wait)
+		}
 		next <- grant{time.Now(), got.GetOutcome(), err}
 	}()
 	if during != nil {
