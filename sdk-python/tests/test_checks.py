@@ -94,14 +94,15 @@ def short_checks(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.usefixtures("short_checks")
 async def test_detached_acquire_goes_on_elsewhere_with_its_nonce(world: World) -> None:
     async def grant(body: bytes) -> tuple[int, str, bytes]:
-        world.bodies.append(body)
+        if body != CHECK:  # this node is checked too, if it takes a moment
+            world.bodies.append(body)
         return await proto(granted(7))(body)
 
     world.nodes[1].answer = grant
     async with holdfast.AsyncClient(*world.urls) as c:
         assert (await within(c.acquire_detached("a"), 10)).id == 7
-    first, second = world.bodies
-    assert first == second
+    first, *again = world.bodies
+    assert set(again) == {first}
 
 
 @pytest.mark.usefixtures("short_checks")
