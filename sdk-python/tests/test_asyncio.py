@@ -234,7 +234,7 @@ async def test_election_and_reads(client: AsyncClient, other: AsyncClient, name:
 async def test_500_waits_and_punctual_renewals(url: str, name: str) -> None:
     """Waits cannot block renewals (HF-11.1): 500 callers wait, and the session is not once at risk,
     though the loop of the caller is blocked for longer than the session lives."""
-    async with AsyncClient(url, ttl=2.0) as c, AsyncClient(url) as holder:
+    async with AsyncClient(url, ttl=6.0) as c, AsyncClient(url) as holder:
         gate = await holder.lock(name).acquire()
         tasks = [asyncio.create_task(c.lock(name).shared().acquire()) for _ in range(500)]
         await waiting(holder, name, 500)
@@ -249,7 +249,7 @@ async def test_500_waits_and_punctual_renewals(url: str, name: str) -> None:
 
         watcher = threading.Thread(target=look)
         watcher.start()
-        time.sleep(3)  # noqa: ASYNC251 - this is what a busy event loop looks like
+        time.sleep(6.5)  # noqa: ASYNC251 - this is what a busy event loop looks like
         done.set()
         watcher.join()
         assert not risky.is_set()

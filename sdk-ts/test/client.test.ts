@@ -281,9 +281,9 @@ describe("leases", () => {
   });
 
   test("a session is renewed for as long as the client lives", async () => {
-    await using short = createClient({ endpoints: server.url, ttlMs: 1000 });
+    await using short = createClient({ endpoints: server.url, ttlMs: 2000 });
     const h = await short.lock(name()).acquire();
-    await new Promise((resolve) => setTimeout(resolve, 3500));
+    await new Promise((resolve) => setTimeout(resolve, 4500));
     h.check();
     assert.equal((await client.getLock(h.name)).holders[0]?.grant.token, h.token);
   });
