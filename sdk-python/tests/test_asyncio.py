@@ -249,7 +249,7 @@ async def test_500_waits_and_punctual_renewals(url: str, name: str) -> None:
 
         watcher = threading.Thread(target=look)
         watcher.start()
-        time.sleep(6.5)  # noqa: ASYNC251 - this is what a busy event loop looks like
+        time.sleep(9)  # noqa: ASYNC251 - this is what a busy event loop looks like
         done.set()
         watcher.join()
         assert not risky.is_set()

@@ -101,8 +101,8 @@ async def test_detached_acquire_goes_on_elsewhere_with_its_nonce(world: World) -
     world.nodes[1].answer = grant
     async with holdfast.AsyncClient(*world.urls) as c:
         assert (await within(c.acquire_detached("a"), 10)).id == 7
-    first, *again = world.bodies
-    assert set(again) == {first}
+    first, second = world.bodies
+    assert first == second
 
 
 @pytest.mark.usefixtures("short_checks")

@@ -283,7 +283,7 @@ describe("leases", () => {
   test("a session is renewed for as long as the client lives", async () => {
     await using short = createClient({ endpoints: server.url, ttlMs: 2000 });
     const h = await short.lock(name()).acquire();
-    await new Promise((resolve) => setTimeout(resolve, 4500));
+    await new Promise((resolve) => setTimeout(resolve, 7000));
     h.check();
     assert.equal((await client.getLock(h.name)).holders[0]?.grant.token, h.token);
   });

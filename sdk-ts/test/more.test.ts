@@ -306,7 +306,7 @@ test("HF-11.6: 500 waits are no calls, and do not hold up renewals", async () =>
   await using h = await waiter.lock(name()).acquire();
   let risky = 0;
   h.addEventListener("atrisk", () => risky++);
-  await new Promise((resolve) => setTimeout(resolve, 6500));
+  await new Promise((resolve) => setTimeout(resolve, 12_000));
   h.check();
   assert.equal(risky, 0);
   cut.abort();
