@@ -36,6 +36,7 @@ type Applied struct {
 // goroutine of Raft.
 type fsm struct {
 	stop       *failStop
+	stopped    <-chan struct{}
 	observer   Observer
 	checkpoint func(index, hash uint64)
 	grown      func(bytes int)
@@ -108,10 +109,11 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return &fsmSnapshot{
-		info:  snapshotInfo{index: f.index},
-		table: f.table.Snapshot(),
-		lock:  &f.mu,
-		pause: &f.pause,
+		info:    snapshotInfo{index: f.index},
+		table:   f.table.Snapshot(),
+		lock:    &f.mu,
+		pause:   &f.pause,
+		stopped: f.stopped,
 	}, nil
 }
 

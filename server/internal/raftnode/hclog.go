@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -63,10 +64,11 @@ func (s *slogSink) Accept(_ string, level hclog.Level, msg string, args ...any) 
 }
 
 // isOwnDoing tells an error that is none: Raft reads from a connection that this node has closed, when it stops, or is kept
-// from sending what it must not.
+// from sending what it must not, or from finishing a snapshot; of the last it keeps only the text.
 func isOwnDoing(arg any) bool {
 	err, ok := arg.(error)
-	return ok && (errors.Is(err, net.ErrClosed) || errors.Is(err, errWithheld) || errors.Is(err, errReignOver))
+	return ok && (errors.Is(err, net.ErrClosed) || errors.Is(err, errWithheld) || errors.Is(err, errReignOver) ||
+		strings.Contains(err.Error(), errSnapshotLeft.Error()))
 }
 
 // seeksFirstLeader tells a node that misses no leader because it has not known one, as after each start.

@@ -162,7 +162,7 @@ func newNode(cfg Config) *Node {
 	n.trans.aside, n.trans.ahead = cfg.Seams.HeartbeatsAside, cfg.Seams.CommitsAhead
 	n.members.self, n.members.added = raft.ServerID(cfg.Dir.NodeID()), cfg.Dir.id.Arrival != joining
 	n.fsm = &fsm{
-		stop: n.stop, observer: n.observer, table: locktable.New(),
+		stop: n.stop, stopped: n.stopped, observer: n.observer, table: locktable.New(),
 		checkpoint: n.hashes.add, grown: n.snapshots.grow, configured: n.configured,
 		installing: n.installing,
 	}

@@ -209,6 +209,28 @@ func TestUnfinishedSnapshotsAreRemovedAtStart(t *testing.T) {
 	}
 }
 
+// That of a large table on a slow disk takes longer than Close waits, and the node ended with an error.
+func TestNodeThatStopsLeavesItsSnapshot(t *testing.T) {
+	m := newMember(t)
+	m.mustStart(true)
+	m.waitLeading()
+	snapshot, err := m.fsm.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer snapshot.Release()
+	if err := m.Close(); err != nil {
+		t.Fatal(err)
+	}
+	err = snapshot.Persist(&raft.DiscardSnapshotSink{})
+	if !errors.Is(err, errSnapshotLeft) {
+		t.Fatalf("the snapshot ended with %v", err)
+	}
+	if !isOwnDoing(errors.New("failed to persist snapshot: " + err.Error())) {
+		t.Error("it is logged as a failure")
+	}
+}
+
 func TestRestartFromASnapshotAndTheEntriesAfterIt(t *testing.T) {
 	m := newMember(t)
 	m.cfg = func(c *Config) { c.Trailing = 1 }

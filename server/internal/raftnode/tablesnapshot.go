@@ -43,11 +43,15 @@ func restoreTable(from io.Reader) (info snapshotInfo, table *locktable.Table, er
 
 // fsmSnapshot is the table as it was, on its way to the disk.
 type fsmSnapshot struct {
-	info  snapshotInfo
-	table *locktable.Snapshot
-	lock  *sync.RWMutex
-	pause *longest
+	info    snapshotInfo
+	table   *locktable.Snapshot
+	lock    *sync.RWMutex
+	pause   *longest
+	stopped <-chan struct{}
 }
+
+// errSnapshotLeft ends a snapshot whose node stops: Raft would wait for it, and the log has all that is in it.
+var errSnapshotLeft = errors.New("the snapshot is left unfinished, since the node stops")
 
 // Persist implements raft.FSMSnapshot. It keeps Apply out for one part at a time.
 func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
@@ -66,7 +70,9 @@ func (s *fsmSnapshot) write(sink io.Writer) error {
 	runtime.LockOSThread() // for keepOut
 	defer runtime.UnlockOSThread()
 	for more := true; more; {
-		s.keepOut(func() { s.info.hash, more = s.table.Hash() })
+		if err := s.keepOut(func() { s.info.hash, more = s.table.Hash() }); err != nil {
+			return err
+		}
 	}
 	w, err := newFrameWriter(sink, s.info)
 	if err != nil {
@@ -74,7 +80,9 @@ func (s *fsmSnapshot) write(sink io.Writer) error {
 	}
 	var part []byte
 	for more := true; more; {
-		s.keepOut(func() { part, more = s.table.Next(part[:0]) })
+		if err := s.keepOut(func() { part, more = s.table.Next(part[:0]) }); err != nil {
+			return err
+		}
 		if _, err := w.Write(part); err != nil {
 			return err
 		}
@@ -82,17 +90,23 @@ func (s *fsmSnapshot) write(sink io.Writer) error {
 	return w.finish()
 }
 
-// keepOut does one part while Apply waits.
+// keepOut does one part while Apply waits, unless the node stops.
 //
 // Whoever has used a processor for a while must let others have it, and on a busy machine that takes tens of
 // milliseconds. It must not happen while Apply waits: a thread of its own that sleeps before each part is given
 // time for it.
-func (s *fsmSnapshot) keepOut(part func()) {
+func (s *fsmSnapshot) keepOut(part func()) error {
+	select {
+	case <-s.stopped:
+		return errSnapshotLeft
+	default:
+	}
 	runtime.Gosched()
 	s.lock.RLock()
 	defer s.lock.RUnlock()
 	defer s.pause.since(time.Now())
 	part()
+	return nil
 }
 
 // Release implements raft.FSMSnapshot.
