@@ -174,6 +174,9 @@ func (s *session) sender() {
 		runtime.Gosched()
 		s.lock()
 		s.gathering = false
+		if s.inFlight == 1 {
+			clear(s.early) // no answer is under way
+		}
 		switch {
 		case s.paused, s.ended != nil:
 		case first, s.inFlight == 1, len(s.again)+len(s.fresh) >= besideLeast:

@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -15,7 +16,8 @@ const (
 	ttlDefault         = 30 * time.Second
 	ttlSurvives        = 5 * time.Second // below it a fail-over may end the session
 	callTimeoutDefault = 10 * time.Second
-	releaseGrace       = 5 * time.Second // how long a release is tried for a caller that has gone
+	forEver            = 365 * 24 * time.Hour // as far as calls are concerned; sums of longer times may overflow
+	releaseGrace       = 5 * time.Second      // how long a release is tried for a caller that has gone
 )
 
 // Client talks to one cluster in one namespace. It opens its session with the first acquire and
@@ -29,6 +31,7 @@ type Client struct {
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
+	done   chan struct{} // closed when the first Close returns
 
 	live atomic.Pointer[session] // the last one that was opened
 	ops  opPool
@@ -49,7 +52,7 @@ type opening struct {
 
 // New makes a client. It checks the options and connects to nobody yet; ctx is not kept.
 func New(_ context.Context, opts ...Option) (*Client, error) {
-	cfg := config{ttl: ttlDefault, callTimeout: callTimeoutDefault, followLeader: true,
+	cfg := config{ttl: ttlDefault, followLeader: true,
 		logger: slog.New(slog.DiscardHandler), clock: systemClock, streamSilence: streamSilenceMax}
 	for _, o := range opts {
 		o(&cfg)
@@ -57,6 +60,11 @@ func New(_ context.Context, opts ...Option) (*Client, error) {
 	if cfg.ttl == 0 {
 		cfg.ttl = ttlDefault
 	}
+	if cfg.callTimeout < 0 {
+		return nil, &Error{Reason: ReasonInvalidArgument, Field: "call timeout", Limit: "at least 0",
+			Message: fmt.Sprintf("call timeout: %v", cfg.callTimeout)}
+	}
+	cfg.callTimeout = min(cmp.Or(cfg.callTimeout, callTimeoutDefault), forEver)
 	if cfg.safetyMargin < 0 || cfg.safetyMargin > 0 && cfg.safetyMargin >= cfg.ttl/2 {
 		return nil, &Error{Reason: ReasonInvalidArgument, Field: "safety margin",
 			Limit:   "at least 0 and below half of the ttl",
@@ -70,7 +78,7 @@ func New(_ context.Context, opts ...Option) (*Client, error) {
 		cfg.logger.Warn("a session with so short a ttl does not survive a fail-over of the server",
 			"ttl", cfg.ttl, "advised", ttlSurvives)
 	}
-	c := &Client{cfg: cfg, transport: t, log: cfg.logger}
+	c := &Client{cfg: cfg, transport: t, log: cfg.logger, done: make(chan struct{})}
 	c.telemetry = newTelemetry(&cfg)
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c, nil
@@ -151,7 +159,7 @@ func (c *Client) open() *opening {
 // callTimer fires when a call without a deadline of its own has taken too long.
 func (c *Client) callTimer(ctx context.Context) *time.Timer {
 	if _, ok := ctx.Deadline(); ok {
-		return time.NewTimer(365 * 24 * time.Hour)
+		return time.NewTimer(forEver)
 	}
 	return time.NewTimer(c.cfg.callTimeout)
 }
@@ -204,13 +212,15 @@ func (c *Client) closedOr(err error) error {
 // Close ends the session: everything it holds is released, everything it waits for is cancelled,
 // and handles that were still held are lost with LostClosed. If ctx has ended already the release is
 // still tried, for up to 5 s. Watches and other calls under way end with ErrClosed, as all later ones
-// do; detached grants stay. Close may be called again.
+// do; detached grants stay. Close may be called again; it then waits for the first call, as long as ctx lasts.
 func (c *Client) Close(ctx context.Context) error {
 	c.mu.Lock()
 	if c.closed {
 		c.mu.Unlock()
+		comes(ctx, c.done)
 		return nil
 	}
+	defer close(c.done)
 	c.closed = true
 	o := c.current
 	c.mu.Unlock()

@@ -23,7 +23,7 @@ func (h *Handle) convertAll(ctx context.Context, mode Mode, opts []AcquireOption
 			return err
 		}
 	}
-	return nil
+	return h.Check()
 }
 
 // convert changes one claim. Conversions of one hold go one after the other: the next begins when

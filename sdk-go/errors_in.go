@@ -85,8 +85,16 @@ func callerGone(ctx context.Context, what string, last error) error {
 	return givenUp(ctx.Err(), context.Cause(ctx), what, last)
 }
 
+// endsCalls says whether the cause of a context's end is one with which the client itself ends calls. Any other
+// may be the outcome of another call, as in a group of goroutines, and must not pass for that of this one.
+func endsCalls(cause, err error) bool {
+	reason := reasonOf(cause)
+	return reason == ReasonClosed || reason == ReasonReleased ||
+		reason == ReasonUnavailable && errors.Is(err, context.DeadlineExceeded)
+}
+
 func givenUp(err, cause error, what string, last error) error {
-	if e := asError(cause); e != nil && last == nil {
+	if last == nil && endsCalls(cause, err) {
 		return cause
 	}
 	e := &Error{Reason: ReasonCancelled, Message: what, cause: cause}

@@ -22,7 +22,8 @@ type hold struct {
 
 	loss    context.Context // ends when the lock is lost, and only then; nil until asked for
 	lose    context.CancelCauseFunc
-	convert chan struct{} // holds one token: who takes it may convert; nil until asked for
+	told    []chan struct{} // of the handles that have asked for Lost, and are not released
+	convert chan struct{}   // holds one token: who takes it may convert; nil until asked for
 
 	token      int64
 	claims     []Claim
@@ -183,7 +184,11 @@ func (h *hold) loseLocked(reason LostReason, detail string) {
 	}
 	h.lost = &LostError{Name: h.name, Token: h.token, Reason: reason, Detail: detail}
 	h.s.forsaken[h.id] = h.depth
+	h.owner.victim = h.owner.victim || reason == LostVictim
 	h.forgetLocked()
+	for _, lost := range h.told {
+		close(lost)
+	}
 	if h.lose != nil {
 		h.lose(h.lost)
 	}
@@ -215,7 +220,7 @@ func (h *hold) forgetLocked() {
 }
 
 // newHandle makes a handle of a hold in its room.
-func newHandle(ctx context.Context, hd *hold, sc *scope, room *grantRoom) *Handle {
+func newHandle(ctx context.Context, hd *hold, sc *scope, room *grantRoom) (*Handle, error) {
 	h := &room.handle
 	h.hold, h.parent = hd, ctx
 	if sc != nil {
@@ -226,9 +231,10 @@ func newHandle(ctx context.Context, hd *hold, sc *scope, room *grantRoom) *Handl
 		h.tell(t)
 	}
 	if h.run != nil && !h.run.add(h) {
-		_ = h.Release(ctx) // it came when the run had ended
+		_ = h.Release(ctx) // it goes on in the background
+		return nil, &Error{Reason: ReasonReleased, Message: hd.name + " was released, since its Run had ended"}
 	}
-	return h
+	return h, nil
 }
 
 // tell begins the span of the hold, which ends with the handle's context.
@@ -280,7 +286,8 @@ func (h *Handle) eachHold(visit func(*hold)) {
 
 // endLocked ends the handle's context, or that which is asked for later, at a release.
 func (h *Handle) endLocked() {
-	h.released = true
+	h.released, h.lostFirst = true, h.hold.lost != nil
+	h.hold.told = slices.DeleteFunc(h.hold.told, func(lost chan struct{}) bool { return lost == h.lost })
 	for _, stop := range h.detach {
 		stop()
 	}
@@ -316,6 +323,9 @@ func (h *Handle) release(ctx context.Context) error {
 	}
 	s.unlock()
 
+	if h.run != nil {
+		h.run.remove(h)
+	}
 	if !h.acquired.IsZero() {
 		s.c.telemetry.released(h.parent, time.Since(h.acquired))
 	}

@@ -15,11 +15,13 @@ type Handle struct {
 	acquired  time.Time // zero if nobody wants to know
 
 	// What follows is guarded by the session's mutex.
-	ctx      context.Context // nil until asked for
-	end      context.CancelCauseFunc
-	detach   []func() bool
-	released bool
-	endedBy  error // the loss before the release, if the context was not asked for by then
+	ctx       context.Context // nil until asked for
+	end       context.CancelCauseFunc
+	detach    []func() bool
+	lost      chan struct{} // nil until asked for
+	released  bool
+	lostFirst bool  // before the release
+	endedBy   error // the loss before the release, if the context was not asked for by then
 }
 
 // Name is the first name that the handle holds.
@@ -51,7 +53,15 @@ func (h *Handle) SessionID() uint64 { return h.hold.s.id }
 func (h *Handle) Lost() <-chan struct{} {
 	h.hold.s.lock()
 	defer h.hold.s.unlock()
-	return h.hold.lossLocked().Done()
+	if h.lost == nil {
+		h.lost = make(chan struct{})
+		if h.lostFirst || !h.released && h.hold.lost != nil {
+			close(h.lost)
+		} else if !h.released {
+			h.hold.told = append(h.hold.told, h.lost)
+		}
+	}
+	return h.lost
 }
 
 // LostReason is why the lock was lost; empty if it was not.
@@ -85,6 +95,9 @@ func (h *Handle) Context() context.Context {
 func (h *Handle) Bind(ctx context.Context) (context.Context, context.CancelFunc) {
 	own := h.Context()
 	child, cancel := context.WithCancelCause(withScope(ctx, scopeOf(own, h.hold.s.c)))
+	if own.Err() != nil {
+		cancel(context.Cause(own))
+	}
 	stop := context.AfterFunc(own, func() { cancel(context.Cause(own)) })
 	return child, func() {
 		stop()
@@ -144,7 +157,8 @@ func (h *Handle) Upgrade(ctx context.Context, opts ...AcquireOption) error {
 }
 
 // Downgrade makes every name of the handle shared, at once, and lets other readers in. While other
-// handles of the owner share the lock, nothing is lowered: they rely on it.
+// handles of the owner share the lock, nothing is lowered: they rely on it. From the call on rely on the
+// shared mode alone, as after every lowering: one that returns an error may have happened all the same.
 func (h *Handle) Downgrade(ctx context.Context) error { return h.convertAll(ctx, Shared, nil) }
 
 // Convert changes the mode of one of the handle's names. It waits if others are in the way, keeping

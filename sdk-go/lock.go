@@ -88,7 +88,7 @@ func (l *Lock) TryAcquire(ctx context.Context, opts ...AcquireOption) (h *Handle
 
 // Do acquires the lock, runs fn with the handle and its context, and releases the lock. The context
 // is a child of ctx that ends when the lock is lost. If it was lost while fn ran, Do returns that
-// even if fn returned nil.
+// even if fn returned nil; if it is lost already when the grant arrives, fn does not run.
 func (l *Lock) Do(ctx context.Context, fn func(ctx context.Context, h *Handle) error,
 	opts ...AcquireOption) (err error) {
 	h, err := l.Acquire(ctx, opts...)
@@ -105,6 +105,12 @@ func (l *Lock) Do(ctx context.Context, fn func(ctx context.Context, h *Handle) e
 			err = released
 		}
 	}()
+	if h.run != nil && !h.run.remove(h) { // a Run that ends first must not take it from under fn
+		return releasedError(h.hold)
+	}
+	if err := h.Check(); err != nil {
+		return err
+	}
 	bound, cancel := h.Bind(ctx)
 	defer cancel()
 	return fn(bound, h)
@@ -163,7 +169,7 @@ func (l *Lock) acquire(ctx context.Context, cfg *acquireConfig) (h *Handle, err 
 	}
 	if sc != nil && !cfg.noReentry && cfg.lease == 0 {
 		if hold := own.reenter(l.claims); hold != nil {
-			return newHandle(ctx, hold, sc, room), nil
+			return newHandle(ctx, hold, sc, room)
 		}
 	}
 	for ranOut := 0; ; {
@@ -179,7 +185,7 @@ func (l *Lock) acquire(ctx context.Context, cfg *acquireConfig) (h *Handle, err 
 			hold, err = l.c.ops.put(o)
 		}
 		if err == nil {
-			return newHandle(ctx, hold, sc, room), nil
+			return newHandle(ctx, hold, sc, room)
 		}
 		switch since := (*lowering)(nil); {
 		case errors.As(err, &since):
@@ -241,7 +247,7 @@ func wireWait(ctx context.Context, cfg *acquireConfig) time.Duration {
 		return cfg.waitLimit
 	}
 	if deadline, ok := ctx.Deadline(); ok {
-		return min(time.Until(deadline)+time.Second, waitLimitMax)
+		return min(time.Until(deadline), waitLimitMax-time.Second) + time.Second
 	}
 	return waitLimitMax
 }

@@ -51,7 +51,7 @@ func WithTTL(ttl time.Duration) Option { return func(c *config) { c.ttl = ttl } 
 func WithClientMetadata(text string) Option { return func(c *config) { c.metadata = text } }
 
 // WithCallTimeout bounds calls whose context has no deadline of its own and that do not wait for a
-// lock (TryAcquire, reads, releases): 10 s unless given. Calls of operators have 30 s at least.
+// lock (TryAcquire, reads, releases): 10 s unless given or 0. Calls of operators have 30 s at least.
 func WithCallTimeout(d time.Duration) Option { return func(c *config) { c.callTimeout = d } }
 
 // WithSafetyMargin makes locks count as lost this much earlier than they would: time to stop the
@@ -82,7 +82,8 @@ func WithBatchDialer(dial func(ctx context.Context, network, address string) (ne
 	return func(c *config) { c.dialBatches = dial }
 }
 
-// WithLogger sets where the client logs what a person may want to know; nowhere unless given.
+// WithLogger sets where the client logs what a person may want to know; nowhere unless given. Renewals and
+// the news of a loss do not wait for it; Close does.
 func WithLogger(l *slog.Logger) Option { return func(c *config) { c.logger = l } }
 
 // WithTracerProvider sets the OpenTelemetry tracer provider; the global one unless given, which

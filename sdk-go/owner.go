@@ -11,6 +11,7 @@ type owner struct {
 	number uint64  // its key, from a counter
 	holds  []*hold // guarded by s.mu
 	room   [1]*hold
+	victim bool // something was taken from it to resolve a deadlock; guarded by s.mu
 }
 
 // newOwner makes an owner with a key from a counter, which is never given twice (HF-11.5).
@@ -61,7 +62,8 @@ type runScope struct {
 
 	mu      sync.Mutex
 	own     *owner
-	handles []*Handle
+	handles map[*Handle]int // that are not released, each with its number
+	added   int
 	over    bool
 }
 
@@ -110,11 +112,20 @@ func (r *runScope) add(h *Handle) bool {
 	if r.over {
 		return false
 	}
-	r.handles = append(r.handles, h)
+	r.added++
+	r.handles[h] = r.added
 	s := h.hold.s
 	s.lock()
 	defer s.unlock()
 	loss := h.hold.lossLocked()
 	h.detach = append(h.detach, context.AfterFunc(loss, func() { r.cancel(context.Cause(loss)) }))
 	return true
+}
+
+// remove forgets a handle that somebody else releases, and says whether that came before the end of the run.
+func (r *runScope) remove(h *Handle) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.handles, h)
+	return !r.over
 }

@@ -3,6 +3,7 @@ package holdfast
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -205,8 +206,7 @@ func (s *session) inspect() {
 	if !s.risky && s.overdueLocked() <= now {
 		s.risky = true
 		close(s.atRisk)
-		s.c.log.Warn("renewal is overdue; locks are at risk", "session", s.id,
-			"last", now-s.renewed, "err", s.t.lastError())
+		s.logLocked(slog.LevelWarn, "renewal is overdue; locks are at risk", "last", now-s.renewed, "err", s.t.lastError())
 	}
 	next := min(now+watchAtLeast, s.usableLocked(s.expires))
 	if !s.risky {
@@ -225,6 +225,11 @@ func (s *session) inspect() {
 	}
 	s.lookTicks = at + wait
 	s.watcher.Reset(wait)
+}
+
+// logLocked logs beside the session: a handler that blocks must not keep it from renewing, nor from telling a loss.
+func (s *session) logLocked(level slog.Level, message string, args ...any) {
+	s.c.wg.Go(func() { s.c.log.With("session", s.id).Log(context.Background(), level, message, args...) })
 }
 
 // refused looks at the error of any call of the session: some say that the session is over.
@@ -268,7 +273,7 @@ func (s *session) loseLocked(reason LostReason, detail string, tell bool) {
 	s.endLocked(&Error{Reason: ReasonSessionExpired,
 		Message: fmt.Sprintf("session %d is lost: %s: %s", s.id, reason, detail)}, reason, detail)
 	if reason != LostClosed {
-		s.c.log.Error("session is lost", "session", s.id, "reason", reason, "detail", detail)
+		s.logLocked(slog.LevelError, "session is lost", "reason", reason, "detail", detail)
 	}
 	if tell {
 		s.c.wg.Go(func() {

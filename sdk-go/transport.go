@@ -59,7 +59,8 @@ type transport struct {
 	events      atomic.Pointer[reading] // nil between two streams
 	checking    context.Context         // ends with close
 	endChecks   context.CancelFunc
-	checks      sync.WaitGroup
+	checks      sync.WaitGroup // and lines of the log
+	logging     sync.Mutex     // none of those begins while checking ends
 
 	mu        sync.Mutex
 	nodes     []*node // the endpoints given
@@ -145,7 +146,11 @@ func (t *transport) nodeLocked(base string) *node {
 		})
 	}
 	n.breaker = newBreaker(base, func(from, to string) {
-		t.log.Info("circuit breaker", "endpoint", base, "from", from, "to", to)
+		t.logging.Lock()
+		defer t.logging.Unlock()
+		if t.checking.Err() == nil { // beside the caller, whose mutexes renewals need
+			t.checks.Go(func() { t.log.Info("circuit breaker", "endpoint", base, "from", from, "to", to) })
+		}
 	})
 	t.learned[base] = n
 	return n
@@ -299,7 +304,9 @@ func (t *transport) lastError() error {
 func (t *transport) close() {
 	defer t.hangUp()
 	t.mu.Lock()
+	t.logging.Lock()
 	t.endChecks()
+	t.logging.Unlock()
 	t.mu.Unlock()
 	t.checks.Wait()
 	t.mu.Lock()

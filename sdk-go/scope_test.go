@@ -1,0 +1,260 @@
+package holdfast
+
+import (
+	"context"
+	"log/slog"
+	"math"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+)
+
+// HF-11.3: no work begins under a lock that is known to be lost.
+func TestDoDoesNotBeginWithALostLock(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		f.slow(2 * time.Second)
+		err := c.Lock("a").Do(t.Context(), func(context.Context, *Handle) error {
+			t.Error("the work began")
+			return nil
+		}, WithLease(time.Second))
+		wantErr(t, err, ErrLost)
+	})
+}
+
+func TestBindOfALostLockHasEnded(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithLease(time.Second)))
+		<-h.Lost()
+		for range 100 { // another goroutine may be fast enough to hide it
+			ctx, cancel := h.Bind(t.Context())
+			wantErr(t, context.Cause(ctx), ErrLost)
+			cancel()
+		}
+	})
+}
+
+// HF-11.2: a conversion is a use of the handle, even if it has nothing to change.
+func TestConversionToTheModeThatWasLost(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		lost := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithLease(time.Second)))
+		<-lost.Lost()
+		wantErr(t, lost.Upgrade(t.Context()), ErrLost)
+		released := must[*Handle](t)(c.Lock("b").Shared().Acquire(t.Context()))
+		wantErr(t, released.Release(t.Context()), nil)
+		wantErr(t, released.Downgrade(t.Context()), ErrReleased)
+	})
+}
+
+func TestAcquireAfterItsRunFails(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		later := make(chan context.Context, 1)
+		wantErr(t, c.Run(t.Context(), func(ctx context.Context) error {
+			later <- context.WithoutCancel(ctx)
+			return nil
+		}), nil)
+		h, err := c.Lock("a").Acquire(<-later)
+		wantErr(t, err, ErrReleased)
+		if h != nil || f.held() != 0 {
+			t.Error("something is held")
+		}
+	})
+}
+
+func TestRunKeepsOnlyWhatIsHeld(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		wantErr(t, c.Run(t.Context(), func(ctx context.Context) error {
+			must[*Handle](t)(c.Lock("kept").Acquire(ctx))
+			for range 10 {
+				wantErr(t, must[*Handle](t)(c.Lock("a").Acquire(ctx)).Release(ctx), nil)
+			}
+			if n := len(scopeOf(ctx, c).run.handles); n != 1 {
+				t.Errorf("%d handles are kept", n)
+			}
+			return nil
+		}), nil)
+		if f.held() != 0 {
+			t.Error("Run left something held")
+		}
+	})
+}
+
+func (f *fake) endAsVictim(grant int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.step()
+	f.endGrant(grant, v1.EndReason_END_REASON_DEADLOCK_VICTIM, "")
+}
+
+// HF-11.7: a victim may hear that its locks were taken before it hears what became of its request.
+func TestRunRetriesAVictimWhoseLossComesFirst(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		must[*Handle](t)(c.Lock("busy").Acquire(t.Context()))
+		attempts := 0
+		err := c.Run(t.Context(), func(ctx context.Context) error {
+			a := must[*Handle](t)(c.Lock("a").Acquire(ctx))
+			if attempts++; attempts > 1 {
+				return nil
+			}
+			time.AfterFunc(time.Second, func() { f.endAsVictim(a.GrantID()) })
+			_, err := c.Lock("busy").Acquire(ctx)
+			return err
+		})
+		if err != nil || attempts != 2 {
+			t.Fatal(err, attempts)
+		}
+	})
+}
+
+func TestRunDoesNotRetryForTheLossOfAnother(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		other := must[*Handle](t)(c.Lock("other").Acquire(t.Context()))
+		synctest.Wait()
+		f.endAsVictim(other.GrantID())
+		<-other.Lost()
+		attempts := 0
+		err := c.Run(t.Context(), func(ctx context.Context) error {
+			if attempts++; attempts > 1 {
+				return nil
+			}
+			must[*Handle](t)(c.Lock("a").Acquire(ctx))
+			return other.Check()
+		})
+		wantErr(t, err, ErrLost)
+	})
+}
+
+// A group of goroutines ends the context of all with the error of one.
+func TestCauseOfACancellationIsNotItsOutcome(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		ctx, cancel := context.WithCancelCause(t.Context())
+		cancel(&Error{Reason: ReasonHeld, Message: "another is held"})
+		_, _, err := c.Lock("free").TryAcquire(ctx)
+		wantErr(t, err, context.Canceled)
+	})
+}
+
+func TestTimesWithoutEnd(t *testing.T) {
+	for _, timeout := range []time.Duration{0, math.MaxInt64} {
+		inBubble(t, func(t *testing.T, f *fake, c *Client) {
+			f.slow(time.Second)
+			time.Sleep(time.Second)
+			h, _, err := c.Lock("a").TryAcquire(t.Context())
+			wantErr(t, err, nil)
+			wantErr(t, h.Release(t.Context()), nil)
+		}, WithCallTimeout(timeout))
+	}
+	ctx, cancel := context.WithDeadline(t.Context(), time.Now().AddDate(1000, 0, 0))
+	defer cancel()
+	if wait := wireWait(ctx, &noOptions); wait != waitLimitMax {
+		t.Errorf("a wait of %v is asked for", wait)
+	}
+	_, err := New(t.Context(), Endpoints("http://n1"), WithCallTimeout(-time.Second))
+	wantErr(t, err, ErrInvalidArgument)
+}
+
+// HF-11.9: whoever closes may end the program next.
+func TestEveryCloseWaitsForTheRelease(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
+		f.on(func(call) fault { return fault{before: time.Second} })
+		go func() { _ = c.Close(t.Context()) }()
+		synctest.Wait()
+		wantErr(t, c.Close(t.Context()), nil)
+		if f.held() != 0 {
+			t.Error("the lock is still held")
+		}
+	})
+}
+
+// stuck is a log whose reader has stopped.
+type stuck struct {
+	slog.Handler
+
+	read chan struct{}
+}
+
+func (stuck) Enabled(context.Context, slog.Level) bool { return true }
+
+func (s stuck) WithAttrs([]slog.Attr) slog.Handler { return s }
+
+func (s stuck) Handle(context.Context, slog.Record) error {
+	<-s.read
+	return nil
+}
+
+// HF-11.3: the loss is told even if the warning before it cannot be written.
+func TestLossIsToldWhileTheLogIsStuck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, log := newFake(t), stuck{read: make(chan struct{})}
+		c := f.client(nil, WithLogger(slog.New(log)))
+		defer f.stop(c)
+		defer close(log.read)
+		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
+		lost := h.Lost()
+		f.on(func(call) fault { return fault{hang: true} })
+		defer f.on(nil)
+		select {
+		case <-lost:
+		case <-time.After(ttlDefault):
+			t.Error("the lock counts as held after its ttl")
+		}
+	})
+}
+
+// A client that is never idle must not keep the news of every lease that it has let run out.
+func TestLossesAreForgottenByABusyClient(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		s := must[*Handle](t)(c.Lock("first").Acquire(t.Context())).hold.s
+		f.slow(100 * time.Millisecond)
+		for i := range 100 {
+			must[*Handle](t)(c.Lock(name(i)).Acquire(t.Context(), WithLease(550*time.Millisecond)))
+		}
+		s.lock()
+		defer s.unlock()
+		if len(s.early) > 2 {
+			t.Errorf("%d losses are kept", len(s.early))
+		}
+	})
+}
+
+// HF-11.3: a release is no loss, nor is what becomes of the grant afterwards.
+func TestReleasedHandleHearsOfNoLaterLoss(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		outer := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithLease(time.Second)))
+		early := must[*Handle](t)(c.Lock("a").Acquire(outer.Context()))
+		late := must[*Handle](t)(c.Lock("a").Acquire(outer.Context()))
+		stays := must[*Handle](t)(c.Lock("a").Acquire(outer.Context()))
+		asked := early.Lost()
+		wantErr(t, early.Release(t.Context()), nil)
+		wantErr(t, late.Release(t.Context()), nil)
+		<-outer.Lost()
+		wantErr(t, stays.Release(t.Context()), nil)
+		if isClosed(asked) || isClosed(late.Lost()) || !isClosed(stays.Lost()) {
+			t.Error(isClosed(asked), isClosed(late.Lost()), isClosed(stays.Lost()))
+		}
+	})
+}
+
+func TestDoThatOutlastsItsRunKeepsItsLock(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		goOn, done := make(chan struct{}), make(chan error)
+		wantErr(t, c.Run(t.Context(), func(ctx context.Context) error {
+			go func() {
+				done <- c.Lock("a").Do(ctx, func(ctx context.Context, _ *Handle) error {
+					<-goOn
+					return ctx.Err()
+				})
+			}()
+			synctest.Wait()
+			return nil
+		}), nil)
+		during := f.held()
+		close(goOn)
+		wantErr(t, <-done, context.Canceled)
+		if during != 1 || f.held() != 0 {
+			t.Error(during, f.held())
+		}
+	})
+}
