@@ -49,7 +49,7 @@ async def test_usable_until_99_percent_less_the_margin() -> None:
     lost = h.check()
     assert lost is not None
     assert lost.lost_reason is LostReason.EXPIRED
-    assert h.loss.is_set()
+    assert [use.loss.is_set() for use in h.uses] == [True]
     assert w.session.ended is not None
     await settle()
     assert w.script.closed == [True]  # it is given up, so that the next need not wait
@@ -533,8 +533,8 @@ async def test_callback_each_time_a_renewal_is_overdue() -> None:
     w = World()
     h = await hold(w)
     told: list[float] = []
-    handle = holdfast.Handle(Core(Config(("http://a",))), Use())
-    handle._use.granted = h
+    (use,) = h.uses
+    handle = holdfast.Handle(Core(Config(("http://a",))), use)
     handle.on_at_risk(lambda: told.append((w.now - w.start) / 10**9))
     for seconds, time_ms in ((16, 17000), (33, 34000)):
         w.at(seconds)
@@ -545,7 +545,7 @@ async def test_callback_each_time_a_renewal_is_overdue() -> None:
         handle.on_at_risk(lambda: told.append(0))  # it is overdue already
         await settle()
         assert told.pop() == 0
-        h.when_at_risk.pop()
+        use.when_at_risk.pop()
         w.session.anchor(Timing(w.now, 0), types_pb.Stamp(index=9, time_ms=time_ms),
                          types_pb.Deadlines(session_ms=time_ms + 30000))
     assert told == [16, 33]

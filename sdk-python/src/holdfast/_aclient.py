@@ -208,7 +208,8 @@ class AsyncClient:
         return await _reads.explain(self._core, _face, request)
 
     async def close(self) -> None:
-        """Release everything, and end the client's thread and connections. May be called again.
+        """Release everything, and end the client's thread and connections. May be called again, and
+        then waits for the first call.
 
         Handles that were still held are lost.
         """

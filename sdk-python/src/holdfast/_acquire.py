@@ -12,13 +12,14 @@ from ._errors import (
     DeadlockVictimError,
     HoldfastError,
     InvalidArgumentError,
+    LostError,
     Reason,
     WaitLimitError,
     error,
     fresh,
 )
 from ._handle import begin_release, end_release, patience, settle
-from ._hold import Use, acquire_op
+from ._hold import Run, Use, acquire_op
 from ._options import Options
 from ._retry import backoff
 from ._types import Claim, label
@@ -43,7 +44,8 @@ async def acquire(core: Core, face: Face, claims: tuple[Claim, ...], o: Options,
             told.end(failure, use)
     runs = core.runs.get(face.owner())
     if runs:
-        runs[-1].append(use)
+        use.run = runs[-1]
+        use.run.uses[use] = None
 
 
 async def _acquire(core: Core, face: Face, claims: tuple[Claim, ...], o: Options, use: Use) -> None:
@@ -87,12 +89,15 @@ async def run(core: Core, face: Face, fn: Callable[[], Awaitable[T]]) -> T:
     outermost = not runs and (own is None or not own.holds)  # only then all is released
     failures = 0
     while True:
-        uses: list[Use] = []  # what was acquired within
-        runs.append(uses)
+        attempt = Run(runs[-1] if runs else None)
+        runs.append(attempt)
         try:
-            return await _run_once(core, face, uses, fn)
+            return await _run_once(core, face, attempt, fn)
         except DeadlockVictimError:
             if not outermost:
+                raise
+        except LostError:  # the news of it may come before the answer to a victim's request
+            if not (outermost and attempt.victim):
                 raise
         finally:
             runs.pop()
@@ -100,7 +105,7 @@ async def run(core: Core, face: Face, fn: Callable[[], Awaitable[T]]) -> T:
         await face.wait(timeout=backoff(failures))
 
 
-async def _run_once(core: Core, face: Face, uses: list[Use], fn: Callable[[], Awaitable[T]]) -> T:
+async def _run_once(core: Core, face: Face, attempt: Run, fn: Callable[[], Awaitable[T]]) -> T:
     failed = False
     try:
         return await fn()
@@ -109,7 +114,7 @@ async def _run_once(core: Core, face: Face, uses: list[Use], fn: Callable[[], Aw
         raise
     finally:
         # All are on their way before one is waited for, so that none is left if that fails.
-        begun = [use for use in reversed(uses) if begin_release(core, use)]
+        begun = [use for use in reversed(list(attempt.uses)) if begin_release(core, use)]
         failures: list[HoldfastError] = []
         for use in begun:
             try:

@@ -13,7 +13,7 @@ from . import _handle
 from ._acquire import acquire
 from ._engine import Awaiting
 from ._errors import HeldError, LostError, fresh
-from ._hold import Hold, Use
+from ._hold import Use
 from ._options import Options
 from ._public import AcquireOptions, ConvertOptions, Entered, HandleBase, LockBase, Sign
 from ._types import Mode
@@ -32,13 +32,14 @@ class AsyncSignal(Sign):
 class AsyncHandle(HandleBase):
     """A lock that is held, and a context manager that releases it.
 
-    If the lock was lost within a `with` block that raises nothing else, its end raises `LostError`.
+    If the lock was lost within a `with` block that raises nothing else, its end raises `LostError`;
+    if it was lost before, its beginning does.
     """
 
     @property
     def lost(self) -> AsyncSignal:
         """Set when the lock is lost. A release is no loss."""
-        return AsyncSignal(self._use.hold.loss)
+        return AsyncSignal(self._use.loss)
 
     @property
     def at_risk(self) -> AsyncSignal:
@@ -68,7 +69,9 @@ class AsyncHandle(HandleBase):
     async def downgrade(self) -> None:
         """Make every name shared, at once, and let other readers in.
 
-        While other handles of the owner share the lock, nothing is lowered: they rely on it.
+        While other handles of the owner share the lock, nothing is lowered: they rely on it. From the
+        call on rely on the shared mode alone, as after every lowering: one that raises may have
+        happened all the same.
         """
         await _handle.convert_all(self._core, _face, self._use, Mode.SHARED, Options())
 
@@ -102,16 +105,16 @@ class AsyncHandle(HandleBase):
 
 
 class Guard:
-    """Cancels the task that made it when a hold is lost, as `asyncio.timeout` does."""
+    """Cancels the task that made it when a lock is lost, as `asyncio.timeout` does."""
 
-    def __init__(self, hold: Hold) -> None:
+    def __init__(self, use: Use) -> None:
         task = asyncio.current_task()
         assert task is not None
         self._task: asyncio.Task[Any] = task
-        self._hold = hold
+        self._use = use
         self._fired = self._left = False
         self._loop = asyncio.get_running_loop()
-        hold.loss.add(self._lost)
+        use.loss.add(self._lost)
 
     def _lost(self) -> None:
         with contextlib.suppress(RuntimeError):  # the caller's loop is closed
@@ -125,13 +128,13 @@ class Guard:
     def leave(self, e: BaseException | None) -> LostError | None:
         """The end of the block: the error to raise instead of the cancellation made here."""
         self._left = True
-        self._hold.loss.remove(self._lost)
+        self._use.loss.remove(self._lost)
         if not self._fired:
             return None
         uncancel = getattr(self._task, "uncancel", None)  # Python 3.11
         others = uncancel() if uncancel is not None else 0
         if isinstance(e, asyncio.CancelledError) and not others:
-            return None if self._hold.lost is None else fresh(self._hold.lost)
+            return None if self._use.hold.lost is None else fresh(self._use.hold.lost)
         return None
 
 
@@ -145,9 +148,10 @@ class AsyncHolding:
 
     async def __aenter__(self) -> AsyncHandle:
         handle = await self._lock._acquire(self._options)
-        guard = Guard(handle._use.hold) if self._cancel_on_loss else None
+        await handle.__aenter__()
+        guard = Guard(handle._use) if self._cancel_on_loss else None
         self._entered.push((handle, guard))
-        return await handle.__aenter__()
+        return handle
 
     async def __aexit__(
         self,

@@ -217,7 +217,8 @@ class Client:
         return drive(_reads.explain(self._core, _face, request))
 
     def close(self) -> None:
-        """Release everything, and end the client's thread and connections. May be called again.
+        """Release everything, and end the client's thread and connections. May be called again, and
+        then waits for the first call.
 
         Handles that were still held are lost. In a signal handler that has interrupted the client itself
         it only begins that, since the client cannot go on before the handler returns.

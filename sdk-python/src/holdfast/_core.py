@@ -17,10 +17,10 @@ from typing import Any, TypeVar
 
 from ._batch import Op
 from ._convert import duration_out
-from ._engine import Engine, Face, Job, Latch, within
+from ._engine import Engine, Face, Job, Latch, in_engine, within
 from ._errors import ClosedError, InvalidArgumentError, Reason, error
 from ._gen.holdfast.v1 import session_pb
-from ._hold import Owner, Use
+from ._hold import Owner, Run
 from ._options import Config
 from ._session import Session
 from ._telemetry import Telemetry
@@ -56,7 +56,7 @@ class Core:
         self._opening: Opening | None = None
         self._sessions: weakref.WeakSet[Session] = weakref.WeakSet()
         self._owners: weakref.WeakKeyDictionary[object, Owner] = weakref.WeakKeyDictionary()
-        self.runs: weakref.WeakKeyDictionary[object, list[list[Use]]] = weakref.WeakKeyDictionary()
+        self.runs: weakref.WeakKeyDictionary[object, list[Run]] = weakref.WeakKeyDictionary()
 
     def here(self) -> None:
         """Notice a fork that Python was not told of. Called at every use."""
@@ -192,26 +192,29 @@ class Core:
     # The end.
 
     async def close(self, face: Face) -> None:
-        """Release everything, and end the engine."""
+        """Release everything, and end the engine; or wait for whoever has begun that."""
         self.here()
         with self._lock:
-            if self._closed:
-                return
-            self._closed = True
+            again, self._closed = self._closed, True
             engine, transport = self._engine, self._transport
         if engine is None or transport is None:
             return
-        job = self._end(engine, transport)
+        job = None if again else self._end(engine, transport)
         if any(session.interrupted() for session in list(self._sessions)):
             return
-        await face.wait(engine.over)
-        engine.join()
-        job.outcome()
+        if job is not None:
+            await face.wait(engine.over)
+            engine.join()
+            job.outcome()
+        elif not in_engine():  # not for ever: this may be a signal handler within the first call
+            await face.wait(engine.over, timeout=self._patience())
+
+    def _patience(self) -> float:
+        return max(CLOSE_GRACE, self.config.call_timeout)
 
     def _end(self, engine: Engine, transport: Transport) -> Job[None]:
         """Begin to end everything, whatever becomes of the caller."""
-        patience = max(CLOSE_GRACE, self.config.call_timeout)
-        job = engine.job(_shut_down(transport, self._opening, self._sessions, patience))
+        job = engine.job(_shut_down(transport, self._opening, self._sessions, self._patience()))
         job.done.add(engine.stop)
         return job
 
@@ -307,11 +310,10 @@ async def _shut_down(
 ) -> None:
     transport.checks.close()  # first: the attempts that end from here on say nothing about their nodes
     try:
-        if opening is not None:
-            if not opening.job.done.is_set():
-                opening.job.cancel()
-            elif opening.job.error is None:
-                await within(opening.job.outcome().close(), patience)
+        if opening is not None and not opening.job.done.is_set():
+            opening.job.cancel()
+            await _settled(opening.job)  # it may have been faster
+        await within(_close_all(list(sessions)), patience)
         for session in list(sessions):
             if session.telling is not None:
                 await _settled(session.telling)
@@ -325,7 +327,12 @@ async def _shut_down(
         transport.close()
 
 
-async def _settled(job: Job[None]) -> None:
+async def _close_all(sessions: list[Session]) -> None:
+    """More than one lives if one was opened just as the last who waited for it went."""
+    await asyncio.gather(*(session.close() for session in sessions))
+
+
+async def _settled(job: Job[Any]) -> None:
     """Wait for another job, within the engine."""
     loop = asyncio.get_running_loop()
     future: asyncio.Future[None] = loop.create_future()

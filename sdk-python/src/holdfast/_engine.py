@@ -92,6 +92,11 @@ _anchor = _Anchor()
 _here = threading.local()  # `engine` is set in the threads of engines
 
 
+def in_engine() -> bool:
+    """Whether the caller is a callback in the thread of a client."""
+    return hasattr(_here, "engine")
+
+
 def _current_task() -> asyncio.Task[Any] | None:
     try:
         return asyncio.current_task()
@@ -106,7 +111,7 @@ class Blocking:
         waited = [latch for latch in latches if latch is not None]
         if any(latch.is_set() for latch in waited):
             return True
-        if hasattr(_here, "engine"):
+        if in_engine():
             raise RuntimeError("holdfast: a callback must not wait: the client itself would")
         if timeout is not None:
             timeout = min(timeout, threading.TIMEOUT_MAX)
@@ -332,7 +337,7 @@ _left_behind: list[Engine] = []
 
 
 def _after_fork_in_child() -> None:
-    if hasattr(_here, "engine"):
+    if in_engine():
         del _here.engine  # whoever forked in a callback goes on as a thread like others
     for engine in list(_engines):
         _left_behind.append(engine)

@@ -88,6 +88,8 @@ def begin_release(core: Core, use: Use) -> bool:
             return False
         use.released = True
         use.give_back()
+    if use.run is not None:
+        use.run.forget(use)
     core.telemetry.released(use)
     return True
 
@@ -184,6 +186,15 @@ async def convert_all(core: Core, face: Face, use: Use, mode: Mode, o: Options) 
     for c in use.hold.claims:
         if c.mode is not mode or (mode is Mode.EXCLUSIVE and use.hold.turns):
             await convert(core, face, use, c.name, mode, o)
+    demand(core, use)
+
+
+def enter(core: Core, use: Use) -> None:
+    """The beginning of a `with`, which does not begin without its lock."""
+    e = check(core, use)
+    if e is not None:
+        begin_release(core, use)
+        raise e
 
 
 async def leave(core: Core, face: Face, use: Use, failed: bool) -> None:

@@ -67,6 +67,9 @@ class Use:
         self.released = False  # by its user
         self.release: Op | None = None  # that gives it back
         self.told: Held | None = None  # to OpenTelemetry
+        self.loss = Latch()  # set when the lock is lost before its release, and only then
+        self.when_at_risk: list[Callable[[], None]] = []
+        self.run: Run | None = None  # within which it was acquired
 
     @property
     def hold(self) -> Hold:
@@ -89,6 +92,23 @@ class Use:
             return None
 
 
+class Run:
+    """One attempt of a `run`."""
+
+    def __init__(self, outer: Run | None) -> None:
+        self.outer = outer
+        self.uses: dict[Use, None] = {}  # that are not released, in the order of their grants
+        self.victim = False  # something was taken from it to resolve a deadlock
+
+    def forget(self, use: Use) -> None:
+        """A use was released; a run may last as long as its program."""
+        self.uses.pop(use, None)
+        if use.hold.lost is not None and use.hold.lost.lost_reason is LostReason.VICTIM:
+            run: Run | None = self
+            while run is not None:
+                run.victim, run = True, run.outer
+
+
 class Hold:
     """One grant of the session. Several handles may share it: an owner that acquires what it holds
     gets another handle of the same hold. Guarded by the session's lock."""
@@ -99,13 +119,11 @@ class Hold:
         self.s, self.owner = session, owner
         self.id = grant.id
         self.name = op.label  # of its claims when it was granted, for messages
-        self.loss = Latch()  # set when the lock is lost, and only then
         self.token = 0
         self.claims = claims_in(op.request.claims)  # a grant that has ended comes without
         self._claims_at = (0, 0)  # index and offset of the answer that told them
         self.uses: set[Use] = set()  # of handles that are not released
         self.depth = 0  # how many releases the server expects; never more than uses
-        self.when_at_risk: list[Callable[[], None]] = []
         self.turns: deque[Latch] = deque()  # conversions: the first is under way, the others wait
         self.reentered = False  # since the conversion began: somebody may rely on the new mode
         self.lease_ms = 0  # deadlines in cluster time; 0 means none
@@ -193,6 +211,8 @@ class Hold:
         """Let a handle share the hold."""
         use.granted = self  # from here on it is given back
         self.uses.add(use)
+        if self.lost is not None:
+            use.loss.set()
 
     def drop(self, use: Use) -> Op | None:
         """Take one use away, and put the release on its way that this calls for, if it does: not if

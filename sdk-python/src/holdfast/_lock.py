@@ -29,13 +29,14 @@ class Signal(Sign):
 class Handle(HandleBase):
     """A lock that is held, and a context manager that releases it.
 
-    If the lock was lost within a `with` block that raises nothing else, its end raises `LostError`.
+    If the lock was lost within a `with` block that raises nothing else, its end raises `LostError`;
+    if it was lost before, its beginning does.
     """
 
     @property
     def lost(self) -> Signal:
         """Set when the lock is lost. A release is no loss."""
-        return Signal(self._use.hold.loss)
+        return Signal(self._use.loss)
 
     @property
     def at_risk(self) -> Signal:
@@ -65,7 +66,9 @@ class Handle(HandleBase):
     def downgrade(self) -> None:
         """Make every name shared, at once, and let other readers in.
 
-        While other handles of the owner share the lock, nothing is lowered: they rely on it.
+        While other handles of the owner share the lock, nothing is lowered: they rely on it. From the
+        call on rely on the shared mode alone, as after every lowering: one that raises may have
+        happened all the same.
         """
         drive(_handle.convert_all(self._core, _face, self._use, Mode.SHARED, Options()))
 
@@ -112,9 +115,9 @@ class Holding:
     def __enter__(self) -> Handle:
         use = Use()
         try:
-            handle = self._lock._acquire(self._options, use)
+            handle = self._lock._acquire(self._options, use).__enter__()
             self._entered.push(handle)
-            return handle.__enter__()
+            return handle
         except BaseException:
             use.give_back()
             raise

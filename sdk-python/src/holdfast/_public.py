@@ -17,7 +17,7 @@ from ._convert import mode_out
 from ._core import Core
 from ._engine import Face, Latch
 from ._errors import HoldfastError, LostReason
-from ._handle import check, demand
+from ._handle import check, demand, enter
 from ._hold import Use
 from ._options import Cancel, Config, Options
 from ._types import Claim, DeadlockAction, Mode, label
@@ -211,7 +211,8 @@ class HandleBase:
 
     def on_lost(self, callback: Callable[[LostReason], object]) -> None:
         """Call back, from the client's own thread, when the lock is lost; soon if it is. The callback
-        must be short, and may not wait for anything of the client: that raises `RuntimeError`."""
+        must be short, and may not wait for anything of the client: that raises `RuntimeError`. What it
+        raises is logged, `SystemExit` too: `sys.exit` ends a program only from its main thread."""
         hold = self._use.hold
 
         logger = self._core.config.logger
@@ -221,14 +222,14 @@ class HandleBase:
                 return
             try:
                 callback(hold.lost.lost_reason)
-            except Exception:
+            except BaseException:
                 logger.exception("on_lost of %s", hold.name)
 
         def soon() -> None:
             if not hold.s.engine.soon(tell):
                 tell()  # the client is closed, or its parent's
 
-        hold.loss.add(soon)
+        self._use.loss.add(soon)
 
     def on_at_risk(self, callback: Callable[[], object]) -> None:
         """Call back, as `on_lost` does, each time a renewal becomes overdue; soon if one is."""
@@ -237,15 +238,16 @@ class HandleBase:
         def tell() -> None:
             try:
                 callback()
-            except Exception:
+            except BaseException:
                 logger.exception("on_at_risk of %s", hold.name)
 
         with hold.s.lock:
-            hold.when_at_risk.append(tell)
-            if hold.s.at_risk.is_set() and hold.check() is None:
+            self._use.when_at_risk.append(tell)
+            if hold.s.at_risk.is_set() and self._use in hold.uses and hold.check() is None:
                 hold.s.engine.soon(tell)
 
     def _enter(self) -> None:
+        enter(self._core, self._use)
         if self._use.told is not None:
             self._use.told.enter()
 

@@ -181,8 +181,8 @@ class Session:
             overdue = self.renewed + self.ttl // 2
             if not self.at_risk.is_set() and overdue <= now:
                 self.at_risk.set()
-                for hold in self.holds.values():
-                    for tell in hold.when_at_risk:
+                for use in [use for hold in self.holds.values() for use in hold.uses]:
+                    for tell in use.when_at_risk:
                         self.engine.soon(tell)
                 self.engine.soon(
                     self._log.warning,
@@ -311,7 +311,8 @@ class Session:
     def lost_one(self, hold: Hold) -> None:
         """A hold was lost."""
         self.engine.soon(self._on_loss, hold)
-        hold.loss.set()
+        for use in list(hold.uses):
+            use.loss.set()
 
     async def close(self) -> None:
         """End the session and give everything back; in the engine."""
@@ -344,8 +345,9 @@ class Session:
             self.ended = error(Reason.SESSION_EXPIRED, f"session {self.id} is lost: {detail}")
         for hold in list(self.holds.values()):
             hold.lost = LostError(hold.name, hold.token, LostReason.FORKED, detail)
-            hold.loss = Latch()
-            hold.loss.set()
+            for use in hold.uses:
+                use.loss = Latch()
+                use.loss.set()
             hold.turns.clear()
         self.holds.clear()
         self.timed.clear()
