@@ -8,9 +8,17 @@ import { asyncDispose } from "./dispose.js";
 import { Election } from "./election.js";
 import { ExplainWaitRequestSchema } from "./gen/holdfast/v1/lock_pb.js";
 import { Lock } from "./lock.js";
-import type { AcquireOptions, DetachedOptions, ListOptions, ReadOptions, WatchOptions } from "./options.js";
+import {
+  type AcquireOptions,
+  type DetachedOptions,
+  joined,
+  type ListOptions,
+  type ReadOptions,
+  type WatchOptions,
+} from "./options.js";
 import { Owner } from "./owner.js";
 import * as reads from "./reads.js";
+import { run } from "./scope.js";
 import type {
   Claim,
   DetachedGrant,
@@ -51,7 +59,7 @@ export class Client implements AsyncDisposable {
       return lock instanceof Lock ? lock.claims : [lock];
     });
     const theirs = locks.map((lock) => (lock instanceof Lock ? lock.defaults : {}));
-    return new Lock(this.core, claims, Object.assign({}, ...theirs, defaults) as AcquireOptions);
+    return new Lock(this.core, claims, joined(...theirs, defaults));
   }
 
   /** A new line of work. What is acquired for it may be acquired again, and never waits for itself. */
@@ -63,14 +71,15 @@ export class Client implements AsyncDisposable {
    * Run a function as one line of work: what is acquired for its owner and still held is released at
    * its end. In Node every acquire within the function is made for it; in browsers those are that get
    * the owner, which is the function's argument. When one of the locks is lost, or the function has
-   * ended, what is still being acquired for it is cancelled.
+   * ended, what is still being acquired for it is cancelled. A `using` that outlasts it keeps its lock
+   * until its own function ends.
    *
    * If it fails because it was the victim of a deadlock, it is run again after a pause, so it must be
    * able to begin anew. Within the scope of a handle or of another `run` that is left to the caller,
    * since only there everything can be released.
    */
   async run<T>(fn: (owner: Owner) => Promise<T>): Promise<T> {
-    return await this.core.run(fn);
+    return await run(this.core, fn);
   }
 
   /**
@@ -80,7 +89,7 @@ export class Client implements AsyncDisposable {
    */
   async acquireDetached(lock: Lock | string, options: DetachedOptions = {}): Promise<DetachedGrant> {
     const { claims, defaults } = typeof lock === "string" ? this.lock(lock) : lock;
-    return await detached.acquire(this.core, claims, { ...defaults, ...options });
+    return await detached.acquire(this.core, claims, joined<DetachedOptions>(defaults, options));
   }
 
   /** Let a detached grant live for its ttl from now on. */

@@ -2,7 +2,7 @@
 import { create } from "@bufbuild/protobuf";
 
 import { durationOut } from "./convert.js";
-import { HoldfastError, invalid, LostError } from "./errors.js";
+import { HoldfastError, invalid } from "./errors.js";
 import { OpenSessionRequestSchema } from "./gen/holdfast/v1/session_pb.js";
 import { Handle } from "./handle.js";
 import { acquireOp, convertOp, type Hold, renewOp } from "./hold.js";
@@ -19,9 +19,10 @@ import {
   waitOf,
 } from "./options.js";
 import { describe, raised } from "./outcome.js";
-import { Owner, type Scope } from "./owner.js";
+import { Owner } from "./owner.js";
 import { type Ambient, nonce, type Platform } from "./platform.js";
-import { backoff, follow, Limit, sleep, unless } from "./retry.js";
+import { backoff, cancellation, Limit, sleep, unless } from "./retry.js";
+import type { Scope } from "./scope.js";
 import { Session } from "./session.js";
 import { type Call, type Kind, OPEN, parseEndpoint, Transport } from "./transport.js";
 import { type Claim, label, type Mode } from "./types.js";
@@ -55,7 +56,7 @@ export class Core {
   readonly log: Logger;
   /** Aborted when the client is closed. */
   readonly life = new AbortController();
-  readonly #scope: Ambient<Scope>;
+  readonly scope: Ambient<Scope>;
   readonly #bases: readonly string[];
   readonly #sessions = new Set<Session>();
   #transport: Transport | undefined;
@@ -67,7 +68,7 @@ export class Core {
     readonly platform: Platform,
   ) {
     this.#bases = config.endpoints.map(parseEndpoint);
-    this.#scope = platform.ambient<Scope>();
+    this.scope = platform.ambient<Scope>();
     this.log = safely(config.logger);
     const short = shortTtl(config.ttlMs);
     if (short !== undefined) this.log.warn?.(short);
@@ -222,7 +223,7 @@ export class Core {
 
   async acquire(claims: readonly Claim[], o: AcquireOptions): Promise<Handle> {
     if (claims.length === 0) throw invalid("claims", "a lock needs at least one name");
-    const scope = this.#scope.get();
+    const scope = this.scope.get();
     const owner = o.owner ?? scope?.owner ?? new Owner(this);
     if (!owner.belongsTo(this)) throw invalid("owner", "it belongs to another client");
     const enclosing = o.owner === undefined || o.owner === scope?.owner ? scope?.handle : undefined;
@@ -245,7 +246,8 @@ export class Core {
       cancelled([attempt.signal], label(claims));
     }
     if (attempt !== undefined) handle.addEventListener("lost", (e) => attempt.abort(e.error));
-    owner.taken.push(handle);
+    if (hold.lost !== undefined) attempt?.abort(hold.lost);
+    owner.taken.add(handle);
     return handle;
   }
 
@@ -313,8 +315,7 @@ export class Core {
     const { session } = hold;
     const op = hold.dropUse();
     this.config.telemetry?.released((this.platform.clock() - handle.acquiredAt) / 1000);
-    const taken = handle.owner.taken.indexOf(handle);
-    if (taken >= 0) handle.owner.taken.splice(taken, 1);
+    handle.owner.taken.delete(handle);
     if (op === undefined || session.ended !== undefined) return;
     session.batcher.submit(op);
     const limit = new Limit(this.releaseTimeoutMs, []);
@@ -336,14 +337,9 @@ export class Core {
     }
   }
 
-  /** Run a function within the scope of a handle. */
-  within<T>(handle: Handle, fn: () => T): T {
-    return this.#scope.run({ owner: handle.owner, handle }, fn);
-  }
-
   /** Tell listeners something: in no scope, as they do not belong to the work that is being done. */
   outside(tell: () => void): void {
-    this.#scope.run(undefined, tell);
+    this.scope.run(undefined, tell);
   }
 
   async renew(handle: Handle, signal: AbortSignal | undefined): Promise<void> {
@@ -416,70 +412,17 @@ export class Core {
   /** Convert every name whose mode is another, or may soon be: an upgrade whose caller has gone is undone. */
   async convertAll(handle: Handle, mode: Mode, o: ConvertOptions): Promise<void> {
     for (const c of handle.claims) {
-      const undone = mode === "exclusive" && handle.hold.converting;
+      const undone = mode === "exclusive" && handle.hold.busy;
       if (c.mode !== mode || undone) await this.convert(handle, c.name, mode, o);
     }
+    handle.check();
   }
-
-  // Lines of work.
-
-  /**
-   * Run a function as one line of work: what is acquired for it and still held is released at its end.
-   * If it was the victim of a deadlock it is run again after a pause, unless there is something around it
-   * that may hold what the deadlock is about.
-   */
-  async run<T>(fn: (owner: Owner) => Promise<T>): Promise<T> {
-    const scope = this.anew(() => this.#scope.get());
-    for (let failures = 1; ; failures++) {
-      try {
-        return await this.#runOnce(scope, fn);
-      } catch (e) {
-        if (scope !== undefined || !isVictim(e)) throw e;
-      }
-      await sleep(backoff(failures), this.life.signal);
-    }
-  }
-
-  /** Begin what gives back by itself what it takes: in no scope, if that is of a `run` that has ended, as in a timer. */
-  anew<T>(fn: () => T): T {
-    return this.#scope.get()?.owner.over ? this.#scope.run(undefined, fn) : fn();
-  }
-
-  async #runOnce<T>(scope: Scope | undefined, fn: (owner: Owner) => Promise<T>): Promise<T> {
-    const attempt = new AbortController();
-    const unfollow = follow(scope?.owner.attempt?.signal, attempt);
-    const owner = (scope?.owner ?? new Owner(this)).within(attempt);
-    /** Cancel what is still being acquired; what is left to release, the last one first. */
-    const end = (): Handle[] => {
-      unfollow();
-      owner.over = true;
-      attempt.abort(new Error("the function given to run has ended"));
-      return [...owner.taken].reverse();
-    };
-    let result: T;
-    try {
-      result = await this.#scope.run({ owner, handle: scope?.handle }, () => fn(owner));
-    } catch (e) {
-      await Promise.all(end().map((taken) => this.leave(taken)));
-      throw e;
-    }
-    const released = await Promise.allSettled(end().map((taken) => this.release(taken)));
-    for (const r of released) if (r.status === "rejected") throw r.reason;
-    return result;
-  }
-}
-
-/** Whether something failed because its owner was the victim of a deadlock. */
-function isVictim(e: unknown): boolean {
-  return HoldfastError.is(e, "DEADLOCK_VICTIM") || (e instanceof LostError && e.lostReason === "victim");
 }
 
 /** Throw if one of the signals is aborted. */
 function cancelled(signals: readonly (AbortSignal | undefined)[], what: string): void {
   const aborted = signals.find((signal) => signal?.aborted);
-  if (aborted === undefined) return;
-  if (aborted.reason instanceof HoldfastError) throw aborted.reason;
-  throw new HoldfastError("CANCELLED", `${what} was cancelled`, { cause: aborted.reason });
+  if (aborted !== undefined) throw cancellation(aborted, what);
 }
 
 /** Wait until the caller of an operation need not wait any more, or the signal is aborted. */

@@ -1,7 +1,7 @@
 /** Elections: one leader among those who campaign. */
 import type { Core } from "./core.js";
 import type { Handle } from "./handle.js";
-import type { AcquireOptions, ReadOptions } from "./options.js";
+import { type AcquireOptions, joined, type ReadOptions } from "./options.js";
 import * as reads from "./reads.js";
 import type { Leader } from "./types.js";
 
@@ -25,8 +25,7 @@ export class Election {
     options: Omit<AcquireOptions, "metadata" | "reentrant"> = {},
   ): Promise<Handle> {
     this.#lead = await this.core.acquire([{ name: this.name, mode: "exclusive" }], {
-      ...this.defaults,
-      ...options,
+      ...joined(this.defaults, options),
       metadata: value,
       reentrant: false,
     });

@@ -5,6 +5,8 @@ import { HoldfastError, type LostError, type LostReason } from "./errors.js";
 import type { Hold, HoldWatcher } from "./hold.js";
 import { type ConvertOptions, mode as checked } from "./options.js";
 import { Owner } from "./owner.js";
+import { cancellation, follow } from "./retry.js";
+import { within } from "./scope.js";
 import { type Claim, label, type Mode } from "./types.js";
 
 /** Tells that a lock was lost, and why. */
@@ -85,7 +87,7 @@ export class Handle extends EventTarget implements AsyncDisposable {
       atRisk: () => this.#dispatch(new Event("atrisk")),
     };
     hold.watchers.add(this.#watcher);
-    if (hold.lost !== undefined) hold.tell("lost");
+    if (hold.lost !== undefined) core.platform.soon(() => hold.tell("lost")); // once its caller can listen
   }
 
   /** The first name that is held. */
@@ -118,7 +120,8 @@ export class Handle extends EventTarget implements AsyncDisposable {
 
   /**
    * Aborted when the lock is lost (its reason is then a `LostError`), when a lock within whose scope
-   * this one was acquired is lost, and when the lock is released.
+   * this one was acquired is lost, and when the lock is released. That of a `using` also when the `run`
+   * around it ends, or loses a lock.
    */
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
@@ -128,6 +131,14 @@ export class Handle extends EventTarget implements AsyncDisposable {
     }
     this.#look();
     return this.#controller.signal;
+  }
+
+  /** @internal Have the signal aborted when another is. Returns how to stop that. */
+  endWith(other: AbortSignal | undefined): () => void {
+    if (other === undefined || this.signal.aborted) return () => undefined;
+    const relay = new AbortController();
+    relay.signal.addEventListener("abort", () => this.#abort(cancellation(other, `the work under ${this.name}`)));
+    return follow(other, relay);
   }
 
   /** Abort the signal if one of the locks is lost, which the clock may tell first. */
@@ -226,7 +237,8 @@ export class Handle extends EventTarget implements AsyncDisposable {
 
   /**
    * Make every name shared, at once, and let other readers in. While other handles of the owner share the
-   * lock, nothing is lowered: they rely on it.
+   * lock, nothing is lowered: they rely on it. From the call on rely on the shared mode alone, as after every
+   * lowering: one that throws may have happened all the same.
    */
   async downgrade(): Promise<void> {
     await this.#core.convertAll(this, "shared", {});
@@ -253,7 +265,7 @@ export class Handle extends EventTarget implements AsyncDisposable {
    * owner of this handle, and the loss of this lock ends it too. In browsers give `handle.owner` along.
    */
   within<T>(fn: () => T): T {
-    return this.#core.within(this, fn);
+    return within(this.#core, this, fn);
   }
 
   /**

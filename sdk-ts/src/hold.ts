@@ -25,6 +25,8 @@ import { type Claim, covers, type DeadlockAction, label, type Mode } from "./typ
 /** One line of work within a session. It never waits for itself. */
 export class Line {
   readonly holds: Hold[] = [];
+  /** Something was taken from it to resolve a deadlock. */
+  victim = false;
 
   constructor(
     readonly session: Session,
@@ -69,6 +71,8 @@ export class Hold {
   depth = 1;
   /** A conversion is under way. */
   converting = false;
+  /** A conversion has the turn, whether it is under way yet or not. */
+  busy = false;
   /** By an answer, since the conversion began: somebody may rely on the new mode. */
   reentered = false;
   /** Deadlines in cluster time; 0 means none. */
@@ -82,7 +86,6 @@ export class Hold {
   /** Of the answer that told the claims. */
   #claimsAt = stampIn(undefined);
   #converters: (() => void)[] = [];
-  #busy = false;
 
   constructor(
     op: Op,
@@ -175,6 +178,7 @@ export class Hold {
   lose(reason: LostReason, detail: string): void {
     if (this.lost !== undefined || this.gone) return;
     this.lost = new LostError(this.name, this.token, reason, detail);
+    this.line.victim ||= reason === "victim";
     this.forget();
     this.session.context.onLoss(this);
     this.tell("lost");
@@ -228,8 +232,8 @@ export class Hold {
    * caller's turn, or when the hold is no more. Returns how to leave the queue.
    */
   queue(begin: () => void): () => void {
-    if (!this.#busy || this.lost !== undefined || this.gone) {
-      this.#busy = true;
+    if (!this.busy || this.lost !== undefined || this.gone) {
+      this.busy = true;
       begin();
       return () => undefined;
     }
@@ -244,7 +248,7 @@ export class Hold {
   nextConversion(): void {
     this.converting = false;
     const begin = this.#converters.shift();
-    this.#busy = begin !== undefined;
+    this.busy = begin !== undefined;
     begin?.();
   }
 }

@@ -2,7 +2,8 @@
 import type { Core } from "./core.js";
 import { HoldfastError } from "./errors.js";
 import type { Handle } from "./handle.js";
-import { type AcquireOptions, mode as checked } from "./options.js";
+import { type AcquireOptions, joined, mode as checked } from "./options.js";
+import { holding } from "./scope.js";
 import type { Claim, Mode } from "./types.js";
 
 /** One or more names to acquire together, each in a mode. Making one asks nobody. */
@@ -40,7 +41,7 @@ export class Lock {
    * timeout, it fails (`UNAVAILABLE`).
    */
   acquire(options: AcquireOptions = {}): Promise<Handle> {
-    const held = this.core.acquire(this.claims, { ...this.defaults, ...options });
+    const held = this.core.acquire(this.claims, joined(this.defaults, options));
     held.catch(() => undefined); // `run` may end it before anybody waits for it
     return held;
   }
@@ -57,7 +58,8 @@ export class Lock {
 
   /**
    * Hold the lock while a function runs, within the scope of the handle. If the lock was lost
-   * meanwhile and the function threw nothing, it throws a `LostError`.
+   * meanwhile and the function threw nothing, it throws a `LostError`; if it is lost already when the
+   * grant arrives, the function does not run.
    */
   using<T>(fn: (handle: Handle) => T | Promise<T>): Promise<T>;
   using<T>(options: AcquireOptions, fn: (handle: Handle) => T | Promise<T>): Promise<T>;
@@ -66,18 +68,7 @@ export class Lock {
     second?: (handle: Handle) => T | Promise<T>,
   ): Promise<T> {
     const [options, fn] = typeof first === "function" ? [{}, first] : [first, second!];
-    const handle = await this.core.anew(() => this.acquire(options));
-    let result: T;
-    try {
-      result = await handle.within(() => fn(handle));
-    } catch (e) {
-      await this.core.leave(handle);
-      throw e;
-    }
-    const lost = handle.released ? undefined : handle.why();
-    await handle.release();
-    if (lost !== undefined) throw lost;
-    return result;
+    return await holding(this.core, () => this.acquire(options), fn);
   }
 
   toString(): string {

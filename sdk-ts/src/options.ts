@@ -188,8 +188,20 @@ export function waitOf(o: AcquireOptions): Wait {
     onDeadlock: o.onDeadlock ?? "abort-wait",
     reentrant: o.reentrant ?? true,
     metadata: o.metadata ?? "",
-    signal: o.signal,
+    signal: signal(o.signal),
   };
+}
+
+/** A signal, or none; `null` is none, as for `fetch`. */
+function signal(given: AbortSignal | null | undefined): AbortSignal | undefined {
+  if (given === undefined || given === null) return undefined;
+  if (typeof given.addEventListener !== "function") throw invalid("signal", "it is no AbortSignal");
+  return given;
+}
+
+/** Options over their defaults, the last ones first. What is `undefined` was not given. */
+export function joined<T extends object = AcquireOptions>(...options: T[]): T {
+  return Object.fromEntries(options.flatMap(Object.entries).filter(([, value]) => value !== undefined)) as T;
 }
 
 /** How long the outcome of a wait is awaited; one with a limit must not hang because no node answers. */

@@ -19,7 +19,7 @@ export interface Slot {
  */
 export class Owner {
   /** @internal What was acquired for it; `run` releases what is left. */
-  readonly taken: Handle[] = [];
+  readonly taken = new Set<Handle>();
   /** @internal Whether its attempt of `run` has ended. */
   over = false;
 
@@ -57,11 +57,4 @@ export class Owner {
   belongsTo(core: Core): boolean {
     return this.core === core;
   }
-}
-
-/** What is carried along with a line of work, where the platform can. */
-export interface Scope {
-  readonly owner: Owner;
-  /** The innermost handle; undefined directly within `run`. */
-  readonly handle: Handle | undefined;
 }

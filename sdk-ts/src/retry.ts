@@ -71,6 +71,16 @@ export function follow(signal: AbortSignal | undefined, controller: AbortControl
   return () => signal.removeEventListener("abort", abort);
 }
 
+/**
+ * The error of something whose signal was aborted. Its reason is passed on if the client itself aborts with it; any other
+ * may be the outcome of another call, and must not pass for that of this one.
+ */
+export function cancellation(aborted: AbortSignal, what: string): HoldfastError {
+  const reason: unknown = aborted.reason;
+  if (HoldfastError.is(reason, "LOST", "RELEASED", "CLOSED", "SESSION_EXPIRED")) return reason;
+  return new HoldfastError("CANCELLED", `${what} was cancelled`, { cause: reason });
+}
+
 /** A limit in time, none if it is infinite, for something that may also be cancelled. */
 export class Limit {
   readonly #cut = new AbortController();
@@ -101,10 +111,7 @@ export class Limit {
    */
   blame(e: unknown, what: string, last: unknown): unknown {
     const aborted = this.signals.find((signal) => signal?.aborted);
-    if (aborted?.reason instanceof HoldfastError) return aborted.reason;
-    if (aborted !== undefined) {
-      return new HoldfastError("CANCELLED", `${what} was cancelled`, { cause: aborted.reason });
-    }
+    if (aborted !== undefined) return cancellation(aborted, what);
     if (!this.late) return e;
     const why = last instanceof Error ? `: ${last.message}` : "";
     return new HoldfastError("UNAVAILABLE", `${what}: no answer in time${why}`, { cause: last });

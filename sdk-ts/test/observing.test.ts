@@ -61,7 +61,7 @@ test("an observer outlasts an outage", async (t) => {
 test("an observer ends with its signal, even if the reason is an outage", async (t) => {
   const signal = AbortSignal.abort(new HoldfastError("NO_QUORUM", "of another call"));
   const client = clientOf(t, () => undefined);
-  await assert.rejects(client.election("boss").observe({ signal }).next(), { reason: "NO_QUORUM" });
+  await assert.rejects(client.election("boss").observe({ signal }).next(), { reason: "CANCELLED", cause: signal.reason });
 });
 
 test("what is gone after a lost answer was revoked", async (t) => {

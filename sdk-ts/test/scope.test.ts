@@ -1,0 +1,140 @@
+/** Where `using` and `run` begin and end, and options as programs give them, against a real server. */
+import assert from "node:assert/strict";
+import { AsyncResource } from "node:async_hooks";
+import { after, before, describe, test } from "node:test";
+
+import { type Client, createClient, type Handle, HoldfastError, LostError, type Reason } from "../src/index.js";
+import { name, Server } from "./server.js";
+
+let server: Server;
+let client: Client;
+let other: Client;
+
+before(async () => {
+  server = await Server.start();
+  client = createClient({ endpoints: server.url });
+  other = createClient({ endpoints: server.url });
+});
+
+after(async () => {
+  await client.close();
+  await other.close();
+  await server.stop();
+});
+
+const is = (reason: Reason) => (e: unknown) => HoldfastError.is(e, reason);
+
+async function holders(lock: string): Promise<number> {
+  return (await other.getLock(lock)).holdersTotal;
+}
+
+/** Something to wait for, and how to let it happen. */
+function gate(): [Promise<void>, () => void] {
+  let open = (): void => undefined;
+  return [new Promise((resolve) => (open = resolve)), open];
+}
+
+describe("a lock that is lost when its grant arrives", () => {
+  const short = { leaseMs: 100 };
+  let hasty: Client;
+
+  before(() => {
+    hasty = createClient({ endpoints: server.url, safetyMarginMs: 1000 });
+  });
+  after(() => hasty.close());
+
+  test("HF-11.3: the function of `using` does not run", async () => {
+    let began = false;
+    await assert.rejects(hasty.lock(name()).using(short, () => (began = true)), is("LOST"));
+    assert.equal(began, false);
+  });
+
+  test("HF-11.2: it cannot be upgraded, even if it is exclusive", async () => {
+    await assert.rejects((await hasty.lock(name()).acquire(short)).upgrade(), is("LOST"));
+  });
+});
+
+describe("using", () => {
+  test("keeps its lock when the run around it ends first, is told so, and acquires nothing more", async () => {
+    const n = name();
+    const [inside, enter] = gate();
+    const [later, goOn] = gate();
+    let branch: Promise<unknown> = Promise.resolve();
+    await client.run(async () => {
+      branch = client.lock(n).using(async (h) => {
+        enter();
+        await later;
+        assert.ok(is("CANCELLED")(h.signal.reason));
+        await assert.rejects(client.lock(n).using(() => undefined), is("CANCELLED"));
+      });
+      await inside;
+    });
+    assert.equal(await holders(n), 1);
+    goOn();
+    await branch;
+    assert.equal(await holders(n), 0);
+  });
+
+  test("what it leaves behind begins in the scope around it", async () => {
+    const n = name();
+    let later = (): Promise<Handle> => Promise.reject(new Error("never set"));
+    await client.lock(n).using(async (outer) => {
+      await client.lock(name()).using(() => {
+        later = AsyncResource.bind(() => client.lock(n).using({ waitMs: 0 }, (h) => h));
+      });
+      assert.equal((await later()).owner, outer.owner);
+    });
+    assert.equal((await later()).released, true);
+  });
+});
+
+describe("run", () => {
+  test("HF-11.7: is not run again for a victim that is none of its own", async () => {
+    let attempts = 0;
+    const run = client.run(async () => {
+      await client.lock(name()).acquire();
+      if (++attempts === 1) throw new LostError("another", 1n, "victim", "");
+    });
+    await assert.rejects(run, is("LOST"));
+  });
+
+  test("is not run again by a client that is closed", async () => {
+    const closed = createClient({ endpoints: server.url });
+    let attempts = 0;
+    const run = closed.run(async () => {
+      await closed.close();
+      if (++attempts === 1) throw new HoldfastError("DEADLOCK_VICTIM", "");
+    });
+    await assert.rejects(run, is("DEADLOCK_VICTIM"));
+  });
+});
+
+test("an upgrade right after a downgrade leaves the lock exclusive", async () => {
+  await client.lock(name()).using(async (h) => {
+    await Promise.all([h.downgrade(), h.upgrade()]);
+    assert.equal(h.claims[0]?.mode, "exclusive");
+  });
+});
+
+test("an option that is undefined leaves its default", async () => {
+  const n = name();
+  const lock = client.lock(n, { waitMs: 0 });
+  await other.lock(n).using(async () => {
+    const signal = AbortSignal.timeout(20_000);
+    await assert.rejects(lock.acquire({ waitMs: undefined, signal }), is("HELD"));
+    await assert.rejects(client.lockAll([lock], { waitMs: undefined }).acquire({ signal }), is("HELD"));
+    await assert.rejects(client.election(n, { waitMs: 0 }).campaign("", { waitMs: undefined, signal }), is("HELD"));
+  });
+});
+
+test("what is no signal leaves no lock behind", async () => {
+  const n = name();
+  await client.lock(n).using({ signal: null as never }, () => undefined);
+  await assert.rejects(client.lock(n).acquire({ signal: new AbortController() as never }), is("INVALID_ARGUMENT"));
+  assert.equal(await holders(n), 0);
+});
+
+test("the reason of a signal is not the outcome of an acquire", async () => {
+  const signal = AbortSignal.abort(new HoldfastError("HELD", "another is held"));
+  await assert.rejects(client.lock(name()).tryAcquire({ signal }), is("CANCELLED"));
+});
