@@ -101,6 +101,8 @@
         <configuration>
           <!-- Tests look behind the module's exports; the consumer project runs on the module path. -->
           <useModulePath>false</useModulePath>
+          <!-- On two processors futures would not use the common pool, as they do on more. -->
+          <argLine>-Djava.util.concurrent.ForkJoinPool.common.parallelism=2</argLine>
         </configuration>
       </plugin>
     </plugins>

@@ -176,7 +176,8 @@ public interface Handle extends AutoCloseable {
 
   /**
    * Makes every name shared, at once, and lets other readers in. While other handles of the owner share the lock,
-   * nothing is lowered: they rely on it.
+   * nothing is lowered: they rely on it. From the call on rely on the shared mode alone, as after every lowering: one
+   * that throws may have happened all the same.
    */
   void downgrade();
 

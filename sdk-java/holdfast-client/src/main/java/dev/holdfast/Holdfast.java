@@ -154,7 +154,8 @@ public final class Holdfast {
     }
 
     /**
-     * Where futures complete and listeners are called. What it rejects gets a daemon thread of its own.
+     * Where futures complete and listeners are called. What it rejects, or would run in the thread that
+     * gives it the task, gets a daemon thread of its own.
      *
      * @param executor daemon threads of the client's own, as many as needed, unless given
      * @return this

@@ -78,6 +78,8 @@ public interface HoldfastClient extends AutoCloseable {
 
   /**
    * {@link #run} without blocking. What is acquired for the owner and still held is released at the end.
+   * To cancel the future, or complete it otherwise, ends the waits of the owner and refuses new ones; what it holds
+   * stays until the work has ended.
    *
    * @param work what to do, given the owner to acquire for; it may be run again
    * @param <T> what comes of it
@@ -298,8 +300,8 @@ public interface HoldfastClient extends AutoCloseable {
   Admin admin();
 
   /**
-   * Releases everything and ends the client's threads and connections. It may be called again. Handles that
-   * were still held are lost, with {@link LostReason#CLOSED}.
+   * Releases everything and ends the client's threads and connections. It may be called again, and then waits
+   * for the first call. Handles that were still held are lost, with {@link LostReason#CLOSED}.
    */
   @Override
   void close();

@@ -8,14 +8,16 @@ import java.util.concurrent.locks.Lock;
  *
  * <p>It is re-entrant and belongs to the thread. {@code unlock} by a thread that does not hold it throws
  * {@link IllegalMonitorStateException}, and {@link dev.holdfast.errors.LostException} if the lock was lost
- * meanwhile. {@code tryLock} waits for 24 hours at most. There are no conditions.
+ * meanwhile; so does locking this view again before that. Any view of the same names and modes unlocks it.
+ * {@code tryLock} waits for 24 hours at most; if nobody answers, it throws
+ * {@link dev.holdfast.errors.UnavailableException} a call timeout after its time. There are no conditions.
  */
 public interface LockView extends Lock {
   /**
-   * What the calling thread has locked last by this view and not unlocked yet: for its fencing token, and to
-   * learn of a loss before {@code unlock} tells.
+   * What the calling thread has locked last and not unlocked yet, by this view or else by another of the same lock:
+   * for its fencing token, and to learn of a loss before {@code unlock} tells.
    *
-   * @return empty if the calling thread has locked nothing by this view
+   * @return empty if the calling thread has not locked it
    */
   Optional<Handle> handle();
 }

@@ -6,7 +6,9 @@ import dev.holdfast.errors.LostException;
 import dev.holdfast.errors.Reason;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
@@ -68,11 +70,45 @@ final class Await {
 
   private static <T> T get(CompletableFuture<T> f, Duration patience)
       throws InterruptedException, TimeoutException {
+    if (!f.isDone()) {
+      ForkJoinPool.managedBlock(new Parked(f, patience));
+    }
+    if (!f.isDone()) {
+      throw new TimeoutException();
+    }
     try {
-      return patience == null
-          ? f.get() : f.get(Math.max(0, nanos(patience)), TimeUnit.NANOSECONDS);
+      return f.get();
     } catch (ExecutionException e) {
       throw here(e.getCause());
+    }
+  }
+
+  /**
+   * A wait for a future. In that of the future itself a worker of a ForkJoinPool runs other tasks meanwhile; their
+   * owner would be the same thread, and they would re-enter its locks in the middle of its work.
+   */
+  private static final class Parked implements ForkJoinPool.ManagedBlocker {
+    private final CountDownLatch done = new CountDownLatch(1);
+    private final Duration patience;
+
+    Parked(CompletableFuture<?> f, Duration patience) {
+      this.patience = patience;
+      f.whenComplete((v, e) -> done.countDown());
+    }
+
+    @Override
+    public boolean block() throws InterruptedException {
+      if (patience == null) {
+        done.await();
+      } else {
+        done.await(nanos(patience), TimeUnit.NANOSECONDS);
+      }
+      return true;
+    }
+
+    @Override
+    public boolean isReleasable() {
+      return done.getCount() == 0;
     }
   }
 
@@ -119,14 +155,12 @@ final class Await {
           most = Math.min(most, Client.RELEASE_GRACE);
         }
         try {
-          f.get(Math.max(0, begun + most - System.nanoTime()), TimeUnit.NANOSECONDS);
+          get(f, Duration.ofNanos(most - (System.nanoTime() - begun)));
           return;
         } catch (InterruptedException e) {
           interrupted = true;
         } catch (TimeoutException e) {
           throw late.get();
-        } catch (ExecutionException e) {
-          throw here(e.getCause());
         }
       }
     } finally {

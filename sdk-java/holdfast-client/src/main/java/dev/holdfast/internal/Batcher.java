@@ -240,6 +240,9 @@ final class Batcher {
       } else {
         rejected(ops.get(0), withoutPath(why.error()));
       }
+      if (inFlight == 0) {
+        s.outcomes.forgetEarly();
+      }
       pump();
     } finally {
       s.unlock();

@@ -39,6 +39,9 @@ public final class Client implements HoldfastClient {
    * @param config its options; nobody changes them any more
    */
   public Client(Config config) {
+    if (config.executor != null) {
+      config.executor = Core.neverInline(config.executor);
+    }
     core = new Core(config);
     reads = new Reads(core);
     runs = new Runs(core);

@@ -18,6 +18,7 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
 
@@ -38,6 +39,7 @@ final class Core {
   private final List<Session> sessions = new ArrayList<>(); // those whose end may not be told yet
   volatile Opening opening;
   private volatile boolean closed; // set under the lock
+  private final CompletableFuture<Void> over = new CompletableFuture<>(); // when the first close returns
 
   Core(Config config) {
     config.check();
@@ -59,6 +61,27 @@ final class Core {
 
   private static Thread callback(Runnable task) {
     return ThreadTimers.daemon(task, "holdfast-callback");
+  }
+
+  /**
+   * The user's executor, which runs nothing in the thread that gives it a task: that one renews, or reads from the
+   * network.
+   */
+  static Executor neverInline(Executor executor) {
+    return task -> {
+      AtomicReference<Thread> giver = new AtomicReference<>(Thread.currentThread());
+      try {
+        executor.execute(() -> {
+          if (giver.get() == Thread.currentThread()) {
+            callback(task).start();
+          } else {
+            task.run();
+          }
+        });
+      } finally {
+        giver.set(null); // it may be a thread of the executor, which comes to the task later
+      }
+    };
   }
 
   long callTimeout() {
@@ -303,23 +326,26 @@ final class Core {
 
   // The end.
 
-  /** Ends the session, fails what is under way, and closes threads and connections. */
+  /** Ends the session, fails what is under way, and closes threads and connections; or waits for that. */
   void close() {
+    boolean again;
     Opening last;
     List<Session> all;
     lock.lock();
     try {
-      if (closed) {
-        return;
-      }
+      again = closed;
       closed = true;
       last = opening;
       all = List.copyOf(sessions);
     } finally {
       lock.unlock();
     }
-    transport.checks.stop(); // the calls that are left now say nothing about their nodes
     long patience = Math.max(callTimeout(), Client.RELEASE_GRACE);
+    if (again) {
+      Await.uninterrupted(over, patience, this::unclosed);
+      return;
+    }
+    transport.checks.stop(); // the calls that are left now say nothing about their nodes
     CompletableFuture<?>[] ends =
         all.stream().map(s -> s.close(patience)).toArray(CompletableFuture<?>[]::new);
     List.copyOf(underWay).forEach(w -> w.leave(Reason.CLOSED.exception("the client is closed")));
@@ -327,15 +353,19 @@ final class Core {
       last.call.leave(Reason.CLOSED.exception("the client is closed"));
     }
     try {
-      Await.uninterrupted(CompletableFuture.allOf(ends), patience, () -> CallErrors.late(
-          "close: no answer in time; what is held is released when the session expires",
-          transport.lastError()));
+      Await.uninterrupted(CompletableFuture.allOf(ends), patience, this::unclosed);
     } finally {
       transport.close();
       timers.close();
       if (own != null) {
         own.shutdown();
       }
+      over.complete(null);
     }
+  }
+
+  private HoldfastException unclosed() {
+    return CallErrors.late("close: no answer in time; what is held is released when the session expires",
+        transport.lastError());
   }
 }

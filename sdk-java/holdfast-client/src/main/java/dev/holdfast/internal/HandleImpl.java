@@ -23,13 +23,16 @@ final class HandleImpl implements Handle {
   private final OwnerImpl owner;
   private final long acquired = System.nanoTime();
   private final Telemetry.Held held;
+  private final Hold.Watcher watcher;
+  volatile Run run; // within which it was acquired; null if none
   private boolean released; // guarded by the session's lock
 
   HandleImpl(Core core, Hold hold, OwnerImpl owner) {
     this.core = core;
     this.hold = hold;
     this.owner = owner;
-    held = core.telemetry.held(hold);
+    watcher = hold.watch();
+    held = core.telemetry.held(hold, watcher.loss);
   }
 
   @Override
@@ -105,7 +108,7 @@ final class HandleImpl implements Handle {
 
   @Override
   public CompletionStage<LostReason> lost() {
-    return hold.loss.minimalCompletionStage();
+    return watcher.loss.minimalCompletionStage();
   }
 
   @Override
@@ -141,7 +144,7 @@ final class HandleImpl implements Handle {
       if (released || hold.lost != null) {
         return;
       }
-      hold.atRisk.add(told);
+      watcher.atRisk.add(told);
       if (hold.session.risky) {
         hold.session.tell(told);
       }
@@ -193,6 +196,10 @@ final class HandleImpl implements Handle {
     try {
       if (!released) {
         released = true;
+        hold.watchers.remove(watcher);
+        if (run != null && hold.lost != null && hold.lost.lostReason() == LostReason.VICTIM) {
+          owner.victim = true;
+        }
         op = hold.dropUse();
         if (op != null && session.ended == null) {
           session.batcher.submit(op);
@@ -203,6 +210,9 @@ final class HandleImpl implements Handle {
       }
     } finally {
       session.unlock();
+    }
+    if (run != null) {
+      run.remove(this);
     }
     if (op == null) {
       end.complete(null);
@@ -248,7 +258,12 @@ final class HandleImpl implements Handle {
 
   @Override
   public CompletableFuture<Void> renewAsync() {
-    Waiting<Void> renewal = bounded(Renewal.begin(this), "renew " + hold.name, core.config.callTimeout);
+    Waiting<Void> renewal;
+    try {
+      renewal = bounded(Renewal.begin(this), "renew " + hold.name, core.config.callTimeout);
+    } catch (HoldfastException lost) {
+      return CompletableFuture.failedFuture(lost);
+    }
     return core.expose(renewal, "renew " + hold.name, v -> { });
   }
 
@@ -283,6 +298,10 @@ final class HandleImpl implements Handle {
   }
 
   private CompletableFuture<Void> convertAllAsync(Mode mode, AcquireOptions options) {
+    HoldfastException no = whyNot();
+    if (no != null) {
+      return CompletableFuture.failedFuture(Await.here(no));
+    }
     CompletableFuture<Void> out = new CompletableFuture<>();
     convertNext(others(mode).iterator(), mode, options, out);
     return out;
@@ -320,6 +339,7 @@ final class HandleImpl implements Handle {
   }
 
   private void convertAll(Mode mode, AcquireOptions options) {
+    check();
     for (Claim c : others(mode)) {
       convert(c.name(), mode, options);
     }

@@ -27,7 +27,6 @@ final class Hold {
   final long id;
   final String name; // of its claims when it was granted, for messages
   final long grantedAt; // index
-  final CompletableFuture<LostReason> loss = new CompletableFuture<>(); // completed by the executor
 
   volatile long token;
   volatile List<Claim> claims;
@@ -39,11 +38,17 @@ final class Hold {
   long untold; // index up to which its end may not have been told; 0 means it was looked at
   boolean gone; // given back, as far as this process is concerned
   LostException lost;
-  final List<Runnable> atRisk = new ArrayList<>(0);
+  final List<Watcher> watchers = new ArrayList<>(1); // of handles that are not released
   private final Deque<CompletableFuture<Void>> turns = new ArrayDeque<>(0); // to convert
   /** By name: the conversion that is undone if its caller goes before the outcome is told. */
   final Map<String, Op> undoable = new HashMap<>(0);
   private Stamp claimsAt = Stamp.getDefaultInstance(); // of the answer that told them
+
+  /** What one handle is told. */
+  static final class Watcher {
+    final CompletableFuture<LostReason> loss = new CompletableFuture<>(); // completed by the executor
+    final List<Runnable> atRisk = new ArrayList<>(0);
+  }
 
   Hold(Op op, Grant grant, long at) {
     session = op.line.session;
@@ -114,6 +119,22 @@ final class Hold {
     return lost;
   }
 
+  /** Begins to tell a handle of it. */
+  Watcher watch() {
+    Watcher watcher = new Watcher();
+    session.lock();
+    try {
+      if (lost == null) {
+        watchers.add(watcher);
+      } else {
+        watcher.loss.complete(lost.lostReason()); // nobody listens yet
+      }
+    } finally {
+      session.unlock();
+    }
+    return watcher;
+  }
+
   /** Makes it lost, for good. */
   void lose(LostReason reason, String detail) {
     if (lost != null || gone) {
@@ -122,7 +143,8 @@ final class Hold {
     lost = new LostException(name, token, reason, detail);
     forget();
     line.lostOne = true;
-    session.tell(() -> loss.complete(reason));
+    watchers.forEach(watcher -> session.tell(() -> watcher.loss.complete(reason)));
+    watchers.clear();
     session.lostOne(reason);
   }
 
@@ -140,7 +162,6 @@ final class Hold {
     session.holds.remove(id);
     session.timed.remove(this);
     line.holds.remove(this);
-    atRisk.clear();
     while (!turns.isEmpty()) {
       CompletableFuture<Void> turn = turns.poll();
       session.afterwards(() -> turn.complete(null));

@@ -18,13 +18,14 @@ final class Line {
 
   /**
    * Whether nothing more may be acquired for it. The service may count for a while as held what the client counts as
-   * lost, and would let its owner in again, for the little time that is left; so whoever has lost everything begins
-   * anew.
+   * lost, and would let its owner in again, for the little time that is left; so whoever has lost everything, and
+   * waits for nothing, begins anew.
    */
   boolean isOver() {
     session.lock();
     try {
-      return session.ended != null || lostOne && holds.isEmpty();
+      return session.ended != null || lostOne && holds.isEmpty()
+          && session.batcher.underWay().noneMatch(op -> op.line == this && op.kind == Op.Kind.ACQUIRE && !op.abandoned);
     } finally {
       session.unlock();
     }

@@ -34,7 +34,7 @@ record LockImpl(Core core, List<Claim> claims, AcquireOptions options) implement
   }
 
   /** Acquires for the calling thread; an interruption ends the wait, or does not. */
-  Handle acquire(AcquireOptions o, boolean interruptible) {
+  HandleImpl acquire(AcquireOptions o, boolean interruptible) {
     OwnerImpl owner = o.owner().map(core::owner).orElseGet(core::thread);
     String label = Labels.of(claims);
     if (interruptible && Thread.currentThread().isInterrupted()) {
@@ -166,6 +166,6 @@ record LockImpl(Core core, List<Claim> claims, AcquireOptions options) implement
 
   @Override
   public LockView asLock() {
-    return new View(this);
+    return new View(core, this);
   }
 }

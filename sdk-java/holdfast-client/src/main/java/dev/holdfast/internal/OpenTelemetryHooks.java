@@ -15,6 +15,7 @@ import io.opentelemetry.api.trace.SpanKind;
 import io.opentelemetry.api.trace.StatusCode;
 import io.opentelemetry.api.trace.Tracer;
 import java.util.List;
+import java.util.concurrent.CompletionStage;
 
 /** Tells OpenTelemetry. With the API alone, which is a dependency that may be left out, it does nothing. */
 final class OpenTelemetryHooks implements Telemetry {
@@ -82,11 +83,11 @@ final class OpenTelemetryHooks implements Telemetry {
   }
 
   @Override
-  public Held held(Hold hold) {
+  public Held held(Hold hold, CompletionStage<LostReason> loss) {
     Span span = tracer.spanBuilder("holdfast hold").setAttribute(LOCK, hold.name)
         .setAttribute(GRANT, hold.id).startSpan();
     if (span.isRecording()) {
-      hold.loss.thenAccept(reason -> {
+      loss.thenAccept(reason -> {
         span.setAttribute(END, "lost: " + reason);
         span.end();
       });

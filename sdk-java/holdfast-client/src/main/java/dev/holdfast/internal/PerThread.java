@@ -22,14 +22,4 @@ final class PerThread<T> {
       lock.unlock();
     }
   }
-
-  /** That of the present thread; null if there is none. */
-  T peek() {
-    lock.lock();
-    try {
-      return values.get(Thread.currentThread());
-    } finally {
-      lock.unlock();
-    }
-  }
 }

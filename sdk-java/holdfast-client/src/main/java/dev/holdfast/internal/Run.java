@@ -1,8 +1,8 @@
 package dev.holdfast.internal;
 
 import dev.holdfast.errors.Reason;
-import java.util.ArrayList;
 import java.util.HashSet;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.locks.ReentrantLock;
@@ -11,15 +11,16 @@ import java.util.concurrent.locks.ReentrantLock;
 final class Run {
   private final ReentrantLock lock = new ReentrantLock();
   private final Set<Acquire> underWay = new HashSet<>();
-  private final List<HandleImpl> handles = new ArrayList<>();
-  private boolean over;
+  private final Set<HandleImpl> handles = new LinkedHashSet<>(); // that are not released
+  private boolean cancelled; // nothing more is acquired
+  private boolean over; // and nothing more is held
 
   /** Notes an acquire that began within the run. */
   void add(Acquire acquire) {
     boolean late;
     lock.lock();
     try {
-      late = over;
+      late = cancelled;
       underWay.add(acquire);
     } finally {
       lock.unlock();
@@ -50,6 +51,7 @@ final class Run {
     try {
       late = over;
       handles.add(handle);
+      handle.run = this;
     } finally {
       lock.unlock();
     }
@@ -58,19 +60,38 @@ final class Run {
     }
   }
 
-  /** Ends what is under way, and says what is to be released. */
-  List<HandleImpl> end() {
-    List<Acquire> left;
-    List<HandleImpl> held;
+  /** Forgets a handle that was released: a run may last as long as its program. */
+  void remove(HandleImpl handle) {
     lock.lock();
     try {
-      over = true;
+      handles.remove(handle);
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  /** Ends what is under way, and what begins from now on. */
+  void cancel() {
+    List<Acquire> left;
+    lock.lock();
+    try {
+      cancelled = true;
       left = List.copyOf(underWay);
-      held = List.copyOf(handles);
     } finally {
       lock.unlock();
     }
     left.forEach(Run::leave);
-    return held;
+  }
+
+  /** Cancels, and says what is to be released. */
+  List<HandleImpl> end() {
+    cancel();
+    lock.lock();
+    try {
+      over = true;
+      return List.copyOf(handles);
+    } finally {
+      lock.unlock();
+    }
   }
 }

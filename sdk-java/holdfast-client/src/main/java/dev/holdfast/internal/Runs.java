@@ -3,7 +3,9 @@ package dev.holdfast.internal;
 import dev.holdfast.Owner;
 import dev.holdfast.errors.DeadlockVictimException;
 import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.LostException;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -25,6 +27,9 @@ final class Runs {
     try {
       Line line = owner.line();
       boolean outermost = owner.runs.isEmpty() && (line == null || line.holdsNothing());
+      if (owner.runs.isEmpty()) {
+        owner.victim = false;
+      }
       owner.runs.add(run);
       return outermost;
     } finally {
@@ -42,6 +47,11 @@ final class Runs {
     return run.end();
   }
 
+  /** The news that a victim's locks were taken may come before the answer to its request. */
+  private static boolean wasVictim(OwnerImpl owner, Throwable e) {
+    return e instanceof DeadlockVictimException || e instanceof LostException && owner.victim;
+  }
+
   <T> T run(Callable<T> work) throws Exception {
     OwnerImpl owner = core.thread();
     for (int failures = 1;; failures++) {
@@ -49,8 +59,8 @@ final class Runs {
       boolean outermost = begin(owner, run);
       try {
         return once(owner, run, work);
-      } catch (DeadlockVictimException e) {
-        if (!outermost) {
+      } catch (HoldfastException e) {
+        if (!outermost || !wasVictim(owner, e)) {
           throw e;
         }
         try {
@@ -119,10 +129,11 @@ final class Runs {
     OwnerImpl owner = new OwnerImpl(core);
     Run run = new Run();
     begin(owner, run);
+    out.whenComplete((value, e) -> run.cancel()); // nothing, if the run has ended
     CompletionStage<T> working;
     try {
-      working = work.apply(owner);
-    } catch (RuntimeException e) {
+      working = Objects.requireNonNull(work.apply(owner), "the work returned no stage");
+    } catch (RuntimeException | Error e) {
       working = CompletableFuture.failedFuture(e);
     }
     working.whenComplete((value, thrown) -> {
@@ -132,7 +143,7 @@ final class Runs {
       CompletableFuture<?>[] releases =
           handles.stream().map(HandleImpl::releaseAsync).toArray(CompletableFuture<?>[]::new);
       CompletableFuture.allOf(releases).whenComplete((v, unreleased) -> {
-        if (e instanceof DeadlockVictimException) {
+        if (wasVictim(owner, e)) {
           Pause pause = core.tracked(new Pause());
           core.timers.after(Backoff.after(failures), () -> pause.outcome.complete(null));
           pause.outcome.whenComplete((over, closed) -> core.execute(() -> {

@@ -209,7 +209,7 @@ final class Session {
       risky = true;
       Log.soon(System.Logger.Level.WARNING,
           "a renewal of session " + id + " is overdue; locks are at risk", calls.lastError());
-      holds.values().forEach(h -> h.atRisk.forEach(this::tell));
+      holds.values().forEach(h -> h.watchers.forEach(w -> w.atRisk.forEach(this::tell)));
     }
     long next = Math.min(now + LOOK_MOST, usable(expires));
     if (!risky) {

@@ -4,6 +4,7 @@ import dev.holdfast.Claim;
 import dev.holdfast.LostReason;
 import dev.holdfast.errors.Reason;
 import java.util.List;
+import java.util.concurrent.CompletionStage;
 
 /** What the client tells those who measure. */
 interface Telemetry {
@@ -36,7 +37,7 @@ interface Telemetry {
     }
 
     @Override
-    public Held held(Hold hold) {
+    public Held held(Hold hold, CompletionStage<LostReason> loss) {
       return nanos -> { };
     }
 
@@ -46,7 +47,7 @@ interface Telemetry {
 
   Acquiring acquiring(List<Claim> claims);
 
-  Held held(Hold hold);
+  Held held(Hold hold, CompletionStage<LostReason> loss);
 
   void lost(LostReason reason);
 

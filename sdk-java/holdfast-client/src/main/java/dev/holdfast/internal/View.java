@@ -1,14 +1,15 @@
 package dev.holdfast.internal;
 
+import dev.holdfast.AcquireOptions;
 import dev.holdfast.Handle;
 import dev.holdfast.HoldfastLock;
 import dev.holdfast.LockView;
 import dev.holdfast.errors.HeldException;
+import dev.holdfast.errors.LostException;
 import dev.holdfast.errors.WaitCancelledException;
 import dev.holdfast.errors.WaitLimitException;
 import java.time.Duration;
 import java.util.ArrayDeque;
-import java.util.Deque;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
@@ -16,10 +17,14 @@ import java.util.concurrent.locks.ReadWriteLock;
 
 /** A lock as the interface of the JDK: each thread has a stack of handles. */
 final class View implements LockView {
+  private final Core core;
   private final LockImpl lock;
-  private final PerThread<Deque<Handle>> held = new PerThread<>();
 
-  View(LockImpl lock) {
+  /** What a thread has locked, and by which view. */
+  record Locked(View view, HandleImpl handle) {}
+
+  View(Core core, LockImpl lock) {
+    this.core = core;
     this.lock = lock;
   }
 
@@ -30,19 +35,29 @@ final class View implements LockView {
     }
   }
 
-  private void push(Handle handle) {
-    held.get(ArrayDeque::new).push(handle);
+  /** What the thread has locked last by this view, or else by another of the same lock. */
+  private Optional<Locked> last() {
+    return Optional.ofNullable(core.thread().locked.get(lock.claims()))
+        .map(stack -> stack.stream().filter(locked -> locked.view == this).findFirst().orElse(stack.peek()));
+  }
+
+  private void acquire(AcquireOptions options, boolean interruptible) {
+    if (last().filter(l -> l.view == this).map(l -> l.handle.whyNot()).orElse(null) instanceof LostException lost) {
+      throw Await.here(lost); // it believes that it re-enters, and would get a new token (HF-11.3)
+    }
+    Locked locked = new Locked(this, lock.acquire(options, interruptible));
+    core.thread().locked.computeIfAbsent(lock.claims(), claims -> new ArrayDeque<>(1)).push(locked);
   }
 
   @Override
   public void lock() {
-    push(lock.acquire(lock.options(), false));
+    acquire(lock.options(), false);
   }
 
   @Override
   public void lockInterruptibly() throws InterruptedException {
     try {
-      push(lock.acquire(lock.options()));
+      acquire(lock.options(), true);
     } catch (WaitCancelledException e) {
       throw interrupted(e);
     }
@@ -60,7 +75,7 @@ final class View implements LockView {
   @Override
   public boolean tryLock() {
     try {
-      push(lock.acquire(lock.options().waitLimit(Duration.ZERO), false));
+      acquire(lock.options().waitLimit(Duration.ZERO), false);
       return true;
     } catch (HeldException e) {
       return false;
@@ -77,7 +92,7 @@ final class View implements LockView {
     }
     try {
       Duration limit = Duration.ofNanos(Math.min(unit.toNanos(time), Acquire.WAIT_MOST.toNanos()));
-      push(lock.acquire(lock.options().waitLimit(limit)));
+      acquire(lock.options().waitLimit(limit), true);
       return true;
     } catch (WaitLimitException e) {
       return false;
@@ -88,17 +103,18 @@ final class View implements LockView {
 
   @Override
   public void unlock() {
-    Deque<Handle> mine = held.peek();
-    if (mine == null || mine.isEmpty()) {
-      throw new IllegalMonitorStateException(
-          Labels.of(lock.claims()) + " is not held by this thread");
-    }
-    mine.pop().close();
+    Locked last = last().orElseThrow(
+        () -> new IllegalMonitorStateException(Labels.of(lock.claims()) + " is not held by this thread"));
+    core.thread().locked.computeIfPresent(lock.claims(), (claims, stack) -> {
+      stack.remove(last);
+      return stack.isEmpty() ? null : stack;
+    });
+    last.handle.close();
   }
 
   @Override
   public Optional<Handle> handle() {
-    return Optional.ofNullable(held.peek()).map(Deque::peek);
+    return last().map(Locked::handle);
   }
 
   @Override

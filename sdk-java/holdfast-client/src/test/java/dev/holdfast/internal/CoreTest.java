@@ -72,6 +72,24 @@ class CoreTest {
     core.close();
   }
 
+  /** HF-11.9: whoever closes may end the program next. */
+  @Test
+  void everyCloseWaitsForTheRelease() throws Exception {
+    Config config = new Config();
+    config.endpoints.add("127.0.0.1:1");
+    Core core = new Core(config);
+    Told told = core.tracked(new Told());
+    new Thread(core::close).start();
+    await(told.begun);
+    Thread second = new Thread(core::close);
+    second.start();
+    second.join(200);
+    boolean waits = second.isAlive();
+    told.done.countDown();
+    second.join();
+    assertTrue(waits);
+  }
+
   /** Close comes after a session was asked for, and before its opening begins. */
   @Test
   void anOpeningThatMeetsCloseSaysThatTheClientIsClosed() {

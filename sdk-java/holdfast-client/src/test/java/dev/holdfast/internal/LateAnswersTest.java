@@ -275,6 +275,17 @@ class LateAnswersTest {
     assertFalse(w.service.called(Method.EXECUTE), "there is nothing to give back");
   }
 
+  /** A client that is busy at every event would keep the news of every lease that it has let run out. */
+  @Test
+  void lossesAreForgottenWhenNoAnswerIsUnderWay() {
+    w.submit("a");
+    lose(2);
+    w.service.batch(r -> results(granted(grant(Mode.EXCLUSIVE, 0), 3)));
+    Op probe = w.submit("b");
+    w.service.batch(r -> results(granted(grant(Mode.EXCLUSIVE, 0).setId(2), 4))); // which no service would answer
+    assertNull(probe.hold.lost);
+  }
+
   /** The events have begun anew since the grant, and may never tell of its loss. */
   @Test
   void aGrantThatIsAnsweredAfterTheEventsBeganAnewIsLookedAt() {

@@ -51,9 +51,9 @@ class LogTest {
   @Test
   void aHandlerThatBlocksDoesNotHoldUpTheLoss() throws Exception {
     World w = new World();
-    Hold hold = w.hold();
+    Hold.Watcher watcher = w.hold().watch();
     assertNotHeldUp("session 7 is lost", () -> w.time.pass(30 * SECOND));
-    assertEquals(LostReason.EXPIRED, hold.loss.getNow(null));
+    assertEquals(LostReason.EXPIRED, watcher.loss.getNow(null));
   }
 
   @Test

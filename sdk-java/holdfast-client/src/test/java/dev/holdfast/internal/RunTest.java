@@ -6,9 +6,11 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import dev.holdfast.AcquireOptions;
 import dev.holdfast.Claim;
+import dev.holdfast.LostReason;
 import dev.holdfast.Mode;
 import dev.holdfast.errors.ClosedException;
 import dev.holdfast.errors.DeadlockVictimException;
+import dev.holdfast.errors.LostException;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.Fakes.World;
 import dev.holdfast.internal.gen.TypesProto.Grant;
@@ -66,6 +68,23 @@ class RunTest {
     assertEquals(1, attempts.get());
     new HandleImpl(core, outside.hold, core.thread()).releaseAsync();
     assertEquals(3, new Runs(core).run(victimTwice));
+  }
+
+  /** HF-11.7: but not for a loss that is none of its own, which another attempt would meet again. */
+  @Test
+  void aRunBeginsAnewForALossAsAVictim() throws Exception {
+    AtomicInteger attempts = new AtomicInteger();
+    Hold hold = new World().hold();
+    assertThrows(LostException.class, () -> new Runs(core).run(() -> {
+      if (attempts.incrementAndGet() == 1) {
+        core.thread().runs.getLast().add(new HandleImpl(core, hold, core.thread()));
+        hold.session.lock();
+        hold.lose(LostReason.VICTIM, "planted");
+        hold.session.unlock();
+      }
+      throw hold.lost;
+    }));
+    assertEquals(2, attempts.get());
   }
 
   /** The timers of the client end with it, and nobody would begin the next attempt. */

@@ -56,13 +56,14 @@ class SessionTest {
   void usableUntil99PercentLessTheMargin() {
     World w = new World();
     Hold h = w.hold();
+    final Hold.Watcher watcher = h.watch();
     w.time.leap(29_649 * MS);
     assertNull(h.check());
     w.time.leap(2 * MS);
     w.session.lock();
     assertEquals(LostReason.EXPIRED, h.check().lostReason());
     w.session.unlock();
-    assertEquals(LostReason.EXPIRED, h.loss.join());
+    assertEquals(LostReason.EXPIRED, watcher.loss.join());
     assertNotNull(w.session.ended);
     // It is given up, so that the next in line need not wait.
     w.time.settle();
@@ -104,7 +105,7 @@ class SessionTest {
     World w = new World();
     Hold h = w.hold();
     List<String> told = new ArrayList<>();
-    h.atRisk.add(() -> told.add("at risk"));
+    h.watch().atRisk.add(() -> told.add("at risk"));
     w.time.pass(14_900 * MS);
     assertFalse(w.session.risky);
     w.time.pass(200 * MS);

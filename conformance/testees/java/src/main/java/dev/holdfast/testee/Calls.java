@@ -300,7 +300,7 @@ final class Calls {
     } else if (held.in.async()) {
       held.handle.releaseAsync().get();
     } else if (held.view != null) {
-      if (held.view.handle().isEmpty()) {
+      if (held.view.handle().orElse(null) != held.handle) {
         throw new Rows.Told("UNSUPPORTED"); // a view is not unlocked twice
       }
       try {
