@@ -90,7 +90,7 @@ func (t *Table) arrive(s *session, c *Acquire, digest uint64) {
 	o := s.owner(c.Owner)
 	defer o.leave()
 
-	if g := sp.covering(o, claims, at); g != nil {
+	if g := o.covering(claims, at); g != nil {
 		t.arriveCovered(s, c, g, digest)
 		return
 	}

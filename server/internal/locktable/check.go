@@ -249,7 +249,7 @@ func (t *Table) checkLocks() error {
 				return fmt.Errorf("lock %s has another parent", l.name)
 			case l.fresh > 0 && sp.sorted.fresh[l.fresh-1] != l:
 				return fmt.Errorf("lock %s is not fresh", l.name)
-			case l.holders() == 0 && l.queued == 0 && len(l.ghosts) == 0:
+			case l.holders() == 0 && l.queued == 0 && l.ghosts == nil:
 				return fmt.Errorf("lock %s is empty and kept", l.name)
 			}
 			n, err := l.check()
@@ -329,7 +329,7 @@ func (l *lock) check() (stances int, err error) {
 		return 0, nil
 	}
 	owners[None], l.owners[None], held[None], l.held[None] = 0, 0, 0, 0
-	if l.holds.size == 0 && l.queued == 0 && len(l.ghosts) == 0 {
+	if l.holds.size == 0 && l.queued == 0 && l.ghosts == nil {
 		return 0, fmt.Errorf("a crowd of nobody")
 	}
 	var firstOf [modeCount]*place

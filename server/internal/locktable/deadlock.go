@@ -405,8 +405,8 @@ func (t *Table) releaseOwner(o *owner) {
 		t.decide(r, Cancelled, VictimReleased, "")
 		t.conclude(r)
 	}
-	for g := range o.session.eachGrant() {
-		if g.hasOwner(o.key) && !g.isEnding() {
+	for g := range o.session.eachGrantOf(o.key) {
+		if !g.isEnding() {
 			t.condemn(g, VictimReleased, "")
 		}
 	}

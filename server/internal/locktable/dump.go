@@ -47,7 +47,7 @@ func (l *lock) print(b *strings.Builder) {
 		}
 		held = append(held, line)
 	}
-	for _, h := range l.ghosts {
+	for h := range l.eachGhost() {
 		for _, c := range h.claims {
 			if c.Name == l.name {
 				ghosts = append(ghosts, fmt.Sprintf("%s #%d", c.Mode, h.grant))

@@ -52,7 +52,7 @@ func (t *Table) expand(named []Claim) []Claim {
 
 // covering finds the grant of an owner that covers all these claims by itself, the lowest id if
 // several do (HF-5.1). At are the locks of the claims.
-func (sp *space) covering(o *owner, claims []Claim, at []*lock) *grant {
+func (o *owner) covering(claims []Claim, at []*lock) *grant {
 	if o.grants == 0 {
 		return nil
 	}
@@ -76,29 +76,35 @@ func (sp *space) covering(o *owner, claims []Claim, at []*lock) *grant {
 	if least == nil {
 		return nil
 	}
-	if h := least.onlyHoldOf(o); h != nil {
-		return sp.coveringHold(h, claims)
-	}
-	for h := range least.eachHold() {
-		if sp.t.grantOf(h).owner != o.self {
-			continue
-		}
-		if g := sp.coveringHold(h, claims); g != nil {
+	for g := range least.candidates(o, fewest) {
+		if !g.isEnding() && g.covers(claims) {
 			return g
-		}
-		if fewest--; fewest == 0 {
-			break
 		}
 	}
 	return nil
 }
 
-// coveringHold gives the grant of a hold if it covers the claims by itself.
-func (sp *space) coveringHold(h *hold, claims []Claim) *grant {
-	if g := sp.t.grantOf(h); !g.isEnding() && g.covers(claims) {
-		return g
+// candidates goes by id through grants of an owner among which are all that hold this name, which are so many. They are
+// looked for among its holders or among the grants of the session, whichever are fewer.
+func (l *lock) candidates(o *owner, holds int32) iter.Seq[*grant] {
+	return func(yield func(*grant) bool) {
+		t := l.space.t
+		if h := l.onlyHoldOf(o); h != nil {
+			yield(t.grantOf(h))
+			return
+		}
+		if int(o.session.grants.size) < l.holders() {
+			o.session.eachGrantOf(o.key)(yield)
+			return
+		}
+		for h := range l.eachHold() {
+			if g := t.grantOf(h); g.owner == o.self {
+				if holds--; !yield(g) || holds == 0 {
+					return
+				}
+			}
+		}
 	}
-	return nil
 }
 
 // covers takes claims in the order of their names.
@@ -346,50 +352,3 @@ func (t *Table) show(claims func(room []Claim) []Claim) []Claim {
 }
 
 const shownRoom = 256 // claims, of which a grant has 64 at most
-
-// leaveGhost leaves behind what an unclean end shuts for the lock delay (HF-4.11).
-func (t *Table) leaveGhost(g *grant) {
-	h := &ghost{grant: g.id, namespace: g.session().namespace, until: t.g.time + g.lockDelay}
-	for held := range g.eachHold() {
-		h.claims = append(h.claims, Claim{t.lockOf(held).name, held.mode})
-	}
-	t.attachGhost(h)
-	t.es.add(h)
-}
-
-func (t *Table) attachGhost(h *ghost) {
-	t.ghosts[h.grant] = h
-	h.space = t.space(h.namespace)
-	for _, c := range h.claims {
-		l := h.space.lock(c.Name)
-		l.gather()
-		at := len(l.ghosts) // by the grant that left them, on every replica
-		for at > 0 && l.ghosts[at-1].grant > h.grant {
-			at--
-		}
-		l.ghosts = slices.Insert(l.ghosts, at, h)
-		l.shut[c.Mode]++
-	}
-	h.timer = timer{kind: ghostTimer, id: Index{Entry: uint64(h.grant)}}
-	if !h.passed {
-		t.deadlines.set(&h.timer, h.until)
-	}
-}
-
-func (t *Table) dropGhost(h *ghost) {
-	delete(t.ghosts, h.grant)
-	for _, c := range h.claims {
-		l := h.space.find(c.Name)
-		for i, other := range l.ghosts {
-			if other == h {
-				l.ghosts = append(l.ghosts[:i], l.ghosts[i+1:]...)
-				break
-			}
-		}
-		l.shut[c.Mode]--
-		l.wake(c.Mode)
-		l.tidy()
-	}
-	h.space.tidy()
-	t.es.drop(h)
-}

@@ -92,7 +92,7 @@ func (l *lock) tidy() {
 	if l.crowd == nil { // it is forgotten already
 		return
 	}
-	if l.holds.size > 1 || l.queued > 0 || len(l.ghosts) > 0 {
+	if l.holds.size > 1 || l.queued > 0 || l.ghosts != nil {
 		return
 	}
 	if l.crowded() {

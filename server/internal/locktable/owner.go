@@ -3,6 +3,7 @@ package locktable
 import (
 	"bytes"
 	"encoding/binary"
+	"iter"
 	"strings"
 )
 
@@ -47,6 +48,32 @@ func (s *session) findOwner(key string, hash uint32) (o *owner, lone *grant) {
 		return o != nil || lone != nil
 	})
 	return o, lone
+}
+
+// eachGrantOf goes by id through the grants of the owner with a key; none may end meanwhile. For an owner of several it
+// walks through those of the session, up to the last of them.
+func (s *session) eachGrantOf(key string) iter.Seq[*grant] {
+	return func(yield func(*grant) bool) {
+		o, only := s.findOwner(key, s.ownerHash(key))
+		if o != nil && o.grants.sole() != 0 {
+			only = s.space.t.es.grants.at(o.grants.sole())
+		}
+		if only != nil {
+			yield(only)
+			return
+		}
+		if o == nil || o.grants == 0 {
+			return
+		}
+		left := o.grants.count()
+		for g := range s.eachGrant() {
+			if g.owner == o.self {
+				if left--; !yield(g) || left == 0 {
+					return
+				}
+			}
+		}
+	}
 }
 
 // owner finds or makes the owner with this key. Whoever has done with it lets it leave.

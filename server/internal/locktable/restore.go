@@ -215,7 +215,6 @@ func (l *loader) build() error {
 	if err := l.buildRequests(); err != nil {
 		return err
 	}
-	sort.Slice(l.ghosts, func(i, j int) bool { return l.ghosts[i].grant < l.ghosts[j].grant }) // so each comes last
 	for _, h := range l.ghosts {
 		t.attachGhost(h)
 		t.es.add(h)

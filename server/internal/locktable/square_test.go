@@ -3,6 +3,7 @@ package locktable
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -124,4 +125,60 @@ func TestPlacesOfALargeRequestAreFound(t *testing.T) {
 	if r.placeAt(sp.find("10a")) != nil {
 		t.Error("one is found where it has none")
 	}
+}
+
+// timed measures one step in a table that is made anew for it each time.
+func timed(prepare func(b *testing.B) (step func())) func(*testing.B) {
+	return func(b *testing.B) {
+		for range b.N {
+			b.StopTimer()
+			step := prepare(b)
+			b.StartTimer()
+			step()
+		}
+	}
+}
+
+// Work by the square that allocates nothing.
+func BenchmarkSquares(b *testing.B) {
+	b.Run("victims that lose their locks", timed(func(b *testing.B) func() {
+		w := opened(1)
+		w.do(b, w.wants(1, "asks", "a"), Granted)
+		for i := range 10_000 {
+			owner := strconv.Itoa(i)
+			w.do(b, w.wants(1, owner, "table/"+owner), Granted)
+			waits := w.wantsIn(S, 1, owner, "a")
+			waits.OnDeadlock = ReleaseOwner
+			w.do(b, waits, Queued)
+		}
+		table := w.wants(1, "asks", "table")
+		table.Priority = 1
+		return func() { w.apply([]Command{table}) }
+	}))
+	b.Run("re-entries of a crowded name", timed(func(b *testing.B) func() {
+		w := opened(101)
+		for i := range 100_000 {
+			w.do(b, w.wants(SessionID(2+i%100), "", "table/"+strconv.Itoa(i)), Granted)
+		}
+		w.do(b, w.wants(1, "", "table/x"), Granted)
+		w.do(b, w.wants(1, "", "table/y"), Granted)
+		return func() {
+			for range 1024 {
+				w.do(b, w.wantsIn(IX, 1, "", "table"), Granted)
+			}
+		}
+	}))
+	b.Run("ghosts below one name", timed(func(b *testing.B) func() {
+		w := opened(100)
+		for i := range 100_000 {
+			row := w.wants(SessionID(1+i%100), "", "table/"+strconv.Itoa(i))
+			row.LockDelay = 1000
+			w.do(b, row, Granted)
+		}
+		return func() {
+			for w.index += uint64(day); w.live > 0 || len(w.ghosts) > 0; {
+				w.apply(nil)
+			}
+		}
+	}))
 }

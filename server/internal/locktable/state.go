@@ -358,8 +358,8 @@ type crowd struct {
 	parent *lock          // once it was looked for; it lasts as long, since all that stands here has a claim there
 	owners modeCounts     // owners by the mode in which they exclude others
 	held   modeCounts     // grants by their mode here
-	ghosts []*ghost
-	shut   modeCounts // ghosts by their mode here
+	ghosts *ghostsByGrant // nil if there is none
+	shut   modeCounts     // ghosts by their mode here
 
 	first, last *place
 	firstOf     [modeCount]*place // by mode: nobody needs to pass ten thousand others to find who is in the way

@@ -182,7 +182,10 @@ func (l *lock) view() LockView {
 			SessionMetadata: s.metadata,
 		})
 	}
-	for _, h := range l.ghosts[:min(len(l.ghosts), shownMax)] {
+	for h := range l.eachGhost() {
+		if len(v.Ghosts) == shownMax {
+			break
+		}
 		for _, c := range h.claims {
 			if c.Name == l.name {
 				v.Ghosts = append(v.Ghosts, GhostView{Grant: h.grant, Mode: c.Mode, Until: h.until})

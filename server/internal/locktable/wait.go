@@ -98,7 +98,7 @@ func (t *Table) give(r *request) {
 
 func (t *Table) giveAcquire(r *request) Result {
 	claims, at := t.standing(r)
-	g := r.space.covering(r.owner, claims, at)
+	g := r.owner.covering(claims, at)
 	if g != nil {
 		t.wakeBehind(r) // otherwise its claims stay in the way, as holds
 	}
@@ -232,7 +232,7 @@ func (l *lock) ghostsAgainst(mode Mode) []Blocker {
 		return nil
 	}
 	var all []Blocker
-	for _, h := range l.ghosts {
+	for h := range l.eachGhost() {
 		if len(all) == blockersShown {
 			break
 		}
