@@ -53,10 +53,11 @@ type opening struct {
 // New makes a client. It checks the options and connects to nobody yet; ctx is not kept.
 func New(_ context.Context, opts ...Option) (*Client, error) {
 	cfg := config{ttl: ttlDefault, followLeader: true,
-		logger: slog.New(slog.DiscardHandler), clock: systemClock, streamSilence: streamSilenceMax}
+		clock: systemClock, streamSilence: streamSilenceMax}
 	for _, o := range opts {
 		o(&cfg)
 	}
+	cfg.logger = cmp.Or(cfg.logger, slog.New(slog.DiscardHandler))
 	if cfg.ttl == 0 {
 		cfg.ttl = ttlDefault
 	}

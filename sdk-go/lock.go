@@ -15,6 +15,9 @@ import (
 // waitLimitMax is the longest wait the service allows; a longer one is asked for again.
 const waitLimitMax = 24 * time.Hour
 
+// requestBytesMost is the most that a node takes in one call.
+const requestBytesMost = 256 << 10
+
 // Lock is one or more names to acquire together, each in a mode. It is a value to acquire with:
 // making one costs nothing and asks nobody. It may be used by many goroutines.
 type Lock struct {
@@ -208,13 +211,19 @@ func (l *Lock) check(cfg *acquireConfig) error {
 		return &Error{Reason: ReasonInvalidArgument, Field: "claims",
 			Message: "claims: a lock needs at least one name"}
 	}
+	size := len(cfg.metadata)
 	for i, c := range l.claims {
+		size += claimRest + len(c.Name)
 		if !utf8.ValidString(c.Name) {
 			return notUTF8(ReasonInvalidName, nameField(l.claims, i))
 		}
 	}
 	if !utf8.ValidString(cfg.metadata) {
 		return notUTF8(ReasonInvalidArgument, "metadata")
+	}
+	if size > requestBytesMost { // a proxy may refuse it like a failure, and it would be tried again before all others
+		return &Error{Reason: ReasonInvalidArgument, Field: "claims and metadata", Limit: "256 KiB",
+			Message: fmt.Sprintf("claims and metadata: %d bytes cannot be sent", size)}
 	}
 	return nil
 }

@@ -45,6 +45,12 @@ func retryable(err error) bool {
 		e.Reason == ReasonRateLimited || e.Reason == ReasonForked
 }
 
+// turnedAway says whether a final error may be the word of whoever stands before one node: the next call goes to another.
+func turnedAway(err error) bool {
+	reason := reasonOf(err)
+	return reason == ReasonInternal || reason == ReasonPermissionDenied || reason == ReasonUnauthenticated
+}
+
 // retrying makes a call until it is answered, its error is final, or ctx ends; a ctx without a
 // deadline is given the call timeout, or the time of one long attempt. With the end of ctx the error of the last
 // attempt is told that it did not cut short.

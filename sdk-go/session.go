@@ -148,7 +148,7 @@ func (s *session) keepAlive() {
 	longest := max(100*time.Millisecond, s.ttl/6)
 	kind := callKind{control: true, bypass: true, timeout: min(attemptTimeout, longest), longest: longest}
 	for failures := 0; ; {
-		if !sleep(s.ctx, s.untilRenewal(failures)) {
+		if !s.rest(failures) {
 			return
 		}
 		if s.untilRenewal(failures) > s.ttl/10 {
@@ -176,6 +176,25 @@ func (s *session) keepAlive() {
 		s.unlock()
 		s.sameHistory(answer.GetCluster())
 	}
+}
+
+// rest waits for the time of the next renewal, and says whether the session still lives. Its timer stands still while the
+// machine sleeps; inspect notices that.
+func (s *session) rest(failures int) bool {
+	var overdue <-chan struct{}
+	if failures == 0 {
+		s.lock()
+		overdue = s.atRisk
+		s.unlock()
+	}
+	due := time.NewTimer(s.untilRenewal(failures))
+	defer due.Stop()
+	select {
+	case <-due.C:
+	case <-overdue:
+	case <-s.ctx.Done():
+	}
+	return s.ctx.Err() == nil
 }
 
 // untilRenewal is how long to wait before the next renewal.

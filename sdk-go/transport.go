@@ -337,7 +337,7 @@ func once[T any](ctx context.Context, t *transport, k callKind,
 		case ctx.Err() != nil:
 			t.doubt(n)
 			return answer, timing{}, err
-		case !retryable(err):
+		case !retryable(err) && !turnedAway(err):
 			return answer, timing{}, err
 		case e.Reason == ReasonRateLimited:
 			t.note(n, err)

@@ -45,6 +45,10 @@ export function callError(e: unknown, base: string, stream = false): HoldfastErr
   for (const detail of e.findDetails(ErrorSchema)) {
     if (detail.reason !== ErrorReason.UNSPECIFIED) return errorIn(detail);
   }
+  // The library tells by nothing else that it could not write the request, such as a number that does not fit.
+  if (e.rawMessage.startsWith("serialize binary: ")) {
+    return new HoldfastError("INVALID_ARGUMENT", `an argument cannot be sent: ${e.rawMessage}`, { cause: e });
+  }
   if (e.cause !== undefined || (stream && !SPOKEN.has(e.code))) {
     return onTheWay(message, e.cause ?? e);
   }
@@ -55,6 +59,11 @@ export function callError(e: unknown, base: string, stream = false): HoldfastErr
   }
   made.unreached = made.reason === "UNAVAILABLE";
   return made;
+}
+
+/** Whether a final error may be the word of whoever stands before one node: the next call goes to another. */
+export function turnedAway(e: unknown): e is HoldfastError {
+  return HoldfastError.is(e, "INTERNAL", "PERMISSION_DENIED", "UNAUTHENTICATED");
 }
 
 /** The server could not be asked, or its answer did not arrive. */

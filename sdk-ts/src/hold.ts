@@ -1,7 +1,7 @@
 /** What the session holds, and the lines of work that hold it. */
 import { create } from "@bufbuild/protobuf";
 
-import { Op } from "./op.js";
+import { bytesMost, Op } from "./op.js";
 import {
   claimsIn,
   claimsOut,
@@ -11,7 +11,7 @@ import {
   modeOut,
   stampIn,
 } from "./convert.js";
-import { LostError, type LostReason } from "./errors.js";
+import { invalid, LostError, type LostReason } from "./errors.js";
 import {
   AcquireRequestSchema,
   ConvertRequestSchema,
@@ -21,6 +21,9 @@ import {
 import type { Grant, Stamp } from "./gen/holdfast/v1/types_pb.js";
 import type { Session } from "./session.js";
 import { type Claim, covers, type DeadlockAction, label, type Mode } from "./types.js";
+
+/** The most that a node takes in one call. */
+const REQUEST_BYTES_MOST = 256 << 10;
 
 /** One line of work within a session. It never waits for itself. */
 export class Line {
@@ -284,7 +287,10 @@ export function acquireOp(line: Line | undefined, claims: readonly Claim[], a: A
   if (a.maxHoldMs !== undefined) value.maxHold = durationOut(a.maxHoldMs);
   if (a.lockDelayMs !== 0) value.lockDelay = durationOut(a.lockDelayMs);
   if (!a.reentrant) value.reentrant = false;
-  return new Op({ case: "acquire", value }, label(claims), line);
+  const op = new Op({ case: "acquire", value }, label(claims), line);
+  // A proxy may refuse it like a failure, and it would be tried again before all others.
+  if (bytesMost(op) <= REQUEST_BYTES_MOST) return op;
+  throw invalid("claims and metadata", "so much cannot be sent", { limit: "256 KiB" });
 }
 
 export function releaseOp(line: Line | undefined, grantId: bigint, name: string): Op {

@@ -17,7 +17,7 @@ import type { Logger } from "./logger.js";
 import { Lowerings } from "./lowering.js";
 import { Outcomes } from "./outcome.js";
 import type { Platform } from "./platform.js";
-import { backoff, sleep } from "./retry.js";
+import { backoff, follow, sleep } from "./retry.js";
 import { Strays } from "./strays.js";
 import { CONTROL, type Timing, type Transport } from "./transport.js";
 
@@ -46,6 +46,8 @@ export class Session {
   readonly holds = new Map<bigint, Hold>();
   /** Those with deadlines of their own. */
   readonly timed = new Set<Hold>();
+  /** Ends the pause before the next renewal. */
+  #wake: AbortController | undefined;
   /** Losses that were told while answers were under way, which may still tell of the grants. */
   readonly early = new Map<bigint, EventsResponse>();
   /** Grants that are lost by our clock, until the service says that it has ended them. */
@@ -174,6 +176,7 @@ export class Session {
     if (this.atRisk === atRisk) return;
     this.atRisk = atRisk;
     if (!atRisk) return;
+    this.#wake?.abort(); // the timer of the renewal stands still while the machine sleeps
     const since = Math.round(this.context.platform.clock() - this.#renewed);
     this.context.log.warn?.(
       `renewal is overdue; locks are at risk: session ${this.id}, last ${since} ms ago: ${this.context.transport.last?.message ?? "no answer"}`,
@@ -193,7 +196,7 @@ export class Session {
     const kind = { ...CONTROL, timeoutMs: Math.min(CONTROL.timeoutMs, longestMs), longestMs };
     const { signal } = this.life;
     let failures = 0;
-    while (await sleep(this.untilRenewal(failures), signal)) {
+    while (await this.#rest(failures)) {
       if (this.untilRenewal(failures) > this.ttl / 10) continue; // another command has renewed it
       const request = create(RenewSessionRequestSchema, {
         sessionId: this.id,
@@ -214,6 +217,15 @@ export class Session {
         this.refused(e);
       }
     }
+  }
+
+  /** Wait for the time of the next renewal; false if the session has ended. */
+  async #rest(failures: number): Promise<boolean> {
+    this.#wake = new AbortController();
+    const unfollow = follow(this.life.signal, this.#wake);
+    await sleep(this.untilRenewal(failures), this.#wake.signal);
+    unfollow();
+    return !this.life.signal.aborted;
   }
 
   /** How long to wait before the next renewal. */

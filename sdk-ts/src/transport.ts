@@ -2,7 +2,7 @@
 import { type Client, createClient } from "@connectrpc/connect";
 
 import { type Attempt, Breaker, judge } from "./breaker.js";
-import { callError, onTheWay } from "./call_error.js";
+import { callError, onTheWay, turnedAway } from "./call_error.js";
 import { HoldfastError, invalid, retryable } from "./errors.js";
 import { AdminService } from "./gen/holdfast/v1/admin_pb.js";
 import { ClusterService } from "./gen/holdfast/v1/cluster_pb.js";
@@ -345,7 +345,7 @@ export class Transport {
         return await this.attempt(node, kind, call, signal);
       } catch (e) {
         failure = e;
-        if (!retryable(e)) throw e;
+        if (!retryable(e) && !turnedAway(e)) throw e;
         if (e.reason === "RATE_LIMITED") {
           this.last = e; // for those who give up; it is no reason to go elsewhere
           throw e;

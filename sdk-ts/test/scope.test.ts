@@ -138,3 +138,9 @@ test("the reason of a signal is not the outcome of an acquire", async () => {
   const signal = AbortSignal.abort(new HoldfastError("HELD", "another is held"));
   await assert.rejects(client.lock(name()).tryAcquire({ signal }), is("CANCELLED"));
 });
+
+test("what cannot be sent is the mistake of its caller, and of no node", async () => {
+  await assert.rejects(client.listLocks("", { pageSize: Infinity }).next(), is("INVALID_ARGUMENT"));
+  // A proxy would refuse it in words that sound like a failure, and it would be tried again before all others.
+  await assert.rejects(client.lock(name()).acquire({ metadata: "x".repeat(2 ** 20) }), /cannot be sent/);
+});

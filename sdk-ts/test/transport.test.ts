@@ -109,6 +109,14 @@ const reason =
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 describe("one attempt", () => {
+  for (const code of [Code.NotFound, Code.PermissionDenied, Code.Unauthenticated]) {
+    test(`HF-11.7: that a proxy refuses with ${Code[code]} has the next go elsewhere`, async () => {
+      w.answers.set(w.urls[0], () => Promise.reject(new ConnectError("not this way", code)));
+      await assert.rejects(w.get(CONTROL));
+      await w.get(CONTROL);
+    });
+  }
+
   test("ends in time", async () => {
     w.answers.set(w.urls[0], hang);
     await assert.rejects(w.get({ ...READ, timeoutMs: 30 }), (e) => {

@@ -34,6 +34,8 @@ export class World {
   /** Streams of events end before they have brought anything. */
   mute = false;
   sessions = 0;
+  /** Called at each renewal of a session. */
+  renewed: () => void = () => undefined;
   #grants = 0n;
   readonly #events: object[] = [];
   #told: () => void = () => undefined;
@@ -49,6 +51,10 @@ export class World {
           stamp: { index: 1n, timeMs: 1000n },
           cluster: CLUSTER,
         };
+      },
+      renewSession: () => {
+        this.renewed();
+        return { cluster: CLUSTER };
       },
       closeSession: ({ sessionId, abandon }) => {
         this.closed.push([sessionId, abandon]);

@@ -59,6 +59,12 @@ def call_error(e: BaseException) -> HoldfastError:
     return made
 
 
+def turned_away(e: HoldfastError) -> bool:
+    """Whether a final error may be the word of whoever stands before one node: the next call goes to
+    another."""
+    return e.reason in (Reason.INTERNAL, Reason.PERMISSION_DENIED, Reason.UNAUTHENTICATED)
+
+
 V = TypeVar("V")
 
 

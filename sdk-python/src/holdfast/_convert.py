@@ -47,24 +47,29 @@ _LOST: dict[int, LostReason] = {
     int(types_pb.EndReason.RELEASED): LostReason.CLOSED,
     int(types_pb.EndReason.RESTORED): LostReason.FORKED,
 }
+REQUEST_BYTES_MOST = 256 << 10
 
 
 def encoded(request: Message[Any]) -> bytes:
     """Refuse what cannot be sent: half a surrogate in a name, a number that does not fit. Once on its
     way it would be tried again for ever, and all that is in one batch with it."""
     try:
-        return request.to_binary()
+        made = request.to_binary()
+        if len(made) <= REQUEST_BYTES_MOST:
+            return made
+        why = f"the request has {len(made)} bytes, and a node takes 256 KiB"
     except (TypeError, ValueError, OverflowError) as e:
-        refusal = error(Reason.INVALID_ARGUMENT, f"an argument cannot be sent: {e}")
-        refusal._unsent = True
-        raise refusal from None
+        why = str(e)
+    refusal = error(Reason.INVALID_ARGUMENT, f"an argument cannot be sent: {why}")
+    refusal._unsent = True
+    raise refusal
 
 
 def name_in(value: Any) -> str:
     """The name of an enum's value, empty if it is not given; unknown ones are numbers."""
     if int(value) == 0:
         return ""
-    return str(getattr(value, "name", int(value)))
+    return str(getattr(value, "name", None) or int(value))
 
 
 def mode_out(mode: Mode) -> types_pb.Mode:

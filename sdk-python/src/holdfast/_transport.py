@@ -18,7 +18,7 @@ from pyqwest import Client as HTTPClient
 
 from . import _http
 from ._breaker import Attempt, Breaker, Verdict, judge
-from ._call_error import call_error, unmasked
+from ._call_error import call_error, turned_away, unmasked
 from ._checks import Checks
 from ._clock import Clock
 from ._engine import within
@@ -336,7 +336,7 @@ class Transport:
                 return await self.attempt(node, kind, call)
             except HoldfastError as e:
                 failure = e
-                if not retryable(e):
+                if not retryable(e) and not turned_away(e):
                     raise
                 if isinstance(e, RateLimitedError):
                     self.last = e  # for those who give up; it is no reason to go elsewhere

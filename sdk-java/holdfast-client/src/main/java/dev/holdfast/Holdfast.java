@@ -99,7 +99,7 @@ public final class Holdfast {
     /**
      * Bounds calls that do not wait for a lock: tries, reads, releases.
      *
-     * @param timeout 10 s unless given
+     * @param timeout 10 s unless given or zero
      * @return this
      */
     public Builder callTimeout(Duration timeout) {

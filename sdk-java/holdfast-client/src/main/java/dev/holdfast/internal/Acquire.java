@@ -17,6 +17,8 @@ import java.util.concurrent.locks.ReentrantLock;
 final class Acquire implements Waiting<Hold> {
   /** The longest wait the service allows; one without a limit is asked for again after it. */
   static final Duration WAIT_MOST = Duration.ofHours(24);
+  /** The most that a node takes in one call. */
+  private static final int REQUEST_BYTES_MOST = 256 << 10;
 
   private final Core core;
   private final OwnerImpl owner;
@@ -38,14 +40,29 @@ final class Acquire implements Waiting<Hold> {
   /** Begins an acquire, or re-enters without a call. */
   static Acquire begin(Core core, OwnerImpl owner, List<Claim> claims, AcquireOptions options) {
     Acquire acquire = new Acquire(core, owner, claims, options);
-    if (claims.isEmpty()) {
-      throw Reason.INVALID_ARGUMENT.exception(new Details()
-          .message("claims: a lock needs at least one name").field("claims", "at least 1"));
-    }
+    check(claims, options);
     if (!acquire.reentered()) {
       acquire.submit();
     }
     return acquire;
+  }
+
+  /** Refuses what cannot be sent. */
+  static void check(List<Claim> claims, AcquireOptions options) {
+    if (claims.isEmpty()) {
+      throw Reason.INVALID_ARGUMENT.exception(new Details()
+          .message("claims: a lock needs at least one name").field("claims", "at least 1"));
+    }
+    for (Claim c : claims) {
+      if (c.name().codePoints().anyMatch(p -> Character.getType(p) == Character.SURROGATE)) {
+        throw Reason.INVALID_NAME.exception(new Details() // it would be sent as "?", which is another name
+            .message("name: it has half of a surrogate pair").field("name", "valid Unicode"));
+      }
+    }
+    if (Op.sizeMost(claims, options.metadata()) > REQUEST_BYTES_MOST) {
+      throw Reason.INVALID_ARGUMENT.exception(new Details() // a proxy may refuse it like a failure, again and again
+          .message("claims and metadata: so much cannot be sent").field("claims and metadata", "256 KiB"));
+    }
   }
 
   static Duration wireWait(AcquireOptions options) {

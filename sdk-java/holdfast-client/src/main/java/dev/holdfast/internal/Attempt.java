@@ -172,7 +172,7 @@ final class Attempt<Q, A> implements Cancellable {
         then.accept(new Calls.Answer<>(message, sent, took), null);
         return;
       }
-      if (gone || !failure.retryable()) {
+      if (gone || !failure.retryable() && !failure.turnedAway()) {
         then.accept(null, failure);
         return;
       }

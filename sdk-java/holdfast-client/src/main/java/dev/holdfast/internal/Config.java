@@ -4,6 +4,7 @@ import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.Reason;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.Executor;
 import javax.net.ssl.KeyManager;
@@ -14,11 +15,15 @@ public final class Config {
   /** Below it a fail-over may end the session. */
   static final Duration TTL_SURVIVES = Duration.ofSeconds(5);
 
+  private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
+  /** As far as calls are concerned; sums of longer times may overflow. */
+  private static final Duration FOR_EVER = Duration.ofDays(365);
+
   public List<String> endpoints = new ArrayList<>();
   public String namespace = "";
   public Duration ttl = Duration.ofSeconds(30);
   public String metadata = "";
-  public Duration callTimeout = Duration.ofSeconds(10);
+  public Duration callTimeout = CALL_TIMEOUT;
   public Duration safetyMargin = Duration.ZERO;
   public boolean followLeader = true;
   public List<TrustManager> trust = List.of();
@@ -46,7 +51,7 @@ public final class Config {
     c.namespace = namespace;
     c.ttl = ttl;
     c.metadata = metadata;
-    c.callTimeout = callTimeout;
+    c.callTimeout = callTimeout.isZero() ? CALL_TIMEOUT : Collections.min(List.of(callTimeout, FOR_EVER));
     c.safetyMargin = safetyMargin;
     c.followLeader = followLeader;
     c.trust = trust;
@@ -66,6 +71,10 @@ public final class Config {
     if (ttl.isNegative() || ttl.isZero()) {
       throw Reason.INVALID_TTL.exception(
           new Details().message("ttl: " + ttl + " is not positive").field("ttl", "at least 1s"));
+    }
+    if (callTimeout.isNegative()) {
+      throw Reason.INVALID_ARGUMENT.exception(
+          new Details().message("call timeout: " + callTimeout).field("call timeout", "at least 0"));
     }
     boolean half = safetyMargin.multipliedBy(2).compareTo(ttl) >= 0 && !safetyMargin.isZero();
     if (safetyMargin.isNegative() || half) {

@@ -145,7 +145,8 @@ final class Convert {
     Details details = new Details().message(e.getMessage()).hint(e.getHint())
         .field(e.getField(), e.getLimit()).retryAfter(durationIn(e.getRetryAfter()))
         .ended(endReasonIn(e.getEnded()));
-    return new Failure(reasonIn(e.getReason()).exception(details), e.getLeader(), false, false);
+    boolean unknown = e.getReason() == ErrorsProto.ErrorReason.UNRECOGNIZED; // of a newer contract
+    return new Failure(reasonIn(e.getReason()).exception(details), e.getLeader(), unknown, false);
   }
 
   static Stamp stampIn(TypesProto.Stamp s) {

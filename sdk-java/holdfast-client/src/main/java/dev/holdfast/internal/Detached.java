@@ -38,12 +38,18 @@ final class Detached {
   // Acquire.
 
   DetachedGrant acquire(List<Claim> claims, AcquireOptions o) {
+    Acquire.check(claims, o);
     Acquiring acquiring = core.tracked(new Acquiring(claims, o));
     acquiring.ask();
     return core.await(acquiring, acquiring.label, Acquire.patience(core, o));
   }
 
   CompletableFuture<DetachedGrant> acquireAsync(List<Claim> claims, AcquireOptions o) {
+    try {
+      Acquire.check(claims, o);
+    } catch (HoldfastException e) {
+      return CompletableFuture.failedFuture(e);
+    }
     Acquiring acquiring = core.tracked(new Acquiring(claims, o));
     acquiring.ask();
     Duration patience = Acquire.patience(core, o);

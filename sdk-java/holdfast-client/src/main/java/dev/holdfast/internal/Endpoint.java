@@ -45,7 +45,7 @@ record Endpoint(boolean secure, String host, int port) {
 
   /** What gRPC calls it. Its name is resolved when it is connected to. */
   String target() {
-    return "dns:///" + host + ":" + port;
+    return "dns:///" + host.replace("%", "%25").replace("[", "%5B").replace("]", "%5D") + ":" + port; // it is a path
   }
 
   @Override

@@ -34,6 +34,11 @@ public record Failure(HoldfastException error, String leader, boolean last, bool
     return error.reason();
   }
 
+  /** Whether a final error may be the word of whoever stands before one node: the next call goes to another. */
+  boolean turnedAway() {
+    return reason() == Reason.INTERNAL || reason() == Reason.PERMISSION_DENIED || reason() == Reason.UNAUTHENTICATED;
+  }
+
   /** Whether the same call may do better later or elsewhere. */
   boolean retryable() {
     return error instanceof UnavailableException

@@ -160,11 +160,14 @@ final class Op {
   /** At least as many bytes as it has on the wire. */
   int sizeMost() {
     return switch (kind) {
-      case ACQUIRE -> REST + 3 * acquires.getMetadata().length()
-          + claims.stream().mapToInt(c -> CLAIM_REST + 3 * c.name().length()).sum();
+      case ACQUIRE -> sizeMost(claims, acquires.getMetadata());
       case CONVERT -> REST + 3 * converts.getName().length();
       default -> 64;
     };
+  }
+
+  static int sizeMost(List<Claim> claims, String metadata) {
+    return REST + 3 * metadata.length() + claims.stream().mapToInt(c -> CLAIM_REST + 3 * c.name().length()).sum();
   }
 
   Operation message() {

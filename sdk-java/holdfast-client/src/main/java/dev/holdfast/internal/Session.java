@@ -18,6 +18,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
 
@@ -67,6 +68,7 @@ final class Session {
   private boolean nudged;
   private volatile Cancellable watching = Cancellable.NOTHING;
   private volatile Cancellable renewing = Cancellable.NOTHING;
+  private volatile Runnable renewal = () -> { }; // the next one; it does nothing a second time
   private CompletableFuture<Void> told; // the service is told that the session is given up
 
   Session(Setup setup, Calls.Answer<OpenSessionResponse> opened) {
@@ -207,6 +209,7 @@ final class Session {
     }
     if (!risky && overdue() <= now) {
       risky = true;
+      timers.soon(renewal); // its timer stands still while the machine sleeps
       Log.soon(System.Logger.Level.WARNING,
           "a renewal of session " + id + " is overdue; locks are at risk", calls.lastError());
       holds.values().forEach(h -> h.watchers.forEach(w -> w.atRisk.forEach(this::tell)));
@@ -237,8 +240,9 @@ final class Session {
 
   /** Renews at a third of the ttl after the last command that renewed, sooner after a failure. */
   private void keepAlive(int failures) {
-    renewing = timers.after(untilRenewal(failures), () -> {
-      if (isOver()) {
+    AtomicBoolean done = new AtomicBoolean();
+    Runnable due = () -> {
+      if (done.getAndSet(true) || isOver()) {
         return;
       }
       if (untilRenewal(failures) > ttl / 10) {
@@ -246,7 +250,9 @@ final class Session {
         return;
       }
       renew(failures);
-    });
+    };
+    renewal = due;
+    renewing = timers.after(untilRenewal(failures), due);
   }
 
   /** How long to wait before the next renewal (HF-11.1). */

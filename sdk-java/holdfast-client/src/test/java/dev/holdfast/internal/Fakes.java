@@ -89,6 +89,14 @@ final class Fakes {
       now = until;
     }
 
+    /** Jumps, and the timers have as much time left as before. */
+    void suspend(long nanos) {
+      List<Task> all = List.copyOf(tasks);
+      tasks.clear();
+      all.forEach(t -> tasks.add(new Task(t.at + nanos, t.order, t.run)));
+      now += nanos;
+    }
+
     /** Jumps, as a machine that slept does: no timer fires on the way. */
     void leap(long nanos) {
       now += nanos;

@@ -1,0 +1,82 @@
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"connectrpc.com/connect"
+)
+
+// HF-11.7: whoever stands before one node may refuse what the others let pass.
+func TestRenewalsLeaveAnEndpointThatRefuses(t *testing.T) {
+	for _, code := range []connect.Code{connect.CodeNotFound, connect.CodePermissionDenied, connect.CodeUnauthenticated} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFake(t)
+			c := f.client([]string{"n1", "n2"})
+			defer f.stop(c)
+			var first string
+			f.on(func(k call) fault {
+				first = k.host
+				return fault{}
+			})
+			h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
+			synctest.Wait()
+			f.on(func(k call) fault {
+				if k.host == first {
+					return fault{err: connect.NewError(code, errors.New("not this way"))}
+				}
+				return fault{}
+			})
+			time.Sleep(2 * ttlDefault)
+			wantErr(t, h.Check(), nil)
+		})
+	}
+}
+
+// A proxy would refuse it in words that sound like a failure, and it would be tried again before all others.
+func TestAcquireThatNoNodeTakesIsNotSent(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		_, err := c.Lock("a").Acquire(t.Context(), WithMetadata(strings.Repeat("x", 1<<20)))
+		wantErr(t, err, ErrInvalidArgument)
+		if n := f.count("Execute"); n != 0 {
+			t.Errorf("it was sent %d times", n)
+		}
+	})
+}
+
+// sleepyClock goes on while the timers of a machine that sleeps stand still.
+type sleepyClock struct {
+	fakeClock
+
+	slept *atomic.Int64
+}
+
+func (c sleepyClock) Now() time.Duration { return c.fakeClock.Now() + time.Duration(c.slept.Load()) }
+
+// HF-11.1: the timer of the renewal has more time left than the session.
+func TestRenewalAfterASuspend(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake(t)
+		clk := sleepyClock{fakeClock{f.start}, new(atomic.Int64)}
+		c := f.client(nil)
+		defer f.stop(c)
+		c.transport.clock, c.cfg.clock = clk, clk
+		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
+		synctest.Wait()
+		clk.slept.Store(int64(22 * time.Second))
+		time.Sleep(2 * time.Second)
+		if f.count("RenewSession") != 1 {
+			t.Errorf("%d renewals", f.count("RenewSession"))
+		}
+	})
+}
+
+func TestNoLoggerIsNoLog(t *testing.T) {
+	c := must[*Client](t)(New(t.Context(), Endpoints("n1"), WithTTL(time.Second), WithLogger(nil)))
+	wantErr(t, c.Close(context.Background()), nil)
+}

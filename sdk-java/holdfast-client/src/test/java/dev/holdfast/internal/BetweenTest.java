@@ -1,0 +1,87 @@
+package dev.holdfast.internal;
+
+import static dev.holdfast.internal.Fakes.MS;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import dev.holdfast.AcquireOptions;
+import dev.holdfast.Holdfast;
+import dev.holdfast.HoldfastClient;
+import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.InvalidArgumentException;
+import dev.holdfast.errors.InvalidNameException;
+import dev.holdfast.internal.Fakes.World;
+import dev.holdfast.internal.gen.ErrorsProto;
+import dev.holdfast.internal.gen.LockProto.GetLockResponse;
+import io.grpc.Grpc;
+import io.grpc.InsecureChannelCredentials;
+import io.grpc.ManagedChannel;
+import io.grpc.Status;
+import java.time.Duration;
+import java.time.temporal.ChronoUnit;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+
+/** What stands between a caller and a node: arguments, addresses, proxies, a machine that sleeps. */
+class BetweenTest {
+  /** HF-11.7: whoever stands before one node may refuse what the others let pass. */
+  @ParameterizedTest
+  @EnumSource(names = {"UNIMPLEMENTED", "PERMISSION_DENIED", "UNAUTHENTICATED"})
+  void theNextCallLeavesAnEndpointThatRefuses(Status.Code code) throws Exception {
+    try (FakeNode one = new FakeNode(); FakeNode two = new FakeNode();
+        HoldfastClient client = Holdfast.builder().endpoints(one.url(), two.url()).build()) {
+      one.on(Method.GET_LOCK, r -> code.toStatus().asRuntimeException());
+      two.on(Method.GET_LOCK, r -> GetLockResponse.getDefaultInstance());
+      assertThrows(HoldfastException.class, () -> client.getLock("a"));
+      assertEquals(0, client.getLock("a").holdersTotal());
+    }
+  }
+
+  @Test
+  void anAddressOfIpv6CanBeDialled() {
+    ManagedChannel channel =
+        Grpc.newChannelBuilder(Endpoint.parse("[::1]:7480").target(), InsecureChannelCredentials.create()).build();
+    assertEquals("[::1]:7480", channel.authority());
+    channel.shutdownNow();
+  }
+
+  /** The first would lock another name; a proxy would refuse the second in words that sound like a failure. */
+  @Test
+  void whatCannotBeSentIsRefused() {
+    try (HoldfastClient client = Holdfast.connect("127.0.0.1:1")) {
+      String half = "a" + Character.highSurrogate(0x1F600);
+      AcquireOptions huge = AcquireOptions.defaults().metadata("x".repeat(1 << 20));
+      assertThrows(InvalidNameException.class, () -> client.lock(half).acquire());
+      assertThrows(InvalidArgumentException.class, () -> client.lock("a").acquire(huge));
+    }
+  }
+
+  @Test
+  void callTimeoutsWithoutAnEnd() throws Exception {
+    for (Duration timeout : new Duration[] {Duration.ZERO, ChronoUnit.FOREVER.getDuration()}) {
+      try (Client client = (Client) Holdfast.builder().endpoints("127.0.0.1:1").callTimeout(timeout).build()) {
+        assertTrue(client.core().callTimeout() > 0);
+      }
+    }
+    assertThrows(InvalidArgumentException.class,
+        Holdfast.builder().endpoints("127.0.0.1:1").callTimeout(Duration.ofSeconds(-1))::build);
+  }
+
+  /** It would be asked again for ever, and hold up all operations behind it. */
+  @Test
+  void aRefusalOfANewerContractIsFinal() {
+    assertFalse(Convert.failureIn(ErrorsProto.Error.newBuilder().setReasonValue(999).build()).retryable());
+  }
+
+  /** HF-11.1: the timer of the renewal has stood still, and has more time left than the session. */
+  @Test
+  void aRenewalAfterASuspend() {
+    World w = new World();
+    w.time.suspend(22_000 * MS);
+    w.time.pass(1000 * MS);
+    assertTrue(w.service.called(Method.RENEW_SESSION));
+  }
+}

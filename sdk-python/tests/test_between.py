@@ -1,0 +1,49 @@
+"""Proxies that stand between a client and its nodes, and nodes that are newer than the client."""
+
+from __future__ import annotations
+
+import logging
+import time
+
+import pytest
+
+import holdfast
+from holdfast._convert import name_in
+from holdfast._gen.holdfast.v1 import lock_pb, types_pb
+from holdfast._transport import Clients, Kind, Transport
+from nodes import Node
+
+
+@pytest.mark.parametrize("status", [401, 403, 404])
+async def test_renewals_leave_an_endpoint_that_refuses(status: int) -> None:
+    """HF-11.7: whoever stands before one node may refuse what the others let pass."""
+
+    async def refuses(body: bytes) -> tuple[int, str, bytes]:
+        return status, "text/html", b"not this way"
+
+    async def ask(n: Clients) -> object:
+        return await n.lock.get_lock(lock_pb.GetLockRequest(name="a"))
+
+    nodes = [Node(), Node()]
+    nodes[0].answer = refuses
+    urls = [await n.begin() for n in nodes]
+    log = logging.getLogger("test")
+    transport = Transport(urls, clock=time.monotonic_ns, log=log, follow=True, tls=None)
+    try:
+        with pytest.raises(holdfast.HoldfastError):
+            await transport.once(Kind(control=True, bypass=True), ask)
+        await transport.once(Kind(control=True, bypass=True), ask)
+    finally:
+        transport.close()
+        for n in nodes:
+            await n.end()
+
+
+def test_acquire_that_no_node_takes_is_not_sent(url: str, name: str) -> None:
+    """A proxy would refuse it in words that sound like a failure, and it would be tried again."""
+    with holdfast.Client(url) as c, pytest.raises(holdfast.InvalidArgumentError, match="be sent"):
+        c.lock(name).acquire(metadata="x" * 2**20)
+
+
+def test_value_of_a_newer_contract_is_its_number() -> None:
+    assert name_in(types_pb.EndReason(99)) == "99"
