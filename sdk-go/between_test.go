@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -27,15 +28,43 @@ func TestRenewalsLeaveAnEndpointThatRefuses(t *testing.T) {
 			h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 			synctest.Wait()
 			f.on(func(k call) fault {
+				f.leader = "http://" + first // all answers lead back there
 				if k.host == first {
 					return fault{err: connect.NewError(code, errors.New("not this way"))}
 				}
 				return fault{}
 			})
+			time.Sleep(ttlDefault / 2) // one renewal
+			for i := range 2 {
+				must[*Handle](t)(c.Lock(name(i)).Acquire(t.Context()))
+			}
 			time.Sleep(2 * ttlDefault)
 			wantErr(t, h.Check(), nil)
+			f.on(nil)
 		})
 	}
+}
+
+// HF-11.7: a session that is renewed elsewhere must not stay without its events.
+func TestEventsLeaveAnEndpointThatRefuses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake(t)
+		c := f.client([]string{"n1", "n2"})
+		defer f.stop(c)
+		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
+		synctest.Wait()
+		var first string
+		f.on(func(k call) fault {
+			if first = cmp.Or(first, k.host); k.host == first {
+				return fault{err: connect.NewError(connect.CodePermissionDenied, errors.New("not this way"))}
+			}
+			return fault{}
+		})
+		f.breakStreams()
+		f.revoke(h.GrantID(), "")
+		time.Sleep(2 * time.Second)
+		wantErr(t, h.Err(), ErrLost)
+	})
 }
 
 // A proxy would refuse it in words that sound like a failure, and it would be tried again before all others.

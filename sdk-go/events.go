@@ -333,7 +333,7 @@ func (t *transport) broken(ctx context.Context, n *node, k callKind, err error, 
 		report(judge(broke, gone))
 	}
 	e := asError(broke)
-	if e != nil && !gone && retryable(e) && !(e.Reason == ReasonNotLeader && t.sentTo(e.leader, n)) {
+	if e != nil && !gone && (retryable(e) || turnedAway(e)) && !(e.Reason == ReasonNotLeader && t.sentTo(e.leader, n)) {
 		t.advance(n, e)
 	}
 	return broke

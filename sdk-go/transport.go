@@ -199,6 +199,9 @@ func (t *transport) note(n *node, err error) {
 // advance makes the next attempt go elsewhere after a failure at n.
 func (t *transport) advance(n *node, err error) {
 	t.note(n, err)
+	if !retryable(err) {
+		n.reachable.Store(false) // or the next answer that names it as the leader would lead back there
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.leaveLocked(n)

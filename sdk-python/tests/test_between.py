@@ -11,11 +11,12 @@ import holdfast
 from holdfast._convert import name_in
 from holdfast._gen.holdfast.v1 import lock_pb, types_pb
 from holdfast._transport import Clients, Kind, Transport
-from nodes import Node
+from nodes import Node, ok
 
 
+@pytest.mark.parametrize("stream", [False, True])
 @pytest.mark.parametrize("status", [401, 403, 404])
-async def test_renewals_leave_an_endpoint_that_refuses(status: int) -> None:
+async def test_calls_leave_an_endpoint_that_refuses(status: int, stream: bool) -> None:
     """HF-11.7: whoever stands before one node may refuse what the others let pass."""
 
     async def refuses(body: bytes) -> tuple[int, str, bytes]:
@@ -27,12 +28,16 @@ async def test_renewals_leave_an_endpoint_that_refuses(status: int) -> None:
     nodes = [Node(), Node()]
     nodes[0].answer = refuses
     urls = [await n.begin() for n in nodes]
+    nodes[1].answer = ok(leader=urls[0])  # which leads back there
     log = logging.getLogger("test")
     transport = Transport(urls, clock=time.monotonic_ns, log=log, follow=True, tls=None)
     try:
+        renewal = Kind(control=True, bypass=True)
+        watch = transport.stream(lambda n: n.lock.watch_locks(lock_pb.WatchLocksRequest()))
         with pytest.raises(holdfast.HoldfastError):
-            await transport.once(Kind(control=True, bypass=True), ask)
-        await transport.once(Kind(control=True, bypass=True), ask)
+            await (anext(watch) if stream else transport.once(renewal, ask))
+        for _ in range(2):
+            await transport.once(renewal, ask)
     finally:
         transport.close()
         for n in nodes:

@@ -228,6 +228,7 @@ export class Transport {
   /** Make the next attempt go elsewhere after a failure. */
   #advance(node: Node, e: HoldfastError): void {
     this.last = e;
+    if (!retryable(e)) node.reachable = false; // or an answer that names it as the leader would lead back there
     this.#avoid(node);
   }
 
@@ -474,7 +475,7 @@ export class Transport {
 
   #broken(node: Node, via: Via, e: HoldfastError): void {
     if (e.unreached) node.failed(via, this.platform.clock());
-    if (!retryable(e)) return;
+    if (!retryable(e) && !turnedAway(e)) return;
     if (!(e.reason === "NOT_LEADER" && this.#sentTo(e.leader, node))) this.#advance(node, e);
   }
 

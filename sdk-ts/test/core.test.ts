@@ -393,10 +393,8 @@ test("HF-11.3: a loss that came with the grant is told to whoever listens at onc
 
 test("HF-11.1: after a suspend the renewal does not wait for its timer, which has stood still", async () => {
   const { session } = (await world.acquire("a")).hold;
-  let renewals = 0;
-  world.renewed = () => renewals++;
   world.now += 2000;
   session.inspectOnce();
   await settle();
-  assert.ok(renewals > 0);
+  assert.equal(world.renewals, 1);
 });

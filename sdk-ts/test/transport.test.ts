@@ -112,10 +112,19 @@ describe("one attempt", () => {
   for (const code of [Code.NotFound, Code.PermissionDenied, Code.Unauthenticated]) {
     test(`HF-11.7: that a proxy refuses with ${Code[code]} has the next go elsewhere`, async () => {
       w.answers.set(w.urls[0], () => Promise.reject(new ConnectError("not this way", code)));
+      w.answers.set(w.urls[1], ok({ leader: w.urls[0] })); // which leads back there
       await assert.rejects(w.get(CONTROL));
+      await w.get(CONTROL);
       await w.get(CONTROL);
     });
   }
+
+  test("HF-11.7: at a stream that its endpoint does not know has the next call go elsewhere", async () => {
+    const watch = w.t.stream("data", (s, signal) => s.lock.watchLocks({}, { signal }), new AbortController().signal);
+    await assert.rejects(watch.next(), reason("INTERNAL"));
+    await w.get(CONTROL);
+    assert.deepEqual(w.asked, [0, 1]);
+  });
 
   test("ends in time", async () => {
     w.answers.set(w.urls[0], hang);

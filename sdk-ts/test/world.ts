@@ -34,8 +34,7 @@ export class World {
   /** Streams of events end before they have brought anything. */
   mute = false;
   sessions = 0;
-  /** Called at each renewal of a session. */
-  renewed: () => void = () => undefined;
+  renewals = 0;
   #grants = 0n;
   readonly #events: object[] = [];
   #told: () => void = () => undefined;
@@ -53,8 +52,9 @@ export class World {
         };
       },
       renewSession: () => {
-        this.renewed();
-        return { cluster: CLUSTER };
+        this.renewals++;
+        const timeMs = 1000n + BigInt(this.now);
+        return { cluster: CLUSTER, stamp: { index: 1n, timeMs }, deadlines: { sessionMs: timeMs + 3000n } };
       },
       closeSession: ({ sessionId, abandon }) => {
         this.closed.push([sessionId, abandon]);

@@ -244,6 +244,8 @@ class Transport:
     def _advance(self, node: Node, e: HoldfastError) -> None:
         """Make the next attempt go elsewhere after a failure."""
         self.last = e
+        if not retryable(e):
+            node.reachable = False  # or an answer that names it as the leader would lead back there
         self._avoid(node)
 
     def _avoid(self, node: Node) -> None:
@@ -467,7 +469,7 @@ class Transport:
     def _broken(self, node: Node, e: HoldfastError) -> None:
         if e._unreached:
             node.failed(self._clock(), control=False)
-        if not retryable(e):
+        if not retryable(e) and not turned_away(e):
             return
         if not (isinstance(e, NotLeaderError) and self._sent_to(e._leader, node)):
             self._advance(node, e)

@@ -130,7 +130,7 @@ final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellabl
     if (!told) {
       picked.report(Verdict.of(failure, gone));
     }
-    boolean elsewhere = failure != null && !gone && failure.retryable()
+    boolean elsewhere = failure != null && !gone && (failure.retryable() || failure.turnedAway())
         && !(failure.reason() == Reason.NOT_LEADER
             && transport.sentTo(failure.leader(), picked.node()));
     if (elsewhere) {

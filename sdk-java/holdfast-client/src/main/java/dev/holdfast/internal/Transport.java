@@ -127,6 +127,9 @@ final class Transport implements Calls {
     lock.lock();
     try {
       last = failure.error();
+      if (!failure.retryable()) {
+        n.reachable = false; // or an answer that names it as the leader would lead back there
+      }
       if (leader == n) {
         leader = null;
       }

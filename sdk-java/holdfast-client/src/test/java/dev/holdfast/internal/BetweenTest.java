@@ -15,6 +15,7 @@ import dev.holdfast.errors.InvalidNameException;
 import dev.holdfast.internal.Fakes.World;
 import dev.holdfast.internal.gen.ErrorsProto;
 import dev.holdfast.internal.gen.LockProto.GetLockResponse;
+import dev.holdfast.internal.gen.TypesProto.ClusterRef;
 import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
@@ -34,8 +35,22 @@ class BetweenTest {
     try (FakeNode one = new FakeNode(); FakeNode two = new FakeNode();
         HoldfastClient client = Holdfast.builder().endpoints(one.url(), two.url()).build()) {
       one.on(Method.GET_LOCK, r -> code.toStatus().asRuntimeException());
-      two.on(Method.GET_LOCK, r -> GetLockResponse.getDefaultInstance());
+      ClusterRef leadsBack = ClusterRef.newBuilder().setClusterId("c").setEpoch(1).setLeader(one.url()).build();
+      two.on(Method.GET_LOCK, r -> GetLockResponse.newBuilder().setCluster(leadsBack).build());
       assertThrows(HoldfastException.class, () -> client.getLock("a"));
+      assertEquals(0, client.getLock("a").holdersTotal());
+      assertEquals(0, client.getLock("a").holdersTotal());
+    }
+  }
+
+  /** HF-11.7: the same after a stream. */
+  @Test
+  void theNextCallLeavesAnEndpointThatRefusesAStream() throws Exception {
+    try (FakeNode one = new FakeNode(); FakeNode two = new FakeNode();
+        HoldfastClient client = Holdfast.builder().endpoints(one.url(), two.url()).build();
+        var watch = client.watch("")) {
+      two.on(Method.GET_LOCK, r -> GetLockResponse.getDefaultInstance());
+      assertThrows(HoldfastException.class, watch::next);
       assertEquals(0, client.getLock("a").holdersTotal());
     }
   }
