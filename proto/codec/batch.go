@@ -1,6 +1,8 @@
 package codec
 
 import (
+	"errors"
+
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -47,9 +49,16 @@ func (f *form) readAgain(data []byte, m proto.Message) error {
 	f.acquireResponses.Reset()
 	f.releaseResponses.Reset()
 	f.Wire = wire.Reader(data)
-	defer func() { f.Wire = wire.Wire{} }()
-	return f.read(data, m)
+	err := f.read(data, m)
+	if f.Err() != nil {
+		*f = form{} // nothing of it is in the message, however much it is
+	}
+	f.Wire = wire.Wire{}
+	return err
 }
+
+// errChosen leaves a message to the usual way in which a field follows the choice, and may replace it.
+var errChosen = errors.New("a field follows the choice")
 
 // Messages with a choice have two forms, one for each way.
 
@@ -85,43 +94,32 @@ func (f *form) operation(m *v1.Operation) {
 }
 
 func (f *form) readOperation(m *v1.Operation) {
+	if m.Operation != nil {
+		f.Fail(errChosen)
+		return
+	}
 	switch f.AtHand() {
 	case 1:
-		o, ok := m.Operation.(*v1.Operation_Acquire)
-		if !ok {
-			o = f.acquires.One(f.left)
-			o.Acquire = f.acquireRequests.One(f.left)
-			m.Operation = o
-		}
+		o := f.acquires.One(f.left)
+		o.Acquire = f.acquireRequests.One(f.left)
+		m.Operation = o
 		wire.Message(f, 1, o.Acquire, (*form).acquireRequest)
 	case 2:
-		o, ok := m.Operation.(*v1.Operation_Release)
-		if !ok {
-			o = f.releases.One(f.left)
-			o.Release = f.releaseRequests.One(f.left)
-			m.Operation = o
-		}
+		o := f.releases.One(f.left)
+		o.Release = f.releaseRequests.One(f.left)
+		m.Operation = o
 		wire.Message(f, 2, o.Release, (*form).releaseRequest)
 	case 3:
-		o, ok := m.Operation.(*v1.Operation_Convert)
-		if !ok {
-			o = &v1.Operation_Convert{Convert: &v1.ConvertRequest{}}
-			m.Operation = o
-		}
+		o := &v1.Operation_Convert{Convert: &v1.ConvertRequest{}}
+		m.Operation = o
 		wire.Message(f, 3, o.Convert, (*form).convertRequest)
 	case 4:
-		o, ok := m.Operation.(*v1.Operation_Renew)
-		if !ok {
-			o = &v1.Operation_Renew{Renew: &v1.RenewRequest{}}
-			m.Operation = o
-		}
+		o := &v1.Operation_Renew{Renew: &v1.RenewRequest{}}
+		m.Operation = o
 		wire.Message(f, 4, o.Renew, (*form).renewRequest)
 	case 5:
-		o, ok := m.Operation.(*v1.Operation_Cancel)
-		if !ok {
-			o = &v1.Operation_Cancel{Cancel: &v1.CancelRequest{}}
-			m.Operation = o
-		}
+		o := &v1.Operation_Cancel{Cancel: &v1.CancelRequest{}}
+		m.Operation = o
 		wire.Message(f, 5, o.Cancel, (*form).cancelRequest)
 	}
 	f.left--
@@ -149,50 +147,36 @@ func (f *form) result(m *v1.OperationResult) {
 }
 
 func (f *form) readResult(m *v1.OperationResult) {
+	if m.Result != nil {
+		f.Fail(errChosen)
+		return
+	}
 	switch f.AtHand() {
 	case 1:
-		r, ok := m.Result.(*v1.OperationResult_Error)
-		if !ok {
-			r = &v1.OperationResult_Error{Error: &v1.Error{}}
-			m.Result = r
-		}
+		r := &v1.OperationResult_Error{Error: &v1.Error{}}
+		m.Result = r
 		other(f, 1, r.Error)
 	case 2:
-		r, ok := m.Result.(*v1.OperationResult_Acquire)
-		if !ok {
-			r = f.acquired.One(f.left)
-			r.Acquire = f.acquireResponses.One(f.left)
-			m.Result = r
-		}
+		r := f.acquired.One(f.left)
+		r.Acquire = f.acquireResponses.One(f.left)
+		m.Result = r
 		wire.Message(f, 2, r.Acquire, (*form).acquireResponse)
 	case 3:
-		r, ok := m.Result.(*v1.OperationResult_Release)
-		if !ok {
-			r = f.released.One(f.left)
-			r.Release = f.releaseResponses.One(f.left)
-			m.Result = r
-		}
+		r := f.released.One(f.left)
+		r.Release = f.releaseResponses.One(f.left)
+		m.Result = r
 		wire.Message(f, 3, r.Release, (*form).releaseResponse)
 	case 4:
-		r, ok := m.Result.(*v1.OperationResult_Convert)
-		if !ok {
-			r = &v1.OperationResult_Convert{Convert: &v1.ConvertResponse{}}
-			m.Result = r
-		}
+		r := &v1.OperationResult_Convert{Convert: &v1.ConvertResponse{}}
+		m.Result = r
 		wire.Message(f, 4, r.Convert, (*form).convertResponse)
 	case 5:
-		r, ok := m.Result.(*v1.OperationResult_Renew)
-		if !ok {
-			r = &v1.OperationResult_Renew{Renew: &v1.RenewResponse{}}
-			m.Result = r
-		}
+		r := &v1.OperationResult_Renew{Renew: &v1.RenewResponse{}}
+		m.Result = r
 		wire.Message(f, 5, r.Renew, (*form).renewResponse)
 	case 6:
-		r, ok := m.Result.(*v1.OperationResult_Cancel)
-		if !ok {
-			r = &v1.OperationResult_Cancel{Cancel: &v1.CancelResponse{}}
-			m.Result = r
-		}
+		r := &v1.OperationResult_Cancel{Cancel: &v1.CancelResponse{}}
+		m.Result = r
 		wire.Message(f, 6, r.Cancel, (*form).cancelResponse)
 	}
 	f.left--

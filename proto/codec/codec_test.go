@@ -2,12 +2,15 @@ package codec
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"strings"
 	"syscall"
 	"testing"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -195,6 +198,23 @@ func TestRequestsInTheMemoryOfOthers(t *testing.T) {
 	}
 }
 
+// What a later choice has replaced is no part of the message, and nobody would know that memory is kept for it.
+func TestNoMemoryIsKeptForWhatWasReplaced(t *testing.T) {
+	const acquire, release, claim = "\x0a\x00", "\x12\x00", "\x1a\x00"
+	claims := protowire.AppendString([]byte{0x0a}, strings.Repeat(claim, 30_000))
+	want := &v1.ExecuteRequest{Operations: []*v1.Operation{{Operation: &v1.Operation_Release{Release: &v1.ReleaseRequest{}}}}}
+	for _, replaced := range []string{strings.Repeat(release+acquire, 15_000), string(claims)} {
+		data := protowire.AppendString([]byte{0x1a}, replaced+release)
+		var r Request
+		if err := r.Unmarshal(data); err != nil || !proto.Equal(&r.Message, want) {
+			t.Fatalf("got %v (%v)", &r.Message, err)
+		}
+		if !reflect.ValueOf(r.form).IsZero() {
+			t.Errorf("memory is kept for %q...", replaced[:8])
+		}
+	}
+}
+
 func FuzzUnmarshal(f *testing.F) {
 	random := rand.New(rand.NewPCG(1, 41))
 	for i := range hot {
@@ -213,8 +233,12 @@ func FuzzUnmarshal(f *testing.F) {
 		proto.Reset(got)
 		r := form{Wire: wire.Reader(data)}
 		r.message(got)
-		if (r.Err() == nil) != (wrong == nil) || wrong == nil && !proto.Equal(got, want) {
-			t.Fatalf("got %v (%v)\nwant %v (%v)", got, r.Err(), want, wrong)
+		err := r.Err()
+		if errors.Is(err, errChosen) {
+			err = Unmarshal(data, got)
+		}
+		if (err == nil) != (wrong == nil) || wrong == nil && !proto.Equal(got, want) {
+			t.Fatalf("got %v (%v)\nwant %v (%v)", got, err, want, wrong)
 		}
 	})
 }

@@ -328,22 +328,25 @@ func TestAConnectionThatIsNotReadIsClosed(t *testing.T) {
 
 // A message was decoded, and then kept for as long as the end of its body did not come.
 func TestAMessageIsNotDecodedBeforeItsBodyHasEnded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		served := false
-		d := answering(NewBudget(0), func(http.ResponseWriter, *http.Request) { served = true })
-		body, rest := io.Pipe()
-		r := httptest.NewRequest(http.MethodPost, "/", body)
-		r.Header.Set("Content-Type", "application/grpc")
-		go d.ServeHTTP(httptest.NewRecorder(), r)
-		go func() { _, _ = rest.Write(framed(&v1.AcquireRequest{Name: "a"})) }()
-		if synctest.Wait(); served {
-			t.Error("it is served already")
-		}
-		_ = rest.Close()
-		if synctest.Wait(); !served {
-			t.Error("it is not served")
-		}
-	})
+	for _, contentType := range []string{"application/grpc", "Application/gRPC-Web", " application/grpc ; x=y"} {
+		synctest.Test(t, func(t *testing.T) {
+			served := false
+			d := answering(NewBudget(0), func(http.ResponseWriter, *http.Request) { served = true })
+			body, rest := io.Pipe()
+			r := httptest.NewRequest(http.MethodPost, "/", body)
+			r.Header.Set("Content-Type", contentType)
+			r.ContentLength = 1000
+			go d.ServeHTTP(httptest.NewRecorder(), r)
+			go func() { _, _ = rest.Write(framed(&v1.AcquireRequest{Name: "a"})) }()
+			if synctest.Wait(); served {
+				t.Errorf("%q is served already", contentType)
+			}
+			_ = rest.Close()
+			if synctest.Wait(); !served {
+				t.Errorf("%q is not served", contentType)
+			}
+		})
+	}
 }
 
 // net/http must see what became of a body that is counted, or it takes what is left of it for the next request.

@@ -31,6 +31,23 @@ type desk struct {
 	body    bytes.Buffer // of the request, then of the response
 	request codec.Request
 	room    callRoom
+	spared  int // calls in a row that needed little of it
+}
+
+// A desk never shrinks, and no budget counts one that waits for a call.
+const (
+	deskSmall  = 16 << 10 // bytes of a body that is kept whatever is needed of it
+	deskMost   = 2 << 20  // of one that is kept at all
+	deskSpares = 16       // calls that need less than an eighth of it, for which one in between is kept
+)
+
+// worthKeeping tells whether the next call is to have it, after one whose longer body had so many bytes.
+func (d *desk) worthKeeping(used int) bool {
+	size := d.body.Cap()
+	if d.spared++; size <= max(deskSmall, 8*used) {
+		d.spared = 0
+	}
+	return size <= deskMost && d.spared <= deskSpares
 }
 
 var desks = sync.Pool{New: func() any { return new(desk) }}
@@ -59,7 +76,7 @@ func (s shortcut) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Length", strconv.Itoa(d.body.Len())) // else a long one goes in chunks, a write more
 	_, err = w.Write(d.body.Bytes())
 	done := err == nil && ctx.Err() == nil // else the answer, or a try that was given up, may still be on its way
-	if done && length <= shortBinary {     // a desk never shrinks
+	if done && length <= shortBinary && d.worthKeeping(max(int(length), d.body.Len())) {
 		desks.Put(d)
 	}
 }

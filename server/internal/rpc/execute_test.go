@@ -121,6 +121,28 @@ func TestNextCallLeavesCommandsOfAFailedTryAlone(t *testing.T) {
 	}
 }
 
+// HF-10.6: the memory for a large answer is not kept for as long as anybody calls.
+func TestALargeDeskIsNotKept(t *testing.T) {
+	deskOf := func(size int) *desk { return &desk{body: *bytes.NewBuffer(make([]byte, 0, size))} }
+	kept := func(d *desk, used, times int) (n int) {
+		for n < times && d.worthKeeping(used) {
+			n++
+		}
+		return n
+	}
+	for _, c := range []struct{ size, used, want int }{
+		{4 << 10, 10, 100}, {512 << 10, 300 << 10, 100}, {512 << 10, 10, deskSpares}, {13 << 20, 13 << 20, 0},
+	} {
+		if got := kept(deskOf(c.size), c.used, 100); got != c.want {
+			t.Errorf("%d bytes, of which %d are used, are kept %d times; want %d", c.size, c.used, got, c.want)
+		}
+	}
+	d := deskOf(512 << 10)
+	if kept(d, 10, deskSpares)+kept(d, 300<<10, 1)+kept(d, 10, deskSpares) != 2*deskSpares+1 {
+		t.Error("one that is needed now and then is not kept")
+	}
+}
+
 func shortcutOf(f *follower) shortcut {
 	return f.services().Handler().(*door).methods[holdfastv1connect.LockServiceExecuteProcedure].(shortcut)
 }

@@ -27,6 +27,9 @@ const (
 	// forwardAlone is how many bytes a call has that travels alone. The leader may take it in several turns,
 	// for which others should not wait, and a way of its own costs little beside it.
 	forwardAlone = 4 << 10
+	// forwardOperations is how many operations a call has at most that travels with others. One of a few bytes may
+	// have an answer of 32 KiB.
+	forwardOperations = 32
 	// forwardPause is how long others stay behind calls that the leader may keep waiting on purpose.
 	forwardPause = time.Millisecond
 )
@@ -54,7 +57,7 @@ func newLane(s *Services) *lane { return &lane{services: s} }
 // forward brings a call to the leader and gives its reply. It tries once.
 func (l *lane) forward(ctx context.Context, call *peerv1.Call) *peerv1.Reply {
 	f := &forwarded{call: call, reply: make(chan *peerv1.Reply, 1)}
-	if proto.Size(call) >= forwardAlone {
+	if len(call.GetExecute().GetOperations()) > forwardOperations || proto.Size(call) >= forwardAlone {
 		f.sent = true
 		go l.carry([]*forwarded{f})
 	} else {

@@ -125,8 +125,15 @@ func TestForwardsAreMerged(t *testing.T) {
 	})
 }
 
-// HF-10.6: nobody waits at a follower for what one session sends, however much that is.
+// HF-10.6: nobody waits at a follower for what one session sends, however much that is; nor for the answers to it.
 func TestForwardsDoNotWaitForAFlood(t *testing.T) {
+	long := &v1.Operation{Operation: &v1.Operation_Acquire{Acquire: &v1.AcquireRequest{Name: strings.Repeat("a", 200)}}}
+	renew := &v1.Operation{Operation: &v1.Operation_Renew{Renew: &v1.RenewRequest{GrantId: 1}}} // its answer has all names
+	t.Run("long operations", func(t *testing.T) { forwardBeside(t, slices.Repeat([]*v1.Operation{long}, 30)) })
+	t.Run("many operations", func(t *testing.T) { forwardBeside(t, slices.Repeat([]*v1.Operation{renew}, 600)) })
+}
+
+func forwardBeside(t *testing.T, operations []*v1.Operation) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &follower{}
 		f.leaderIs("n2")
@@ -138,9 +145,7 @@ func TestForwardsDoNotWaitForAFlood(t *testing.T) {
 		var flood sync.WaitGroup
 		for range 100 {
 			flood.Go(func() {
-				if _, err := s.bring(t.Context(), executeCall(2, slices.Repeat([]*v1.Operation{
-					{Operation: &v1.Operation_Acquire{Acquire: &v1.AcquireRequest{Name: strings.Repeat("a", 200)}}},
-				}, operationsMax))); err != nil {
+				if _, err := s.bring(t.Context(), executeCall(2, operations)); err != nil {
 					t.Error(err)
 				}
 			})

@@ -295,7 +295,14 @@ const frameHead = 5
 
 // isFramed tells the protocols that put flags and a length before each message.
 func isFramed(contentType string) bool {
-	return strings.HasPrefix(contentType, "application/grpc") || strings.HasPrefix(contentType, "application/connect+")
+	kind := mediaType(contentType)
+	return strings.HasPrefix(kind, "application/grpc") || strings.HasPrefix(kind, "application/connect+")
+}
+
+// mediaType is what counts of a content type.
+func mediaType(contentType string) string {
+	kind, _, _ := strings.Cut(contentType, ";")
+	return strings.ToLower(strings.TrimSpace(kind))
 }
 
 // encodingHeaders say how a body is packed, in the protocols that we speak.
@@ -320,8 +327,7 @@ type withStatus struct {
 func (w *withStatus) WriteHeader(int) { w.ResponseWriter.WriteHeader(w.status) }
 
 func knownContentType(contentType string) bool {
-	kind, _, _ := strings.Cut(strings.ToLower(contentType), ";")
-	switch kind := strings.TrimSpace(kind); kind {
+	switch mediaType(contentType) {
 	case "application/json", "application/proto",
 		"application/connect+json", "application/connect+proto",
 		"application/grpc", "application/grpc+proto", "application/grpc+json",
