@@ -27,6 +27,8 @@ const PING_INTERVAL = 10_000;
 const PING_TIMEOUT = 5000;
 /** Long before the server would close a connection that idles. */
 const IDLE = 30_000;
+/** As long as the most patient attempt. */
+const CONNECT_TIMEOUT = 12_000;
 const ANSWER_BYTES_MOST = 64 << 20;
 
 interface Connection {
@@ -54,13 +56,22 @@ const lookup: LookupFunction = (host, options, found) => {
   });
 };
 
+/** Gives a socket up that is not `made` in time: all calls would wait for it, and nothing else would close it. */
+function impatient(socket: Socket, made: "connect" | "secureConnect"): Socket {
+  const late = (): unknown => socket.destroy(new Error(`no connection within ${CONNECT_TIMEOUT / 1000} s`));
+  const timer = setTimeout(late, CONNECT_TIMEOUT).unref();
+  const stop = (): void => clearTimeout(timer);
+  return socket.once(made, stop).once("close", stop);
+}
+
 /** Begins a connection for HTTP/2. */
 function dial(to: URL, tls: TlsOptions): Socket {
   const host = to.hostname.replace(/^\[(.*)\]$/, "$1");
-  if (to.protocol === "http:") return connect({ host, port: Number(to.port || 80), lookup });
+  if (to.protocol === "http:") return impatient(connect({ host, port: Number(to.port || 80), lookup }), "connect");
   const servername = tls.servername ?? (isIP(host) === 0 ? host : "");
   const port = Number(to.port || 443);
-  return connectSecurely({ host, port, lookup, ALPNProtocols: ["h2"], ...tls, servername });
+  const socket = connectSecurely({ host, port, lookup, ALPNProtocols: ["h2"], ...tls, servername });
+  return impatient(socket, "secureConnect");
 }
 
 /** Node 20 forgets `noDelay` where there is TLS, and the body of each call would wait 40 ms behind its head. */
@@ -132,15 +143,23 @@ class NodeWire implements Wire {
     // The library leaves a socket that is still connecting, and the process would wait minutes for it.
     // An AbortSignal would end it too, but Node 20 lets that keep every socket for good.
     const sockets = new Set<Socket>();
+    let closed = false;
     const createConnection = (to: URL): Socket => {
+      if (closed) throw new Error("closed"); // the library dials anew if it was closed during a ping
       const socket = dial(to, this.tls);
       sockets.add(socket);
+      socket.once("end", () => {
+        // Only an answer or an error ends the wait for a ping.
+        if (manager.state() === "verifying") socket.destroy(new Error("the connection was ended"));
+      });
       return socket.once("close", () => sockets.delete(socket));
     };
     const Connections = via === "control" ? ControlConnections : Http2Connections;
     const manager = new Connections(
       this.base,
-      { pingIntervalMs: PING_INTERVAL, pingTimeoutMs: PING_TIMEOUT, idleConnectionTimeoutMs: IDLE },
+      // Ending one that idles is left to the server. The library would do it during the ping that precedes a call,
+      // which then waits for good.
+      { pingIntervalMs: PING_INTERVAL, pingTimeoutMs: PING_TIMEOUT, idleConnectionTimeoutMs: Infinity },
       { createConnection },
     );
     const transport = createConnectTransport({
@@ -155,6 +174,7 @@ class NodeWire implements Wire {
       connected: () => manager.connect(),
       idle: () => !["open", "connecting", "verifying"].includes(manager.state()),
       close: () => {
+        closed = true;
         manager.abort();
         for (const socket of sockets) socket.destroy();
       },
