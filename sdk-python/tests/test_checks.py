@@ -9,6 +9,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Any
 
 import pytest
+from connectrpc.errors import ConnectError
 
 import holdfast
 from fakes import granted
@@ -214,3 +215,16 @@ async def test_attempts_that_run_out_of_time_together_count_once(world: World) -
     calls = [world.get(Kind(timeout=0.05)) for _ in range(3)]
     await asyncio.gather(*calls, return_exceptions=True)
     assert world.t._slack == 2
+
+
+async def test_stream_that_is_answered_with_a_page_leaves_no_connection(world: World) -> None:
+    """The Connect client closes such an answer without having begun to read it."""
+
+    async def page(_: bytes) -> tuple[int, str, bytes]:
+        return 200, "text/html", b"<p>Please log in.</p>"
+
+    world.nodes[0].answer = page
+    clients = _transport.Clients(world.urls[0], None)
+    with pytest.raises(ConnectError, match="text/html"):
+        await clients.lock.watch_locks(lock_pb.WatchLocksRequest()).__anext__()
+    assert not clients.http._all

@@ -68,11 +68,14 @@ class Transport:
         headers.append(("content-length", str(len(body))))
         head = await connection.ask(request.method, url.path, headers, body)
         answer = Headers([(n.decode("ascii"), v.decode("latin-1")) for n, v in head.headers])
-        return Response(status=head.status_code, headers=answer, content=self._content(connection))
+        content = self._content(connection)
+        await content.__anext__()
+        return Response(status=head.status_code, headers=answer, content=content)
 
     async def _content(self, connection: _Connection) -> AsyncGenerator[bytes, None]:
         """The body of an answer. Read to its end, the connection may be used again."""
         try:
+            yield b""  # for _exchange: a generator that has not begun does not hear that it is closed
             while (chunk := await connection.chunk()) is not None:
                 yield chunk
         except BaseException:
