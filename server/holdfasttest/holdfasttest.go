@@ -16,6 +16,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -167,7 +168,7 @@ func (s *Server) Kill() { s.server.Kill() }
 func (s *Server) Wait() error { return s.server.Wait() }
 
 // Restart starts a server that was stopped, on the data and at the addresses it had, and waits
-// until it is ready.
+// until it is ready. For that a majority must run; otherwise see [Cluster.Restart].
 func (s *Server) Restart() {
 	s.t.Helper()
 	s.start()
@@ -194,30 +195,37 @@ func (c *Cluster) Servers() []*Server { return c.servers }
 // Leader is the server that leads. It waits for one.
 func (c *Cluster) Leader() *Server {
 	c.t.Helper()
-	var leader *Server
-	waitUntil(c.t, "nobody leads", func() bool {
-		leader = nil
-		for _, s := range c.servers {
-			if s.Leads() {
-				leader = s
-			}
-		}
-		return leader != nil
-	})
-	return leader
+	return c.await("nobody leads", (*Server).Leads)
 }
 
-// Follower is a server that does not lead.
+// Follower is a server that is ready and does not lead. It waits for one.
 func (c *Cluster) Follower() *Server {
 	c.t.Helper()
 	leader := c.Leader()
+	return c.await("nobody follows", func(s *Server) bool { return s != leader && s.server.Ready() })
+}
+
+// await waits until one of the servers is such a one.
+func (c *Cluster) await(what string, is func(*Server) bool) *Server {
+	c.t.Helper()
+	var found int
+	waitUntil(c.t, what, func() bool {
+		found = slices.IndexFunc(c.servers, is)
+		return found >= 0
+	})
+	return c.servers[found]
+}
+
+// Restart kills the servers that still run, starts all of them again, and waits until they are ready.
+func (c *Cluster) Restart() {
+	c.t.Helper()
 	for _, s := range c.servers {
-		if s != leader && s.server.Ready() {
-			return s
-		}
+		s.Kill()
 	}
-	c.t.Fatal("holdfasttest: no follower")
-	return nil
+	for _, s := range c.servers {
+		s.start()
+	}
+	c.WaitReady()
 }
 
 // WaitReady waits until all servers are ready and vote, and each knows that of all.

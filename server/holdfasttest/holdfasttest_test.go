@@ -56,8 +56,25 @@ func TestStartCluster(t *testing.T) {
 	if got := acquire(t, cluster.Leader().URL(), "a"); !strings.Contains(got, `"outcome":"OUTCOME_HELD"`) {
 		t.Error(got)
 	}
+	if follower := cluster.Follower(); follower == leader || follower.Leads() {
+		t.Errorf("%s does not follow", follower.NodeID())
+	}
 	leader.Restart()
 	cluster.WaitReady()
+	for _, url := range cluster.URLs() {
+		if got := acquire(t, url, "a"); !strings.Contains(got, `"outcome":"OUTCOME_HELD"`) {
+			t.Error(got)
+		}
+	}
+}
+
+// No server is ready without a majority, so they must be started together.
+func TestRestartOfACluster(t *testing.T) {
+	cluster := holdfasttest.StartCluster(t, 3)
+	acquire(t, cluster.Leader().URL(), "a")
+	cluster.Servers()[0].Kill()
+	cluster.Servers()[1].Kill()
+	cluster.Restart()
 	for _, url := range cluster.URLs() {
 		if got := acquire(t, url, "a"); !strings.Contains(got, `"outcome":"OUTCOME_HELD"`) {
 			t.Error(got)
