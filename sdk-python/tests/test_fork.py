@@ -18,6 +18,7 @@ import pytest
 import holdfast
 from conftest import eventually
 from holdfast import AsyncClient, Client, LostReason
+from holdfast.testing import Server
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*multi-threaded.*:DeprecationWarning")
 
@@ -301,3 +302,10 @@ def test_handles_do_not_travel(url: str, name: str) -> None:
     with Client(url) as c, c.lock(name).hold() as h, pytest.raises(TypeError, match="belongs to"):
         pickle.dumps(h)
 
+
+
+def test_child_leaves_the_server_of_its_parents_tests_alone() -> None:
+    with Server() as server:
+        assert in_child(server.stop) == "ok"
+        with Client(server.url) as c, c.lock("a").hold() as h:
+            h.check()

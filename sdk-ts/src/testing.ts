@@ -14,15 +14,12 @@
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import * as path from "node:path";
 import { createInterface } from "node:readline";
 
 import { asyncDispose } from "./dispose.js";
 
-/** How long a server may take to stop before it is killed. */
-const STOP_MOST = 15_000;
+/** How long a server may take to stop before it is killed: longer than it waits for its nodes. */
+const STOP_MOST = 20_000;
 
 /** How a server is started. */
 export interface ServerOptions {
@@ -44,22 +41,18 @@ export class Server implements AsyncDisposable {
   readonly pids: number[] = [];
   readonly #ended: Promise<unknown>;
 
-  private constructor(
-    private readonly process: ChildProcess,
-    private readonly dir: string,
-  ) {
+  private constructor(private readonly process: ChildProcess) {
     this.#ended = new Promise((resolve) => process.once("close", resolve));
   }
 
   /** Start 1, 3 or 5 nodes, and wait until they serve. */
   static async start(nodes = 1, options: ServerOptions = {}): Promise<Server> {
     const binary = options.binary ?? (process.env["HOLDFAST_BIN"] || "holdfast");
-    const dir = await mkdtemp(path.join(tmpdir(), "holdfast-testing-"));
-    const own = ["--dir", dir, "--client-port", "0", "--until-stdin-ends", "--nodes", `${nodes}`];
+    const own = ["--temporary", "--client-port", "0", "--until-stdin-ends", "--nodes", `${nodes}`];
     const origin = options.allowOrigin === undefined ? [] : ["--allow-origin", options.allowOrigin];
     // In a session of its own: Ctrl-C is for the tests, with which it ends.
     const child = spawn(binary, ["dev", ...own, ...origin], { detached: true });
-    const server = new Server(child, dir);
+    const server = new Server(child);
     try {
       await once(child, "spawn").catch((cause: unknown) => {
         throw new Error(`${binary}: cannot be run; set HOLDFAST_BIN to where holdfast is`, { cause });
@@ -101,7 +94,6 @@ export class Server implements AsyncDisposable {
     const patience = setTimeout(() => this.process.kill("SIGKILL"), STOP_MOST);
     await this.#ended;
     clearTimeout(patience);
-    await rm(this.dir, { recursive: true, force: true });
   }
 
   /** `stop`, at the end of an `await using` block. */

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { execFile, fork } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmdirSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmdirSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import * as path from "node:path";
@@ -99,8 +99,9 @@ test("HF-11.2: a program that was stopped past its deadline sees it at its next 
   await eventually(() => child.exitCode !== null);
 });
 
-test("a test run that is killed leaves no server behind", async () => {
-  const tests = fork(program("serves.js"));
+test("a test run that is killed leaves no server behind, and no data", async () => {
+  const dir = mkdtempSync(path.join(tmpdir(), "holdfast-none-"));
+  const tests = fork(program("serves.js"), { env: { ...process.env, TMPDIR: dir } });
   const [pid] = (await once(tests, "message")) as [number];
   const runs = (): boolean => {
     try {
@@ -110,8 +111,10 @@ test("a test run that is killed leaves no server behind", async () => {
     }
   };
   assert.ok(runs());
+  assert.equal(readdirSync(dir).length, 1);
   tests.kill("SIGKILL");
-  await eventually(() => !runs());
+  await eventually(() => !runs() && readdirSync(dir).length === 0);
+  rmdirSync(dir);
 });
 
 test("a server that cannot start says why, and leaves no data behind", async () => {

@@ -17,13 +17,12 @@ import re
 import shutil
 import signal
 import subprocess
-import tempfile
 import threading
 from types import TracebackType
 
 from typing_extensions import Self
 
-STOP_MOST = 15.0  # seconds until a server that does not stop is killed
+STOP_MOST = 20.0  # seconds until a server is killed: longer than it waits for its nodes
 
 
 class Server:
@@ -47,11 +46,10 @@ class Server:
         found = binary or os.environ.get("HOLDFAST_BIN") or shutil.which("holdfast")
         if not found:
             raise FileNotFoundError("holdfast: no executable; set HOLDFAST_BIN to where it is")
-        self._dir = tempfile.TemporaryDirectory(prefix="holdfast-testing-")
+        self._pid = os.getpid()
         said = self._start(found, nodes)
         if len(self.urls) < nodes:
             self._end()
-            self._dir.cleanup()
             raise RuntimeError(f"holdfast dev did not start:\n{said}")
         self.url = self.urls[0]
         self._reader = threading.Thread(target=self._drain, daemon=True)
@@ -59,7 +57,7 @@ class Server:
 
     def _start(self, binary: str, nodes: int) -> str:
         self.pids, self.urls = [], []
-        own = ["--dir", self._dir.name, "--client-port", "0", "--until-stdin-ends"]
+        own = ["--temporary", "--client-port", "0", "--until-stdin-ends"]
         self._process = subprocess.Popen(
             [binary, "dev", *own, "--nodes", str(nodes)],
             stdin=subprocess.PIPE,  # ends with this process, however that ends
@@ -97,12 +95,13 @@ class Server:
         self._process.stdin.close()
 
     def stop(self) -> None:
-        """Stop it, and remove its data."""
+        """Stop it, and remove its data. In the child of a fork it does nothing."""
+        if self._pid != os.getpid():
+            return
         self._end()
         self._reader.join()
         assert self._process.stdout is not None
         self._process.stdout.close()
-        self._dir.cleanup()
 
     def __enter__(self) -> Self:
         return self

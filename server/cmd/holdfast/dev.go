@@ -24,7 +24,7 @@ const (
 
 func newDevCommand(a *app) *cobra.Command {
 	config := dev.Config{}
-	var verbose, untilStdinEnds bool
+	var verbose, untilStdinEnds, temporary bool
 	var origins []string
 	cmd := &cobra.Command{
 		Use:   "dev",
@@ -46,6 +46,17 @@ only and there is no authentication.`,
 			if len(origins) > 0 {
 				config.ServerArgs = append(config.ServerArgs, "--allow-origin", strings.Join(origins, ","))
 			}
+			if temporary {
+				if cmd.Flags().Changed("dir") {
+					return usageError("leave --dir out, or set TMPDIR", "--temporary has a directory of its own")
+				}
+				dir, err := os.MkdirTemp("", "holdfast-testing-")
+				if err != nil {
+					return failure(exitFailed, "set TMPDIR", "%v", err)
+				}
+				defer func() { _ = os.RemoveAll(dir) }() // the system will, some day
+				config.Dir = dir
+			}
 			ctx, stop := context.WithCancel(cmd.Context())
 			defer stop()
 			if untilStdinEnds {
@@ -54,7 +65,7 @@ only and there is no authentication.`,
 					stop()
 				}()
 			}
-			return a.dev(ctx, config)
+			return a.dev(ctx, config, temporary)
 		},
 	}
 	cmd.Flags().IntVar(&config.Nodes, "nodes", 1, "number of nodes: 1, 3 or 5")
@@ -62,13 +73,14 @@ only and there is no authentication.`,
 	cmd.Flags().IntVar(&config.ClientPort, "client-port", 7480, "client port of the first node; 0 for any that are free")
 	cmd.Flags().BoolVar(&untilStdinEnds, "until-stdin-ends", false,
 		"stop when stdin ends too: for tests, whose servers then end with them, whatever happens to them")
+	cmd.Flags().BoolVar(&temporary, "temporary", false, "keep the data in a new directory below $TMPDIR, and remove it at the end")
 	cmd.Flags().StringSliceVar(&origins, "allow-origin", nil,
 		"origins of web pages that may call the nodes, like http://localhost:3000; * for all (default: none)")
 	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "show what the nodes log")
 	return cmd
 }
 
-func (a *app) dev(ctx context.Context, config dev.Config) error {
+func (a *app) dev(ctx context.Context, config dev.Config, temporary bool) error {
 	exe, err := os.Executable()
 	if err != nil {
 		return err
@@ -98,12 +110,12 @@ func (a *app) dev(ctx context.Context, config dev.Config) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		return failure(exitFailed, "choose other ports with --client-port, or another --dir", "%v", err)
+		return failure(exitFailed, "choose other ports with --client-port, or another directory", "%v", err)
 	}
 	if a.format == outputJSON {
 		a.tellNodes(cluster)
 	} else {
-		a.sayWhatToTry(cluster, config)
+		a.sayWhatToTry(cluster, config, temporary)
 	}
 	err = cluster.Supervise(ctx, func(format string, args ...any) { fmt.Fprintf(a.stderr, format+"\n", args...) })
 
@@ -138,7 +150,7 @@ func (a *app) tellNodes(cluster *dev.Cluster) {
 }
 
 // sayWhatToTry goes to stdout: it is what the command is run for.
-func (a *app) sayWhatToTry(cluster *dev.Cluster, config dev.Config) {
+func (a *app) sayWhatToTry(cluster *dev.Cluster, config dev.Config, temporary bool) {
 	var b strings.Builder
 	first := cluster.Nodes[0]
 	fmt.Fprintf(&b, "Holdfast runs: %d node(s), data and logs in %s\n\n", len(cluster.Nodes), config.Dir)
@@ -160,6 +172,10 @@ Try in another terminal:
 	if len(cluster.Nodes) > 1 {
 		fmt.Fprintf(&b, "  kill -9 %d        # the others go on; it comes back after a second\n", first.PID())
 	}
-	fmt.Fprintf(&b, "\nCtrl-C stops it; the same command goes on with the same data.\n")
+	then := "the same command goes on with the same data"
+	if temporary {
+		then = "its data is removed then"
+	}
+	fmt.Fprintf(&b, "\nCtrl-C stops it; %s.\n", then)
 	fmt.Fprint(a.stdout, b.String())
 }

@@ -3,16 +3,13 @@ package dev.holdfast.testing;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.Iterator;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import java.util.stream.Stream;
 
 /**
  * {@code holdfast dev}: one node or several on 127.0.0.1, with data that goes away at the end.
@@ -20,19 +17,17 @@ import java.util.stream.Stream;
  * <p>One that nobody closes ends with the program. If the program is killed, the nodes end too.
  */
 public final class Server implements AutoCloseable {
-  /** Seconds until a server that does not stop is killed. */
-  private static final long STOP_MOST = 15;
+  /** Seconds until a server that does not stop is killed: longer than it waits for its nodes. */
+  private static final long STOP_MOST = 20;
 
   /** A node, its process id and its URL, in the table that dev prints. */
   private static final Pattern ROW = Pattern.compile("n\\d+\\s+(\\d+)\\s+(http://\\S+).*");
 
-  private final Path dir;
   private final Process process;
   private final List<Long> pids = new ArrayList<>();
   private final List<String> urls = new ArrayList<>();
 
-  private Server(Path dir, Process process) {
-    this.dir = dir;
+  private Server(Process process) {
     this.process = process;
   }
 
@@ -68,24 +63,20 @@ public final class Server implements AutoCloseable {
    * @throws UncheckedIOException if it does not start
    */
   public static Server start(int nodes, Path binary) {
+    ProcessBuilder dev = new ProcessBuilder(binary.toString(), "dev", "--temporary", "--client-port", "0",
+        "--until-stdin-ends", "--nodes", Integer.toString(nodes)).redirectErrorStream(true);
+    dev.environment().put("TMPDIR", System.getProperty("java.io.tmpdir"));
+    Server server;
     try {
-      Path dir = Files.createTempDirectory("holdfast-testing-");
-      Server server;
-      try {
-        server = new Server(dir, new ProcessBuilder(binary.toString(), "dev", "--dir", dir.toString(), "--client-port",
-            "0", "--until-stdin-ends", "--nodes", Integer.toString(nodes)).redirectErrorStream(true).start());
-      } catch (IOException e) {
-        Files.delete(dir);
-        throw new IOException("holdfast cannot be run; set HOLDFAST_BIN to where it is", e);
-      }
-      server.awaitNodes(nodes);
-      return server;
+      server = new Server(dev.start());
     } catch (IOException e) {
-      throw new UncheckedIOException(e);
+      throw new UncheckedIOException("holdfast cannot be run; set HOLDFAST_BIN to where it is", e);
     }
+    server.awaitNodes(nodes);
+    return server;
   }
 
-  private void awaitNodes(int nodes) throws IOException {
+  private void awaitNodes(int nodes) {
     StringBuilder said = new StringBuilder();
     Iterator<String> lines = process.inputReader(StandardCharsets.UTF_8).lines().iterator();
     while (urls.size() < nodes && lines.hasNext()) {
@@ -99,7 +90,7 @@ public final class Server implements AutoCloseable {
     }
     if (urls.size() < nodes) {
       close();
-      throw new IOException("holdfast dev did not start:\n" + said);
+      throw new UncheckedIOException(new IOException("holdfast dev did not start:\n" + said));
     }
     Runtime.getRuntime().addShutdownHook(new Thread(this::close));
     // What it says later is of no interest, but must not fill its pipe.
@@ -143,15 +134,5 @@ public final class Server implements AutoCloseable {
     process.onExit().completeOnTimeout(process, STOP_MOST, TimeUnit.SECONDS).join();
     process.toHandle().destroyForcibly();
     process.onExit().join();
-    if (!Files.exists(dir)) {
-      return;
-    }
-    try (Stream<Path> files = Files.walk(dir)) {
-      for (Path p : files.sorted(Comparator.reverseOrder()).toList()) {
-        Files.delete(p);
-      }
-    } catch (IOException e) {
-      throw new UncheckedIOException(e);
-    }
   }
 }

@@ -82,6 +82,7 @@ class ServerTest {
       assertTrue(runs(node));
       program.destroyForcibly();
       eventually("its node ends", () -> !runs(node));
+      eventually("its data goes", () -> dir.toFile().list().length == 0);
     }
   }
 
