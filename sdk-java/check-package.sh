@@ -23,4 +23,6 @@ export HOLDFAST_BIN=${HOLDFAST_BIN:-$PWD/../bin/holdfast}
 lib="$work/consumer/target/lib" classes="$work/consumer/target/classes"
 [[ $(java --module-path "$classes:$lib" --module consumer/consumer.Main) == "works as module dev.holdfast.client" ]]
 [[ $(java -cp "$classes:$lib/*" consumer.Main) == "works on the class path" ]]
+(cd "$work" && jar xf "$lib"/holdfast-client-*.jar META-INF/LICENSE)
+cmp "$work/META-INF/LICENSE" ../LICENSE
 echo "the package works in a clean repository, on the module path and on the class path"

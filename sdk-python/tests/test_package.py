@@ -53,6 +53,8 @@ def test_wheel_in_a_clean_environment(url: str, name: str, tmp_path: Path) -> No
     (wheel,) = tmp_path.glob("holdfast-*-py3-none-any.whl")
     names = zipfile.ZipFile(wheel).namelist()
     assert "holdfast/py.typed" in names
+    (licence,) = (n for n in names if n.endswith("/LICENSE"))
+    assert zipfile.ZipFile(wheel).read(licence) == (SDK.parent / "LICENSE").read_bytes()
     assert {n.split("/")[0] for n in names} == {"holdfast", names[-1].split("/")[0]}
     env = tmp_path / "env"
     run(python, "-m", "venv", env, cwd=tmp_path)

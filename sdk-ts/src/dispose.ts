@@ -1,3 +1,4 @@
+/// <reference lib="esnext.disposable" preserve="true" />
 /**
  * `await using` looks for a method under `Symbol.asyncDispose`. Node has the symbol since 20.5; where it
  * is missing, as in older browsers, it is made here, and compiled `await using` finds it.

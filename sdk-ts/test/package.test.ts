@@ -110,6 +110,19 @@ test("CommonJS programs get its types", async () => {
   }).catch(told);
 });
 
+test("programs for browsers get its types without those of Node, and without a lib for disposal", async () => {
+  const file = path.join(dir, "program.mts");
+  writeFileSync(file, `export { createClient } from "@holdfast/client/web";`);
+  const compilerOptions = { strict: true, noEmit: true, module: "nodenext", lib: ["es2022", "dom"], types: [] };
+  writeFileSync(path.join(dir, "web.json"), JSON.stringify({ compilerOptions, files: [file] }));
+  await run(process.execPath, [TSC, "-p", "web.json"], { cwd: dir }).catch(told);
+});
+
+test("it has the licence", () => {
+  const packed = readFileSync(path.join(dir, "node_modules/@holdfast/client/LICENSE"));
+  assert.deepEqual(packed, readFileSync(path.join(ROOT, "LICENSE")));
+});
+
 test("nothing that was generated, and nothing of the inside, can be imported", async () => {
   for (const inside of ["gen/holdfast/v1/lock_pb.js", "core.js", "dist/esm/core.js"]) {
     const code = `import("@holdfast/client/${inside}").catch((e) => console.log(e.code))`;
