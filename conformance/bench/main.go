@@ -34,7 +34,7 @@ const usage = `usage: bench COMMAND [FLAGS]
   list     say which scenarios run has
 
 It is started within the repository, and wants bin/holdfast. Exit code 1: a target is not met though
-nothing measured beside it forbids that, or it was not measured.
+nothing measured beside it forbids that, it was not measured, or a part of the run has failed.
 `
 
 // errTargets is why a run that went well ends with 1.
@@ -295,10 +295,8 @@ func finish(p place, r *results.Run, o options, name string) error {
 	file := o.out
 	if file == "" && whole {
 		file = filepath.Join(p.root, "docs", "benchmarks", name+".json")
-		if name == "bench" {
-			if err := setAside(filepath.Dir(file)); err != nil {
-				return err
-			}
+		if err := setAside(filepath.Dir(file), name); err != nil {
+			return err
 		}
 	}
 	if file != "" && file != "-" {
@@ -315,18 +313,23 @@ func finish(p place, r *results.Run, o options, name string) error {
 	notMet, notMeasured := r.Count(results.NotMet), r.Count(results.NotMeasured)
 	fmt.Printf("%d targets, %d out of reach, %d not met, %d not measured, in %.0f s\n", len(r.Checks),
 		r.Count(results.OutOfReach), notMet, notMeasured, r.Seconds)
+	for _, part := range r.Parts {
+		if part.Error != "" { // maybe after its targets had their figures
+			return fmt.Errorf("%s has failed: %s", part.Name, part.Error)
+		}
+	}
 	if notMet+notMeasured > 0 {
 		return errTargets
 	}
 	return nil
 }
 
-// earlierRuns are names of files with what was measured before the last run, the newest first.
-var earlierRuns = []string{"bench-before", "bench-long-before"}
+// keptRuns are names of files with the last runs of a kind, the newest first.
+func keptRuns(kind string) []string { return []string{kind, kind + "-before", kind + "-long-before"} }
 
 // setAside keeps the last results beside those that come, to tell how far runs agree.
-func setAside(dir string) error {
-	newer := append([]string{"bench"}, earlierRuns...)
+func setAside(dir, kind string) error {
+	newer := keptRuns(kind)
 	for i := len(newer) - 1; i > 0; i-- {
 		err := os.Rename(filepath.Join(dir, newer[i-1]+".json"), filepath.Join(dir, newer[i]+".json"))
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -356,7 +359,7 @@ func page() error {
 		return err
 	}
 	var earlier []*results.Run
-	for _, name := range earlierRuns {
+	for _, name := range slices.Concat(keptRuns("bench")[1:], keptRuns("peers")[1:]) {
 		r, err := read(name)
 		if err != nil {
 			return err

@@ -296,17 +296,17 @@ func (s samples) report(b *testing.B) {
 // BenchmarkApplyStorm is a storm of deadlocks: of 1,000 owners that wait in queues some, 2 to 32 of
 // them, hold a lock each and then ask for that of the next, the last for that of the first. Its
 // victim gives way, and all release. An operation is the Apply of one request that waits; with
-// cycles=false the last does not ask.
+// search=false other owners ask, for whom nobody waits, so that no cycle is looked for.
 func BenchmarkApplyStorm(b *testing.B) {
-	for _, cycles := range []bool{false, true} {
-		b.Run(fmt.Sprintf("cycles=%v", cycles), func(b *testing.B) {
+	for _, search := range []bool{false, true} {
+		b.Run(fmt.Sprintf("search=%v", search), func(b *testing.B) {
 			const owners = 1000
 			w := opened(owners + 1)
 			w.queue(owners, func(i int) string { return fmt.Sprintf("queues/%d", i%50) })
 			var times samples
 			b.ResetTimer()
 			for round := 0; len(times) < b.N; round++ {
-				w.ring(round*37%(owners-32), 2+round%31, cycles, &times)
+				w.ring(round*37%(owners-32), 2+round%31, search, &times)
 			}
 			times.report(b)
 		})
@@ -323,12 +323,12 @@ func (w *world) ring(from, length int, closed bool, times *samples) {
 	}
 	held := slices.Clone(w.apply(commands).Results)
 	for i := range length {
-		if i == length-1 && !closed {
-			break
+		ask := &Acquire{Caller: w.caller(session(i), 0), Claims: name(i + 1), WaitLimit: day}
+		if !closed {
+			ask.Owner = "other"
 		}
-		ask := []Command{&Acquire{Caller: w.caller(session(i), 0), Claims: name(i + 1), WaitLimit: day}}
 		start := time.Now()
-		w.apply(ask)
+		w.apply([]Command{ask})
 		*times = append(*times, time.Since(start))
 	}
 	for i := length - 1; i >= 0; i-- { // each lets the one before it through

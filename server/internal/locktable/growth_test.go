@@ -33,17 +33,16 @@ func BenchmarkGrowth(b *testing.B) {
 
 // inTurns compares two sizes; an operation is a turn of each. The speed of a shared machine changes within seconds, so
 // turns are short, but long enough to fill the caches anew many times. It tells the medians of the turns, for one
-// command: its processor time in each size, their ratio, and the bytes that it allocates in the larger.
+// command: its processor time in each size, their ratio, and the bytes that it allocates in each.
 func inTurns(b *testing.B, less, more int, of func(size int) worker) {
 	const turn = 50_000 // commands
 	small, large := of(less), of(more)
 	all := map[string][]float64{}
 	for b.Loop() {
-		below := small(turn)
-		before := allocated()
-		above := large(turn)
-		bytes := float64(allocated()-before) / turn
-		for unit, value := range map[string]float64{"less-ns": below, "more-ns": above, "more/less": above / below, "more-B": bytes} {
+		before, below := allocated(), small(turn)
+		between, above := allocated(), large(turn)
+		for unit, value := range map[string]float64{"less-ns": below, "more-ns": above, "more/less": above / below,
+			"less-B": float64(between-before) / turn, "more-B": float64(allocated()-between) / turn} {
 			all[unit] = append(all[unit], value)
 		}
 	}

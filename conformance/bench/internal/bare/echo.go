@@ -156,7 +156,11 @@ const callersPerTransport = 16
 // Measure makes calls from so many callers; each with a connection of its own, if apart.
 func (e *Echo) Measure(ctx context.Context, p Protocol, callers int, apart bool, warmUp, duration time.Duration,
 ) (load.Result, error) {
-	call, done, err := e.callers(ctx, p, callers, apart)
+	per := callersPerTransport
+	if apart {
+		per = 1
+	}
+	call, done, err := e.callers(ctx, p, callers, per)
 	if err != nil {
 		return load.Result{}, err
 	}
@@ -172,9 +176,10 @@ func (e *Echo) Measure(ctx context.Context, p Protocol, callers int, apart bool,
 	return r, nil
 }
 
-// Rarely has each of so many callers call once in a while, and tells which part of one core the echo needs for it.
-func (e *Echo) Rarely(ctx context.Context, p Protocol, callers int, every, duration time.Duration) (float64, error) {
-	call, done, err := e.callers(ctx, p, callers, true)
+// Rarely has each of so many callers call once in a while over so many connections, and tells which part of one core the
+// echo needs for it.
+func (e *Echo) Rarely(ctx context.Context, p Protocol, callers, connections int, every, duration time.Duration) (float64, error) {
+	call, done, err := e.callers(ctx, p, callers, max(1, callers/connections))
 	if err != nil {
 		return 0, err
 	}
@@ -208,13 +213,9 @@ func (e *Echo) Rarely(ctx context.Context, p Protocol, callers int, every, durat
 	return (after - before).Seconds() / duration.Seconds(), errors.Join(err, <-failed)
 }
 
-// callers connects so many, and gives what each of them does, and how they are done.
-func (e *Echo) callers(ctx context.Context, p Protocol, n int, apart bool,
+// callers connects n, per of them over each transport, and gives what each of them does, and how they are done.
+func (e *Echo) callers(ctx context.Context, p Protocol, n, per int,
 ) (call func(ctx context.Context, caller int) error, done func(), err error) {
-	per := callersPerTransport
-	if apart {
-		per = 1
-	}
 	clients := make([]holdfastv1connect.LockServiceClient, (n+per-1)/per)
 	transports := make([]*http.Transport, len(clients))
 	for i := range clients {

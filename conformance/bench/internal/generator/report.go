@@ -11,6 +11,7 @@ type Report struct {
 	Acquire             Latency `json:"acquire"`
 	Release             Latency `json:"release"`
 
+	Unfinished   int64    `json:"unfinished"` // operations that were given up in the end
 	BacklogMost  int64    `json:"backlog_most"`
 	NotStarted   int64    `json:"not_started"`
 	Saturated    bool     `json:"saturated"`
@@ -64,6 +65,7 @@ type Checks struct {
 	Lost       int64    `json:"lost"`
 	LeftHeld   int64    `json:"left_held"`
 	FIFOGrants int64    `json:"fifo_grants"` // whose order was compared with the queue
+	FIFOGaps   int64    `json:"fifo_gaps"`   // times at which events were missed, and an order went unchecked
 	Violations int64    `json:"violations"`
 	Examples   []string `json:"violation_examples"`
 }
@@ -85,9 +87,9 @@ type Gap struct {
 	LengthMS float64 `json:"length_ms"`
 }
 
-// Failed is how many operations failed.
+// Failed is how many operations failed, or never ended.
 func (r *Report) Failed() int64 {
-	var n int64
+	n := r.Unfinished
 	for _, count := range r.Errors {
 		n += count
 	}

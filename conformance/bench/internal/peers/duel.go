@@ -57,7 +57,7 @@ func fight(ctx context.Context, config Config, ours, theirs *contestant, callers
 	}
 	config.Say("== %s and %s, %d and %d callers, in turns", ours.Name, theirs.Name, callers[0], callers[1])
 	side := func(c *contestant, callers int) (float64, error) {
-		r, err := c.measure(ctx, config, callers, false)
+		r, err := c.measure(ctx, config.Scale, work{callers: callers})
 		if errors.Is(err, errDouble) {
 			c.leave(err)
 		}

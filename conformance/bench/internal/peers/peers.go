@@ -189,6 +189,9 @@ func startAll(ctx context.Context, config Config, group *proc.Group) ([]*contest
 // round measures each number of callers once.
 func (c *contestant) round(ctx context.Context, config Config, round int) error {
 	began := time.Now()
+	if err := c.excludes(ctx); err != nil { // or it is not known
+		return err
+	}
 	for _, what := range []struct {
 		name    string
 		callers []int
@@ -196,7 +199,7 @@ func (c *contestant) round(ctx context.Context, config Config, round int) error 
 		to      map[int][]load.Result
 	}{{"pairs", pairCallers, false, c.pairs}, {"hand-offs", handOffCallers, true, c.handOffs}} {
 		for _, n := range what.callers {
-			r, err := c.measure(ctx, config, n, what.one)
+			r, err := c.measure(ctx, config.Scale, work{callers: n, one: what.one})
 			if errors.Is(err, errDouble) || ctx.Err() != nil {
 				return err
 			}
@@ -218,14 +221,28 @@ func (c *contestant) round(ctx context.Context, config Config, round int) error 
 	return nil
 }
 
-// measure has so many callers acquire and release for a time, and sees that no two hold one lock.
-func (c *contestant) measure(ctx context.Context, config Config, callers int, one bool) (load.Result, error) {
+// work is what callers do.
+type work struct {
+	callers int
+	one     bool          // all want the same lock
+	hold    time.Duration // for so long
+}
+
+// excludes has callers keep one lock for a while. Those who are measured give it back at once, and two holders would hardly meet.
+func (c *contestant) excludes(ctx context.Context) error {
+	_, err := c.measure(ctx, 0, work{callers: sharedMost, one: true, hold: 2 * time.Millisecond})
+	return err
+}
+
+// measure has callers acquire and release for a time, and sees that no two hold one lock.
+func (c *contestant) measure(ctx context.Context, scale float64, w work) (load.Result, error) {
+	callers, one := w.callers, w.one
 	c.measured++
 	prefix := fmt.Sprintf("bench-%d", c.measured)
 	// Callers connect while it warms up.
-	warmUp := max(time.Duration(float64(1500*time.Millisecond)*config.Scale), 500*time.Millisecond) +
+	warmUp := max(time.Duration(float64(1500*time.Millisecond)*scale), 500*time.Millisecond) +
 		time.Duration(callers)*300*time.Microsecond
-	d := max(time.Duration(float64(slot)*config.Scale), time.Second)
+	d := max(time.Duration(float64(slot)*scale), time.Second)
 	whole, cancel := context.WithTimeoutCause(ctx, startLimit+warmUp+d+drain, errors.New("it takes too long"))
 	defer cancel()
 	acquire, closeAll, err := c.system.connect(whole, callers, one, prefix)
@@ -249,11 +266,15 @@ func (c *contestant) measure(ctx context.Context, config Config, callers int, on
 		if holder.Add(1) != 1 {
 			doubles.Add(1)
 		}
+		time.Sleep(w.hold)
 		holder.Add(-1)
 		return took, unlock(whole)
 	})
 	if n := doubles.Load(); n > 0 {
 		return r, fmt.Errorf("%w, %d times", errDouble, n)
+	}
+	if r.Failed > 0 && c.Name == results.Holdfast { // others may refuse some under a load that they are not made for
+		return r, fmt.Errorf("%d failed, the first: %w", r.Failed, r.Err)
 	}
 	if r.Rounds == 0 {
 		return r, errors.Join(errors.New("nothing was acquired"), r.Err)

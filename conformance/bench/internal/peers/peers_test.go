@@ -1,6 +1,9 @@
 package peers
 
 import (
+	"context"
+	"errors"
+	"sync"
 	"testing"
 	"time"
 
@@ -17,12 +20,38 @@ func TestSummaryIsTheMedianOfTheRounds(t *testing.T) {
 	}
 }
 
+// fake is a system with one lock, which excludes or does not.
+type fake struct {
+	system
+	excludes bool
+	mu       sync.Mutex
+}
+
+func (f *fake) connect(context.Context, int, bool, string) (lock, func(), error) {
+	return func(context.Context, int) (func(context.Context) error, error) {
+		if f.mu.Lock(); !f.excludes {
+			f.mu.Unlock()
+			return func(context.Context) error { return nil }, nil
+		}
+		return func(context.Context) error { f.mu.Unlock(); return nil }, nil
+	}, func() {}, nil
+}
+
+func TestASystemThatGrantsToAllIsSeen(t *testing.T) {
+	for excludes, want := range map[bool]error{true: nil, false: errDouble} {
+		c := &contestant{system: &fake{excludes: excludes}}
+		if err := c.excludes(t.Context()); !errors.Is(err, want) {
+			t.Errorf("got %v, want %v", err, want)
+		}
+	}
+}
+
 func TestJudge(t *testing.T) {
 	run := &results.Run{}
 	judge(run, map[string]duel{
 		etcdName:      {Compared: results.Compared{Ratio: 20}, bare: 30},
 		zookeeperName: {why: "it did not start"},
-		redisName:     {Compared: results.Compared{Ratio: 0.75}, bare: 0.9},
+		redisName:     {Compared: results.Compared{Ratio: 0.75}, bare: 0.8},
 	}, duel{Compared: results.Compared{Ratio: 0.9}})
 	verdicts := map[string]results.Verdict{}
 	for _, c := range run.Checks {

@@ -37,7 +37,8 @@ type page struct {
 	Bench, Peers *results.Run
 	Rows         []pageRow
 	Plots        []results.Plot
-	Agreement    string // how far runs agree, as a table
+	Agreement    []string // how far runs agree, as a table for each kind
+	Failed       []results.Part
 }
 
 // pageRow is a row of the table of targets with its checks.
@@ -63,19 +64,21 @@ var funcs = template.FuncMap{
 }
 
 // Page writes docs/benchmarks.md and its pictures below a directory. One of the runs may be nil.
-// Earlier are runs before that one, to tell how far they agree.
+// Earlier are runs before these, to tell how far they agree.
 func Page(dir string, bench, peers *results.Run, earlier ...*results.Run) error {
 	p := page{Bench: bench, Peers: peers}
-	if bench != nil && len(earlier) > 0 {
-		var b strings.Builder
-		Compare(&b, append([]*results.Run{bench}, earlier...))
-		p.Agreement = b.String()
-	}
 	var checks []results.Check
 	for _, r := range []*results.Run{bench, peers} {
-		if r != nil {
-			checks = append(checks, r.Checks...)
-			p.Plots = append(p.Plots, r.Plots...)
+		if r == nil {
+			continue
+		}
+		checks = append(checks, r.Checks...)
+		p.Plots = append(p.Plots, r.Plots...)
+		p.Failed = append(p.Failed, slices.DeleteFunc(slices.Clone(r.Parts), func(p results.Part) bool { return p.Error == "" })...)
+		if before := slices.DeleteFunc(slices.Clone(earlier), func(e *results.Run) bool { return e.Kind != r.Kind }); len(before) > 0 {
+			var b strings.Builder
+			Compare(&b, append([]*results.Run{r}, before...))
+			p.Agreement = append(p.Agreement, b.String())
 		}
 	}
 	if peers != nil {

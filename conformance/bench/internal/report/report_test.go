@@ -30,7 +30,8 @@ func bench(values ...float64) *results.Run {
 }
 
 func peers() *results.Run {
-	r := &results.Run{Kind: "peers", Scale: 1}
+	r := &results.Run{Kind: "peers", Scale: 1, Parts: []results.Part{{Name: "start etcd"}, {Name: "start Redis", Error: "no such file"}},
+		Checks: []results.Check{{Row: 3, What: "pairs", Unit: "x", Value: 20, Verdict: results.Met}}}
 	for i, name := range []string{results.Holdfast, "etcd"} {
 		r.Peers = append(r.Peers, results.Peer{Name: name, Version: "1", Durability: "disk",
 			Pairs:    []results.PeerResult{{Callers: 1, PerSecond: 100, P50: 1}, {Callers: 64, PerSecond: 10_000 / float64(1+i)}},
@@ -42,7 +43,7 @@ func peers() *results.Run {
 
 func TestPage(t *testing.T) {
 	dir := t.TempDir()
-	if err := Page(dir, bench(1.1), peers(), bench(1.2)); err != nil {
+	if err := Page(dir, bench(1.1), peers(), bench(1.2), peers()); err != nil {
 		t.Fatal(err)
 	}
 	text, err := os.ReadFile(filepath.Join(dir, "benchmarks.md"))
@@ -53,7 +54,8 @@ func TestPage(t *testing.T) {
 		"| Processor | a processor, 2 cores", "| fdatasync | 4,000 /s |", `| a \| ratio | <= 1.25 | **1.10** | met |  | **1.05**: less |`,
 		"- `holdfast bench one`", "| etcd 1 | disk | 5,000 | 64 |", "2.00 x |", "not measured: it is not installed",
 		"](benchmarks/bars.svg)", "](benchmarks/peers-pairs.svg)", "Not part of the runs on this page.",
-		`| 4 | a | ratio | x | 1.10 | 1.20 | 9 % | agree |`,
+		`| 4 | a | ratio | x | 1.10 | 1.20 | 9 % | agree |`, "| 3 | pairs | x | 20.0 | 20.0 | 0 % | agree |",
+		`**The part "start Redis" has failed:** no such file`,
 	} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("the page has no %q", want)

@@ -97,19 +97,24 @@ func manySessions() Scenario {
 				Command: generator.Command("sessions", "--idle", "--clients", clients, "--duration", "30s")},
 		},
 		run: func(ctx context.Context, s *stage) error {
-			load, note, err := sessionLoad(s.count(connected))
+			load, pairs, note, err := sessionLoad(s.count(connected))
 			if err != nil {
 				return err
+			}
+			if note != "" {
+				s.target(whatSessions).Command += fmt.Sprint(" --connections ", pairs)
+				s.target(whatIdle).Command += fmt.Sprint(" --connections ", pairs)
 			}
 			echo, err := s.echo(ctx)
 			if err != nil {
 				return err
 			}
-			renewed, err := echo.Rarely(ctx, bare.Connect2, s.count(connected), renewEvery, s.time(10*time.Second))
+			renewed, err := echo.Rarely(ctx, bare.Connect2, s.count(connected), pairs, renewEvery, s.time(10*time.Second))
 			if err != nil {
 				return err
 			}
-			s.limit(whatIdle, 100*renewed, "CPU of an empty echo that is called as often as these sessions are renewed")
+			s.limit(whatIdle, 100*renewed, "CPU of an empty echo that is called as often as these sessions are renewed, "+
+				"over as many connections")
 			_, g, stop, err := s.cluster(ctx)
 			if err != nil {
 				return err
@@ -154,21 +159,21 @@ func manySessions() Scenario {
 }
 
 // sessionLoad has all sessions with connections of their own, if that many files may be open.
-func sessionLoad(sessions int) (args []string, note string, err error) {
+func sessionLoad(sessions int) (args []string, pairs int, note string, err error) {
 	files, err := proc.RaiseFiles()
 	if err != nil {
-		return nil, "", err
+		return nil, 0, "", err
 	}
 	args = []string{"sessions", "--clients", strconv.Itoa(sessions)}
 	switch {
 	case files >= uint64(sessions)*filesEach:
-		return args, "", nil
+		return args, sessions, "", nil
 	case files >= 2*uint64(sessions):
 		note = fmt.Sprintf("; %d files may be open, so the connections for events and renewals are shared: %d pairs",
 			files, sharedPairs)
-		return append(args, "--connections", strconv.Itoa(sharedPairs)), note, nil
+		return append(args, "--connections", strconv.Itoa(sharedPairs)), sharedPairs, note, nil
 	}
-	return nil, "", fmt.Errorf("%d sessions need %d open files at least, and %d are allowed (ulimit -n)", sessions, 2*sessions, files)
+	return nil, 0, "", fmt.Errorf("%d sessions need %d open files at least, and %d are allowed (ulimit -n)", sessions, 2*sessions, files)
 }
 
 // idleSessions measures what sessions cost that do nothing but live.

@@ -63,7 +63,7 @@ func failOver() Scenario {
 			if err := sleep(ctx, time.Second); err != nil {
 				return err
 			}
-			r, err := l.Stop(ctx)
+			r, err := worked(l.Stop(ctx))
 			if err != nil {
 				return err
 			}

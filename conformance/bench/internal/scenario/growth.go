@@ -153,7 +153,7 @@ func (t tableRun) apply(ctx context.Context) error {
 	t.limit(whatApply, manyLeast, "touching %s, and deciding nothing", leastTouched)
 	t.got(whatHeld, g.ratio, "%s", g)
 	t.got(whatApply, g.more, "1 M locks held; %.0f ns with 1 K held", g.less)
-	t.got(whatAllocs, g.bytes, "per operation, 1 M locks held")
+	t.got(whatAllocs, g.moreBytes, "per operation, 1 M locks held; %.1f B with 1 K held", g.lessBytes)
 	return nil
 }
 
@@ -178,10 +178,10 @@ const growthTurns = 40
 
 // growth is what a command costs in a small table and in a large one.
 type growth struct {
-	less, more float64 // ns of a processor
-	ratio      float64
-	bytes      float64 // allocated, in the large one
-	turns      int
+	less, more           float64 // ns of a processor
+	ratio                float64
+	lessBytes, moreBytes float64 // allocated
+	turns                int
 }
 
 func (g growth) String() string {
@@ -200,8 +200,10 @@ func (t tableRun) growth(ctx context.Context, by string) (growth, error) {
 	less, err1 := r.Get(name, "less-ns")
 	more, err2 := r.Get(name, "more-ns")
 	ratio, err3 := r.Get(name, "more/less")
-	bytes, err4 := r.Get(name, "more-B")
-	return growth{less: less, more: more, ratio: ratio, bytes: bytes, turns: turns}, errors.Join(err1, err2, err3, err4)
+	lessBytes, err4 := r.Get(name, "less-B")
+	moreBytes, err5 := r.Get(name, "more-B")
+	return growth{less: less, more: more, ratio: ratio, lessBytes: lessBytes, moreBytes: moreBytes, turns: turns},
+		errors.Join(err1, err2, err3, err4, err5)
 }
 
 func (t tableRun) ratio(ctx context.Context, what, by string) error {
@@ -220,12 +222,12 @@ func (t tableRun) storm(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	storm, err1 := r.Get("ApplyStorm/cycles=true", "p99-us")
-	none, err2 := r.Get("ApplyStorm/cycles=false", "p99-us")
+	storm, err1 := r.Get("ApplyStorm/search=true", "p99-us")
+	none, err2 := r.Get("ApplyStorm/search=false", "p99-us")
 	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
-	t.got(whatStorm, max(0, storm-none), "%.1f us, and %.1f us without cycles", storm, none)
+	t.got(whatStorm, max(0, storm-none), "%.1f us, and %.1f us where nobody waits for those who ask, and no cycle is looked for", storm, none)
 	return nil
 }
 

@@ -60,7 +60,7 @@ func (s *stage) during(ctx context.Context, c loaded, load []string, do func() e
 	if err := do(); err != nil {
 		return nil, err
 	}
-	return s.worked(l.Stop(ctx))
+	return worked(l.Stop(ctx))
 }
 
 // queueStays compares a hot lock whose clients can only call a follower with one whose clients call the leader.
@@ -73,7 +73,7 @@ func (s *stage) queueStays(ctx context.Context, c loaded) error {
 		g := *c.generator
 		g.Endpoints = []string{n.URL}
 		return func() (float64, error) {
-			r, err := s.worked(g.Run(ctx, roundLimit, append(hotLoad(queueClients), "--stay", "--duration", "1s")...))
+			r, err := worked(g.Run(ctx, roundLimit, append(hotLoad(queueClients), "--stay", "--duration", "1s")...))
 			if err != nil {
 				return 0, err
 			}

@@ -328,7 +328,7 @@ func (s *stage) expiry(ctx context.Context, c *cluster.Cluster, g *generator.Gen
 	if err := sleep(ctx, afterFall+time.Second); err != nil {
 		return err
 	}
-	r, err := s.worked(l.Stop(ctx))
+	r, err := worked(l.Stop(ctx))
 	if err != nil {
 		return err
 	}

@@ -30,13 +30,16 @@ type Target struct {
 	Bare    *results.Bare // what was measured of something that does less
 }
 
+// doubt is by how much a limit must miss a target to forbid it: runs lie as far apart.
+const doubt = 0.15
+
 // Check judges a value.
 func (t Target) Check(value float64, note string) results.Check {
 	c := results.Check{Row: t.Row, What: t.What, Target: t.Text, Unit: t.Unit, Command: t.Command,
 		Value: value, Note: note, Bare: t.Bare, Verdict: results.Met}
 	if t.missed(value) {
 		c.Verdict = results.NotMet
-		if t.Bare != nil && t.missed(t.Bare.Value) {
+		if t.Bare != nil && t.missed(t.Bare.Value*(1+doubt)) && t.missed(t.Bare.Value*(1-doubt)) {
 			c.Verdict = results.OutOfReach
 		}
 	}
@@ -252,7 +255,7 @@ func (s *stage) cluster(ctx context.Context) (*cluster.Cluster, *generator.Gener
 
 // bareRaft starts the bare cluster.
 func (s *stage) bareRaft(ctx context.Context, log bare.Log) (*bare.Raft, error) {
-	return bare.StartRaft(ctx, s.group, s.Self, filepath.Join(s.dir, "raft"), log)
+	return bare.StartRaft(ctx, s.group, s.Self, filepath.Join(s.dir, fmt.Sprint("raft-", log)), log)
 }
 
 // besideRaft starts three servers, load for them, and the bare cluster beside them.
@@ -276,19 +279,20 @@ func limitOf(d time.Duration) time.Duration { return 2*d + 150*time.Second }
 func (s *stage) load(ctx context.Context, g *generator.Generator, warmUp, d time.Duration, args ...string,
 ) (*generator.Report, error) {
 	args = append(args, "--warm-up", warmUp.String(), "--duration", d.String())
-	return s.worked(g.Run(ctx, limitOf(warmUp+d), args...))
+	return worked(g.Run(ctx, limitOf(warmUp+d), args...))
 }
 
-// worked passes on the report of a generator that has done something, and tells of operations that failed.
-func (s *stage) worked(r *generator.Report, err error) (*generator.Report, error) {
+// worked passes on the report of a generator that has done something, and all of it well: what has failed is in no
+// percentile, and a lock that was lost is no violation to the generator.
+func worked(r *generator.Report, err error) (*generator.Report, error) {
 	if err != nil {
 		return nil, err
 	}
 	if r.Operations == 0 && r.Hot.HandoffsPerSecond == 0 {
 		return nil, errors.New("the generator did nothing: " + r.FirstError)
 	}
-	if n := r.Failed(); n > 0 {
-		s.Say("   %d operations failed, the first: %s", n, r.FirstError)
+	if r.Failed()+r.Checks.Lost > 0 {
+		return nil, fmt.Errorf("%d operations failed and %d locks were lost; the first: %s", r.Failed(), r.Checks.Lost, r.FirstError)
 	}
 	return r, nil
 }

@@ -12,8 +12,8 @@ import (
 
 func TestTargetsJudge(t *testing.T) {
 	most, least := Target{What: "a", Most: 5}, Target{What: "b", Least: 0.8}
-	forbidden, possible := most, most
-	forbidden.Bare, possible.Bare = &results.Bare{Value: 6}, &results.Bare{Value: 4}
+	forbidden, possible, doubtful := most, most, least
+	forbidden.Bare, possible.Bare, doubtful.Bare = &results.Bare{Value: 6}, &results.Bare{Value: 4}, &results.Bare{Value: 0.72}
 	for _, c := range []struct {
 		check results.Check
 		want  results.Verdict
@@ -22,9 +22,26 @@ func TestTargetsJudge(t *testing.T) {
 		{least.Check(0.8, ""), results.Met}, {least.Check(0.79, ""), results.NotMet},
 		{least.Unmeasured("why"), results.NotMeasured},
 		{forbidden.Check(7, ""), results.OutOfReach}, {forbidden.Check(5, ""), results.Met}, {possible.Check(7, ""), results.NotMet},
+		{doubtful.Check(0.4, ""), results.NotMet},
 	} {
 		if c.check.Verdict != c.want {
 			t.Errorf("%+v, want %s", c.check, c.want)
+		}
+	}
+}
+
+func TestWhatHasFailedGivesNoFigure(t *testing.T) {
+	for _, c := range []struct {
+		report generator.Report
+		good   bool
+	}{
+		{generator.Report{Operations: 9}, true}, {generator.Report{}, false},
+		{generator.Report{Operations: 9, Errors: map[string]int64{"NOT_HOLDER": 1}}, false},
+		{generator.Report{Operations: 9, Checks: generator.Checks{Lost: 1}}, false},
+		{generator.Report{Operations: 9, Unfinished: 1}, false},
+	} {
+		if _, err := worked(&c.report, nil); (err == nil) != c.good {
+			t.Errorf("%+v: %v", c.report, err)
 		}
 	}
 }
@@ -83,10 +100,10 @@ func TestLimitsOfApply(t *testing.T) {
 	if err := os.WriteFile(binary, []byte(`#!/bin/sh
 case "$2" in
 *Growth*)
-	echo "BenchmarkGrowth/held-2 40 90 ns/op 1000 less-ns 1600 more-ns 1.6 more/less 48 more-B";;
+	echo "BenchmarkGrowth/held-2 40 90 ns/op 1000 less-ns 1600 more-ns 1.6 more/less 48 less-B 48 more-B";;
 *Least*)
 	echo "BenchmarkLeast/held=1000-2 1000 90 ns/op 100 cpu-ns/op"
-	echo "BenchmarkLeast/held=1000000-2 1000 90 ns/op 400 cpu-ns/op";;
+	echo "BenchmarkLeast/held=1000000-2 1000 90 ns/op 600 cpu-ns/op";;
 esac
 `), 0o700); err != nil {
 		t.Fatal(err)
@@ -100,7 +117,7 @@ esac
 		what    string
 		bare    float64
 		verdict results.Verdict
-	}{{whatHeld, 1.3, results.OutOfReach}, {whatApply, 400, results.NotMet}} {
+	}{{whatHeld, 1.5, results.OutOfReach}, {whatApply, 600, results.NotMet}} {
 		if c := run.Checks[i]; c.What != want.what || c.Bare == nil || c.Bare.Value != want.bare || c.Verdict != want.verdict {
 			t.Errorf("%+v, limit %+v, want %+v", c, c.Bare, want)
 		}

@@ -68,7 +68,11 @@ func serial() Scenario {
 				return err
 			}
 			defer stop()
-			if err := taken.more(ctx, s, g, raft); err != nil {
+			journal, err := s.bareRaft(ctx, bare.Journal)
+			if err != nil {
+				return err
+			}
+			if err := taken.more(ctx, s, g, raft, journal); err != nil {
 				return err
 			}
 			taken.judge(s)
@@ -78,15 +82,15 @@ func serial() Scenario {
 
 // serialTurns is the rounds of rows 4 and 5 so far.
 type serialTurns struct {
-	few     results.Turns // one client alone, then fewClients
+	few     results.Turns // one client alone, fewClients, and the bare library with a journal like ours
 	crowd   results.Turns
 	inOrder int64 // grants; one that is not is an error of load
 }
 
-func (t *serialTurns) more(ctx context.Context, s *stage, g *generator.Generator, raft *bare.Raft) error {
+func (t *serialTurns) more(ctx context.Context, s *stage, g *generator.Generator, raft, journal *bare.Raft) error {
 	const warmUp = 100 * time.Millisecond
 	type measure = func() (results.Sample, error)
-	commits := func(d time.Duration) measure {
+	commits := func(raft *bare.Raft, d time.Duration) measure {
 		return func() (results.Sample, error) {
 			r, err := raft.Measure(ctx, entryBytes, d)
 			return results.Sample{PerSecond: r.PerSecond, P50: r.P50MS}, err
@@ -98,6 +102,9 @@ func (t *serialTurns) more(ctx context.Context, s *stage, g *generator.Generator
 			r, err := s.load(ctx, g, warmUp+queueing, roundOf(clients), hotLoad(clients)...)
 			if err != nil {
 				return results.Sample{}, err
+			}
+			if r.Checks.FIFOGaps > 0 {
+				return results.Sample{}, fmt.Errorf("the order of %d clients was not checked throughout", clients)
 			}
 			t.inOrder += r.Checks.FIFOGrants
 			return results.Sample{PerSecond: r.Hot.HandoffsPerSecond, P50: r.Acquire.P50 / 1000}, nil
@@ -113,21 +120,24 @@ func (t *serialTurns) more(ctx context.Context, s *stage, g *generator.Generator
 	for _, n := range fewClients {
 		few = append(few, handOffs(n))
 	}
-	if err := t.few.Take(s.count(8), commits(shortRound), few...); err != nil || s.Quick {
+	few = append(few, commits(journal, shortRound))
+	if err := t.few.Take(s.count(8), commits(raft, shortRound), few...); err != nil || s.Quick {
 		return err
 	}
-	return t.crowd.Take(s.count(5), commits(crowdRound), handOffs(crowd))
+	return t.crowd.Take(s.count(5), commits(raft, crowdRound), handOffs(crowd))
 }
 
 func (t *serialTurns) judge(s *stage) {
 	few := t.few.Quiet()
-	one := few.Times(0)
-	s.ratio(whatOne, one, "%s ms / %s ms", results.Number(one.Ours), results.Number(one.Theirs))
+	one, journal := few.Times(0), len(fewClients)+1
+	const likeOurs = "; %s against a bare entry with a journal like ours"
+	s.ratio(whatOne, one, "%s ms / %s ms"+likeOurs, results.Number(one.Ours), results.Number(one.Theirs),
+		results.Number(one.Ratio/few.Times(journal).Ratio))
 	bar, limit := results.Line{Name: "Holdfast"}, results.Line{Name: "bare Raft, serial"}
 	hot := func(n int, turns *results.Turns, i int) {
 		c, waited := turns.Rates(i), turns.Times(i)
-		s.ratio(whatHot(n), c, "%s/s / %s/s; acquire P50 %s ms", results.Number(c.Ours), results.Number(c.Theirs),
-			results.Number(waited.Ours))
+		s.ratio(whatHot(n), c, "%s/s / %s/s; acquire P50 %s ms"+likeOurs, results.Number(c.Ours), results.Number(c.Theirs),
+			results.Number(waited.Ours), results.Number(c.Ratio/few.Rates(journal).Ratio))
 		label := fmt.Sprintf("%d clients", n)
 		bar.Labels, bar.Y = append(bar.Labels, label), append(bar.Y, c.Ours)
 		limit.Labels, limit.Y = append(limit.Labels, label), append(limit.Y, c.Theirs)
