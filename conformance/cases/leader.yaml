@@ -33,7 +33,7 @@ cases:
       - wire A acquire node=leader -> calls n=0
       - wire A release node=leader -> calls n=0
       - wire A events node=leader -> calls n=0
-      - wire A any node=leader -> calls most=2
+      - wire A any node=leader within=5s -> calls least=1 most=2 # the check
 
   - name: the events move with the leader once something waits
     clauses: [HF-11.7, HF-11.6]

@@ -265,7 +265,7 @@ func try(ctx context.Context, root, tree string, f fault) (caught bool, err erro
 		}
 	}
 	out, err := suite(ctx, root, f.sdk, tree, "1", []string{f.cas})
-	if err == nil && strings.HasPrefix(out[strings.LastIndex(out, "\n0 passed")+1:], "0 passed, 0 failed") {
+	if strings.HasPrefix(out[strings.LastIndex(out, "\n0 passed")+1:], "0 passed, 0 failed") {
 		out, err = suite(ctx, root, f.sdk, tree, "3", []string{f.cas})
 	}
 	var exit *exec.ExitError

@@ -245,11 +245,18 @@ func (p *play) outcome(v *value, wants []story.Want) error {
 	select {
 	case <-v.pending.Done():
 	case <-time.After(limit - time.Since(v.pending.Begun)):
-		return fmt.Errorf("no answer within %s", limit)
 	case <-p.ctx.Done():
 		return context.Cause(p.ctx)
 	}
+	select {
+	case <-v.pending.Done(): // it may have come in time, which has passed before anybody looked
+	default:
+		return fmt.Errorf("no answer within %s", limit)
+	}
 	r, at := v.pending.Result()
+	if at.Sub(v.pending.Begun) > limit {
+		return fmt.Errorf("no answer within %s: %s came after %s", limit, told(r), round(at.Sub(v.pending.Begun)))
+	}
 	p.say("    %s of %s: %s", v.step.Verb, v.actor.name, told(r))
 	if r.GetHandle() != nil {
 		p.granted(v, r.GetHandle())

@@ -85,15 +85,18 @@ func (p *play) mustNotBelieve(ctx context.Context, v *value, e *v1.WatchLocksRes
 
 // finish closes what is open, and judges what must hold whatever the case.
 func (p *play) finish() error {
+	var faults []error
 	for _, a := range p.actors {
 		p.expectLossesBut(a)
+		for _, r := range a.link.Unapplied() { // then the story has not shown what it is about
+			faults = append(faults, fmt.Errorf("no call of %s has met the fault %s %s", a.name, r.Op, r.Action))
+		}
 		a.link.Clear()
 		if a.paused {
 			_ = a.t.Resume() // it is closed next, which tells
 		}
 	}
 	p.askAll()
-	var faults []error
 	for _, name := range p.c.Actors {
 		a := p.actors[name]
 		if !a.opened || a.dead || !a.closed.IsZero() {

@@ -16,7 +16,7 @@ import (
 // Process is one process.
 type Process struct {
 	Name   string
-	Stdin  io.WriteCloser
+	Stdin  *os.File
 	Stdout io.ReadCloser
 
 	cmd    *exec.Cmd

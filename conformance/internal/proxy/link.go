@@ -24,6 +24,8 @@ type Rule struct {
 	Nodes  []string // only at these nodes; nil: at all
 	Skip   int      // let so many pass first
 	Times  int      // do it so often; 0: for ever
+
+	applied bool
 }
 
 // Call is one call as it was seen.
@@ -98,6 +100,18 @@ func (l *Link) Add(r Rule) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.rules = append(l.rules, &r)
+}
+
+// Unapplied are the rules that have done nothing to any call.
+func (l *Link) Unapplied() (rules []Rule) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, r := range l.rules {
+		if !r.applied {
+			rules = append(rules, *r)
+		}
+	}
+	return rules
 }
 
 // Cut breaks all connections to the named nodes, or to all, and refuses new ones.

@@ -118,7 +118,7 @@ func (l *Link) begin(c *Call) *Rule {
 				r.Times = -1 // used up
 			}
 		}
-		c.Harm = r.Action
+		c.Harm, r.applied = r.Action, true
 		return r
 	}
 	return nil

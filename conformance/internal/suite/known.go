@@ -72,12 +72,12 @@ func (r *run) checkKnown() {
 	}
 }
 
-// checkRefusals sees that what one flavour of an SDK cannot do, another one does: what no flavour can is a
+// checkRefusals sees that what one flavour of an SDK cannot do, another one does in the same part: what no flavour can is a
 // failure.
 func (r *run) checkRefusals() {
 	for _, p := range r.report.Performances {
 		if p.Status != Unsupported || slices.ContainsFunc(r.report.Performances, func(o *Performance) bool {
-			return o.ID == p.ID && o.Status == Passed && o.Has(p.refused.SDK)
+			return o.ID == p.ID && o.Status == Passed && o.standsIn(p)
 		}) {
 			continue
 		}
@@ -88,4 +88,14 @@ func (r *run) checkRefusals() {
 		}
 		fmt.Fprintf(r.cfg.Console, "FAILED %s: no flavour of %s supports it\n", p.ID, p.refused.SDK)
 	}
+}
+
+// standsIn tells whether the SDK that could not play another performance of this case has one of its parts here.
+func (p *Performance) standsIn(other *Performance) bool {
+	for i, role := range other.cast {
+		if role == other.refused && p.cast[i].SDK == role.SDK {
+			return true
+		}
+	}
+	return false
 }

@@ -53,11 +53,13 @@ func TestKnownFailuresMustFail(t *testing.T) {
 func TestWhatNoFlavourCanDoIsAFailure(t *testing.T) {
 	lock, sync := engine.Role{SDK: "java", Flavor: "lock"}, engine.Role{SDK: "java", Flavor: "sync"}
 	excused, not := played("a/one", Unsupported, lock), played("a/other", Unsupported, lock)
+	other := engine.Role{SDK: "go", Flavor: "sync"}
+	inThatPart := played("a/two", Unsupported, other, lock)
 	r := &run{cfg: Config{Console: &bytes.Buffer{}}, report: &Report{SDKs: []string{"java"},
-		Performances: []*Performance{excused, not, played("a/one", Passed, sync)}}}
+		Performances: []*Performance{excused, not, played("a/one", Passed, sync), inThatPart, played("a/two", Passed, sync, other)}}}
 	r.checkRefusals()
-	if excused.Status != Unsupported || not.Status != Failed {
-		t.Errorf("%s and %s", excused.Status, not.Status)
+	if excused.Status != Unsupported || not.Status != Failed || inThatPart.Status != Failed {
+		t.Errorf("%s, %s and %s", excused.Status, not.Status, inThatPart.Status)
 	}
 }
 

@@ -100,6 +100,10 @@ func TestEverySinIsSeen(t *testing.T) {
 		{"leaves its session", plain, "sessions are left after all clients were closed"},
 		{"calls after it was closed", append(plain[:2:2], "A: close -> ok", "wait 1s"), "A called ListSessions after it was closed"},
 		{"answers twice", append(plain[:2:2], "A: acquire y -> granted"), "A broke the protocol: it answered command"},
+		{"", append([]string{"fault A convert twice"}, plain...), "no call of A has met the fault convert twice"},
+		{"", []string{"A: acquire x -> granted $a", "B: acquire x -> queued $w", "A: release $a -> ok", "wait 3s",
+			"await $w -> granted within=2500ms"}, ""},
+		{"", []string{"A: acquire x -> granted $a", "kill n1"}, "none of the cases can be performed"},
 		{"ends badly", plain, "testee of liar: it ended badly: exit status 3"},
 		{"does not end", plain, "testee of liar: it did not end within 5s"},
 	} {

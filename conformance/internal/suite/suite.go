@@ -117,6 +117,9 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 		return nil, err
 	}
 	plan := r.plan()
+	if len(r.report.Performances) == 0 {
+		r.report.Faults = append(r.report.Faults, "none of the cases can be performed in this run")
+	}
 	for _, nodes := range cfg.Nodes {
 		if err := r.startServers(ctx, nodes); err != nil {
 			return nil, err

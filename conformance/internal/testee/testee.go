@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"sync"
 	"syscall"
 	"time"
@@ -17,6 +18,9 @@ import (
 
 // ErrGone is what a command ends with if the testee ended first.
 var ErrGone = errors.New("the testee has ended")
+
+// writeLimit is how long a testee may leave its stdin full.
+var writeLimit = time.Minute
 
 // Testee is one running testee.
 type Testee struct {
@@ -150,7 +154,12 @@ func (t *Testee) SendWith(c *pb.Command, events func(*pb.Event)) *Pending {
 		t.streams[p.ID] = events
 	}
 	t.mu.Unlock()
-	_ = wire.Write(t.process.Stdin, c) // its end is noticed by its output
+	_ = t.process.Stdin.SetWriteDeadline(time.Now().Add(writeLimit)) // a pipe can
+	// Other errors mean that it has ended, which is noticed by its output.
+	if err := wire.Write(t.process.Stdin, c); errors.Is(err, os.ErrDeadlineExceeded) {
+		t.end(fmt.Errorf("it has not read its commands for %s", writeLimit))
+		t.process.Kill()
+	}
 	return p
 }
 
