@@ -156,6 +156,8 @@ cases:
       - heal B
       - await $w -> granted $b
       - B: check $b -> held
+      - revoke $b "the grant may have been learnt by asking again; this only the events tell"
+      - B: sees $b -> lost reason=revoked
 
   - name: a stream of events that must begin anew loses no grant
     clauses: [HF-11.6, HF-9.3]
@@ -171,6 +173,8 @@ cases:
       - heal B
       - await $w -> granted $b
       - B: check $b -> held
+      - revoke $b "the grant may have been learnt by asking again; this only the events tell"
+      - B: sees $b -> lost reason=revoked
 
   - name: a grant from before the events begin is not missed
     clauses: [HF-11.6]
