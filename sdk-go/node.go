@@ -43,7 +43,8 @@ type node struct {
 type way struct {
 	*clients
 	newClients func() *clients
-	redialAt   time.Duration // when they may be given up again
+	givenUpAt  time.Duration // the last time
+	pause      time.Duration // that began then; 0 if they never were
 }
 
 func newWay(newClients func() *clients) *way {
@@ -84,9 +85,10 @@ func (n *node) failed(now time.Duration, k callKind) {
 	defer n.mu.Unlock()
 	n.distrusted = now + leaderDistrust
 	n.reachable.Store(false)
-	if w := n.wayLocked(k); now >= w.redialAt {
+	w := n.wayLocked(k)
+	if pause := min(w.pause, max(n.redialWait, redialFirst)); now-w.givenUpAt >= pause { // an answer has cut it short
 		n.redialWait = min(max(2*n.redialWait, redialFirst), redialMost)
-		w.redialAt = now + n.redialWait
+		w.givenUpAt, w.pause = now, n.redialWait
 		n.silent.Store(true)
 		w.redial()
 	}

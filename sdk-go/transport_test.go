@@ -151,15 +151,28 @@ func TestConnectionsAreGivenUpLessAndLessOften(t *testing.T) {
 		}
 		return all
 	}
-	fail(time.Hour, time.Hour+2*time.Minute)
+	fail(time.Hour, time.Hour+100*time.Second)
 	if want := at(0, 1, 3, 7, 15, 31, 61, 91); !slices.Equal(given, want) {
 		t.Errorf("given up at %v, want %v", given, want)
 	}
 	given = nil
 	n.answered()
-	fail(2*time.Hour, 2*time.Hour+5*time.Second)
+	fail(time.Hour+100*time.Second, time.Hour+105*time.Second)
 	if want := at(0, 1, 3); !slices.Equal(given, want) {
 		t.Errorf("after an answer: given up at %v, want %v", given, want)
+	}
+}
+
+// The pause of renewals is not made longer by other connections that are given up meanwhile.
+func TestAPauseStaysAsItBegan(t *testing.T) {
+	anew := func() *clients { return &clients{} }
+	n, control := &node{control: newWay(anew), data: newWay(anew), batches: newWay(anew)}, callKind{control: true}
+	for _, k := range []callKind{control, readCall, {batch: true}} {
+		n.failed(time.Hour, k)
+	}
+	before := n.clients(control)
+	if n.failed(time.Hour+redialFirst, control); n.clients(control) == before {
+		t.Error("they were kept")
 	}
 }
 
