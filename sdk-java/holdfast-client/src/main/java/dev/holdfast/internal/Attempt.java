@@ -101,8 +101,22 @@ final class Attempt<Q, A> implements Cancellable {
       }
       connect();
       if (!called.get()) {
-        bound = transport.timers.after(time.timeout() > 0 ? time.timeout() : CallKind.ATTEMPT, this::call);
+        bound = transport.timers.after(kind.takesLong() ? CallKind.ATTEMPT_MOST : time.timeout(), this::stalled);
       }
+    }
+
+    /** There is still no connection. gRPC would wait for ever for a peer that has accepted one and says nothing. */
+    private void stalled() {
+      if (!called.compareAndSet(false, true)) {
+        return;
+      }
+      if (gone) { // nothing else is learnt from this attempt
+        picked.node().redial(kind.control(), transport.clock.now());
+      }
+      if (kind.takesLong()) {
+        cut = true; // others end by their deadline, of which nothing is left
+      }
+      send();
     }
 
     /**
@@ -119,10 +133,13 @@ final class Attempt<Q, A> implements Cancellable {
     }
 
     private void call() {
-      if (!called.compareAndSet(false, true)) {
-        return;
+      if (called.compareAndSet(false, true)) {
+        bound.cancel();
+        send();
       }
-      bound.cancel();
+    }
+
+    private void send() {
       sent = transport.clock.now();
       CallOptions options = CallOptions.DEFAULT;
       if (time.timeout() > 0) {
@@ -132,8 +149,10 @@ final class Attempt<Q, A> implements Cancellable {
       ClientCall<Q, A> started = channel.newCall(method.descriptor(), options);
       started.start(this, new Metadata());
       started.request(2); // one answer, and what would be one too many
-      started.sendMessage(request);
-      started.halfClose();
+      if (!gone && !cut) { // given up while it waited for the connection, it is not to be carried out
+        started.sendMessage(request);
+        started.halfClose();
+      }
       call = started; // from now on it may be cancelled, which must not come before its start
       if (gone || cut) {
         abort();

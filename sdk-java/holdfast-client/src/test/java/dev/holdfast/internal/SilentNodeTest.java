@@ -4,19 +4,25 @@ import static dev.holdfast.TestServer.eventually;
 import static dev.holdfast.internal.Fakes.SECOND;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNotSame;
 import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.holdfast.internal.gen.LockProto.AcquireRequest;
 import dev.holdfast.internal.gen.LockProto.AcquireResponse;
 import dev.holdfast.internal.gen.LockProto.GetLockRequest;
 import dev.holdfast.internal.gen.LockProto.GetLockResponse;
+import io.grpc.ManagedChannel;
+import io.grpc.MethodDescriptor;
 import io.grpc.Status;
 import java.io.IOException;
+import java.io.InputStream;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Supplier;
@@ -149,6 +155,65 @@ class SilentNodeTest {
       assertEquals(0, transport.slowness.attempt(CallKind.BATCH).level());
       assertNull(soon(once(CallKind.ADMIN, Method.GET_LOCK, GET)));
     }
+  }
+
+  /** gRPC waits for ever for the first word of a peer that has accepted its connection. */
+  @Test
+  void aHandshakeThatStallsEndsAnAttemptWithoutALimit() throws Exception {
+    try (ServerSocket frozen = new ServerSocket(0, 50, InetAddress.getLoopbackAddress())) {
+      Node node = only(frozen);
+      ManagedChannel stalled = node.channel(false, time.now());
+      CompletableFuture<Failure> wait = once(CallKind.WAIT, Method.ACQUIRE, ACQUIRE);
+      time.pass(CallKind.ATTEMPT_MOST - SECOND);
+      assertSame(stalled, node.channel(false, time.now())); // it may only be slow
+      time.pass(SECOND);
+      assertTrue(soon(wait).retryable() && soon(wait).unreached());
+      assertNotSame(stalled, node.channel(false, time.now()));
+    }
+  }
+
+  @Test
+  void aHandshakeThatStallsIsGivenUpThoughItsCallerHasLeft() throws Exception {
+    try (ServerSocket frozen = new ServerSocket(0, 50, InetAddress.getLoopbackAddress())) {
+      Node node = only(frozen);
+      ManagedChannel stalled = node.channel(false, time.now());
+      transport.once(CallKind.READ, Method.GET_LOCK, GET, (answer, failure) -> { }).cancel();
+      time.pass(CallKind.ATTEMPT);
+      assertNotSame(stalled, node.channel(false, time.now()));
+    }
+  }
+
+  @Test
+  void whatIsGivenUpWhileItWaitsForTheConnectionIsNotSent() throws Exception {
+    var sent = new CopyOnWriteArrayList<AcquireRequest>();
+    var plain = Method.ACQUIRE.descriptor();
+    var noted = plain.toBuilder().setRequestMarshaller(new MethodDescriptor.Marshaller<AcquireRequest>() {
+      @Override
+      public InputStream stream(AcquireRequest request) {
+        sent.add(request);
+        return plain.streamRequest(request);
+      }
+
+      @Override
+      public AcquireRequest parse(InputStream bytes) {
+        return plain.parseRequest(bytes);
+      }
+    }).build();
+    try (ServerSocket frozen = new ServerSocket(0, 50, InetAddress.getLoopbackAddress())) {
+      only(frozen);
+      CompletableFuture<Failure> ended = new CompletableFuture<>();
+      transport.once(CallKind.WAIT, new Method<>(noted, Method.ACQUIRE.cluster()), ACQUIRE,
+          (answer, failure) -> ended.complete(failure)).cancel();
+      frozen.accept().close(); // the wait for the connection is over
+      soon(ended);
+      assertEquals(List.of(), sent);
+    }
+  }
+
+  private Node only(ServerSocket socket) {
+    String url = "http://127.0.0.1:" + socket.getLocalPort();
+    connect(url);
+    return transport.node(Endpoint.parse(url));
   }
 
   @Test
