@@ -51,8 +51,9 @@ func (h *story) expired(from, to int, session uint64) {
 }
 
 var (
-	queued = model.Result{Outcome: "QUEUED", Position: 1}
-	held   = model.Result{Outcome: "HELD"}
+	queued  = model.Result{Outcome: "QUEUED", Position: 1}
+	held    = model.Result{Outcome: "HELD"}
+	tooLate = model.Result{Outcome: "WAIT_LIMIT_REACHED"}
 )
 
 func TestWhatALockMayDo(t *testing.T) {
@@ -123,6 +124,11 @@ func TestWhatALockMayDo(t *testing.T) {
 			h.acquire(5, 6, 2, 1, model.X, granted(3, 3, 1))
 			h.release(7, 8, 2, 2, 3, 0)
 		},
+		"a wait limit": func(h *story) {
+			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
+			h.acquire(3, 4, 2, 1, model.X, queued)
+			h.acquire(62, 63, 2, 1, model.X, tooLate)
+		},
 		"a request that comes after the end of its session": func(h *story) {
 			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
 			h.expired(3, 4, 1)
@@ -166,7 +172,11 @@ func TestWhatALockMustNotDo(t *testing.T) {
 			h.renew(1, 2, 1, 60)
 			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
 			h.acquire(8, 9, 2, 1, model.X, granted(2, 2, 1))
-			h.expired(9, 10, 1)
+			h.expired(70, 71, 1)
+		},
+		"mutex: a retry is told that it is held, and nobody holds it": func(h *story) {
+			h.attempt(1, 2, check.Unknown, want(1, 1, model.X, 0), model.Result{})
+			h.attempt(3, 4, check.Answered, want(1, 1, model.X, 0), held)
 		},
 		"reentrant: free too soon": func(h *story) {
 			h.renew(1, 2, 1, 60)
@@ -219,6 +229,14 @@ func TestWhatALockMustNotDo(t *testing.T) {
 			h.release(14, 15, 3, 2, 2, 0)
 			h.expired(70, 71, 2)
 		},
+		"fifo: a wait limit before its time, which is told in time": func(h *story) {
+			h.renew(1, 2, 2, 600)
+			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
+			h.acquire(3, 4, 2, 1, model.X, queued)
+			h.release(10, 11, 1, 2, 1, 0)
+			h.acquire(12, 13, 3, 1, model.X, granted(2, 2, 1))
+			h.acquire(70, 71, 2, 1, model.X, tooLate)
+		},
 		"fifo: a grant that is lost": func(h *story) {
 			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
 			h.acquire(3, 4, 2, 1, model.X, queued)
@@ -237,6 +255,39 @@ func TestWhatALockMustNotDo(t *testing.T) {
 			}
 			if picture, err := os.ReadFile(dir + "/lock-a.html"); err != nil || len(picture) == 0 {
 				t.Errorf("no picture: %v", err)
+			}
+		})
+	}
+}
+
+// Some answers are wrong in whatever order.
+func TestWhatNoOrderExcuses(t *testing.T) {
+	for name, test := range map[string]struct {
+		tell func(h *story)
+		want string
+	}{
+		"a session that ends early": {func(h *story) {
+			h.renew(1, 2, 1, 60)
+			h.expired(7, 8, 1)
+			h.acquire(9, 10, 2, 1, model.X, granted(2, 2, 1))
+		}, "was to be relied on"},
+		"a wait limit before its time": {func(h *story) {
+			h.acquire(3, 4, 2, 1, model.X, queued)
+			h.acquire(11, 12, 2, 1, model.X, tooLate)
+		}, "was to wait"},
+		"a retry with another token": {func(h *story) {
+			h.acquire(3, 4, 1, 1, model.X, granted(1, 2, 1))
+		}, "two outcomes"},
+		"a retry with another outcome": {func(h *story) {
+			h.acquire(70, 71, 1, 1, model.X, tooLate)
+		}, "two outcomes"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var h story
+			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
+			test.tell(&h)
+			if _, err := Check(h.History, ""); err == nil || !strings.Contains(err.Error(), test.want) {
+				t.Errorf("got %v", err)
 			}
 		})
 	}

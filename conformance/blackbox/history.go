@@ -30,8 +30,7 @@ func Operations(h check.History) (map[string][]porcupine.Operation, error) {
 			return nil, err
 		}
 	}
-	b.addEnds()
-	return b.locks, nil
+	return b.locks, b.addEnds()
 }
 
 type builder struct {
@@ -151,7 +150,26 @@ func (b *builder) add(r request) error {
 	if !plain(c) {
 		return fmt.Errorf("request %s is not one that the model of a lock knows: %+v", r.key, c)
 	}
-	b.addAcquire(r, answers)
+	if err := agree(answers); err != nil {
+		return fmt.Errorf("request %s: %w", r.key, err)
+	}
+	return b.addAcquire(r, answers)
+}
+
+// agree refuses answers to one acquire that tell different outcomes (HF-7.1).
+func agree(answers []check.Attempt) error {
+	var first Output
+	for _, a := range answers {
+		out := outputOf(a)
+		out.Depth = 0 // a retry is told the present one
+		switch {
+		case a.Result.Outcome == "QUEUED", a.Result.Outcome == "REFUSED":
+		case first.Outcome == "":
+			first = out
+		case out != first:
+			return fmt.Errorf("it has two outcomes, %+v and %+v", first, out)
+		}
+	}
 	return nil
 }
 
@@ -167,7 +185,7 @@ func plain(c model.Command) bool {
 		c.Lease == 0 && c.MaxHold == 0 && c.LockDelay == 0 && c.Priority == 0 && !c.NoReentry
 }
 
-func (b *builder) addAcquire(r request, answers []check.Attempt) {
+func (b *builder) addAcquire(r request, answers []check.Attempt) error {
 	c, call := r.attempts[0].Command, r.attempts[0].Call
 	lock := c.Claims[0].Name
 	s := b.session(c.Session, r.attempts[0].Client)
@@ -177,7 +195,7 @@ func (b *builder) addAcquire(r request, answers []check.Attempt) {
 	if len(answers) == 0 {
 		b.put(lock, r.attempts[0].Client, in, Output{}, call, b.endOf(s))
 		b.addLimit(lock, r, in)
-		return
+		return nil
 	}
 	first := answers[0]
 	at := slices.IndexFunc(answers, func(a check.Attempt) bool { return a.Result.Outcome != "QUEUED" })
@@ -185,6 +203,7 @@ func (b *builder) addAcquire(r request, answers []check.Attempt) {
 	// request may have been queued, or even granted, before the one that was answered. So it may if the
 	// answer is a replay: nodes repeat calls of unknown fate, too (HF-7.3).
 	once := first.Result.First == 0 && (len(r.attempts) == 1 || r.attempts[1].Call > first.Return)
+	once = once || first.Result.Outcome == "HELD" // that is said at once or never
 	out := Output{}
 	if once || at != 0 {
 		out = outputOf(first)
@@ -195,13 +214,35 @@ func (b *builder) addAcquire(r request, answers []check.Attempt) {
 			b.grants[id] = lock
 		}
 	}
-	if at > 0 || at == 0 && !once {
-		in.Kind = Await
-		b.put(lock, first.Client, in, outputOf(answers[at]), call, answers[at].Return)
-	}
-	if at < 0 {
+	switch {
+	case at < 0:
 		b.addLimit(lock, r, in)
+	case at > 0 || !once:
+		return b.addAwait(lock, r, in, answers[at])
 	}
+	return nil
+}
+
+// addAwait adds that a request which may have waited is told its outcome.
+func (b *builder) addAwait(lock string, r request, in Input, told check.Attempt) error {
+	from := r.attempts[0].Call
+	if told.Result.Outcome == "WAIT_LIMIT_REACHED" {
+		if from = b.limitOf(r); told.Return < from {
+			return fmt.Errorf("request %s was to wait until %v, and had reached its limit at %v", r.key, from, told.Return)
+		}
+	}
+	in.Kind = Await
+	b.put(lock, told.Client, in, outputOf(told), from, told.Return)
+	return nil
+}
+
+// limitOf is when a request can reach its wait limit at the earliest.
+func (b *builder) limitOf(r request) time.Duration {
+	first := r.attempts[0]
+	if b.history.WildClocks {
+		return first.Call
+	}
+	return first.Call + max(0, time.Duration(first.Command.Wait)*time.Millisecond*99/100-b.slack())
 }
 
 // addLimit adds that a request of which nothing final was heard may reach its wait limit: then it leaves
@@ -210,14 +251,8 @@ func (b *builder) addLimit(lock string, r request, in Input) {
 	if in.Try {
 		return
 	}
-	ended := b.endOf(b.session(in.Session, ""))
-	call := r.attempts[0].Call
-	from := call
-	if !b.history.WildClocks {
-		from += time.Duration(r.attempts[0].Command.Wait)*time.Millisecond*99/100 - b.slack()
-	}
 	in.Kind = Await
-	b.put(lock, r.attempts[0].Client, in, Output{}, max(from, call), ended)
+	b.put(lock, r.attempts[0].Client, in, Output{}, b.limitOf(r), b.endOf(b.session(in.Session, "")))
 }
 
 func (b *builder) addRelease(r request, answers []check.Attempt) error {
@@ -246,7 +281,7 @@ func outputOf(a check.Attempt) Output {
 
 // addEnds adds, for each lock that a session has asked for, that the session may end: not before it was
 // closed or before its callers had to expect it, and at the latest when they were told.
-func (b *builder) addEnds() {
+func (b *builder) addEnds() error {
 	for _, id := range slices.Sorted(maps.Keys(b.sessions)) {
 		s := b.sessions[id]
 		from, to := max(s.trusted-b.slack(), 0), s.ended
@@ -259,10 +294,14 @@ func (b *builder) addEnds() {
 		if to == 0 {
 			to = max(from, b.over) + 1
 		}
+		if to < from {
+			return fmt.Errorf("session %d was to be relied on until %v, and had ended at %v", id, from, to)
+		}
 		for _, lock := range slices.Sorted(maps.Keys(s.locks)) {
-			b.put(lock, s.client, Input{Kind: End, Session: id}, Output{}, min(from, to), to)
+			b.put(lock, s.client, Input{Kind: End, Session: id}, Output{}, from, to)
 		}
 	}
+	return nil
 }
 
 // endOf is when a session had ended at the latest, as far as anybody can tell: one whose client is gone

@@ -220,7 +220,7 @@ func (s *state) await(in Input, out Output) bool {
 	}
 	i := slices.IndexFunc(s.queue, is)
 	if i < 0 {
-		return out.Outcome == "" || out.Outcome == "HELD" && !slices.ContainsFunc(s.untold, is)
+		return out.Outcome == ""
 	}
 	s.queue = slices.Delete(s.queue, i, i+1)
 	s.serve()

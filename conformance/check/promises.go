@@ -13,19 +13,26 @@ type tokens struct {
 	known    map[int64]bool
 }
 
-// saw refuses a token that is new and not greater than all before it (HF-6.1).
-func (t *tokens) saw(g model.GrantInfo) error {
-	if g.Token == 0 || t.known[g.Token] {
+// saw refuses a token that is new, or ought to be, and is not greater than all before it (HF-6.1).
+func (t *tokens) saw(e model.Event) error {
+	g := e.Result.Grant
+	if !takesAToken(e) && (g.Token == 0 || t.known[g.Token]) {
 		return nil
 	}
 	if g.Token <= t.greatest {
-		return fmt.Errorf("token %d is given for the first time after token %d", g.Token, t.greatest)
+		return fmt.Errorf("token %d is given after token %d", g.Token, t.greatest)
 	}
 	if t.known == nil {
 		t.known = map[int64]bool{}
 	}
 	t.greatest, t.known[g.Token] = g.Token, true
 	return nil
+}
+
+// takesAToken tells a new grant from a re-entry. A conversion that had to wait has made its grant stronger.
+func takesAToken(e model.Event) bool {
+	granted := e.Kind == "granted" || e.Kind == "outcome" && e.Result.Outcome == "GRANTED"
+	return granted && (e.Result.Grant.Depth == 1 || e.Converts != 0)
 }
 
 // trust is for how long callers may rely on what they hold (HF-2.6, HF-2.9): each answer that names a
@@ -35,6 +42,7 @@ type trust struct {
 	sessions map[uint64]promise
 	leases   map[int64]promise
 	holds    map[int64]promise
+	anchors  map[uint64]*Attempt // the last answer of each session
 	expired  int
 	slimmest time.Duration // between a promise and the end of what it was about
 }
@@ -42,7 +50,8 @@ type trust struct {
 type promise struct{ made, until time.Duration }
 
 func newTrust(h History) *trust {
-	return &trust{history: h, sessions: map[uint64]promise{}, leases: map[int64]promise{}, holds: map[int64]promise{}}
+	return &trust{history: h, sessions: map[uint64]promise{}, leases: map[int64]promise{}, holds: map[int64]promise{},
+		anchors: map[uint64]*Attempt{}}
 }
 
 func (t *trust) answered(a *Attempt) {
@@ -51,6 +60,15 @@ func (t *trust) answered(a *Attempt) {
 	note(t.sessions, a.Result.Session, a, g.SessionAt)
 	note(t.leases, g.ID, a, g.LeaseAt)
 	note(t.holds, g.ID, a, g.MaxAt)
+	t.anchors[a.Result.Session] = a
+}
+
+// granted notes the deadlines that a waiter is told by an event: it counts them from an earlier answer.
+func (t *trust) granted(e model.Event) {
+	if a, g := t.anchors[e.Owner.Session], e.Result.Grant; a != nil {
+		note(t.leases, g.ID, a, g.LeaseAt)
+		note(t.holds, g.ID, a, g.MaxAt)
+	}
 }
 
 func note[K comparable](promises map[K]promise, of K, a *Attempt, deadline model.Millis) {

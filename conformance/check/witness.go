@@ -71,12 +71,13 @@ func (w *witness) replay() error {
 	w.logged, w.applied = map[string][]model.Index{}, map[uint64]time.Duration{}
 	w.told = map[[2]uint64]model.Result{}
 	var last uint64
+	commands := map[uint64]int{} // of each entry
 	for _, e := range w.history.Log {
 		if e.Index <= last {
 			return fmt.Errorf("entry %d comes after entry %d", e.Index, last)
 		}
 		last = e.Index
-		w.applied[e.Index] = e.Applied
+		w.applied[e.Index], commands[e.Index] = e.Applied, len(e.Commands)
 		w.summary.Entries++
 		w.summary.Commands += len(e.Commands)
 		fx := w.model.Apply(e.Batch)
@@ -90,7 +91,7 @@ func (w *witness) replay() error {
 		}
 	}
 	for place, a := range w.at {
-		if _, ok := w.applied[place.Entry]; !ok {
+		if int(place.Offset) >= commands[place.Entry] {
 			return fmt.Errorf("an answer comes from %v, which the log has not got:\n%v", place, a)
 		}
 	}
@@ -124,7 +125,7 @@ func (w *witness) entry(e Entry, fx model.Effects) error {
 		w.trust.answered(a)
 	}
 	for _, event := range fx.Events {
-		if err := w.tokens.saw(event.Result.Grant); err != nil {
+		if err := w.tokens.saw(event); err != nil {
 			return err
 		}
 		if err := w.trust.ended(event, e); err != nil {
@@ -139,6 +140,7 @@ func (w *witness) entry(e Entry, fx model.Effects) error {
 			w.told[[2]uint64{event.Owner.Session, event.Request}] = event.Result
 			if event.Result.Outcome == "GRANTED" {
 				w.summary.Grants++
+				w.trust.granted(event)
 			}
 		}
 	}
@@ -151,6 +153,7 @@ func (w *witness) entry(e Entry, fx model.Effects) error {
 type asked struct {
 	may, notDone, answered int
 	first                  *Attempt
+	mayFrom                time.Duration // the first call that may have been carried out
 }
 
 // fates compares how often a command stands in the log with how often it was asked for.
@@ -162,11 +165,14 @@ func (w *witness) fates() error {
 		key := contents(a.Command)
 		k := all[key]
 		if k == nil {
-			k = &asked{first: a}
+			k = &asked{first: a, mayFrom: Never}
 			all[key] = k
 		}
 		if a.Call < k.first.Call {
 			k.first = a
+		}
+		if a.Fate != NotDone {
+			k.mayFrom = min(k.mayFrom, a.Call)
 		}
 		switch a.Fate {
 		case NotDone:
@@ -179,20 +185,20 @@ func (w *witness) fates() error {
 		}
 	}
 	for key, places := range w.logged {
-		k := all[key]
+		k, applied := all[key], w.applied[places[0].Entry]
 		switch {
 		case k == nil && ofTheService(key):
 			continue
 		case k == nil:
 			return fmt.Errorf("nobody has asked for what stands at %v: %s", places[0], key)
-		case w.history.Repeats && k.may > 0 && w.applied[places[0].Entry] >= k.first.Call:
-		case len(places) > k.may && k.notDone > 0:
+		case applied < k.first.Call:
+			return fmt.Errorf("%v was applied before anybody had asked for it: %v", places[0], k.first)
+		case w.history.Repeats && k.may > 0 && applied >= k.mayFrom:
+		case applied < k.mayFrom, len(places) > k.may && k.notDone > 0:
 			return fmt.Errorf("a caller was told that it surely was not done, and it stands at %v: %v", places, k.first)
 		case len(places) > k.may:
 			return fmt.Errorf("asked for %d times, it stands in the log %d times, at %v: %v", k.may, len(places),
 				places, k.first)
-		case w.applied[places[0].Entry] < k.first.Call:
-			return fmt.Errorf("%v was applied before anybody had asked for it: %v", places[0], k.first)
 		}
 		w.summary.Resolved += max(0, len(places)-k.answered)
 	}

@@ -183,6 +183,17 @@ func TestWitnessRefuses(t *testing.T) {
 		"an answer from nowhere": {func(h *History) {
 			h.Attempts[3].Result.At.Entry = 99
 		}, "the log has not got"},
+		"an answer from an entry that was lost, in whose place a shorter one stands": {func(h *History) {
+			lost := h.Attempts[10]
+			lost.Command, lost.Result.At.Offset = acquire(2, 2, 0, "b"), 1
+			h.Attempts = append(h.Attempts, lost)
+		}, "the log has not got"},
+		"something done of which was said that it was not, before it was asked for again": {func(h *History) {
+			again := h.Attempts[4]
+			again.Call, again.Return, again.Fate = 10*second, 11*second, Unknown
+			h.Attempts[4].Fate = NotDone
+			h.Attempts, h.Repeats = append(h.Attempts, again), true
+		}, "surely was not done"},
 		"an answer that came before its entry was applied": {func(h *History) {
 			h.Attempts[3].Return = h.Log[4].Applied - 1
 		}, "before any replica applied it"},
@@ -264,13 +275,48 @@ func TestWitnessKnowsWhatClocksMayDo(t *testing.T) {
 
 // The rule for tokens does not lean on the model.
 func TestTokensRise(t *testing.T) {
+	event := func(kind string, token int64, depth uint32, converts int64) model.Event {
+		return model.Event{Kind: kind, Converts: converts,
+			Result: model.Result{Outcome: "GRANTED", Grant: model.GrantInfo{ID: token, Token: token, Depth: depth}}}
+	}
 	var seen tokens
-	for _, token := range []int64{3, 7, 3, 8} {
-		if err := seen.saw(model.GrantInfo{ID: 1, Token: token}); err != nil {
+	for _, e := range []model.Event{event("granted", 3, 1, 0), event("outcome", 7, 1, 0), event("granted", 3, 2, 0),
+		event("converted", 7, 1, 0), event("grant ended", 3, 1, 0), event("converted", 8, 1, 0)} {
+		if err := seen.saw(e); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := seen.saw(model.GrantInfo{ID: 2, Token: 5}); err == nil {
-		t.Error("5 after 8")
+	for what, e := range map[string]model.Event{
+		"a new one that is less":                   event("converted", 5, 1, 0),
+		"an old one for a new grant":               event("granted", 3, 1, 0),
+		"the last one for a waiter":                event("outcome", 8, 1, 0),
+		"an old one for a conversion after a wait": event("outcome", 3, 2, 3),
+	} {
+		if err := seen.saw(e); err == nil {
+			t.Error(what, "is accepted")
+		}
+	}
+}
+
+// A waiter hears of its lease by an event, and counts it from an earlier answer (HF-2.9).
+func TestLeaseOfAWaiterDoesNotEndEarly(t *testing.T) {
+	leased := acquire(2, 1, 60000, "a")
+	leased.Lease = 1500
+	h := story(
+		model.Command{Kind: "Bootstrap", Name: "c"},
+		model.Command{Kind: "OpenSession", Principal: "p", Namespace: "default", TTL: 60000, Nonce: "1"},
+		model.Command{Kind: "OpenSession", Principal: "p", Namespace: "default", TTL: 60000, Nonce: "2"},
+		acquire(1, 1, 0, "a"),
+		leased,
+		release(1, 2, 1),
+		model.Command{Kind: "RenewSession", Principal: "p", Session: 1},
+		model.Command{Kind: "RenewSession", Principal: "p", Session: 1}, // at 8 s: the lease has ended
+	)
+	if s, err := Witness(h); err != nil || s.Expired != 1 {
+		t.Fatalf("%+v, %v", s, err)
+	}
+	h.Log[7].Applied = 7*second + 1
+	if _, err := Witness(h); err == nil || !strings.Contains(err.Error(), "was to be relied on") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -96,6 +96,9 @@ func Run(ctx context.Context, config Config) error {
 	if missing := t.missing(); len(missing) > 0 && ctx.Err() == nil {
 		return fmt.Errorf("not injected, though possible here: %s", strings.Join(missing, ", "))
 	}
+	if t.plain == 0 && ctx.Err() == nil {
+		return errors.New("there was nothing for Porcupine to judge")
+	}
 	if !keep {
 		err = os.RemoveAll(config.Dir)
 	}

@@ -67,5 +67,7 @@ func TestPlainLocksAreLinearizable(t *testing.T) {
 		operations += n
 		worlds++
 	}
-	t.Logf("%d worlds, %d operations", worlds, operations)
+	if t.Logf("%d worlds, %d operations", worlds, operations); operations == 0 {
+		t.Error("nothing was judged")
+	}
 }
