@@ -43,7 +43,7 @@ cases:
       - server lock orders/42 within=10s -> no holder; no waiter
       - C: try orders/42 -> granted
 
-  - name: a cancel whose answer is lost is sent again
+  - name: a cancel whose answer is lost has its effect
     clauses: [HF-4.9, HF-11.7]
     story:
       - A: acquire orders/42 -> granted $a

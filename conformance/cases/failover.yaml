@@ -119,11 +119,13 @@ cases:
     nodes: 3
     story:
       - A: acquire warm -> granted
-      - fault A acquire delay=500ms
+      - fault A acquire late=60s
       - A: acquire orders/42 -> pending $w
+      - server lock orders/42 within=10s -> 1 holder
       - kill leader
       - await $w -> granted $a within=40s
       - server lock orders/42 within=30s -> 1 holder depth=1 token=$a
+      - wire A acquire -> calls least=3 ids=2
 
   - name: locks and queues outlive nodes that come back at each other's addresses
     clauses: [HF-10.8, HF-10.1]

@@ -121,6 +121,7 @@ cases:
       - fault A renew lose-reply times=2
       - A: renew $a -> ok
       - A: check $a -> held
+      - wire A renew -> calls least=3
 
   - name: an outcome that is unknown is asked for again with the same id
     clauses: [HF-7.3, HF-11.7]

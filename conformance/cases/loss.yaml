@@ -63,7 +63,7 @@ cases:
     clauses: [HF-2.9, HF-11.2]
     level: core
     story:
-      - A: open ttl=6s
+      - A: open ttl=9s # an attempt may take a sixth of it: the late answer must be waited for
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
       - fault A keep-alive late=800ms
