@@ -104,7 +104,10 @@ func (s *stage) queueMoves(ctx context.Context, c loaded) error {
 			return fmt.Errorf("the load has run for %d seconds, not %d", n, least)
 		}
 		before, after := r.Series[0].Acquires+r.Series[1].Acquires, r.Series[n-3].Acquires+r.Series[n-2].Acquires
-		ratios = append(ratios, float64(after)/float64(max(1, before)))
+		if before == 0 {
+			return errors.New("nothing was handed over before the transfer")
+		}
+		ratios = append(ratios, float64(after)/float64(before))
 	}
 	s.got(whatMoved, quantile(0.5, ratios), "the median of %.2f", ratios)
 	return nil

@@ -294,5 +294,8 @@ func worked(r *generator.Report, err error) (*generator.Report, error) {
 	if r.Failed()+r.Checks.Lost > 0 {
 		return nil, fmt.Errorf("%d operations failed and %d locks were lost; the first: %s", r.Failed(), r.Checks.Lost, r.FirstError)
 	}
+	if r.Checks.FIFOGaps > 0 {
+		return nil, errors.New("the order of a queue was not checked throughout")
+	}
 	return r, nil
 }

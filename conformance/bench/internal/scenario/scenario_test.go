@@ -39,6 +39,7 @@ func TestWhatHasFailedGivesNoFigure(t *testing.T) {
 		{generator.Report{Operations: 9, Errors: map[string]int64{"NOT_HOLDER": 1}}, false},
 		{generator.Report{Operations: 9, Checks: generator.Checks{Lost: 1}}, false},
 		{generator.Report{Operations: 9, Unfinished: 1}, false},
+		{generator.Report{Operations: 9, Checks: generator.Checks{FIFOGaps: 1}}, false},
 	} {
 		if _, err := worked(&c.report, nil); (err == nil) != c.good {
 			t.Errorf("%+v: %v", c.report, err)

@@ -103,9 +103,6 @@ func (t *serialTurns) more(ctx context.Context, s *stage, g *generator.Generator
 			if err != nil {
 				return results.Sample{}, err
 			}
-			if r.Checks.FIFOGaps > 0 {
-				return results.Sample{}, fmt.Errorf("the order of %d clients was not checked throughout", clients)
-			}
 			t.inOrder += r.Checks.FIFOGrants
 			return results.Sample{PerSecond: r.Hot.HandoffsPerSecond, P50: r.Acquire.P50 / 1000}, nil
 		}
