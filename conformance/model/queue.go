@@ -166,15 +166,15 @@ func (t *Table) grant(r *Request) Result {
 		if c.MaxHold > 0 {
 			g.MaxAt = t.T + c.MaxHold
 		}
+		if s.Implicit && r.ID == 1 && !slices.ContainsFunc(t.Grants, func(o *Grant) bool { return o.Session == s }) {
+			s.Deadline = t.T + s.TTL
+		}
 		t.Grants = append(t.Grants, g)
 	case g.Lease > 0 && c.Lease > 0:
 		g.LeaseAt = max(g.LeaseAt, t.T+c.Lease)
 		g.Lease = max(g.Lease, c.Lease)
 	}
 	g.Depth++
-	if s.Implicit && r.ID == 1 {
-		s.Deadline = t.T + s.TTL
-	}
 	return Result{Outcome: "GRANTED", Grant: g.info()}
 }
 

@@ -165,9 +165,9 @@ func (t *Table) arriveCovered(s *session, c *Acquire, g *grant, digest uint64) {
 }
 
 // started sets the deadline of an implicit session when its grant comes: the only time a deadline
-// is lowered (HF-4.12).
+// is lowered (HF-4.12). The holder of another grant in it relies on the deadline as it is (HF-2.6).
 func (t *Table) started(s *session, request uint64) {
-	if s.implicit && request == implicitRequest {
+	if s.implicit && request == implicitRequest && s.grants.size == 1 {
 		t.es.touch(s.node())
 		s.deadline = t.g.time + s.ttl
 		t.deadlines.set(&s.timer, s.deadline)

@@ -108,7 +108,6 @@ func (t *Table) giveAcquire(r *request) Result {
 			return heldBy(g, r.named)
 		}
 		t.reenter(g, r.lease)
-		t.started(r.session, r.id)
 		return Result{Outcome: Granted, Grant: t.info(g)}
 	}
 	s := r.session

@@ -48,10 +48,14 @@ func subjectOf(command locktable.Command) subject {
 // refusal gives the error for a command that Apply refused.
 func refusal(command locktable.Command, a *answer) *v1.Error {
 	of := subjectOf(command)
-	if of.session == 0 {
+	alone := of.session == 0
+	if alone {
 		of.session = a.Session
 	}
 	detail := refusalOf(of, command, a)
+	if alone && of.request == 1 && a.Refusal == locktable.RequestIDReused {
+		detail.Hint = "count from 2: the acquire that opened this session was its request 1"
+	}
 	detail.Ended = endReasons[a.Ended]
 	detail.Stamp = a.stamp()
 	return detail

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
@@ -57,6 +58,17 @@ func TestRefusalsNameTheNonce(t *testing.T) {
 		got := refusal(test.command, &answer{Result: &test.result})
 		if got.GetMessage() != test.message || got.GetHint() != newNonce {
 			t.Errorf("%T %+v:\n got %q, %q\nwant %q, %q", test.command, test.result, got.GetMessage(), got.GetHint(), test.message, newNonce)
+		}
+	}
+}
+
+// Who gave the release of a lock without a session the id 1 was told to count from 1 (HF-4.12).
+func TestRefusalsSayWhoTookTheFirstID(t *testing.T) {
+	for session, hint := range map[locktable.SessionID]string{0: "count from 2", 7: "number the requests"} {
+		release := &locktable.Release{Caller: locktable.Caller{Session: session, Request: 1}, Grant: 3}
+		got := refusal(release, &answer{Result: &locktable.Result{Refusal: locktable.RequestIDReused, Session: 7}})
+		if !strings.HasPrefix(got.GetHint(), hint) {
+			t.Errorf("naming session %d: hint %q, want %q", session, got.GetHint(), hint)
 		}
 	}
 }
