@@ -81,12 +81,17 @@ func waiter(r *model.Request) string {
 	slices.SortFunc(passers, func(a, b locktable.Index) int {
 		return cmp.Or(cmp.Compare(a.Entry, b.Entry), cmp.Compare(a.Offset, b.Offset))
 	})
-	converts, named := int64(0), r.Command.Claims
-	if r.Converts != nil {
-		converts, named = r.Converts.ID, []model.Claim{{Name: r.Converted(), Mode: r.Command.Mode}}
-	}
+	converts, named := asked(r)
 	return fmt.Sprintf("%s id=%d claims=%v converts=%d until=%d prio=%d conversion=%v limit=%v passers=%v",
-		who(r.Owner), r.ID, spelled(named), converts, r.LimitAt, r.Command.Priority, r.Pure, r.AtLimit, passers)
+		who(r.Owner), r.ID, named, converts, r.LimitAt, r.Command.Priority, r.Pure, r.AtLimit, passers)
+}
+
+// asked is the grant that a request converts, if any, and the claims that it names.
+func asked(r *model.Request) (converts int64, named []locktable.Claim) {
+	if r.Converts != nil {
+		return r.Converts.ID, spelled([]model.Claim{{Name: r.Converted(), Mode: r.Command.Mode}})
+	}
+	return 0, spelled(r.Command.Claims)
 }
 
 func who(o model.Owner) string {

@@ -3,6 +3,7 @@ package modelcheck
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
@@ -58,12 +59,14 @@ var (
 	modes      = []locktable.Mode{locktable.X, locktable.X, locktable.X, locktable.S, locktable.S,
 		locktable.IX, locktable.IS, locktable.SIX}
 	keys  = []string{"", "", "", "k", "a-key-that-no-grant-has-room-for"}
+	notes = []string{"", "", "m", "n"}
 	trees = [][]string{
 		{"a"},
 		{"a", "b"},
 		{"a", "a/b", "a/c", "a/b/d"},
 		{"a", "b", "c", "a/x", "b/x"},
 		{"r/a", "r/b", "r", "r/a/z", "q"},
+		{"a", "a-b", "a/b", "a/bc", "a/b" + strings.Repeat("/z", 16)}, // a sibling before the children; 18 claims
 	}
 )
 
@@ -146,7 +149,6 @@ func (g *generator) someone() *client {
 	return pick(g, g.sessions)
 }
 
-// caller names a session with a fresh request id, or with one that a hostile client would use.
 // acked is now and then one of the ids that were given.
 func (g *generator) acked(c *client) uint64 {
 	if c.next > 0 && g.chance(6) {
@@ -155,6 +157,7 @@ func (g *generator) acked(c *client) uint64 {
 	return 0
 }
 
+// caller names a session with a fresh request id, or with one that a hostile client would use.
 func (g *generator) caller(c *client) locktable.Caller {
 	who := locktable.Caller{Principal: c.principal, Session: c.id}
 	c.next++
@@ -225,8 +228,7 @@ func (g *generator) command() locktable.Command {
 	case n < 988:
 		return &locktable.RevokeSession{Session: c.id, Reason: "because"}
 	case n < 993:
-		return &locktable.SetLimits{Limits: locktable.Limits{WaitersPerName: uint32(1 + g.IntN(12)),
-			GrantsPerSession: uint32(1 + g.IntN(20)), SessionsPerPrincipal: uint32(3 + g.IntN(20))}}
+		return g.limits()
 	case n < 995:
 		return &locktable.SetSemantics{Version: uint32(g.IntN(3))}
 	case n < 999:
@@ -236,6 +238,16 @@ func (g *generator) command() locktable.Command {
 		return &locktable.RaiseEpoch{Epoch: pick(g, []uint32{g.epoch, g.epoch, 0, 1 << 15})}
 	}
 	return nil
+}
+
+// limits are low ones, or those of a full memory for some batches (HF-10.6).
+func (g *generator) limits() locktable.Command {
+	if g.chance(25) {
+		g.say(g.command(), g.command(), g.command(), &locktable.SetLimits{Limits: locktable.DefaultLimits})
+		return &locktable.SetLimits{Limits: locktable.FullLimits}
+	}
+	return &locktable.SetLimits{Limits: locktable.Limits{WaitersPerName: uint32(1 + g.IntN(12)),
+		GrantsPerSession: uint32(1 + g.IntN(20)), SessionsPerPrincipal: uint32(3 + g.IntN(20))}}
 }
 
 // grant returns a grant that was seen, most often one of the client, and whom to send for it.
@@ -276,7 +288,7 @@ func (g *generator) acquire(c *client) *locktable.Acquire {
 	}
 	a := &locktable.Acquire{Caller: g.caller(c), Owner: pick(g, keys), Claims: g.names(most),
 		WaitLimit: pick(g, waits), Priority: pick(g, priorities), Lease: pick(g, leases),
-		MaxHold: pick(g, holds), LockDelay: pick(g, delays), NoReentry: g.chance(8)}
+		MaxHold: pick(g, holds), LockDelay: pick(g, delays), NoReentry: g.chance(8), Metadata: pick(g, notes)}
 	if g.chance(10) {
 		a.OnDeadlock = locktable.ReleaseOwner
 	}
@@ -290,7 +302,7 @@ func (g *generator) sessionless() locktable.Command {
 	names := []string{"default", "default", "default", "other"}
 	a := &locktable.Acquire{Caller: locktable.Caller{Principal: pick(g, []string{"p", "p", "q"})},
 		Claims: g.names(2), WaitLimit: pick(g, waits), TTL: pick(g, ttls), Namespace: pick(g, names),
-		Lease: pick(g, leases), LockDelay: pick(g, delays), Nonce: fmt.Sprint("a", g.IntN(30))}
+		Lease: pick(g, leases), LockDelay: pick(g, delays), Nonce: fmt.Sprint("a", g.IntN(30)), Metadata: pick(g, notes)}
 	if g.chance(30) {
 		return &locktable.Cancel{Caller: locktable.Caller{Principal: a.Principal}, Namespace: a.Namespace,
 			Nonce: a.Nonce}
@@ -327,40 +339,6 @@ func (g *generator) cancel(c *client) locktable.Command {
 		who.Request = c.next + 1 + uint64(g.IntN(3))
 	}
 	return &locktable.Cancel{Caller: who}
-}
-
-// again repeats a command, or sends another one under its id.
-func (g *generator) again(c *client) locktable.Command {
-	if len(g.nonces) > 0 && g.chance(25) {
-		command := pick(g, g.nonces)
-		if sent, ok := command.(*locktable.Acquire); ok && g.chance(15) {
-			a := *sent
-			a.Priority++
-			command = &a
-		}
-		return command
-	}
-	if len(c.sent) == 0 {
-		return nil
-	}
-	command := c.sent[max(0, len(c.sent)-1-g.IntN(6))]
-	sent, ok := command.(*locktable.Acquire)
-	if !ok {
-		return command
-	}
-	a := *sent
-	switch {
-	case g.chance(10):
-		a.Claims = slices.Clone(a.Claims)
-		slices.Reverse(a.Claims)
-		return &a
-	case g.chance(10):
-		a.WaitLimit++
-		return &a
-	case g.chance(10):
-		return &locktable.Renew{Caller: a.Caller, Grant: 1}
-	}
-	return command
 }
 
 // learn takes note of what came of a batch.

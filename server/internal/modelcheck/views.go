@@ -79,25 +79,39 @@ func modeOn(claims []model.Claim, name string) locktable.Mode {
 	return locktable.None
 }
 
+// How both sides tell of a lock and a session.
+const (
+	heldForm    = "held #%d %s %s implied=%v ending=%v since=%d %q of session %q\n"
+	waitsForm   = "waits %s %s id=%d %s position=%d prio=%d since=%d until=%d %q converts=%d claims=%v\n"
+	ghostForm   = "ghost #%d %s until=%d\n"
+	totalsForm  = "%d hold, %d wait\n"
+	sessionForm = "s%d %s %q ttl=%d deadline=%d since=%d implicit=%v grants=%d waiting=%d\n"
+)
+
 func lockInModel(m *model.Table, namespace, name string) string {
 	var b strings.Builder
+	holders, waiters := 0, 0
 	for _, g := range m.Grants {
 		if mode := modeOn(g.Claims, name); g.Session.Namespace == namespace && mode != locktable.None {
-			fmt.Fprintf(&b, "held #%d %s %s implied=%v ending=%v since=%d\n", g.ID, who(g.Owner), mode,
-				modeOn(g.Named, name) == locktable.None, g.Ending != "", g.Since)
+			holders++
+			fmt.Fprintf(&b, heldForm, g.ID, who(g.Owner), mode, modeOn(g.Named, name) == locktable.None,
+				g.Ending != "", g.Since, g.Metadata, metadataOf(g.Session))
 		}
 	}
 	for _, r := range m.Order {
 		if mode := modeOn(r.Claims, name); r.Session.Namespace == namespace && mode != locktable.None {
-			fmt.Fprintf(&b, "waits %s %s %s position=%d until=%d\n", locktable.Index(r.Arrival), who(r.Owner), mode,
-				m.Position(r, name), r.LimitAt)
+			waiters++
+			converts, named := asked(r)
+			fmt.Fprintf(&b, waitsForm, locktable.Index(r.Arrival), who(r.Owner), r.ID, mode, m.Position(r, name),
+				r.Command.Priority, r.LimitAt-r.Command.Wait, r.LimitAt, r.Command.Metadata, converts, named)
 		}
 	}
 	for _, g := range m.Ghosts {
 		if mode := modeOn(g.Claims, name); g.Namespace == namespace && mode != locktable.None {
-			fmt.Fprintf(&b, "ghost #%d %s until=%d\n", g.ID, mode, g.Until)
+			fmt.Fprintf(&b, ghostForm, g.ID, mode, g.Until)
 		}
 	}
+	fmt.Fprintf(&b, totalsForm, holders, waiters)
 	return b.String()
 }
 
@@ -105,17 +119,25 @@ func lockInTable(t *locktable.Table, namespace, name string) string {
 	var b strings.Builder
 	v := t.Lock(namespace, name)
 	for _, h := range v.Holders {
-		fmt.Fprintf(&b, "held #%d %s %s implied=%v ending=%v since=%d\n", h.Grant.ID, ownerOf(h.Session, h.Owner),
-			h.Mode, h.Implied, h.Ending, h.GrantedAt)
+		fmt.Fprintf(&b, heldForm, h.Grant.ID, ownerOf(h.Session, h.Owner), h.Mode, h.Implied,
+			h.Ending, h.GrantedAt, h.Metadata, h.SessionMetadata)
 	}
 	for _, w := range v.Waiters {
-		fmt.Fprintf(&b, "waits %s %s %s position=%d until=%d\n", w.Arrival, ownerOf(w.Session, w.Owner), w.Mode,
-			w.Position, w.Until)
+		fmt.Fprintf(&b, waitsForm, w.Arrival, ownerOf(w.Session, w.Owner), w.Request, w.Mode, w.Position,
+			w.Priority, w.ArrivedAt, w.Until, w.Metadata, w.Converts, w.Claims)
 	}
 	for _, g := range v.Ghosts {
-		fmt.Fprintf(&b, "ghost #%d %s until=%d\n", g.Grant, g.Mode, g.Until)
+		fmt.Fprintf(&b, ghostForm, g.Grant, g.Mode, g.Until)
 	}
+	fmt.Fprintf(&b, totalsForm, v.HoldersTotal, v.WaitersTotal)
 	return b.String()
+}
+
+func metadataOf(s *model.Session) string {
+	if s.Implicit {
+		return "" // it is the grant's
+	}
+	return s.Metadata
 }
 
 func ownerOf(session locktable.SessionID, key string) string {
@@ -126,8 +148,8 @@ func sessionsInTable(t *locktable.Table, namespace string) string {
 	var b strings.Builder
 	views, _ := t.Sessions(namespace, 0, math.MaxInt)
 	for _, s := range views {
-		fmt.Fprintf(&b, "s%d %s %q ttl=%d deadline=%d since=%d implicit=%v grants=%d\n", s.ID, s.Principal,
-			s.Metadata, s.TTL, s.Deadline, s.OpenedAt, s.Implicit, s.Grants)
+		fmt.Fprintf(&b, sessionForm, s.ID, s.Principal, s.Metadata, s.TTL, s.Deadline, s.OpenedAt, s.Implicit,
+			s.Grants, s.Waiting)
 	}
 	return b.String()
 }
@@ -138,17 +160,19 @@ func sessionsInModel(m *model.Table, namespace string) string {
 		if s.Namespace != namespace || s.Ended != "" {
 			continue
 		}
-		grants, metadata := 0, s.Metadata
+		grants, waiting := 0, 0
 		for _, g := range m.Grants {
 			if g.Session == s {
 				grants++
 			}
 		}
-		if s.Implicit {
-			metadata = "" // it is the grant's
+		for _, r := range slices.Concat(m.Order, m.Decided) { // until they are told, as grants until they end
+			if r.Session == s {
+				waiting++
+			}
 		}
-		fmt.Fprintf(&b, "s%d %s %q ttl=%d deadline=%d since=%d implicit=%v grants=%d\n", s.ID, s.Principal,
-			metadata, s.TTL, s.Deadline, s.Since, s.Implicit, grants)
+		fmt.Fprintf(&b, sessionForm, s.ID, s.Principal, metadataOf(s), s.TTL, s.Deadline, s.Since, s.Implicit,
+			grants, waiting)
 	}
 	return b.String()
 }
@@ -185,8 +209,11 @@ func deadlineInModel(m *model.Table) model.Millis {
 	for _, r := range m.Order {
 		add(r.LimitAt)
 	}
-	if next == math.MaxInt64 {
-		return 0
+	switch {
+	case next < math.MaxInt64:
+		return next
+	case m.Limits == model.Limits(locktable.FullLimits): // time must go on, to forget what has ended (HF-10.6)
+		return m.T + 600_000
 	}
-	return next
+	return 0
 }
