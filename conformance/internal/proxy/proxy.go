@@ -148,6 +148,7 @@ func (l *Link) told(c *Call, text string) {
 
 func (f *Front) carry(w http.ResponseWriter, r *http.Request, raw []byte, c *Call, rule *Rule, answer protoreflect.FullName) {
 	ctx := r.Context()
+	streams := c.Method == "Events" || c.Method == "WatchLocks"
 	action := ""
 	if rule != nil {
 		action = rule.Action
@@ -169,7 +170,9 @@ func (f *Front) carry(w http.ResponseWriter, r *http.Request, raw []byte, c *Cal
 			_ = first.Body.Close()
 		}
 	case "late", "lose-reply":
-		ctx = context.WithoutCancel(ctx) // the server gets it whatever the client does meanwhile
+		if !streams {
+			ctx = context.WithoutCancel(ctx) // the server gets it whatever the client does meanwhile
+		}
 	}
 	response, err := f.send(ctx, r, raw)
 	if err != nil {
@@ -177,7 +180,8 @@ func (f *Front) carry(w http.ResponseWriter, r *http.Request, raw []byte, c *Cal
 		panic(http.ErrAbortHandler)
 	}
 	defer response.Body.Close()
-	if c.Method == "Events" || c.Method == "WatchLocks" {
+	if streams {
+		harmReply(ctx, rule)
 		f.stream(ctx, w, response, c, answer)
 		return
 	}
@@ -186,13 +190,19 @@ func (f *Front) carry(w http.ResponseWriter, r *http.Request, raw []byte, c *Cal
 		panic(http.ErrAbortHandler)
 	}
 	whole = f.note(c, response, whole, answer)
-	switch {
-	case action == "lose-reply":
-		panic(http.ErrAbortHandler)
-	case action == "late" && !pause(r.Context(), rule.Delay):
-		panic(http.ErrAbortHandler)
+	harmReply(r.Context(), rule)
+	if leader := f.sentTo(response, whole); leader != "" {
+		_ = f.errors.Write(w, r, f.refusal(&Rule{Reason: "NOT_LEADER", Leader: leader})) // the client has gone
+		return
 	}
 	f.write(w, response, whole)
+}
+
+// harmReply loses a reply, or holds it back, if the rule says so.
+func harmReply(ctx context.Context, rule *Rule) {
+	if rule != nil && (rule.Action == "lose-reply" || rule.Action == "late" && !pause(ctx, rule.Delay)) {
+		panic(http.ErrAbortHandler)
+	}
 }
 
 func pause(ctx context.Context, d time.Duration) bool {

@@ -1,7 +1,9 @@
 package proxy
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -20,6 +22,13 @@ type node struct {
 	holdfastv1connect.UnimplementedLockServiceHandler
 	calls atomic.Int64
 	url   string
+}
+
+func (n *node) Release(context.Context, *v1.ReleaseRequest) (*v1.ReleaseResponse, error) {
+	refusal := connect.NewError(connect.CodeUnavailable, errors.New("this node does not lead"))
+	detail, err := connect.NewErrorDetail(&v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NOT_LEADER, Leader: n.url})
+	refusal.AddDetail(detail)
+	return nil, cmp.Or(err, error(refusal))
 }
 
 func (n *node) Execute(_ context.Context, r *v1.ExecuteRequest) (*v1.ExecuteResponse, error) {
@@ -142,22 +151,53 @@ func TestARefusalCarriesItsReason(t *testing.T) {
 		_, l, client := setup(t, options)
 		l.Add(Rule{Op: "acquire", Action: "answer", Reason: "NOT_LEADER", Leader: "n1", Times: 1})
 		_, err := client.Execute(t.Context(), acquire())
-		var e *connect.Error
-		if !asConnect(err, &e) || len(e.Details()) != 1 {
-			t.Fatalf("%s: %v", name, err)
-		}
-		detail, err := e.Details()[0].Value()
-		if told, ok := detail.(*v1.Error); err != nil || !ok || told.GetReason() != v1.ErrorReason_ERROR_REASON_NOT_LEADER ||
-			told.GetLeader() != l.URL("n1") {
-			t.Errorf("%s: %v %v", name, detail, err)
-		}
+		wantSentTo(t, name, err, l.URL("n1"))
 	}
 }
 
-func asConnect(err error, e **connect.Error) bool {
-	found, ok := err.(*connect.Error) //nolint:errorlint // the client returns it as it is
-	*e = found
-	return ok
+// A node that had just ceased to lead told the address of the next one, where no case could harm or see a call.
+func TestANodeSendsNobodyPastTheProxy(t *testing.T) {
+	for name, options := range protocols {
+		_, l, client := setup(t, options)
+		_, err := client.Release(t.Context(), &v1.ReleaseRequest{})
+		wantSentTo(t, name, err, l.URL("n1"))
+	}
+}
+
+func wantSentTo(t *testing.T, protocol string, err error, url string) {
+	t.Helper()
+	var e *connect.Error
+	if !errors.As(err, &e) || len(e.Details()) != 1 {
+		t.Fatalf("%s: %v", protocol, err)
+	}
+	detail, err := e.Details()[0].Value()
+	if told, ok := detail.(*v1.Error); err != nil || !ok || told.GetReason() != v1.ErrorReason_ERROR_REASON_NOT_LEADER ||
+		told.GetLeader() != url {
+		t.Errorf("%s: %v %v", protocol, detail, err)
+	}
+}
+
+// These rules counted as applied, and the stream went on as if there were none.
+func TestHarmToStreams(t *testing.T) {
+	const delay = 100 * time.Millisecond
+	_, l, client := setup(t, nil)
+	watch := func() error {
+		stream, err := client.WatchLocks(t.Context(), &v1.WatchLocksRequest{})
+		if err != nil {
+			return err
+		}
+		stream.Receive()
+		return errors.Join(stream.Err(), stream.Close())
+	}
+	l.Add(Rule{Op: "watch", Action: "lose-reply", Times: 1})
+	if watch() == nil {
+		t.Error("the stream was not lost")
+	}
+	l.Add(Rule{Op: "watch", Action: "late", Delay: delay, Times: 1})
+	began := time.Now()
+	if err := watch(); err != nil || time.Since(began) < delay {
+		t.Errorf("after %v: %v", time.Since(began), err)
+	}
 }
 
 func TestWhatIsFrozenGoesOnAfterwards(t *testing.T) {

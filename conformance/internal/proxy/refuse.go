@@ -1,7 +1,11 @@
 package proxy
 
 import (
+	"bytes"
+	"encoding/base64"
 	"errors"
+	"net/http"
+	"regexp"
 
 	"connectrpc.com/connect"
 
@@ -24,6 +28,26 @@ var codes = map[string]connect.Code{
 
 // Known says whether a rule may answer with this reason.
 func Known(reason string) bool { return codes[reason] != 0 }
+
+// encodedDetail finds the details of an error in a body of Connect or gRPC-Web.
+var encodedDetail = regexp.MustCompile(`(?i)(?:"value":\s*"|grpc-status-details-bin: )([a-z0-9+/]+)`)
+
+// sentTo is the node to which an answer sends its client, by an address that would lead past the proxy; empty if
+// there is none. Of all errors only NOT_LEADER has an address.
+func (f *Front) sentTo(response *http.Response, whole []byte) string {
+	const name = "Grpc-Status-Details-Bin"
+	encoded := response.Header.Get(name) + response.Trailer.Get(name)
+	if found := encodedDetail.FindSubmatch(whole); found != nil {
+		encoded = string(found[1])
+	}
+	detail, _ := base64.RawStdEncoding.DecodeString(encoded) // all that comes before a padding
+	for _, front := range f.link.fronts {
+		if bytes.Contains(detail, []byte(front.backend)) {
+			return front.node
+		}
+	}
+	return ""
+}
 
 // refusal is the error that a rule answers with.
 func (f *Front) refusal(r *Rule) error {
