@@ -146,6 +146,7 @@ func (g *ring) cycle() {
 	var last, told time.Time
 	for _, o := range results {
 		if o.err != nil {
+			time.Sleep(rest)
 			return // counted where it happened; this is no cycle then
 		}
 		if o.began.After(last) {

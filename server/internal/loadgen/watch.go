@@ -23,7 +23,6 @@ type watcher struct {
 	orders []*order
 	events int // since the beginning, to see whether more come
 	gaps   int // times at which events were missed
-	err    error
 }
 
 // watch begins to watch the names; when it returns nothing that happens to them is missed.
@@ -69,7 +68,6 @@ func (w *watcher) read(ctx context.Context, client *holdfast.Client, o *order, b
 			o.missed()
 		case err != nil:
 			w.gaps++
-			w.err = err
 		default:
 			w.events++
 			o.event(e)
