@@ -9,7 +9,7 @@ import pytest
 
 import holdfast
 from conftest import eventually
-from holdfast import AsyncClient, Client, _election
+from holdfast import AsyncClient, Client, _admin, _election
 from holdfast._engine import Blocking, drive
 from holdfast._errors import Reason, error
 from holdfast._gen.holdfast.v1 import errors_pb
@@ -58,4 +58,16 @@ async def test_what_is_gone_after_a_lost_answer_was_revoked() -> None:
         await client.admin.revoke_grant(7)
         with pytest.raises(holdfast.NotHolderError):
             await client.admin.revoke_grant(7)
+    await node.end()
+
+
+async def test_an_operators_call_has_a_longer_call_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_admin, "ADMIN_TIMEOUT", 0.001)
+    node = Node()
+    gone = refused(errors_pb.ErrorReason.NOT_HOLDER, code="failed_precondition")
+    unknown = refused(errors_pb.ErrorReason.OUTCOME_UNKNOWN)
+    node.answer = lambda body: (unknown if node.calls < 3 else gone)(body)
+    async with AsyncClient(await node.begin(), call_timeout=20) as client:
+        await client.admin.revoke_grant(7)
+    assert node.calls == 3
     await node.end()

@@ -26,7 +26,8 @@ export class Admin {
   constructor(private readonly core: Core) {}
 
   async #do<T extends object>(what: string, call: Call<T>): Promise<T> {
-    return await this.core.call(what, ADMIN, call, undefined, ADMIN_TIMEOUT);
+    const timeoutMs = Math.max(ADMIN_TIMEOUT, this.core.config.callTimeoutMs);
+    return await this.core.call(what, ADMIN, call, undefined, timeoutMs);
   }
 
   /** End a grant or a session. If it is gone after an attempt that failed, that is success. */

@@ -70,7 +70,8 @@ class Operator:
         self._core, self._face = core, face
 
     async def _do(self, what: str, ask: Callable[[Clients], Any]) -> Any:
-        return await self._core.call(self._face, what, ADMIN, ask, ADMIN_TIMEOUT)
+        timeout = max(ADMIN_TIMEOUT, self._core.config.call_timeout)
+        return await self._core.call(self._face, what, ADMIN, ask, timeout)
 
     async def _end(self, what: str, ask: Callable[[Clients], Any]) -> None:
         """End a grant or a session. If it is gone after an attempt that failed, that is success."""
