@@ -23,7 +23,7 @@ export interface ClientOptions {
   ttlMs?: number | undefined;
   /** Shown to those who list sessions, at most 4 KiB. */
   metadata?: string | undefined;
-  /** For calls that do not wait for a lock. Default: 10 s. */
+  /** For calls that do not wait for a lock, and for opening the session. Default: 10 s. Operators have 30 s at least. */
   callTimeoutMs?: number | undefined;
   /** Count locks as lost this much earlier than the rules demand. Default: 0. */
   safetyMarginMs?: number | undefined;

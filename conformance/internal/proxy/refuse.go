@@ -33,7 +33,7 @@ func Known(reason string) bool { return codes[reason] != 0 }
 var encodedDetail = regexp.MustCompile(`(?i)(?:"value":\s*"|grpc-status-details-bin: )([a-z0-9+/]+)`)
 
 // sentTo is the node to which an answer sends its client, by an address that would lead past the proxy; empty if
-// there is none. Of all errors only NOT_LEADER has an address.
+// there is none. Of all errors only NOT_LEADER has an address. Answers of streams are passed on unread.
 func (f *Front) sentTo(response *http.Response, whole []byte) string {
 	const name = "Grpc-Status-Details-Bin"
 	encoded := response.Header.Get(name) + response.Trailer.Get(name)

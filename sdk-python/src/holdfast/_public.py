@@ -67,12 +67,14 @@ class ClientOptions(TypedDict, total=False):
     ttl: how long the session outlives its last renewal, 1 to 86400; 30. Below 5 locks do not survive
         a fail-over of the server.
     metadata: shown to those who list sessions (program, host, version ...), at most 4 KiB.
-    call_timeout: for calls that do not wait for a lock; 10.
+    call_timeout: for calls that do not wait for a lock, and for opening the session; 10. Calls of
+        operators have 30 at least.
     safety_margin: count locks as lost this much earlier; 0.
     follow_leader: go to the leader's own address; True. One that is not among the endpoints is
         followed once it has answered a check. Turn it off if all calls have to pass a proxy.
     tls: for https endpoints; the system's certificates unless given.
     logger: where the client tells people what they may want to know; the logger "holdfast".
+        Its handlers run in the thread that renews the session: give slow ones a `QueueHandler`.
     tracer_provider, meter_provider: of OpenTelemetry; the global ones unless given.
     """
 
