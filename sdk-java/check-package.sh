@@ -6,10 +6,12 @@ cd "$(dirname "$0")"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
+# Settings or options may have moved the user's repository, and only Maven knows.
+fetched=$(mvn -B -X -N validate | sed -n 's/.*Using local repository at //p')
 cat > "$work/settings.xml" <<SETTINGS
 <settings>
   <mirrors>
-    <mirror><id>fetched</id><mirrorOf>*</mirrorOf><url>file://${MAVEN_REPO:-$HOME/.m2/repository}</url></mirror>
+    <mirror><id>fetched</id><mirrorOf>*</mirrorOf><url>file://${fetched:-$HOME/.m2/repository}</url></mirror>
   </mirrors>
 </settings>
 SETTINGS
