@@ -73,6 +73,8 @@ func (s *eventsShortcut) begin(w http.ResponseWriter, r *http.Request) *eventsCa
 	w.Header().Set("Content-Type", r.Header.Get("Content-Type"))
 	unbuffered(w.Header())
 	c := &eventsCall{eventsShortcut: s, request: r, writer: streamWriter{ResponseWriter: w}, began: time.Now()}
+	// net/http would write the date at the deepest point of the first message, which doubles the stack for good.
+	w.Header().Set("Date", c.began.UTC().Format(http.TimeFormat))
 	c.ctx = context.WithValue(r.Context(), writerKey{}, &c.writer)
 	return c
 }

@@ -91,12 +91,6 @@ func TestAStreamAsksProxiesNotToCollectIt(t *testing.T) {
 // collector looks through, with a goroutine of its client: 4 KiB and 1 KiB. A stack that has once grown to 8 KiB stays so.
 func BenchmarkSleepingStreams(b *testing.B) {
 	const streams = 2000
-	stacks := func() (all, used float64) {
-		runtime.GC()
-		seen := []metrics.Sample{{Name: "/memory/classes/heap/stacks:bytes"}, {Name: "/gc/scan/stack:bytes"}}
-		metrics.Read(seen)
-		return float64(seen[0].Value.Uint64()), float64(seen[1].Value.Uint64())
-	}
 	for _, shortcut := range []bool{true, false} {
 		b.Run(fmt.Sprintf("shortcut=%v", shortcut), func(b *testing.B) {
 			for b.Loop() {
@@ -111,6 +105,14 @@ func BenchmarkSleepingStreams(b *testing.B) {
 			}
 		})
 	}
+}
+
+// stacks gives the bytes that all goroutines have, and those that they use.
+func stacks() (all, used float64) {
+	runtime.GC()
+	seen := []metrics.Sample{{Name: "/memory/classes/heap/stacks:bytes"}, {Name: "/gc/scan/stack:bytes"}}
+	metrics.Read(seen)
+	return float64(seen[0].Value.Uint64()), float64(seen[1].Value.Uint64())
 }
 
 const sessionOfAPanic = 13
