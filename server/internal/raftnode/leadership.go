@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"context"
+	"reflect"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -38,7 +39,7 @@ func (n *Node) runLeadership() {
 func (n *Node) takeOver() bool {
 	term := n.raft.CurrentTerm()
 	failpoint.Reach("before-barrier")
-	if err := n.raft.Barrier(0).Error(); err != nil {
+	if err := n.barrier(); err != nil {
 		n.log.Debug("leadership lost before it began", "error", err)
 		return false
 	}
@@ -59,6 +60,18 @@ func (n *Node) takeOver() bool {
 	n.reign.Store(term)
 	n.news.tell()
 	return true
+}
+
+// barrier waits until all that is in the log has been applied, or the node ends.
+//
+// Raft never answers an entry that is committed but not applied when it is shut down. Its futures have a channel that ends
+// the wait, which it sets for some of its own only, and which only reflection reaches.
+func (n *Node) barrier() error {
+	future := n.raft.Barrier(0)
+	if waits := reflect.ValueOf(future); waits.Kind() == reflect.Pointer { // the other kind is a refusal
+		waits.Elem().FieldByName("ShutdownCh").Set(reflect.ValueOf(n.stopped))
+	}
+	return future.Error()
 }
 
 // beginHistory writes the first command of the log, if nobody has: it names the cluster. A second one changes nothing.

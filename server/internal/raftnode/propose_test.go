@@ -188,18 +188,8 @@ func TestProposalsOfAClosingNodeAllEnd(t *testing.T) {
 func TestClosingNodeWaitsForWhatIsNotApplied(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "data")
 	synctest.Test(t, func(t *testing.T) {
-		dir, err := OpenDir(path)
-		if err != nil {
-			t.Fatal(err)
-		}
 		seen := &lateObserver{apply: make(chan struct{})}
-		node, err := Open(Config{
-			Dir: dir, Streams: nowhere{closed: make(chan struct{})}, Bootstrap: true,
-			Timing: singleTiming, Logger: quiet(), Observer: seen,
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		node := openAlone(t, path, seen)
 		eventually(t, "leads", seen.isLeading)
 		last := node.raft.LastIndex() + 50
 		for i := range uint64(50) {
@@ -217,6 +207,69 @@ func TestClosingNodeWaitsForWhatIsNotApplied(t *testing.T) {
 			t.Errorf("Raft has never answered %d entries", node.gate.inside)
 		}
 	})
+}
+
+// A node may be stopped while it reads its log, and then Raft never answers its barrier.
+func TestNodeClosesWithoutAnAnswerToItsBarrier(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "data")
+	synctest.Test(t, func(t *testing.T) {
+		node, seen := takingOver(t, path)
+		closed := make(chan error)
+		go func() { closed <- node.Close() }()
+		eventually(t, "Raft is shut down", func() bool { return node.State() == Stopped })
+		close(seen.apply)
+		if err := <-closed; err != nil {
+			t.Error(err)
+		}
+		dir, err := OpenDir(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = dir.Close()
+	})
+}
+
+// takingOver is a node that was started again, and whose barrier is committed behind a log that it does not apply yet. Once
+// it is shut down Raft tosses a coin before every batch whether it still applies it, so there are many.
+func takingOver(t *testing.T, path string) (*Node, *lateObserver) {
+	t.Helper()
+	first := &recorder{}
+	node := openAlone(t, path, first)
+	eventually(t, "leads", first.isLeading)
+	for range 20 {
+		var last *Future
+		for range appendMax {
+			last = node.Propose(Entry{Proposal: 1, Version: 1})
+		}
+		if err := last.Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	barrier := node.raft.LastIndex() + 2 // after the entry with which Raft begins a term
+	if err := node.Close(); err != nil {
+		t.Fatal(err)
+	}
+	seen := &lateObserver{apply: make(chan struct{})}
+	node = openAlone(t, path, seen)
+	eventually(t, "the barrier is committed", func() bool { return node.raft.CommitIndex() == barrier })
+	return node, seen
+}
+
+// openAlone opens a node that has no network.
+func openAlone(t *testing.T, path string, seen Observer) *Node {
+	t.Helper()
+	dir, err := OpenDir(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	node, err := Open(Config{
+		Dir: dir, Streams: nowhere{closed: make(chan struct{})}, Bootstrap: true,
+		Timing: singleTiming, Logger: quiet(), Observer: seen,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return node
 }
 
 // lateObserver lets no proposal be applied before a channel is closed.
