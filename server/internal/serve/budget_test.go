@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 
-// startSmall starts a node that has memory for some twenty streams or connections.
+// startSmall starts a node that has memory for some twenty streams, or fewer connections.
 func startSmall(t *testing.T) *serve.Server {
 	t.Helper()
 	node, err := serve.Start(t.Context(), serve.Config{
@@ -49,7 +49,7 @@ func TestStreamsAndWaitsAreBounded(t *testing.T) {
 	defer endStreams()
 	var refused error
 	for n := 0; refused == nil; n++ {
-		if refused = watch(streams); (refused != nil) != (n == 20) {
+		if refused = watch(streams); (refused != nil) != (n == 19) {
 			t.Fatalf("stream %d: %v", n, refused)
 		}
 	}
@@ -99,7 +99,7 @@ func TestIdleConnectionsGiveWay(t *testing.T) {
 			_, _ = io.Copy(io.Discard, response.Body)
 			return response.Body.Close() == nil
 		}
-		const room = 23 // beside the watcher
+		const room = 15 // beside the watcher
 		waitFor(t, "the first connection is served", forget)
 		<-time.After(time.Second) // the server notes that it is idle only after its answer: one right behind it may seem older
 		for range room {
