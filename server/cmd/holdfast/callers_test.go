@@ -21,8 +21,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/dev"
 )
 
-// HF-10.6 Callers are counted by fixed weights, two of which were a third too low. These are what a process really takes, so
-// only where stacks have the frames that they were measured with.
+// HF-10.6 Callers are counted by weights: two were a third too low, and headers had none. Here a real process is weighed, and so
+// only in builds whose stacks have the frames that the weights were measured with.
 func TestCallersTakeNoMoreMemoryThanTheirShare(t *testing.T) {
 	const noise = 0.05 // what the node has besides, and stacks that are free
 	for what, c := range map[string]struct {
@@ -31,6 +31,7 @@ func TestCallersTakeNoMoreMemoryThanTheirShare(t *testing.T) {
 	}{
 		"connections of HTTP/2":          {(*smallNode).connectAll, 0.6},
 		"streams that have had an event": {(*smallNode).streamAll, 0.5},
+		"streams with many headers":      {func(n *smallNode) { n.headers = 400; n.streamAll() }, 0.5},
 	} {
 		t.Run(what, func(t *testing.T) {
 			n := startSmallNode(t)
@@ -53,6 +54,7 @@ type smallNode struct {
 	t             *testing.T
 	client, admin string
 	session       uint64
+	headers       int // that a stream has besides the usual ones
 }
 
 func startSmallNode(t *testing.T) *smallNode {
@@ -98,9 +100,13 @@ func (n *smallNode) connectAll() {
 func (n *smallNode) streamAll() {
 	connection := n.connection()
 	sessions := holdfastv1connect.NewSessionServiceClient(connection, n.client)
+	ctx, call := connect.NewClientContext(n.t.Context())
+	for i := range n.headers {
+		call.RequestHeader().Set(fmt.Sprint("X", i), "")
+	}
 	var streams []*connect.ServerStreamForClient[v1.EventsResponse]
 	for range tooMany {
-		stream, err := sessions.Events(n.t.Context(), &v1.EventsRequest{SessionId: n.session})
+		stream, err := sessions.Events(ctx, &v1.EventsRequest{SessionId: n.session})
 		if err != nil || !stream.Receive() {
 			break
 		}

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -123,6 +124,37 @@ func TestStreamsLeaveRoomForConnectionsThatComeBack(t *testing.T) {
 		}
 		if refusal := budget.stay(callBytes); (refusal == nil) != (streams < stayingPercent) {
 			t.Errorf("stream %d: %v", streams, refusal)
+		}
+	}
+}
+
+// HF-10.6 A call keeps its head, of which one with 3,200 fields takes 260 KB. That takes the room of streams for as long as the call
+// lasts, and no call is refused for it that does not stay.
+func TestALongHeadIsCounted(t *testing.T) {
+	long := strings.Repeat("a", 16<<10)
+	for what, lengthen := range map[string]func(*http.Request){
+		"a value": func(r *http.Request) { r.Header.Set("Cookie", long) },
+		"a name":  func(r *http.Request) { r.Header.Set(long, "") },
+		"fields":  func(r *http.Request) { r.Header["X"] = make([]string, 400) },
+		"a query": func(r *http.Request) { r.RequestURI += "?" + long },
+		"a host":  func(r *http.Request) { r.Host = long },
+	} {
+		budget := NewBudget((callBytes + 1<<10) * 100 / stayingPercent)
+		var roomy []bool
+		d := answering(budget, func(http.ResponseWriter, *http.Request) {
+			refusal := budget.stay(callBytes)
+			if roomy = append(roomy, refusal == nil); refusal == nil {
+				budget.leave(callBytes)
+			}
+		})
+		for _, change := range []func(*http.Request){lengthen, func(*http.Request) {}} {
+			r := httptest.NewRequest(http.MethodPost, "/", nil)
+			r.Header.Set("Content-Type", "application/proto")
+			change(r)
+			d.ServeHTTP(httptest.NewRecorder(), r)
+		}
+		if !slices.Equal(roomy, []bool{false, true}) {
+			t.Errorf("%s: room for a stream with it, and after it: %v", what, roomy)
 		}
 	}
 }

@@ -110,18 +110,41 @@ func (l *leaving) Unwrap() http.ResponseWriter { return l.ResponseWriter }
 
 // passage is the way of one call in and out.
 type passage struct {
-	in  arriving
-	out leaving
+	in   arriving
+	out  leaving
+	head int64 // see longHead
 }
 
-// passage gives a body and a writer that count against the budget. It is to be ended.
+// passage gives a body and a writer that count against the budget. It is to be ended. A long head counts among what stays, since
+// the call may; only if it does can it be refused for that.
 func (b *Budget) passage(w http.ResponseWriter, r *http.Request) *passage {
 	p := &passage{
-		in:  arriving{ReadCloser: r.Body, budget: b, call: w, http1: r.ProtoMajor == 1},
-		out: leaving{ResponseWriter: w, budget: b, request: r},
+		in:   arriving{ReadCloser: r.Body, budget: b, call: w, http1: r.ProtoMajor == 1},
+		out:  leaving{ResponseWriter: w, budget: b, request: r},
+		head: longHead(r),
 	}
 	p.in.transfer.of = &p.in
+	b.staying.Add(p.head)
 	return p
 }
 
-func (p *passage) end() { p.in.finish(http.ErrBodyReadAfterClose) }
+func (p *passage) end() {
+	p.in.finish(http.ErrBodyReadAfterClose)
+	p.in.budget.leave(p.head)
+}
+
+const (
+	fieldBytes     = 128     // what a field of a head takes besides its text
+	usualHeadBytes = 2 << 10 // so much is in the weight of any call
+)
+
+// longHead tells how much more memory than is usual the head of a request takes.
+func longHead(r *http.Request) int64 {
+	bytes := len(r.RequestURI) + len(r.Host)
+	for name, values := range r.Header {
+		for _, value := range values {
+			bytes += fieldBytes + len(name) + len(value)
+		}
+	}
+	return int64(max(bytes-usualHeadBytes, 0))
+}
