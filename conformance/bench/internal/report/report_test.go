@@ -30,7 +30,8 @@ func bench(values ...float64) *results.Run {
 }
 
 func peers() *results.Run {
-	r := &results.Run{Kind: "peers", Scale: 1, Parts: []results.Part{{Name: "start etcd"}, {Name: "start Redis", Error: "no such file"}},
+	r := &results.Run{Kind: "peers", Scale: 1, Machine: results.Machine{CPU: "another processor", Cores: 4},
+		Parts:  []results.Part{{Name: "start etcd"}, {Name: "start Redis", Error: "no such file"}},
 		Checks: []results.Check{{Row: 3, What: "pairs", Unit: "x", Value: 20, Verdict: results.Met}}}
 	for i, name := range []string{results.Holdfast, "etcd"} {
 		r.Peers = append(r.Peers, results.Peer{Name: name, Version: "1", Durability: "disk",
@@ -55,7 +56,7 @@ func TestPage(t *testing.T) {
 		"- `holdfast bench one`", "| etcd 1 | disk | 5,000 | 64 |", "2.00 x |", "not measured: it is not installed",
 		"](benchmarks/bars.svg)", "](benchmarks/peers-pairs.svg)", "Not part of the runs on this page.",
 		`| 4 | a | ratio | x | 1.10 | 1.20 | 9 % | agree |`, "| 3 | pairs | x | 20.0 | 20.0 | 0 % | agree |",
-		`**The part "start Redis" has failed:** no such file`,
+		`**The part "start Redis" has failed:** no such file`, "4 cores of another processor",
 	} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("the page has no %q", want)
