@@ -21,7 +21,7 @@ TOOL    := GOWORK=off go -C tools
 ROOT    := $(CURDIR)
 # The compiler and the linter take a seventh to a quarter less time if they collect their garbage less often.
 ROOMY   := GOGC=400
-LINT    := $(ROOMY) $(ROOT)/.bin/golangci-lint run --allow-parallel-runners --config $(ROOT)/.golangci.yml ./...
+LINT    := $(ROOMY) $(ROOT)/.bin/golangci-lint run --allow-parallel-runners --config $(ROOT)/.golangci.yml
 
 ## Try it
 
@@ -53,8 +53,9 @@ test: setup check-generate ## Everything that has to hold before a change goes i
 test-only: chaos-build unit ## The tests of `make test`, without its linters and checks.
 	@$(call beside,chaos-quick,test-sdks,0)
 
+# The check of Java's package compiles against a repository of its own, after which the testee would have all compiled once more.
 .PHONY: test-sdks
-test-sdks: python-docs python-test python-package ts-test java-test conformance-core ## Tests of the four SDKs, and the core cases of the conformance suite.
+test-sdks: python-docs python-test python-package ts-test java-testee java-test conformance-core ## Tests of the four SDKs, and the core cases of the conformance suite.
 
 .PHONY: setup
 setup: ## Build the generators, and fetch meanwhile what the other languages need.
@@ -98,11 +99,9 @@ check-tidy: ## Every module names what it needs by itself, not only in the works
 
 .PHONY: lint
 lint: .bin/golangci-lint $(BUF) ## golangci-lint on every module, buf lint and format on the contract.
-	@for module in $(MODULES) tools/project; do \
-		echo "== $$module"; \
-		work=$$([[ $$module == tools/* ]] && echo off || echo $(ROOT)/go.work); \
-		(cd $$module && GOWORK=$$work $(LINT)); \
-	done
+	@# One run for the workspace: a run for each module would study again all that they have in common.
+	GOWORK=$(ROOT)/go.work $(LINT) $(MODULES:%=./%/...)
+	cd tools/project && GOWORK=off $(LINT)
 	$(BUF) lint
 	$(BUF) format --diff --exit-code
 
@@ -526,11 +525,9 @@ release-image: $(BUF) ## Fix the contract as released; only a release does this.
 
 ## Tools
 
-# Tools are built without what a debugger needs, on the standard library as it is compiled for all else here. What runs
-# briefly is built without inlining too: that takes a third less of the processors. The linter runs for so long that it
-# would lose more than that.
-INLINING   = -l
-BUILD_TOOL = GOWORK=off $(ROOMY) go -C $(<D) build -gcflags='all=-dwarf=false $(INLINING)' -gcflags=std= -ldflags='-s -w' -o $(ROOT)/$@
+# Tools are built without optimisation and without what a debugger needs, on the standard library as it is compiled for all
+# else here. To build them takes far longer than they run; even the linter runs only a tenth longer for it.
+BUILD_TOOL = GOWORK=off $(ROOMY) go -C $(<D) build -gcflags='all=-dwarf=false -N -l' -gcflags=std= -ldflags='-s -w' -o $(ROOT)/$@
 
 .PHONY: tools
 tools: $(BUF) plugins .bin/golangci-lint ## Build the pinned tools into .bin.
@@ -550,7 +547,6 @@ plugins: .bin/protoc-gen-go .bin/protoc-gen-connect-go .bin/protoc-gen-connect-o
 .bin/protoc-gen-connect-openapi: tools/protoc/go.mod tools/protoc/go.sum
 	$(BUILD_TOOL) github.com/sudorandom/protoc-gen-connect-openapi
 
-.bin/golangci-lint: INLINING =
 .bin/golangci-lint: tools/lint/go.mod tools/lint/go.sum
 	$(BUILD_TOOL) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
