@@ -36,17 +36,19 @@ run: build ## Start a durable node on 127.0.0.1:7480 with its data in ./holdfast
 
 ## Check it
 
-# $(call beside,ONE,OTHERS,NICENESS) makes ONE while the OTHERS are made, shows its output afterwards, and fails if either has.
+# $(call beside,SOME,OTHERS,NICENESS) makes SOME while the OTHERS are made, shows their output afterwards, and fails if any has.
 beside = mkdir -p .cache; failed=; \
-	nice -n $(3) $(MAKE) --no-print-directory $(1) > .cache/$(1).txt 2>&1 & one=$$!; \
+	nice -n $(3) $(MAKE) --no-print-directory $(1) > .cache/$(firstword $(1)).txt 2>&1 & some=$$!; \
 	$(MAKE) --no-print-directory $(2) || failed=yes; \
-	wait $$one || failed=yes; cat .cache/$(1).txt; [[ -z $$failed ]]
+	wait $$some || failed=yes; cat .cache/$(firstword $(1)).txt; [[ -z $$failed ]]
 
-# Tests wait a lot, for leases and elections: the linter of Go is built and run with what they leave of the processors.
+# Tests wait a lot, for leases and elections: the linter of Go and the plugins of buf are built with what they leave of
+# the processors. What is generated is checked last, when nobody compiles it.
 .PHONY: test
-test: setup check-generate ## Everything that has to hold before a change goes in.
+test: setup ## Everything that has to hold before a change goes in.
 	@$(call beside,ts-lint,check-breaking check-tidy python-lint java-lint docs-check clauses,0)
-	@$(call beside,lint,test-only,19)
+	@$(call beside,lint plugins,test-only,19)
+	@$(MAKE) --no-print-directory check-generate
 
 # Clusters under faults wait most of all. The server is built first, or two tests would compile it at the same time.
 .PHONY: test-only
@@ -58,9 +60,9 @@ test-only: chaos-build unit ## The tests of `make test`, without its linters and
 test-sdks: python-docs python-test python-package ts-test java-testee java-test conformance-core ## Tests of the four SDKs, and the core cases of the conformance suite.
 
 .PHONY: setup
-setup: ## Build the generators, and fetch meanwhile what the other languages need.
+setup: ## Build buf, and fetch meanwhile what the other languages need.
 	@$(MAKE) --no-print-directory python-setup ts-packages java-setup .bin/protoc-java $(CHROMIUM) & fetched=$$!; \
-	$(MAKE) --no-print-directory $(BUF) plugins; wait $$fetched
+	$(MAKE) --no-print-directory $(BUF); wait $$fetched
 
 .PHONY: unit
 unit: ## Tests of every module and of the tools; lint vets them.
