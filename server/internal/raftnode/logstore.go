@@ -32,6 +32,11 @@ func openDatabase(dir string, readOnly bool) (s *raftboltdb.BoltStore, err error
 	path := filepath.Join(dir, logFile)
 	readThrough(path)
 	err = guarded("open the log", func() error {
+		if !readOnly { // who only reads wants to see what is left
+			if err := checkPages(path); err != nil {
+				return err
+			}
+		}
 		s, err = raftboltdb.New(raftboltdb.Options{
 			Path: path,
 			BoltOptions: &bbolt.Options{
