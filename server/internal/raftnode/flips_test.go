@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"flag"
@@ -11,7 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
-	"strings"
+	"slices"
 	"testing"
 	"time"
 
@@ -86,6 +87,7 @@ func recordsOf(path string, last uint64) (records []LogRecord, err error) {
 			return fmt.Errorf("record %d: %w", r.Index, r.Err)
 		}
 		if r.Index <= last {
+			r.Appended = r.Appended.UTC() // the database keeps a zone with it, which nobody needs
 			records = append(records, r)
 		}
 		return nil
@@ -94,37 +96,19 @@ func recordsOf(path string, last uint64) (records []LogRecord, err error) {
 }
 
 // A disk may lie anywhere: in an entry, a vote, a snapshot, in what the database keeps for itself. A node
-// refuses what it needs and cannot trust; what it starts on has every entry that it had.
+// refuses what it needs and cannot trust; what it starts on has every entry that it had after its snapshot, and no
+// wrong one. Only the last block of the journal may cost its entry: it cannot be told from a write that a crash has cut off.
 func TestFlippedBitAnywhereIsNoticedOrMeansNothing(t *testing.T) {
-	m := newMember(t)
-	m.cfg = func(c *Config) { c.Trailing = 1 << 20 } // the log stays, and can be compared
-	m.mustStart(true)
-	m.waitLeading()
-	for i := range uint64(entriesBefore) {
-		if err := m.propose(i + 1); err != nil {
-			t.Fatal(err)
-		}
-		if i == entriesBefore/2 {
-			if err := m.Snapshot(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	last, id, cluster := m.AppliedIndex(), m.ID(), m.ClusterID()
-	m.kill()
-	good, err := recordsOf(m.path, last)
-	if err != nil || uint64(len(good)) != last {
-		t.Fatalf("%d records, %v", len(good), err)
-	}
+	good := stoppedNode(t)
 	chance := rand.New(rand.NewPCG(*flipsSeed, 0))
-	noticed := map[string]int{}
+	flipped, noticed := map[string]int{}, map[string]int{}
 	for range *flips {
 		path := filepath.Join(t.TempDir(), "flipped")
-		if err := os.CopyFS(path, os.DirFS(m.path)); err != nil {
+		if err := os.CopyFS(path, os.DirFS(good.path)); err != nil {
 			t.Fatal(err)
 		}
-		where := flipAnywhere(t, path, chance)
-		file, _, _ := strings.Cut(where, " ")
+		file, bit := flipAnywhere(t, path, chance)
+		flipped[file]++
 		ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
 		cmd := exec.CommandContext(ctx, os.Args[0])
 		cmd.Env = append(os.Environ(), flippedDir+"="+path)
@@ -133,30 +117,102 @@ func TestFlippedBitAnywhereIsNoticedOrMeansNothing(t *testing.T) {
 		cancel()
 		switch {
 		case late != nil:
-			t.Errorf("seed %d: %s: the node hangs: %s", *flipsSeed, where, out)
+			t.Errorf("seed %d: bit %d of %s: the node hangs: %s", *flipsSeed, bit, file, out)
+		case err != nil && cmd.ProcessState.ExitCode() != 1:
+			t.Errorf("seed %d: bit %d of %s: the node crashes: %s", *flipsSeed, bit, file, out)
 		case err != nil:
-			noticed[file+": noticed"]++
+			noticed[file]++
 		default:
-			noticed[file+": needed by nobody"]++
-			got, err := recordsOf(path, last)
-			if err != nil || !reflect.DeepEqual(got, good) { //nolint:govet // no record that is kept has an error
-				t.Errorf("seed %d: %s: the node has started, and its log has %d records that are others, or %v",
-					*flipsSeed, where, len(got), err)
-			}
-			d, err := OpenDir(path)
-			if err != nil || d.NodeID() != id || d.ClusterID() != cluster {
-				t.Errorf("seed %d: %s: the node has started as another: %v", *flipsSeed, where, err)
-			}
-			if err == nil {
-				_ = d.Close()
+			inLastBlock := file == journalFile && bit/8/blockPage == good.lastBlock
+			if err := good.isAllIn(path, inLastBlock); err != nil {
+				t.Errorf("seed %d: bit %d of %s: the node has started, but %v", *flipsSeed, bit, file, err)
 			}
 		}
+		_ = os.RemoveAll(path) // or the end of the test does; a thousand journals would fill a disk
 	}
-	t.Logf("seed %d: %v", *flipsSeed, noticed)
+	t.Logf("seed %d: flipped %v, noticed %v", *flipsSeed, flipped, noticed)
 }
 
-// flipAnywhere flips a bit of one of the files, of the large ones more often, and tells which.
-func flipAnywhere(t *testing.T, dir string, chance *rand.Rand) (where string) {
+// stopped is what a node has left in its directory.
+type stopped struct {
+	path        string
+	id, cluster string
+	records     []LogRecord
+	snapshot    uint64 // where it ends
+	lastBlock   int    // its page in the journal
+}
+
+// stoppedNode leaves a snapshot, and a log of which the database has the first half and the journal the second.
+func stoppedNode(t *testing.T) stopped {
+	t.Helper()
+	m := newMember(t)
+	m.cfg = func(c *Config) { c.Trailing = 1 << 20 } // the log stays, and can be compared
+	m.mustStart(true)
+	m.waitLeading()
+	for i := range uint64(entriesBefore) {
+		if err := m.propose(i + 1); err != nil {
+			t.Fatal(err)
+		}
+		switch i {
+		case entriesBefore / 4:
+			if err := m.Snapshot(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		case entriesBefore / 2:
+			m.kill()
+			m.mustStart(false) // which gives the database what the journal has
+			m.waitLeading()
+		}
+	}
+	s, last := stopped{path: m.path, id: m.ID(), cluster: m.ClusterID()}, m.AppliedIndex()
+	m.kill()
+	_, s.snapshot = NewestSnapshot(m.path)
+	var err error
+	if s.records, err = recordsOf(m.path, last); err != nil || uint64(len(s.records)) != last {
+		t.Fatalf("%d records, %v", len(s.records), err)
+	}
+	blocks, _, err := readBlocks(filepath.Join(m.path, journalFile), journalHalf)
+	if err != nil || len(blocks) < entriesBefore/3 || len(blocks) > 2*entriesBefore/3 {
+		t.Fatalf("the journal has %d of %d entries, and the database the others: %v", len(blocks), last, err)
+	}
+	s.lastBlock = bytes.Index(imageOf(t, m.path).journal, blocks[len(blocks)-1]) / blockPage
+	return s
+}
+
+// isAllIn tells what a copy of the directory has lost.
+func (s stopped) isAllIn(path string, butTheLast bool) error {
+	want := s.records
+	if butTheLast {
+		want = want[:len(want)-1]
+	}
+	got, err := recordsOf(path, uint64(len(want)))
+	if err != nil {
+		return fmt.Errorf("its log cannot be read: %w", err)
+	}
+	for _, r := range want {
+		switch there := len(got) > 0 && got[0].Index == r.Index; {
+		case !there && r.Index <= s.snapshot: // whoever lacks it is sent the snapshot
+		case !there:
+			return fmt.Errorf("entry %d is gone", r.Index)
+		case !reflect.DeepEqual(got[0], r): //nolint:govet // no record that is kept has an error
+			return fmt.Errorf("its log has %+v in the place of %+v", got[0], r)
+		default:
+			got = got[1:]
+		}
+	}
+	d, err := OpenDir(path)
+	if err != nil {
+		return err
+	}
+	if d.NodeID() != s.id || d.ClusterID() != s.cluster {
+		err = errors.New("it is another one")
+	}
+	return errors.Join(err, d.Close())
+}
+
+// flipAnywhere flips a bit of one of the files, of those of the log more often, and tells which. These are nearly empty,
+// so it is a bit near one that is set.
+func flipAnywhere(t *testing.T, dir string, chance *rand.Rand) (file string, bit int) {
 	t.Helper()
 	var paths []string
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -170,18 +226,25 @@ func flipAnywhere(t *testing.T, dir string, chance *rand.Rand) (where string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(dir, logFile)
-	if chance.IntN(3) == 0 {
-		path = paths[chance.IntN(len(paths))]
-	}
+	database := filepath.Join(dir, logFile)
+	path := []string{database, database, filepath.Join(dir, journalFile), paths[chance.IntN(len(paths))]}[chance.IntN(4)]
 	b, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	bit := chance.IntN(8 * len(b))
+	const near = 16 // bytes
+	var written []int
+	for at := range b {
+		if b[at] != 0 {
+			written = append(written, at/near*near)
+		}
+	}
+	written = slices.Compact(written)
+	from := written[chance.IntN(len(written))]
+	bit = 8*from + chance.IntN(8*min(near, len(b)-from))
 	b[bit/8] ^= 1 << (bit % 8)
 	if err := os.WriteFile(path, b, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return fmt.Sprintf("%s bit %d", filepath.Base(path), bit)
+	return filepath.Base(path), bit
 }
