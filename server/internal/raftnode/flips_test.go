@@ -87,7 +87,8 @@ func recordsOf(path string, last uint64) (records []LogRecord, err error) {
 			return fmt.Errorf("record %d: %w", r.Index, r.Err)
 		}
 		if r.Index <= last {
-			r.Appended = r.Appended.UTC() // the database keeps a zone with it, which nobody needs
+			// The database keeps a zone with the time, and a bit to spare, which nobody needs.
+			r.Appended = time.Unix(r.Appended.Unix(), int64(r.Appended.Nanosecond()))
 			records = append(records, r)
 		}
 		return nil
