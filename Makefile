@@ -186,7 +186,7 @@ chaos: chaos-build ## Real clusters under every fault of the menu, for MINUTES=6
 	$(CHAOS) --minutes $(MINUTES)
 
 .PHONY: model
-model: ## Compare the lock table with its model, COMMANDS=10000000 of random worlds, on all cores (15 minutes on two).
+model: ## Compare the lock table with its model, COMMANDS=10000000 of random worlds, on all cores (15 to 40 minutes on two).
 	go -C server test ./internal/modelcheck -run TestTableAndModelAgree -count=1 -v -timeout 0 -args -commands $(COMMANDS) \
 		-shards $$(getconf _NPROCESSORS_ONLN)
 
