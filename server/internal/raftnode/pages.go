@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"hash/fnv"
 	"io/fs"
 	"os"
 	"slices"
@@ -19,6 +20,8 @@ const (
 	leafPage    = 2
 	bucketFlag  = 1  // the value is a bucket, and begins with its first page; with 0 if it has all within itself
 	bucketHead  = 16 // bytes
+	metaPages   = 2  // come first, and make transactions count in turns
+	metaSize    = 56 // bytes after the head of such a page; their FNV-1a follows
 )
 
 // checkPages refuses a database whose pages are no tree. bbolt looks at that too when it is opened for writing, but
@@ -41,6 +44,9 @@ func checkPages(path string) error {
 	return db.View(func(tx *bbolt.Tx) error {
 		size := uint64(db.Info().PageSize)
 		t := pageTree{file: file, pageSize: size, seen: make([]bool, uint64(tx.Size())/size)}
+		if err := t.checkMetas(); err != nil {
+			return err
+		}
 		return t.check(uint64(tx.Cursor().Bucket().Root()), nil, nil, new([]byte))
 	})
 }
@@ -50,6 +56,23 @@ type pageTree struct {
 	file     *os.File
 	pageSize uint64
 	seen     []bool // by id
+}
+
+// checkMetas demands that both meta pages are whole. bbolt makes do with one, and so may go back to before a transaction
+// that was acknowledged. No crash tears them: what they say is within one sector.
+func (t pageTree) checkMetas() error {
+	for id := range uint64(metaPages) {
+		var meta [metaSize + 8]byte
+		if _, err := t.file.ReadAt(meta[:], int64(id*t.pageSize+pageHead)); err != nil {
+			return err
+		}
+		sum := fnv.New64a()
+		_, _ = sum.Write(meta[:metaSize]) // never fails
+		if sum.Sum64() != binary.NativeEndian.Uint64(meta[metaSize:]) {
+			return damagef("page %d of the database does not match its checksum", id)
+		}
+	}
+	return nil
 }
 
 // read gives a page with the further ones that belong to it, and none of them twice. It lasts until the room is used again.

@@ -54,6 +54,35 @@ func TestFlippedBitsOfPagesAreNoticedAtTheStartOrNever(t *testing.T) {
 	}
 }
 
+// HF-10.1 With a wrong bit in the page that makes the last transaction count, bbolt goes back to the one before, and says
+// nothing. After a start or a stop that was the one that brought all entries of the journal; in an election, the vote.
+func TestDatabaseDoesNotGoBackByATransaction(t *testing.T) {
+	dir := memory(t)
+	hasEntries(t, dir, "n-1", 10)
+	if err := settled(smallJournal(t, dir, passOn)); err != nil {
+		t.Fatal(err)
+	}
+	good := imageOf(t, dir)
+	_, _, end := rootPages(t, filepath.Join(dir, logFile))
+	for page := range metaPages {
+		for at := range pageHead + metaSize + 8 {
+			bad := bytes.Clone(good.database[:end])
+			bad[page*os.Getpagesize()+at] ^= 1 << (at % 8)
+			j, err := image{bad, good.journal}.open(dir)
+			if isDamage(err) {
+				continue
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			last, err := j.LastIndex()
+			if err := errors.Join(err, j.Close()); err != nil || last != 10 {
+				t.Fatalf("byte %d of page %d: the log ends at %d: %v", at, page, last, err)
+			}
+		}
+	}
+}
+
 func logsOn(s Store) *logStore {
 	return &logStore{store: s, stop: newFailStop(nil, quiet(), nil), disk: &diskClock{slow: time.Hour, stuck: time.Hour}}
 }
