@@ -162,12 +162,25 @@ func (m *member) mustStart(bootstrap bool) {
 
 // kill stops the node without grace.
 func (m *member) kill() {
-	if m.Node == nil {
-		return
+	if m.Node != nil {
+		m.end(errors.New("killed")) // so its journal stays as it is
+		_ = m.close()
 	}
-	_ = m.Node.Close()
+}
+
+// halt stops a member in good order.
+func (m *member) halt() {
+	m.t.Helper()
+	if err := m.close(); err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+func (m *member) close() error {
+	err := m.Close()
 	_ = m.port.Close()
 	m.Node = nil
+	return err
 }
 
 // fatal waits for the node to stop by itself.

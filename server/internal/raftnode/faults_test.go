@@ -19,6 +19,7 @@ type faultStore struct {
 	set    func(key []byte) error
 	delete func(from, to uint64) error
 	got    func(l *raft.Log) // changes what was read
+	sync   error
 }
 
 // faulty makes a member use a store with faults, which are none at first.
@@ -87,4 +88,14 @@ func (f *faultStore) DeleteRange(from, to uint64) error {
 		}
 	}
 	return f.Store.DeleteRange(from, to)
+}
+
+func (f *faultStore) Sync() error {
+	f.mu.Lock()
+	err := f.sync
+	f.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return f.Store.Sync()
 }

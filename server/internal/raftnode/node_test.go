@@ -108,7 +108,7 @@ func TestClosedNodeWasNotRemoved(t *testing.T) {
 	m.mustStart(true)
 	for range 5 {
 		m.waitLeading()
-		m.kill()
+		m.halt()
 		m.mustStart(false)
 	}
 }
@@ -119,6 +119,6 @@ func TestShutdownAfterCloseIsNoRemoval(t *testing.T) {
 	m.waitLeading()
 	m.end(nil)
 	m.leaveForGood()
-	m.kill()
+	m.halt()
 	m.mustStart(false)
 }

@@ -140,7 +140,7 @@ func TestProposalAfterCloseIsNotDone(t *testing.T) {
 	m.mustStart(true)
 	m.waitLeading()
 	node := m.Node
-	m.kill()
+	m.halt()
 	err := node.Propose(Entry{Proposal: 1, Version: 1, Commands: open(1)}).Err()
 	if !errors.Is(err, ErrNotDone) {
 		t.Errorf("got %v", err)
@@ -174,7 +174,7 @@ func TestProposalsOfAClosingNodeAllEnd(t *testing.T) {
 	for range 100 {
 		<-futures
 	}
-	m.kill()
+	m.halt()
 	for f := range futures {
 		select {
 		case <-f.Done():
