@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -196,13 +197,13 @@ func flipBit(f *os.File, size int64, c *rand.Rand) error {
 	if err != nil {
 		return err
 	}
-	offset += c.Int64N(page)
-	one := make([]byte, 1)
-	if _, err := f.ReadAt(one, offset); err != nil {
+	content := make([]byte, page)
+	if _, err := f.ReadAt(content, offset); err != nil {
 		return err
 	}
-	one[0] ^= 1 << c.IntN(8)
-	_, err = f.WriteAt(one, offset)
+	used := len(bytes.TrimRight(content, "\x00")) // most pages are nearly empty
+	content[c.IntN(used)] ^= 1 << c.IntN(8)
+	_, err = f.WriteAt(content, offset)
 	return err
 }
 

@@ -32,6 +32,20 @@ const (
 	entriesAfter  = 30  // that are written on top of the damage
 )
 
+// refused is the exit code of a process that has said what is wrong with the directory.
+const refused = 10
+
+func exitCodeOf(err error) int {
+	var start *StartError
+	switch {
+	case err == nil:
+		return 0
+	case errors.As(err, &start) && start.Failure != BadDirectory:
+		return refused
+	}
+	return 1
+}
+
 // useFlipped starts a node on a directory, writes to it, and reads all of it again.
 func useFlipped(path string) error {
 	if err := useOnce(path); err != nil {
@@ -72,8 +86,9 @@ func useNode(dir *Dir, use func(*Node) error) error {
 		return errors.Join(err, dir.Close())
 	}
 	defer func() { _ = port.Close() }()
-	n, err := Open(Config{Dir: dir, Streams: port.Raft(), Timing: singleTiming, Logger: quiet(),
-		Trailing: 1 << 20})
+	timing := singleTiming
+	timing.Propose, timing.DiskSlow, timing.DiskStuck = patience, time.Hour, time.Hour // a slow disk is no damaged one
+	n, err := Open(Config{Dir: dir, Streams: port.Raft(), Timing: timing, Logger: quiet(), Trailing: 1 << 20})
 	if err != nil {
 		return err
 	}
@@ -98,12 +113,17 @@ func recordsOf(path string, last uint64) (records []LogRecord, err error) {
 
 // A disk may lie anywhere: in an entry, a vote, a snapshot, in what the database keeps for itself. A node
 // refuses what it needs and cannot trust; what it starts on has every entry that it had after its snapshot, and no
-// wrong one. Only the last block of the journal may cost its entry: it cannot be told from a write that a crash has cut off.
+// wrong one. Only the last block in the journal of a node that was killed may cost its entry: it cannot be told from a write
+// that the crash has cut off.
 func TestFlippedBitAnywhereIsNoticedOrMeansNothing(t *testing.T) {
-	good := stoppedNode(t)
+	t.Run("killed", func(t *testing.T) { flipBits(t, stoppedNode(t, (*member).kill), *flips) })
+	t.Run("stopped in good order", func(t *testing.T) { flipBits(t, stoppedNode(t, (*member).halt), *flips/2) })
+}
+
+func flipBits(t *testing.T, good stopped, bits int) {
 	chance := rand.New(rand.NewPCG(*flipsSeed, 0))
 	flipped, noticed := map[string]int{}, map[string]int{}
-	for range *flips {
+	for range bits {
 		path := filepath.Join(t.TempDir(), "flipped")
 		if err := os.CopyFS(path, os.DirFS(good.path)); err != nil {
 			t.Fatal(err)
@@ -119,8 +139,8 @@ func TestFlippedBitAnywhereIsNoticedOrMeansNothing(t *testing.T) {
 		switch {
 		case late != nil:
 			t.Errorf("seed %d: bit %d of %s: the node hangs: %s", *flipsSeed, bit, file, out)
-		case err != nil && cmd.ProcessState.ExitCode() != 1:
-			t.Errorf("seed %d: bit %d of %s: the node crashes: %s", *flipsSeed, bit, file, out)
+		case err != nil && cmd.ProcessState.ExitCode() != refused:
+			t.Errorf("seed %d: bit %d of %s: the node fails, and not by refusing to start: %s", *flipsSeed, bit, file, out)
 		case err != nil:
 			noticed[file]++
 		default:
@@ -140,11 +160,11 @@ type stopped struct {
 	id, cluster string
 	records     []LogRecord
 	snapshot    uint64 // where it ends
-	lastBlock   int    // its page in the journal
+	lastBlock   int    // its page in the journal; -1 if the database has all
 }
 
-// stoppedNode leaves a snapshot, and a log of which the database has the first half and the journal the second.
-func stoppedNode(t *testing.T) stopped {
+// stoppedNode leaves a snapshot, and a log of which the database has the first half, and after a kill the journal the second.
+func stoppedNode(t *testing.T, stop func(*member)) stopped {
 	t.Helper()
 	m := newMember(t)
 	m.cfg = func(c *Config) { c.Trailing = 1 << 20 } // the log stays, and can be compared
@@ -165,12 +185,16 @@ func stoppedNode(t *testing.T) stopped {
 			m.waitLeading()
 		}
 	}
-	s, last := stopped{path: m.path, id: m.ID(), cluster: m.ClusterID()}, m.AppliedIndex()
-	m.kill()
+	s, last := stopped{path: m.path, id: m.ID(), cluster: m.ClusterID(), lastBlock: -1}, m.AppliedIndex()
+	node := m.Node
+	stop(m)
 	_, s.snapshot = NewestSnapshot(m.path)
 	var err error
 	if s.records, err = recordsOf(m.path, last); err != nil || uint64(len(s.records)) != last {
 		t.Fatalf("%d records, %v", len(s.records), err)
+	}
+	if node.Err() == nil { // it was not killed
+		return s
 	}
 	blocks, _, err := readBlocks(filepath.Join(m.path, journalFile), journalHalf)
 	if err != nil || len(blocks) < entriesBefore/3 || len(blocks) > 2*entriesBefore/3 {

@@ -12,11 +12,9 @@ import (
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if path := os.Getenv(flippedDir); path != "" {
-		if err := useFlipped(path); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
-		}
-		os.Exit(0)
+		err := useFlipped(path)
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(exitCodeOf(err))
 	}
 	goleak.VerifyTestMain(m,
 		// The database leaves it behind when it panics over a damaged file.
