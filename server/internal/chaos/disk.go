@@ -175,50 +175,44 @@ func damageFile(damage func(f *os.File, size int64, c *rand.Rand) error) func(*r
 
 const page = 4096
 
-// written is a place in a page that is not empty.
-func written(f *os.File, size int64, c *rand.Rand) (offset int64, err error) {
-	content := make([]byte, page)
+// written is a page that is not empty, without the zeros at its end: in most pages that is nearly all.
+func written(f *os.File, size int64, c *rand.Rand) (offset int64, content []byte, err error) {
+	all := make([]byte, page)
 	for range 10_000 {
 		offset = c.Int64N(size/page) * page
-		if _, err := f.ReadAt(content, offset); err != nil {
-			return 0, err
+		if _, err := f.ReadAt(all, offset); err != nil {
+			return 0, nil, err
 		}
-		for _, b := range content[64:] {
-			if b != 0 {
-				return offset, nil
-			}
+		if content = bytes.TrimRight(all, "\x00"); len(content) > 64 {
+			return offset, content, nil
 		}
 	}
-	return 0, errors.New("the file has no page that is not empty")
+	return 0, nil, errors.New("the file has no page that is not empty")
 }
 
 func flipBit(f *os.File, size int64, c *rand.Rand) error {
-	offset, err := written(f, size, c)
+	offset, content, err := written(f, size, c)
 	if err != nil {
 		return err
 	}
-	content := make([]byte, page)
-	if _, err := f.ReadAt(content, offset); err != nil {
-		return err
-	}
-	used := len(bytes.TrimRight(content, "\x00")) // most pages are nearly empty
-	content[c.IntN(used)] ^= 1 << c.IntN(8)
+	content[c.IntN(len(content))] ^= 1 << c.IntN(8)
 	_, err = f.WriteAt(content, offset)
 	return err
 }
 
-// tearPage leaves the second half of a page empty, as a write that was cut off does.
+// tearPage leaves the second half of what a page has empty, as a write that was cut off does.
 func tearPage(f *os.File, size int64, c *rand.Rand) error {
-	offset, err := written(f, size, c)
+	offset, content, err := written(f, size, c)
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt(make([]byte, page/2), offset+page/2)
+	clear(content[len(content)/2:])
+	_, err = f.WriteAt(content, offset)
 	return err
 }
 
 func cutFile(f *os.File, size int64, c *rand.Rand) error {
-	offset, err := written(f, size, c)
+	offset, _, err := written(f, size, c)
 	if err != nil {
 		return err
 	}
