@@ -218,9 +218,9 @@ func (p *play) catchUp() error {
 				continue
 			}
 			attempt, stop := context.WithTimeout(ctx, 3*time.Second)
-			var grant int64
-			if grant, err = take(attempt, n.URL, p.stage.Namespace); err == nil {
-				err = p.history.Reach(ctx, grant)
+			var taken *v1.AcquireResponse
+			if taken, err = take(attempt, n.URL, p.stage.Namespace); err == nil {
+				err = p.history.Reach(ctx, taken.GetGrant().GetId(), taken.GetStamp().GetIndex())
 			}
 			stop()
 			if err == nil {
@@ -233,18 +233,18 @@ func (p *play) catchUp() error {
 }
 
 // take takes a lock that no case has, and gives it back.
-func take(ctx context.Context, url, namespace string) (grant int64, err error) {
+func take(ctx context.Context, url, namespace string) (*v1.AcquireResponse, error) {
 	c := holdfastv1connect.NewLockServiceClient(http.DefaultClient, url)
 	taken, err := c.Acquire(ctx, &v1.AcquireRequest{Namespace: namespace, Name: "conformance/end", Ttl: durationpb.New(time.Second)})
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	grant = taken.GetGrant().GetId()
+	grant := taken.GetGrant().GetId()
 	if grant == 0 {
-		return 0, fmt.Errorf("it got %s", taken.GetOutcome())
+		return nil, fmt.Errorf("it got %s", taken.GetOutcome())
 	}
 	_, err = c.Release(ctx, &v1.ReleaseRequest{GrantId: grant})
-	return grant, err
+	return taken, err
 }
 
 // nothingLeft sees that no session, grant or wait is left after all clients were closed.

@@ -38,6 +38,7 @@ type History struct {
 	held     *table
 	given    map[int64]int64 // newest token of each grant that ever was
 	missed   bool            // there was a gap, so that given is not whole
+	readAt   uint64          // the index at which the state was read after the last gap
 	greatest int64
 	broken   []string
 }
@@ -109,7 +110,7 @@ func (h *History) readAnew(ctx context.Context, c holdfastv1connect.LockServiceC
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.held, h.missed = newTable(), true
+	h.held, h.missed, h.readAt = newTable(), true, answer.GetStamp().GetIndex()
 	for _, l := range answer.GetLocks() {
 		for _, holder := range l.GetHolders() {
 			g := &Grant{ID: holder.GetGrant().GetId(), Token: holder.GetGrant().GetToken(),
@@ -231,11 +232,13 @@ func (h *History) Gave(grant, token int64) bool {
 	return ok && token <= newest || h.missed
 }
 
-// Reach waits until the history has come to a grant.
-func (h *History) Reach(ctx context.Context, grant int64) error {
+// Reach waits until the history has come to a grant that was given at an index of the log. One that came and went in a
+// gap is never told: then the state has been read since.
+func (h *History) Reach(ctx context.Context, grant int64, index uint64) error {
 	for {
 		h.mu.Lock()
 		_, there := h.given[grant]
+		there = there || h.missed && h.readAt >= index
 		changed := h.changed
 		h.mu.Unlock()
 		if there {
