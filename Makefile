@@ -546,7 +546,8 @@ plugins: .bin/protoc-gen-go .bin/protoc-gen-connect-go .bin/protoc-gen-connect-o
 .bin/protoc-gen-connect-go: tools/protoc/go.mod tools/protoc/go.sum
 	$(BUILD_TOOL) connectrpc.com/connect/cmd/protoc-gen-connect-go
 
-.bin/protoc-gen-connect-openapi: tools/protoc/go.mod tools/protoc/go.sum
+# It needs much of what buf needs, which is compiled once if both have the same versions.
+.bin/protoc-gen-connect-openapi: tools/buf/go.mod tools/buf/go.sum
 	$(BUILD_TOOL) github.com/sudorandom/protoc-gen-connect-openapi
 
 .bin/golangci-lint: tools/lint/go.mod tools/lint/go.sum
