@@ -196,7 +196,7 @@ leader: ## See that full load moves no leader for LOAD=10m; wants a machine that
 
 .PHONY: flips
 flips: BITS = 1000
-flips: ## Flip BITS=1000 bits of a stopped node's files, one at a time: it notices each, or has lost nothing.
+flips: ## Flip BITS=1000 bits of a killed node's files, and half as many of a stopped one's, one at a time.
 	go -C server test ./internal/raftnode -run TestFlippedBitAnywhere -count=1 -v -timeout 0 -args -flips $(BITS)
 
 .PHONY: fuzz
