@@ -87,14 +87,17 @@ func newClients(b *testing.B, held int) *clients {
 		for ; at < held && len(commands) < 2000; at++ {
 			commands = append(commands, &locktable.Acquire{
 				Caller: locktable.Caller{
-					Principal: "p", Session: locktable.SessionID(clientSessions + 1 + at%(held/100)), Request: uint64(at),
-					Acked: uint64(at) - 1,
+					Principal: "p", Session: locktable.SessionID(clientSessions + 1 + at%(held/100)),
+					Request: uint64(at) + 1, Acked: uint64(at),
 				},
 				Owner:  strconv.Itoa(at),
 				Claims: []locktable.Claim{{Name: fmt.Sprintf("tenants/%d/rows/%d", at%1000, at), Mode: locktable.X}},
 			})
 		}
 		l.apply(commands)
+	}
+	if got := l.table.Status().Grants; got != held {
+		b.Fatalf("%d locks are held, not %d", got, held)
 	}
 	l.step = 2 // every other worker is ahead of its neighbour
 	l.work(len(l.workers) / 2)

@@ -76,7 +76,7 @@ func (m *member) fill(from, to int) {
 		commands = nil
 	}
 	for i := from; i < to; i += each {
-		session := locktable.SessionID(i/each + 1)
+		session := sessionsAbove(m.ClusterID()) + locktable.SessionID(i/each+1)
 		commands = append(commands, &locktable.OpenSession{
 			Principal: "p", Namespace: "default", TTL: 3_600_000, Nonce: fmt.Sprint("nonce-", session)})
 		for k := range uint64(each) {
@@ -89,4 +89,9 @@ func (m *member) fill(from, to int) {
 			flush()
 		}
 	}
+	m.View(func(t *locktable.Table) {
+		if held := t.Status().Grants; held != to {
+			m.t.Fatalf("%d locks are held, not %d", held, to)
+		}
+	})
 }
