@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -114,8 +115,7 @@ func benchmarkCall(b *testing.B, handler http.Handler, path, form string, messag
 		data = append([]byte{0, byte(len(data) >> 24), byte(len(data) >> 16), byte(len(data) >> 8), byte(len(data))}, data...)
 	}
 	body := bytes.NewReader(data)
-	b.ReportAllocs()
-	for b.Loop() {
+	call := func(w http.ResponseWriter) {
 		body.Reset(data)
 		r, err := http.NewRequestWithContext(b.Context(), http.MethodPost, path, io.NopCloser(body))
 		if err != nil {
@@ -124,6 +124,15 @@ func benchmarkCall(b *testing.B, handler http.Handler, path, form string, messag
 		r.Proto, r.ProtoMajor, r.ProtoMinor, r.ContentLength = "HTTP/2.0", 2, 0, int64(len(data))
 		r.Header.Set("Content-Type", form)
 		r.Header.Set("Accept-Encoding", "identity") // as connect does
-		handler.ServeHTTP(&response{header: http.Header{}}, r)
+		handler.ServeHTTP(w, r)
+	}
+	first := httptest.NewRecorder()
+	call(first)
+	if status := first.Result().Trailer.Get("Grpc-Status"); first.Code != http.StatusOK || form == "application/grpc" && status != "0" {
+		b.Fatalf("the call is refused: %d %v %q", first.Code, first.Header(), first.Body)
+	}
+	b.ReportAllocs()
+	for b.Loop() {
+		call(&response{header: http.Header{}})
 	}
 }

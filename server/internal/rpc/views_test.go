@@ -186,13 +186,19 @@ func BenchmarkPages(b *testing.B) {
 	b.Run("locks", func(b *testing.B) {
 		s, _ := showing(100_000, scattered)
 		for b.Loop() {
-			_, _ = lockService{s}.ListLocks(b.Context(), &v1.ListLocksRequest{PageSize: 1000, Stale: true})
+			page, err := lockService{s}.ListLocks(b.Context(), &v1.ListLocksRequest{PageSize: 1000, Stale: true})
+			if len(page.GetLocks()) != 1000 {
+				b.Fatalf("%d locks, %v", len(page.GetLocks()), err)
+			}
 		}
 	})
 	b.Run("sessions", func(b *testing.B) {
 		s, _ := showing(100_000, func(int) locktable.Command { return opening("") })
 		for b.Loop() {
-			_, _ = sessionService{s}.ListSessions(b.Context(), &v1.ListSessionsRequest{PageSize: 1000, Stale: true})
+			page, err := sessionService{s}.ListSessions(b.Context(), &v1.ListSessionsRequest{PageSize: 1000, Stale: true})
+			if len(page.GetSessions()) != 1000 {
+				b.Fatalf("%d sessions, %v", len(page.GetSessions()), err)
+			}
 		}
 	})
 }
