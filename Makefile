@@ -216,6 +216,7 @@ soak: crash lateness sim sim-leaders chaos-quick chaos-failpoints chaos-power ch
 
 BENCH := GOWORK=off go -C conformance/bench
 COUNT ?= 6
+ONLY  ?= .
 
 .PHONY: bench
 bench: build .bin/bench ## Measure all targets with real servers, and write docs/benchmarks.md (20 to 24 minutes, by the processor).
@@ -235,10 +236,8 @@ bench-peers: build .bin/bench .bin/etcd ## The same locks with etcd, ZooKeeper a
 	.bin/bench peers
 
 .PHONY: bench-go
-bench-go: ## Go benchmarks of all packages that have some; COUNT=6 times, into .cache/bench/new.txt for benchstat.
-	@mkdir -p .cache/bench
-	@cd server && go test $$(grep -rl --include='*_test.go' '^func Benchmark' internal | xargs -n1 dirname | sort -u | sed 's|^|./|') \
-		-run '^$$' -bench . -benchmem -count $(COUNT) -timeout 0 | tee $(ROOT)/.cache/bench/new.txt
+bench-go: .bin/benchstat ## Go benchmarks that match ONLY=., COUNT=6 times, through benchstat; with AGAINST=HEAD in turns with that revision.
+	@conformance/bench/go-benchmarks.sh '$(COUNT)' '$(ONLY)' '$(AGAINST)'
 
 .PHONY: go-bench
 go-bench: ## What batching brings the Go SDK, against a server of its own; fails below five times.
@@ -552,6 +551,9 @@ plugins: .bin/protoc-gen-go .bin/protoc-gen-connect-go .bin/protoc-gen-connect-o
 
 .bin/golangci-lint: tools/lint/go.mod tools/lint/go.sum
 	$(BUILD_TOOL) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+
+.bin/benchstat: tools/benchstat/go.mod tools/benchstat/go.sum
+	$(BUILD_TOOL) golang.org/x/perf/cmd/benchstat
 
 .PHONY: clean
 clean: ## Remove what was built; data in holdfast-data stays.
