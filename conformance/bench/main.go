@@ -214,18 +214,28 @@ func run(ctx context.Context, args []string) error {
 	}
 	defer done()
 	r := p.newRun("bench", o)
-	config := scenario.Config{Root: p.root, Binary: p.binary, Self: p.self, Dir: p.dir, Scale: o.scale, Quick: o.quick,
-		Run: r, Say: func(format string, args ...any) { fmt.Printf(format+"\n", args...) }}
 	began, lost := time.Now(), watchStolen()
-	for _, sc := range all {
-		_ = scenario.Measure(ctx, config, sc) // what went wrong is among the checks
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
+	if err := p.measure(ctx, r, o, all); err != nil {
+		return err
 	}
 	r.Seconds, r.Stolen = time.Since(began).Seconds(), lost()
 	return finish(p, r, o, "bench")
 }
+
+// measure adds scenarios to a run. It fails only if it is interrupted: what went wrong in one is told by the run.
+func (p place) measure(ctx context.Context, r *results.Run, o options, all []scenario.Scenario) error {
+	config := scenario.Config{Root: p.root, Binary: p.binary, Self: p.self, Dir: p.dir, Scale: o.scale, Quick: o.quick,
+		Run: r, Say: say}
+	for _, sc := range all {
+		_ = scenario.Measure(ctx, config, sc)
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}
+
+func say(format string, args ...any) { fmt.Printf(format+"\n", args...) }
 
 // watchStolen returns a function that tells which part of the processor time was not ours since.
 func watchStolen() func() float64 {
@@ -280,9 +290,15 @@ func runPeers(ctx context.Context, args []string) error {
 	defer done()
 	r := p.newRun("peers", o)
 	began, lost := time.Now(), watchStolen()
+	if err := p.measure(ctx, r, o, scenario.Limits()); err != nil {
+		return err
+	}
 	err = peers.Measure(ctx, peers.Config{Root: p.root, Binary: p.binary, Self: p.self, Dir: p.dir, Scale: o.scale,
-		Only: o.names(), Run: r, Say: func(format string, args ...any) { fmt.Printf(format+"\n", args...) }})
+		Only: o.names(), Run: r, Say: say})
 	if err != nil {
+		return err
+	}
+	if err := report.Ratios(os.Stdout, r); err != nil {
 		return err
 	}
 	r.Seconds, r.Stolen = time.Since(began).Seconds(), lost()

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/holdfast-dev/holdfast/conformance/bench/internal/bare"
-	"github.com/holdfast-dev/holdfast/conformance/bench/internal/load"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/results"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/scenario"
 )
@@ -17,63 +15,99 @@ var rivals = []struct {
 	least float64 // times as many pairs per second are to be ours
 }{{etcdName, 20}, {zookeeperName, 20}, {redisName, 1}}
 
-// duel is what came of Holdfast and another system taking turns. Rounds say what each is good for; but a machine
-// changes its speed from minute to minute, and only neighbours in time can be compared.
+// duel is Holdfast and another system taking turns. Rounds say what each is good for; but a machine changes its speed
+// from minute to minute, and only neighbours in time can be compared.
 type duel struct {
-	results.Compared
-	callers [2]int  // ours and theirs
-	bare    float64 // what the bare libraries do / what they do
-	why     string  // there is no result
+	sides   [2]*contestant // ours and theirs
+	callers [2]int
+	turns   results.Turns
+	why     string // there is no result
 }
 
-// duels has Holdfast take turns with each rival, both with the number of callers that they did best with.
-func duels(ctx context.Context, config Config, contestants []*contestant, raft *bare.Raft) map[string]duel {
-	ours, fought := find(contestants, results.Holdfast), map[string]duel{}
-	for _, r := range rivals {
-		theirs := find(contestants, r.name)
-		var limits []float64
-		d := fight(ctx, config, ours, theirs, [2]int{results.Best(ours.Pairs).Callers, results.Best(theirs.Pairs).Callers},
-			func(r load.Result) float64 { return r.PerSecond }, func() error {
-				limit, err := barePairs(ctx, config, raft)
-				limits = append(limits, limit)
-				return err
-			})
-		d.bare = results.Median(limits...) / d.Theirs
-		fought[r.name] = d
-	}
-	return fought
-}
-
-// alone has a single caller of Holdfast take turns with one of etcd, and compares the P50 of an acquire in ms.
-func alone(ctx context.Context, config Config, contestants []*contestant) duel {
-	return fight(ctx, config, find(contestants, results.Holdfast), find(contestants, etcdName), [2]int{1, 1},
-		func(r load.Result) float64 { return r.P50.Seconds() * 1000 }, func() error { return nil })
-}
-
-func fight(ctx context.Context, config Config, ours, theirs *contestant, callers [2]int,
-	value func(load.Result) float64, beside func() error) duel {
+func newDuel(ours, theirs *contestant, callers func(*contestant) int) *duel {
+	d := &duel{sides: [2]*contestant{ours, theirs}, callers: [2]int{callers(ours), callers(theirs)}}
 	if len(ours.Pairs) == 0 || len(theirs.Pairs) == 0 {
-		return duel{why: "not all of both were measured: " + ours.Why + theirs.Why}
+		d.why = "not all of both were measured: " + ours.Why + theirs.Why
 	}
-	config.Say("== %s and %s, %d and %d callers, in turns", ours.Name, theirs.Name, callers[0], callers[1])
-	side := func(c *contestant, callers int) (float64, error) {
-		r, err := c.measure(ctx, config.Scale, work{callers: callers})
-		if errors.Is(err, errDouble) {
-			c.leave(err)
-		}
-		return value(r), err
-	}
-	c, err := results.InTurns(config.rounds(duelRounds), func() (float64, error) {
-		err1 := beside()
-		got, err2 := side(ours, callers[0])
-		return got, errors.Join(err1, err2)
-	}, func() (float64, error) { return side(theirs, callers[1]) })
-	if err != nil {
-		return duel{why: err.Error()}
-	}
-	config.Say("   %s / %s", results.Number(c.Ours), results.Number(c.Theirs))
-	return duel{Compared: c, callers: callers}
+	return d
 }
+
+// turn measures ours once more, between two times of theirs.
+func (d *duel) turn(ctx context.Context, config Config) {
+	if d.why != "" {
+		return
+	}
+	side := func(i int) func() (results.Sample, error) {
+		return func() (results.Sample, error) {
+			c := d.sides[i]
+			r, err := c.measure(ctx, config.Scale, work{callers: d.callers[i]})
+			if errors.Is(err, errDouble) {
+				c.leave(err)
+			}
+			config.Say("   %-12s %5d callers: %9s/s", c.Name, d.callers[i], results.Number(r.PerSecond))
+			return results.Sample{PerSecond: r.PerSecond, P50: r.P50.Seconds() * 1000}, err
+		}
+	}
+	if err := d.turns.Take(1, side(1), side(0)); err != nil {
+		d.why = err.Error()
+	}
+}
+
+// outcome is what came of a duel.
+type outcome struct {
+	results.Compared
+	callers [2]int
+	why     string
+}
+
+func (d *duel) outcome(by func(*results.Turns, int) results.Compared) outcome {
+	for _, c := range d.sides {
+		if c.out { // maybe in another duel
+			return outcome{why: c.Why}
+		}
+	}
+	if d.why != "" {
+		return outcome{why: d.why}
+	}
+	return outcome{Compared: by(&d.turns, 0), callers: d.callers}
+}
+
+// duels has Holdfast take turns with each of the others, both with the number of callers that they did best with, and a
+// single caller of it with one of etcd. Each round has all of these, so that a bad minute meets one turn of each.
+func duels(ctx context.Context, config Config, contestants []*contestant, limit func() (float64, error)) {
+	ours := find(contestants, results.Holdfast)
+	best := func(c *contestant) int { return results.Best(c.Pairs).Callers }
+	var all []*duel
+	for _, theirs := range contestants {
+		if theirs != ours {
+			all = append(all, newDuel(ours, theirs, best))
+		}
+	}
+	single := newDuel(ours, find(contestants, etcdName), func(*contestant) int { return 1 })
+	var limits []float64
+	for round := range config.rounds(duelRounds) {
+		config.Say("== in turns, round %d of %d", round+1, config.rounds(duelRounds))
+		for _, d := range all {
+			d.turn(ctx, config)
+		}
+		single.turn(ctx, config)
+		if pairs, err := limit(); err == nil {
+			limits = append(limits, pairs)
+		} else {
+			config.Say("   without a limit: %v", err)
+		}
+	}
+	pairs := map[string]outcome{}
+	for _, d := range all {
+		theirs, o := d.sides[1], d.outcome((*results.Turns).Rates)
+		if pairs[theirs.Name] = o; o.why == "" {
+			theirs.InTurns = &o.Compared
+		}
+	}
+	judge(config.Run, pairs, single.outcome((*results.Turns).Times), limits)
+}
+
+const leftOut = " was left out"
 
 // find gives the system of a name, or one that has done nothing.
 func find(contestants []*contestant, name string) *contestant {
@@ -82,21 +116,26 @@ func find(contestants []*contestant, name string) *contestant {
 			return c
 		}
 	}
-	return &contestant{Peer: results.Peer{Name: name, Why: name + " was left out"}}
+	return &contestant{Peer: results.Peer{Name: name, Why: name + leftOut}}
 }
 
-// judge says what the duels mean for row 3, and for what row 4 says of etcd.
-func judge(run *results.Run, pairs map[string]duel, single duel) {
+// judge says what the duels mean for row 3, and for what row 4 says of etcd. Limits are pairs per second of the bare libraries.
+func judge(run *results.Run, pairs map[string]outcome, single outcome, limits []float64) {
 	const command = "make bench-peers"
 	for _, r := range rivals {
 		target := scenario.Target{Row: 3, What: "pairs per second / " + r.name, Text: fmt.Sprintf(">= %g", r.least),
 			Unit: "x", Least: r.least, Command: command}
-		d := pairs[r.name]
+		d, fought := pairs[r.name]
+		if !fought {
+			d.why = r.name + leftOut
+		}
 		if d.why != "" {
 			run.Add(target.Unmeasured(d.why))
 			continue
 		}
-		target.Bare = &results.Bare{Value: d.bare, Of: bareAbout}
+		if len(limits) > 0 {
+			target.Bare = &results.Bare{Value: results.Median(limits...) / d.Theirs, Of: bareAbout}
+		}
 		run.Add(target.Compare(d.Compared, fmt.Sprintf("%s/s (%d callers) / %s/s (%d callers), in turns",
 			results.Number(d.Ours), d.callers[0], results.Number(d.Theirs), d.callers[1])))
 	}

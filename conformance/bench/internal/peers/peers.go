@@ -20,7 +20,7 @@ import (
 
 const (
 	rounds     = 2  // that say with how many callers each does best
-	duelRounds = 3  // in which Holdfast is compared
+	duelRounds = 5  // in which Holdfast is compared
 	sharedMost = 16 // connections or sessions that callers share
 	startLimit = time.Minute
 	drain      = 20 * time.Second // for what is under way when the time is up
@@ -134,7 +134,7 @@ func Measure(ctx context.Context, config Config) error {
 	for _, c := range contestants {
 		c.Pairs, c.HandOffs = summary(pairCallers, c.pairs), summary(handOffCallers, c.handOffs)
 	}
-	judge(config.Run, duels(ctx, config, contestants, raft), alone(ctx, config, contestants))
+	duels(ctx, config, contestants, func() (float64, error) { return barePairs(ctx, config, raft) })
 	for _, c := range contestants {
 		config.Run.Peers = append(config.Run.Peers, c.Peer)
 	}
@@ -167,7 +167,8 @@ func startAll(ctx context.Context, config Config, group *proc.Group) ([]*contest
 		began := time.Now()
 		c := &contestant{system: systems[name], pairs: map[int][]load.Result{}, handOffs: map[int][]load.Result{}}
 		s := &servers{Config: config, dir: filepath.Join(config.Dir, name), group: group}
-		starting, cancel := context.WithTimeoutCause(ctx, startLimit, errors.New("its servers do not come up"))
+		limit := startLimit + time.Duration(float64(zookeeperWarmUp)*config.Scale)
+		starting, cancel := context.WithTimeoutCause(ctx, limit, errors.New("its servers do not come up"))
 		err := errors.Join(os.MkdirAll(s.dir, 0o700), c.system.start(starting, s))
 		cancel()
 		c.Peer = c.system.about()

@@ -46,13 +46,30 @@ func TestASystemThatGrantsToAllIsSeen(t *testing.T) {
 	}
 }
 
+func TestWhoIsCaughtInOneDuelHasNoRatioInAnother(t *testing.T) {
+	measured := results.Peer{Pairs: []results.PeerResult{{Callers: 1, PerSecond: 1}}}
+	ours, theirs := &contestant{Peer: measured}, &contestant{Peer: measured}
+	d := newDuel(ours, theirs, func(*contestant) int { return 1 })
+	one := func() (results.Sample, error) { return results.Sample{PerSecond: 1}, nil }
+	if err := d.turns.Take(1, one, one); err != nil {
+		t.Fatal(err)
+	}
+	if o := d.outcome((*results.Turns).Rates); o.Ratio != 1 || o.why != "" {
+		t.Errorf("%+v", o)
+	}
+	ours.leave(errDouble)
+	if o := d.outcome((*results.Turns).Rates); o.Ratio != 0 || o.why != errDouble.Error() {
+		t.Errorf("%+v", o)
+	}
+}
+
 func TestJudge(t *testing.T) {
 	run := &results.Run{}
-	judge(run, map[string]duel{
-		etcdName:      {Compared: results.Compared{Ratio: 20}, bare: 30},
+	judge(run, map[string]outcome{
+		etcdName:      {Compared: results.Compared{Theirs: 2_000, Ratio: 20}},
 		zookeeperName: {why: "it did not start"},
-		redisName:     {Compared: results.Compared{Ratio: 0.75}, bare: 0.8},
-	}, duel{Compared: results.Compared{Ratio: 0.9}})
+		redisName:     {Compared: results.Compared{Theirs: 75_000, Ratio: 0.75}},
+	}, outcome{Compared: results.Compared{Ratio: 0.9}}, []float64{60_000})
 	verdicts := map[string]results.Verdict{}
 	for _, c := range run.Checks {
 		verdicts[c.What] = c.Verdict

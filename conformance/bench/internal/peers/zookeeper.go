@@ -20,6 +20,9 @@ import (
 const (
 	zookeeperName = "ZooKeeper"
 	zookeeperJar  = "/usr/share/java/zookeeper.jar"
+	// Three compilers of Java share two cores with the load: the servers are at half their speed after a minute of it,
+	// and at their best after 100 s.
+	zookeeperWarmUp = 100 * time.Second
 )
 
 // zookeeper is three processes of the Debian package, and the lock recipe of the Go client.
@@ -104,13 +107,13 @@ func packageVersion(ctx context.Context, name string) string {
 
 // warmUp runs the recipe for a while before anything counts, as the compiler of Java needs it.
 func (z *zookeeper) warmUp(ctx context.Context, s *servers) error {
-	const callers = 64
+	const callers = 1024
 	acquire, closeAll, err := z.connect(ctx, callers, false, "bench-warm")
 	if err != nil {
 		return err
 	}
 	defer closeAll()
-	d := time.Duration(float64(15*time.Second) * s.Scale)
+	d := time.Duration(float64(zookeeperWarmUp) * s.Scale)
 	r := load.Run(ctx, callers, 0, max(d, 5*time.Second), func(ctx context.Context, caller int) (time.Duration, error) {
 		unlock, err := acquire(ctx, caller)
 		if err != nil {

@@ -3,6 +3,7 @@ package report
 import (
 	_ "embed" // the template
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -63,6 +64,8 @@ var funcs = template.FuncMap{
 	"day":      func(r *results.Run) string { return r.Started.UTC().Format("2006-01-02 15:04 UTC") },
 }
 
+var templates = template.Must(template.New("page").Funcs(funcs).Parse(pageTemplate))
+
 // Page writes docs/benchmarks.md and its pictures below a directory. One of the runs may be nil.
 // Earlier are runs before these, to tell how far they agree.
 func Page(dir string, bench, peers *results.Run, earlier ...*results.Run) error {
@@ -98,13 +101,14 @@ func Page(dir string, bench, peers *results.Run, earlier ...*results.Run) error 
 	return p.write(dir)
 }
 
+// Ratios prints the table of the page that sums up a run with peers.
+func Ratios(w io.Writer, peers *results.Run) error {
+	return templates.ExecuteTemplate(w, "ratios", peers)
+}
+
 func (p page) write(dir string) error {
-	t, err := template.New("page").Funcs(funcs).Parse(pageTemplate)
-	if err != nil {
-		return err
-	}
 	var b strings.Builder
-	if err := t.Execute(&b, p); err != nil {
+	if err := templates.Execute(&b, p); err != nil {
 		return err
 	}
 	pictures := filepath.Join(dir, "benchmarks")
@@ -182,15 +186,9 @@ func oneCaller(all []results.PeerResult) results.PeerResult {
 	return results.PeerResult{}
 }
 
-// ratio is how many times more Holdfast does, at the best of each.
-func ratio(peers []results.Peer, p results.Peer) string {
-	theirs := results.Best(p.Pairs).PerSecond
-	for _, h := range peers {
-		if h.Name == results.Holdfast && theirs > 0 {
-			return results.Number(results.Best(h.Pairs).PerSecond / theirs)
-		}
-	}
-	return "-"
+// ratio is how many times more Holdfast does.
+func ratio(c results.Compared) string {
+	return value(results.Check{Value: c.Ratio, Unit: "x", Chance: c.Chance})
 }
 
 func peerPlots(peers []results.Peer) []results.Plot {
@@ -198,9 +196,9 @@ func peerPlots(peers []results.Peer) []results.Plot {
 		Y: "/s", Bars: true, LogY: true, Lines: []results.Line{{Name: "pairs"}}}
 	hot := results.Plot{Name: "peers-hot", Title: "One lock for all: hand-offs per second", Y: "/s", Bars: true, LogY: true}
 	for _, p := range peers {
-		if best := results.Best(p.Pairs); best.PerSecond > 0 {
+		if len(p.Pairs) > 0 {
 			pairs.Lines[0].Labels = append(pairs.Lines[0].Labels, p.Name)
-			pairs.Lines[0].Y = append(pairs.Lines[0].Y, best.PerSecond)
+			pairs.Lines[0].Y = append(pairs.Lines[0].Y, p.PairsPerSecond())
 		}
 		if len(p.HandOffs) == 0 {
 			continue

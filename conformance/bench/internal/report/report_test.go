@@ -38,6 +38,8 @@ func peers() *results.Run {
 			Pairs:    []results.PeerResult{{Callers: 1, PerSecond: 100, P50: 1}, {Callers: 64, PerSecond: 10_000 / float64(1+i)}},
 			HandOffs: []results.PeerResult{{Callers: 2, PerSecond: 50}}})
 	}
+	r.Peers[1].InTurns = &results.Compared{Ours: 9_000, Theirs: 6_000, Ratio: 1.5, Chance: 0.1}
+	r.Bare = []results.Figure{{What: "empty echo", Value: 7000, Unit: "calls/s"}}
 	r.Peers = append(r.Peers, results.Peer{Name: "Redis", Why: "it is not installed"})
 	return r
 }
@@ -53,7 +55,7 @@ func TestPage(t *testing.T) {
 	}
 	for _, want := range []string{
 		"| Processor | a processor, 2 cores", "| fdatasync | 4,000 /s |", `| a \| ratio | <= 1.25 | **1.10** | met |  | **1.05**: less |`,
-		"- `holdfast bench one`", "| etcd 1 | disk | 5,000 | 64 |", "2.00 x |", "not measured: it is not installed",
+		"- `holdfast bench one`", "| etcd 1 | disk | 64 |", "| empty echo | 7,000 calls/s |", "not measured: it is not installed",
 		"](benchmarks/bars.svg)", "](benchmarks/peers-pairs.svg)", "Not part of the runs on this page.",
 		`| 4 | a | ratio | x | 1.10 | 1.20 | 9 % | agree |`, "| 3 | pairs | x | 20.0 | 20.0 | 0 % | agree |",
 		`**The part "start Redis" has failed:** no such file`, "4 cores of another processor",
@@ -68,6 +70,21 @@ func TestPage(t *testing.T) {
 	}
 	for _, p := range pictures {
 		wellFormed(t, p)
+	}
+}
+
+// A ratio of figures that are minutes apart would be another one: 2 here.
+func TestAPeerHasOneRatioThatOfItsTurns(t *testing.T) {
+	var out strings.Builder
+	if err := Ratios(&out, peers()); err != nil {
+		t.Fatal(err)
+	}
+	const want = `| Holdfast 1 | disk | 64 | 0 / 0 ms | 1.00 ms | 10,000 | | |
+| etcd 1 | disk | 64 | 0 / 0 ms | 1.00 ms | 6,000 | 9,000 | **1.50** ± 10 % |
+| Redis  |  | not measured: it is not installed | | | | | |
+`
+	if !strings.HasSuffix(out.String(), want) {
+		t.Errorf("got\n%s\nwant at its end\n%s", out.String(), want)
 	}
 }
 

@@ -82,9 +82,18 @@ type Peer struct {
 	Name       string       `json:"name"`
 	Version    string       `json:"version"`
 	Durability string       `json:"durability"`
-	Pairs      []PeerResult `json:"pairs"`    // uncontended
-	HandOffs   []PeerResult `json:"handoffs"` // one lock for all
+	Pairs      []PeerResult `json:"pairs"`              // uncontended
+	HandOffs   []PeerResult `json:"handoffs"`           // one lock for all
+	InTurns    *Compared    `json:"in_turns,omitempty"` // pairs per second of Holdfast and of it, each at its best
 	Why        string       `json:"why,omitempty"`
+}
+
+// PairsPerSecond is what it does at its best; in turns with Holdfast, if it has taken any.
+func (p Peer) PairsPerSecond() float64 {
+	if p.InTurns != nil {
+		return p.InTurns.Theirs
+	}
+	return Best(p.Pairs).PerSecond
 }
 
 // PeerResult is the median over the rounds for a number of callers.

@@ -64,8 +64,10 @@ func (t *Turns) Quiet() *Turns {
 
 // Compared is what came of two sides: the medians of each, and the middle of their ratios.
 type Compared struct {
-	Ours, Theirs, Ratio float64
-	Chance              float64 // how far the ratio may be from that of endless rounds, as a part of it; 0: unknown
+	Ours   float64 `json:"ours"`
+	Theirs float64 `json:"theirs"`
+	Ratio  float64 `json:"ratio"`
+	Chance float64 `json:"chance"` // how far the ratio may be from that of endless rounds, as a part of it; 0: unknown
 }
 
 // Rates compares how often something was done.

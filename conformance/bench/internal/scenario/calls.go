@@ -31,11 +31,33 @@ func unaryLoad(p bare.Protocol) []string {
 // unaryCallers is how many callers there are on each side of row 7.
 const unaryCallers = 256
 
+var unaryProtocols = []bare.Protocol{bare.JSON, bare.Connect, bare.GRPC}
+
+func whatEcho(p bare.Protocol) string { return "empty echo, " + p.About() }
+
+// emptyEcho is the other side of row 7 alone.
+func emptyEcho() Scenario {
+	return Scenario{Name: "echo", About: "what connect-go can do", run: func(ctx context.Context, s *stage) error {
+		echo, err := s.echo(ctx)
+		if err != nil {
+			return err
+		}
+		for _, p := range unaryProtocols {
+			r, err := echo.Measure(ctx, p, unaryCallers, false, s.time(time.Second), s.time(3*time.Second))
+			if err != nil {
+				return err
+			}
+			s.figure(whatEcho(p), r.PerSecond, "calls/s")
+		}
+		return nil
+	}}
+}
+
 // unaryCalls is row 7, taken in turns with the empty echo.
 func unaryCalls() Scenario {
 	what := func(p bare.Protocol) string { return "calls / echo calls, " + string(p) }
 	var targets []Target
-	for _, p := range []bare.Protocol{bare.JSON, bare.Connect, bare.GRPC} {
+	for _, p := range unaryProtocols {
 		targets = append(targets, Target{Row: 7, What: what(p), Text: ">= 0.5", Unit: "x", Least: 0.5,
 			Command: generator.Command(append(unaryLoad(p), "--duration", "2s")...)})
 	}
@@ -50,7 +72,7 @@ func unaryCalls() Scenario {
 			if err != nil {
 				return err
 			}
-			protocols, rounds := []bare.Protocol{bare.JSON, bare.Connect, bare.GRPC}, 5
+			protocols, rounds := unaryProtocols, 5
 			if s.Quick {
 				protocols, rounds = []bare.Protocol{bare.Connect}, 1
 			}
@@ -69,7 +91,7 @@ func unaryCalls() Scenario {
 				if err != nil {
 					return err
 				}
-				s.figure("empty echo, "+p.About(), c.Theirs, "calls/s")
+				s.figure(whatEcho(p), c.Theirs, "calls/s")
 				s.ratio(what(p), c, "%s/s / %s/s", results.Number(c.Ours), results.Number(c.Theirs))
 			}
 			return nil

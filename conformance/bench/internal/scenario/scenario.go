@@ -82,6 +82,9 @@ func All() []Scenario {
 	}
 }
 
+// Limits are the scenarios that measure the disk and the libraries, and nothing of Holdfast.
+func Limits() []Scenario { return []Scenario{limits(), emptyEcho()} }
+
 // Order is that of a whole run, in which some have several places.
 func Order() []Scenario {
 	const places = 3
