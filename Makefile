@@ -231,7 +231,7 @@ bench-leaders: build .bin/bench ## Leaders that fall silent, and a hot lock whos
 	.bin/bench run -only leaders
 
 .PHONY: bench-peers
-bench-peers: build .bin/bench .bin/etcd ## The same locks with etcd, ZooKeeper and Redis; installs the last two (Debian).
+bench-peers: build .bin/bench .bin/etcd ## The same locks with etcd, ZooKeeper and Redis; installs the last two (Debian; 19 minutes).
 	conformance/bench/install-peers.sh
 	.bin/bench peers
 
