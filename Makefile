@@ -236,7 +236,7 @@ bench-peers: build .bin/bench .bin/etcd ## The same locks with etcd, ZooKeeper a
 	.bin/bench peers
 
 .PHONY: bench-go
-bench-go: .bin/benchstat ## Go benchmarks that match ONLY=., COUNT=6 times, through benchstat; with AGAINST=HEAD in turns with that revision.
+bench-go: .bin/benchstat ## Go benchmarks that match ONLY=. (all take 15 minutes), COUNT=6 times, through benchstat; with AGAINST=HEAD in turns with that revision.
 	@conformance/bench/go-benchmarks.sh '$(COUNT)' '$(ONLY)' '$(AGAINST)'
 
 .PHONY: go-bench

@@ -155,19 +155,19 @@ func BenchmarkSquares(b *testing.B) {
 		table.Priority = 1
 		return func() { w.apply([]Command{table}) }
 	}))
-	b.Run("re-entries of a crowded name", timed(func(b *testing.B) func() {
+	b.Run("re-entries of a crowded name", func(b *testing.B) { // they take far less time than their table
 		w := opened(101)
 		for i := range 100_000 {
 			w.do(b, w.wants(SessionID(2+i%100), "", "table/"+strconv.Itoa(i)), Granted)
 		}
 		w.do(b, w.wants(1, "", "table/x"), Granted)
 		w.do(b, w.wants(1, "", "table/y"), Granted)
-		return func() {
+		for b.Loop() {
 			for range 1024 {
 				w.do(b, w.wantsIn(IX, 1, "", "table"), Granted)
 			}
 		}
-	}))
+	})
 	b.Run("ghosts below one name", timed(func(b *testing.B) func() {
 		w := opened(100)
 		for i := range 100_000 {
