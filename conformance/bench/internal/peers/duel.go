@@ -100,9 +100,12 @@ func duels(ctx context.Context, config Config, contestants []*contestant, limit 
 	pairs := map[string]outcome{}
 	for _, d := range all {
 		theirs, o := d.sides[1], d.outcome((*results.Turns).Rates)
-		if pairs[theirs.Name] = o; o.why == "" {
-			theirs.InTurns = &o.Compared
+		pairs[theirs.Name] = o
+		if o.why != "" {
+			config.Run.Parts = append(config.Run.Parts, results.Part{Name: "turns with " + theirs.Name, Error: o.why})
+			continue
 		}
+		theirs.InTurns = &o.Compared
 	}
 	judge(config.Run, pairs, single.outcome((*results.Turns).Times), limits)
 }

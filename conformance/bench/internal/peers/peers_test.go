@@ -3,6 +3,7 @@ package peers
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -60,6 +61,16 @@ func TestWhoIsCaughtInOneDuelHasNoRatioInAnother(t *testing.T) {
 	ours.leave(errDouble)
 	if o := d.outcome((*results.Turns).Rates); o.Ratio != 0 || o.why != errDouble.Error() {
 		t.Errorf("%+v", o)
+	}
+}
+
+// No target speaks of Redis with fsync, so that nothing else would tell.
+func TestTurnsThatFailAreAFailedPartOfTheRun(t *testing.T) {
+	run := &results.Run{}
+	contestants := []*contestant{{Peer: results.Peer{Name: results.Holdfast}}, {Peer: results.Peer{Name: "another", Why: "it broke"}}}
+	duels(t.Context(), Config{Run: run, Say: t.Logf}, contestants, func() (float64, error) { return 1, nil })
+	if len(run.Parts) != 1 || !strings.Contains(run.Parts[0].Error, "it broke") || contestants[1].InTurns != nil {
+		t.Errorf("parts %+v, in turns %+v", run.Parts, contestants[1].InTurns)
 	}
 }
 
