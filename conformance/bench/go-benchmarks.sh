@@ -37,7 +37,7 @@ for ((round = 1; round <= rounds; round++)); do
 			binary=$work/bin/$side/$package.test
 			if [[ -x $binary ]]; then
 				(cd "$work/$side/$package" && "$binary" -test.run '^$' -test.bench "$pattern" -test.benchmem) |
-					tee -a "$out/$side.txt" | awk -v side="$side" '!/^(PASS$|goos:|goarch:|cpu:)/ { print side, $0; fflush() }'
+					tee -a "$out/$side.txt" | sed -u -E "/^(PASS$|goos:|goarch:|cpu:)/d; s/^/$side /"
 			fi
 		done
 	done
