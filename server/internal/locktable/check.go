@@ -312,9 +312,12 @@ func (l *lock) check() (stances int, err error) {
 			}
 		}
 	}
-	queued := 0
+	queued, plain := 0, 0
 	for p := l.first; p != nil; p = p.next {
 		queued++
+		if r := p.request; len(r.owner.requests) == 1 && len(r.named) == 1 && p == &r.places[len(r.places)-1] {
+			plain++
+		}
 		if p.next != nil && p.next.request.label <= p.request.label {
 			return 0, fmt.Errorf("queue out of order")
 		}
@@ -339,8 +342,8 @@ func (l *lock) check() (stances int, err error) {
 	if firstOf != l.firstOf {
 		return 0, fmt.Errorf("other waiters are the first of their modes")
 	}
-	if held != l.held || owners != l.owners || waiting != l.waiting || queued != l.queued {
-		return 0, fmt.Errorf("counts: held %v, owners %v, waiting %v, queued %d", l.held, l.owners, l.waiting, l.queued)
+	if held != l.held || owners != l.owners || waiting != l.waiting || queued != l.queued || plain != l.plain {
+		return 0, fmt.Errorf("counts: held %v, owners %v, waiting %v, queued %d, plain %d", l.held, l.owners, l.waiting, l.queued, l.plain)
 	}
 	for o := range shuts {
 		if o.grants.areCounted() {

@@ -17,7 +17,7 @@ const (
 
 // widely visits owners that o waits for, enough of them to reach all the others through these (HF-8.6). A waiter ahead
 // that has the same mode stands for all that it waits for: so no queue has many more edges than waiters, but more owners may be
-// reached than truly are.
+// reached than truly are. Plain waiters who are on no shortest cycle are left out.
 func widely(o *owner, visit func(*owner)) {
 	for _, r := range o.requests {
 		for i := range r.places {
@@ -32,11 +32,14 @@ func (o *owner) searchPlace() *uint32 { return &o.place }
 
 // isContested tells whether a place may have edges, from it or to it. A thousand that wait below a name have none there.
 func (p *place) isContested() bool {
-	return !p.satisfied && (p.mode == X || p.lock.waiting.against(p.mode)+p.lock.owners.against(p.mode) > 0)
+	return !p.satisfied && (p.mode == X || p.lock.isContested(p.mode))
 }
 
+// isContested tells whether anybody holds or wants a name against a mode.
+func (l *lock) isContested(m Mode) bool { return l.waiting.against(m)+l.owners.against(m) > 0 }
+
 func (p *place) waitsFor(visit func(*owner)) {
-	if !p.waitersAgainst(visit) {
+	if p.mayPassOver() || !p.waitersAgainst(visit) {
 		p.lock.holdersAgainst(p.mode, p.request.owner, visit)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/waitgraph"
 )
 
 // BenchmarkGrowth is how much more the acquire or release of a free lock costs with a million locks held than with a
@@ -123,7 +125,7 @@ func TestGrantsAfterManyChanges(t *testing.T) {
 func BenchmarkGrowthOfWaits(b *testing.B) {
 	for name, of := range map[string]func(*testing.B, int) worker{
 		"priority": priorityBeside, "holder": holderBehind, "one-owner": oneOfAnOwners, "table": behindATable, "readers": behindAWriter,
-		"try-table": tryAboveRows, "re-entry": reentryAmongRows,
+		"try-table": tryAboveRows, "re-entry": reentryAmongRows, "waited-for": waitedForBehind,
 	} {
 		b.Run(name, func(b *testing.B) { inTurns(b, 1, 10_000, func(others int) worker { return of(b, others) }) })
 	}
@@ -190,6 +192,36 @@ func holderBehind(b *testing.B, others int) worker {
 		w.do(b, w.wants(1, fmt.Sprint(i), "a"), Queued)
 	}
 	return w.waitAndCancel(b, func() *Acquire { return w.wants(2, "500", "a") })
+}
+
+// waitedForBehind is a wait behind readers and writers, of an owner for whom somebody waits: it may close a cycle.
+func waitedForBehind(b *testing.B, others int) worker {
+	w := queueAndWaitedFor(b, others)
+	return w.waitAndCancel(b, func() *Acquire { return w.wants(2, "", "rows/a") })
+}
+
+// queueAndWaitedFor is a world in which so many wait for rows/a, which session 1 holds, and one waits for rows/b of session 2.
+func queueAndWaitedFor(b testing.TB, waiters int) *world {
+	w := opened(3)
+	w.do(b, w.wants(1, "", "rows/a"), Granted)
+	w.do(b, w.wants(2, "", "rows/b"), Granted)
+	w.do(b, w.wants(3, "", "rows/b"), Queued)
+	for i := range waiters {
+		w.do(b, w.wantsIn([]Mode{X, S}[i%2], 3, fmt.Sprint(i), "rows/a"), Queued)
+	}
+	return w
+}
+
+// HF-8.6 Each wait of an owner for whom somebody waits went through all who were ahead of it: a millisecond behind 10,000.
+func TestASearchPassesOverPlainWaiters(t *testing.T) {
+	w := queueAndWaitedFor(t, 1000)
+	w.do(t, w.wants(3, "last", "rows/c"), Granted)
+	w.do(t, w.wants(1, "", "rows/c"), Queued) // so the holder may be on a cycle
+	w.do(t, w.wants(2, "", "rows/a"), Queued)
+	last := w.sessions[2].waits.first.owner
+	if reached := waitgraph.Reached(last, widely); len(reached) != 1 {
+		t.Errorf("the search goes through %d owners, not only the holder", len(reached))
+	}
 }
 
 // oneOfAnOwners is a hand-off to an owner that waits for other names too.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"iter"
+	"slices"
 	"strings"
 )
 
@@ -110,7 +111,22 @@ func (o *owner) awaits(r *request) {
 		o.ownerWaits = &ownerWaits{}
 		o.requests = o.first[:0]
 	}
+	o.countPlain(-1)
 	o.requests = append(o.requests, r)
+	o.countPlain(+1)
+}
+
+// awaitsNoMore notes that one has left the order.
+func (o *owner) awaitsNoMore(r *request) {
+	o.countPlain(-1)
+	if o.requests[0] == r { // as when all of them end together
+		o.requests[0] = nil
+		o.requests = o.requests[1:]
+	} else {
+		i := slices.Index(o.requests, r)
+		o.requests = slices.Delete(o.requests, i, i+1)
+	}
+	o.countPlain(+1)
 }
 
 // leave forgets an owner that neither holds nor waits, or of which a lone grant says everything. One that never

@@ -364,6 +364,7 @@ type crowd struct {
 	first, last *place
 	firstOf     [modeCount]*place // by mode: nobody needs to pass ten thousand others to find who is in the way
 	queued      int               // places
+	plain       int               // of them, those of plain waiters: see plain.go
 	waiting     modeCounts        // places that are not satisfied, by mode
 
 	// Who may have become grantable by a change here: those of these modes, from that place on.

@@ -1,7 +1,5 @@
 package locktable
 
-import "slices"
-
 // decide takes a waiter out of order and graph: how it ends is certain from here on, and stands in
 // its place until conclude gives the outcome (HF-2.3, HF-2.3a).
 func (t *Table) decide(r *request, outcome Outcome, ended EndReason, detail string) {
@@ -21,14 +19,7 @@ func (t *Table) leaveOrder(r *request) {
 	if r.converts == 0 {
 		r.session.acquiring--
 	}
-	o := r.owner
-	if o.requests[0] == r { // as when all of them end together
-		o.requests[0] = nil
-		o.requests = o.requests[1:]
-	} else {
-		i := slices.Index(o.requests, r)
-		o.requests = slices.Delete(o.requests, i, i+1)
-	}
+	r.owner.awaitsNoMore(r)
 	r.ahead = Index{}
 }
 
