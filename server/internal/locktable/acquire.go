@@ -124,12 +124,12 @@ func (t *Table) arrive(s *session, c *Acquire, digest uint64) {
 	})
 }
 
-// isFree tells whether an acquire finds nothing in its way and nobody waiting where it goes. Then it
-// needs no place in the order to be judged there: it is grantable and passes nobody (HF-4.3, HF-4.6).
+// isFree tells whether an acquire finds nothing in its way, and no waiter in conflict with it where it goes. Then it needs no
+// place in the order to be judged there: it is grantable, passes nobody, and nobody waits for it (HF-4.3, HF-4.6, HF-8.1).
 func isFree(o *owner, claims []Claim, at []*lock) bool {
 	for i, c := range claims {
 		l := at[i]
-		if l != nil && (l.queued > 0 || l.isShut(o, c.Mode) && !l.coverOf(o).Covers(c.Mode)) {
+		if l != nil && (l.waiting.against(c.Mode) > 0 || l.isShut(o, c.Mode) && !l.coverOf(o).Covers(c.Mode)) {
 			return false
 		}
 	}

@@ -18,7 +18,7 @@ func BenchmarkGrowth(b *testing.B) {
 	b.Run("waiters", func(b *testing.B) {
 		inTurns(b, 1, 10_000, func(waiters int) worker {
 			w := holding(11_001, 1000)
-			w.queue(waiters, func(i int) string { return fmt.Sprintf("queues/%d", i%100) })
+			w.queue(waiters, func(i int) string { return fmt.Sprintf("tenants/%d/queue", i%100) })
 			return w.worker(b, func(i int) []Claim { return []Claim{{fmt.Sprintf("tenants/%d/free-%d", i%1000, i), X}} })
 		})
 	})
@@ -31,6 +31,21 @@ func BenchmarkGrowth(b *testing.B) {
 			return holding(100, 1000).worker(b, func(i int) []Claim { return []Claim{{fmt.Sprintf("%sfree-%d", above, i), X}} })
 		})
 	})
+}
+
+// One waiter anywhere below a name gave each acquire below it a place in the order for a moment, which doubled its cost.
+func TestAWaiterForAnotherRowCostsAnAcquireNothing(t *testing.T) {
+	w := opened(2)
+	w.do(t, w.wants(1, "", "rows/busy"), Granted)
+	pair := func() {
+		grant := w.do(t, w.wants(2, "", "rows/free"), Granted).Grant.ID
+		w.do(t, &Release{Caller: w.caller(2, 1), Grant: grant}, Done)
+	}
+	alone := testing.AllocsPerRun(1000, pair)
+	w.do(t, w.wants(1, "other", "rows/busy"), Queued)
+	if beside := testing.AllocsPerRun(1000, pair); beside > alone {
+		t.Errorf("an acquire and its release allocate %v times beside a waiter, %v times alone", beside, alone)
+	}
 }
 
 // inTurns compares two sizes; an operation is a turn of each. The speed of a shared machine changes within seconds, so
