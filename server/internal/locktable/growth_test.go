@@ -141,6 +141,7 @@ func BenchmarkGrowthOfWaits(b *testing.B) {
 	for name, of := range map[string]func(*testing.B, int) worker{
 		"priority": priorityBeside, "holder": holderBehind, "one-owner": oneOfAnOwners, "table": behindATable, "readers": behindAWriter,
 		"try-table": tryAboveRows, "re-entry": reentryAmongRows, "waited-for": waitedForBehind,
+		"readers-and-writers": inPhases(S, X), "tables-and-rows": inPhases(S, IX),
 	} {
 		b.Run(name, func(b *testing.B) { inTurns(b, 1, 10_000, func(others int) worker { return of(b, others) }) })
 	}
@@ -280,6 +281,50 @@ func behindAWriter(b *testing.B, others int) worker {
 		w.do(b, reader(1, fmt.Sprint(i)), Queued)
 	}
 	return w.waitAndCancel(b, func() *Acquire { return reader(2, "") })
+}
+
+// inPhases has a lock handed on among so many others, who want it in two modes: four in the first, then one in the second.
+func inPhases(most, few Mode) func(*testing.B, int) worker {
+	return func(b *testing.B, others int) worker {
+		w := opened(1)
+		var holders []GrantID
+		asked := 0
+		ask := func() Command {
+			asked++
+			return w.wantsIn([]Mode{few, most, most, most, most}[asked%5], 1, fmt.Sprint(asked), "a")
+		}
+		apply := func(commands ...Command) {
+			for _, e := range w.apply(commands).Events {
+				if e.Kind == EventGranted || e.Outcome == Granted {
+					holders = append(holders, e.Grant.ID)
+				}
+			}
+		}
+		for range 10 + others {
+			apply(ask())
+		}
+		return repeated(2, func() {
+			first := holders[0]
+			holders = holders[1:]
+			apply(&Release{Caller: w.caller(1, 1000), Grant: first}, ask())
+		})
+	}
+}
+
+// HF-4.3 When a writer had gone, all readers of the queue were asked whether they may get in, behind the next writer too.
+func TestAHandOffEndsAtWhoKeepsTheRestOut(t *testing.T) {
+	for _, writer := range []Mode{X, IX} {
+		w := opened(1)
+		grant := w.do(t, w.wantsIn(writer, 1, "", "a"), Granted).Grant.ID
+		for i, mode := range []Mode{S, S, S, writer, S, S} {
+			w.do(t, w.wantsIn(mode, 1, fmt.Sprint(i), "a"), Queued)
+		}
+		w.spaces[DefaultNamespace].find("a").last.request = nil // who looks at the last one panics
+		w.do(t, &Release{Caller: w.caller(1, 1000), Grant: grant}, Done)
+		if got := w.Status().Grants; got != 3 {
+			t.Errorf("%d readers hold it after %v", got, writer)
+		}
+	}
 }
 
 // rows is a world in which so many rows of a table are read, and then one is written by an owner who reads it too.

@@ -353,16 +353,16 @@ func (sp *space) sweepAll() {
 func (l *crowd) rest() { l.isDirty, l.woken, l.from = false, [modeCount]bool{}, nil }
 
 // firstGrantable finds the first grantable waiter that this lock may have kept waiting, and goes on there the next time. It stops
-// where nobody further back can be: behind the last that was woken, and behind owners that shut everybody out.
+// where nobody further back can be: behind the last that was woken, and behind waiters that keep out all who were.
 func (l *crowd) firstGrantable() *request {
 	if l.from == nil {
 		return nil
 	}
-	left := int32(0)
+	var left modeCounts // at most so many further back may get in
 	for m := range modeCount {
 		l.woken[m] = l.woken[m] && l.owners.against(m) <= 1 && l.shut.against(m) == 0 // else nobody gets in, whatever its owner
 		if l.woken[m] {
-			left += l.waiting[m]
+			left[m] = l.waiting[m]
 		}
 	}
 	var closed *owner // it alone may get past
@@ -372,27 +372,25 @@ func (l *crowd) firstGrantable() *request {
 			return nil
 		}
 	}
-	for p := l.from; p != nil && left > 0; p = p.next {
-		if p.satisfied || !l.woken[p.mode] {
+	for p := l.from; p != nil && left != (modeCounts{}); p = p.next {
+		if p.satisfied {
 			continue
 		}
-		left--
 		o := p.request.owner
-		if closed != nil && o != closed {
-			if p.mode == X {
-				return nil
+		mayPass := closed == nil || o == closed
+		if left[p.mode] > 0 {
+			if left[p.mode]--; mayPass && p.request.isGrantable() {
+				l.from = p
+				return p.request
 			}
-			continue
 		}
-		if p.request.isGrantable() {
-			l.from = p
-			return p.request
-		}
-		if p.mode == X && len(o.requests) == 1 {
-			return nil
-		}
-		if p.mode == X && closed == nil {
+		switch {
+		case len(o.requests) == 1: // all behind it have other owners
+			left.keepWith(p.mode)
+		case p.mode == X && mayPass:
 			closed = o
+		case p.mode == X:
+			return nil
 		}
 	}
 	return nil

@@ -127,3 +127,12 @@ func isBelow(name, prefix string) bool {
 	return prefix == "" || name == prefix ||
 		len(name) > len(prefix) && name[len(prefix)] == '/' && strings.HasPrefix(name, prefix)
 }
+
+// keepWith forgets those whose mode is not compatible with m.
+func (c *modeCounts) keepWith(m Mode) {
+	for other := range c {
+		if !compatible[m][other] {
+			c[other] = 0
+		}
+	}
+}
