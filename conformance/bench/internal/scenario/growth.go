@@ -69,6 +69,7 @@ const (
 	whatDepth    = "Apply at depth 8 / depth 1"
 	whatStorm    = "deadlock storm: added to an Apply, P99"
 	whatHotQueue = "10 K waiters on one name: an Apply, P99"
+	whatHotAdded = "10 K waiters on one name: added to an Apply, P99"
 	whatApply    = "Apply of an acquire or release"
 	whatAllocs   = "memory allocated by it"
 
@@ -94,6 +95,7 @@ func tableBenchmarks() Scenario {
 			{Row: 10, What: whatDepth, Text: "<= 8: no worse than linear", Unit: "x", Most: deepest, Command: tableCommand("Growth/depth")},
 			{Row: 12, What: whatStorm, Text: "< 50 us", Unit: "us", Most: stormAdded, Command: tableCommand("ApplyStorm")},
 			{Row: 12, What: whatHotQueue, Text: "< 50 us", Unit: "us", Most: stormAdded, Command: tableCommand("ApplyHandOff")},
+			{Row: 12, What: whatHotAdded, Text: "< 50 us", Unit: "us", Most: stormAdded, Command: tableCommand("ApplyHandOff")},
 			{Row: 13, What: whatApply, Text: "about 1 us", Unit: "ns", Most: applyAbout, Command: tableCommand("Growth/held")},
 			{Row: 13, What: whatAllocs, Text: "none that grows", Unit: "B", Most: applyAllocs, Command: tableCommand("Growth/held")},
 		},
@@ -111,7 +113,7 @@ func tableBenchmarks() Scenario {
 			return errors.Join(t.failed(t.apply(limited), whatHeld, whatApply, whatAllocs), t.failed(t.memory(limited), whatClaim),
 				t.failed(t.ratio(limited, whatBeside, "waiters"), whatBeside),
 				t.failed(t.ratio(limited, whatDepth, "depth"), whatDepth),
-				t.failed(t.storm(limited), whatStorm), t.failed(t.hotQueue(limited), whatHotQueue))
+				t.failed(t.storm(limited), whatStorm), t.failed(t.hotQueue(limited), whatHotQueue, whatHotAdded))
 		}}
 }
 
@@ -232,14 +234,16 @@ func (t tableRun) storm(ctx context.Context) error {
 }
 
 func (t tableRun) hotQueue(ctx context.Context) error {
-	r, err := t.bench(ctx, "ApplyHandOff/waiters=10000", stormApplies)
+	r, err := t.bench(ctx, "ApplyHandOff/.*=10000", stormApplies)
 	if err != nil {
 		return err
 	}
-	p99, err := r.Get("ApplyHandOff/waiters=10000", "p99-us")
-	if err != nil {
+	none, err1 := r.Get("ApplyHandOff/waiters=10000", "p99-us")
+	search, err2 := r.Get("ApplyHandOff/waited-for=10000", "p99-us")
+	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
-	t.got(whatHotQueue, p99, "all of an Apply with a release and an acquire, not only what detection adds")
+	t.got(whatHotQueue, none, "all of an Apply with a release and an acquire; nobody waits for those who ask, so no cycle is looked for")
+	t.got(whatHotAdded, max(0, search-none), "%.1f us where somebody waits for each of them", search)
 	return nil
 }
