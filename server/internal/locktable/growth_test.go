@@ -141,7 +141,7 @@ func BenchmarkGrowthOfWaits(b *testing.B) {
 	for name, of := range map[string]func(*testing.B, int) worker{
 		"priority": priorityBeside, "holder": holderBehind, "one-owner": oneOfAnOwners, "table": behindATable, "readers": behindAWriter,
 		"try-table": tryAboveRows, "re-entry": reentryAmongRows, "waited-for": waitedForBehind,
-		"readers-and-writers": inPhases(S, X), "tables-and-rows": inPhases(S, IX),
+		"readers-and-writers": inPhases(S, X), "tables-and-rows": inPhases(S, IX), "priority-among-rows": priorityAmongRows,
 	} {
 		b.Run(name, func(b *testing.B) { inTurns(b, 1, 10_000, func(others int) worker { return of(b, others) }) })
 	}
@@ -192,6 +192,25 @@ func priorityBeside(b *testing.B, others int) worker {
 	}
 	return w.waitAndCancel(b, func() *Acquire {
 		wait := w.wants(2, "", "a")
+		wait.Priority = 1
+		return wait
+	})
+}
+
+// priorityAmongRows is a wait with a priority for a row of a table, amid those of two priorities who wait for another.
+func priorityAmongRows(b *testing.B, others int) worker {
+	w := opened(2)
+	w.do(b, w.wants(1, "", "table/a"), Granted)
+	w.do(b, w.wants(1, "", "table/b"), Granted)
+	for i := range others {
+		wait := w.wants(1, fmt.Sprint(i), "table/b")
+		if i < others/2 {
+			wait.Priority = 1
+		}
+		w.do(b, wait, Queued)
+	}
+	return w.waitAndCancel(b, func() *Acquire {
+		wait := w.wants(2, "", "table/a")
 		wait.Priority = 1
 		return wait
 	})

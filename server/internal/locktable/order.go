@@ -9,7 +9,10 @@ import (
 // part of it with a claim there. A waiter's label rises along the list, so that two waiters can be
 // compared without walking it.
 
-const labelGap = 1 << 32
+const (
+	labelGap  = 1 << 32
+	labelStep = 1 << 16 // into a gap: those of one rank come one behind the other, and must leave room for the next
+)
 
 // rank is higher for those who go first (HF-4.4): waiters at their limit, then conversions, then by priority.
 func (r *request) rank() int64 {
@@ -131,7 +134,7 @@ func (sp *space) label(r *request) uint64 {
 			return low + labelGap
 		}
 	} else if next.label-low > 1 {
-		return low + (next.label-low)/2
+		return low + min((next.label-low)/2, labelStep)
 	}
 	label := uint64(0)
 	for q := sp.order.first; q != nil; q = q.order.next {
@@ -141,16 +144,26 @@ func (sp *space) label(r *request) uint64 {
 	return r.label
 }
 
-// insert puts a place into the queue of its lock, by the order.
-func (p *place) insert() {
-	l := p.lock
-	at := l.last
-	for front := l.first; at != nil && p.isAheadOf(at); at, front = at.prev, front.next { // from both ends
+// findAhead finds the place behind which one belongs, nil if it is the first. It looks from both ends of the queue, and
+// back along the order: at a name through which most come, the waiter before it in the order is there too.
+func (p *place) findAhead() *place {
+	l, before := p.lock, p.request.order.prev
+	for front, back := l.first, l.last; ; front, back, before = front.next, back.prev, before.order.prev {
+		if back == nil || back.isAheadOf(p) {
+			return back
+		}
 		if p.isAheadOf(front) {
-			at = front.prev
-			break
+			return front.prev
+		}
+		if q := before.placeAt(l); q != nil {
+			return q
 		}
 	}
+}
+
+// insert puts a place into the queue of its lock, by the order.
+func (p *place) insert() {
+	l, at := p.lock, p.findAhead()
 	p.prev = at
 	if at == nil {
 		p.next, l.first = l.first, p

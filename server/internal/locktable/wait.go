@@ -127,11 +127,6 @@ const blockersShown = 16
 // ghosts likewise, waiters by name and place.
 func (r *request) inTheWay() (position int, shown []Blocker, total int) {
 	shown = make([]Blocker, 0, min(r.blockersMost(), blockersShown))
-	show := func(b Blocker) {
-		if total++; len(shown) < blockersShown {
-			shown = append(shown, b)
-		}
-	}
 	for i := range r.places {
 		p := &r.places[i]
 		l := p.lock
@@ -157,10 +152,8 @@ func (r *request) inTheWay() (position int, shown []Blocker, total int) {
 			continue
 		}
 		ghosts := p.lock.ghostsAgainst(p.mode)
-		for _, g := range ghosts {
-			show(g)
-		}
-		total += int(p.lock.shut.against(p.mode)) - len(ghosts)
+		shown = append(shown, ghosts[:min(len(ghosts), blockersShown-len(shown))]...)
+		total += int(p.lock.shut.against(p.mode))
 	}
 	most := 0
 	for i := range r.places {
@@ -175,8 +168,10 @@ func (r *request) inTheWay() (position int, shown []Blocker, total int) {
 				ahead, total = ahead+rest, total+rest
 				break
 			}
-			ahead++
-			show(q.blocker())
+			ahead, total = ahead+1, total+1
+			if len(shown) < blockersShown {
+				shown = append(shown, q.blocker())
+			}
 		}
 		most = max(most, ahead)
 	}
