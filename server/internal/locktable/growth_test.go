@@ -5,8 +5,6 @@ import (
 	"runtime"
 	"slices"
 	"testing"
-
-	"github.com/holdfast-dev/holdfast/server/internal/waitgraph"
 )
 
 // BenchmarkGrowth is how much more the acquire or release of a free lock costs with a million locks held than with a
@@ -253,9 +251,10 @@ func TestASearchPassesOverPlainWaiters(t *testing.T) {
 	w.do(t, w.wants(3, "last", "rows/c"), Granted)
 	w.do(t, w.wants(1, "", "rows/c"), Queued) // so the holder may be on a cycle
 	w.do(t, w.wants(2, "", "rows/a"), Queued)
-	last := w.sessions[2].waits.first.owner
-	if reached := waitgraph.Reached(last, widely); len(reached) != 1 {
-		t.Errorf("the search goes through %d owners, not only the holder", len(reached))
+	var visited []SessionID
+	widely(w.sessions[2].waits.first.owner, func(o *owner) { visited = append(visited, o.session.id) })
+	if !slices.Equal(visited, []SessionID{1}) {
+		t.Errorf("the search goes on to the sessions %v, not only to the holder", visited)
 	}
 }
 

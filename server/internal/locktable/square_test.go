@@ -55,6 +55,31 @@ func TestManyVictimsOfOneRequest(t *testing.T) {
 	}
 }
 
+// HF-8.3, HF-8.6 A reader of a row goes on to write another, behind many who wait to read the table, behind one who waits for its row.
+// Each of them is turned, and each turn took two searches through all waiters.
+func TestManyTurnsOfOneRequest(t *testing.T) {
+	const readers, writers = 200, 1000
+	w := opened(1)
+	w.do(t, w.wantsIn(S, 1, "goes on", "table/read"), Granted)
+	w.do(t, w.wants(1, "writes", "table/written"), Granted)
+	w.do(t, w.wants(1, "waits", "table/read"), Queued)
+	for i := range writers {
+		if i%(writers/readers) == 0 {
+			w.do(t, w.wantsIn(S, 1, fmt.Sprint("reader ", i), "table"), Queued)
+		}
+		w.do(t, w.wants(1, fmt.Sprint("writer ", i), "table/written"), Queued)
+	}
+	turns := 0
+	for _, e := range w.applyWithin(t, 20_000_000, w.wants(1, "goes on", "table/next")).Events {
+		if e.Kind == EventDeadlock && e.Victim == (Index{}) {
+			turns++
+		}
+	}
+	if turns < readers {
+		t.Errorf("%d turns", turns)
+	}
+}
+
 // HF-8.3, HF-8.6 All pairs were listed, to try 64 of them.
 func TestACycleOfOwnersWithManyWaits(t *testing.T) {
 	const waits = 300

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"iter"
 	"slices"
-
-	"github.com/holdfast-dev/holdfast/server/internal/waitgraph"
 )
 
 // turnsTried is how many soft edges of a cycle are tried (HF-8.3).
@@ -77,7 +75,7 @@ func (t *Table) turn(sp *space, cycle []*owner, steps []CycleStep) bool {
 	return false
 }
 
-// tryTurn makes a turn if it ends the edge and closes nothing else, and undoes it otherwise.
+// tryTurn makes a turn if it ends the edge and closes nothing else, and undoes it otherwise. So nobody is touched by it.
 func (t *Table) tryTurn(e softEdge) bool {
 	w := e.bearer
 	var gains []*owner // owners that would wait for w's owner and did not
@@ -86,7 +84,7 @@ func (t *Table) tryTurn(e softEdge) bool {
 		if !u.conflictsWith(w) {
 			continue
 		}
-		if u.atLimit && !reachedFrom(u.owner)[w.owner] {
+		if u.atLimit && !t.reaches(u.owner, w.owner) {
 			return false
 		}
 		if !asked[u.owner] && !u.owner.pointsAt(w.owner) {
@@ -97,12 +95,7 @@ func (t *Table) tryTurn(e softEdge) bool {
 	before, behind := w.order.prev, w.order.next
 	t.leave(w)
 	t.insertAfter(w, e.ahead.order.prev)
-	ok := !w.owner.pointsAt(e.ahead.owner)
-	if ok && len(gains) > 0 {
-		reached := reachedFrom(w.owner)
-		ok = !slices.ContainsFunc(gains, func(o *owner) bool { return reached[o] })
-	}
-	if !ok {
+	if w.owner.pointsAt(e.ahead.owner) || len(gains) > 0 && t.reaches(w.owner, gains...) {
 		t.leave(w)
 		t.insertAfter(w, before) // where it is not grantable, so nothing needs to find it
 		return false
@@ -110,19 +103,18 @@ func (t *Table) tryTurn(e softEdge) bool {
 	t.es.touch(w.node())
 	t.countPasses(w, behind)
 	w.space.ready = append(w.space.ready, w)
-	w.space.touch(w.owner)
 	return true
 }
 
-// reachedFrom gives the owners that one waits for, by itself or through others; whether it is among them itself means nothing.
-// Each queue is gone through once for each mode.
-func reachedFrom(o *owner) map[*owner]bool {
+// reaches tells whether an owner waits for one of some others, by itself or through more. Each queue is gone through once
+// for each mode.
+func (t *Table) reaches(o *owner, others ...*owner) bool {
 	type line struct {
 		lock *lock
 		mode Mode
 	}
 	rest := map[line]*place{} // all that is in the way ahead of this place was visited
-	return waitgraph.Reached(o, func(o *owner, visit func(*owner)) {
+	return t.cycles.Reaches(o, others, func(o *owner, visit func(*owner)) {
 		for _, r := range o.requests {
 			for i := range r.places {
 				p := &r.places[i]
@@ -139,8 +131,10 @@ func reachedFrom(o *owner) map[*owner]bool {
 						visit(q.request.owner)
 					}
 				}
-				rest[line{p.lock, p.mode}] = q
+				if p.lock.queued > 1 { // else nobody comes here again
+					rest[line{p.lock, p.mode}] = q
+				}
 			}
 		}
-	})
+	}, (*owner).searchPlace)
 }

@@ -36,31 +36,25 @@ func (g *Graph) Edge(from, to int32) {
 // Shortest gives the shortest cycle, given that each cycle goes through one of some nodes. It is written from its least
 // node, and of several shortest the least sequence is given (HF-8.2). It is nil if there is none.
 func (g *Graph) Shortest(through []int32) []int32 {
-	length := int32(0)
-	shortest := make([]bool, g.nodes) // whether a node lies on a cycle of that length
+	var length int32
+	var shortest []bool // whether a node lies on a cycle of that length
+	g.spokes = nil
 	for _, at := range through {
-		g.measure(&g.to, at, &g.in, nil)
-		g.measure(&g.from, at, &g.out, nil)
-		for i := range g.nodes {
-			if i == at || g.to.length[i] < 0 || g.from.length[i] < 0 {
-				continue
+		switch on, around := g.shortestThrough(at); {
+		case around == 0:
+		case length == 0 || around < length:
+			shortest, length, g.spokes = on, around, spokes(on, g.from.length, around)
+		case around == length:
+			if !slices.Equal(on, shortest) || !slices.Equal(spokes(on, g.from.length, around), g.spokes) {
+				g.spokes = nil // these are other cycles
 			}
-			around := g.from.length[i] + g.to.length[i]
-			if length == 0 || around < length {
-				length = around
-				clear(shortest)
-			}
-			if around == length {
-				shortest[i], shortest[at] = true, true
+			for i := range on {
+				shortest[i] = shortest[i] || on[i]
 			}
 		}
 	}
-	g.spokes = nil
 	if length == 0 {
 		return nil
-	}
-	if len(through) == 1 {
-		g.spokes = spokes(shortest, g.from.length, length)
 	}
 	at := int32(slices.Index(shortest, true))
 	g.measure(&g.to, at, &g.in, shortest)
@@ -77,6 +71,27 @@ func (g *Graph) Shortest(through []int32) []int32 {
 		cycle = append(cycle, at)
 	}
 	return cycle
+}
+
+// shortestThrough tells which nodes lie on the shortest cycles through one, and how long these are: 0 if there is none.
+func (g *Graph) shortestThrough(at int32) (on []bool, length int32) {
+	g.measure(&g.to, at, &g.in, nil)
+	g.measure(&g.from, at, &g.out, nil)
+	on = make([]bool, g.nodes)
+	for i := range g.nodes {
+		if i == at || g.to.length[i] < 0 || g.from.length[i] < 0 {
+			continue
+		}
+		around := g.from.length[i] + g.to.length[i]
+		if length == 0 || around < length {
+			length = around
+			clear(on)
+		}
+		if around == length {
+			on[i], on[at] = true, true
+		}
+	}
+	return on, length
 }
 
 // Spokes tells whether the last Shortest has found several cycles that all differ in the same place, and gives the nodes that stand

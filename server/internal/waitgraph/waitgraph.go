@@ -2,27 +2,12 @@
 // function that visits the nodes a node waits for, and nothing of it is kept between calls.
 package waitgraph
 
+import "slices"
+
 // Next calls visit with every node that n waits for; it may visit one more than once.
 type Next[N comparable] func(n N, visit func(N))
 
-// Reached gives the nodes to which there is a path of at least one edge from one.
-func Reached[N comparable](from N, next Next[N]) map[N]bool {
-	seen := map[N]bool{}
-	stack := []N{from}
-	for len(stack) > 0 {
-		n := stack[len(stack)-1]
-		stack = stack[:len(stack)-1]
-		next(n, func(m N) {
-			if !seen[m] {
-				seen[m] = true
-				stack = append(stack, m)
-			}
-		})
-	}
-	return seen
-}
-
-// Search finds out who is on a cycle. It keeps room for the next time and nothing else: a storm of
+// Search finds out who reaches whom, and who is on a cycle. It keeps room for the next time and nothing else: a storm of
 // deadlocks has a search for every wait, each through hundreds of nodes.
 type Search[N comparable] struct {
 	nodes     []N
@@ -36,11 +21,8 @@ type edge struct{ end, on int32 }
 
 const none = -1
 
-// Component gives the nodes that lie on a cycle together with start, start first; none if start
-// lies on no cycle. Place gives room in a node for a number, which
-// is 0 before and after: a search through a thousand nodes costs no map.
-func (s *Search[N]) Component(start N, next Next[N], place func(N) *uint32) []N {
-	defer s.clear()
+// explore finds all that start reaches, and the edges among them.
+func (s *Search[N]) explore(start N, next Next[N], place func(N) *uint32) {
 	found := func(n N, number *uint32) {
 		s.nodes, s.into.last = append(s.nodes, n), append(s.into.last, none)
 		*number = uint32(len(s.nodes))
@@ -57,9 +39,26 @@ func (s *Search[N]) Component(start N, next Next[N], place func(N) *uint32) []N 
 	for ; int(at) < len(s.nodes); at++ {
 		next(s.nodes[at], visit)
 	}
-	for _, n := range s.nodes {
-		*place(n) = 0
-	}
+}
+
+// Reaches tells whether there is a path from start to any of one or more other nodes. Place is as for Component.
+func (s *Search[N]) Reaches(start N, others []N, next Next[N], place func(N) *uint32) bool {
+	defer s.clear(place)
+	found := func(n N) bool { return *place(n) != 0 }
+	s.explore(start, func(n N, visit func(N)) {
+		if !found(others[0]) { // mostly there is only this one
+			next(n, visit)
+		}
+	}, place)
+	return slices.ContainsFunc(others, found)
+}
+
+// Component gives the nodes that lie on a cycle together with start, start first; none if start
+// lies on no cycle. Place gives room in a node for a number, which
+// is 0 before and after: a search through a thousand nodes costs no map.
+func (s *Search[N]) Component(start N, next Next[N], place func(N) *uint32) []N {
+	defer s.clear(place)
+	s.explore(start, next, place)
 	if s.into.last[0] == none {
 		return nil
 	}
@@ -81,8 +80,11 @@ func (s *Search[N]) Component(start N, next Next[N], place func(N) *uint32) []N 
 	return together
 }
 
-// clear empties the room.
-func (s *Search[N]) clear() {
+// clear empties the room, that in the nodes too.
+func (s *Search[N]) clear(place func(N) *uint32) {
+	for _, n := range s.nodes {
+		*place(n) = 0
+	}
 	clear(s.nodes)
 	s.nodes, s.into = s.nodes[:0], edges{s.into.last[:0], s.into.all[:0]}
 	s.reaching, s.component = s.reaching[:0], s.component[:0]

@@ -134,12 +134,37 @@ func TestComponent(t *testing.T) {
 	}
 }
 
-func TestReached(t *testing.T) {
+func TestReaches(t *testing.T) {
 	g := waits{"a": {"b"}, "b": {"c"}, "c": {"b"}}
-	if !Reached("a", g.next)["c"] || Reached("c", g.next)["a"] {
+	var search Search[string]
+	place := places{}.of
+	if !search.Reaches("a", []string{"x", "c"}, g.next, place) || search.Reaches("c", []string{"x", "a"}, g.next, place) {
 		t.Error("a reaches c and not the other way round")
 	}
-	if Reached("a", g.next)["a"] || !Reached("b", g.next)["b"] {
-		t.Error("a node reaches itself only on a cycle")
+}
+
+// Spokes are told only if the cycles through them are all the shortest that there are, through however many nodes was looked.
+func TestSpokes(t *testing.T) {
+	fan := [][2]int32{{0, 1}, {0, 2}, {1, 3}, {2, 3}, {3, 0}}
+	for name, test := range map[string]struct {
+		more          [][2]int32
+		through, want []int32
+	}{
+		"through one":                   {nil, []int32{0}, []int32{1, 2}},
+		"through two of all":            {nil, []int32{0, 3}, []int32{1, 2}},
+		"beside a longer cycle":         {[][2]int32{{4, 5}, {5, 6}, {6, 7}, {7, 4}}, []int32{4, 0}, []int32{1, 2}},
+		"beside a shorter one":          {[][2]int32{{4, 5}, {5, 4}}, []int32{0, 4}, nil},
+		"beside one as short":           {[][2]int32{{4, 5}, {5, 6}, {6, 4}}, []int32{0, 4}, nil},
+		"beside others over the spokes": {[][2]int32{{4, 1}, {4, 2}, {3, 4}}, []int32{0, 4}, nil},
+		"beside one over two spokes":    {[][2]int32{{3, 1}, {1, 2}}, []int32{0, 3}, nil},
+	} {
+		var g Graph
+		g.Reset(8)
+		for _, e := range slices.Concat(fan, test.more) {
+			g.Edge(e[0], e[1])
+		}
+		if g.Shortest(test.through); !slices.Equal(g.Spokes(), test.want) {
+			t.Errorf("%s: the spokes are %v, not %v", name, g.Spokes(), test.want)
+		}
 	}
 }
