@@ -161,7 +161,7 @@ func (t *Table) resolve(sp *space) bool {
 }
 
 // fan is shortest cycles that differ in one owner, as when one asks for a table whose rows are held by thousands who wait for it.
-// As long as edges only go, those that are left are the shortest still, and nobody needs to search for each.
+// As long as no cycle comes, those that are left are the shortest still, and nobody needs to search for each.
 type fan struct {
 	cycle  []*owner
 	at     int      // where they differ
