@@ -341,6 +341,9 @@ func (l *loader) buildRequests() error {
 			return l.missing("grant", r.converts)
 		}
 		if r.inOrder() {
+			if len(claims) == 0 {
+				return fmt.Errorf("%w: waiter %s waits for nothing", ErrDamaged, r.arrival)
+			}
 			r.owner = s.owner(r.ownerKey)
 			r.setPlaces(claims, r.space.findAll(claims))
 			if behind[r.space] == nil {

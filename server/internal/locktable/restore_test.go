@@ -3,6 +3,7 @@ package locktable
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"runtime"
 	"testing"
 )
@@ -34,4 +35,15 @@ func TestRestoreLetsGoOfTheRecordsThatItHasUsed(t *testing.T) {
 		t.Errorf("%d bytes are freed after records of %d", freed, used*size)
 	}
 	runtime.KeepAlive(&l)
+}
+
+func TestAWaitForNothingIsDamage(t *testing.T) {
+	w := opened(2)
+	w.do(t, w.wantsIn(S, 1, "", "a"), Granted)
+	grant := w.do(t, w.wantsIn(S, 2, "", "a"), Granted).Grant.ID
+	w.do(t, &Convert{Caller: w.caller(2, 1000), Grant: grant, Mode: X, WaitLimit: day}, Queued)
+	w.sessions[2].waits.first.named[0].Mode = S
+	if _, err := Restore(bytes.NewReader(w.file())); !errors.Is(err, ErrDamaged) {
+		t.Errorf("a conversion that waits for the mode that it has is read with %v", err)
+	}
 }
