@@ -219,7 +219,7 @@ COUNT ?= 6
 ONLY  ?= .
 
 .PHONY: bench
-bench: build .bin/bench ## Measure all targets with real servers, and write docs/benchmarks.md (20 to 24 minutes, by the processor).
+bench: build .bin/bench ## Measure all targets with real servers, and write docs/benchmarks.md (20 to 26 minutes, by the processor).
 	.bin/bench run
 
 .PHONY: bench-quick
