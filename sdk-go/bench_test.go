@@ -25,11 +25,7 @@ func BenchmarkPairs(b *testing.B) {
 	for _, callers := range []int{1, 16, 128, 512} {
 		b.Run(fmt.Sprintf("callers=%d", callers), func(b *testing.B) {
 			w := &benchService{commit: time.Millisecond}
-			c, err := New(b.Context(), Endpoints("http://bench"),
-				WithTransport(func() http.RoundTripper { return w }))
-			if err != nil {
-				b.Fatal(err)
-			}
+			c := w.client(b)
 			locks := make([]*Lock, callers)
 			for i := range locks {
 				locks[i] = c.Lock(fmt.Sprintf("orders/%04d", i))
@@ -57,8 +53,30 @@ func BenchmarkPairs(b *testing.B) {
 			operations := 2 * float64(b.N)
 			b.ReportMetric(float64(cpuTime()-before)/operations, "cpu-ns/operation")
 			b.ReportMetric(operations/float64(w.batches.Load()-batches), "operations/batch")
-			if err := c.Close(b.Context()); err != nil {
+		})
+	}
+}
+
+// BenchmarkOneOwner is an acquire with its release for an owner that holds many locks, with a service that answers at once.
+func BenchmarkOneOwner(b *testing.B) {
+	for _, held := range []int{1, 100, 30_000} {
+		b.Run(fmt.Sprintf("held=%d", held), func(b *testing.B) {
+			w := &benchService{}
+			c := w.client(b)
+			first, err := c.Lock("first").Acquire(b.Context())
+			if err != nil {
 				b.Fatal(err)
+			}
+			ctx := first.Context()
+			for i := 1; i < held; i++ {
+				if _, err := c.Lock(name(i)).Acquire(ctx); err != nil {
+					b.Fatal(err)
+				}
+			}
+			for b.Loop() {
+				if err := pair(ctx, c.Lock("item/other")); err != nil {
+					b.Fatal(err)
+				}
 			}
 		})
 	}
@@ -79,6 +97,20 @@ type benchService struct {
 	batches atomic.Int64
 	grants  atomic.Int64
 	index   atomic.Uint64
+}
+
+// client is closed when the benchmark ends.
+func (w *benchService) client(b *testing.B) *Client {
+	c, err := New(b.Context(), Endpoints("http://bench"), WithTransport(func() http.RoundTripper { return w }))
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() {
+		if err := c.Close(context.Background()); err != nil {
+			b.Error(err)
+		}
+	})
+	return c
 }
 
 func (w *benchService) RoundTrip(r *http.Request) (*http.Response, error) {

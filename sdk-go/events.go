@@ -28,7 +28,7 @@ type stream struct {
 	begun   bool   // a stream was begun, and what happened after from will be told
 	from    uint64 // index from which the present chain of cursors goes on
 	cursor  string
-	looking bool // somebody looks at the timed grants
+	doubted []*hold // to be looked at, the last one first; somebody does so unless it is empty
 }
 
 // listen reads the events of the session, one stream after the other, each from where the last one
@@ -178,11 +178,13 @@ func (s *session) doubtLocked(h *hold) {
 		s.askAfterLocked(h)
 		return
 	}
-	h.untold = s.from
-	if !s.looking {
-		s.looking = true
+	if len(s.doubted) == 0 {
 		s.c.wg.Go(s.lookAtLeases)
 	}
+	if h.untold == 0 {
+		s.doubted = append(s.doubted, h)
+	}
+	h.untold = s.from
 }
 
 // askAfterLocked renews a grant to hear whether it is still held.
@@ -227,12 +229,12 @@ func (s *session) lookAtLeases() {
 func (s *session) untoldHold() (h *hold, index uint64, name string) {
 	s.lock()
 	defer s.unlock()
-	for h := range s.timed {
-		if h.untold > 0 {
+	for ; len(s.doubted) > 0; s.doubted = s.doubted[:len(s.doubted)-1] {
+		if h := s.doubted[len(s.doubted)-1]; h.untold > 0 {
 			return h, h.untold, h.claims[0].Name
 		}
 	}
-	s.looking = false
+	s.doubted = nil
 	return nil, 0, ""
 }
 

@@ -30,14 +30,16 @@ type hold struct {
 	claimsAt   Stamp // of the answer that told them
 	uses       int   // handles that are not released
 	depth      int   // how many releases the server expects; never more than uses
+	gone       bool  // given back, as far as this process is concerned
 	converting bool
 	reentered  bool  // by an answer, since the conversion began: somebody may rely on the new mode
+	place      int32 // among the session's timed holds, from 1; 0 means none
 	leaseMS    int64 // deadlines in cluster time; 0 means none
 	maxHoldMS  int64
 	grantedAt  uint64 // index
 	untold     uint64 // index up to which its end may not have been told; 0 means it was looked at
-	gone       bool   // given back, as far as this process is concerned
 	lost       *LostError
+	indexed    []Claim // under whose names its owner finds it; nil if it is one of the few
 }
 
 // grantRoom is what one acquire makes if it is granted, in one piece. If it is not a new grant, or
@@ -63,7 +65,7 @@ func (s *session) grantLocked(o *op, g *v1.Grant, at *v1.Stamp) *hold {
 	h.uses, h.depth, h.grantedAt = 1, 1, at.GetIndex()
 	h.updateLocked(g, at)
 	s.holds[h.id] = h
-	o.owner.holds = append(o.owner.holds, h)
+	o.owner.holds.add(h)
 	if len(s.early) > 0 {
 		if e := s.early[h.id]; e != nil {
 			h.loseLocked(lostReasonIn(e.GetEnded()), e.GetDetail())
@@ -114,8 +116,8 @@ func (h *hold) updateLocked(g *v1.Grant, at *v1.Stamp) {
 	h.leaseMS = max(h.leaseMS, g.GetDeadlines().GetLeaseMs())
 	h.maxHoldMS = max(h.maxHoldMS, g.GetDeadlines().GetMaxHoldMs())
 	h.s.raiseLocked(g.GetDeadlines())
-	if (h.leaseMS > 0 || h.maxHoldMS > 0) && h.lost == nil && !h.gone {
-		h.s.timed[h] = struct{}{}
+	if h.runsOutLocked() > 0 && h.lost == nil && !h.gone {
+		h.s.timed.put(h)
 		if h.usableLocked() < h.s.look {
 			h.s.watcher.Reset(0)
 		}
@@ -150,13 +152,18 @@ func (h *hold) namesLocked(name string) bool {
 // usableLocked is until when the hold may be relied on: the earliest of its session, lease and
 // longest hold.
 func (h *hold) usableLocked() time.Duration {
-	until := h.s.usableLocked(h.s.expires)
-	for _, ms := range []int64{h.leaseMS, h.maxHoldMS} {
-		if ms > 0 {
-			until = min(until, h.s.usableLocked(ms))
-		}
+	if own := h.runsOutLocked(); own > 0 {
+		return h.s.usableLocked(min(own, h.s.expires))
 	}
-	return until
+	return h.s.usableLocked(h.s.expires)
+}
+
+// runsOutLocked is the earlier of its own deadlines, in cluster time; 0 if it has none.
+func (h *hold) runsOutLocked() int64 {
+	if h.leaseMS > 0 && h.maxHoldMS > 0 {
+		return min(h.leaseMS, h.maxHoldMS)
+	}
+	return max(h.leaseMS, h.maxHoldMS)
 }
 
 // checkLocked is nil while the hold may be relied on; it looks at the clock, and a hold that has
@@ -208,15 +215,9 @@ func (h *hold) endedLocked(ended EndReason) {
 // forgetLocked takes the hold out of the session.
 func (h *hold) forgetLocked() {
 	delete(h.s.holds, h.id)
-	if h.leaseMS > 0 || h.maxHoldMS > 0 {
-		delete(h.s.timed, h)
-	}
-	for i, other := range h.owner.holds {
-		if other == h {
-			h.owner.holds = append(h.owner.holds[:i], h.owner.holds[i+1:]...)
-			break
-		}
-	}
+	h.s.timed.remove(h)
+	h.owner.holds.remove(h)
+	h.untold = 0
 }
 
 // newHandle makes a handle of a hold in its room.

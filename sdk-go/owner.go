@@ -8,10 +8,9 @@ import (
 // owner is one line of work within a session. It never waits for itself.
 type owner struct {
 	s      *session
-	number uint64  // its key, from a counter
-	holds  []*hold // guarded by s.mu
-	room   [1]*hold
-	victim bool // something was taken from it to resolve a deadlock; guarded by s.mu
+	number uint64   // its key, from a counter
+	holds  holdings // guarded by s.mu
+	victim bool     // something was taken from it to resolve a deadlock; guarded by s.mu
 }
 
 // newOwner makes an owner with a key from a counter, which is never given twice (HF-11.5).
@@ -23,7 +22,6 @@ func (s *session) newOwner() *owner {
 
 func (s *session) begin(o *owner) {
 	o.s, o.number = s, s.owners.Add(1)
-	o.holds = o.room[:0]
 }
 
 // reenter counts one more use of a grant that covers the claims, if the owner has one that may be
@@ -32,7 +30,7 @@ func (o *owner) reenter(claims []Claim) *hold {
 	o.s.lock()
 	defer o.s.unlock()
 	var best *hold
-	for _, h := range o.holds {
+	for _, h := range o.holds.candidates(make([]*hold, 0, fewMost), claims) { // a look at the clock may take one away
 		if h.converting || !h.coversLocked(claims) || h.checkLocked() != nil {
 			continue
 		}

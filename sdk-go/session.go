@@ -50,7 +50,7 @@ type session struct {
 
 	owners atomic.Uint64
 	holds  map[int64]*hold
-	timed  map[*hold]struct{} // those with deadlines of their own
+	timed  timedHolds
 	early  map[int64]*v1.EventsResponse
 	// forsaken are the uses of grants that nobody has any more, until the service says that it has ended them.
 	forsaken map[int64]int
@@ -79,8 +79,8 @@ func openSession(ctx context.Context, c *Client) (*session, error) {
 		id: answer.GetSessionId(), ttl: answer.GetTtl().AsDuration(),
 		epoch:  answer.GetCluster().GetEpoch(),
 		atRisk: make(chan struct{}),
-		holds:  make(map[int64]*hold), timed: make(map[*hold]struct{}),
-		early: make(map[int64]*v1.EventsResponse), forsaken: make(map[int64]int),
+		holds:  make(map[int64]*hold),
+		early:  make(map[int64]*v1.EventsResponse), forsaken: make(map[int64]int),
 		lowered: make(map[int64]*lowering)}
 	s.batcher.init()
 	s.start = time.Now()
@@ -231,9 +231,10 @@ func (s *session) inspect() {
 	if !s.risky {
 		next = min(next, s.overdueLocked())
 	}
-	for h := range s.timed {
-		if h.checkLocked() == nil {
-			next = min(next, h.usableLocked())
+	for len(s.timed) > 0 {
+		if first := s.timed[0]; first.checkLocked() == nil { // otherwise it is lost, and has left
+			next = min(next, first.usableLocked())
+			break
 		}
 	}
 	s.look = max(next, now+time.Millisecond)

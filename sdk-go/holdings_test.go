@@ -1,0 +1,129 @@
+package holdfast
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// HF-11.5: an owner re-enters any of many grants without a call, and without a look at the others.
+func TestReentryAmongManyHolds(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		first := must[*Handle](t)(c.Lock("first").Acquire(t.Context()))
+		ctx, holds := first.Context(), &first.hold.owner.holds
+		row := func(i int) *Lock { return c.All(c.Lock("schema").Shared(), c.Lock(name(i))) }
+		var rows []*Handle
+		for i := range 100 {
+			rows = append(rows, must[*Handle](t)(row(i).Acquire(ctx)))
+		}
+		reenter := func(l *Lock, want *Handle) {
+			t.Helper()
+			calls := f.count("Execute")
+			h := must[*Handle](t)(l.Acquire(ctx))
+			if h.GrantID() != want.GrantID() || h.Release(ctx) != nil || f.count("Execute") != calls {
+				t.Errorf("%s: grant %d for %d, with %d calls", l.label(), h.GrantID(), want.GrantID(), f.count("Execute")-calls)
+			}
+		}
+		for i, h := range rows {
+			reenter(row(i), h)
+			reenter(c.Lock(name(i)), h)
+			if n := len(holds.candidates(nil, row(i).claims)); n > fewMost+1 {
+				t.Fatalf("%d holds are looked at", n)
+			}
+		}
+
+		if err := rows[99].Drop(ctx, name(99)); err != nil {
+			t.Fatal(err)
+		}
+		if first.hold.owner.reenter(c.Lock(name(99)).claims) != nil {
+			t.Error("a name that was dropped is re-entered")
+		}
+		for _, h := range rows { // the lowest id that is left
+			reenter(c.Lock("schema").Shared(), h)
+			if err := h.Release(ctx); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if len(holds.few) != 1 || len(holds.byName) != 0 {
+			t.Errorf("%d holds and %d names are left", len(holds.few), len(holds.byName))
+		}
+	})
+}
+
+// countingClock counts how often it is read.
+type countingClock struct {
+	clock
+	reads atomic.Int64
+}
+
+func (c *countingClock) Now() time.Duration {
+	c.reads.Add(1)
+	return c.clock.Now()
+}
+
+// HF-11.2: each of many leases is lost at its own time, whatever became of the others, and they are not all looked
+// at each time.
+func TestManyLeasesRunOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const leases = 300
+		f := newFake(t)
+		c := f.client(nil)
+		defer f.stop(c)
+		clock := &countingClock{clock: c.cfg.clock}
+		c.cfg.clock = clock
+		var lost atomic.Int64
+		hold := func(i int, lease time.Duration) *Handle {
+			h := must[*Handle](t)(c.Lock(name(i)).Acquire(t.Context(), WithLease(lease)))
+			context.AfterFunc(h.Context(), func() {
+				if h.LostReason() == "" {
+					return
+				}
+				lost.Add(1)
+				h.hold.s.lock()
+				defer h.hold.s.unlock()
+				if late := clock.Now() - h.hold.usableLocked(); late < 0 || late > time.Millisecond {
+					t.Errorf("%s is lost %v after its time", name(i), late)
+				}
+			})
+			return h
+		}
+		var held []*Handle
+		for i := range leases {
+			held = append(held, hold(i, 2*time.Second+time.Duration(i*7%leases)*10*time.Millisecond))
+		}
+		time.Sleep(1500 * time.Millisecond)
+		for i := 0; i < leases; i += 3 {
+			if held[i].Renew(t.Context()) != nil || held[i+1].Release(t.Context()) != nil {
+				t.Fatal("lost too soon")
+			}
+		}
+		before := clock.reads.Load()
+		time.Sleep(5 * time.Second)
+		if reads := clock.reads.Load() - before; lost.Load() != leases*2/3 || reads > 10*leases {
+			t.Errorf("%d were lost, with %d looks at the clock", lost.Load(), reads)
+		}
+	})
+}
+
+// Every one of many leases is looked at once, each time that the events begin anew.
+func TestManyLeasesAreLookedAt(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		var held []*Handle
+		for i := range 30 {
+			held = append(held, must[*Handle](t)(c.Lock(name(i)).Acquire(t.Context(), WithLease(time.Hour))))
+		}
+		for round := range 2 {
+			synctest.Wait()
+			f.compact()
+			f.breakStreams()
+			f.releaseAtServer(held[round].GrantID())
+			<-held[round].Lost()
+		}
+		synctest.Wait()
+		if n := f.count("GetLock"); n != 30+29 {
+			t.Errorf("%d reads", n)
+		}
+	})
+}
