@@ -1,4 +1,5 @@
-"""What batching brings: operations a second of one loop, and of 64 through one client.
+"""What batching brings: operations a second of one loop, and of 64 through one client. And what is
+left of the first when its owner holds many leases.
 
     python bench.py [seconds]      against a server of its own, or those of $HOLDFAST_ENDPOINTS
 """
@@ -18,9 +19,11 @@ from holdfast.testing import Server
 LOOPS = 64
 ROUNDS = 5
 LEAST = 5.0  # how many times as many operations they must make together
+HELD = 5000
+LEFT_LEAST = 0.5
 
 
-async def main(endpoints: list[str], seconds: float) -> bool:
+async def batching(endpoints: list[str], seconds: float) -> bool:
     """Measure both in turns, so that what else the machine does falls on both alike."""
     rates: dict[int, list[float]] = {1: [], LOOPS: []}
     async with holdfast.AsyncClient(*endpoints) as client:
@@ -36,6 +39,29 @@ async def main(endpoints: list[str], seconds: float) -> bool:
     times = statistics.median(rates[LOOPS]) / statistics.median(rates[1])
     sys.stdout.write(f"{times:.1f} times as many; at least {LEAST:.0f} are wanted\n")
     return times >= LEAST
+
+
+async def growth(endpoints: list[str], seconds: float) -> bool:
+    """Measure one task in turns through two clients, of which one has many leases for it."""
+    async with holdfast.AsyncClient(*endpoints) as bare, holdfast.AsyncClient(*endpoints) as full:
+        for i in range(HELD):
+            await full.lock(f"bench/held/{i}").acquire(lease=3600)
+        turn = seconds / ROUNDS / 2
+        left = statistics.median(
+            [await alone(full, turn) / await alone(bare, turn) for _ in range(ROUNDS)]
+        )
+    sys.stdout.write(f"holding {HELD} leases: {left:.2f} of it; at least {LEFT_LEAST} are wanted\n")
+    return left >= LEFT_LEAST
+
+
+async def alone(client: holdfast.AsyncClient, seconds: float) -> float:
+    """Locks a second of the calling task, each with a deadline that comes before all others."""
+    locks = 0
+    started = time.monotonic()
+    while time.monotonic() < started + seconds:
+        await (await client.lock("bench/alone").acquire(max_hold=0.9)).release()
+        locks += 1
+    return locks / (time.monotonic() - started)
 
 
 async def measure(client: holdfast.AsyncClient, loops: int, seconds: float) -> float:
@@ -58,5 +84,6 @@ if __name__ == "__main__":
     with contextlib.ExitStack() as stack:
         given = os.environ.get("HOLDFAST_ENDPOINTS")
         urls = given.split(",") if given else stack.enter_context(Server()).urls
-        enough = asyncio.run(main(urls, float(sys.argv[1]) if len(sys.argv) > 1 else 10.0))
-    sys.exit(0 if enough else 1)
+        each = float(sys.argv[1]) if len(sys.argv) > 1 else 10.0
+        enough = [asyncio.run(part(urls, each)) for part in (batching, growth)]
+    sys.exit(0 if all(enough) else 1)

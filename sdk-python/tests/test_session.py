@@ -713,7 +713,7 @@ async def test_lost_grant_that_is_renewed_after_all() -> None:
         grant=granted(1, lease_ms=9000).grant))))
     await settle()
     assert releases(w) == [1]
-    assert w.session.timed == set()
+    assert len(w.session.timed) == 0
 
 
 async def test_lost_grant_that_has_ended() -> None:

@@ -36,7 +36,7 @@ class Listener:
         self.begun = False  # a stream was begun, and what happened after `began_at` will be told
         self.began_at = 0  # index from which the present chain of cursors goes on
         self._cursor = ""
-        self._looking = False
+        self._doubted: list[Hold] = []  # the last one first; somebody looks unless it is empty
 
     async def run(self) -> None:
         """Read one stream after the other, each from where the last one broke off."""
@@ -152,10 +152,11 @@ class Listener:
         if hold.lease_ms == 0:
             self._ask_after(hold)
             return
-        hold.untold = self.began_at
-        if not self._looking:
-            self._looking = True
+        if not self._doubted:
             self._s.spawn(self._look_at_leases())
+        if not hold.untold:
+            self._doubted.append(hold)
+        hold.untold = self.began_at
 
     def _ask_after(self, hold: Hold) -> None:
         """Renew a grant to hear whether it is still held."""
@@ -192,10 +193,10 @@ class Listener:
 
     def _untold(self) -> tuple[Hold | None, int, str]:
         with self._s.lock:
-            for hold in self._s.timed:
-                if hold.untold:
+            while self._doubted:
+                if (hold := self._doubted[-1]).untold:
                     return hold, hold.untold, hold.claims[0].name
-            self._looking = False
+                self._doubted.pop()
             return None, 0, ""
 
     async def _looks_held(self, name: str, grant_id: int) -> bool:

@@ -19,6 +19,7 @@ from ._convert import (
 from ._engine import Latch
 from ._errors import LostError, LostReason
 from ._gen.holdfast.v1 import lock_pb, types_pb
+from ._holdings import Holdings
 from ._options import Options
 from ._types import Claim, Mode, label
 
@@ -33,7 +34,7 @@ class Owner:
     def __init__(self, session: Session, key: str) -> None:
         self.s, self.key = session, key
         self.thread = threading.get_ident()  # that it was made in
-        self.holds: list[Hold] = []
+        self.holds = Holdings()
         self.lost = False  # something that it held
 
     def over(self) -> bool:
@@ -48,7 +49,7 @@ class Owner:
         """
         with self.s.lock:
             best: Hold | None = None
-            for h in list(self.holds):
+            for h in self.holds.candidates(claims):
                 if h.turns or not h.covers(claims) or h.check() is not None:
                     continue
                 if best is None or h.id < best.id:
@@ -147,8 +148,8 @@ class Hold:
             self.lease_ms = max(self.lease_ms, d.lease_ms)
             self.max_hold_ms = max(self.max_hold_ms, d.max_hold_ms)
             self.s.raise_deadline(d)
-        if (self.lease_ms or self.max_hold_ms) and self.lost is None and not self.gone:
-            self.s.timed.add(self)
+        if self.runs_out() and self.lost is None and not self.gone:
+            self.s.timed.put(self)
             if self.usable() < self.s.look:
                 self.s.nudge()
 
@@ -162,10 +163,13 @@ class Hold:
     def names(self, name: str) -> bool:
         return any(c.name == name for c in self.claims)
 
+    def runs_out(self) -> int:
+        """The earlier of its own deadlines, in cluster time; 0 if it has none."""
+        return min(self.lease_ms, self.max_hold_ms) or max(self.lease_ms, self.max_hold_ms)
+
     def usable(self) -> int:
         """Until when it may be relied on: the earliest of session, lease and longest hold."""
-        deadlines = [self.s.expires, self.lease_ms, self.max_hold_ms]
-        return min(self.s.usable(ms) for ms in deadlines if ms > 0)
+        return self.s.usable(min(self.s.expires, self.runs_out() or self.s.expires))
 
     def check(self) -> LostError | None:
         """None while it may be relied on. It looks at the clock: a hold that has passed its deadline
@@ -201,8 +205,8 @@ class Hold:
         """Take it out of the session."""
         self.s.holds.pop(self.id, None)
         self.s.timed.discard(self)
-        if self in self.owner.holds:
-            self.owner.holds.remove(self)
+        self.owner.holds.discard(self)
+        self.untold = 0
         for turn in self.turns:
             turn.set()
         self.turns.clear()

@@ -93,7 +93,7 @@ class Outcomes:
             hold = Hold(op, self._s, op.owner, out.grant, at)
             hold.update(out.grant, out.stamp)
             self._s.holds[hold.id] = hold
-            op.owner.holds.append(hold)
+            op.owner.holds.add(hold)
             early = self._s.early.get(hold.id)
             if early is not None:
                 hold.lose(lost_in(early.ended), early.detail)

@@ -31,6 +31,7 @@ from ._errors import (
 from ._events import Listener
 from ._gen.holdfast.v1 import session_pb, types_pb
 from ._hold import Hold, Owner
+from ._holdings import TimedHolds
 from ._lowering import Lowerings
 from ._outcome import Outcomes
 from ._retry import backoff
@@ -85,7 +86,7 @@ class Session:
 
         self._owners = 0
         self.holds: dict[int, Hold] = {}
-        self.timed: set[Hold] = set()  # those with deadlines of their own
+        self.timed = TimedHolds()
         self.early: dict[int, session_pb.EventsResponse] = {}  # losses, while answers are under way
         self.forsaken: dict[int, Hold] = {}
         """Grants that are lost by our clock, until the service says that they have ended."""
@@ -194,9 +195,11 @@ class Session:
             look = min(now + LOOK_AT_LEAST, self.usable(self.expires))
             if not self.at_risk.is_set():
                 look = min(look, overdue)
-            for hold in list(self.timed):
-                if hold.check() is None:
-                    look = min(look, hold.usable())
+            while (first := self.timed.first()) is not None:
+                if first.check() is None and not first.gone:
+                    look = min(look, first.usable())
+                    break
+                self.timed.discard(first)  # if an interrupt has kept it here
             self.look = max(look, now + 10**6)
             return self.look - now
 
@@ -350,4 +353,4 @@ class Session:
                 use.loss.set()
             hold.turns.clear()
         self.holds.clear()
-        self.timed.clear()
+        self.timed = TimedHolds()
