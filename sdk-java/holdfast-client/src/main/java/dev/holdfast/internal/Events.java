@@ -5,6 +5,8 @@ import dev.holdfast.internal.gen.LockProto.GetLockRequest;
 import dev.holdfast.internal.gen.LockProto.GetLockResponse;
 import dev.holdfast.internal.gen.SessionProto.EventsRequest;
 import dev.holdfast.internal.gen.SessionProto.EventsResponse;
+import java.util.ArrayDeque;
+import java.util.Deque;
 
 /**
  * The events of a session, one stream after the other, each from where the last one broke off, and how what was
@@ -18,7 +20,7 @@ final class Events {
   private boolean begun; // a stream was begun, and what happened after `from` will be told
   private long from; // index from which the present chain of cursors goes on
   private String cursor = "";
-  private boolean looking; // somebody looks at the timed grants
+  private final Deque<Hold> doubted = new ArrayDeque<>(0); // somebody looks at them unless there are none
   private volatile Cancellable step = Cancellable.NOTHING;
 
   Events(Session session) {
@@ -200,11 +202,13 @@ final class Events {
       askAfter(h);
       return;
     }
-    h.untold = from;
-    if (!looking) {
-      looking = true;
+    if (doubted.isEmpty()) {
       s.timers.soon(() -> lookAtLeases(0));
     }
+    if (h.untold == 0) {
+      doubted.push(h);
+    }
+    h.untold = from;
   }
 
   /** Renews a grant to hear whether it is still held. */
@@ -220,18 +224,16 @@ final class Events {
    * is not is renewed: that cannot succeed any more, and tells why it ended.
    */
   private void lookAtLeases(int failures) {
-    Hold h = null;
-    String name = "";
-    long index = 0;
+    Hold h;
+    String name;
+    long index;
     s.lock();
     try {
-      for (Hold timed : s.timed) {
-        if (timed.untold > 0) {
-          h = timed;
-        }
+      while (!doubted.isEmpty() && doubted.peek().untold == 0) {
+        doubted.pop();
       }
-      if (h == null || s.ended != null) {
-        looking = false;
+      h = doubted.peek();
+      if (h == null) {
         return;
       }
       name = h.claims.get(0).name();

@@ -67,10 +67,14 @@ final class Hold {
       claimsAt = at;
     }
     Deadlines d = g.getDeadlines();
+    boolean held = !gone && lost == null;
+    if (held) {
+      session.timed.remove(this); // before its place changes
+    }
     leaseMs = Math.max(leaseMs, d.getLeaseMs());
     maxHoldMs = Math.max(maxHoldMs, d.getMaxHoldMs());
     session.raise(d);
-    if ((leaseMs > 0 || maxHoldMs > 0) && !gone && lost == null) {
+    if (held && runsOut() > 0) {
       session.timed.add(this);
       session.lookBefore(usable());
     }
@@ -98,7 +102,7 @@ final class Hold {
   }
 
   /** The earlier of its own deadlines, in cluster time; 0 if it has none. */
-  private long runsOut() {
+  long runsOut() {
     return leaseMs > 0 && maxHoldMs > 0 ? Math.min(leaseMs, maxHoldMs) : Math.max(leaseMs, maxHoldMs);
   }
 
@@ -162,6 +166,7 @@ final class Hold {
     session.holds.remove(id);
     session.timed.remove(this);
     line.holds.remove(this);
+    untold = 0;
     while (!turns.isEmpty()) {
       CompletableFuture<Void> turn = turns.poll();
       session.afterwards(() -> turn.complete(null));

@@ -1,14 +1,13 @@
 package dev.holdfast.internal;
 
 import dev.holdfast.Claim;
-import java.util.ArrayList;
 import java.util.List;
 
 /** One line of work within a session. It never waits for itself. */
 final class Line {
   final Session session;
   final String key; // from a counter, never from a thread (HF-11.5)
-  final List<Hold> holds = new ArrayList<>(1); // guarded by the session's lock
+  final Holdings holds = new Holdings(); // guarded by the session's lock
   boolean lostOne; // one of its holds was lost; guarded likewise
 
   Line(Session session, String key) {
@@ -48,7 +47,7 @@ final class Line {
     session.lock();
     try {
       Hold best = null;
-      for (Hold h : List.copyOf(holds)) { // a look at the clock may take one away
+      for (Hold h : holds.candidates(claims)) {
         boolean fits = !h.converting && h.covers(claims) && h.check() == null;
         if (fits && (best == null || h.id < best.id)) {
           best = h;

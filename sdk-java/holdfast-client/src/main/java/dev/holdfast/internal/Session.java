@@ -11,11 +11,12 @@ import dev.holdfast.internal.gen.TypesProto.ClusterRef;
 import dev.holdfast.internal.gen.TypesProto.Deadlines;
 import dev.holdfast.internal.gen.TypesProto.Stamp;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
+import java.util.SortedSet;
+import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -51,7 +52,8 @@ final class Session {
 
   volatile HoldfastException ended; // why the session is over; null while it lives
   final Map<Long, Hold> holds = new HashMap<>();
-  final Set<Hold> timed = new HashSet<>(); // those with deadlines of their own
+  /** Those with deadlines of their own: the first runs out first. */
+  final SortedSet<Hold> timed = new TreeSet<>(Comparator.comparingLong(Hold::runsOut).thenComparingLong(h -> h.id));
   final Batcher batcher;
   final Lowerings lowerings;
   final Outcomes outcomes;
@@ -218,9 +220,11 @@ final class Session {
     if (!risky) {
       next = Math.min(next, overdue());
     }
-    for (Hold h : List.copyOf(timed)) {
-      if (h.check() == null) {
-        next = Math.min(next, h.usable());
+    while (!timed.isEmpty()) {
+      Hold first = timed.first();
+      if (first.check() == null) { // otherwise it is lost, and has left
+        next = Math.min(next, first.usable());
+        break;
       }
     }
     look = Math.max(next, now + 1_000_000);

@@ -44,9 +44,11 @@ final class Fakes {
         a.at != b.at ? Long.compare(a.at, b.at) : Long.compare(a.order, b.order));
     private long now = 1000 * SECOND;
     private long order;
+    int reads;
 
     @Override
     public long now() {
+      reads++;
       return now;
     }
 

@@ -1,0 +1,38 @@
+package dev.holdfast.internal;
+
+import dev.holdfast.Claim;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+
+/** The holds of one owner, which may be 100,000. Guarded by the session's lock. */
+final class Holdings {
+  /** What each began with: a grant may drop names, but gets no others (HF-5.2). */
+  private final Map<Hold, List<Claim>> claims = new HashMap<>(2);
+  private final Map<String, Set<Hold>> byName = new HashMap<>(2);
+
+  boolean isEmpty() {
+    return claims.isEmpty();
+  }
+
+  void add(Hold hold) {
+    claims.put(hold, hold.claims);
+    hold.claims.forEach(c -> byName.computeIfAbsent(c.name(), name -> new HashSet<>(2)).add(hold));
+  }
+
+  void remove(Hold hold) {
+    for (Claim c : claims.getOrDefault(hold, List.of())) {
+      byName.computeIfPresent(c.name(), (name, those) -> those.remove(hold) && those.isEmpty() ? null : those);
+    }
+    claims.remove(hold);
+  }
+
+  /** The holds that may cover the claims: those with the rarest of their names. */
+  List<Hold> candidates(List<Claim> wanted) {
+    return List.copyOf(wanted.stream().map(c -> byName.getOrDefault(c.name(), Set.of()))
+        .min(Comparator.comparingInt(Set::size)).orElse(Set.of()));
+  }
+}
