@@ -36,17 +36,24 @@ export function leapClock(
 
 /**
  * For systems that tell how long they have been up, sleep included: the monotonic clock, and what it
- * missed. `uptime` may be coarse; a difference within `coarse` milliseconds is no sleep.
+ * missed. `uptime` may be coarse; a difference within `coarse` milliseconds is no sleep. It reads a file, so it is
+ * not asked again within a millisecond by both other clocks: any sleep moves the wall clock, and falling asleep
+ * and waking up move the monotonic one.
  */
 export function bootClock(
   uptime: Clock,
   monotonic: Clock = () => performance.now(),
+  wall: Clock = () => Date.now(),
   coarse = 20,
 ): Clock {
   const begun = uptime() - monotonic();
   let slept = 0;
+  let asked = { mono: -Infinity, wall: NaN };
   return () => {
     const mono = monotonic();
+    const now = wall();
+    if (now === asked.wall && mono - asked.mono < 1) return mono + slept;
+    asked = { mono, wall: now };
     const missed = uptime() - mono - begun;
     if (missed > coarse) slept = Math.max(slept, missed + coarse);
     return mono + slept;
