@@ -303,7 +303,7 @@ python-docs: python-setup ## API pages of the Python SDK, into sdk-python/.docs;
 	.venv/bin/python -W error -m pdoc -o .docs holdfast holdfast.fence holdfast.testing
 
 .PHONY: python-bench
-python-bench: build python-setup ## What batching brings the Python SDK; fails below five times.
+python-bench: build python-setup ## What batching brings the Python SDK, and what many held locks cost it; fails below five times, or half.
 	cd sdk-python && HOLDFAST_BIN=$(ROOT)/bin/holdfast .venv/bin/python bench.py
 
 PYTHONS ?= 3.10 3.11 3.12 3.13 3.14
@@ -377,7 +377,7 @@ ts-docs: ts-setup ## Pages of the TypeScript API, into sdk-ts/docs.
 	cd sdk-ts && npm run --silent docs
 
 .PHONY: ts-bench
-ts-bench: build ts-setup ## What batching brings in the TypeScript SDK, against a server of its own.
+ts-bench: build ts-setup ## What batching brings in the TypeScript SDK, and what many held locks cost it, against a server of its own.
 	cd sdk-ts && HOLDFAST_BIN=$(ROOT)/bin/holdfast npm run --silent bench
 
 ## Java
@@ -419,7 +419,7 @@ java-docs: java-setup ## Javadoc of the Java SDK into sdk-java/holdfast-client/t
 	$(MVN) compile javadoc:javadoc
 
 .PHONY: java-bench
-java-bench: build java-setup ## What batching brings in the Java SDK: one loop against 64 (10 seconds).
+java-bench: build java-setup ## What batching brings in the Java SDK, and what many held locks cost it (a minute).
 	$(MVN) test -Dtest=Bench -Dmaven.test.redirectTestOutputToFile=false -Dsurefire.failIfNoSpecifiedTests=false
 
 .PHONY: java-testee

@@ -297,7 +297,7 @@ export class Core {
     signals: readonly (AbortSignal | undefined)[],
   ): Promise<void> {
     const limit = new Limit(patienceOf(wait, this.config), signals);
-    await finality(op, limit.signal);
+    await finality(op, limit);
     limit.done();
     if (op.final || op.error !== undefined) return;
     const e = limit.blame(undefined, op.label, op.failure) as HoldfastError;
@@ -319,7 +319,7 @@ export class Core {
     if (op === undefined || session.ended !== undefined) return;
     session.batcher.submit(op);
     const limit = new Limit(this.releaseTimeoutMs, []);
-    await finality(op, limit.signal);
+    await finality(op, limit);
     limit.done();
     const last = op.failure ?? session.context.transport.last;
     if (!op.final) throw limit.blame(undefined, `release ${op.label}`, last);
@@ -400,8 +400,7 @@ export class Core {
         mine = true;
         resolve();
       });
-      limit.signal.addEventListener("abort", () => resolve());
-      if (limit.signal.aborted) resolve();
+      limit.whenCut(resolve);
     });
     limit.done();
     if (mine) return;
@@ -425,16 +424,11 @@ function cancelled(signals: readonly (AbortSignal | undefined)[], what: string):
   if (aborted !== undefined) throw cancellation(aborted, what);
 }
 
-/** Wait until the caller of an operation need not wait any more, or the signal is aborted. */
-function finality(op: Op, signal: AbortSignal): Promise<void> {
+/** Wait until the caller of an operation need not wait any more, or is cut off. */
+function finality(op: Op, limit: Limit): Promise<void> {
   if (op.final) return Promise.resolve();
   return new Promise((resolve) => {
-    const done = (): void => {
-      signal.removeEventListener("abort", done);
-      resolve();
-    };
-    op.onDone = done;
-    if (signal.aborted) done();
-    else signal.addEventListener("abort", done);
+    op.onDone = resolve;
+    limit.whenCut(resolve);
   });
 }

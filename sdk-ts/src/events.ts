@@ -32,7 +32,8 @@ export class Listener {
   /** Index from which the present chain of cursors goes on. */
   beganAt = 0n;
   #cursor = "";
-  #looking = false;
+  /** To be looked at, the last one first; somebody does so unless it is empty. */
+  readonly #doubted: Hold[] = [];
 
   constructor(private readonly session: Session) {}
 
@@ -156,8 +157,10 @@ export class Listener {
       this.#askAfter(hold);
       return;
     }
+    const looking = this.#doubted.length > 0;
+    if (hold.untold === 0n) this.#doubted.push(hold);
     hold.untold = this.beganAt;
-    if (!this.#looking) void this.#lookAtLeases();
+    if (!looking) void this.#lookAtLeases();
   }
 
   /** Renew a grant to hear whether it is still held. */
@@ -173,7 +176,6 @@ export class Listener {
    */
   async #lookAtLeases(): Promise<void> {
     const { session } = this;
-    this.#looking = true;
     let failures = 0;
     for (let hold = this.#untold(); hold !== undefined; hold = this.#untold()) {
       const index = hold.untold;
@@ -196,12 +198,11 @@ export class Listener {
       if (hold.untold === index) hold.untold = 0n;
       if (!held) this.#askAfter(hold);
     }
-    this.#looking = false;
   }
 
   #untold(): Hold | undefined {
-    if (this.session.ended !== undefined) return undefined;
-    return [...this.session.timed].find((hold) => hold.untold !== 0n);
+    while (this.#doubted.at(-1)?.untold === 0n) this.#doubted.pop();
+    return this.#doubted.at(-1);
   }
 
   /** Whether a grant holds a name. Where more hold it than are shown it may. */

@@ -5,7 +5,7 @@ import { HoldfastError, type LostError, type LostReason } from "./errors.js";
 import type { Hold, HoldWatcher } from "./hold.js";
 import { type ConvertOptions, mode as checked } from "./options.js";
 import { Owner } from "./owner.js";
-import { cancellation, follow } from "./retry.js";
+import { cancellation, onAbort } from "./retry.js";
 import { within } from "./scope.js";
 import { type Claim, label, type Mode } from "./types.js";
 
@@ -58,7 +58,7 @@ export class Handle extends EventTarget implements AsyncDisposable {
   readonly hold: Hold;
   /** The line of work that holds the lock; give it to an acquire that belongs to it. */
   readonly owner: Owner;
-  /** @internal */
+  /** @internal 0 if nobody wants to know. */
   readonly acquiredAt: number;
   readonly #core: Core;
   /** Its own hold, and those of the handles within whose scopes it was acquired, unless given back. */
@@ -77,7 +77,7 @@ export class Handle extends EventTarget implements AsyncDisposable {
     this.owner = owner;
     const around = enclosing === undefined ? [] : [...enclosing.#holds];
     this.#holds = new Set([hold, ...around.filter((outer) => !outer.gone)]);
-    this.acquiredAt = core.platform.clock();
+    this.acquiredAt = core.config.telemetry === undefined ? 0 : core.platform.clock();
     this.#watcher = {
       lost: () => {
         if (hold.lost === undefined) return;
@@ -136,9 +136,7 @@ export class Handle extends EventTarget implements AsyncDisposable {
   /** @internal Have the signal aborted when another is. Returns how to stop that. */
   endWith(other: AbortSignal | undefined): () => void {
     if (other === undefined || this.signal.aborted) return () => undefined;
-    const relay = new AbortController();
-    relay.signal.addEventListener("abort", () => this.#abort(cancellation(other, `the work under ${this.name}`)));
-    return follow(other, relay);
+    return onAbort(other, () => this.#abort(cancellation(other, `the work under ${this.name}`)));
   }
 
   /** Abort the signal if one of the locks is lost, which the clock may tell first. */
@@ -218,7 +216,7 @@ export class Handle extends EventTarget implements AsyncDisposable {
     this.#released = true;
     this.hold.watchers.delete(this.#watcher);
     for (const hold of this.#holds) hold.watchers.delete(this.#ending);
-    this.#abort(releasedError(this.hold));
+    if (this.#controller !== undefined) this.#abort(releasedError(this.hold)); // an error is dear, for its stack
     return true;
   }
 

@@ -19,6 +19,7 @@ import {
   RenewRequestSchema,
 } from "./gen/holdfast/v1/lock_pb.js";
 import type { Grant, Stamp } from "./gen/holdfast/v1/types_pb.js";
+import { Holdings } from "./holdings.js";
 import type { Session } from "./session.js";
 import { type Claim, covers, type DeadlockAction, label, type Mode } from "./types.js";
 
@@ -27,7 +28,7 @@ const REQUEST_BYTES_MOST = 256 << 10;
 
 /** One line of work within a session. It never waits for itself. */
 export class Line {
-  readonly holds: Hold[] = [];
+  readonly holds = new Holdings();
   /** Something was taken from it to resolve a deadlock. */
   victim = false;
 
@@ -42,7 +43,7 @@ export class Line {
    */
   reenter(claims: readonly Claim[]): Hold | undefined {
     let best: Hold | undefined;
-    for (const hold of [...this.holds]) {
+    for (const hold of this.holds.candidates(claims)) {
       if (hold.converting || !hold.covers(claims) || hold.check() !== undefined) continue;
       if (best === undefined || hold.id < best.id) best = hold;
     }
@@ -126,8 +127,8 @@ export class Hold {
       this.maxHoldMs = Math.max(this.maxHoldMs, Number(d.maxHoldMs));
       this.session.raiseDeadline(d);
     }
-    if ((this.leaseMs > 0 || this.maxHoldMs > 0) && this.lost === undefined && !this.gone) {
-      this.session.timed.add(this);
+    if (this.runsOut() > 0 && this.lost === undefined && !this.gone) {
+      this.session.timed.put(this);
       const { session } = this;
       if (this.usable() < session.look) session.context.platform.soon(() => session.inspect());
     }
@@ -156,10 +157,15 @@ export class Hold {
     return covers(mode, before) ? mode : "shared-intention-exclusive"; // they are shared and intention-exclusive
   }
 
+  /** The earlier of its own deadlines in cluster time; 0 if it has none. */
+  runsOut(): number {
+    return Math.min(this.leaseMs, this.maxHoldMs) || Math.max(this.leaseMs, this.maxHoldMs);
+  }
+
   /** Until when it may be relied on: the earliest of session, lease and longest hold. */
   usable(): number {
     const until = this.session.usable();
-    const own = runsOut(this);
+    const own = this.runsOut();
     return own > 0 ? Math.min(until, this.session.usable(own)) : until;
   }
 
@@ -210,8 +216,8 @@ export class Hold {
   forget(): void {
     this.session.holds.delete(this.id);
     this.session.timed.delete(this);
-    const i = this.line.holds.indexOf(this);
-    if (i >= 0) this.line.holds.splice(i, 1);
+    this.line.holds.delete(this);
+    this.untold = 0n;
     for (const begin of this.#converters.splice(0)) begin();
   }
 
@@ -254,12 +260,6 @@ export class Hold {
     this.busy = begin !== undefined;
     begin?.();
   }
-}
-
-/** The earlier of a grant's own deadlines in cluster time; 0 if it has none. */
-function runsOut(hold: Hold): number {
-  const own = [hold.leaseMs, hold.maxHoldMs].filter((ms) => ms > 0);
-  return own.length > 0 ? Math.min(...own) : 0;
 }
 
 /** What an acquire asks for. */

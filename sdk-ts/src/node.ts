@@ -1,7 +1,6 @@
 /** The client in Node. */
 import { AsyncLocalStorage } from "node:async_hooks";
 import * as dns from "node:dns";
-import { setMaxListeners } from "node:events";
 import * as http from "node:http";
 import type { ClientHttp2Stream } from "node:http2";
 import * as https from "node:https";
@@ -14,7 +13,6 @@ import { createConnectTransport, Http2SessionManager } from "@connectrpc/connect
 
 import { bootClock, type Clock, leapClock } from "./clock.js";
 import type { Ambient, Platform, Via, Wire } from "./platform.js";
-import { whenFollowed } from "./retry.js";
 
 /** How servers with TLS are trusted, and how the client shows who it is. */
 export type TlsOptions = Pick<
@@ -238,13 +236,6 @@ export function systemClock(platform: NodeJS.Platform = process.platform): Clock
 }
 
 export function nodePlatform(tls: TlsOptions = {}): Platform {
-  whenFollowed((signal) => {
-    try {
-      setMaxListeners(0, signal); // a hundred waits for one signal are no leak
-    } catch {
-      // It is not Node's own, and does not count its listeners.
-    }
-  });
   return {
     clock: systemClock(),
     soon: (fn) => void setImmediate(fn),

@@ -113,7 +113,7 @@ export class Outcomes {
       hold = new Hold(op, op.line, grant, out.stamp?.index ?? 0n);
       hold.update(grant, out.stamp);
       session.holds.set(hold.id, hold);
-      op.line.holds.push(hold);
+      op.line.holds.add(hold);
       const early = session.early.get(hold.id);
       if (early !== undefined) hold.lose(lostIn(early.ended), early.detail);
       else if (!ended) session.listener.doubt(hold);

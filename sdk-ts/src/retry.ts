@@ -21,21 +21,48 @@ export function pause(failures: number, e: unknown): number {
   return e instanceof HoldfastError ? Math.max(wait, e.retryAfterMs) : wait;
 }
 
+/** All who wait for one signal, as one listener of it. */
+class Followers extends Set<() => void> {
+  handleEvent(): void {
+    for (const aborted of this) aborted();
+  }
+}
+
+const followers = new WeakMap<AbortSignal, Followers>();
+
+const nothing = (): void => undefined;
+
+/**
+ * Call back when a signal is aborted, at once if it is. Returns how to stop that.
+ *
+ * Thousands may wait for one signal. It has one listener for them all: to add or remove one it goes through
+ * those that it has, and Node takes more than ten for a leak.
+ */
+export function onAbort(signal: AbortSignal | undefined, aborted: () => void): () => void {
+  if (signal?.aborted) aborted();
+  if (signal === undefined || signal.aborted) return nothing;
+  const all = followers.get(signal) ?? new Followers();
+  if (all.size === 0) {
+    followers.set(signal, all);
+    signal.addEventListener("abort", all);
+  }
+  all.add(aborted);
+  return () => {
+    if (all.delete(aborted) && all.size === 0) signal.removeEventListener("abort", all);
+  };
+}
+
 /** Wait, unless and until the signal is aborted; false if it was. */
 export function sleep(ms: number, signal?: AbortSignal): Promise<boolean> {
+  if (signal?.aborted) return Promise.resolve(false);
   return new Promise((resolve) => {
-    if (signal?.aborted) {
-      resolve(false);
-      return;
-    }
     const done = (slept: boolean): void => {
       clearTimeout(timer);
-      signal?.removeEventListener("abort", aborted);
+      stop();
       resolve(slept);
     };
-    const aborted = (): void => done(false);
     const timer = setTimeout(() => done(true), Math.min(Math.max(0, ms), TIMER_MOST));
-    signal?.addEventListener("abort", aborted);
+    const stop = onAbort(signal, () => done(false));
   });
 }
 
@@ -47,28 +74,14 @@ export function unref(timer: number | { unref(): unknown }): void {
 /** A promise, unless the signal is aborted first. */
 export function unless<T>(signal: AbortSignal, promise: Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
-    const aborted = (): void => reject(new HoldfastError("CANCELLED", "", { cause: signal.reason }));
-    if (signal.aborted) aborted();
-    else signal.addEventListener("abort", aborted);
-    promise.then(resolve, reject).finally(() => signal.removeEventListener("abort", aborted));
+    const stop = onAbort(signal, () => reject(new HoldfastError("CANCELLED", "", { cause: signal.reason })));
+    promise.then(resolve, reject).finally(stop);
   });
-}
-
-let unlimited: (signal: AbortSignal) => void = () => undefined;
-
-/** Have a platform told of signals that many wait for, where that looks like a leak to it. */
-export function whenFollowed(tell: (signal: AbortSignal) => void): void {
-  unlimited = tell;
 }
 
 /** Abort a controller when a signal is aborted. Returns how to stop that. */
 export function follow(signal: AbortSignal | undefined, controller: AbortController): () => void {
-  if (signal === undefined) return () => undefined;
-  unlimited(signal);
-  const abort = (): void => controller.abort(signal.reason);
-  if (signal.aborted) abort();
-  else signal.addEventListener("abort", abort);
-  return () => signal.removeEventListener("abort", abort);
+  return onAbort(signal, () => controller.abort(signal?.reason));
 }
 
 /**
@@ -83,7 +96,10 @@ export function cancellation(aborted: AbortSignal, what: string): HoldfastError 
 
 /** A limit in time, none if it is infinite, for something that may also be cancelled. */
 export class Limit {
-  readonly #cut = new AbortController();
+  /** Made when it is asked for: it is dear, and most operations do without. */
+  #controller: AbortController | undefined;
+  #cut: { reason: unknown } | undefined;
+  #onCut = nothing;
   readonly #timer: ReturnType<typeof setTimeout> | undefined;
   readonly #unfollow: (() => void)[];
   /** Whether the time is over. */
@@ -95,14 +111,28 @@ export class Limit {
   ) {
     const expire = (): void => {
       this.late = true;
-      this.#cut.abort();
+      this.#cutOff(undefined);
     };
     if (ms <= TIMER_MOST) this.#timer = setTimeout(expire, ms);
-    this.#unfollow = signals.map((signal) => follow(signal, this.#cut));
+    this.#unfollow = signals.map((signal) => onAbort(signal, () => this.#cutOff(signal?.reason)));
   }
 
   get signal(): AbortSignal {
-    return this.#cut.signal;
+    this.#controller ??= new AbortController();
+    if (this.#cut !== undefined) this.#controller.abort(this.#cut.reason);
+    return this.#controller.signal;
+  }
+
+  /** Call one back when the time is over or a signal is aborted, at once if that has happened. */
+  whenCut(told: () => void): void {
+    this.#onCut = told;
+    if (this.#cut !== undefined) told();
+  }
+
+  #cutOff(reason: unknown): void {
+    this.#cut ??= { reason };
+    this.#controller?.abort(reason);
+    this.#onCut();
   }
 
   /**

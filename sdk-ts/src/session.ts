@@ -13,6 +13,7 @@ import {
 } from "./gen/holdfast/v1/session_pb.js";
 import type { ClusterRef, Deadlines, Stamp } from "./gen/holdfast/v1/types_pb.js";
 import { type Hold, Line } from "./hold.js";
+import { TimedHolds } from "./holdings.js";
 import type { Logger } from "./logger.js";
 import { Lowerings } from "./lowering.js";
 import { Outcomes } from "./outcome.js";
@@ -44,8 +45,7 @@ export class Session {
   readonly id: bigint;
   readonly ttl: number;
   readonly holds = new Map<bigint, Hold>();
-  /** Those with deadlines of their own. */
-  readonly timed = new Set<Hold>();
+  readonly timed = new TimedHolds();
   /** Ends the pause before the next renewal. */
   #wake: AbortController | undefined;
   /** Losses that were told while answers were under way, which may still tell of the grants. */
@@ -165,9 +165,8 @@ export class Session {
     if (overdue <= now) this.#risk(true);
     let look = Math.min(now + LOOK_AT_LEAST, this.usable());
     if (!this.atRisk) look = Math.min(look, overdue);
-    for (const hold of [...this.timed]) {
-      if (hold.check() === undefined) look = Math.min(look, hold.usable());
-    }
+    while (this.timed.first()?.check() !== undefined); // one that is lost has left
+    look = Math.min(look, this.timed.first()?.usable() ?? look);
     this.look = Math.max(look, now + 1);
     return this.look - now;
   }
