@@ -184,7 +184,7 @@ func (f *fan) next() []*owner {
 // findCycle gives the cycle that is to be resolved first. If there is none, nobody counts as touched any more.
 func (t *Table) findCycle(sp *space) []*owner {
 	var nodes []*owner
-	on := map[*owner]bool{}
+	on := map[*owner]bool{} // those of them that were touched
 	touched := sp.touched[:0]
 	for _, o := range sp.touched {
 		if !on[o] {
@@ -198,7 +198,9 @@ func (t *Table) findCycle(sp *space) []*owner {
 				continue
 			}
 			for _, n := range component {
-				on[n] = true
+				if n.touched {
+					on[n] = true
+				}
 			}
 			nodes = append(nodes, component...) // nobody is in two
 		}
@@ -255,7 +257,8 @@ func (t *Table) shortestCycle(sp *space, nodes []*owner) []*owner {
 	for _, o := range nodes {
 		o.place = 0
 	}
-	owners := func(numbers []int32) (all []*owner) {
+	owners := func(numbers []int32) []*owner {
+		all := slices.Grow([]*owner(nil), len(numbers))
 		for _, n := range numbers {
 			all = append(all, nodes[n])
 		}
@@ -327,7 +330,7 @@ func bearersOf(cycle []*owner) []bearer {
 func (r *request) pointsAt(o *owner) *place {
 	for i := range r.places {
 		p := &r.places[i]
-		if p.satisfied {
+		if !p.isContested() {
 			continue
 		}
 		if !compatible[p.mode][p.lock.coverOf(o)] {

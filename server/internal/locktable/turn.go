@@ -21,7 +21,9 @@ func softEdges(cycle []*owner) (edges []softEdge) {
 	var waits []wait
 	for i, o := range cycle {
 		for _, r := range o.requests {
-			waits = append(waits, wait{r, cycle[(i+1)%len(cycle)]})
+			if r.mayBeBehind() {
+				waits = append(waits, wait{r, cycle[(i+1)%len(cycle)]})
+			}
 		}
 	}
 	slices.SortFunc(waits, func(a, b wait) int { return byLabel(a.request, b.request) })
@@ -38,6 +40,16 @@ func softEdges(cycle []*owner) (edges []softEdge) {
 		}
 	}
 	return edges
+}
+
+// mayBeBehind tells whether a waiter may have soft edges.
+func (r *request) mayBeBehind() bool {
+	for i := range r.places {
+		if p := &r.places[i]; p.prev != nil && p.isContested() {
+			return true
+		}
+	}
+	return false
 }
 
 func byLabel(a, b *request) int { return cmp.Compare(a.label, b.label) }

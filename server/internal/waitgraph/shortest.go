@@ -59,7 +59,7 @@ func (g *Graph) Shortest(through []int32) []int32 {
 	at := int32(slices.Index(shortest, true))
 	g.measure(&g.to, at, &g.in, shortest)
 	g.from.reset(len(g.out.last)) // a group that was gone through has nobody for a later step: that would be a shorter way
-	cycle := []int32{at}
+	cycle := append(make([]int32, 0, length), at)
 	for left := length - 1; left > 0; left-- {
 		least := int32(none)
 		g.step(&g.from, at, &g.out, func(m int32) {
