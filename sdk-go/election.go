@@ -3,6 +3,7 @@ package holdfast
 import (
 	"context"
 	"iter"
+	"slices"
 	"sync"
 )
 
@@ -81,7 +82,7 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 				yield(Leader{}, err)
 				return
 			}
-			if !e.mayChange(event) {
+			if !e.mayChange(event, last) {
 				continue
 			}
 			leader, ok, err := e.Leader(ctx)
@@ -103,18 +104,14 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 	}
 }
 
-// mayChange says whether somebody else may lead after an event: a grant of the name, or a place in
-// the stream before which events may have been missed.
-func (e *Election) mayChange(event LockEvent) bool {
+// mayChange says whether somebody else may lead after an event: a grant of the name that is later than the last
+// leader's, or a place in the stream before which events may have been missed.
+func (e *Election) mayChange(event LockEvent, last int64) bool {
 	switch event.Kind {
 	case EventProgress, "":
 		return true
 	case EventGranted, EventConverted:
-		for _, c := range event.Claims {
-			if c.Name == e.name {
-				return true
-			}
-		}
+		return event.Token > last && slices.ContainsFunc(event.Claims, func(c Claim) bool { return c.Name == e.name })
 	}
 	return false
 }

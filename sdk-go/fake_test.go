@@ -59,7 +59,8 @@ type fake struct {
 	down      map[string]bool
 	compacted bool // the next resumed stream is refused
 	dials     map[string]int
-	muted     bool // streams that open say nothing after their first message
+	watched   []*v1.WatchLocksResponse // what a watch begins with
+	muted     bool                     // streams that open say nothing after their first message
 }
 
 // call is one call that reached a host.

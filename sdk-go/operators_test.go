@@ -12,6 +12,11 @@ import (
 
 // WatchLocks of the fake tells of nothing but progress.
 func (f *fake) WatchLocks(ctx context.Context, _ *v1.WatchLocksRequest, out *connect.ServerStream[v1.WatchLocksResponse]) error {
+	for _, e := range f.watched {
+		if err := out.Send(e); err != nil {
+			return err
+		}
+	}
 	for {
 		if err := out.Send(&v1.WatchLocksResponse{Kind: v1.LockEventKind_LOCK_EVENT_KIND_PROGRESS}); err != nil {
 			return err
@@ -52,6 +57,28 @@ func TestAnObserverOutlastsAnOutage(t *testing.T) {
 			return
 		}
 		t.Error("nothing was seen")
+	})
+}
+
+// An observer that had fallen behind read the lock once for each leader before the one that it knew.
+func TestAnObserverDoesNotLookForEarlierLeaders(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		e := c.Election("boss")
+		leads := must[*Handle](t)(e.Campaign(t.Context(), "one")).Token()
+		for _, token := range []int64{leads - 2, leads - 1, leads, leads + 1} {
+			f.watched = append(f.watched, &v1.WatchLocksResponse{
+				Kind: v1.LockEventKind_LOCK_EVENT_KIND_GRANTED, Claims: []*v1.Claim{{Name: "boss"}}, Token: token})
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		for leader, err := range e.Observe(ctx) {
+			if err == nil && leader.Token != leads {
+				t.Error(leader)
+			}
+		}
+		if n := f.count("GetLock"); n != 3 {
+			t.Errorf("%d reads, and not those for the first event, the last one, and the sign of life", n)
+		}
 	})
 }
 

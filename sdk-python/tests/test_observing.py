@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import threading
 from typing import Any
 
 import pytest
@@ -47,6 +48,32 @@ def test_observer_outlasts_an_outage(url: str, name: str, monkeypatch: pytest.Mo
     with Client(url) as client:
         election = client.election(name)
         assert asyncio.run(first()).value == "one"
+
+
+def test_observer_does_not_look_for_earlier_leaders(
+    url: str, name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """One that had fallen behind read the lock once for each leader before the one that it knew."""
+    leader_of, reads = _election.leader_of, []
+
+    async def counted(*args: Any) -> holdfast.Leader | None:
+        reads.append(await leader_of(*args))
+        assert len(reads) == 1 or reads[-1] != reads[-2]
+        return reads[-1]
+
+    with Client(url) as client:
+        election, cancel = client.election(name), holdfast.Cancel()
+        observer = _election.Observer(client._core, name)
+        eventually(lambda: bool(observer._watcher._queue))
+        for value in ("one", "two", "three"):
+            election.resign()
+            election.campaign(value)
+        monkeypatch.setattr(_election, "leader_of", counted)
+        assert drive(observer.next(Blocking())).value == "three"
+        threading.Timer(0.3, cancel.cancel).start()
+        with pytest.raises(End):
+            drive(observer.next(Blocking(), cancel))
+        observer.close()
 
 
 async def test_what_is_gone_after_a_lost_answer_was_revoked() -> None:

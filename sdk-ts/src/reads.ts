@@ -146,8 +146,8 @@ export async function* observe(
   for (;;) {
     try {
       for await (const e of watch(core, name, o)) {
-        const granted = e.kind === "GRANTED" || e.kind === "CONVERTED";
-        if (e.kind !== "PROGRESS" && !(granted && e.claims.some((c) => c.name === name))) continue;
+        const later = (e.kind === "GRANTED" || e.kind === "CONVERTED") && e.token > last;
+        if (e.kind !== "PROGRESS" && !(later && e.claims.some((c) => c.name === name))) continue;
         const found = await leader(core, name, o);
         if (found === undefined || found.token <= last) continue;
         last = found.token;

@@ -58,6 +58,27 @@ test("an observer outlasts an outage", async (t) => {
   await seen.return();
 });
 
+test("an observer that has fallen behind does not look for earlier leaders", async (t) => {
+  let reads = 0;
+  const client = clientOf(t, ({ service }) =>
+    service(LockService, {
+      async *watchLocks() {
+        await Promise.resolve();
+        for (const token of [1n, 2n, 3n, 4n]) yield { kind: LockEventKind.GRANTED, claims: [{ name: "boss" }], token };
+        throw new ConnectError("that is all", Code.PermissionDenied);
+      },
+      getLock() {
+        reads++;
+        return { lock: { holders: [{ mode: Mode.EXCLUSIVE, grant: { token: 3n } }] } };
+      },
+    }),
+  );
+  const seen = client.election("boss").observe();
+  assert.equal((await seen.next()).value?.token, 3n);
+  await assert.rejects(seen.next(), /that is all/);
+  assert.equal(reads, 2); // for the first event and the last
+});
+
 test("an observer ends with its signal, even if the reason is an outage", async (t) => {
   const signal = AbortSignal.abort(new HoldfastError("NO_QUORUM", "of another call"));
   const client = clientOf(t, () => undefined);

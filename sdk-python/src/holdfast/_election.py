@@ -54,7 +54,8 @@ class Observer:
     def _may_change(self, e: LockEvent) -> bool:
         if e.kind == "PROGRESS":
             return True
-        return e.kind in ("GRANTED", "CONVERTED") and any(c.name == self._name for c in e.claims)
+        later = e.kind in ("GRANTED", "CONVERTED") and e.token > self._last
+        return later and any(c.name == self._name for c in e.claims)
 
     def close(self) -> None:
         self._watcher.close()

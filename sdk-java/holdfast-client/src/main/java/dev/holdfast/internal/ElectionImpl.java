@@ -147,7 +147,7 @@ final class ElectionImpl implements Election {
       return switch (event.kind()) {
         case PROGRESS -> true;
         case GRANTED, CONVERTED ->
-            event.claims().stream().anyMatch(c -> c.name().equals(name));
+            event.token() > last && event.claims().stream().anyMatch(c -> c.name().equals(name));
         default -> false;
       };
     }

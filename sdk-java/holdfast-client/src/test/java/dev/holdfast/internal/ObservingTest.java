@@ -7,10 +7,13 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import dev.holdfast.errors.NotHolderException;
 import dev.holdfast.internal.gen.ErrorsProto.ErrorReason;
 import dev.holdfast.internal.gen.LockProto;
+import dev.holdfast.internal.gen.TypesProto;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.LongSupplier;
+import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 
 /** Observers and operators when things go wrong, with a node of the test's own. */
@@ -33,6 +36,26 @@ class ObservingTest {
           assertTrue(tries < 300, "it never looks who leads");
           assertEquals(Optional.empty(), leaders.next(Duration.ofMillis(100)));
         }
+      }
+    }
+  }
+
+  @Test
+  void anObserverThatHasFallenBehindDoesNotLookForEarlierLeaders() throws IOException {
+    var events = LongStream.rangeClosed(1, 4).mapToObj(token -> LockProto.WatchLocksResponse.newBuilder()
+        .setKind(LockProto.LockEventKind.LOCK_EVENT_KIND_GRANTED).setToken(token)
+        .addClaims(TypesProto.Claim.newBuilder().setName("boss")).build()).toList();
+    var third = LockProto.GetLockResponse.newBuilder();
+    third.getLockBuilder().addHoldersBuilder().setMode(TypesProto.Mode.MODE_EXCLUSIVE).getGrantBuilder().setToken(3);
+    try (FakeNode node = new FakeNode(); Client client = clientOf(node)) {
+      node.on(Method.WATCH_LOCKS, r -> events).on(Method.GET_LOCK, r -> third.build());
+      LongSupplier reads = () -> node.asked.stream().filter(r -> r instanceof LockProto.GetLockRequest).count();
+      try (var leaders = client.election("boss").observe()) {
+        assertEquals(3, leaders.next().token());
+        for (int tries = 0; tries == 0 || reads.getAsLong() < 2 && tries < 300; tries++) {
+          assertEquals(Optional.empty(), leaders.next(Duration.ofMillis(100)));
+        }
+        assertEquals(2, reads.getAsLong(), "for the first event and the last");
       }
     }
   }
