@@ -23,9 +23,9 @@ export function pause(failures: number, e: unknown): number {
 
 /** All who wait for one signal, as one listener of it. */
 class Followers extends Set<() => void> {
-  handleEvent(): void {
+  readonly tell = (): void => {
     for (const aborted of this) aborted();
-  }
+  };
 }
 
 const followers = new WeakMap<AbortSignal, Followers>();
@@ -44,11 +44,11 @@ export function onAbort(signal: AbortSignal | undefined, aborted: () => void): (
   const all = followers.get(signal) ?? new Followers();
   if (all.size === 0) {
     followers.set(signal, all);
-    signal.addEventListener("abort", all);
+    signal.addEventListener("abort", all.tell);
   }
   all.add(aborted);
   return () => {
-    if (all.delete(aborted) && all.size === 0) signal.removeEventListener("abort", all);
+    if (all.delete(aborted) && all.size === 0) signal.removeEventListener("abort", all.tell);
   };
 }
 

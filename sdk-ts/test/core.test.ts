@@ -1,5 +1,6 @@
 /** What a client does with its session, on a virtual clock and with a service of the test's own. */
 import assert from "node:assert/strict";
+import { EventEmitter } from "node:events";
 import { AsyncResource } from "node:async_hooks";
 import { afterEach, beforeEach, describe, test } from "node:test";
 
@@ -357,20 +358,19 @@ test("listeners are in nobody's scope", async () => {
 });
 
 test("a signal that is not Node's own ends a wait like any other", async () => {
-  const cut = new AbortController();
+  const emitter = new EventEmitter(); // as polyfills have it: it takes no listener but a function
   const foreign = {
-    get aborted() {
-      return cut.signal.aborted;
-    },
-    addEventListener: (type: string, f: () => void) => cut.signal.addEventListener(type, f),
-    removeEventListener: (type: string, f: () => void) => cut.signal.removeEventListener(type, f),
+    aborted: false,
+    addEventListener: (type: string, f: () => void) => void emitter.on(type, f),
+    removeEventListener: (type: string, f: () => void) => void emitter.off(type, f),
   } as AbortSignal;
   await world.core.session();
   await (await world.acquire("a", { signal: foreign })).release();
   world.answers.set("acquire b", ["acquire", queued()]);
   const wait = assert.rejects(world.acquire("b", { signal: foreign }), is("CANCELLED"));
   await settle();
-  cut.abort();
+  Object.assign(foreign, { aborted: true });
+  emitter.emit("abort");
   await wait;
 });
 
