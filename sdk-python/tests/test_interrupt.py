@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import contextlib
+import itertools
 import linecache
 import os
 import signal
@@ -13,6 +15,7 @@ from typing import Any
 
 import pytest
 
+import fakes
 import holdfast
 from conftest import eventually
 from holdfast import Client, Mode
@@ -86,6 +89,22 @@ def at_every_line(
         except KeyboardInterrupt:
             pass
         after(i.where)
+
+
+async def test_loss_that_is_found_by_an_interrupted_check_is_told() -> None:
+    """HF-11.3: the lock counted as lost, and nobody who waited for that was woken."""
+    for nth in itertools.count(1):
+        w = fakes.World()
+        held = await fakes.hold(w, lease_ms=2000)
+        w.at(2)
+        with contextlib.suppress(KeyboardInterrupt), Interrupt(nth) as i:
+            held.check()
+        w.session.inspect_once()
+        assert [use.loss.is_set() for use in held.uses] == [True], i.where
+        assert (len(held.owner.holds), len(w.session.timed), w.session.holds) == (0, 0, {}), i.where
+        if not i.where:
+            break
+    assert nth > 20
 
 
 def test_hold_interrupted_at_every_line(url: str, other: Client, name: str) -> None:

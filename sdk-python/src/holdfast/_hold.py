@@ -186,13 +186,14 @@ class Hold:
         return self.lost
 
     def lose(self, reason: LostReason, detail: str) -> None:
-        """Make it lost, for good."""
-        if self.lost is not None or self.gone:
+        """Make it lost, for good. It leaves the session last, which does this again after an interrupt."""
+        if self.gone or self.s.holds.get(self.id) is not self:
             return
-        self.lost = LostError(self.name, self.token, reason, detail)
+        self.lost = self.lost or LostError(self.name, self.token, reason, detail)
         self.owner.lost = True
-        self.forget()
+        self._leave_owner()
         self.s.lost_one(self)
+        self._leave_session()
 
     def has_ended(self, ended: str) -> None:
         """Make it lost since the service does not know it any more. Why it ended is mostly forgotten
@@ -201,12 +202,14 @@ class Hold:
             self.lose(LostReason.REVOKED, "")
         self.lose(lost_by_name(ended), "")
 
-    def forget(self) -> None:
-        """Take it out of the session."""
+    def _leave_session(self) -> None:
+        self.untold = 0
         self.s.holds.pop(self.id, None)
         self.s.timed.discard(self)
+
+    def _leave_owner(self) -> None:
+        """Who waits for its turn to convert finds out."""
         self.owner.holds.discard(self)
-        self.untold = 0
         for turn in self.turns:
             turn.set()
         self.turns.clear()
@@ -228,7 +231,8 @@ class Hold:
             use.release, self.depth = release_op(self.owner, self.id, self.name), self.depth - 1
         if not self.uses:
             self.gone = True
-            self.forget()
+            self._leave_session()
+            self._leave_owner()
         self.s.batcher.enqueue(use.release)
         self.s.batcher.pump()
         return use.release

@@ -1,5 +1,8 @@
-"""Finding holds. A session may have 100,000, and one owner all of them: so nothing that happens for
-each goes through all. Guarded by the session's lock."""
+"""Finding holds. A session may have 100,000, and one owner all of them: so an acquire looks only
+at those with one of its names, and a timer at the one that runs out first.
+
+Guarded by the session's lock.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +33,7 @@ class Holdings:
             self._by_name.setdefault(c.name, set()).add(hold)
 
     def discard(self, hold: Hold) -> None:
-        """Take a hold away. Whoever is interrupted here does it again."""
+        """Take a hold away. After an interrupt it may be done again."""
         for c in self._claims.get(hold, ()):
             those = self._by_name.get(c.name, set())
             those.discard(hold)

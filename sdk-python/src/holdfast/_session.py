@@ -199,7 +199,8 @@ class Session:
                 if first.check() is None and not first.gone:
                     look = min(look, first.usable())
                     break
-                self.timed.discard(first)  # if an interrupt has kept it here
+                first.lose(LostReason.EXPIRED, "")  # if an interrupt has cut that short
+                self.timed.discard(first)
             self.look = max(look, now + 10**6)
             return self.look - now
 
