@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// A session may have 100,000 grants, and one owner all of them. So nothing that happens for each goes through all.
+// A session may have 100,000 grants, and one owner all of them. So an acquire looks only at those with one of its
+// names, and a timer at the one that runs out first.
 
 // fewMost is how many holds of an owner are found without an index: most owners have one, and not for long.
 const fewMost = 8

@@ -1,6 +1,6 @@
 /**
- * Finding holds. A session may have 100,000, and one owner all of them: so nothing that happens for each
- * goes through all.
+ * Finding holds. A session may have 100,000, and one owner all of them: so an acquire looks only at those
+ * with one of its names, and a timer at the one that runs out first.
  */
 import type { Hold } from "./hold.js";
 import type { Claim } from "./types.js";
