@@ -8,9 +8,17 @@ import (
 	"time"
 )
 
+// listening opens the session and lets its events begin: grants from before that would be asked after.
+func listening(t *testing.T, c *Client) {
+	t.Helper()
+	must[uint64](t)(c.SessionID(t.Context()))
+	synctest.Wait()
+}
+
 // HF-11.5: an owner re-enters any of many grants without a call, and without a look at the others.
 func TestReentryAmongManyHolds(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		listening(t, c)
 		first := must[*Handle](t)(c.Lock("first").Acquire(t.Context()))
 		ctx, holds := first.Context(), &first.hold.owner.holds
 		row := func(i int) *Lock { return c.All(c.Lock("schema").Shared(), c.Lock(name(i))) }
@@ -73,6 +81,7 @@ func TestManyLeasesRunOut(t *testing.T) {
 		defer f.stop(c)
 		clock := &countingClock{clock: c.cfg.clock}
 		c.cfg.clock = clock
+		listening(t, c)
 		var lost atomic.Int64
 		hold := func(i int, lease time.Duration) *Handle {
 			h := must[*Handle](t)(c.Lock(name(i)).Acquire(t.Context(), WithLease(lease)))
@@ -110,6 +119,7 @@ func TestManyLeasesRunOut(t *testing.T) {
 // Every one of many leases is looked at once, each time that the events begin anew.
 func TestManyLeasesAreLookedAt(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		listening(t, c)
 		var held []*Handle
 		for i := range 30 {
 			held = append(held, must[*Handle](t)(c.Lock(name(i)).Acquire(t.Context(), WithLease(time.Hour))))
