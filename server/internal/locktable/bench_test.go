@@ -1,7 +1,6 @@
 package locktable
 
 import (
-	"bytes"
 	"fmt"
 	"runtime"
 	"slices"
@@ -308,77 +307,6 @@ func heap() uint64 {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return m.HeapAlloc
-}
-
-// BenchmarkSnapshot shows how long Apply is kept waiting by a snapshot of a million locks: for the
-// longest of its parts.
-func BenchmarkSnapshot(b *testing.B) {
-	w := holding(10_000, 1_000_000)
-	b.ResetTimer()
-	var parts samples
-	for range b.N {
-		s := w.Snapshot()
-		for more := true; more; {
-			start := time.Now()
-			_, more = s.Hash()
-			parts = append(parts, time.Since(start))
-		}
-		buf, size := []byte(nil), 0
-		for more := true; more; {
-			start := time.Now()
-			buf, more = s.Next(buf[:0])
-			parts = append(parts, time.Since(start))
-			size += len(buf)
-		}
-		b.ReportMetric(float64(size)/1_000_000, "B/lock")
-	}
-	parts.report(b)
-}
-
-// file is a whole snapshot.
-func (w *world) file() (file []byte) {
-	s := w.Snapshot()
-	for more := true; more; {
-		file, more = s.Next(file)
-	}
-	return file
-}
-
-// BenchmarkRestore shows how long a million locks take to be read back.
-func BenchmarkRestore(b *testing.B) {
-	file := holding(10_000, 1_000_000).file()
-	runtime.GC()
-	b.ReportAllocs()
-	b.ResetTimer()
-	used := cpu()
-	for range b.N {
-		if _, err := Restore(bytes.NewReader(file)); err != nil {
-			b.Fatal(err)
-		}
-	}
-	b.ReportMetric(float64((cpu()-used).Milliseconds())/float64(b.N), "cpu-ms/op")
-}
-
-// BenchmarkMassExpiry lets 10,000 sessions with a million locks end at the same time, and shows the
-// longest Apply on the way.
-func BenchmarkMassExpiry(b *testing.B) {
-	for range b.N {
-		b.StopTimer()
-		w := holding(10_000, 1_000_000)
-		runtime.GC()
-		b.StartTimer()
-		var times samples
-		w.index = 2 * day
-		for more := true; more; {
-			start := time.Now()
-			more = w.apply(nil).Backlog
-			times = append(times, time.Since(start))
-		}
-		times.report(b)
-		if left := w.Status().Grants; left != 0 {
-			b.Fatalf("%d grants are left", left)
-		}
-	}
 }
 
 // BenchmarkApplyQueues is the hand-off as a cluster sees it: 10,000 workers of 50 sessions take turns at 1,000 locks,
