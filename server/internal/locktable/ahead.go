@@ -6,17 +6,24 @@ package locktable
 const (
 	aheadCommands = 32      // that are gone together
 	aheadLeast    = 4       // fewer gain nothing
-	aheadParents  = 1 << 16 // locks; among fewer what is above a name is in the cache
+	aheadHolds    = 16      // of a grant, which may have two thousand
+	aheadLarge    = 1 << 16 // locks; among fewer what is above and beside a lock is in the cache
 )
+
+func (t *Table) isLarge() bool { return t.locks.used >= aheadLarge }
+
+// isOld tells whether the place of a grant among the latest has come round since it was made.
+func (t *Table) isOld(id GrantID) bool { return uint32(t.g.counter)-uint32(id) >= latestGrants }
 
 // ahead is where those ways have come to, in room that is used again.
 type ahead struct {
 	names   []asked
-	stances []uint32 // their hashes
 	locks   []lockRef
 	places  []*place
+	ids     []GrantID
 	grants  []grantRef
 	holds   []holdRef
+	buckets []*bucket
 	sum     uint32 // of what was read; it keeps the compiler from leaving that out
 }
 
@@ -29,23 +36,47 @@ func (t *Table) readAhead(commands []Command) {
 		return
 	}
 	a := &t.ahead
-	a.names, a.grants, a.stances = a.names[:0], a.grants[:0], a.stances[:0]
+	a.names, a.ids = a.names[:0], a.ids[:0]
+	acquires := 0
 	for _, c := range commands[:min(len(commands), aheadCommands)] {
 		switch c := c.(type) {
 		case *Acquire:
 			a.name(t.session(c.Session), c.Owner, c.Claims)
+			acquires++
 		case *Release:
-			if n := *t.latestAt(c.Grant); n != 0 {
-				a.grants = append(a.grants, n)
-			}
+			a.ids = append(a.ids, c.Grant)
 		}
 	}
-	t.readNames()
+	a.readBuckets()
 	t.readLocks()
 	t.readQueues()
 	t.noteAbove()
+	t.findGrants()
 	t.readGrants()
-	t.readStances()
+	if t.isLarge() {
+		a.ids = a.ids[:0]
+		for i := range acquires {
+			a.ids = append(a.ids, GrantID(t.g.counter)+GrantID(i+1)) // the low bits are enough
+		}
+		t.readDisplaced()
+	}
+}
+
+// readAheadOfRenewals is readAhead for all leases that a batch renews, since they come before its other commands (HF-2.8).
+func (t *Table) readAheadOfRenewals(commands []Command) {
+	if !t.isLarge() {
+		return
+	}
+	a := &t.ahead
+	a.ids = a.ids[:0]
+	for _, c := range commands {
+		if c, ok := c.(*Renew); ok {
+			a.ids = append(a.ids, c.Grant)
+		}
+	}
+	t.findGrants()
+	t.readClaims()
+	t.readTimers()
 }
 
 // readAheadOfEnds is readAhead for the next grants of a session that has ended. They may be old, and then are in the index.
@@ -54,174 +85,57 @@ func (t *Table) readAheadOfEnds(s *session) {
 		return
 	}
 	a := &t.ahead
-	a.grants, a.stances = a.grants[:0], a.stances[:0]
+	a.grants = a.grants[:0]
 	for n := s.grants.first; n != 0 && len(a.grants) < aheadCommands; n = t.grantLinks(n).next {
 		a.grants = append(a.grants, n)
-	}
-	for _, n := range a.grants {
-		a.sum += t.grantIndex.read(grantHash(t.es.grants.at(n).id))
+		a.noteIn(&t.grantIndex, grantHash(t.es.grants.at(n).id))
 	}
 	t.readGrants()
-	t.readStances()
 }
 
-// readStances reads what was noted of owners on crowded locks.
-func (t *Table) readStances() {
-	for _, hash := range t.ahead.stances {
-		t.ahead.sum += t.stances.read(hash)
+// readAheadOfBacklog is readAhead for the next grants that end one by one, as when their leases have passed.
+func (t *Table) readAheadOfBacklog() {
+	a, next := &t.ahead, t.backlog.all()
+	a.ids = a.ids[:0]
+	for _, it := range next[:min(len(next), aheadCommands)] {
+		if it.kind == endGrant {
+			a.ids = append(a.ids, it.grant)
+		}
 	}
+	t.findGrants()
+	t.readGrants()
 }
 
 // readAheadOfGrants is readAhead for grants that are restored.
 func (t *Table) readAheadOfGrants(grants []loadedGrant) {
-	t.ahead.names = t.ahead.names[:0]
+	a := &t.ahead
+	a.names, a.ids = a.names[:0], a.ids[:0]
 	for i := range grants {
-		t.ahead.name(grants[i].of, "", grants[i].named)
+		s := grants[i].terms.of
+		if a.sum += uint32(s.id) + uint32(s.owners.used); s.grants.last != 0 {
+			a.sum += uint32(t.grantLinks(s.grants.last).next)
+		}
 	}
-	t.readNames()
+	for i := range grants {
+		a.name(grants[i].of, grants[i].owner, grants[i].named)
+		a.ids = append(a.ids, grants[i].id)
+	}
+	t.readDisplaced()
+	t.readLocks()
 }
 
-// name notes the first name of a request, and in a large table its parent.
-func (a *ahead) name(s *session, owner string, claims []Claim) {
-	if s == nil || len(claims) == 0 {
-		return
-	}
-	its := s.ownerHash(owner)
-	a.sum += s.owners.read(its)
-	a.names = append(a.names, asked{name: hashText(claims[0].Name, s.space.number)})
-	if s.space.t.locks.used >= aheadParents {
-		a.names = append(a.names, asked{hashText(parentOf(claims[0].Name), s.space.number), its})
-	}
-}
-
-// readNames reads where the names are in the index.
-func (t *Table) readNames() {
-	for _, asked := range t.ahead.names {
-		t.ahead.sum += t.lockIndex.read(asked.name)
-	}
-}
-
-// readLocks goes from the names to the locks that there are of them, and leaves out the other names.
-func (t *Table) readLocks() {
+// readAheadOfRecords is readAhead for entities that are about to be encoded.
+func (t *Table) readAheadOfRecords(next []entityRef) {
 	a := &t.ahead
-	found := a.names[:0]
-	a.locks = a.locks[:0]
-	for _, asked := range a.names {
-		if n := t.lockIndex.find(asked.name, func(uint32) bool { return true }); n != 0 {
-			found, a.locks = append(found, asked), append(a.locks, lockRef(n))
-		}
-	}
-	a.names = found
-	for _, n := range a.locks {
-		l := t.locks.at(n)
-		a.sum += l.hash + uint32(len(l.name))
-	}
-	for _, n := range a.locks {
-		l := t.locks.at(n)
-		a.sum += readText(l.name) + uint32(l.owners[X]+l.waiting[X])
-		if last := max(l.only, l.holds.last); last != 0 {
-			a.sum += uint32(t.holds.at(last).next)
-		}
-	}
-}
-
-// noteAbove notes what the owners may have on the parents, and above them.
-func (t *Table) noteAbove() {
-	a := &t.ahead
-	for i, asked := range a.names {
-		for l := t.locks.at(a.locks[i]); l != nil && asked.owner != 0; l = l.parent {
-			a.stances = append(a.stances, stanceHash(l.self, asked.owner))
-		}
-	}
-}
-
-// readQueues goes from the locks to the waiter behind whom a newcomer stands, and to those that its answer may name.
-func (t *Table) readQueues() {
-	a := &t.ahead
-	places := a.places[:0]
-	for _, n := range a.locks {
-		if last := t.locks.at(n).last; last != nil {
-			places = append(places, last)
-		}
-	}
-	a.places = places
-	for step := 0; step < blockersShown && len(places) > 0; step++ {
-		for _, p := range places {
-			a.sum += uint32(p.mode)
-		}
-		before := places[:0]
-		for _, p := range places {
-			r := p.request
-			if a.sum += uint32(r.label); !t.unheard && p.prev != nil {
-				a.sum += uint32(r.id) + uint32(len(r.ownerKey)+len(r.places))
-				before = append(before, p.prev)
-			}
-		}
-		places = before
-	}
-	clear(a.places) // they would keep their requests
-}
-
-// readGrants goes from grants that may be about to end, through their holds, to the last lock of each. It notes
-// what their owners have on the others.
-func (t *Table) readGrants() {
-	a := &t.ahead
-	a.holds, a.locks = a.holds[:0], a.locks[:0]
-	for _, n := range a.grants {
-		if first := t.es.grants.at(n).holds; first != 0 {
-			a.holds = append(a.holds, first)
-		}
-	}
-	for _, n := range a.grants {
-		if g := t.es.grants.at(n); g.owner == 0 {
-			a.sum += g.of.owners.read(g.key.hash(g.of))
-		}
-	}
-	for len(a.holds) > 0 {
-		for _, n := range a.holds {
-			a.sum += uint32(t.holds.at(n).next)
-		}
-		after := a.holds[:0]
-		for _, n := range a.holds {
-			h := t.holds.at(n)
-			if h.next == 0 {
-				a.locks = append(a.locks, t.lockRefOf(h))
-				continue
-			}
-			after = append(after, h.next)
-			if o := t.ownerOf(h); o.grants.areCounted() {
-				a.stances = append(a.stances, stanceHash(t.lockRefOf(h), o.hash))
-			}
-		}
-		a.holds = after
-	}
-	for _, n := range a.locks {
-		a.sum += t.locks.at(n).hash
-	}
-	for _, n := range a.locks {
-		l := t.locks.at(n)
-		a.sum += readText(l.name) + uint32(l.queued) + t.lockIndex.read(l.hash)
-	}
-}
-
-// readAhead reads the next of the entities that are dirty.
-func (es *entities) readAhead() {
-	next := es.dirty.refs[es.dirty.head:]
-	for _, r := range next[:min(len(next), aheadCommands)] {
+	a.grants = a.grants[:0]
+	for _, r := range next {
 		switch kind, place := r.split(); kind {
 		case grantSlab:
-			g := es.grants.at(grantRef(place))
-			es.read += g.dirty + uint32(g.refs)
+			a.grants = append(a.grants, grantRef(place))
 		case answerSlab:
-			a := es.answers.at(answerRef(place))
-			es.read += a.dirty + uint32(a.kind)
+			answer := t.es.answers.at(answerRef(place))
+			a.sum += answer.dirty + uint32(answer.kind)
 		}
 	}
-}
-
-func readText(s string) uint32 {
-	if s == "" {
-		return 0
-	}
-	return uint32(s[0])
+	t.readClaims()
 }

@@ -185,6 +185,9 @@ func (t *Table) carryOut(it *backlogItem) *space {
 		return it.r.space
 	case endGrant:
 		t.budget--
+		if it.seq%aheadCommands == 0 {
+			t.readAheadOfBacklog()
+		}
 		g := t.grant(it.grant)
 		sp := g.session().space
 		t.endGrant(g, g.ending, g.detail)

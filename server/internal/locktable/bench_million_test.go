@@ -15,12 +15,13 @@ import (
 type turnover struct {
 	*world
 	random *rand.Rand
+	lease  Millis      // of each lock; 0: none
 	held   [][]GrantID // by session
 }
 
 // newTurnover has so many sessions acquire so many locks.
-func newTurnover(sessions, locks int) *turnover {
-	t := &turnover{opened(sessions), rand.New(rand.NewPCG(1, 2)), make([][]GrantID, sessions+1)}
+func newTurnover(sessions, locks int, lease Millis) *turnover {
+	t := &turnover{opened(sessions), rand.New(rand.NewPCG(1, 2)), lease, make([][]GrantID, sessions+1)}
 	for at := 0; at < locks; {
 		var commands []Command
 		for ; at < locks && len(commands) < 1000; at++ {
@@ -33,7 +34,7 @@ func newTurnover(sessions, locks int) *turnover {
 
 func (t *turnover) another(s SessionID) *Acquire {
 	caller, name := t.caller(s, 8), fmt.Sprintf("tenants/%d/rows/%x", t.random.IntN(100), t.random.Uint64())
-	return &Acquire{Caller: caller, Owner: strconv.FormatUint(caller.Request, 36), Claims: []Claim{{name, X}}}
+	return &Acquire{Caller: caller, Owner: strconv.FormatUint(caller.Request, 36), Claims: []Claim{{name, X}}, Lease: t.lease}
 }
 
 // applyAll tells the processor time of the Apply.
@@ -51,18 +52,32 @@ func (t *turnover) applyAll(commands []Command) time.Duration {
 	return used
 }
 
-// work is a worker: one session after the other releases a few of its locks, and acquires as many.
-func (t *turnover) work(commands int) float64 {
+// replace is a worker that releases locks, and acquires another for each.
+func (t *turnover) replace(commands int) float64 {
+	return t.work(commands, func(batch []Command, s SessionID, i int) []Command {
+		held, last := t.held[s], len(t.held[s])-1
+		batch = append(batch, &Release{Caller: t.caller(s, 8), Grant: held[i]}, t.another(s))
+		held[i], t.held[s] = held[last], held[:last]
+		return batch
+	})
+}
+
+// renew is a worker that renews leases.
+func (t *turnover) renew(commands int) float64 {
+	return t.work(commands, func(batch []Command, s SessionID, i int) []Command {
+		return append(batch, &Renew{Caller: t.caller(s, 8), Grant: t.held[s][i]})
+	})
+}
+
+// work has one session after the other add commands for a few of its locks to a batch.
+func (t *turnover) work(commands int, add func(batch []Command, s SessionID, i int) []Command) float64 {
 	used, n := time.Duration(0), 0
 	for n < commands {
 		var batch []Command
 		for len(batch) < 4*batchCommands {
 			s := SessionID(1 + t.random.IntN(len(t.held)-1))
 			for range min(4, len(t.held[s])) {
-				held := t.held[s]
-				i, last := t.random.IntN(len(held)), len(held)-1
-				batch = append(batch, &Release{Caller: t.caller(s, 8), Grant: held[i]}, t.another(s))
-				held[i], t.held[s] = held[last], held[:last]
+				batch = add(batch, s, t.random.IntN(len(t.held[s])))
 			}
 		}
 		used, n = used+t.applyAll(batch), n+len(batch)
@@ -73,8 +88,8 @@ func (t *turnover) work(commands int) float64 {
 // worn makes a table in which so many sessions hold so many locks, after as many have come and gone. Unlike in one that was just
 // filled, neighbours in its memory have nothing to do with each other.
 func worn(sessions, locks int) *world {
-	t := newTurnover(sessions, locks)
-	t.work(2 * locks)
+	t := newTurnover(sessions, locks, 0)
+	t.replace(2 * locks)
 	return t.world
 }
 

@@ -247,8 +247,8 @@ func (t *Table) checkLocks() error {
 				return fmt.Errorf("lock %s is not found", l.name)
 			case l.parent != nil && l.parent != sp.find(parentOf(l.name)):
 				return fmt.Errorf("lock %s has another parent", l.name)
-			case l.fresh > 0 && sp.sorted.fresh[l.fresh-1] != l:
-				return fmt.Errorf("lock %s is not fresh", l.name)
+			case !sp.sorted.has(l):
+				return fmt.Errorf("lock %s is not at its spot", l.name)
 			case l.holders() == 0 && l.queued == 0 && l.ghosts == nil:
 				return fmt.Errorf("lock %s is empty and kept", l.name)
 			}
@@ -269,6 +269,15 @@ func (t *Table) checkLocks() error {
 		return fmt.Errorf("owners have %d stances, %d are found", stances, t.stances.len())
 	}
 	return nil
+}
+
+// has tells whether a lock stands where it says, and where its name belongs.
+func (s *sortedLocks) has(l *lock) bool {
+	if l.spot.isFresh() {
+		return s.fresh[l.spot] == l.self
+	}
+	shelf := s.ranges[s.rangeOf(l.name)].shelf
+	return l.spot.shelf() == shelf && slices.Index(s.shelves[shelf], l.self) == l.spot.place()
 }
 
 // check checks a lock, and counts the owners that are to be found by it.

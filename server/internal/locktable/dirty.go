@@ -31,6 +31,9 @@ func (q *dirtyQueue) len() int { return len(q.refs) - q.head - q.holes }
 func (q *dirtyQueue) taken() uint32 { return q.first + uint32(q.head) }
 func (q *dirtyQueue) end() uint32   { return q.first + uint32(len(q.refs)) }
 
+// next gives so many of the first, or all; 0 stands for one that was dropped.
+func (q *dirtyQueue) next(n int) []entityRef { return q.refs[q.head:min(len(q.refs), q.head+n)] }
+
 // long tells whether the queue is mostly holes: they go with those before them.
 func (q *dirtyQueue) long() bool { return q.holes > 4*dirtyMost }
 

@@ -51,7 +51,8 @@ type entities struct {
 	era     uint32
 	open    *Snapshot
 	scratch []byte
-	read    uint32 // see ahead.sum
+
+	readAhead func(next []entityRef) // of those that are about to be encoded
 }
 
 // at gives the entity that a reference stands for.
@@ -208,7 +209,7 @@ func (es *entities) save(n *entityNode) {
 func (es *entities) settle(left int) {
 	for es.dirty.len() > left || es.dirty.long() {
 		if es.dirty.taken()%aheadCommands == 0 {
-			es.readAhead()
+			es.readAhead(es.dirty.next(aheadCommands))
 		}
 		if r := es.dirty.pop(); r != 0 {
 			es.count(r)
@@ -238,6 +239,7 @@ func (es *entities) count(r entityRef) {
 type Snapshot struct {
 	es     *entities
 	cursor entityPlace // all up to it are written
+	part   []entityRef // room for those of one call
 	before []byte      // records of entities that changed before they were written
 	hash   uint64      // of the state as it was; dirty ones with their old hash
 	dirty  uint32      // number of the first entity in the queue of dirty ones that was not when it began
@@ -284,21 +286,26 @@ func (s *Snapshot) Next(dst []byte) (out []byte, more bool) {
 	} else {
 		dst, s.before = append(dst, s.before...), s.before[:0]
 	}
-	for range snapshotChunk {
-		e, more := s.es.next(&s.cursor)
-		if !more {
-			s.Close()
-			return append(dst, 0), false // an empty record ends it
-		}
-		if e == nil {
+	s.part, more = s.part[:0], true
+	for i := 0; i < snapshotChunk && more; i++ {
+		var e entity
+		if e, more = s.es.next(&s.cursor); e == nil {
 			continue
 		}
 		if n := e.node(); n.era != s.es.era {
 			n.era = s.es.era
-			dst = appendRecord(dst, e)
+			s.part = append(s.part, n.ref())
 		}
 	}
-	return dst, true
+	s.es.readAhead(s.part)
+	for _, r := range s.part {
+		dst = appendRecord(dst, s.es.at(r))
+	}
+	if !more {
+		s.Close()
+		dst = append(dst, 0) // an empty record ends it
+	}
+	return dst, more
 }
 
 // Close ends the snapshot, finished or not.

@@ -9,13 +9,16 @@ import (
 
 // BenchmarkGrowth is how much more the acquire or release of a free lock costs with a million locks held than with a
 // thousand, beside ten thousand waiters than beside one, and with a name of eight segments than with one of one. With
-// held the million stand still; with turnover it is they that are released, and others take their place.
+// held the million stand still; with turnover it is they that are released, and others take their place; with renewals they have leases.
 func BenchmarkGrowth(b *testing.B) {
 	b.Run("held", func(b *testing.B) {
 		inTurns(b, 1000, 1_000_000, func(held int) worker { return holding(10_000, held).worker(b, besideHeld) })
 	})
 	b.Run("turnover", func(b *testing.B) {
-		inTurns(b, 1000, 1_000_000, func(held int) worker { return newTurnover(100, held).work })
+		inTurns(b, 1000, 1_000_000, func(held int) worker { return newTurnover(100, held, 0).replace })
+	})
+	b.Run("renewals", func(b *testing.B) {
+		inTurns(b, 1000, 1_000_000, func(held int) worker { return newTurnover(100, held, day/2).renew })
 	})
 	b.Run("waiters", func(b *testing.B) {
 		inTurns(b, 1, 10_000, func(waiters int) worker {

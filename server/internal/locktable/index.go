@@ -74,7 +74,6 @@ func zeroBytes(w uint64) slots {
 func (x *index) find(hash uint32, is func(ref uint32) bool) uint32 {
 	return x.table(hash).find(hash, is)
 }
-func (x *index) read(hash uint32) uint32       { return x.table(hash).read(hash) }
 func (x *index) add(hash, ref uint32)          { x.table(hash).add(hash, ref, x.hashOf) }
 func (x *index) replace(hash, old, ref uint32) { x.table(hash).replace(hash, old, ref) }
 func (x *index) remove(hash, ref uint32)       { x.table(hash).remove(hash, ref, x.hashOf) }
@@ -93,14 +92,6 @@ func (t *indexTable) find(hash uint32, is func(ref uint32) bool) uint32 {
 		}
 	}
 	return 0
-}
-
-// read reads where a value with this hash would be: see ahead.
-func (t *indexTable) read(hash uint32) uint32 {
-	if len(t.buckets) == 0 {
-		return 0
-	}
-	return t.on(hash, 0).passed
 }
 
 // add puts in a value that is not there.

@@ -11,9 +11,7 @@ func (t *Table) space(name string) *space {
 	if sp == nil {
 		name = strings.Clone(name)
 		t.spacesMade++
-		sp = &space{
-			name: name, number: t.spacesMade, t: t, sorted: newSortedLocks(&t.locks, t.freshMost),
-		}
+		sp = &space{name: name, number: t.spacesMade, t: t, sorted: sortedLocks{locks: &t.locks}}
 		sp.order.links = func(r *request) *links[*request] { return &r.order }
 		sp.noCrowd.space = sp
 		t.spaces[name] = sp
@@ -55,7 +53,9 @@ func (sp *space) newLock(name string) *lock {
 	l.name, l.self, l.crowd = strings.Clone(name), n, &sp.noCrowd
 	l.hash = hashText(name, sp.number)
 	sp.t.lockIndex.add(l.hash, uint32(n))
-	sp.sorted.add(l)
+	if !sp.t.restoring {
+		sp.sorted.add(l)
+	}
 	return l
 }
 

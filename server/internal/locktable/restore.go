@@ -9,7 +9,6 @@ import (
 	"io"
 	"iter"
 	"maps"
-	"math"
 	"slices"
 	"sort"
 	"strings"
@@ -27,7 +26,7 @@ func Restore(from io.Reader) (*Table, error) { return RestoreWith(Standard, from
 // RestoreWith is Restore with other constants, for tests.
 func RestoreWith(tuning Tuning, from io.Reader) (table *Table, err error) {
 	l := loader{t: newTable(tuning), answers: map[SessionID][]answerRef{}, of: map[*request]SessionID{}}
-	l.t.freshMost = math.MaxInt
+	l.t.restoring = true
 	for record, err := range records(from) {
 		if err == nil {
 			err = l.load(record)
@@ -88,19 +87,13 @@ type loader struct {
 	globals  bool
 	sessions []*session
 	answers  map[SessionID][]answerRef
-	grants   []grantRecord
+	grants   slab[uint32, string] // their records: each is made when its turn comes
 	requests []*request
 	ghosts   []*ghost
 	nonces   []*nonce
 	backlog  []*backlogItem
 	reports  []*report
 	of       map[*request]SessionID
-}
-
-// grantRecord is a grant that is made when its turn comes.
-type grantRecord struct {
-	id     GrantID
-	record string
 }
 
 func (l *loader) load(record string) error {
@@ -120,7 +113,8 @@ func (l *loader) load(record string) error {
 		l.answers[of] = append(l.answers[of], answerRef(a.place))
 		l.t.es.restore(a.node(), record)
 	case recordGrant:
-		l.grants = appendOfMany(l.grants, grantRecord{GrantID(d.int()), record})
+		_, kept := l.grants.take()
+		*kept = record
 		return nil
 	case recordRequest:
 		r := &request{}
@@ -156,32 +150,27 @@ func (d *decoder) end(record string) error {
 	return nil
 }
 
-// appendOfMany is append for what there may be a million of: append itself would copy them five times on the way.
-func appendOfMany[E any](to []E, e E) []E {
-	if len(to) == cap(to) {
-		to = slices.Grow(to, len(to)+1)
+// grantsByID gives the records of the grants, a few at a time, and forgets them: a table that fills the memory must be restored in it too.
+func (l *loader) grantsByID() iter.Seq[[]string] {
+	byID := make([]keyed[uint32], l.grants.used)
+	for i := range byID {
+		n := uint32(i + 1)
+		d := decoder{rest: (*l.grants.at(n))[1:]}
+		byID[i] = keyed[uint32]{uint64(d.int()), n}
 	}
-	return append(to, e)
-}
-
-// grantsByID gives the records of the grants, and forgets them: a table that fills the memory must be restored in it too. Their
-// ids are sorted apart: they are small, and the garbage collector has no business with them.
-func (l *loader) grantsByID() iter.Seq[string] {
-	type place struct {
-		id GrantID
-		at int
-	}
-	places := make([]place, len(l.grants))
-	for i, g := range l.grants {
-		places[i] = place{g.id, i}
-	}
-	slices.SortFunc(places, func(a, b place) int { return cmp.Compare(a.id, b.id) })
-	return func(yield func(string) bool) {
-		for _, p := range places {
-			if !yield(l.grants[p.at].record) {
+	sortByKey(byID)
+	return func(yield func([]string) bool) {
+		var records [aheadCommands]string
+		for few := range slices.Chunk(byID, len(records)) {
+			for i, k := range few {
+				records[i] = *l.grants.at(k.value)
+			}
+			for _, k := range few {
+				l.grants.give(k.value)
+			}
+			if !yield(records[:len(few)]) {
 				return
 			}
-			l.grants[p.at].record = ""
 		}
 	}
 }
@@ -247,9 +236,14 @@ func (l *loader) build() error {
 
 // sortLocks sorts the locks that came together.
 func (t *Table) sortLocks() {
-	t.freshMost = freshLocks
-	for _, sp := range t.spaces {
-		sp.sorted.sort()
+	t.restoring = false
+	all := make([]keyed[lockRef], t.locks.used)
+	for i := range all {
+		n := lockRef(i + 1) // none has gone
+		all[i] = keyed[lockRef]{t.locks.at(n).space.number, n}
+	}
+	for ofSpace := range byKey(all) {
+		t.locks.at(ofSpace[0].value).space.sorted.addAll(ofSpace)
 	}
 }
 
@@ -261,22 +255,23 @@ func (l *loader) missing(what string, id any) error {
 func (l *loader) buildGrants() (buried map[GrantID]*grant, err error) {
 	t := l.t
 	buried = map[GrantID]*grant{}
-	t.grantIndex.reserve(len(l.grants))
-	t.lockIndex.reserve(len(l.grants)) // most have a lock of their own
-	var few [aheadCommands]loadedGrant
-	n, left := 0, len(l.grants)
-	for record := range l.grantsByID() {
-		if err := l.makeGrant(&few[n], record); err != nil {
-			return nil, err
+	t.grantIndex.reserve(l.grants.used)
+	t.lockIndex.reserve(l.grants.used) // most have a lock of their own
+	var room [aheadCommands]loadedGrant
+	for records := range l.grantsByID() {
+		for _, record := range records {
+			t.ahead.sum += readText(record)
 		}
-		if n, left = n+1, left-1; n < len(few) && left > 0 {
-			continue
+		few := room[:len(records)]
+		for i, record := range records {
+			if err := l.makeGrant(&few[i], record); err != nil {
+				return nil, err
+			}
 		}
-		t.readAheadOfGrants(few[:n])
-		for i := range n {
+		t.readAheadOfGrants(few)
+		for i := range few {
 			l.linkGrant(&few[i], buried)
 		}
-		n = 0
 	}
 	return buried, nil
 }
@@ -295,7 +290,7 @@ func (l *loader) makeGrant(g *loadedGrant, record string) error {
 		return l.missing("session", of)
 	}
 	g.belongTo(s, g.owner)
-	if g.terms.of = s; g.terms != s.noTerms {
+	if g.terms.of = s; g.terms != (grantTerms{of: s}) {
 		*g.own() = g.terms
 	}
 	return nil

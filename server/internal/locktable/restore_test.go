@@ -25,8 +25,8 @@ func TestRestoreLetsGoOfTheRecordsThatItHasUsed(t *testing.T) {
 	}
 	runtime.GC()
 	before, used := heap(), 0
-	for range l.grantsByID() {
-		if used++; used == grants/2 {
+	for few := range l.grantsByID() {
+		if used += len(few); used >= grants/2 {
 			break
 		}
 	}

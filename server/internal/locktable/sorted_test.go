@@ -1,6 +1,7 @@
 package locktable
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -19,7 +20,7 @@ func TestPagesAreInOrderWhileLocksComeAndGo(t *testing.T) {
 	}
 	apply(&OpenSession{Namespace: DefaultNamespace, TTL: day})
 	held := map[string]GrantID{}
-	for round := range 6 {
+	for range 6 {
 		for range freshLocks {
 			name := fmt.Sprintf("%c/%d", 'a'+random.IntN(3), random.IntN(1_000_000))
 			if held[name] == 0 {
@@ -32,14 +33,73 @@ func TestPagesAreInOrderWhileLocksComeAndGo(t *testing.T) {
 				delete(held, name)
 			}
 		}
-		if err := table.Check(); err != nil {
-			t.Fatal(err)
+		table.mustList(t, held)
+	}
+}
+
+// HF-9.1 Shelves are split while locks come and dissolved while they go, at either end or anywhere, and after a restore too.
+func TestShelvesAreSplitAndDissolved(t *testing.T) {
+	const locks = freshLocks + 8*shelfMost
+	random := rand.New(rand.NewPCG(3, 4))
+	var rising []string
+	for i := range locks { // some are the beginning of others, and some end where eight bytes do
+		rising = append(rising, fmt.Sprintf("rows/%s%d", strings.Repeat("é", i%7), i))
+	}
+	slices.Sort(rising)
+	falling, mixed := slices.Clone(rising), slices.Clone(rising)
+	slices.Reverse(falling)
+	random.Shuffle(locks, func(i, j int) { mixed[i], mixed[j] = mixed[j], mixed[i] })
+
+	w, held := opened(1), map[string]GrantID{}
+	orders := [][]string{rising, falling, mixed}
+	for round := range 6 {
+		for _, name := range orders[round%3] {
+			held[name] = w.do(t, w.wants(1, "", name), Granted).Grant.ID
 		}
-		for _, prefix := range []string{"", "b", "c/1"} {
-			listed := table.names(prefix)
-			if want := namesOf(held, prefix); !slices.Equal(listed, want) {
-				t.Fatalf("round %d: %d locks are listed below %q, there are %d", round, len(listed), prefix, len(want))
+		if round%2 == 1 {
+			var err error
+			if w.Table, err = Restore(bytes.NewReader(w.file())); err != nil {
+				t.Fatal(err)
 			}
+		}
+		for some := range slices.Chunk(orders[round/2], locks*3/10) {
+			w.mustList(t, held)
+			for _, name := range some {
+				w.do(t, &Release{Caller: w.caller(1, 0), Grant: held[name]}, Done)
+				delete(held, name)
+			}
+		}
+		if s := &w.spaces[DefaultNamespace].sorted; len(s.ranges) != 1 || len(s.shelves) != 1+len(s.unused) {
+			t.Fatalf("round %d: without locks there are %d ranges, and %d of %d shelves are unused", round, len(s.ranges), len(s.unused), len(s.shelves))
+		}
+	}
+}
+
+// HF-1.2 The locks of a snapshot are sorted together, and each namespace gets its own.
+func TestRestoredLocksAreListedInTheirNamespaces(t *testing.T) {
+	w := opened(1)
+	w.do(t, &OpenSession{Namespace: "other", TTL: day}, Done)
+	held := map[string]GrantID{}
+	for i := range 2 * shelfMost {
+		held[fmt.Sprint("rows/", i)] = w.do(t, w.wants(1, "", fmt.Sprint("rows/", i)), Granted).Grant.ID
+		w.do(t, &Acquire{Caller: Caller{Session: 2}, Claims: []Claim{{fmt.Sprint("rows/", 2*i), X}}}, Granted)
+	}
+	restored, err := Restore(bytes.NewReader(w.file()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	restored.mustList(t, held)
+}
+
+// mustList demands a table that is sound, and lists these locks and their parents.
+func (t *Table) mustList(tb testing.TB, held map[string]GrantID) {
+	tb.Helper()
+	if err := t.Check(); err != nil {
+		tb.Fatal(err)
+	}
+	for _, prefix := range []string{"", "b", "c/1"} {
+		if listed, want := t.names(prefix), namesOf(held, prefix); !slices.Equal(listed, want) {
+			tb.Fatalf("%d locks are listed below %q, there are %d", len(listed), prefix, len(want))
 		}
 	}
 }

@@ -341,11 +341,11 @@ func (o *owner) compare(p *owner) int {
 // lock is all that stands on one name (HF-1.4); it is derived. Most locks are held by one grant and
 // that is all: then the hold says everything.
 type lock struct {
-	name  string
-	self  lockRef
-	hash  uint32  // of the name
-	fresh uint32  // 1 more than its place among the fresh ones; 0: it is in the tree
-	only  holdRef // if it has no crowd; 0: none
+	name string
+	self lockRef
+	hash uint32  // of the name
+	spot spot    // among the sorted locks of its space
+	only holdRef // if it has no crowd; 0: none
 	*crowd
 }
 

@@ -34,7 +34,7 @@ type Table struct {
 	ghosts     map[GrantID]*ghost
 	spaces     map[string]*space
 	spacesMade uint64
-	freshMost  int // of each space; all that there are while a snapshot is restored
+	restoring  bool // the locks of a snapshot are being made, and will be sorted together
 	locks      slab[lockRef, lock]
 	holds      slab[holdRef, hold]
 	stakes     slab[stakeRef, stake]
@@ -94,12 +94,12 @@ func newTable(tuning Tuning) *Table {
 		nonces:     map[nonceKey]*nonce{},
 		ghosts:     map[GrantID]*ghost{},
 		spaces:     map[string]*space{},
-		freshMost:  freshLocks,
 		principals: map[string]uint32{},
 	}
 	t.lockIndex.hashOf = func(n uint32) uint32 { return t.locks.at(lockRef(n)).hash }
 	t.grantIndex.hashOf = func(n uint32) uint32 { return grantHash(t.es.grants.at(grantRef(n)).id) }
 	t.answerIndex.hashOf = t.hashOfAnswer
+	t.es.readAhead = t.readAheadOfRecords
 	t.stances.hashOf = t.hashOfStance
 	return t
 }
@@ -110,6 +110,7 @@ func (t *Table) Apply(b Batch) Effects {
 	t.at = Index{Entry: b.Index}
 	t.budget = t.tuning.BatchWork
 	t.events, t.unheard = t.events[:0], b.Unheard
+	t.readAheadOfRenewals(b.Commands)
 	t.es.touch(t.g.node())
 	t.g.index = b.Index
 	t.rise(b.Stamp, b.Commands)
