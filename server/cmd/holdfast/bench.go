@@ -87,6 +87,14 @@ sessions then expire together, a --ttl later.`,
 		flags: []string{"locks", "depth", "at-end"},
 	},
 	{
+		scenario: loadgen.Turnover, short: "Many locks are held, and give way to others",
+		long: `Acquire --locks locks with random names first. Then every worker acquires another one
+and releases any of those that its client holds, again and again. So all of them come
+and go, as where each job or order has a lock for minutes.`,
+		example: `  holdfast bench turnover --locks 1000000 --duration 30s`,
+		flags:   []string{"rate", "locks"},
+	},
+	{
 		scenario: loadgen.Deadlock, short: "Cycles of waiting owners",
 		long: `Owners close cycles of --shortest to --longest again and again, each holding a lock
 and waiting for the next one's. Of every cycle exactly one owner must be told that it

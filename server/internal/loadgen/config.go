@@ -22,6 +22,7 @@ const (
 	Unary       Scenario = "unary"       // one call per operation, without the SDK
 	Sessions    Scenario = "sessions"    // many sessions with one worker each, or idle
 	Hold        Scenario = "hold"        // many locks are held, and nothing else
+	Turnover    Scenario = "turnover"    // many locks are held, and give way to others
 	Deadlock    Scenario = "deadlock"    // cycles of waiting owners
 	Depth       Scenario = "depth"       // uncontended, one depth of names after the other
 	Failover    Scenario = "failover"    // uncontended, and every gap in service is noted
@@ -53,7 +54,7 @@ type Config struct {
 	Timeout     time.Duration // for the first answer of the service
 	Connections int           // sets of connections that the clients share; 0: each has its own
 	Stay        bool          // calls go to the endpoints, and not to the leader's own address
-	Locks       int           // names to queue for (Hot, ManyHot), locks to hold (Hold)
+	Locks       int           // names to queue for (Hot, ManyHot), locks to hold (Hold, Turnover)
 	Watch       int           // names whose order of grants is checked (Hot, ManyHot)
 	Depth       int           // levels of the names
 	Protocol    string        // Unary: json, connect or grpc
@@ -107,6 +108,8 @@ func Default(s Scenario) Config {
 	case Hold:
 		c.Clients, c.Outstanding, c.Locks, c.Depth, c.AtEnd = 1000, 128, 100_000, 3, EndRelease
 		c.Duration, c.WarmUp = 0, 0
+	case Turnover:
+		c.Clients, c.Outstanding, c.Locks = 16, 400, 100_000
 	case Deadlock:
 		c.Clients, c.Owners, c.Shortest, c.Longest = 50, 1000, 2, 32
 	case Depth:
@@ -154,6 +157,10 @@ func (c Config) checkScenario() error {
 		if c.AtEnd != EndRelease && c.AtEnd != EndAbandon {
 			return fmt.Errorf("--at-end %q is neither %s nor %s", c.AtEnd, EndRelease, EndAbandon)
 		}
+	case Turnover:
+		if c.Locks < c.Clients {
+			return fmt.Errorf("--locks must be at least as many as --clients, %d", c.Clients)
+		}
 	case Unary:
 		if !slices.Contains([]string{ProtocolJSON, ProtocolConnect, ProtocolGRPC}, c.Protocol) {
 			return fmt.Errorf("--protocol %q is none of %s, %s, %s", c.Protocol, ProtocolJSON, ProtocolConnect, ProtocolGRPC)
@@ -184,6 +191,8 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 		return runUnary(ctx, c)
 	case Hold:
 		return runHold(ctx, c)
+	case Turnover:
+		return runTurnover(ctx, c)
 	case Deadlock:
 		return runDeadlock(ctx, c)
 	case Depth:

@@ -26,21 +26,14 @@ func runHold(ctx context.Context, c Config) (*Report, error) {
 	}
 	bad := &violations{}
 	ns := newNames(c, bad)
-	began := time.Now()
-	w := &window{from: began, until: began.Add(24 * time.Hour)}
-	f := &filling{c: c, cs: cs, ns: ns, rec: newRecorder(w, c.Clients), handles: make([][]*holdfast.Handle, c.Clients)}
+	f := newFilling(c, cs, ns, ns.own)
 	started := cpuTime()
-	err = f.fill(ctx)
-	took := time.Since(began)
+	took, err := f.fill(ctx)
 	if err != nil && ctx.Err() == nil {
 		cs.close()
 		return nil, err
 	}
 	h := &HoldReport{FillSeconds: round3(took.Seconds()), AtEnd: c.AtEnd, PerSecond: perSecond(f.count.Load(), took.Seconds())}
-	if ctx.Err() == nil {
-		c.tell(Ready{Event: "held", Sessions: c.Clients, OpenSeconds: round3(cs.took.Seconds()),
-			Locks: int(f.count.Load()), FillSeconds: h.FillSeconds})
-	}
 	filled := time.Now()
 	holding := c.Duration
 	if holding == 0 {
@@ -48,14 +41,8 @@ func runHold(ctx context.Context, c Config) (*Report, error) {
 	}
 	held := sleepUntil(ctx, filled.Add(holding))
 	h.HeldSeconds = round3(time.Since(filled).Seconds())
+	h.Lost = f.lost()
 
-	for _, own := range f.handles {
-		for _, handle := range own {
-			if handle.Check() != nil {
-				h.Lost++
-			}
-		}
-	}
 	r := newReport(c)
 	r.Depth, r.Hold = c.Depth, h
 	if c.AtEnd == EndRelease {
@@ -63,9 +50,9 @@ func runHold(ctx context.Context, c Config) (*Report, error) {
 		f.release()
 		h.EndSeconds = round3(time.Since(ending).Seconds())
 	}
-	w.cut(time.Now())
+	f.window.cut(time.Now())
 	r.Generator.measure(cpuTime() - started)
-	r.fill(f.rec.totals(), w)
+	r.fill(f.rec.totals(), f.window)
 	r.PerSecond, r.Interrupted = h.PerSecond, !held && c.Duration > 0
 	r.Checks.Lost = h.Lost
 	if c.AtEnd == EndRelease {
@@ -81,9 +68,17 @@ type filling struct {
 	c       Config
 	cs      *clients
 	ns      *names
+	name    func(client, number int) string
+	window  *window
 	rec     *recorder
 	handles [][]*holdfast.Handle // by client
 	count   atomic.Int64
+}
+
+func newFilling(c Config, cs *clients, ns *names, name func(client, number int) string) *filling {
+	w := &window{from: time.Now()}
+	w.until = w.from.Add(24 * time.Hour)
+	return &filling{c: c, cs: cs, ns: ns, name: name, window: w, rec: newRecorder(w, c.Clients), handles: make([][]*holdfast.Handle, c.Clients)}
 }
 
 // share is how many of all locks a client holds.
@@ -91,12 +86,13 @@ func (f *filling) share(client int) int {
 	return (f.c.Locks + f.c.Clients - 1 - client) / f.c.Clients
 }
 
-func (f *filling) fill(ctx context.Context) error {
-	return each(ctx, f.c.Clients, fillAtOnce, func(ctx context.Context, client int) error {
+// fill acquires all, and tells that they are held.
+func (f *filling) fill(ctx context.Context) (took time.Duration, err error) {
+	err = each(ctx, f.c.Clients, fillAtOnce, func(ctx context.Context, client int) error {
 		own := make([]*holdfast.Handle, f.share(client))
 		f.handles[client] = own
 		return each(ctx, len(own), f.c.Outstanding, func(_ context.Context, i int) error {
-			n := f.ns.lock(f.ns.own(client, i))
+			n := f.ns.lock(f.name(client, i))
 			began := time.Now()
 			h, err := f.cs.all[client].Lock(n.text).Acquire(ctx)
 			if err != nil {
@@ -110,6 +106,23 @@ func (f *filling) fill(ctx context.Context) error {
 			return nil
 		})
 	})
+	if took = time.Since(f.window.from); err == nil {
+		f.c.tell(Ready{Event: "held", Sessions: f.c.Clients, OpenSeconds: round3(f.cs.took.Seconds()),
+			Locks: int(f.count.Load()), FillSeconds: round3(took.Seconds())})
+	}
+	return took, err
+}
+
+// lost counts the locks that were acquired and cannot be relied on any more.
+func (f *filling) lost() (n int64) {
+	for _, own := range f.handles {
+		for _, h := range own {
+			if h != nil && h.Check() != nil {
+				n++
+			}
+		}
+	}
+	return n
 }
 
 // release gives back what is held. Errors are counted, and what they leave ends with its session.

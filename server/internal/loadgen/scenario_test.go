@@ -3,7 +3,9 @@ package loadgen_test
 import (
 	"context"
 	"fmt"
+	"iter"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -84,7 +86,8 @@ func TestScenarios(t *testing.T) {
 		{"gRPC", loadgen.Unary, steady(func(c *loadgen.Config) { c.Protocol = loadgen.ProtocolGRPC })},
 		{"hot", loadgen.Hot, tryHot}, {"many hot", loadgen.ManyHot, tryManyHot}, {"idle", loadgen.Sessions, tryIdle},
 		{"hold", loadgen.Hold, tryHold}, {"deadlock", loadgen.Deadlock, tryDeadlock}, {"depth", loadgen.Depth, tryDepth},
-		{"failover", loadgen.Failover, tryFailover},
+		{"failover", loadgen.Failover, tryFailover}, {"turnover", loadgen.Turnover, tryTurnover},
+		{"hold, interrupted", loadgen.Hold, tryInterruptedHold},
 	} {
 		t.Run(s.about, func(t *testing.T) { s.try(t, configure(s.scenario, srv.URL())) })
 	}
@@ -138,6 +141,67 @@ func tryHold(t *testing.T, c loadgen.Config) {
 	r := clean(t, c)
 	if held != 203 || r.Checks.Grants != 203 || r.Hold.FillSeconds <= 0 || r.Hold.HeldSeconds < 0.5 || r.Hold.EndSeconds <= 0 {
 		t.Errorf("%d were held, %d granted, hold %+v", held, r.Checks.Grants, r.Hold)
+	}
+}
+
+// watched gives the events of all locks from now on.
+func watched(t *testing.T, c loadgen.Config) (next func() holdfast.LockEvent) {
+	look, err := c.Connect()
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	pull, stop := iter.Pull2(look.WatchLocks(ctx, ""))
+	t.Cleanup(func() { cancel(); stop(); _ = look.Close(context.Background()) })
+	next = func() holdfast.LockEvent {
+		e, err, ok := pull()
+		if err != nil || !ok {
+			t.Fatal("the events have ended: ", err)
+		}
+		return e
+	}
+	next() // it has begun
+	return next
+}
+
+// Ctrl-C before all were held ended in a panic, for a lock that was not acquired yet.
+func tryInterruptedHold(t *testing.T, c loadgen.Config) {
+	c.Locks = 400_000
+	next := watched(t, c)
+	ctx, interrupt := context.WithCancel(t.Context())
+	var run sync.WaitGroup
+	defer run.Wait()
+	defer interrupt()
+	run.Go(func() {
+		if r, err := loadgen.Run(ctx, c); err != nil || !r.Interrupted || r.Checks.Lost != 0 || r.Checks.Grants >= int64(c.Locks) {
+			t.Errorf("%+v, %v", r, err)
+		}
+	})
+	for e := next(); e.Kind != holdfast.EventGranted; {
+		e = next()
+	}
+}
+
+// One worker releases a lock after each acquire, and never that one.
+func tryTurnover(t *testing.T, c loadgen.Config) {
+	c.Clients, c.Outstanding, c.Locks = 1, 1, 5
+	next := watched(t, c)
+	r := measure(t, c, func(r *loadgen.Report) bool { return r.Checks.Grants > 0 })
+	var held []int64
+	for exchanges := int64(0); exchanges < r.Checks.Grants; {
+		switch e := next(); e.Kind {
+		case holdfast.EventGranted:
+			held = append(held, e.GrantID)
+		case holdfast.EventReleased:
+			at := slices.Index(held, e.GrantID)
+			if at < 0 || at >= c.Locks {
+				t.Fatalf("of %v, %d is released", held, e.GrantID)
+			}
+			if len(held) == c.Locks+1 {
+				exchanges++
+			}
+			held = slices.Delete(held, at, at+1)
+		}
 	}
 }
 
@@ -236,6 +300,7 @@ func TestCheckOfConfigurations(t *testing.T) {
 		{loadgen.Hot, func(c *loadgen.Config) { c.Watch = -1 }, "--connections and --watch must not be negative"},
 		{loadgen.Sessions, func(c *loadgen.Config) { c.Rate, c.Idle = 1, true }, "--rate has no meaning here"},
 		{loadgen.Hold, func(c *loadgen.Config) { c.AtEnd = "x" }, `--at-end "x" is neither release nor abandon`},
+		{loadgen.Turnover, func(c *loadgen.Config) { c.Locks = 15 }, "--locks must be at least as many as --clients, 16"},
 		{loadgen.Unary, func(c *loadgen.Config) { c.Protocol = "x" }, `--protocol "x" is none of json, connect, grpc`},
 		{loadgen.Unary, func(c *loadgen.Config) { c.HTTP = 3 }, "--http must be 1 or 2"},
 		{loadgen.Unary, func(c *loadgen.Config) { c.Protocol, c.HTTP = "grpc", 1 }, "gRPC needs --http 2"},
