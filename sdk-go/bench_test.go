@@ -21,7 +21,16 @@ import (
 // BenchmarkPairs is what an acquire with its release costs the client: public API, one session, names
 // that nobody else wants, and a service that answers every batch after the time of a commit with the
 // least possible work. ns/op is the time of a pair; cpu-ns/operation is what counts.
-func BenchmarkPairs(b *testing.B) {
+func BenchmarkPairs(b *testing.B) { benchPairs(b, pair) }
+
+// BenchmarkDo is the same through Do, which makes a context besides.
+func BenchmarkDo(b *testing.B) {
+	benchPairs(b, func(ctx context.Context, l *Lock) error {
+		return l.Do(ctx, func(context.Context, *Handle) error { return nil })
+	})
+}
+
+func benchPairs(b *testing.B, pair func(context.Context, *Lock) error) {
 	for _, callers := range []int{1, 16, 128, 512} {
 		b.Run(fmt.Sprintf("callers=%d", callers), func(b *testing.B) {
 			w := &benchService{commit: time.Millisecond}

@@ -1,7 +1,6 @@
 package holdfast
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -20,10 +19,11 @@ type hold struct {
 	id    int64
 	name  string // of its claims when it was granted, for messages
 
-	loss    context.Context // ends when the lock is lost, and only then; nil until asked for
-	lose    context.CancelCauseFunc
-	told    []chan struct{} // of the handles that have asked for Lost, and are not released
-	convert chan struct{}   // holds one token: who takes it may convert; nil until asked for
+	loss      context.Context // ends when the lock is lost, and only then; nil until asked for
+	lose      context.CancelCauseFunc
+	told      []chan struct{}      // of the handles that have asked for Lost, and are not released
+	followers map[*Handle]struct{} // whose contexts end with its loss: see context.go
+	convert   chan struct{}        // holds one token: who takes it may convert; nil until asked for
 
 	token      int64
 	claims     []Claim
@@ -193,6 +193,9 @@ func (h *hold) loseLocked(reason LostReason, detail string) {
 	h.s.forsaken[h.id] = h.depth
 	h.owner.victim = h.owner.victim || reason == LostVictim
 	h.forgetLocked()
+	for follower := range h.followers {
+		follower.cancelLocked(h.lost)
+	}
 	for _, lost := range h.told {
 		close(lost)
 	}
@@ -252,56 +255,22 @@ func (h *Handle) tell(t *telemetry) {
 	})
 }
 
-// contextLocked makes the handle's context when it is asked for: most handles are never asked. It has
-// the values of the acquire's context and ends with the hold, or with that of a handle within whose
-// context it was acquired.
-func (h *Handle) contextLocked() context.Context {
-	if h.ctx != nil {
-		return h.ctx
-	}
-	inner := &scope{c: h.hold.s.c, own: h.hold.owner, handle: h, run: h.run}
-	h.ctx, h.end = context.WithCancelCause(withScope(context.WithoutCancel(h.parent), inner))
-	if h.released {
-		h.end(cmp.Or(h.endedBy, releasedError(h.hold)))
-		return h.ctx
-	}
-	h.eachHold(func(hd *hold) {
-		if loss := hd.lossLocked(); hd.lost != nil {
-			h.end(hd.lost)
-		} else {
-			h.detach = append(h.detach, context.AfterFunc(loss, func() { h.end(context.Cause(loss)) }))
-		}
-	})
-	return h.ctx
-}
-
-// eachHold visits the hold of the handle and those of the handles around it.
-func (h *Handle) eachHold(visit func(*hold)) {
-	visit(h.hold)
-	for outer := h.enclosing; outer != nil; outer = outer.enclosing {
-		if outer.hold != h.hold {
-			visit(outer.hold)
-		}
-	}
-}
-
-// endLocked ends the handle's context, or that which is asked for later, at a release.
+// endLocked is what a release does to the handle.
 func (h *Handle) endLocked() {
 	h.released, h.lostFirst = true, h.hold.lost != nil
 	h.hold.told = slices.DeleteFunc(h.hold.told, func(lost chan struct{}) bool { return lost == h.lost })
-	for _, stop := range h.detach {
-		stop()
-	}
-	h.detach = nil
-	if h.ctx != nil {
-		h.end(releasedError(h.hold))
-		return
+	if h.leaveRun != nil {
+		h.leaveRun()
 	}
 	h.eachHold(func(hd *hold) {
+		delete(hd.followers, h)
 		if hd.lost != nil {
 			h.endedBy = hd.lost
 		}
 	})
+	if h.end != nil || h.endWork != nil {
+		h.cancelLocked(releasedError(h.hold))
+	}
 }
 
 func releasedError(h *hold) error {

@@ -17,11 +17,12 @@ type Handle struct {
 	// What follows is guarded by the session's mutex.
 	ctx       context.Context // nil until asked for
 	end       context.CancelCauseFunc
-	detach    []func() bool
-	lost      chan struct{} // nil until asked for
+	endWork   context.CancelCauseFunc // while the function of Do runs
+	leaveRun  func() bool             // after it a loss does not end the Run; nil outside of one
+	lost      chan struct{}           // nil until asked for
 	released  bool
 	lostFirst bool  // before the release
-	endedBy   error // the loss before the release, if the context was not asked for by then
+	endedBy   error // the loss before the release, for a context that is asked for later
 }
 
 // Name is the first name that the handle holds.
@@ -94,7 +95,7 @@ func (h *Handle) Context() context.Context {
 // Bind is Context as a child of ctx: it also ends when ctx ends.
 func (h *Handle) Bind(ctx context.Context) (context.Context, context.CancelFunc) {
 	own := h.Context()
-	child, cancel := context.WithCancelCause(withScope(ctx, scopeOf(own, h.hold.s.c)))
+	child, cancel := h.newContext(ctx)
 	if own.Err() != nil {
 		cancel(context.Cause(own))
 	}

@@ -114,9 +114,7 @@ func (l *Lock) Do(ctx context.Context, fn func(ctx context.Context, h *Handle) e
 	if err := h.Check(); err != nil {
 		return err
 	}
-	bound, cancel := h.Bind(ctx)
-	defer cancel()
-	return fn(bound, h)
+	return h.work(ctx, fn)
 }
 
 // noOptions is what an acquire without options has; nobody changes it.

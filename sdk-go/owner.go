@@ -116,7 +116,7 @@ func (r *runScope) add(h *Handle) bool {
 	s.lock()
 	defer s.unlock()
 	loss := h.hold.lossLocked()
-	h.detach = append(h.detach, context.AfterFunc(loss, func() { r.cancel(context.Cause(loss)) }))
+	h.leaveRun = context.AfterFunc(loss, func() { r.cancel(context.Cause(loss)) })
 	return true
 }
 

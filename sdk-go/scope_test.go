@@ -1,9 +1,12 @@
 package holdfast
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"math"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,6 +35,52 @@ func TestBindOfALostLockHasEnded(t *testing.T) {
 			wantErr(t, context.Cause(ctx), ErrLost)
 			cancel()
 		}
+	})
+}
+
+// HF-11.3: the context was told of a loss by a goroutine of its own, and a release that came before that gave it another cause.
+func TestALossIsTheCauseThoughAReleaseFollowsAtOnce(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		for i := range 100 { // another goroutine may be fast enough to hide it
+			h := must[*Handle](t)(c.Lock(strconv.Itoa(i)).Acquire(t.Context()))
+			ctx := h.Context()
+			h.hold.s.lock()
+			h.hold.loseLocked(LostRevoked, "")
+			h.hold.s.unlock()
+			wantErr(t, h.Release(t.Context()), nil)
+			wantErr(t, context.Cause(ctx), ErrLost)
+		}
+	})
+}
+
+// HF-11.2: the context of Do ends with its lock, with one around it, by a release, and with the work.
+func TestWhatEndsTheContextOfDo(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		ended := func(ctx context.Context, _ *Handle) error {
+			select {
+			case <-ctx.Done():
+				return context.Cause(ctx)
+			case <-time.After(time.Minute):
+				return errors.New("it has not ended")
+			}
+		}
+		wantErr(t, c.Lock("leased").Do(t.Context(), ended, WithLease(time.Second)), ErrLost)
+		wantErr(t, c.Lock("a").Do(t.Context(), func(ctx context.Context, h *Handle) error {
+			return cmp.Or(h.Release(ctx), ended(ctx, h))
+		}), ErrReleased)
+
+		outer := must[*Handle](t)(c.Lock("outer").Acquire(t.Context(), WithLease(time.Second)))
+		within := context.WithoutCancel(outer.Context())
+		var left context.Context
+		wantErr(t, c.Lock("a").Do(within, func(ctx context.Context, _ *Handle) error { left = ctx; return ctx.Err() }), nil)
+		wantErr(t, context.Cause(left), context.Canceled)
+		outer.hold.s.lock()
+		if n := len(outer.hold.followers); n != 1 {
+			t.Errorf("the outer lock keeps %d handles, not only its own", n)
+		}
+		outer.hold.s.unlock()
+		wantErr(t, c.Lock("a").Do(within, ended), ErrLost)
+		wantErr(t, c.Lock("a").Do(within, func(ctx context.Context, _ *Handle) error { return context.Cause(ctx) }), ErrLost)
 	})
 }
 
