@@ -29,9 +29,10 @@ func (h *Handle) work(ctx context.Context, fn func(context.Context, *Handle) err
 	s.unlock()
 	defer func() {
 		s.lock()
+		cause := cmp.Or(h.endedBy, context.Canceled) // that may still be on its way
 		h.endWork = nil
 		s.unlock()
-		cancel(context.Canceled)
+		cancel(cause)
 	}()
 	if over != nil {
 		cancel(over)
@@ -63,6 +64,7 @@ func (h *Handle) followLocked() (over error) {
 
 // cancelLocked ends the contexts that the handle has. The first cause stays.
 func (h *Handle) cancelLocked(cause error) {
+	h.endedBy = cmp.Or(h.endedBy, cause)
 	if h.end != nil {
 		h.end(cause)
 	}

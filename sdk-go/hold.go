@@ -264,7 +264,7 @@ func (h *Handle) endLocked() {
 	}
 	h.eachHold(func(hd *hold) {
 		delete(hd.followers, h)
-		if hd.lost != nil {
+		if hd.lost != nil && h.endedBy == nil {
 			h.endedBy = hd.lost
 		}
 	})

@@ -22,7 +22,7 @@ type Handle struct {
 	lost      chan struct{}           // nil until asked for
 	released  bool
 	lostFirst bool  // before the release
-	endedBy   error // the loss before the release, for a context that is asked for later
+	endedBy   error // what has ended its contexts, or the loss before the release if it had none
 }
 
 // Name is the first name that the handle holds.
@@ -102,7 +102,7 @@ func (h *Handle) Bind(ctx context.Context) (context.Context, context.CancelFunc)
 	stop := context.AfterFunc(own, func() { cancel(context.Cause(own)) })
 	return child, func() {
 		stop()
-		cancel(context.Canceled)
+		cancel(context.Cause(own)) // that may still be on its way; nil stands for context.Canceled
 	}
 }
 

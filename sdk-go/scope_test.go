@@ -38,17 +38,23 @@ func TestBindOfALostLockHasEnded(t *testing.T) {
 	})
 }
 
-// HF-11.3: the context was told of a loss by a goroutine of its own, and a release that came before that gave it another cause.
+// HF-11.3: contexts were told of a loss by goroutines of their own, and a release that came before these gave them another cause.
 func TestALossIsTheCauseThoughAReleaseFollowsAtOnce(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fake, c *Client) {
 		for i := range 100 { // another goroutine may be fast enough to hide it
-			h := must[*Handle](t)(c.Lock(strconv.Itoa(i)).Acquire(t.Context()))
-			ctx := h.Context()
-			h.hold.s.lock()
-			h.hold.loseLocked(LostRevoked, "")
-			h.hold.s.unlock()
-			wantErr(t, h.Release(t.Context()), nil)
-			wantErr(t, context.Cause(ctx), ErrLost)
+			var all []context.Context
+			wantErr(t, c.Lock(strconv.Itoa(i)).Do(t.Context(), func(ctx context.Context, h *Handle) error {
+				bound, cancel := h.Bind(t.Context())
+				defer cancel()
+				all = []context.Context{ctx, bound, h.Context()}
+				h.hold.s.lock()
+				defer h.hold.s.unlock()
+				h.hold.loseLocked(LostRevoked, "")
+				return nil
+			}), ErrLost)
+			for _, ctx := range all {
+				wantErr(t, context.Cause(ctx), ErrLost)
+			}
 		}
 	})
 }
