@@ -65,6 +65,7 @@ func depthLevels() Scenario {
 const (
 	whatClaim    = "memory of a held claim in the table"
 	whatHeld     = "Apply with 1 M held / 1 K held"
+	whatTurnover = "Apply with 1 M held / 1 K held, where these come and go by chance"
 	whatBeside   = "Apply with 10 K waiters on other names / 1"
 	whatDepth    = "Apply at depth 8 / depth 1"
 	whatStorm    = "deadlock storm: added to an Apply, P99"
@@ -91,6 +92,7 @@ func tableBenchmarks() Scenario {
 		Targets: []Target{
 			{Row: 9, What: whatClaim, Text: "<= 150 B", Unit: "B", Most: 150, Command: tableCommand("Memory")},
 			{Row: 10, What: whatHeld, Text: "<= 1.2", Unit: "x", Most: 1.2, Command: tableCommand("Growth/held")},
+			{Row: 10, What: whatTurnover, Text: "<= 1.2", Unit: "x", Most: 1.2, Command: tableCommand("Growth/turnover")},
 			{Row: 10, What: whatBeside, Text: "<= 1.2", Unit: "x", Most: 1.2, Command: tableCommand("Growth/waiters")},
 			{Row: 10, What: whatDepth, Text: "<= 8: no worse than linear", Unit: "x", Most: deepest, Command: tableCommand("Growth/depth")},
 			{Row: 12, What: whatStorm, Text: "< 50 us", Unit: "us", Most: stormAdded, Command: tableCommand("ApplyStorm")},
@@ -111,6 +113,7 @@ func tableBenchmarks() Scenario {
 			}
 			// A benchmark that is missing does not take the others with it.
 			return errors.Join(t.failed(t.apply(limited), whatHeld, whatApply, whatAllocs), t.failed(t.memory(limited), whatClaim),
+				t.failed(t.ratio(limited, whatTurnover, "turnover"), whatTurnover),
 				t.failed(t.ratio(limited, whatBeside, "waiters"), whatBeside),
 				t.failed(t.ratio(limited, whatDepth, "depth"), whatDepth),
 				t.failed(t.storm(limited), whatStorm), t.failed(t.hotQueue(limited), whatHotQueue, whatHotAdded))
