@@ -7,7 +7,7 @@ const (
 	aheadCommands = 32      // that are gone together
 	aheadLeast    = 4       // fewer gain nothing
 	aheadHolds    = 16      // of a grant, which may have two thousand
-	aheadLarge    = 1 << 16 // locks; among fewer what is above and beside a lock is in the cache
+	aheadLarge    = 1 << 14 // locks; among fewer what is above and beside a lock is in the cache
 )
 
 func (t *Table) isLarge() bool { return t.locks.used >= aheadLarge }
@@ -15,7 +15,7 @@ func (t *Table) isLarge() bool { return t.locks.used >= aheadLarge }
 // isOld tells whether the place of a grant among the latest has come round since it was made.
 func (t *Table) isOld(id GrantID) bool { return uint32(t.g.counter)-uint32(id) >= latestGrants }
 
-// ahead is where those ways have come to, in room that is used again.
+// ahead is where those ways have come to, in room that is used again. A snapshot writes to it while others look at the table, so no view may.
 type ahead struct {
 	names   []asked
 	locks   []lockRef

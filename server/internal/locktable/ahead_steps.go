@@ -199,7 +199,7 @@ func (t *Table) readGrants() {
 		if old = old || t.isOld(g.id); g.owner == 0 {
 			a.note(&g.of.owners, g.key.hash(g.of))
 		} else if o := *t.owners.at(g.owner); o.grants.areCounted() {
-			for h := t.holds.at(g.holds); h.next != 0; h = t.holds.at(h.next) {
+			for depth, h := 0, t.holds.at(g.holds); h.next != 0 && depth < aheadHolds; depth, h = depth+1, t.holds.at(h.next) {
 				a.noteIn(&t.stances, stanceHash(t.lockRefOf(h), o.hash))
 			}
 		}

@@ -26,29 +26,36 @@ func TestLargeTableAnswersAsOthersDo(t *testing.T) {
 	}
 }
 
-// Whatever grants the commands name, to read ahead for them changes nothing: a table that gets them one by one reads none ahead.
-func TestOldGrantsOfALargeTableAreReadAhead(t *testing.T) {
-	together, single := newTurnover(100, aheadLarge+4000, day/2), opened(0)
-	together.replace(2 * latestGrants)
-	var err error
-	if single.Table, err = Restore(bytes.NewReader(together.file())); err != nil {
-		t.Fatal(err)
-	}
-	var commands []Command
-	for i := range 4000 {
-		s, id := SessionID(i%100+1), GrantID(together.random.IntN(2*aheadLarge)-100) // ended, another's, or never given
-		if i%3 > 0 {
-			id = together.held[s][together.random.IntN(len(together.held[s]))]
+// Whatever grants the commands name, to read ahead for them changes nothing.
+func TestReadingAheadOnlyReads(t *testing.T) {
+	w := newTurnover(100, aheadLarge+4000, day/2)
+	w.replace(2 * latestGrants)
+	file, names := w.file(), w.names("")
+	for range 300 {
+		var commands []Command
+		for len(commands) < aheadCommands {
+			id := GrantID(w.random.IntN(int(w.g.counter)+2000) - 1000) // old, young, ended, or never given
+			commands = append(commands, &Renew{Grant: id}, &Release{Grant: id}, w.another(1))
 		}
-		commands = append(commands, &Renew{Caller: together.caller(s, 8), Grant: id}, &Release{Caller: together.caller(s, 8), Grant: id}, together.another(s))
+		w.readAheadOfRenewals(commands)
+		w.readAhead(commands)
 	}
-	for i, got := range together.apply(commands).Results {
-		if want := single.do(t, commands[i], got.Outcome); got.Grant.ID != want.Grant.ID || got.Refusal != want.Refusal {
-			t.Fatalf("%+v came to %+v, and alone to %+v", commands[i], got, want)
-		}
+	if !bytes.Equal(w.file(), file) || !slices.Equal(w.names(""), names) {
+		t.Error("the table has changed")
 	}
-	if !slices.Equal(together.names(""), single.names("")) {
-		t.Error("the tables list different locks")
+}
+
+// The place of an old grant among the latest is another's, and that one was read ahead instead.
+func TestOldGrantsAreReadAhead(t *testing.T) {
+	w := newTurnover(1, latestGrants+aheadCommands, 0)
+	var releases []Command
+	for _, id := range w.held[1][:aheadCommands] {
+		releases = append(releases, &Release{Grant: id})
+	}
+	w.readAhead(releases)
+	read := slices.DeleteFunc(w.ahead.grants, func(n grantRef) bool { return w.es.grants.at(n).id > aheadCommands })
+	if len(read) < aheadCommands/2 { // by chance some share their tags
+		t.Errorf("%d of %d were read", len(read), aheadCommands)
 	}
 }
 

@@ -196,8 +196,14 @@ func (s *sortedLocks) sort(locks []keyed[lockRef], place int) {
 		locks[i].key = firstBytes(s.locks.at(locks[i].value).name[place:])
 	}
 	for same := range byKey(locks) {
-		if len(same) > 1 { // names have no zeros, so all of them go on
+		switch {
+		case len(same) == 1:
+		case byte(same[0].key) != 0: // none has ended within these eight
 			s.sort(same, place+8)
+		default: // valid names have no zeros, but one that had must not stop every node
+			slices.SortFunc(same, func(a, b keyed[lockRef]) int {
+				return strings.Compare(s.locks.at(a.value).name, s.locks.at(b.value).name)
+			})
 		}
 	}
 }

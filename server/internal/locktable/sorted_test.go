@@ -1,7 +1,6 @@
 package locktable
 
 import (
-	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -57,10 +56,7 @@ func TestShelvesAreSplitAndDissolved(t *testing.T) {
 			held[name] = w.do(t, w.wants(1, "", name), Granted).Grant.ID
 		}
 		if round%2 == 1 {
-			var err error
-			if w.Table, err = Restore(bytes.NewReader(w.file())); err != nil {
-				t.Fatal(err)
-			}
+			w.Table = w.restored(t)
 		}
 		for some := range slices.Chunk(orders[round/2], locks*3/10) {
 			w.mustList(t, held)
@@ -84,11 +80,16 @@ func TestRestoredLocksAreListedInTheirNamespaces(t *testing.T) {
 		held[fmt.Sprint("rows/", i)] = w.do(t, w.wants(1, "", fmt.Sprint("rows/", i)), Granted).Grant.ID
 		w.do(t, &Acquire{Caller: Caller{Session: 2}, Claims: []Claim{{fmt.Sprint("rows/", 2*i), X}}}, Granted)
 	}
-	restored, err := Restore(bytes.NewReader(w.file()))
-	if err != nil {
-		t.Fatal(err)
+	w.restored(t).mustList(t, held)
+}
+
+// Nodes let no such name through, but a damaged snapshot may have one: its sort ended in a panic.
+func TestNamesWithZerosAreSorted(t *testing.T) {
+	w, held := opened(1), map[string]GrantID{}
+	for _, name := range []string{"a\x00", "a" + strings.Repeat("\x00", 20), "a"} {
+		held[name] = w.do(t, w.wants(1, "", name), Granted).Grant.ID
 	}
-	restored.mustList(t, held)
+	w.restored(t).mustList(t, held)
 }
 
 // mustList demands a table that is sound, and lists these locks and their parents.
