@@ -77,9 +77,9 @@ func TestWhatEndsTheContextOfDo(t *testing.T) {
 
 		outer := must[*Handle](t)(c.Lock("outer").Acquire(t.Context(), WithLease(time.Second)))
 		within := context.WithoutCancel(outer.Context())
-		var left context.Context
-		wantErr(t, c.Lock("a").Do(within, func(ctx context.Context, _ *Handle) error { left = ctx; return ctx.Err() }), nil)
-		wantErr(t, context.Cause(left), context.Canceled)
+		left := make(chan context.Context, 1)
+		wantErr(t, c.Lock("a").Do(within, func(ctx context.Context, _ *Handle) error { left <- ctx; return ctx.Err() }), nil)
+		wantErr(t, context.Cause(<-left), context.Canceled)
 		outer.hold.s.lock()
 		if n := len(outer.hold.followers); n != 1 {
 			t.Errorf("the outer lock keeps %d handles, not only its own", n)
