@@ -95,7 +95,7 @@ func (t *Table) checkSessions() error {
 		return fmt.Errorf("%d answers, %d in their slab; %d in the index, %d counted", kept, t.es.answers.used,
 			t.answerIndex.len(), beside)
 	}
-	if w := &noWaits; w.requests != nil || w.place != 0 || w.touched {
+	if w := &noWaits; w.requests != nil || w.aim != 0 || w.among != 0 || w.seen || w.touched {
 		return fmt.Errorf("the waits that owners share are %v", noWaits)
 	}
 	for principal, n := range t.principals {
@@ -321,11 +321,14 @@ func (l *lock) check() (stances int, err error) {
 			}
 		}
 	}
-	queued, plain := 0, 0
+	queued, plain, within := 0, 0, 0
 	for p := l.first; p != nil; p = p.next {
 		queued++
 		if r := p.request; len(r.owner.requests) == 1 && len(r.named) == 1 && p == &r.places[len(r.places)-1] {
 			plain++
+		}
+		if len(p.request.owner.requests) == 1 && p.request.isWithin(l) {
+			within++
 		}
 		if p.next != nil && p.next.request.label <= p.request.label {
 			return 0, fmt.Errorf("queue out of order")
@@ -344,15 +347,12 @@ func (l *lock) check() (stances int, err error) {
 	if l.holds.size == 0 && l.queued == 0 && l.ghosts == nil {
 		return 0, fmt.Errorf("a crowd of nobody")
 	}
-	var firstOf [modeCount]*place
-	for p := l.last; p != nil; p = p.prev {
-		firstOf[p.mode] = p
+	if err := l.checkAlike(); err != nil {
+		return 0, err
 	}
-	if firstOf != l.firstOf {
-		return 0, fmt.Errorf("other waiters are the first of their modes")
-	}
-	if held != l.held || owners != l.owners || waiting != l.waiting || queued != l.queued || plain != l.plain {
-		return 0, fmt.Errorf("counts: held %v, owners %v, waiting %v, queued %d, plain %d", l.held, l.owners, l.waiting, l.queued, l.plain)
+	if held != l.held || owners != l.owners || waiting != l.waiting || queued != l.queued || plain != l.plain || within != l.within {
+		return 0, fmt.Errorf("counts: held %v, owners %v, waiting %v, queued %d, plain %d, within %d",
+			l.held, l.owners, l.waiting, l.queued, l.plain, l.within)
 	}
 	for o := range shuts {
 		if o.grants.areCounted() {
@@ -360,6 +360,21 @@ func (l *lock) check() (stances int, err error) {
 		}
 	}
 	return stances, nil
+}
+
+// checkAlike: the waiters of each mode are linked in the order of the queue.
+func (l *crowd) checkAlike() error {
+	next, last := l.firstOf, [modeCount]*place{}
+	for p := l.first; p != nil; p = p.next {
+		if next[p.mode] != p || p.prevAlike != last[p.mode] {
+			return fmt.Errorf("the place of %s is not among those of its mode", p.request.arrival)
+		}
+		next[p.mode], last[p.mode] = p.nextAlike, p
+	}
+	if next != [modeCount]*place{} || last != l.lastOf || l.searched != 0 {
+		return fmt.Errorf("other waiters are the last of their modes, or a search has not ended")
+	}
+	return nil
 }
 
 // checkOrder: one order, the same on every name; nobody waits past a limit or could be granted
@@ -384,10 +399,15 @@ func (t *Table) checkOrder() error {
 				return fmt.Errorf("waiter %s is grantable and waits", r.arrival)
 			case slices.ContainsFunc(sp.marks, r.belies):
 				return fmt.Errorf("waiter %s stands behind the mark of its rank", r.arrival)
+			case r.owner.grants != 0 && (r.owner.among == 0 || sp.holding[r.owner.among-1] != r.owner):
+				return fmt.Errorf("the owner of waiter %s is not among those that hold", r.arrival)
 			case !slices.Contains(r.owner.requests, r):
 				return fmt.Errorf("waiter %s is not with its owner", r.arrival)
 			}
 			ahead, label = r.arrival, r.label
+		}
+		if slices.ContainsFunc(sp.holding, func(o *owner) bool { return len(o.requests) == 0 }) {
+			return fmt.Errorf("an owner that does not wait is among those that do")
 		}
 		if len(sp.full) > 0 {
 			return fmt.Errorf("waiters at their limit were not moved")

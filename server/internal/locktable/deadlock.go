@@ -7,94 +7,12 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/waitgraph"
 )
 
-// Deadlocks (HF-8). The graph is not stored: an owner's edges follow from its waits. Before a batch
-// there is no cycle, so one can only have closed through an owner that was touched since.
+// Deadlocks (HF-8). Before a batch there is no cycle, so one can only have closed through an owner that was touched since.
 
 const (
 	reportsKept = 1000 // resolved deadlocks (HF-8.5)
 	stepsShown  = 100  // of a cycle
 )
-
-// widely visits owners that o waits for, enough of them to reach all the others through these (HF-8.6). A waiter ahead
-// that has the same mode stands for all that it waits for: so no queue has many more edges than waiters, but more owners may be
-// reached than truly are. Plain waiters who are on no shortest cycle are left out.
-func widely(o *owner, visit func(*owner)) {
-	for _, r := range o.requests {
-		for i := range r.places {
-			if p := &r.places[i]; p.isContested() {
-				p.waitsFor(visit)
-			}
-		}
-	}
-}
-
-func (o *owner) searchPlace() *uint32 { return &o.place }
-
-// isContested tells whether a place may have edges, from it or to it. A thousand that wait below a name have none there.
-func (p *place) isContested() bool {
-	return !p.satisfied && (p.mode == X || p.lock.isContested(p.mode))
-}
-
-// isContested tells whether anybody holds or wants a name against a mode.
-func (l *lock) isContested(m Mode) bool { return l.waiting.against(m)+l.owners.against(m) > 0 }
-
-func (p *place) waitsFor(visit func(*owner)) {
-	if p.mayPassOver() || !p.waitersAgainst(visit) {
-		p.lock.holdersAgainst(p.mode, p.request.owner, visit)
-	}
-}
-
-// holdersAgainst visits the owners but o that hold the name against a mode, as far as they wait
-// themselves: nobody else can be on a cycle.
-func (l *lock) holdersAgainst(mode Mode, o *owner, visit func(*owner)) {
-	if l.owners.against(mode) == 0 {
-		return
-	}
-	if l.holders() > l.space.order.size {
-		for r := l.space.order.first; r != nil; r = r.order.next {
-			if w := r.owner; w != o && !compatible[mode][l.coverOf(w)] {
-				visit(w)
-			}
-		}
-		return
-	}
-	for h := range l.eachHold() {
-		if w := l.space.t.ownerOf(h); w != o && len(w.requests) > 0 && !compatible[mode][l.coverOf(w)] {
-			visit(w)
-		}
-	}
-}
-
-// manyHolders are worth being visited only for the first who waits for them in a mode.
-const manyHolders = 16
-
-// waitersAgainst visits the owners of conflicting waiters ahead. Behind one that waits for X the
-// rest can be reached through it, and so can the holders: then all is done for this place. An owner that
-// waits a thousand times for one thing has the same ahead of it each time, and what its wait before has
-// ahead is visited for that one.
-func (p *place) waitersAgainst(visit func(*owner)) (all bool) {
-	if p.prev == nil {
-		return false
-	}
-	if l := p.lock; p.mode != X && l.owners.against(p.mode) < manyHolders {
-		if first := l.firstAgainst(p.mode); first == nil || !first.isAheadOf(p) {
-			return false
-		}
-	}
-	for q := p.prev; q != nil; q = q.prev {
-		if q.request.owner == p.request.owner && q.mode == p.mode {
-			return true
-		}
-		alike := q.mode == p.mode && !q.satisfied
-		if alike || q.conflicts(p) {
-			visit(q.request.owner)
-			if alike || q.mode == X {
-				return true
-			}
-		}
-	}
-	return false
-}
 
 // isWaitedFor tells whether somebody may wait for an owner: if nobody does, no search is needed
 // (HF-8.6). It looks for its grants among the newest of its session, no longer than a search of its queues would take.
@@ -131,10 +49,16 @@ func (o *owner) isWaitedFor() bool {
 // addsEdges tells whether a new waiter may be behind somebody who waits, or ahead of somebody. If not, it closes no cycle, and
 // the other waits of its owner need not be gone through.
 func (r *request) addsEdges() (adds bool) {
-	for i := range r.places {
-		if p := &r.places[i]; p.isContested() {
-			adds = adds || p.next != nil
-			p.waitsFor(func(*owner) { adds = true })
+	for i := 0; i < len(r.places) && !adds; i++ {
+		switch p := &r.places[i]; {
+		case !p.isContested():
+		case p.next != nil:
+			adds = true
+		case p.prev != nil && p.prev.request.owner == r.owner && p.prev.mode == p.mode: // that wait has the same edges
+		default:
+			first := p.lock.firstAgainst(p.mode, &p.lock.firstOf)
+			adds = first != nil && first.isAheadOf(p) && !p.mayPassOver()
+			p.lock.holdersAgainst(p.mode, r.owner, func(*owner) { adds = true })
 		}
 	}
 	return adds
@@ -162,145 +86,43 @@ func (t *Table) resolve(sp *space) bool {
 
 // fan is shortest cycles that differ in one owner, as when one asks for a table whose rows are held by thousands who wait for it.
 // As long as no cycle comes, those that are left are the shortest still, and nobody needs to search for each.
-type fan struct {
-	cycle  []*owner
-	at     int      // where they differ
-	spokes []*owner // who stands there, the least first
-}
+type fan waitgraph.Fan[*owner]
 
 // next gives the least of them that is still a cycle, nil if none is.
 func (f *fan) next() []*owner {
-	for ; len(f.spokes) > 0; f.spokes = f.spokes[1:] {
-		f.cycle[f.at] = f.spokes[0]
-		if !slices.Contains(bearersOf(f.cycle), bearer{}) {
-			least := slices.Index(f.cycle, slices.MinFunc(f.cycle, (*owner).compare))
-			return slices.Concat(f.cycle[least:], f.cycle[:least])
+	for ; len(f.Spokes) > 0; f.Spokes = f.Spokes[1:] {
+		f.Cycle[f.At] = f.Spokes[0]
+		if isCycle(f.Cycle) {
+			least := slices.Index(f.Cycle, slices.MinFunc(f.Cycle, (*owner).compare))
+			return slices.Concat(f.Cycle[least:], f.Cycle[:least])
 		}
 	}
 	*f = fan{}
 	return nil
 }
 
+func isCycle(owners []*owner) bool {
+	for i, o := range owners {
+		if !o.pointsAt(owners[(i+1)%len(owners)]) {
+			return false
+		}
+	}
+	return true
+}
+
 // findCycle gives the cycle that is to be resolved first. If there is none, nobody counts as touched any more.
 func (t *Table) findCycle(sp *space) []*owner {
-	var nodes []*owner
-	on := map[*owner]bool{} // those of them that were touched
-	touched := sp.touched[:0]
-	for _, o := range sp.touched {
-		if !on[o] {
-			if len(o.requests) == 0 || !o.isWaitedFor() {
-				o.touched = false
-				continue
-			}
-			component := t.cycles.Component(o, widely, (*owner).searchPlace)
-			if component == nil {
-				o.touched = false
-				continue
-			}
-			for _, n := range component {
-				if n.touched {
-					on[n] = true
-				}
-			}
-			nodes = append(nodes, component...) // nobody is in two
-		}
-		touched = append(touched, o)
-	}
-	clear(sp.touched[len(touched):])
-	sp.touched = touched
-	if len(nodes) == 0 {
-		return nil
-	}
-	cycle := t.shortestCycle(sp, nodes)
-	if cycle == nil { // there only seemed to be one
-		for _, o := range touched {
-			o.touched = false
-		}
-		sp.touched = nil
-	}
-	return cycle
-}
-
-// shortestCycle gives the cycle among some owners that is to be resolved first, nil if there is none. Each goes through one that was touched.
-func (t *Table) shortestCycle(sp *space, nodes []*owner) []*owner {
-	slices.SortFunc(nodes, (*owner).compare)
-	places := make([]*place, 0, 2*len(nodes))
-	for i, o := range nodes {
-		o.place = uint32(i + 1)
-		for _, r := range o.requests {
-			for i := range r.places {
-				if p := &r.places[i]; p.isContested() {
-					places = append(places, p)
-				}
-			}
-		}
-	}
-	slices.SortFunc(places, func(p, q *place) int {
-		if p.lock != q.lock {
-			return cmp.Compare(p.lock.self, q.lock.self)
-		}
-		return cmp.Compare(p.request.label, q.request.label)
+	through := slices.DeleteFunc(sp.touched, func(o *owner) bool {
+		o.touched = false
+		return len(o.requests) == 0 || !o.isWaitedFor()
 	})
-	t.graph.Reset(len(nodes))
-	for len(places) > 0 {
-		n := 1
-		for n < len(places) && places[n].lock == places[0].lock {
-			n++
-		}
-		drawQueue(&t.graph, places[:n])
-		places = places[n:]
+	shortest, needed := t.search.Shortest(through)
+	for _, o := range needed {
+		o.touched = true
 	}
-	through := make([]int32, len(sp.touched))
-	for i, o := range sp.touched {
-		through[i] = o.node()
-	}
-	for _, o := range nodes {
-		o.place = 0
-	}
-	owners := func(numbers []int32) []*owner {
-		all := slices.Grow([]*owner(nil), len(numbers))
-		for _, n := range numbers {
-			all = append(all, nodes[n])
-		}
-		return all
-	}
-	cycle := t.graph.Shortest(through)
-	if spokes := t.graph.Spokes(); spokes != nil {
-		sp.fan = fan{owners(cycle), slices.Index(cycle, spokes[0]), owners(spokes)}
-	}
-	return owners(cycle)
-}
-
-// node is the number of an owner in the graph that is being drawn, -1 if it is not there.
-func (o *owner) node() int32 { return int32(o.place) - 1 }
-
-// drawQueue draws the edges of some waiters of a lock, which are in order (HF-8.1).
-func drawQueue(g *waitgraph.Graph, queue []*place) {
-	var drawn [modeCount]bool
-	for _, first := range queue {
-		mode := first.mode
-		if drawn[mode] {
-			continue
-		}
-		drawn[mode] = true
-		against := g.Group() // all who are in the way of a waiter of this mode so far
-		first.lock.holdersAgainst(mode, nil, func(o *owner) {
-			if o.node() >= 0 {
-				g.Edge(against, o.node())
-			}
-		})
-		for i, p := range queue {
-			if p.mode == mode {
-				g.Edge(p.request.owner.node(), against)
-			}
-			if !compatible[mode][p.mode] && i < len(queue)-1 {
-				before := against
-				against = g.Group()
-				g.Edge(against, before)
-				g.Edge(against, p.request.owner.node())
-			}
-		}
-	}
+	clear(through)
+	sp.touched, sp.fan = append(through[:0], needed...), fan(shortest)
+	return shortest.Cycle
 }
 
 // bearer is a wait that makes an edge of a cycle, and the first name at which it does.
@@ -347,15 +169,6 @@ func (r *request) pointsAt(o *owner) *place {
 func (r *request) conflictsAt(p *place) bool {
 	q := r.placeAt(p.lock)
 	return q != nil && q.conflicts(p)
-}
-
-func (r *request) conflictsWith(w *request) bool {
-	for i := range w.places {
-		if r.conflictsAt(&w.places[i]) {
-			return true
-		}
-	}
-	return false
 }
 
 func (o *owner) pointsAt(p *owner) bool {

@@ -222,7 +222,7 @@ func (l *lock) wake(mode Mode) {
 	for m := range l.woken {
 		l.woken[m] = l.woken[m] || !compatible[mode][m]
 	}
-	if first := l.firstAgainst(mode); l.from == nil || first.isAheadOf(l.from) {
+	if first := l.firstAgainst(mode, &l.firstOf); l.from == nil || first.isAheadOf(l.from) {
 		l.from = first
 	}
 	if !l.isDirty {
@@ -245,7 +245,7 @@ func (sp *space) touch(o *owner) {
 	if len(o.requests) == 0 {
 		return
 	}
-	sp.fan.spokes = nil
+	sp.fan.Spokes = nil
 	if !o.touched {
 		o.touched = true
 		sp.touched = append(sp.touched, o)

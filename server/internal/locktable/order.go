@@ -175,9 +175,8 @@ func (p *place) insert() {
 	} else {
 		p.next.prev = p
 	}
-	if first := l.firstOf[p.mode]; first == nil || p.next != nil && p.isAheadOf(first) {
-		l.firstOf[p.mode] = p
-	}
+	p.prevAlike, p.nextAlike = p.among(p.mode)
+	p.linkAlike(p, p)
 	l.queued++
 	p.satisfied = l.coverOf(p.request.owner).Covers(p.mode)
 	if !p.satisfied {
@@ -197,20 +196,47 @@ func (p *place) remove() {
 	} else {
 		p.next.prev = p.prev
 	}
-	if l.firstOf[p.mode] == p {
-		next := p.next
-		for next != nil && next.mode != p.mode {
-			next = next.next
-		}
-		l.firstOf[p.mode] = next
-	}
+	p.linkAlike(p.nextAlike, p.prevAlike)
 	if l.from == p {
 		l.from = p.next
 	}
-	p.prev, p.next = nil, nil
+	p.prev, p.next, p.prevAlike, p.nextAlike = nil, nil, nil, nil
 	l.queued--
 	if !p.satisfied {
 		l.waiting[p.mode]--
+	}
+}
+
+// linkAlike tells the neighbours of a place in its mode who is behind the one and who is ahead of the other.
+func (p *place) linkAlike(behind, ahead *place) {
+	if p.prevAlike == nil {
+		p.lock.firstOf[p.mode] = behind
+	} else {
+		p.prevAlike.nextAlike = behind
+	}
+	if p.nextAlike == nil {
+		p.lock.lastOf[p.mode] = ahead
+	} else {
+		p.nextAlike.prevAlike = ahead
+	}
+}
+
+// among gives the waiters of a mode between whom a place stands: the last that is not behind it, and the first that is. It looks
+// along the queue, where a common mode is soon found, and from both ends of that mode, of which there are few otherwise.
+func (p *place) among(m Mode) (ahead, behind *place) {
+	front, back := p.lock.firstOf[m], p.lock.lastOf[m]
+	if p.next == nil || back == nil {
+		return back, nil
+	}
+	for near := p.next; ; near, front, back = near.next, front.nextAlike, back.prevAlike {
+		switch {
+		case near.mode == m:
+			return near.prevAlike, near
+		case !p.isAheadOf(back):
+			return back, back.nextAlike
+		case p.isAheadOf(front):
+			return front.prevAlike, front
+		}
 	}
 }
 
@@ -234,10 +260,10 @@ func (r *request) placeAt(l *lock) *place {
 
 func (p *place) isAheadOf(q *place) bool { return p.request.label < q.request.label }
 
-// firstAgainst gives a place ahead of which no waiter conflicts with a mode; nil if none does at all.
-func (l *crowd) firstAgainst(mode Mode) (first *place) {
-	for m, p := range l.firstOf {
-		if l.waiting[m] > 0 && !compatible[mode][m] && (first == nil || p.isAheadOf(first)) {
+// firstAgainst gives the first of some places, one of each mode, from which on waiters may conflict with a mode; nil if none does.
+func (l *crowd) firstAgainst(mode Mode, among *[modeCount]*place) (first *place) {
+	for m, p := range among {
+		if p != nil && l.waiting[m] > 0 && !compatible[mode][m] && (first == nil || p.isAheadOf(first)) {
 			first = p
 		}
 	}
@@ -247,13 +273,29 @@ func (l *crowd) firstAgainst(mode Mode) (first *place) {
 // conflictsAhead goes through the waiters ahead that conflict with a place, from the first on.
 func (p *place) conflictsAhead() iter.Seq[*place] {
 	return func(yield func(*place) bool) {
-		q := p.lock.firstAgainst(p.mode)
-		if q == nil || p.isAheadOf(q) {
-			return
+		l, rest := p.lock, p.lock.firstOf
+		for q := l.firstAgainst(p.mode, &rest); q != nil && q.isAheadOf(p); {
+			if q.conflicts(p) && !yield(q) {
+				return
+			}
+			if rest[q.mode] = q.nextAlike; q.next == q.nextAlike {
+				q = q.next
+			} else {
+				q = l.firstAgainst(p.mode, &rest)
+			}
 		}
-		for left := p.lock.waiting.against(p.mode); q != p && left > 0; q = q.next {
-			if q.conflicts(p) {
-				if left--; !yield(q) {
+	}
+}
+
+// conflictsBehind goes through the waiters behind a place that conflict with it, mode by mode, and no further than to one, if that is given.
+func (p *place) conflictsBehind(until *request) iter.Seq[*place] {
+	return func(yield func(*place) bool) {
+		for m := range modeCount {
+			if compatible[p.mode][m] {
+				continue
+			}
+			for _, q := p.among(m); q != nil && (until == nil || q.request.label < until.label); q = q.nextAlike {
+				if q.conflicts(p) && !yield(q) {
 					return
 				}
 			}
@@ -273,13 +315,13 @@ func (p *place) conflicts(q *place) bool {
 func (t *Table) countPasses(r *request, until *request) {
 	for i := range r.places {
 		p := &r.places[i]
-		if p.lock.waiting.against(p.mode) == 0 {
+		if p.next == nil {
 			continue
 		}
 		var passed *request
-		for q := p.next; q != nil && (until == nil || q.request.label < until.label); q = q.next {
+		for q := range p.conflictsBehind(until) {
 			w := q.request
-			if w.arrival.before(r.arrival) && p.conflicts(q) && (passed == nil || w.arrival.before(passed.arrival)) {
+			if w.arrival.before(r.arrival) && (passed == nil || w.arrival.before(passed.arrival)) {
 				passed = w
 			}
 		}

@@ -114,6 +114,7 @@ func (o *owner) awaits(r *request) {
 	o.countPlain(-1)
 	o.requests = append(o.requests, r)
 	o.countPlain(+1)
+	o.noteHolding()
 }
 
 // awaitsNoMore notes that one has left the order.
@@ -127,6 +128,21 @@ func (o *owner) awaitsNoMore(r *request) {
 		o.requests = slices.Delete(o.requests, i, i+1)
 	}
 	o.countPlain(+1)
+	o.noteHolding()
+}
+
+// noteHolding keeps an owner among those of its namespace that wait and hold. A table may have thousands of holders and
+// thousands of waiters, and a few of both.
+func (o *owner) noteHolding() {
+	switch sp := o.session.space; {
+	case o.among == 0 && o.grants != 0 && len(o.requests) > 0:
+		sp.holding = append(sp.holding, o)
+		o.among = int32(len(sp.holding))
+	case o.among != 0 && len(o.requests) == 0:
+		last := len(sp.holding) - 1
+		sp.holding[o.among-1], sp.holding[last].among = sp.holding[last], o.among
+		sp.holding, o.among = slices.Delete(sp.holding, last, last+1), 0
+	}
 }
 
 // leave forgets an owner that neither holds nor waits, or of which a lone grant says everything. One that never

@@ -1,5 +1,7 @@
 package locktable
 
+import "slices"
+
 // A plain waiter is an owner with one wait, for one name: most are. A search for cycles seldom needs to go through a queue of
 // those (HF-8.6), however long it is. They wait for each other and for the holders. If the last waits for these holders itself, a
 // cycle through the others is shorter without them, and only the shortest is resolved (HF-8.2).
@@ -13,12 +15,44 @@ func (o *owner) plainAt() *lock {
 	return places[len(places)-1].lock // the others are at its ancestors
 }
 
-// countPlain adds an owner to the plain waiters of its lock, or takes it from them, if it is one.
+// countPlain adds an owner to the plain waiters of its lock, or takes it from them, if it is one; and likewise where it waits within.
 func (o *owner) countPlain(n int) {
 	if l := o.plainAt(); l != nil {
 		l.plain += n
 	}
+	if len(o.requests) != 1 {
+		return
+	}
+	r := o.requests[0]
+	for i := range r.places {
+		if l := r.places[i].lock; r.isWithin(l) {
+			l.within += n
+		}
+	}
 }
+
+// isWithin tells whether all that a request names is a lock at which it stands, or below that.
+func (r *request) isWithin(l *lock) bool {
+	return len(r.named) == 1 || !slices.ContainsFunc(r.named, func(c Claim) bool { return !isBelow(c.Name, l.name) })
+}
+
+// standsForAll tells whether a waiter for X points at all to whom those ahead lead. It does if these wait for nothing but this name and what is
+// below it, as for the rows of a table: whoever is in their way there is in its way here, and above it stands behind them.
+func (p *place) standsForAll() bool {
+	l, r := p.lock, p.request
+	if p.mode != X || l.within < l.queued || len(r.named) > 1 {
+		return false
+	}
+	for i := range r.places { // the others may wait for its own owner, or above for those whom that does not
+		if at := r.places[i].lock; at.isContested(IX) && at.coverOf(r.owner) != None {
+			return false
+		}
+	}
+	return true
+}
+
+// manyHolders are not looked through to save a walk.
+const manyHolders = 16
 
 // mayPassOver tells whether all others in the queue of a place are plain, and lead to nobody that it does not point at itself.
 func (p *place) mayPassOver() bool {

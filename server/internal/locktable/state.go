@@ -268,6 +268,7 @@ type space struct {
 	noCrowd  crowd          // of its locks that have none
 	order    list[*request] // all waiters (HF-4.4)
 	marks    []mark         // in the order, for the ranks that have had to pass others
+	holding  []*owner       // all that wait and hold, in no order, and some that wait and have held
 	owed     *backlogItem   // its place in the backlog if grants are owed here
 
 	// What the present command left to be looked at.
@@ -316,7 +317,9 @@ func (n owned) count() owned {
 type ownerWaits struct {
 	requests []*request  // in the order, by arrival
 	first    [1]*request // room for requests: mostly there is one
-	place    uint32      // among the nodes of a search for cycles; 0 between searches
+	aim      uint64      // with which a search has last aimed at it: see edges
+	among    int32       // its place in space.holding, from 1; 0: none
+	seen     bool        // by the search at hand
 	touched  bool        // in space.touched
 }
 
@@ -363,14 +366,18 @@ type crowd struct {
 
 	first, last *place
 	firstOf     [modeCount]*place // by mode: nobody needs to pass ten thousand others to find who is in the way
-	queued      int               // places
-	plain       int               // of them, those of plain waiters: see plain.go
-	waiting     modeCounts        // places that are not satisfied, by mode
+	lastOf      [modeCount]*place
+	queued      int        // places
+	plain       int        // of them, those of plain waiters: see plain.go
+	within      int        // and those of waiters who want nothing else but what is here and below
+	waiting     modeCounts // places that are not satisfied, by mode
 
 	// Who may have become grantable by a change here: those of these modes, from that place on.
 	woken   [modeCount]bool
 	isDirty bool
 	from    *place
+
+	searched uint32 // its place among the lines of a search, from 1; 0 between searches
 }
 
 // hold is a grant's mode on one name.
@@ -408,6 +415,8 @@ type place struct {
 	mode       Mode
 	satisfied  bool // its owner's mode covers it: it neither waits nor makes others wait (HF-4.3)
 	prev, next *place
+
+	prevAlike, nextAlike *place // of the same mode
 }
 
 // links are the neighbours of an element of a list.

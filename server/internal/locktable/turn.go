@@ -78,7 +78,7 @@ func (p *place) behind(o *owner) iter.Seq[*request] {
 // waits behind (HF-8.3).
 func (t *Table) turn(sp *space, cycle []*owner, steps []CycleStep) bool {
 	for _, e := range softEdges(cycle) {
-		if t.tryTurn(e) {
+		if t.tryTurn(e, cycle) {
 			t.report(sp, steps, Index{})
 			t.placeFull(sp)
 			return true
@@ -87,27 +87,53 @@ func (t *Table) turn(sp *space, cycle []*owner, steps []CycleStep) bool {
 	return false
 }
 
-// tryTurn makes a turn if it ends the edge and closes nothing else, and undoes it otherwise. So nobody is touched by it.
-func (t *Table) tryTurn(e softEdge) bool {
-	w := e.bearer
-	var gains []*owner // owners that would wait for w's owner and did not
-	asked := map[*owner]bool{}
-	for u := e.ahead; u != w; u = u.order.next {
-		if !u.conflictsWith(w) {
-			continue
+// passed goes through the waiters that a turn would pass, once for each name.
+func (e softEdge) passed(yield func(*request) bool) {
+	for i := range e.bearer.places {
+		p := &e.bearer.places[i]
+		for m := range modeCount {
+			if compatible[p.mode][m] {
+				continue
+			}
+			for q, _ := p.among(m); q != nil && q.request.label >= e.ahead.label; q = q.prevAlike {
+				if q.conflicts(p) && !yield(q.request) {
+					return
+				}
+			}
 		}
-		if u.atLimit && !t.reaches(u.owner, w.owner) {
-			return false
+	}
+}
+
+// gains are the owners that would wait for the bearer's after a turn, and do not yet; some perhaps more than once.
+func (e softEdge) gains() (gains []*owner) {
+	asked := map[*owner]bool{} // of those with several waits, who may have thousands
+	for u := range e.passed {
+		if len(u.owner.requests) > 1 {
+			if asked[u.owner] {
+				continue
+			}
+			asked[u.owner] = true
 		}
-		if !asked[u.owner] && !u.owner.pointsAt(w.owner) {
+		if !u.owner.pointsAt(e.bearer.owner) {
 			gains = append(gains, u.owner)
 		}
-		asked[u.owner] = true
 	}
+	return gains
+}
+
+// tryTurn makes a turn if it ends the edge and closes nothing else, and undoes it otherwise. So nobody is touched by it.
+func (t *Table) tryTurn(e softEdge, cycle []*owner) bool {
+	w := e.bearer
+	for u := range e.passed { // who reaches one of the cycle reaches all
+		if u.atLimit && !slices.Contains(cycle, u.owner) && !t.search.Reaches(u.owner, cycle) {
+			return false
+		}
+	}
+	gains := e.gains()
 	before, behind := w.order.prev, w.order.next
 	t.leave(w)
 	t.insertAfter(w, e.ahead.order.prev)
-	if w.owner.pointsAt(e.ahead.owner) || len(gains) > 0 && t.reaches(w.owner, gains...) {
+	if w.owner.pointsAt(e.ahead.owner) || len(gains) > 0 && t.search.Reaches(w.owner, gains) {
 		t.leave(w)
 		t.insertAfter(w, before) // where it is not grantable, so nothing needs to find it
 		return false
@@ -116,37 +142,4 @@ func (t *Table) tryTurn(e softEdge) bool {
 	t.countPasses(w, behind)
 	w.space.ready = append(w.space.ready, w)
 	return true
-}
-
-// reaches tells whether an owner waits for one of some others, by itself or through more. Each queue is gone through once
-// for each mode.
-func (t *Table) reaches(o *owner, others ...*owner) bool {
-	type line struct {
-		lock *lock
-		mode Mode
-	}
-	rest := map[line]*place{} // all that is in the way ahead of this place was visited
-	return t.cycles.Reaches(o, others, func(o *owner, visit func(*owner)) {
-		for _, r := range o.requests {
-			for i := range r.places {
-				p := &r.places[i]
-				if !p.isContested() {
-					continue
-				}
-				q := rest[line{p.lock, p.mode}]
-				if q == nil {
-					q = p.lock.first
-					p.lock.holdersAgainst(p.mode, nil, visit)
-				}
-				for ; q.isAheadOf(p); q = q.next {
-					if q.conflicts(p) {
-						visit(q.request.owner)
-					}
-				}
-				if p.lock.queued > 1 { // else nobody comes here again
-					rest[line{p.lock, p.mode}] = q
-				}
-			}
-		}
-	}, (*owner).searchPlace)
 }

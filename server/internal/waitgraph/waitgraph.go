@@ -1,102 +1,155 @@
-// Package waitgraph finds cycles in a wait-for graph (HF-8). It is pure: the graph is given by a
-// function that visits the nodes a node waits for, and nothing of it is kept between calls.
+// Package waitgraph finds ways and cycles in a wait-for graph (HF-8). It is pure, and keeps nothing of the graph.
+//
+// In a queue each waits for all who are ahead, which would be 200 million edges among 20,000. So no edge is ever written down. A search
+// goes from its start layer by layer, and ends with the first layer that points at what it looks for: most cycles are short, and
+// are found without a look at the thousands who wait beside them.
 package waitgraph
 
-import "slices"
+import (
+	"slices"
+	"sort"
+)
 
-// Next calls visit with every node that n waits for; it may visit one more than once.
-type Next[N comparable] func(n N, visit func(N))
+// Graph is asked for its edges.
+type Graph[N comparable] interface {
+	// Aim says which nodes Hits is about, until it is called again.
+	Aim(at []N)
+	// Hits tells whether a node points at one that is aimed at; it is none of these itself.
+	Hits(n N) bool
+	// Next visits the nodes that n points at, perhaps more than once, and perhaps n. It may leave out those that it has visited
+	// since Forget, and those from which every way to what is aimed at leads over a node that n points at itself.
+	Next(n N, visit func(N))
+	// Forget ends a search.
+	Forget()
+	// Seen gives room in a node for a mark, which is false between searches: one through a thousand nodes costs no map.
+	Seen(n N) *bool
+	// Compare orders the nodes.
+	Compare(a, b N) int
+}
 
-// Search finds out who reaches whom, and who is on a cycle. It keeps room for the next time and nothing else: a storm of
-// deadlocks has a search for every wait, each through hundreds of nodes.
+// Search searches one graph. It keeps room for the next time and nothing else: a storm of deadlocks has a search for every wait.
 type Search[N comparable] struct {
-	nodes     []N
-	into      edges // those that lead to each node
-	reaching  []bool
-	component []int32
+	Graph Graph[N]
+
+	nodes  []N   // that were reached, layer after layer
+	layers [][]N // of these
 }
 
-// edge is where an edge of a node has its other end, and the next edge of that node.
-type edge struct{ end, on int32 }
-
-const none = -1
-
-// explore finds all that start reaches, and the edges among them.
-func (s *Search[N]) explore(start N, next Next[N], place func(N) *uint32) {
-	found := func(n N, number *uint32) {
-		s.nodes, s.into.last = append(s.nodes, n), append(s.into.last, none)
-		*number = uint32(len(s.nodes))
-	}
-	found(start, place(start))
-	at := int32(0)
-	visit := func(m N) {
-		number := place(m)
-		if *number == 0 {
-			found(m, number)
-		}
-		s.into.add(int32(*number)-1, at)
-	}
-	for ; int(at) < len(s.nodes); at++ {
-		next(s.nodes[at], visit)
-	}
+// Reaches tells whether there is a way from start to any of some other nodes.
+func (s *Search[N]) Reaches(start N, others []N) bool {
+	defer s.forget()
+	defer func() { *s.Graph.Seen(start) = false }()
+	s.Graph.Aim(others)
+	return s.Graph.Hits(start) || s.explore(start)
 }
 
-// Reaches tells whether there is a path from start to any of one or more other nodes. Place is as for Component.
-func (s *Search[N]) Reaches(start N, others []N, next Next[N], place func(N) *uint32) bool {
-	defer s.clear(place)
-	found := func(n N) bool { return *place(n) != 0 }
-	s.explore(start, func(n N, visit func(N)) {
-		if !found(others[0]) { // mostly there is only this one
-			next(n, visit)
-		}
-	}, place)
-	return slices.ContainsFunc(others, found)
-}
-
-// Component gives the nodes that lie on a cycle together with start, start first; none if start
-// lies on no cycle. Place gives room in a node for a number, which
-// is 0 before and after: a search through a thousand nodes costs no map.
-func (s *Search[N]) Component(start N, next Next[N], place func(N) *uint32) []N {
-	defer s.clear(place)
-	s.explore(start, next, place)
-	if s.into.last[0] == none {
-		return nil
-	}
-	s.reaching = append(s.reaching, make([]bool, len(s.nodes))...)
-	s.reaching[0] = true
-	s.component = append(s.component, 0)
-	for i := 0; i < len(s.component); i++ {
-		for e := s.into.last[s.component[i]]; e != none; e = s.into.all[e].on {
-			if from := s.into.all[e].end; !s.reaching[from] {
-				s.reaching[from] = true
-				s.component = append(s.component, from)
-			}
+// explore goes from start until it comes to a layer that hits, and tells whether there is one. Start stays marked as seen.
+func (s *Search[N]) explore(start N) (found bool) {
+	visit := func(n N) {
+		if seen := s.Graph.Seen(n); !*seen {
+			*seen, s.nodes = true, append(s.nodes, n)
 		}
 	}
-	together := make([]N, len(s.component))
-	for i, n := range s.component {
-		together[i] = s.nodes[n]
+	visit(start)
+	for layer := s.nodes; len(layer) > 0; {
+		if s.layers = append(s.layers, layer); found {
+			break
+		}
+		known := len(s.nodes)
+		for _, n := range layer {
+			s.Graph.Next(n, visit)
+		}
+		layer = s.nodes[known:]
+		found = slices.ContainsFunc(layer, s.Graph.Hits)
 	}
-	return together
+	for _, n := range s.nodes[1:] {
+		*s.Graph.Seen(n) = false
+	}
+	return found
 }
 
-// clear empties the room, that in the nodes too.
-func (s *Search[N]) clear(place func(N) *uint32) {
-	for _, n := range s.nodes {
-		*place(n) = 0
-	}
+func (s *Search[N]) forget() {
+	s.Graph.Forget()
 	clear(s.nodes)
-	s.nodes, s.into = s.nodes[:0], edges{s.into.last[:0], s.into.all[:0]}
-	s.reaching, s.component = s.reaching[:0], s.component[:0]
+	clear(s.layers)
+	s.nodes, s.layers = s.nodes[:0], s.layers[:0]
 }
 
-// edges are those of a graph: of each node the last, and on from there.
-type edges struct {
-	last []int32
-	all  []edge
+// Fan is the least of the shortest cycles, written from its least node (HF-8.2). If all others that are as short differ from it in the
+// same place, it has these too.
+type Fan[N comparable] struct {
+	Cycle  []N
+	At     int // where they differ
+	Spokes []N // who stands there, in the order of their cycles; nil if that is not known
 }
 
-func (es *edges) add(of, end int32) {
-	es.all = append(es.all, edge{end, es.last[of]})
-	es.last[of] = int32(len(es.all) - 1)
+// Shortest gives the shortest cycles, given that each cycle goes through one of some different nodes; and those of them
+// of which that is true as well. There are none of either if there is no cycle.
+func (s *Search[N]) Shortest(through []N) (best Fan[N], needed []N) {
+	for _, start := range through { // those before it stay marked: their cycles need not be found again
+		switch f := s.shortestThrough(start); {
+		case f.Cycle == nil:
+			continue
+		case best.Cycle == nil || len(f.Cycle) < len(best.Cycle):
+			best = f
+		case len(f.Cycle) == len(best.Cycle):
+			best = Fan[N]{Cycle: slices.MinFunc([][]N{best.Cycle, f.Cycle}, s.compareCycles)}
+		}
+		needed = append(needed, start)
+	}
+	for _, start := range through {
+		*s.Graph.Seen(start) = false
+	}
+	return best, needed
+}
+
+func (s *Search[N]) compareCycles(a, b []N) int { return slices.CompareFunc(a, b, s.Graph.Compare) }
+
+// shortestThrough gives the shortest cycles through a node. Each has one node of every layer.
+func (s *Search[N]) shortestThrough(start N) (f Fan[N]) {
+	defer s.forget()
+	if s.Graph.Aim([]N{start}); !s.explore(start) {
+		return f
+	}
+	layers := s.layers
+	s.narrow(layers[1:], layers[0])
+	first, wide := 0, 0 // the layer of the least node; how many have more than one
+	for i, layer := range layers {
+		slices.SortFunc(layer, s.Graph.Compare)
+		if s.Graph.Compare(layer[0], layers[first][0]) < 0 {
+			first = i
+		}
+		if len(layer) > 1 {
+			wide, f.At = wide+1, i
+		}
+	}
+	if wide == 1 {
+		f.Spokes, f.At = slices.Clone(layers[f.At]), (f.At-first+len(layers))%len(layers)
+	} else if wide > 1 && first > 0 {
+		s.narrow(layers[1:first], layers[first][:1])
+	}
+	f.Cycle = append(make([]N, 0, len(layers)), layers[first][0])
+	for i := 1; i < len(layers); i++ {
+		f.Cycle = append(f.Cycle, s.leastAfter(f.Cycle[i-1], layers[(first+i)%len(layers)]))
+	}
+	return f
+}
+
+// narrow leaves in each layer the nodes that lead on, layer by layer, to one of the ends. Some of the last layer do.
+func (s *Search[N]) narrow(layers [][]N, ends []N) {
+	for i, layer := range slices.Backward(layers) {
+		if len(layer) > 1 {
+			s.Graph.Aim(ends)
+			layers[i] = slices.DeleteFunc(layer, func(n N) bool { return !s.Graph.Hits(n) })
+		}
+		ends = layers[i]
+	}
+}
+
+// leastAfter gives the first node of a layer that n points at; there is one.
+func (s *Search[N]) leastAfter(n N, layer []N) N {
+	return layer[sort.Search(len(layer)-1, func(i int) bool {
+		s.Graph.Aim(layer[:i+1])
+		return s.Graph.Hits(n)
+	})]
 }

@@ -2,169 +2,156 @@ package waitgraph
 
 import (
 	"math/rand/v2"
-	"reflect"
 	"slices"
+	"strings"
 	"testing"
 )
 
-type waits map[string][]string
+// written is a graph whose nodes are letters, and whose edges are written out.
+type written struct {
+	next  map[byte][]byte
+	aims  []byte
+	seen  [256]bool
+	asked []byte // for their edges
+}
 
-func (g waits) next(n string, visit func(string)) {
-	for _, m := range g[n] {
+// graph makes one of edges such as "ab bc".
+func graph(edges string) *written {
+	g := &written{next: map[byte][]byte{}}
+	for edge := range strings.FieldsSeq(edges) {
+		g.next[edge[0]] = append(g.next[edge[0]], edge[1])
+	}
+	return g
+}
+
+func (g *written) Aim(at []byte) { g.aims = at }
+
+func (g *written) Hits(n byte) bool {
+	return slices.ContainsFunc(g.next[n], func(m byte) bool { return slices.Contains(g.aims, m) })
+}
+
+func (g *written) Next(n byte, visit func(byte)) {
+	g.asked = append(g.asked, n)
+	for _, m := range g.next[n] {
 		visit(m)
 	}
 }
 
-// places has room for the number of each node.
-type places map[string]*uint32
+func (g *written) Forget()               { g.aims = nil }
+func (g *written) Seen(n byte) *bool     { return &g.seen[n] }
+func (g *written) Compare(a, b byte) int { return int(a) - int(b) }
 
-func (p places) of(n string) *uint32 {
-	if p[n] == nil {
-		p[n] = new(uint32)
+func (g *written) shortest(t *testing.T, through string) (f Fan[byte], needed string) {
+	t.Helper()
+	f, left := (&Search[byte]{Graph: g}).Shortest([]byte(through))
+	if g.seen != [256]bool{} {
+		t.Errorf("nodes of %q are still marked", g.next)
 	}
-	return p[n]
+	return f, string(left)
 }
 
-// shortest writes the graph out, if asked with a group for each beginning of a list, which all lists share that begin so.
-func (g waits) shortest(nodes, through []string, grouped bool) (cycle []string) {
-	var graph Graph
-	graph.Reset(len(nodes))
-	number := func(n string) int32 { return int32(slices.Index(nodes, n)) }
-	groups := map[string]int32{}
-	for _, n := range nodes {
-		list := ""
-		for _, m := range g[n] {
-			before := list
-			list += m
-			switch _, known := groups[list]; {
-			case number(m) < 0:
-			case !grouped:
-				graph.Edge(number(n), number(m))
-			case !known:
-				groups[list] = graph.Group()
-				graph.Edge(groups[list], number(m))
-				if before != "" {
-					graph.Edge(groups[list], groups[before])
-				}
+// cycles gives all, the shortest first and then the least, each written from its least node.
+func (g *written) cycles() (all []string) {
+	var walk func(way string)
+	walk = func(way string) {
+		for _, m := range g.next[way[len(way)-1]] {
+			if m == way[0] {
+				all = append(all, way)
+			} else if m > way[0] && strings.IndexByte(way, m) < 0 {
+				walk(way + string(m))
 			}
 		}
-		if all, known := groups[list]; known {
-			graph.Edge(number(n), all)
-		}
 	}
-	var numbers []int32
-	for _, n := range through {
-		numbers = append(numbers, number(n))
+	for n := range g.next {
+		walk(string(n))
 	}
-	for _, i := range graph.Shortest(numbers) {
-		cycle = append(cycle, nodes[i])
+	slices.Sort(all)
+	slices.SortStableFunc(all, func(a, b string) int { return len(a) - len(b) })
+	return all
+}
+
+// cyclesOf writes out those that a fan tells of.
+func cyclesOf(f Fan[byte]) (all []string) {
+	for _, spoke := range f.Spokes {
+		cycle := slices.Clone(f.Cycle)
+		cycle[f.At] = spoke
+		least := slices.Index(cycle, slices.Min(cycle))
+		all = append(all, string(cycle[least:])+string(cycle[:least]))
 	}
-	return cycle
+	return all
 }
 
 // HF-8.2: the shortest cycle is taken; each is written from its least owner, and the least
 // sequence wins.
 func TestShortest(t *testing.T) {
-	for name, test := range map[string]struct {
-		graph waits
-		nodes []string
-		want  []string
-	}{
-		"no cycle":                  {waits{"a": {"b"}, "b": {"c"}}, []string{"a", "b", "c"}, nil},
-		"two":                       {waits{"a": {"b"}, "b": {"a"}}, []string{"a", "b"}, []string{"a", "b"}},
-		"written from the least":    {waits{"b": {"c"}, "c": {"a"}, "a": {"b"}}, []string{"a", "b", "c"}, []string{"a", "b", "c"}},
-		"shorter wins over less":    {waits{"a": {"b"}, "b": {"c"}, "c": {"a", "d"}, "d": {"c"}}, []string{"a", "b", "c", "d"}, []string{"c", "d"}},
-		"least sequence":            {waits{"a": {"c", "b"}, "b": {"a"}, "c": {"a"}}, []string{"a", "b", "c"}, []string{"a", "b"}},
-		"least at the second place": {waits{"a": {"d", "b"}, "b": {"d", "c"}, "d": {"c"}, "c": {"a"}}, []string{"a", "b", "c", "d"}, []string{"a", "b", "c"}},
-		"nodes not given are out":   {waits{"a": {"b"}, "b": {"a"}}, []string{"a"}, nil},
+	for name, test := range map[string]struct{ edges, through, want, spokes string }{
+		"no cycle":                  {"ab bc", "abc", "", ""},
+		"two":                       {"ab ba", "ba", "ab", ""},
+		"written from the least":    {"bc ca ab", "c", "abc", ""},
+		"shorter wins over less":    {"ab bc ca cd dc", "ad", "cd", ""},
+		"least sequence":            {"ac ab ba ca", "a", "ab", "bc"},
+		"least at the second place": {"ad ab bd bc dc ca", "c", "abc", "bd"},
+		"a spoke is the least":      {"ma mz an zn nm", "m", "anm", "az"},
+		"only ways to the least":    {"zb zc bd ca dz az", "z", "azc", ""},
+		"beside one as short":       {"ab ac bd cd da ef fg ge", "ea", "abd", ""},
 	} {
-		t.Run(name, func(t *testing.T) {
-			if got := test.graph.shortest(test.nodes, test.nodes, false); !reflect.DeepEqual(got, test.want) {
-				t.Errorf("got %v, want %v", got, test.want)
-			}
-		})
+		f, _ := graph(test.edges).shortest(t, test.through)
+		if string(f.Cycle) != test.want || string(f.Spokes) != test.spokes {
+			t.Errorf("%s: got %s with the spokes %q, want %s and %q", name, f.Cycle, f.Spokes, test.want, test.spokes)
+		}
 	}
 }
 
-// Every cycle goes through a node that was touched, so it is enough to look from there. Groups change nothing.
-func TestShortestThroughANode(t *testing.T) {
+// HF-8.2: every cycle goes through a node that was touched, so it is enough to look from there.
+func TestShortestAgainstAllCycles(t *testing.T) {
 	seed := rand.Uint64()
 	chance := rand.New(rand.NewPCG(seed, 0))
-	nodes := []string{"a", "b", "c", "d", "e", "f", "g", "h"}
-	found := 0
-	for range 5000 {
-		order, touched := chance.Perm(len(nodes)), chance.IntN(len(nodes))
-		g := waits{}
-		for i, n := range nodes {
-			for j, m := range nodes {
-				if i != j && (order[i] < order[j] || i == touched || j == touched) && chance.IntN(4) == 0 {
-					g[n] = append(g[n], m)
+	const nodes = "abcdefghij"
+	found, fans := 0, 0
+	for range 20_000 {
+		order, touched, g := chance.Perm(len(nodes)), "", graph("")
+		for _, i := range chance.Perm(len(nodes))[:1+chance.IntN(3)] {
+			touched += nodes[i : i+1]
+		}
+		for i := range nodes {
+			for j := range nodes {
+				back := strings.Contains(touched, nodes[j:j+1]) && order[i] > order[j]+3
+				if (order[i] < order[j] && order[j] <= order[i]+3 || back) && chance.IntN(2) == 0 {
+					g.next[nodes[i]] = append(g.next[nodes[i]], nodes[j])
 				}
 			}
 		}
-		want := g.shortest(nodes, nodes, false)
-		if want != nil {
-			found++
+		all := g.cycles()
+		f, needed := g.shortest(t, touched)
+		if slices.ContainsFunc(all, func(cycle string) bool { return !strings.ContainsAny(cycle, needed) }) {
+			t.Fatalf("seed %d: not all of %v go through %q", seed, all, needed)
 		}
-		if got := g.shortest(nodes, nodes[touched:touched+1], true); !reflect.DeepEqual(got, want) {
-			t.Fatalf("seed %d: %v: got %v through %s, want %v", seed, g, got, nodes[touched], want)
+		shortest := slices.DeleteFunc(all, func(cycle string) bool { return len(cycle) > len(all[0]) })
+		if string(f.Cycle) != append(shortest, "")[0] || f.Spokes != nil && !slices.Equal(cyclesOf(f), shortest) {
+			t.Fatalf("seed %d: %q through %s: got %s and %v, want %v", seed, g.next, touched, f.Cycle, cyclesOf(f), shortest)
 		}
+		found, fans = found+min(len(f.Cycle), 1), fans+min(len(f.Spokes), 1)
 	}
-	if found < 100 {
-		t.Errorf("only %d graphs had a cycle", found)
+	if found < 1000 || fans < 100 {
+		t.Errorf("only %d graphs had a cycle, and %d a fan", found, fans)
 	}
 }
 
-func TestComponent(t *testing.T) {
-	g := waits{"a": {"b"}, "b": {"c", "x"}, "c": {"a"}, "x": {"y"}, "y": {"x"}}
-	places := places{}
-	place := places.of
-	var search Search[string]
-	got := search.Component("a", g.next, place)
-	if len(got) != 3 || got[0] != "a" {
-		t.Errorf("component of a is %v, want a, b, c", got)
-	}
-	if got := search.Component("b2", g.next, place); got != nil {
-		t.Errorf("component of a node on no cycle is %v", got)
-	}
-	for n, at := range places {
-		if *at != 0 {
-			t.Errorf("%s keeps the number %d", n, *at)
-		}
+// HF-8.6: who is further away than the shortest cycle is long is not looked at.
+func TestASearchEndsWithTheShortestCycle(t *testing.T) {
+	g := graph("ab ax bc ca xy yz za")
+	if f, _ := g.shortest(t, "a"); string(f.Cycle) != "abc" || string(g.asked) != "abx" {
+		t.Errorf("%s was found by the edges of %s", f.Cycle, g.asked)
 	}
 }
 
 func TestReaches(t *testing.T) {
-	g := waits{"a": {"b"}, "b": {"c"}, "c": {"b"}}
-	var search Search[string]
-	place := places{}.of
-	if !search.Reaches("a", []string{"x", "c"}, g.next, place) || search.Reaches("c", []string{"x", "a"}, g.next, place) {
-		t.Error("a reaches c and not the other way round")
+	g := graph("ab bc cb")
+	search := Search[byte]{Graph: g}
+	if !search.Reaches('a', []byte("b")) || !search.Reaches('a', []byte("xc")) || search.Reaches('c', []byte("xa")) {
+		t.Error("a reaches b and c, and not the other way round")
 	}
-}
-
-// Spokes are told only if the cycles through them are all the shortest that there are, through however many nodes was looked.
-func TestSpokes(t *testing.T) {
-	fan := [][2]int32{{0, 1}, {0, 2}, {1, 3}, {2, 3}, {3, 0}}
-	for name, test := range map[string]struct {
-		more          [][2]int32
-		through, want []int32
-	}{
-		"through one":                   {nil, []int32{0}, []int32{1, 2}},
-		"through two of all":            {nil, []int32{0, 3}, []int32{1, 2}},
-		"beside a longer cycle":         {[][2]int32{{4, 5}, {5, 6}, {6, 7}, {7, 4}}, []int32{4, 0}, []int32{1, 2}},
-		"beside a shorter one":          {[][2]int32{{4, 5}, {5, 4}}, []int32{0, 4}, nil},
-		"beside one as short":           {[][2]int32{{4, 5}, {5, 6}, {6, 4}}, []int32{0, 4}, nil},
-		"beside others over the spokes": {[][2]int32{{4, 1}, {4, 2}, {3, 4}}, []int32{0, 4}, nil},
-		"beside one over two spokes":    {[][2]int32{{3, 1}, {1, 2}}, []int32{0, 3}, nil},
-	} {
-		var g Graph
-		g.Reset(8)
-		for _, e := range slices.Concat(fan, test.more) {
-			g.Edge(e[0], e[1])
-		}
-		if g.Shortest(test.through); !slices.Equal(g.Spokes(), test.want) {
-			t.Errorf("%s: the spokes are %v, not %v", name, g.Spokes(), test.want)
-		}
+	if g.seen != [256]bool{} {
+		t.Error("nodes are still marked")
 	}
 }

@@ -1,0 +1,132 @@
+package locktable
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/waitgraph"
+)
+
+// HF-8.6 Each wait of an owner for whom somebody waits went through all who were ahead of it: a millisecond behind 10,000.
+func TestASearchPassesOverPlainWaiters(t *testing.T) {
+	w := queueAndWaitedFor(t, 1000)
+	w.do(t, w.wants(3, "last", "rows/c"), Granted)
+	w.do(t, w.wants(1, "", "rows/c"), Queued) // so the holder may be on a cycle
+	w.do(t, w.wants(2, "", "rows/a"), Queued)
+	var visited []SessionID
+	w.search.Graph.Next(w.sessions[2].waits.first.owner, func(o *owner) { visited = append(visited, o.session.id) })
+	if !slices.Equal(visited, []SessionID{1}) {
+		t.Errorf("the search goes on to the sessions %v, not only to the holder", visited)
+	}
+}
+
+// looks counts the owners that searches come to.
+type looks struct {
+	waitgraph.Graph[*owner]
+	n int
+}
+
+func (l *looks) Seen(o *owner) *bool {
+	l.n++
+	return l.Graph.Seen(o)
+}
+
+// HF-8.6 While one waits for a table, all who wait for its rows reach each other through it, and each deadlock was two searches through all of
+// them: 20 ms among 10,000.
+func TestDeadlocksOfTablesAndRowsLeaveOutWhoOnlyWaits(t *testing.T) {
+	w := opened(1)
+	w.do(t, w.wants(1, "goes on", "table/first"), Granted)
+	for i := range 2000 {
+		if i%500 == 0 {
+			w.do(t, w.wants(1, fmt.Sprintf("whole %04d", 2000-i), "table"), Queued)
+		}
+		w.do(t, w.wants(1, fmt.Sprint(i), fmt.Sprint("table/", i)), Queued)
+	}
+	counted := &looks{Graph: w.search.Graph}
+	w.search.Graph = counted
+	turns := 0
+	for _, e := range w.apply([]Command{w.wants(1, "goes on", "table/1999")}).Events {
+		if e.Kind == EventDeadlock && e.Victim == (Index{}) {
+			turns++
+		}
+	}
+	if turns != 4 || counted.n > 100 {
+		t.Errorf("%d turns took %d looks at owners", turns, counted.n)
+	}
+}
+
+// HF-8.1, HF-8.6 Whatever a search leaves out, it reaches those who are reached edge by edge.
+func TestASearchReachesWhatTheEdgesDo(t *testing.T) {
+	seed := rand.Uint64()
+	chance := rand.New(rand.NewPCG(seed, 0))
+	reached := 0
+	for range 1000 {
+		w := crowded(chance)
+		if err := w.Check(); err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
+		order := &w.spaces[DefaultNamespace].order
+		for from := order.first; from != nil; from = from.order.next {
+			all := reachedFrom(from.owner, map[*owner]bool{})
+			reached += len(all)
+			for to := order.first; to != nil; to = to.order.next {
+				if to.owner != from.owner && w.search.Reaches(from.owner, []*owner{to.owner}) != all[to.owner] {
+					t.Fatalf("seed %d: %s reaches %s: %v, but not by a search:\n%s", seed, from.ownerKey, to.ownerKey, all[to.owner], w)
+				}
+			}
+		}
+	}
+	if reached < 10_000 {
+		t.Errorf("seed %d: only %d were reached", seed, reached)
+	}
+}
+
+// crowded makes a table in which a few owners have asked for a few names by chance. Most have one wait at most, for one name.
+func crowded(chance *rand.Rand) *world {
+	names := []string{"d/t/a", "d/t/a", "d/t/b", "d/t", "d/t", "d/u", "o", "d"}
+	modes := []Mode{X, S, X, IX, IS, SIX}
+	names, modes = names[:1+chance.IntN(len(names))], modes[:2+chance.IntN(len(modes)-1)]
+	claim := func() Claim { return Claim{names[chance.IntN(len(names))], modes[chance.IntN(len(modes))]} }
+	w := opened(1)
+	for range 30 {
+		acquire := w.wants(1, fmt.Sprint(chance.IntN(15)), "")
+		s := w.sessions[1]
+		if o, _ := s.findOwner(acquire.Owner, s.ownerHash(acquire.Owner)); o != nil && len(o.requests) > 0 && chance.IntN(20) > 0 {
+			continue
+		}
+		acquire.Claims, acquire.Priority = []Claim{claim()}, chance.Int32N(8)/7
+		if other := claim(); chance.IntN(20) == 0 && other.Name != acquire.Claims[0].Name {
+			acquire.Claims = append(acquire.Claims, other)
+		}
+		w.apply([]Command{acquire})
+	}
+	return w
+}
+
+// reachedFrom adds those whom an owner reaches, by a look at each holder and waiter of each of its names.
+func reachedFrom(o *owner, all map[*owner]bool) map[*owner]bool {
+	reach := func(next *owner) {
+		if next != o && !all[next] {
+			all[next] = true
+			reachedFrom(next, all)
+		}
+	}
+	for _, r := range o.requests {
+		for i := range r.places {
+			p := &r.places[i]
+			for h := range p.lock.eachHold() {
+				if !p.satisfied && !compatible[p.mode][h.mode] {
+					reach(r.space.t.ownerOf(h))
+				}
+			}
+			for q := p.prev; q != nil; q = q.prev {
+				if q.conflicts(p) {
+					reach(q.request.owner)
+				}
+			}
+		}
+	}
+	return all
+}
