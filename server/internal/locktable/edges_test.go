@@ -11,14 +11,16 @@ import (
 
 // HF-8.6 Each wait of an owner for whom somebody waits went through all who were ahead of it: a millisecond behind 10,000.
 func TestASearchPassesOverPlainWaiters(t *testing.T) {
-	w := queueAndWaitedFor(t, 1000)
-	w.do(t, w.wants(3, "last", "rows/c"), Granted)
-	w.do(t, w.wants(1, "", "rows/c"), Queued) // so the holder may be on a cycle
-	w.do(t, w.wants(2, "", "rows/a"), Queued)
-	var visited []SessionID
-	w.search.Graph.Next(w.sessions[2].waits.first.owner, func(o *owner) { visited = append(visited, o.session.id) })
-	if !slices.Equal(visited, []SessionID{1}) {
-		t.Errorf("the search goes on to the sessions %v, not only to the holder", visited)
+	for _, mode := range []Mode{X, S} {
+		w := queueAndWaitedFor(t, 1000)
+		w.do(t, w.wants(3, "last", "rows/c"), Granted)
+		w.do(t, w.wants(1, "", "rows/c"), Queued) // so the holder may be on a cycle
+		w.do(t, w.wantsIn(mode, 2, "", "rows/a"), Queued)
+		var visited []SessionID
+		w.search.Graph.Next(w.sessions[2].waits.first.owner, func(o *owner) { visited = append(visited, o.session.id) })
+		if !slices.Equal(visited, []SessionID{1}) {
+			t.Errorf("from %s the search goes on to the sessions %v, not only to the holder", mode, visited)
+		}
 	}
 }
 

@@ -4,7 +4,7 @@ import "slices"
 
 // A plain waiter is an owner with one wait, for one name: most are. A search for cycles seldom needs to go through a queue of
 // those (HF-8.6), however long it is. They wait for each other and for the holders. If the last waits for these holders itself, a
-// cycle through the others is shorter without them, and only the shortest is resolved (HF-8.2).
+// way through the others is shorter without them, and only the shortest cycle is resolved (HF-8.2).
 
 // plainAt gives the lock that a plain waiter waits for; nil if the owner is none.
 func (o *owner) plainAt() *lock {
@@ -61,16 +61,15 @@ func (p *place) mayPassOver() bool {
 	if p.prev == nil || others > 1 || others == 1 && o.plainAt() == l || l.holders() > manyHolders {
 		return false
 	}
-	above := p.prev.request.places
-	for i := range len(above) - 1 {
-		if above[i].lock.isContested(IX) {
+	for above := parentOf(l.name); above != ""; above = parentOf(above) {
+		if l.space.find(above).isContested(IX) {
 			return false
 		}
 	}
 	for h := range l.eachHold() {
 		switch holder := l.space.t.ownerOf(h); {
 		case len(holder.requests) == 0: // it is on no cycle
-		case holder == o || holder.plainAt() == l: // it may have one with each who is ahead of it
+		case holder == o: // it has one with each who is ahead of it
 			return false
 		case int(l.waiting.against(h.mode)) < l.queued: // some reach it only through others
 			return false
