@@ -399,15 +399,15 @@ func (t *Table) checkOrder() error {
 				return fmt.Errorf("waiter %s is grantable and waits", r.arrival)
 			case slices.ContainsFunc(sp.marks, r.belies):
 				return fmt.Errorf("waiter %s stands behind the mark of its rank", r.arrival)
-			case r.owner.grants != 0 && (r.owner.among == 0 || sp.holding[r.owner.among-1] != r.owner):
-				return fmt.Errorf("the owner of waiter %s is not among those that hold", r.arrival)
+			case (r.owner.grants != 0 || len(r.owner.requests) > 1) && (r.owner.among == 0 || sp.junctions[r.owner.among-1] != r.owner):
+				return fmt.Errorf("the owner of waiter %s is not among the junctions", r.arrival)
 			case !slices.Contains(r.owner.requests, r):
 				return fmt.Errorf("waiter %s is not with its owner", r.arrival)
 			}
 			ahead, label = r.arrival, r.label
 		}
-		if slices.ContainsFunc(sp.holding, func(o *owner) bool { return len(o.requests) == 0 }) {
-			return fmt.Errorf("an owner that does not wait is among those that do")
+		if slices.ContainsFunc(sp.junctions, func(o *owner) bool { return len(o.requests) == 0 }) {
+			return fmt.Errorf("an owner that does not wait is among the junctions")
 		}
 		if len(sp.full) > 0 {
 			return fmt.Errorf("waiters at their limit were not moved")

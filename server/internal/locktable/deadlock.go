@@ -46,6 +46,16 @@ func (o *owner) isWaitedFor() bool {
 	return false
 }
 
+// isBehindAllJunctions tells whether an owner is none, and stands behind all their waits. Then it is on no cycle: only those behind it
+// wait for it, and only those further behind for them. So a wait with a priority needs no search, as long as nobody holds and waits.
+func (o *owner) isBehindAllJunctions() bool {
+	if o.among != 0 {
+		return false
+	}
+	isBehind := func(r *request) bool { return r.label > o.requests[0].label }
+	return !slices.ContainsFunc(o.session.space.junctions, func(j *owner) bool { return slices.ContainsFunc(j.requests, isBehind) })
+}
+
 // addsEdges tells whether a new waiter may be behind somebody who waits, or ahead of somebody. If not, it closes no cycle, and
 // the other waits of its owner need not be gone through.
 func (r *request) addsEdges() (adds bool) {
@@ -114,7 +124,7 @@ func isCycle(owners []*owner) bool {
 func (t *Table) findCycle(sp *space) []*owner {
 	through := slices.DeleteFunc(sp.touched, func(o *owner) bool {
 		o.touched = false
-		return len(o.requests) == 0 || !o.isWaitedFor()
+		return len(o.requests) == 0 || !o.isWaitedFor() || o.isBehindAllJunctions()
 	})
 	shortest, needed := t.search.Shortest(through)
 	for _, o := range needed {

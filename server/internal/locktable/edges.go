@@ -156,8 +156,8 @@ func (l *lock) holdersAgainst(mode Mode, o *owner, visit func(*owner)) {
 	if l.owners.against(mode) == 0 {
 		return
 	}
-	if l.holders() > len(l.space.holding) {
-		for _, w := range l.space.holding {
+	if l.holders() > len(l.space.junctions) {
+		for _, w := range l.space.junctions {
 			if w != o && !compatible[mode][l.coverOf(w)] {
 				visit(w)
 			}

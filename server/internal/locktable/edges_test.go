@@ -59,6 +59,23 @@ func TestDeadlocksOfTablesAndRowsLeaveOutWhoOnlyWaits(t *testing.T) {
 	}
 }
 
+// HF-4.4, HF-8.6 Each wait that went ahead of others was a search through all before it, although owners who hold nothing and wait
+// once cannot deadlock: half a millisecond among 3,000.
+func TestAWaitWithAPriorityNeedsNoSearch(t *testing.T) {
+	w := opened(1)
+	w.do(t, w.wants(1, "holds", "table/row"), Granted)
+	counted := &looks{Graph: w.search.Graph}
+	w.search.Graph = counted
+	for i := range 100 {
+		wait := w.wantsIn([]Mode{S, X}[i%2], 1, fmt.Sprint(i), []string{"table", "table/row", "table/row"}[i%3])
+		wait.Priority = int32(i % 5)
+		w.do(t, wait, Queued)
+	}
+	if counted.n > 0 {
+		t.Errorf("%d looks at owners", counted.n)
+	}
+}
+
 // HF-8.1, HF-8.6 Whatever a search leaves out, it reaches those who are reached edge by edge.
 func TestASearchReachesWhatTheEdgesDo(t *testing.T) {
 	seed := rand.Uint64()

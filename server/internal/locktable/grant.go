@@ -198,7 +198,7 @@ func (t *Table) attachGrant(g *grant, o *owner, named, expanded []Claim, at []*l
 	s := g.session()
 	s.grants.push(grantRef(g.place), t.grantLinks)
 	t.ownGrant(o, g, len(expanded))
-	o.noteHolding()
+	o.noteJunction()
 	end := &g.holds
 	for i, c := range expanded {
 		claimed := None

@@ -114,7 +114,7 @@ func (o *owner) awaits(r *request) {
 	o.countPlain(-1)
 	o.requests = append(o.requests, r)
 	o.countPlain(+1)
-	o.noteHolding()
+	o.noteJunction()
 }
 
 // awaitsNoMore notes that one has left the order.
@@ -128,20 +128,20 @@ func (o *owner) awaitsNoMore(r *request) {
 		o.requests = slices.Delete(o.requests, i, i+1)
 	}
 	o.countPlain(+1)
-	o.noteHolding()
+	o.noteJunction()
 }
 
-// noteHolding keeps an owner among those of its namespace that wait and hold. A table may have thousands of holders and
-// thousands of waiters, and a few of both.
-func (o *owner) noteHolding() {
+// noteJunction lists an owner that waits, and holds something or has another wait, until it waits no more. Every cycle goes through
+// such a one (HF-4.4). A table may have thousands of holders and thousands of waiters, and a few of both.
+func (o *owner) noteJunction() {
 	switch sp := o.session.space; {
-	case o.among == 0 && o.grants != 0 && len(o.requests) > 0:
-		sp.holding = append(sp.holding, o)
-		o.among = int32(len(sp.holding))
+	case o.among == 0 && (len(o.requests) > 1 || len(o.requests) == 1 && o.grants != 0):
+		sp.junctions = append(sp.junctions, o)
+		o.among = int32(len(sp.junctions))
 	case o.among != 0 && len(o.requests) == 0:
-		last := len(sp.holding) - 1
-		sp.holding[o.among-1], sp.holding[last].among = sp.holding[last], o.among
-		sp.holding, o.among = slices.Delete(sp.holding, last, last+1), 0
+		last := len(sp.junctions) - 1
+		sp.junctions[o.among-1], sp.junctions[last].among = sp.junctions[last], o.among
+		sp.junctions, o.among = slices.Delete(sp.junctions, last, last+1), 0
 	}
 }
 

@@ -260,16 +260,16 @@ type report struct {
 
 // space is what one namespace has of its own (HF-1.2); it is derived.
 type space struct {
-	name     string
-	number   uint64 // tells spaces apart in hashes
-	t        *Table
-	sessions int // remembered ones too
-	sorted   sortedLocks
-	noCrowd  crowd          // of its locks that have none
-	order    list[*request] // all waiters (HF-4.4)
-	marks    []mark         // in the order, for the ranks that have had to pass others
-	holding  []*owner       // all that wait and hold, in no order, and some that wait and have held
-	owed     *backlogItem   // its place in the backlog if grants are owed here
+	name      string
+	number    uint64 // tells spaces apart in hashes
+	t         *Table
+	sessions  int // remembered ones too
+	sorted    sortedLocks
+	noCrowd   crowd          // of its locks that have none
+	order     list[*request] // all waiters (HF-4.4)
+	marks     []mark         // in the order, for the ranks that have had to pass others
+	junctions []*owner       // in no order: see noteJunction
+	owed      *backlogItem   // its place in the backlog if grants are owed here
 
 	// What the present command left to be looked at.
 	full    []*request // passed as often as may be, to be moved (HF-4.6)
@@ -318,7 +318,7 @@ type ownerWaits struct {
 	requests []*request  // in the order, by arrival
 	first    [1]*request // room for requests: mostly there is one
 	aim      uint64      // with which a search has last aimed at it: see edges
-	among    int32       // its place in space.holding, from 1; 0: none
+	among    int32       // its place in space.junctions, from 1; 0: none
 	seen     bool        // by the search at hand
 	touched  bool        // in space.touched
 }
