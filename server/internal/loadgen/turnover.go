@@ -27,23 +27,15 @@ func runTurnover(ctx context.Context, c Config) (*Report, error) {
 	defer cs.close()
 	ns := newNames(c, &violations{})
 	f := newFilling(c, cs, ns, func(int, int) string { return ns.scattered() })
-	if _, err := f.fill(ctx); err != nil {
+	r := newReport(c)
+	switch _, err := f.fill(ctx); {
+	case err == nil:
+		r = turnOver(ctx, f)
+	case ctx.Err() != nil:
+		r.Interrupted = true
+	default:
 		return nil, err
 	}
-	stocks := make([]stock, c.Clients)
-	for client := range stocks {
-		stocks[client].handles = f.handles[client]
-	}
-	r := cs.newLoad(ctx, c, ns.bad, func(client, number int) *worker {
-		its := ns.lock(fmt.Sprintf("a lock of worker %d of client %d", number, client)) // tokens rise over all names
-		return &worker{client: client, name: its, acquire: func(ctx context.Context) (held, error) {
-			h, err := cs.all[client].Lock(ns.scattered()).Acquire(ctx)
-			if err != nil {
-				return nil, err
-			}
-			return stocks[client].exchange(h), nil
-		}}
-	}).run(ctx)
 	r.Checks.Lost += f.lost()
 	f.release()
 	if err := f.rec.totals().first; err != nil {
@@ -52,6 +44,24 @@ func runTurnover(ctx context.Context, c Config) (*Report, error) {
 	ns.leftHeld(r, cs.observer)
 	r.judged(ns.bad)
 	return r, nil
+}
+
+// turnOver is the load, once all locks are held.
+func turnOver(ctx context.Context, f *filling) *Report {
+	stocks := make([]stock, f.c.Clients)
+	for client := range stocks {
+		stocks[client].handles = f.handles[client]
+	}
+	return f.cs.newLoad(ctx, f.c, f.ns.bad, func(client, number int) *worker {
+		its := f.ns.lock(fmt.Sprintf("a lock of worker %d of client %d", number, client)) // tokens rise over all names
+		return &worker{client: client, name: its, acquire: func(ctx context.Context) (held, error) {
+			h, err := f.cs.all[client].Lock(f.ns.scattered()).Acquire(ctx)
+			if err != nil {
+				return nil, err
+			}
+			return stocks[client].exchange(h), nil
+		}}
+	}).run(ctx)
 }
 
 // stock is the locks that a client holds.
