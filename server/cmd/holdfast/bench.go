@@ -103,6 +103,14 @@ is the victim, and all others must get what they wait for.`,
 		flags:   []string{"owners"},
 	},
 	{
+		scenario: loadgen.Transactions, short: "Owners take rows of a table in turn, or all of it",
+		long: `Every worker takes three of --locks rows in turn, each to read or to write, and gives
+them back; the share --whole of them take the table instead. Deadlocks come by
+themselves, and a victim begins again. Nobody may hold what another writes.`,
+		example: `  holdfast bench transactions --clients 10 --outstanding 1000 --locks 30000 --whole 0.001`,
+		flags:   []string{"locks", "whole"},
+	},
+	{
 		scenario: loadgen.Depth, short: "Names of one to eight levels",
 		long:  "The same as uncontended, an eighth of the time for names of each depth.",
 		flags: []string{"rate"}, example: `  holdfast bench depth --duration 40s --output json`,
@@ -204,6 +212,9 @@ var benchFlags = map[string]func(*cobra.Command, *loadgen.Config){
 	},
 	"watch": func(cmd *cobra.Command, c *loadgen.Config) {
 		cmd.Flags().IntVar(&c.Watch, "watch", c.Watch, "on how many of them the order of grants is checked")
+	},
+	"whole": func(cmd *cobra.Command, c *loadgen.Config) {
+		cmd.Flags().Float64Var(&c.Whole, "whole", c.Whole, "share of the transactions that take the whole table, 0 to 1")
 	},
 	"protocol": func(cmd *cobra.Command, c *loadgen.Config) {
 		cmd.Flags().StringVar(&c.Protocol, "protocol", c.Protocol, "json, connect or grpc")

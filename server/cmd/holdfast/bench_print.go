@@ -92,6 +92,9 @@ func printBenchScenario(w io.Writer, r *loadgen.Report) {
 	if d := r.Deadlock; d != nil {
 		fmt.Fprintf(w, "%d cycles had %d victims (%.0f cycles/s)\n", d.Cycles, d.Victims, d.PerSecond)
 	}
+	if t := r.Transactions; t != nil {
+		fmt.Fprintf(w, "%d transactions were done (%.0f/s), %d were victims of deadlocks\n", t.Done, t.PerSecond, t.Victims)
+	}
 	if f := r.Failover; f != nil {
 		fmt.Fprintf(w, "%d gaps of 50 ms or more, the longest %.0f ms\n", len(f.Gaps), f.LongestGap)
 	}

@@ -81,6 +81,27 @@ func TestTheNextHolderOfALostLockIsNoViolation(t *testing.T) {
 	wantViolations(t, v)
 }
 
+func TestHoldersOfATableAndItsRowsThatOverlapAreFound(t *testing.T) {
+	v := &violations{}
+	all := &table{name: "t", bad: v, rows: map[string][]holder{}}
+	grant := func(name string, mode holdfast.Mode) holder {
+		h := holder{&lockStub{}, holdfast.Claim{Name: name, Mode: mode}}
+		all.granted(h)
+		return h
+	}
+	all.releasing(grant("t", holdfast.Exclusive))
+	grant("t/lost", holdfast.Exclusive).held.(*lockStub).lost = errors.New("lost")
+	grant("t/1", holdfast.Shared)
+	whole := grant("t", holdfast.Shared)
+	wantViolations(t, v)
+	grant("t/2", holdfast.Exclusive)
+	all.releasing(whole)
+	all.releasing(grant("t/1", holdfast.Exclusive))
+	grant("t", holdfast.Shared)
+	wantViolations(t, v, "t/2 was granted (exclusive) while t is still held (shared)", "t/1 was granted (exclusive) while t/1 is",
+		"t was granted (shared) while t/2 is")
+}
+
 func TestOnlySomeViolationsAreTold(t *testing.T) {
 	v := &violations{}
 	for range 100 {

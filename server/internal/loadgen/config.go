@@ -15,17 +15,18 @@ type Scenario string
 
 // Scenarios.
 const (
-	Uncontended Scenario = "uncontended" // every worker has a name of its own
-	Hot         Scenario = "hot"         // the workers queue for a few names
-	ManyHot     Scenario = "many-hot"    // ... for many names
-	One         Scenario = "one"         // one client with one operation outstanding
-	Unary       Scenario = "unary"       // one call per operation, without the SDK
-	Sessions    Scenario = "sessions"    // many sessions with one worker each, or idle
-	Hold        Scenario = "hold"        // many locks are held, and nothing else
-	Turnover    Scenario = "turnover"    // many locks are held, and give way to others
-	Deadlock    Scenario = "deadlock"    // cycles of waiting owners
-	Depth       Scenario = "depth"       // uncontended, one depth of names after the other
-	Failover    Scenario = "failover"    // uncontended, and every gap in service is noted
+	Uncontended  Scenario = "uncontended"  // every worker has a name of its own
+	Hot          Scenario = "hot"          // the workers queue for a few names
+	ManyHot      Scenario = "many-hot"     // ... for many names
+	One          Scenario = "one"          // one client with one operation outstanding
+	Unary        Scenario = "unary"        // one call per operation, without the SDK
+	Sessions     Scenario = "sessions"     // many sessions with one worker each, or idle
+	Hold         Scenario = "hold"         // many locks are held, and nothing else
+	Turnover     Scenario = "turnover"     // many locks are held, and give way to others
+	Deadlock     Scenario = "deadlock"     // cycles of waiting owners
+	Transactions Scenario = "transactions" // owners take rows of a table in turn, or all of it
+	Depth        Scenario = "depth"        // uncontended, one depth of names after the other
+	Failover     Scenario = "failover"     // uncontended, and every gap in service is noted
 )
 
 // What Hold does with its locks in the end.
@@ -54,7 +55,7 @@ type Config struct {
 	Timeout     time.Duration // for the first answer of the service
 	Connections int           // sets of connections that the clients share; 0: each has its own
 	Stay        bool          // calls go to the endpoints, and not to the leader's own address
-	Locks       int           // names to queue for (Hot, ManyHot), locks to hold (Hold, Turnover)
+	Locks       int           // names to queue for (Hot, ManyHot), locks to hold (Hold, Turnover), rows (Transactions)
 	Watch       int           // names whose order of grants is checked (Hot, ManyHot)
 	Depth       int           // levels of the names
 	Protocol    string        // Unary: json, connect or grpc
@@ -64,6 +65,7 @@ type Config struct {
 	Shortest    int           // Deadlock: owners of the shortest cycle
 	Longest     int           // Deadlock: owners of the longest cycle
 	Owners      int           // Deadlock: owners of all cycles
+	Whole       float64       // Transactions: the share of them, 0 to 1, that take the whole table
 
 	// Endpoints are the base URLs of the nodes, for calls without the SDK.
 	Endpoints []string
@@ -112,6 +114,8 @@ func Default(s Scenario) Config {
 		c.Clients, c.Outstanding, c.Locks = 16, 400, 100_000
 	case Deadlock:
 		c.Clients, c.Owners, c.Shortest, c.Longest = 50, 1000, 2, 32
+	case Transactions:
+		c.Clients, c.Outstanding, c.Locks, c.Whole = 10, 100, 3000, 0.01
 	case Depth:
 		c.Duration = 16 * time.Second
 	case Failover:
@@ -139,7 +143,7 @@ func (c Config) Check() error {
 		return fmt.Errorf("--warm-up must not be negative")
 	case c.Rate < 0:
 		return fmt.Errorf("--rate must not be negative")
-	case c.Rate > 0 && (c.Scenario == Hold || c.Scenario == Deadlock || c.Idle):
+	case c.Rate > 0 && (c.Scenario == Hold || c.Scenario == Deadlock || c.Scenario == Transactions || c.Idle):
 		return fmt.Errorf("--rate has no meaning here")
 	case c.Connections < 0 || c.Watch < 0:
 		return fmt.Errorf("--connections and --watch must not be negative")
@@ -160,6 +164,13 @@ func (c Config) checkScenario() error {
 	case Turnover:
 		if c.Locks < c.Clients {
 			return fmt.Errorf("--locks must be at least as many as --clients, %d", c.Clients)
+		}
+	case Transactions:
+		if c.Locks < rowsTaken {
+			return fmt.Errorf("--locks must be at least %d", rowsTaken)
+		}
+		if c.Whole < 0 || c.Whole > 1 {
+			return fmt.Errorf("--whole must be 0 to 1")
 		}
 	case Unary:
 		if !slices.Contains([]string{ProtocolJSON, ProtocolConnect, ProtocolGRPC}, c.Protocol) {
@@ -195,6 +206,8 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 		return runTurnover(ctx, c)
 	case Deadlock:
 		return runDeadlock(ctx, c)
+	case Transactions:
+		return runTransactions(ctx, c)
 	case Depth:
 		return runDepth(ctx, c)
 	case Sessions:

@@ -27,16 +27,10 @@ type CycleLength struct {
 	Victims int64 `json:"victims"`
 }
 
-// storm is a load of deadlocks.
-type storm struct {
-	c      Config
-	cs     *clients
-	ns     *names
-	bad    *violations
-	window *window
-	rec    *recorder
-	ops    context.Context
-	owned  []*name // by owner
+// rings is a storm of cycles that are made on purpose.
+type rings struct {
+	*storm
+	owned []*name // by owner
 
 	mu       sync.Mutex
 	byLength map[int]*CycleLength
@@ -47,40 +41,23 @@ type storm struct {
 // for the next one's; exactly one of them must be told that it is the victim, and all others must be
 // granted what they wait for.
 func runDeadlock(ctx context.Context, c Config) (*Report, error) {
-	cs, err := openClients(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	defer cs.close()
-	c.tell(Ready{Event: "open", Sessions: c.Clients, OpenSeconds: round3(cs.took.Seconds())})
-	bad := &violations{}
-	w := &window{from: time.Now().Add(lead + c.WarmUp)}
-	w.until = w.from.Add(c.Duration)
-	ops, giveUp := context.WithTimeout(context.WithoutCancel(ctx), lead+c.WarmUp+c.Duration+drainMost)
-	defer giveUp()
-	s := &storm{c: c, cs: cs, ns: newNames(c, bad), bad: bad, window: w, rec: newRecorder(w, c.Clients), ops: ops,
-		byLength: make(map[int]*CycleLength), resolve: newHistogram(digits)}
-
-	for owner := range c.Owners {
-		s.owned = append(s.owned, s.ns.lock(s.ns.own(owner, 0)))
-	}
-	var running sync.WaitGroup
-	first := 0
-	for _, length := range cycleLengths(c) {
-		group := &ring{s: s, length: length, first: first}
-		first += length
-		running.Go(group.run)
-	}
-	l := &load{c: c, window: w, rec: s.rec}
-	r := newReport(c)
-	cpu := l.watchTime(ctx, r)
-	running.Wait()
-	r.Generator.measure(cpu)
-	r.fill(s.rec.totals(), w)
-	r.Deadlock = s.report(r.Seconds)
-	s.ns.leftHeld(r, cs.observer)
-	r.judged(bad)
-	return r, nil
+	return runStorm(ctx, c, func(storm *storm) func(*Report) {
+		s := &rings{storm: storm, byLength: make(map[int]*CycleLength), resolve: newHistogram(digits)}
+		for owner := range c.Owners {
+			s.owned = append(s.owned, s.ns.lock(s.ns.own(owner, 0)))
+		}
+		var running sync.WaitGroup
+		first := 0
+		for _, length := range cycleLengths(c) {
+			group := &ring{s: s, length: length, first: first}
+			first += length
+			running.Go(group.run)
+		}
+		return func(r *Report) {
+			running.Wait()
+			r.Deadlock = s.report()
+		}
+	})
 }
 
 // cycleLengths splits the owners into cycles of all lengths in turn. What is left in the end and is
@@ -98,7 +75,7 @@ func cycleLengths(c Config) []int {
 	return lengths
 }
 
-func (s *storm) report(seconds float64) *DeadlockReport {
+func (s *rings) report() *DeadlockReport {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	d := &DeadlockReport{Resolve: latencyOf(s.resolve)}
@@ -108,13 +85,13 @@ func (s *storm) report(seconds float64) *DeadlockReport {
 		d.Victims += n.Victims
 		d.ByLength = append(d.ByLength, *n)
 	}
-	d.PerSecond = perSecond(d.Cycles, seconds)
+	d.PerSecond = s.perSecond(d.Cycles)
 	return d
 }
 
 // ring is a group of owners that form one cycle at a time.
 type ring struct {
-	s      *storm
+	s      *rings
 	length int
 	first  int // number of its first owner
 }
@@ -128,7 +105,7 @@ type outcome struct {
 }
 
 func (g *ring) run() {
-	for time.Now().Before(g.s.window.end()) {
+	for g.s.goesOn() {
 		g.cycle()
 	}
 }
@@ -158,12 +135,12 @@ func (g *ring) cycle() {
 		}
 	}
 	if victims != 1 {
-		g.s.bad.add("a cycle of %d owners had %d victims", g.length, victims)
+		g.s.ns.bad.add("a cycle of %d owners had %d victims", g.length, victims)
 	}
 	g.s.count(g.length, victims, last, told)
 }
 
-func (s *storm) count(length, victims int, last, told time.Time) {
+func (s *rings) count(length, victims int, last, told time.Time) {
 	if !s.window.has(told) {
 		return
 	}
@@ -183,7 +160,7 @@ func (s *storm) count(length, victims int, last, told time.Time) {
 func (g *ring) owner(i int, holding *sync.WaitGroup) (o outcome) {
 	own, next := g.s.owned[g.first+i], g.s.owned[g.first+(i+1)%g.length]
 	client := (g.first + i) % len(g.s.cs.all)
-	h, _, err := g.acquire(g.s.ops, client, own)
+	h, err := g.acquire(g.s.ops, client, own)
 	holding.Done()
 	if err != nil {
 		return outcome{err: err}
@@ -194,8 +171,8 @@ func (g *ring) owner(i int, holding *sync.WaitGroup) (o outcome) {
 	ctx, cancel := h.Bind(g.s.ops)
 	defer cancel()
 	o.began = time.Now()
-	second, told, err := g.acquire(ctx, client, next)
-	o.told = told
+	second, err := g.acquire(ctx, client, next)
+	o.told = time.Now()
 	switch {
 	case errors.Is(err, holdfast.ErrDeadlockVictim):
 		o.victim = true
@@ -207,28 +184,15 @@ func (g *ring) owner(i int, holding *sync.WaitGroup) (o outcome) {
 	return o
 }
 
-// acquire acquires a name and counts that. To be the victim is no failure here.
-func (g *ring) acquire(ctx context.Context, client int, n *name) (*holdfast.Handle, time.Time, error) {
-	began := time.Now()
-	h, err := g.s.cs.all[client].Lock(n.text).Acquire(ctx)
-	ended := time.Now()
-	switch {
-	case err == nil:
+func (g *ring) acquire(ctx context.Context, client int, n *name) (*holdfast.Handle, error) {
+	h, err := g.s.acquire(ctx, client, n.text, holdfast.Exclusive)
+	if err == nil {
 		n.granted(h)
-		g.s.rec.of(client).done(acquire, client, began, ended)
-	case !errors.Is(err, holdfast.ErrDeadlockVictim):
-		g.s.rec.of(client).failed(err)
 	}
-	return h, ended, err
+	return h, err
 }
 
 func (g *ring) release(client int, n *name, h *holdfast.Handle) error {
-	began := time.Now()
 	n.releasing(h)
-	if err := h.Release(g.s.ops); err != nil {
-		g.s.rec.of(client).failed(err)
-		return err
-	}
-	g.s.rec.of(client).done(release, client, began, time.Now())
-	return nil
+	return g.s.release(client, h)
 }

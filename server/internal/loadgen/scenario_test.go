@@ -87,7 +87,8 @@ func TestScenarios(t *testing.T) {
 		{"hot", loadgen.Hot, tryHot}, {"many hot", loadgen.ManyHot, tryManyHot}, {"idle", loadgen.Sessions, tryIdle},
 		{"hold", loadgen.Hold, tryHold}, {"deadlock", loadgen.Deadlock, tryDeadlock}, {"depth", loadgen.Depth, tryDepth},
 		{"failover", loadgen.Failover, tryFailover}, {"turnover", loadgen.Turnover, tryTurnover},
-		{"hold, interrupted", loadgen.Hold, tryInterruptedHold},
+		{"hold, interrupted", loadgen.Hold, tryInterruptedFilling}, {"turnover, interrupted", loadgen.Turnover, tryInterruptedFilling},
+		{"transactions", loadgen.Transactions, tryTransactions},
 	} {
 		t.Run(s.about, func(t *testing.T) { s.try(t, configure(s.scenario, srv.URL())) })
 	}
@@ -164,8 +165,8 @@ func watched(t *testing.T, c loadgen.Config) (next func() holdfast.LockEvent) {
 	return next
 }
 
-// Ctrl-C before all were held ended in a panic, for a lock that was not acquired yet.
-func tryInterruptedHold(t *testing.T, c loadgen.Config) {
+// Ctrl-C before all were held ended in a panic, for a lock that was not acquired yet; or in an error instead of a report.
+func tryInterruptedFilling(t *testing.T, c loadgen.Config) {
 	c.Locks = 400_000
 	next := watched(t, c)
 	ctx, interrupt := context.WithCancel(t.Context())
@@ -210,6 +211,14 @@ func tryDeadlock(t *testing.T, c loadgen.Config) {
 	d := measure(t, c, func(r *loadgen.Report) bool { return r.Deadlock.Cycles > 0 }).Deadlock
 	if d.Cycles == 0 || d.Cycles != d.Victims || d.Resolve.Count != d.Cycles || len(d.ByLength) != 5 {
 		t.Errorf("deadlock %+v", d)
+	}
+}
+
+func tryTransactions(t *testing.T, c loadgen.Config) {
+	c.Locks, c.Whole = 8, 0.1
+	both := func(r *loadgen.Report) bool { return r.Transactions.Done > 0 && r.Transactions.Victims > 0 }
+	if r := measure(t, c, both); !both(r) || r.Transactions.PerSecond == 0 {
+		t.Errorf("transactions %+v", r.Transactions)
 	}
 }
 
