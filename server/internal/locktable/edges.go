@@ -105,6 +105,17 @@ func (*edges) Seen(o *owner) *bool { return &o.seen }
 
 func (*edges) Compare(o, p *owner) int { return o.compare(p) }
 
+// leaveOut has the next search go on to nobody at whom a place points.
+func (e *edges) leaveOut(p *place) {
+	ln := e.lineOf(p.lock)
+	for m := range modeCount {
+		ln.holders[m] = p.mode.Covers(m)
+		if !compatible[p.mode][m] {
+			_, ln.unseen[m] = p.among(m)
+		}
+	}
+}
+
 // waitersAgainst visits the owners of the conflicting waiters ahead of a place. Those for X come first: they may stand for the others.
 func (ln *line) waitersAgainst(p *place, visit func(*owner)) {
 	if p.prev == nil || ln.passed != nil && !ln.passed.isAheadOf(p) {

@@ -2,6 +2,7 @@ package locktable
 
 import (
 	"fmt"
+	"iter"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -24,6 +25,29 @@ func TestASearchPassesOverPlainWaiters(t *testing.T) {
 	}
 }
 
+// HF-8.6 But not over whom it looks for.
+func TestASearchFindsAPlainWaiter(t *testing.T) {
+	w := opened(1)
+	w.do(t, w.wants(1, "holds", "a"), Granted)
+	for i, mode := range []Mode{S, X, S} {
+		w.do(t, w.wantsIn(mode, 1, fmt.Sprint(i), "a"), Queued)
+	}
+	if order := &w.sessions[1].waits; !w.search.Reaches(order.last.owner, []*owner{order.first.owner}) {
+		t.Error("a reader does not reach the reader ahead of a writer")
+	}
+}
+
+// HF-8.6 A search that came to a waiter for a table went on through all who wait for its rows.
+func TestASearchPassesOverWaitersForRows(t *testing.T) {
+	w := opened(1)
+	w.do(t, w.wants(1, "holds", "table/row"), Granted)
+	for i := range 1000 {
+		w.do(t, w.wants(1, fmt.Sprint(i), "table/row"), Queued)
+	}
+	w.do(t, w.wants(1, "whole", "table"), Queued)
+	w.search.Graph.Next(w.sessions[1].waits.last.owner, func(o *owner) { t.Fatalf("the search goes on to %s", o.key) })
+}
+
 // looks counts the owners that searches come to.
 type looks struct {
 	waitgraph.Graph[*owner]
@@ -40,6 +64,11 @@ func (l *looks) Seen(o *owner) *bool {
 func TestDeadlocksOfTablesAndRowsLeaveOutWhoOnlyWaits(t *testing.T) {
 	w := opened(1)
 	w.do(t, w.wants(1, "goes on", "table/first"), Granted)
+	w.do(t, w.wants(1, "elsewhere", "other"), Granted)
+	for i := range 500 { // nor do those count who hold a row and wait elsewhere
+		w.do(t, w.wants(1, fmt.Sprint("holder ", i), fmt.Sprint("table/held-", i)), Granted)
+		w.do(t, w.wants(1, fmt.Sprint("holder ", i), "other"), Queued)
+	}
 	for i := range 2000 {
 		if i%500 == 0 {
 			w.do(t, w.wants(1, fmt.Sprintf("whole %04d", 2000-i), "table"), Queued)
@@ -78,13 +107,15 @@ func TestAWaitWithAPriorityNeedsNoSearch(t *testing.T) {
 
 // HF-8.1, HF-8.6 Whatever a search leaves out, it reaches those who are reached edge by edge.
 func TestASearchReachesWhatTheEdgesDo(t *testing.T) {
-	seed := rand.Uint64()
-	chance := rand.New(rand.NewPCG(seed, 0))
+	chance := rand.New(rand.NewPCG(1, 2))
 	reached := 0
-	for range 1000 {
-		w := crowded(chance)
+	for range 300 {
+		w := opened(1)
+		for command := range w.crowding(chance) {
+			w.apply([]Command{command})
+		}
 		if err := w.Check(); err != nil {
-			t.Fatalf("seed %d: %v", seed, err)
+			t.Fatal(err)
 		}
 		order := &w.spaces[DefaultNamespace].order
 		for from := order.first; from != nil; from = from.order.next {
@@ -92,60 +123,89 @@ func TestASearchReachesWhatTheEdgesDo(t *testing.T) {
 			reached += len(all)
 			for to := order.first; to != nil; to = to.order.next {
 				if to.owner != from.owner && w.search.Reaches(from.owner, []*owner{to.owner}) != all[to.owner] {
-					t.Fatalf("seed %d: %s reaches %s: %v, but not by a search:\n%s", seed, from.ownerKey, to.ownerKey, all[to.owner], w)
+					t.Fatalf("%s reaches %s: %v, but not by a search:\n%s", from.ownerKey, to.ownerKey, all[to.owner], w)
 				}
 			}
 		}
 	}
 	if reached < 10_000 {
-		t.Errorf("seed %d: only %d were reached", seed, reached)
+		t.Errorf("only %d were reached", reached)
 	}
 }
 
-// crowded makes a table in which a few owners have asked for a few names by chance. Most have one wait at most, for one name.
-func crowded(chance *rand.Rand) *world {
-	names := []string{"d/t/a", "d/t/a", "d/t/b", "d/t", "d/t", "d/u", "o", "d"}
-	modes := []Mode{X, S, X, IX, IS, SIX}
+// HF-8.3, HF-8.6 Nor do the same commands come to anything else if a search leaves out nobody.
+func TestDeadlocksAreResolvedAsEdgeByEdge(t *testing.T) {
+	chance := rand.New(rand.NewPCG(1, 2))
+	deadlocks := 0
+	for range 800 {
+		w, plain := opened(1), opened(1)
+		plain.search.Graph = edgeByEdge{&plain.edges}
+		for command := range w.crowding(chance) {
+			w.apply([]Command{command})
+			plain.apply([]Command{command})
+		}
+		if w.Hash() != plain.Hash() {
+			t.Fatalf("the table is\n%s\nand not\n%s", w.Dump(), plain.Dump())
+		}
+		deadlocks += w.reports.len()
+	}
+	if deadlocks < 2000 {
+		t.Errorf("only %d deadlocks", deadlocks)
+	}
+}
+
+// crowding has a few owners ask for a few names by chance. In most tables most have one wait at most, for one name.
+func (w *world) crowding(chance *rand.Rand) iter.Seq[Command] {
+	names := []string{"d/t/a", "d/t/b", "d/t", "d/t/c", "d/t/d", "d/t", "d/u", "o", "d"}
+	modes := []Mode{X, S, S, IX, IS, SIX}
 	names, modes = names[:1+chance.IntN(len(names))], modes[:2+chance.IntN(len(modes)-1)]
 	claim := func() Claim { return Claim{names[chance.IntN(len(names))], modes[chance.IntN(len(modes))]} }
-	w := opened(1)
-	for range 30 {
-		acquire := w.wants(1, fmt.Sprint(chance.IntN(15)), "")
-		s := w.sessions[1]
-		if o, _ := s.findOwner(acquire.Owner, s.ownerHash(acquire.Owner)); o != nil && len(o.requests) > 0 && chance.IntN(20) > 0 {
-			continue
+	seldom := []int{3, 20, 20}[chance.IntN(3)]
+	return func(yield func(Command) bool) {
+		for s := w.sessions[1]; w.index < 40; {
+			acquire := w.wants(1, fmt.Sprint(chance.IntN(15)), "")
+			if o, _ := s.findOwner(acquire.Owner, s.ownerHash(acquire.Owner)); o != nil && len(o.requests) > 0 && chance.IntN(seldom) > 0 {
+				continue
+			}
+			acquire.Claims, acquire.Priority = []Claim{claim()}, chance.Int32N(8)/7
+			if other := claim(); chance.IntN(seldom) == 0 && other.Name != acquire.Claims[0].Name {
+				acquire.Claims = append(acquire.Claims, other)
+			}
+			if !yield(acquire) {
+				return
+			}
 		}
-		acquire.Claims, acquire.Priority = []Claim{claim()}, chance.Int32N(8)/7
-		if other := claim(); chance.IntN(20) == 0 && other.Name != acquire.Claims[0].Name {
-			acquire.Claims = append(acquire.Claims, other)
-		}
-		w.apply([]Command{acquire})
 	}
-	return w
 }
 
-// reachedFrom adds those whom an owner reaches, by a look at each holder and waiter of each of its names.
-func reachedFrom(o *owner, all map[*owner]bool) map[*owner]bool {
-	reach := func(next *owner) {
-		if next != o && !all[next] {
-			all[next] = true
-			reachedFrom(next, all)
-		}
-	}
+// edgeByEdge is the graph by a look at each holder and waiter of each name (HF-8.1).
+type edgeByEdge struct{ *edges }
+
+func (edgeByEdge) Next(o *owner, visit func(*owner)) {
 	for _, r := range o.requests {
 		for i := range r.places {
 			p := &r.places[i]
 			for h := range p.lock.eachHold() {
-				if !p.satisfied && !compatible[p.mode][h.mode] {
-					reach(r.space.t.ownerOf(h))
+				if holder := r.space.t.ownerOf(h); !p.satisfied && !compatible[p.mode][h.mode] && len(holder.requests) > 0 {
+					visit(holder)
 				}
 			}
 			for q := p.prev; q != nil; q = q.prev {
 				if q.conflicts(p) {
-					reach(q.request.owner)
+					visit(q.request.owner)
 				}
 			}
 		}
 	}
+}
+
+// reachedFrom adds those whom an owner reaches.
+func reachedFrom(o *owner, all map[*owner]bool) map[*owner]bool {
+	edgeByEdge{}.Next(o, func(next *owner) {
+		if !all[next] {
+			all[next] = true
+			reachedFrom(next, all)
+		}
+	})
 	return all
 }

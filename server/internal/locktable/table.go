@@ -69,6 +69,7 @@ type Table struct {
 	recent    *session // that a command named last
 	waits     int      // requests in the order
 	touched   []*space // where an owner was touched since the last rise
+	edges     edges
 	search    waitgraph.Search[*owner]
 	ahead     ahead
 }
@@ -98,7 +99,7 @@ func newTable(tuning Tuning) *Table {
 	t.lockIndex.hashOf = func(n uint32) uint32 { return t.locks.at(lockRef(n)).hash }
 	t.grantIndex.hashOf = func(n uint32) uint32 { return grantHash(t.es.grants.at(grantRef(n)).id) }
 	t.answerIndex.hashOf = t.hashOfAnswer
-	t.search.Graph = &edges{}
+	t.search.Graph = &t.edges
 	t.es.readAhead = t.readAheadOfRecords
 	t.stances.hashOf = t.hashOfStance
 	return t

@@ -104,8 +104,8 @@ func (e softEdge) passed(yield func(*request) bool) {
 	}
 }
 
-// gains are the owners that would wait for the bearer's after a turn, and do not yet; some perhaps more than once.
-func (e softEdge) gains() (gains []*owner) {
+// gains are waits of the owners that would wait for the bearer's after a turn, and do not yet; some perhaps more than once.
+func (e softEdge) gains() (gains []*request) {
 	asked := map[*owner]bool{} // of those with several waits, who may have thousands
 	for u := range e.passed {
 		if len(u.owner.requests) > 1 {
@@ -115,7 +115,7 @@ func (e softEdge) gains() (gains []*owner) {
 			asked[u.owner] = true
 		}
 		if !u.owner.pointsAt(e.bearer.owner) {
-			gains = append(gains, u.owner)
+			gains = append(gains, u)
 		}
 	}
 	return gains
@@ -133,7 +133,7 @@ func (t *Table) tryTurn(e softEdge, cycle []*owner) bool {
 	before, behind := w.order.prev, w.order.next
 	t.leave(w)
 	t.insertAfter(w, e.ahead.order.prev)
-	if w.owner.pointsAt(e.ahead.owner) || len(gains) > 0 && t.search.Reaches(w.owner, gains) {
+	if w.owner.pointsAt(e.ahead.owner) || t.closesCycle(e, gains) {
 		t.leave(w)
 		t.insertAfter(w, before) // where it is not grantable, so nothing needs to find it
 		return false
@@ -142,4 +142,41 @@ func (t *Table) tryTurn(e softEdge, cycle []*owner) bool {
 	t.countPasses(w, behind)
 	w.space.ready = append(w.space.ready, w)
 	return true
+}
+
+// closesCycle tells whether the owner of a wait that has been turned reaches one of those that have come to wait for it.
+func (t *Table) closesCycle(e softEdge, gains []*request) bool {
+	aims := make([]*owner, len(gains))
+	for i, u := range gains {
+		aims[i] = u.owner
+	}
+	return len(aims) > 0 && t.mayReach(e, gains, aims) && t.search.Reaches(e.bearer.owner, aims)
+}
+
+// mayReach mostly spares that search the thousands of holders for whom a table is waited for. If all aims reach an owner, its way back to one of them is a
+// cycle, and goes through somebody who was touched. So it is enough to look without such owners, from the bearer and from the touched.
+func (t *Table) mayReach(e softEdge, gains []*request, aims []*owner) bool {
+	const touchedMost = 4
+	touched := e.bearer.space.touched
+	if len(touched) > touchedMost || e.ahead.owner.touched || slices.ContainsFunc(aims, func(o *owner) bool { return o.touched }) {
+		return true
+	}
+	var common []*place
+	for i := range e.ahead.places {
+		if q := &e.ahead.places[i]; q.isContested() && !slices.ContainsFunc(gains, q.isMissedBy) {
+			common = append(common, q)
+		}
+	}
+	return common == nil || slices.ContainsFunc(append([]*owner{e.bearer.owner}, touched...), func(start *owner) bool {
+		for _, q := range common {
+			t.edges.leaveOut(q)
+		}
+		return t.search.Reaches(start, aims)
+	})
+}
+
+// isMissedBy tells whether a waiter that is not ahead of a place may fail to reach all at whom that points.
+func (p *place) isMissedBy(r *request) bool {
+	q := r.placeAt(p.lock)
+	return q == nil || q.satisfied || compatible[q.mode][p.mode] && !q.mode.Covers(p.mode)
 }
