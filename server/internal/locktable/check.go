@@ -419,7 +419,7 @@ func (t *Table) checkOrder() error {
 	return nil
 }
 
-// eachEdge visits all waiting owners that a waiter points at, without the short cuts of a search (HF-8.1).
+// eachEdge visits all waiting owners that a waiter points at, leaving out none (HF-8.1).
 func (r *request) eachEdge(visit func(*owner)) {
 	for i := range r.places {
 		if p := &r.places[i]; !p.satisfied {

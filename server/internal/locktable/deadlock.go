@@ -46,14 +46,25 @@ func (o *owner) isWaitedFor() bool {
 	return false
 }
 
-// isBehindAllJunctions tells whether an owner is none, and stands behind all their waits. Then it is on no cycle: only those behind it
-// wait for it, and only those further behind for them. So a wait with a priority needs no search, as long as nobody holds and waits.
+// isBehindAllJunctions tells whether an owner is no junction, and stands behind all waits of those. Then it is on no cycle: only those
+// behind it wait for it, and only those further behind for them. So a wait with a priority needs no search, as long as nobody holds and waits.
+// It looks no longer than a search of its queues would take.
 func (o *owner) isBehindAllJunctions() bool {
 	if o.among != 0 {
 		return false
 	}
-	isBehind := func(r *request) bool { return r.label > o.requests[0].label }
-	return !slices.ContainsFunc(o.session.space.junctions, func(j *owner) bool { return slices.ContainsFunc(j.requests, isBehind) })
+	looks := 0
+	for p := range o.contested {
+		looks += p.lock.queued
+	}
+	for _, junction := range o.session.space.junctions {
+		for _, r := range junction.requests {
+			if looks--; looks < 0 || r.label > o.requests[0].label {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // addsEdges tells whether a new waiter may be behind somebody who waits, or ahead of somebody. If not, it closes no cycle, and
@@ -63,11 +74,12 @@ func (r *request) addsEdges() (adds bool) {
 		switch p := &r.places[i]; {
 		case !p.isContested():
 		case p.next != nil:
-			adds = true
+			return true
 		case p.prev != nil && p.prev.request.owner == r.owner && p.prev.mode == p.mode: // that wait has the same edges
 		default:
-			first := p.lock.firstAgainst(p.mode, &p.lock.firstOf)
-			adds = first != nil && first.isAheadOf(p) && !p.mayPassOver()
+			if first := p.lock.firstAgainst(p.mode, &p.lock.firstOf); first != nil && first.isAheadOf(p) && !p.mayPassOver() {
+				return true
+			}
 			p.lock.holdersAgainst(p.mode, r.owner, func(*owner) { adds = true })
 		}
 	}

@@ -48,10 +48,15 @@ func TestASearchPassesOverWaitersForRows(t *testing.T) {
 	w.search.Graph.Next(w.sessions[1].waits.last.owner, func(o *owner) { t.Fatalf("the search goes on to %s", o.key) })
 }
 
-// looks counts the owners that searches come to.
+// looks counts the owners that searches come to, or aim at.
 type looks struct {
 	waitgraph.Graph[*owner]
 	n int
+}
+
+func (l *looks) Aim(at []*owner) {
+	l.n += len(at)
+	l.Graph.Aim(at)
 }
 
 func (l *looks) Seen(o *owner) *bool {
@@ -85,6 +90,29 @@ func TestDeadlocksOfTablesAndRowsLeaveOutWhoOnlyWaits(t *testing.T) {
 	}
 	if turns != 4 || counted.n > 100 {
 		t.Errorf("%d turns took %d looks at owners", turns, counted.n)
+	}
+}
+
+// HF-8.3, HF-8.6 A waiter that is passed on all its names counts once, or a turn would take seconds.
+func TestATurnPastWaitersWithManyNames(t *testing.T) {
+	w := opened(1)
+	all := func(mode Mode, owner string) *Acquire {
+		acquire := w.wantsIn(mode, 1, owner, "0")
+		for i := 1; i < 64; i++ {
+			acquire.Claims = append(acquire.Claims, Claim{fmt.Sprint(i), mode})
+		}
+		return acquire
+	}
+	w.do(t, w.wants(1, "goes on", "a"), Granted)
+	w.do(t, w.wantsIn(S, 1, "reads", "0"), Granted)
+	w.do(t, w.wants(1, "reads", "a"), Queued)
+	for i := range 100 {
+		w.do(t, all(X, fmt.Sprint(i)), Queued)
+	}
+	counted := &looks{Graph: w.search.Graph}
+	w.search.Graph = counted
+	if w.do(t, all(S, "goes on"), Granted); counted.n > 10_000 {
+		t.Errorf("%d looks at owners", counted.n)
 	}
 }
 

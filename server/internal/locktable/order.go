@@ -175,7 +175,7 @@ func (p *place) insert() {
 	} else {
 		p.next.prev = p
 	}
-	p.prevAlike, p.nextAlike = p.among(p.mode)
+	p.prevAlike, p.nextAlike = p.findAmong(p.mode)
 	p.linkAlike(p, p)
 	l.queued++
 	p.satisfied = l.coverOf(p.request.owner).Covers(p.mode)
@@ -221,21 +221,31 @@ func (p *place) linkAlike(behind, ahead *place) {
 	}
 }
 
-// among gives the waiters of a mode between whom a place stands: the last that is not behind it, and the first that is. It looks
-// along the queue, where a common mode is soon found, and from both ends of that mode, of which there are few otherwise.
+// among gives the waiters of a mode between whom a place stands: the last that is not behind it, and the first that is.
 func (p *place) among(m Mode) (ahead, behind *place) {
+	if m == p.mode {
+		return p, p.nextAlike
+	}
+	return p.findAmong(m)
+}
+
+// findAmong is among for a place that is not linked with these. It looks both ways along the queue, where a common mode is soon
+// found, and from both ends of that mode, of which there are few otherwise.
+func (p *place) findAmong(m Mode) (ahead, behind *place) {
 	front, back := p.lock.firstOf[m], p.lock.lastOf[m]
 	if p.next == nil || back == nil {
 		return back, nil
 	}
-	for near := p.next; ; near, front, back = near.next, front.nextAlike, back.prevAlike {
+	for prev, next := p.prev, p.next; ; prev, next, front, back = prev.prev, next.next, front.nextAlike, back.prevAlike {
 		switch {
-		case near.mode == m:
-			return near.prevAlike, near
-		case !p.isAheadOf(back):
+		case back.isAheadOf(p):
 			return back, back.nextAlike
 		case p.isAheadOf(front):
 			return front.prevAlike, front
+		case prev.mode == m:
+			return prev, prev.nextAlike
+		case next.mode == m:
+			return next.prevAlike, next
 		}
 	}
 }

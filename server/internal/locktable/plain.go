@@ -43,7 +43,7 @@ func (p *place) standsForAll() bool {
 	if p.mode != X || l.within < l.queued || len(r.named) > 1 {
 		return false
 	}
-	for i := range r.places { // the others may wait for its own owner, or above for those whom that does not
+	for i := range r.places { // where its owner holds something the others may wait for that, or where it need not
 		if at := r.places[i].lock; at.isContested(IX) && at.coverOf(r.owner) != None {
 			return false
 		}

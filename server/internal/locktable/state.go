@@ -319,7 +319,7 @@ type ownerWaits struct {
 	first    [1]*request // room for requests: mostly there is one
 	aim      uint64      // with which a search has last aimed at it: see edges
 	among    int32       // its place in space.junctions, from 1; 0: none
-	seen     bool        // by the search at hand
+	seen     bool        // by the search or the turn at hand
 	touched  bool        // in space.touched
 }
 

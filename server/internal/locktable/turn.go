@@ -87,8 +87,9 @@ func (t *Table) turn(sp *space, cycle []*owner, steps []CycleStep) bool {
 	return false
 }
 
-// passed goes through the waiters that a turn would pass, once for each name.
-func (e softEdge) passed(yield func(*request) bool) {
+// passed gives those that a turn would pass and of which something is true; of each owner one. An owner may have thousands of
+// waits there, and a wait thousands of names.
+func (e softEdge) passed(matters func(*request) bool) (waits []*request) {
 	for i := range e.bearer.places {
 		p := &e.bearer.places[i]
 		for m := range modeCount {
@@ -96,40 +97,28 @@ func (e softEdge) passed(yield func(*request) bool) {
 				continue
 			}
 			for q, _ := p.among(m); q != nil && q.request.label >= e.ahead.label; q = q.prevAlike {
-				if q.conflicts(p) && !yield(q.request) {
-					return
+				if u := q.request; !u.owner.seen && q.conflicts(p) && matters(u) {
+					u.owner.seen, waits = true, append(waits, u)
 				}
 			}
 		}
 	}
-}
-
-// gains are waits of the owners that would wait for the bearer's after a turn, and do not yet; some perhaps more than once.
-func (e softEdge) gains() (gains []*request) {
-	asked := map[*owner]bool{} // of those with several waits, who may have thousands
-	for u := range e.passed {
-		if len(u.owner.requests) > 1 {
-			if asked[u.owner] {
-				continue
-			}
-			asked[u.owner] = true
-		}
-		if !u.owner.pointsAt(e.bearer.owner) {
-			gains = append(gains, u)
-		}
+	for _, u := range waits {
+		u.owner.seen = false
 	}
-	return gains
+	return waits
 }
 
 // tryTurn makes a turn if it ends the edge and closes nothing else, and undoes it otherwise. So nobody is touched by it.
 func (t *Table) tryTurn(e softEdge, cycle []*owner) bool {
 	w := e.bearer
-	for u := range e.passed { // who reaches one of the cycle reaches all
-		if u.atLimit && !slices.Contains(cycle, u.owner) && !t.search.Reaches(u.owner, cycle) {
+	for _, u := range e.passed(func(u *request) bool { return u.atLimit }) {
+		if !slices.Contains(cycle, u.owner) && !t.search.Reaches(u.owner, cycle) { // who reaches one of the cycle reaches all
 			return false
 		}
 	}
-	gains := e.gains()
+	gains := e.passed(func(*request) bool { return true }) // their owners would wait for w's, and did not
+	gains = slices.DeleteFunc(gains, func(u *request) bool { return u.owner.pointsAt(w.owner) })
 	before, behind := w.order.prev, w.order.next
 	t.leave(w)
 	t.insertAfter(w, e.ahead.order.prev)
@@ -153,8 +142,11 @@ func (t *Table) closesCycle(e softEdge, gains []*request) bool {
 	return len(aims) > 0 && t.mayReach(e, gains, aims) && t.search.Reaches(e.bearer.owner, aims)
 }
 
-// mayReach mostly spares that search the thousands of holders for whom a table is waited for. If all aims reach an owner, its way back to one of them is a
-// cycle, and goes through somebody who was touched. So it is enough to look without such owners, from the bearer and from the touched.
+// mayReach is false only if that search would find nothing, and is much shorter where thousands hold rows of a table.
+//
+// It leaves out the owners at whom the waiter ahead points, as far as all aims reach these too. A way from one of them back to an aim
+// is a cycle, so somebody on it was touched. Unless that is the aim or the waiter ahead, the last part of any way that the search could find
+// begins at the bearer or at one who was touched, and has none of these owners.
 func (t *Table) mayReach(e softEdge, gains []*request, aims []*owner) bool {
 	const touchedMost = 4
 	touched := e.bearer.space.touched

@@ -83,8 +83,8 @@ type Fan[N comparable] struct {
 	Spokes []N // who stands there, in the order of their cycles; nil if that is not known
 }
 
-// Shortest gives the shortest cycles, given that each cycle goes through one of some different nodes; and those of them
-// of which that is true as well. There are none of either if there is no cycle.
+// Shortest gives the shortest cycles, given that each cycle goes through one of some different nodes. Needed are those of
+// these nodes that lie on a cycle without any before them: each cycle goes through one of them, too. Without a cycle both are empty.
 func (s *Search[N]) Shortest(through []N) (best Fan[N], needed []N) {
 	for _, start := range through { // those before it stay marked: their cycles need not be found again
 		switch f := s.shortestThrough(start); {
