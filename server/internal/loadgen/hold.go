@@ -96,7 +96,9 @@ func (f *filling) fill(ctx context.Context) (took time.Duration, err error) {
 			began := time.Now()
 			h, err := f.cs.all[client].Lock(n.text).Acquire(ctx)
 			if err != nil {
-				f.rec.of(client).failed(err)
+				if ctx.Err() == nil { // else it was given up
+					f.rec.of(client).failed(err)
+				}
 				return err
 			}
 			f.rec.of(client).done(acquire, client, began, time.Now())

@@ -174,7 +174,7 @@ func tryInterruptedFilling(t *testing.T, c loadgen.Config) {
 	defer run.Wait()
 	defer interrupt()
 	run.Go(func() {
-		if r, err := loadgen.Run(ctx, c); err != nil || !r.Interrupted || r.Checks.Lost != 0 || r.Checks.Grants >= int64(c.Locks) {
+		if r, err := loadgen.Run(ctx, c); err != nil || !r.Interrupted || r.FirstErr() != nil || r.Checks.Lost != 0 || r.Checks.Grants >= int64(c.Locks) {
 			t.Errorf("%+v, %v", r, err)
 		}
 	})

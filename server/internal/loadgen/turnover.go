@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"time"
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
@@ -27,12 +28,14 @@ func runTurnover(ctx context.Context, c Config) (*Report, error) {
 	defer cs.close()
 	ns := newNames(c, &violations{})
 	f := newFilling(c, cs, ns, func(int, int) string { return ns.scattered() })
-	r := newReport(c)
+	r, started := newReport(c), cpuTime()
 	switch _, err := f.fill(ctx); {
 	case err == nil:
 		r = turnOver(ctx, f)
 	case ctx.Err() != nil:
-		r.Interrupted = true
+		f.window.cut(time.Now())
+		r.Generator.measure(cpuTime() - started)
+		r.fill(f.rec.totals(), f.window)
 	default:
 		return nil, err
 	}
