@@ -105,8 +105,8 @@ is the victim, and all others must get what they wait for.`,
 	{
 		scenario: loadgen.Transactions, short: "Owners take rows of a table in turn, or all of it",
 		long: `Every worker takes three of --locks rows in turn, each to read or to write, and gives
-them back; the share --whole of them take the table instead. Deadlocks come by
-themselves, and a victim begins again. Nobody may hold what another writes.`,
+them back; the share --whole of them keep the table for 5 ms instead. Deadlocks
+come by themselves, and a victim begins again. Nobody may hold what another writes.`,
 		example: `  holdfast bench transactions --clients 10 --outstanding 1000 --locks 30000 --whole 0.001`,
 		flags:   []string{"locks", "whole"},
 	},

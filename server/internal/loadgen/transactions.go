@@ -20,8 +20,10 @@ type TransactionsReport struct {
 	PerSecond float64 `json:"done_per_second"`
 }
 
-// rowsTaken is how many rows a transaction takes.
-const rowsTaken = 3
+const (
+	rowsTaken = 3                    // by a transaction
+	tableKept = 5 * time.Millisecond // else a row that is granted meanwhile would hardly meet its holder here
+)
 
 // transactions is a storm that nobody has arranged.
 type transactions struct {
@@ -88,6 +90,9 @@ func (ts *transactions) take(ctx context.Context, client int, claims []holdfast.
 	}
 	it := holder{h, claims[0]}
 	ts.table.granted(it)
+	if it.Name == ts.table.name {
+		time.Sleep(tableKept)
+	}
 	ctx, cancel := h.Bind(ctx)
 	defer cancel()
 	err = ts.take(ctx, client, claims[1:])
