@@ -60,6 +60,9 @@ func (e *edges) Aim(at []*owner) {
 	}
 	for _, o := range at {
 		for p := range o.contested {
+			if p.next == nil { // as at most rows: nobody points at it there
+				continue
+			}
 			if first := &e.lineOf(p.lock).aimed[p.mode]; *first == nil || p.isAheadOf(*first) {
 				*first = p
 			}
