@@ -3,6 +3,7 @@ package locktable
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -13,15 +14,16 @@ import (
 // of one command each; the state hash after them is the same for every build that resolves deadlocks as promised.
 func BenchmarkApplyTransactions(b *testing.B) {
 	for _, shape := range []transactionShape{
-		{owners: 1000, rows: 300},
-		{owners: 1000, rows: 3000, whole: 0.01},
-		{owners: 1000, rows: 3000, whole: 0.05},
-		{owners: 10_000, rows: 30_000, whole: 0.001},
-		{owners: 10_000, rows: 30_000, whole: 0.05},
-		{owners: 10_000, rows: 1000, whole: 0.01},
-		{owners: 10_000, rows: 1000, priorities: 3},
+		{name: "1000/rows", owners: 1000, rows: 300},
+		{name: "1000/table", owners: 1000, rows: 3000, whole: 0.01},
+		{name: "1000/at-once", owners: 1000, rows: 100, atOnce: 0.5},
+		{name: "10000/priorities", owners: 10_000, rows: 1000, priorities: 3},
+		{name: "10000/table-seldom", owners: 10_000, rows: 30_000, whole: 0.001},
+		{name: "10000/table-often", owners: 10_000, rows: 30_000, whole: 0.05},
+		{name: "10000/table-small", owners: 10_000, rows: 1000, whole: 0.01},
+		{name: "10000/table-read", owners: 10_000, rows: 30_000, whole: 0.02, onlyRead: true},
 	} {
-		b.Run(fmt.Sprintf("owners=%d/rows=%d/whole=%g/priorities=%d", shape.owners, shape.rows, shape.whole, shape.priorities), func(b *testing.B) {
+		b.Run(shape.name, func(b *testing.B) {
 			var times samples
 			for b.Loop() {
 				load := newTransactions(shape)
@@ -37,8 +39,11 @@ func BenchmarkApplyTransactions(b *testing.B) {
 }
 
 type transactionShape struct {
+	name         string
 	owners, rows int
 	whole        float64 // share of the transactions that take the table
+	onlyRead     bool    // none of them writes it
+	atOnce       float64 // share of the others that ask for their rows in one request
 	priorities   int32   // that there are above 0
 }
 
@@ -72,6 +77,9 @@ func newTransactions(shape transactionShape) *transactions {
 func (ts *transactions) plan() (claims []Claim) {
 	mode := func() Mode { return []Mode{S, X}[ts.random.IntN(2)] }
 	if ts.random.Float64() < ts.whole {
+		if ts.onlyRead {
+			return []Claim{{"table", S}}
+		}
 		return []Claim{{"table", mode()}}
 	}
 	for range 3 {
@@ -94,7 +102,10 @@ func (ts *transactions) next(number int) Command {
 	}
 	acquire := ts.wantsIn(t.wanted[0].Mode, session, strconv.Itoa(number), t.wanted[0].Name)
 	acquire.Priority = ts.random.Int32N(ts.priorities + 1)
-	t.wanted = t.wanted[1:]
+	if t.wanted = t.wanted[1:]; len(t.held) == 0 && ts.atOnce > 0 && ts.random.Float64() < ts.atOnce {
+		all := sortClaims(append(acquire.Claims, t.wanted...))
+		acquire.Claims, t.wanted = slices.CompactFunc(all, func(c, d Claim) bool { return c.Name == d.Name }), nil
+	}
 	return acquire
 }
 
