@@ -32,7 +32,7 @@ func TestASearchFindsAPlainWaiter(t *testing.T) {
 	for i, mode := range []Mode{S, X, S} {
 		w.do(t, w.wantsIn(mode, 1, fmt.Sprint(i), "a"), Queued)
 	}
-	if order := &w.sessions[1].waits; !w.search.Reaches(order.last.owner, []*owner{order.first.owner}) {
+	if order := &w.sessions[1].waits; !w.search.Reaches([]*owner{order.last.owner}, []*owner{order.first.owner}) {
 		t.Error("a reader does not reach the reader ahead of a writer")
 	}
 }
@@ -150,7 +150,7 @@ func TestASearchReachesWhatTheEdgesDo(t *testing.T) {
 			all := reachedFrom(from.owner, map[*owner]bool{})
 			reached += len(all)
 			for to := order.first; to != nil; to = to.order.next {
-				if to.owner != from.owner && w.search.Reaches(from.owner, []*owner{to.owner}) != all[to.owner] {
+				if to.owner != from.owner && w.search.Reaches([]*owner{from.owner}, []*owner{to.owner}) != all[to.owner] {
 					t.Fatalf("%s reaches %s: %v, but not by a search:\n%s", from.ownerKey, to.ownerKey, all[to.owner], w)
 				}
 			}

@@ -113,7 +113,7 @@ func (e softEdge) passed(matters func(*request) bool) (waits []*request) {
 func (t *Table) tryTurn(e softEdge, cycle []*owner) bool {
 	w := e.bearer
 	for _, u := range e.passed(func(u *request) bool { return u.atLimit }) {
-		if !slices.Contains(cycle, u.owner) && !t.search.Reaches(u.owner, cycle) { // who reaches one of the cycle reaches all
+		if !slices.Contains(cycle, u.owner) && !t.search.Reaches([]*owner{u.owner}, cycle) { // who reaches one of the cycle reaches all
 			return false
 		}
 	}
@@ -139,7 +139,7 @@ func (t *Table) closesCycle(e softEdge, gains []*request) bool {
 	for i, u := range gains {
 		aims[i] = u.owner
 	}
-	return len(aims) > 0 && t.mayReach(e, gains, aims) && t.search.Reaches(e.bearer.owner, aims)
+	return len(aims) > 0 && t.mayReach(e, gains, aims) && t.search.Reaches([]*owner{e.bearer.owner}, aims)
 }
 
 // mayReach is false only if that search would find nothing, and is much shorter where thousands hold rows of a table.
@@ -148,23 +148,15 @@ func (t *Table) closesCycle(e softEdge, gains []*request) bool {
 // is a cycle, so somebody on it was touched. Unless that is the aim or the waiter ahead, the last part of any way that the search could find
 // begins at the bearer or at one who was touched, and has none of these owners.
 func (t *Table) mayReach(e softEdge, gains []*request, aims []*owner) bool {
-	const touchedMost = 4
-	touched := e.bearer.space.touched
-	if len(touched) > touchedMost || e.ahead.owner.touched || slices.ContainsFunc(aims, func(o *owner) bool { return o.touched }) {
+	if e.ahead.owner.touched || slices.ContainsFunc(aims, func(o *owner) bool { return o.touched }) {
 		return true
 	}
-	var common []*place
 	for i := range e.ahead.places {
 		if q := &e.ahead.places[i]; q.isContested() && !slices.ContainsFunc(gains, q.isMissedBy) {
-			common = append(common, q)
-		}
-	}
-	return common == nil || slices.ContainsFunc(append([]*owner{e.bearer.owner}, touched...), func(start *owner) bool {
-		for _, q := range common {
 			t.edges.leaveOut(q)
 		}
-		return t.search.Reaches(start, aims)
-	})
+	}
+	return t.search.Reaches(append([]*owner{e.bearer.owner}, e.bearer.space.touched...), aims)
 }
 
 // isMissedBy tells whether a waiter that is not ahead of a place may fail to reach all at whom that points.

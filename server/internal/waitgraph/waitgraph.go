@@ -35,22 +35,23 @@ type Search[N comparable] struct {
 	layers [][]N // of these
 }
 
-// Reaches tells whether there is a way from start to any of some other nodes.
-func (s *Search[N]) Reaches(start N, others []N) bool {
+// Reaches tells whether there is a way from any of some nodes to any of some others.
+func (s *Search[N]) Reaches(starts, others []N) bool {
 	defer s.forget()
-	defer func() { *s.Graph.Seen(start) = false }()
 	s.Graph.Aim(others)
-	return s.Graph.Hits(start) || s.explore(start)
+	return slices.ContainsFunc(starts, s.Graph.Hits) || s.explore(starts)
 }
 
-// explore goes from start until it comes to a layer that hits, and tells whether there is one. Start stays marked as seen.
-func (s *Search[N]) explore(start N) (found bool) {
+// explore goes from some nodes until it comes to a layer that hits, and tells whether there is one. It leaves out nodes that are marked as seen.
+func (s *Search[N]) explore(starts []N) (found bool) {
 	visit := func(n N) {
 		if seen := s.Graph.Seen(n); !*seen {
 			*seen, s.nodes = true, append(s.nodes, n)
 		}
 	}
-	visit(start)
+	for _, n := range starts {
+		visit(n)
+	}
 	for layer := s.nodes; len(layer) > 0; {
 		if s.layers = append(s.layers, layer); found {
 			break
@@ -62,7 +63,7 @@ func (s *Search[N]) explore(start N) (found bool) {
 		layer = s.nodes[known:]
 		found = slices.ContainsFunc(layer, s.Graph.Hits)
 	}
-	for _, n := range s.nodes[1:] {
+	for _, n := range s.nodes {
 		*s.Graph.Seen(n) = false
 	}
 	return found
@@ -86,8 +87,10 @@ type Fan[N comparable] struct {
 // Shortest gives the shortest cycles, given that each cycle goes through one of some different nodes. Needed are those of
 // these nodes that lie on a cycle without any before them: each cycle goes through one of them, too. Without a cycle both are empty.
 func (s *Search[N]) Shortest(through []N) (best Fan[N], needed []N) {
-	for _, start := range through { // those before it stay marked: their cycles need not be found again
-		switch f := s.shortestThrough(start); {
+	for i, start := range through {
+		f := s.shortestThrough(through[i : i+1])
+		*s.Graph.Seen(start) = true // its cycles need not be found again
+		switch {
 		case f.Cycle == nil:
 			continue
 		case best.Cycle == nil || len(f.Cycle) < len(best.Cycle):
@@ -105,10 +108,10 @@ func (s *Search[N]) Shortest(through []N) (best Fan[N], needed []N) {
 
 func (s *Search[N]) compareCycles(a, b []N) int { return slices.CompareFunc(a, b, s.Graph.Compare) }
 
-// shortestThrough gives the shortest cycles through a node. Each has one node of every layer.
-func (s *Search[N]) shortestThrough(start N) (f Fan[N]) {
+// shortestThrough gives the shortest cycles through one node. Each has one node of every layer.
+func (s *Search[N]) shortestThrough(start []N) (f Fan[N]) {
 	defer s.forget()
-	if s.Graph.Aim([]N{start}); !s.explore(start) {
+	if s.Graph.Aim(start); !s.explore(start) {
 		return f
 	}
 	layers := s.layers

@@ -148,7 +148,7 @@ func TestASearchEndsWithTheShortestCycle(t *testing.T) {
 func TestReaches(t *testing.T) {
 	g := graph("ab bc cb")
 	search := Search[byte]{Graph: g}
-	if !search.Reaches('a', []byte("b")) || !search.Reaches('a', []byte("xc")) || search.Reaches('c', []byte("xa")) {
+	if !search.Reaches([]byte("a"), []byte("b")) || !search.Reaches([]byte("a"), []byte("xc")) || search.Reaches([]byte("bc"), []byte("xa")) {
 		t.Error("a reaches b and c, and not the other way round")
 	}
 	if g.seen != [256]bool{} {
