@@ -1,0 +1,89 @@
+package locktable
+
+// links are the neighbours of an element of a list.
+type links[T comparable] struct{ prev, next T }
+
+// list is a doubly linked list whose elements carry their links.
+type list[T comparable] struct {
+	first, last T
+	size        int
+	links       func(T) *links[T]
+}
+
+func (l *list[T]) pushBack(e T) {
+	l.insertAfter(l.last, e)
+}
+
+// insertAfter puts e behind at, or first if at is the zero value.
+func (l *list[T]) insertAfter(at, e T) {
+	var none T
+	k := l.links(e)
+	k.prev = at
+	if at == none {
+		k.next, l.first = l.first, e
+	} else {
+		a := l.links(at)
+		k.next, a.next = a.next, e
+	}
+	if k.next == none {
+		l.last = e
+	} else {
+		l.links(k.next).prev = e
+	}
+	l.size++
+}
+
+func (l *list[T]) remove(e T) {
+	var none T
+	k := l.links(e)
+	if k.prev == none {
+		l.first = k.next
+	} else {
+		l.links(k.prev).next = k.next
+	}
+	if k.next == none {
+		l.last = k.prev
+	} else {
+		l.links(k.next).prev = k.prev
+	}
+	k.prev, k.next = none, none
+	l.size--
+}
+
+// chain is a doubly linked list of values in a slab.
+type chain[R ~uint32] struct {
+	first, last R
+	size        uint32
+}
+
+// chainLinks are the neighbours of a value in a chain.
+type chainLinks[R ~uint32] struct{ prev, next R }
+
+// push puts a value at the end. links gives those of any value.
+func (c *chain[R]) push(n R, links func(R) *chainLinks[R]) {
+	k := links(n)
+	k.prev, k.next = c.last, 0
+	if c.last == 0 {
+		c.first = n
+	} else {
+		links(c.last).next = n
+	}
+	c.last = n
+	c.size++
+}
+
+func (c *chain[R]) remove(n R, links func(R) *chainLinks[R]) {
+	k := links(n)
+	if k.prev == 0 {
+		c.first = k.next
+	} else {
+		links(k.prev).next = k.next
+	}
+	if k.next == 0 {
+		c.last = k.prev
+	} else {
+		links(k.next).prev = k.prev
+	}
+	*k = chainLinks[R]{}
+	c.size--
+}
