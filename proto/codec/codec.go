@@ -90,47 +90,37 @@ func (f *form) giveBack() {
 func (f *form) message(message proto.Message) bool {
 	switch m := message.(type) {
 	case *v1.ExecuteRequest:
-		whole(f, m, (*form).executeRequest)
+		wire.Whole(f, m, (*form).executeRequest)
 	case *v1.ExecuteResponse:
-		whole(f, m, (*form).executeResponse)
+		wire.Whole(f, m, (*form).executeResponse)
 	case *v1.AcquireRequest:
-		whole(f, m, (*form).acquireRequest)
+		wire.Whole(f, m, (*form).acquireRequest)
 	case *v1.AcquireResponse:
-		whole(f, m, (*form).acquireResponse)
+		wire.Whole(f, m, (*form).acquireResponse)
 	case *v1.ReleaseRequest:
-		whole(f, m, (*form).releaseRequest)
+		wire.Whole(f, m, (*form).releaseRequest)
 	case *v1.ReleaseResponse:
-		whole(f, m, (*form).releaseResponse)
+		wire.Whole(f, m, (*form).releaseResponse)
 	case *v1.ConvertRequest:
-		whole(f, m, (*form).convertRequest)
+		wire.Whole(f, m, (*form).convertRequest)
 	case *v1.ConvertResponse:
-		whole(f, m, (*form).convertResponse)
+		wire.Whole(f, m, (*form).convertResponse)
 	case *v1.RenewRequest:
-		whole(f, m, (*form).renewRequest)
+		wire.Whole(f, m, (*form).renewRequest)
 	case *v1.RenewResponse:
-		whole(f, m, (*form).renewResponse)
+		wire.Whole(f, m, (*form).renewResponse)
 	case *v1.CancelRequest:
-		whole(f, m, (*form).cancelRequest)
+		wire.Whole(f, m, (*form).cancelRequest)
 	case *v1.CancelResponse:
-		whole(f, m, (*form).cancelResponse)
+		wire.Whole(f, m, (*form).cancelResponse)
 	case *v1.RenewSessionRequest:
-		whole(f, m, (*form).renewSessionRequest)
+		wire.Whole(f, m, (*form).renewSessionRequest)
 	case *v1.RenewSessionResponse:
-		whole(f, m, (*form).renewSessionResponse)
+		wire.Whole(f, m, (*form).renewSessionResponse)
 	case *v1.EventsResponse:
-		whole(f, m, (*form).eventsResponse)
+		wire.Whole(f, m, (*form).eventsResponse)
 	default:
 		return false
 	}
 	return true
-}
-
-func whole[M any](f *form, m *M, of func(*form, *M)) {
-	if !f.Reading() {
-		of(f, m)
-		return
-	}
-	for f.Next() {
-		of(f, m)
-	}
 }

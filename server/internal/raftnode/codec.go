@@ -73,9 +73,7 @@ func (s *slabs) decode(frame []byte) (Entry, error) {
 	}
 	var e Entry
 	f := form{Wire: wire.Reader(body), slabs: s}
-	for f.Next() {
-		f.entry(&e)
-	}
+	wire.Whole(&f, &e, (*form).entry)
 	if e.Version > SemanticsMax {
 		return Entry{}, newerf("entry is to be applied under semantics version %d; this version knows %d",
 			e.Version, SemanticsMax)
