@@ -13,28 +13,35 @@ const (
 	sameClaims             // Claims are those of the grant
 	withCycle              // Cycle and Victim
 	withWords              // Ended and Detail
+	withWait               // Outcome, Arrival and Converts
+	withLimits             // the deadlines of the grant's lease and longest hold
 )
 
 // appendEvent writes an event as a ring keeps it. What is written is read by the same program only.
 func appendEvent(b []byte, e *locktable.Event) []byte {
 	parts := partsOf(e)
-	b = append(b, byte(e.Kind), byte(parts), byte(e.Outcome))
+	b = append(b, byte(e.Kind), byte(parts))
 	b = appendIndex(b, e.At)
-	b = appendIndex(b, e.Arrival)
-	b = binary.AppendUvarint(b, uint64(e.Session))
+	b = appendLarge(b, uint64(e.Session))
 	b = binary.AppendUvarint(b, e.Request)
-	b = binary.AppendUvarint(b, uint64(e.Converts))
 	b = appendText(b, e.Namespace)
 	b = appendText(b, e.Owner)
 	if parts&withGrant != 0 {
 		g := &e.Grant
-		b = binary.AppendUvarint(b, uint64(g.ID))
-		b = binary.AppendUvarint(b, uint64(g.Token))
+		b = appendLarge(b, uint64(g.ID))
+		b = binary.AppendUvarint(b, uint64(g.Token)-uint64(g.ID))
 		b = binary.AppendUvarint(b, uint64(g.Depth))
-		b = binary.AppendUvarint(b, uint64(g.Deadlines.Session))
-		b = binary.AppendUvarint(b, uint64(g.Deadlines.Lease))
-		b = binary.AppendUvarint(b, uint64(g.Deadlines.MaxHold))
+		b = appendLarge(b, uint64(g.Deadlines.Session))
 		b = appendClaims(b, g.Claims)
+	}
+	if parts&withLimits != 0 {
+		b = appendLarge(b, uint64(e.Grant.Deadlines.Lease))
+		b = appendLarge(b, uint64(e.Grant.Deadlines.MaxHold))
+	}
+	if parts&withWait != 0 {
+		b = append(b, byte(e.Outcome))
+		b = appendIndex(b, e.Arrival)
+		b = binary.AppendUvarint(b, uint64(e.Converts))
 	}
 	if parts&withClaims != 0 {
 		b = appendClaims(b, e.Claims)
@@ -52,8 +59,14 @@ func appendEvent(b []byte, e *locktable.Event) []byte {
 
 func partsOf(e *locktable.Event) (parts int) {
 	g := &e.Grant
-	if g.ID != 0 || g.Token != 0 || g.Depth != 0 || g.Deadlines != (locktable.Deadlines{}) || len(g.Claims) > 0 {
+	if g.ID != 0 || g.Token != 0 || g.Depth != 0 || g.Deadlines.Session != 0 || len(g.Claims) > 0 {
 		parts |= withGrant
+	}
+	if g.Deadlines.Lease != 0 || g.Deadlines.MaxHold != 0 {
+		parts |= withLimits
+	}
+	if e.Outcome != 0 || e.Arrival != (locktable.Index{}) || e.Converts != 0 {
+		parts |= withWait
 	}
 	switch {
 	case len(e.Claims) == 0:
@@ -71,8 +84,11 @@ func partsOf(e *locktable.Event) (parts int) {
 	return parts
 }
 
+// appendLarge writes a number of a kind that soon has many bytes: all eight at once are quicker than some of them one by one.
+func appendLarge(b []byte, v uint64) []byte { return binary.LittleEndian.AppendUint64(b, v) }
+
 func appendIndex(b []byte, i locktable.Index) []byte {
-	b = binary.AppendUvarint(b, i.Entry)
+	b = appendLarge(b, i.Entry)
 	return binary.AppendUvarint(b, uint64(i.Offset))
 }
 
@@ -115,19 +131,21 @@ func readEvent(data []byte) (e locktable.Event) {
 	r := eventReader{data: data, text: string(data)}
 	e.Kind = locktable.EventKind(r.byte())
 	parts := r.byte()
-	e.Outcome = locktable.Outcome(r.byte())
-	e.At, e.Arrival = r.index(), r.index()
-	e.Session, e.Request = locktable.SessionID(r.number()), r.number()
-	e.Converts = locktable.GrantID(r.number())
+	e.At, e.Session, e.Request = r.index(), locktable.SessionID(r.large()), r.number()
 	e.Namespace, e.Owner = r.string(), r.string()
 	if parts&withGrant != 0 {
 		g := &e.Grant
-		g.ID, g.Token = locktable.GrantID(r.number()), locktable.Token(r.number())
+		g.ID = locktable.GrantID(r.large())
+		g.Token = locktable.Token(uint64(g.ID) + r.number())
 		g.Depth = uint32(r.number())
-		g.Deadlines.Session = locktable.Millis(r.number())
-		g.Deadlines.Lease = locktable.Millis(r.number())
-		g.Deadlines.MaxHold = locktable.Millis(r.number())
+		g.Deadlines.Session = locktable.Millis(r.large())
 		g.Claims = r.claims()
+	}
+	if parts&withLimits != 0 {
+		e.Grant.Deadlines.Lease, e.Grant.Deadlines.MaxHold = locktable.Millis(r.large()), locktable.Millis(r.large())
+	}
+	if parts&withWait != 0 {
+		e.Outcome, e.Arrival, e.Converts = locktable.Outcome(r.byte()), r.index(), locktable.GrantID(r.number())
 	}
 	switch {
 	case parts&sameClaims != 0:
@@ -160,8 +178,14 @@ func readNumber(data []byte) (uint64, []byte) {
 	return v, data[n:]
 }
 
+func (r *eventReader) large() uint64 {
+	v := binary.LittleEndian.Uint64(r.data)
+	r.data = r.data[8:]
+	return v
+}
+
 func (r *eventReader) index() locktable.Index {
-	return locktable.Index{Entry: r.number(), Offset: uint32(r.number())}
+	return locktable.Index{Entry: r.large(), Offset: uint32(r.number())}
 }
 
 func (r *eventReader) string() string {
