@@ -175,6 +175,7 @@ func (r *room) look(now sighting) {
 	switch {
 	case lately > 4*max(r.inAWhile, garbageLeast): // less than that may be the chance of a short time
 		r.begin(r.while/5, lately) // and so may more: that is seen soon
+		r.quiet = 0                // no while counts such a burst, and a busy follower has half of its garbage in them
 	case now.at.Sub(r.began.at) >= r.length:
 		unused := r.unused
 		r.begin(r.while, r.pace(r.began, now))

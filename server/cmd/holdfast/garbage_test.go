@@ -197,6 +197,20 @@ func TestMemoryIsUnusedIfItIsFreeAllTheTime(t *testing.T) {
 	}
 }
 
+// Half of a busy follower's garbage is of the bursts, and between them it looks quiet. It gave its memory back every 15 s, and
+// fetched it again page by page.
+func TestBusyFollowerKeepsItsMemory(t *testing.T) {
+	const between, burst = 40 << 20, 1500 << 20
+	w := watch(t, between, 4)
+	w.now.free = 2 * garbageLeast
+	for range 2 * quietWhiles {
+		w.goOn(lookEvery, burst)
+		if w.goOn(3*time.Second, between); w.quiet > 1 {
+			t.Fatalf("it has been quiet for %d whiles, and gives back after %d", w.quiet, quietWhiles)
+		}
+	}
+}
+
 func gogc() uint64 {
 	seen := []metrics.Sample{{Name: "/gc/gogc:percent"}}
 	metrics.Read(seen)
