@@ -27,7 +27,8 @@ type Entry struct {
 // An entry in the log is a frame: format version (1 byte), CRC-32C of what follows (4 bytes, big
 // endian), holdfast.log.v1.Entry.
 const (
-	frameVersion = 1
+	frameVersion = 2
+	frameFirst   = 1 // is still read: each caller stands there as it is
 	frameHead    = 5
 )
 
@@ -61,10 +62,10 @@ func (s *slabs) decode(frame []byte) (Entry, error) {
 	if len(frame) < frameHead {
 		return Entry{}, damagef("entry of %d bytes is too short", len(frame))
 	}
-	if frame[0] != frameVersion {
-		if frame[0] > frameVersion {
-			return Entry{}, newerf("entry has format %d; this version knows %d", frame[0], frameVersion)
-		}
+	if frame[0] > frameVersion {
+		return Entry{}, newerf("entry has format %d; this version knows %d", frame[0], frameVersion)
+	}
+	if frame[0] < frameFirst {
 		return Entry{}, damagef("entry has format %d", frame[0])
 	}
 	body := frame[frameHead:]
@@ -72,7 +73,7 @@ func (s *slabs) decode(frame []byte) (Entry, error) {
 		return Entry{}, damagef("entry does not match its checksum")
 	}
 	var e Entry
-	f := form{Wire: wire.Reader(body), slabs: s}
+	f := form{Wire: wire.Reader(body), slabs: s, absolute: frame[0] == frameFirst}
 	wire.Whole(&f, &e, (*form).entry)
 	if e.Version > SemanticsMax {
 		return Entry{}, newerf("entry is to be applied under semantics version %d; this version knows %d",

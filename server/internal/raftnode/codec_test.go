@@ -204,6 +204,42 @@ func TestCodecAgreesWithGeneratedCode(t *testing.T) {
 	}
 }
 
+func TestEntriesOfTheFirstFormatAreStillRead(t *testing.T) {
+	random := rand.New(rand.NewPCG(2, 71))
+	for range 100 {
+		e := randomEntry(random)
+		frame, err := encodeInFormat(e, frameFirst)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if back, err := Decode(frame); err != nil || !reflect.DeepEqual(back, e) {
+			t.Fatalf("got %+v, want %+v (%v)", back, e, err)
+		}
+	}
+}
+
+// The bytes are spelled out: the reference could change together with the forms, and logs on disk do not.
+func TestOnlyTheFirstCommandOfABatchSaysWhoGivesIt(t *testing.T) {
+	release := func(session locktable.SessionID, request uint64) locktable.Command {
+		return &locktable.Release{Caller: locktable.Caller{Session: session, Request: request, Acked: 4}, Grant: 9}
+	}
+	e := Entry{Commands: []locktable.Command{
+		release(5, 7), &locktable.RenewSession{Session: 6}, release(5, 8), release(6, 8),
+	}}
+	want := framed([]byte{
+		0x1a, 10, 0x32, 8, 0x08, 5, 0x10, 7, 0x18, 4, 0x20, 9,
+		0x1a, 4, 0x1a, 2, 0x08, 6,
+		0x1a, 4, 0x32, 2, 0x20, 9,
+		0x1a, 8, 0x32, 6, 0x08, 5 ^ 6, 0x10, 9 ^ 8, 0x20, 9,
+	})
+	if got, err := Encode(e); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("it is written %x instead of %x (%v)", got, want, err)
+	}
+	if back, err := Decode(want); err != nil || !reflect.DeepEqual(back, e) {
+		t.Errorf("got %+v, want %+v (%v)", back, e, err)
+	}
+}
+
 func randomEntry(random *rand.Rand) Entry {
 	e := Entry{Proposal: random.Uint64(), Version: random.Uint32N(SemanticsMax + 1), Stamp: random.Int64()}
 	for range random.IntN(100) {

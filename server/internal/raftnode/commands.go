@@ -18,6 +18,9 @@ type form struct {
 	wire.Wire
 	command command // the one that is being written or read
 	slabs   *slabs  // only reading
+
+	expected locktable.Caller // of the next command that has a caller
+	absolute bool             // nothing is expected: the entry has the first format
 }
 
 func (f *form) entry(e *Entry) {
@@ -166,14 +169,20 @@ func one[C any, P interface {
 // newerMode stands for every mode that this version does not know.
 const newerMode = 1<<8 - 1
 
-// named gives the command that was read, with its principal in it.
+// named gives the command that was read, with its caller and principal in it.
 func (m *command) named(f *form) locktable.Command {
 	if !m.isKnown() {
 		f.Fail(newerf("a command or mode that this version does not know"))
 		return nil
 	}
-	if p := principalOf(m.Command); p != nil {
-		*p = m.principal
+	if c := callerOf(m.Command); c != nil && !f.absolute {
+		*c = f.unexpected(c)
+		f.expectBehind(c)
+	}
+	if m.principal != "" {
+		if p := principalOf(m.Command); p != nil {
+			*p = m.principal
+		}
 	}
 	return m.Command
 }
@@ -203,16 +212,26 @@ func principalOf(command locktable.Command) *string {
 		return &c.Principal
 	case *locktable.CloseSession:
 		return &c.Principal
+	}
+	if c := callerOf(command); c != nil {
+		return &c.Principal
+	}
+	return nil
+}
+
+// callerOf gives the place of a command's caller; only those about locks have one.
+func callerOf(command locktable.Command) *locktable.Caller {
+	switch c := command.(type) {
 	case *locktable.Acquire:
-		return &c.Principal
+		return &c.Caller
 	case *locktable.Release:
-		return &c.Principal
+		return &c.Caller
 	case *locktable.Convert:
-		return &c.Principal
+		return &c.Caller
 	case *locktable.Renew:
-		return &c.Principal
+		return &c.Caller
 	case *locktable.Cancel:
-		return &c.Principal
+		return &c.Caller
 	}
 	return nil
 }
@@ -239,10 +258,28 @@ func (f *form) closeSession(c *locktable.CloseSession) {
 	f.Bool(2, &c.Abandon)
 }
 
+// caller has the bits in which a caller differs from the expected one. The commands of a batch have one session and ids in a
+// row, so these fields are absent from all but its first. Reading, named makes the caller of them.
 func (f *form) caller(c *locktable.Caller) {
+	if !f.Reading() {
+		differs := f.unexpected(c)
+		f.expectBehind(c)
+		c = &differs
+	}
 	wire.Number(&f.Wire, 1, &c.Session)
 	wire.Number(&f.Wire, 2, &c.Request)
 	wire.Number(&f.Wire, 3, &c.Acked)
+}
+
+// unexpected gives the bits in which a caller differs from the expected one; and of these the caller again.
+func (f *form) unexpected(c *locktable.Caller) locktable.Caller {
+	return locktable.Caller{
+		Session: c.Session ^ f.expected.Session, Request: c.Request ^ f.expected.Request, Acked: c.Acked ^ f.expected.Acked,
+	}
+}
+
+func (f *form) expectBehind(c *locktable.Caller) {
+	f.expected.Session, f.expected.Request, f.expected.Acked = c.Session, c.Request+1, c.Acked
 }
 
 func (f *form) acquire(c *locktable.Acquire) {

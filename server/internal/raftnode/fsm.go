@@ -72,7 +72,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	f.observer.Applied(Applied{Proposal: entry.Proposal, Commands: entry.Commands, Effects: effects, Unheard: unheard})
 	failpoint.Reach("after-telling")
 	f.applied.rise(l.Index)
-	f.grown(len(l.Data))
+	f.grown(len(l.Data) + commandCost*len(entry.Commands))
 	return done{}
 }
 

@@ -48,7 +48,7 @@ type Config struct {
 	// Timing; the zero value means LAN.
 	Timing Timing
 	// SnapshotBytes of entries lie between two snapshots on average, and up to four times as many if these are much
-	// larger; 0 means 16 MiB.
+	// larger; 0 means 16 MiB. See entryCost and commandCost for what counts besides.
 	SnapshotBytes int64
 	// Trailing entries at least stay in the log after a snapshot; 0 means 256.
 	Trailing uint64

@@ -11,17 +11,44 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-func encodeGenerated(e Entry) ([]byte, error) {
+func encodeGenerated(e Entry) ([]byte, error) { return encodeInFormat(e, frameVersion) }
+
+func encodeInFormat(e Entry, format byte) ([]byte, error) {
 	m := &logv1.Entry{SemanticsVersion: e.Version, StampMs: e.Stamp, Proposal: e.Proposal}
+	var expected [3]uint64
 	for _, c := range e.Commands {
 		wire, err := toWire(c)
 		if err != nil {
 			return nil, err
 		}
+		if session, request, acked := idsOf(wire); session != nil && format > frameFirst {
+			next := [3]uint64{*session, *request + 1, *acked}
+			*session, *request, *acked = *session^expected[0], *request^expected[1], *acked^expected[2]
+			expected = next
+		}
 		m.Commands = append(m.Commands, wire)
 	}
 	body, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
-	return framed(body), err
+	frame := framed(body)
+	frame[0] = format
+	return frame, err
+}
+
+// idsOf gives the fields of a command that are told by how they differ; nil if it has none.
+func idsOf(m *logv1.Command) (session, request, acked *uint64) {
+	switch c := m.GetCommand().(type) {
+	case *logv1.Command_Acquire:
+		return &c.Acquire.SessionId, &c.Acquire.RequestId, &c.Acquire.Acked
+	case *logv1.Command_Release:
+		return &c.Release.SessionId, &c.Release.RequestId, &c.Release.Acked
+	case *logv1.Command_Convert:
+		return &c.Convert.SessionId, &c.Convert.RequestId, &c.Convert.Acked
+	case *logv1.Command_Renew:
+		return &c.Renew.SessionId, &c.Renew.RequestId, &c.Renew.Acked
+	case *logv1.Command_Cancel:
+		return &c.Cancel.SessionId, &c.Cancel.Target, &c.Cancel.Acked
+	}
+	return nil, nil, nil
 }
 
 // framed puts a valid head before the bytes of an entry.
@@ -41,7 +68,12 @@ func decodeGenerated(body []byte) (Entry, error) {
 		return Entry{}, newerf("semantics version %d", m.GetSemanticsVersion())
 	}
 	e := Entry{Proposal: m.GetProposal(), Version: m.GetSemanticsVersion(), Stamp: m.GetStampMs()}
+	var expected [3]uint64
 	for _, wire := range m.GetCommands() {
+		if session, request, acked := idsOf(wire); session != nil {
+			*session, *request, *acked = *session^expected[0], *request^expected[1], *acked^expected[2]
+			expected = [3]uint64{*session, *request + 1, *acked}
+		}
 		c, err := fromWire(wire)
 		if err != nil {
 			return Entry{}, err

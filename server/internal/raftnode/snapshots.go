@@ -27,6 +27,9 @@ type snapshotTrigger struct {
 // quiet cluster, whose entries are tiny, would replay millions of them.
 const entryCost = 512
 
+// commandCost is the same for a command: one of a batch may have ten bytes, and takes as long to apply as any.
+const commandCost = 16
+
 // follows sets how much log comes after a snapshot of this size: half as much. A restart reads both, and a byte of the
 // log takes it as long as one of the snapshot, which is written in a fifth of that time.
 //
