@@ -133,6 +133,54 @@ func TestAWaitWithAPriorityNeedsNoSearch(t *testing.T) {
 	}
 }
 
+// HF-8.6 But to find that out must not take longer than the search, in a short queue beside thousands who hold and wait elsewhere.
+func TestTheLookAtJunctionsIsNoLongerThanTheQueue(t *testing.T) {
+	for junctions, want := range map[int]bool{1: true, 100: false} {
+		w := opened(2)
+		w.do(t, w.wants(1, "holds", "far"), Granted)
+		w.do(t, w.wants(1, "holds", "near"), Granted)
+		for i := range junctions {
+			w.do(t, w.wants(1, fmt.Sprint(i), fmt.Sprint(i)), Granted)
+			w.do(t, w.wants(1, fmt.Sprint(i), "far"), Queued)
+		}
+		w.do(t, w.wants(2, "", "near"), Queued)
+		if got := w.sessions[2].waits.first.owner.isBehindAllJunctions(); got != want {
+			t.Errorf("beside %d junctions it is known to be behind all: %v", junctions, got)
+		}
+	}
+}
+
+// HF-8.6 A further wait of an owner went through all holders of a name, although a waiter ahead of it had settled that it adds edges.
+func TestAFurtherWaitBehindAWaiterLooksAtNoHolder(t *testing.T) {
+	w := opened(2)
+	w.do(t, w.wantsIn(S, 1, "reads", "a"), Granted)
+	w.do(t, w.wantsIn(S, 1, "reads too", "a"), Granted)
+	w.do(t, w.wants(1, "holds", "b"), Granted)
+	w.do(t, w.wants(1, "ahead", "b"), Queued)
+	w.do(t, w.wants(1, "ahead", "a"), Queued)
+	w.do(t, w.wants(2, "", "a"), Queued)
+	r := w.sessions[2].waits.first
+	r.space.junctions = []*owner{nil} // whoever looks for holders among these fails
+	if !r.addsEdges() {
+		t.Error("it adds no edges")
+	}
+}
+
+// HF-8.6 A place just behind one of its mode went through the queue behind it, and through all of its mode from both ends.
+func TestAPlaceFindsItsModeJustAheadOfIt(t *testing.T) {
+	w := opened(1)
+	w.do(t, w.wants(1, "holds", "a"), Granted)
+	for i, mode := range []Mode{S, S, S, X, X, X, S, S, S} {
+		w.do(t, w.wantsIn(mode, 1, fmt.Sprint(i), "a"), Queued)
+	}
+	l := w.session(1).space.find("a")
+	p := l.firstOf[X]
+	p.next.next, l.firstOf[S].nextAlike, l.lastOf[S].prevAlike = nil, nil, nil // whoever takes a second step, in any way, fails
+	if ahead, behind := p.findAmong(S); ahead != p.prev || behind != p.prev.nextAlike {
+		t.Errorf("it stands between %v and %v", ahead, behind)
+	}
+}
+
 // HF-8.1, HF-8.6 Whatever a search leaves out, it reaches those who are reached edge by edge.
 func TestASearchReachesWhatTheEdgesDo(t *testing.T) {
 	chance := rand.New(rand.NewPCG(1, 2))
