@@ -132,6 +132,8 @@ func (o *order) ended(grant int64) {
 	o.grant = 0
 }
 
+func (o *order) told() int64 { return o.grants }
+
 // missed is told that events were missed: what holds the name or waits is not known any more.
 func (o *order) missed() { o.queue, o.grant, o.known = nil, 0, false }
 

@@ -90,7 +90,7 @@ func TestHoldersOfATableAndItsRowsThatOverlapAreFound(t *testing.T) {
 		return h
 	}
 	all.releasing(grant("t", holdfast.Exclusive))
-	grant("t/lost", holdfast.Exclusive).held.(*lockStub).lost = errors.New("lost")
+	grant("t/lost", holdfast.Exclusive).grant.(*lockStub).lost = errors.New("lost")
 	grant("t/1", holdfast.Shared)
 	whole := grant("t", holdfast.Shared)
 	wantViolations(t, v)
@@ -100,6 +100,26 @@ func TestHoldersOfATableAndItsRowsThatOverlapAreFound(t *testing.T) {
 	grant("t", holdfast.Shared)
 	wantViolations(t, v, "t/2 was granted (exclusive) while t is still held (shared)", "t/1 was granted (exclusive) while t/1 is",
 		"t was granted (shared) while t/2 is")
+}
+
+func TestAnOverlapThatOnlyTheEventsShowIsFound(t *testing.T) {
+	v := &violations{}
+	told := &toldTable{table: newTable(&names{root: "r", bad: v})}
+	tell := func(kind holdfast.LockEventKind, grant int64, name string, mode holdfast.Mode) {
+		told.event(holdfast.LockEvent{Kind: kind, GrantID: grant, Claims: []holdfast.Claim{{Name: "r/table" + name, Mode: mode}}})
+	}
+	tell(holdfast.EventGranted, 1, "/1", holdfast.Exclusive)
+	tell(holdfast.EventQueued, 0, "", holdfast.Shared)
+	tell(holdfast.EventExpired, 1, "/1", holdfast.Exclusive)
+	tell(holdfast.EventGranted, 2, "", holdfast.Shared)
+	told.missed() // its release, perhaps
+	tell(holdfast.EventGranted, 3, "/1", holdfast.Exclusive)
+	wantViolations(t, v)
+	tell(holdfast.EventGranted, 4, "", holdfast.Shared)
+	wantViolations(t, v, "r/table was granted (shared) while r/table/1 is still held (exclusive)")
+	if told.told() != 4 {
+		t.Errorf("%d grants were counted", told.told())
+	}
 }
 
 func TestOnlySomeViolationsAreTold(t *testing.T) {

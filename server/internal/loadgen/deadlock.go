@@ -41,7 +41,7 @@ type rings struct {
 // for the next one's; exactly one of them must be told that it is the victim, and all others must be
 // granted what they wait for.
 func runDeadlock(ctx context.Context, c Config) (*Report, error) {
-	return runStorm(ctx, c, func(storm *storm) func(*Report) {
+	return runStorm(ctx, c, nil, func(storm *storm) func(*Report) {
 		s := &rings{storm: storm, byLength: make(map[int]*CycleLength), resolve: newHistogram(digits)}
 		for owner := range c.Owners {
 			s.owned = append(s.owned, s.ns.lock(s.ns.own(owner, 0)))

@@ -67,7 +67,7 @@ type Checks struct {
 	LeftHeld   int64    `json:"left_held"` // names still held or waited for when all was given back
 	FIFONames  int      `json:"fifo_names"`
 	FIFOGrants int64    `json:"fifo_grants"` // grants whose order was checked
-	FIFOGaps   int      `json:"fifo_gaps"`   // times at which events were missed, so that order was not known
+	FIFOGaps   int      `json:"fifo_gaps"`   // times at which events were missed, so that what they tell went unchecked
 	Violations int64    `json:"violations"`
 	Examples   []string `json:"violation_examples,omitempty"`
 }

@@ -104,7 +104,11 @@ func runHot(ctx context.Context, c Config, cs *clients, ns *names) (*Report, err
 		shared[i] = ns.lock(ns.shared(i))
 	}
 	watched := shared[:min(c.Watch, c.Locks)]
-	w, err := watch(ctx, cs.observer, watched, ns.bad)
+	orders := map[string]eventCheck{}
+	for _, n := range watched {
+		orders[n.text] = &order{text: n.text, bad: ns.bad, known: true}
+	}
+	w, err := watch(ctx, cs.observer, orders)
 	if err != nil {
 		return nil, err
 	}
@@ -120,16 +124,7 @@ func runHot(ctx context.Context, c Config, cs *clients, ns *names) (*Report, err
 	for _, n := range watched {
 		holders += n.grants
 	}
-	settled := w.settle(holders)
-	r.Checks.FIFONames = len(watched)
-	r.Checks.FIFOGrants, r.Checks.FIFOGaps = w.told()
-	switch {
-	case settled:
-	case r.clean():
-		ns.bad.add("the events told of %d grants, and there were %d holders", r.Checks.FIFOGrants, holders)
-	default: // a service that fails may not tell in time
-		r.Checks.FIFOGaps++
-	}
+	r.Checks.FIFONames, r.Checks.FIFOGrants = len(watched), w.conclude(r, holders, ns.bad)
 	ns.leftHeld(r, cs.observer)
 	r.judged(ns.bad)
 	return r, nil

@@ -53,8 +53,9 @@ func TestWhatIsLeftHeldIsFound(t *testing.T) {
 // A service whose events tell of fewer grants than holders had is wrong.
 func TestEventsThatAreMissingAreNoticed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &watcher{orders: []*order{{bad: &violations{}, known: true}}}
-		told(w.orders[0], "g1 r1 g2 r2")
+		o := &order{bad: &violations{}, known: true}
+		w := &watcher{checks: map[string]eventCheck{"a": o}}
+		told(o, "g1 r1 g2 r2")
 		if !w.settle(2) {
 			t.Error("all was told")
 		}

@@ -29,15 +29,16 @@ const (
 type transactions struct {
 	*storm
 	c             Config
-	table         table
+	table         *table
 	done, victims atomic.Int64
 }
 
 // runTransactions has each worker take rows in turn, in no order and to read or to write, and then give them back; now and
 // then it takes the whole table instead. A victim gives back what it has.
 func runTransactions(ctx context.Context, c Config) (*Report, error) {
-	return runStorm(ctx, c, func(s *storm) func(*Report) {
-		ts := &transactions{storm: s, c: c, table: table{name: s.ns.root + "/table", bad: s.ns.bad, rows: map[string][]holder{}}}
+	events := func(ns *names) eventCheck { return &toldTable{table: newTable(ns)} }
+	return runStorm(ctx, c, events, func(s *storm) func(*Report) {
+		ts := &transactions{storm: s, c: c, table: newTable(s.ns)}
 		var running sync.WaitGroup
 		for i := range c.Clients * c.Outstanding {
 			running.Go(func() { ts.work(i % c.Clients) })
@@ -109,8 +110,12 @@ type table struct {
 	rows map[string][]holder // by name; those of the table too
 }
 
+func newTable(ns *names) *table {
+	return &table{name: ns.root + "/table", bad: ns.bad, rows: map[string][]holder{}}
+}
+
 type holder struct {
-	held
+	grant interface{ Check() error }
 	holdfast.Claim
 }
 
@@ -120,7 +125,7 @@ func (t *table) granted(h holder) {
 	defer t.mu.Unlock()
 	beside := func(others []holder) {
 		for _, other := range others {
-			if (h.Mode == holdfast.Exclusive || other.Mode == holdfast.Exclusive) && other.Check() == nil {
+			if (h.Mode == holdfast.Exclusive || other.Mode == holdfast.Exclusive) && other.grant.Check() == nil {
 				t.bad.add("%s was granted (%s) while %s is still held (%s)", h.Name, h.Mode, other.Name, other.Mode)
 			}
 		}
@@ -144,3 +149,31 @@ func (t *table) releasing(h holder) {
 		delete(t.rows, h.Name)
 	}
 }
+
+// toldTable is the same by the events of the service. Our own holders meet only if both have had their answers before either
+// gives back; the events show an overlap however short it was.
+type toldTable struct {
+	*table
+	grants int64
+}
+
+// toldGrant is the id of a grant, which is held until an event tells of its end.
+type toldGrant int64
+
+func (toldGrant) Check() error { return nil }
+
+func (t *toldTable) event(e holdfast.LockEvent) {
+	for _, claim := range e.Claims {
+		switch h := (holder{toldGrant(e.GrantID), claim}); e.Kind {
+		case holdfast.EventGranted:
+			t.grants++
+			t.granted(h)
+		case holdfast.EventReleased, holdfast.EventExpired, holdfast.EventRevoked:
+			t.releasing(h)
+		}
+	}
+}
+
+func (t *toldTable) missed() { clear(t.rows) }
+
+func (t *toldTable) told() int64 { return t.grants }

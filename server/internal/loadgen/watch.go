@@ -14,30 +14,34 @@ const (
 	catchUp    = 5 * time.Second  // for what is still under way at the end
 )
 
-// watcher feeds the events of some names to the check of their order.
+// eventCheck judges the events of a name, and of those below it.
+type eventCheck interface {
+	event(holdfast.LockEvent)
+	missed()     // some events
+	told() int64 // so many grants
+}
+
+// watcher feeds the events of some names to their checks.
 type watcher struct {
 	cancel context.CancelFunc
 	done   sync.WaitGroup
 
 	mu     sync.Mutex
-	orders []*order
-	events int // since the beginning, to see whether more come
-	gaps   int // times at which events were missed
+	checks map[string]eventCheck // by name
+	gaps   int                   // times at which events were missed
 }
 
 // watch begins to watch the names; when it returns nothing that happens to them is missed.
-func watch(ctx context.Context, client *holdfast.Client, names []*name, bad *violations) (*watcher, error) {
+func watch(ctx context.Context, client *holdfast.Client, checks map[string]eventCheck) (*watcher, error) {
 	running, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	w := &watcher{cancel: cancel}
-	begun := make(chan struct{}, len(names))
-	for _, n := range names {
-		o := &order{text: n.text, bad: bad, known: true}
-		w.orders = append(w.orders, o)
-		w.done.Go(func() { w.read(running, client, o, begun) })
+	w := &watcher{cancel: cancel, checks: checks}
+	begun := make(chan struct{}, len(checks))
+	for name := range checks {
+		w.done.Go(func() { w.read(running, client, name, begun) })
 	}
 	late := time.NewTimer(watchBegin)
 	defer late.Stop()
-	for range names {
+	for range checks {
 		select {
 		case <-begun:
 		case <-ctx.Done():
@@ -51,9 +55,9 @@ func watch(ctx context.Context, client *holdfast.Client, names []*name, bad *vio
 	return w, nil
 }
 
-func (w *watcher) read(ctx context.Context, client *holdfast.Client, o *order, begun chan<- struct{}) {
-	first := true
-	for e, err := range client.WatchLocks(ctx, o.text) {
+func (w *watcher) read(ctx context.Context, client *holdfast.Client, name string, begun chan<- struct{}) {
+	check, first := w.checks[name], true
+	for e, err := range client.WatchLocks(ctx, name) {
 		if ctx.Err() != nil {
 			return
 		}
@@ -65,12 +69,11 @@ func (w *watcher) read(ctx context.Context, client *holdfast.Client, o *order, b
 		switch {
 		case errors.Is(err, holdfast.ErrCompacted):
 			w.gaps++
-			o.missed()
+			check.missed()
 		case err != nil:
 			w.gaps++
 		default:
-			w.events++
-			o.event(e)
+			check.event(e)
 		}
 		w.mu.Unlock()
 	}
@@ -80,8 +83,8 @@ func (w *watcher) read(ctx context.Context, client *holdfast.Client, o *order, b
 func (w *watcher) told() (grants int64, gaps int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, o := range w.orders {
-		grants += o.grants
+	for _, check := range w.checks {
+		grants += check.told()
 	}
 	return grants, w.gaps
 }
@@ -97,6 +100,20 @@ func (w *watcher) settle(holders int64) bool {
 			return false
 		}
 	}
+}
+
+// conclude compares the grants that the events tell of with those that holders have had, and gives their number.
+func (w *watcher) conclude(r *Report, holders int64, bad *violations) (grants int64) {
+	settled := w.settle(holders)
+	grants, r.Checks.FIFOGaps = w.told()
+	switch {
+	case settled:
+	case r.clean():
+		bad.add("the events told of %d grants, and there were %d holders", grants, holders)
+	default: // a service that fails may not tell in time
+		r.Checks.FIFOGaps++
+	}
+	return grants
 }
 
 func (w *watcher) stop() {
