@@ -27,6 +27,10 @@ func manyHotLoad(clients int) []string {
 	return []string{"many-hot", "--clients", strconv.Itoa(clients), "--outstanding", strconv.Itoa(hotCallers / clients)}
 }
 
+func allWatched() []string {
+	return append(manyHotLoad(hotClients[0]), "--watch", strconv.Itoa(hotLocks))
+}
+
 // manyHot is row 6. A hand-off is a release, an event that wakes the next in line, and an acquire that queues again.
 func manyHot() Scenario {
 	var targets []Target
@@ -34,6 +38,8 @@ func manyHot() Scenario {
 		targets = append(targets, Target{Row: 6, What: whatManyHot(n), Text: ">= 40 K", Unit: "/s", Least: 40_000,
 			Command: generator.Command(append(manyHotLoad(n), "--duration", "10s")...)})
 	}
+	targets = append(targets, Target{Row: 6, What: whatOrder, Text: "all: exactly FIFO", Unit: "", Least: 1,
+		Command: generator.Command(append(allWatched(), "--duration", "3s")...)})
 	return Scenario{Name: "many-hot", About: "a thousand hot locks with ten waiters each", Targets: targets,
 		run: func(ctx context.Context, s *stage) error {
 			for _, n := range hotClients {
@@ -41,8 +47,23 @@ func manyHot() Scenario {
 					return err
 				}
 			}
-			return nil
+			return s.orderOfAll(ctx)
 		}}
+}
+
+// orderOfAll checks every queue of row 6. That takes a third of the hand-offs, so while these are counted it is done for one.
+func (s *stage) orderOfAll(ctx context.Context) error {
+	_, g, stop, err := s.cluster(ctx)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	r, err := s.load(ctx, g, s.time(time.Second), s.time(3*time.Second), allWatched()...)
+	if err != nil {
+		return err
+	}
+	s.got(whatOrder, float64(r.Checks.FIFOGrants), "in all %d queues, in a run of its own", hotLocks)
+	return nil
 }
 
 // handOffs measures row 6 with so many clients, on servers of its own.
