@@ -109,7 +109,7 @@ func (t *Table) readAheadOfBacklog() {
 // readAheadOfGrants is readAhead for grants that are restored.
 func (t *Table) readAheadOfGrants(grants []loadedGrant) {
 	a := &t.ahead
-	a.names, a.ids = a.names[:0], a.ids[:0]
+	a.names = a.names[:0]
 	for i := range grants {
 		s := grants[i].terms.of
 		if a.sum += uint32(s.id) + uint32(s.owners.used); s.grants.last != 0 {
@@ -118,9 +118,9 @@ func (t *Table) readAheadOfGrants(grants []loadedGrant) {
 	}
 	for i := range grants {
 		a.name(grants[i].of, grants[i].owner, grants[i].named)
-		a.ids = append(a.ids, grants[i].id)
+		a.noteIn(&t.grantIndex, grantHash(grants[i].id))
 	}
-	t.readDisplaced()
+	a.readBuckets()
 	t.readLocks()
 }
 

@@ -27,6 +27,10 @@ func (t *Table) grant(id GrantID) *grant {
 
 // indexGrant makes a grant one that is found.
 func (t *Table) indexGrant(g *grant) {
+	if t.isOld(g.id) { // as most of a snapshot are
+		t.grantIndex.add(grantHash(g.id), g.place)
+		return
+	}
 	place := t.latestAt(g.id)
 	if old := *place; old != 0 {
 		t.grantIndex.add(grantHash(t.es.grants.at(old).id), uint32(old))

@@ -46,6 +46,9 @@ func TestGrantsAreFoundAfterManyOthers(t *testing.T) {
 	if err != nil || table.Hash() != hash {
 		t.Fatalf("restored: %v", err)
 	}
+	if n := table.grantIndex.len(); n != len(old) {
+		t.Errorf("%d grants were restored into the index, want %d", n, len(old))
+	}
 	for _, id := range old {
 		if r := release(id); r.Outcome != Done {
 			t.Errorf("release of old grant %d came to %v", id, r)
