@@ -87,8 +87,11 @@ func (t *Table) arrive(s *session, c *Acquire, digest uint64) {
 	named := sortClaims(c.Claims)
 	claims := t.expand(named)
 	at := sp.findAll(claims)
-	o := s.owner(c.Owner)
-	defer o.leave()
+	o, freeToAll := &stranger, isFree(&stranger, claims, at)
+	if !freeToAll || !s.wouldBeLone(c.Owner, claims) {
+		o = s.owner(c.Owner)
+		defer o.leave()
+	}
 
 	if g := o.covering(claims, at); g != nil {
 		t.arriveCovered(s, c, g, digest)
@@ -101,10 +104,10 @@ func (t *Table) arrive(s *session, c *Acquire, digest uint64) {
 		return
 	}
 	what := terms{
-		owner: o, named: named, expanded: claims, at: at,
+		session: s, ownerKey: c.Owner, owner: o, named: named, expanded: claims, at: at,
 		lease: c.Lease, maxHold: c.MaxHold, lockDelay: c.LockDelay, metadata: c.Metadata,
 	}
-	if isFree(o, claims, at) {
+	if freeToAll || isFree(o, claims, at) {
 		t.grantAtOnce(s, c, &what, digest)
 		t.settleCommand(sp)
 		return

@@ -91,6 +91,9 @@ func (t *Table) checkSessions() error {
 	if t.owners.used != owners || loneOwner != (owner{grants: soleBit, ownerWaits: &noWaits}) {
 		return fmt.Errorf("%d owners, %d in their slab; that of lone grants is %v", owners, t.owners.used, loneOwner)
 	}
+	if stranger != (owner{self: ownerBit, ownerWaits: &noWaits}) {
+		return fmt.Errorf("the stranger is %v", stranger)
+	}
 	if t.es.answers.used != int(kept) || t.answerIndex.len() != int(beside) {
 		return fmt.Errorf("%d answers, %d in their slab; %d in the index, %d counted", kept, t.es.answers.used,
 			t.answerIndex.len(), beside)

@@ -158,7 +158,9 @@ func (g *grant) named(to []Claim) []Claim {
 
 // terms are what an acquire lays down for its grant.
 type terms struct {
-	owner     *owner
+	session   *session
+	ownerKey  string
+	owner     *owner // may be the stranger
 	named     []Claim
 	expanded  []Claim
 	at        []*lock // of the expanded claims, nil for those that there are not
@@ -172,7 +174,7 @@ type terms struct {
 func (t *Table) newGrant(a *terms) *grant {
 	g := t.es.newGrant()
 	g.id, g.depth, g.grantedAt = GrantID(t.nextToken()), 1, t.g.time
-	g.belongTo(a.owner.session, a.owner.key)
+	g.belongTo(a.session, a.ownerKey)
 	if a.lease > 0 {
 		g.own().lease, g.own().leaseEnd = a.lease, t.g.time+a.lease
 	}
@@ -197,8 +199,12 @@ func (t *Table) attachGrant(g *grant, o *owner, named, expanded []Claim, at []*l
 	t.live++
 	s := g.session()
 	s.grants.push(grantRef(g.place), t.grantLinks)
-	t.ownGrant(o, g, len(expanded))
-	o.noteJunction()
+	if o == &stranger {
+		s.owners.add(g.key.hash(s), g.place, s.hashOfOwner)
+	} else {
+		t.ownGrant(o, g, len(expanded))
+		o.noteJunction()
+	}
 	end := &g.holds
 	for i, c := range expanded {
 		claimed := None

@@ -172,12 +172,16 @@ func (l *lock) coverOf(o *owner) Mode {
 func (t *Table) addHold(g *grant, o *owner, l *lock, mode, named Mode) holdRef {
 	n, h := t.holds.take()
 	h.grant, h.on, h.named = grantRef(g.place), uint32(l.self), named
-	if l.only == 0 && !l.crowded() {
-		l.only = n
-		l.setHold(h, o, mode, false)
+	if l.only == 0 && !l.crowded() { // nobody waits here, and nothing is counted
+		l.only, h.mode = n, mode
 		return n
 	}
 	l.gather()
+	if o == &stranger {
+		h.mode = mode
+		l.admit(n, mode)
+		return n
+	}
 	l.holds.push(n, t.holdLinks)
 	switch beside := t.stanceRef(l, o); {
 	case beside == 0:

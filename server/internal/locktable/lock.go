@@ -119,11 +119,16 @@ func (l *lock) gather() {
 	l.crowd, l.only = &crowd{space: l.space, lock: l}, 0
 	if n != 0 {
 		h := t.holds.at(n)
-		l.holds.push(n, t.holdLinks)
-		l.held[h.mode]++
-		l.owners[h.mode]++
+		l.admit(n, h.mode)
 		t.addStance(l, t.ownerOf(h), uint32(n))
 	}
+}
+
+// admit adds a hold whose owner has no other here, and no wait.
+func (l *crowd) admit(n holdRef, mode Mode) {
+	l.holds.push(n, l.space.t.holdLinks)
+	l.held[mode]++
+	l.owners[mode]++
 }
 
 // scatter takes the crowd away when at most one hold is left.

@@ -15,6 +15,10 @@ import (
 // loneOwner stands for the owner of any lone grant, as far as all are alike: it is none of the others and does not wait.
 var loneOwner = owner{grants: soleBit, ownerWaits: &noWaits}
 
+// stranger stands for any owner that neither holds nor waits, and gets a lone grant at once: such a one never becomes a value.
+// No grant has its number.
+var stranger = owner{self: ownerBit, ownerWaits: &noWaits}
+
 // A session finds by a key the number of a lone grant, or that of an owner with this bit.
 const ownerBit = 1 << 31
 
@@ -49,6 +53,16 @@ func (s *session) findOwner(key string, hash uint32) (o *owner, lone *grant) {
 		return o != nil || lone != nil
 	})
 	return o, lone
+}
+
+// wouldBeLone tells whether a grant of these claims would say everything of the owner with a key.
+func (s *session) wouldBeLone(key string, claims []Claim) bool {
+	k, fits := shorten(key)
+	if !fits || len(claims) > soleHolds {
+		return false
+	}
+	o, lone := s.findOwner(key, k.hash(s))
+	return o == nil && lone == nil
 }
 
 // eachGrantOf goes by id through the grants of the owner with a key; none may end meanwhile. For an owner of several it

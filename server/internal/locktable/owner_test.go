@@ -57,6 +57,31 @@ func TestOwnersOfEveryKey(t *testing.T) {
 	}
 }
 
+// HF-5.1: the owner of one free lock is never made, neither by its acquire nor by a restore, and is known when it comes again.
+func TestStrangersBecomeOwnersWhenTheyComeAgain(t *testing.T) {
+	w := opened(1)
+	acquire := func(key string, mode Mode) Result {
+		return w.apply([]Command{&Acquire{Caller: w.caller(1, 0), Owner: key, Claims: []Claim{{"a/b", mode}}}}).Results[0]
+	}
+	first := acquire("1", S).Grant.ID
+	acquire("2", S)
+	for _, table := range []*Table{w.Table, w.restored(t)} {
+		w.Table = table
+		if w.live != 2 || len(w.owners.pages) > 0 {
+			t.Errorf("%d grants and %d pages of owners, want 2 and none", w.live, len(w.owners.pages))
+		}
+		if r := acquire("3", X); r.Outcome != Held || r.BlockersTotal != 2 {
+			t.Errorf("a stranger asked for what two share: %v", r)
+		}
+		if r := acquire("1", S); r.Grant.ID != first || r.Grant.Depth != 2 {
+			t.Errorf("the first did not re-enter: %v", r)
+		}
+		if err := w.Check(); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 func (w *world) restored(t *testing.T) *Table {
 	t.Helper()
 	restored, err := Restore(bytes.NewReader(w.file()))

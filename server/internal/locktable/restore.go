@@ -304,9 +304,11 @@ func (l *loader) linkGrant(g *loadedGrant, buried map[GrantID]*grant) {
 		buried[g.id] = g.grant
 		return
 	}
-	o := s.owner(g.owner)
-	defer o.leave()
-	claims := t.expand(g.named)
+	o, claims := &stranger, t.expand(g.named)
+	if !s.wouldBeLone(g.owner, claims) {
+		o = s.owner(g.owner)
+		defer o.leave()
+	}
 	t.attachGrant(g.grant, o, g.named, claims, s.space.findAll(claims))
 	if g.ending != NotEnded {
 		for h := range g.eachHold() {

@@ -103,7 +103,7 @@ func (t *Table) giveAcquire(r *request) Result {
 	}
 	s := r.session
 	g = t.newGrant(&terms{
-		owner: r.owner, named: r.named, expanded: claims, at: at,
+		session: s, ownerKey: r.ownerKey, owner: r.owner, named: r.named, expanded: claims, at: at,
 		lease: r.lease, maxHold: r.maxHold, lockDelay: r.lockDelay, metadata: r.metadata,
 	})
 	t.started(s, r.id)
