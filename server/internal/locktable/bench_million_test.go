@@ -207,3 +207,16 @@ func leasedUntil(end Millis, leases int) *world {
 	}
 	return w
 }
+
+// BenchmarkCollection shows what a million locks add to each collection of garbage.
+func BenchmarkCollection(b *testing.B) {
+	withMillions(b, func(b *testing.B, table func() *world) {
+		w := table()
+		used := cpu()
+		for b.Loop() {
+			runtime.GC()
+		}
+		b.ReportMetric(float64((cpu()-used).Milliseconds())/float64(b.N), "cpu-ms/op")
+		runtime.KeepAlive(w)
+	})
+}

@@ -111,7 +111,7 @@ func (t *Table) checkSessions() error {
 
 // checkOwners: those are known that hold or wait, each with the grants that it has, and as a value only if it must be.
 func (s *session) checkOwners() (values int, err error) {
-	if s.noTerms != (grantTerms{of: s}) {
+	if *s.noTerms != (grantTerms{of: s}) {
 		return 0, fmt.Errorf("the terms that the grants of session %d share are %v", s.id, s.noTerms)
 	}
 	grants := map[string]owned{}
@@ -236,7 +236,7 @@ func (t *Table) isPutOff(kind backlogKind, id GrantID) bool {
 func (t *Table) checkLocks() error {
 	locks, stances := 0, 0
 	for _, sp := range t.spacesByName() {
-		if c := &sp.noCrowd; c.queued != 0 || c.first != nil || c.ghosts != nil || c.isDirty || c.lock != nil || c.parent != nil ||
+		if c := sp.noCrowd; c.queued != 0 || c.first != nil || c.ghosts != nil || c.isDirty || c.lock != nil || c.parent != nil ||
 			c.holds.size != 0 || c.owners != (modeCounts{}) || c.held != (modeCounts{}) || c.waiting != (modeCounts{}) {
 			return fmt.Errorf("the crowd that the locks of %s share is %v", sp.name, *c)
 		}

@@ -13,7 +13,7 @@ func (t *Table) space(name string) *space {
 		t.spacesMade++
 		sp = &space{name: name, number: t.spacesMade, t: t, sorted: sortedLocks{locks: &t.locks}}
 		sp.order.links = func(r *request) *links[*request] { return &r.order }
-		sp.noCrowd.space = sp
+		sp.noCrowd = &crowd{space: sp}
 		t.spaces[name] = sp
 	}
 	return sp
@@ -50,7 +50,7 @@ func (sp *space) lock(name string) *lock {
 // newLock makes the lock of a name on which nothing stands.
 func (sp *space) newLock(name string) *lock {
 	n, l := sp.t.locks.take()
-	l.name, l.self, l.crowd = strings.Clone(name), n, &sp.noCrowd
+	l.name, l.self, l.crowd = strings.Clone(name), n, sp.noCrowd
 	l.hash = hashText(name, sp.number)
 	sp.t.lockIndex.add(l.hash, uint32(n))
 	if !sp.t.restoring {
@@ -145,7 +145,7 @@ func (l *lock) scatter() {
 		}
 	}
 	l.crowd.lock = nil
-	l.crowd = &l.space.noCrowd
+	l.crowd = l.space.noCrowd
 }
 
 // sole is the only hold of a lock without a crowd, nil if there is none.

@@ -184,7 +184,7 @@ func (o *owner) leave() {
 
 // belongTo makes a grant one of the owner with a key.
 func (g *grant) belongTo(s *session, key string) {
-	g.grantTerms = &s.noTerms
+	g.grantTerms = s.noTerms
 	g.key, _ = shorten(key)
 }
 

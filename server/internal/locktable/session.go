@@ -67,7 +67,7 @@ func (t *Table) newSession(principal, namespace string, ttl Millis, metadata, no
 func (t *Table) attachSession(s *session) {
 	s.space = t.space(s.namespace)
 	s.space.sessions++
-	s.noTerms.of = s
+	s.noTerms = &grantTerms{of: s}
 	s.waits.links = func(r *request) *links[*request] { return &r.mine }
 	s.timer = timer{kind: sessionTimer, id: Index{Entry: uint64(s.id)}}
 	t.sessions[s.id] = s

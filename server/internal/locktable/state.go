@@ -38,7 +38,7 @@ type session struct {
 
 	space     *space              // derived
 	owners    indexTable          // derived: those that hold or wait, by their keys: see owner.go
-	noTerms   grantTerms          // derived: of its grants that have none
+	noTerms   *grantTerms         // derived: of its grants that have none
 	kept      chain[answerRef]    // derived: kept answers, in order of completion
 	byID      window              // derived: kept answers by their request ids
 	lowest    uint64              // derived: no kept answer has a lower request id
@@ -122,7 +122,7 @@ type grantTerms struct {
 
 // own makes sure that the terms of a grant are its own, to be changed.
 func (g *grant) own() *grantTerms {
-	if g.grantTerms == &g.of.noTerms {
+	if g.grantTerms == g.of.noTerms {
 		g.grantTerms = &grantTerms{of: g.of}
 	}
 	return g.grantTerms
@@ -265,7 +265,7 @@ type space struct {
 	t         *Table
 	sessions  int // remembered ones too
 	sorted    sortedLocks
-	noCrowd   crowd          // of its locks that have none
+	noCrowd   *crowd         // of its locks that have none
 	order     list[*request] // all waiters (HF-4.4)
 	marks     []mark         // in the order, for the ranks that have had to pass others
 	junctions []*owner       // in no order: see noteJunction
