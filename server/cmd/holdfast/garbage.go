@@ -85,29 +85,30 @@ func roomForStart() {
 const startMost = time.Minute
 
 // roomOnceReady leaves more room until the node serves, and then as much as a node should have.
-func roomOnceReady(ready func() bool) {
+func roomOnceReady(ready func() bool, operations func() uint64) {
 	for began := time.Now(); !ready() && time.Since(began) < startMost; {
 		time.Sleep(startMost / 1000)
 	}
-	roomForGarbage(garbageMost, garbageWhile)
+	roomForGarbage(garbageMost, garbageWhile, operations)
 }
 
 // roomForGarbage keeps that room, at most so many bytes and what is filled in such a while, unless the operator has a
-// rule of his own.
-func roomForGarbage(most uint64, while time.Duration) {
+// rule of his own. Operations counts those that the process has applied.
+func roomForGarbage(most uint64, while time.Duration, operations func() uint64) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
 	runtime.GC() // for fit
 	r := &room{most: most, while: while}
-	r.looked = sighting{time.Now(), readMemory()}
+	see := func() sighting { return sighting{time.Now(), operations(), readMemory()} }
+	r.looked = see()
 	r.collected = r.looked
 	r.begin(while, 0)
 	afterEachCollection(r.fit)
 	go func() {
 		for {
 			time.Sleep(lookEvery)
-			r.look(sighting{time.Now(), readMemory()})
+			r.look(see())
 		}
 	}()
 }
@@ -136,8 +137,20 @@ func readMemory() memory {
 
 // sighting is the memory at some time.
 type sighting struct {
-	at time.Time
+	at         time.Time
+	operations uint64 // applied since the start
 	memory
+}
+
+// A node that applies so many operations a second is busy, and may have plenty of garbage. What it allocates does not tell: a
+// follower under load has hardly more than a leader whose ten thousand clients do nothing.
+const (
+	operationsBusy = 4000
+	garbagePlenty  = 1 << 40
+)
+
+func isBusy(from, to sighting) bool {
+	return float64(to.operations-from.operations) >= operationsBusy*to.at.Sub(from.at).Seconds()
 }
 
 // room is kept fit for what a process allocates.
@@ -170,9 +183,12 @@ func (r *room) look(now sighting) {
 	if now.cycles > r.looked.cycles {
 		r.collected = now
 	}
-	lately := r.pace(r.looked, now)
+	lately, busy := r.pace(r.looked, now), isBusy(r.looked, now)
 	r.looked, r.unused = now, min(r.unused, now.free)
 	switch {
+	case busy:
+		r.begin(r.while, garbagePlenty)
+		r.quiet = 0
 	case lately > 4*max(r.inAWhile, garbageLeast): // less than that may be the chance of a short time
 		r.begin(r.while/5, lately) // and so may more: that is seen soon
 		r.quiet = 0                // no while counts such a burst, and a busy follower has half of its garbage in them

@@ -74,7 +74,8 @@ func TestFreeMemoryIsGivenBack(t *testing.T) {
 // watched is a room that is shown what a process might have done.
 type watched struct {
 	room
-	now sighting
+	now  sighting
+	rate float64 // of the operations that it applies, a second
 }
 
 // watch begins a while in which so many bytes are expected, beside 400 MiB that live. GOGC is as before after the test.
@@ -83,7 +84,7 @@ func watch(t *testing.T, inAWhile uint64, percent int) *watched {
 	before := debug.SetGCPercent(percent)
 	t.Cleanup(func() { debug.SetGCPercent(before) })
 	w := &watched{room: room{most: garbageMost, while: garbageWhile, percent: percent}}
-	w.now = sighting{time.Now(), memory{lives: 400 << 20}}
+	w.now = sighting{at: time.Now(), memory: memory{lives: 400 << 20}}
 	w.looked, w.collected = w.now, w.now
 	w.begin(garbageWhile, inAWhile)
 	return w
@@ -94,6 +95,7 @@ func (w *watched) goOn(d time.Duration, inAWhile uint64) {
 	for range d / lookEvery {
 		w.now.at = w.now.at.Add(lookEvery)
 		w.now.allocated += inAWhile / uint64(garbageWhile/lookEvery)
+		w.now.operations += uint64(w.rate * lookEvery.Seconds())
 		forced := forcedCollections()
 		w.look(w.now)
 		w.now.cycles += uint64(forcedCollections() - forced)
@@ -157,6 +159,28 @@ func TestBusyNodeIsNotMadeToCollect(t *testing.T) {
 		if n := forcedCollections() - forced; n != 0 {
 			t.Errorf("%s: %d collections", c.name, n)
 		}
+	}
+}
+
+// A follower with a million locks takes a dozen seconds to fill its room. It was made to collect after five, lost its room, and
+// collected again.
+func TestRoomStaysWhileOperationsCome(t *testing.T) {
+	const between, burst = 20 << 20, 650 << 20
+	w, forced := watch(t, 0, 4), forcedCollections()
+	for range 4 {
+		w.rate = 30_000
+		w.goOn(lookEvery, burst)
+		w.goOn(3*time.Second, between)
+		w.rate = 0 // the leader stalls
+		w.goOn(time.Second, 0)
+	}
+	if _, percent := w.wanted(w.now.memory); percent != 40 || forcedCollections() > forced {
+		t.Errorf("under load: it wants GOGC %d, after %d collections", percent, forcedCollections()-forced)
+	}
+	w.rate = 100
+	w.goOn(garbageWhile, between)
+	if _, percent := w.wanted(w.now.memory); percent > 5 || forcedCollections() != forced+1 {
+		t.Errorf("a while later: it wants GOGC %d, after %d collections", percent, forcedCollections()-forced)
 	}
 }
 

@@ -158,7 +158,7 @@ func runServer(ctx context.Context, f serverFlags, log io.Writer) error {
 	if err != nil {
 		return err
 	}
-	go roomOnceReady(server.Ready)
+	go roomOnceReady(server.Ready, server.Operations)
 	config.Logger.Info("the node has started", "version", config.Version, "node", server.NodeID(),
 		"cluster", server.ClusterID(), "clients", server.ClientURL(), "peers", server.PeerAddr(),
 		"admin", server.AdminURL())

@@ -23,6 +23,8 @@ type observers struct {
 	epoch    atomic.Uint32
 	leading  func(leads bool)
 	announce func() // set before this node proposes anything
+
+	operations atomic.Uint64 // see Server.Operations
 }
 
 func (o *observers) Applied(a raftnode.Applied) {
@@ -32,11 +34,18 @@ func (o *observers) Applied(a raftnode.Applied) {
 		o.hub.Restored(watch.History{ClusterID: a.ClusterID, Epoch: a.Epoch}, a.Effects.Index)
 		return
 	}
+	operations := uint64(len(a.Commands))
 	for i, command := range a.Commands {
-		if raise, ok := command.(*locktable.RaiseEpoch); ok && a.Effects.Results[i].Outcome == locktable.Done {
-			o.epoch.Store(raise.Epoch)
+		switch c := command.(type) {
+		case *locktable.RenewSession:
+			operations--
+		case *locktable.RaiseEpoch:
+			if a.Effects.Results[i].Outcome == locktable.Done {
+				o.epoch.Store(c.Epoch)
+			}
 		}
 	}
+	o.operations.Add(operations)
 	applied := proposer.Applied{Proposal: a.Proposal, Commands: a.Commands, Effects: a.Effects}
 	o.proposer.Applied(applied)
 	o.waiters.Applied(applied)

@@ -11,15 +11,31 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/watch"
 )
 
+func observing(announce func()) *observers {
+	p := proposer.New(proposer.Config{NodeID: "n1"})
+	return &observers{
+		proposer: p, waiters: waiters.New(p, waiters.Config{}), hub: watch.New(watch.Config{}),
+		metrics: metrics.New("n1", "", nil), announce: announce,
+	}
+}
+
+// However many clients do nothing but live, their node is at rest.
+func TestRenewalsOfSessionsAreNoOperations(t *testing.T) {
+	s := &Server{observers: observing(nil)}
+	commands := []locktable.Command{&locktable.Acquire{}, &locktable.RenewSession{}, &locktable.Release{}}
+	s.observers.Applied(raftnode.Applied{
+		Unheard: true, Commands: commands, Effects: locktable.Effects{Index: 1, Results: make([]locktable.Result, len(commands))},
+	})
+	if got := s.Operations(); got != 2 {
+		t.Errorf("%d operations, want 2", got)
+	}
+}
+
 // Behind a load balancer a hot lock had a fifth of its hand-offs: most waiters listen at followers.
 func TestOnlyOutcomesThatAreHeardElsewhereAreAnnounced(t *testing.T) {
 	const here, elsewhere = 1, 2
-	p := proposer.New(proposer.Config{NodeID: "n1"})
 	announced := false
-	o := &observers{
-		proposer: p, waiters: waiters.New(p, waiters.Config{}), hub: watch.New(watch.Config{}),
-		metrics: metrics.New("n1", "", nil), announce: func() { announced = true },
-	}
+	o := observing(func() { announced = true })
 	listener, err := o.hub.Session(here, "")
 	if err != nil {
 		t.Fatal(err)

@@ -274,6 +274,9 @@ func (s *Server) ClusterID() string { return s.node.ClusterID() }
 // Leads tells whether the node leads.
 func (s *Server) Leads() bool { return s.proposer.Leads() }
 
+// Operations counts the commands that the node has applied since its start, without the renewals of sessions.
+func (s *Server) Operations() uint64 { return s.observers.operations.Load() }
+
 // SeesVoter tells whether a node is a voter of the cluster, as far as this one knows.
 func (s *Server) SeesVoter(node string) bool { return members{s}.isVoter(node) }
 
