@@ -220,12 +220,16 @@ func (d *direct) keep(c *directConn) {
 // close closes the idle connections, and the others when their calls end.
 func (d *direct) close() {
 	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, c := range d.idle {
-		c.expiry.Stop()
+	d.closed = true
+	d.mu.Unlock()
+	d.closeIdle()
+}
+
+// closeIdle closes the connections that no batch is on.
+func (d *direct) closeIdle() {
+	for c := d.takeIdle(); c != nil; c = d.takeIdle() {
 		c.close()
 	}
-	d.idle, d.closed = nil, true
 }
 
 // buffers are for a request while it is written, and for an answer while it is read: a batch that is away has none.

@@ -98,6 +98,37 @@ func TestBatchesTakeOneWriteEachOnOneConnection(t *testing.T) {
 	}
 }
 
+// Ten thousand clients in one process kept a connection to each node that they had asked, and ran out of files.
+func TestBatchesKeepConnectionsOnlyToWhoAnswers(t *testing.T) {
+	var n traffic
+	first, second := serving(t, echoing).URL, serving(t, echoing).URL
+	c := must[*Client](t)(New(t.Context(), Endpoints(first, second), WithBatchDialer(n.dial)))
+	defer func() { _ = c.Close(t.Context()) }()
+	for _, step := range []struct {
+		what          string
+		node          int
+		refusal       error
+		dials, closes int32
+	}{
+		{"the first answers", 0, nil, 1, 0},
+		{"the second answers", 1, nil, 2, 1},
+		{"and again", 1, nil, 2, 1},
+		{"the second knows no leader", 1, notLeader(""), 2, 1},
+		{"nor does the first", 0, notLeader(""), 3, 1},
+		{"the second is back", 1, nil, 3, 2},
+		{"the first leads again", 0, nil, 4, 3},
+		{"and keeps its connection", 0, nil, 4, 3},
+	} {
+		_, _, err := attempt(t.Context(), c.transport, c.transport.nodes[step.node], callKind{batch: true},
+			func(ctx context.Context, c *clients) (struct{}, error) {
+				return struct{}{}, errors.Join(releasing(ctx, c, 1), step.refusal)
+			})
+		if (err == nil) != (step.refusal == nil) || n.dials.Load() != step.dials || n.closes.Load() != step.closes {
+			t.Fatalf("%+v: got %d dials, %d closes, %v", step, n.dials.Load(), n.closes.Load(), err)
+		}
+	}
+}
+
 // inTurn gives the way to a node at which each call has the next handler.
 func inTurn(t *testing.T, handlers ...http.Handler) (*clients, *httptest.Server) {
 	var calls atomic.Int32

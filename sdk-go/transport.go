@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -56,6 +58,7 @@ type transport struct {
 	hangUp      func() // closes the connections of defaultHTTP, also those that are in use
 	slow        slowness
 	answering   atomic.Pointer[node]    // who has answered last
+	batchesAt   atomic.Pointer[node]    // who has answered the last batch; nil if that has failed
 	events      atomic.Pointer[reading] // nil between two streams
 	checking    context.Context         // ends with close
 	endChecks   context.CancelFunc
@@ -276,6 +279,27 @@ func (t *transport) drawEvents() {
 	}
 }
 
+// batchEnded closes the idle connections of batches to all other nodes, once n has answered one. Else a change of the
+// leader doubles or trebles them for a while, and a process with thousands of clients runs out of files. While
+// nobody answers they stay: each node is asked again soon.
+func (t *transport) batchEnded(n *node, err error) {
+	if err != nil {
+		t.batchesAt.Store(nil)
+		return
+	}
+	if t.batchesAt.Swap(n) == n {
+		return
+	}
+	t.mu.Lock()
+	known := slices.Collect(maps.Values(t.learned))
+	t.mu.Unlock()
+	for _, other := range known {
+		if d := other.clients(callKind{batch: true}).direct; other != n && d != nil {
+			d.closeIdle()
+		}
+	}
+}
+
 // accept refuses an answer of another cluster or of an older epoch (HF-11.7).
 func (t *transport) accept(ref *v1.ClusterRef) error {
 	if ref.GetClusterId() == "" {
@@ -373,6 +397,9 @@ func attempt[T any](ctx context.Context, t *transport, n *node, k callKind,
 		answer, err = f(callCtx, n.clients(k))
 	}
 	at := timing{sent: sent, took: t.clock.Now() - sent}
+	if k.batch {
+		t.batchEnded(n, err)
+	}
 	if ranOut := callCtx.Err() != nil && ctx.Err() == nil; !k.aside && (err == nil || ranOut) {
 		t.slow.note(level, at.took, timeout)
 	}
