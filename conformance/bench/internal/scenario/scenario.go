@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/bare"
@@ -124,6 +125,7 @@ type stage struct {
 	dir      string
 	group    *proc.Group
 	done     map[string]bool // targets that have a value
+	logs     []string        // the ends of those of its servers, whose directories are gone when it has failed
 }
 
 // Measure runs one scenario and adds its checks to the run, those that failed too.
@@ -138,6 +140,9 @@ func Measure(ctx context.Context, config Config, sc Scenario) error {
 		part.Error = err.Error()
 		why, _, _ = strings.Cut(part.Error, "\n")
 		s.Say("   failed: %v", err)
+		for _, log := range s.logs {
+			s.Say("   a server said last:\n%s", log)
+		}
 	}
 	for _, t := range sc.Targets {
 		if !s.done[t.What] && (!config.Quick || len(s.done) == 0) {
@@ -249,7 +254,13 @@ func (s *stage) cluster(ctx context.Context) (*cluster.Cluster, *generator.Gener
 	}
 	g := &generator.Generator{Binary: s.Binary, Endpoints: c.Endpoints(), Processes: s.group,
 		LogFile: filepath.Join(s.dir, "generator.log")}
+	lastWords := sync.OnceFunc(func() {
+		for _, p := range c.Processes() {
+			s.logs = append(s.logs, p.LastWords())
+		}
+	})
 	return c, g, func() {
+		lastWords()
 		s.group.Stop(time.Second)
 		c.Stop()
 		_ = os.RemoveAll(dir)
