@@ -89,7 +89,7 @@ func detachedOf(answer *v1.AcquireResponse, label string) (*Detached, error) {
 // RenewDetached lets a detached grant live for its ttl from now on.
 func (c *Client) RenewDetached(ctx context.Context, grantID int64) (*Detached, error) {
 	req := &v1.RenewRequest{GrantId: grantID}
-	kind := callKind{control: true, bypass: true, bounded: true, timeout: attemptTimeout}
+	kind := callKind{control: true, bypass: true, bounded: true, lane: detachedLane, timeout: attemptTimeout}
 	answer, err := ask(ctx, c, kind, fmt.Sprintf("renew grant %d", grantID),
 		func(ctx context.Context, n *clients) (*v1.RenewResponse, error) {
 			return n.lock().Renew(ctx, req)
@@ -107,7 +107,7 @@ func (c *Client) ReleaseDetached(ctx context.Context, grantID int64) (depth int,
 	ctx, cancel := graceful(ctx, c.cfg.callTimeout)
 	defer cancel()
 	req := &v1.ReleaseRequest{GrantId: grantID, RequestId: randomID()}
-	kind := callKind{control: true, bypass: true, timeout: attemptTimeout}
+	kind := callKind{control: true, bypass: true, lane: detachedLane, timeout: attemptTimeout}
 	answer, err := ending(ctx, c, kind, fmt.Sprintf("release grant %d", grantID),
 		func(ctx context.Context, n *clients) (*v1.ReleaseResponse, error) { return n.lock().Release(ctx, req) })
 	return int(answer.GetDepth()), err

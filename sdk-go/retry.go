@@ -68,7 +68,7 @@ func retrying[T any](ctx context.Context, t *transport, k callKind, what string,
 	}
 	var last error
 	for failures := 1; ; failures++ {
-		answer, at, err := once(ctx, t, k, f)
+		answer, at, err := onceInTurn(ctx, t, k, f)
 		if err == nil {
 			return answer, at, nil
 		}

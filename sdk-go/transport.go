@@ -34,12 +34,13 @@ type callKind struct {
 	bounded bool          // by the call timeout, if the caller gives no deadline
 	long    bool          // an attempt does not run out of time soon, so its node is checked meanwhile
 	aside   bool          // how long it takes says nothing about the service
+	lane    lane          // in which its attempts take turns, if it is retried
 	timeout time.Duration // of one attempt, the first
 	longest time.Duration // of any attempt; 0: no other bound
 }
 
 var (
-	readCall  = callKind{bounded: true, timeout: attemptTimeout, longest: readLongest}
+	readCall  = callKind{bounded: true, lane: readLane, timeout: attemptTimeout, longest: readLongest}
 	adminCall = callKind{bounded: true, long: true, timeout: 30 * time.Second}
 )
 
@@ -57,6 +58,7 @@ type transport struct {
 	dialBatches dialer // where there is no TLS; nil: they have no connections of their own
 	hangUp      func() // closes the connections of defaultHTTP, also those that are in use
 	slow        slowness
+	turns       turns
 	answering   atomic.Pointer[node]    // who has answered last
 	batchesAt   atomic.Pointer[node]    // who has answered the last batch; nil if that has failed
 	events      atomic.Pointer[reading] // nil between two streams
@@ -88,7 +90,7 @@ func newTransport(cfg *config) (*transport, error) {
 			Message: "endpoints: none given", Hint: `holdfast.Endpoints("http://127.0.0.1:7480")`}
 	}
 	t := &transport{clock: cfg.clock, log: cfg.logger, callTimeout: cfg.callTimeout,
-		follow: cfg.followLeader, dialBatches: cfg.dialBatches, learned: make(map[string]*node)}
+		follow: cfg.followLeader, dialBatches: cfg.dialBatches, learned: make(map[string]*node), turns: newTurns()}
 	if cfg.transport == nil && cfg.dialBatches == nil {
 		t.dialBatches = dialTCP
 	}

@@ -31,6 +31,14 @@ cases:
       - never lost $b during=12s
       - B: check $b -> held
 
+  # The last one begins when two turns are over.
+  - name: reads take turns, a hundred at a time
+    clauses: [HF-11.12]
+    story:
+      - A: open call-timeout=20s -> ok
+      - fault A read late=1200ms times=400
+      - A: read lock orders/42 times=201 -> ok after=3600ms
+
   - name: a waiter is not passed for ever
     clauses: [HF-4.6]
     story:

@@ -16,7 +16,7 @@ import { type DetachedOptions, patienceOf, time, waitOf } from "./options.js";
 import { refusal } from "./outcome.js";
 import { nonce } from "./platform.js";
 import { backoff, sleep } from "./retry.js";
-import { CONTROL, WAIT } from "./transport.js";
+import { DETACHED, WAIT } from "./transport.js";
 import type { Claim, DetachedGrant, GrantInfo } from "./types.js";
 
 /**
@@ -84,7 +84,7 @@ function granted(op: Op, answer: AcquireResponse): DetachedGrant {
 /** Let a detached grant live for its ttl from now on. */
 export async function renew(core: Core, grantId: bigint): Promise<GrantInfo> {
   const request = create(RenewRequestSchema, { grantId });
-  const answer = await core.call(`renew grant ${grantId}`, CONTROL, (s, signal) =>
+  const answer = await core.call(`renew grant ${grantId}`, DETACHED, (s, signal) =>
     s.lock.renew(request, { signal }),
   );
   return grantIn(answer.grant);
@@ -102,7 +102,7 @@ export async function release(core: Core, grantId: bigint): Promise<number> {
   try {
     const answer = await core.call(
       `release grant ${grantId}`,
-      CONTROL,
+      DETACHED,
       (s, signal) => {
         attempts++;
         return s.lock.release(request, { signal });

@@ -1,29 +1,22 @@
 /** Which node is asked, when, and how its answer is taken. */
-import { type Client, createClient } from "@connectrpc/connect";
-
 import { type Attempt, Breaker, judge } from "./breaker.js";
 import { callError, onTheWay, turnedAway } from "./call_error.js";
+import { Node, type Services } from "./endpoint.js";
 import { HoldfastError, invalid, retryable } from "./errors.js";
-import { AdminService } from "./gen/holdfast/v1/admin_pb.js";
-import { ClusterService } from "./gen/holdfast/v1/cluster_pb.js";
-import { LockService } from "./gen/holdfast/v1/lock_pb.js";
-import { SessionService } from "./gen/holdfast/v1/session_pb.js";
 import type { ClusterRef } from "./gen/holdfast/v1/types_pb.js";
 import type { Logger } from "./logger.js";
-import type { Platform, Via, Wire } from "./platform.js";
+import type { Platform, Via } from "./platform.js";
 import { follow, pause, sleep, unless, unref } from "./retry.js";
 import { Slowness } from "./slowness.js";
+import { type Lane, STARTS, TURNS, Turns } from "./turns.js";
 
 const ATTEMPT_TIMEOUT = 3000; // a node without a quorum says so within 2 s
 export const ADMIN_TIMEOUT = 30_000;
 const LEADER_HOPS = 3; // how often in a row NOT_LEADER is followed at once
-const DISTRUST = 10_000; // how long the address of a leader that failed is not followed
 const DRAW_EVERY = 10_000; // at most, since a node that answers calls may refuse streams
 const CHECK_EVERY = 10_000; // at most, for one address
 const LOOK_EVERY = 1000; // whether the node of a long attempt is due for a check
 const CHECK_NAME = "holdfast"; // any name would do
-const REDIAL_FIRST = 1000; // how often an endpoint's connections are given up, while it answers nothing
-const REDIAL_MOST = 30_000; // doubling up to this
 const STREAM_SILENCE = 20_000; // the server is never silent for longer than 10 s
 
 /** How a call is made. */
@@ -37,14 +30,17 @@ export interface Kind {
   readonly longestMs?: number;
   /** Its limit is too far away to tell of a silent node, so its node is checked while it waits. */
   readonly long?: boolean;
+  /** In which its attempts take turns, if it is retried. */
+  readonly lane?: Lane;
 }
 
 /** An attempt has half of the call timeout at most: the other half is for another node. */
-export const READ: Kind = { via: "data", bypass: false, timeoutMs: ATTEMPT_TIMEOUT, longestMs: 5000 };
+export const READ: Kind = { via: "data", bypass: false, timeoutMs: ATTEMPT_TIMEOUT, longestMs: 5000, lane: "reads" };
 export const ADMIN: Kind = { via: "data", bypass: false, timeoutMs: ADMIN_TIMEOUT, long: true };
 /** A call that waits would keep a breaker from another probe. No wait takes longer than a day. */
 export const WAIT: Kind = { via: "data", bypass: true, timeoutMs: 25 * 3_600_000, long: true };
 export const CONTROL: Kind = { via: "control", bypass: true, timeoutMs: ATTEMPT_TIMEOUT };
+export const DETACHED: Kind = { ...CONTROL, lane: "detached" };
 export const OPEN: Kind = { via: "control", bypass: false, timeoutMs: ATTEMPT_TIMEOUT };
 const CHECK: Kind = { ...READ, via: "control" };
 export const BATCH: Kind = { via: "batch", bypass: false, timeoutMs: ATTEMPT_TIMEOUT };
@@ -58,88 +54,11 @@ export interface Timing {
   readonly took: number;
 }
 
-/** The services of one node over one kind of connection. */
-export interface Services {
-  readonly lock: Client<typeof LockService>;
-  readonly session: Client<typeof SessionService>;
-  readonly cluster: Client<typeof ClusterService>;
-  readonly admin: Client<typeof AdminService>;
-}
-
 export type Call<T> = (services: Services, signal: AbortSignal) => Promise<T>;
 
 /** The history an answer belongs to. Some answers to operators do not tell. */
 function clusterOf(answer: object): ClusterRef | undefined {
   return (answer as { cluster?: ClusterRef }).cluster;
-}
-
-/** One endpoint: its breaker and its connections. */
-export class Node {
-  /** When it may draw the events again. */
-  drawsAt = Number.NEGATIVE_INFINITY;
-  /** It was given or has answered, and has not failed since. */
-  reachable = false;
-  /** When it may be checked again. */
-  checkAt = Number.NEGATIVE_INFINITY;
-  /** What cuts the long attempts that wait for it. */
-  readonly long = new Set<AbortController>();
-  readonly #wire: Wire;
-  readonly #services = new Map<Via, Services>();
-  readonly #redialled = new Map<Via, number>();
-  #redialPause = REDIAL_FIRST;
-  #distrusted = Number.NEGATIVE_INFINITY;
-
-  constructor(
-    readonly base: string,
-    readonly breaker: Breaker,
-    platform: Platform,
-  ) {
-    this.#wire = platform.connect(base);
-  }
-
-  services(via: Via): Services {
-    let made = this.#services.get(via);
-    if (made === undefined) {
-      const transport = this.#wire.transport(via);
-      made = {
-        lock: createClient(LockService, transport),
-        session: createClient(SessionService, transport),
-        cluster: createClient(ClusterService, transport),
-        admin: createClient(AdminService, transport),
-      };
-      this.#services.set(via, made);
-    }
-    return made;
-  }
-
-  connected(via: Via): Promise<unknown> {
-    return this.#wire.connected(via);
-  }
-
-  /** Note that it answers. */
-  answered(): void {
-    this.#redialPause = REDIAL_FIRST;
-  }
-
-  /** Note a failure on the way: the name is resolved again before the next call. */
-  failed(via: Via, now: number): void {
-    this.#distrusted = now + DISTRUST;
-    this.reachable = false;
-    const last = this.#redialled.get(via);
-    if (last !== undefined && now - last < this.#redialPause) return;
-    if (last !== undefined) this.#redialPause = Math.min(REDIAL_MOST, 2 * this.#redialPause);
-    this.#redialled.set(via, now);
-    this.#services.delete(via);
-    this.#wire.redial(via);
-  }
-
-  trusted(now: number): boolean {
-    return now >= this.#distrusted;
-  }
-
-  close(): void {
-    this.#wire.close();
-  }
 }
 
 /** Make a base URL of what a person may write: host:port, or a URL without a query. */
@@ -166,6 +85,8 @@ export class Transport {
   /** Of the last attempt; undefined if it was answered. */
   last: HoldfastError | undefined;
   readonly #slowness = new Slowness();
+  readonly #turns = { reads: new Turns(TURNS), detached: new Turns(TURNS) };
+  readonly #starts = new Turns(STARTS);
   readonly #known = new Map<string, Node>();
   readonly #nodes: readonly Node[];
   /** Aborted once the client begins to close. */
@@ -339,6 +260,7 @@ export class Transport {
 
   /** Make one attempt at the best node, and follow NOT_LEADER to the address it names. */
   async once<T extends object>(kind: Kind, call: Call<T>, signal?: AbortSignal): Promise<[T, Timing]> {
+    if (signal?.aborted) throw gone(signal); // a client that was closed during its turn would connect again
     for (let hop = 0; ; hop++) {
       const { node, attempt } = this.#pick(kind.bypass);
       let failure: unknown;
@@ -416,14 +338,23 @@ export class Transport {
     call: Call<T>,
     signal?: AbortSignal,
   ): Promise<[T, Timing]> {
+    const turns = kind.lane && this.#turns[kind.lane];
     for (let failures = 1; ; failures++) {
+      if (kind.long) await this.#stagger(signal);
+      if (turns !== undefined && !(await turns.take(signal))) throw gone(signal);
       try {
-        return await this.once(kind, call, signal);
+        return await this.once(kind, call, signal).finally(() => turns?.leave());
       } catch (e) {
         if (!retryable(e)) throw e;
         if (!(await sleep(pause(failures, e), signal))) throw gone(signal);
       }
     }
+  }
+
+  /** Wait until something may begin that takes too long to keep a turn. Renewals get in between. */
+  async #stagger(signal: AbortSignal | undefined): Promise<void> {
+    if (!(await this.#starts.take(signal))) throw gone(signal);
+    this.platform.soon(() => this.#starts.leave());
   }
 
   /** Read one stream from one node until it breaks, goes silent, or is not read any more. That of
@@ -433,6 +364,8 @@ export class Transport {
     begin: (services: Services, signal: AbortSignal) => AsyncIterable<T>,
     signal: AbortSignal,
   ): AsyncGenerator<T, void, undefined> {
+    if (via !== "control") await this.#stagger(signal);
+    if (signal.aborted) throw gone(signal);
     const picked = this.#pick(false);
     const { node } = picked;
     let { attempt } = picked;

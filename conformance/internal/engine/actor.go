@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/conformance/internal/story"
@@ -370,14 +372,33 @@ func (p *play) read(a *actor, s *story.Step) error {
 		size := uint32(n)
 		l.PageSize = &size
 	}
+	times, _ := strconv.Atoi(s.Opt("times"))
 	begun := time.Now()
-	r, err := p.call(a, &pb.Command{Action: &pb.Command_Look{Look: l}})
+	results, err := p.lookAtOnce(a, l, max(1, times))
 	if err != nil {
 		return err
 	}
-	p.say("    %s", told(r))
-	if err := p.judge(a, r, time.Since(begun), s.Want); err != nil || !isRow(s.Want[0].Word) {
-		return err
+	took := time.Since(begun)
+	p.say("    %s", told(results[0]))
+	for _, r := range results {
+		err := p.judge(a, r, took, s.Want)
+		if err == nil && isRow(s.Want[0].Word) {
+			err = p.judgeRows(r.GetRows(), s.Want)
+		}
+		if err != nil {
+			return err
+		}
 	}
-	return p.judgeRows(r.GetRows(), s.Want)
+	return nil
+}
+
+// lookAtOnce has an actor make n reads at the same time.
+func (p *play) lookAtOnce(a *actor, l *pb.Look, n int) ([]*pb.Result, error) {
+	results, errs := make([]*pb.Result, n), make([]error, n)
+	var all sync.WaitGroup
+	for i := range n {
+		all.Go(func() { results[i], errs[i] = p.call(a, &pb.Command{Action: &pb.Command_Look{Look: l}}) })
+	}
+	all.Wait()
+	return results, cmp.Or(errs...)
 }

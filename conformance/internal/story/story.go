@@ -179,7 +179,7 @@ func compile(name, area string, y yamlCase) (*Case, error) {
 			c.Actors = append(c.Actors, s.Actor)
 		}
 		c.Own = c.Own || verbs[s.Verb].harm || slices.Contains(onlyServers, s.Verb) && !actorName.MatchString(s.Args[0])
-		c.Heavy = c.Heavy || s.Verb == "flood" && heavy(s.Args[0])
+		c.Heavy = c.Heavy || s.Verb == "flood" && heavy(s.Args[0]) || s.Verb == "read" && heavy(s.Opt("times"))
 		c.Alone = c.Alone || slices.Contains(onlyServers, s.Verb) && actorName.MatchString(s.Args[0])
 	}
 	slices.Sort(c.Actors)

@@ -58,7 +58,7 @@ var verbs = map[string]verb{
 		words: []string{"held", "lost", "over"}},
 	"cancel": {usage: "A: cancel $w", actor: true, least: 1, most: 1, first: "$"},
 	"read": {usage: "A: read lock NAME | locks PREFIX | sessions | explain NAME | leader NAME | session -> rows",
-		actor: true, least: 1, most: 2, opts: []string{"stale", "page"}, wants: true, calls: true,
+		actor: true, least: 1, most: 2, opts: []string{"stale", "page", "times"}, wants: true, calls: true,
 		words: append([]string{"ok"}, rowWords...)},
 	"watch": {usage: "A: watch PREFIX [cursor=] -> $s", actor: true, most: 1, opts: []string{"cursor"}, wants: true,
 		words: []string{"stream"}},

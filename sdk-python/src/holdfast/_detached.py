@@ -29,11 +29,12 @@ from ._options import Options
 from ._outcome import note_blockers, refusal
 from ._retry import backoff
 from ._transport import Clients, Kind, Transport
+from ._turns import Lane
 from ._types import Claim, GrantInfo, label
 
 # A call that waits would keep a breaker from another probe.
 WAIT = Kind(bypass=True, timeout=0, long=True)
-CONTROL = Kind(control=True, bypass=True)
+CONTROL = Kind(control=True, bypass=True, lane=Lane.DETACHED)
 
 
 @dataclass(frozen=True)

@@ -26,6 +26,7 @@ from ._engine import Awaiting, Latch, within
 CONNECT_TIMEOUT = 2.0  # seconds
 UNREAD_MOST = 256 << 10  # bytes that a connection takes before somebody reads them
 IDLE_MOST = 4  # connections that are kept for later calls
+SURPLUS_FOR = 1.0  # seconds for which more are kept: a burst has use for them in a moment
 HEADER_BYTES_MOST = 64 << 10
 KEEP_ALIVE_AFTER = 5  # seconds of silence on a connection
 
@@ -48,6 +49,7 @@ class Transport:
         self._all: set[_Connection] = set()
         self._generation = 0
         self._lookup: _Lookup | None = None  # the last one
+        self._trimming: asyncio.TimerHandle | None = None
 
     async def execute(self, request: Request) -> Response:
         """Make one call."""
@@ -142,10 +144,18 @@ class Transport:
 
     def _give_back(self, connection: _Connection) -> None:
         current = connection.generation == self._generation
-        if current and connection.again() and len(self._idle) < IDLE_MOST:
+        if current and connection.again():
             self._idle.append(connection)
         else:
             self._drop(connection)
+        if len(self._idle) > IDLE_MOST and self._trimming is None:
+            self._trimming = asyncio.get_running_loop().call_later(SURPLUS_FOR, self._trim)
+
+    def _trim(self) -> None:
+        self._trimming = None
+        for connection in self._idle[:-IDLE_MOST]:
+            self._drop(connection)
+        del self._idle[:-IDLE_MOST]
 
     def _drop(self, connection: _Connection) -> None:
         self._all.discard(connection)
@@ -160,6 +170,8 @@ class Transport:
 
     def close(self) -> None:
         """Close every connection."""
+        if self._trimming is not None:
+            self._trimming.cancel()
         self._idle.clear()
         for connection in list(self._all):
             self._drop(connection)

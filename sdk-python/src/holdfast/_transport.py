@@ -7,6 +7,7 @@ circuit breaker is open. It lives in the loop of the engine and is not used from
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 import ssl
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
@@ -40,6 +41,7 @@ from ._services import (
     LockServiceClient,
     SessionServiceClient,
 )
+from ._turns import STARTS, TURNS, Lane, Turns
 
 ATTEMPT_TIMEOUT = 3.0  # a node without a quorum says so within 2 s
 ATTEMPT_MOST = 12.0  # what it grows to while attempts run out of time
@@ -77,9 +79,10 @@ class Kind:
     timeout: float = ATTEMPT_TIMEOUT  # of one attempt, seconds; 0 means none
     most: float = ATTEMPT_MOST  # what that may grow to
     long: bool = False  # too long to find out by waiting that its node stands still
+    lane: Lane | None = None  # in which its attempts take turns, if it is retried
 
 
-READ = Kind(most=READ_MOST)
+READ = Kind(most=READ_MOST, lane=Lane.READS)
 ADMIN = Kind(timeout=ADMIN_TIMEOUT, most=ADMIN_TIMEOUT, long=True)
 CHECK = Kind(control=True, most=READ_MOST)
 
@@ -209,6 +212,8 @@ class Transport:
         self._answering: Node | None = None  # who has answered last
         self._events: Reading | None = None
         self._next = 0
+        self._turns = {lane: Turns(TURNS) for lane in Lane}
+        self._starts = Turns(STARTS)
         self._cluster_id, self._epoch = "", 0
         self._slack = 1.0  # by which attempts last longer, since others ran out of time
         self.last: HoldfastError | None = None  # of the last attempt; None if it was answered
@@ -407,10 +412,14 @@ class Transport:
 
     async def retrying(self, kind: Kind, call: Call[T]) -> tuple[T, Timing]:
         """Make a call until it is answered or its error is final."""
+        turn = self._turns[kind.lane] if kind.lane else contextlib.nullcontext()
         failures = 0
         while True:
+            if kind.long:
+                await self._starts.stagger()
             try:
-                return await self.once(kind, call)
+                async with turn:
+                    return await self.once(kind, call)
             except HoldfastError as e:
                 if not retryable(e):
                     raise
@@ -425,6 +434,8 @@ class Transport:
 
         That of the `events` of a session ends too when another node draws it.
         """
+        if not events:
+            await self._starts.stagger()
         node, attempt = self._pick(False)
         reading = Reading(node, asyncio.get_running_loop().create_future())
         if events:

@@ -64,6 +64,14 @@ public interface Calls {
   <Q, A> Cancellable once(CallKind kind, Method<Q, A> method, Q request, Then<A> then);
 
   /**
+   * The turns that the attempts of a call take, if it is retried.
+   *
+   * @param kind how it is made
+   * @return null if it waits for nobody
+   */
+  Turns turns(CallKind kind);
+
+  /**
    * Reads one stream from one node until it breaks, goes silent or is cancelled.
    *
    * @param method what to call

@@ -11,6 +11,8 @@ final class Retrying<Q, A> implements Waiting<Calls.Answer<A>> {
   private final CallKind kind;
   private final Method<Q, A> method;
   private final Q request;
+  private final Turns turns; // null if it waits for nobody
+  private final Runnable attempt = this::attempt; // by which those know it
   private final CompletableFuture<Calls.Answer<A>> outcome = new CompletableFuture<>();
   private volatile Cancellable step = Cancellable.NOTHING;
   private volatile int failures;
@@ -22,6 +24,7 @@ final class Retrying<Q, A> implements Waiting<Calls.Answer<A>> {
     this.kind = kind;
     this.method = method;
     this.request = request;
+    turns = calls.turns(kind);
   }
 
   /** Begins a call. It ends after {@code patience} nanoseconds; 0 means never. */
@@ -48,13 +51,29 @@ final class Retrying<Q, A> implements Waiting<Calls.Answer<A>> {
   }
 
   private void next() {
+    if (turns == null) {
+      attempt();
+    } else {
+      turns.take(attempt);
+    }
+  }
+
+  private void leaveTurn() {
+    if (turns != null) {
+      turns.leave(attempt);
+    }
+  }
+
+  private void attempt() {
     if (outcome.isDone()) {
+      leaveTurn();
       return;
     }
     follow(calls.once(kind, method, request, this::ended));
   }
 
   private void ended(Calls.Answer<A> answer, Failure failure) {
+    leaveTurn();
     if (failure == null) {
       outcome.complete(answer);
     } else if (failure.retryable()) {
@@ -82,6 +101,7 @@ final class Retrying<Q, A> implements Waiting<Calls.Answer<A>> {
   public void leave(HoldfastException why) {
     if (outcome.completeExceptionally(why)) {
       step.cancel();
+      leaveTurn();
     }
   }
 }

@@ -5,6 +5,7 @@ import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.gen.TypesProto.ClusterRef;
 import java.util.ArrayList;
+import java.util.IdentityHashMap;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -28,6 +29,7 @@ final class Transport implements Calls {
   final AtomicReference<Streaming<?, ?>> events = new AtomicReference<>(); // of the session, while they are read
   volatile Node answering; // who has answered last
   private final Config config;
+  private final Map<CallKind, Turns> lanes = new IdentityHashMap<>(); // other kinds have the same values
   private final ReentrantLock lock = new ReentrantLock();
   private final Map<Endpoint, Node> known = new LinkedHashMap<>();
   private final List<Node> nodes; // the endpoints given
@@ -40,6 +42,8 @@ final class Transport implements Calls {
   Transport(Config config, Timers timers) {
     this.config = config;
     this.timers = timers;
+    lanes.put(CallKind.READ, new Turns(timers));
+    lanes.put(CallKind.DETACHED, new Turns(timers));
     clock = config.clock;
     streamSilence = config.streamSilence;
     LinkedHashSet<Endpoint> endpoints = new LinkedHashSet<>();
@@ -268,6 +272,11 @@ final class Transport implements Calls {
     Attempt<Q, A> attempt = new Attempt<>(this, kind, method, request, then);
     attempt.start();
     return attempt;
+  }
+
+  @Override
+  public Turns turns(CallKind kind) {
+    return lanes.get(kind);
   }
 
   /** Makes one attempt at one node, whatever the others say. */

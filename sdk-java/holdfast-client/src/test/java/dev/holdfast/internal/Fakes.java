@@ -115,11 +115,13 @@ final class Fakes {
     final Deque<Pending> pending = new ArrayDeque<>();
     final List<ExecuteRequest> batches = new ArrayList<>();
     final List<Object> requests = new ArrayList<>();
+    final Turns reads;
     Calls.Reader<EventsResponse> events;
     int streams;
 
     Service(VirtualTime time) {
       this.time = time;
+      reads = new Turns(time);
     }
 
     @Override
@@ -141,6 +143,11 @@ final class Fakes {
       events = (Reader<EventsResponse>) reader;
       streams++;
       return Cancellable.NOTHING;
+    }
+
+    @Override
+    public Turns turns(CallKind kind) {
+      return kind == CallKind.READ ? reads : null;
     }
 
     @Override

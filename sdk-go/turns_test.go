@@ -1,0 +1,54 @@
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// HF-11.12: five turns of a second are more than an attempt may take, and none is repeated.
+func TestCallsTakeTurns(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		f.on(func(call) fault { return fault{before: time.Second} })
+		begun, errs := time.Now(), make([]error, 5*turnsAtOnce)
+		var all sync.WaitGroup
+		for i := range errs {
+			all.Go(func() { _, errs[i] = c.GetLock(t.Context(), "a") })
+		}
+		all.Wait()
+		if took, err := time.Since(begun), errors.Join(errs...); took != 5*time.Second || f.count("GetLock") != len(errs) || err != nil {
+			t.Errorf("%d calls in %v, %v; want %d in 5s", f.count("GetLock"), took, err, len(errs))
+		}
+	})
+}
+
+// HF-11.12
+func TestFullLanesHoldUpNobodyElseAndAreLeftWithOneReason(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		f.on(func(k call) fault { return fault{hang: k.method == "GetLock" || k.method == "Renew"} })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		errs := make([]error, 4*turnsAtOnce)
+		var all sync.WaitGroup
+		for i := range len(errs) / 2 {
+			all.Go(func() { _, errs[2*i] = c.GetLock(ctx, "a") })
+			all.Go(func() { _, errs[2*i+1] = c.RenewDetached(ctx, 1) })
+		}
+		synctest.Wait()
+		must[*Handle](t)(c.Lock("a").Acquire(ctx))
+		if reads, renewals := f.count("GetLock"), f.count("Renew"); reads != turnsAtOnce || renewals != turnsAtOnce {
+			t.Errorf("%d reads and %d renewals are under way", reads, renewals)
+		}
+		all.Wait()
+		for _, err := range errs {
+			if reasonOf(err) != ReasonUnavailable || !errors.Is(err, ctx.Err()) {
+				t.Fatalf("got %v (%v), with a turn or without", reasonOf(err), err)
+			}
+		}
+		f.on(nil)
+		must[*LockInfo](t)(c.GetLock(t.Context(), "a"))
+	})
+}

@@ -1,0 +1,59 @@
+"""How many calls begin together. All of it is for the loop of the engine alone."""
+
+from __future__ import annotations
+
+import asyncio
+import enum
+from collections import OrderedDict
+
+TURNS = 100  # attempts of a lane that are under way at most (HF-11.12)
+STARTS = 16  # long attempts and watches that begin in one round of the loop
+
+
+class Lane(enum.Enum):
+    """Calls that take turns with each other: thousands at once would keep the engine from renewing."""
+
+    READS = enum.auto()
+    DETACHED = enum.auto()  # renewals and releases of grants without a session
+
+
+class Turns:
+    """So many turns at a time, given in the order in which they are asked for.
+
+    An `asyncio.Semaphore` searches its queue for each waiter that is cancelled, which takes the engine
+    seconds when a large task group is.
+    """
+
+    def __init__(self, at_once: int) -> None:
+        self._free = at_once
+        self._waiting: OrderedDict[asyncio.Future[None], None] = OrderedDict()
+
+    async def __aenter__(self) -> None:
+        if self._free > 0:
+            self._free -= 1
+            return
+        given = asyncio.get_running_loop().create_future()
+        self._waiting[given] = None
+        try:
+            await given
+        except asyncio.CancelledError:
+            self._waiting.pop(given, None)
+            if not given.cancelled():  # its turn had just come
+                self._leave()
+            raise
+
+    async def __aexit__(self, *_: object) -> None:
+        self._leave()
+
+    def _leave(self) -> None:
+        while self._waiting:
+            given, _ = self._waiting.popitem(last=False)
+            if not given.cancelled():
+                given.set_result(None)
+                return
+        self._free += 1
+
+    async def stagger(self) -> None:
+        """Take a turn of one round of the loop, for something that lasts too long to keep one."""
+        async with self:
+            await asyncio.sleep(0)
