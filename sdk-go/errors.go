@@ -107,7 +107,7 @@ var (
 	ErrHeld = sentinel(ReasonHeld, "the lock is held")
 	// ErrWaitLimit: the wait limit passed.
 	ErrWaitLimit = sentinel(ReasonWaitLimitReached, "the wait limit was reached")
-	// ErrCancelled: the wait was cancelled.
+	// ErrCancelled: the wait, or another call, was cancelled.
 	ErrCancelled = sentinel(ReasonCancelled, "the wait was cancelled")
 	// ErrDeadlockVictim: the wait closed a deadlock and was chosen to end; Error.Cycle spells it out.
 	ErrDeadlockVictim = sentinel(ReasonDeadlockVictim, "the wait was ended to resolve a deadlock")

@@ -1,8 +1,8 @@
 package holdfast
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"math/rand/v2"
 	"time"
 )
@@ -73,7 +73,10 @@ func retrying[T any](ctx context.Context, t *transport, k callKind, what string,
 			return answer, at, nil
 		}
 		if ctx.Err() != nil {
-			return zero, timing{}, callerGone(ctx, what, cmp.Or(last, err))
+			if last == nil && timeIsOver(ctx) { // an attempt that was cancelled says nothing about the service
+				last = err
+			}
+			return zero, timing{}, callerGone(ctx, what, last)
 		}
 		last = err
 		if !retryable(err) {
@@ -83,6 +86,11 @@ func retrying[T any](ctx context.Context, t *transport, k callKind, what string,
 			return zero, timing{}, callerGone(ctx, what, err)
 		}
 	}
+}
+
+// timeIsOver says whether ctx has ended by a deadline, also by one that was passed on as a cause.
+func timeIsOver(ctx context.Context) bool {
+	return errors.Is(ctx.Err(), context.DeadlineExceeded) || errors.Is(context.Cause(ctx), context.DeadlineExceeded)
 }
 
 // sleep waits, and says whether it was not cut short by the end of ctx.

@@ -349,12 +349,12 @@ func (s *session) closeAtServer(ctx context.Context, abandon bool) error {
 // graceful is the context of a release: the caller's; but if that ends sooner, 5 s from now (HF-11.9).
 func graceful(ctx context.Context, most time.Duration) (context.Context, context.CancelFunc) {
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(most, releaseGrace))
+	grace, expire := context.WithCancelCause(grace)
 	start := time.Now()
 	stop := context.AfterFunc(ctx, func() {
-		if !sleep(grace, releaseGrace-time.Since(start)) {
-			return
+		if sleep(grace, releaseGrace-time.Since(start)) {
+			expire(context.DeadlineExceeded)
 		}
-		cancel()
 	})
 	return grace, func() {
 		stop()

@@ -52,3 +52,46 @@ func TestFullLanesHoldUpNobodyElseAndAreLeftWithOneReason(t *testing.T) {
 		must[*LockInfo](t)(c.GetLock(t.Context(), "a"))
 	})
 }
+
+// A caller who went away was told that the service is unavailable.
+func TestReadsThatAreCancelledBlameNobody(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		f.on(func(call) fault { return fault{hang: true} })
+		ctx, cancel := context.WithCancel(t.Context())
+		errs := make([]error, 2*turnsAtOnce)
+		var all sync.WaitGroup
+		for i := range errs {
+			all.Go(func() { _, errs[i] = c.GetLock(ctx, "a") })
+		}
+		synctest.Wait()
+		cancel()
+		all.Wait()
+		f.on(nil)
+		for _, err := range errs {
+			if reasonOf(err) != ReasonCancelled || !errors.Is(err, context.Canceled) || errors.Is(err, ErrUnavailable) {
+				t.Fatalf("got %v (%v), with a turn or without", reasonOf(err), err)
+			}
+		}
+	})
+}
+
+// HF-11.9, HF-11.12: a release outlasts its caller, so what ends it is the time.
+func TestReleasesWhoseGraceIsOverAreUnavailable(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		f.on(func(call) fault { return fault{hang: true} })
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		errs := make([]error, 3*turnsAtOnce)
+		var all sync.WaitGroup
+		for i := range errs {
+			all.Go(func() { _, errs[i] = c.ReleaseDetached(ctx, 1) })
+		}
+		all.Wait()
+		f.on(nil)
+		for _, err := range errs {
+			if reasonOf(err) != ReasonUnavailable {
+				t.Fatalf("got %v (%v), with a turn or without", reasonOf(err), err)
+			}
+		}
+	})
+}
