@@ -9,9 +9,11 @@ from collections.abc import AsyncIterator, Iterator
 
 import pytest
 
-from holdfast import _http
+from holdfast import Client, _http
 from holdfast._detached import CONTROL, WAIT
+from holdfast._engine import Awaiting
 from holdfast._gen.holdfast.v1.lock_pb import GetLockRequest, GetLockResponse
+from holdfast._reads import Watcher
 from holdfast._transport import READ, Clients, Kind, Transport
 from holdfast._turns import STARTS, TURNS, Turns
 from nodes import Node
@@ -81,6 +83,29 @@ async def test_what_takes_long_begins_a_few_at_a_time(t: Transport, watches: boo
     calls.answer.set()
     await everyone
     assert (max(each), sum(each)) == (STARTS, 2 * TURNS)
+
+
+async def test_watches_end_a_few_at_a_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    ends = Calls()
+
+    async def read(*_: object) -> None:
+        try:
+            await asyncio.Event().wait()
+        finally:
+            ends.begun += 1
+
+    async def close_all() -> list[int]:
+        for watcher in watchers:
+            watcher.close()
+        return await ends.rounds()
+
+    monkeypatch.setattr(Watcher, "_read", read)
+    with Client("http://127.0.0.1:1") as client:
+        watchers = [Watcher(client._core, "", "") for _ in range(2 * TURNS)]
+        engine, _ = client._core.start()
+        job = engine.job(close_all())
+        await Awaiting().wait(job.done)
+    assert (max(job.outcome()), sum(job.outcome())) == (STARTS, 2 * TURNS)
 
 
 async def test_who_is_cancelled_as_its_turn_comes_passes_it_on() -> None:

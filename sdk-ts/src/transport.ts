@@ -6,7 +6,7 @@ import { HoldfastError, invalid, retryable } from "./errors.js";
 import type { ClusterRef } from "./gen/holdfast/v1/types_pb.js";
 import type { Logger } from "./logger.js";
 import type { Platform, Via } from "./platform.js";
-import { follow, pause, sleep, unless, unref } from "./retry.js";
+import { follow, onAbort, pause, sleep, unless, unref } from "./retry.js";
 import { Slowness } from "./slowness.js";
 import { type Lane, STARTS, TURNS, Turns } from "./turns.js";
 
@@ -87,6 +87,7 @@ export class Transport {
   readonly #slowness = new Slowness();
   readonly #turns = { reads: new Turns(TURNS), detached: new Turns(TURNS) };
   readonly #starts = new Turns(STARTS);
+  readonly #ends = new Turns(STARTS);
   readonly #known = new Map<string, Node>();
   readonly #nodes: readonly Node[];
   /** Aborted once the client begins to close. */
@@ -357,6 +358,13 @@ export class Transport {
     this.platform.soon(() => this.#starts.leave());
   }
 
+  /** End a watch in its turn: thousands that end together would keep renewals waiting for seconds. */
+  async #endInTurn(watch: AbortController): Promise<void> {
+    await this.#ends.take();
+    this.platform.soon(() => this.#ends.leave());
+    watch.abort();
+  }
+
   /** Read one stream from one node until it breaks, goes silent, or is not read any more. That of
    * the events, which goes by "control", ends too when another node draws it. */
   async *stream<T extends object>(
@@ -370,7 +378,7 @@ export class Transport {
     const { node } = picked;
     let { attempt } = picked;
     const cut = new AbortController();
-    const unfollow = follow(signal, cut);
+    const unfollow = via === "control" ? follow(signal, cut) : onAbort(signal, () => void this.#endInTurn(cut));
     if (via === "control") this.#events = { node, cut };
     let late = false;
     const expire = (): void => {
@@ -381,6 +389,7 @@ export class Transport {
     let failure: unknown = new HoldfastError("CANCELLED"); // unless something else happens
     try {
       for await (const message of begin(node.services(via), cut.signal)) {
+        signal.throwIfAborted(); // while it waits for its turn to end
         clearTimeout(timer);
         if (attempt !== undefined) node.breaker.report(attempt, "success");
         attempt = undefined;

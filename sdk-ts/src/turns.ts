@@ -3,7 +3,7 @@ import { onAbort } from "./retry.js";
 
 /** How many attempts of a lane are under way at most. */
 export const TURNS = 100;
-/** How many long attempts and watches begin in one round of the event loop. */
+/** How many long attempts and watches begin in one round of the event loop, and how many watches end. */
 export const STARTS = 16;
 
 /** Calls that take turns with each other; "detached" are renewals and releases of grants without a session. */

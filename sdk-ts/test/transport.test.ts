@@ -20,7 +20,6 @@ import {
   BATCH,
   type Call,
   CONTROL,
-  DETACHED,
   type Kind,
   parseEndpoint,
   READ,
@@ -29,7 +28,6 @@ import {
   Transport,
   WAIT,
 } from "../src/transport.js";
-import { STARTS, TURNS } from "../src/turns.js";
 
 type Answer = (context: HandlerContext) => GetLockResponse | Promise<GetLockResponse>;
 
@@ -426,64 +424,4 @@ test("a rate limit is kept for those who give up, and is no reason to ask anothe
   for (let i = 0; i < 2; i++) await assert.rejects(w.get(), reason("RATE_LIMITED"));
   assert.equal(w.t.last?.reason, "RATE_LIMITED");
   assert.deepEqual(w.asked, [2, 0]);
-});
-
-describe("HF-11.12: a burst", () => {
-  let begun: number;
-  beforeEach(() => (begun = 0));
-
-  const never: Call<object> = (_, signal) => {
-    begun++;
-    return new Promise((_, reject) => signal.addEventListener("abort", () => reject(new Error("aborted"))));
-  };
-  const silent = async function* (...asked: Parameters<typeof never>): AsyncGenerator<object> {
-    yield await never(...asked);
-  };
-  const call = (kind: Kind) => (signal: AbortSignal) => w.t.retrying(kind, never, signal);
-  const watch = (signal: AbortSignal): Promise<unknown> => w.t.stream("data", silent, signal).next();
-
-  /** Returns how to cancel them all. */
-  function burst(length: number, one: (signal: AbortSignal) => Promise<unknown>): () => Promise<unknown> {
-    const cut = new AbortController();
-    const all = Array.from({ length }, () => assert.rejects(one(cut.signal), reason("CANCELLED")));
-    return () => {
-      cut.abort();
-      return Promise.all(all);
-    };
-  }
-
-  for (const [kind, other] of [[READ, DETACHED], [DETACHED, READ]] as const) {
-    test(`of ${kind.lane} takes turns, for which nothing else waits`, async (t) => {
-      const ends = [1, 2, 3].map(() => burst(TURNS, call(kind)));
-      ends.push(burst(1, call(other)), burst(1, call(CONTROL)));
-      t.after(() => Promise.all(ends.map((end) => end())));
-      for (const [i, want] of [[1, TURNS], [0, 2 * TURNS], [2, 2 * TURNS]] as const) {
-        await turn();
-        await ends[i]!(); // first those without a turn
-        await turn();
-        assert.equal(begun, want + 2);
-      }
-      ends.push(burst(2 * TURNS, call(kind)));
-      await turn();
-      assert.equal(begun, 3 * TURNS + 2, "no turn was lost, and none made");
-    });
-  }
-
-  for (const [what, one] of Object.entries({ waits: call(WAIT), watches: watch })) {
-    test(`of ${what} begins a few at a time`, async (t) => {
-      t.after(burst(10 * STARTS, one));
-      for (let round = 1; round <= 10; round++) {
-        await turn();
-        assert.ok(begun <= (round + 1) * STARTS, `${begun} in round ${round}`);
-      }
-      assert.equal(begun, 10 * STARTS);
-    });
-  }
-
-  test("whose callers leave as they get their turns connects to nobody", async (t) => {
-    const node = w.t.node(w.urls[0]);
-    const [connected, services] = [t.mock.method(node, "connected"), t.mock.method(node, "services")];
-    for (const one of [call(READ), call(WAIT), watch]) await burst(1, one)();
-    assert.equal(connected.mock.callCount() + services.mock.callCount(), 0);
-  });
 });

@@ -19,6 +19,7 @@ from collections.abc import Callable, Coroutine
 from typing import Any, Generic, Protocol, TypeVar
 
 from ._errors import HoldfastError, Reason, error, fresh
+from ._turns import Ends
 
 T = TypeVar("T")
 
@@ -249,6 +250,10 @@ class Job(Generic[T]):
     def cancel(self) -> None:
         self._engine.soon(self._cancel)
 
+    def cancel_in_turn(self) -> None:
+        """For what does no harm by going on a little: thousands of ends at once keep renewals waiting."""
+        self._engine.soon(self._engine._ends.add, self._cancel)
+
     def _cancel(self) -> None:
         if self._task is not None:
             self._task.cancel()
@@ -271,6 +276,7 @@ class Engine:
         self.over = Latch()  # set when all has ended but the thread, which does so at once
         self._tasks: set[asyncio.Task[Any]] = set()
         self._jobs: set[Job[Any]] = set()
+        self._ends = Ends()
         self._left = False
         _engines.add(self)
         empty = contextvars.Context()  # and not that of whoever called first, spans and all

@@ -146,7 +146,7 @@ class Watcher:
             await face.wait(arrived, self._job.done, cancel._latch if cancel else None)
 
     def close(self) -> None:
-        self._job.cancel()
+        self._job.cancel_in_turn()
 
     def _put(self, item: LockEvent | HoldfastError) -> None:
         self._queue.append(item)  # first, or a reader may find nothing and wait for the next one

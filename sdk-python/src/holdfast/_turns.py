@@ -1,13 +1,14 @@
-"""How many calls begin together. All of it is for the loop of the engine alone."""
+"""How many calls begin or end together. All of it is for the loop of the engine alone."""
 
 from __future__ import annotations
 
 import asyncio
 import enum
-from collections import OrderedDict
+from collections import OrderedDict, deque
+from collections.abc import Callable
 
 TURNS = 100  # attempts of a lane that are under way at most (HF-11.12)
-STARTS = 16  # long attempts and watches that begin in one round of the loop
+STARTS = 16  # long attempts and watches that begin in one round of the loop, and watches that end
 
 
 class Lane(enum.Enum):
@@ -57,3 +58,21 @@ class Turns:
         """Take a turn of one round of the loop, for something that lasts too long to keep one."""
         async with self:
             await asyncio.sleep(0)
+
+
+class Ends:
+    """Ends a few in each round of the loop. Nobody waits for that, so it takes no task."""
+
+    def __init__(self) -> None:
+        self._due: deque[Callable[[], object]] = deque()
+
+    def add(self, end: Callable[[], object]) -> None:
+        if not self._due:
+            asyncio.get_running_loop().call_soon(self._round)
+        self._due.append(end)
+
+    def _round(self) -> None:
+        for _ in range(min(STARTS, len(self._due))):
+            self._due.popleft()()
+        if self._due:
+            asyncio.get_running_loop().call_soon(self._round)
