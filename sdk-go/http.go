@@ -10,16 +10,16 @@ import (
 )
 
 const (
-	handshakeTimeout = 2 * time.Second
-	pingAfter        = 12 * time.Second // of silence on a connection; renewals of the usual ttl come sooner
-	pingTimeout      = 5 * time.Second
-	idleConnTimeout  = 90 * time.Second
+	connectTimeout  = attemptTimeout << slowest // an attempt with less time gives up by itself (ADR 36)
+	pingAfter       = 12 * time.Second          // of silence on a connection; renewals of the usual ttl come sooner
+	pingTimeout     = 5 * time.Second
+	idleConnTimeout = 90 * time.Second
 )
 
 // dialer makes a connection, as net.Dialer.DialContext does.
 type dialer = func(ctx context.Context, network, address string) (net.Conn, error)
 
-var dialTCP = dial.TCP
+var dialTCP = dial.Within(connectTimeout)
 
 // dialUntil makes connections that are closed when life ends. net/http closes only those that are idle, and a call
 // that was cut short keeps its own busy until a moment after it has returned.
@@ -58,7 +58,7 @@ func defaultHTTP(cfg *config, plain bool, dial dialer) http.RoundTripper {
 		Proxy:               proxy,
 		DialContext:         dial,
 		TLSClientConfig:     cfg.tls.Clone(),
-		TLSHandshakeTimeout: handshakeTimeout,
+		TLSHandshakeTimeout: connectTimeout,
 		Protocols:           protocols,
 		IdleConnTimeout:     idleConnTimeout,
 		HTTP2:               &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout},

@@ -77,7 +77,8 @@ func WithTransport(newTransport func() http.RoundTripper) Option {
 
 // WithBatchDialer makes the connections for the batches of operations to plain http endpoints, two at most
 // to a node. These then go past the transports of WithTransport: thousands of clients in one process can
-// share those for renewals and events, and keep the cheapest way for their locks.
+// share those for renewals and events, and keep the cheapest way for their locks. The context ends with the attempt,
+// after 3 to 12 s; a dialer that gives up sooner can keep so many clients from reaching a new leader.
 func WithBatchDialer(dial func(ctx context.Context, network, address string) (net.Conn, error)) Option {
 	return func(c *config) { c.dialBatches = dial }
 }

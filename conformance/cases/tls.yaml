@@ -26,6 +26,13 @@ cases:
       - A: release $a -> ok
       - await $w -> granted
 
+  - name: a connection may take as long as the attempt that needs it
+    clauses: [HF-11.7]
+    needs: [tls]
+    story:
+      - A: open tls=slow call-timeout=30s
+      - A: try orders/42 -> granted
+
   - name: a server whose certificate a stranger has signed is told nothing
     clauses: [HF-11.11]
     needs: [tls]

@@ -13,24 +13,27 @@ import (
 )
 
 const (
-	timeout    = 2 * time.Second
+	round      = 2 * time.Second        // in which all addresses of a name have their turn
 	shareLeast = 300 * time.Millisecond // a round trip around the world
 	keepAlive  = 12 * time.Second
 )
 
-// TCP connects within 2 s, like net.Dialer.DialContext. That would give all of the time to the first address of a name,
-// each time: a node that is gone or cut off would hide the others. Here they are tried in an order of chance, each for
-// its share of the time (HF-11.7).
-func TCP(ctx context.Context, network, address string) (net.Conn, error) {
-	return connect(ctx, network, address, net.DefaultResolver.LookupNetIP, (&net.Dialer{KeepAlive: keepAlive}).DialContext)
+// Within gives a function that connects within a limit, like net.Dialer.DialContext. That would give most of the time to
+// the first address of a name, each time: a node that is gone or cut off would hide the others. Here they are tried in
+// an order of chance, each for its share of 2 s, and the last for all that is left of the limit (HF-11.7).
+func Within(limit time.Duration) func(ctx context.Context, network, address string) (net.Conn, error) {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		return connect(ctx, network, address, net.DefaultResolver.LookupNetIP, (&net.Dialer{KeepAlive: keepAlive}).DialContext)
+	}
 }
 
 func connect(ctx context.Context, network, address string,
 	lookup func(ctx context.Context, network, host string) ([]netip.Addr, error),
 	dial func(ctx context.Context, network, address string) (net.Conn, error),
 ) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
+	until := time.Now().Add(round)
 	host, port, err := net.SplitHostPort(address)
 	if _, notIP := netip.ParseAddr(host); err != nil || host == "" || notIP == nil {
 		return dial(ctx, network, address)
@@ -42,8 +45,10 @@ func connect(ctx context.Context, network, address string,
 	shuffle(ips)
 	var first error
 	for i, ip := range ips {
-		until, _ := ctx.Deadline()
-		share, cancel := context.WithTimeout(ctx, max(time.Until(until)/time.Duration(len(ips)-i), shareLeast))
+		share, cancel := ctx, func() {}
+		if left := len(ips) - i; left > 1 {
+			share, cancel = context.WithTimeout(ctx, max(time.Until(until)/time.Duration(left), shareLeast))
+		}
 		conn, err := dial(share, network, net.JoinHostPort(ip.Unmap().String(), port))
 		cancel()
 		if err == nil {

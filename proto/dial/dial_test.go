@@ -27,7 +27,8 @@ func TestEveryAddressHasItsTurn(t *testing.T) {
 		for range 100 {
 			var tried []string
 			start := time.Now()
-			_, err := connect(t.Context(), "tcp", "locks:1", having("10.0.0.1", "::1", "::ffff:10.0.0.2", "10.0.0.3"),
+			ctx, cancel := context.WithTimeout(t.Context(), round)
+			_, err := connect(ctx, "tcp", "locks:1", having("10.0.0.1", "::1", "::ffff:10.0.0.2", "10.0.0.3"),
 				func(ctx context.Context, _, address string) (net.Conn, error) {
 					if ctx.Err() == nil {
 						tried = append(tried, address)
@@ -35,7 +36,8 @@ func TestEveryAddressHasItsTurn(t *testing.T) {
 					<-ctx.Done()
 					return nil, ctx.Err()
 				})
-			if took := time.Since(start); err == nil || took != timeout || len(tried) != 4 {
+			cancel()
+			if took := time.Since(start); err == nil || took != round || len(tried) != 4 {
 				t.Fatalf("after %v and %v: %v", took, tried, err)
 			}
 			began[tried[0]] = true
@@ -49,6 +51,34 @@ func TestEveryAddressHasItsTurn(t *testing.T) {
 	})
 }
 
+// HF-11.7: thousands of clients gave their connections up after 2 s, dialled anew, and so kept them slow.
+func TestASlowConnectionIsMade(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, address := range []string{"10.0.0.1:1", "locks:1"} {
+			ctx, cancel := context.WithTimeout(t.Context(), 12*time.Second)
+			_, err := connect(ctx, "tcp", address, having("10.0.0.1", "10.0.0.2", "10.0.0.3"),
+				func(ctx context.Context, _, _ string) (net.Conn, error) {
+					select {
+					case <-time.After(10 * time.Second):
+						return &net.TCPConn{}, nil
+					case <-ctx.Done():
+						return nil, ctx.Err()
+					}
+				})
+			cancel()
+			if err != nil {
+				t.Errorf("%s: %v", address, err)
+			}
+		}
+	})
+}
+
+func TestTheLimitEndsADial(t *testing.T) {
+	if _, err := Within(0)(t.Context(), "tcp", "127.0.0.1:1"); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestTCP(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -57,14 +87,14 @@ func TestTCP(t *testing.T) {
 	defer l.Close()
 	_, port, _ := net.SplitHostPort(l.Addr().String())
 	for _, host := range []string{"127.0.0.1", "localhost"} {
-		conn, err := TCP(t.Context(), "tcp", net.JoinHostPort(host, port))
+		conn, err := Within(12*time.Second)(t.Context(), "tcp", net.JoinHostPort(host, port))
 		if err != nil {
 			t.Fatal(err)
 		}
 		_ = conn.Close()
 	}
 	var op *net.OpError // by which callers know that nothing was sent
-	if _, err := TCP(t.Context(), "tcp", "no..name:1"); !errors.As(err, &op) || op.Op != "dial" {
+	if _, err := Within(12*time.Second)(t.Context(), "tcp", "no..name:1"); !errors.As(err, &op) || op.Op != "dial" {
 		t.Errorf("got %v", err)
 	}
 }

@@ -172,7 +172,6 @@ async def test_check_without_a_connection_in_time_cuts(
     """A node that stands still ends no handshake of TLS."""
     world.t.node(world.urls[0]).check_at = world.now + 1
     waiting = await world.begin(WAIT)
-    monkeypatch.setattr(_http, "CONNECT_TIMEOUT", 0.05)
     monkeypatch.setattr(_http.Transport, "_connect", lambda _: hang(b""))
     world.now += 1
     await until(waiting.done)

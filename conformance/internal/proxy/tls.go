@@ -15,6 +15,9 @@ import (
 // frontName is what a client calls a front with TLS.
 const frontName = "localhost"
 
+// slowHandshake is longer than a first attempt may take, and shorter than a second (HF-11.7).
+const slowHandshake = 3500 * time.Millisecond
+
 // TLS is how the fronts of a link end TLS, as an operator's proxy would, and what their client is given for it.
 type TLS struct {
 	Authority string // the certificate that the client trusts, as PEM
@@ -29,9 +32,11 @@ var tlsKinds = map[string]struct {
 	name     string // in that
 	asks     bool   // for the client's certificate
 	shows    bool   // the client has one
+	slow     bool   // each handshake is
 }{
 	"trusted":   {name: frontName},
 	"mutual":    {name: frontName, asks: true, shows: true},
+	"slow":      {name: frontName, slow: true},
 	"anonymous": {name: frontName, asks: true},
 	"stranger":  {name: frontName, stranger: true},
 	"misnamed":  {name: "elsewhere.invalid"},
@@ -41,7 +46,7 @@ var tlsKinds = map[string]struct {
 func NewTLS(kind string) (*TLS, error) {
 	k, known := tlsKinds[kind]
 	if !known {
-		return nil, fmt.Errorf("tls=%s: trusted, mutual, anonymous, stranger or misnamed", kind)
+		return nil, fmt.Errorf("tls=%s: trusted, mutual, slow, anonymous, stranger or misnamed", kind)
 	}
 	authority := certify("authority", nil)
 	signer := authority
@@ -51,6 +56,9 @@ func NewTLS(kind string) (*TLS, error) {
 	t := &TLS{Authority: pemOf("CERTIFICATE", authority.Leaf.Raw), config: &tls.Config{
 		NextProtos: []string{"h2", "http/1.1"}, Certificates: []tls.Certificate{*certify(k.name, signer)},
 	}}
+	if k.slow {
+		t.config.GetConfigForClient = t.configLate
+	}
 	if k.asks {
 		t.config.ClientAuth, t.config.ClientCAs = tls.RequireAndVerifyClientCert, x509.NewCertPool()
 		t.config.ClientCAs.AddCert(authority.Leaf)
@@ -61,6 +69,16 @@ func NewTLS(kind string) (*TLS, error) {
 		t.Identity = pemOf("CERTIFICATE", client.Leaf.Raw) + pemOf("PRIVATE KEY", key)
 	}
 	return t, nil
+}
+
+// configLate holds a handshake up, as a proxy does that thousands dial at once.
+func (t *TLS) configLate(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	select {
+	case <-time.After(slowHandshake):
+		return t.config, nil
+	case <-hello.Context().Done():
+		return nil, hello.Context().Err()
+	}
 }
 
 // certify gives a new key with its certificate; without a signer that of an authority.

@@ -12,7 +12,6 @@ from connectrpc.errors import ConnectError
 from ._convert import error_in
 from ._errors import HoldfastError, InternalError, Reason, error
 from ._gen.holdfast.v1.errors_pb import Error
-from ._http import ConnectTimeoutError
 
 _BY_CODE = {
     Code.INVALID_ARGUMENT: Reason.INVALID_ARGUMENT,
@@ -81,5 +80,5 @@ async def unmasked(asked: Awaitable[V]) -> V:
 def _on_the_way(message: str, cause: BaseException | None) -> HoldfastError:
     made = error(Reason.UNAVAILABLE, message, cause=cause)
     made._unreached = True
-    made._timed_out = isinstance(cause, (ConnectTimeoutError, asyncio.TimeoutError))
+    made._timed_out = isinstance(cause, asyncio.TimeoutError)
     return made

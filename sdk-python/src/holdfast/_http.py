@@ -23,16 +23,13 @@ from pyqwest import Headers, Request, Response
 
 from ._engine import Awaiting, Latch, within
 
-CONNECT_TIMEOUT = 2.0  # seconds
+CONNECT_TIMEOUT = 12.0  # seconds: as long as the most patient attempt (ADR 36)
+ROUND = 2.0  # seconds in which all addresses of a name have their turn
 UNREAD_MOST = 256 << 10  # bytes that a connection takes before somebody reads them
 IDLE_MOST = 4  # connections that are kept for later calls
 SURPLUS_FOR = 1.0  # seconds for which more are kept: a burst has use for them in a moment
 HEADER_BYTES_MOST = 64 << 10
 KEEP_ALIVE_AFTER = 5  # seconds of silence on a connection
-
-
-class ConnectTimeoutError(ConnectionError):
-    """No connection was made in time, and none was refused."""
 
 
 class Transport:
@@ -94,22 +91,18 @@ class Transport:
         try:
             return await within(self._connect(), CONNECT_TIMEOUT)
         except asyncio.TimeoutError:
-            raise ConnectTimeoutError(f"no connection to {self._authority} within 2 s") from None
+            raise ConnectionError(f"no connection to {self._authority} in time") from None
 
     async def _connect(self) -> _Connection:
         """Connect to one of the addresses, each of which has its share of the time: one that swallows
-        everything must not hide the next."""
-        loop = asyncio.get_running_loop()
-        until = loop.time() + CONNECT_TIMEOUT
+        everything must not hide the next. The last has all that is left."""
         addresses = await self._addresses()
-        failure: BaseException | None = None
-        for i, address in enumerate(addresses):
-            try:
-                share = (until - loop.time()) / (len(addresses) - i)
-                return await self._connect_to(address, share)
-            except (OSError, asyncio.TimeoutError) as e:
-                failure = e
-        raise failure or ConnectionError(f"{self._host} has no address")
+        if not addresses:
+            raise ConnectionError(f"{self._host} has no address")
+        for address in addresses[:-1]:
+            with contextlib.suppress(OSError, asyncio.TimeoutError):
+                return await self._connect_to(address, ROUND / len(addresses))
+        return await self._connect_to(addresses[-1], None)
 
     async def _addresses(self) -> list[str]:
         with contextlib.suppress(ValueError):
@@ -123,7 +116,7 @@ class Transport:
             raise lookup.error
         return _shuffled(lookup.found)
 
-    async def _connect_to(self, address: str, share: float) -> _Connection:
+    async def _connect_to(self, address: str, share: float | None) -> _Connection:
         if self._secure and self._context is None:
             self._context = ssl.create_default_context()
         connection = _Connection(self._generation)

@@ -64,6 +64,9 @@ func (a *app) destination() (to destination, err error) {
 	return to, err
 }
 
+// dialTimeout is shorter than that of the SDKs: only a dial that has failed lets a call go elsewhere that must not be repeated.
+const dialTimeout = 2 * time.Second
+
 // connectTo checks the endpoints and makes a service of them, once: it learns whom to ask first.
 func (a *app) connectTo() (*service, error) {
 	if a.service != nil {
@@ -75,7 +78,7 @@ func (a *app) connectTo() (*service, error) {
 	}
 	s := &service{words: a.stderr, http: &http.Client{Transport: &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
-		DialContext:         dial.TCP,
+		DialContext:         dial.Within(dialTimeout),
 		TLSClientConfig:     to.tls,
 		MaxIdleConnsPerHost: 4,
 	}}}

@@ -26,7 +26,7 @@ const (
 	fillAtOnce = 64  // clients that acquire or release the locks they hold at the same time
 	closeLimit = 30 * time.Second
 	// dialTimeout is that of the SDK.
-	dialTimeout = 2 * time.Second
+	dialTimeout = 12 * time.Second
 )
 
 // clients are those of a run, each with its session, and one that only looks.
