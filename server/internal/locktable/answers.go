@@ -127,7 +127,7 @@ func (t *Table) attachAnswer(s *session, a *answer) {
 	if s.kept.size == 0 || a.request < s.lowest {
 		s.lowest = a.request
 	}
-	s.kept.push(answerRef(a.place), t.answerLinks)
+	s.kept.push(answerRef(a.place), &a.links, t.answerLinks(s.kept.last))
 	t.indexAnswer(s, a)
 }
 
@@ -160,7 +160,7 @@ func (t *Table) eachAnswer(s *session) iter.Seq[*answer] {
 // dropAnswer forgets an answer.
 func (t *Table) dropAnswer(s *session, a *answer) {
 	grant := a.grant
-	s.kept.remove(answerRef(a.place), t.answerLinks)
+	s.kept.remove(&a.links, t.answerLinks(a.links.prev), t.answerLinks(a.links.next))
 	t.unindexAnswer(s, a)
 	t.es.dropAnswer(a)
 	if grant != 0 {

@@ -155,7 +155,7 @@ func (t *Table) setClaim(g *grant, to Claim) {
 		case h.mode:
 		case None:
 			*end = h.next
-			t.dropHold(n)
+			t.dropHold(n, h, t.holderOf(g))
 		default:
 			t.setHold(h, mode, h.ending)
 		}

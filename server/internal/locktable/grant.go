@@ -198,7 +198,7 @@ func (t *Table) attachGrant(g *grant, o *owner, named, expanded []Claim, at []*l
 	t.indexGrant(g)
 	t.live++
 	s := g.session()
-	s.grants.push(grantRef(g.place), t.grantLinks)
+	s.grants.push(grantRef(g.place), &g.links, t.grantLinks(s.grants.last))
 	if o == &stranger {
 		s.owners.add(g.key.hash(s), g.place, s.hashOfOwner)
 	} else {
@@ -215,8 +215,10 @@ func (t *Table) attachGrant(g *grant, o *owner, named, expanded []Claim, at []*l
 		if l == nil {
 			l = s.space.newLock(c.Name)
 		}
-		n := t.addHold(g, o, l, c.Mode, claimed)
-		*end, end = n, &t.holds.at(n).next
+		n, h := t.holds.take()
+		h.grant, h.named = grantRef(g.place), claimed
+		t.addHold(n, h, o, l, c.Mode)
+		*end, end = n, &h.next
 	}
 	if g.ending == NotEnded {
 		t.setTimers(g)
@@ -316,7 +318,7 @@ func (t *Table) endShown(g *grant, info GrantInfo, why EndReason, detail string)
 	t.stopTimers(g)
 	t.unindexGrant(g)
 	t.live--
-	s.grants.remove(grantRef(g.place), t.grantLinks)
+	s.grants.remove(&g.links, t.grantLinks(g.links.prev), t.grantLinks(g.links.next))
 	if g.lockDelay > 0 && why.unclean() {
 		t.leaveGhost(g)
 	}

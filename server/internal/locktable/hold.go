@@ -6,10 +6,12 @@ func (t *Table) holdLinks(n holdRef) *chainLinks[holdRef] { return &t.holds.at(n
 
 func (t *Table) grantOf(h *hold) *grant { return t.es.grants.at(h.grant) }
 
-// ownerOf gives loneOwner for a hold of a lone grant.
-func (t *Table) ownerOf(h *hold) *owner {
-	if n := t.grantOf(h).owner; n != 0 {
-		return *t.owners.at(n)
+func (t *Table) ownerOf(h *hold) *owner { return t.holderOf(t.grantOf(h)) }
+
+// holderOf gives loneOwner for a lone grant.
+func (t *Table) holderOf(g *grant) *owner {
+	if g.owner != 0 {
+		return *t.owners.at(g.owner)
 	}
 	return &loneOwner
 }
@@ -99,9 +101,11 @@ func (t *Table) ownGrant(o *owner, g *grant, holds int) {
 
 // dropHolds takes a grant off all its names, and from its owner.
 func (t *Table) dropHolds(g *grant) {
+	o := t.holderOf(g)
 	for n := g.holds; n != 0; n = g.holds {
-		g.holds = t.holds.at(n).next
-		t.dropHold(n)
+		h := t.holds.at(n)
+		g.holds = h.next
+		t.dropHold(n, h, o)
 	}
 	t.disown(g)
 }
@@ -168,134 +172,132 @@ func (l *lock) coverOf(o *owner) Mode {
 	return s.cover
 }
 
-// addHold makes a grant hold a name.
-func (t *Table) addHold(g *grant, o *owner, l *lock, mode, named Mode) holdRef {
-	n, h := t.holds.take()
-	h.grant, h.on, h.named = grantRef(g.place), uint32(l.self), named
+// addHold puts a new hold of an owner on a name.
+func (t *Table) addHold(n holdRef, h *hold, o *owner, l *lock, mode Mode) {
+	h.on, h.mode = uint32(l.self), mode
 	if l.only == 0 && !l.crowded() { // nobody waits here, and nothing is counted
-		l.only, h.mode = n, mode
-		return n
+		l.only = n
+		return
 	}
 	l.gather()
 	if o == &stranger {
-		h.mode = mode
-		l.admit(n, mode)
-		return n
+		l.admit(n, h)
+		return
 	}
-	l.holds.push(n, t.holdLinks)
-	switch beside := t.stanceRef(l, o); {
-	case beside == 0:
+	l.holds.push(n, &h.links, t.holdLinks(l.holds.last))
+	l.held[mode]++
+	beside := t.stanceRef(l, o)
+	if beside == 0 {
 		t.addStance(l, o, uint32(n))
-	case beside&stakeBit != 0:
-		h.on, h.staked = beside&^stakeBit, true
-		t.stakes.at(stakeRef(h.on)).holds++
-	default:
-		h.on, h.staked = uint32(t.newStake(l, o, holdRef(beside))), true
+		l.restand(o, stance{}, h.alone())
+		return
 	}
-	l.setHold(h, o, mode, false)
-	return n
+	if beside&stakeBit == 0 {
+		beside = uint32(t.newStake(l, o, holdRef(beside)))
+	}
+	h.on, h.staked = beside&^stakeBit, true
+	s := t.stakes.at(stakeRef(h.on))
+	was := s.stance
+	s.count(h, +1)
+	l.restand(o, was, s.stance)
 }
 
 // newStake joins an owner's only hold on a lock with one that comes to it.
 func (t *Table) newStake(l *lock, o *owner, only holdRef) stakeRef {
 	n, s := t.stakes.take()
 	h := t.holds.at(only)
-	*s = stake{owner: o, lock: l.self, stance: h.alone(), holds: 2}
-	s.counts(h.ending)[h.mode]++
+	s.owner, s.lock = o, l.self
+	s.count(h, +1)
 	h.on, h.staked = uint32(n), true
 	t.stances.replace(l.stanceHash(o), uint32(only), uint32(n)|stakeBit)
 	return n
 }
 
-// dropHold takes a grant off a name. The caller takes the hold out of the grant.
-func (t *Table) dropHold(n holdRef) {
-	h := t.holds.at(n)
-	l, o := t.lockOf(h), t.ownerOf(h)
-	l.setHold(h, o, None, h.ending)
-	switch {
-	case !l.crowded():
+// dropHold takes a hold of an owner off its name. The caller takes it out of the grant.
+func (t *Table) dropHold(n holdRef, h *hold, o *owner) {
+	l := t.lockOf(h)
+	if l.crowded() {
+		t.dismiss(n, h, o, l)
+	} else {
 		l.only = 0
-	case h.staked:
-		l.holds.remove(n, t.holdLinks)
-		s := t.stakes.at(stakeRef(h.on))
-		if s.holds--; s.holds == 0 {
-			t.removeStance(l, o, h.on|stakeBit)
-			t.stakes.give(stakeRef(h.on))
-		}
-	default:
-		l.holds.remove(n, t.holdLinks)
-		t.removeStance(l, o, uint32(n))
 	}
 	t.holds.give(n)
 	l.tidy()
 }
 
-// setHold changes the mode of a hold, or whether it is ending, and all that follows from it.
-func (t *Table) setHold(h *hold, mode Mode, ending bool) {
-	t.lockOf(h).setHold(h, t.ownerOf(h), mode, ending)
+// dismiss takes a hold out of a crowd.
+func (t *Table) dismiss(n holdRef, h *hold, o *owner, l *lock) {
+	l.holds.remove(&h.links, t.holdLinks(h.links.prev), t.holdLinks(h.links.next))
+	l.held[h.mode]--
+	if !h.staked {
+		l.restand(o, h.alone(), stance{})
+		t.removeStance(l, o, uint32(n))
+		return
+	}
+	s := t.stakes.at(stakeRef(h.on))
+	was := s.stance
+	s.count(h, -1)
+	l.restand(o, was, s.stance)
+	if s.holds == 0 {
+		t.removeStance(l, o, h.on|stakeBit)
+		t.stakes.give(stakeRef(h.on))
+	}
 }
 
-func (l *lock) setHold(h *hold, o *owner, mode Mode, ending bool) {
-	was, is := l.space.t.change(h, mode, ending)
-	if l.crowded() {
-		l.held[was.mode]--
-		l.held[mode]++
-		l.owners[was.shuts]--
-		l.owners[is.shuts]++
+// setHold changes the mode of a hold, or whether it is ending, and all that follows from it.
+func (t *Table) setHold(h *hold, mode Mode, ending bool) {
+	l, before := t.lockOf(h), *h
+	h.mode, h.ending = mode, ending
+	if !l.crowded() {
+		return
 	}
-	if is.shuts != was.shuts {
-		if !is.shuts.Covers(was.shuts) {
-			l.wake(was.shuts)
-		}
-		if l.queued > 0 && len(o.requests) > 0 { // edges by a hold come from those who wait here
-			l.space.touch(o)
-		}
+	l.held[before.mode]--
+	l.held[mode]++
+	was, is := before.alone(), h.alone()
+	if h.staked {
+		s := t.stakes.at(stakeRef(h.on))
+		was = s.stance
+		s.count(h, +1)
+		s.count(&before, -1)
+		is = s.stance
+	}
+	l.restand(t.ownerOf(h), was, is)
+}
+
+// count adds a hold to a stake, or takes it away.
+func (s *stake) count(h *hold, n int32) {
+	counts := &s.live
+	if h.ending {
+		counts = &s.ending
+	}
+	s.holds += n
+	was := counts[h.mode]
+	if counts[h.mode] += n; was == 0 || counts[h.mode] == 0 { // other modes occur than before
+		s.cover = s.live.join()
+		s.shuts = s.cover.Join(s.ending.join())
+	}
+}
+
+// restand notes that an owner stands otherwise on a lock with a crowd.
+func (l *lock) restand(o *owner, was, is stance) {
+	l.owners[was.shuts]--
+	l.owners[is.shuts]++
+	if l.queued == 0 {
+		return
+	}
+	if !is.shuts.Covers(was.shuts) {
+		l.wake(was.shuts)
+	}
+	if is.shuts != was.shuts { // edges by a hold come from those who wait here
+		l.space.touch(o)
 	}
 	if is.cover != was.cover {
 		l.recover(o, is.cover)
 	}
 }
 
-// changed is how a hold and its owner stood on a lock.
-type changed struct {
-	mode Mode
-	stance
-}
-
-// change changes a hold, and tells how its owner stands there before and after.
-func (t *Table) change(h *hold, mode Mode, ending bool) (was, is changed) {
-	was = changed{h.mode, h.alone()}
-	if !h.staked {
-		h.mode, h.ending = mode, ending
-		return was, changed{mode, h.alone()}
-	}
-	s := t.stakes.at(stakeRef(h.on))
-	was.stance = s.stance
-	from, to := s.counts(h.ending), s.counts(ending)
-	from[h.mode]--
-	same := (h.mode == None || from[h.mode] > 0) && (mode == None || to[mode] > 0)
-	h.mode, h.ending = mode, ending
-	to[mode]++
-	if same { // as many modes as before occur
-		return was, changed{mode, s.stance}
-	}
-	cover, shuts := s.live.join(), s.live.join().Join(s.ending.join())
-	s.stance = stance{cover, shuts}
-	return was, changed{mode, s.stance}
-}
-
-func (s *stake) counts(ending bool) *modeCounts {
-	if ending {
-		return &s.ending
-	}
-	return &s.live
-}
-
 // recover judges anew which claims of an owner's waits its mode here satisfies (HF-4.3).
 func (l *lock) recover(o *owner, cover Mode) {
-	if l.queued == 0 {
-		return
-	}
 	for _, r := range o.requests {
 		p := r.placeAt(l)
 		if p == nil || p.satisfied == cover.Covers(p.mode) {

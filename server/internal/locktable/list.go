@@ -59,31 +59,31 @@ type chain[R ~uint32] struct {
 // chainLinks are the neighbours of a value in a chain.
 type chainLinks[R ~uint32] struct{ prev, next R }
 
-// push puts a value at the end. links gives those of any value.
-func (c *chain[R]) push(n R, links func(R) *chainLinks[R]) {
-	k := links(n)
-	k.prev, k.next = c.last, 0
+// push puts a value at the end, by its links and those of the last one; 0 has some too, which nobody writes to. A function
+// that gave them would not be inlined.
+func (c *chain[R]) push(n R, its, last *chainLinks[R]) {
+	*its = chainLinks[R]{prev: c.last}
 	if c.last == 0 {
 		c.first = n
 	} else {
-		links(c.last).next = n
+		last.next = n
 	}
 	c.last = n
 	c.size++
 }
 
-func (c *chain[R]) remove(n R, links func(R) *chainLinks[R]) {
-	k := links(n)
-	if k.prev == 0 {
-		c.first = k.next
+// remove takes a value out, by its links and those of its neighbours.
+func (c *chain[R]) remove(its, prev, next *chainLinks[R]) {
+	if its.prev == 0 {
+		c.first = its.next
 	} else {
-		links(k.prev).next = k.next
+		prev.next = its.next
 	}
-	if k.next == 0 {
-		c.last = k.prev
+	if its.next == 0 {
+		c.last = its.prev
 	} else {
-		links(k.next).prev = k.prev
+		next.prev = its.prev
 	}
-	*k = chainLinks[R]{}
+	*its = chainLinks[R]{}
 	c.size--
 }

@@ -119,16 +119,16 @@ func (l *lock) gather() {
 	l.crowd, l.only = &crowd{space: l.space, lock: l}, 0
 	if n != 0 {
 		h := t.holds.at(n)
-		l.admit(n, h.mode)
+		l.admit(n, h)
 		t.addStance(l, t.ownerOf(h), uint32(n))
 	}
 }
 
 // admit adds a hold whose owner has no other here, and no wait.
-func (l *crowd) admit(n holdRef, mode Mode) {
-	l.holds.push(n, l.space.t.holdLinks)
-	l.held[mode]++
-	l.owners[mode]++
+func (l *crowd) admit(n holdRef, h *hold) {
+	l.holds.push(n, &h.links, l.space.t.holdLinks(l.holds.last))
+	l.held[h.mode]++
+	l.owners[h.mode]++
 }
 
 // scatter takes the crowd away when at most one hold is left.
