@@ -146,7 +146,7 @@ func (t *Table) grantAtOnce(s *session, c *Acquire, what *terms, digest uint64) 
 	t.granted(g)
 	t.keep(s, &c.Caller, digest, waitAnswer)
 	t.emit(Event{
-		Kind: EventGranted, Namespace: s.namespace, Session: s.id, Owner: g.ownerKey(), Request: c.Request,
+		Kind: EventGranted, Namespace: s.namespace, Session: s.id, Owner: t.showKey(g), Request: c.Request,
 		Claims: t.result.Grant.Claims, Grant: t.result.Grant,
 	})
 }

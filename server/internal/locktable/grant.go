@@ -322,7 +322,7 @@ func (t *Table) endShown(g *grant, info GrantInfo, why EndReason, detail string)
 	if g.lockDelay > 0 && why.unclean() {
 		t.leaveGhost(g)
 	}
-	key := g.ownerKey()
+	key := t.showKey(g)
 	t.dropHolds(g)
 	t.emit(Event{
 		Kind: EventGrantEnded, Namespace: s.namespace, Session: s.id, Owner: key,

@@ -1,9 +1,9 @@
 package locktable
 
 import (
-	"bytes"
 	"encoding/binary"
 	"iter"
+	"math/bits"
 	"slices"
 	"strings"
 )
@@ -217,6 +217,21 @@ func (g *grant) ownerKey() string {
 	return string(g.key.text())
 }
 
+// showKey is ownerKey for events: like their claims, short keys share room that is not used again. It writes, so no view may call it.
+func (t *Table) showKey(g *grant) string {
+	if key, apart := g.keyApart(); apart {
+		return key
+	}
+	keys := &t.shownKeys
+	if keys.Cap()-keys.Len() < shortKeyBytes {
+		keys.Reset()
+		keys.Grow(shownRoom)
+	}
+	start := keys.Len()
+	keys.Write(g.key.text())
+	return keys.String()[start:]
+}
+
 // hasOwner tells whether that is this key.
 func (g *grant) hasOwner(key string) bool {
 	if its, apart := g.keyApart(); apart {
@@ -233,23 +248,31 @@ func (g *grant) keyApart() (key string, apart bool) {
 	return g.longKey, g.longKey != ""
 }
 
-// shortKey is an owner key, and zeros behind it. Those of the SDKs are numbers, and fit.
-type shortKey [8]byte
+// shortKey is the bytes of an owner key, the first lowest. Those of the SDKs are numbers, and fit.
+type shortKey uint64
 
-func isShort(key string) bool { return len(key) <= len(shortKey{}) && !strings.HasSuffix(key, "\x00") }
+const shortKeyBytes = 8
 
-// shorten gives zeros for a key that does not fit.
+func isShort(key string) bool { return key == "" || len(key) <= shortKeyBytes && key[len(key)-1] != 0 }
+
+// shorten gives 0 for a key that does not fit.
 func shorten(key string) (k shortKey, fits bool) {
-	if fits = isShort(key); fits {
-		copy(k[:], key)
+	if !isShort(key) {
+		return 0, false
 	}
-	return k, fits
+	for i := len(key) - 1; i >= 0; i-- {
+		k = k<<8 | shortKey(key[i])
+	}
+	return k, true
 }
 
-func (k *shortKey) hash(in *session) uint32 {
-	return hashNumbers(binary.LittleEndian.Uint64(k[:]), uint64(in.id))
+func (k shortKey) hash(in *session) uint32 { return hashNumbers(uint64(k), uint64(in.id)) }
+
+func (k shortKey) text() []byte {
+	return binary.LittleEndian.AppendUint64(make([]byte, 0, shortKeyBytes), uint64(k))[:(bits.Len64(uint64(k))+7)/8]
 }
 
-func (k *shortKey) text() []byte { return bytes.TrimRight(k[:], "\x00") }
-
-func (k *shortKey) is(key string) bool { return string(k.text()) == key }
+func (k shortKey) is(key string) bool {
+	other, fits := shorten(key)
+	return fits && other == k
+}

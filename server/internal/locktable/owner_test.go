@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strconv"
 	"testing"
 )
 
@@ -79,6 +80,32 @@ func TestStrangersBecomeOwnersWhenTheyComeAgain(t *testing.T) {
 		if err := w.Check(); err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+// The events of an acquire and of its release each took memory for the key of its owner.
+func TestAFreeLockTakesMemoryOnlyForItsName(t *testing.T) {
+	const many = 1000
+	w := opened(1)
+	acquires, releases := make([]Command, many), make([]Command, many)
+	for i := range many {
+		caller, key := Caller{Session: 1}, strconv.Itoa(many+i)
+		acquires[i], releases[i] = &Acquire{Caller: caller, Owner: key, Claims: []Claim{{key, X}}}, &Release{Caller: caller}
+	}
+	allocations := testing.AllocsPerRun(10, func() {
+		for i, r := range w.apply(acquires).Results {
+			releases[i].(*Release).Grant = r.Grant.ID
+		}
+		w.mustHold(t, many)
+		for i, e := range w.apply(releases).Events {
+			if key := acquires[i].(*Acquire).Owner; e.Owner != key {
+				t.Fatalf("the grant of %q has ended as one of %q", key, e.Owner)
+			}
+		}
+		w.mustHold(t, 0)
+	})
+	if allocations > 1.5*many {
+		t.Errorf("%d locks come and go with %v allocations, want about one for each", many, allocations)
 	}
 }
 

@@ -60,15 +60,16 @@ type Table struct {
 	unheard   bool
 	results   []Result // in room that the next batch uses again
 	result    *Result
-	answering *request // the new waiter whose outcome is the result, if it comes in this command
-	events    []Event  // in room that the next batch uses again
-	expanded  []Claim  // room for the claims of the command at hand
-	found     []*lock  // room for their locks
-	shown     []Claim  // of grants in results and events
-	live      int      // grants that are held
-	recent    *session // that a command named last
-	waits     int      // requests in the order
-	touched   []*space // where an owner was touched since the last rise
+	answering *request        // the new waiter whose outcome is the result, if it comes in this command
+	events    []Event         // in room that the next batch uses again
+	expanded  []Claim         // room for the claims of the command at hand
+	found     []*lock         // room for their locks
+	shown     []Claim         // of grants in results and events
+	shownKeys strings.Builder // of the owners in events
+	live      int             // grants that are held
+	recent    *session        // that a command named last
+	waits     int             // requests in the order
+	touched   []*space        // where an owner was touched since the last rise
 	edges     edges
 	search    waitgraph.Search[*owner]
 	ahead     ahead
