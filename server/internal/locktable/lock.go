@@ -365,6 +365,9 @@ func (l *crowd) firstGrantable() *request {
 	}
 	var left modeCounts // at most so many further back may get in
 	for m := range modeCount {
+		if l.waiting[m] == 0 {
+			continue
+		}
 		l.woken[m] = l.woken[m] && l.owners.against(m) <= 1 && l.shut.against(m) == 0 // else nobody gets in, whatever its owner
 		if l.woken[m] {
 			left[m] = l.waiting[m]
