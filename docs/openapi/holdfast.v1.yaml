@@ -1000,6 +1000,15 @@ components:
           type: string
           title: nonce
           description: 'Made by the client, only without a session, at most 128 bytes: a retry with it is the same request.'
+        parents:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.GrantRef'
+          title: parents
+          description: |-
+            Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+             for them, but still waits for every other holder, including other requests with the same parents.
+             List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
       title: AcquireRequest
       additionalProperties: false
       description: AcquireRequest asks for one or more names, all at once or not at all.
@@ -1942,6 +1951,26 @@ components:
       title: Grant
       additionalProperties: false
       description: Grant is what an owner holds.
+    holdfast.v1.GrantRef:
+      type: object
+      properties:
+        grantId:
+          type:
+            - integer
+            - string
+          title: grant_id
+          format: int64
+          description: ID of the grant.
+        sessionId:
+          type:
+            - integer
+            - string
+          title: session_id
+          format: int64
+          description: 'Session that holds the grant. Default: the session of the request.'
+      title: GrantRef
+      additionalProperties: false
+      description: GrantRef identifies a grant and the session that holds it.
     holdfast.v1.Holder:
       type: object
       properties:
@@ -1980,6 +2009,15 @@ components:
           type: string
           title: session_metadata
           description: Metadata of the session.
+        parentGrantIds:
+          type: array
+          items:
+            type:
+              - integer
+              - string
+            format: int64
+          title: parent_grant_ids
+          description: IDs of the grants in which this grant is nested, in ascending order (HF-5.4).
       title: Holder
       additionalProperties: false
       description: Holder shows a grant on a name.
@@ -2933,6 +2971,15 @@ components:
           title: cluster
           description: Which history it belongs to.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+        parentGrantIds:
+          type: array
+          items:
+            type:
+              - integer
+              - string
+            format: int64
+          title: parent_grant_ids
+          description: 'With GRANTED: IDs of the grants in which the grant is nested, in ascending order (HF-5.4).'
       title: WatchLocksResponse
       additionalProperties: false
       description: WatchLocksResponse is one lock event.

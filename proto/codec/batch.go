@@ -35,6 +35,7 @@ func (f *form) readAgain(data []byte, m proto.Message) error {
 	f.operations.reset()
 	f.results.reset()
 	f.claims.reset()
+	f.parents.reset()
 	f.acquires.Reset()
 	f.releases.Reset()
 	f.acquireRequests.Reset()

@@ -19,6 +19,7 @@ type form struct {
 	claims     lists[v1.Claim]
 	blockers   lists[v1.Blocker]
 	steps      lists[v1.CycleStep]
+	parents    lists[v1.GrantRef]
 
 	acquires  wire.Slab[v1.Operation_Acquire]
 	releases  wire.Slab[v1.Operation_Release]
@@ -173,6 +174,12 @@ func (f *form) acquireRequest(m *v1.AcquireRequest) {
 	f.String(16, &m.Namespace)
 	one(f, 17, &m.Ttl, &f.durations, (*form).duration)
 	f.String(18, &m.Nonce)
+	many(f, 19, &m.Parents, &f.parents, (*form).grantRef)
+}
+
+func (f *form) grantRef(m *v1.GrantRef) {
+	wire.Number(&f.Wire, 1, &m.GrantId)
+	wire.Number(&f.Wire, 2, &m.SessionId)
 }
 
 func (f *form) acquireResponse(m *v1.AcquireResponse) {

@@ -563,7 +563,11 @@ type AcquireRequest struct {
 	// Time to live of the session that is opened, only without a session; not given means 30 s.
 	Ttl *durationpb.Duration `protobuf:"bytes,17,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	// Made by the client, only without a session, at most 128 bytes: a retry with it is the same request.
-	Nonce         string `protobuf:"bytes,18,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	Nonce string `protobuf:"bytes,18,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	// Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+	// for them, but still waits for every other holder, including other requests with the same parents.
+	// List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+	Parents       []*GrantRef `protobuf:"bytes,19,rep,name=parents,proto3" json:"parents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -724,6 +728,68 @@ func (x *AcquireRequest) GetNonce() string {
 	return ""
 }
 
+func (x *AcquireRequest) GetParents() []*GrantRef {
+	if x != nil {
+		return x.Parents
+	}
+	return nil
+}
+
+// GrantRef identifies a grant and the session that holds it.
+type GrantRef struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// ID of the grant.
+	GrantId int64 `protobuf:"varint,1,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
+	// Session that holds the grant. Default: the session of the request.
+	SessionId     uint64 `protobuf:"varint,2,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GrantRef) Reset() {
+	*x = GrantRef{}
+	mi := &file_holdfast_v1_lock_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GrantRef) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GrantRef) ProtoMessage() {}
+
+func (x *GrantRef) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_v1_lock_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GrantRef.ProtoReflect.Descriptor instead.
+func (*GrantRef) Descriptor() ([]byte, []int) {
+	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *GrantRef) GetGrantId() int64 {
+	if x != nil {
+		return x.GrantId
+	}
+	return 0
+}
+
+func (x *GrantRef) GetSessionId() uint64 {
+	if x != nil {
+		return x.SessionId
+	}
+	return 0
+}
+
 // AcquireResponse is the outcome of an acquire.
 type AcquireResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -757,7 +823,7 @@ type AcquireResponse struct {
 
 func (x *AcquireResponse) Reset() {
 	*x = AcquireResponse{}
-	mi := &file_holdfast_v1_lock_proto_msgTypes[5]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -769,7 +835,7 @@ func (x *AcquireResponse) String() string {
 func (*AcquireResponse) ProtoMessage() {}
 
 func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_lock_proto_msgTypes[5]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -782,7 +848,7 @@ func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireResponse.ProtoReflect.Descriptor instead.
 func (*AcquireResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{5}
+	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AcquireResponse) GetOutcome() Outcome {
@@ -886,7 +952,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_holdfast_v1_lock_proto_msgTypes[6]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -898,7 +964,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_lock_proto_msgTypes[6]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -911,7 +977,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{6}
+	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ReleaseRequest) GetGrantId() int64 {
@@ -959,7 +1025,7 @@ type ReleaseResponse struct {
 
 func (x *ReleaseResponse) Reset() {
 	*x = ReleaseResponse{}
-	mi := &file_holdfast_v1_lock_proto_msgTypes[7]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -971,7 +1037,7 @@ func (x *ReleaseResponse) String() string {
 func (*ReleaseResponse) ProtoMessage() {}
 
 func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_lock_proto_msgTypes[7]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -984,7 +1050,7 @@ func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{7}
+	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ReleaseResponse) GetDepth() uint32 {
@@ -1044,7 +1110,7 @@ type ConvertRequest struct {
 
 func (x *ConvertRequest) Reset() {
 	*x = ConvertRequest{}
-	mi := &file_holdfast_v1_lock_proto_msgTypes[8]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1056,7 +1122,7 @@ func (x *ConvertRequest) String() string {
 func (*ConvertRequest) ProtoMessage() {}
 
 func (x *ConvertRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_lock_proto_msgTypes[8]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1069,7 +1135,7 @@ func (x *ConvertRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConvertRequest.ProtoReflect.Descriptor instead.
 func (*ConvertRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{8}
+	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ConvertRequest) GetGrantId() int64 {
@@ -1174,7 +1240,7 @@ type ConvertResponse struct {
 
 func (x *ConvertResponse) Reset() {
 	*x = ConvertResponse{}
-	mi := &file_holdfast_v1_lock_proto_msgTypes[9]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1186,7 +1252,7 @@ func (x *ConvertResponse) String() string {
 func (*ConvertResponse) ProtoMessage() {}
 
 func (x *ConvertResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_lock_proto_msgTypes[9]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1199,7 +1265,7 @@ func (x *ConvertResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConvertResponse.ProtoReflect.Descriptor instead.
 func (*ConvertResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{9}
+	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ConvertResponse) GetOutcome() Outcome {
@@ -1296,7 +1362,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_holdfast_v1_lock_proto_msgTypes[10]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1308,7 +1374,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_lock_proto_msgTypes[10]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1321,7 +1387,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{10}
+	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RenewRequest) GetGrantId() int64 {
@@ -1369,7 +1435,7 @@ type RenewResponse struct {
 
 func (x *RenewResponse) Reset() {
 	*x = RenewResponse{}
-	mi := &file_holdfast_v1_lock_proto_msgTypes[11]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1381,7 +1447,7 @@ func (x *RenewResponse) String() string {
 func (*RenewResponse) ProtoMessage() {}
 
 func (x *RenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_lock_proto_msgTypes[11]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1394,7 +1460,7 @@ func (x *RenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewResponse.ProtoReflect.Descriptor instead.
 func (*RenewResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{11}
+	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RenewResponse) GetGrant() *Grant {
@@ -1440,7 +1506,7 @@ type CancelRequest struct {
 
 func (x *CancelRequest) Reset() {
 	*x = CancelRequest{}
-	mi := &file_holdfast_v1_lock_proto_msgTypes[12]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1452,7 +1518,7 @@ func (x *CancelRequest) String() string {
 func (*CancelRequest) ProtoMessage() {}
 
 func (x *CancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_lock_proto_msgTypes[12]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1465,7 +1531,7 @@ func (x *CancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelRequest.ProtoReflect.Descriptor instead.
 func (*CancelRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{12}
+	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CancelRequest) GetSessionId() uint64 {
@@ -1512,7 +1578,7 @@ type CancelResponse struct {
 
 func (x *CancelResponse) Reset() {
 	*x = CancelResponse{}
-	mi := &file_holdfast_v1_lock_proto_msgTypes[13]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1524,7 +1590,7 @@ func (x *CancelResponse) String() string {
 func (*CancelResponse) ProtoMessage() {}
 
 func (x *CancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_lock_proto_msgTypes[13]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1537,7 +1603,7 @@ func (x *CancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelResponse.ProtoReflect.Descriptor instead.
 func (*CancelResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{13}
+	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CancelResponse) GetOutcome() Outcome {
@@ -1604,7 +1670,7 @@ type GetLockRequest struct {
 
 func (x *GetLockRequest) Reset() {
 	*x = GetLockRequest{}
-	mi := &file_holdfast_v1_lock_proto_msgTypes[14]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1616,7 +1682,7 @@ func (x *GetLockRequest) String() string {
 func (*GetLockRequest) ProtoMessage() {}
 
 func (x *GetLockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_lock_proto_msgTypes[14]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1629,7 +1695,7 @@ func (x *GetLockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLockRequest.ProtoReflect.Descriptor instead.
 func (*GetLockRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{14}
+	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *GetLockRequest) GetName() string {
@@ -1669,7 +1735,7 @@ type GetLockResponse struct {
 
 func (x *GetLockResponse) Reset() {
 	*x = GetLockResponse{}
-	mi := &file_holdfast_v1_lock_proto_msgTypes[15]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1681,7 +1747,7 @@ func (x *GetLockResponse) String() string {
 func (*GetLockResponse) ProtoMessage() {}
 
 func (x *GetLockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_lock_proto_msgTypes[15]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1694,7 +1760,7 @@ func (x *GetLockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLockResponse.ProtoReflect.Descriptor instead.
 func (*GetLockResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{15}
+	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *GetLockResponse) GetLock() *Lock {
@@ -1737,7 +1803,7 @@ type ListLocksRequest struct {
 
 func (x *ListLocksRequest) Reset() {
 	*x = ListLocksRequest{}
-	mi := &file_holdfast_v1_lock_proto_msgTypes[16]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1749,7 +1815,7 @@ func (x *ListLocksRequest) String() string {
 func (*ListLocksRequest) ProtoMessage() {}
 
 func (x *ListLocksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_lock_proto_msgTypes[16]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1762,7 +1828,7 @@ func (x *ListLocksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLocksRequest.ProtoReflect.Descriptor instead.
 func (*ListLocksRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{16}
+	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListLocksRequest) GetPrefix() string {
@@ -1817,7 +1883,7 @@ type ListLocksResponse struct {
 
 func (x *ListLocksResponse) Reset() {
 	*x = ListLocksResponse{}
-	mi := &file_holdfast_v1_lock_proto_msgTypes[17]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1829,7 +1895,7 @@ func (x *ListLocksResponse) String() string {
 func (*ListLocksResponse) ProtoMessage() {}
 
 func (x *ListLocksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_lock_proto_msgTypes[17]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1842,7 +1908,7 @@ func (x *ListLocksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLocksResponse.ProtoReflect.Descriptor instead.
 func (*ListLocksResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{17}
+	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListLocksResponse) GetLocks() []*Lock {
@@ -1894,7 +1960,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_holdfast_v1_lock_proto_msgTypes[18]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1906,7 +1972,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_lock_proto_msgTypes[18]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1919,7 +1985,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{18}
+	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Lock) GetName() string {
@@ -1983,13 +2049,15 @@ type Holder struct {
 	Age *durationpb.Duration `protobuf:"bytes,7,opt,name=age,proto3" json:"age,omitempty"`
 	// Metadata of the session.
 	SessionMetadata string `protobuf:"bytes,8,opt,name=session_metadata,json=sessionMetadata,proto3" json:"session_metadata,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// IDs of the grants in which this grant is nested, in ascending order (HF-5.4).
+	ParentGrantIds []int64 `protobuf:"varint,9,rep,packed,name=parent_grant_ids,json=parentGrantIds,proto3" json:"parent_grant_ids,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Holder) Reset() {
 	*x = Holder{}
-	mi := &file_holdfast_v1_lock_proto_msgTypes[19]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2001,7 +2069,7 @@ func (x *Holder) String() string {
 func (*Holder) ProtoMessage() {}
 
 func (x *Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_lock_proto_msgTypes[19]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2014,7 +2082,7 @@ func (x *Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holder.ProtoReflect.Descriptor instead.
 func (*Holder) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{19}
+	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Holder) GetSessionId() uint64 {
@@ -2073,6 +2141,13 @@ func (x *Holder) GetSessionMetadata() string {
 	return ""
 }
 
+func (x *Holder) GetParentGrantIds() []int64 {
+	if x != nil {
+		return x.ParentGrantIds
+	}
+	return nil
+}
+
 // Waiter shows a waiting request on a name.
 type Waiter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2104,7 +2179,7 @@ type Waiter struct {
 
 func (x *Waiter) Reset() {
 	*x = Waiter{}
-	mi := &file_holdfast_v1_lock_proto_msgTypes[20]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2116,7 +2191,7 @@ func (x *Waiter) String() string {
 func (*Waiter) ProtoMessage() {}
 
 func (x *Waiter) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_lock_proto_msgTypes[20]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2129,7 +2204,7 @@ func (x *Waiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Waiter.ProtoReflect.Descriptor instead.
 func (*Waiter) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{20}
+	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Waiter) GetSessionId() uint64 {
@@ -2224,7 +2299,7 @@ type Ghost struct {
 
 func (x *Ghost) Reset() {
 	*x = Ghost{}
-	mi := &file_holdfast_v1_lock_proto_msgTypes[21]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2236,7 +2311,7 @@ func (x *Ghost) String() string {
 func (*Ghost) ProtoMessage() {}
 
 func (x *Ghost) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_lock_proto_msgTypes[21]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2249,7 +2324,7 @@ func (x *Ghost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ghost.ProtoReflect.Descriptor instead.
 func (*Ghost) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{21}
+	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Ghost) GetGrantId() int64 {
@@ -2288,7 +2363,7 @@ type WatchLocksRequest struct {
 
 func (x *WatchLocksRequest) Reset() {
 	*x = WatchLocksRequest{}
-	mi := &file_holdfast_v1_lock_proto_msgTypes[22]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2300,7 +2375,7 @@ func (x *WatchLocksRequest) String() string {
 func (*WatchLocksRequest) ProtoMessage() {}
 
 func (x *WatchLocksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_lock_proto_msgTypes[22]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2313,7 +2388,7 @@ func (x *WatchLocksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchLocksRequest.ProtoReflect.Descriptor instead.
 func (*WatchLocksRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{22}
+	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *WatchLocksRequest) GetPrefix() string {
@@ -2367,14 +2442,16 @@ type WatchLocksResponse struct {
 	// Give it back to resume after this message.
 	Cursor string `protobuf:"bytes,13,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// Which history it belongs to.
-	Cluster       *ClusterRef `protobuf:"bytes,14,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Cluster *ClusterRef `protobuf:"bytes,14,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// With GRANTED: IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
+	ParentGrantIds []int64 `protobuf:"varint,15,rep,packed,name=parent_grant_ids,json=parentGrantIds,proto3" json:"parent_grant_ids,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *WatchLocksResponse) Reset() {
 	*x = WatchLocksResponse{}
-	mi := &file_holdfast_v1_lock_proto_msgTypes[23]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2386,7 +2463,7 @@ func (x *WatchLocksResponse) String() string {
 func (*WatchLocksResponse) ProtoMessage() {}
 
 func (x *WatchLocksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_lock_proto_msgTypes[23]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2399,7 +2476,7 @@ func (x *WatchLocksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchLocksResponse.ProtoReflect.Descriptor instead.
 func (*WatchLocksResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{23}
+	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *WatchLocksResponse) GetKind() LockEventKind {
@@ -2500,6 +2577,13 @@ func (x *WatchLocksResponse) GetCluster() *ClusterRef {
 	return nil
 }
 
+func (x *WatchLocksResponse) GetParentGrantIds() []int64 {
+	if x != nil {
+		return x.ParentGrantIds
+	}
+	return nil
+}
+
 // ExplainWaitRequest names a waiting request, or a lock.
 type ExplainWaitRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2519,7 +2603,7 @@ type ExplainWaitRequest struct {
 
 func (x *ExplainWaitRequest) Reset() {
 	*x = ExplainWaitRequest{}
-	mi := &file_holdfast_v1_lock_proto_msgTypes[24]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2531,7 +2615,7 @@ func (x *ExplainWaitRequest) String() string {
 func (*ExplainWaitRequest) ProtoMessage() {}
 
 func (x *ExplainWaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_lock_proto_msgTypes[24]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2544,7 +2628,7 @@ func (x *ExplainWaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainWaitRequest.ProtoReflect.Descriptor instead.
 func (*ExplainWaitRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{24}
+	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ExplainWaitRequest) GetSessionId() uint64 {
@@ -2601,7 +2685,7 @@ type ExplainWaitResponse struct {
 
 func (x *ExplainWaitResponse) Reset() {
 	*x = ExplainWaitResponse{}
-	mi := &file_holdfast_v1_lock_proto_msgTypes[25]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2613,7 +2697,7 @@ func (x *ExplainWaitResponse) String() string {
 func (*ExplainWaitResponse) ProtoMessage() {}
 
 func (x *ExplainWaitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_lock_proto_msgTypes[25]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2626,7 +2710,7 @@ func (x *ExplainWaitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainWaitResponse.ProtoReflect.Descriptor instead.
 func (*ExplainWaitResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{25}
+	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ExplainWaitResponse) GetWaiting() bool {
@@ -2686,7 +2770,7 @@ type WaitStep struct {
 
 func (x *WaitStep) Reset() {
 	*x = WaitStep{}
-	mi := &file_holdfast_v1_lock_proto_msgTypes[26]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2698,7 +2782,7 @@ func (x *WaitStep) String() string {
 func (*WaitStep) ProtoMessage() {}
 
 func (x *WaitStep) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_lock_proto_msgTypes[26]
+	mi := &file_holdfast_v1_lock_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2711,7 +2795,7 @@ func (x *WaitStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitStep.ProtoReflect.Descriptor instead.
 func (*WaitStep) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{26}
+	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *WaitStep) GetDistance() uint32 {
@@ -2786,7 +2870,7 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\aconvert\x18\x04 \x01(\v2\x1c.holdfast.v1.ConvertResponseH\x00R\aconvert\x122\n" +
 	"\x05renew\x18\x05 \x01(\v2\x1a.holdfast.v1.RenewResponseH\x00R\x05renew\x125\n" +
 	"\x06cancel\x18\x06 \x01(\v2\x1b.holdfast.v1.CancelResponseH\x00R\x06cancelB\b\n" +
-	"\x06result\"\xb9\x05\n" +
+	"\x06result\"\xea\x05\n" +
 	"\x0eAcquireRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12%\n" +
 	"\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12*\n" +
@@ -2810,9 +2894,14 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\bmetadata\x18\x0f \x01(\tR\bmetadata\x12\x1c\n" +
 	"\tnamespace\x18\x10 \x01(\tR\tnamespace\x12+\n" +
 	"\x03ttl\x18\x11 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x14\n" +
-	"\x05nonce\x18\x12 \x01(\tR\x05nonceB\f\n" +
+	"\x05nonce\x18\x12 \x01(\tR\x05nonce\x12/\n" +
+	"\aparents\x18\x13 \x03(\v2\x15.holdfast.v1.GrantRefR\aparentsB\f\n" +
 	"\n" +
-	"_reentrant\"\xed\x03\n" +
+	"_reentrant\"D\n" +
+	"\bGrantRef\x12\x19\n" +
+	"\bgrant_id\x18\x01 \x01(\x03R\agrantId\x12\x1d\n" +
+	"\n" +
+	"session_id\x18\x02 \x01(\x04R\tsessionId\"\xed\x03\n" +
 	"\x0fAcquireResponse\x12.\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\aoutcome\x12\x1d\n" +
 	"\n" +
@@ -2925,7 +3014,7 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\rholders_total\x18\x03 \x01(\rR\fholdersTotal\x12-\n" +
 	"\awaiters\x18\x04 \x03(\v2\x13.holdfast.v1.WaiterR\awaiters\x12#\n" +
 	"\rwaiters_total\x18\x05 \x01(\rR\fwaitersTotal\x12*\n" +
-	"\x06ghosts\x18\x06 \x03(\v2\x12.holdfast.v1.GhostR\x06ghosts\"\x9c\x02\n" +
+	"\x06ghosts\x18\x06 \x03(\v2\x12.holdfast.v1.GhostR\x06ghosts\"\xc6\x02\n" +
 	"\x06Holder\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n" +
@@ -2935,7 +3024,8 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\x05grant\x18\x05 \x01(\v2\x12.holdfast.v1.GrantR\x05grant\x12\x1a\n" +
 	"\bmetadata\x18\x06 \x01(\tR\bmetadata\x12+\n" +
 	"\x03age\x18\a \x01(\v2\x19.google.protobuf.DurationR\x03age\x12)\n" +
-	"\x10session_metadata\x18\b \x01(\tR\x0fsessionMetadata\"\x84\x03\n" +
+	"\x10session_metadata\x18\b \x01(\tR\x0fsessionMetadata\x12(\n" +
+	"\x10parent_grant_ids\x18\t \x03(\x03R\x0eparentGrantIds\"\x84\x03\n" +
 	"\x06Waiter\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n" +
@@ -2959,7 +3049,7 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\x11WatchLocksRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n" +
-	"\x06cursor\x18\x03 \x01(\tR\x06cursor\"\x8a\x04\n" +
+	"\x06cursor\x18\x03 \x01(\tR\x06cursor\"\xb4\x04\n" +
 	"\x12WatchLocksResponse\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.holdfast.v1.LockEventKindR\x04kind\x12*\n" +
 	"\x06claims\x18\x02 \x03(\v2\x12.holdfast.v1.ClaimR\x06claims\x12\x1d\n" +
@@ -2977,7 +3067,8 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\x06detail\x18\v \x01(\tR\x06detail\x12(\n" +
 	"\x05stamp\x18\f \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x12\x16\n" +
 	"\x06cursor\x18\r \x01(\tR\x06cursor\x121\n" +
-	"\acluster\x18\x0e \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\x9a\x01\n" +
+	"\acluster\x18\x0e \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12(\n" +
+	"\x10parent_grant_ids\x18\x0f \x03(\x03R\x0eparentGrantIds\"\x9a\x01\n" +
 	"\x12ExplainWaitRequest\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n" +
@@ -3036,7 +3127,7 @@ func file_holdfast_v1_lock_proto_rawDescGZIP() []byte {
 }
 
 var file_holdfast_v1_lock_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_holdfast_v1_lock_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_holdfast_v1_lock_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_holdfast_v1_lock_proto_goTypes = []any{
 	(LockEventKind)(0),          // 0: holdfast.v1.LockEventKind
 	(*ExecuteRequest)(nil),      // 1: holdfast.v1.ExecuteRequest
@@ -3044,151 +3135,153 @@ var file_holdfast_v1_lock_proto_goTypes = []any{
 	(*ExecuteResponse)(nil),     // 3: holdfast.v1.ExecuteResponse
 	(*OperationResult)(nil),     // 4: holdfast.v1.OperationResult
 	(*AcquireRequest)(nil),      // 5: holdfast.v1.AcquireRequest
-	(*AcquireResponse)(nil),     // 6: holdfast.v1.AcquireResponse
-	(*ReleaseRequest)(nil),      // 7: holdfast.v1.ReleaseRequest
-	(*ReleaseResponse)(nil),     // 8: holdfast.v1.ReleaseResponse
-	(*ConvertRequest)(nil),      // 9: holdfast.v1.ConvertRequest
-	(*ConvertResponse)(nil),     // 10: holdfast.v1.ConvertResponse
-	(*RenewRequest)(nil),        // 11: holdfast.v1.RenewRequest
-	(*RenewResponse)(nil),       // 12: holdfast.v1.RenewResponse
-	(*CancelRequest)(nil),       // 13: holdfast.v1.CancelRequest
-	(*CancelResponse)(nil),      // 14: holdfast.v1.CancelResponse
-	(*GetLockRequest)(nil),      // 15: holdfast.v1.GetLockRequest
-	(*GetLockResponse)(nil),     // 16: holdfast.v1.GetLockResponse
-	(*ListLocksRequest)(nil),    // 17: holdfast.v1.ListLocksRequest
-	(*ListLocksResponse)(nil),   // 18: holdfast.v1.ListLocksResponse
-	(*Lock)(nil),                // 19: holdfast.v1.Lock
-	(*Holder)(nil),              // 20: holdfast.v1.Holder
-	(*Waiter)(nil),              // 21: holdfast.v1.Waiter
-	(*Ghost)(nil),               // 22: holdfast.v1.Ghost
-	(*WatchLocksRequest)(nil),   // 23: holdfast.v1.WatchLocksRequest
-	(*WatchLocksResponse)(nil),  // 24: holdfast.v1.WatchLocksResponse
-	(*ExplainWaitRequest)(nil),  // 25: holdfast.v1.ExplainWaitRequest
-	(*ExplainWaitResponse)(nil), // 26: holdfast.v1.ExplainWaitResponse
-	(*WaitStep)(nil),            // 27: holdfast.v1.WaitStep
-	(*Deadlines)(nil),           // 28: holdfast.v1.Deadlines
-	(*ClusterRef)(nil),          // 29: holdfast.v1.ClusterRef
-	(*Error)(nil),               // 30: holdfast.v1.Error
-	(Mode)(0),                   // 31: holdfast.v1.Mode
-	(*Claim)(nil),               // 32: holdfast.v1.Claim
-	(*durationpb.Duration)(nil), // 33: google.protobuf.Duration
-	(DeadlockAction)(0),         // 34: holdfast.v1.DeadlockAction
-	(Outcome)(0),                // 35: holdfast.v1.Outcome
-	(*Grant)(nil),               // 36: holdfast.v1.Grant
-	(*Blocker)(nil),             // 37: holdfast.v1.Blocker
-	(*Cycle)(nil),               // 38: holdfast.v1.Cycle
-	(EndReason)(0),              // 39: holdfast.v1.EndReason
-	(*Stamp)(nil),               // 40: holdfast.v1.Stamp
+	(*GrantRef)(nil),            // 6: holdfast.v1.GrantRef
+	(*AcquireResponse)(nil),     // 7: holdfast.v1.AcquireResponse
+	(*ReleaseRequest)(nil),      // 8: holdfast.v1.ReleaseRequest
+	(*ReleaseResponse)(nil),     // 9: holdfast.v1.ReleaseResponse
+	(*ConvertRequest)(nil),      // 10: holdfast.v1.ConvertRequest
+	(*ConvertResponse)(nil),     // 11: holdfast.v1.ConvertResponse
+	(*RenewRequest)(nil),        // 12: holdfast.v1.RenewRequest
+	(*RenewResponse)(nil),       // 13: holdfast.v1.RenewResponse
+	(*CancelRequest)(nil),       // 14: holdfast.v1.CancelRequest
+	(*CancelResponse)(nil),      // 15: holdfast.v1.CancelResponse
+	(*GetLockRequest)(nil),      // 16: holdfast.v1.GetLockRequest
+	(*GetLockResponse)(nil),     // 17: holdfast.v1.GetLockResponse
+	(*ListLocksRequest)(nil),    // 18: holdfast.v1.ListLocksRequest
+	(*ListLocksResponse)(nil),   // 19: holdfast.v1.ListLocksResponse
+	(*Lock)(nil),                // 20: holdfast.v1.Lock
+	(*Holder)(nil),              // 21: holdfast.v1.Holder
+	(*Waiter)(nil),              // 22: holdfast.v1.Waiter
+	(*Ghost)(nil),               // 23: holdfast.v1.Ghost
+	(*WatchLocksRequest)(nil),   // 24: holdfast.v1.WatchLocksRequest
+	(*WatchLocksResponse)(nil),  // 25: holdfast.v1.WatchLocksResponse
+	(*ExplainWaitRequest)(nil),  // 26: holdfast.v1.ExplainWaitRequest
+	(*ExplainWaitResponse)(nil), // 27: holdfast.v1.ExplainWaitResponse
+	(*WaitStep)(nil),            // 28: holdfast.v1.WaitStep
+	(*Deadlines)(nil),           // 29: holdfast.v1.Deadlines
+	(*ClusterRef)(nil),          // 30: holdfast.v1.ClusterRef
+	(*Error)(nil),               // 31: holdfast.v1.Error
+	(Mode)(0),                   // 32: holdfast.v1.Mode
+	(*Claim)(nil),               // 33: holdfast.v1.Claim
+	(*durationpb.Duration)(nil), // 34: google.protobuf.Duration
+	(DeadlockAction)(0),         // 35: holdfast.v1.DeadlockAction
+	(Outcome)(0),                // 36: holdfast.v1.Outcome
+	(*Grant)(nil),               // 37: holdfast.v1.Grant
+	(*Blocker)(nil),             // 38: holdfast.v1.Blocker
+	(*Cycle)(nil),               // 39: holdfast.v1.Cycle
+	(EndReason)(0),              // 40: holdfast.v1.EndReason
+	(*Stamp)(nil),               // 41: holdfast.v1.Stamp
 }
 var file_holdfast_v1_lock_proto_depIdxs = []int32{
 	2,  // 0: holdfast.v1.ExecuteRequest.operations:type_name -> holdfast.v1.Operation
 	5,  // 1: holdfast.v1.Operation.acquire:type_name -> holdfast.v1.AcquireRequest
-	7,  // 2: holdfast.v1.Operation.release:type_name -> holdfast.v1.ReleaseRequest
-	9,  // 3: holdfast.v1.Operation.convert:type_name -> holdfast.v1.ConvertRequest
-	11, // 4: holdfast.v1.Operation.renew:type_name -> holdfast.v1.RenewRequest
-	13, // 5: holdfast.v1.Operation.cancel:type_name -> holdfast.v1.CancelRequest
+	8,  // 2: holdfast.v1.Operation.release:type_name -> holdfast.v1.ReleaseRequest
+	10, // 3: holdfast.v1.Operation.convert:type_name -> holdfast.v1.ConvertRequest
+	12, // 4: holdfast.v1.Operation.renew:type_name -> holdfast.v1.RenewRequest
+	14, // 5: holdfast.v1.Operation.cancel:type_name -> holdfast.v1.CancelRequest
 	4,  // 6: holdfast.v1.ExecuteResponse.results:type_name -> holdfast.v1.OperationResult
-	28, // 7: holdfast.v1.ExecuteResponse.deadlines:type_name -> holdfast.v1.Deadlines
-	29, // 8: holdfast.v1.ExecuteResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	30, // 9: holdfast.v1.OperationResult.error:type_name -> holdfast.v1.Error
-	6,  // 10: holdfast.v1.OperationResult.acquire:type_name -> holdfast.v1.AcquireResponse
-	8,  // 11: holdfast.v1.OperationResult.release:type_name -> holdfast.v1.ReleaseResponse
-	10, // 12: holdfast.v1.OperationResult.convert:type_name -> holdfast.v1.ConvertResponse
-	12, // 13: holdfast.v1.OperationResult.renew:type_name -> holdfast.v1.RenewResponse
-	14, // 14: holdfast.v1.OperationResult.cancel:type_name -> holdfast.v1.CancelResponse
-	31, // 15: holdfast.v1.AcquireRequest.mode:type_name -> holdfast.v1.Mode
-	32, // 16: holdfast.v1.AcquireRequest.claims:type_name -> holdfast.v1.Claim
-	33, // 17: holdfast.v1.AcquireRequest.wait:type_name -> google.protobuf.Duration
-	33, // 18: holdfast.v1.AcquireRequest.lease:type_name -> google.protobuf.Duration
-	33, // 19: holdfast.v1.AcquireRequest.max_hold:type_name -> google.protobuf.Duration
-	33, // 20: holdfast.v1.AcquireRequest.lock_delay:type_name -> google.protobuf.Duration
-	34, // 21: holdfast.v1.AcquireRequest.on_deadlock:type_name -> holdfast.v1.DeadlockAction
-	33, // 22: holdfast.v1.AcquireRequest.ttl:type_name -> google.protobuf.Duration
-	35, // 23: holdfast.v1.AcquireResponse.outcome:type_name -> holdfast.v1.Outcome
-	36, // 24: holdfast.v1.AcquireResponse.grant:type_name -> holdfast.v1.Grant
-	37, // 25: holdfast.v1.AcquireResponse.blockers:type_name -> holdfast.v1.Blocker
-	38, // 26: holdfast.v1.AcquireResponse.cycle:type_name -> holdfast.v1.Cycle
-	39, // 27: holdfast.v1.AcquireResponse.ended:type_name -> holdfast.v1.EndReason
-	40, // 28: holdfast.v1.AcquireResponse.stamp:type_name -> holdfast.v1.Stamp
-	29, // 29: holdfast.v1.AcquireResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	40, // 30: holdfast.v1.ReleaseResponse.stamp:type_name -> holdfast.v1.Stamp
-	29, // 31: holdfast.v1.ReleaseResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	31, // 32: holdfast.v1.ConvertRequest.mode:type_name -> holdfast.v1.Mode
-	33, // 33: holdfast.v1.ConvertRequest.wait:type_name -> google.protobuf.Duration
-	34, // 34: holdfast.v1.ConvertRequest.on_deadlock:type_name -> holdfast.v1.DeadlockAction
-	35, // 35: holdfast.v1.ConvertResponse.outcome:type_name -> holdfast.v1.Outcome
-	36, // 36: holdfast.v1.ConvertResponse.grant:type_name -> holdfast.v1.Grant
-	37, // 37: holdfast.v1.ConvertResponse.blockers:type_name -> holdfast.v1.Blocker
-	38, // 38: holdfast.v1.ConvertResponse.cycle:type_name -> holdfast.v1.Cycle
-	39, // 39: holdfast.v1.ConvertResponse.ended:type_name -> holdfast.v1.EndReason
-	40, // 40: holdfast.v1.ConvertResponse.stamp:type_name -> holdfast.v1.Stamp
-	29, // 41: holdfast.v1.ConvertResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	36, // 42: holdfast.v1.RenewResponse.grant:type_name -> holdfast.v1.Grant
-	40, // 43: holdfast.v1.RenewResponse.stamp:type_name -> holdfast.v1.Stamp
-	29, // 44: holdfast.v1.RenewResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	35, // 45: holdfast.v1.CancelResponse.outcome:type_name -> holdfast.v1.Outcome
-	36, // 46: holdfast.v1.CancelResponse.grant:type_name -> holdfast.v1.Grant
-	38, // 47: holdfast.v1.CancelResponse.cycle:type_name -> holdfast.v1.Cycle
-	39, // 48: holdfast.v1.CancelResponse.ended:type_name -> holdfast.v1.EndReason
-	40, // 49: holdfast.v1.CancelResponse.stamp:type_name -> holdfast.v1.Stamp
-	29, // 50: holdfast.v1.CancelResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	19, // 51: holdfast.v1.GetLockResponse.lock:type_name -> holdfast.v1.Lock
-	40, // 52: holdfast.v1.GetLockResponse.stamp:type_name -> holdfast.v1.Stamp
-	29, // 53: holdfast.v1.GetLockResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	19, // 54: holdfast.v1.ListLocksResponse.locks:type_name -> holdfast.v1.Lock
-	40, // 55: holdfast.v1.ListLocksResponse.stamp:type_name -> holdfast.v1.Stamp
-	29, // 56: holdfast.v1.ListLocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	20, // 57: holdfast.v1.Lock.holders:type_name -> holdfast.v1.Holder
-	21, // 58: holdfast.v1.Lock.waiters:type_name -> holdfast.v1.Waiter
-	22, // 59: holdfast.v1.Lock.ghosts:type_name -> holdfast.v1.Ghost
-	31, // 60: holdfast.v1.Holder.mode:type_name -> holdfast.v1.Mode
-	36, // 61: holdfast.v1.Holder.grant:type_name -> holdfast.v1.Grant
-	33, // 62: holdfast.v1.Holder.age:type_name -> google.protobuf.Duration
-	31, // 63: holdfast.v1.Waiter.mode:type_name -> holdfast.v1.Mode
-	32, // 64: holdfast.v1.Waiter.claims:type_name -> holdfast.v1.Claim
-	33, // 65: holdfast.v1.Waiter.age:type_name -> google.protobuf.Duration
-	33, // 66: holdfast.v1.Waiter.wait_left:type_name -> google.protobuf.Duration
-	31, // 67: holdfast.v1.Ghost.mode:type_name -> holdfast.v1.Mode
-	33, // 68: holdfast.v1.Ghost.expires_in:type_name -> google.protobuf.Duration
-	0,  // 69: holdfast.v1.WatchLocksResponse.kind:type_name -> holdfast.v1.LockEventKind
-	32, // 70: holdfast.v1.WatchLocksResponse.claims:type_name -> holdfast.v1.Claim
-	35, // 71: holdfast.v1.WatchLocksResponse.outcome:type_name -> holdfast.v1.Outcome
-	39, // 72: holdfast.v1.WatchLocksResponse.ended:type_name -> holdfast.v1.EndReason
-	38, // 73: holdfast.v1.WatchLocksResponse.cycle:type_name -> holdfast.v1.Cycle
-	40, // 74: holdfast.v1.WatchLocksResponse.stamp:type_name -> holdfast.v1.Stamp
-	29, // 75: holdfast.v1.WatchLocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	21, // 76: holdfast.v1.ExplainWaitResponse.waiter:type_name -> holdfast.v1.Waiter
-	27, // 77: holdfast.v1.ExplainWaitResponse.steps:type_name -> holdfast.v1.WaitStep
-	40, // 78: holdfast.v1.ExplainWaitResponse.stamp:type_name -> holdfast.v1.Stamp
-	29, // 79: holdfast.v1.ExplainWaitResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	37, // 80: holdfast.v1.WaitStep.blocker:type_name -> holdfast.v1.Blocker
-	33, // 81: holdfast.v1.WaitStep.age:type_name -> google.protobuf.Duration
-	33, // 82: holdfast.v1.WaitStep.session_expires_in:type_name -> google.protobuf.Duration
-	1,  // 83: holdfast.v1.LockService.Execute:input_type -> holdfast.v1.ExecuteRequest
-	5,  // 84: holdfast.v1.LockService.Acquire:input_type -> holdfast.v1.AcquireRequest
-	7,  // 85: holdfast.v1.LockService.Release:input_type -> holdfast.v1.ReleaseRequest
-	9,  // 86: holdfast.v1.LockService.Convert:input_type -> holdfast.v1.ConvertRequest
-	11, // 87: holdfast.v1.LockService.Renew:input_type -> holdfast.v1.RenewRequest
-	13, // 88: holdfast.v1.LockService.Cancel:input_type -> holdfast.v1.CancelRequest
-	15, // 89: holdfast.v1.LockService.GetLock:input_type -> holdfast.v1.GetLockRequest
-	17, // 90: holdfast.v1.LockService.ListLocks:input_type -> holdfast.v1.ListLocksRequest
-	23, // 91: holdfast.v1.LockService.WatchLocks:input_type -> holdfast.v1.WatchLocksRequest
-	25, // 92: holdfast.v1.LockService.ExplainWait:input_type -> holdfast.v1.ExplainWaitRequest
-	3,  // 93: holdfast.v1.LockService.Execute:output_type -> holdfast.v1.ExecuteResponse
-	6,  // 94: holdfast.v1.LockService.Acquire:output_type -> holdfast.v1.AcquireResponse
-	8,  // 95: holdfast.v1.LockService.Release:output_type -> holdfast.v1.ReleaseResponse
-	10, // 96: holdfast.v1.LockService.Convert:output_type -> holdfast.v1.ConvertResponse
-	12, // 97: holdfast.v1.LockService.Renew:output_type -> holdfast.v1.RenewResponse
-	14, // 98: holdfast.v1.LockService.Cancel:output_type -> holdfast.v1.CancelResponse
-	16, // 99: holdfast.v1.LockService.GetLock:output_type -> holdfast.v1.GetLockResponse
-	18, // 100: holdfast.v1.LockService.ListLocks:output_type -> holdfast.v1.ListLocksResponse
-	24, // 101: holdfast.v1.LockService.WatchLocks:output_type -> holdfast.v1.WatchLocksResponse
-	26, // 102: holdfast.v1.LockService.ExplainWait:output_type -> holdfast.v1.ExplainWaitResponse
-	93, // [93:103] is the sub-list for method output_type
-	83, // [83:93] is the sub-list for method input_type
-	83, // [83:83] is the sub-list for extension type_name
-	83, // [83:83] is the sub-list for extension extendee
-	0,  // [0:83] is the sub-list for field type_name
+	29, // 7: holdfast.v1.ExecuteResponse.deadlines:type_name -> holdfast.v1.Deadlines
+	30, // 8: holdfast.v1.ExecuteResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	31, // 9: holdfast.v1.OperationResult.error:type_name -> holdfast.v1.Error
+	7,  // 10: holdfast.v1.OperationResult.acquire:type_name -> holdfast.v1.AcquireResponse
+	9,  // 11: holdfast.v1.OperationResult.release:type_name -> holdfast.v1.ReleaseResponse
+	11, // 12: holdfast.v1.OperationResult.convert:type_name -> holdfast.v1.ConvertResponse
+	13, // 13: holdfast.v1.OperationResult.renew:type_name -> holdfast.v1.RenewResponse
+	15, // 14: holdfast.v1.OperationResult.cancel:type_name -> holdfast.v1.CancelResponse
+	32, // 15: holdfast.v1.AcquireRequest.mode:type_name -> holdfast.v1.Mode
+	33, // 16: holdfast.v1.AcquireRequest.claims:type_name -> holdfast.v1.Claim
+	34, // 17: holdfast.v1.AcquireRequest.wait:type_name -> google.protobuf.Duration
+	34, // 18: holdfast.v1.AcquireRequest.lease:type_name -> google.protobuf.Duration
+	34, // 19: holdfast.v1.AcquireRequest.max_hold:type_name -> google.protobuf.Duration
+	34, // 20: holdfast.v1.AcquireRequest.lock_delay:type_name -> google.protobuf.Duration
+	35, // 21: holdfast.v1.AcquireRequest.on_deadlock:type_name -> holdfast.v1.DeadlockAction
+	34, // 22: holdfast.v1.AcquireRequest.ttl:type_name -> google.protobuf.Duration
+	6,  // 23: holdfast.v1.AcquireRequest.parents:type_name -> holdfast.v1.GrantRef
+	36, // 24: holdfast.v1.AcquireResponse.outcome:type_name -> holdfast.v1.Outcome
+	37, // 25: holdfast.v1.AcquireResponse.grant:type_name -> holdfast.v1.Grant
+	38, // 26: holdfast.v1.AcquireResponse.blockers:type_name -> holdfast.v1.Blocker
+	39, // 27: holdfast.v1.AcquireResponse.cycle:type_name -> holdfast.v1.Cycle
+	40, // 28: holdfast.v1.AcquireResponse.ended:type_name -> holdfast.v1.EndReason
+	41, // 29: holdfast.v1.AcquireResponse.stamp:type_name -> holdfast.v1.Stamp
+	30, // 30: holdfast.v1.AcquireResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	41, // 31: holdfast.v1.ReleaseResponse.stamp:type_name -> holdfast.v1.Stamp
+	30, // 32: holdfast.v1.ReleaseResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	32, // 33: holdfast.v1.ConvertRequest.mode:type_name -> holdfast.v1.Mode
+	34, // 34: holdfast.v1.ConvertRequest.wait:type_name -> google.protobuf.Duration
+	35, // 35: holdfast.v1.ConvertRequest.on_deadlock:type_name -> holdfast.v1.DeadlockAction
+	36, // 36: holdfast.v1.ConvertResponse.outcome:type_name -> holdfast.v1.Outcome
+	37, // 37: holdfast.v1.ConvertResponse.grant:type_name -> holdfast.v1.Grant
+	38, // 38: holdfast.v1.ConvertResponse.blockers:type_name -> holdfast.v1.Blocker
+	39, // 39: holdfast.v1.ConvertResponse.cycle:type_name -> holdfast.v1.Cycle
+	40, // 40: holdfast.v1.ConvertResponse.ended:type_name -> holdfast.v1.EndReason
+	41, // 41: holdfast.v1.ConvertResponse.stamp:type_name -> holdfast.v1.Stamp
+	30, // 42: holdfast.v1.ConvertResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	37, // 43: holdfast.v1.RenewResponse.grant:type_name -> holdfast.v1.Grant
+	41, // 44: holdfast.v1.RenewResponse.stamp:type_name -> holdfast.v1.Stamp
+	30, // 45: holdfast.v1.RenewResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	36, // 46: holdfast.v1.CancelResponse.outcome:type_name -> holdfast.v1.Outcome
+	37, // 47: holdfast.v1.CancelResponse.grant:type_name -> holdfast.v1.Grant
+	39, // 48: holdfast.v1.CancelResponse.cycle:type_name -> holdfast.v1.Cycle
+	40, // 49: holdfast.v1.CancelResponse.ended:type_name -> holdfast.v1.EndReason
+	41, // 50: holdfast.v1.CancelResponse.stamp:type_name -> holdfast.v1.Stamp
+	30, // 51: holdfast.v1.CancelResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	20, // 52: holdfast.v1.GetLockResponse.lock:type_name -> holdfast.v1.Lock
+	41, // 53: holdfast.v1.GetLockResponse.stamp:type_name -> holdfast.v1.Stamp
+	30, // 54: holdfast.v1.GetLockResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	20, // 55: holdfast.v1.ListLocksResponse.locks:type_name -> holdfast.v1.Lock
+	41, // 56: holdfast.v1.ListLocksResponse.stamp:type_name -> holdfast.v1.Stamp
+	30, // 57: holdfast.v1.ListLocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	21, // 58: holdfast.v1.Lock.holders:type_name -> holdfast.v1.Holder
+	22, // 59: holdfast.v1.Lock.waiters:type_name -> holdfast.v1.Waiter
+	23, // 60: holdfast.v1.Lock.ghosts:type_name -> holdfast.v1.Ghost
+	32, // 61: holdfast.v1.Holder.mode:type_name -> holdfast.v1.Mode
+	37, // 62: holdfast.v1.Holder.grant:type_name -> holdfast.v1.Grant
+	34, // 63: holdfast.v1.Holder.age:type_name -> google.protobuf.Duration
+	32, // 64: holdfast.v1.Waiter.mode:type_name -> holdfast.v1.Mode
+	33, // 65: holdfast.v1.Waiter.claims:type_name -> holdfast.v1.Claim
+	34, // 66: holdfast.v1.Waiter.age:type_name -> google.protobuf.Duration
+	34, // 67: holdfast.v1.Waiter.wait_left:type_name -> google.protobuf.Duration
+	32, // 68: holdfast.v1.Ghost.mode:type_name -> holdfast.v1.Mode
+	34, // 69: holdfast.v1.Ghost.expires_in:type_name -> google.protobuf.Duration
+	0,  // 70: holdfast.v1.WatchLocksResponse.kind:type_name -> holdfast.v1.LockEventKind
+	33, // 71: holdfast.v1.WatchLocksResponse.claims:type_name -> holdfast.v1.Claim
+	36, // 72: holdfast.v1.WatchLocksResponse.outcome:type_name -> holdfast.v1.Outcome
+	40, // 73: holdfast.v1.WatchLocksResponse.ended:type_name -> holdfast.v1.EndReason
+	39, // 74: holdfast.v1.WatchLocksResponse.cycle:type_name -> holdfast.v1.Cycle
+	41, // 75: holdfast.v1.WatchLocksResponse.stamp:type_name -> holdfast.v1.Stamp
+	30, // 76: holdfast.v1.WatchLocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	22, // 77: holdfast.v1.ExplainWaitResponse.waiter:type_name -> holdfast.v1.Waiter
+	28, // 78: holdfast.v1.ExplainWaitResponse.steps:type_name -> holdfast.v1.WaitStep
+	41, // 79: holdfast.v1.ExplainWaitResponse.stamp:type_name -> holdfast.v1.Stamp
+	30, // 80: holdfast.v1.ExplainWaitResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	38, // 81: holdfast.v1.WaitStep.blocker:type_name -> holdfast.v1.Blocker
+	34, // 82: holdfast.v1.WaitStep.age:type_name -> google.protobuf.Duration
+	34, // 83: holdfast.v1.WaitStep.session_expires_in:type_name -> google.protobuf.Duration
+	1,  // 84: holdfast.v1.LockService.Execute:input_type -> holdfast.v1.ExecuteRequest
+	5,  // 85: holdfast.v1.LockService.Acquire:input_type -> holdfast.v1.AcquireRequest
+	8,  // 86: holdfast.v1.LockService.Release:input_type -> holdfast.v1.ReleaseRequest
+	10, // 87: holdfast.v1.LockService.Convert:input_type -> holdfast.v1.ConvertRequest
+	12, // 88: holdfast.v1.LockService.Renew:input_type -> holdfast.v1.RenewRequest
+	14, // 89: holdfast.v1.LockService.Cancel:input_type -> holdfast.v1.CancelRequest
+	16, // 90: holdfast.v1.LockService.GetLock:input_type -> holdfast.v1.GetLockRequest
+	18, // 91: holdfast.v1.LockService.ListLocks:input_type -> holdfast.v1.ListLocksRequest
+	24, // 92: holdfast.v1.LockService.WatchLocks:input_type -> holdfast.v1.WatchLocksRequest
+	26, // 93: holdfast.v1.LockService.ExplainWait:input_type -> holdfast.v1.ExplainWaitRequest
+	3,  // 94: holdfast.v1.LockService.Execute:output_type -> holdfast.v1.ExecuteResponse
+	7,  // 95: holdfast.v1.LockService.Acquire:output_type -> holdfast.v1.AcquireResponse
+	9,  // 96: holdfast.v1.LockService.Release:output_type -> holdfast.v1.ReleaseResponse
+	11, // 97: holdfast.v1.LockService.Convert:output_type -> holdfast.v1.ConvertResponse
+	13, // 98: holdfast.v1.LockService.Renew:output_type -> holdfast.v1.RenewResponse
+	15, // 99: holdfast.v1.LockService.Cancel:output_type -> holdfast.v1.CancelResponse
+	17, // 100: holdfast.v1.LockService.GetLock:output_type -> holdfast.v1.GetLockResponse
+	19, // 101: holdfast.v1.LockService.ListLocks:output_type -> holdfast.v1.ListLocksResponse
+	25, // 102: holdfast.v1.LockService.WatchLocks:output_type -> holdfast.v1.WatchLocksResponse
+	27, // 103: holdfast.v1.LockService.ExplainWait:output_type -> holdfast.v1.ExplainWaitResponse
+	94, // [94:104] is the sub-list for method output_type
+	84, // [84:94] is the sub-list for method input_type
+	84, // [84:84] is the sub-list for extension type_name
+	84, // [84:84] is the sub-list for extension extendee
+	0,  // [0:84] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_v1_lock_proto_init() }
@@ -3220,7 +3313,7 @@ func file_holdfast_v1_lock_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_v1_lock_proto_rawDesc), len(file_holdfast_v1_lock_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   27,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

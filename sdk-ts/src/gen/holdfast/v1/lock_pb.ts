@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file holdfast/v1/lock.proto.
  */
 export const file_holdfast_v1_lock: GenFile = /*@__PURE__*/
-  fileDesc("ChZob2xkZmFzdC92MS9sb2NrLnByb3RvEgtob2xkZmFzdC52MSJfCg5FeGVjdXRlUmVxdWVzdBISCgpzZXNzaW9uX2lkGAEgASgEEg0KBWFja2VkGAIgASgEEioKCm9wZXJhdGlvbnMYAyADKAsyFi5ob2xkZmFzdC52MS5PcGVyYXRpb24iggIKCU9wZXJhdGlvbhIuCgdhY3F1aXJlGAEgASgLMhsuaG9sZGZhc3QudjEuQWNxdWlyZVJlcXVlc3RIABIuCgdyZWxlYXNlGAIgASgLMhsuaG9sZGZhc3QudjEuUmVsZWFzZVJlcXVlc3RIABIuCgdjb252ZXJ0GAMgASgLMhsuaG9sZGZhc3QudjEuQ29udmVydFJlcXVlc3RIABIqCgVyZW5ldxgEIAEoCzIZLmhvbGRmYXN0LnYxLlJlbmV3UmVxdWVzdEgAEiwKBmNhbmNlbBgFIAEoCzIaLmhvbGRmYXN0LnYxLkNhbmNlbFJlcXVlc3RIAEILCglvcGVyYXRpb24ilQEKD0V4ZWN1dGVSZXNwb25zZRItCgdyZXN1bHRzGAEgAygLMhwuaG9sZGZhc3QudjEuT3BlcmF0aW9uUmVzdWx0EikKCWRlYWRsaW5lcxgCIAEoCzIWLmhvbGRmYXN0LnYxLkRlYWRsaW5lcxIoCgdjbHVzdGVyGAMgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZiKvAgoPT3BlcmF0aW9uUmVzdWx0EiMKBWVycm9yGAEgASgLMhIuaG9sZGZhc3QudjEuRXJyb3JIABIvCgdhY3F1aXJlGAIgASgLMhwuaG9sZGZhc3QudjEuQWNxdWlyZVJlc3BvbnNlSAASLwoHcmVsZWFzZRgDIAEoCzIcLmhvbGRmYXN0LnYxLlJlbGVhc2VSZXNwb25zZUgAEi8KB2NvbnZlcnQYBCABKAsyHC5ob2xkZmFzdC52MS5Db252ZXJ0UmVzcG9uc2VIABIrCgVyZW5ldxgFIAEoCzIaLmhvbGRmYXN0LnYxLlJlbmV3UmVzcG9uc2VIABItCgZjYW5jZWwYBiABKAsyGy5ob2xkZmFzdC52MS5DYW5jZWxSZXNwb25zZUgAQggKBnJlc3VsdCKeBAoOQWNxdWlyZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIfCgRtb2RlGAIgASgOMhEuaG9sZGZhc3QudjEuTW9kZRIiCgZjbGFpbXMYAyADKAsyEi5ob2xkZmFzdC52MS5DbGFpbRInCgR3YWl0GAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhIKCnNlc3Npb25faWQYBSABKAQSDQoFb3duZXIYBiABKAkSEgoKcmVxdWVzdF9pZBgHIAEoBBINCgVhY2tlZBgIIAEoBBIQCghwcmlvcml0eRgJIAEoBRIoCgVsZWFzZRgKIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIrCghtYXhfaG9sZBgLIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhItCgpsb2NrX2RlbGF5GAwgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEjAKC29uX2RlYWRsb2NrGA0gASgOMhsuaG9sZGZhc3QudjEuRGVhZGxvY2tBY3Rpb24SFgoJcmVlbnRyYW50GA4gASgISACIAQESEAoIbWV0YWRhdGEYDyABKAkSEQoJbmFtZXNwYWNlGBAgASgJEiYKA3R0bBgRIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhINCgVub25jZRgSIAEoCUIMCgpfcmVlbnRyYW50Iv0CCg9BY3F1aXJlUmVzcG9uc2USJQoHb3V0Y29tZRgBIAEoDjIULmhvbGRmYXN0LnYxLk91dGNvbWUSEgoKc2Vzc2lvbl9pZBgCIAEoBBIhCgVncmFudBgDIAEoCzISLmhvbGRmYXN0LnYxLkdyYW50EhAKCHBvc2l0aW9uGAQgASgNEiYKCGJsb2NrZXJzGAUgAygLMhQuaG9sZGZhc3QudjEuQmxvY2tlchIWCg5ibG9ja2Vyc190b3RhbBgGIAEoDRIhCgVjeWNsZRgHIAEoCzISLmhvbGRmYXN0LnYxLkN5Y2xlEiUKBWVuZGVkGAggASgOMhYuaG9sZGZhc3QudjEuRW5kUmVhc29uEg4KBmRldGFpbBgJIAEoCRIhCgVzdGFtcBgKIAEoCzISLmhvbGRmYXN0LnYxLlN0YW1wEhMKC2ZpcnN0X2luZGV4GAsgASgEEigKB2NsdXN0ZXIYDCABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmIlkKDlJlbGVhc2VSZXF1ZXN0EhAKCGdyYW50X2lkGAEgASgDEhIKCnNlc3Npb25faWQYAiABKAQSEgoKcmVxdWVzdF9pZBgDIAEoBBINCgVhY2tlZBgEIAEoBCKCAQoPUmVsZWFzZVJlc3BvbnNlEg0KBWRlcHRoGAEgASgNEiEKBXN0YW1wGAIgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASEwoLZmlyc3RfaW5kZXgYAyABKAQSKAoHY2x1c3RlchgEIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYigwIKDkNvbnZlcnRSZXF1ZXN0EhAKCGdyYW50X2lkGAEgASgDEgwKBG5hbWUYAiABKAkSHwoEbW9kZRgDIAEoDjIRLmhvbGRmYXN0LnYxLk1vZGUSDAoEZHJvcBgEIAEoCBInCgR3YWl0GAUgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhIKCnNlc3Npb25faWQYBiABKAQSEgoKcmVxdWVzdF9pZBgHIAEoBBINCgVhY2tlZBgIIAEoBBIQCghwcmlvcml0eRgJIAEoBRIwCgtvbl9kZWFkbG9jaxgKIAEoDjIbLmhvbGRmYXN0LnYxLkRlYWRsb2NrQWN0aW9uIukCCg9Db252ZXJ0UmVzcG9uc2USJQoHb3V0Y29tZRgBIAEoDjIULmhvbGRmYXN0LnYxLk91dGNvbWUSIQoFZ3JhbnQYAiABKAsyEi5ob2xkZmFzdC52MS5HcmFudBIQCghwb3NpdGlvbhgDIAEoDRImCghibG9ja2VycxgEIAMoCzIULmhvbGRmYXN0LnYxLkJsb2NrZXISFgoOYmxvY2tlcnNfdG90YWwYBSABKA0SIQoFY3ljbGUYBiABKAsyEi5ob2xkZmFzdC52MS5DeWNsZRIlCgVlbmRlZBgHIAEoDjIWLmhvbGRmYXN0LnYxLkVuZFJlYXNvbhIOCgZkZXRhaWwYCCABKAkSIQoFc3RhbXAYCSABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBITCgtmaXJzdF9pbmRleBgKIAEoBBIoCgdjbHVzdGVyGAsgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZiJXCgxSZW5ld1JlcXVlc3QSEAoIZ3JhbnRfaWQYASABKAMSEgoKc2Vzc2lvbl9pZBgCIAEoBBISCgpyZXF1ZXN0X2lkGAMgASgEEg0KBWFja2VkGAQgASgEIpQBCg1SZW5ld1Jlc3BvbnNlEiEKBWdyYW50GAEgASgLMhIuaG9sZGZhc3QudjEuR3JhbnQSIQoFc3RhbXAYAiABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBITCgtmaXJzdF9pbmRleBgDIAEoBBIoCgdjbHVzdGVyGAQgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZiJGCg1DYW5jZWxSZXF1ZXN0EhIKCnNlc3Npb25faWQYASABKAQSEgoKcmVxdWVzdF9pZBgCIAEoBBINCgVhY2tlZBgDIAEoBCKGAgoOQ2FuY2VsUmVzcG9uc2USJQoHb3V0Y29tZRgBIAEoDjIULmhvbGRmYXN0LnYxLk91dGNvbWUSIQoFZ3JhbnQYAiABKAsyEi5ob2xkZmFzdC52MS5HcmFudBIhCgVjeWNsZRgDIAEoCzISLmhvbGRmYXN0LnYxLkN5Y2xlEiUKBWVuZGVkGAQgASgOMhYuaG9sZGZhc3QudjEuRW5kUmVhc29uEiEKBXN0YW1wGAUgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASEwoLZmlyc3RfaW5kZXgYBiABKAQSKAoHY2x1c3RlchgHIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYiQAoOR2V0TG9ja1JlcXVlc3QSDAoEbmFtZRgBIAEoCRIRCgluYW1lc3BhY2UYAiABKAkSDQoFc3RhbGUYAyABKAgifwoPR2V0TG9ja1Jlc3BvbnNlEh8KBGxvY2sYASABKAsyES5ob2xkZmFzdC52MS5Mb2NrEiEKBXN0YW1wGAIgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASKAoHY2x1c3RlchgDIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYiawoQTGlzdExvY2tzUmVxdWVzdBIOCgZwcmVmaXgYASABKAkSEQoJbmFtZXNwYWNlGAIgASgJEhEKCXBhZ2Vfc2l6ZRgDIAEoDRISCgpwYWdlX3Rva2VuGAQgASgJEg0KBXN0YWxlGAUgASgIIpsBChFMaXN0TG9ja3NSZXNwb25zZRIgCgVsb2NrcxgBIAMoCzIRLmhvbGRmYXN0LnYxLkxvY2sSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJEiEKBXN0YW1wGAMgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASKAoHY2x1c3RlchgEIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYisgEKBExvY2sSDAoEbmFtZRgBIAEoCRIkCgdob2xkZXJzGAIgAygLMhMuaG9sZGZhc3QudjEuSG9sZGVyEhUKDWhvbGRlcnNfdG90YWwYAyABKA0SJAoHd2FpdGVycxgEIAMoCzITLmhvbGRmYXN0LnYxLldhaXRlchIVCg13YWl0ZXJzX3RvdGFsGAUgASgNEiIKBmdob3N0cxgGIAMoCzISLmhvbGRmYXN0LnYxLkdob3N0ItQBCgZIb2xkZXISEgoKc2Vzc2lvbl9pZBgBIAEoBBINCgVvd25lchgCIAEoCRIfCgRtb2RlGAMgASgOMhEuaG9sZGZhc3QudjEuTW9kZRIPCgdpbXBsaWVkGAQgASgIEiEKBWdyYW50GAUgASgLMhIuaG9sZGZhc3QudjEuR3JhbnQSEAoIbWV0YWRhdGEYBiABKAkSJgoDYWdlGAcgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhgKEHNlc3Npb25fbWV0YWRhdGEYCCABKAkiogIKBldhaXRlchISCgpzZXNzaW9uX2lkGAEgASgEEg0KBW93bmVyGAIgASgJEhIKCnJlcXVlc3RfaWQYAyABKAQSHwoEbW9kZRgEIAEoDjIRLmhvbGRmYXN0LnYxLk1vZGUSIgoGY2xhaW1zGAUgAygLMhIuaG9sZGZhc3QudjEuQ2xhaW0SEAoIcG9zaXRpb24YBiABKA0SEAoIcHJpb3JpdHkYByABKAUSJgoDYWdlGAggASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEiwKCXdhaXRfbGVmdBgJIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIQCghtZXRhZGF0YRgKIAEoCRIQCghjb252ZXJ0cxgLIAEoAyJpCgVHaG9zdBIQCghncmFudF9pZBgBIAEoAxIfCgRtb2RlGAIgASgOMhEuaG9sZGZhc3QudjEuTW9kZRItCgpleHBpcmVzX2luGAMgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uIkYKEVdhdGNoTG9ja3NSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoCRIRCgluYW1lc3BhY2UYAiABKAkSDgoGY3Vyc29yGAMgASgJIpgDChJXYXRjaExvY2tzUmVzcG9uc2USKAoEa2luZBgBIAEoDjIaLmhvbGRmYXN0LnYxLkxvY2tFdmVudEtpbmQSIgoGY2xhaW1zGAIgAygLMhIuaG9sZGZhc3QudjEuQ2xhaW0SEgoKc2Vzc2lvbl9pZBgDIAEoBBINCgVvd25lchgEIAEoCRISCgpyZXF1ZXN0X2lkGAUgASgEEhAKCGdyYW50X2lkGAYgASgDEg0KBXRva2VuGAcgASgDEiUKB291dGNvbWUYCCABKA4yFC5ob2xkZmFzdC52MS5PdXRjb21lEiUKBWVuZGVkGAkgASgOMhYuaG9sZGZhc3QudjEuRW5kUmVhc29uEiEKBWN5Y2xlGAogASgLMhIuaG9sZGZhc3QudjEuQ3ljbGUSDgoGZGV0YWlsGAsgASgJEiEKBXN0YW1wGAwgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASDgoGY3Vyc29yGA0gASgJEigKB2NsdXN0ZXIYDiABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmImwKEkV4cGxhaW5XYWl0UmVxdWVzdBISCgpzZXNzaW9uX2lkGAEgASgEEhIKCnJlcXVlc3RfaWQYAiABKAQSDAoEbmFtZRgDIAEoCRIRCgluYW1lc3BhY2UYBCABKAkSDQoFc3RhbGUYBSABKAgivgEKE0V4cGxhaW5XYWl0UmVzcG9uc2USDwoHd2FpdGluZxgBIAEoCBIjCgZ3YWl0ZXIYAiABKAsyEy5ob2xkZmFzdC52MS5XYWl0ZXISJAoFc3RlcHMYAyADKAsyFS5ob2xkZmFzdC52MS5XYWl0U3RlcBIhCgVzdGFtcBgEIAEoCzISLmhvbGRmYXN0LnYxLlN0YW1wEigKB2NsdXN0ZXIYBSABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmItUBCghXYWl0U3RlcBIQCghkaXN0YW5jZRgBIAEoDRIlCgdibG9ja2VyGAIgASgLMhQuaG9sZGZhc3QudjEuQmxvY2tlchImCgNhZ2UYAyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SGAoQc2Vzc2lvbl9tZXRhZGF0YRgEIAEoCRI1ChJzZXNzaW9uX2V4cGlyZXNfaW4YBSABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SFwoPc2Vzc2lvbl9hdF9yaXNrGAYgASgIKrsCCg1Mb2NrRXZlbnRLaW5kEh8KG0xPQ0tfRVZFTlRfS0lORF9VTlNQRUNJRklFRBAAEhwKGExPQ0tfRVZFTlRfS0lORF9QUk9HUkVTUxABEhsKF0xPQ0tfRVZFTlRfS0lORF9HUkFOVEVEEAISGgoWTE9DS19FVkVOVF9LSU5EX1FVRVVFRBADEhwKGExPQ0tfRVZFTlRfS0lORF9SRUxFQVNFRBAEEhsKF0xPQ0tfRVZFTlRfS0lORF9FWFBJUkVEEAUSGwoXTE9DS19FVkVOVF9LSU5EX1JFVk9LRUQQBhIdChlMT0NLX0VWRU5UX0tJTkRfQ0FOQ0VMTEVEEAcSHQoZTE9DS19FVkVOVF9LSU5EX0NPTlZFUlRFRBAIEhwKGExPQ0tfRVZFTlRfS0lORF9ERUFETE9DSxAJMt0FCgtMb2NrU2VydmljZRJECgdFeGVjdXRlEhsuaG9sZGZhc3QudjEuRXhlY3V0ZVJlcXVlc3QaHC5ob2xkZmFzdC52MS5FeGVjdXRlUmVzcG9uc2USRAoHQWNxdWlyZRIbLmhvbGRmYXN0LnYxLkFjcXVpcmVSZXF1ZXN0GhwuaG9sZGZhc3QudjEuQWNxdWlyZVJlc3BvbnNlEkQKB1JlbGVhc2USGy5ob2xkZmFzdC52MS5SZWxlYXNlUmVxdWVzdBocLmhvbGRmYXN0LnYxLlJlbGVhc2VSZXNwb25zZRJECgdDb252ZXJ0EhsuaG9sZGZhc3QudjEuQ29udmVydFJlcXVlc3QaHC5ob2xkZmFzdC52MS5Db252ZXJ0UmVzcG9uc2USPgoFUmVuZXcSGS5ob2xkZmFzdC52MS5SZW5ld1JlcXVlc3QaGi5ob2xkZmFzdC52MS5SZW5ld1Jlc3BvbnNlEkEKBkNhbmNlbBIaLmhvbGRmYXN0LnYxLkNhbmNlbFJlcXVlc3QaGy5ob2xkZmFzdC52MS5DYW5jZWxSZXNwb25zZRJECgdHZXRMb2NrEhsuaG9sZGZhc3QudjEuR2V0TG9ja1JlcXVlc3QaHC5ob2xkZmFzdC52MS5HZXRMb2NrUmVzcG9uc2USSgoJTGlzdExvY2tzEh0uaG9sZGZhc3QudjEuTGlzdExvY2tzUmVxdWVzdBoeLmhvbGRmYXN0LnYxLkxpc3RMb2Nrc1Jlc3BvbnNlEk8KCldhdGNoTG9ja3MSHi5ob2xkZmFzdC52MS5XYXRjaExvY2tzUmVxdWVzdBofLmhvbGRmYXN0LnYxLldhdGNoTG9ja3NSZXNwb25zZTABElAKC0V4cGxhaW5XYWl0Eh8uaG9sZGZhc3QudjEuRXhwbGFpbldhaXRSZXF1ZXN0GiAuaG9sZGZhc3QudjEuRXhwbGFpbldhaXRSZXNwb25zZUJGWkRnaXRodWIuY29tL2hvbGRmYXN0LWRldi9ob2xkZmFzdC9wcm90by9nZW4vZ28vaG9sZGZhc3QvdjE7aG9sZGZhc3R2MWIGcHJvdG8z", [file_google_protobuf_duration, file_holdfast_v1_errors, file_holdfast_v1_types]);
+  fileDesc("ChZob2xkZmFzdC92MS9sb2NrLnByb3RvEgtob2xkZmFzdC52MSJfCg5FeGVjdXRlUmVxdWVzdBISCgpzZXNzaW9uX2lkGAEgASgEEg0KBWFja2VkGAIgASgEEioKCm9wZXJhdGlvbnMYAyADKAsyFi5ob2xkZmFzdC52MS5PcGVyYXRpb24iggIKCU9wZXJhdGlvbhIuCgdhY3F1aXJlGAEgASgLMhsuaG9sZGZhc3QudjEuQWNxdWlyZVJlcXVlc3RIABIuCgdyZWxlYXNlGAIgASgLMhsuaG9sZGZhc3QudjEuUmVsZWFzZVJlcXVlc3RIABIuCgdjb252ZXJ0GAMgASgLMhsuaG9sZGZhc3QudjEuQ29udmVydFJlcXVlc3RIABIqCgVyZW5ldxgEIAEoCzIZLmhvbGRmYXN0LnYxLlJlbmV3UmVxdWVzdEgAEiwKBmNhbmNlbBgFIAEoCzIaLmhvbGRmYXN0LnYxLkNhbmNlbFJlcXVlc3RIAEILCglvcGVyYXRpb24ilQEKD0V4ZWN1dGVSZXNwb25zZRItCgdyZXN1bHRzGAEgAygLMhwuaG9sZGZhc3QudjEuT3BlcmF0aW9uUmVzdWx0EikKCWRlYWRsaW5lcxgCIAEoCzIWLmhvbGRmYXN0LnYxLkRlYWRsaW5lcxIoCgdjbHVzdGVyGAMgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZiKvAgoPT3BlcmF0aW9uUmVzdWx0EiMKBWVycm9yGAEgASgLMhIuaG9sZGZhc3QudjEuRXJyb3JIABIvCgdhY3F1aXJlGAIgASgLMhwuaG9sZGZhc3QudjEuQWNxdWlyZVJlc3BvbnNlSAASLwoHcmVsZWFzZRgDIAEoCzIcLmhvbGRmYXN0LnYxLlJlbGVhc2VSZXNwb25zZUgAEi8KB2NvbnZlcnQYBCABKAsyHC5ob2xkZmFzdC52MS5Db252ZXJ0UmVzcG9uc2VIABIrCgVyZW5ldxgFIAEoCzIaLmhvbGRmYXN0LnYxLlJlbmV3UmVzcG9uc2VIABItCgZjYW5jZWwYBiABKAsyGy5ob2xkZmFzdC52MS5DYW5jZWxSZXNwb25zZUgAQggKBnJlc3VsdCLGBAoOQWNxdWlyZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIfCgRtb2RlGAIgASgOMhEuaG9sZGZhc3QudjEuTW9kZRIiCgZjbGFpbXMYAyADKAsyEi5ob2xkZmFzdC52MS5DbGFpbRInCgR3YWl0GAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhIKCnNlc3Npb25faWQYBSABKAQSDQoFb3duZXIYBiABKAkSEgoKcmVxdWVzdF9pZBgHIAEoBBINCgVhY2tlZBgIIAEoBBIQCghwcmlvcml0eRgJIAEoBRIoCgVsZWFzZRgKIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIrCghtYXhfaG9sZBgLIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhItCgpsb2NrX2RlbGF5GAwgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEjAKC29uX2RlYWRsb2NrGA0gASgOMhsuaG9sZGZhc3QudjEuRGVhZGxvY2tBY3Rpb24SFgoJcmVlbnRyYW50GA4gASgISACIAQESEAoIbWV0YWRhdGEYDyABKAkSEQoJbmFtZXNwYWNlGBAgASgJEiYKA3R0bBgRIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhINCgVub25jZRgSIAEoCRImCgdwYXJlbnRzGBMgAygLMhUuaG9sZGZhc3QudjEuR3JhbnRSZWZCDAoKX3JlZW50cmFudCIwCghHcmFudFJlZhIQCghncmFudF9pZBgBIAEoAxISCgpzZXNzaW9uX2lkGAIgASgEIv0CCg9BY3F1aXJlUmVzcG9uc2USJQoHb3V0Y29tZRgBIAEoDjIULmhvbGRmYXN0LnYxLk91dGNvbWUSEgoKc2Vzc2lvbl9pZBgCIAEoBBIhCgVncmFudBgDIAEoCzISLmhvbGRmYXN0LnYxLkdyYW50EhAKCHBvc2l0aW9uGAQgASgNEiYKCGJsb2NrZXJzGAUgAygLMhQuaG9sZGZhc3QudjEuQmxvY2tlchIWCg5ibG9ja2Vyc190b3RhbBgGIAEoDRIhCgVjeWNsZRgHIAEoCzISLmhvbGRmYXN0LnYxLkN5Y2xlEiUKBWVuZGVkGAggASgOMhYuaG9sZGZhc3QudjEuRW5kUmVhc29uEg4KBmRldGFpbBgJIAEoCRIhCgVzdGFtcBgKIAEoCzISLmhvbGRmYXN0LnYxLlN0YW1wEhMKC2ZpcnN0X2luZGV4GAsgASgEEigKB2NsdXN0ZXIYDCABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmIlkKDlJlbGVhc2VSZXF1ZXN0EhAKCGdyYW50X2lkGAEgASgDEhIKCnNlc3Npb25faWQYAiABKAQSEgoKcmVxdWVzdF9pZBgDIAEoBBINCgVhY2tlZBgEIAEoBCKCAQoPUmVsZWFzZVJlc3BvbnNlEg0KBWRlcHRoGAEgASgNEiEKBXN0YW1wGAIgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASEwoLZmlyc3RfaW5kZXgYAyABKAQSKAoHY2x1c3RlchgEIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYigwIKDkNvbnZlcnRSZXF1ZXN0EhAKCGdyYW50X2lkGAEgASgDEgwKBG5hbWUYAiABKAkSHwoEbW9kZRgDIAEoDjIRLmhvbGRmYXN0LnYxLk1vZGUSDAoEZHJvcBgEIAEoCBInCgR3YWl0GAUgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhIKCnNlc3Npb25faWQYBiABKAQSEgoKcmVxdWVzdF9pZBgHIAEoBBINCgVhY2tlZBgIIAEoBBIQCghwcmlvcml0eRgJIAEoBRIwCgtvbl9kZWFkbG9jaxgKIAEoDjIbLmhvbGRmYXN0LnYxLkRlYWRsb2NrQWN0aW9uIukCCg9Db252ZXJ0UmVzcG9uc2USJQoHb3V0Y29tZRgBIAEoDjIULmhvbGRmYXN0LnYxLk91dGNvbWUSIQoFZ3JhbnQYAiABKAsyEi5ob2xkZmFzdC52MS5HcmFudBIQCghwb3NpdGlvbhgDIAEoDRImCghibG9ja2VycxgEIAMoCzIULmhvbGRmYXN0LnYxLkJsb2NrZXISFgoOYmxvY2tlcnNfdG90YWwYBSABKA0SIQoFY3ljbGUYBiABKAsyEi5ob2xkZmFzdC52MS5DeWNsZRIlCgVlbmRlZBgHIAEoDjIWLmhvbGRmYXN0LnYxLkVuZFJlYXNvbhIOCgZkZXRhaWwYCCABKAkSIQoFc3RhbXAYCSABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBITCgtmaXJzdF9pbmRleBgKIAEoBBIoCgdjbHVzdGVyGAsgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZiJXCgxSZW5ld1JlcXVlc3QSEAoIZ3JhbnRfaWQYASABKAMSEgoKc2Vzc2lvbl9pZBgCIAEoBBISCgpyZXF1ZXN0X2lkGAMgASgEEg0KBWFja2VkGAQgASgEIpQBCg1SZW5ld1Jlc3BvbnNlEiEKBWdyYW50GAEgASgLMhIuaG9sZGZhc3QudjEuR3JhbnQSIQoFc3RhbXAYAiABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBITCgtmaXJzdF9pbmRleBgDIAEoBBIoCgdjbHVzdGVyGAQgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZiJGCg1DYW5jZWxSZXF1ZXN0EhIKCnNlc3Npb25faWQYASABKAQSEgoKcmVxdWVzdF9pZBgCIAEoBBINCgVhY2tlZBgDIAEoBCKGAgoOQ2FuY2VsUmVzcG9uc2USJQoHb3V0Y29tZRgBIAEoDjIULmhvbGRmYXN0LnYxLk91dGNvbWUSIQoFZ3JhbnQYAiABKAsyEi5ob2xkZmFzdC52MS5HcmFudBIhCgVjeWNsZRgDIAEoCzISLmhvbGRmYXN0LnYxLkN5Y2xlEiUKBWVuZGVkGAQgASgOMhYuaG9sZGZhc3QudjEuRW5kUmVhc29uEiEKBXN0YW1wGAUgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASEwoLZmlyc3RfaW5kZXgYBiABKAQSKAoHY2x1c3RlchgHIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYiQAoOR2V0TG9ja1JlcXVlc3QSDAoEbmFtZRgBIAEoCRIRCgluYW1lc3BhY2UYAiABKAkSDQoFc3RhbGUYAyABKAgifwoPR2V0TG9ja1Jlc3BvbnNlEh8KBGxvY2sYASABKAsyES5ob2xkZmFzdC52MS5Mb2NrEiEKBXN0YW1wGAIgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASKAoHY2x1c3RlchgDIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYiawoQTGlzdExvY2tzUmVxdWVzdBIOCgZwcmVmaXgYASABKAkSEQoJbmFtZXNwYWNlGAIgASgJEhEKCXBhZ2Vfc2l6ZRgDIAEoDRISCgpwYWdlX3Rva2VuGAQgASgJEg0KBXN0YWxlGAUgASgIIpsBChFMaXN0TG9ja3NSZXNwb25zZRIgCgVsb2NrcxgBIAMoCzIRLmhvbGRmYXN0LnYxLkxvY2sSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJEiEKBXN0YW1wGAMgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASKAoHY2x1c3RlchgEIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYisgEKBExvY2sSDAoEbmFtZRgBIAEoCRIkCgdob2xkZXJzGAIgAygLMhMuaG9sZGZhc3QudjEuSG9sZGVyEhUKDWhvbGRlcnNfdG90YWwYAyABKA0SJAoHd2FpdGVycxgEIAMoCzITLmhvbGRmYXN0LnYxLldhaXRlchIVCg13YWl0ZXJzX3RvdGFsGAUgASgNEiIKBmdob3N0cxgGIAMoCzISLmhvbGRmYXN0LnYxLkdob3N0Iu4BCgZIb2xkZXISEgoKc2Vzc2lvbl9pZBgBIAEoBBINCgVvd25lchgCIAEoCRIfCgRtb2RlGAMgASgOMhEuaG9sZGZhc3QudjEuTW9kZRIPCgdpbXBsaWVkGAQgASgIEiEKBWdyYW50GAUgASgLMhIuaG9sZGZhc3QudjEuR3JhbnQSEAoIbWV0YWRhdGEYBiABKAkSJgoDYWdlGAcgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhgKEHNlc3Npb25fbWV0YWRhdGEYCCABKAkSGAoQcGFyZW50X2dyYW50X2lkcxgJIAMoAyKiAgoGV2FpdGVyEhIKCnNlc3Npb25faWQYASABKAQSDQoFb3duZXIYAiABKAkSEgoKcmVxdWVzdF9pZBgDIAEoBBIfCgRtb2RlGAQgASgOMhEuaG9sZGZhc3QudjEuTW9kZRIiCgZjbGFpbXMYBSADKAsyEi5ob2xkZmFzdC52MS5DbGFpbRIQCghwb3NpdGlvbhgGIAEoDRIQCghwcmlvcml0eRgHIAEoBRImCgNhZ2UYCCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SLAoJd2FpdF9sZWZ0GAkgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhAKCG1ldGFkYXRhGAogASgJEhAKCGNvbnZlcnRzGAsgASgDImkKBUdob3N0EhAKCGdyYW50X2lkGAEgASgDEh8KBG1vZGUYAiABKA4yES5ob2xkZmFzdC52MS5Nb2RlEi0KCmV4cGlyZXNfaW4YAyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24iRgoRV2F0Y2hMb2Nrc1JlcXVlc3QSDgoGcHJlZml4GAEgASgJEhEKCW5hbWVzcGFjZRgCIAEoCRIOCgZjdXJzb3IYAyABKAkisgMKEldhdGNoTG9ja3NSZXNwb25zZRIoCgRraW5kGAEgASgOMhouaG9sZGZhc3QudjEuTG9ja0V2ZW50S2luZBIiCgZjbGFpbXMYAiADKAsyEi5ob2xkZmFzdC52MS5DbGFpbRISCgpzZXNzaW9uX2lkGAMgASgEEg0KBW93bmVyGAQgASgJEhIKCnJlcXVlc3RfaWQYBSABKAQSEAoIZ3JhbnRfaWQYBiABKAMSDQoFdG9rZW4YByABKAMSJQoHb3V0Y29tZRgIIAEoDjIULmhvbGRmYXN0LnYxLk91dGNvbWUSJQoFZW5kZWQYCSABKA4yFi5ob2xkZmFzdC52MS5FbmRSZWFzb24SIQoFY3ljbGUYCiABKAsyEi5ob2xkZmFzdC52MS5DeWNsZRIOCgZkZXRhaWwYCyABKAkSIQoFc3RhbXAYDCABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBIOCgZjdXJzb3IYDSABKAkSKAoHY2x1c3RlchgOIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYSGAoQcGFyZW50X2dyYW50X2lkcxgPIAMoAyJsChJFeHBsYWluV2FpdFJlcXVlc3QSEgoKc2Vzc2lvbl9pZBgBIAEoBBISCgpyZXF1ZXN0X2lkGAIgASgEEgwKBG5hbWUYAyABKAkSEQoJbmFtZXNwYWNlGAQgASgJEg0KBXN0YWxlGAUgASgIIr4BChNFeHBsYWluV2FpdFJlc3BvbnNlEg8KB3dhaXRpbmcYASABKAgSIwoGd2FpdGVyGAIgASgLMhMuaG9sZGZhc3QudjEuV2FpdGVyEiQKBXN0ZXBzGAMgAygLMhUuaG9sZGZhc3QudjEuV2FpdFN0ZXASIQoFc3RhbXAYBCABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBIoCgdjbHVzdGVyGAUgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZiLVAQoIV2FpdFN0ZXASEAoIZGlzdGFuY2UYASABKA0SJQoHYmxvY2tlchgCIAEoCzIULmhvbGRmYXN0LnYxLkJsb2NrZXISJgoDYWdlGAMgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhgKEHNlc3Npb25fbWV0YWRhdGEYBCABKAkSNQoSc2Vzc2lvbl9leHBpcmVzX2luGAUgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhcKD3Nlc3Npb25fYXRfcmlzaxgGIAEoCCq7AgoNTG9ja0V2ZW50S2luZBIfChtMT0NLX0VWRU5UX0tJTkRfVU5TUEVDSUZJRUQQABIcChhMT0NLX0VWRU5UX0tJTkRfUFJPR1JFU1MQARIbChdMT0NLX0VWRU5UX0tJTkRfR1JBTlRFRBACEhoKFkxPQ0tfRVZFTlRfS0lORF9RVUVVRUQQAxIcChhMT0NLX0VWRU5UX0tJTkRfUkVMRUFTRUQQBBIbChdMT0NLX0VWRU5UX0tJTkRfRVhQSVJFRBAFEhsKF0xPQ0tfRVZFTlRfS0lORF9SRVZPS0VEEAYSHQoZTE9DS19FVkVOVF9LSU5EX0NBTkNFTExFRBAHEh0KGUxPQ0tfRVZFTlRfS0lORF9DT05WRVJURUQQCBIcChhMT0NLX0VWRU5UX0tJTkRfREVBRExPQ0sQCTLdBQoLTG9ja1NlcnZpY2USRAoHRXhlY3V0ZRIbLmhvbGRmYXN0LnYxLkV4ZWN1dGVSZXF1ZXN0GhwuaG9sZGZhc3QudjEuRXhlY3V0ZVJlc3BvbnNlEkQKB0FjcXVpcmUSGy5ob2xkZmFzdC52MS5BY3F1aXJlUmVxdWVzdBocLmhvbGRmYXN0LnYxLkFjcXVpcmVSZXNwb25zZRJECgdSZWxlYXNlEhsuaG9sZGZhc3QudjEuUmVsZWFzZVJlcXVlc3QaHC5ob2xkZmFzdC52MS5SZWxlYXNlUmVzcG9uc2USRAoHQ29udmVydBIbLmhvbGRmYXN0LnYxLkNvbnZlcnRSZXF1ZXN0GhwuaG9sZGZhc3QudjEuQ29udmVydFJlc3BvbnNlEj4KBVJlbmV3EhkuaG9sZGZhc3QudjEuUmVuZXdSZXF1ZXN0GhouaG9sZGZhc3QudjEuUmVuZXdSZXNwb25zZRJBCgZDYW5jZWwSGi5ob2xkZmFzdC52MS5DYW5jZWxSZXF1ZXN0GhsuaG9sZGZhc3QudjEuQ2FuY2VsUmVzcG9uc2USRAoHR2V0TG9jaxIbLmhvbGRmYXN0LnYxLkdldExvY2tSZXF1ZXN0GhwuaG9sZGZhc3QudjEuR2V0TG9ja1Jlc3BvbnNlEkoKCUxpc3RMb2NrcxIdLmhvbGRmYXN0LnYxLkxpc3RMb2Nrc1JlcXVlc3QaHi5ob2xkZmFzdC52MS5MaXN0TG9ja3NSZXNwb25zZRJPCgpXYXRjaExvY2tzEh4uaG9sZGZhc3QudjEuV2F0Y2hMb2Nrc1JlcXVlc3QaHy5ob2xkZmFzdC52MS5XYXRjaExvY2tzUmVzcG9uc2UwARJQCgtFeHBsYWluV2FpdBIfLmhvbGRmYXN0LnYxLkV4cGxhaW5XYWl0UmVxdWVzdBogLmhvbGRmYXN0LnYxLkV4cGxhaW5XYWl0UmVzcG9uc2VCRlpEZ2l0aHViLmNvbS9ob2xkZmFzdC1kZXYvaG9sZGZhc3QvcHJvdG8vZ2VuL2dvL2hvbGRmYXN0L3YxO2hvbGRmYXN0djFiBnByb3RvMw", [file_google_protobuf_duration, file_holdfast_v1_errors, file_holdfast_v1_types]);
 
 /**
  * ExecuteRequest is a batch of operations of one session.
@@ -350,6 +350,15 @@ export type AcquireRequest = Message<"holdfast.v1.AcquireRequest"> & {
    * @generated from field: string nonce = 18;
    */
   nonce: string;
+
+  /**
+   * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+   * for them, but still waits for every other holder, including other requests with the same parents.
+   * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+   *
+   * @generated from field: repeated holdfast.v1.GrantRef parents = 19;
+   */
+  parents: GrantRef[];
 };
 
 /**
@@ -358,6 +367,34 @@ export type AcquireRequest = Message<"holdfast.v1.AcquireRequest"> & {
  */
 export const AcquireRequestSchema: GenMessage<AcquireRequest> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_lock, 4);
+
+/**
+ * GrantRef identifies a grant and the session that holds it.
+ *
+ * @generated from message holdfast.v1.GrantRef
+ */
+export type GrantRef = Message<"holdfast.v1.GrantRef"> & {
+  /**
+   * ID of the grant.
+   *
+   * @generated from field: int64 grant_id = 1;
+   */
+  grantId: bigint;
+
+  /**
+   * Session that holds the grant. Default: the session of the request.
+   *
+   * @generated from field: uint64 session_id = 2;
+   */
+  sessionId: bigint;
+};
+
+/**
+ * Describes the message holdfast.v1.GrantRef.
+ * Use `create(GrantRefSchema)` to create a new message.
+ */
+export const GrantRefSchema: GenMessage<GrantRef> = /*@__PURE__*/
+  messageDesc(file_holdfast_v1_lock, 5);
 
 /**
  * AcquireResponse is the outcome of an acquire.
@@ -455,7 +492,7 @@ export type AcquireResponse = Message<"holdfast.v1.AcquireResponse"> & {
  * Use `create(AcquireResponseSchema)` to create a new message.
  */
 export const AcquireResponseSchema: GenMessage<AcquireResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_lock, 5);
+  messageDesc(file_holdfast_v1_lock, 6);
 
 /**
  * ReleaseRequest gives back one of a grant's depth.
@@ -497,7 +534,7 @@ export type ReleaseRequest = Message<"holdfast.v1.ReleaseRequest"> & {
  * Use `create(ReleaseRequestSchema)` to create a new message.
  */
 export const ReleaseRequestSchema: GenMessage<ReleaseRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_lock, 6);
+  messageDesc(file_holdfast_v1_lock, 7);
 
 /**
  * ReleaseResponse is the result of a release.
@@ -539,7 +576,7 @@ export type ReleaseResponse = Message<"holdfast.v1.ReleaseResponse"> & {
  * Use `create(ReleaseResponseSchema)` to create a new message.
  */
 export const ReleaseResponseSchema: GenMessage<ReleaseResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_lock, 7);
+  messageDesc(file_holdfast_v1_lock, 8);
 
 /**
  * ConvertRequest changes one claim of a grant.
@@ -623,7 +660,7 @@ export type ConvertRequest = Message<"holdfast.v1.ConvertRequest"> & {
  * Use `create(ConvertRequestSchema)` to create a new message.
  */
 export const ConvertRequestSchema: GenMessage<ConvertRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_lock, 8);
+  messageDesc(file_holdfast_v1_lock, 9);
 
 /**
  * ConvertResponse is the outcome of a conversion.
@@ -715,7 +752,7 @@ export type ConvertResponse = Message<"holdfast.v1.ConvertResponse"> & {
  * Use `create(ConvertResponseSchema)` to create a new message.
  */
 export const ConvertResponseSchema: GenMessage<ConvertResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_lock, 9);
+  messageDesc(file_holdfast_v1_lock, 10);
 
 /**
  * RenewRequest renews the lease of a grant.
@@ -757,7 +794,7 @@ export type RenewRequest = Message<"holdfast.v1.RenewRequest"> & {
  * Use `create(RenewRequestSchema)` to create a new message.
  */
 export const RenewRequestSchema: GenMessage<RenewRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_lock, 10);
+  messageDesc(file_holdfast_v1_lock, 11);
 
 /**
  * RenewResponse tells the new deadlines.
@@ -799,7 +836,7 @@ export type RenewResponse = Message<"holdfast.v1.RenewResponse"> & {
  * Use `create(RenewResponseSchema)` to create a new message.
  */
 export const RenewResponseSchema: GenMessage<RenewResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_lock, 11);
+  messageDesc(file_holdfast_v1_lock, 12);
 
 /**
  * CancelRequest ends a wait. It needs no request id of its own: it names the request it cancels.
@@ -834,7 +871,7 @@ export type CancelRequest = Message<"holdfast.v1.CancelRequest"> & {
  * Use `create(CancelRequestSchema)` to create a new message.
  */
 export const CancelRequestSchema: GenMessage<CancelRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_lock, 12);
+  messageDesc(file_holdfast_v1_lock, 13);
 
 /**
  * CancelResponse is the final outcome of the request that was cancelled.
@@ -897,7 +934,7 @@ export type CancelResponse = Message<"holdfast.v1.CancelResponse"> & {
  * Use `create(CancelResponseSchema)` to create a new message.
  */
 export const CancelResponseSchema: GenMessage<CancelResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_lock, 13);
+  messageDesc(file_holdfast_v1_lock, 14);
 
 /**
  * GetLockRequest asks for one lock.
@@ -932,7 +969,7 @@ export type GetLockRequest = Message<"holdfast.v1.GetLockRequest"> & {
  * Use `create(GetLockRequestSchema)` to create a new message.
  */
 export const GetLockRequestSchema: GenMessage<GetLockRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_lock, 14);
+  messageDesc(file_holdfast_v1_lock, 15);
 
 /**
  * GetLockResponse shows the lock. A lock that nobody holds, waits for or left a ghost on is
@@ -968,7 +1005,7 @@ export type GetLockResponse = Message<"holdfast.v1.GetLockResponse"> & {
  * Use `create(GetLockResponseSchema)` to create a new message.
  */
 export const GetLockResponseSchema: GenMessage<GetLockResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_lock, 15);
+  messageDesc(file_holdfast_v1_lock, 16);
 
 /**
  * ListLocksRequest asks for a page of locks.
@@ -1017,7 +1054,7 @@ export type ListLocksRequest = Message<"holdfast.v1.ListLocksRequest"> & {
  * Use `create(ListLocksRequestSchema)` to create a new message.
  */
 export const ListLocksRequestSchema: GenMessage<ListLocksRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_lock, 16);
+  messageDesc(file_holdfast_v1_lock, 17);
 
 /**
  * ListLocksResponse is a page of locks.
@@ -1059,7 +1096,7 @@ export type ListLocksResponse = Message<"holdfast.v1.ListLocksResponse"> & {
  * Use `create(ListLocksResponseSchema)` to create a new message.
  */
 export const ListLocksResponseSchema: GenMessage<ListLocksResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_lock, 17);
+  messageDesc(file_holdfast_v1_lock, 18);
 
 /**
  * Lock shows one lock.
@@ -1115,7 +1152,7 @@ export type Lock = Message<"holdfast.v1.Lock"> & {
  * Use `create(LockSchema)` to create a new message.
  */
 export const LockSchema: GenMessage<Lock> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_lock, 18);
+  messageDesc(file_holdfast_v1_lock, 19);
 
 /**
  * Holder shows a grant on a name.
@@ -1178,6 +1215,13 @@ export type Holder = Message<"holdfast.v1.Holder"> & {
    * @generated from field: string session_metadata = 8;
    */
   sessionMetadata: string;
+
+  /**
+   * IDs of the grants in which this grant is nested, in ascending order (HF-5.4).
+   *
+   * @generated from field: repeated int64 parent_grant_ids = 9;
+   */
+  parentGrantIds: bigint[];
 };
 
 /**
@@ -1185,7 +1229,7 @@ export type Holder = Message<"holdfast.v1.Holder"> & {
  * Use `create(HolderSchema)` to create a new message.
  */
 export const HolderSchema: GenMessage<Holder> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_lock, 19);
+  messageDesc(file_holdfast_v1_lock, 20);
 
 /**
  * Waiter shows a waiting request on a name.
@@ -1276,7 +1320,7 @@ export type Waiter = Message<"holdfast.v1.Waiter"> & {
  * Use `create(WaiterSchema)` to create a new message.
  */
 export const WaiterSchema: GenMessage<Waiter> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_lock, 20);
+  messageDesc(file_holdfast_v1_lock, 21);
 
 /**
  * Ghost shows what an unclean end left on a name.
@@ -1311,7 +1355,7 @@ export type Ghost = Message<"holdfast.v1.Ghost"> & {
  * Use `create(GhostSchema)` to create a new message.
  */
 export const GhostSchema: GenMessage<Ghost> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_lock, 21);
+  messageDesc(file_holdfast_v1_lock, 22);
 
 /**
  * WatchLocksRequest asks for a stream of lock events.
@@ -1346,7 +1390,7 @@ export type WatchLocksRequest = Message<"holdfast.v1.WatchLocksRequest"> & {
  * Use `create(WatchLocksRequestSchema)` to create a new message.
  */
 export const WatchLocksRequestSchema: GenMessage<WatchLocksRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_lock, 22);
+  messageDesc(file_holdfast_v1_lock, 23);
 
 /**
  * WatchLocksResponse is one lock event.
@@ -1451,6 +1495,13 @@ export type WatchLocksResponse = Message<"holdfast.v1.WatchLocksResponse"> & {
    * @generated from field: holdfast.v1.ClusterRef cluster = 14;
    */
   cluster?: ClusterRef | undefined;
+
+  /**
+   * With GRANTED: IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
+   *
+   * @generated from field: repeated int64 parent_grant_ids = 15;
+   */
+  parentGrantIds: bigint[];
 };
 
 /**
@@ -1458,7 +1509,7 @@ export type WatchLocksResponse = Message<"holdfast.v1.WatchLocksResponse"> & {
  * Use `create(WatchLocksResponseSchema)` to create a new message.
  */
 export const WatchLocksResponseSchema: GenMessage<WatchLocksResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_lock, 23);
+  messageDesc(file_holdfast_v1_lock, 24);
 
 /**
  * ExplainWaitRequest names a waiting request, or a lock.
@@ -1507,7 +1558,7 @@ export type ExplainWaitRequest = Message<"holdfast.v1.ExplainWaitRequest"> & {
  * Use `create(ExplainWaitRequestSchema)` to create a new message.
  */
 export const ExplainWaitRequestSchema: GenMessage<ExplainWaitRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_lock, 24);
+  messageDesc(file_holdfast_v1_lock, 25);
 
 /**
  * ExplainWaitResponse is the chain of blockers.
@@ -1556,7 +1607,7 @@ export type ExplainWaitResponse = Message<"holdfast.v1.ExplainWaitResponse"> & {
  * Use `create(ExplainWaitResponseSchema)` to create a new message.
  */
 export const ExplainWaitResponseSchema: GenMessage<ExplainWaitResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_lock, 25);
+  messageDesc(file_holdfast_v1_lock, 26);
 
 /**
  * WaitStep is one blocker of the chain.
@@ -1613,7 +1664,7 @@ export type WaitStep = Message<"holdfast.v1.WaitStep"> & {
  * Use `create(WaitStepSchema)` to create a new message.
  */
 export const WaitStepSchema: GenMessage<WaitStep> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_lock, 26);
+  messageDesc(file_holdfast_v1_lock, 27);
 
 /**
  * LockEventKind tells what happened to a lock.

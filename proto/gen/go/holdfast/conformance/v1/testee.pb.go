@@ -842,12 +842,16 @@ type Acquire struct {
 	LockDelayMs *uint32 `protobuf:"varint,10,opt,name=lock_delay_ms,json=lockDelayMs,proto3,oneof" json:"lock_delay_ms,omitempty"`
 	// As the victim of a deadlock, release all that the owner has.
 	ReleaseOwner bool `protobuf:"varint,11,opt,name=release_owner,json=releaseOwner,proto3" json:"release_owner,omitempty"`
-	// Refuse instead of re-entering.
+	// Use the non-reentrant acquire, which waits like an unrelated caller.
 	NoReentry bool `protobuf:"varint,12,opt,name=no_reentry,json=noReentry,proto3" json:"no_reentry,omitempty"`
 	// Metadata of the grant.
 	Metadata string `protobuf:"bytes,13,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	// Campaign in the election of the one name given, with the metadata as value. Feature `election`.
-	Campaign      bool `protobuf:"varint,14,opt,name=campaign,proto3" json:"campaign,omitempty"`
+	Campaign bool `protobuf:"varint,14,opt,name=campaign,proto3" json:"campaign,omitempty"`
+	// Name of a handle. The acquire opens a new child scope of that handle, as a concurrent task would (HF-11.5).
+	Parent string `protobuf:"bytes,15,opt,name=parent,proto3" json:"parent,omitempty"`
+	// Name of an explicit owner. The testee creates one owner for each client and name, on first use.
+	Owner         string `protobuf:"bytes,16,opt,name=owner,proto3" json:"owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -978,6 +982,20 @@ func (x *Acquire) GetCampaign() bool {
 		return x.Campaign
 	}
 	return false
+}
+
+func (x *Acquire) GetParent() string {
+	if x != nil {
+		return x.Parent
+	}
+	return ""
+}
+
+func (x *Acquire) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 // Release gives a handle back.
@@ -2316,7 +2334,7 @@ const file_holdfast_conformance_v1_testee_proto_rawDesc = "" +
 	"\x06client\x18\x01 \x01(\tR\x06client\"/\n" +
 	"\x05Claim\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04mode\x18\x02 \x01(\tR\x04mode\"\xaa\x04\n" +
+	"\x04mode\x18\x02 \x01(\tR\x04mode\"\xd8\x04\n" +
 	"\aAcquire\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x16\n" +
 	"\x06handle\x18\x02 \x01(\tR\x06handle\x126\n" +
@@ -2334,7 +2352,9 @@ const file_holdfast_conformance_v1_testee_proto_rawDesc = "" +
 	"\n" +
 	"no_reentry\x18\f \x01(\bR\tnoReentry\x12\x1a\n" +
 	"\bmetadata\x18\r \x01(\tR\bmetadata\x12\x1a\n" +
-	"\bcampaign\x18\x0e \x01(\bR\bcampaignB\n" +
+	"\bcampaign\x18\x0e \x01(\bR\bcampaign\x12\x16\n" +
+	"\x06parent\x18\x0f \x01(\tR\x06parent\x12\x14\n" +
+	"\x05owner\x18\x10 \x01(\tR\x05ownerB\n" +
 	"\n" +
 	"\b_wait_msB\x0e\n" +
 	"\f_deadline_msB\v\n" +

@@ -186,7 +186,7 @@ class OperationResult(Message[_OperationResultFields]):
 
         result: Oneof[Literal["error"], Error] | Oneof[Literal["acquire"], AcquireResponse] | Oneof[Literal["release"], ReleaseResponse] | Oneof[Literal["convert"], ConvertResponse] | Oneof[Literal["renew"], RenewResponse] | Oneof[Literal["cancel"], CancelResponse] | None
 
-_AcquireRequestFields: TypeAlias = Literal["name", "mode", "claims", "wait", "session_id", "owner", "request_id", "acked", "priority", "lease", "max_hold", "lock_delay", "on_deadlock", "reentrant", "metadata", "namespace", "ttl", "nonce"]
+_AcquireRequestFields: TypeAlias = Literal["name", "mode", "claims", "wait", "session_id", "owner", "request_id", "acked", "priority", "lease", "max_hold", "lock_delay", "on_deadlock", "reentrant", "metadata", "namespace", "ttl", "nonce", "parents"]
 
 class AcquireRequest(Message[_AcquireRequestFields]):
     """
@@ -305,9 +305,17 @@ class AcquireRequest(Message[_AcquireRequestFields]):
             ```proto
             string nonce = 18;
             ```
+        parents:
+            Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+            for them, but still waits for every other holder, including other requests with the same parents.
+            List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+
+            ```proto
+            repeated holdfast.v1.GrantRef parents = 19;
+            ```
     """
 
-    __slots__ = ("name", "mode", "claims", "wait", "session_id", "owner", "request_id", "acked", "priority", "lease", "max_hold", "lock_delay", "on_deadlock", "reentrant", "metadata", "namespace", "ttl", "nonce")
+    __slots__ = ("name", "mode", "claims", "wait", "session_id", "owner", "request_id", "acked", "priority", "lease", "max_hold", "lock_delay", "on_deadlock", "reentrant", "metadata", "namespace", "ttl", "nonce", "parents")
 
     if TYPE_CHECKING:
 
@@ -332,6 +340,7 @@ class AcquireRequest(Message[_AcquireRequestFields]):
             namespace: str = "",
             ttl: Duration | None = None,
             nonce: str = "",
+            parents: list[GrantRef] | None = None,
         ) -> None:
             pass
 
@@ -353,6 +362,47 @@ class AcquireRequest(Message[_AcquireRequestFields]):
         namespace: str
         ttl: Duration | None
         nonce: str
+        parents: list[GrantRef]
+
+_GrantRefFields: TypeAlias = Literal["grant_id", "session_id"]
+
+class GrantRef(Message[_GrantRefFields]):
+    """
+    GrantRef identifies a grant and the session that holds it.
+
+    ```proto
+    message holdfast.v1.GrantRef
+    ```
+
+    Attributes:
+        grant_id:
+            ID of the grant.
+
+            ```proto
+            int64 grant_id = 1;
+            ```
+        session_id:
+            Session that holds the grant. Default: the session of the request.
+
+            ```proto
+            uint64 session_id = 2;
+            ```
+    """
+
+    __slots__ = ("grant_id", "session_id")
+
+    if TYPE_CHECKING:
+
+        def __init__(
+            self,
+            *,
+            grant_id: int = 0,
+            session_id: int = 0,
+        ) -> None:
+            pass
+
+        grant_id: int
+        session_id: int
 
 _AcquireResponseFields: TypeAlias = Literal["outcome", "session_id", "grant", "position", "blockers", "blockers_total", "cycle", "ended", "detail", "stamp", "first_index", "cluster"]
 
@@ -1332,7 +1382,7 @@ class Lock(Message[_LockFields]):
         waiters_total: int
         ghosts: list[Ghost]
 
-_HolderFields: TypeAlias = Literal["session_id", "owner", "mode", "implied", "grant", "metadata", "age", "session_metadata"]
+_HolderFields: TypeAlias = Literal["session_id", "owner", "mode", "implied", "grant", "metadata", "age", "session_metadata", "parent_grant_ids"]
 
 class Holder(Message[_HolderFields]):
     """
@@ -1391,9 +1441,15 @@ class Holder(Message[_HolderFields]):
             ```proto
             string session_metadata = 8;
             ```
+        parent_grant_ids:
+            IDs of the grants in which this grant is nested, in ascending order (HF-5.4).
+
+            ```proto
+            repeated int64 parent_grant_ids = 9 [packed = true];
+            ```
     """
 
-    __slots__ = ("session_id", "owner", "mode", "implied", "grant", "metadata", "age", "session_metadata")
+    __slots__ = ("session_id", "owner", "mode", "implied", "grant", "metadata", "age", "session_metadata", "parent_grant_ids")
 
     if TYPE_CHECKING:
 
@@ -1408,6 +1464,7 @@ class Holder(Message[_HolderFields]):
             metadata: str = "",
             age: Duration | None = None,
             session_metadata: str = "",
+            parent_grant_ids: list[int] | None = None,
         ) -> None:
             pass
 
@@ -1419,6 +1476,7 @@ class Holder(Message[_HolderFields]):
         metadata: str
         age: Duration | None
         session_metadata: str
+        parent_grant_ids: list[int]
 
 _WaiterFields: TypeAlias = Literal["session_id", "owner", "request_id", "mode", "claims", "position", "priority", "age", "wait_left", "metadata", "converts"]
 
@@ -1628,7 +1686,7 @@ class WatchLocksRequest(Message[_WatchLocksRequestFields]):
         namespace: str
         cursor: str
 
-_WatchLocksResponseFields: TypeAlias = Literal["kind", "claims", "session_id", "owner", "request_id", "grant_id", "token", "outcome", "ended", "cycle", "detail", "stamp", "cursor", "cluster"]
+_WatchLocksResponseFields: TypeAlias = Literal["kind", "claims", "session_id", "owner", "request_id", "grant_id", "token", "outcome", "ended", "cycle", "detail", "stamp", "cursor", "cluster", "parent_grant_ids"]
 
 class WatchLocksResponse(Message[_WatchLocksResponseFields]):
     """
@@ -1723,9 +1781,15 @@ class WatchLocksResponse(Message[_WatchLocksResponseFields]):
             ```proto
             optional holdfast.v1.ClusterRef cluster = 14;
             ```
+        parent_grant_ids:
+            With GRANTED: IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
+
+            ```proto
+            repeated int64 parent_grant_ids = 15 [packed = true];
+            ```
     """
 
-    __slots__ = ("kind", "claims", "session_id", "owner", "request_id", "grant_id", "token", "outcome", "ended", "cycle", "detail", "stamp", "cursor", "cluster")
+    __slots__ = ("kind", "claims", "session_id", "owner", "request_id", "grant_id", "token", "outcome", "ended", "cycle", "detail", "stamp", "cursor", "cluster", "parent_grant_ids")
 
     if TYPE_CHECKING:
 
@@ -1746,6 +1810,7 @@ class WatchLocksResponse(Message[_WatchLocksResponseFields]):
             stamp: Stamp | None = None,
             cursor: str = "",
             cluster: ClusterRef | None = None,
+            parent_grant_ids: list[int] | None = None,
         ) -> None:
             pass
 
@@ -1763,6 +1828,7 @@ class WatchLocksResponse(Message[_WatchLocksResponseFields]):
         stamp: Stamp | None
         cursor: str
         cluster: ClusterRef | None
+        parent_grant_ids: list[int]
 
 _ExplainWaitRequestFields: TypeAlias = Literal["session_id", "request_id", "name", "namespace", "stale"]
 
@@ -2049,7 +2115,7 @@ class LockEventKind(Enum):
 
 
 _DESC = file_desc(
-    b'\n\x16holdfast/v1/lock.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x18holdfast/v1/errors.proto\x1a\x17holdfast/v1/types.proto"}\n\x0eExecuteRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05acked\x18\x02 \x01(\x04R\x05acked\x126\n\noperations\x18\x03 \x03(\x0b2\x16.holdfast.v1.OperationR\noperations"\xac\x02\n\tOperation\x127\n\x07acquire\x18\x01 \x01(\x0b2\x1b.holdfast.v1.AcquireRequestH\x00R\x07acquire\x127\n\x07release\x18\x02 \x01(\x0b2\x1b.holdfast.v1.ReleaseRequestH\x00R\x07release\x127\n\x07convert\x18\x03 \x01(\x0b2\x1b.holdfast.v1.ConvertRequestH\x00R\x07convert\x121\n\x05renew\x18\x04 \x01(\x0b2\x19.holdfast.v1.RenewRequestH\x00R\x05renew\x124\n\x06cancel\x18\x05 \x01(\x0b2\x1a.holdfast.v1.CancelRequestH\x00R\x06cancelB\x0b\n\toperation"\xb2\x01\n\x0fExecuteResponse\x126\n\x07results\x18\x01 \x03(\x0b2\x1c.holdfast.v1.OperationResultR\x07results\x124\n\tdeadlines\x18\x02 \x01(\x0b2\x16.holdfast.v1.DeadlinesR\tdeadlines\x121\n\x07cluster\x18\x03 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xe0\x02\n\x0fOperationResult\x12*\n\x05error\x18\x01 \x01(\x0b2\x12.holdfast.v1.ErrorH\x00R\x05error\x128\n\x07acquire\x18\x02 \x01(\x0b2\x1c.holdfast.v1.AcquireResponseH\x00R\x07acquire\x128\n\x07release\x18\x03 \x01(\x0b2\x1c.holdfast.v1.ReleaseResponseH\x00R\x07release\x128\n\x07convert\x18\x04 \x01(\x0b2\x1c.holdfast.v1.ConvertResponseH\x00R\x07convert\x122\n\x05renew\x18\x05 \x01(\x0b2\x1a.holdfast.v1.RenewResponseH\x00R\x05renew\x125\n\x06cancel\x18\x06 \x01(\x0b2\x1b.holdfast.v1.CancelResponseH\x00R\x06cancelB\x08\n\x06result"\xb9\x05\n\x0eAcquireRequest\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12%\n\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12*\n\x06claims\x18\x03 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12-\n\x04wait\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x04wait\x12\x1d\n\nsession_id\x18\x05 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x06 \x01(\tR\x05owner\x12\x1d\n\nrequest_id\x18\x07 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x08 \x01(\x04R\x05acked\x12\x1a\n\x08priority\x18\t \x01(\x05R\x08priority\x12/\n\x05lease\x18\n \x01(\x0b2\x19.google.protobuf.DurationR\x05lease\x124\n\x08max_hold\x18\x0b \x01(\x0b2\x19.google.protobuf.DurationR\x07maxHold\x128\n\nlock_delay\x18\x0c \x01(\x0b2\x19.google.protobuf.DurationR\tlockDelay\x12<\n\x0bon_deadlock\x18\r \x01(\x0e2\x1b.holdfast.v1.DeadlockActionR\nonDeadlock\x12!\n\treentrant\x18\x0e \x01(\x08H\x00R\treentrant\x88\x01\x01\x12\x1a\n\x08metadata\x18\x0f \x01(\tR\x08metadata\x12\x1c\n\tnamespace\x18\x10 \x01(\tR\tnamespace\x12+\n\x03ttl\x18\x11 \x01(\x0b2\x19.google.protobuf.DurationR\x03ttl\x12\x14\n\x05nonce\x18\x12 \x01(\tR\x05nonceB\x0c\n\n_reentrant"\xed\x03\n\x0fAcquireResponse\x12.\n\x07outcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId\x12(\n\x05grant\x18\x03 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12\x1a\n\x08position\x18\x04 \x01(\rR\x08position\x120\n\x08blockers\x18\x05 \x03(\x0b2\x14.holdfast.v1.BlockerR\x08blockers\x12%\n\x0eblockers_total\x18\x06 \x01(\rR\rblockersTotal\x12(\n\x05cycle\x18\x07 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12,\n\x05ended\x18\x08 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12\x16\n\x06detail\x18\t \x01(\tR\x06detail\x12(\n\x05stamp\x18\n \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x0b \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x0c \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x7f\n\x0eReleaseRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x03 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x04 \x01(\x04R\x05acked"\xa5\x01\n\x0fReleaseResponse\x12\x14\n\x05depth\x18\x01 \x01(\rR\x05depth\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x03 \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x04 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xd7\x02\n\x0eConvertRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x12\n\x04name\x18\x02 \x01(\tR\x04name\x12%\n\x04mode\x18\x03 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x12\n\x04drop\x18\x04 \x01(\x08R\x04drop\x12-\n\x04wait\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\x04wait\x12\x1d\n\nsession_id\x18\x06 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x07 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x08 \x01(\x04R\x05acked\x12\x1a\n\x08priority\x18\t \x01(\x05R\x08priority\x12<\n\x0bon_deadlock\x18\n \x01(\x0e2\x1b.holdfast.v1.DeadlockActionR\nonDeadlock"\xce\x03\n\x0fConvertResponse\x12.\n\x07outcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12(\n\x05grant\x18\x02 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12\x1a\n\x08position\x18\x03 \x01(\rR\x08position\x120\n\x08blockers\x18\x04 \x03(\x0b2\x14.holdfast.v1.BlockerR\x08blockers\x12%\n\x0eblockers_total\x18\x05 \x01(\rR\rblockersTotal\x12(\n\x05cycle\x18\x06 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12,\n\x05ended\x18\x07 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12\x16\n\x06detail\x18\x08 \x01(\tR\x06detail\x12(\n\x05stamp\x18\t \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\n \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x0b \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"}\n\x0cRenewRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x03 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x04 \x01(\x04R\x05acked"\xb7\x01\n\rRenewResponse\x12(\n\x05grant\x18\x01 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x03 \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x04 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"c\n\rCancelRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x02 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x03 \x01(\x04R\x05acked"\xc0\x02\n\x0eCancelResponse\x12.\n\x07outcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12(\n\x05grant\x18\x02 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12(\n\x05cycle\x18\x03 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12,\n\x05ended\x18\x04 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12(\n\x05stamp\x18\x05 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x06 \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x07 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"X\n\x0eGetLockRequest\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x14\n\x05stale\x18\x03 \x01(\x08R\x05stale"\x95\x01\n\x0fGetLockResponse\x12%\n\x04lock\x18\x01 \x01(\x0b2\x11.holdfast.v1.LockR\x04lock\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x03 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x9a\x01\n\x10ListLocksRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1b\n\tpage_size\x18\x03 \x01(\rR\x08pageSize\x12\x1d\n\npage_token\x18\x04 \x01(\tR\tpageToken\x12\x14\n\x05stale\x18\x05 \x01(\x08R\x05stale"\xc1\x01\n\x11ListLocksResponse\x12\'\n\x05locks\x18\x01 \x03(\x0b2\x11.holdfast.v1.LockR\x05locks\x12&\n\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12(\n\x05stamp\x18\x03 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x04 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xee\x01\n\x04Lock\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12-\n\x07holders\x18\x02 \x03(\x0b2\x13.holdfast.v1.HolderR\x07holders\x12#\n\rholders_total\x18\x03 \x01(\rR\x0choldersTotal\x12-\n\x07waiters\x18\x04 \x03(\x0b2\x13.holdfast.v1.WaiterR\x07waiters\x12#\n\rwaiters_total\x18\x05 \x01(\rR\x0cwaitersTotal\x12*\n\x06ghosts\x18\x06 \x03(\x0b2\x12.holdfast.v1.GhostR\x06ghosts"\x9c\x02\n\x06Holder\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x02 \x01(\tR\x05owner\x12%\n\x04mode\x18\x03 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x18\n\x07implied\x18\x04 \x01(\x08R\x07implied\x12(\n\x05grant\x18\x05 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12\x1a\n\x08metadata\x18\x06 \x01(\tR\x08metadata\x12+\n\x03age\x18\x07 \x01(\x0b2\x19.google.protobuf.DurationR\x03age\x12)\n\x10session_metadata\x18\x08 \x01(\tR\x0fsessionMetadata"\x84\x03\n\x06Waiter\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1d\n\nrequest_id\x18\x03 \x01(\x04R\trequestId\x12%\n\x04mode\x18\x04 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12*\n\x06claims\x18\x05 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12\x1a\n\x08position\x18\x06 \x01(\rR\x08position\x12\x1a\n\x08priority\x18\x07 \x01(\x05R\x08priority\x12+\n\x03age\x18\x08 \x01(\x0b2\x19.google.protobuf.DurationR\x03age\x126\n\twait_left\x18\t \x01(\x0b2\x19.google.protobuf.DurationR\x08waitLeft\x12\x1a\n\x08metadata\x18\n \x01(\tR\x08metadata\x12\x1a\n\x08converts\x18\x0b \x01(\x03R\x08converts"\x83\x01\n\x05Ghost\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12%\n\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x128\n\nexpires_in\x18\x03 \x01(\x0b2\x19.google.protobuf.DurationR\texpiresIn"a\n\x11WatchLocksRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n\x06cursor\x18\x03 \x01(\tR\x06cursor"\x8a\x04\n\x12WatchLocksResponse\x12.\n\x04kind\x18\x01 \x01(\x0e2\x1a.holdfast.v1.LockEventKindR\x04kind\x12*\n\x06claims\x18\x02 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12\x1d\n\nsession_id\x18\x03 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x04 \x01(\tR\x05owner\x12\x1d\n\nrequest_id\x18\x05 \x01(\x04R\trequestId\x12\x19\n\x08grant_id\x18\x06 \x01(\x03R\x07grantId\x12\x14\n\x05token\x18\x07 \x01(\x03R\x05token\x12.\n\x07outcome\x18\x08 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12,\n\x05ended\x18\t \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12(\n\x05cycle\x18\n \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12\x16\n\x06detail\x18\x0b \x01(\tR\x06detail\x12(\n\x05stamp\x18\x0c \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x16\n\x06cursor\x18\r \x01(\tR\x06cursor\x121\n\x07cluster\x18\x0e \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x9a\x01\n\x12ExplainWaitRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x02 \x01(\x04R\trequestId\x12\x12\n\x04name\x18\x03 \x01(\tR\x04name\x12\x1c\n\tnamespace\x18\x04 \x01(\tR\tnamespace\x12\x14\n\x05stale\x18\x05 \x01(\x08R\x05stale"\xe6\x01\n\x13ExplainWaitResponse\x12\x18\n\x07waiting\x18\x01 \x01(\x08R\x07waiting\x12+\n\x06waiter\x18\x02 \x01(\x0b2\x13.holdfast.v1.WaiterR\x06waiter\x12+\n\x05steps\x18\x03 \x03(\x0b2\x15.holdfast.v1.WaitStepR\x05steps\x12(\n\x05stamp\x18\x04 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x05 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x9f\x02\n\x08WaitStep\x12\x1a\n\x08distance\x18\x01 \x01(\rR\x08distance\x12.\n\x07blocker\x18\x02 \x01(\x0b2\x14.holdfast.v1.BlockerR\x07blocker\x12+\n\x03age\x18\x03 \x01(\x0b2\x19.google.protobuf.DurationR\x03age\x12)\n\x10session_metadata\x18\x04 \x01(\tR\x0fsessionMetadata\x12G\n\x12session_expires_in\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\x10sessionExpiresIn\x12&\n\x0fsession_at_risk\x18\x06 \x01(\x08R\rsessionAtRisk*\xbb\x02\n\rLockEventKind\x12\x1f\n\x1bLOCK_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n\x18LOCK_EVENT_KIND_PROGRESS\x10\x01\x12\x1b\n\x17LOCK_EVENT_KIND_GRANTED\x10\x02\x12\x1a\n\x16LOCK_EVENT_KIND_QUEUED\x10\x03\x12\x1c\n\x18LOCK_EVENT_KIND_RELEASED\x10\x04\x12\x1b\n\x17LOCK_EVENT_KIND_EXPIRED\x10\x05\x12\x1b\n\x17LOCK_EVENT_KIND_REVOKED\x10\x06\x12\x1d\n\x19LOCK_EVENT_KIND_CANCELLED\x10\x07\x12\x1d\n\x19LOCK_EVENT_KIND_CONVERTED\x10\x08\x12\x1c\n\x18LOCK_EVENT_KIND_DEADLOCK\x10\t2\xdd\x05\n\x0bLockService\x12D\n\x07Execute\x12\x1b.holdfast.v1.ExecuteRequest\x1a\x1c.holdfast.v1.ExecuteResponse\x12D\n\x07Acquire\x12\x1b.holdfast.v1.AcquireRequest\x1a\x1c.holdfast.v1.AcquireResponse\x12D\n\x07Release\x12\x1b.holdfast.v1.ReleaseRequest\x1a\x1c.holdfast.v1.ReleaseResponse\x12D\n\x07Convert\x12\x1b.holdfast.v1.ConvertRequest\x1a\x1c.holdfast.v1.ConvertResponse\x12>\n\x05Renew\x12\x19.holdfast.v1.RenewRequest\x1a\x1a.holdfast.v1.RenewResponse\x12A\n\x06Cancel\x12\x1a.holdfast.v1.CancelRequest\x1a\x1b.holdfast.v1.CancelResponse\x12D\n\x07GetLock\x12\x1b.holdfast.v1.GetLockRequest\x1a\x1c.holdfast.v1.GetLockResponse\x12J\n\tListLocks\x12\x1d.holdfast.v1.ListLocksRequest\x1a\x1e.holdfast.v1.ListLocksResponse\x12O\n\nWatchLocks\x12\x1e.holdfast.v1.WatchLocksRequest\x1a\x1f.holdfast.v1.WatchLocksResponse0\x01\x12P\n\x0bExplainWait\x12\x1f.holdfast.v1.ExplainWaitRequest\x1a .holdfast.v1.ExplainWaitResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
+    b'\n\x16holdfast/v1/lock.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x18holdfast/v1/errors.proto\x1a\x17holdfast/v1/types.proto"}\n\x0eExecuteRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05acked\x18\x02 \x01(\x04R\x05acked\x126\n\noperations\x18\x03 \x03(\x0b2\x16.holdfast.v1.OperationR\noperations"\xac\x02\n\tOperation\x127\n\x07acquire\x18\x01 \x01(\x0b2\x1b.holdfast.v1.AcquireRequestH\x00R\x07acquire\x127\n\x07release\x18\x02 \x01(\x0b2\x1b.holdfast.v1.ReleaseRequestH\x00R\x07release\x127\n\x07convert\x18\x03 \x01(\x0b2\x1b.holdfast.v1.ConvertRequestH\x00R\x07convert\x121\n\x05renew\x18\x04 \x01(\x0b2\x19.holdfast.v1.RenewRequestH\x00R\x05renew\x124\n\x06cancel\x18\x05 \x01(\x0b2\x1a.holdfast.v1.CancelRequestH\x00R\x06cancelB\x0b\n\toperation"\xb2\x01\n\x0fExecuteResponse\x126\n\x07results\x18\x01 \x03(\x0b2\x1c.holdfast.v1.OperationResultR\x07results\x124\n\tdeadlines\x18\x02 \x01(\x0b2\x16.holdfast.v1.DeadlinesR\tdeadlines\x121\n\x07cluster\x18\x03 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xe0\x02\n\x0fOperationResult\x12*\n\x05error\x18\x01 \x01(\x0b2\x12.holdfast.v1.ErrorH\x00R\x05error\x128\n\x07acquire\x18\x02 \x01(\x0b2\x1c.holdfast.v1.AcquireResponseH\x00R\x07acquire\x128\n\x07release\x18\x03 \x01(\x0b2\x1c.holdfast.v1.ReleaseResponseH\x00R\x07release\x128\n\x07convert\x18\x04 \x01(\x0b2\x1c.holdfast.v1.ConvertResponseH\x00R\x07convert\x122\n\x05renew\x18\x05 \x01(\x0b2\x1a.holdfast.v1.RenewResponseH\x00R\x05renew\x125\n\x06cancel\x18\x06 \x01(\x0b2\x1b.holdfast.v1.CancelResponseH\x00R\x06cancelB\x08\n\x06result"\xea\x05\n\x0eAcquireRequest\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12%\n\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12*\n\x06claims\x18\x03 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12-\n\x04wait\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x04wait\x12\x1d\n\nsession_id\x18\x05 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x06 \x01(\tR\x05owner\x12\x1d\n\nrequest_id\x18\x07 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x08 \x01(\x04R\x05acked\x12\x1a\n\x08priority\x18\t \x01(\x05R\x08priority\x12/\n\x05lease\x18\n \x01(\x0b2\x19.google.protobuf.DurationR\x05lease\x124\n\x08max_hold\x18\x0b \x01(\x0b2\x19.google.protobuf.DurationR\x07maxHold\x128\n\nlock_delay\x18\x0c \x01(\x0b2\x19.google.protobuf.DurationR\tlockDelay\x12<\n\x0bon_deadlock\x18\r \x01(\x0e2\x1b.holdfast.v1.DeadlockActionR\nonDeadlock\x12!\n\treentrant\x18\x0e \x01(\x08H\x00R\treentrant\x88\x01\x01\x12\x1a\n\x08metadata\x18\x0f \x01(\tR\x08metadata\x12\x1c\n\tnamespace\x18\x10 \x01(\tR\tnamespace\x12+\n\x03ttl\x18\x11 \x01(\x0b2\x19.google.protobuf.DurationR\x03ttl\x12\x14\n\x05nonce\x18\x12 \x01(\tR\x05nonce\x12/\n\x07parents\x18\x13 \x03(\x0b2\x15.holdfast.v1.GrantRefR\x07parentsB\x0c\n\n_reentrant"D\n\x08GrantRef\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId"\xed\x03\n\x0fAcquireResponse\x12.\n\x07outcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId\x12(\n\x05grant\x18\x03 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12\x1a\n\x08position\x18\x04 \x01(\rR\x08position\x120\n\x08blockers\x18\x05 \x03(\x0b2\x14.holdfast.v1.BlockerR\x08blockers\x12%\n\x0eblockers_total\x18\x06 \x01(\rR\rblockersTotal\x12(\n\x05cycle\x18\x07 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12,\n\x05ended\x18\x08 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12\x16\n\x06detail\x18\t \x01(\tR\x06detail\x12(\n\x05stamp\x18\n \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x0b \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x0c \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x7f\n\x0eReleaseRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x03 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x04 \x01(\x04R\x05acked"\xa5\x01\n\x0fReleaseResponse\x12\x14\n\x05depth\x18\x01 \x01(\rR\x05depth\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x03 \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x04 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xd7\x02\n\x0eConvertRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x12\n\x04name\x18\x02 \x01(\tR\x04name\x12%\n\x04mode\x18\x03 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x12\n\x04drop\x18\x04 \x01(\x08R\x04drop\x12-\n\x04wait\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\x04wait\x12\x1d\n\nsession_id\x18\x06 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x07 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x08 \x01(\x04R\x05acked\x12\x1a\n\x08priority\x18\t \x01(\x05R\x08priority\x12<\n\x0bon_deadlock\x18\n \x01(\x0e2\x1b.holdfast.v1.DeadlockActionR\nonDeadlock"\xce\x03\n\x0fConvertResponse\x12.\n\x07outcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12(\n\x05grant\x18\x02 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12\x1a\n\x08position\x18\x03 \x01(\rR\x08position\x120\n\x08blockers\x18\x04 \x03(\x0b2\x14.holdfast.v1.BlockerR\x08blockers\x12%\n\x0eblockers_total\x18\x05 \x01(\rR\rblockersTotal\x12(\n\x05cycle\x18\x06 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12,\n\x05ended\x18\x07 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12\x16\n\x06detail\x18\x08 \x01(\tR\x06detail\x12(\n\x05stamp\x18\t \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\n \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x0b \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"}\n\x0cRenewRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x03 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x04 \x01(\x04R\x05acked"\xb7\x01\n\rRenewResponse\x12(\n\x05grant\x18\x01 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x03 \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x04 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"c\n\rCancelRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x02 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x03 \x01(\x04R\x05acked"\xc0\x02\n\x0eCancelResponse\x12.\n\x07outcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12(\n\x05grant\x18\x02 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12(\n\x05cycle\x18\x03 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12,\n\x05ended\x18\x04 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12(\n\x05stamp\x18\x05 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x06 \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x07 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"X\n\x0eGetLockRequest\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x14\n\x05stale\x18\x03 \x01(\x08R\x05stale"\x95\x01\n\x0fGetLockResponse\x12%\n\x04lock\x18\x01 \x01(\x0b2\x11.holdfast.v1.LockR\x04lock\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x03 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x9a\x01\n\x10ListLocksRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1b\n\tpage_size\x18\x03 \x01(\rR\x08pageSize\x12\x1d\n\npage_token\x18\x04 \x01(\tR\tpageToken\x12\x14\n\x05stale\x18\x05 \x01(\x08R\x05stale"\xc1\x01\n\x11ListLocksResponse\x12\'\n\x05locks\x18\x01 \x03(\x0b2\x11.holdfast.v1.LockR\x05locks\x12&\n\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12(\n\x05stamp\x18\x03 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x04 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xee\x01\n\x04Lock\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12-\n\x07holders\x18\x02 \x03(\x0b2\x13.holdfast.v1.HolderR\x07holders\x12#\n\rholders_total\x18\x03 \x01(\rR\x0choldersTotal\x12-\n\x07waiters\x18\x04 \x03(\x0b2\x13.holdfast.v1.WaiterR\x07waiters\x12#\n\rwaiters_total\x18\x05 \x01(\rR\x0cwaitersTotal\x12*\n\x06ghosts\x18\x06 \x03(\x0b2\x12.holdfast.v1.GhostR\x06ghosts"\xc6\x02\n\x06Holder\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x02 \x01(\tR\x05owner\x12%\n\x04mode\x18\x03 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x18\n\x07implied\x18\x04 \x01(\x08R\x07implied\x12(\n\x05grant\x18\x05 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12\x1a\n\x08metadata\x18\x06 \x01(\tR\x08metadata\x12+\n\x03age\x18\x07 \x01(\x0b2\x19.google.protobuf.DurationR\x03age\x12)\n\x10session_metadata\x18\x08 \x01(\tR\x0fsessionMetadata\x12(\n\x10parent_grant_ids\x18\t \x03(\x03R\x0eparentGrantIds"\x84\x03\n\x06Waiter\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1d\n\nrequest_id\x18\x03 \x01(\x04R\trequestId\x12%\n\x04mode\x18\x04 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12*\n\x06claims\x18\x05 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12\x1a\n\x08position\x18\x06 \x01(\rR\x08position\x12\x1a\n\x08priority\x18\x07 \x01(\x05R\x08priority\x12+\n\x03age\x18\x08 \x01(\x0b2\x19.google.protobuf.DurationR\x03age\x126\n\twait_left\x18\t \x01(\x0b2\x19.google.protobuf.DurationR\x08waitLeft\x12\x1a\n\x08metadata\x18\n \x01(\tR\x08metadata\x12\x1a\n\x08converts\x18\x0b \x01(\x03R\x08converts"\x83\x01\n\x05Ghost\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12%\n\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x128\n\nexpires_in\x18\x03 \x01(\x0b2\x19.google.protobuf.DurationR\texpiresIn"a\n\x11WatchLocksRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n\x06cursor\x18\x03 \x01(\tR\x06cursor"\xb4\x04\n\x12WatchLocksResponse\x12.\n\x04kind\x18\x01 \x01(\x0e2\x1a.holdfast.v1.LockEventKindR\x04kind\x12*\n\x06claims\x18\x02 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12\x1d\n\nsession_id\x18\x03 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x04 \x01(\tR\x05owner\x12\x1d\n\nrequest_id\x18\x05 \x01(\x04R\trequestId\x12\x19\n\x08grant_id\x18\x06 \x01(\x03R\x07grantId\x12\x14\n\x05token\x18\x07 \x01(\x03R\x05token\x12.\n\x07outcome\x18\x08 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12,\n\x05ended\x18\t \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12(\n\x05cycle\x18\n \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12\x16\n\x06detail\x18\x0b \x01(\tR\x06detail\x12(\n\x05stamp\x18\x0c \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x16\n\x06cursor\x18\r \x01(\tR\x06cursor\x121\n\x07cluster\x18\x0e \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12(\n\x10parent_grant_ids\x18\x0f \x03(\x03R\x0eparentGrantIds"\x9a\x01\n\x12ExplainWaitRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x02 \x01(\x04R\trequestId\x12\x12\n\x04name\x18\x03 \x01(\tR\x04name\x12\x1c\n\tnamespace\x18\x04 \x01(\tR\tnamespace\x12\x14\n\x05stale\x18\x05 \x01(\x08R\x05stale"\xe6\x01\n\x13ExplainWaitResponse\x12\x18\n\x07waiting\x18\x01 \x01(\x08R\x07waiting\x12+\n\x06waiter\x18\x02 \x01(\x0b2\x13.holdfast.v1.WaiterR\x06waiter\x12+\n\x05steps\x18\x03 \x03(\x0b2\x15.holdfast.v1.WaitStepR\x05steps\x12(\n\x05stamp\x18\x04 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x05 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x9f\x02\n\x08WaitStep\x12\x1a\n\x08distance\x18\x01 \x01(\rR\x08distance\x12.\n\x07blocker\x18\x02 \x01(\x0b2\x14.holdfast.v1.BlockerR\x07blocker\x12+\n\x03age\x18\x03 \x01(\x0b2\x19.google.protobuf.DurationR\x03age\x12)\n\x10session_metadata\x18\x04 \x01(\tR\x0fsessionMetadata\x12G\n\x12session_expires_in\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\x10sessionExpiresIn\x12&\n\x0fsession_at_risk\x18\x06 \x01(\x08R\rsessionAtRisk*\xbb\x02\n\rLockEventKind\x12\x1f\n\x1bLOCK_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n\x18LOCK_EVENT_KIND_PROGRESS\x10\x01\x12\x1b\n\x17LOCK_EVENT_KIND_GRANTED\x10\x02\x12\x1a\n\x16LOCK_EVENT_KIND_QUEUED\x10\x03\x12\x1c\n\x18LOCK_EVENT_KIND_RELEASED\x10\x04\x12\x1b\n\x17LOCK_EVENT_KIND_EXPIRED\x10\x05\x12\x1b\n\x17LOCK_EVENT_KIND_REVOKED\x10\x06\x12\x1d\n\x19LOCK_EVENT_KIND_CANCELLED\x10\x07\x12\x1d\n\x19LOCK_EVENT_KIND_CONVERTED\x10\x08\x12\x1c\n\x18LOCK_EVENT_KIND_DEADLOCK\x10\t2\xdd\x05\n\x0bLockService\x12D\n\x07Execute\x12\x1b.holdfast.v1.ExecuteRequest\x1a\x1c.holdfast.v1.ExecuteResponse\x12D\n\x07Acquire\x12\x1b.holdfast.v1.AcquireRequest\x1a\x1c.holdfast.v1.AcquireResponse\x12D\n\x07Release\x12\x1b.holdfast.v1.ReleaseRequest\x1a\x1c.holdfast.v1.ReleaseResponse\x12D\n\x07Convert\x12\x1b.holdfast.v1.ConvertRequest\x1a\x1c.holdfast.v1.ConvertResponse\x12>\n\x05Renew\x12\x19.holdfast.v1.RenewRequest\x1a\x1a.holdfast.v1.RenewResponse\x12A\n\x06Cancel\x12\x1a.holdfast.v1.CancelRequest\x1a\x1b.holdfast.v1.CancelResponse\x12D\n\x07GetLock\x12\x1b.holdfast.v1.GetLockRequest\x1a\x1c.holdfast.v1.GetLockResponse\x12J\n\tListLocks\x12\x1d.holdfast.v1.ListLocksRequest\x1a\x1e.holdfast.v1.ListLocksResponse\x12O\n\nWatchLocks\x12\x1e.holdfast.v1.WatchLocksRequest\x1a\x1f.holdfast.v1.WatchLocksResponse0\x01\x12P\n\x0bExplainWait\x12\x1f.holdfast.v1.ExplainWaitRequest\x1a .holdfast.v1.ExplainWaitResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
     [
         duration_pb.desc(),
         errors_pb.desc(),
@@ -2061,6 +2127,7 @@ _DESC = file_desc(
         "ExecuteResponse": ExecuteResponse,
         "OperationResult": OperationResult,
         "AcquireRequest": AcquireRequest,
+        "GrantRef": GrantRef,
         "AcquireResponse": AcquireResponse,
         "ReleaseRequest": ReleaseRequest,
         "ReleaseResponse": ReleaseResponse,

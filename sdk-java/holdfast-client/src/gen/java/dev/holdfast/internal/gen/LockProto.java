@@ -7273,6 +7273,60 @@ public final class LockProto {
      */
     com.google.protobuf.ByteString
         getNonceBytes();
+
+    /**
+     * <pre>
+     * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+     * for them, but still waits for every other holder, including other requests with the same parents.
+     * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+     * </pre>
+     *
+     * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+     */
+    java.util.List<dev.holdfast.internal.gen.LockProto.GrantRef> 
+        getParentsList();
+    /**
+     * <pre>
+     * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+     * for them, but still waits for every other holder, including other requests with the same parents.
+     * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+     * </pre>
+     *
+     * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+     */
+    dev.holdfast.internal.gen.LockProto.GrantRef getParents(int index);
+    /**
+     * <pre>
+     * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+     * for them, but still waits for every other holder, including other requests with the same parents.
+     * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+     * </pre>
+     *
+     * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+     */
+    int getParentsCount();
+    /**
+     * <pre>
+     * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+     * for them, but still waits for every other holder, including other requests with the same parents.
+     * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+     * </pre>
+     *
+     * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+     */
+    java.util.List<? extends dev.holdfast.internal.gen.LockProto.GrantRefOrBuilder> 
+        getParentsOrBuilderList();
+    /**
+     * <pre>
+     * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+     * for them, but still waits for every other holder, including other requests with the same parents.
+     * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+     * </pre>
+     *
+     * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+     */
+    dev.holdfast.internal.gen.LockProto.GrantRefOrBuilder getParentsOrBuilder(
+        int index);
   }
   /**
    * <pre>
@@ -7299,6 +7353,7 @@ public final class LockProto {
       metadata_ = "";
       namespace_ = "";
       nonce_ = "";
+      parents_ = java.util.Collections.emptyList();
     }
 
     @java.lang.Override
@@ -7947,6 +8002,77 @@ public final class LockProto {
       }
     }
 
+    public static final int PARENTS_FIELD_NUMBER = 19;
+    @SuppressWarnings("serial")
+    private java.util.List<dev.holdfast.internal.gen.LockProto.GrantRef> parents_;
+    /**
+     * <pre>
+     * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+     * for them, but still waits for every other holder, including other requests with the same parents.
+     * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+     * </pre>
+     *
+     * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+     */
+    @java.lang.Override
+    public java.util.List<dev.holdfast.internal.gen.LockProto.GrantRef> getParentsList() {
+      return parents_;
+    }
+    /**
+     * <pre>
+     * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+     * for them, but still waits for every other holder, including other requests with the same parents.
+     * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+     * </pre>
+     *
+     * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+     */
+    @java.lang.Override
+    public java.util.List<? extends dev.holdfast.internal.gen.LockProto.GrantRefOrBuilder> 
+        getParentsOrBuilderList() {
+      return parents_;
+    }
+    /**
+     * <pre>
+     * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+     * for them, but still waits for every other holder, including other requests with the same parents.
+     * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+     * </pre>
+     *
+     * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+     */
+    @java.lang.Override
+    public int getParentsCount() {
+      return parents_.size();
+    }
+    /**
+     * <pre>
+     * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+     * for them, but still waits for every other holder, including other requests with the same parents.
+     * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+     * </pre>
+     *
+     * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+     */
+    @java.lang.Override
+    public dev.holdfast.internal.gen.LockProto.GrantRef getParents(int index) {
+      return parents_.get(index);
+    }
+    /**
+     * <pre>
+     * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+     * for them, but still waits for every other holder, including other requests with the same parents.
+     * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+     * </pre>
+     *
+     * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+     */
+    @java.lang.Override
+    public dev.holdfast.internal.gen.LockProto.GrantRefOrBuilder getParentsOrBuilder(
+        int index) {
+      return parents_.get(index);
+    }
+
     private byte memoizedIsInitialized = -1;
     @java.lang.Override
     public final boolean isInitialized() {
@@ -8014,6 +8140,9 @@ public final class LockProto {
       }
       if (!com.google.protobuf.GeneratedMessageV3.isStringEmpty(nonce_)) {
         com.google.protobuf.GeneratedMessageV3.writeString(output, 18, nonce_);
+      }
+      for (int i = 0; i < parents_.size(); i++) {
+        output.writeMessage(19, parents_.get(i));
       }
       getUnknownFields().writeTo(output);
     }
@@ -8091,6 +8220,10 @@ public final class LockProto {
       if (!com.google.protobuf.GeneratedMessageV3.isStringEmpty(nonce_)) {
         size += com.google.protobuf.GeneratedMessageV3.computeStringSize(18, nonce_);
       }
+      for (int i = 0; i < parents_.size(); i++) {
+        size += com.google.protobuf.CodedOutputStream
+          .computeMessageSize(19, parents_.get(i));
+      }
       size += getUnknownFields().getSerializedSize();
       memoizedSize = size;
       return size;
@@ -8158,6 +8291,8 @@ public final class LockProto {
       }
       if (!getNonce()
           .equals(other.getNonce())) return false;
+      if (!getParentsList()
+          .equals(other.getParentsList())) return false;
       if (!getUnknownFields().equals(other.getUnknownFields())) return false;
       return true;
     }
@@ -8223,6 +8358,10 @@ public final class LockProto {
       }
       hash = (37 * hash) + NONCE_FIELD_NUMBER;
       hash = (53 * hash) + getNonce().hashCode();
+      if (getParentsCount() > 0) {
+        hash = (37 * hash) + PARENTS_FIELD_NUMBER;
+        hash = (53 * hash) + getParentsList().hashCode();
+      }
       hash = (29 * hash) + getUnknownFields().hashCode();
       memoizedHashCode = hash;
       return hash;
@@ -8363,6 +8502,7 @@ public final class LockProto {
           getMaxHoldFieldBuilder();
           getLockDelayFieldBuilder();
           getTtlFieldBuilder();
+          getParentsFieldBuilder();
         }
       }
       @java.lang.Override
@@ -8413,6 +8553,13 @@ public final class LockProto {
           ttlBuilder_ = null;
         }
         nonce_ = "";
+        if (parentsBuilder_ == null) {
+          parents_ = java.util.Collections.emptyList();
+        } else {
+          parents_ = null;
+          parentsBuilder_.clear();
+        }
+        bitField0_ = (bitField0_ & ~0x00040000);
         return this;
       }
 
@@ -8454,6 +8601,15 @@ public final class LockProto {
           result.claims_ = claims_;
         } else {
           result.claims_ = claimsBuilder_.build();
+        }
+        if (parentsBuilder_ == null) {
+          if (((bitField0_ & 0x00040000) != 0)) {
+            parents_ = java.util.Collections.unmodifiableList(parents_);
+            bitField0_ = (bitField0_ & ~0x00040000);
+          }
+          result.parents_ = parents_;
+        } else {
+          result.parents_ = parentsBuilder_.build();
         }
       }
 
@@ -8661,6 +8817,32 @@ public final class LockProto {
           bitField0_ |= 0x00020000;
           onChanged();
         }
+        if (parentsBuilder_ == null) {
+          if (!other.parents_.isEmpty()) {
+            if (parents_.isEmpty()) {
+              parents_ = other.parents_;
+              bitField0_ = (bitField0_ & ~0x00040000);
+            } else {
+              ensureParentsIsMutable();
+              parents_.addAll(other.parents_);
+            }
+            onChanged();
+          }
+        } else {
+          if (!other.parents_.isEmpty()) {
+            if (parentsBuilder_.isEmpty()) {
+              parentsBuilder_.dispose();
+              parentsBuilder_ = null;
+              parents_ = other.parents_;
+              bitField0_ = (bitField0_ & ~0x00040000);
+              parentsBuilder_ = 
+                com.google.protobuf.GeneratedMessageV3.alwaysUseFieldBuilders ?
+                   getParentsFieldBuilder() : null;
+            } else {
+              parentsBuilder_.addAllMessages(other.parents_);
+            }
+          }
+        }
         this.mergeUnknownFields(other.getUnknownFields());
         onChanged();
         return this;
@@ -8795,6 +8977,19 @@ public final class LockProto {
                 bitField0_ |= 0x00020000;
                 break;
               } // case 146
+              case 154: {
+                dev.holdfast.internal.gen.LockProto.GrantRef m =
+                    input.readMessage(
+                        dev.holdfast.internal.gen.LockProto.GrantRef.parser(),
+                        extensionRegistry);
+                if (parentsBuilder_ == null) {
+                  ensureParentsIsMutable();
+                  parents_.add(m);
+                } else {
+                  parentsBuilder_.addMessage(m);
+                }
+                break;
+              } // case 154
               default: {
                 if (!super.parseUnknownField(input, extensionRegistry, tag)) {
                   done = true; // was an endgroup tag
@@ -10746,6 +10941,354 @@ public final class LockProto {
         onChanged();
         return this;
       }
+
+      private java.util.List<dev.holdfast.internal.gen.LockProto.GrantRef> parents_ =
+        java.util.Collections.emptyList();
+      private void ensureParentsIsMutable() {
+        if (!((bitField0_ & 0x00040000) != 0)) {
+          parents_ = new java.util.ArrayList<dev.holdfast.internal.gen.LockProto.GrantRef>(parents_);
+          bitField0_ |= 0x00040000;
+         }
+      }
+
+      private com.google.protobuf.RepeatedFieldBuilderV3<
+          dev.holdfast.internal.gen.LockProto.GrantRef, dev.holdfast.internal.gen.LockProto.GrantRef.Builder, dev.holdfast.internal.gen.LockProto.GrantRefOrBuilder> parentsBuilder_;
+
+      /**
+       * <pre>
+       * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+       * for them, but still waits for every other holder, including other requests with the same parents.
+       * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+       */
+      public java.util.List<dev.holdfast.internal.gen.LockProto.GrantRef> getParentsList() {
+        if (parentsBuilder_ == null) {
+          return java.util.Collections.unmodifiableList(parents_);
+        } else {
+          return parentsBuilder_.getMessageList();
+        }
+      }
+      /**
+       * <pre>
+       * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+       * for them, but still waits for every other holder, including other requests with the same parents.
+       * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+       */
+      public int getParentsCount() {
+        if (parentsBuilder_ == null) {
+          return parents_.size();
+        } else {
+          return parentsBuilder_.getCount();
+        }
+      }
+      /**
+       * <pre>
+       * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+       * for them, but still waits for every other holder, including other requests with the same parents.
+       * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+       */
+      public dev.holdfast.internal.gen.LockProto.GrantRef getParents(int index) {
+        if (parentsBuilder_ == null) {
+          return parents_.get(index);
+        } else {
+          return parentsBuilder_.getMessage(index);
+        }
+      }
+      /**
+       * <pre>
+       * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+       * for them, but still waits for every other holder, including other requests with the same parents.
+       * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+       */
+      public Builder setParents(
+          int index, dev.holdfast.internal.gen.LockProto.GrantRef value) {
+        if (parentsBuilder_ == null) {
+          if (value == null) {
+            throw new NullPointerException();
+          }
+          ensureParentsIsMutable();
+          parents_.set(index, value);
+          onChanged();
+        } else {
+          parentsBuilder_.setMessage(index, value);
+        }
+        return this;
+      }
+      /**
+       * <pre>
+       * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+       * for them, but still waits for every other holder, including other requests with the same parents.
+       * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+       */
+      public Builder setParents(
+          int index, dev.holdfast.internal.gen.LockProto.GrantRef.Builder builderForValue) {
+        if (parentsBuilder_ == null) {
+          ensureParentsIsMutable();
+          parents_.set(index, builderForValue.build());
+          onChanged();
+        } else {
+          parentsBuilder_.setMessage(index, builderForValue.build());
+        }
+        return this;
+      }
+      /**
+       * <pre>
+       * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+       * for them, but still waits for every other holder, including other requests with the same parents.
+       * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+       */
+      public Builder addParents(dev.holdfast.internal.gen.LockProto.GrantRef value) {
+        if (parentsBuilder_ == null) {
+          if (value == null) {
+            throw new NullPointerException();
+          }
+          ensureParentsIsMutable();
+          parents_.add(value);
+          onChanged();
+        } else {
+          parentsBuilder_.addMessage(value);
+        }
+        return this;
+      }
+      /**
+       * <pre>
+       * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+       * for them, but still waits for every other holder, including other requests with the same parents.
+       * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+       */
+      public Builder addParents(
+          int index, dev.holdfast.internal.gen.LockProto.GrantRef value) {
+        if (parentsBuilder_ == null) {
+          if (value == null) {
+            throw new NullPointerException();
+          }
+          ensureParentsIsMutable();
+          parents_.add(index, value);
+          onChanged();
+        } else {
+          parentsBuilder_.addMessage(index, value);
+        }
+        return this;
+      }
+      /**
+       * <pre>
+       * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+       * for them, but still waits for every other holder, including other requests with the same parents.
+       * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+       */
+      public Builder addParents(
+          dev.holdfast.internal.gen.LockProto.GrantRef.Builder builderForValue) {
+        if (parentsBuilder_ == null) {
+          ensureParentsIsMutable();
+          parents_.add(builderForValue.build());
+          onChanged();
+        } else {
+          parentsBuilder_.addMessage(builderForValue.build());
+        }
+        return this;
+      }
+      /**
+       * <pre>
+       * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+       * for them, but still waits for every other holder, including other requests with the same parents.
+       * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+       */
+      public Builder addParents(
+          int index, dev.holdfast.internal.gen.LockProto.GrantRef.Builder builderForValue) {
+        if (parentsBuilder_ == null) {
+          ensureParentsIsMutable();
+          parents_.add(index, builderForValue.build());
+          onChanged();
+        } else {
+          parentsBuilder_.addMessage(index, builderForValue.build());
+        }
+        return this;
+      }
+      /**
+       * <pre>
+       * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+       * for them, but still waits for every other holder, including other requests with the same parents.
+       * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+       */
+      public Builder addAllParents(
+          java.lang.Iterable<? extends dev.holdfast.internal.gen.LockProto.GrantRef> values) {
+        if (parentsBuilder_ == null) {
+          ensureParentsIsMutable();
+          com.google.protobuf.AbstractMessageLite.Builder.addAll(
+              values, parents_);
+          onChanged();
+        } else {
+          parentsBuilder_.addAllMessages(values);
+        }
+        return this;
+      }
+      /**
+       * <pre>
+       * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+       * for them, but still waits for every other holder, including other requests with the same parents.
+       * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+       */
+      public Builder clearParents() {
+        if (parentsBuilder_ == null) {
+          parents_ = java.util.Collections.emptyList();
+          bitField0_ = (bitField0_ & ~0x00040000);
+          onChanged();
+        } else {
+          parentsBuilder_.clear();
+        }
+        return this;
+      }
+      /**
+       * <pre>
+       * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+       * for them, but still waits for every other holder, including other requests with the same parents.
+       * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+       */
+      public Builder removeParents(int index) {
+        if (parentsBuilder_ == null) {
+          ensureParentsIsMutable();
+          parents_.remove(index);
+          onChanged();
+        } else {
+          parentsBuilder_.remove(index);
+        }
+        return this;
+      }
+      /**
+       * <pre>
+       * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+       * for them, but still waits for every other holder, including other requests with the same parents.
+       * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+       */
+      public dev.holdfast.internal.gen.LockProto.GrantRef.Builder getParentsBuilder(
+          int index) {
+        return getParentsFieldBuilder().getBuilder(index);
+      }
+      /**
+       * <pre>
+       * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+       * for them, but still waits for every other holder, including other requests with the same parents.
+       * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+       */
+      public dev.holdfast.internal.gen.LockProto.GrantRefOrBuilder getParentsOrBuilder(
+          int index) {
+        if (parentsBuilder_ == null) {
+          return parents_.get(index);  } else {
+          return parentsBuilder_.getMessageOrBuilder(index);
+        }
+      }
+      /**
+       * <pre>
+       * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+       * for them, but still waits for every other holder, including other requests with the same parents.
+       * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+       */
+      public java.util.List<? extends dev.holdfast.internal.gen.LockProto.GrantRefOrBuilder> 
+           getParentsOrBuilderList() {
+        if (parentsBuilder_ != null) {
+          return parentsBuilder_.getMessageOrBuilderList();
+        } else {
+          return java.util.Collections.unmodifiableList(parents_);
+        }
+      }
+      /**
+       * <pre>
+       * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+       * for them, but still waits for every other holder, including other requests with the same parents.
+       * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+       */
+      public dev.holdfast.internal.gen.LockProto.GrantRef.Builder addParentsBuilder() {
+        return getParentsFieldBuilder().addBuilder(
+            dev.holdfast.internal.gen.LockProto.GrantRef.getDefaultInstance());
+      }
+      /**
+       * <pre>
+       * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+       * for them, but still waits for every other holder, including other requests with the same parents.
+       * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+       */
+      public dev.holdfast.internal.gen.LockProto.GrantRef.Builder addParentsBuilder(
+          int index) {
+        return getParentsFieldBuilder().addBuilder(
+            index, dev.holdfast.internal.gen.LockProto.GrantRef.getDefaultInstance());
+      }
+      /**
+       * <pre>
+       * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+       * for them, but still waits for every other holder, including other requests with the same parents.
+       * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 19 [json_name = "parents"];</code>
+       */
+      public java.util.List<dev.holdfast.internal.gen.LockProto.GrantRef.Builder> 
+           getParentsBuilderList() {
+        return getParentsFieldBuilder().getBuilderList();
+      }
+      private com.google.protobuf.RepeatedFieldBuilderV3<
+          dev.holdfast.internal.gen.LockProto.GrantRef, dev.holdfast.internal.gen.LockProto.GrantRef.Builder, dev.holdfast.internal.gen.LockProto.GrantRefOrBuilder> 
+          getParentsFieldBuilder() {
+        if (parentsBuilder_ == null) {
+          parentsBuilder_ = new com.google.protobuf.RepeatedFieldBuilderV3<
+              dev.holdfast.internal.gen.LockProto.GrantRef, dev.holdfast.internal.gen.LockProto.GrantRef.Builder, dev.holdfast.internal.gen.LockProto.GrantRefOrBuilder>(
+                  parents_,
+                  ((bitField0_ & 0x00040000) != 0),
+                  getParentForChildren(),
+                  isClean());
+          parents_ = null;
+        }
+        return parentsBuilder_;
+      }
       @java.lang.Override
       public final Builder setUnknownFields(
           final com.google.protobuf.UnknownFieldSet unknownFields) {
@@ -10805,6 +11348,604 @@ public final class LockProto {
 
     @java.lang.Override
     public dev.holdfast.internal.gen.LockProto.AcquireRequest getDefaultInstanceForType() {
+      return DEFAULT_INSTANCE;
+    }
+
+  }
+
+  public interface GrantRefOrBuilder extends
+      // @@protoc_insertion_point(interface_extends:holdfast.v1.GrantRef)
+      com.google.protobuf.MessageOrBuilder {
+
+    /**
+     * <pre>
+     * ID of the grant.
+     * </pre>
+     *
+     * <code>int64 grant_id = 1 [json_name = "grantId"];</code>
+     * @return The grantId.
+     */
+    long getGrantId();
+
+    /**
+     * <pre>
+     * Session that holds the grant. Default: the session of the request.
+     * </pre>
+     *
+     * <code>uint64 session_id = 2 [json_name = "sessionId"];</code>
+     * @return The sessionId.
+     */
+    long getSessionId();
+  }
+  /**
+   * <pre>
+   * GrantRef identifies a grant and the session that holds it.
+   * </pre>
+   *
+   * Protobuf type {@code holdfast.v1.GrantRef}
+   */
+  public static final class GrantRef extends
+      com.google.protobuf.GeneratedMessageV3 implements
+      // @@protoc_insertion_point(message_implements:holdfast.v1.GrantRef)
+      GrantRefOrBuilder {
+  private static final long serialVersionUID = 0L;
+    // Use GrantRef.newBuilder() to construct.
+    private GrantRef(com.google.protobuf.GeneratedMessageV3.Builder<?> builder) {
+      super(builder);
+    }
+    private GrantRef() {
+    }
+
+    @java.lang.Override
+    @SuppressWarnings({"unused"})
+    protected java.lang.Object newInstance(
+        UnusedPrivateParameter unused) {
+      return new GrantRef();
+    }
+
+    public static final com.google.protobuf.Descriptors.Descriptor
+        getDescriptor() {
+      return dev.holdfast.internal.gen.LockProto.internal_static_holdfast_v1_GrantRef_descriptor;
+    }
+
+    @java.lang.Override
+    protected com.google.protobuf.GeneratedMessageV3.FieldAccessorTable
+        internalGetFieldAccessorTable() {
+      return dev.holdfast.internal.gen.LockProto.internal_static_holdfast_v1_GrantRef_fieldAccessorTable
+          .ensureFieldAccessorsInitialized(
+              dev.holdfast.internal.gen.LockProto.GrantRef.class, dev.holdfast.internal.gen.LockProto.GrantRef.Builder.class);
+    }
+
+    public static final int GRANT_ID_FIELD_NUMBER = 1;
+    private long grantId_ = 0L;
+    /**
+     * <pre>
+     * ID of the grant.
+     * </pre>
+     *
+     * <code>int64 grant_id = 1 [json_name = "grantId"];</code>
+     * @return The grantId.
+     */
+    @java.lang.Override
+    public long getGrantId() {
+      return grantId_;
+    }
+
+    public static final int SESSION_ID_FIELD_NUMBER = 2;
+    private long sessionId_ = 0L;
+    /**
+     * <pre>
+     * Session that holds the grant. Default: the session of the request.
+     * </pre>
+     *
+     * <code>uint64 session_id = 2 [json_name = "sessionId"];</code>
+     * @return The sessionId.
+     */
+    @java.lang.Override
+    public long getSessionId() {
+      return sessionId_;
+    }
+
+    private byte memoizedIsInitialized = -1;
+    @java.lang.Override
+    public final boolean isInitialized() {
+      byte isInitialized = memoizedIsInitialized;
+      if (isInitialized == 1) return true;
+      if (isInitialized == 0) return false;
+
+      memoizedIsInitialized = 1;
+      return true;
+    }
+
+    @java.lang.Override
+    public void writeTo(com.google.protobuf.CodedOutputStream output)
+                        throws java.io.IOException {
+      if (grantId_ != 0L) {
+        output.writeInt64(1, grantId_);
+      }
+      if (sessionId_ != 0L) {
+        output.writeUInt64(2, sessionId_);
+      }
+      getUnknownFields().writeTo(output);
+    }
+
+    @java.lang.Override
+    public int getSerializedSize() {
+      int size = memoizedSize;
+      if (size != -1) return size;
+
+      size = 0;
+      if (grantId_ != 0L) {
+        size += com.google.protobuf.CodedOutputStream
+          .computeInt64Size(1, grantId_);
+      }
+      if (sessionId_ != 0L) {
+        size += com.google.protobuf.CodedOutputStream
+          .computeUInt64Size(2, sessionId_);
+      }
+      size += getUnknownFields().getSerializedSize();
+      memoizedSize = size;
+      return size;
+    }
+
+    @java.lang.Override
+    public boolean equals(final java.lang.Object obj) {
+      if (obj == this) {
+       return true;
+      }
+      if (!(obj instanceof dev.holdfast.internal.gen.LockProto.GrantRef)) {
+        return super.equals(obj);
+      }
+      dev.holdfast.internal.gen.LockProto.GrantRef other = (dev.holdfast.internal.gen.LockProto.GrantRef) obj;
+
+      if (getGrantId()
+          != other.getGrantId()) return false;
+      if (getSessionId()
+          != other.getSessionId()) return false;
+      if (!getUnknownFields().equals(other.getUnknownFields())) return false;
+      return true;
+    }
+
+    @java.lang.Override
+    public int hashCode() {
+      if (memoizedHashCode != 0) {
+        return memoizedHashCode;
+      }
+      int hash = 41;
+      hash = (19 * hash) + getDescriptor().hashCode();
+      hash = (37 * hash) + GRANT_ID_FIELD_NUMBER;
+      hash = (53 * hash) + com.google.protobuf.Internal.hashLong(
+          getGrantId());
+      hash = (37 * hash) + SESSION_ID_FIELD_NUMBER;
+      hash = (53 * hash) + com.google.protobuf.Internal.hashLong(
+          getSessionId());
+      hash = (29 * hash) + getUnknownFields().hashCode();
+      memoizedHashCode = hash;
+      return hash;
+    }
+
+    public static dev.holdfast.internal.gen.LockProto.GrantRef parseFrom(
+        java.nio.ByteBuffer data)
+        throws com.google.protobuf.InvalidProtocolBufferException {
+      return PARSER.parseFrom(data);
+    }
+    public static dev.holdfast.internal.gen.LockProto.GrantRef parseFrom(
+        java.nio.ByteBuffer data,
+        com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+        throws com.google.protobuf.InvalidProtocolBufferException {
+      return PARSER.parseFrom(data, extensionRegistry);
+    }
+    public static dev.holdfast.internal.gen.LockProto.GrantRef parseFrom(
+        com.google.protobuf.ByteString data)
+        throws com.google.protobuf.InvalidProtocolBufferException {
+      return PARSER.parseFrom(data);
+    }
+    public static dev.holdfast.internal.gen.LockProto.GrantRef parseFrom(
+        com.google.protobuf.ByteString data,
+        com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+        throws com.google.protobuf.InvalidProtocolBufferException {
+      return PARSER.parseFrom(data, extensionRegistry);
+    }
+    public static dev.holdfast.internal.gen.LockProto.GrantRef parseFrom(byte[] data)
+        throws com.google.protobuf.InvalidProtocolBufferException {
+      return PARSER.parseFrom(data);
+    }
+    public static dev.holdfast.internal.gen.LockProto.GrantRef parseFrom(
+        byte[] data,
+        com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+        throws com.google.protobuf.InvalidProtocolBufferException {
+      return PARSER.parseFrom(data, extensionRegistry);
+    }
+    public static dev.holdfast.internal.gen.LockProto.GrantRef parseFrom(java.io.InputStream input)
+        throws java.io.IOException {
+      return com.google.protobuf.GeneratedMessageV3
+          .parseWithIOException(PARSER, input);
+    }
+    public static dev.holdfast.internal.gen.LockProto.GrantRef parseFrom(
+        java.io.InputStream input,
+        com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+        throws java.io.IOException {
+      return com.google.protobuf.GeneratedMessageV3
+          .parseWithIOException(PARSER, input, extensionRegistry);
+    }
+
+    public static dev.holdfast.internal.gen.LockProto.GrantRef parseDelimitedFrom(java.io.InputStream input)
+        throws java.io.IOException {
+      return com.google.protobuf.GeneratedMessageV3
+          .parseDelimitedWithIOException(PARSER, input);
+    }
+
+    public static dev.holdfast.internal.gen.LockProto.GrantRef parseDelimitedFrom(
+        java.io.InputStream input,
+        com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+        throws java.io.IOException {
+      return com.google.protobuf.GeneratedMessageV3
+          .parseDelimitedWithIOException(PARSER, input, extensionRegistry);
+    }
+    public static dev.holdfast.internal.gen.LockProto.GrantRef parseFrom(
+        com.google.protobuf.CodedInputStream input)
+        throws java.io.IOException {
+      return com.google.protobuf.GeneratedMessageV3
+          .parseWithIOException(PARSER, input);
+    }
+    public static dev.holdfast.internal.gen.LockProto.GrantRef parseFrom(
+        com.google.protobuf.CodedInputStream input,
+        com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+        throws java.io.IOException {
+      return com.google.protobuf.GeneratedMessageV3
+          .parseWithIOException(PARSER, input, extensionRegistry);
+    }
+
+    @java.lang.Override
+    public Builder newBuilderForType() { return newBuilder(); }
+    public static Builder newBuilder() {
+      return DEFAULT_INSTANCE.toBuilder();
+    }
+    public static Builder newBuilder(dev.holdfast.internal.gen.LockProto.GrantRef prototype) {
+      return DEFAULT_INSTANCE.toBuilder().mergeFrom(prototype);
+    }
+    @java.lang.Override
+    public Builder toBuilder() {
+      return this == DEFAULT_INSTANCE
+          ? new Builder() : new Builder().mergeFrom(this);
+    }
+
+    @java.lang.Override
+    protected Builder newBuilderForType(
+        com.google.protobuf.GeneratedMessageV3.BuilderParent parent) {
+      Builder builder = new Builder(parent);
+      return builder;
+    }
+    /**
+     * <pre>
+     * GrantRef identifies a grant and the session that holds it.
+     * </pre>
+     *
+     * Protobuf type {@code holdfast.v1.GrantRef}
+     */
+    public static final class Builder extends
+        com.google.protobuf.GeneratedMessageV3.Builder<Builder> implements
+        // @@protoc_insertion_point(builder_implements:holdfast.v1.GrantRef)
+        dev.holdfast.internal.gen.LockProto.GrantRefOrBuilder {
+      public static final com.google.protobuf.Descriptors.Descriptor
+          getDescriptor() {
+        return dev.holdfast.internal.gen.LockProto.internal_static_holdfast_v1_GrantRef_descriptor;
+      }
+
+      @java.lang.Override
+      protected com.google.protobuf.GeneratedMessageV3.FieldAccessorTable
+          internalGetFieldAccessorTable() {
+        return dev.holdfast.internal.gen.LockProto.internal_static_holdfast_v1_GrantRef_fieldAccessorTable
+            .ensureFieldAccessorsInitialized(
+                dev.holdfast.internal.gen.LockProto.GrantRef.class, dev.holdfast.internal.gen.LockProto.GrantRef.Builder.class);
+      }
+
+      // Construct using dev.holdfast.internal.gen.LockProto.GrantRef.newBuilder()
+      private Builder() {
+
+      }
+
+      private Builder(
+          com.google.protobuf.GeneratedMessageV3.BuilderParent parent) {
+        super(parent);
+
+      }
+      @java.lang.Override
+      public Builder clear() {
+        super.clear();
+        bitField0_ = 0;
+        grantId_ = 0L;
+        sessionId_ = 0L;
+        return this;
+      }
+
+      @java.lang.Override
+      public com.google.protobuf.Descriptors.Descriptor
+          getDescriptorForType() {
+        return dev.holdfast.internal.gen.LockProto.internal_static_holdfast_v1_GrantRef_descriptor;
+      }
+
+      @java.lang.Override
+      public dev.holdfast.internal.gen.LockProto.GrantRef getDefaultInstanceForType() {
+        return dev.holdfast.internal.gen.LockProto.GrantRef.getDefaultInstance();
+      }
+
+      @java.lang.Override
+      public dev.holdfast.internal.gen.LockProto.GrantRef build() {
+        dev.holdfast.internal.gen.LockProto.GrantRef result = buildPartial();
+        if (!result.isInitialized()) {
+          throw newUninitializedMessageException(result);
+        }
+        return result;
+      }
+
+      @java.lang.Override
+      public dev.holdfast.internal.gen.LockProto.GrantRef buildPartial() {
+        dev.holdfast.internal.gen.LockProto.GrantRef result = new dev.holdfast.internal.gen.LockProto.GrantRef(this);
+        if (bitField0_ != 0) { buildPartial0(result); }
+        onBuilt();
+        return result;
+      }
+
+      private void buildPartial0(dev.holdfast.internal.gen.LockProto.GrantRef result) {
+        int from_bitField0_ = bitField0_;
+        if (((from_bitField0_ & 0x00000001) != 0)) {
+          result.grantId_ = grantId_;
+        }
+        if (((from_bitField0_ & 0x00000002) != 0)) {
+          result.sessionId_ = sessionId_;
+        }
+      }
+
+      @java.lang.Override
+      public Builder clone() {
+        return super.clone();
+      }
+      @java.lang.Override
+      public Builder setField(
+          com.google.protobuf.Descriptors.FieldDescriptor field,
+          java.lang.Object value) {
+        return super.setField(field, value);
+      }
+      @java.lang.Override
+      public Builder clearField(
+          com.google.protobuf.Descriptors.FieldDescriptor field) {
+        return super.clearField(field);
+      }
+      @java.lang.Override
+      public Builder clearOneof(
+          com.google.protobuf.Descriptors.OneofDescriptor oneof) {
+        return super.clearOneof(oneof);
+      }
+      @java.lang.Override
+      public Builder setRepeatedField(
+          com.google.protobuf.Descriptors.FieldDescriptor field,
+          int index, java.lang.Object value) {
+        return super.setRepeatedField(field, index, value);
+      }
+      @java.lang.Override
+      public Builder addRepeatedField(
+          com.google.protobuf.Descriptors.FieldDescriptor field,
+          java.lang.Object value) {
+        return super.addRepeatedField(field, value);
+      }
+      @java.lang.Override
+      public Builder mergeFrom(com.google.protobuf.Message other) {
+        if (other instanceof dev.holdfast.internal.gen.LockProto.GrantRef) {
+          return mergeFrom((dev.holdfast.internal.gen.LockProto.GrantRef)other);
+        } else {
+          super.mergeFrom(other);
+          return this;
+        }
+      }
+
+      public Builder mergeFrom(dev.holdfast.internal.gen.LockProto.GrantRef other) {
+        if (other == dev.holdfast.internal.gen.LockProto.GrantRef.getDefaultInstance()) return this;
+        if (other.getGrantId() != 0L) {
+          setGrantId(other.getGrantId());
+        }
+        if (other.getSessionId() != 0L) {
+          setSessionId(other.getSessionId());
+        }
+        this.mergeUnknownFields(other.getUnknownFields());
+        onChanged();
+        return this;
+      }
+
+      @java.lang.Override
+      public final boolean isInitialized() {
+        return true;
+      }
+
+      @java.lang.Override
+      public Builder mergeFrom(
+          com.google.protobuf.CodedInputStream input,
+          com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+          throws java.io.IOException {
+        if (extensionRegistry == null) {
+          throw new java.lang.NullPointerException();
+        }
+        try {
+          boolean done = false;
+          while (!done) {
+            int tag = input.readTag();
+            switch (tag) {
+              case 0:
+                done = true;
+                break;
+              case 8: {
+                grantId_ = input.readInt64();
+                bitField0_ |= 0x00000001;
+                break;
+              } // case 8
+              case 16: {
+                sessionId_ = input.readUInt64();
+                bitField0_ |= 0x00000002;
+                break;
+              } // case 16
+              default: {
+                if (!super.parseUnknownField(input, extensionRegistry, tag)) {
+                  done = true; // was an endgroup tag
+                }
+                break;
+              } // default:
+            } // switch (tag)
+          } // while (!done)
+        } catch (com.google.protobuf.InvalidProtocolBufferException e) {
+          throw e.unwrapIOException();
+        } finally {
+          onChanged();
+        } // finally
+        return this;
+      }
+      private int bitField0_;
+
+      private long grantId_ ;
+      /**
+       * <pre>
+       * ID of the grant.
+       * </pre>
+       *
+       * <code>int64 grant_id = 1 [json_name = "grantId"];</code>
+       * @return The grantId.
+       */
+      @java.lang.Override
+      public long getGrantId() {
+        return grantId_;
+      }
+      /**
+       * <pre>
+       * ID of the grant.
+       * </pre>
+       *
+       * <code>int64 grant_id = 1 [json_name = "grantId"];</code>
+       * @param value The grantId to set.
+       * @return This builder for chaining.
+       */
+      public Builder setGrantId(long value) {
+
+        grantId_ = value;
+        bitField0_ |= 0x00000001;
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * ID of the grant.
+       * </pre>
+       *
+       * <code>int64 grant_id = 1 [json_name = "grantId"];</code>
+       * @return This builder for chaining.
+       */
+      public Builder clearGrantId() {
+        bitField0_ = (bitField0_ & ~0x00000001);
+        grantId_ = 0L;
+        onChanged();
+        return this;
+      }
+
+      private long sessionId_ ;
+      /**
+       * <pre>
+       * Session that holds the grant. Default: the session of the request.
+       * </pre>
+       *
+       * <code>uint64 session_id = 2 [json_name = "sessionId"];</code>
+       * @return The sessionId.
+       */
+      @java.lang.Override
+      public long getSessionId() {
+        return sessionId_;
+      }
+      /**
+       * <pre>
+       * Session that holds the grant. Default: the session of the request.
+       * </pre>
+       *
+       * <code>uint64 session_id = 2 [json_name = "sessionId"];</code>
+       * @param value The sessionId to set.
+       * @return This builder for chaining.
+       */
+      public Builder setSessionId(long value) {
+
+        sessionId_ = value;
+        bitField0_ |= 0x00000002;
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * Session that holds the grant. Default: the session of the request.
+       * </pre>
+       *
+       * <code>uint64 session_id = 2 [json_name = "sessionId"];</code>
+       * @return This builder for chaining.
+       */
+      public Builder clearSessionId() {
+        bitField0_ = (bitField0_ & ~0x00000002);
+        sessionId_ = 0L;
+        onChanged();
+        return this;
+      }
+      @java.lang.Override
+      public final Builder setUnknownFields(
+          final com.google.protobuf.UnknownFieldSet unknownFields) {
+        return super.setUnknownFields(unknownFields);
+      }
+
+      @java.lang.Override
+      public final Builder mergeUnknownFields(
+          final com.google.protobuf.UnknownFieldSet unknownFields) {
+        return super.mergeUnknownFields(unknownFields);
+      }
+
+
+      // @@protoc_insertion_point(builder_scope:holdfast.v1.GrantRef)
+    }
+
+    // @@protoc_insertion_point(class_scope:holdfast.v1.GrantRef)
+    private static final dev.holdfast.internal.gen.LockProto.GrantRef DEFAULT_INSTANCE;
+    static {
+      DEFAULT_INSTANCE = new dev.holdfast.internal.gen.LockProto.GrantRef();
+    }
+
+    public static dev.holdfast.internal.gen.LockProto.GrantRef getDefaultInstance() {
+      return DEFAULT_INSTANCE;
+    }
+
+    private static final com.google.protobuf.Parser<GrantRef>
+        PARSER = new com.google.protobuf.AbstractParser<GrantRef>() {
+      @java.lang.Override
+      public GrantRef parsePartialFrom(
+          com.google.protobuf.CodedInputStream input,
+          com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+          throws com.google.protobuf.InvalidProtocolBufferException {
+        Builder builder = newBuilder();
+        try {
+          builder.mergeFrom(input, extensionRegistry);
+        } catch (com.google.protobuf.InvalidProtocolBufferException e) {
+          throw e.setUnfinishedMessage(builder.buildPartial());
+        } catch (com.google.protobuf.UninitializedMessageException e) {
+          throw e.asInvalidProtocolBufferException().setUnfinishedMessage(builder.buildPartial());
+        } catch (java.io.IOException e) {
+          throw new com.google.protobuf.InvalidProtocolBufferException(e)
+              .setUnfinishedMessage(builder.buildPartial());
+        }
+        return builder.buildPartial();
+      }
+    };
+
+    public static com.google.protobuf.Parser<GrantRef> parser() {
+      return PARSER;
+    }
+
+    @java.lang.Override
+    public com.google.protobuf.Parser<GrantRef> getParserForType() {
+      return PARSER;
+    }
+
+    @java.lang.Override
+    public dev.holdfast.internal.gen.LockProto.GrantRef getDefaultInstanceForType() {
       return DEFAULT_INSTANCE;
     }
 
@@ -31752,6 +32893,35 @@ public final class LockProto {
      */
     com.google.protobuf.ByteString
         getSessionMetadataBytes();
+
+    /**
+     * <pre>
+     * IDs of the grants in which this grant is nested, in ascending order (HF-5.4).
+     * </pre>
+     *
+     * <code>repeated int64 parent_grant_ids = 9 [json_name = "parentGrantIds"];</code>
+     * @return A list containing the parentGrantIds.
+     */
+    java.util.List<java.lang.Long> getParentGrantIdsList();
+    /**
+     * <pre>
+     * IDs of the grants in which this grant is nested, in ascending order (HF-5.4).
+     * </pre>
+     *
+     * <code>repeated int64 parent_grant_ids = 9 [json_name = "parentGrantIds"];</code>
+     * @return The count of parentGrantIds.
+     */
+    int getParentGrantIdsCount();
+    /**
+     * <pre>
+     * IDs of the grants in which this grant is nested, in ascending order (HF-5.4).
+     * </pre>
+     *
+     * <code>repeated int64 parent_grant_ids = 9 [json_name = "parentGrantIds"];</code>
+     * @param index The index of the element to return.
+     * @return The parentGrantIds at the given index.
+     */
+    long getParentGrantIds(int index);
   }
   /**
    * <pre>
@@ -31774,6 +32944,7 @@ public final class LockProto {
       mode_ = 0;
       metadata_ = "";
       sessionMetadata_ = "";
+      parentGrantIds_ = emptyLongList();
     }
 
     @java.lang.Override
@@ -32070,6 +33241,48 @@ public final class LockProto {
       }
     }
 
+    public static final int PARENT_GRANT_IDS_FIELD_NUMBER = 9;
+    @SuppressWarnings("serial")
+    private com.google.protobuf.Internal.LongList parentGrantIds_ =
+        emptyLongList();
+    /**
+     * <pre>
+     * IDs of the grants in which this grant is nested, in ascending order (HF-5.4).
+     * </pre>
+     *
+     * <code>repeated int64 parent_grant_ids = 9 [json_name = "parentGrantIds"];</code>
+     * @return A list containing the parentGrantIds.
+     */
+    @java.lang.Override
+    public java.util.List<java.lang.Long>
+        getParentGrantIdsList() {
+      return parentGrantIds_;
+    }
+    /**
+     * <pre>
+     * IDs of the grants in which this grant is nested, in ascending order (HF-5.4).
+     * </pre>
+     *
+     * <code>repeated int64 parent_grant_ids = 9 [json_name = "parentGrantIds"];</code>
+     * @return The count of parentGrantIds.
+     */
+    public int getParentGrantIdsCount() {
+      return parentGrantIds_.size();
+    }
+    /**
+     * <pre>
+     * IDs of the grants in which this grant is nested, in ascending order (HF-5.4).
+     * </pre>
+     *
+     * <code>repeated int64 parent_grant_ids = 9 [json_name = "parentGrantIds"];</code>
+     * @param index The index of the element to return.
+     * @return The parentGrantIds at the given index.
+     */
+    public long getParentGrantIds(int index) {
+      return parentGrantIds_.getLong(index);
+    }
+    private int parentGrantIdsMemoizedSerializedSize = -1;
+
     private byte memoizedIsInitialized = -1;
     @java.lang.Override
     public final boolean isInitialized() {
@@ -32084,6 +33297,7 @@ public final class LockProto {
     @java.lang.Override
     public void writeTo(com.google.protobuf.CodedOutputStream output)
                         throws java.io.IOException {
+      getSerializedSize();
       if (sessionId_ != 0L) {
         output.writeUInt64(1, sessionId_);
       }
@@ -32107,6 +33321,13 @@ public final class LockProto {
       }
       if (!com.google.protobuf.GeneratedMessageV3.isStringEmpty(sessionMetadata_)) {
         com.google.protobuf.GeneratedMessageV3.writeString(output, 8, sessionMetadata_);
+      }
+      if (getParentGrantIdsList().size() > 0) {
+        output.writeUInt32NoTag(74);
+        output.writeUInt32NoTag(parentGrantIdsMemoizedSerializedSize);
+      }
+      for (int i = 0; i < parentGrantIds_.size(); i++) {
+        output.writeInt64NoTag(parentGrantIds_.getLong(i));
       }
       getUnknownFields().writeTo(output);
     }
@@ -32146,6 +33367,20 @@ public final class LockProto {
       if (!com.google.protobuf.GeneratedMessageV3.isStringEmpty(sessionMetadata_)) {
         size += com.google.protobuf.GeneratedMessageV3.computeStringSize(8, sessionMetadata_);
       }
+      {
+        int dataSize = 0;
+        for (int i = 0; i < parentGrantIds_.size(); i++) {
+          dataSize += com.google.protobuf.CodedOutputStream
+            .computeInt64SizeNoTag(parentGrantIds_.getLong(i));
+        }
+        size += dataSize;
+        if (!getParentGrantIdsList().isEmpty()) {
+          size += 1;
+          size += com.google.protobuf.CodedOutputStream
+              .computeInt32SizeNoTag(dataSize);
+        }
+        parentGrantIdsMemoizedSerializedSize = dataSize;
+      }
       size += getUnknownFields().getSerializedSize();
       memoizedSize = size;
       return size;
@@ -32182,6 +33417,8 @@ public final class LockProto {
       }
       if (!getSessionMetadata()
           .equals(other.getSessionMetadata())) return false;
+      if (!getParentGrantIdsList()
+          .equals(other.getParentGrantIdsList())) return false;
       if (!getUnknownFields().equals(other.getUnknownFields())) return false;
       return true;
     }
@@ -32215,6 +33452,10 @@ public final class LockProto {
       }
       hash = (37 * hash) + SESSION_METADATA_FIELD_NUMBER;
       hash = (53 * hash) + getSessionMetadata().hashCode();
+      if (getParentGrantIdsCount() > 0) {
+        hash = (37 * hash) + PARENT_GRANT_IDS_FIELD_NUMBER;
+        hash = (53 * hash) + getParentGrantIdsList().hashCode();
+      }
       hash = (29 * hash) + getUnknownFields().hashCode();
       memoizedHashCode = hash;
       return hash;
@@ -32373,6 +33614,7 @@ public final class LockProto {
           ageBuilder_ = null;
         }
         sessionMetadata_ = "";
+        parentGrantIds_ = emptyLongList();
         return this;
       }
 
@@ -32436,6 +33678,10 @@ public final class LockProto {
         }
         if (((from_bitField0_ & 0x00000080) != 0)) {
           result.sessionMetadata_ = sessionMetadata_;
+        }
+        if (((from_bitField0_ & 0x00000100) != 0)) {
+          parentGrantIds_.makeImmutable();
+          result.parentGrantIds_ = parentGrantIds_;
         }
         result.bitField0_ |= to_bitField0_;
       }
@@ -32514,6 +33760,17 @@ public final class LockProto {
           bitField0_ |= 0x00000080;
           onChanged();
         }
+        if (!other.parentGrantIds_.isEmpty()) {
+          if (parentGrantIds_.isEmpty()) {
+            parentGrantIds_ = other.parentGrantIds_;
+            parentGrantIds_.makeImmutable();
+            bitField0_ |= 0x00000100;
+          } else {
+            ensureParentGrantIdsIsMutable();
+            parentGrantIds_.addAll(other.parentGrantIds_);
+          }
+          onChanged();
+        }
         this.mergeUnknownFields(other.getUnknownFields());
         onChanged();
         return this;
@@ -32584,6 +33841,22 @@ public final class LockProto {
                 bitField0_ |= 0x00000080;
                 break;
               } // case 66
+              case 72: {
+                long v = input.readInt64();
+                ensureParentGrantIdsIsMutable();
+                parentGrantIds_.addLong(v);
+                break;
+              } // case 72
+              case 74: {
+                int length = input.readRawVarint32();
+                int limit = input.pushLimit(length);
+                ensureParentGrantIdsIsMutable();
+                while (input.getBytesUntilLimit() > 0) {
+                  parentGrantIds_.addLong(input.readInt64());
+                }
+                input.popLimit(limit);
+                break;
+              } // case 74
               default: {
                 if (!super.parseUnknownField(input, extensionRegistry, tag)) {
                   done = true; // was an endgroup tag
@@ -33348,6 +34621,118 @@ public final class LockProto {
         checkByteStringIsUtf8(value);
         sessionMetadata_ = value;
         bitField0_ |= 0x00000080;
+        onChanged();
+        return this;
+      }
+
+      private com.google.protobuf.Internal.LongList parentGrantIds_ = emptyLongList();
+      private void ensureParentGrantIdsIsMutable() {
+        if (!parentGrantIds_.isModifiable()) {
+          parentGrantIds_ = makeMutableCopy(parentGrantIds_);
+        }
+        bitField0_ |= 0x00000100;
+      }
+      /**
+       * <pre>
+       * IDs of the grants in which this grant is nested, in ascending order (HF-5.4).
+       * </pre>
+       *
+       * <code>repeated int64 parent_grant_ids = 9 [json_name = "parentGrantIds"];</code>
+       * @return A list containing the parentGrantIds.
+       */
+      public java.util.List<java.lang.Long>
+          getParentGrantIdsList() {
+        parentGrantIds_.makeImmutable();
+        return parentGrantIds_;
+      }
+      /**
+       * <pre>
+       * IDs of the grants in which this grant is nested, in ascending order (HF-5.4).
+       * </pre>
+       *
+       * <code>repeated int64 parent_grant_ids = 9 [json_name = "parentGrantIds"];</code>
+       * @return The count of parentGrantIds.
+       */
+      public int getParentGrantIdsCount() {
+        return parentGrantIds_.size();
+      }
+      /**
+       * <pre>
+       * IDs of the grants in which this grant is nested, in ascending order (HF-5.4).
+       * </pre>
+       *
+       * <code>repeated int64 parent_grant_ids = 9 [json_name = "parentGrantIds"];</code>
+       * @param index The index of the element to return.
+       * @return The parentGrantIds at the given index.
+       */
+      public long getParentGrantIds(int index) {
+        return parentGrantIds_.getLong(index);
+      }
+      /**
+       * <pre>
+       * IDs of the grants in which this grant is nested, in ascending order (HF-5.4).
+       * </pre>
+       *
+       * <code>repeated int64 parent_grant_ids = 9 [json_name = "parentGrantIds"];</code>
+       * @param index The index to set the value at.
+       * @param value The parentGrantIds to set.
+       * @return This builder for chaining.
+       */
+      public Builder setParentGrantIds(
+          int index, long value) {
+
+        ensureParentGrantIdsIsMutable();
+        parentGrantIds_.setLong(index, value);
+        bitField0_ |= 0x00000100;
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * IDs of the grants in which this grant is nested, in ascending order (HF-5.4).
+       * </pre>
+       *
+       * <code>repeated int64 parent_grant_ids = 9 [json_name = "parentGrantIds"];</code>
+       * @param value The parentGrantIds to add.
+       * @return This builder for chaining.
+       */
+      public Builder addParentGrantIds(long value) {
+
+        ensureParentGrantIdsIsMutable();
+        parentGrantIds_.addLong(value);
+        bitField0_ |= 0x00000100;
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * IDs of the grants in which this grant is nested, in ascending order (HF-5.4).
+       * </pre>
+       *
+       * <code>repeated int64 parent_grant_ids = 9 [json_name = "parentGrantIds"];</code>
+       * @param values The parentGrantIds to add.
+       * @return This builder for chaining.
+       */
+      public Builder addAllParentGrantIds(
+          java.lang.Iterable<? extends java.lang.Long> values) {
+        ensureParentGrantIdsIsMutable();
+        com.google.protobuf.AbstractMessageLite.Builder.addAll(
+            values, parentGrantIds_);
+        bitField0_ |= 0x00000100;
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * IDs of the grants in which this grant is nested, in ascending order (HF-5.4).
+       * </pre>
+       *
+       * <code>repeated int64 parent_grant_ids = 9 [json_name = "parentGrantIds"];</code>
+       * @return This builder for chaining.
+       */
+      public Builder clearParentGrantIds() {
+        parentGrantIds_ = emptyLongList();
+        bitField0_ = (bitField0_ & ~0x00000100);
         onChanged();
         return this;
       }
@@ -37981,6 +39366,35 @@ public final class LockProto {
      * <code>.holdfast.v1.ClusterRef cluster = 14 [json_name = "cluster"];</code>
      */
     dev.holdfast.internal.gen.TypesProto.ClusterRefOrBuilder getClusterOrBuilder();
+
+    /**
+     * <pre>
+     * With GRANTED: IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
+     * </pre>
+     *
+     * <code>repeated int64 parent_grant_ids = 15 [json_name = "parentGrantIds"];</code>
+     * @return A list containing the parentGrantIds.
+     */
+    java.util.List<java.lang.Long> getParentGrantIdsList();
+    /**
+     * <pre>
+     * With GRANTED: IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
+     * </pre>
+     *
+     * <code>repeated int64 parent_grant_ids = 15 [json_name = "parentGrantIds"];</code>
+     * @return The count of parentGrantIds.
+     */
+    int getParentGrantIdsCount();
+    /**
+     * <pre>
+     * With GRANTED: IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
+     * </pre>
+     *
+     * <code>repeated int64 parent_grant_ids = 15 [json_name = "parentGrantIds"];</code>
+     * @param index The index of the element to return.
+     * @return The parentGrantIds at the given index.
+     */
+    long getParentGrantIds(int index);
   }
   /**
    * <pre>
@@ -38006,6 +39420,7 @@ public final class LockProto {
       ended_ = 0;
       detail_ = "";
       cursor_ = "";
+      parentGrantIds_ = emptyLongList();
     }
 
     @java.lang.Override
@@ -38483,6 +39898,48 @@ public final class LockProto {
       return cluster_ == null ? dev.holdfast.internal.gen.TypesProto.ClusterRef.getDefaultInstance() : cluster_;
     }
 
+    public static final int PARENT_GRANT_IDS_FIELD_NUMBER = 15;
+    @SuppressWarnings("serial")
+    private com.google.protobuf.Internal.LongList parentGrantIds_ =
+        emptyLongList();
+    /**
+     * <pre>
+     * With GRANTED: IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
+     * </pre>
+     *
+     * <code>repeated int64 parent_grant_ids = 15 [json_name = "parentGrantIds"];</code>
+     * @return A list containing the parentGrantIds.
+     */
+    @java.lang.Override
+    public java.util.List<java.lang.Long>
+        getParentGrantIdsList() {
+      return parentGrantIds_;
+    }
+    /**
+     * <pre>
+     * With GRANTED: IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
+     * </pre>
+     *
+     * <code>repeated int64 parent_grant_ids = 15 [json_name = "parentGrantIds"];</code>
+     * @return The count of parentGrantIds.
+     */
+    public int getParentGrantIdsCount() {
+      return parentGrantIds_.size();
+    }
+    /**
+     * <pre>
+     * With GRANTED: IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
+     * </pre>
+     *
+     * <code>repeated int64 parent_grant_ids = 15 [json_name = "parentGrantIds"];</code>
+     * @param index The index of the element to return.
+     * @return The parentGrantIds at the given index.
+     */
+    public long getParentGrantIds(int index) {
+      return parentGrantIds_.getLong(index);
+    }
+    private int parentGrantIdsMemoizedSerializedSize = -1;
+
     private byte memoizedIsInitialized = -1;
     @java.lang.Override
     public final boolean isInitialized() {
@@ -38497,6 +39954,7 @@ public final class LockProto {
     @java.lang.Override
     public void writeTo(com.google.protobuf.CodedOutputStream output)
                         throws java.io.IOException {
+      getSerializedSize();
       if (kind_ != dev.holdfast.internal.gen.LockProto.LockEventKind.LOCK_EVENT_KIND_UNSPECIFIED.getNumber()) {
         output.writeEnum(1, kind_);
       }
@@ -38538,6 +39996,13 @@ public final class LockProto {
       }
       if (((bitField0_ & 0x00000004) != 0)) {
         output.writeMessage(14, getCluster());
+      }
+      if (getParentGrantIdsList().size() > 0) {
+        output.writeUInt32NoTag(122);
+        output.writeUInt32NoTag(parentGrantIdsMemoizedSerializedSize);
+      }
+      for (int i = 0; i < parentGrantIds_.size(); i++) {
+        output.writeInt64NoTag(parentGrantIds_.getLong(i));
       }
       getUnknownFields().writeTo(output);
     }
@@ -38601,6 +40066,20 @@ public final class LockProto {
         size += com.google.protobuf.CodedOutputStream
           .computeMessageSize(14, getCluster());
       }
+      {
+        int dataSize = 0;
+        for (int i = 0; i < parentGrantIds_.size(); i++) {
+          dataSize += com.google.protobuf.CodedOutputStream
+            .computeInt64SizeNoTag(parentGrantIds_.getLong(i));
+        }
+        size += dataSize;
+        if (!getParentGrantIdsList().isEmpty()) {
+          size += 1;
+          size += com.google.protobuf.CodedOutputStream
+              .computeInt32SizeNoTag(dataSize);
+        }
+        parentGrantIdsMemoizedSerializedSize = dataSize;
+      }
       size += getUnknownFields().getSerializedSize();
       memoizedSize = size;
       return size;
@@ -38650,6 +40129,8 @@ public final class LockProto {
         if (!getCluster()
             .equals(other.getCluster())) return false;
       }
+      if (!getParentGrantIdsList()
+          .equals(other.getParentGrantIdsList())) return false;
       if (!getUnknownFields().equals(other.getUnknownFields())) return false;
       return true;
     }
@@ -38700,6 +40181,10 @@ public final class LockProto {
       if (hasCluster()) {
         hash = (37 * hash) + CLUSTER_FIELD_NUMBER;
         hash = (53 * hash) + getCluster().hashCode();
+      }
+      if (getParentGrantIdsCount() > 0) {
+        hash = (37 * hash) + PARENT_GRANT_IDS_FIELD_NUMBER;
+        hash = (53 * hash) + getParentGrantIdsList().hashCode();
       }
       hash = (29 * hash) + getUnknownFields().hashCode();
       memoizedHashCode = hash;
@@ -38877,6 +40362,7 @@ public final class LockProto {
           clusterBuilder_.dispose();
           clusterBuilder_ = null;
         }
+        parentGrantIds_ = emptyLongList();
         return this;
       }
 
@@ -38971,6 +40457,10 @@ public final class LockProto {
               ? cluster_
               : clusterBuilder_.build();
           to_bitField0_ |= 0x00000004;
+        }
+        if (((from_bitField0_ & 0x00004000) != 0)) {
+          parentGrantIds_.makeImmutable();
+          result.parentGrantIds_ = parentGrantIds_;
         }
         result.bitField0_ |= to_bitField0_;
       }
@@ -39090,6 +40580,17 @@ public final class LockProto {
         if (other.hasCluster()) {
           mergeCluster(other.getCluster());
         }
+        if (!other.parentGrantIds_.isEmpty()) {
+          if (parentGrantIds_.isEmpty()) {
+            parentGrantIds_ = other.parentGrantIds_;
+            parentGrantIds_.makeImmutable();
+            bitField0_ |= 0x00004000;
+          } else {
+            ensureParentGrantIdsIsMutable();
+            parentGrantIds_.addAll(other.parentGrantIds_);
+          }
+          onChanged();
+        }
         this.mergeUnknownFields(other.getUnknownFields());
         onChanged();
         return this;
@@ -39200,6 +40701,22 @@ public final class LockProto {
                 bitField0_ |= 0x00002000;
                 break;
               } // case 114
+              case 120: {
+                long v = input.readInt64();
+                ensureParentGrantIdsIsMutable();
+                parentGrantIds_.addLong(v);
+                break;
+              } // case 120
+              case 122: {
+                int length = input.readRawVarint32();
+                int limit = input.pushLimit(length);
+                ensureParentGrantIdsIsMutable();
+                while (input.getBytesUntilLimit() > 0) {
+                  parentGrantIds_.addLong(input.readInt64());
+                }
+                input.popLimit(limit);
+                break;
+              } // case 122
               default: {
                 if (!super.parseUnknownField(input, extensionRegistry, tag)) {
                   done = true; // was an endgroup tag
@@ -40669,6 +42186,118 @@ public final class LockProto {
           cluster_ = null;
         }
         return clusterBuilder_;
+      }
+
+      private com.google.protobuf.Internal.LongList parentGrantIds_ = emptyLongList();
+      private void ensureParentGrantIdsIsMutable() {
+        if (!parentGrantIds_.isModifiable()) {
+          parentGrantIds_ = makeMutableCopy(parentGrantIds_);
+        }
+        bitField0_ |= 0x00004000;
+      }
+      /**
+       * <pre>
+       * With GRANTED: IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
+       * </pre>
+       *
+       * <code>repeated int64 parent_grant_ids = 15 [json_name = "parentGrantIds"];</code>
+       * @return A list containing the parentGrantIds.
+       */
+      public java.util.List<java.lang.Long>
+          getParentGrantIdsList() {
+        parentGrantIds_.makeImmutable();
+        return parentGrantIds_;
+      }
+      /**
+       * <pre>
+       * With GRANTED: IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
+       * </pre>
+       *
+       * <code>repeated int64 parent_grant_ids = 15 [json_name = "parentGrantIds"];</code>
+       * @return The count of parentGrantIds.
+       */
+      public int getParentGrantIdsCount() {
+        return parentGrantIds_.size();
+      }
+      /**
+       * <pre>
+       * With GRANTED: IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
+       * </pre>
+       *
+       * <code>repeated int64 parent_grant_ids = 15 [json_name = "parentGrantIds"];</code>
+       * @param index The index of the element to return.
+       * @return The parentGrantIds at the given index.
+       */
+      public long getParentGrantIds(int index) {
+        return parentGrantIds_.getLong(index);
+      }
+      /**
+       * <pre>
+       * With GRANTED: IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
+       * </pre>
+       *
+       * <code>repeated int64 parent_grant_ids = 15 [json_name = "parentGrantIds"];</code>
+       * @param index The index to set the value at.
+       * @param value The parentGrantIds to set.
+       * @return This builder for chaining.
+       */
+      public Builder setParentGrantIds(
+          int index, long value) {
+
+        ensureParentGrantIdsIsMutable();
+        parentGrantIds_.setLong(index, value);
+        bitField0_ |= 0x00004000;
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * With GRANTED: IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
+       * </pre>
+       *
+       * <code>repeated int64 parent_grant_ids = 15 [json_name = "parentGrantIds"];</code>
+       * @param value The parentGrantIds to add.
+       * @return This builder for chaining.
+       */
+      public Builder addParentGrantIds(long value) {
+
+        ensureParentGrantIdsIsMutable();
+        parentGrantIds_.addLong(value);
+        bitField0_ |= 0x00004000;
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * With GRANTED: IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
+       * </pre>
+       *
+       * <code>repeated int64 parent_grant_ids = 15 [json_name = "parentGrantIds"];</code>
+       * @param values The parentGrantIds to add.
+       * @return This builder for chaining.
+       */
+      public Builder addAllParentGrantIds(
+          java.lang.Iterable<? extends java.lang.Long> values) {
+        ensureParentGrantIdsIsMutable();
+        com.google.protobuf.AbstractMessageLite.Builder.addAll(
+            values, parentGrantIds_);
+        bitField0_ |= 0x00004000;
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * With GRANTED: IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
+       * </pre>
+       *
+       * <code>repeated int64 parent_grant_ids = 15 [json_name = "parentGrantIds"];</code>
+       * @return This builder for chaining.
+       */
+      public Builder clearParentGrantIds() {
+        parentGrantIds_ = emptyLongList();
+        bitField0_ = (bitField0_ & ~0x00004000);
+        onChanged();
+        return this;
       }
       @java.lang.Override
       public final Builder setUnknownFields(
@@ -45177,6 +46806,11 @@ public final class LockProto {
     com.google.protobuf.GeneratedMessageV3.FieldAccessorTable
       internal_static_holdfast_v1_AcquireRequest_fieldAccessorTable;
   private static final com.google.protobuf.Descriptors.Descriptor
+    internal_static_holdfast_v1_GrantRef_descriptor;
+  private static final 
+    com.google.protobuf.GeneratedMessageV3.FieldAccessorTable
+      internal_static_holdfast_v1_GrantRef_fieldAccessorTable;
+  private static final com.google.protobuf.Descriptors.Descriptor
     internal_static_holdfast_v1_AcquireResponse_descriptor;
   private static final 
     com.google.protobuf.GeneratedMessageV3.FieldAccessorTable
@@ -45322,7 +46956,7 @@ public final class LockProto {
       "R\007convert\0222\n\005renew\030\005 \001(\0132\032.holdfast.v1.R" +
       "enewResponseH\000R\005renew\0225\n\006cancel\030\006 \001(\0132\033." +
       "holdfast.v1.CancelResponseH\000R\006cancelB\010\n\006" +
-      "result\"\271\005\n\016AcquireRequest\022\022\n\004name\030\001 \001(\tR" +
+      "result\"\352\005\n\016AcquireRequest\022\022\n\004name\030\001 \001(\tR" +
       "\004name\022%\n\004mode\030\002 \001(\0162\021.holdfast.v1.ModeR\004" +
       "mode\022*\n\006claims\030\003 \003(\0132\022.holdfast.v1.Claim" +
       "R\006claims\022-\n\004wait\030\004 \001(\0132\031.google.protobuf" +
@@ -45339,171 +46973,176 @@ public final class LockProto {
       "rant\210\001\001\022\032\n\010metadata\030\017 \001(\tR\010metadata\022\034\n\tn" +
       "amespace\030\020 \001(\tR\tnamespace\022+\n\003ttl\030\021 \001(\0132\031" +
       ".google.protobuf.DurationR\003ttl\022\024\n\005nonce\030" +
-      "\022 \001(\tR\005nonceB\014\n\n_reentrant\"\355\003\n\017AcquireRe" +
-      "sponse\022.\n\007outcome\030\001 \001(\0162\024.holdfast.v1.Ou" +
-      "tcomeR\007outcome\022\035\n\nsession_id\030\002 \001(\004R\tsess" +
-      "ionId\022(\n\005grant\030\003 \001(\0132\022.holdfast.v1.Grant" +
-      "R\005grant\022\032\n\010position\030\004 \001(\rR\010position\0220\n\010b" +
-      "lockers\030\005 \003(\0132\024.holdfast.v1.BlockerR\010blo" +
-      "ckers\022%\n\016blockers_total\030\006 \001(\rR\rblockersT" +
-      "otal\022(\n\005cycle\030\007 \001(\0132\022.holdfast.v1.CycleR" +
-      "\005cycle\022,\n\005ended\030\010 \001(\0162\026.holdfast.v1.EndR" +
-      "easonR\005ended\022\026\n\006detail\030\t \001(\tR\006detail\022(\n\005" +
-      "stamp\030\n \001(\0132\022.holdfast.v1.StampR\005stamp\022\037" +
-      "\n\013first_index\030\013 \001(\004R\nfirstIndex\0221\n\007clust" +
-      "er\030\014 \001(\0132\027.holdfast.v1.ClusterRefR\007clust" +
-      "er\"\177\n\016ReleaseRequest\022\031\n\010grant_id\030\001 \001(\003R\007" +
-      "grantId\022\035\n\nsession_id\030\002 \001(\004R\tsessionId\022\035" +
-      "\n\nrequest_id\030\003 \001(\004R\trequestId\022\024\n\005acked\030\004" +
-      " \001(\004R\005acked\"\245\001\n\017ReleaseResponse\022\024\n\005depth" +
-      "\030\001 \001(\rR\005depth\022(\n\005stamp\030\002 \001(\0132\022.holdfast." +
-      "v1.StampR\005stamp\022\037\n\013first_index\030\003 \001(\004R\nfi" +
-      "rstIndex\0221\n\007cluster\030\004 \001(\0132\027.holdfast.v1." +
-      "ClusterRefR\007cluster\"\327\002\n\016ConvertRequest\022\031" +
-      "\n\010grant_id\030\001 \001(\003R\007grantId\022\022\n\004name\030\002 \001(\tR" +
-      "\004name\022%\n\004mode\030\003 \001(\0162\021.holdfast.v1.ModeR\004" +
-      "mode\022\022\n\004drop\030\004 \001(\010R\004drop\022-\n\004wait\030\005 \001(\0132\031" +
-      ".google.protobuf.DurationR\004wait\022\035\n\nsessi" +
-      "on_id\030\006 \001(\004R\tsessionId\022\035\n\nrequest_id\030\007 \001" +
-      "(\004R\trequestId\022\024\n\005acked\030\010 \001(\004R\005acked\022\032\n\010p" +
-      "riority\030\t \001(\005R\010priority\022<\n\013on_deadlock\030\n" +
-      " \001(\0162\033.holdfast.v1.DeadlockActionR\nonDea" +
-      "dlock\"\316\003\n\017ConvertResponse\022.\n\007outcome\030\001 \001" +
-      "(\0162\024.holdfast.v1.OutcomeR\007outcome\022(\n\005gra" +
-      "nt\030\002 \001(\0132\022.holdfast.v1.GrantR\005grant\022\032\n\010p" +
-      "osition\030\003 \001(\rR\010position\0220\n\010blockers\030\004 \003(" +
-      "\0132\024.holdfast.v1.BlockerR\010blockers\022%\n\016blo" +
-      "ckers_total\030\005 \001(\rR\rblockersTotal\022(\n\005cycl" +
-      "e\030\006 \001(\0132\022.holdfast.v1.CycleR\005cycle\022,\n\005en" +
-      "ded\030\007 \001(\0162\026.holdfast.v1.EndReasonR\005ended" +
-      "\022\026\n\006detail\030\010 \001(\tR\006detail\022(\n\005stamp\030\t \001(\0132" +
-      "\022.holdfast.v1.StampR\005stamp\022\037\n\013first_inde" +
-      "x\030\n \001(\004R\nfirstIndex\0221\n\007cluster\030\013 \001(\0132\027.h" +
-      "oldfast.v1.ClusterRefR\007cluster\"}\n\014RenewR" +
-      "equest\022\031\n\010grant_id\030\001 \001(\003R\007grantId\022\035\n\nses" +
-      "sion_id\030\002 \001(\004R\tsessionId\022\035\n\nrequest_id\030\003" +
-      " \001(\004R\trequestId\022\024\n\005acked\030\004 \001(\004R\005acked\"\267\001" +
-      "\n\rRenewResponse\022(\n\005grant\030\001 \001(\0132\022.holdfas" +
-      "t.v1.GrantR\005grant\022(\n\005stamp\030\002 \001(\0132\022.holdf" +
-      "ast.v1.StampR\005stamp\022\037\n\013first_index\030\003 \001(\004" +
-      "R\nfirstIndex\0221\n\007cluster\030\004 \001(\0132\027.holdfast" +
-      ".v1.ClusterRefR\007cluster\"c\n\rCancelRequest" +
-      "\022\035\n\nsession_id\030\001 \001(\004R\tsessionId\022\035\n\nreque" +
-      "st_id\030\002 \001(\004R\trequestId\022\024\n\005acked\030\003 \001(\004R\005a" +
-      "cked\"\300\002\n\016CancelResponse\022.\n\007outcome\030\001 \001(\016" +
-      "2\024.holdfast.v1.OutcomeR\007outcome\022(\n\005grant" +
-      "\030\002 \001(\0132\022.holdfast.v1.GrantR\005grant\022(\n\005cyc" +
-      "le\030\003 \001(\0132\022.holdfast.v1.CycleR\005cycle\022,\n\005e" +
-      "nded\030\004 \001(\0162\026.holdfast.v1.EndReasonR\005ende" +
-      "d\022(\n\005stamp\030\005 \001(\0132\022.holdfast.v1.StampR\005st" +
-      "amp\022\037\n\013first_index\030\006 \001(\004R\nfirstIndex\0221\n\007" +
-      "cluster\030\007 \001(\0132\027.holdfast.v1.ClusterRefR\007" +
-      "cluster\"X\n\016GetLockRequest\022\022\n\004name\030\001 \001(\tR" +
-      "\004name\022\034\n\tnamespace\030\002 \001(\tR\tnamespace\022\024\n\005s" +
-      "tale\030\003 \001(\010R\005stale\"\225\001\n\017GetLockResponse\022%\n" +
-      "\004lock\030\001 \001(\0132\021.holdfast.v1.LockR\004lock\022(\n\005" +
-      "stamp\030\002 \001(\0132\022.holdfast.v1.StampR\005stamp\0221" +
-      "\n\007cluster\030\003 \001(\0132\027.holdfast.v1.ClusterRef" +
-      "R\007cluster\"\232\001\n\020ListLocksRequest\022\026\n\006prefix" +
-      "\030\001 \001(\tR\006prefix\022\034\n\tnamespace\030\002 \001(\tR\tnames" +
-      "pace\022\033\n\tpage_size\030\003 \001(\rR\010pageSize\022\035\n\npag" +
-      "e_token\030\004 \001(\tR\tpageToken\022\024\n\005stale\030\005 \001(\010R" +
-      "\005stale\"\301\001\n\021ListLocksResponse\022\'\n\005locks\030\001 " +
-      "\003(\0132\021.holdfast.v1.LockR\005locks\022&\n\017next_pa" +
-      "ge_token\030\002 \001(\tR\rnextPageToken\022(\n\005stamp\030\003" +
-      " \001(\0132\022.holdfast.v1.StampR\005stamp\0221\n\007clust" +
-      "er\030\004 \001(\0132\027.holdfast.v1.ClusterRefR\007clust" +
-      "er\"\356\001\n\004Lock\022\022\n\004name\030\001 \001(\tR\004name\022-\n\007holde" +
-      "rs\030\002 \003(\0132\023.holdfast.v1.HolderR\007holders\022#" +
-      "\n\rholders_total\030\003 \001(\rR\014holdersTotal\022-\n\007w" +
-      "aiters\030\004 \003(\0132\023.holdfast.v1.WaiterR\007waite" +
-      "rs\022#\n\rwaiters_total\030\005 \001(\rR\014waitersTotal\022" +
-      "*\n\006ghosts\030\006 \003(\0132\022.holdfast.v1.GhostR\006gho" +
-      "sts\"\234\002\n\006Holder\022\035\n\nsession_id\030\001 \001(\004R\tsess" +
-      "ionId\022\024\n\005owner\030\002 \001(\tR\005owner\022%\n\004mode\030\003 \001(" +
-      "\0162\021.holdfast.v1.ModeR\004mode\022\030\n\007implied\030\004 " +
-      "\001(\010R\007implied\022(\n\005grant\030\005 \001(\0132\022.holdfast.v" +
-      "1.GrantR\005grant\022\032\n\010metadata\030\006 \001(\tR\010metada" +
-      "ta\022+\n\003age\030\007 \001(\0132\031.google.protobuf.Durati" +
-      "onR\003age\022)\n\020session_metadata\030\010 \001(\tR\017sessi" +
-      "onMetadata\"\204\003\n\006Waiter\022\035\n\nsession_id\030\001 \001(" +
-      "\004R\tsessionId\022\024\n\005owner\030\002 \001(\tR\005owner\022\035\n\nre" +
-      "quest_id\030\003 \001(\004R\trequestId\022%\n\004mode\030\004 \001(\0162" +
-      "\021.holdfast.v1.ModeR\004mode\022*\n\006claims\030\005 \003(\013" +
-      "2\022.holdfast.v1.ClaimR\006claims\022\032\n\010position" +
-      "\030\006 \001(\rR\010position\022\032\n\010priority\030\007 \001(\005R\010prio" +
-      "rity\022+\n\003age\030\010 \001(\0132\031.google.protobuf.Dura" +
-      "tionR\003age\0226\n\twait_left\030\t \001(\0132\031.google.pr" +
-      "otobuf.DurationR\010waitLeft\022\032\n\010metadata\030\n " +
-      "\001(\tR\010metadata\022\032\n\010converts\030\013 \001(\003R\010convert" +
-      "s\"\203\001\n\005Ghost\022\031\n\010grant_id\030\001 \001(\003R\007grantId\022%" +
-      "\n\004mode\030\002 \001(\0162\021.holdfast.v1.ModeR\004mode\0228\n" +
-      "\nexpires_in\030\003 \001(\0132\031.google.protobuf.Dura" +
-      "tionR\texpiresIn\"a\n\021WatchLocksRequest\022\026\n\006" +
-      "prefix\030\001 \001(\tR\006prefix\022\034\n\tnamespace\030\002 \001(\tR" +
-      "\tnamespace\022\026\n\006cursor\030\003 \001(\tR\006cursor\"\212\004\n\022W" +
-      "atchLocksResponse\022.\n\004kind\030\001 \001(\0162\032.holdfa" +
-      "st.v1.LockEventKindR\004kind\022*\n\006claims\030\002 \003(" +
-      "\0132\022.holdfast.v1.ClaimR\006claims\022\035\n\nsession" +
-      "_id\030\003 \001(\004R\tsessionId\022\024\n\005owner\030\004 \001(\tR\005own" +
-      "er\022\035\n\nrequest_id\030\005 \001(\004R\trequestId\022\031\n\010gra" +
-      "nt_id\030\006 \001(\003R\007grantId\022\024\n\005token\030\007 \001(\003R\005tok" +
-      "en\022.\n\007outcome\030\010 \001(\0162\024.holdfast.v1.Outcom" +
-      "eR\007outcome\022,\n\005ended\030\t \001(\0162\026.holdfast.v1." +
-      "EndReasonR\005ended\022(\n\005cycle\030\n \001(\0132\022.holdfa" +
-      "st.v1.CycleR\005cycle\022\026\n\006detail\030\013 \001(\tR\006deta" +
-      "il\022(\n\005stamp\030\014 \001(\0132\022.holdfast.v1.StampR\005s" +
-      "tamp\022\026\n\006cursor\030\r \001(\tR\006cursor\0221\n\007cluster\030" +
-      "\016 \001(\0132\027.holdfast.v1.ClusterRefR\007cluster\"" +
-      "\232\001\n\022ExplainWaitRequest\022\035\n\nsession_id\030\001 \001" +
-      "(\004R\tsessionId\022\035\n\nrequest_id\030\002 \001(\004R\treque" +
-      "stId\022\022\n\004name\030\003 \001(\tR\004name\022\034\n\tnamespace\030\004 " +
-      "\001(\tR\tnamespace\022\024\n\005stale\030\005 \001(\010R\005stale\"\346\001\n" +
-      "\023ExplainWaitResponse\022\030\n\007waiting\030\001 \001(\010R\007w" +
-      "aiting\022+\n\006waiter\030\002 \001(\0132\023.holdfast.v1.Wai" +
-      "terR\006waiter\022+\n\005steps\030\003 \003(\0132\025.holdfast.v1" +
-      ".WaitStepR\005steps\022(\n\005stamp\030\004 \001(\0132\022.holdfa" +
-      "st.v1.StampR\005stamp\0221\n\007cluster\030\005 \001(\0132\027.ho" +
-      "ldfast.v1.ClusterRefR\007cluster\"\237\002\n\010WaitSt" +
-      "ep\022\032\n\010distance\030\001 \001(\rR\010distance\022.\n\007blocke" +
-      "r\030\002 \001(\0132\024.holdfast.v1.BlockerR\007blocker\022+" +
-      "\n\003age\030\003 \001(\0132\031.google.protobuf.DurationR\003" +
-      "age\022)\n\020session_metadata\030\004 \001(\tR\017sessionMe" +
-      "tadata\022G\n\022session_expires_in\030\005 \001(\0132\031.goo" +
-      "gle.protobuf.DurationR\020sessionExpiresIn\022" +
-      "&\n\017session_at_risk\030\006 \001(\010R\rsessionAtRisk*" +
-      "\273\002\n\rLockEventKind\022\037\n\033LOCK_EVENT_KIND_UNS" +
-      "PECIFIED\020\000\022\034\n\030LOCK_EVENT_KIND_PROGRESS\020\001" +
-      "\022\033\n\027LOCK_EVENT_KIND_GRANTED\020\002\022\032\n\026LOCK_EV" +
-      "ENT_KIND_QUEUED\020\003\022\034\n\030LOCK_EVENT_KIND_REL" +
-      "EASED\020\004\022\033\n\027LOCK_EVENT_KIND_EXPIRED\020\005\022\033\n\027" +
-      "LOCK_EVENT_KIND_REVOKED\020\006\022\035\n\031LOCK_EVENT_" +
-      "KIND_CANCELLED\020\007\022\035\n\031LOCK_EVENT_KIND_CONV" +
-      "ERTED\020\010\022\034\n\030LOCK_EVENT_KIND_DEADLOCK\020\t2\335\005" +
-      "\n\013LockService\022D\n\007Execute\022\033.holdfast.v1.E" +
-      "xecuteRequest\032\034.holdfast.v1.ExecuteRespo" +
-      "nse\022D\n\007Acquire\022\033.holdfast.v1.AcquireRequ" +
-      "est\032\034.holdfast.v1.AcquireResponse\022D\n\007Rel" +
-      "ease\022\033.holdfast.v1.ReleaseRequest\032\034.hold" +
-      "fast.v1.ReleaseResponse\022D\n\007Convert\022\033.hol" +
-      "dfast.v1.ConvertRequest\032\034.holdfast.v1.Co" +
-      "nvertResponse\022>\n\005Renew\022\031.holdfast.v1.Ren" +
-      "ewRequest\032\032.holdfast.v1.RenewResponse\022A\n" +
-      "\006Cancel\022\032.holdfast.v1.CancelRequest\032\033.ho" +
-      "ldfast.v1.CancelResponse\022D\n\007GetLock\022\033.ho" +
-      "ldfast.v1.GetLockRequest\032\034.holdfast.v1.G" +
-      "etLockResponse\022J\n\tListLocks\022\035.holdfast.v" +
-      "1.ListLocksRequest\032\036.holdfast.v1.ListLoc" +
-      "ksResponse\022O\n\nWatchLocks\022\036.holdfast.v1.W" +
-      "atchLocksRequest\032\037.holdfast.v1.WatchLock" +
-      "sResponse0\001\022P\n\013ExplainWait\022\037.holdfast.v1" +
-      ".ExplainWaitRequest\032 .holdfast.v1.Explai" +
-      "nWaitResponseB\267\001\n\031dev.holdfast.internal." +
-      "genB\tLockProtoZDgithub.com/holdfast-dev/" +
-      "holdfast/proto/gen/go/holdfast/v1;holdfa" +
-      "stv1\242\002\003HXX\252\002\013Holdfast.V1\312\002\013Holdfast\\V1\342\002" +
-      "\027Holdfast\\V1\\GPBMetadata\352\002\014Holdfast::V1b" +
-      "\006proto3"
+      "\022 \001(\tR\005nonce\022/\n\007parents\030\023 \003(\0132\025.holdfast" +
+      ".v1.GrantRefR\007parentsB\014\n\n_reentrant\"D\n\010G" +
+      "rantRef\022\031\n\010grant_id\030\001 \001(\003R\007grantId\022\035\n\nse" +
+      "ssion_id\030\002 \001(\004R\tsessionId\"\355\003\n\017AcquireRes" +
+      "ponse\022.\n\007outcome\030\001 \001(\0162\024.holdfast.v1.Out" +
+      "comeR\007outcome\022\035\n\nsession_id\030\002 \001(\004R\tsessi" +
+      "onId\022(\n\005grant\030\003 \001(\0132\022.holdfast.v1.GrantR" +
+      "\005grant\022\032\n\010position\030\004 \001(\rR\010position\0220\n\010bl" +
+      "ockers\030\005 \003(\0132\024.holdfast.v1.BlockerR\010bloc" +
+      "kers\022%\n\016blockers_total\030\006 \001(\rR\rblockersTo" +
+      "tal\022(\n\005cycle\030\007 \001(\0132\022.holdfast.v1.CycleR\005" +
+      "cycle\022,\n\005ended\030\010 \001(\0162\026.holdfast.v1.EndRe" +
+      "asonR\005ended\022\026\n\006detail\030\t \001(\tR\006detail\022(\n\005s" +
+      "tamp\030\n \001(\0132\022.holdfast.v1.StampR\005stamp\022\037\n" +
+      "\013first_index\030\013 \001(\004R\nfirstIndex\0221\n\007cluste" +
+      "r\030\014 \001(\0132\027.holdfast.v1.ClusterRefR\007cluste" +
+      "r\"\177\n\016ReleaseRequest\022\031\n\010grant_id\030\001 \001(\003R\007g" +
+      "rantId\022\035\n\nsession_id\030\002 \001(\004R\tsessionId\022\035\n" +
+      "\nrequest_id\030\003 \001(\004R\trequestId\022\024\n\005acked\030\004 " +
+      "\001(\004R\005acked\"\245\001\n\017ReleaseResponse\022\024\n\005depth\030" +
+      "\001 \001(\rR\005depth\022(\n\005stamp\030\002 \001(\0132\022.holdfast.v" +
+      "1.StampR\005stamp\022\037\n\013first_index\030\003 \001(\004R\nfir" +
+      "stIndex\0221\n\007cluster\030\004 \001(\0132\027.holdfast.v1.C" +
+      "lusterRefR\007cluster\"\327\002\n\016ConvertRequest\022\031\n" +
+      "\010grant_id\030\001 \001(\003R\007grantId\022\022\n\004name\030\002 \001(\tR\004" +
+      "name\022%\n\004mode\030\003 \001(\0162\021.holdfast.v1.ModeR\004m" +
+      "ode\022\022\n\004drop\030\004 \001(\010R\004drop\022-\n\004wait\030\005 \001(\0132\031." +
+      "google.protobuf.DurationR\004wait\022\035\n\nsessio" +
+      "n_id\030\006 \001(\004R\tsessionId\022\035\n\nrequest_id\030\007 \001(" +
+      "\004R\trequestId\022\024\n\005acked\030\010 \001(\004R\005acked\022\032\n\010pr" +
+      "iority\030\t \001(\005R\010priority\022<\n\013on_deadlock\030\n " +
+      "\001(\0162\033.holdfast.v1.DeadlockActionR\nonDead" +
+      "lock\"\316\003\n\017ConvertResponse\022.\n\007outcome\030\001 \001(" +
+      "\0162\024.holdfast.v1.OutcomeR\007outcome\022(\n\005gran" +
+      "t\030\002 \001(\0132\022.holdfast.v1.GrantR\005grant\022\032\n\010po" +
+      "sition\030\003 \001(\rR\010position\0220\n\010blockers\030\004 \003(\013" +
+      "2\024.holdfast.v1.BlockerR\010blockers\022%\n\016bloc" +
+      "kers_total\030\005 \001(\rR\rblockersTotal\022(\n\005cycle" +
+      "\030\006 \001(\0132\022.holdfast.v1.CycleR\005cycle\022,\n\005end" +
+      "ed\030\007 \001(\0162\026.holdfast.v1.EndReasonR\005ended\022" +
+      "\026\n\006detail\030\010 \001(\tR\006detail\022(\n\005stamp\030\t \001(\0132\022" +
+      ".holdfast.v1.StampR\005stamp\022\037\n\013first_index" +
+      "\030\n \001(\004R\nfirstIndex\0221\n\007cluster\030\013 \001(\0132\027.ho" +
+      "ldfast.v1.ClusterRefR\007cluster\"}\n\014RenewRe" +
+      "quest\022\031\n\010grant_id\030\001 \001(\003R\007grantId\022\035\n\nsess" +
+      "ion_id\030\002 \001(\004R\tsessionId\022\035\n\nrequest_id\030\003 " +
+      "\001(\004R\trequestId\022\024\n\005acked\030\004 \001(\004R\005acked\"\267\001\n" +
+      "\rRenewResponse\022(\n\005grant\030\001 \001(\0132\022.holdfast" +
+      ".v1.GrantR\005grant\022(\n\005stamp\030\002 \001(\0132\022.holdfa" +
+      "st.v1.StampR\005stamp\022\037\n\013first_index\030\003 \001(\004R" +
+      "\nfirstIndex\0221\n\007cluster\030\004 \001(\0132\027.holdfast." +
+      "v1.ClusterRefR\007cluster\"c\n\rCancelRequest\022" +
+      "\035\n\nsession_id\030\001 \001(\004R\tsessionId\022\035\n\nreques" +
+      "t_id\030\002 \001(\004R\trequestId\022\024\n\005acked\030\003 \001(\004R\005ac" +
+      "ked\"\300\002\n\016CancelResponse\022.\n\007outcome\030\001 \001(\0162" +
+      "\024.holdfast.v1.OutcomeR\007outcome\022(\n\005grant\030" +
+      "\002 \001(\0132\022.holdfast.v1.GrantR\005grant\022(\n\005cycl" +
+      "e\030\003 \001(\0132\022.holdfast.v1.CycleR\005cycle\022,\n\005en" +
+      "ded\030\004 \001(\0162\026.holdfast.v1.EndReasonR\005ended" +
+      "\022(\n\005stamp\030\005 \001(\0132\022.holdfast.v1.StampR\005sta" +
+      "mp\022\037\n\013first_index\030\006 \001(\004R\nfirstIndex\0221\n\007c" +
+      "luster\030\007 \001(\0132\027.holdfast.v1.ClusterRefR\007c" +
+      "luster\"X\n\016GetLockRequest\022\022\n\004name\030\001 \001(\tR\004" +
+      "name\022\034\n\tnamespace\030\002 \001(\tR\tnamespace\022\024\n\005st" +
+      "ale\030\003 \001(\010R\005stale\"\225\001\n\017GetLockResponse\022%\n\004" +
+      "lock\030\001 \001(\0132\021.holdfast.v1.LockR\004lock\022(\n\005s" +
+      "tamp\030\002 \001(\0132\022.holdfast.v1.StampR\005stamp\0221\n" +
+      "\007cluster\030\003 \001(\0132\027.holdfast.v1.ClusterRefR" +
+      "\007cluster\"\232\001\n\020ListLocksRequest\022\026\n\006prefix\030" +
+      "\001 \001(\tR\006prefix\022\034\n\tnamespace\030\002 \001(\tR\tnamesp" +
+      "ace\022\033\n\tpage_size\030\003 \001(\rR\010pageSize\022\035\n\npage" +
+      "_token\030\004 \001(\tR\tpageToken\022\024\n\005stale\030\005 \001(\010R\005" +
+      "stale\"\301\001\n\021ListLocksResponse\022\'\n\005locks\030\001 \003" +
+      "(\0132\021.holdfast.v1.LockR\005locks\022&\n\017next_pag" +
+      "e_token\030\002 \001(\tR\rnextPageToken\022(\n\005stamp\030\003 " +
+      "\001(\0132\022.holdfast.v1.StampR\005stamp\0221\n\007cluste" +
+      "r\030\004 \001(\0132\027.holdfast.v1.ClusterRefR\007cluste" +
+      "r\"\356\001\n\004Lock\022\022\n\004name\030\001 \001(\tR\004name\022-\n\007holder" +
+      "s\030\002 \003(\0132\023.holdfast.v1.HolderR\007holders\022#\n" +
+      "\rholders_total\030\003 \001(\rR\014holdersTotal\022-\n\007wa" +
+      "iters\030\004 \003(\0132\023.holdfast.v1.WaiterR\007waiter" +
+      "s\022#\n\rwaiters_total\030\005 \001(\rR\014waitersTotal\022*" +
+      "\n\006ghosts\030\006 \003(\0132\022.holdfast.v1.GhostR\006ghos" +
+      "ts\"\306\002\n\006Holder\022\035\n\nsession_id\030\001 \001(\004R\tsessi" +
+      "onId\022\024\n\005owner\030\002 \001(\tR\005owner\022%\n\004mode\030\003 \001(\016" +
+      "2\021.holdfast.v1.ModeR\004mode\022\030\n\007implied\030\004 \001" +
+      "(\010R\007implied\022(\n\005grant\030\005 \001(\0132\022.holdfast.v1" +
+      ".GrantR\005grant\022\032\n\010metadata\030\006 \001(\tR\010metadat" +
+      "a\022+\n\003age\030\007 \001(\0132\031.google.protobuf.Duratio" +
+      "nR\003age\022)\n\020session_metadata\030\010 \001(\tR\017sessio" +
+      "nMetadata\022(\n\020parent_grant_ids\030\t \003(\003R\016par" +
+      "entGrantIds\"\204\003\n\006Waiter\022\035\n\nsession_id\030\001 \001" +
+      "(\004R\tsessionId\022\024\n\005owner\030\002 \001(\tR\005owner\022\035\n\nr" +
+      "equest_id\030\003 \001(\004R\trequestId\022%\n\004mode\030\004 \001(\016" +
+      "2\021.holdfast.v1.ModeR\004mode\022*\n\006claims\030\005 \003(" +
+      "\0132\022.holdfast.v1.ClaimR\006claims\022\032\n\010positio" +
+      "n\030\006 \001(\rR\010position\022\032\n\010priority\030\007 \001(\005R\010pri" +
+      "ority\022+\n\003age\030\010 \001(\0132\031.google.protobuf.Dur" +
+      "ationR\003age\0226\n\twait_left\030\t \001(\0132\031.google.p" +
+      "rotobuf.DurationR\010waitLeft\022\032\n\010metadata\030\n" +
+      " \001(\tR\010metadata\022\032\n\010converts\030\013 \001(\003R\010conver" +
+      "ts\"\203\001\n\005Ghost\022\031\n\010grant_id\030\001 \001(\003R\007grantId\022" +
+      "%\n\004mode\030\002 \001(\0162\021.holdfast.v1.ModeR\004mode\0228" +
+      "\n\nexpires_in\030\003 \001(\0132\031.google.protobuf.Dur" +
+      "ationR\texpiresIn\"a\n\021WatchLocksRequest\022\026\n" +
+      "\006prefix\030\001 \001(\tR\006prefix\022\034\n\tnamespace\030\002 \001(\t" +
+      "R\tnamespace\022\026\n\006cursor\030\003 \001(\tR\006cursor\"\264\004\n\022" +
+      "WatchLocksResponse\022.\n\004kind\030\001 \001(\0162\032.holdf" +
+      "ast.v1.LockEventKindR\004kind\022*\n\006claims\030\002 \003" +
+      "(\0132\022.holdfast.v1.ClaimR\006claims\022\035\n\nsessio" +
+      "n_id\030\003 \001(\004R\tsessionId\022\024\n\005owner\030\004 \001(\tR\005ow" +
+      "ner\022\035\n\nrequest_id\030\005 \001(\004R\trequestId\022\031\n\010gr" +
+      "ant_id\030\006 \001(\003R\007grantId\022\024\n\005token\030\007 \001(\003R\005to" +
+      "ken\022.\n\007outcome\030\010 \001(\0162\024.holdfast.v1.Outco" +
+      "meR\007outcome\022,\n\005ended\030\t \001(\0162\026.holdfast.v1" +
+      ".EndReasonR\005ended\022(\n\005cycle\030\n \001(\0132\022.holdf" +
+      "ast.v1.CycleR\005cycle\022\026\n\006detail\030\013 \001(\tR\006det" +
+      "ail\022(\n\005stamp\030\014 \001(\0132\022.holdfast.v1.StampR\005" +
+      "stamp\022\026\n\006cursor\030\r \001(\tR\006cursor\0221\n\007cluster" +
+      "\030\016 \001(\0132\027.holdfast.v1.ClusterRefR\007cluster" +
+      "\022(\n\020parent_grant_ids\030\017 \003(\003R\016parentGrantI" +
+      "ds\"\232\001\n\022ExplainWaitRequest\022\035\n\nsession_id\030" +
+      "\001 \001(\004R\tsessionId\022\035\n\nrequest_id\030\002 \001(\004R\tre" +
+      "questId\022\022\n\004name\030\003 \001(\tR\004name\022\034\n\tnamespace" +
+      "\030\004 \001(\tR\tnamespace\022\024\n\005stale\030\005 \001(\010R\005stale\"" +
+      "\346\001\n\023ExplainWaitResponse\022\030\n\007waiting\030\001 \001(\010" +
+      "R\007waiting\022+\n\006waiter\030\002 \001(\0132\023.holdfast.v1." +
+      "WaiterR\006waiter\022+\n\005steps\030\003 \003(\0132\025.holdfast" +
+      ".v1.WaitStepR\005steps\022(\n\005stamp\030\004 \001(\0132\022.hol" +
+      "dfast.v1.StampR\005stamp\0221\n\007cluster\030\005 \001(\0132\027" +
+      ".holdfast.v1.ClusterRefR\007cluster\"\237\002\n\010Wai" +
+      "tStep\022\032\n\010distance\030\001 \001(\rR\010distance\022.\n\007blo" +
+      "cker\030\002 \001(\0132\024.holdfast.v1.BlockerR\007blocke" +
+      "r\022+\n\003age\030\003 \001(\0132\031.google.protobuf.Duratio" +
+      "nR\003age\022)\n\020session_metadata\030\004 \001(\tR\017sessio" +
+      "nMetadata\022G\n\022session_expires_in\030\005 \001(\0132\031." +
+      "google.protobuf.DurationR\020sessionExpires" +
+      "In\022&\n\017session_at_risk\030\006 \001(\010R\rsessionAtRi" +
+      "sk*\273\002\n\rLockEventKind\022\037\n\033LOCK_EVENT_KIND_" +
+      "UNSPECIFIED\020\000\022\034\n\030LOCK_EVENT_KIND_PROGRES" +
+      "S\020\001\022\033\n\027LOCK_EVENT_KIND_GRANTED\020\002\022\032\n\026LOCK" +
+      "_EVENT_KIND_QUEUED\020\003\022\034\n\030LOCK_EVENT_KIND_" +
+      "RELEASED\020\004\022\033\n\027LOCK_EVENT_KIND_EXPIRED\020\005\022" +
+      "\033\n\027LOCK_EVENT_KIND_REVOKED\020\006\022\035\n\031LOCK_EVE" +
+      "NT_KIND_CANCELLED\020\007\022\035\n\031LOCK_EVENT_KIND_C" +
+      "ONVERTED\020\010\022\034\n\030LOCK_EVENT_KIND_DEADLOCK\020\t" +
+      "2\335\005\n\013LockService\022D\n\007Execute\022\033.holdfast.v" +
+      "1.ExecuteRequest\032\034.holdfast.v1.ExecuteRe" +
+      "sponse\022D\n\007Acquire\022\033.holdfast.v1.AcquireR" +
+      "equest\032\034.holdfast.v1.AcquireResponse\022D\n\007" +
+      "Release\022\033.holdfast.v1.ReleaseRequest\032\034.h" +
+      "oldfast.v1.ReleaseResponse\022D\n\007Convert\022\033." +
+      "holdfast.v1.ConvertRequest\032\034.holdfast.v1" +
+      ".ConvertResponse\022>\n\005Renew\022\031.holdfast.v1." +
+      "RenewRequest\032\032.holdfast.v1.RenewResponse" +
+      "\022A\n\006Cancel\022\032.holdfast.v1.CancelRequest\032\033" +
+      ".holdfast.v1.CancelResponse\022D\n\007GetLock\022\033" +
+      ".holdfast.v1.GetLockRequest\032\034.holdfast.v" +
+      "1.GetLockResponse\022J\n\tListLocks\022\035.holdfas" +
+      "t.v1.ListLocksRequest\032\036.holdfast.v1.List" +
+      "LocksResponse\022O\n\nWatchLocks\022\036.holdfast.v" +
+      "1.WatchLocksRequest\032\037.holdfast.v1.WatchL" +
+      "ocksResponse0\001\022P\n\013ExplainWait\022\037.holdfast" +
+      ".v1.ExplainWaitRequest\032 .holdfast.v1.Exp" +
+      "lainWaitResponseB\267\001\n\031dev.holdfast.intern" +
+      "al.genB\tLockProtoZDgithub.com/holdfast-d" +
+      "ev/holdfast/proto/gen/go/holdfast/v1;hol" +
+      "dfastv1\242\002\003HXX\252\002\013Holdfast.V1\312\002\013Holdfast\\V" +
+      "1\342\002\027Holdfast\\V1\\GPBMetadata\352\002\014Holdfast::" +
+      "V1b\006proto3"
     };
     descriptor = com.google.protobuf.Descriptors.FileDescriptor
       .internalBuildGeneratedFileFrom(descriptorData,
@@ -45541,135 +47180,141 @@ public final class LockProto {
     internal_static_holdfast_v1_AcquireRequest_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_AcquireRequest_descriptor,
-        new java.lang.String[] { "Name", "Mode", "Claims", "Wait", "SessionId", "Owner", "RequestId", "Acked", "Priority", "Lease", "MaxHold", "LockDelay", "OnDeadlock", "Reentrant", "Metadata", "Namespace", "Ttl", "Nonce", });
-    internal_static_holdfast_v1_AcquireResponse_descriptor =
+        new java.lang.String[] { "Name", "Mode", "Claims", "Wait", "SessionId", "Owner", "RequestId", "Acked", "Priority", "Lease", "MaxHold", "LockDelay", "OnDeadlock", "Reentrant", "Metadata", "Namespace", "Ttl", "Nonce", "Parents", });
+    internal_static_holdfast_v1_GrantRef_descriptor =
       getDescriptor().getMessageTypes().get(5);
+    internal_static_holdfast_v1_GrantRef_fieldAccessorTable = new
+      com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
+        internal_static_holdfast_v1_GrantRef_descriptor,
+        new java.lang.String[] { "GrantId", "SessionId", });
+    internal_static_holdfast_v1_AcquireResponse_descriptor =
+      getDescriptor().getMessageTypes().get(6);
     internal_static_holdfast_v1_AcquireResponse_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_AcquireResponse_descriptor,
         new java.lang.String[] { "Outcome", "SessionId", "Grant", "Position", "Blockers", "BlockersTotal", "Cycle", "Ended", "Detail", "Stamp", "FirstIndex", "Cluster", });
     internal_static_holdfast_v1_ReleaseRequest_descriptor =
-      getDescriptor().getMessageTypes().get(6);
+      getDescriptor().getMessageTypes().get(7);
     internal_static_holdfast_v1_ReleaseRequest_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_ReleaseRequest_descriptor,
         new java.lang.String[] { "GrantId", "SessionId", "RequestId", "Acked", });
     internal_static_holdfast_v1_ReleaseResponse_descriptor =
-      getDescriptor().getMessageTypes().get(7);
+      getDescriptor().getMessageTypes().get(8);
     internal_static_holdfast_v1_ReleaseResponse_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_ReleaseResponse_descriptor,
         new java.lang.String[] { "Depth", "Stamp", "FirstIndex", "Cluster", });
     internal_static_holdfast_v1_ConvertRequest_descriptor =
-      getDescriptor().getMessageTypes().get(8);
+      getDescriptor().getMessageTypes().get(9);
     internal_static_holdfast_v1_ConvertRequest_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_ConvertRequest_descriptor,
         new java.lang.String[] { "GrantId", "Name", "Mode", "Drop", "Wait", "SessionId", "RequestId", "Acked", "Priority", "OnDeadlock", });
     internal_static_holdfast_v1_ConvertResponse_descriptor =
-      getDescriptor().getMessageTypes().get(9);
+      getDescriptor().getMessageTypes().get(10);
     internal_static_holdfast_v1_ConvertResponse_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_ConvertResponse_descriptor,
         new java.lang.String[] { "Outcome", "Grant", "Position", "Blockers", "BlockersTotal", "Cycle", "Ended", "Detail", "Stamp", "FirstIndex", "Cluster", });
     internal_static_holdfast_v1_RenewRequest_descriptor =
-      getDescriptor().getMessageTypes().get(10);
+      getDescriptor().getMessageTypes().get(11);
     internal_static_holdfast_v1_RenewRequest_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_RenewRequest_descriptor,
         new java.lang.String[] { "GrantId", "SessionId", "RequestId", "Acked", });
     internal_static_holdfast_v1_RenewResponse_descriptor =
-      getDescriptor().getMessageTypes().get(11);
+      getDescriptor().getMessageTypes().get(12);
     internal_static_holdfast_v1_RenewResponse_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_RenewResponse_descriptor,
         new java.lang.String[] { "Grant", "Stamp", "FirstIndex", "Cluster", });
     internal_static_holdfast_v1_CancelRequest_descriptor =
-      getDescriptor().getMessageTypes().get(12);
+      getDescriptor().getMessageTypes().get(13);
     internal_static_holdfast_v1_CancelRequest_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_CancelRequest_descriptor,
         new java.lang.String[] { "SessionId", "RequestId", "Acked", });
     internal_static_holdfast_v1_CancelResponse_descriptor =
-      getDescriptor().getMessageTypes().get(13);
+      getDescriptor().getMessageTypes().get(14);
     internal_static_holdfast_v1_CancelResponse_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_CancelResponse_descriptor,
         new java.lang.String[] { "Outcome", "Grant", "Cycle", "Ended", "Stamp", "FirstIndex", "Cluster", });
     internal_static_holdfast_v1_GetLockRequest_descriptor =
-      getDescriptor().getMessageTypes().get(14);
+      getDescriptor().getMessageTypes().get(15);
     internal_static_holdfast_v1_GetLockRequest_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_GetLockRequest_descriptor,
         new java.lang.String[] { "Name", "Namespace", "Stale", });
     internal_static_holdfast_v1_GetLockResponse_descriptor =
-      getDescriptor().getMessageTypes().get(15);
+      getDescriptor().getMessageTypes().get(16);
     internal_static_holdfast_v1_GetLockResponse_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_GetLockResponse_descriptor,
         new java.lang.String[] { "Lock", "Stamp", "Cluster", });
     internal_static_holdfast_v1_ListLocksRequest_descriptor =
-      getDescriptor().getMessageTypes().get(16);
+      getDescriptor().getMessageTypes().get(17);
     internal_static_holdfast_v1_ListLocksRequest_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_ListLocksRequest_descriptor,
         new java.lang.String[] { "Prefix", "Namespace", "PageSize", "PageToken", "Stale", });
     internal_static_holdfast_v1_ListLocksResponse_descriptor =
-      getDescriptor().getMessageTypes().get(17);
+      getDescriptor().getMessageTypes().get(18);
     internal_static_holdfast_v1_ListLocksResponse_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_ListLocksResponse_descriptor,
         new java.lang.String[] { "Locks", "NextPageToken", "Stamp", "Cluster", });
     internal_static_holdfast_v1_Lock_descriptor =
-      getDescriptor().getMessageTypes().get(18);
+      getDescriptor().getMessageTypes().get(19);
     internal_static_holdfast_v1_Lock_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_Lock_descriptor,
         new java.lang.String[] { "Name", "Holders", "HoldersTotal", "Waiters", "WaitersTotal", "Ghosts", });
     internal_static_holdfast_v1_Holder_descriptor =
-      getDescriptor().getMessageTypes().get(19);
+      getDescriptor().getMessageTypes().get(20);
     internal_static_holdfast_v1_Holder_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_Holder_descriptor,
-        new java.lang.String[] { "SessionId", "Owner", "Mode", "Implied", "Grant", "Metadata", "Age", "SessionMetadata", });
+        new java.lang.String[] { "SessionId", "Owner", "Mode", "Implied", "Grant", "Metadata", "Age", "SessionMetadata", "ParentGrantIds", });
     internal_static_holdfast_v1_Waiter_descriptor =
-      getDescriptor().getMessageTypes().get(20);
+      getDescriptor().getMessageTypes().get(21);
     internal_static_holdfast_v1_Waiter_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_Waiter_descriptor,
         new java.lang.String[] { "SessionId", "Owner", "RequestId", "Mode", "Claims", "Position", "Priority", "Age", "WaitLeft", "Metadata", "Converts", });
     internal_static_holdfast_v1_Ghost_descriptor =
-      getDescriptor().getMessageTypes().get(21);
+      getDescriptor().getMessageTypes().get(22);
     internal_static_holdfast_v1_Ghost_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_Ghost_descriptor,
         new java.lang.String[] { "GrantId", "Mode", "ExpiresIn", });
     internal_static_holdfast_v1_WatchLocksRequest_descriptor =
-      getDescriptor().getMessageTypes().get(22);
+      getDescriptor().getMessageTypes().get(23);
     internal_static_holdfast_v1_WatchLocksRequest_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_WatchLocksRequest_descriptor,
         new java.lang.String[] { "Prefix", "Namespace", "Cursor", });
     internal_static_holdfast_v1_WatchLocksResponse_descriptor =
-      getDescriptor().getMessageTypes().get(23);
+      getDescriptor().getMessageTypes().get(24);
     internal_static_holdfast_v1_WatchLocksResponse_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_WatchLocksResponse_descriptor,
-        new java.lang.String[] { "Kind", "Claims", "SessionId", "Owner", "RequestId", "GrantId", "Token", "Outcome", "Ended", "Cycle", "Detail", "Stamp", "Cursor", "Cluster", });
+        new java.lang.String[] { "Kind", "Claims", "SessionId", "Owner", "RequestId", "GrantId", "Token", "Outcome", "Ended", "Cycle", "Detail", "Stamp", "Cursor", "Cluster", "ParentGrantIds", });
     internal_static_holdfast_v1_ExplainWaitRequest_descriptor =
-      getDescriptor().getMessageTypes().get(24);
+      getDescriptor().getMessageTypes().get(25);
     internal_static_holdfast_v1_ExplainWaitRequest_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_ExplainWaitRequest_descriptor,
         new java.lang.String[] { "SessionId", "RequestId", "Name", "Namespace", "Stale", });
     internal_static_holdfast_v1_ExplainWaitResponse_descriptor =
-      getDescriptor().getMessageTypes().get(25);
+      getDescriptor().getMessageTypes().get(26);
     internal_static_holdfast_v1_ExplainWaitResponse_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_ExplainWaitResponse_descriptor,
         new java.lang.String[] { "Waiting", "Waiter", "Steps", "Stamp", "Cluster", });
     internal_static_holdfast_v1_WaitStep_descriptor =
-      getDescriptor().getMessageTypes().get(26);
+      getDescriptor().getMessageTypes().get(27);
     internal_static_holdfast_v1_WaitStep_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_WaitStep_descriptor,
