@@ -147,7 +147,7 @@ func lockIn(l *v1.Lock) LockInfo {
 		in.Holders = append(in.Holders, HolderInfo{SessionID: h.GetSessionId(), Owner: h.GetOwner(),
 			Mode: modeIn(h.GetMode()), Implied: h.GetImplied(), Grant: grantIn(h.GetGrant()),
 			Metadata: h.GetMetadata(), SessionMetadata: h.GetSessionMetadata(),
-			Age: h.GetAge().AsDuration()})
+			Age: h.GetAge().AsDuration(), ParentGrantIDs: h.GetParentGrantIds()})
 	}
 	for _, w := range l.GetWaiters() {
 		in.Waiters = append(in.Waiters, waiterIn(w))
@@ -178,7 +178,7 @@ func lockEventIn(e *v1.WatchLocksResponse) LockEvent {
 		Claims: claimsIn(e.GetClaims()), SessionID: e.GetSessionId(), Owner: e.GetOwner(),
 		RequestID: e.GetRequestId(), GrantID: e.GetGrantId(), Token: e.GetToken(),
 		Ended: endReasonIn(e.GetEnded()), Cycle: cycleIn(e.GetCycle()), Detail: e.GetDetail(),
-		Stamp: stampIn(e.GetStamp()), Cursor: e.GetCursor()}
+		Stamp: stampIn(e.GetStamp()), Cursor: e.GetCursor(), ParentGrantIDs: e.GetParentGrantIds()}
 	if e.GetOutcome() != v1.Outcome_OUTCOME_UNSPECIFIED {
 		in.Outcome = outcomeIn(e.GetOutcome())
 	}

@@ -43,5 +43,9 @@ func (e encoding) Unmarshal(data []byte, message any) error {
 
 // notUTF8 refuses a text before it gets into a batch, with the words of the service.
 func notUTF8(reason Reason, field string) error {
-	return &Error{Reason: reason, Field: field, Message: field + ": not valid UTF-8"}
+	err := &Error{Reason: reason, Field: field, Message: field + ": not valid UTF-8"}
+	if reason == ReasonInvalidName {
+		err.Hint = "use holdfast.EscapeSegment to put an arbitrary string in a lock name"
+	}
+	return err
 }

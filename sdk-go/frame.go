@@ -100,6 +100,10 @@ func (c *acquireConfig) out(m *v1.AcquireRequest) {
 	m.OnDeadlock = deadlockActionOut(c.onDeadlock)
 	m.Reentrant = reentrantOut(c.noReentry)
 	m.Metadata = c.metadata
+	m.Parents = nil
+	for _, p := range c.parents {
+		m.Parents = append(m.Parents, &v1.GrantRef{SessionId: p.SessionID, GrantId: p.GrantID})
+	}
 }
 
 func (f *frame) release(o *op) *v1.Operation {

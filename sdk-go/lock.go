@@ -18,6 +18,9 @@ const waitLimitMax = 24 * time.Hour
 // requestBytesMost is the most that a node takes in one call.
 const requestBytesMost = 256 << 10
 
+// maxParents is the maximum number of parents of one acquire (HF-5.4).
+const maxParents = 256
+
 // Lock is one or more names to acquire together, each in a mode. It is a value to acquire with:
 // making one costs nothing and asks nobody. It may be used by many goroutines.
 type Lock struct {
@@ -209,7 +212,11 @@ func (l *Lock) check(cfg *acquireConfig) error {
 		return &Error{Reason: ReasonInvalidArgument, Field: "claims",
 			Message: "claims: a lock needs at least one name"}
 	}
-	size := len(cfg.metadata)
+	if len(cfg.parents) > maxParents {
+		return &Error{Reason: ReasonInvalidArgument, Field: "parents", Limit: "at most 256",
+			Message: fmt.Sprintf("parents: %d grants", len(cfg.parents))}
+	}
+	size := len(cfg.metadata) + parentBytes*len(cfg.parents)
 	for i, c := range l.claims {
 		size += claimRest + len(c.Name)
 		if !utf8.ValidString(c.Name) {

@@ -254,7 +254,7 @@ func (o *op) size() int {
 	const rest = 256 // everything of bounded length
 	switch o.kind {
 	case opAcquire:
-		size := rest + len(o.cfg.metadata)
+		size := rest + len(o.cfg.metadata) + parentBytes*len(o.cfg.parents)
 		for _, c := range o.claims {
 			size += claimRest + len(c.Name)
 		}
@@ -267,3 +267,6 @@ func (o *op) size() int {
 
 // claimRest is what a claim takes up besides its name.
 const claimRest = 16
+
+// parentBytes is the maximum encoded size of one parent.
+const parentBytes = 25

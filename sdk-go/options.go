@@ -107,6 +107,7 @@ type acquireConfig struct {
 	lockDelay   time.Duration
 	onDeadlock  DeadlockAction
 	noReentry   bool
+	parents     []GrantRef
 	metadata    string
 	nonce       string
 	detachedTTL time.Duration
@@ -142,6 +143,14 @@ func WithDeadlockAction(a DeadlockAction) AcquireOption {
 
 // WithoutReentry refuses (ErrHeld) instead of re-entering a lock that the same owner holds.
 func WithoutReentry() AcquireOption { return func(c *acquireConfig) { c.noReentry = true } }
+
+// WithParents nests an acquire, detached or not, in grants that other processes hold (HF-5.4). The acquire does not
+// wait for these grants, but still excludes other acquires with the same parents. List all enclosing grants, at
+// most 256; the server ignores those that are no longer held. The client does not notice when such a parent is lost.
+// For a parent held by this client, pass its Handle.Context to the acquire instead.
+func WithParents(parents ...GrantRef) AcquireOption {
+	return func(c *acquireConfig) { c.parents = append(c.parents, parents...) }
+}
 
 // WithMetadata is shown to those who look at the lock, at most 4 KiB.
 func WithMetadata(text string) AcquireOption { return func(c *acquireConfig) { c.metadata = text } }

@@ -144,6 +144,12 @@ type CycleStep struct {
 	Claim     Claim
 }
 
+// GrantRef identifies a grant and the session that holds it. See Handle.SessionID and Handle.GrantID.
+type GrantRef struct {
+	SessionID uint64
+	GrantID   int64
+}
+
 // GrantInfo shows a grant as the server has it.
 type GrantInfo struct {
 	ID        int64
@@ -163,6 +169,7 @@ type HolderInfo struct {
 	Metadata        string
 	SessionMetadata string
 	Age             time.Duration
+	ParentGrantIDs  []int64 // grants in which this one is nested, in ascending order (HF-5.4)
 }
 
 // WaiterInfo shows a waiting request on one name.
@@ -242,6 +249,8 @@ type LockEvent struct {
 	Detail    string
 	Stamp     Stamp
 	Cursor    string // give it to FromCursor to resume after this event
+
+	ParentGrantIDs []int64 // for EventGranted: grants in which the new one is nested (HF-5.4)
 }
 
 // WaitStep is one blocker in the chain that ExplainWait shows.

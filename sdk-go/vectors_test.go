@@ -152,3 +152,21 @@ func TestErrorVectors(t *testing.T) {
 		}
 	}
 }
+
+// HF-1.5
+func TestEscapeVectors(t *testing.T) {
+	all := vectors[struct {
+		Cases []struct{ Text, Segment string }
+	}](t, "escape.json")
+	if len(all.Cases) == 0 {
+		t.Fatal("no vectors")
+	}
+	for _, c := range all.Cases {
+		if got := EscapeSegment(c.Text); got != c.Segment {
+			t.Errorf("EscapeSegment(%q) = %q, want %q", c.Text, got, c.Segment)
+		}
+	}
+	if got := EscapeSegment("\xff"); got != "%FF" {
+		t.Errorf("invalid UTF-8 was escaped as %q", got)
+	}
+}
