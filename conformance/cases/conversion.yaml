@@ -128,3 +128,54 @@ cases:
       - await $w -> LOST lost=revoked
       - A: sees $a -> lost reason=revoked
       - A: check $a -> lost reason=revoked
+
+  - name: a cancelled conversion from S to IX never gives up S
+    clauses: [HF-11.5, HF-5.2]
+    story:
+      - A: acquire catalog:S -> granted $a
+      - B: acquire catalog:S -> granted $b
+      - A: convert $a catalog IX -> queued $w
+      - C: acquire catalog/1 -> queued $other
+      - freeze A # the server grants the conversion, and A cancels before it finds out
+      - B: release $b -> ok
+      - server lock catalog -> 1 holder; holder session=A mode=SIX
+      - A: cancel $w
+      - await $w -> CANCELLED
+      - heal A
+      - server lock catalog within=15s -> 1 holder; holder session=A mode=S
+      - still $other during=200ms
+      - A: check $a -> held
+      - A: release $a -> ok
+      - await $other -> granted
+
+  - name: a cancelled conversion from IX to S never gives up IX
+    clauses: [HF-11.5, HF-5.2]
+    story:
+      - A: acquire catalog:IX -> granted $a
+      - B: acquire catalog:IX -> granted $b
+      - A: convert $a catalog S -> queued $w
+      - C: acquire catalog:S -> queued $other
+      - freeze A # the server grants the conversion, and A cancels before it finds out
+      - B: release $b -> ok
+      - server lock catalog -> 1 holder; holder session=A mode=SIX
+      - A: cancel $w
+      - await $w -> CANCELLED
+      - heal A
+      - server lock catalog within=15s -> 1 holder; holder session=A mode=IX
+      - still $other during=200ms
+      - A: check $a -> held
+      - A: release $a -> ok
+      - await $other -> granted
+
+  - name: a conversion between S and IX ends in the requested mode
+    clauses: [HF-11.5, HF-5.2]
+    story:
+      - A: acquire catalog:S -> granted $a
+      - B: acquire catalog/1 -> queued $w
+      - A: convert $a catalog IX -> ok
+      - await $w -> granted $b
+      - A: check $a -> held claims=catalog:IX
+      - B: release $b -> ok
+      - A: convert $a catalog S -> ok
+      - A: check $a -> held claims=catalog:S
+      - B: try catalog:S -> granted

@@ -285,8 +285,7 @@ cases:
       - B: acquire warm -> granted $warm
       - revoke $warm "to see that events are told"
       - B: sees $warm -> lost reason=revoked
-      - B@job: acquire other -> granted
-      - B@job: acquire orders/42 -> queued $w
+      - B: acquire orders/42 owner=job -> queued $w
       - freeze B streams
       - A: release $a -> ok
       - B: flood 1100 bulk -> granted
@@ -296,10 +295,10 @@ cases:
       - heal B
       - await $w -> STALE_REQUEST
       - fault B acquire late=2800ms # meanwhile the SDK looks, and does not know of this use
-      - B@job: acquire orders/42 -> granted $b
+      - B: acquire orders/42 owner=job -> granted $b
       - A: acquire orders/42 -> queued $next
       - still $next during=2500ms
-      - B@job: release $b -> ok
+      - B: release $b -> ok
       - await $next -> granted
 
   - name: a wait goes on though the service has forgotten its request

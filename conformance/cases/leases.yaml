@@ -158,11 +158,10 @@ cases:
   - name: a ghost shuts its own owner out too
     clauses: [HF-4.3, HF-4.11]
     story:
-      - A@job: acquire bills -> granted
-      - A@job: acquire orders/42 lease=5s lock-delay=10s -> granted $a
+      - A: acquire orders/42 lease=5s lock-delay=10s owner=job -> granted $a
       - A: sees $a -> lost reason=expired
       - server lock orders/42 -> 1 ghost
-      - A@job: try orders/42 -> HELD
+      - A: try orders/42 owner=job -> HELD
 
   - name: what blocks is told to be a ghost
     clauses: [HF-4.2, HF-4.11]

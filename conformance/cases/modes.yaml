@@ -90,8 +90,8 @@ cases:
   - name: an owner does not conflict with itself
     clauses: [HF-3.2]
     story:
-      - A@job: acquire catalog:S -> granted $a
-      - A@job: try catalog:IX -> granted $b
+      - A: acquire catalog:S owner=job -> granted $a
+      - A: try catalog:IX owner=job -> granted $b
       - B: try catalog:IS -> granted $c
       - C: try catalog:S -> HELD
       - A: release $b -> ok

@@ -65,12 +65,12 @@ cases:
       - expect $a.grant = $b.grant
       - expect $a.token = $b.token
 
-  - name: without re-entry an owner meets itself
-    clauses: [HF-5.1, HF-4.2]
+  - name: a non-reentrant acquire waits for its own caller
+    clauses: [HF-11.5, HF-4.2]
     story:
       - A@job: acquire orders/42 -> granted $a
       - A@job: acquire orders/42 no-reentry wait=0s -> HELD
-      - A@job: acquire orders/42 no-reentry -> HELD
+      - A@job: acquire orders/42 no-reentry wait=300ms -> WAIT_LIMIT_REACHED after=300ms
       - A: check $a -> held
 
   - name: after the last release the owner starts anew
@@ -167,10 +167,10 @@ cases:
     clauses: [HF-11.5, HF-11.3]
     story:
       - A: open safety-margin=2s
-      - A@job: acquire bills -> granted $other
-      - A@job: acquire orders/42 lease=5s -> granted $a
+      - A: acquire bills owner=job -> granted $other
+      - A: acquire orders/42 lease=5s owner=job -> granted $a
       - A: sees $a -> lost reason=expired
-      - A@job: acquire orders/42 -> granted $b
+      - A: acquire orders/42 owner=job -> granted $b
       - never lost $b during=2500ms
       - A: check $b -> held
       - expect $b.grant != $a.grant

@@ -55,3 +55,15 @@ cases:
     story:
       - A: open tls=anonymous call-timeout=2s
       - A: try orders/42 -> unavailable
+
+  - name: TLS options with an endpoint without a scheme are rejected
+    clauses: [HF-11.11]
+    needs: [tls]
+    story:
+      - A: open tls=trusted scheme=none -> INVALID_ARGUMENT field=endpoints
+
+  - name: TLS options with an http endpoint are rejected
+    clauses: [HF-11.11]
+    needs: [tls]
+    story:
+      - A: open tls=trusted scheme=http -> INVALID_ARGUMENT field=endpoints

@@ -100,6 +100,13 @@ func (p *play) open(a *actor, s *story.Step) error {
 	if text := s.Opt("namespace"); text != "" {
 		o.Namespace = text
 	}
+	if scheme := s.Opt("scheme"); scheme != "" {
+		last := &o.Endpoints[len(o.GetEndpoints())-1]
+		_, *last, _ = strings.Cut(*last, "://")
+		if scheme != "none" {
+			*last = scheme + "://" + *last
+		}
+	}
 	o.TtlMs, o.CallTimeoutMs = millis(s, "ttl"), millis(s, "call-timeout")
 	o.SafetyMarginMs = millis(s, "safety-margin")
 	if text := s.Opt("follow-leader"); text != "" {
@@ -173,7 +180,18 @@ func (p *play) send(a *actor, v *value, s *story.Step) error {
 	q := &pb.Acquire{Client: a.client, Handle: v.handle, Try: s.Verb == "try", Campaign: s.Verb == "campaign",
 		WaitMs: millis(s, "wait"), DeadlineMs: millis(s, "deadline"), LeaseMs: millis(s, "lease"),
 		MaxHoldMs: millis(s, "max-hold"), LockDelayMs: millis(s, "lock-delay"),
-		ReleaseOwner: s.Opt("release-owner") != "", NoReentry: s.Opt("no-reentry") != "", Metadata: s.Opt("meta")}
+		ReleaseOwner: s.Opt("release-owner") != "", NoReentry: s.Opt("no-reentry") != "", Metadata: s.Opt("meta"),
+		Owner: s.Opt("owner")}
+	if name := s.Opt("parent"); name != "" {
+		parent, err := p.variable(name)
+		if err != nil {
+			return err
+		}
+		if parent.actor != a {
+			return fmt.Errorf("parent=%s is not a handle of %s", name, a.name)
+		}
+		q.Parent = parent.handle
+	}
 	if text := s.Opt("priority"); text != "" {
 		n, err := strconv.ParseInt(text, 10, 32)
 		if err != nil {

@@ -23,6 +23,7 @@ type Grant struct {
 	Session uint64
 	Owner   string
 	Named   map[string]string // modes by name
+	Parents []int64           // IDs of the grants in which it is nested (HF-5.4)
 }
 
 // History is what has happened in one namespace.
@@ -114,7 +115,8 @@ func (h *History) readAnew(ctx context.Context, c holdfastv1connect.LockServiceC
 	for _, l := range answer.GetLocks() {
 		for _, holder := range l.GetHolders() {
 			g := &Grant{ID: holder.GetGrant().GetId(), Token: holder.GetGrant().GetToken(),
-				Session: holder.GetSessionId(), Owner: holder.GetOwner(), Named: map[string]string{}}
+				Session: holder.GetSessionId(), Owner: holder.GetOwner(), Named: map[string]string{},
+				Parents: holder.GetParentGrantIds()}
 			for _, c := range holder.GetGrant().GetClaims() {
 				g.Named[c.GetName()] = Short(c.GetMode())
 			}
@@ -181,12 +183,15 @@ func (h *History) grantLocked(e *v1.WatchLocksResponse) {
 		return
 	}
 	g := &Grant{ID: e.GetGrantId(), Token: e.GetToken(), Session: e.GetSessionId(), Owner: e.GetOwner(),
-		Named: map[string]string{}}
+		Named: map[string]string{}, Parents: e.GetParentGrantIds()}
 	for _, c := range e.GetClaims() {
 		g.Named[c.GetName()] = Short(c.GetMode())
 	}
+	if !h.held.inheritsToken(g) {
+		h.newTokenLocked(g.Token)
+	}
 	h.held.put(g)
-	h.raisedLocked(g)
+	h.raisedLocked(g, nil)
 }
 
 func (h *History) convertLocked(e *v1.WatchLocksResponse) {
@@ -197,6 +202,7 @@ func (h *History) convertLocked(e *v1.WatchLocksResponse) {
 	}
 	h.held.remove(g.ID)
 	defer h.held.put(g)
+	before := Expand(g.Named)
 	for _, c := range e.GetClaims() {
 		if c.GetMode() == v1.Mode_MODE_UNSPECIFIED {
 			delete(g.Named, c.GetName())
@@ -208,17 +214,22 @@ func (h *History) convertLocked(e *v1.WatchLocksResponse) {
 		return // lowered
 	}
 	g.Token = e.GetToken()
-	h.raisedLocked(g)
+	h.newTokenLocked(g.Token)
+	h.raisedLocked(g, before)
 }
 
-// raisedLocked judges a grant that is new or stronger.
-func (h *History) raisedLocked(g *Grant) {
-	if g.Token <= h.greatest {
-		h.breachLocked("token %d was given after token %d (HF-6.1)", g.Token, h.greatest)
+// newTokenLocked checks that a token is greater than all earlier ones.
+func (h *History) newTokenLocked(token int64) {
+	if token <= h.greatest {
+		h.breachLocked("token %d was given after token %d (HF-6.1)", token, h.greatest)
 	}
-	h.greatest = max(h.greatest, g.Token)
+	h.greatest = max(h.greatest, token)
+}
+
+// raisedLocked judges a grant that is new, or stronger than the modes it had before.
+func (h *History) raisedLocked(g *Grant, before map[string]string) {
 	h.given[g.ID] = g.Token
-	if other, name := h.held.conflict(g); other != nil {
+	if other, name := h.held.conflict(g, before); other != nil {
 		h.breachLocked("grants %d and %d hold %s against each other (HF-4.3)", other.ID, g.ID, name)
 	}
 }

@@ -71,3 +71,44 @@ func TestExpand(t *testing.T) {
 		}
 	}
 }
+
+// HF-5.4: only a listed parent justifies a conflicting grant or a repeated token.
+func TestNestedGrants(t *testing.T) {
+	type events = []*v1.WatchLocksResponse
+	nested := func(id, token int64, c *v1.Claim, parents ...int64) *v1.WatchLocksResponse {
+		e := granted(id, token, uint64(id), c)
+		e.ParentGrantIds = parents
+		return e
+	}
+	released := &v1.WatchLocksResponse{Kind: v1.LockEventKind_LOCK_EVENT_KIND_RELEASED, GrantId: 1}
+	upgraded := &v1.WatchLocksResponse{Kind: v1.LockEventKind_LOCK_EVENT_KIND_CONVERTED, GrantId: 1, Token: 9,
+		Claims: []*v1.Claim{claim("r", x)}}
+	same, below := claim("a", x), claim("a/1", x)
+	for name, c := range map[string]struct {
+		events events
+		want   string
+	}{
+		"child below its parent":        {events{nested(2, 2, below, 1)}, ""},
+		"inherited twice":               {events{nested(2, 1, same, 1), nested(3, 1, same, 1, 2)}, ""},
+		"parent upgrades another name":  {events{nested(2, 1, same, 1), upgraded}, ""},
+		"parent upgrades over a child":  {events{nested(2, 1, claim("r", s), 1), upgraded}, "grants 2 and 1 hold r "},
+		"siblings below the parent":     {events{nested(2, 2, below, 1), nested(3, 3, below, 1)}, "grants 2 and 3 hold a/1 "},
+		"siblings on the parent's name": {events{nested(2, 1, same, 1), nested(3, 1, same, 1)}, "grants 2 and 3 hold a "},
+		"grandparent not listed":        {events{nested(2, 1, same, 1), nested(3, 1, same, 2)}, "grants 1 and 3 hold a "},
+		"token without a parent":        {events{nested(2, 1, claim("r", s))}, "HF-6.1"},
+		"token for an uncovered name":   {events{nested(2, 1, below, 1)}, "HF-6.1"},
+		"token for an uncovered mode":   {events{nested(2, 1, claim("r", x), 1)}, "HF-6.1"},
+		"token of a released parent":    {events{released, nested(2, 1, same, 1)}, "HF-6.1"},
+		"outdated token of the parent":  {events{upgraded, nested(2, 1, same, 1)}, "HF-6.1"},
+	} {
+		h := newHistory()
+		h.take(granted(1, 1, 1, same, claim("r", s)))
+		for _, e := range c.events {
+			h.take(e)
+		}
+		got := strings.Join(h.Broken(), "; ")
+		if (c.want == "") != (got == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}

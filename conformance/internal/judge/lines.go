@@ -22,6 +22,9 @@ func line(e *v1.WatchLocksResponse) string {
 	if e.GetGrantId() != 0 {
 		fmt.Fprintf(&b, " grant %d token %d", e.GetGrantId(), e.GetToken())
 	}
+	if parents := e.GetParentGrantIds(); len(parents) > 0 {
+		fmt.Fprintf(&b, " parents %v", parents)
+	}
 	if e.GetOutcome() != v1.Outcome_OUTCOME_UNSPECIFIED {
 		fmt.Fprintf(&b, " %s", strings.TrimPrefix(e.GetOutcome().String(), "OUTCOME_"))
 	}

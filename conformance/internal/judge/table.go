@@ -1,5 +1,7 @@
 package judge
 
+import "slices"
+
 // table is what is held, by grant and by name: a case may hold thousands of locks, and each new grant is
 // compared with those only that hold one of its names in a mode that does not go with its own.
 type table struct {
@@ -35,15 +37,37 @@ func (t *table) remove(id int64) {
 	}
 }
 
-// conflict finds a grant of another owner that goes against g, and the name on which it does.
-func (t *table) conflict(g *Grant) (other *Grant, name string) {
+// inheritsToken reports whether g has the token of a parent that is held and covers all of g (HF-5.4).
+func (t *table) inheritsToken(g *Grant) bool {
+	return slices.ContainsFunc(g.Parents, func(id int64) bool {
+		parent := t.grants[id]
+		if parent == nil || parent.Token != g.Token {
+			return false
+		}
+		held := Expand(parent.Named)
+		for name, mode := range g.Named {
+			if join(held[name], mode) != held[name] {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// conflict returns a grant that conflicts with g, other than its parents and those of its owner, and the contested name.
+// It skips names whose mode is the same as before, because children of g may hold those.
+func (t *table) conflict(g *Grant, before map[string]string) (other *Grant, name string) {
 	for name, mode := range Expand(g.Named) {
+		if before[name] == mode {
+			continue
+		}
 		for held, holders := range t.names[name] {
 			if compatible[[2]string{mode, held}] {
 				continue
 			}
 			for _, other := range holders {
-				if other.Session != g.Session || other.Owner != g.Owner {
+				sameOwner := other.Session == g.Session && other.Owner == g.Owner
+				if !sameOwner && !slices.Contains(g.Parents, other.ID) {
 					return other, name
 				}
 			}

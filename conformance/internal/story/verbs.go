@@ -25,7 +25,7 @@ type verb struct {
 
 var (
 	acquireOpts = []string{"wait", "deadline", "priority", "lease", "max-hold", "lock-delay", "release-owner",
-		"no-reentry", "meta"}
+		"no-reentry", "meta", "parent", "owner"}
 	rowWords = []string{"lock", "holder", "waiter", "ghost", "session", "step", "leader"}
 	times    = []string{"wait", "deadline", "lease", "max-hold", "lock-delay", "ttl", "call-timeout",
 		"safety-margin", "within", "after", "before", "during", "delay", "late", "for"}
@@ -34,8 +34,8 @@ var (
 
 // verbs is the whole language. The words after the arrow are in CASES.md.
 var verbs = map[string]verb{
-	"open": {usage: "A: open [ttl=] [call-timeout=] [safety-margin=] [follow-leader=false] [nodes=n1,n2] [namespace=] [tls=]",
-		actor: true, opts: []string{"ttl", "call-timeout", "safety-margin", "follow-leader", "nodes", "namespace", "flavor", "tls"},
+	"open": {usage: "A: open [ttl=] [call-timeout=] [safety-margin=] [follow-leader=false] [nodes=n1,n2] [namespace=] [tls=] [scheme=]",
+		actor: true, opts: []string{"ttl", "call-timeout", "safety-margin", "follow-leader", "nodes", "namespace", "flavor", "tls", "scheme"},
 		wants: true, maybe: true, calls: true, words: []string{"ok"}},
 	"close": {usage: "A: close -> ok", actor: true, wants: true, calls: true, words: []string{"ok"}},
 	"acquire": {usage: "A: acquire NAME[:MODE]... [options] -> granted $h | queued $w | pending $w | REASON", actor: true,

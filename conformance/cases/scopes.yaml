@@ -1,0 +1,226 @@
+area: scopes
+cases:
+  - name: siblings exclude each other on an unrelated name
+    clauses: [HF-5.4, HF-11.5]
+    level: core
+    story:
+      - A: acquire job -> granted $job
+      - A: acquire counter parent=$job -> granted $a
+      - A: try counter parent=$job -> HELD
+      - A: acquire counter parent=$job -> queued $w
+      - A: release $a -> ok
+      - await $w -> granted $b
+      - expect $b.token > $a.token
+
+  - name: siblings exclude each other below the name of their parent
+    clauses: [HF-5.4, HF-11.5, HF-3.3]
+    level: core
+    story:
+      - A: acquire orders -> granted $job
+      - A: acquire orders/1 parent=$job -> granted $a
+      - expect $a.token > $job.token
+      - A: try orders/2 parent=$job -> granted
+      - A: acquire orders/1 parent=$job -> queued $w
+      - B: try orders/3 -> HELD
+      - A: release $a -> ok
+      - await $w -> granted $b
+      - expect $b.token > $a.token
+
+  - name: siblings exclude each other on the name of their parent and inherit its token
+    clauses: [HF-5.4, HF-11.5]
+    level: core
+    story:
+      - A: acquire orders -> granted $job
+      - A: acquire orders parent=$job -> granted $a
+      - expect $a.token = $job.token
+      - expect $a.grant != $job.grant
+      - A: acquire orders parent=$job -> queued $w
+      - write table $a -> accepted
+      - A: release $a -> ok
+      - await $w -> granted $b
+      - expect $b.token = $job.token
+      - A: release $b -> ok
+      - write table $job -> accepted
+      - B: try orders -> HELD
+
+  - name: siblings share a read lock and upgrade without waiting for their parent
+    clauses: [HF-5.4, HF-5.2]
+    story:
+      - A: acquire orders -> granted $job
+      - A: acquire orders/1:S parent=$job -> granted $a
+      - A: acquire orders/1:S parent=$job -> granted $b
+      - A: convert $a orders/1 X -> queued $w
+      - A: release $b -> ok
+      - await $w -> ok
+
+  - name: a child does not wait for its parent although an outsider is queued
+    clauses: [HF-5.4, HF-4.4]
+    level: core
+    story:
+      - A: acquire orders -> granted $job
+      - B: acquire orders -> queued $w
+      - A: acquire orders/1 parent=$job -> granted $a
+      - A: try orders/2 parent=$job -> granted $b
+      - A: release $a -> ok
+      - A: release $b -> ok
+      - A: try orders parent=$job -> granted $c
+      - A: release $c -> ok
+      - still $w during=150ms
+      - A: release $job -> ok
+      - await $w -> granted
+
+  - name: a child waits for an outsider that shares the lock of its parent
+    clauses: [HF-5.4]
+    story:
+      - A: acquire orders:S -> granted $job
+      - B: acquire orders:S -> granted $b
+      - A: acquire orders parent=$job -> queued $w
+      - B: release $b -> ok
+      - await $w -> granted $a
+      - expect $a.token > $b.token
+
+  - name: a grandchild does not wait for any enclosing scope
+    clauses: [HF-5.4, HF-11.5]
+    story:
+      - A: acquire orders -> granted $job
+      - A: acquire bills parent=$job -> granted $step
+      - A: try orders/1 bills/1 parent=$step -> granted
+      - A: try orders/1 parent=$job -> HELD
+      - A: try bills/2 parent=$job -> HELD
+
+  - name: the owner of a parent waits for a child
+    clauses: [HF-5.4]
+    story:
+      - A: acquire orders owner=main -> granted $job
+      - A: acquire orders/1 parent=$job -> granted $a
+      - A: acquire orders/1 owner=main -> queued $w
+      - A: release $a -> ok
+      - await $w -> granted
+
+  - name: a deadlock through the locks of parents is detected
+    clauses: [HF-5.4, HF-8.1]
+    level: core
+    story:
+      - A: acquire left -> granted $a
+      - B: acquire right -> granted $b
+      - A: acquire right parent=$a -> queued $w
+      - B: acquire left parent=$b -> DEADLOCK_VICTIM
+      - B: check $b -> held
+      - B: release $b -> ok
+      - await $w -> granted
+
+  - name: a deadlock among siblings is detected
+    clauses: [HF-5.4, HF-8.1]
+    story:
+      - A: acquire orders -> granted $job
+      - A: acquire orders/1 parent=$job -> granted $a
+      - A: acquire orders/2 parent=$job -> granted $b
+      - A: acquire orders/2 parent=$a -> queued $w
+      - A: acquire orders/1 parent=$b -> DEADLOCK_VICTIM
+      - A: release $b -> ok
+      - await $w -> granted
+      - A: check $job -> held
+
+  - name: two jobs whose children contend are not deadlocked
+    clauses: [HF-5.4, HF-8.5]
+    story:
+      - A: acquire jobs/1 -> granted $one
+      - B: acquire jobs/2 -> granted $two
+      - A: acquire left parent=$one -> granted $a
+      - B: acquire right parent=$two -> granted $b
+      - A: acquire right parent=$one -> queued $v
+      - B: acquire left parent=$two -> queued $w
+      - A: release $a -> ok
+      - await $w -> granted
+      - B: release $b -> ok
+      - await $v -> granted
+
+  - name: an explicit owner shares its locks between tasks
+    clauses: [HF-11.5, HF-5.1]
+    level: core
+    story:
+      - A@one: acquire orders owner=tx -> granted $a
+      - A@two: acquire orders owner=tx -> granted $b
+      - expect $a.grant = $b.grant
+      - wire A acquire -> calls n=1
+      - A@three: try orders owner=other -> HELD
+      - A@three: try orders -> HELD
+      - A: release $a -> ok
+      - B: try orders -> HELD
+      - A: release $b -> ok
+      - B: try orders -> granted
+
+  - name: a new explicit owner has no parents
+    clauses: [HF-11.5]
+    story:
+      - A@job: acquire orders -> granted
+      - A@job: try orders owner=tx -> HELD
+      - A@job: try orders/1 owner=tx -> HELD
+
+  - name: a deadlock between explicit owners is detected
+    clauses: [HF-11.5, HF-8.1]
+    story:
+      - A: acquire left owner=tx -> granted
+      - B: acquire right owner=tx -> granted $b
+      - A: acquire right owner=tx -> queued $w
+      - B: acquire left owner=tx -> DEADLOCK_VICTIM cycle=2
+      - B: release $b -> ok
+      - await $w -> granted
+
+  - name: a non-reentrant acquire waits for its parent and for its explicit owner
+    clauses: [HF-11.5]
+    level: core
+    story:
+      - A: acquire orders owner=tx -> granted $a
+      - A: try orders/1 parent=$a no-reentry -> HELD
+      - A: acquire orders owner=tx no-reentry -> queued $w
+      - A: release $a -> ok
+      - await $w -> granted $b
+      - expect $b.token > $a.token
+
+  - name: a child that inherited its token is lost with its parent
+    clauses: [HF-11.5, HF-11.3]
+    story:
+      - A: acquire orders -> granted $job
+      - A: acquire orders parent=$job -> granted $a
+      - A: acquire orders parent=$a -> granted $b
+      - B: acquire orders -> queued $w
+      - revoke $job "stop the job"
+      - A: sees $job -> lost reason=revoked
+      - A: sees $a -> lost
+      - A: sees $b -> lost
+      - await $w -> granted
+
+  - name: a child with its own token survives the loss of its parent
+    clauses: [HF-5.4, HF-11.3]
+    story:
+      - A: acquire orders -> granted $job
+      - A: acquire orders/1 parent=$job -> granted $a
+      - revoke $job "stop the job"
+      - A: sees $job -> lost reason=revoked
+      - A: check $a -> held
+      - B: try orders/1 -> HELD
+      - B: try orders/2 -> granted
+
+  - name: renewing a child that inherited its token renews the lease of its parent
+    clauses: [HF-11.5]
+    story:
+      - A: acquire orders lease=6s -> granted $job
+      - A: acquire orders parent=$job -> granted $a
+      - wait 3s
+      - A: renew $a -> ok
+      - never lost $a during=3200ms
+      - A: check $job -> held
+
+  - name: a child outlives the release of its parent
+    clauses: [HF-5.4]
+    story:
+      - A: acquire orders -> granted $job
+      - A: acquire orders parent=$job -> granted $a
+      - B: acquire orders -> queued $w
+      - A: release $job -> ok
+      - still $w during=200ms
+      - A: check $a -> held
+      - A: release $a -> ok
+      - await $w -> granted $b
+      - expect $b.token > $a.token
