@@ -270,7 +270,7 @@ func (t *Table) execute(s *Session, c Command) (Result, *Request) {
 
 func (t *Table) acquire(s *Session, c Command) (Result, *Request) {
 	r := &Request{Session: s, Owner: Owner{s.ID, c.Owner}, ID: c.Request, Arrival: t.at, Command: c,
-		Claims: full(c.Claims), Passed: map[Index]bool{}}
+		Claims: full(c.Claims), Passed: map[Index]bool{}, Parents: t.validParents(s, c)}
 	if t.covering(r.Owner, c.Claims) != nil {
 		return t.atOnce(r, "granted"), nil
 	}
@@ -288,7 +288,7 @@ func (t *Table) acquire(s *Session, c Command) (Result, *Request) {
 
 func (t *Table) convert(g *Grant, c Command) (Result, *Request) {
 	r := &Request{Session: g.Session, Owner: g.Owner, ID: c.Request, Arrival: t.at, Command: c,
-		Pure: true, Converts: g, Passed: map[Index]bool{}}
+		Pure: true, Converts: g, Passed: map[Index]bool{}, Parents: g.Parents}
 	old := modeOf(g.Named, g.claim(c))
 	named, claims := g.converted(c)
 	switch {
@@ -322,7 +322,7 @@ func (t *Table) atOnce(r *Request, kind string) Result {
 
 // arrive grants a newcomer, turns it away, or gives it a place in the order (HF-4.3, HF-4.6).
 func (t *Table) arrive(r *Request) (Result, *Request) {
-	i := place(t.Order, r)
+	i := t.nestedPlace(t.Order, r)
 	obstacles := t.obstacles(r, i)
 	if len(obstacles) == 0 {
 		t.changed = true

@@ -20,6 +20,10 @@ type (
 		Session uint64
 		Key     string
 	}
+	GrantRef struct { // HF-5.4
+		Grant   int64
+		Session uint64
+	}
 	Mode  uint8
 	Claim struct {
 		Name string
@@ -36,6 +40,7 @@ type (
 		Kind, Principal, Namespace, Nonce, Owner, Metadata, Name, Reason string
 		Session, Request, Acked, Above                                   uint64
 		Claims                                                           []Claim
+		Parents                                                          []GrantRef
 		Wait, Lease, MaxHold, LockDelay, TTL                             Millis
 		Priority                                                         int32
 		ReleaseOwner, NoReentry, Abandon                                 bool
@@ -49,6 +54,7 @@ type (
 		Claims                    []Claim
 		Depth                     uint32
 		SessionAt, LeaseAt, MaxAt Millis
+		Parents                   []int64
 	}
 	Blocker struct {
 		Kind, Name string // holder, ghost, waiter

@@ -29,9 +29,6 @@ type obstacle struct {
 func (t *Table) obstacles(r *Request, place int) (holders []obstacle) {
 	var ghosts, waiters []obstacle
 	for _, c := range r.Claims {
-		if covers(t.mode(r.Owner, c.Name), c.Mode) {
-			continue
-		}
 		against := func(namespace string, claims []Claim) Mode {
 			if m := modeOf(claims, c.Name); namespace == r.Session.Namespace && !compatible(m, c.Mode) {
 				return m
@@ -39,10 +36,13 @@ func (t *Table) obstacles(r *Request, place int) (holders []obstacle) {
 			return None
 		}
 		for _, g := range t.Grants {
-			if m := against(g.Session.Namespace, g.Claims); m != None && g.Owner != r.Owner {
+			if m := against(g.Session.Namespace, g.Claims); m != None && g.Owner != r.Owner && !r.nestedIn(g) {
 				b := Blocker{Kind: "holder", Name: c.Name, Mode: m, Owner: g.Owner, Grant: g.ID}
 				holders = append(holders, obstacle{Blocker: b, ending: g.Ending != ""})
 			}
+		}
+		if covers(t.mode(r.Owner, c.Name), c.Mode) {
+			continue
 		}
 		for _, g := range t.Ghosts {
 			if m := against(g.Namespace, g.Claims); m != None {
@@ -104,7 +104,7 @@ func place(order []*Request, r *Request) int {
 func (t *Table) pass(r *Request, passed []*Request) {
 	for _, c := range r.Claims {
 		first := find(sorted(passed, byArrival), func(w *Request) bool { return t.conflict(r, w, c.Name) })
-		if first != nil && byArrival(first, r) < 0 {
+		if first != nil && byArrival(first, r) < 0 && !t.parentBlocks(r, first) {
 			first.Passed[r.Arrival] = true
 		}
 	}
@@ -128,7 +128,7 @@ func (t *Table) limit() {
 	full := func(w *Request) bool { return len(w.Passed) >= t.tuning.Overtaking && !w.AtLimit }
 	for w := find(sorted(t.Order, byArrival), full); w != nil; w = find(sorted(t.Order, byArrival), full) {
 		w.AtLimit = true
-		t.move(w, place(drop(t.Order, w), w))
+		t.move(w, t.nestedPlace(drop(t.Order, w), w))
 	}
 }
 
@@ -160,7 +160,8 @@ func (t *Table) grant(r *Request) Result {
 		return Result{Outcome: "HELD"}.blocked(self)
 	case g == nil:
 		id := t.token()
-		g = &Grant{ID: id, Token: id, Session: s, Owner: r.Owner, Named: sorted(c.Claims, byName), Since: t.T,
+		g = &Grant{ID: id, Token: cmp.Or(t.inheritedToken(r), id), Parents: r.Parents,
+			Session: s, Owner: r.Owner, Named: sorted(c.Claims, byName), Since: t.T,
 			Claims: full(c.Claims), Lease: c.Lease, Delay: c.LockDelay, Metadata: c.Metadata}
 		g.renew(t.T)
 		if c.MaxHold > 0 {
@@ -217,11 +218,11 @@ func (t *Table) token() int64 {
 }
 
 func (g *Grant) was() GrantInfo {
-	return GrantInfo{ID: g.ID, Token: g.Token, Claims: g.Named, Depth: g.Depth}
+	return GrantInfo{ID: g.ID, Token: g.Token, Claims: g.Named, Depth: g.Depth, Parents: g.Parents}
 }
 
 func (g *Grant) info() GrantInfo {
-	return GrantInfo{g.ID, g.Token, g.Named, g.Depth, g.Session.Deadline, g.LeaseAt, g.MaxAt}
+	return GrantInfo{g.ID, g.Token, g.Named, g.Depth, g.Session.Deadline, g.LeaseAt, g.MaxAt, g.Parents}
 }
 
 // edge is one reason for which one owner waits for another (HF-8.1).
@@ -237,7 +238,7 @@ func (t *Table) edges(namespace string) (all []edge) {
 		if r.Session.Namespace == namespace {
 			for _, o := range t.obstacles(r, i) {
 				if o.Kind != "ghost" && !o.ending {
-					all = append(all, edge{r.Owner, r, i, o})
+					all = append(all, t.withChildren(edge{r.Owner, r, i, o})...)
 				}
 			}
 		}
@@ -369,6 +370,11 @@ func (t *Table) resolve(namespace string) bool {
 	}
 	for _, g := range t.Grants {
 		if victim.Command.ReleaseOwner && g.Owner == victim.Owner {
+			t.endLater(g, "DEADLOCK_VICTIM", "")
+		}
+	}
+	for _, g := range t.Grants {
+		if victim.Command.ReleaseOwner && victim.nestedIn(g) && g.Session == victim.Session {
 			t.endLater(g, "DEADLOCK_VICTIM", "")
 		}
 	}

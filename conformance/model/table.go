@@ -33,6 +33,7 @@ type (
 		Lease, LeaseAt, MaxAt, Since Millis
 		Delay                        Millis
 		Metadata, Ending, Detail     string
+		Parents                      []int64 // HF-5.4
 	}
 	// Ghost is what an unclean end left.
 	Ghost struct {
@@ -53,7 +54,8 @@ type (
 		Passed         map[Index]bool
 		LimitAt        Millis
 		Converts       *Grant
-		verdict, Final Result // decided, and told
+		Parents        []int64 // HF-5.4
+		verdict, Final Result  // decided, and told
 	}
 	// Deadlock is one of the report (HF-8.5).
 	Deadlock struct {

@@ -106,6 +106,7 @@ func (t *Table) arrive(s *session, c *Acquire, digest uint64) {
 	what := terms{
 		session: s, ownerKey: c.Owner, owner: o, named: named, expanded: claims, at: at,
 		lease: c.Lease, maxHold: c.MaxHold, lockDelay: c.LockDelay, metadata: c.Metadata,
+		parents: t.resolveParents(s, c),
 	}
 	if freeToAll || isFree(o, claims, at) {
 		t.grantAtOnce(s, c, &what, digest)
@@ -116,7 +117,7 @@ func (t *Table) arrive(s *session, c *Acquire, digest uint64) {
 		arrival: t.at, arrivedAt: t.g.time, session: s, id: c.Request, digest: digest,
 		ownerKey: o.key, until: t.g.time + c.WaitLimit, priority: c.Priority,
 		lease: c.Lease, maxHold: c.MaxHold, lockDelay: c.LockDelay, onDeadlock: c.OnDeadlock,
-		noReentry: c.NoReentry, metadata: strings.Clone(c.Metadata), space: sp, owner: o,
+		noReentry: c.NoReentry, metadata: strings.Clone(c.Metadata), parents: what.parents, space: sp, owner: o,
 	}
 	r.conversion = sp.isPureConversion(o, named)
 	r.setPlaces(claims, at)
@@ -132,7 +133,7 @@ func (t *Table) arrive(s *session, c *Acquire, digest uint64) {
 func isFree(o *owner, claims []Claim, at []*lock) bool {
 	for i, c := range claims {
 		l := at[i]
-		if l != nil && (l.waiting.against(c.Mode) > 0 || l.isShut(o, c.Mode) && !l.coverOf(o).Covers(c.Mode)) {
+		if l != nil && (l.waiting.against(c.Mode) > 0 || l.isShut(o, c.Mode) && (l.overlapped || !l.coverOf(o).Covers(c.Mode))) {
 			return false
 		}
 	}
@@ -296,7 +297,7 @@ func (t *Table) wait(r *request) {
 		Arrival: r.arrival, Converts: r.converts, Claims: r.named,
 	})
 	t.countPasses(r, nil)
-	if len(r.owner.requests) == 1 || r.addsEdges() {
+	if len(r.owner.requests) == 1 && !r.duplicatesSibling() || len(r.owner.requests) > 1 && r.addsEdges() {
 		r.space.touch(r.owner)
 	}
 	t.placeFull(r.space)
@@ -322,6 +323,7 @@ func (t *Table) attachWait(r *request) {
 		s.acquiring++
 	}
 	r.owner.awaits(r)
+	r.space.addChild(r)
 	r.timer = timer{kind: waitTimer, id: r.arrival, request: r}
 	t.deadlines.set(&r.timer, r.until)
 }

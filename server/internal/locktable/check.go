@@ -111,7 +111,7 @@ func (t *Table) checkSessions() error {
 
 // checkOwners: those are known that hold or wait, each with the grants that it has, and as a value only if it must be.
 func (s *session) checkOwners() (values int, err error) {
-	if *s.noTerms != (grantTerms{of: s}) {
+	if s.noTerms.of != s || !s.noTerms.isDefault() {
 		return 0, fmt.Errorf("the terms that the grants of session %d share are %v", s.id, s.noTerms)
 	}
 	grants := map[string]owned{}
@@ -189,12 +189,13 @@ func (t *Table) checkGrants() error {
 	}
 	for _, g := range all {
 		token := g.token()
+		inherited := GrantID(token) < g.id
 		switch {
 		case t.grant(g.id) != g:
 			return fmt.Errorf("grant %d is not found", g.id)
-		case tokens[token]:
+		case tokens[token] && !inherited:
 			return fmt.Errorf("token %d twice", token)
-		case GrantID(token) < g.id || uint64(token)&(1<<counterBits-1) > t.g.counter:
+		case inherited && g.parents == nil || uint64(token)&(1<<counterBits-1) > t.g.counter:
 			return fmt.Errorf("grant %d has token %d", g.id, token)
 		case g.depth < 1 || g.ended != NotEnded:
 			return fmt.Errorf("grant %d has depth %d, ended %d", g.id, g.depth, g.ended)
@@ -317,12 +318,9 @@ func (l *lock) check() (stances int, err error) {
 		if s, n := l.stanceOf(o); s != (stance{covers[o], mode}) || n != counts[o] {
 			return 0, fmt.Errorf("stance of %s", who(o.session.id, o.key))
 		}
-		for p, other := range shuts {
-			if p != o && !compatible[mode][other] {
-				return 0, fmt.Errorf("%s and %s hold it in %s and %s", who(o.session.id, o.key),
-					who(p.session.id, p.key), mode, other)
-			}
-		}
+	}
+	if err := l.checkExclusion(); err != nil {
+		return 0, err
 	}
 	queued, plain, within := 0, 0, 0
 	for p := l.first; p != nil; p = p.next {
@@ -363,4 +361,33 @@ func (l *lock) check() (stances int, err error) {
 		}
 	}
 	return stances, nil
+}
+
+// checkExclusion verifies that grants of different owners conflict only if one is a parent of the
+// other (HF-3.1, HF-5.4).
+func (l *lock) checkExclusion() error {
+	var earlier [modeCount][]*grant
+	overlapped := false
+	for h := range l.eachHold() {
+		g := l.space.t.grantOf(h)
+		for mode := range modeCount {
+			if compatible[h.mode][mode] {
+				continue
+			}
+			for _, other := range earlier[mode] {
+				if g.owner != 0 && g.owner == other.owner {
+					continue
+				}
+				if !slices.Contains(g.parents, other.id) {
+					return fmt.Errorf("grants %d and %d hold it in %s and %s", other.id, g.id, mode, h.mode)
+				}
+				overlapped = true
+			}
+		}
+		earlier[h.mode] = append(earlier[h.mode], g)
+	}
+	if overlapped != l.overlapped {
+		return fmt.Errorf("overlapped is %v, want %v", l.overlapped, overlapped)
+	}
+	return nil
 }

@@ -62,14 +62,22 @@ func (t *Table) checkOrder() error {
 	return nil
 }
 
-// eachEdge visits all waiting owners that a waiter points at, leaving out none (HF-8.1).
+// eachEdge visits all owners that a waiter points at, leaving out none (HF-8.1).
 func (r *request) eachEdge(visit func(*owner)) {
 	for i := range r.places {
-		if p := &r.places[i]; !p.satisfied {
-			p.lock.holdersAgainst(p.mode, r.owner, visit)
-			for q := range p.conflictsAhead() {
-				visit(q.request.owner)
+		p, t := &r.places[i], r.space.t
+		for h := range p.blockers(p.blockingHolds()) {
+			if g := t.grantOf(h); !g.isEnding() {
+				visit(t.holderOf(g))
+				for _, child := range r.space.children[g.id] {
+					if child.owner != r.owner {
+						visit(child.owner)
+					}
+				}
 			}
+		}
+		for q := range p.conflictsAhead() {
+			visit(q.request.owner)
 		}
 	}
 }

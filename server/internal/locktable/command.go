@@ -92,6 +92,7 @@ type (
 		OnDeadlock DeadlockAction
 		NoReentry  bool
 		Metadata   string
+		Parents    []GrantRef // grants of the enclosing scopes (HF-5.4)
 
 		Namespace string // only without a session, as are those below
 		TTL       Millis
@@ -170,6 +171,12 @@ func (*RaiseEpoch) command()    {}
 type Claim struct {
 	Name string
 	Mode Mode
+}
+
+// GrantRef identifies a grant and the session that holds it.
+type GrantRef struct {
+	Grant   GrantID
+	Session SessionID // 0: the session of the command
 }
 
 // DeadlockAction says what else ends when a request is the victim of a deadlock (HF-8.4).

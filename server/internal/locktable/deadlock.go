@@ -19,6 +19,9 @@ const (
 func (o *owner) isWaitedFor() bool {
 	looks := 64
 	for _, r := range o.requests {
+		if r.parentHasWaiters() {
+			return true
+		}
 		for i := range r.places {
 			if next := r.places[i].next; next != nil && next.request.owner != o { // else its next wait has them behind it
 				return true
@@ -38,7 +41,7 @@ func (o *owner) isWaitedFor() bool {
 		}
 		left--
 		for h := range g.eachHold() {
-			if g.table().lockOf(h).waiting.against(h.mode) > 0 {
+			if l := g.table().lockOf(h); l.waiting.against(h.mode) > 0 || l.overlapped && l.queued > 0 {
 				return true
 			}
 		}
@@ -50,7 +53,7 @@ func (o *owner) isWaitedFor() bool {
 // behind it wait for it, and only those further behind for them. So a wait with a priority needs no search, as long as nobody holds and waits.
 // It looks no longer than a search of its queues would take.
 func (o *owner) isBehindAllJunctions() bool {
-	if o.among != 0 {
+	if o.among != 0 || o.session.space.hasNesting() {
 		return false
 	}
 	looks := 0
@@ -70,6 +73,7 @@ func (o *owner) isBehindAllJunctions() bool {
 // addsEdges tells whether a new waiter may be behind somebody who waits, or ahead of somebody. If not, it closes no cycle, and
 // the other waits of its owner need not be gone through.
 func (r *request) addsEdges() (adds bool) {
+	adds = r.space.hasNesting()
 	for i := 0; i < len(r.places) && !adds; i++ {
 		switch p := &r.places[i]; {
 		case !p.isContested():
@@ -177,7 +181,7 @@ func (r *request) pointsAt(o *owner) *place {
 		if !p.isContested() {
 			continue
 		}
-		if !compatible[p.mode][p.lock.coverOf(o)] {
+		if p.hasHardEdgeTo(o) {
 			return p
 		}
 		for range p.behind(o) {
@@ -236,6 +240,11 @@ func (t *Table) abort(sp *space, bearers []bearer, steps []CycleStep) {
 	t.finish(victim, Result{Outcome: DeadlockVictim, Cycle: steps})
 	if victim.onDeadlock == ReleaseOwner {
 		t.releaseOwner(o)
+		for g := range t.liveGrants(victim.parents) {
+			if g.of == victim.session {
+				t.condemn(g, VictimReleased, "")
+			}
+		}
 	}
 }
 

@@ -70,6 +70,13 @@ func (d *decoder) claims() []Claim {
 	return claims
 }
 
+func (d *decoder) grantIDs() (ids []GrantID) {
+	for range d.size() {
+		ids = append(ids, GrantID(d.int()))
+	}
+	return ids
+}
+
 func (d *decoder) steps() []CycleStep {
 	steps := make([]CycleStep, d.size())
 	for i := range steps {
@@ -158,6 +165,7 @@ func (g *loadedGrant) decode(d *decoder) SessionID {
 	g.ending = EndReason(d.uint())
 	g.ended = EndReason(d.uint())
 	terms.detail = d.text()
+	terms.parents = d.grantIDs()
 	return of
 }
 
@@ -190,6 +198,7 @@ func (r *request) decode(d *decoder) SessionID {
 	r.decided = Outcome(d.uint())
 	r.ended = EndReason(d.uint())
 	r.detail = d.text()
+	r.parents = d.grantIDs()
 	return of
 }
 

@@ -42,6 +42,9 @@ func (l *lock) print(b *strings.Builder) {
 		if g.depth > 1 {
 			line += fmt.Sprintf(" x%d", g.depth)
 		}
+		for _, parent := range g.parents {
+			line += fmt.Sprintf(" in #%d", parent)
+		}
 		if g.isEnding() {
 			line += " ending"
 		}

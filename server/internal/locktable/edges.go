@@ -13,13 +13,16 @@ type edges struct {
 // line is what a search knows of a lock that somebody waits for.
 type line struct {
 	*crowd
-	unseen  [modeCount]*place // the first waiter of each mode that was not visited
-	passed  *place            // nobody ahead of it needs to be
-	holders [modeCount]bool   // those against a mode were visited
+	unseen  [modeCount]*place          // the first waiter of each mode that was not visited
+	passed  *place                     // nobody ahead of it needs to be
+	holders [modeCount]bool            // those against a mode were visited
+	pending *[modeCount]pendingHolders // see visitNested
 
 	aim   uint64            // of which the rest tells
 	aimed [modeCount]*place // the first of each mode that is aimed at
 	cover Mode              // the join of what those hold that are aimed at
+
+	aimedParents [][]*grant // the targets' parents that hold the lock, by mode; nil if there are none
 }
 
 // lineOf gives the line of a lock. It is good until the next call.
@@ -31,6 +34,7 @@ func (e *edges) lineOf(l *lock) *line {
 	ln := &e.lines[l.searched-1]
 	if ln.aim != e.aim {
 		ln.aim, ln.aimed, ln.cover = e.aim, [modeCount]*place{}, e.coverAt(l)
+		ln.aimedParents = nil
 	}
 	return ln
 }
@@ -58,9 +62,10 @@ func (e *edges) Aim(at []*owner) {
 	for _, o := range at {
 		o.aim = e.aim
 	}
+	e.aimAtParents(at)
 	for _, o := range at {
 		for p := range o.contested {
-			if p.next == nil { // as at most rows: nobody points at it there
+			if p.next == nil || p.satisfied { // as at most rows: nobody points at it there
 				continue
 			}
 			if first := &e.lineOf(p.lock).aimed[p.mode]; *first == nil || p.isAheadOf(*first) {
@@ -73,13 +78,26 @@ func (e *edges) Aim(at []*owner) {
 func (e *edges) Hits(o *owner) bool {
 	for p := range o.contested {
 		ln := e.lineOf(p.lock)
-		if !compatible[p.mode][ln.cover] {
+		if e.hitsHolder(p, ln) {
 			return true
 		}
 		for m, q := range ln.aimed {
-			if q != nil && !compatible[p.mode][m] && q.isAheadOf(p) {
+			if q != nil && !p.satisfied && !compatible[p.mode][m] && q.isAheadOf(p) {
 				return true
 			}
+		}
+	}
+	return false
+}
+
+// hitsHolder reports whether a place has a hard edge to one of the search's targets.
+func (e *edges) hitsHolder(p *place, ln *line) bool {
+	if !compatible[p.mode][ln.cover] && (p.request.parents == nil || slices.ContainsFunc(e.aims, p.waitsForHolder)) {
+		return true
+	}
+	for m, parents := range ln.aimedParents {
+		if !compatible[p.mode][m] && slices.ContainsFunc(parents, p.isBlockedBy) {
+			return true
 		}
 	}
 	return false
@@ -89,7 +107,9 @@ func (e *edges) Next(o *owner, visit func(*owner)) {
 	for p := range o.contested {
 		ln := e.lineOf(p.lock)
 		ln.waitersAgainst(p, visit)
-		if !ln.holders[p.mode] {
+		if p.lock.space.hasNesting() {
+			ln.visitNested(p, visit)
+		} else if !ln.holders[p.mode] {
 			ln.holders[p.mode] = true
 			p.lock.holdersAgainst(p.mode, nil, visit)
 		}
@@ -121,7 +141,7 @@ func (e *edges) leaveOut(p *place) {
 
 // waitersAgainst visits the owners of the conflicting waiters ahead of a place. Those for X come first: they may stand for the others.
 func (ln *line) waitersAgainst(p *place, visit func(*owner)) {
-	if p.prev == nil || ln.passed != nil && !ln.passed.isAheadOf(p) {
+	if p.prev == nil || p.satisfied || ln.passed != nil && !ln.passed.isAheadOf(p) {
 		return
 	}
 	isAhead := func(q *place) bool { return q != nil && q.isAheadOf(p) }
@@ -158,7 +178,7 @@ func (o *owner) contested(yield func(*place) bool) {
 
 // isContested tells whether a place may have edges, from it or to it. A thousand that wait below a name have none there.
 func (p *place) isContested() bool {
-	return !p.satisfied && (p.mode == X || p.lock.isContested(p.mode))
+	return (!p.satisfied || p.lock.overlapped) && (p.mode == X || p.lock.isContested(p.mode))
 }
 
 // isContested tells whether anybody holds or wants a name against a mode.

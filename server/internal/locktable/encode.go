@@ -56,6 +56,13 @@ func (e *encoder) claims(claims []Claim) {
 	}
 }
 
+func (e *encoder) grantIDs(ids []GrantID) {
+	e.uint(uint64(len(ids)))
+	for _, id := range ids {
+		e.int(int64(id))
+	}
+}
+
 func (e *encoder) ownerKey(g *grant) {
 	if key, apart := g.keyApart(); apart {
 		e.text(key)
@@ -173,6 +180,7 @@ func (g *grant) encode(to []byte) []byte {
 	e.uint(uint64(g.ending))
 	e.uint(uint64(g.ended))
 	e.text(g.detail)
+	e.grantIDs(g.parents)
 	return e
 }
 
@@ -205,6 +213,7 @@ func (r *request) encode(to []byte) []byte {
 	e.uint(uint64(r.decided))
 	e.uint(uint64(r.ended))
 	e.text(r.detail)
+	e.grantIDs(r.parents)
 	return e
 }
 
@@ -303,6 +312,10 @@ func digestOf(c Command) uint64 {
 		d.text(c.Metadata)
 		if c.Session == 0 {
 			d.int(c.TTL)
+		}
+		for _, parent := range c.Parents {
+			d.int(int64(parent.Grant))
+			d.uint(uint64(parent.Session))
 		}
 	case *Release:
 		d = 'r'

@@ -168,6 +168,7 @@ type terms struct {
 	maxHold   Millis // length
 	lockDelay Millis
 	metadata  string
+	parents   []GrantID
 }
 
 // newGrant makes a grant (HF-5.1).
@@ -186,6 +187,9 @@ func (t *Table) newGrant(a *terms) *grant {
 	}
 	if a.metadata != "" {
 		g.own().metadata = strings.Clone(a.metadata)
+	}
+	if a.parents != nil {
+		t.nest(g, a.parents, a.expanded)
 	}
 	t.attachGrant(g, a.owner, a.named, a.expanded, a.at)
 	t.es.join(g.node())
@@ -342,7 +346,7 @@ func (t *Table) bury(g *grant) {
 // info shows the grant with its present deadlines.
 func (g *grant) info(named []Claim) GrantInfo {
 	return GrantInfo{
-		ID: g.id, Token: g.token(), Claims: named, Depth: g.depth,
+		ID: g.id, Token: g.token(), Claims: named, Depth: g.depth, Parents: g.parents,
 		Deadlines: Deadlines{Session: g.session().deadline, Lease: g.leaseEnd, MaxHold: g.maxHold},
 	}
 }

@@ -186,6 +186,7 @@ func (t *Table) addHold(n holdRef, h *hold, o *owner, l *lock, mode Mode) {
 	}
 	l.holds.push(n, &h.links, t.holdLinks(l.holds.last))
 	l.held[mode]++
+	l.touchNested(t.grantOf(h), o)
 	beside := t.stanceRef(l, o)
 	if beside == 0 {
 		t.addStance(l, o, uint32(n))
@@ -227,6 +228,7 @@ func (t *Table) dropHold(n holdRef, h *hold, o *owner) {
 
 // dismiss takes a hold out of a crowd.
 func (t *Table) dismiss(n holdRef, h *hold, o *owner, l *lock) {
+	l.wakeNested(h.mode)
 	l.holds.remove(&h.links, t.holdLinks(h.links.prev), t.holdLinks(h.links.next))
 	l.held[h.mode]--
 	if !h.staked {
@@ -247,6 +249,12 @@ func (t *Table) dismiss(n holdRef, h *hold, o *owner, l *lock) {
 // setHold changes the mode of a hold, or whether it is ending, and all that follows from it.
 func (t *Table) setHold(h *hold, mode Mode, ending bool) {
 	l, before := t.lockOf(h), *h
+	if !mode.Covers(h.mode) {
+		l.wakeNested(h.mode)
+	}
+	if !h.mode.Covers(mode) {
+		l.touchNested(t.grantOf(h), t.ownerOf(h))
+	}
 	h.mode, h.ending = mode, ending
 	if !l.crowded() {
 		return
@@ -282,6 +290,7 @@ func (s *stake) count(h *hold, n int32) {
 func (l *lock) restand(o *owner, was, is stance) {
 	l.owners[was.shuts]--
 	l.owners[is.shuts]++
+	l.updateOverlap()
 	if l.queued == 0 {
 		return
 	}

@@ -129,6 +129,7 @@ func (l *crowd) admit(n holdRef, h *hold) {
 	l.holds.push(n, &h.links, l.space.t.holdLinks(l.holds.last))
 	l.held[h.mode]++
 	l.owners[h.mode]++
+	l.lock.updateOverlap()
 }
 
 // scatter takes the crowd away when at most one hold is left.
@@ -191,12 +192,12 @@ func (l *lock) eachHold() iter.Seq[*hold] {
 	}
 }
 
-// holdsAgainst goes through the holds of others that conflict with a mode, which are so many, by grant id. It looks from both ends:
-// a few who write rows are mostly the newest, behind thousands who read.
-func (l *lock) holdsAgainst(o *owner, mode Mode, left int32) iter.Seq[*hold] {
+// blockers yields the holds that the place waits for, by grant ID; left is their number. It scans from both ends,
+// because a few recent writers often follow thousands of readers.
+func (p *place) blockers(left int32) iter.Seq[*hold] {
 	return func(yield func(*hold) bool) {
-		t := l.space.t
-		against := func(h *hold) bool { return !compatible[mode][h.mode] && t.grantOf(h).owner != o.self }
+		l, t := p.lock, p.lock.space.t
+		against := func(h *hold) bool { return !compatible[p.mode][h.mode] && !p.request.ignores(t.grantOf(h)) }
 		front, back := l.firstHold(), l.holds.last
 		behind, earliest := int32(0), back // of those that were found from the back
 		for left > 0 {
@@ -277,11 +278,11 @@ func (l *lock) isShut(o *owner, mode Mode) bool {
 
 // isBlocked tells whether a place must wait: shut out, or behind a waiter in conflict (HF-4.3).
 func (p *place) isBlocked() bool {
-	if p.satisfied {
-		return false
-	}
 	l := p.lock
-	if l.isShut(p.request.owner, p.mode) {
+	if p.satisfied {
+		return l.overlapped && p.blockingHolds() > 0
+	}
+	if l.shut.against(p.mode) > 0 || p.blockingHolds() > 0 {
 		return true
 	}
 	for range p.conflictsAhead() {
@@ -368,13 +369,13 @@ func (l *crowd) firstGrantable() *request {
 		if l.waiting[m] == 0 {
 			continue
 		}
-		l.woken[m] = l.woken[m] && l.owners.against(m) <= 1 && l.shut.against(m) == 0 // else nobody gets in, whatever its owner
+		l.woken[m] = l.woken[m] && (l.owners.against(m) <= 1 || l.nested > 0) && l.shut.against(m) == 0 // else nobody gets in
 		if l.woken[m] {
 			left[m] = l.waiting[m]
 		}
 	}
 	var closed *owner // it alone may get past
-	if l.owners[X] > 0 {
+	if l.owners[X] > 0 && l.nested == 0 && !l.overlapped {
 		closed = l.lock.exclusive()
 		if len(closed.requests) == 0 {
 			return nil

@@ -38,6 +38,7 @@ func (t *Table) enqueue(r *request) {
 		at = at.order.prev
 	}
 	t.insertAfter(r, at)
+	t.adjustForNesting(r)
 }
 
 // mark spares a newcomer of a high rank the way past all waiters of the namespace.
@@ -178,6 +179,9 @@ func (p *place) insert() {
 	p.prevAlike, p.nextAlike = p.findAmong(p.mode)
 	p.linkAlike(p, p)
 	l.queued++
+	if p.request.parents != nil {
+		l.nested++
+	}
 	p.satisfied = l.coverOf(p.request.owner).Covers(p.mode)
 	if !p.satisfied {
 		l.waiting[p.mode]++
@@ -202,6 +206,9 @@ func (p *place) remove() {
 	}
 	p.prev, p.next, p.prevAlike, p.nextAlike = nil, nil, nil, nil
 	l.queued--
+	if p.request.parents != nil {
+		l.nested--
+	}
 	if !p.satisfied {
 		l.waiting[p.mode]--
 	}
@@ -335,7 +342,7 @@ func (t *Table) countPasses(r *request, until *request) {
 				passed = w
 			}
 		}
-		if passed != nil {
+		if passed != nil && !r.parentBlocks(passed) {
 			t.countPasser(passed, r.arrival)
 		}
 	}

@@ -134,13 +134,7 @@ func (o *owner) awaits(r *request) {
 // awaitsNoMore notes that one has left the order.
 func (o *owner) awaitsNoMore(r *request) {
 	o.countPlain(-1)
-	if o.requests[0] == r { // as when all of them end together
-		o.requests[0] = nil
-		o.requests = o.requests[1:]
-	} else {
-		i := slices.Index(o.requests, r)
-		o.requests = slices.Delete(o.requests, i, i+1)
-	}
+	o.requests = removeRequest(o.requests, r)
 	o.countPlain(+1)
 	o.noteJunction()
 }

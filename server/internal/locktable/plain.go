@@ -40,7 +40,7 @@ func (r *request) isWithin(l *lock) bool {
 // below it, as for the rows of a table: whoever is in their way there is in its way here, and above it stands behind them.
 func (p *place) standsForAll() bool {
 	l, r := p.lock, p.request
-	if p.mode != X || l.within < l.queued || len(r.named) > 1 {
+	if p.mode != X || l.within < l.queued || len(r.named) > 1 || r.space.hasNesting() {
 		return false
 	}
 	for i := range r.places { // where its owner holds something the others may wait for that, or where it need not
@@ -58,7 +58,7 @@ const manyHolders = 16
 func (p *place) mayPassOver() bool {
 	l, o := p.lock, p.request.owner
 	others := l.queued - l.plain
-	if p.prev == nil || others > 1 || others == 1 && o.plainAt() == l || l.holders() > manyHolders {
+	if p.prev == nil || others > 1 || others == 1 && o.plainAt() == l || l.holders() > manyHolders || l.overlapped {
 		return false
 	}
 	for above := parentOf(l.name); above != ""; above = parentOf(above) {
@@ -68,6 +68,8 @@ func (p *place) mayPassOver() bool {
 	}
 	for h := range l.eachHold() {
 		switch holder := l.space.t.ownerOf(h); {
+		case l.space.children[l.space.t.grantOf(h).id] != nil: // only some of the waiters may be nested in it
+			return false
 		case len(holder.requests) == 0: // it is on no cycle
 		case holder == o: // it has one with each who is ahead of it
 			return false

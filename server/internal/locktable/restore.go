@@ -290,7 +290,7 @@ func (l *loader) makeGrant(g *loadedGrant, record string) error {
 		return l.missing("session", of)
 	}
 	g.belongTo(s, g.owner)
-	if g.terms.of = s; g.terms != (grantTerms{of: s}) {
+	if g.terms.of = s; !g.terms.isDefault() {
 		*g.own() = g.terms
 	}
 	return nil

@@ -64,6 +64,7 @@ type GrantInfo struct {
 	Claims    []Claim // named ones, in byte order of their names
 	Depth     uint32
 	Deadlines Deadlines
+	Parents   []GrantID // ascending; shared with the table, so read-only (HF-5.4)
 }
 
 // Result is the answer to one command. The zero value of a field means that it does not apply.

@@ -108,16 +108,23 @@ type grant struct {
 type grantTerms struct {
 	of        *session
 	longKey   string // of its owner, once it has ended
-	newToken  Token  // that of a raised conversion; 0: it has its first
+	newToken  Token  // from a raised conversion or inherited from a parent; 0: the grant ID
 	lease     Millis // length; 0: none
 	leaseEnd  Millis
 	maxHold   Millis // deadline; 0: none
 	lockDelay Millis
 	metadata  string
 	detail    string
+	parents   []GrantID // ascending, never modified; may include grants that have ended (HF-5.4)
 
 	convert *request  // derived: its waiting conversion
 	timers  *[2]timer // derived: lease, max_hold
+}
+
+// isDefault reports whether no field other than the session is set.
+func (a *grantTerms) isDefault() bool {
+	return a.longKey == "" && a.newToken == 0 && a.lease == 0 && a.leaseEnd == 0 && a.maxHold == 0 && a.lockDelay == 0 &&
+		a.metadata == "" && a.detail == "" && a.parents == nil && a.convert == nil && a.timers == nil
 }
 
 // own makes sure that the terms of a grant are its own, to be changed.
@@ -169,9 +176,10 @@ type request struct {
 	onDeadlock DeadlockAction
 	noReentry  bool
 	metadata   string
-	ahead      Index   // arrival of the one before it in the order; zero: none
-	atLimit    bool    // it may not be passed any more (HF-4.6)
-	passers    []Index // distinct later requests that were counted against it
+	parents    []GrantID // as in grantTerms
+	ahead      Index     // arrival of the one before it in the order; zero: none
+	atLimit    bool      // it may not be passed any more (HF-4.6)
+	passers    []Index   // distinct later requests that were counted against it
 
 	decided Outcome   // its end is decided and stands in the backlog; it is out of the order
 	ended   EndReason // why, with decided
@@ -270,6 +278,9 @@ type space struct {
 	marks     []mark         // in the order, for the ranks that have had to pass others
 	junctions []*owner       // in no order: see noteJunction
 	owed      *backlogItem   // its place in the backlog if grants are owed here
+
+	children map[GrantID][]*request // waiters by parent grant, in order of arrival
+	overlaps int                    // number of overlapped locks
 
 	// What the present command left to be looked at.
 	full    []*request // passed as often as may be, to be moved (HF-4.6)
@@ -371,6 +382,9 @@ type crowd struct {
 	plain       int        // of them, those of plain waiters: see plain.go
 	within      int        // and those of waiters who want nothing else but what is here and below
 	waiting     modeCounts // places that are not satisfied, by mode
+
+	nested     int32 // places of requests that have parents
+	overlapped bool  // different owners hold incompatible modes: see nested.go
 
 	// Who may have become grantable by a change here: those of these modes, from that place on.
 	woken   [modeCount]bool

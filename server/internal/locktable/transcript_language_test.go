@@ -171,6 +171,14 @@ func (s *script) acquire(w *words) locktable.Command {
 		Lease: w.span("lease"), MaxHold: w.span("max-hold"), LockDelay: w.span("delay"),
 		OnDeadlock: onDeadlock(w), NoReentry: w.flag("no-reentry"), Metadata: w.text("meta", ""),
 	}
+	for _, ref := range strings.FieldsFunc(w.text("in", ""), func(r rune) bool { return r == ',' }) { // in=#1,s2#5
+		session, id, _ := strings.Cut(ref, "#")
+		parent := locktable.GrantRef{Grant: locktable.GrantID(w.count(id))}
+		if session != "" {
+			parent.Session = s.session(w, session)
+		}
+		c.Parents = append(c.Parents, parent)
+	}
 	if caller.Session == 0 {
 		c.Namespace = w.text("ns", locktable.DefaultNamespace)
 		c.TTL = cmp.Or(w.span("ttl"), 30_000)

@@ -148,7 +148,7 @@ func (t *Table) closesCycle(e softEdge, gains []*request) bool {
 // is a cycle, so somebody on it was touched. Unless that is the aim or the waiter ahead, the last part of any way that the search could find
 // begins at the bearer or at one who was touched, and has none of these owners.
 func (t *Table) mayReach(e softEdge, gains []*request, aims []*owner) bool {
-	if e.ahead.owner.touched || slices.ContainsFunc(aims, func(o *owner) bool { return o.touched }) {
+	if e.bearer.space.hasNesting() || e.ahead.owner.touched || slices.ContainsFunc(aims, func(o *owner) bool { return o.touched }) {
 		return true
 	}
 	for i := range e.ahead.places {

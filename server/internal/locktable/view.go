@@ -48,12 +48,12 @@ func (t *Table) MustWait(c *Acquire) bool {
 	if s := t.sessions[c.Session]; s != nil {
 		sp = s.space
 	}
-	if sp == nil || c.WaitLimit == 0 {
+	if sp == nil || c.WaitLimit == 0 || len(c.Parents) > 0 {
 		return false
 	}
 	for _, claim := range c.Claims {
 		l := sp.find(claim.Name)
-		if l == nil || l.holders() == 0 {
+		if l == nil || l.holders() == 0 || l.overlapped {
 			continue
 		}
 		h := t.holds.at(l.firstHold())

@@ -20,6 +20,7 @@ func (t *Table) leaveOrder(r *request) {
 		r.session.acquiring--
 	}
 	r.owner.awaitsNoMore(r)
+	r.space.removeChild(r)
 	r.ahead = Index{}
 }
 
@@ -105,6 +106,7 @@ func (t *Table) giveAcquire(r *request) Result {
 	g = t.newGrant(&terms{
 		session: s, ownerKey: r.ownerKey, owner: r.owner, named: r.named, expanded: claims, at: at,
 		lease: r.lease, maxHold: r.maxHold, lockDelay: r.lockDelay, metadata: r.metadata,
+		parents: r.parents,
 	})
 	t.started(s, r.id)
 	return Result{Outcome: Granted, Grant: t.info(g)}
@@ -130,12 +132,9 @@ func (r *request) inTheWay() (position int, shown []Blocker, total int) {
 	for i := range r.places {
 		p := &r.places[i]
 		l := p.lock
-		if p.satisfied || !l.isShut(r.owner, p.mode) && l.heldAgainst(p.mode) == 0 {
-			continue
-		}
-		left := l.heldAgainst(p.mode) - l.ownAgainst(r.owner, p.mode)
+		left := p.blockingHolds()
 		total += int(left)
-		for h := range l.holdsAgainst(r.owner, p.mode, left) {
+		for h := range p.blockers(left) {
 			if len(shown) == blockersShown { // the rest need not be walked
 				break
 			}

@@ -37,6 +37,9 @@ func ToModel(command locktable.Command) model.Command {
 		m.Lease, m.MaxHold, m.LockDelay = c.Lease, c.MaxHold, c.LockDelay
 		m.ReleaseOwner, m.NoReentry = c.OnDeadlock == locktable.ReleaseOwner, c.NoReentry
 		m.Metadata, m.Namespace, m.TTL, m.Nonce = c.Metadata, c.Namespace, c.TTL, c.Nonce
+		for _, ref := range c.Parents {
+			m.Parents = append(m.Parents, model.GrantRef{Grant: int64(ref.Grant), Session: uint64(ref.Session)})
+		}
 		return m
 	case *locktable.Release:
 		m := ofCaller("Release", c.Caller)
@@ -149,8 +152,12 @@ func FromResult(r locktable.Result) model.Result {
 }
 
 func grantFromTable(g locktable.GrantInfo) model.GrantInfo {
+	var parents []int64
+	for _, id := range g.Parents {
+		parents = append(parents, int64(id))
+	}
 	return model.GrantInfo{ID: int64(g.ID), Token: int64(g.Token), Claims: claims(g.Claims), Depth: g.Depth,
-		SessionAt: g.Deadlines.Session, LeaseAt: g.Deadlines.Lease, MaxAt: g.Deadlines.MaxHold}
+		SessionAt: g.Deadlines.Session, LeaseAt: g.Deadlines.Lease, MaxAt: g.Deadlines.MaxHold, Parents: parents}
 }
 
 func cycleFromTable(cycle []locktable.CycleStep) (out []model.Step) {

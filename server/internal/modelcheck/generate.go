@@ -17,17 +17,19 @@ type chooser interface {
 // generator makes batches for a small world, knowing what came of those before.
 type generator struct {
 	chooser
-	index    uint64
-	now      locktable.Millis
-	sessions []*client
-	grants   []held
-	script   [][]locktable.Command // batches that belong together, to be given next
-	scripts  int
-	hot      []string // names that everybody wants
-	cold     int      // of 10 acquires, how many want a name that few want
-	epoch    uint32
-	nonces   []locktable.Command // sessionless acquires and openings, to be repeated
-	most     int                 // commands in a batch, but for scripts
+	index      uint64
+	now        locktable.Millis
+	sessions   []*client
+	grants     []held
+	script     [][]locktable.Command // batches that belong together, to be given next
+	scripts    int
+	hot        []string // names that everybody wants
+	cold       int      // of 10 acquires, how many want a name that few want
+	epoch      uint32
+	nonces     []locktable.Command // sessionless acquires and openings, to be repeated
+	most       int                 // commands in a batch, but for scripts
+	nesting    int                 // percentage of acquires that list parents
+	lastNested *locktable.Acquire
 }
 
 // client is a session as its client knows it.
@@ -79,6 +81,7 @@ func newGenerator(c chooser) *generator {
 	g.hot = pick(g, trees)
 	g.cold = g.IntN(6)
 	g.most = pick(g, []int{3, 8, 20})
+	g.nesting = pick(g, []int{0, 0, 20, 70})
 	return g
 }
 
@@ -295,7 +298,32 @@ func (g *generator) acquire(c *client) *locktable.Acquire {
 	if a.Session == 0 {
 		a.Session = c.id
 	}
+	if g.chance(g.nesting) {
+		g.nest(a)
+	}
 	return a
+}
+
+// nest gives an acquire parents, not all of them valid, or makes it a sibling of the previous nested acquire (HF-5.4).
+func (g *generator) nest(a *locktable.Acquire) {
+	if g.chance(60) {
+		a.Owner = fmt.Sprint("t", g.IntN(50))
+	}
+	if g.lastNested != nil && g.chance(30) {
+		a.Claims, a.Parents = g.lastNested.Claims, g.lastNested.Parents
+		return
+	}
+	share := pick(g, []int{15, 50, 90})
+	for _, h := range g.grants {
+		if g.chance(share) {
+			ref := locktable.GrantRef{Grant: h.id, Session: h.client.id}
+			if g.chance(10) {
+				ref.Session = 0
+			}
+			a.Parents = append(a.Parents, ref)
+		}
+	}
+	g.lastNested = a
 }
 
 func (g *generator) sessionless() locktable.Command {

@@ -66,7 +66,7 @@ func sizeOf(command locktable.Command) int {
 		for _, claim := range c.Claims {
 			n += 6 + len(claim.Name)
 		}
-		return n
+		return n + fixed*len(c.Parents)
 	case *locktable.Convert:
 		return fixed + 8 + len(c.Principal) + len(c.Name)
 	case *locktable.Release:

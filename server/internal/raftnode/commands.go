@@ -300,6 +300,23 @@ func (f *form) acquire(c *locktable.Acquire) {
 	f.String(14, &c.Namespace)
 	wire.Number(&f.Wire, 15, &c.TTL)
 	f.String(16, &c.Nonce)
+	f.grantRefs(17, &c.Parents)
+}
+
+func (f *form) grantRefs(n protowire.Number, p *[]locktable.GrantRef) {
+	from := 0
+	if f.Reading() {
+		from = len(*p)
+		*p = append(*p, make([]locktable.GrantRef, f.Run(n))...)
+	}
+	for i := from; i < len(*p); i++ {
+		wire.Message(f, n, &(*p)[i], (*form).grantRef)
+	}
+}
+
+func (f *form) grantRef(ref *locktable.GrantRef) {
+	wire.Number(&f.Wire, 1, &ref.Grant)
+	wire.Number(&f.Wire, 2, &ref.Session)
 }
 
 func (f *form) claims(n protowire.Number, p *[]locktable.Claim) {

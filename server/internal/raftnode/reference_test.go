@@ -148,12 +148,16 @@ func acquireToWire(c *locktable.Acquire) *logv1.Acquire {
 	for i, claim := range c.Claims {
 		claims[i] = &logv1.Claim{Name: claim.Name, Mode: uint32(claim.Mode)}
 	}
+	var parents []*logv1.GrantRef
+	for _, ref := range c.Parents {
+		parents = append(parents, &logv1.GrantRef{GrantId: int64(ref.Grant), SessionId: uint64(ref.Session)})
+	}
 	return &logv1.Acquire{
 		SessionId: uint64(c.Session), RequestId: c.Request, Acked: c.Acked,
 		Owner: c.Owner, Claims: claims, WaitMs: c.WaitLimit, Priority: c.Priority,
 		LeaseMs: c.Lease, MaxHoldMs: c.MaxHold, LockDelayMs: c.LockDelay,
 		ReleaseOwner: c.OnDeadlock == locktable.ReleaseOwner, NotReentrant: c.NoReentry, Metadata: c.Metadata,
-		Namespace: c.Namespace, TtlMs: c.TTL, Nonce: c.Nonce,
+		Namespace: c.Namespace, TtlMs: c.TTL, Nonce: c.Nonce, Parents: parents,
 	}
 }
 
@@ -234,11 +238,17 @@ func acquireFromWire(caller locktable.Caller, a *logv1.Acquire) (locktable.Comma
 		}
 		claims = append(claims, locktable.Claim{Name: claim.GetName(), Mode: mode})
 	}
+	var parents []locktable.GrantRef
+	for _, ref := range a.GetParents() {
+		parents = append(parents, locktable.GrantRef{
+			Grant: locktable.GrantID(ref.GetGrantId()), Session: locktable.SessionID(ref.GetSessionId()),
+		})
+	}
 	return &locktable.Acquire{
 		Caller: caller, Owner: a.GetOwner(), Claims: claims, WaitLimit: a.GetWaitMs(), Priority: a.GetPriority(),
 		Lease: a.GetLeaseMs(), MaxHold: a.GetMaxHoldMs(), LockDelay: a.GetLockDelayMs(),
 		OnDeadlock: onDeadlock(a.GetReleaseOwner()), NoReentry: a.GetNotReentrant(), Metadata: a.GetMetadata(),
-		Namespace: a.GetNamespace(), TTL: a.GetTtlMs(), Nonce: a.GetNonce(),
+		Namespace: a.GetNamespace(), TTL: a.GetTtlMs(), Nonce: a.GetNonce(), Parents: parents,
 	}, nil
 }
 

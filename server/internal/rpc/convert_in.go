@@ -90,6 +90,7 @@ func execute(r *v1.ExecuteRequest, principal string, room *commandRoom) ([]lockt
 const (
 	operationBytesMost = 232
 	claimBytesMost     = 32
+	maxParentBytes     = 25 // encoded size of one entry of parents
 )
 
 // sizeOf gives the size of a request, or, if that is far from the limit, something above it that is
@@ -100,6 +101,7 @@ func sizeOf(r *v1.ExecuteRequest) int {
 		most += operationBytesMost
 		if a := op.GetAcquire(); a != nil {
 			most += len(a.GetName()) + len(a.GetOwner()) + len(a.GetMetadata()) + len(a.GetNamespace()) + len(a.GetNonce())
+			most += len(a.GetParents()) * maxParentBytes
 			for _, claim := range a.GetClaims() {
 				most += claimBytesMost + len(claim.GetName())
 			}
@@ -202,6 +204,9 @@ func acquire(
 	if c.MaxHold, err = at.millis("max_hold", r.GetMaxHold(), 0); err != nil {
 		return nil, err
 	}
+	if c.Parents, err = at.parents(r.GetParents()); err != nil {
+		return nil, err
+	}
 	if c.LockDelay, err = at.millis("lock_delay", r.GetLockDelay(), 0); err != nil {
 		return nil, err
 	}
@@ -219,6 +224,22 @@ func acquire(
 		return nil, err
 	}
 	return c, nil
+}
+
+// parents validates and converts the parent grants of an acquire (HF-5.4).
+func (p place) parents(refs []*v1.GrantRef) (parents []locktable.GrantRef, err *v1.Error) {
+	if len(refs) > maxParents {
+		return nil, p.invalid("parents", fmt.Sprintf("%d parents", len(refs)), fmt.Sprintf("at most %d", maxParents))
+	}
+	for i, ref := range refs {
+		if ref.GetGrantId() < 1 {
+			return nil, p.invalid(fmt.Sprintf("parents[%d].grant_id", i), strconv.FormatInt(ref.GetGrantId(), 10), "at least 1")
+		}
+		parents = append(parents, locktable.GrantRef{
+			Grant: locktable.GrantID(ref.GetGrantId()), Session: locktable.SessionID(ref.GetSessionId()),
+		})
+	}
+	return parents, nil
 }
 
 // ownSession checks and fills the fields of an acquire that opens a session for itself (HF-4.12).

@@ -315,3 +315,10 @@ func (a *answer) operation(command locktable.Command, room *resultRoom) *v1.Oper
 		return &v1.OperationResult{Result: &v1.OperationResult_Cancel{Cancel: a.cancel()}}
 	}
 }
+
+func grantIDs(ids []locktable.GrantID) (out []int64) {
+	for _, id := range ids {
+		out = append(out, int64(id))
+	}
+	return out
+}

@@ -105,7 +105,8 @@ var catalogue = map[v1.ErrorReason]entry{
 	v1.ErrorReason_ERROR_REASON_INVALID_NAME: {
 		code: connect.CodeInvalidArgument,
 		form: "%s: %s",
-		hint: "a name is 1 to 32 segments joined by /, like orders/42",
+		hint: "a name is 1 to 32 segments joined by /, like orders/42; to use any string as one segment, " +
+			"escape it with `holdfast escape` or the SDK's EscapeSegment, escape_segment or escapeSegment",
 	},
 	v1.ErrorReason_ERROR_REASON_INVALID_MODE: {
 		code: connect.CodeInvalidArgument,

@@ -183,20 +183,21 @@ func lockEvent(item *watch.Item) *v1.WatchLocksResponse {
 		named = e.Grant.Claims
 	}
 	return &v1.WatchLocksResponse{
-		Kind:      kind,
-		Claims:    claims(named),
-		SessionId: uint64(e.Session),
-		Owner:     e.Owner,
-		RequestId: e.Request,
-		GrantId:   int64(e.Grant.ID),
-		Token:     int64(e.Grant.Token),
-		Outcome:   outcomes[e.Outcome],
-		Ended:     endReasons[e.Ended],
-		Cycle:     cycle(e.Cycle),
-		Detail:    e.Detail,
-		Stamp:     stamp(e.At, item.Time),
-		Cursor:    item.Cursor(),
-		Cluster:   historyRef(item.History),
+		Kind:           kind,
+		Claims:         claims(named),
+		SessionId:      uint64(e.Session),
+		Owner:          e.Owner,
+		RequestId:      e.Request,
+		GrantId:        int64(e.Grant.ID),
+		Token:          int64(e.Grant.Token),
+		ParentGrantIds: grantIDs(e.Grant.Parents),
+		Outcome:        outcomes[e.Outcome],
+		Ended:          endReasons[e.Ended],
+		Cycle:          cycle(e.Cycle),
+		Detail:         e.Detail,
+		Stamp:          stamp(e.At, item.Time),
+		Cursor:         item.Cursor(),
+		Cluster:        historyRef(item.History),
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 // Limits on what a request may carry (HF-12). Limits that Apply tests are in locktable.Limits.
 const (
 	claimsMax        = 64
+	maxParents       = 256
 	operationsMax    = 1024
 	executeBytesMax  = 256 << 10
 	metadataBytesMax = 4 << 10

@@ -112,6 +112,7 @@ func lockShown(l *locktable.LockView, now locktable.Millis) *v1.Lock {
 			Metadata:        h.Metadata,
 			Age:             duration(now - h.GrantedAt),
 			SessionMetadata: h.SessionMetadata,
+			ParentGrantIds:  grantIDs(h.Grant.Parents),
 		})
 	}
 	for i := range l.Waiters {

@@ -8,13 +8,14 @@ import (
 
 // Parts of an event that most events do not have.
 const (
-	withGrant  = 1 << iota // Grant
-	withClaims             // Claims, unless they are those of the grant
-	sameClaims             // Claims are those of the grant
-	withCycle              // Cycle and Victim
-	withWords              // Ended and Detail
-	withWait               // Outcome, Arrival and Converts
-	withLimits             // the deadlines of the grant's lease and longest hold
+	withGrant   = 1 << iota // Grant
+	withClaims              // Claims, unless they are those of the grant
+	sameClaims              // Claims are those of the grant
+	withCycle               // Cycle and Victim
+	withWords               // Ended and Detail
+	withWait                // Outcome, Arrival and Converts
+	withLimits              // the deadlines of the grant's lease and longest hold
+	withParents             // the parents of the grant
 )
 
 // appendEvent writes an event as a ring keeps it. What is written is read by the same program only.
@@ -54,6 +55,12 @@ func appendEvent(b []byte, e *locktable.Event) []byte {
 		b = appendIndex(b, e.Victim)
 		b = appendCycle(b, e.Cycle)
 	}
+	if parts&withParents != 0 {
+		b = binary.AppendUvarint(b, uint64(len(e.Grant.Parents)))
+		for _, id := range e.Grant.Parents {
+			b = appendLarge(b, uint64(id))
+		}
+	}
 	return b
 }
 
@@ -80,6 +87,9 @@ func partsOf(e *locktable.Event) (parts int) {
 	}
 	if len(e.Cycle) > 0 || e.Victim != (locktable.Index{}) {
 		parts |= withCycle
+	}
+	if len(g.Parents) > 0 {
+		parts |= withParents
 	}
 	return parts
 }
@@ -158,6 +168,11 @@ func readEvent(data []byte) (e locktable.Event) {
 	}
 	if parts&withCycle != 0 {
 		e.Victim, e.Cycle = r.index(), r.cycle()
+	}
+	if parts&withParents != 0 {
+		for range r.number() {
+			e.Grant.Parents = append(e.Grant.Parents, locktable.GrantID(r.large()))
+		}
 	}
 	return e
 }

@@ -728,7 +728,9 @@ type Acquire struct {
 	// Time to live of the session that is opened, in milliseconds.
 	TtlMs int64 `protobuf:"varint,15,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
 	// Nonce, without a session.
-	Nonce         string `protobuf:"bytes,16,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	Nonce string `protobuf:"bytes,16,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	// Grants of the enclosing scopes.
+	Parents       []*GrantRef `protobuf:"bytes,17,rep,name=parents,proto3" json:"parents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -875,6 +877,68 @@ func (x *Acquire) GetNonce() string {
 	return ""
 }
 
+func (x *Acquire) GetParents() []*GrantRef {
+	if x != nil {
+		return x.Parents
+	}
+	return nil
+}
+
+// GrantRef identifies a grant and the session that holds it.
+type GrantRef struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// ID of the grant.
+	GrantId int64 `protobuf:"varint,1,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
+	// Session that holds it; 0 means the session of the command.
+	SessionId     uint64 `protobuf:"varint,2,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GrantRef) Reset() {
+	*x = GrantRef{}
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GrantRef) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GrantRef) ProtoMessage() {}
+
+func (x *GrantRef) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GrantRef.ProtoReflect.Descriptor instead.
+func (*GrantRef) Descriptor() ([]byte, []int) {
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *GrantRef) GetGrantId() int64 {
+	if x != nil {
+		return x.GrantId
+	}
+	return 0
+}
+
+func (x *GrantRef) GetSessionId() uint64 {
+	if x != nil {
+		return x.SessionId
+	}
+	return 0
+}
+
 // Release releases a grant.
 type Release struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -892,7 +956,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[8]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -904,7 +968,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[8]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -917,7 +981,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{8}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Release) GetSessionId() uint64 {
@@ -975,7 +1039,7 @@ type Convert struct {
 
 func (x *Convert) Reset() {
 	*x = Convert{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[9]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -987,7 +1051,7 @@ func (x *Convert) String() string {
 func (*Convert) ProtoMessage() {}
 
 func (x *Convert) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[9]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1000,7 +1064,7 @@ func (x *Convert) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Convert.ProtoReflect.Descriptor instead.
 func (*Convert) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{9}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Convert) GetSessionId() uint64 {
@@ -1083,7 +1147,7 @@ type Renew struct {
 
 func (x *Renew) Reset() {
 	*x = Renew{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[10]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1095,7 +1159,7 @@ func (x *Renew) String() string {
 func (*Renew) ProtoMessage() {}
 
 func (x *Renew) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[10]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1108,7 +1172,7 @@ func (x *Renew) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renew.ProtoReflect.Descriptor instead.
 func (*Renew) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{10}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Renew) GetSessionId() uint64 {
@@ -1158,7 +1222,7 @@ type Cancel struct {
 
 func (x *Cancel) Reset() {
 	*x = Cancel{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[11]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1170,7 +1234,7 @@ func (x *Cancel) String() string {
 func (*Cancel) ProtoMessage() {}
 
 func (x *Cancel) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[11]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1183,7 +1247,7 @@ func (x *Cancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancel.ProtoReflect.Descriptor instead.
 func (*Cancel) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{11}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Cancel) GetSessionId() uint64 {
@@ -1234,7 +1298,7 @@ type RevokeGrant struct {
 
 func (x *RevokeGrant) Reset() {
 	*x = RevokeGrant{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[12]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1246,7 +1310,7 @@ func (x *RevokeGrant) String() string {
 func (*RevokeGrant) ProtoMessage() {}
 
 func (x *RevokeGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[12]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1259,7 +1323,7 @@ func (x *RevokeGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeGrant.ProtoReflect.Descriptor instead.
 func (*RevokeGrant) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{12}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RevokeGrant) GetGrantId() int64 {
@@ -1289,7 +1353,7 @@ type RevokeSession struct {
 
 func (x *RevokeSession) Reset() {
 	*x = RevokeSession{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[13]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1301,7 +1365,7 @@ func (x *RevokeSession) String() string {
 func (*RevokeSession) ProtoMessage() {}
 
 func (x *RevokeSession) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[13]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1314,7 +1378,7 @@ func (x *RevokeSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSession.ProtoReflect.Descriptor instead.
 func (*RevokeSession) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{13}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RevokeSession) GetSessionId() uint64 {
@@ -1346,7 +1410,7 @@ type SetLimits struct {
 
 func (x *SetLimits) Reset() {
 	*x = SetLimits{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[14]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1358,7 +1422,7 @@ func (x *SetLimits) String() string {
 func (*SetLimits) ProtoMessage() {}
 
 func (x *SetLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[14]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1371,7 +1435,7 @@ func (x *SetLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimits.ProtoReflect.Descriptor instead.
 func (*SetLimits) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{14}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SetLimits) GetWaitersPerName() uint32 {
@@ -1406,7 +1470,7 @@ type SetSemantics struct {
 
 func (x *SetSemantics) Reset() {
 	*x = SetSemantics{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[15]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1418,7 +1482,7 @@ func (x *SetSemantics) String() string {
 func (*SetSemantics) ProtoMessage() {}
 
 func (x *SetSemantics) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[15]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1431,7 +1495,7 @@ func (x *SetSemantics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSemantics.ProtoReflect.Descriptor instead.
 func (*SetSemantics) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{15}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SetSemantics) GetVersion() uint32 {
@@ -1452,7 +1516,7 @@ type RaiseEpoch struct {
 
 func (x *RaiseEpoch) Reset() {
 	*x = RaiseEpoch{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[16]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1464,7 +1528,7 @@ func (x *RaiseEpoch) String() string {
 func (*RaiseEpoch) ProtoMessage() {}
 
 func (x *RaiseEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[16]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1477,7 +1541,7 @@ func (x *RaiseEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseEpoch.ProtoReflect.Descriptor instead.
 func (*RaiseEpoch) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{16}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RaiseEpoch) GetEpoch() uint32 {
@@ -1536,7 +1600,7 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\fCloseSession\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x18\n" +
-	"\aabandon\x18\x02 \x01(\bR\aabandon\"\xe8\x03\n" +
+	"\aabandon\x18\x02 \x01(\bR\aabandon\"\x9d\x04\n" +
 	"\aAcquire\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n" +
@@ -1556,7 +1620,12 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\bmetadata\x18\r \x01(\tR\bmetadata\x12\x1c\n" +
 	"\tnamespace\x18\x0e \x01(\tR\tnamespace\x12\x15\n" +
 	"\x06ttl_ms\x18\x0f \x01(\x03R\x05ttlMs\x12\x14\n" +
-	"\x05nonce\x18\x10 \x01(\tR\x05nonce\"x\n" +
+	"\x05nonce\x18\x10 \x01(\tR\x05nonce\x123\n" +
+	"\aparents\x18\x11 \x03(\v2\x19.holdfast.log.v1.GrantRefR\aparents\"D\n" +
+	"\bGrantRef\x12\x19\n" +
+	"\bgrant_id\x18\x01 \x01(\x03R\agrantId\x12\x1d\n" +
+	"\n" +
+	"session_id\x18\x02 \x01(\x04R\tsessionId\"x\n" +
 	"\aRelease\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n" +
@@ -1619,7 +1688,7 @@ func file_holdfast_log_v1_log_proto_rawDescGZIP() []byte {
 	return file_holdfast_log_v1_log_proto_rawDescData
 }
 
-var file_holdfast_log_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_holdfast_log_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_holdfast_log_v1_log_proto_goTypes = []any{
 	(*Entry)(nil),         // 0: holdfast.log.v1.Entry
 	(*Command)(nil),       // 1: holdfast.log.v1.Command
@@ -1629,15 +1698,16 @@ var file_holdfast_log_v1_log_proto_goTypes = []any{
 	(*RenewSession)(nil),  // 5: holdfast.log.v1.RenewSession
 	(*CloseSession)(nil),  // 6: holdfast.log.v1.CloseSession
 	(*Acquire)(nil),       // 7: holdfast.log.v1.Acquire
-	(*Release)(nil),       // 8: holdfast.log.v1.Release
-	(*Convert)(nil),       // 9: holdfast.log.v1.Convert
-	(*Renew)(nil),         // 10: holdfast.log.v1.Renew
-	(*Cancel)(nil),        // 11: holdfast.log.v1.Cancel
-	(*RevokeGrant)(nil),   // 12: holdfast.log.v1.RevokeGrant
-	(*RevokeSession)(nil), // 13: holdfast.log.v1.RevokeSession
-	(*SetLimits)(nil),     // 14: holdfast.log.v1.SetLimits
-	(*SetSemantics)(nil),  // 15: holdfast.log.v1.SetSemantics
-	(*RaiseEpoch)(nil),    // 16: holdfast.log.v1.RaiseEpoch
+	(*GrantRef)(nil),      // 8: holdfast.log.v1.GrantRef
+	(*Release)(nil),       // 9: holdfast.log.v1.Release
+	(*Convert)(nil),       // 10: holdfast.log.v1.Convert
+	(*Renew)(nil),         // 11: holdfast.log.v1.Renew
+	(*Cancel)(nil),        // 12: holdfast.log.v1.Cancel
+	(*RevokeGrant)(nil),   // 13: holdfast.log.v1.RevokeGrant
+	(*RevokeSession)(nil), // 14: holdfast.log.v1.RevokeSession
+	(*SetLimits)(nil),     // 15: holdfast.log.v1.SetLimits
+	(*SetSemantics)(nil),  // 16: holdfast.log.v1.SetSemantics
+	(*RaiseEpoch)(nil),    // 17: holdfast.log.v1.RaiseEpoch
 }
 var file_holdfast_log_v1_log_proto_depIdxs = []int32{
 	1,  // 0: holdfast.log.v1.Entry.commands:type_name -> holdfast.log.v1.Command
@@ -1645,22 +1715,23 @@ var file_holdfast_log_v1_log_proto_depIdxs = []int32{
 	5,  // 2: holdfast.log.v1.Command.renew_session:type_name -> holdfast.log.v1.RenewSession
 	6,  // 3: holdfast.log.v1.Command.close_session:type_name -> holdfast.log.v1.CloseSession
 	7,  // 4: holdfast.log.v1.Command.acquire:type_name -> holdfast.log.v1.Acquire
-	8,  // 5: holdfast.log.v1.Command.release:type_name -> holdfast.log.v1.Release
-	9,  // 6: holdfast.log.v1.Command.convert:type_name -> holdfast.log.v1.Convert
-	10, // 7: holdfast.log.v1.Command.renew:type_name -> holdfast.log.v1.Renew
-	11, // 8: holdfast.log.v1.Command.cancel:type_name -> holdfast.log.v1.Cancel
-	12, // 9: holdfast.log.v1.Command.revoke_grant:type_name -> holdfast.log.v1.RevokeGrant
-	13, // 10: holdfast.log.v1.Command.revoke_session:type_name -> holdfast.log.v1.RevokeSession
-	14, // 11: holdfast.log.v1.Command.set_limits:type_name -> holdfast.log.v1.SetLimits
-	15, // 12: holdfast.log.v1.Command.set_semantics:type_name -> holdfast.log.v1.SetSemantics
-	16, // 13: holdfast.log.v1.Command.raise_epoch:type_name -> holdfast.log.v1.RaiseEpoch
+	9,  // 5: holdfast.log.v1.Command.release:type_name -> holdfast.log.v1.Release
+	10, // 6: holdfast.log.v1.Command.convert:type_name -> holdfast.log.v1.Convert
+	11, // 7: holdfast.log.v1.Command.renew:type_name -> holdfast.log.v1.Renew
+	12, // 8: holdfast.log.v1.Command.cancel:type_name -> holdfast.log.v1.Cancel
+	13, // 9: holdfast.log.v1.Command.revoke_grant:type_name -> holdfast.log.v1.RevokeGrant
+	14, // 10: holdfast.log.v1.Command.revoke_session:type_name -> holdfast.log.v1.RevokeSession
+	15, // 11: holdfast.log.v1.Command.set_limits:type_name -> holdfast.log.v1.SetLimits
+	16, // 12: holdfast.log.v1.Command.set_semantics:type_name -> holdfast.log.v1.SetSemantics
+	17, // 13: holdfast.log.v1.Command.raise_epoch:type_name -> holdfast.log.v1.RaiseEpoch
 	2,  // 14: holdfast.log.v1.Command.bootstrap:type_name -> holdfast.log.v1.Bootstrap
 	3,  // 15: holdfast.log.v1.Acquire.claims:type_name -> holdfast.log.v1.Claim
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	8,  // 16: holdfast.log.v1.Acquire.parents:type_name -> holdfast.log.v1.GrantRef
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_log_v1_log_proto_init() }
@@ -1690,7 +1761,7 @@ func file_holdfast_log_v1_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_log_v1_log_proto_rawDesc), len(file_holdfast_log_v1_log_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,71 @@
+package model
+
+import (
+	"cmp"
+	"slices"
+)
+
+// validParents returns the parents that an acquire keeps on arrival (HF-5.4).
+func (t *Table) validParents(s *Session, c Command) (ids []int64) {
+	for _, g := range t.Grants {
+		listed := slices.ContainsFunc(c.Parents, func(p GrantRef) bool {
+			return p.Grant == g.ID && cmp.Or(p.Session, s.ID) == g.Session.ID
+		})
+		if listed && g.Ending == "" && g.Owner != (Owner{s.ID, c.Owner}) &&
+			g.Session.Principal == s.Principal && g.Session.Namespace == s.Namespace {
+			ids = append(ids, g.ID)
+		}
+	}
+	return ids
+}
+
+func (r *Request) nestedIn(g *Grant) bool { return g.Ending == "" && slices.Contains(r.Parents, g.ID) }
+
+// inheritedToken returns the highest token of the parents that cover a request, or 0.
+func (t *Table) inheritedToken(r *Request) (token int64) {
+	for _, g := range t.Grants {
+		if r.nestedIn(g) && !slices.ContainsFunc(r.Claims, func(c Claim) bool { return !covers(modeOf(g.Claims, c.Name), c.Mode) }) {
+			token = max(token, g.Token)
+		}
+	}
+	return token
+}
+
+// parentBlocks reports whether w conflicts with child and has to wait for one of child's parents.
+func (t *Table) parentBlocks(child, w *Request) bool {
+	return slices.ContainsFunc(t.Grants, func(g *Grant) bool {
+		return child.nestedIn(g) && !w.nestedIn(g) && g.Owner != w.Owner &&
+			slices.ContainsFunc(w.Claims, func(c Claim) bool { return !compatible(modeOf(g.Claims, c.Name), c.Mode) })
+	}) && slices.ContainsFunc(w.Claims, func(c Claim) bool { return t.conflict(child, w, c.Name) })
+}
+
+// nestedPlace adjusts the place by rank so that children precede the waiters that their parents block.
+func (t *Table) nestedPlace(order []*Request, r *Request) int {
+	at := place(order, r)
+	for i := at; i < len(order); i++ {
+		if t.parentBlocks(order[i], r) {
+			at = i + 1
+		}
+	}
+	for i, w := range order[:at] {
+		if r.Parents != nil && t.parentBlocks(r, w) {
+			return i
+		}
+	}
+	return at
+}
+
+// withChildren returns an edge and, if it leads to a grant, the edges to that grant's waiting children (HF-8.1).
+func (t *Table) withChildren(e edge) []edge {
+	all := []edge{e}
+	if e.on.Kind != "holder" {
+		return all
+	}
+	for _, child := range t.Order {
+		if slices.Contains(child.Parents, e.on.Grant) && child.Owner != e.from {
+			e.on.Owner = child.Owner
+			all = append(all, e)
+		}
+	}
+	return all
+}

@@ -1,0 +1,238 @@
+package locktable
+
+import (
+	"iter"
+	"slices"
+)
+
+// Nested grants (HF-5.4).
+//
+// A request lists the grants of its enclosing scopes as parents and does not conflict with them.
+// For example, a job holds a (grant 1), an unrelated owner W waits for a, and two tasks of the job
+// request a/x with parent 1:
+//
+//	lock   holders               queue
+//	a      job X, task1 IX       task2 IX, W X
+//	a/x    task1 X               task2 X
+//
+// Both tasks ignore the job's hold on a, and task2 waits for task1 on a/x. They are queued ahead of
+// W, which cannot be granted until the job ends.
+//
+// Invariant: two grants of different owners conflict only if one is a parent of the other. A lock
+// with such a pair, like a above, is "overlapped". On any other lock a satisfied claim is compatible
+// with all other holders, so only overlapped locks need to check satisfied claims.
+
+// resolveParents returns the valid parents of an acquire in ascending order.
+func (t *Table) resolveParents(s *session, c *Acquire) []GrantID {
+	var parents []GrantID
+	for _, ref := range c.Parents {
+		if ref.Session == 0 {
+			ref.Session = s.id
+		}
+		g := t.grant(ref.Grant)
+		switch {
+		case g == nil || g.isEnding() || g.of.id != ref.Session:
+		case g.of.principal != s.principal || g.of.space != s.space:
+		case g.of == s && g.hasOwner(c.Owner):
+		default:
+			parents = append(parents, g.id)
+		}
+	}
+	slices.Sort(parents)
+	return slices.Compact(parents)
+}
+
+// liveGrants yields the listed grants that are held and not ending.
+func (t *Table) liveGrants(ids []GrantID) iter.Seq[*grant] {
+	return func(yield func(*grant) bool) {
+		for _, id := range ids {
+			if g := t.grant(id); g != nil && !g.isEnding() && !yield(g) {
+				return
+			}
+		}
+	}
+}
+
+// nest records the parents of a new grant. If a parent covers the claims, the grant inherits its token.
+func (t *Table) nest(g *grant, parents []GrantID, claims []Claim) {
+	g.own().parents = parents
+	for parent := range t.liveGrants(parents) {
+		if parent.covers(claims) {
+			g.newToken = max(g.newToken, parent.token())
+		}
+	}
+}
+
+// ignores reports whether g is a grant of the request's own owner or one of its live parents.
+func (r *request) ignores(g *grant) bool {
+	if g.owner == r.owner.self {
+		return true
+	}
+	_, isParent := slices.BinarySearch(r.parents, g.id)
+	return isParent && !g.isEnding()
+}
+
+// conflictingParents yields the live parents whose hold on the place's lock is incompatible with it.
+func (p *place) conflictingParents(yield func(*grant) bool) {
+	for g := range p.lock.space.t.liveGrants(p.request.parents) {
+		if !compatible[p.mode][g.modeOn(p.lock.name)] && !yield(g) {
+			return
+		}
+	}
+}
+
+// blockingHolds counts the holds that the place has to wait for, including those that are ending.
+func (p *place) blockingHolds() int32 {
+	n := p.lock.heldAgainst(p.mode)
+	if n == 0 {
+		return 0
+	}
+	for range p.conflictingParents {
+		n--
+	}
+	return n - p.lock.ownAgainst(p.request.owner, p.mode)
+}
+
+// parentBlocks reports whether waiter w has to wait for one of r's parents.
+func (r *request) parentBlocks(w *request) bool {
+	if slices.Equal(r.parents, w.parents) { // the common case of siblings
+		return false
+	}
+	t := r.space.t
+	for g := range t.liveGrants(r.parents) {
+		if w.ignores(g) {
+			continue
+		}
+		for h := range g.eachHold() {
+			if q := w.placeAt(t.lockOf(h)); q != nil && !compatible[q.mode][h.mode] {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// parentHasWaiters reports whether any request may be waiting for one of r's parents.
+func (r *request) parentHasWaiters() bool {
+	for g := range r.space.t.liveGrants(r.parents) {
+		if g.mayBlockWaiters() {
+			return true
+		}
+	}
+	return false
+}
+
+// mayBlockWaiters returns false only if no request waits for the grant.
+func (g *grant) mayBlockWaiters() bool {
+	for h := range g.eachHold() {
+		for m, first := range g.table().lockOf(h).firstOf {
+			if first != nil && !compatible[h.mode][m] {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// adjustForNesting moves a request that was just queued by rank, so that nested requests stay ahead
+// of the conflicting waiters that their parents block. The opposite order would be a deadlock.
+func (t *Table) adjustForNesting(r *request) {
+	if last := r.lastChildOfBlockers(); last != r {
+		t.leave(r)
+		t.insertAfter(r, last)
+	}
+	if first := r.firstBlockedByParents(); first != r {
+		t.leave(r)
+		t.insertAfter(r, first.order.prev)
+	}
+}
+
+// lastChildOfBlockers returns the last conflicting waiter behind r whose parent blocks r, or else r.
+func (r *request) lastChildOfBlockers() *request {
+	last := r
+	for i := range r.places {
+		if p := &r.places[i]; p.lock.nested > 0 {
+			for q := range p.conflictsBehind(nil) {
+				if q.request.label > last.label && q.request.parentBlocks(r) {
+					last = q.request
+				}
+			}
+		}
+	}
+	return last
+}
+
+// firstBlockedByParents returns the first conflicting waiter ahead of r that r's parents block, or else r.
+func (r *request) firstBlockedByParents() *request {
+	first := r
+	if !r.parentHasWaiters() {
+		return first
+	}
+	for i := range r.places {
+		for q := range r.places[i].conflictsAhead() {
+			if q.request.label >= first.label {
+				break
+			}
+			if r.parentBlocks(q.request) {
+				first = q.request
+			}
+		}
+	}
+	return first
+}
+
+// addChild indexes a waiter under each of its parents.
+func (sp *space) addChild(r *request) {
+	for _, id := range r.parents {
+		if sp.children == nil {
+			sp.children = map[GrantID][]*request{}
+		}
+		sp.children[id] = append(sp.children[id], r)
+	}
+}
+
+// removeChild undoes addChild.
+func (sp *space) removeChild(r *request) {
+	for _, id := range r.parents {
+		if rest := removeRequest(sp.children[id], r); len(rest) > 0 {
+			sp.children[id] = rest
+		} else {
+			delete(sp.children, id)
+		}
+	}
+}
+
+// removeRequest removes r and preserves the order. Removing the first element takes constant time.
+func removeRequest(requests []*request, r *request) []*request {
+	i := slices.Index(requests, r)
+	if i == 0 {
+		requests[0] = nil
+		return requests[1:]
+	}
+	return slices.Delete(requests, i, i+1)
+}
+
+// updateOverlap recomputes l.overlapped after l.owners has changed.
+func (l *lock) updateOverlap() {
+	n := &l.owners
+	overlapped := n[X] > 0 && n.against(X) > 1 || n[SIX] > 0 && n.against(SIX) > 1 || n[S] > 0 && n[IX] > 0
+	switch {
+	case overlapped && !l.overlapped:
+		l.space.overlaps++
+	case !overlapped && l.overlapped:
+		l.space.overlaps--
+	}
+	l.overlapped = overlapped
+}
+
+// wakeNested is called before a hold in the given mode is dropped or converted. It wakes the waiters
+// that restand would miss: nested ones, which depend on individual grants and not on an owner's
+// combined mode, and those that wait on a satisfied claim.
+func (l *lock) wakeNested(mode Mode) {
+	if l.nested > 0 {
+		l.wake(mode)
+	}
+	if l.overlapped && l.queued > 0 {
+		l.holdersAgainst(mode, nil, func(o *owner) { l.space.ready = append(l.space.ready, o.requests...) })
+	}
+}
