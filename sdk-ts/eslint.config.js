@@ -31,6 +31,17 @@ export default defineConfig(
       "max-lines-per-function": ["error", { max: 75, skipComments: true }],
     },
   },
+  {
+    files: ["**/src/**"],
+    ignores: ["**/src/timers.ts", "**/src/testing.ts"],
+    rules: {
+      "no-restricted-globals": [
+        "error",
+        { name: "setTimeout", message: "Use startTimer, which does not keep the process alive." },
+        { name: "setInterval", message: "Use startInterval, which does not keep the process alive." },
+      ],
+    },
+  },
   { files: ["**/*.js"], ...tseslint.configs.disableTypeChecked },
   {
     files: ["**/test/**"],

@@ -19,6 +19,7 @@ import { lowers } from "./lowering.js";
 import { bytesMost, Op } from "./op.js";
 import { pause } from "./retry.js";
 import type { Session } from "./session.js";
+import { startTimer, type Timer } from "./timers.js";
 import { BATCH, type Timing } from "./transport.js";
 
 /** Batches of one session at a time. */
@@ -52,7 +53,7 @@ export class Batcher {
   #scheduled = false;
   /** When the last batch went. */
   #sent = 0;
-  readonly #timers = new Set<ReturnType<typeof setTimeout>>();
+  readonly #timers = new Set<Timer>();
   #hurrying = false;
 
   constructor(private readonly session: Session) {}
@@ -114,7 +115,7 @@ export class Batcher {
   }
 
   #later(ms: number, fn: () => void): void {
-    const timer = setTimeout(() => {
+    const timer = startTimer(() => {
       this.#timers.delete(timer);
       fn();
     }, ms);

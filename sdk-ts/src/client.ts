@@ -33,7 +33,8 @@ import type {
  * Talks to one cluster in one namespace. A program needs one.
  *
  * It connects with its first use, opens its session with the first acquire, and renews it until
- * `close`. Until then it keeps the program alive.
+ * `close`. In Node, only a pending call or a running `using` or `run` keeps the process alive. Locks that are
+ * still held when the process runs out of work are released (HF-11.9).
  */
 export class Client implements AsyncDisposable {
   /** The calls of operators. */
@@ -79,7 +80,7 @@ export class Client implements AsyncDisposable {
    * since only there everything can be released.
    */
   async run<T>(fn: (owner: Owner) => Promise<T>): Promise<T> {
-    return await run(this.core, fn);
+    return await this.core.keepAlive.until(run(this.core, fn));
   }
 
   /**
@@ -134,7 +135,7 @@ export class Client implements AsyncDisposable {
    * If events were missed after all, it ends with `COMPACTED`; watch anew then.
    */
   watch(prefix = "", options: WatchOptions = {}): AsyncGenerator<LockEvent, void, undefined> {
-    return reads.watch(this.core, prefix, options);
+    return this.core.keepAlive.whileReading(reads.watch(this.core, prefix, options));
   }
 
   /** What the last waiter in the lock's queue waits for. */

@@ -24,11 +24,14 @@ import { type Ambient, nonce, type Platform } from "./platform.js";
 import { backoff, cancellation, Limit, sleep, unless } from "./retry.js";
 import type { Scope } from "./scope.js";
 import { Session } from "./session.js";
+import { KeepAlive } from "./timers.js";
 import { type Call, type Kind, OPEN, parseEndpoint, Transport } from "./transport.js";
 import { type Claim, label, type Mode } from "./types.js";
 
 /** How long a release is tried at least. */
 const RELEASE_GRACE = 5000;
+/** How long an unreachable cluster may delay the exit of the process. */
+const EXIT_TIMEOUT = 2000;
 
 /** A session that is being opened, or is open. */
 class Opening {
@@ -57,11 +60,13 @@ export class Core {
   /** Aborted when the client is closed. */
   readonly life = new AbortController();
   readonly scope: Ambient<Scope>;
+  readonly keepAlive = new KeepAlive();
   readonly #bases: readonly string[];
   readonly #sessions = new Set<Session>();
   #transport: Transport | undefined;
   #opening: Opening | undefined;
   #closing: Promise<void> | undefined;
+  #removeExitHook: (() => void) | undefined;
 
   constructor(
     readonly config: Config,
@@ -117,7 +122,7 @@ export class Core {
     const { transport } = this;
     const limit = new Limit(timeoutMs, [signal, this.life.signal]);
     try {
-      return await fn(limit.signal);
+      return await this.keepAlive.until(fn(limit.signal));
     } catch (e) {
       throw limit.blame(e, what, transport.last);
     } finally {
@@ -188,13 +193,34 @@ export class Core {
       if (old.ended !== undefined) void old.telling.then(() => this.#sessions.delete(old));
     }
     this.#sessions.add(session);
+    this.#removeExitHook ??= this.platform.onExit?.(() => void this.keepAlive.until(this.#releaseAtExit()));
     session.begin();
     return session;
   }
 
+  /**
+   * Releases what a finished program still holds (HF-11.9). The client stays usable, because some hosts resume
+   * after the event loop has drained. This runs only once, so a listener that acquires again cannot loop forever.
+   */
+  async #releaseAtExit(): Promise<void> {
+    const limit = new Limit(EXIT_TIMEOUT, []);
+    try {
+      for (const session of [...this.#sessions].reverse()) {
+        for (const hold of session.holds.values()) hold.markReleased();
+        await session.close(limit.signal);
+        await unless(limit.signal, session.telling);
+      }
+    } catch (e) {
+      const cause = limit.blame(e, "close session", this.#transport?.last);
+      this.log.warn?.(`locks held at exit remain until the session expires: ${String(cause)}`);
+    } finally {
+      limit.done();
+    }
+  }
+
   /** Release everything, and end every connection. */
   close(): Promise<void> {
-    this.#closing ??= this.#close();
+    this.#closing ??= this.keepAlive.until(this.#close()).finally(() => this.keepAlive.stop());
     return this.#closing;
   }
 
@@ -215,6 +241,7 @@ export class Core {
       throw limit.blame(e, what, transport.last);
     } finally {
       limit.done();
+      this.#removeExitHook?.();
       transport.close();
     }
   }
@@ -234,7 +261,7 @@ export class Core {
     let hold: Hold;
     try {
       const signals = [wait.signal, enclosing?.signal, attempt?.signal];
-      hold = await this.#acquire(owner, claims, wait, signals);
+      hold = await this.keepAlive.until(this.#acquire(owner, claims, wait, signals));
     } catch (e) {
       watched?.end({ error: e instanceof HoldfastError ? e : undefined });
       throw e;
@@ -297,7 +324,7 @@ export class Core {
     signals: readonly (AbortSignal | undefined)[],
   ): Promise<void> {
     const limit = new Limit(patienceOf(wait, this.config), signals);
-    await finality(op, limit);
+    await this.keepAlive.until(finality(op, limit));
     limit.done();
     if (op.final || op.error !== undefined) return;
     const e = limit.blame(undefined, op.label, op.failure) as HoldfastError;
@@ -319,7 +346,7 @@ export class Core {
     if (op === undefined || session.ended !== undefined) return;
     session.batcher.submit(op);
     const limit = new Limit(this.releaseTimeoutMs, []);
-    await finality(op, limit);
+    await this.keepAlive.until(finality(op, limit));
     limit.done();
     const last = op.failure ?? session.context.transport.last;
     if (!op.final) throw limit.blame(undefined, `release ${op.label}`, last);
@@ -362,7 +389,7 @@ export class Core {
     const { hold } = handle;
     const { session } = hold;
     for (;;) {
-      await this.#turn(hold, name, wait);
+      await this.keepAlive.until(this.#turn(hold, name, wait));
       let op: Op;
       try {
         handle.check();

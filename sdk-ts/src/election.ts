@@ -48,6 +48,6 @@ export class Election {
   observe(
     options: { signal?: AbortSignal | undefined } = {},
   ): AsyncGenerator<Leader, void, undefined> {
-    return reads.observe(this.core, this.name, options);
+    return this.core.keepAlive.whileReading(reads.observe(this.core, this.name, options));
   }
 }

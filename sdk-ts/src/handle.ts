@@ -85,6 +85,7 @@ export class Handle extends EventTarget implements AsyncDisposable {
         this.#dispatch(new LostEvent(hold.lost));
       },
       atRisk: () => this.#dispatch(new Event("atrisk")),
+      released: () => void this.leave(),
     };
     hold.watchers.add(this.#watcher);
     if (hold.lost !== undefined) core.platform.soon(() => hold.tell("lost")); // once its caller can listen

@@ -56,6 +56,8 @@ export class Line {
 export interface HoldWatcher {
   lost(): void;
   atRisk(): void;
+  /** The client released the grant on behalf of its handles. */
+  released?(): void;
 }
 
 /**
@@ -210,6 +212,13 @@ export class Hold {
         else if (this.lost === undefined && this.session.atRisk) watcher.atRisk();
       }
     });
+  }
+
+  /** Marks every handle as released without calling the server. The caller closes the session. */
+  markReleased(): void {
+    this.gone = true;
+    this.forget();
+    for (const watcher of [...this.watchers]) watcher.released?.();
   }
 
   /** Take it out of the session. */

@@ -68,7 +68,7 @@ export class Lock {
     second?: (handle: Handle) => T | Promise<T>,
   ): Promise<T> {
     const [options, fn] = typeof first === "function" ? [{}, first] : [first, second!];
-    return await holding(this.core, () => this.acquire(options), fn);
+    return await this.core.keepAlive.until(holding(this.core, () => this.acquire(options), fn));
   }
 
   toString(): string {

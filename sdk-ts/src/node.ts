@@ -12,7 +12,9 @@ import type { Transport as ConnectTransport } from "@connectrpc/connect";
 import { createConnectTransport, Http2SessionManager } from "@connectrpc/connect-node";
 
 import { bootClock, type Clock, leapClock } from "./clock.js";
+import { onExit } from "./exit.js";
 import type { Ambient, Platform, Via, Wire } from "./platform.js";
+import { startTimer } from "./timers.js";
 
 /** How servers with TLS are trusted, and how the client shows who it is. */
 export type TlsOptions = Pick<
@@ -57,7 +59,7 @@ const lookup: LookupFunction = (host, options, found) => {
 /** Gives a socket up that is not `made` in time: all calls would wait for it, and nothing else would close it. */
 function impatient(socket: Socket, made: "connect" | "secureConnect"): Socket {
   const late = (): unknown => socket.destroy(new Error(`no connection within ${CONNECT_TIMEOUT / 1000} s`));
-  const timer = setTimeout(late, CONNECT_TIMEOUT).unref();
+  const timer = startTimer(late, CONNECT_TIMEOUT);
   const stop = (): void => clearTimeout(timer);
   return socket.once(made, stop).once("close", stop);
 }
@@ -72,10 +74,22 @@ function dial(to: URL, tls: TlsOptions): Socket {
   return impatient(socket, "secureConnect");
 }
 
+/** Stops a socket from keeping the process alive. Agents and HTTP/2 sessions call `ref` again for each request. */
+function background(socket: Socket): Socket {
+  socket.ref = () => socket;
+  return socket.unref();
+}
+
+class PlainAgent extends http.Agent {
+  override createConnection(...args: Parameters<http.Agent["createConnection"]>): Socket {
+    return background(super.createConnection(...args) as Socket);
+  }
+}
+
 /** Node 20 forgets `noDelay` where there is TLS, and the body of each call would wait 40 ms behind its head. */
 class PromptAgent extends https.Agent {
   override createConnection(...asked: Parameters<https.Agent["createConnection"]>): Socket {
-    return (super.createConnection(...asked) as Socket).setNoDelay();
+    return background(super.createConnection(...asked) as Socket).setNoDelay();
   }
 }
 
@@ -90,17 +104,6 @@ class Http2Connections extends Http2SessionManager {
     const stream = await super.request(...asked);
     const { session } = stream;
     if (session?.listeners("error").includes(ignore) === false) session.on("error", ignore);
-    return stream;
-  }
-}
-
-/** Keeps no process alive, as a check would that nobody waits for. What else goes here has a timer that does. */
-class ControlConnections extends Http2Connections {
-  override async request(
-    ...asked: Parameters<Http2SessionManager["request"]>
-  ): Promise<ClientHttp2Stream> {
-    const stream = await super.request(...asked);
-    stream.session?.unref();
     return stream;
   }
 }
@@ -123,7 +126,7 @@ class NodeWire implements Wire {
   #connection(via: Via): Connection {
     let made = this.#open.get(via);
     if (made === undefined) {
-      made = via === "batch" ? this.#http1() : this.#http2(via);
+      made = via === "batch" ? this.#http1() : this.#http2();
       this.#open.set(via, made);
     }
     return made;
@@ -137,14 +140,14 @@ class NodeWire implements Wire {
     return this.#connection(via).connected();
   }
 
-  #http2(via: Via): Connection {
+  #http2(): Connection {
     // The library leaves a socket that is still connecting, and the process would wait minutes for it.
     // An AbortSignal would end it too, but Node 20 lets that keep every socket for good.
     const sockets = new Set<Socket>();
     let closed = false;
     const createConnection = (to: URL): Socket => {
       if (closed) throw new Error("closed"); // the library dials anew if it was closed during a ping
-      const socket = dial(to, this.tls);
+      const socket = background(dial(to, this.tls));
       sockets.add(socket);
       socket.once("end", () => {
         // Only an answer or an error ends the wait for a ping.
@@ -152,8 +155,7 @@ class NodeWire implements Wire {
       });
       return socket.once("close", () => sockets.delete(socket));
     };
-    const Connections = via === "control" ? ControlConnections : Http2Connections;
-    const manager = new Connections(
+    const manager = new Http2Connections(
       this.base,
       // Ending one that idles is left to the server. The library would do it during the ping that precedes a call,
       // which then waits for good.
@@ -183,7 +185,7 @@ class NodeWire implements Wire {
     const options = { keepAlive: true, timeout: IDLE, lookup };
     const agent = this.base.startsWith("https:")
       ? new PromptAgent({ ...options, ...this.tls })
-      : new http.Agent(options);
+      : new PlainAgent(options);
     const transport = createConnectTransport({
       baseUrl: this.base,
       httpVersion: "1.1",
@@ -241,5 +243,6 @@ export function nodePlatform(tls: TlsOptions = {}): Platform {
     soon: (fn) => void setImmediate(fn),
     connect: (base) => new NodeWire(base, tls),
     ambient: <T>() => new NodeAmbient<T>(),
+    onExit,
   };
 }

@@ -34,6 +34,8 @@ export interface Platform {
   soon(fn: () => void): void;
   connect(base: string): Wire;
   ambient<T>(): Ambient<T>;
+  /** Registers a hook for the natural exit of the process, and returns a function that removes it. Absent in browsers. */
+  onExit?(hook: () => void): () => void;
 }
 
 /** A random name that is never made twice. */

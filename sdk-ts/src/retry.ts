@@ -1,9 +1,9 @@
 /** When to try again: full jitter over 50 ms, doubling to 2 s (HF-11.7). */
 import { HoldfastError } from "./errors.js";
+import { MAX_TIMER_MS, startTimer, type Timer } from "./timers.js";
 
 const FIRST = 50;
 const MOST = 2000;
-const TIMER_MOST = 2 ** 31 - 1;
 
 /** The longest wait after so many failures in a row, from 1 on. */
 export function ceiling(failures: number): number {
@@ -61,14 +61,9 @@ export function sleep(ms: number, signal?: AbortSignal): Promise<boolean> {
       stop();
       resolve(slept);
     };
-    const timer = setTimeout(() => done(true), Math.min(Math.max(0, ms), TIMER_MOST));
+    const timer = startTimer(() => done(true), Math.min(Math.max(0, ms), MAX_TIMER_MS));
     const stop = onAbort(signal, () => done(false));
   });
-}
-
-/** Let a process end although a timer is set. The timers of browsers are numbers, and keep nothing alive. */
-export function unref(timer: number | { unref(): unknown }): void {
-  if (typeof timer !== "number") timer.unref();
 }
 
 /** A promise, unless the signal is aborted first. */
@@ -100,7 +95,7 @@ export class Limit {
   #controller: AbortController | undefined;
   #cut: { reason: unknown } | undefined;
   #onCut = nothing;
-  readonly #timer: ReturnType<typeof setTimeout> | undefined;
+  readonly #timer: Timer | undefined;
   readonly #unfollow: (() => void)[];
   /** Whether the time is over. */
   late = false;
@@ -113,7 +108,7 @@ export class Limit {
       this.late = true;
       this.#cutOff(undefined);
     };
-    if (ms <= TIMER_MOST) this.#timer = setTimeout(expire, ms);
+    if (ms <= MAX_TIMER_MS) this.#timer = startTimer(expire, ms);
     this.#unfollow = signals.map((signal) => onAbort(signal, () => this.#cutOff(signal?.reason)));
   }
 

@@ -20,6 +20,7 @@ import { Outcomes } from "./outcome.js";
 import type { Platform } from "./platform.js";
 import { backoff, follow, sleep } from "./retry.js";
 import { Strays } from "./strays.js";
+import { startTimer, type Timer } from "./timers.js";
 import { CONTROL, type Timing, type Transport } from "./transport.js";
 
 const MARGIN_LEAST = 50;
@@ -78,7 +79,7 @@ export class Session {
   /** When the last command was sent that is known to have renewed it. */
   #renewed = Number.NEGATIVE_INFINITY;
   #lines = 0;
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  #timer: Timer | undefined;
 
   constructor(
     answer: OpenSessionResponse,
@@ -154,7 +155,7 @@ export class Session {
   inspect(): void {
     clearTimeout(this.#timer);
     const wait = this.inspectOnce();
-    if (wait !== undefined) this.#timer = setTimeout(() => this.inspect(), wait);
+    if (wait !== undefined) this.#timer = startTimer(() => this.inspect(), wait);
   }
 
   /** Look once, and say after how long to look again; undefined after the end. */

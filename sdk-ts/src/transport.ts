@@ -6,8 +6,9 @@ import { HoldfastError, invalid, retryable } from "./errors.js";
 import type { ClusterRef } from "./gen/holdfast/v1/types_pb.js";
 import type { Logger } from "./logger.js";
 import type { Platform, Via } from "./platform.js";
-import { follow, onAbort, pause, sleep, unless, unref } from "./retry.js";
+import { follow, onAbort, pause, sleep, unless } from "./retry.js";
 import { Slowness } from "./slowness.js";
+import { startInterval, startTimer } from "./timers.js";
 import { type Lane, STARTS, TURNS, Turns } from "./turns.js";
 
 const ATTEMPT_TIMEOUT = 3000; // a node without a quorum says so within 2 s
@@ -208,8 +209,7 @@ export class Transport {
 
   /** Have the node of a long attempt checked while that waits. Returns how to stop that. */
   #attend(node: Node, cut: AbortController): () => void {
-    const timer = setInterval(() => this.#suspect(node), LOOK_EVERY);
-    unref(timer);
+    const timer = startInterval(() => this.#suspect(node), LOOK_EVERY);
     node.long.add(cut);
     return () => {
       clearInterval(timer);
@@ -295,11 +295,10 @@ export class Transport {
     const unattend = kind.long ? this.#attend(node, cut) : undefined;
     const { level } = this.#slowness;
     let late = false;
-    const timer = setTimeout(() => {
+    const timer = startTimer(() => {
       late = true;
       cut.abort();
     }, this.#slowness.patience(kind));
-    if (kind === CHECK) unref(timer);
     let sent: number;
     let answer: T;
     try {
@@ -385,7 +384,7 @@ export class Transport {
       late = true;
       cut.abort();
     };
-    let timer = setTimeout(expire, Math.min(this.silence, this.#slowness.patience(STREAM)));
+    let timer = startTimer(expire, Math.min(this.silence, this.#slowness.patience(STREAM)));
     let failure: unknown = new HoldfastError("CANCELLED"); // unless something else happens
     try {
       for await (const message of begin(node.services(via), cut.signal)) {
@@ -395,7 +394,7 @@ export class Transport {
         attempt = undefined;
         this.#take(message, node);
         yield message;
-        timer = setTimeout(expire, this.silence);
+        timer = startTimer(expire, this.silence);
       }
       failure = undefined;
     } catch (e) {

@@ -48,8 +48,14 @@ const abortable: typeof fetch = (url, init) => fetch(url, { ...init, redirect: "
 function turns(): (fn: () => void) => void {
   const ready: (() => void)[] = [];
   const channel = new MessageChannel();
-  channel.port1.onmessage = () => ready.shift()?.();
+  const next = (): void => {
+    // Outside browsers, a port with a listener keeps the process alive.
+    if (ready.length === 1) channel.port1.removeEventListener("message", next);
+    ready.shift()?.();
+  };
   return (fn) => {
+    channel.port1.addEventListener("message", next);
+    channel.port1.start();
     ready.push(fn);
     channel.port2.postMessage(undefined);
   };

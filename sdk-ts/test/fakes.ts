@@ -27,6 +27,7 @@ import type { Op } from "../src/op.js";
 import { Session } from "../src/session.js";
 import type { Kind, Timing } from "../src/transport.js";
 import type { Mode } from "../src/types.js";
+import "./keepalive.js";
 
 export const CLUSTER = create(ClusterRefSchema, { clusterId: "c", epoch: 1 });
 

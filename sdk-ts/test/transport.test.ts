@@ -28,6 +28,7 @@ import {
   Transport,
   WAIT,
 } from "../src/transport.js";
+import "./keepalive.js";
 
 type Answer = (context: HandlerContext) => GetLockResponse | Promise<GetLockResponse>;
 

@@ -9,6 +9,7 @@ import { nodePlatform } from "../src/node.js";
 import type { Wire } from "../src/platform.js";
 import { type Call, CONTROL, DETACHED, type Kind, READ, Transport, WAIT } from "../src/transport.js";
 import { STARTS, TURNS } from "../src/turns.js";
+import "./keepalive.js";
 
 const ENDPOINT = "http://one:1";
 const CANCELLED = { reason: "CANCELLED" };

@@ -16,4 +16,3 @@ for (let i = 0; i < 3; i++) {
 }
 await client.close();
 console.log(await next);
-process.exit(); // its channel for turns stays open

@@ -1,0 +1,59 @@
+/**
+ * Timers and process lifetime.
+ *
+ * No timer or socket of the client keeps a Node process alive, so background work needs no special care.
+ * Instead, everything that the application waits for runs under {@link KeepAlive}.
+ */
+
+/** The longest delay that `setTimeout` accepts. */
+export const MAX_TIMER_MS = 2 ** 31 - 1;
+
+export type Timer = ReturnType<typeof setTimeout>;
+
+/** `setTimeout` that does not keep the process alive. */
+export function startTimer(fn: () => void, ms: number): Timer {
+  return unref(setTimeout(fn, ms));
+}
+
+/** `setInterval` that does not keep the process alive. */
+export function startInterval(fn: () => void, ms: number): Timer {
+  return unref(setInterval(fn, ms));
+}
+
+function unref(timer: Timer): Timer {
+  return typeof timer === "number" ? timer : timer.unref(); // browsers return a number
+}
+
+/** Keeps the process alive while the application waits for a client. */
+export class KeepAlive {
+  #pending = 0;
+  #timer: Timer | undefined;
+
+  /** Keeps the process alive until the promise settles. */
+  async until<T>(promise: PromiseLike<T>): Promise<T> {
+    if (this.#pending++ === 0) this.#timer = setInterval(() => undefined, MAX_TIMER_MS);
+    try {
+      return await promise;
+    } finally {
+      if (--this.#pending === 0) this.stop();
+    }
+  }
+
+  /** Keeps the process alive while the consumer waits for an item, but not once it stops reading. */
+  async *whileReading<T>(items: AsyncGenerator<T, void, undefined>): AsyncGenerator<T, void, undefined> {
+    try {
+      for (;;) {
+        const next = await this.until(items.next());
+        if (next.done) return;
+        yield next.value;
+      }
+    } finally {
+      await this.until(items.return());
+    }
+  }
+
+  /** Lets the process exit even though promises are pending. */
+  stop(): void {
+    clearInterval(this.#timer);
+  }
+}
