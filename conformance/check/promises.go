@@ -32,7 +32,9 @@ func (t *tokens) saw(e model.Event) error {
 // takesAToken tells a new grant from a re-entry. A conversion that had to wait has made its grant stronger.
 func takesAToken(e model.Event) bool {
 	granted := e.Kind == "granted" || e.Kind == "outcome" && e.Result.Outcome == "GRANTED"
-	return granted && (e.Result.Grant.Depth == 1 || e.Converts != 0)
+	g := e.Result.Grant
+	inherited := len(g.Parents) > 0 && g.Token < g.ID // HF-5.4
+	return granted && (g.Depth == 1 && !inherited || e.Converts != 0)
 }
 
 // trust is for how long callers may rely on what they hold (HF-2.6, HF-2.9): each answer that names a

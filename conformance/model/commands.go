@@ -288,7 +288,7 @@ func (t *Table) acquire(s *Session, c Command) (Result, *Request) {
 
 func (t *Table) convert(g *Grant, c Command) (Result, *Request) {
 	r := &Request{Session: g.Session, Owner: g.Owner, ID: c.Request, Arrival: t.at, Command: c,
-		Pure: true, Converts: g, Passed: map[Index]bool{}, Parents: g.Parents}
+		Pure: true, Converts: g, Passed: map[Index]bool{}, Parents: t.conversionParents(g, c)}
 	old := modeOf(g.Named, g.claim(c))
 	named, claims := g.converted(c)
 	switch {

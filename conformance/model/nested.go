@@ -19,6 +19,14 @@ func (t *Table) validParents(s *Session, c Command) (ids []int64) {
 	return ids
 }
 
+// conversionParents returns the parents of a grant and the listed grants that are nested in it.
+func (t *Table) conversionParents(g *Grant, c Command) []int64 {
+	c.Owner = g.Owner.Key
+	return slices.Concat(g.Parents, without(t.validParents(g.Session, c), func(id int64) bool {
+		return !slices.Contains(find(t.Grants, func(o *Grant) bool { return o.ID == id }).Parents, g.ID)
+	}))
+}
+
 func (r *Request) nestedIn(g *Grant) bool { return g.Ending == "" && slices.Contains(r.Parents, g.ID) }
 
 // inheritedToken returns the highest token of the parents that cover a request, or 0.

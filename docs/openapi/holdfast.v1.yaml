@@ -1337,6 +1337,14 @@ components:
           title: on_deadlock
           description: What to do if this request is the victim of a deadlock.
           $ref: '#/components/schemas/holdfast.v1.DeadlockAction'
+        parents:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.GrantRef'
+          title: parents
+          description: |-
+            Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+             nested in the converted grant count as parents of the conversion, in addition to the grant's own.
       title: ConvertRequest
       additionalProperties: false
       description: ConvertRequest changes one claim of a grant.

@@ -222,6 +222,7 @@ func (f *form) convertRequest(m *v1.ConvertRequest) {
 	wire.Number(&f.Wire, 8, &m.Acked)
 	wire.Number(&f.Wire, 9, &m.Priority)
 	wire.Number(&f.Wire, 10, &m.OnDeadlock)
+	many(f, 11, &m.Parents, &f.parents, (*form).grantRef)
 }
 
 func (f *form) convertResponse(m *v1.ConvertResponse) {

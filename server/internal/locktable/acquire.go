@@ -106,7 +106,7 @@ func (t *Table) arrive(s *session, c *Acquire, digest uint64) {
 	what := terms{
 		session: s, ownerKey: c.Owner, owner: o, named: named, expanded: claims, at: at,
 		lease: c.Lease, maxHold: c.MaxHold, lockDelay: c.LockDelay, metadata: c.Metadata,
-		parents: t.resolveParents(s, c),
+		parents: t.resolveParents(s, c.Owner, c.Parents),
 	}
 	if freeToAll || isFree(o, claims, at) {
 		t.grantAtOnce(s, c, &what, digest)
@@ -297,7 +297,7 @@ func (t *Table) wait(r *request) {
 		Arrival: r.arrival, Converts: r.converts, Claims: r.named,
 	})
 	t.countPasses(r, nil)
-	if len(r.owner.requests) == 1 && !r.duplicatesSibling() || len(r.owner.requests) > 1 && r.addsEdges() {
+	if (len(r.owner.requests) == 1 || r.addsEdges()) && !r.duplicatesSibling() {
 		r.space.touch(r.owner)
 	}
 	t.placeFull(r.space)

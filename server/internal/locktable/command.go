@@ -114,6 +114,7 @@ type (
 		WaitLimit  Millis
 		Priority   int32
 		OnDeadlock DeadlockAction
+		Parents    []GrantRef // grants of the enclosing scopes (HF-5.4)
 	}
 
 	// Renew raises the lease deadline of a grant (HF-2.5, HF-2.8).

@@ -79,7 +79,7 @@ func (t *Table) arriveConversion(s *session, c *Convert, g *grant, to Claim, dig
 		arrival: t.at, arrivedAt: t.g.time, session: s, id: c.Request, digest: digest,
 		ownerKey: o.key, named: []Claim{to}, converts: g.id, until: t.g.time + c.WaitLimit,
 		priority: c.Priority, conversion: true, onDeadlock: c.OnDeadlock,
-		parents: g.parents, space: s.space, owner: o, grant: g,
+		parents: t.conversionParents(g, c.Parents), space: s.space, owner: o, grant: g,
 	}
 	changed := g.raised(to)
 	r.setPlaces(changed, s.space.findAll(changed))

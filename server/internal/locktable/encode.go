@@ -287,6 +287,13 @@ func (d *fingerprint) claims(claims []Claim) {
 	}
 }
 
+func (d *fingerprint) grantRefs(refs []GrantRef) {
+	for _, ref := range refs {
+		d.int(int64(ref.Grant))
+		d.uint(uint64(ref.Session))
+	}
+}
+
 // digestOf tells commands with the same request id or nonce apart (HF-7.1). What may differ
 // between a command and its retry is not in it.
 func digestOf(c Command) uint64 {
@@ -313,10 +320,7 @@ func digestOf(c Command) uint64 {
 		if c.Session == 0 {
 			d.int(c.TTL)
 		}
-		for _, parent := range c.Parents {
-			d.int(int64(parent.Grant))
-			d.uint(uint64(parent.Session))
-		}
+		d.grantRefs(c.Parents)
 	case *Release:
 		d = 'r'
 		d.int(int64(c.Grant))
@@ -328,6 +332,7 @@ func digestOf(c Command) uint64 {
 		d.int(c.WaitLimit)
 		d.int(int64(c.Priority))
 		d.uint(uint64(c.OnDeadlock))
+		d.grantRefs(c.Parents)
 	case *Renew:
 		d.uint('n') // mixed by itself, or its grant could make up for what tells it from a release
 		d.int(int64(c.Grant))

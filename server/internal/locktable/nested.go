@@ -22,10 +22,10 @@ import (
 // with such a pair, like a above, is "overlapped". On any other lock a satisfied claim is compatible
 // with all other holders, so only overlapped locks need to check satisfied claims.
 
-// resolveParents returns the valid parents of an acquire in ascending order.
-func (t *Table) resolveParents(s *session, c *Acquire) []GrantID {
+// resolveParents returns the valid parents of a request in ascending order.
+func (t *Table) resolveParents(s *session, ownerKey string, refs []GrantRef) []GrantID {
 	var parents []GrantID
-	for _, ref := range c.Parents {
+	for _, ref := range refs {
 		if ref.Session == 0 {
 			ref.Session = s.id
 		}
@@ -33,13 +33,21 @@ func (t *Table) resolveParents(s *session, c *Acquire) []GrantID {
 		switch {
 		case g == nil || g.isEnding() || g.of.id != ref.Session:
 		case g.of.principal != s.principal || g.of.space != s.space:
-		case g.of == s && g.hasOwner(c.Owner):
+		case g.of == s && g.hasOwner(ownerKey):
 		default:
 			parents = append(parents, g.id)
 		}
 	}
 	slices.Sort(parents)
 	return slices.Compact(parents)
+}
+
+// conversionParents returns the parents of g followed by the listed grants that are nested in g.
+// The result is in ascending order, because a grant is always newer than its parents.
+func (t *Table) conversionParents(g *grant, refs []GrantRef) []GrantID {
+	return slices.Concat(g.parents, slices.DeleteFunc(t.resolveParents(g.of, g.ownerKey(), refs), func(id GrantID) bool {
+		return !slices.Contains(t.grant(id).parents, g.id)
+	}))
 }
 
 // liveGrants yields the listed grants that are held and not ending.

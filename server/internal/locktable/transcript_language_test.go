@@ -171,14 +171,7 @@ func (s *script) acquire(w *words) locktable.Command {
 		Lease: w.span("lease"), MaxHold: w.span("max-hold"), LockDelay: w.span("delay"),
 		OnDeadlock: onDeadlock(w), NoReentry: w.flag("no-reentry"), Metadata: w.text("meta", ""),
 	}
-	for _, ref := range strings.FieldsFunc(w.text("in", ""), func(r rune) bool { return r == ',' }) { // in=#1,s2#5
-		session, id, _ := strings.Cut(ref, "#")
-		parent := locktable.GrantRef{Grant: locktable.GrantID(w.count(id))}
-		if session != "" {
-			parent.Session = s.session(w, session)
-		}
-		c.Parents = append(c.Parents, parent)
-	}
+	c.Parents = s.parents(w)
 	if caller.Session == 0 {
 		c.Namespace = w.text("ns", locktable.DefaultNamespace)
 		c.TTL = cmp.Or(w.span("ttl"), 30_000)
@@ -191,7 +184,7 @@ func (s *script) acquire(w *words) locktable.Command {
 func (s *script) convert(w *words) locktable.Command {
 	caller, _ := s.caller(w)
 	c := &locktable.Convert{
-		Caller: caller, Grant: grant(w),
+		Caller: caller, Grant: grant(w), Parents: s.parents(w),
 		WaitLimit: w.span("wait"), Priority: int32(w.number("prio", 0)), OnDeadlock: onDeadlock(w),
 	}
 	if len(w.things) == 2 {
@@ -286,4 +279,17 @@ func onDeadlock(w *words) locktable.DeadlockAction {
 		return locktable.ReleaseOwner
 	}
 	return locktable.AbortWait
+}
+
+// parents reads "in=#1,s2#5".
+func (s *script) parents(w *words) (refs []locktable.GrantRef) {
+	for _, ref := range strings.FieldsFunc(w.text("in", ""), func(r rune) bool { return r == ',' }) {
+		session, id, _ := strings.Cut(ref, "#")
+		parent := locktable.GrantRef{Grant: locktable.GrantID(w.count(id))}
+		if session != "" {
+			parent.Session = s.session(w, session)
+		}
+		refs = append(refs, parent)
+	}
+	return refs
 }

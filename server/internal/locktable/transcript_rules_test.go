@@ -134,7 +134,7 @@ func (r *rules) grant(e locktable.Event) error {
 	switch {
 	case g.ID <= 0 || g.Token <= 0:
 		return fmt.Errorf("grant %d with token %d", g.ID, g.Token)
-	case !fresh && !r.granted[g.ID]:
+	case !fresh && !r.granted[g.ID] && len(g.Parents) == 0:
 		return errors.New("a new grant whose token is not its id")
 	case fresh && g.Token <= r.highest:
 		return fmt.Errorf("a new token at or below %d", r.highest)

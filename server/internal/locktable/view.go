@@ -365,6 +365,12 @@ func (t *Table) explain(r *request, limit int) Explanation {
 	}
 	seen := map[*owner]bool{r.owner: true}
 	queue := []reached{{r.owner, 1}}
+	follow := func(o *owner, distance int) {
+		if o != nil && !seen[o] {
+			seen[o] = true
+			queue = append(queue, reached{o, distance})
+		}
+	}
 	for len(queue) > 0 && len(e.Steps) < limit {
 		at := queue[0]
 		queue = queue[1:]
@@ -383,9 +389,11 @@ func (t *Table) explain(r *request, limit int) Explanation {
 				}
 				step, next := t.step(b, at.distance)
 				e.Steps = append(e.Steps, step)
-				if next != nil && !seen[next] {
-					seen[next] = true
-					queue = append(queue, reached{next, at.distance + 1})
+				follow(next, at.distance+1)
+				if children := r.space.children[b.Grant]; b.Kind == Holder {
+					for _, child := range children[:min(len(children), limit)] {
+						follow(child.owner, at.distance+1)
+					}
 				}
 			}
 		}

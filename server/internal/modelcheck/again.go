@@ -64,6 +64,7 @@ var (
 	}
 	convertChanges = []func(*locktable.Convert){
 		func(v *locktable.Convert) { v.Grant++ },
+		func(v *locktable.Convert) { v.Parents = []locktable.GrantRef{{Grant: 1}} },
 		func(v *locktable.Convert) { v.Name += "2" },
 		func(v *locktable.Convert) { v.Mode = otherMode(v.Mode) },
 		func(v *locktable.Convert) { v.WaitLimit++ },

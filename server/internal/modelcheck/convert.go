@@ -37,9 +37,7 @@ func ToModel(command locktable.Command) model.Command {
 		m.Lease, m.MaxHold, m.LockDelay = c.Lease, c.MaxHold, c.LockDelay
 		m.ReleaseOwner, m.NoReentry = c.OnDeadlock == locktable.ReleaseOwner, c.NoReentry
 		m.Metadata, m.Namespace, m.TTL, m.Nonce = c.Metadata, c.Namespace, c.TTL, c.Nonce
-		for _, ref := range c.Parents {
-			m.Parents = append(m.Parents, model.GrantRef{Grant: int64(ref.Grant), Session: uint64(ref.Session)})
-		}
+		m.Parents = grantRefs(c.Parents)
 		return m
 	case *locktable.Release:
 		m := ofCaller("Release", c.Caller)
@@ -48,6 +46,7 @@ func ToModel(command locktable.Command) model.Command {
 	case *locktable.Convert:
 		m := ofCaller("Convert", c.Caller)
 		m.Grant, m.Name, m.Mode, m.Wait = int64(c.Grant), c.Name, model.Mode(c.Mode), c.WaitLimit
+		m.Parents = grantRefs(c.Parents)
 		m.Priority, m.ReleaseOwner = c.Priority, c.OnDeadlock == locktable.ReleaseOwner
 		return m
 	case *locktable.Renew:
@@ -75,6 +74,13 @@ func ToModel(command locktable.Command) model.Command {
 func ofCaller(kind string, c locktable.Caller) model.Command {
 	return model.Command{Kind: kind, Principal: c.Principal, Session: uint64(c.Session),
 		Request: c.Request, Acked: c.Acked}
+}
+
+func grantRefs(refs []locktable.GrantRef) (out []model.GrantRef) {
+	for _, ref := range refs {
+		out = append(out, model.GrantRef{Grant: int64(ref.Grant), Session: uint64(ref.Session)})
+	}
+	return out
 }
 
 func claims(all []locktable.Claim) (out []model.Claim) {

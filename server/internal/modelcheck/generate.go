@@ -313,6 +313,10 @@ func (g *generator) nest(a *locktable.Acquire) {
 		a.Claims, a.Parents = g.lastNested.Claims, g.lastNested.Parents
 		return
 	}
+	a.Parents, g.lastNested = g.parents(), a
+}
+
+func (g *generator) parents() (refs []locktable.GrantRef) {
 	share := pick(g, []int{15, 50, 90})
 	for _, h := range g.grants {
 		if g.chance(share) {
@@ -320,10 +324,10 @@ func (g *generator) nest(a *locktable.Acquire) {
 			if g.chance(10) {
 				ref.Session = 0
 			}
-			a.Parents = append(a.Parents, ref)
+			refs = append(refs, ref)
 		}
 	}
-	g.lastNested = a
+	return refs
 }
 
 func (g *generator) sessionless() locktable.Command {
@@ -353,6 +357,9 @@ func (g *generator) convert(c *client, grant held) *locktable.Convert {
 	}
 	if g.chance(10) {
 		v.OnDeadlock = locktable.ReleaseOwner
+	}
+	if g.chance(g.nesting) {
+		v.Parents = g.parents()
 	}
 	return v
 }

@@ -68,7 +68,7 @@ func sizeOf(command locktable.Command) int {
 		}
 		return n + fixed*len(c.Parents)
 	case *locktable.Convert:
-		return fixed + 8 + len(c.Principal) + len(c.Name)
+		return fixed + 8 + len(c.Principal) + len(c.Name) + fixed*len(c.Parents)
 	case *locktable.Release:
 		return fixed + len(c.Principal)
 	case *locktable.Renew:

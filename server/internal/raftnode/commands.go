@@ -371,6 +371,7 @@ func (f *form) convert(c *locktable.Convert) {
 	wire.Number(&f.Wire, 7, &c.WaitLimit)
 	f.Zigzag(8, &c.Priority)
 	f.releaseOwner(9, &c.OnDeadlock)
+	f.grantRefs(10, &c.Parents)
 }
 
 func (f *form) renew(c *locktable.Renew) {

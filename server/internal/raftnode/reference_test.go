@@ -108,7 +108,7 @@ func toWire(command locktable.Command) (*logv1.Command, error) {
 		return &logv1.Command{Principal: c.Principal, Command: &logv1.Command_Convert{Convert: &logv1.Convert{
 			SessionId: uint64(c.Session), RequestId: c.Request, Acked: c.Acked, GrantId: int64(c.Grant),
 			Name: c.Name, Mode: uint32(c.Mode), WaitMs: c.WaitLimit, Priority: c.Priority,
-			ReleaseOwner: c.OnDeadlock == locktable.ReleaseOwner}}}, nil
+			ReleaseOwner: c.OnDeadlock == locktable.ReleaseOwner, Parents: parentsToWire(c.Parents)}}}, nil
 	case *locktable.Renew:
 		return &logv1.Command{Principal: c.Principal, Command: &logv1.Command_Renew{Renew: &logv1.Renew{
 			SessionId: uint64(c.Session), RequestId: c.Request, Acked: c.Acked, GrantId: int64(c.Grant)}}}, nil
@@ -148,16 +148,12 @@ func acquireToWire(c *locktable.Acquire) *logv1.Acquire {
 	for i, claim := range c.Claims {
 		claims[i] = &logv1.Claim{Name: claim.Name, Mode: uint32(claim.Mode)}
 	}
-	var parents []*logv1.GrantRef
-	for _, ref := range c.Parents {
-		parents = append(parents, &logv1.GrantRef{GrantId: int64(ref.Grant), SessionId: uint64(ref.Session)})
-	}
 	return &logv1.Acquire{
 		SessionId: uint64(c.Session), RequestId: c.Request, Acked: c.Acked,
 		Owner: c.Owner, Claims: claims, WaitMs: c.WaitLimit, Priority: c.Priority,
 		LeaseMs: c.Lease, MaxHoldMs: c.MaxHold, LockDelayMs: c.LockDelay,
 		ReleaseOwner: c.OnDeadlock == locktable.ReleaseOwner, NotReentrant: c.NoReentry, Metadata: c.Metadata,
-		Namespace: c.Namespace, TtlMs: c.TTL, Nonce: c.Nonce, Parents: parents,
+		Namespace: c.Namespace, TtlMs: c.TTL, Nonce: c.Nonce, Parents: parentsToWire(c.Parents),
 	}
 }
 
@@ -195,7 +191,7 @@ func fromWire(m *logv1.Command) (locktable.Command, error) {
 		mode, err := modeFromWire(v.GetMode())
 		return &locktable.Convert{Caller: caller(v.GetSessionId(), v.GetRequestId(), v.GetAcked()),
 			Grant: locktable.GrantID(v.GetGrantId()), Name: v.GetName(), Mode: mode, WaitLimit: v.GetWaitMs(),
-			Priority: v.GetPriority(), OnDeadlock: onDeadlock(v.GetReleaseOwner())}, err
+			Priority: v.GetPriority(), OnDeadlock: onDeadlock(v.GetReleaseOwner()), Parents: parentsFromWire(v.GetParents())}, err
 	case *logv1.Command_Renew:
 		r := c.Renew
 		return &locktable.Renew{Caller: caller(r.GetSessionId(), r.GetRequestId(), r.GetAcked()),
@@ -238,17 +234,11 @@ func acquireFromWire(caller locktable.Caller, a *logv1.Acquire) (locktable.Comma
 		}
 		claims = append(claims, locktable.Claim{Name: claim.GetName(), Mode: mode})
 	}
-	var parents []locktable.GrantRef
-	for _, ref := range a.GetParents() {
-		parents = append(parents, locktable.GrantRef{
-			Grant: locktable.GrantID(ref.GetGrantId()), Session: locktable.SessionID(ref.GetSessionId()),
-		})
-	}
 	return &locktable.Acquire{
 		Caller: caller, Owner: a.GetOwner(), Claims: claims, WaitLimit: a.GetWaitMs(), Priority: a.GetPriority(),
 		Lease: a.GetLeaseMs(), MaxHold: a.GetMaxHoldMs(), LockDelay: a.GetLockDelayMs(),
 		OnDeadlock: onDeadlock(a.GetReleaseOwner()), NoReentry: a.GetNotReentrant(), Metadata: a.GetMetadata(),
-		Namespace: a.GetNamespace(), TTL: a.GetTtlMs(), Nonce: a.GetNonce(), Parents: parents,
+		Namespace: a.GetNamespace(), TTL: a.GetTtlMs(), Nonce: a.GetNonce(), Parents: parentsFromWire(a.GetParents()),
 	}, nil
 }
 
@@ -264,4 +254,22 @@ func modeFromWire(m uint32) (locktable.Mode, error) {
 		return 0, newerf("mode %d, which this version does not know", m)
 	}
 	return locktable.Mode(m), nil
+}
+
+func parentsToWire(refs []locktable.GrantRef) []*logv1.GrantRef {
+	var parents []*logv1.GrantRef
+	for _, ref := range refs {
+		parents = append(parents, &logv1.GrantRef{GrantId: int64(ref.Grant), SessionId: uint64(ref.Session)})
+	}
+	return parents
+}
+
+func parentsFromWire(refs []*logv1.GrantRef) []locktable.GrantRef {
+	var parents []locktable.GrantRef
+	for _, ref := range refs {
+		parents = append(parents, locktable.GrantRef{
+			Grant: locktable.GrantID(ref.GetGrantId()), Session: locktable.SessionID(ref.GetSessionId()),
+		})
+	}
+	return parents
 }

@@ -143,6 +143,8 @@ var badMethods = map[string]badMethod{
 			{`{"name":"a","maxHold":"0.05s"}`, argument, "max_hold", "at least 100ms"},
 			{`{"name":"a","maxHold":"2592001s"}`, argument, "max_hold", "at most 30d"},
 			{`{"name":"a","lockDelay":"61s"}`, argument, "lock_delay", "at most 1m"},
+			{`{"name":"a","parents":[{}]}`, argument, "parents[0].grant_id", "at least 1"},
+			{`{"name":"a","parents":[` + strings.Repeat(`{"grantId":1},`, 256) + `{"grantId":1}]}`, argument, "parents", "at most 256"},
 			{`{"name":"a","ttl":"0.5s"}`, ttl, "ttl", "at least 1s"},
 			{`{"name":"a","ttl":"0s"}`, ttl, "ttl", "at least 1s"},
 			{`{"name":"a","ttl":"86401s"}`, ttl, "ttl", "at most 24h"},

@@ -106,7 +106,7 @@ func sizeOf(r *v1.ExecuteRequest) int {
 				most += claimBytesMost + len(claim.GetName())
 			}
 		}
-		most += len(op.GetConvert().GetName())
+		most += len(op.GetConvert().GetName()) + len(op.GetConvert().GetParents())*maxParentBytes
 	}
 	if most <= executeBytesMax {
 		return most
@@ -226,7 +226,7 @@ func acquire(
 	return c, nil
 }
 
-// parents validates and converts the parent grants of an acquire (HF-5.4).
+// parents validates and converts the parent grants of a request (HF-5.4).
 func (p place) parents(refs []*v1.GrantRef) (parents []locktable.GrantRef, err *v1.Error) {
 	if len(refs) > maxParents {
 		return nil, p.invalid("parents", fmt.Sprintf("%d parents", len(refs)), fmt.Sprintf("at most %d", maxParents))
@@ -335,6 +335,9 @@ func convert(at place, r *v1.ConvertRequest, of locktable.Caller) (locktable.Com
 		if err := at.name("name", r.GetName()); err != nil {
 			return nil, err
 		}
+	}
+	if c.Parents, err = at.parents(r.GetParents()); err != nil {
+		return nil, err
 	}
 	if c.Mode, err = at.newMode(r); err != nil {
 		return nil, err

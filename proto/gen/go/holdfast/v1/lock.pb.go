@@ -1103,7 +1103,10 @@ type ConvertRequest struct {
 	// Priority, -100 to 100; not given means 0.
 	Priority int32 `protobuf:"varint,9,opt,name=priority,proto3" json:"priority,omitempty"`
 	// What to do if this request is the victim of a deadlock.
-	OnDeadlock    DeadlockAction `protobuf:"varint,10,opt,name=on_deadlock,json=onDeadlock,proto3,enum=holdfast.v1.DeadlockAction" json:"on_deadlock,omitempty"`
+	OnDeadlock DeadlockAction `protobuf:"varint,10,opt,name=on_deadlock,json=onDeadlock,proto3,enum=holdfast.v1.DeadlockAction" json:"on_deadlock,omitempty"`
+	// Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+	// nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+	Parents       []*GrantRef `protobuf:"bytes,11,rep,name=parents,proto3" json:"parents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1206,6 +1209,13 @@ func (x *ConvertRequest) GetOnDeadlock() DeadlockAction {
 		return x.OnDeadlock
 	}
 	return DeadlockAction_DEADLOCK_ACTION_UNSPECIFIED
+}
+
+func (x *ConvertRequest) GetParents() []*GrantRef {
+	if x != nil {
+		return x.Parents
+	}
+	return nil
 }
 
 // ConvertResponse is the outcome of a conversion.
@@ -2930,7 +2940,7 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\x05stamp\x18\x02 \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n" +
 	"\vfirst_index\x18\x03 \x01(\x04R\n" +
 	"firstIndex\x121\n" +
-	"\acluster\x18\x04 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xd7\x02\n" +
+	"\acluster\x18\x04 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\x88\x03\n" +
 	"\x0eConvertRequest\x12\x19\n" +
 	"\bgrant_id\x18\x01 \x01(\x03R\agrantId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12%\n" +
@@ -2945,7 +2955,8 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\bpriority\x18\t \x01(\x05R\bpriority\x12<\n" +
 	"\von_deadlock\x18\n" +
 	" \x01(\x0e2\x1b.holdfast.v1.DeadlockActionR\n" +
-	"onDeadlock\"\xce\x03\n" +
+	"onDeadlock\x12/\n" +
+	"\aparents\x18\v \x03(\v2\x15.holdfast.v1.GrantRefR\aparents\"\xce\x03\n" +
 	"\x0fConvertResponse\x12.\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\aoutcome\x12(\n" +
 	"\x05grant\x18\x02 \x01(\v2\x12.holdfast.v1.GrantR\x05grant\x12\x1a\n" +
@@ -3209,79 +3220,80 @@ var file_holdfast_v1_lock_proto_depIdxs = []int32{
 	32, // 33: holdfast.v1.ConvertRequest.mode:type_name -> holdfast.v1.Mode
 	34, // 34: holdfast.v1.ConvertRequest.wait:type_name -> google.protobuf.Duration
 	35, // 35: holdfast.v1.ConvertRequest.on_deadlock:type_name -> holdfast.v1.DeadlockAction
-	36, // 36: holdfast.v1.ConvertResponse.outcome:type_name -> holdfast.v1.Outcome
-	37, // 37: holdfast.v1.ConvertResponse.grant:type_name -> holdfast.v1.Grant
-	38, // 38: holdfast.v1.ConvertResponse.blockers:type_name -> holdfast.v1.Blocker
-	39, // 39: holdfast.v1.ConvertResponse.cycle:type_name -> holdfast.v1.Cycle
-	40, // 40: holdfast.v1.ConvertResponse.ended:type_name -> holdfast.v1.EndReason
-	41, // 41: holdfast.v1.ConvertResponse.stamp:type_name -> holdfast.v1.Stamp
-	30, // 42: holdfast.v1.ConvertResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	37, // 43: holdfast.v1.RenewResponse.grant:type_name -> holdfast.v1.Grant
-	41, // 44: holdfast.v1.RenewResponse.stamp:type_name -> holdfast.v1.Stamp
-	30, // 45: holdfast.v1.RenewResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	36, // 46: holdfast.v1.CancelResponse.outcome:type_name -> holdfast.v1.Outcome
-	37, // 47: holdfast.v1.CancelResponse.grant:type_name -> holdfast.v1.Grant
-	39, // 48: holdfast.v1.CancelResponse.cycle:type_name -> holdfast.v1.Cycle
-	40, // 49: holdfast.v1.CancelResponse.ended:type_name -> holdfast.v1.EndReason
-	41, // 50: holdfast.v1.CancelResponse.stamp:type_name -> holdfast.v1.Stamp
-	30, // 51: holdfast.v1.CancelResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	20, // 52: holdfast.v1.GetLockResponse.lock:type_name -> holdfast.v1.Lock
-	41, // 53: holdfast.v1.GetLockResponse.stamp:type_name -> holdfast.v1.Stamp
-	30, // 54: holdfast.v1.GetLockResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	20, // 55: holdfast.v1.ListLocksResponse.locks:type_name -> holdfast.v1.Lock
-	41, // 56: holdfast.v1.ListLocksResponse.stamp:type_name -> holdfast.v1.Stamp
-	30, // 57: holdfast.v1.ListLocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	21, // 58: holdfast.v1.Lock.holders:type_name -> holdfast.v1.Holder
-	22, // 59: holdfast.v1.Lock.waiters:type_name -> holdfast.v1.Waiter
-	23, // 60: holdfast.v1.Lock.ghosts:type_name -> holdfast.v1.Ghost
-	32, // 61: holdfast.v1.Holder.mode:type_name -> holdfast.v1.Mode
-	37, // 62: holdfast.v1.Holder.grant:type_name -> holdfast.v1.Grant
-	34, // 63: holdfast.v1.Holder.age:type_name -> google.protobuf.Duration
-	32, // 64: holdfast.v1.Waiter.mode:type_name -> holdfast.v1.Mode
-	33, // 65: holdfast.v1.Waiter.claims:type_name -> holdfast.v1.Claim
-	34, // 66: holdfast.v1.Waiter.age:type_name -> google.protobuf.Duration
-	34, // 67: holdfast.v1.Waiter.wait_left:type_name -> google.protobuf.Duration
-	32, // 68: holdfast.v1.Ghost.mode:type_name -> holdfast.v1.Mode
-	34, // 69: holdfast.v1.Ghost.expires_in:type_name -> google.protobuf.Duration
-	0,  // 70: holdfast.v1.WatchLocksResponse.kind:type_name -> holdfast.v1.LockEventKind
-	33, // 71: holdfast.v1.WatchLocksResponse.claims:type_name -> holdfast.v1.Claim
-	36, // 72: holdfast.v1.WatchLocksResponse.outcome:type_name -> holdfast.v1.Outcome
-	40, // 73: holdfast.v1.WatchLocksResponse.ended:type_name -> holdfast.v1.EndReason
-	39, // 74: holdfast.v1.WatchLocksResponse.cycle:type_name -> holdfast.v1.Cycle
-	41, // 75: holdfast.v1.WatchLocksResponse.stamp:type_name -> holdfast.v1.Stamp
-	30, // 76: holdfast.v1.WatchLocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	22, // 77: holdfast.v1.ExplainWaitResponse.waiter:type_name -> holdfast.v1.Waiter
-	28, // 78: holdfast.v1.ExplainWaitResponse.steps:type_name -> holdfast.v1.WaitStep
-	41, // 79: holdfast.v1.ExplainWaitResponse.stamp:type_name -> holdfast.v1.Stamp
-	30, // 80: holdfast.v1.ExplainWaitResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	38, // 81: holdfast.v1.WaitStep.blocker:type_name -> holdfast.v1.Blocker
-	34, // 82: holdfast.v1.WaitStep.age:type_name -> google.protobuf.Duration
-	34, // 83: holdfast.v1.WaitStep.session_expires_in:type_name -> google.protobuf.Duration
-	1,  // 84: holdfast.v1.LockService.Execute:input_type -> holdfast.v1.ExecuteRequest
-	5,  // 85: holdfast.v1.LockService.Acquire:input_type -> holdfast.v1.AcquireRequest
-	8,  // 86: holdfast.v1.LockService.Release:input_type -> holdfast.v1.ReleaseRequest
-	10, // 87: holdfast.v1.LockService.Convert:input_type -> holdfast.v1.ConvertRequest
-	12, // 88: holdfast.v1.LockService.Renew:input_type -> holdfast.v1.RenewRequest
-	14, // 89: holdfast.v1.LockService.Cancel:input_type -> holdfast.v1.CancelRequest
-	16, // 90: holdfast.v1.LockService.GetLock:input_type -> holdfast.v1.GetLockRequest
-	18, // 91: holdfast.v1.LockService.ListLocks:input_type -> holdfast.v1.ListLocksRequest
-	24, // 92: holdfast.v1.LockService.WatchLocks:input_type -> holdfast.v1.WatchLocksRequest
-	26, // 93: holdfast.v1.LockService.ExplainWait:input_type -> holdfast.v1.ExplainWaitRequest
-	3,  // 94: holdfast.v1.LockService.Execute:output_type -> holdfast.v1.ExecuteResponse
-	7,  // 95: holdfast.v1.LockService.Acquire:output_type -> holdfast.v1.AcquireResponse
-	9,  // 96: holdfast.v1.LockService.Release:output_type -> holdfast.v1.ReleaseResponse
-	11, // 97: holdfast.v1.LockService.Convert:output_type -> holdfast.v1.ConvertResponse
-	13, // 98: holdfast.v1.LockService.Renew:output_type -> holdfast.v1.RenewResponse
-	15, // 99: holdfast.v1.LockService.Cancel:output_type -> holdfast.v1.CancelResponse
-	17, // 100: holdfast.v1.LockService.GetLock:output_type -> holdfast.v1.GetLockResponse
-	19, // 101: holdfast.v1.LockService.ListLocks:output_type -> holdfast.v1.ListLocksResponse
-	25, // 102: holdfast.v1.LockService.WatchLocks:output_type -> holdfast.v1.WatchLocksResponse
-	27, // 103: holdfast.v1.LockService.ExplainWait:output_type -> holdfast.v1.ExplainWaitResponse
-	94, // [94:104] is the sub-list for method output_type
-	84, // [84:94] is the sub-list for method input_type
-	84, // [84:84] is the sub-list for extension type_name
-	84, // [84:84] is the sub-list for extension extendee
-	0,  // [0:84] is the sub-list for field type_name
+	6,  // 36: holdfast.v1.ConvertRequest.parents:type_name -> holdfast.v1.GrantRef
+	36, // 37: holdfast.v1.ConvertResponse.outcome:type_name -> holdfast.v1.Outcome
+	37, // 38: holdfast.v1.ConvertResponse.grant:type_name -> holdfast.v1.Grant
+	38, // 39: holdfast.v1.ConvertResponse.blockers:type_name -> holdfast.v1.Blocker
+	39, // 40: holdfast.v1.ConvertResponse.cycle:type_name -> holdfast.v1.Cycle
+	40, // 41: holdfast.v1.ConvertResponse.ended:type_name -> holdfast.v1.EndReason
+	41, // 42: holdfast.v1.ConvertResponse.stamp:type_name -> holdfast.v1.Stamp
+	30, // 43: holdfast.v1.ConvertResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	37, // 44: holdfast.v1.RenewResponse.grant:type_name -> holdfast.v1.Grant
+	41, // 45: holdfast.v1.RenewResponse.stamp:type_name -> holdfast.v1.Stamp
+	30, // 46: holdfast.v1.RenewResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	36, // 47: holdfast.v1.CancelResponse.outcome:type_name -> holdfast.v1.Outcome
+	37, // 48: holdfast.v1.CancelResponse.grant:type_name -> holdfast.v1.Grant
+	39, // 49: holdfast.v1.CancelResponse.cycle:type_name -> holdfast.v1.Cycle
+	40, // 50: holdfast.v1.CancelResponse.ended:type_name -> holdfast.v1.EndReason
+	41, // 51: holdfast.v1.CancelResponse.stamp:type_name -> holdfast.v1.Stamp
+	30, // 52: holdfast.v1.CancelResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	20, // 53: holdfast.v1.GetLockResponse.lock:type_name -> holdfast.v1.Lock
+	41, // 54: holdfast.v1.GetLockResponse.stamp:type_name -> holdfast.v1.Stamp
+	30, // 55: holdfast.v1.GetLockResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	20, // 56: holdfast.v1.ListLocksResponse.locks:type_name -> holdfast.v1.Lock
+	41, // 57: holdfast.v1.ListLocksResponse.stamp:type_name -> holdfast.v1.Stamp
+	30, // 58: holdfast.v1.ListLocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	21, // 59: holdfast.v1.Lock.holders:type_name -> holdfast.v1.Holder
+	22, // 60: holdfast.v1.Lock.waiters:type_name -> holdfast.v1.Waiter
+	23, // 61: holdfast.v1.Lock.ghosts:type_name -> holdfast.v1.Ghost
+	32, // 62: holdfast.v1.Holder.mode:type_name -> holdfast.v1.Mode
+	37, // 63: holdfast.v1.Holder.grant:type_name -> holdfast.v1.Grant
+	34, // 64: holdfast.v1.Holder.age:type_name -> google.protobuf.Duration
+	32, // 65: holdfast.v1.Waiter.mode:type_name -> holdfast.v1.Mode
+	33, // 66: holdfast.v1.Waiter.claims:type_name -> holdfast.v1.Claim
+	34, // 67: holdfast.v1.Waiter.age:type_name -> google.protobuf.Duration
+	34, // 68: holdfast.v1.Waiter.wait_left:type_name -> google.protobuf.Duration
+	32, // 69: holdfast.v1.Ghost.mode:type_name -> holdfast.v1.Mode
+	34, // 70: holdfast.v1.Ghost.expires_in:type_name -> google.protobuf.Duration
+	0,  // 71: holdfast.v1.WatchLocksResponse.kind:type_name -> holdfast.v1.LockEventKind
+	33, // 72: holdfast.v1.WatchLocksResponse.claims:type_name -> holdfast.v1.Claim
+	36, // 73: holdfast.v1.WatchLocksResponse.outcome:type_name -> holdfast.v1.Outcome
+	40, // 74: holdfast.v1.WatchLocksResponse.ended:type_name -> holdfast.v1.EndReason
+	39, // 75: holdfast.v1.WatchLocksResponse.cycle:type_name -> holdfast.v1.Cycle
+	41, // 76: holdfast.v1.WatchLocksResponse.stamp:type_name -> holdfast.v1.Stamp
+	30, // 77: holdfast.v1.WatchLocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	22, // 78: holdfast.v1.ExplainWaitResponse.waiter:type_name -> holdfast.v1.Waiter
+	28, // 79: holdfast.v1.ExplainWaitResponse.steps:type_name -> holdfast.v1.WaitStep
+	41, // 80: holdfast.v1.ExplainWaitResponse.stamp:type_name -> holdfast.v1.Stamp
+	30, // 81: holdfast.v1.ExplainWaitResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	38, // 82: holdfast.v1.WaitStep.blocker:type_name -> holdfast.v1.Blocker
+	34, // 83: holdfast.v1.WaitStep.age:type_name -> google.protobuf.Duration
+	34, // 84: holdfast.v1.WaitStep.session_expires_in:type_name -> google.protobuf.Duration
+	1,  // 85: holdfast.v1.LockService.Execute:input_type -> holdfast.v1.ExecuteRequest
+	5,  // 86: holdfast.v1.LockService.Acquire:input_type -> holdfast.v1.AcquireRequest
+	8,  // 87: holdfast.v1.LockService.Release:input_type -> holdfast.v1.ReleaseRequest
+	10, // 88: holdfast.v1.LockService.Convert:input_type -> holdfast.v1.ConvertRequest
+	12, // 89: holdfast.v1.LockService.Renew:input_type -> holdfast.v1.RenewRequest
+	14, // 90: holdfast.v1.LockService.Cancel:input_type -> holdfast.v1.CancelRequest
+	16, // 91: holdfast.v1.LockService.GetLock:input_type -> holdfast.v1.GetLockRequest
+	18, // 92: holdfast.v1.LockService.ListLocks:input_type -> holdfast.v1.ListLocksRequest
+	24, // 93: holdfast.v1.LockService.WatchLocks:input_type -> holdfast.v1.WatchLocksRequest
+	26, // 94: holdfast.v1.LockService.ExplainWait:input_type -> holdfast.v1.ExplainWaitRequest
+	3,  // 95: holdfast.v1.LockService.Execute:output_type -> holdfast.v1.ExecuteResponse
+	7,  // 96: holdfast.v1.LockService.Acquire:output_type -> holdfast.v1.AcquireResponse
+	9,  // 97: holdfast.v1.LockService.Release:output_type -> holdfast.v1.ReleaseResponse
+	11, // 98: holdfast.v1.LockService.Convert:output_type -> holdfast.v1.ConvertResponse
+	13, // 99: holdfast.v1.LockService.Renew:output_type -> holdfast.v1.RenewResponse
+	15, // 100: holdfast.v1.LockService.Cancel:output_type -> holdfast.v1.CancelResponse
+	17, // 101: holdfast.v1.LockService.GetLock:output_type -> holdfast.v1.GetLockResponse
+	19, // 102: holdfast.v1.LockService.ListLocks:output_type -> holdfast.v1.ListLocksResponse
+	25, // 103: holdfast.v1.LockService.WatchLocks:output_type -> holdfast.v1.WatchLocksResponse
+	27, // 104: holdfast.v1.LockService.ExplainWait:output_type -> holdfast.v1.ExplainWaitResponse
+	95, // [95:105] is the sub-list for method output_type
+	85, // [85:95] is the sub-list for method input_type
+	85, // [85:85] is the sub-list for extension type_name
+	85, // [85:85] is the sub-list for extension extendee
+	0,  // [0:85] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_v1_lock_proto_init() }

@@ -1032,7 +1032,9 @@ type Convert struct {
 	// Priority.
 	Priority int32 `protobuf:"zigzag32,8,opt,name=priority,proto3" json:"priority,omitempty"`
 	// Whether a deadlock victim releases its owner.
-	ReleaseOwner  bool `protobuf:"varint,9,opt,name=release_owner,json=releaseOwner,proto3" json:"release_owner,omitempty"`
+	ReleaseOwner bool `protobuf:"varint,9,opt,name=release_owner,json=releaseOwner,proto3" json:"release_owner,omitempty"`
+	// Grants of the enclosing scopes.
+	Parents       []*GrantRef `protobuf:"bytes,10,rep,name=parents,proto3" json:"parents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1128,6 +1130,13 @@ func (x *Convert) GetReleaseOwner() bool {
 		return x.ReleaseOwner
 	}
 	return false
+}
+
+func (x *Convert) GetParents() []*GrantRef {
+	if x != nil {
+		return x.Parents
+	}
+	return nil
 }
 
 // Renew renews a lease.
@@ -1632,7 +1641,7 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x02 \x01(\x04R\trequestId\x12\x14\n" +
 	"\x05acked\x18\x03 \x01(\x04R\x05acked\x12\x19\n" +
-	"\bgrant_id\x18\x04 \x01(\x03R\agrantId\"\xfa\x01\n" +
+	"\bgrant_id\x18\x04 \x01(\x03R\agrantId\"\xaf\x02\n" +
 	"\aConvert\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n" +
@@ -1644,7 +1653,9 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\x04mode\x18\x06 \x01(\rR\x04mode\x12\x17\n" +
 	"\await_ms\x18\a \x01(\x03R\x06waitMs\x12\x1a\n" +
 	"\bpriority\x18\b \x01(\x11R\bpriority\x12#\n" +
-	"\rrelease_owner\x18\t \x01(\bR\freleaseOwner\"v\n" +
+	"\rrelease_owner\x18\t \x01(\bR\freleaseOwner\x123\n" +
+	"\aparents\x18\n" +
+	" \x03(\v2\x19.holdfast.log.v1.GrantRefR\aparents\"v\n" +
 	"\x05Renew\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n" +
@@ -1727,11 +1738,12 @@ var file_holdfast_log_v1_log_proto_depIdxs = []int32{
 	2,  // 14: holdfast.log.v1.Command.bootstrap:type_name -> holdfast.log.v1.Bootstrap
 	3,  // 15: holdfast.log.v1.Acquire.claims:type_name -> holdfast.log.v1.Claim
 	8,  // 16: holdfast.log.v1.Acquire.parents:type_name -> holdfast.log.v1.GrantRef
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	8,  // 17: holdfast.log.v1.Convert.parents:type_name -> holdfast.log.v1.GrantRef
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_log_v1_log_proto_init() }

@@ -16795,6 +16795,55 @@ public final class LockProto {
      * @return The onDeadlock.
      */
     dev.holdfast.internal.gen.TypesProto.DeadlockAction getOnDeadlock();
+
+    /**
+     * <pre>
+     * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+     * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+     * </pre>
+     *
+     * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+     */
+    java.util.List<dev.holdfast.internal.gen.LockProto.GrantRef> 
+        getParentsList();
+    /**
+     * <pre>
+     * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+     * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+     * </pre>
+     *
+     * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+     */
+    dev.holdfast.internal.gen.LockProto.GrantRef getParents(int index);
+    /**
+     * <pre>
+     * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+     * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+     * </pre>
+     *
+     * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+     */
+    int getParentsCount();
+    /**
+     * <pre>
+     * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+     * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+     * </pre>
+     *
+     * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+     */
+    java.util.List<? extends dev.holdfast.internal.gen.LockProto.GrantRefOrBuilder> 
+        getParentsOrBuilderList();
+    /**
+     * <pre>
+     * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+     * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+     * </pre>
+     *
+     * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+     */
+    dev.holdfast.internal.gen.LockProto.GrantRefOrBuilder getParentsOrBuilder(
+        int index);
   }
   /**
    * <pre>
@@ -16816,6 +16865,7 @@ public final class LockProto {
       name_ = "";
       mode_ = 0;
       onDeadlock_ = 0;
+      parents_ = java.util.Collections.emptyList();
     }
 
     @java.lang.Override
@@ -17066,6 +17116,72 @@ public final class LockProto {
       return result == null ? dev.holdfast.internal.gen.TypesProto.DeadlockAction.UNRECOGNIZED : result;
     }
 
+    public static final int PARENTS_FIELD_NUMBER = 11;
+    @SuppressWarnings("serial")
+    private java.util.List<dev.holdfast.internal.gen.LockProto.GrantRef> parents_;
+    /**
+     * <pre>
+     * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+     * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+     * </pre>
+     *
+     * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+     */
+    @java.lang.Override
+    public java.util.List<dev.holdfast.internal.gen.LockProto.GrantRef> getParentsList() {
+      return parents_;
+    }
+    /**
+     * <pre>
+     * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+     * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+     * </pre>
+     *
+     * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+     */
+    @java.lang.Override
+    public java.util.List<? extends dev.holdfast.internal.gen.LockProto.GrantRefOrBuilder> 
+        getParentsOrBuilderList() {
+      return parents_;
+    }
+    /**
+     * <pre>
+     * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+     * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+     * </pre>
+     *
+     * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+     */
+    @java.lang.Override
+    public int getParentsCount() {
+      return parents_.size();
+    }
+    /**
+     * <pre>
+     * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+     * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+     * </pre>
+     *
+     * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+     */
+    @java.lang.Override
+    public dev.holdfast.internal.gen.LockProto.GrantRef getParents(int index) {
+      return parents_.get(index);
+    }
+    /**
+     * <pre>
+     * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+     * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+     * </pre>
+     *
+     * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+     */
+    @java.lang.Override
+    public dev.holdfast.internal.gen.LockProto.GrantRefOrBuilder getParentsOrBuilder(
+        int index) {
+      return parents_.get(index);
+    }
+
     private byte memoizedIsInitialized = -1;
     @java.lang.Override
     public final boolean isInitialized() {
@@ -17109,6 +17225,9 @@ public final class LockProto {
       }
       if (onDeadlock_ != dev.holdfast.internal.gen.TypesProto.DeadlockAction.DEADLOCK_ACTION_UNSPECIFIED.getNumber()) {
         output.writeEnum(10, onDeadlock_);
+      }
+      for (int i = 0; i < parents_.size(); i++) {
+        output.writeMessage(11, parents_.get(i));
       }
       getUnknownFields().writeTo(output);
     }
@@ -17158,6 +17277,10 @@ public final class LockProto {
         size += com.google.protobuf.CodedOutputStream
           .computeEnumSize(10, onDeadlock_);
       }
+      for (int i = 0; i < parents_.size(); i++) {
+        size += com.google.protobuf.CodedOutputStream
+          .computeMessageSize(11, parents_.get(i));
+      }
       size += getUnknownFields().getSerializedSize();
       memoizedSize = size;
       return size;
@@ -17194,6 +17317,8 @@ public final class LockProto {
       if (getPriority()
           != other.getPriority()) return false;
       if (onDeadlock_ != other.onDeadlock_) return false;
+      if (!getParentsList()
+          .equals(other.getParentsList())) return false;
       if (!getUnknownFields().equals(other.getUnknownFields())) return false;
       return true;
     }
@@ -17232,6 +17357,10 @@ public final class LockProto {
       hash = (53 * hash) + getPriority();
       hash = (37 * hash) + ON_DEADLOCK_FIELD_NUMBER;
       hash = (53 * hash) + onDeadlock_;
+      if (getParentsCount() > 0) {
+        hash = (37 * hash) + PARENTS_FIELD_NUMBER;
+        hash = (53 * hash) + getParentsList().hashCode();
+      }
       hash = (29 * hash) + getUnknownFields().hashCode();
       memoizedHashCode = hash;
       return hash;
@@ -17367,6 +17496,7 @@ public final class LockProto {
         if (com.google.protobuf.GeneratedMessageV3
                 .alwaysUseFieldBuilders) {
           getWaitFieldBuilder();
+          getParentsFieldBuilder();
         }
       }
       @java.lang.Override
@@ -17387,6 +17517,13 @@ public final class LockProto {
         acked_ = 0L;
         priority_ = 0;
         onDeadlock_ = 0;
+        if (parentsBuilder_ == null) {
+          parents_ = java.util.Collections.emptyList();
+        } else {
+          parents_ = null;
+          parentsBuilder_.clear();
+        }
+        bitField0_ = (bitField0_ & ~0x00000400);
         return this;
       }
 
@@ -17413,9 +17550,22 @@ public final class LockProto {
       @java.lang.Override
       public dev.holdfast.internal.gen.LockProto.ConvertRequest buildPartial() {
         dev.holdfast.internal.gen.LockProto.ConvertRequest result = new dev.holdfast.internal.gen.LockProto.ConvertRequest(this);
+        buildPartialRepeatedFields(result);
         if (bitField0_ != 0) { buildPartial0(result); }
         onBuilt();
         return result;
+      }
+
+      private void buildPartialRepeatedFields(dev.holdfast.internal.gen.LockProto.ConvertRequest result) {
+        if (parentsBuilder_ == null) {
+          if (((bitField0_ & 0x00000400) != 0)) {
+            parents_ = java.util.Collections.unmodifiableList(parents_);
+            bitField0_ = (bitField0_ & ~0x00000400);
+          }
+          result.parents_ = parents_;
+        } else {
+          result.parents_ = parentsBuilder_.build();
+        }
       }
 
       private void buildPartial0(dev.holdfast.internal.gen.LockProto.ConvertRequest result) {
@@ -17533,6 +17683,32 @@ public final class LockProto {
         if (other.onDeadlock_ != 0) {
           setOnDeadlockValue(other.getOnDeadlockValue());
         }
+        if (parentsBuilder_ == null) {
+          if (!other.parents_.isEmpty()) {
+            if (parents_.isEmpty()) {
+              parents_ = other.parents_;
+              bitField0_ = (bitField0_ & ~0x00000400);
+            } else {
+              ensureParentsIsMutable();
+              parents_.addAll(other.parents_);
+            }
+            onChanged();
+          }
+        } else {
+          if (!other.parents_.isEmpty()) {
+            if (parentsBuilder_.isEmpty()) {
+              parentsBuilder_.dispose();
+              parentsBuilder_ = null;
+              parents_ = other.parents_;
+              bitField0_ = (bitField0_ & ~0x00000400);
+              parentsBuilder_ = 
+                com.google.protobuf.GeneratedMessageV3.alwaysUseFieldBuilders ?
+                   getParentsFieldBuilder() : null;
+            } else {
+              parentsBuilder_.addAllMessages(other.parents_);
+            }
+          }
+        }
         this.mergeUnknownFields(other.getUnknownFields());
         onChanged();
         return this;
@@ -17611,6 +17787,19 @@ public final class LockProto {
                 bitField0_ |= 0x00000200;
                 break;
               } // case 80
+              case 90: {
+                dev.holdfast.internal.gen.LockProto.GrantRef m =
+                    input.readMessage(
+                        dev.holdfast.internal.gen.LockProto.GrantRef.parser(),
+                        extensionRegistry);
+                if (parentsBuilder_ == null) {
+                  ensureParentsIsMutable();
+                  parents_.add(m);
+                } else {
+                  parentsBuilder_.addMessage(m);
+                }
+                break;
+              } // case 90
               default: {
                 if (!super.parseUnknownField(input, extensionRegistry, tag)) {
                   done = true; // was an endgroup tag
@@ -18285,6 +18474,336 @@ public final class LockProto {
         onDeadlock_ = 0;
         onChanged();
         return this;
+      }
+
+      private java.util.List<dev.holdfast.internal.gen.LockProto.GrantRef> parents_ =
+        java.util.Collections.emptyList();
+      private void ensureParentsIsMutable() {
+        if (!((bitField0_ & 0x00000400) != 0)) {
+          parents_ = new java.util.ArrayList<dev.holdfast.internal.gen.LockProto.GrantRef>(parents_);
+          bitField0_ |= 0x00000400;
+         }
+      }
+
+      private com.google.protobuf.RepeatedFieldBuilderV3<
+          dev.holdfast.internal.gen.LockProto.GrantRef, dev.holdfast.internal.gen.LockProto.GrantRef.Builder, dev.holdfast.internal.gen.LockProto.GrantRefOrBuilder> parentsBuilder_;
+
+      /**
+       * <pre>
+       * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+       * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+       */
+      public java.util.List<dev.holdfast.internal.gen.LockProto.GrantRef> getParentsList() {
+        if (parentsBuilder_ == null) {
+          return java.util.Collections.unmodifiableList(parents_);
+        } else {
+          return parentsBuilder_.getMessageList();
+        }
+      }
+      /**
+       * <pre>
+       * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+       * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+       */
+      public int getParentsCount() {
+        if (parentsBuilder_ == null) {
+          return parents_.size();
+        } else {
+          return parentsBuilder_.getCount();
+        }
+      }
+      /**
+       * <pre>
+       * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+       * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+       */
+      public dev.holdfast.internal.gen.LockProto.GrantRef getParents(int index) {
+        if (parentsBuilder_ == null) {
+          return parents_.get(index);
+        } else {
+          return parentsBuilder_.getMessage(index);
+        }
+      }
+      /**
+       * <pre>
+       * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+       * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+       */
+      public Builder setParents(
+          int index, dev.holdfast.internal.gen.LockProto.GrantRef value) {
+        if (parentsBuilder_ == null) {
+          if (value == null) {
+            throw new NullPointerException();
+          }
+          ensureParentsIsMutable();
+          parents_.set(index, value);
+          onChanged();
+        } else {
+          parentsBuilder_.setMessage(index, value);
+        }
+        return this;
+      }
+      /**
+       * <pre>
+       * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+       * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+       */
+      public Builder setParents(
+          int index, dev.holdfast.internal.gen.LockProto.GrantRef.Builder builderForValue) {
+        if (parentsBuilder_ == null) {
+          ensureParentsIsMutable();
+          parents_.set(index, builderForValue.build());
+          onChanged();
+        } else {
+          parentsBuilder_.setMessage(index, builderForValue.build());
+        }
+        return this;
+      }
+      /**
+       * <pre>
+       * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+       * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+       */
+      public Builder addParents(dev.holdfast.internal.gen.LockProto.GrantRef value) {
+        if (parentsBuilder_ == null) {
+          if (value == null) {
+            throw new NullPointerException();
+          }
+          ensureParentsIsMutable();
+          parents_.add(value);
+          onChanged();
+        } else {
+          parentsBuilder_.addMessage(value);
+        }
+        return this;
+      }
+      /**
+       * <pre>
+       * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+       * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+       */
+      public Builder addParents(
+          int index, dev.holdfast.internal.gen.LockProto.GrantRef value) {
+        if (parentsBuilder_ == null) {
+          if (value == null) {
+            throw new NullPointerException();
+          }
+          ensureParentsIsMutable();
+          parents_.add(index, value);
+          onChanged();
+        } else {
+          parentsBuilder_.addMessage(index, value);
+        }
+        return this;
+      }
+      /**
+       * <pre>
+       * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+       * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+       */
+      public Builder addParents(
+          dev.holdfast.internal.gen.LockProto.GrantRef.Builder builderForValue) {
+        if (parentsBuilder_ == null) {
+          ensureParentsIsMutable();
+          parents_.add(builderForValue.build());
+          onChanged();
+        } else {
+          parentsBuilder_.addMessage(builderForValue.build());
+        }
+        return this;
+      }
+      /**
+       * <pre>
+       * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+       * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+       */
+      public Builder addParents(
+          int index, dev.holdfast.internal.gen.LockProto.GrantRef.Builder builderForValue) {
+        if (parentsBuilder_ == null) {
+          ensureParentsIsMutable();
+          parents_.add(index, builderForValue.build());
+          onChanged();
+        } else {
+          parentsBuilder_.addMessage(index, builderForValue.build());
+        }
+        return this;
+      }
+      /**
+       * <pre>
+       * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+       * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+       */
+      public Builder addAllParents(
+          java.lang.Iterable<? extends dev.holdfast.internal.gen.LockProto.GrantRef> values) {
+        if (parentsBuilder_ == null) {
+          ensureParentsIsMutable();
+          com.google.protobuf.AbstractMessageLite.Builder.addAll(
+              values, parents_);
+          onChanged();
+        } else {
+          parentsBuilder_.addAllMessages(values);
+        }
+        return this;
+      }
+      /**
+       * <pre>
+       * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+       * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+       */
+      public Builder clearParents() {
+        if (parentsBuilder_ == null) {
+          parents_ = java.util.Collections.emptyList();
+          bitField0_ = (bitField0_ & ~0x00000400);
+          onChanged();
+        } else {
+          parentsBuilder_.clear();
+        }
+        return this;
+      }
+      /**
+       * <pre>
+       * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+       * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+       */
+      public Builder removeParents(int index) {
+        if (parentsBuilder_ == null) {
+          ensureParentsIsMutable();
+          parents_.remove(index);
+          onChanged();
+        } else {
+          parentsBuilder_.remove(index);
+        }
+        return this;
+      }
+      /**
+       * <pre>
+       * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+       * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+       */
+      public dev.holdfast.internal.gen.LockProto.GrantRef.Builder getParentsBuilder(
+          int index) {
+        return getParentsFieldBuilder().getBuilder(index);
+      }
+      /**
+       * <pre>
+       * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+       * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+       */
+      public dev.holdfast.internal.gen.LockProto.GrantRefOrBuilder getParentsOrBuilder(
+          int index) {
+        if (parentsBuilder_ == null) {
+          return parents_.get(index);  } else {
+          return parentsBuilder_.getMessageOrBuilder(index);
+        }
+      }
+      /**
+       * <pre>
+       * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+       * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+       */
+      public java.util.List<? extends dev.holdfast.internal.gen.LockProto.GrantRefOrBuilder> 
+           getParentsOrBuilderList() {
+        if (parentsBuilder_ != null) {
+          return parentsBuilder_.getMessageOrBuilderList();
+        } else {
+          return java.util.Collections.unmodifiableList(parents_);
+        }
+      }
+      /**
+       * <pre>
+       * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+       * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+       */
+      public dev.holdfast.internal.gen.LockProto.GrantRef.Builder addParentsBuilder() {
+        return getParentsFieldBuilder().addBuilder(
+            dev.holdfast.internal.gen.LockProto.GrantRef.getDefaultInstance());
+      }
+      /**
+       * <pre>
+       * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+       * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+       */
+      public dev.holdfast.internal.gen.LockProto.GrantRef.Builder addParentsBuilder(
+          int index) {
+        return getParentsFieldBuilder().addBuilder(
+            index, dev.holdfast.internal.gen.LockProto.GrantRef.getDefaultInstance());
+      }
+      /**
+       * <pre>
+       * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
+       * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+       * </pre>
+       *
+       * <code>repeated .holdfast.v1.GrantRef parents = 11 [json_name = "parents"];</code>
+       */
+      public java.util.List<dev.holdfast.internal.gen.LockProto.GrantRef.Builder> 
+           getParentsBuilderList() {
+        return getParentsFieldBuilder().getBuilderList();
+      }
+      private com.google.protobuf.RepeatedFieldBuilderV3<
+          dev.holdfast.internal.gen.LockProto.GrantRef, dev.holdfast.internal.gen.LockProto.GrantRef.Builder, dev.holdfast.internal.gen.LockProto.GrantRefOrBuilder> 
+          getParentsFieldBuilder() {
+        if (parentsBuilder_ == null) {
+          parentsBuilder_ = new com.google.protobuf.RepeatedFieldBuilderV3<
+              dev.holdfast.internal.gen.LockProto.GrantRef, dev.holdfast.internal.gen.LockProto.GrantRef.Builder, dev.holdfast.internal.gen.LockProto.GrantRefOrBuilder>(
+                  parents_,
+                  ((bitField0_ & 0x00000400) != 0),
+                  getParentForChildren(),
+                  isClean());
+          parents_ = null;
+        }
+        return parentsBuilder_;
       }
       @java.lang.Override
       public final Builder setUnknownFields(
@@ -46996,7 +47515,7 @@ public final class LockProto {
       "\001 \001(\rR\005depth\022(\n\005stamp\030\002 \001(\0132\022.holdfast.v" +
       "1.StampR\005stamp\022\037\n\013first_index\030\003 \001(\004R\nfir" +
       "stIndex\0221\n\007cluster\030\004 \001(\0132\027.holdfast.v1.C" +
-      "lusterRefR\007cluster\"\327\002\n\016ConvertRequest\022\031\n" +
+      "lusterRefR\007cluster\"\210\003\n\016ConvertRequest\022\031\n" +
       "\010grant_id\030\001 \001(\003R\007grantId\022\022\n\004name\030\002 \001(\tR\004" +
       "name\022%\n\004mode\030\003 \001(\0162\021.holdfast.v1.ModeR\004m" +
       "ode\022\022\n\004drop\030\004 \001(\010R\004drop\022-\n\004wait\030\005 \001(\0132\031." +
@@ -47005,144 +47524,145 @@ public final class LockProto {
       "\004R\trequestId\022\024\n\005acked\030\010 \001(\004R\005acked\022\032\n\010pr" +
       "iority\030\t \001(\005R\010priority\022<\n\013on_deadlock\030\n " +
       "\001(\0162\033.holdfast.v1.DeadlockActionR\nonDead" +
-      "lock\"\316\003\n\017ConvertResponse\022.\n\007outcome\030\001 \001(" +
-      "\0162\024.holdfast.v1.OutcomeR\007outcome\022(\n\005gran" +
-      "t\030\002 \001(\0132\022.holdfast.v1.GrantR\005grant\022\032\n\010po" +
-      "sition\030\003 \001(\rR\010position\0220\n\010blockers\030\004 \003(\013" +
-      "2\024.holdfast.v1.BlockerR\010blockers\022%\n\016bloc" +
-      "kers_total\030\005 \001(\rR\rblockersTotal\022(\n\005cycle" +
-      "\030\006 \001(\0132\022.holdfast.v1.CycleR\005cycle\022,\n\005end" +
-      "ed\030\007 \001(\0162\026.holdfast.v1.EndReasonR\005ended\022" +
-      "\026\n\006detail\030\010 \001(\tR\006detail\022(\n\005stamp\030\t \001(\0132\022" +
-      ".holdfast.v1.StampR\005stamp\022\037\n\013first_index" +
-      "\030\n \001(\004R\nfirstIndex\0221\n\007cluster\030\013 \001(\0132\027.ho" +
-      "ldfast.v1.ClusterRefR\007cluster\"}\n\014RenewRe" +
-      "quest\022\031\n\010grant_id\030\001 \001(\003R\007grantId\022\035\n\nsess" +
-      "ion_id\030\002 \001(\004R\tsessionId\022\035\n\nrequest_id\030\003 " +
-      "\001(\004R\trequestId\022\024\n\005acked\030\004 \001(\004R\005acked\"\267\001\n" +
-      "\rRenewResponse\022(\n\005grant\030\001 \001(\0132\022.holdfast" +
-      ".v1.GrantR\005grant\022(\n\005stamp\030\002 \001(\0132\022.holdfa" +
-      "st.v1.StampR\005stamp\022\037\n\013first_index\030\003 \001(\004R" +
-      "\nfirstIndex\0221\n\007cluster\030\004 \001(\0132\027.holdfast." +
-      "v1.ClusterRefR\007cluster\"c\n\rCancelRequest\022" +
-      "\035\n\nsession_id\030\001 \001(\004R\tsessionId\022\035\n\nreques" +
-      "t_id\030\002 \001(\004R\trequestId\022\024\n\005acked\030\003 \001(\004R\005ac" +
-      "ked\"\300\002\n\016CancelResponse\022.\n\007outcome\030\001 \001(\0162" +
-      "\024.holdfast.v1.OutcomeR\007outcome\022(\n\005grant\030" +
-      "\002 \001(\0132\022.holdfast.v1.GrantR\005grant\022(\n\005cycl" +
-      "e\030\003 \001(\0132\022.holdfast.v1.CycleR\005cycle\022,\n\005en" +
-      "ded\030\004 \001(\0162\026.holdfast.v1.EndReasonR\005ended" +
-      "\022(\n\005stamp\030\005 \001(\0132\022.holdfast.v1.StampR\005sta" +
-      "mp\022\037\n\013first_index\030\006 \001(\004R\nfirstIndex\0221\n\007c" +
-      "luster\030\007 \001(\0132\027.holdfast.v1.ClusterRefR\007c" +
-      "luster\"X\n\016GetLockRequest\022\022\n\004name\030\001 \001(\tR\004" +
-      "name\022\034\n\tnamespace\030\002 \001(\tR\tnamespace\022\024\n\005st" +
-      "ale\030\003 \001(\010R\005stale\"\225\001\n\017GetLockResponse\022%\n\004" +
-      "lock\030\001 \001(\0132\021.holdfast.v1.LockR\004lock\022(\n\005s" +
-      "tamp\030\002 \001(\0132\022.holdfast.v1.StampR\005stamp\0221\n" +
-      "\007cluster\030\003 \001(\0132\027.holdfast.v1.ClusterRefR" +
-      "\007cluster\"\232\001\n\020ListLocksRequest\022\026\n\006prefix\030" +
-      "\001 \001(\tR\006prefix\022\034\n\tnamespace\030\002 \001(\tR\tnamesp" +
-      "ace\022\033\n\tpage_size\030\003 \001(\rR\010pageSize\022\035\n\npage" +
-      "_token\030\004 \001(\tR\tpageToken\022\024\n\005stale\030\005 \001(\010R\005" +
-      "stale\"\301\001\n\021ListLocksResponse\022\'\n\005locks\030\001 \003" +
-      "(\0132\021.holdfast.v1.LockR\005locks\022&\n\017next_pag" +
-      "e_token\030\002 \001(\tR\rnextPageToken\022(\n\005stamp\030\003 " +
+      "lock\022/\n\007parents\030\013 \003(\0132\025.holdfast.v1.Gran" +
+      "tRefR\007parents\"\316\003\n\017ConvertResponse\022.\n\007out" +
+      "come\030\001 \001(\0162\024.holdfast.v1.OutcomeR\007outcom" +
+      "e\022(\n\005grant\030\002 \001(\0132\022.holdfast.v1.GrantR\005gr" +
+      "ant\022\032\n\010position\030\003 \001(\rR\010position\0220\n\010block" +
+      "ers\030\004 \003(\0132\024.holdfast.v1.BlockerR\010blocker" +
+      "s\022%\n\016blockers_total\030\005 \001(\rR\rblockersTotal" +
+      "\022(\n\005cycle\030\006 \001(\0132\022.holdfast.v1.CycleR\005cyc" +
+      "le\022,\n\005ended\030\007 \001(\0162\026.holdfast.v1.EndReaso" +
+      "nR\005ended\022\026\n\006detail\030\010 \001(\tR\006detail\022(\n\005stam" +
+      "p\030\t \001(\0132\022.holdfast.v1.StampR\005stamp\022\037\n\013fi" +
+      "rst_index\030\n \001(\004R\nfirstIndex\0221\n\007cluster\030\013" +
+      " \001(\0132\027.holdfast.v1.ClusterRefR\007cluster\"}" +
+      "\n\014RenewRequest\022\031\n\010grant_id\030\001 \001(\003R\007grantI" +
+      "d\022\035\n\nsession_id\030\002 \001(\004R\tsessionId\022\035\n\nrequ" +
+      "est_id\030\003 \001(\004R\trequestId\022\024\n\005acked\030\004 \001(\004R\005" +
+      "acked\"\267\001\n\rRenewResponse\022(\n\005grant\030\001 \001(\0132\022" +
+      ".holdfast.v1.GrantR\005grant\022(\n\005stamp\030\002 \001(\013" +
+      "2\022.holdfast.v1.StampR\005stamp\022\037\n\013first_ind" +
+      "ex\030\003 \001(\004R\nfirstIndex\0221\n\007cluster\030\004 \001(\0132\027." +
+      "holdfast.v1.ClusterRefR\007cluster\"c\n\rCance" +
+      "lRequest\022\035\n\nsession_id\030\001 \001(\004R\tsessionId\022" +
+      "\035\n\nrequest_id\030\002 \001(\004R\trequestId\022\024\n\005acked\030" +
+      "\003 \001(\004R\005acked\"\300\002\n\016CancelResponse\022.\n\007outco" +
+      "me\030\001 \001(\0162\024.holdfast.v1.OutcomeR\007outcome\022" +
+      "(\n\005grant\030\002 \001(\0132\022.holdfast.v1.GrantR\005gran" +
+      "t\022(\n\005cycle\030\003 \001(\0132\022.holdfast.v1.CycleR\005cy" +
+      "cle\022,\n\005ended\030\004 \001(\0162\026.holdfast.v1.EndReas" +
+      "onR\005ended\022(\n\005stamp\030\005 \001(\0132\022.holdfast.v1.S" +
+      "tampR\005stamp\022\037\n\013first_index\030\006 \001(\004R\nfirstI" +
+      "ndex\0221\n\007cluster\030\007 \001(\0132\027.holdfast.v1.Clus" +
+      "terRefR\007cluster\"X\n\016GetLockRequest\022\022\n\004nam" +
+      "e\030\001 \001(\tR\004name\022\034\n\tnamespace\030\002 \001(\tR\tnamesp" +
+      "ace\022\024\n\005stale\030\003 \001(\010R\005stale\"\225\001\n\017GetLockRes" +
+      "ponse\022%\n\004lock\030\001 \001(\0132\021.holdfast.v1.LockR\004" +
+      "lock\022(\n\005stamp\030\002 \001(\0132\022.holdfast.v1.StampR" +
+      "\005stamp\0221\n\007cluster\030\003 \001(\0132\027.holdfast.v1.Cl" +
+      "usterRefR\007cluster\"\232\001\n\020ListLocksRequest\022\026" +
+      "\n\006prefix\030\001 \001(\tR\006prefix\022\034\n\tnamespace\030\002 \001(" +
+      "\tR\tnamespace\022\033\n\tpage_size\030\003 \001(\rR\010pageSiz" +
+      "e\022\035\n\npage_token\030\004 \001(\tR\tpageToken\022\024\n\005stal" +
+      "e\030\005 \001(\010R\005stale\"\301\001\n\021ListLocksResponse\022\'\n\005" +
+      "locks\030\001 \003(\0132\021.holdfast.v1.LockR\005locks\022&\n" +
+      "\017next_page_token\030\002 \001(\tR\rnextPageToken\022(\n" +
+      "\005stamp\030\003 \001(\0132\022.holdfast.v1.StampR\005stamp\022" +
+      "1\n\007cluster\030\004 \001(\0132\027.holdfast.v1.ClusterRe" +
+      "fR\007cluster\"\356\001\n\004Lock\022\022\n\004name\030\001 \001(\tR\004name\022" +
+      "-\n\007holders\030\002 \003(\0132\023.holdfast.v1.HolderR\007h" +
+      "olders\022#\n\rholders_total\030\003 \001(\rR\014holdersTo" +
+      "tal\022-\n\007waiters\030\004 \003(\0132\023.holdfast.v1.Waite" +
+      "rR\007waiters\022#\n\rwaiters_total\030\005 \001(\rR\014waite" +
+      "rsTotal\022*\n\006ghosts\030\006 \003(\0132\022.holdfast.v1.Gh" +
+      "ostR\006ghosts\"\306\002\n\006Holder\022\035\n\nsession_id\030\001 \001" +
+      "(\004R\tsessionId\022\024\n\005owner\030\002 \001(\tR\005owner\022%\n\004m" +
+      "ode\030\003 \001(\0162\021.holdfast.v1.ModeR\004mode\022\030\n\007im" +
+      "plied\030\004 \001(\010R\007implied\022(\n\005grant\030\005 \001(\0132\022.ho" +
+      "ldfast.v1.GrantR\005grant\022\032\n\010metadata\030\006 \001(\t" +
+      "R\010metadata\022+\n\003age\030\007 \001(\0132\031.google.protobu" +
+      "f.DurationR\003age\022)\n\020session_metadata\030\010 \001(" +
+      "\tR\017sessionMetadata\022(\n\020parent_grant_ids\030\t" +
+      " \003(\003R\016parentGrantIds\"\204\003\n\006Waiter\022\035\n\nsessi" +
+      "on_id\030\001 \001(\004R\tsessionId\022\024\n\005owner\030\002 \001(\tR\005o" +
+      "wner\022\035\n\nrequest_id\030\003 \001(\004R\trequestId\022%\n\004m" +
+      "ode\030\004 \001(\0162\021.holdfast.v1.ModeR\004mode\022*\n\006cl" +
+      "aims\030\005 \003(\0132\022.holdfast.v1.ClaimR\006claims\022\032" +
+      "\n\010position\030\006 \001(\rR\010position\022\032\n\010priority\030\007" +
+      " \001(\005R\010priority\022+\n\003age\030\010 \001(\0132\031.google.pro" +
+      "tobuf.DurationR\003age\0226\n\twait_left\030\t \001(\0132\031" +
+      ".google.protobuf.DurationR\010waitLeft\022\032\n\010m" +
+      "etadata\030\n \001(\tR\010metadata\022\032\n\010converts\030\013 \001(" +
+      "\003R\010converts\"\203\001\n\005Ghost\022\031\n\010grant_id\030\001 \001(\003R" +
+      "\007grantId\022%\n\004mode\030\002 \001(\0162\021.holdfast.v1.Mod" +
+      "eR\004mode\0228\n\nexpires_in\030\003 \001(\0132\031.google.pro" +
+      "tobuf.DurationR\texpiresIn\"a\n\021WatchLocksR" +
+      "equest\022\026\n\006prefix\030\001 \001(\tR\006prefix\022\034\n\tnamesp" +
+      "ace\030\002 \001(\tR\tnamespace\022\026\n\006cursor\030\003 \001(\tR\006cu" +
+      "rsor\"\264\004\n\022WatchLocksResponse\022.\n\004kind\030\001 \001(" +
+      "\0162\032.holdfast.v1.LockEventKindR\004kind\022*\n\006c" +
+      "laims\030\002 \003(\0132\022.holdfast.v1.ClaimR\006claims\022" +
+      "\035\n\nsession_id\030\003 \001(\004R\tsessionId\022\024\n\005owner\030" +
+      "\004 \001(\tR\005owner\022\035\n\nrequest_id\030\005 \001(\004R\treques" +
+      "tId\022\031\n\010grant_id\030\006 \001(\003R\007grantId\022\024\n\005token\030" +
+      "\007 \001(\003R\005token\022.\n\007outcome\030\010 \001(\0162\024.holdfast" +
+      ".v1.OutcomeR\007outcome\022,\n\005ended\030\t \001(\0162\026.ho" +
+      "ldfast.v1.EndReasonR\005ended\022(\n\005cycle\030\n \001(" +
+      "\0132\022.holdfast.v1.CycleR\005cycle\022\026\n\006detail\030\013" +
+      " \001(\tR\006detail\022(\n\005stamp\030\014 \001(\0132\022.holdfast.v" +
+      "1.StampR\005stamp\022\026\n\006cursor\030\r \001(\tR\006cursor\0221" +
+      "\n\007cluster\030\016 \001(\0132\027.holdfast.v1.ClusterRef" +
+      "R\007cluster\022(\n\020parent_grant_ids\030\017 \003(\003R\016par" +
+      "entGrantIds\"\232\001\n\022ExplainWaitRequest\022\035\n\nse" +
+      "ssion_id\030\001 \001(\004R\tsessionId\022\035\n\nrequest_id\030" +
+      "\002 \001(\004R\trequestId\022\022\n\004name\030\003 \001(\tR\004name\022\034\n\t" +
+      "namespace\030\004 \001(\tR\tnamespace\022\024\n\005stale\030\005 \001(" +
+      "\010R\005stale\"\346\001\n\023ExplainWaitResponse\022\030\n\007wait" +
+      "ing\030\001 \001(\010R\007waiting\022+\n\006waiter\030\002 \001(\0132\023.hol" +
+      "dfast.v1.WaiterR\006waiter\022+\n\005steps\030\003 \003(\0132\025" +
+      ".holdfast.v1.WaitStepR\005steps\022(\n\005stamp\030\004 " +
       "\001(\0132\022.holdfast.v1.StampR\005stamp\0221\n\007cluste" +
-      "r\030\004 \001(\0132\027.holdfast.v1.ClusterRefR\007cluste" +
-      "r\"\356\001\n\004Lock\022\022\n\004name\030\001 \001(\tR\004name\022-\n\007holder" +
-      "s\030\002 \003(\0132\023.holdfast.v1.HolderR\007holders\022#\n" +
-      "\rholders_total\030\003 \001(\rR\014holdersTotal\022-\n\007wa" +
-      "iters\030\004 \003(\0132\023.holdfast.v1.WaiterR\007waiter" +
-      "s\022#\n\rwaiters_total\030\005 \001(\rR\014waitersTotal\022*" +
-      "\n\006ghosts\030\006 \003(\0132\022.holdfast.v1.GhostR\006ghos" +
-      "ts\"\306\002\n\006Holder\022\035\n\nsession_id\030\001 \001(\004R\tsessi" +
-      "onId\022\024\n\005owner\030\002 \001(\tR\005owner\022%\n\004mode\030\003 \001(\016" +
-      "2\021.holdfast.v1.ModeR\004mode\022\030\n\007implied\030\004 \001" +
-      "(\010R\007implied\022(\n\005grant\030\005 \001(\0132\022.holdfast.v1" +
-      ".GrantR\005grant\022\032\n\010metadata\030\006 \001(\tR\010metadat" +
-      "a\022+\n\003age\030\007 \001(\0132\031.google.protobuf.Duratio" +
-      "nR\003age\022)\n\020session_metadata\030\010 \001(\tR\017sessio" +
-      "nMetadata\022(\n\020parent_grant_ids\030\t \003(\003R\016par" +
-      "entGrantIds\"\204\003\n\006Waiter\022\035\n\nsession_id\030\001 \001" +
-      "(\004R\tsessionId\022\024\n\005owner\030\002 \001(\tR\005owner\022\035\n\nr" +
-      "equest_id\030\003 \001(\004R\trequestId\022%\n\004mode\030\004 \001(\016" +
-      "2\021.holdfast.v1.ModeR\004mode\022*\n\006claims\030\005 \003(" +
-      "\0132\022.holdfast.v1.ClaimR\006claims\022\032\n\010positio" +
-      "n\030\006 \001(\rR\010position\022\032\n\010priority\030\007 \001(\005R\010pri" +
-      "ority\022+\n\003age\030\010 \001(\0132\031.google.protobuf.Dur" +
-      "ationR\003age\0226\n\twait_left\030\t \001(\0132\031.google.p" +
-      "rotobuf.DurationR\010waitLeft\022\032\n\010metadata\030\n" +
-      " \001(\tR\010metadata\022\032\n\010converts\030\013 \001(\003R\010conver" +
-      "ts\"\203\001\n\005Ghost\022\031\n\010grant_id\030\001 \001(\003R\007grantId\022" +
-      "%\n\004mode\030\002 \001(\0162\021.holdfast.v1.ModeR\004mode\0228" +
-      "\n\nexpires_in\030\003 \001(\0132\031.google.protobuf.Dur" +
-      "ationR\texpiresIn\"a\n\021WatchLocksRequest\022\026\n" +
-      "\006prefix\030\001 \001(\tR\006prefix\022\034\n\tnamespace\030\002 \001(\t" +
-      "R\tnamespace\022\026\n\006cursor\030\003 \001(\tR\006cursor\"\264\004\n\022" +
-      "WatchLocksResponse\022.\n\004kind\030\001 \001(\0162\032.holdf" +
-      "ast.v1.LockEventKindR\004kind\022*\n\006claims\030\002 \003" +
-      "(\0132\022.holdfast.v1.ClaimR\006claims\022\035\n\nsessio" +
-      "n_id\030\003 \001(\004R\tsessionId\022\024\n\005owner\030\004 \001(\tR\005ow" +
-      "ner\022\035\n\nrequest_id\030\005 \001(\004R\trequestId\022\031\n\010gr" +
-      "ant_id\030\006 \001(\003R\007grantId\022\024\n\005token\030\007 \001(\003R\005to" +
-      "ken\022.\n\007outcome\030\010 \001(\0162\024.holdfast.v1.Outco" +
-      "meR\007outcome\022,\n\005ended\030\t \001(\0162\026.holdfast.v1" +
-      ".EndReasonR\005ended\022(\n\005cycle\030\n \001(\0132\022.holdf" +
-      "ast.v1.CycleR\005cycle\022\026\n\006detail\030\013 \001(\tR\006det" +
-      "ail\022(\n\005stamp\030\014 \001(\0132\022.holdfast.v1.StampR\005" +
-      "stamp\022\026\n\006cursor\030\r \001(\tR\006cursor\0221\n\007cluster" +
-      "\030\016 \001(\0132\027.holdfast.v1.ClusterRefR\007cluster" +
-      "\022(\n\020parent_grant_ids\030\017 \003(\003R\016parentGrantI" +
-      "ds\"\232\001\n\022ExplainWaitRequest\022\035\n\nsession_id\030" +
-      "\001 \001(\004R\tsessionId\022\035\n\nrequest_id\030\002 \001(\004R\tre" +
-      "questId\022\022\n\004name\030\003 \001(\tR\004name\022\034\n\tnamespace" +
-      "\030\004 \001(\tR\tnamespace\022\024\n\005stale\030\005 \001(\010R\005stale\"" +
-      "\346\001\n\023ExplainWaitResponse\022\030\n\007waiting\030\001 \001(\010" +
-      "R\007waiting\022+\n\006waiter\030\002 \001(\0132\023.holdfast.v1." +
-      "WaiterR\006waiter\022+\n\005steps\030\003 \003(\0132\025.holdfast" +
-      ".v1.WaitStepR\005steps\022(\n\005stamp\030\004 \001(\0132\022.hol" +
-      "dfast.v1.StampR\005stamp\0221\n\007cluster\030\005 \001(\0132\027" +
-      ".holdfast.v1.ClusterRefR\007cluster\"\237\002\n\010Wai" +
-      "tStep\022\032\n\010distance\030\001 \001(\rR\010distance\022.\n\007blo" +
-      "cker\030\002 \001(\0132\024.holdfast.v1.BlockerR\007blocke" +
-      "r\022+\n\003age\030\003 \001(\0132\031.google.protobuf.Duratio" +
-      "nR\003age\022)\n\020session_metadata\030\004 \001(\tR\017sessio" +
-      "nMetadata\022G\n\022session_expires_in\030\005 \001(\0132\031." +
-      "google.protobuf.DurationR\020sessionExpires" +
-      "In\022&\n\017session_at_risk\030\006 \001(\010R\rsessionAtRi" +
-      "sk*\273\002\n\rLockEventKind\022\037\n\033LOCK_EVENT_KIND_" +
-      "UNSPECIFIED\020\000\022\034\n\030LOCK_EVENT_KIND_PROGRES" +
-      "S\020\001\022\033\n\027LOCK_EVENT_KIND_GRANTED\020\002\022\032\n\026LOCK" +
-      "_EVENT_KIND_QUEUED\020\003\022\034\n\030LOCK_EVENT_KIND_" +
-      "RELEASED\020\004\022\033\n\027LOCK_EVENT_KIND_EXPIRED\020\005\022" +
-      "\033\n\027LOCK_EVENT_KIND_REVOKED\020\006\022\035\n\031LOCK_EVE" +
-      "NT_KIND_CANCELLED\020\007\022\035\n\031LOCK_EVENT_KIND_C" +
-      "ONVERTED\020\010\022\034\n\030LOCK_EVENT_KIND_DEADLOCK\020\t" +
-      "2\335\005\n\013LockService\022D\n\007Execute\022\033.holdfast.v" +
-      "1.ExecuteRequest\032\034.holdfast.v1.ExecuteRe" +
-      "sponse\022D\n\007Acquire\022\033.holdfast.v1.AcquireR" +
-      "equest\032\034.holdfast.v1.AcquireResponse\022D\n\007" +
-      "Release\022\033.holdfast.v1.ReleaseRequest\032\034.h" +
-      "oldfast.v1.ReleaseResponse\022D\n\007Convert\022\033." +
-      "holdfast.v1.ConvertRequest\032\034.holdfast.v1" +
-      ".ConvertResponse\022>\n\005Renew\022\031.holdfast.v1." +
-      "RenewRequest\032\032.holdfast.v1.RenewResponse" +
-      "\022A\n\006Cancel\022\032.holdfast.v1.CancelRequest\032\033" +
-      ".holdfast.v1.CancelResponse\022D\n\007GetLock\022\033" +
-      ".holdfast.v1.GetLockRequest\032\034.holdfast.v" +
-      "1.GetLockResponse\022J\n\tListLocks\022\035.holdfas" +
-      "t.v1.ListLocksRequest\032\036.holdfast.v1.List" +
-      "LocksResponse\022O\n\nWatchLocks\022\036.holdfast.v" +
-      "1.WatchLocksRequest\032\037.holdfast.v1.WatchL" +
-      "ocksResponse0\001\022P\n\013ExplainWait\022\037.holdfast" +
-      ".v1.ExplainWaitRequest\032 .holdfast.v1.Exp" +
-      "lainWaitResponseB\267\001\n\031dev.holdfast.intern" +
-      "al.genB\tLockProtoZDgithub.com/holdfast-d" +
-      "ev/holdfast/proto/gen/go/holdfast/v1;hol" +
-      "dfastv1\242\002\003HXX\252\002\013Holdfast.V1\312\002\013Holdfast\\V" +
-      "1\342\002\027Holdfast\\V1\\GPBMetadata\352\002\014Holdfast::" +
-      "V1b\006proto3"
+      "r\030\005 \001(\0132\027.holdfast.v1.ClusterRefR\007cluste" +
+      "r\"\237\002\n\010WaitStep\022\032\n\010distance\030\001 \001(\rR\010distan" +
+      "ce\022.\n\007blocker\030\002 \001(\0132\024.holdfast.v1.Blocke" +
+      "rR\007blocker\022+\n\003age\030\003 \001(\0132\031.google.protobu" +
+      "f.DurationR\003age\022)\n\020session_metadata\030\004 \001(" +
+      "\tR\017sessionMetadata\022G\n\022session_expires_in" +
+      "\030\005 \001(\0132\031.google.protobuf.DurationR\020sessi" +
+      "onExpiresIn\022&\n\017session_at_risk\030\006 \001(\010R\rse" +
+      "ssionAtRisk*\273\002\n\rLockEventKind\022\037\n\033LOCK_EV" +
+      "ENT_KIND_UNSPECIFIED\020\000\022\034\n\030LOCK_EVENT_KIN" +
+      "D_PROGRESS\020\001\022\033\n\027LOCK_EVENT_KIND_GRANTED\020" +
+      "\002\022\032\n\026LOCK_EVENT_KIND_QUEUED\020\003\022\034\n\030LOCK_EV" +
+      "ENT_KIND_RELEASED\020\004\022\033\n\027LOCK_EVENT_KIND_E" +
+      "XPIRED\020\005\022\033\n\027LOCK_EVENT_KIND_REVOKED\020\006\022\035\n" +
+      "\031LOCK_EVENT_KIND_CANCELLED\020\007\022\035\n\031LOCK_EVE" +
+      "NT_KIND_CONVERTED\020\010\022\034\n\030LOCK_EVENT_KIND_D" +
+      "EADLOCK\020\t2\335\005\n\013LockService\022D\n\007Execute\022\033.h" +
+      "oldfast.v1.ExecuteRequest\032\034.holdfast.v1." +
+      "ExecuteResponse\022D\n\007Acquire\022\033.holdfast.v1" +
+      ".AcquireRequest\032\034.holdfast.v1.AcquireRes" +
+      "ponse\022D\n\007Release\022\033.holdfast.v1.ReleaseRe" +
+      "quest\032\034.holdfast.v1.ReleaseResponse\022D\n\007C" +
+      "onvert\022\033.holdfast.v1.ConvertRequest\032\034.ho" +
+      "ldfast.v1.ConvertResponse\022>\n\005Renew\022\031.hol" +
+      "dfast.v1.RenewRequest\032\032.holdfast.v1.Rene" +
+      "wResponse\022A\n\006Cancel\022\032.holdfast.v1.Cancel" +
+      "Request\032\033.holdfast.v1.CancelResponse\022D\n\007" +
+      "GetLock\022\033.holdfast.v1.GetLockRequest\032\034.h" +
+      "oldfast.v1.GetLockResponse\022J\n\tListLocks\022" +
+      "\035.holdfast.v1.ListLocksRequest\032\036.holdfas" +
+      "t.v1.ListLocksResponse\022O\n\nWatchLocks\022\036.h" +
+      "oldfast.v1.WatchLocksRequest\032\037.holdfast." +
+      "v1.WatchLocksResponse0\001\022P\n\013ExplainWait\022\037" +
+      ".holdfast.v1.ExplainWaitRequest\032 .holdfa" +
+      "st.v1.ExplainWaitResponseB\267\001\n\031dev.holdfa" +
+      "st.internal.genB\tLockProtoZDgithub.com/h" +
+      "oldfast-dev/holdfast/proto/gen/go/holdfa" +
+      "st/v1;holdfastv1\242\002\003HXX\252\002\013Holdfast.V1\312\002\013H" +
+      "oldfast\\V1\342\002\027Holdfast\\V1\\GPBMetadata\352\002\014H" +
+      "oldfast::V1b\006proto3"
     };
     descriptor = com.google.protobuf.Descriptors.FileDescriptor
       .internalBuildGeneratedFileFrom(descriptorData,
@@ -47210,7 +47730,7 @@ public final class LockProto {
     internal_static_holdfast_v1_ConvertRequest_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_ConvertRequest_descriptor,
-        new java.lang.String[] { "GrantId", "Name", "Mode", "Drop", "Wait", "SessionId", "RequestId", "Acked", "Priority", "OnDeadlock", });
+        new java.lang.String[] { "GrantId", "Name", "Mode", "Drop", "Wait", "SessionId", "RequestId", "Acked", "Priority", "OnDeadlock", "Parents", });
     internal_static_holdfast_v1_ConvertResponse_descriptor =
       getDescriptor().getMessageTypes().get(10);
     internal_static_holdfast_v1_ConvertResponse_fieldAccessorTable = new

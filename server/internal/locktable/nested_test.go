@@ -1,0 +1,139 @@
+package locktable
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"testing"
+)
+
+// block models a scope of a program: it acquires a lock, runs its children concurrently, waits for
+// them, and releases the lock.
+type block struct {
+	claim    Claim
+	parent   *block
+	children []*block
+	grant    GrantID
+	running  int // children that have not finished
+}
+
+// randomBlock builds a tree of blocks. An ordered tree cannot deadlock: each child stays within its
+// parent's lock or moves on to a later top-level name.
+func randomBlock(random *rand.Rand, parent *block, depth int, ordered bool) *block {
+	root, mode := string(rune('a'+random.IntN(2))), []Mode{X, X, S}[random.IntN(3)]
+	if ordered && parent != nil {
+		if root = string(rune(parent.claim.Name[0] + 1)); random.IntN(3) > 0 {
+			root, mode = parent.claim.Name, min(mode, parent.claim.Mode)
+		}
+	}
+	b := &block{claim: Claim{root + []string{"", "/x", "/y"}[random.IntN(3)], mode}, parent: parent}
+	for range random.IntN(depth + 1) {
+		b.children = append(b.children, randomBlock(random, b, depth-1, ordered))
+	}
+	b.running = len(b.children)
+	return b
+}
+
+func (b *block) parents() (refs []GrantRef) {
+	for p := b.parent; p != nil; p = p.parent {
+		refs = append(refs, GrantRef{Grant: p.grant})
+	}
+	return refs
+}
+
+// program runs blocks against a table in a random interleaving.
+type program struct {
+	*world
+	random   *rand.Rand
+	runnable []*block
+	byOwner  map[string]*block
+	victims  int
+}
+
+func (p *program) finish(b *block) {
+	if b.parent != nil {
+		if b.parent.running--; b.parent.running == 0 {
+			p.runnable = append(p.runnable, b.parent)
+		}
+	}
+}
+
+func (p *program) step() {
+	i := p.random.IntN(len(p.runnable))
+	b := p.runnable[i]
+	p.runnable = slices.Delete(p.runnable, i, i+1)
+	var command Command = &Release{Caller: Caller{Session: 1}, Grant: b.grant}
+	if b.grant == 0 {
+		owner := strconv.Itoa(len(p.byOwner))
+		p.byOwner[owner] = b
+		command = &Acquire{
+			Caller: Caller{Session: 1}, Owner: owner, Claims: []Claim{b.claim}, WaitLimit: day,
+			Priority: int32(p.random.IntN(5) / 4), Parents: b.parents(),
+		}
+	}
+	for _, e := range p.apply([]Command{command}).Events {
+		switch b := p.byOwner[e.Owner]; {
+		case e.Kind == EventGranted || e.Outcome == Granted:
+			b.grant = e.Grant.ID
+			if p.runnable = append(p.runnable, b.children...); b.running == 0 {
+				p.runnable = append(p.runnable, b)
+			}
+		case e.Outcome == DeadlockVictim:
+			p.victims++
+			p.finish(b)
+		case e.Kind == EventGrantEnded:
+			p.finish(b)
+		}
+	}
+}
+
+// HF-5.4, HF-8.2, HF-8.5: programs of nested blocks always finish, and those that follow a lock
+// order are never chosen as deadlock victims.
+func TestNestedProgramsFinish(t *testing.T) {
+	victims := 0
+	for seed := range uint64(2000) {
+		ordered := seed%4 != 0
+		p := &program{world: opened(1), random: rand.New(rand.NewPCG(seed, 0)), byOwner: map[string]*block{}}
+		for range 5 {
+			p.runnable = append(p.runnable, randomBlock(p.random, nil, 4, ordered))
+		}
+		for len(p.runnable) > 0 {
+			p.step()
+		}
+		if left := p.String(); left != "" {
+			t.Fatalf("seed %d: undetected deadlock:\n%s", seed, left)
+		}
+		if ordered && p.victims > 0 {
+			t.Errorf("seed %d: %d victims in a program that cannot deadlock", seed, p.victims)
+		}
+		victims += p.victims
+	}
+	if victims == 0 {
+		t.Error("no program deadlocked")
+	}
+}
+
+// BenchmarkApplySiblings queues 10,000 tasks of one job for a lock and then hands the lock from each
+// to the next, while another session waits for the job's lock.
+func BenchmarkApplySiblings(b *testing.B) {
+	const tasks = 10_000
+	for _, name := range []string{"other", "job/x", "job"} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				w := opened(2)
+				w.do(b, w.wants(1, "", "job"), Granted)
+				w.do(b, w.wants(2, "", "job"), Queued)
+				for i := range tasks {
+					w.apply([]Command{&Acquire{
+						Caller: Caller{Session: 1}, Owner: fmt.Sprint(i), Claims: []Claim{{name, X}}, WaitLimit: day,
+						Parents: []GrantRef{{Grant: 1}},
+					}})
+				}
+				for i := range tasks {
+					w.do(b, &Release{Caller: Caller{Session: 1}, Grant: GrantID(2 + i)}, Done)
+				}
+			}
+		})
+	}
+}
