@@ -77,6 +77,7 @@ func (t *Table) give(r *request) {
 	o := r.owner
 	var final Result
 	if r.grant != nil {
+		t.wakeBehind(r) // children of the grant wait for the conversion, but not for the grant
 		t.leaveOrder(r)
 		t.raiseMode(r.grant, r.named[0])
 		final = Result{Outcome: Granted, Grant: t.info(r.grant)}
