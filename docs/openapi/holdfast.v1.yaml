@@ -159,6 +159,45 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/holdfast.v1.AddMemberResponse'
+  /holdfast.v1.ClusterService/AwaitLeader:
+    post:
+      tags:
+        - ClusterService
+      summary: AwaitLeader
+      description: |-
+        AwaitLeader is a long poll for a leader election, served from the node's local Raft state
+         (HF-10.3). It returns when the node knows the leader of a term above after_term, immediately if
+         the node is the leader, and otherwise after 10 s, with NO_QUORUM if no leader is known then.
+      operationId: ClusterService_AwaitLeader
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.AwaitLeaderRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.AwaitLeaderResponse'
   /holdfast.v1.ClusterService/GetStatus:
     post:
       tags:
@@ -1098,6 +1137,29 @@ components:
       title: AddMemberResponse
       additionalProperties: false
       description: AddMemberResponse tells the id of the cluster that was joined.
+    holdfast.v1.AwaitLeaderRequest:
+      type: object
+      properties:
+        afterTerm:
+          type:
+            - integer
+            - string
+          title: after_term
+          format: int64
+          description: The term from an earlier response; 0 accepts any leader.
+      title: AwaitLeaderRequest
+      additionalProperties: false
+      description: AwaitLeaderRequest names the last term that the caller knows.
+    holdfast.v1.AwaitLeaderResponse:
+      type: object
+      properties:
+        cluster:
+          title: cluster
+          description: The current term and its leader.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: AwaitLeaderResponse
+      additionalProperties: false
+      description: AwaitLeaderResponse identifies the leader.
     holdfast.v1.Blocker:
       type: object
       properties:
@@ -1278,6 +1340,13 @@ components:
           type: string
           title: leader
           description: Base URL of the leader, if the answering node knows it and is not the leader itself.
+        term:
+          type:
+            - integer
+            - string
+          title: term
+          format: int64
+          description: Raft term of the responding node; see ClusterService.AwaitLeader.
       title: ClusterRef
       additionalProperties: false
       description: ClusterRef names the history that an answer belongs to.

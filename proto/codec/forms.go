@@ -109,6 +109,7 @@ func (f *form) cluster(m *v1.ClusterRef) {
 	f.String(1, &m.ClusterId)
 	wire.Number(&f.Wire, 2, &m.Epoch)
 	f.String(3, &m.Leader)
+	wire.Number(&f.Wire, 4, &m.Term)
 }
 
 func (f *form) deadline(m *v1.Deadlines) {

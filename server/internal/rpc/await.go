@@ -274,7 +274,7 @@ func (s *Services) addressed(result *v1.OperationResult) {
 // address tells the caller where the leader is.
 func (s *Services) address(cluster *v1.ClusterRef) {
 	if cluster != nil {
-		cluster.Leader = s.leaderURL()
+		cluster.Term, cluster.Leader = s.Node.Term(), s.leaderURL()
 	}
 }
 

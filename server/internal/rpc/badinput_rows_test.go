@@ -288,7 +288,8 @@ var badMethods = map[string]badMethod{
 			{`{"pageSize":1001}`, argument, "page_size", "at most 1000"},
 		}, badNamespaces(`{"namespace":"%s"}`)),
 	},
-	"ClusterService/GetStatus": {valid: []string{`{}`}},
+	"ClusterService/AwaitLeader": {valid: []string{`{"afterTerm":"3"}`}},
+	"ClusterService/GetStatus":   {valid: []string{`{}`}},
 	"ClusterService/AddMember": {
 		valid: []string{`{"nodeId":"n2","peerAddress":"10.0.0.2:7481"}`},
 		bad: []badRequest{

@@ -35,6 +35,7 @@ func (unreachable) View(func(*locktable.Table))               { panic("the table
 func (unreachable) Announce()                                 { panic("the others were told") }
 func (unreachable) WaitApplied(context.Context, uint64) error { panic("an index was waited for") }
 func (unreachable) Leader() (id, addr string)                 { panic("the leader was looked for") }
+func (unreachable) Term() uint64                              { return 1 }
 func (unreachable) Leaderless() time.Duration                 { return 0 }
 func (unreachable) News() <-chan struct{}                     { panic("the leader was looked for") }
 func (unreachable) Leads() bool                               { panic("a command was on its way") }

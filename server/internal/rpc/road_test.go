@@ -73,6 +73,7 @@ func (f *follower) Leaderless() time.Duration {
 	return time.Since(known.since)
 }
 func (f *follower) View(func(*locktable.Table))                   {}
+func (f *follower) Term() uint64                                  { return 1 }
 func (f *follower) Announce()                                     { f.announced.Add(1) }
 func (f *follower) WaitApplied(context.Context, uint64) error     { return nil }
 func (f *follower) Client(string) peerv1connect.PeerServiceClient { return f }

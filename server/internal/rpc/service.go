@@ -21,6 +21,8 @@ type Node interface {
 	// Announce has the other nodes told at once what is committed.
 	Announce()
 	Leader() (id, addr string)
+	// Term is the current Raft term.
+	Term() uint64
 	// Leaderless is for how long no leader has been known; zero if one is.
 	Leaderless() time.Duration
 	// News is closed when another leader is known, or none, and when this node begins to lead or

@@ -20,6 +20,7 @@ type tableNode struct {
 }
 
 func (n *tableNode) View(f func(*locktable.Table)) { n.viewed(); f(n.table) }
+func (*tableNode) Term() uint64                    { return 1 }
 func (*tableNode) Leader() (id, addr string)       { return "", "" }
 
 // showing gives services whose table has had so many commands.

@@ -494,7 +494,9 @@ type ClusterRef struct {
 	// Epoch; it rises when the cluster is restored. It is the upper part of every token.
 	Epoch uint32 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// Base URL of the leader, if the answering node knows it and is not the leader itself.
-	Leader        string `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`
+	Leader string `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`
+	// Raft term of the responding node; see ClusterService.AwaitLeader.
+	Term          uint64 `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -548,6 +550,13 @@ func (x *ClusterRef) GetLeader() string {
 		return x.Leader
 	}
 	return ""
+}
+
+func (x *ClusterRef) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
 }
 
 // Deadlines are points in cluster time (milliseconds). A client turns them into its own clock
@@ -947,13 +956,14 @@ const file_holdfast_v1_types_proto_rawDesc = "" +
 	"\x05Stamp\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\rR\x06offset\x12\x17\n" +
-	"\atime_ms\x18\x03 \x01(\x03R\x06timeMs\"Y\n" +
+	"\atime_ms\x18\x03 \x01(\x03R\x06timeMs\"m\n" +
 	"\n" +
 	"ClusterRef\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\rR\x05epoch\x12\x16\n" +
-	"\x06leader\x18\x03 \x01(\tR\x06leader\"e\n" +
+	"\x06leader\x18\x03 \x01(\tR\x06leader\x12\x12\n" +
+	"\x04term\x18\x04 \x01(\x04R\x04term\"e\n" +
 	"\tDeadlines\x12\x1d\n" +
 	"\n" +
 	"session_ms\x18\x01 \x01(\x03R\tsessionMs\x12\x19\n" +

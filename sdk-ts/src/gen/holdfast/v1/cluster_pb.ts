@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file holdfast/v1/cluster.proto.
  */
 export const file_holdfast_v1_cluster: GenFile = /*@__PURE__*/
-  fileDesc("Chlob2xkZmFzdC92MS9jbHVzdGVyLnByb3RvEgtob2xkZmFzdC52MSISChBHZXRTdGF0dXNSZXF1ZXN0IoMDChFHZXRTdGF0dXNSZXNwb25zZRIoCgdjbHVzdGVyGAEgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZhIPCgdub2RlX2lkGAIgASgJEhEKCWxlYWRlcl9pZBgDIAEoCRIMCgR0ZXJtGAQgASgEEiQKB21lbWJlcnMYBSADKAsyEy5ob2xkZmFzdC52MS5NZW1iZXISIQoFc3RhbXAYBiABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBISCgpzdGF0ZV9oYXNoGAcgASgJEhkKEXNlbWFudGljc192ZXJzaW9uGAggASgNEhAKCHNlc3Npb25zGAkgASgEEg4KBmdyYW50cxgKIAEoBBIPCgd3YWl0aW5nGAsgASgEEhYKDnNlcnZlcl92ZXJzaW9uGAwgASgJEikKBnVwdGltZRgNIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIPCgdoZWFsdGh5GA4gASgIEhMKC21lbW9yeV9mdWxsGA8gASgIIpQBCgZNZW1iZXISDwoHbm9kZV9pZBgBIAEoCRIUCgxwZWVyX2FkZHJlc3MYAiABKAkSEgoKY2xpZW50X3VybBgDIAEoCRIlCgRyb2xlGAQgASgOMhcuaG9sZGZhc3QudjEuTWVtYmVyUm9sZRIRCglyZWFjaGFibGUYBSABKAgSFQoNYXBwbGllZF9pbmRleBgGIAEoBCI5ChBBZGRNZW1iZXJSZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkSFAoMcGVlcl9hZGRyZXNzGAIgASgJIj0KEUFkZE1lbWJlclJlc3BvbnNlEigKB2NsdXN0ZXIYASABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmIicKFFByb21vdGVNZW1iZXJSZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkiFwoVUHJvbW90ZU1lbWJlclJlc3BvbnNlIiYKE1JlbW92ZU1lbWJlclJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCSIWChRSZW1vdmVNZW1iZXJSZXNwb25zZSIsChlUcmFuc2ZlckxlYWRlcnNoaXBSZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkiLwoaVHJhbnNmZXJMZWFkZXJzaGlwUmVzcG9uc2USEQoJbGVhZGVyX2lkGAEgASgJKnQKCk1lbWJlclJvbGUSGwoXTUVNQkVSX1JPTEVfVU5TUEVDSUZJRUQQABIWChJNRU1CRVJfUk9MRV9MRUFERVIQARIYChRNRU1CRVJfUk9MRV9GT0xMT1dFUhACEhcKE01FTUJFUl9ST0xFX0xFQVJORVIQAzK8AwoOQ2x1c3RlclNlcnZpY2USSgoJR2V0U3RhdHVzEh0uaG9sZGZhc3QudjEuR2V0U3RhdHVzUmVxdWVzdBoeLmhvbGRmYXN0LnYxLkdldFN0YXR1c1Jlc3BvbnNlEkoKCUFkZE1lbWJlchIdLmhvbGRmYXN0LnYxLkFkZE1lbWJlclJlcXVlc3QaHi5ob2xkZmFzdC52MS5BZGRNZW1iZXJSZXNwb25zZRJWCg1Qcm9tb3RlTWVtYmVyEiEuaG9sZGZhc3QudjEuUHJvbW90ZU1lbWJlclJlcXVlc3QaIi5ob2xkZmFzdC52MS5Qcm9tb3RlTWVtYmVyUmVzcG9uc2USUwoMUmVtb3ZlTWVtYmVyEiAuaG9sZGZhc3QudjEuUmVtb3ZlTWVtYmVyUmVxdWVzdBohLmhvbGRmYXN0LnYxLlJlbW92ZU1lbWJlclJlc3BvbnNlEmUKElRyYW5zZmVyTGVhZGVyc2hpcBImLmhvbGRmYXN0LnYxLlRyYW5zZmVyTGVhZGVyc2hpcFJlcXVlc3QaJy5ob2xkZmFzdC52MS5UcmFuc2ZlckxlYWRlcnNoaXBSZXNwb25zZUJGWkRnaXRodWIuY29tL2hvbGRmYXN0LWRldi9ob2xkZmFzdC9wcm90by9nZW4vZ28vaG9sZGZhc3QvdjE7aG9sZGZhc3R2MWIGcHJvdG8z", [file_google_protobuf_duration, file_holdfast_v1_types]);
+  fileDesc("Chlob2xkZmFzdC92MS9jbHVzdGVyLnByb3RvEgtob2xkZmFzdC52MSISChBHZXRTdGF0dXNSZXF1ZXN0IoMDChFHZXRTdGF0dXNSZXNwb25zZRIoCgdjbHVzdGVyGAEgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZhIPCgdub2RlX2lkGAIgASgJEhEKCWxlYWRlcl9pZBgDIAEoCRIMCgR0ZXJtGAQgASgEEiQKB21lbWJlcnMYBSADKAsyEy5ob2xkZmFzdC52MS5NZW1iZXISIQoFc3RhbXAYBiABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBISCgpzdGF0ZV9oYXNoGAcgASgJEhkKEXNlbWFudGljc192ZXJzaW9uGAggASgNEhAKCHNlc3Npb25zGAkgASgEEg4KBmdyYW50cxgKIAEoBBIPCgd3YWl0aW5nGAsgASgEEhYKDnNlcnZlcl92ZXJzaW9uGAwgASgJEikKBnVwdGltZRgNIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIPCgdoZWFsdGh5GA4gASgIEhMKC21lbW9yeV9mdWxsGA8gASgIIigKEkF3YWl0TGVhZGVyUmVxdWVzdBISCgphZnRlcl90ZXJtGAEgASgEIj8KE0F3YWl0TGVhZGVyUmVzcG9uc2USKAoHY2x1c3RlchgBIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYilAEKBk1lbWJlchIPCgdub2RlX2lkGAEgASgJEhQKDHBlZXJfYWRkcmVzcxgCIAEoCRISCgpjbGllbnRfdXJsGAMgASgJEiUKBHJvbGUYBCABKA4yFy5ob2xkZmFzdC52MS5NZW1iZXJSb2xlEhEKCXJlYWNoYWJsZRgFIAEoCBIVCg1hcHBsaWVkX2luZGV4GAYgASgEIjkKEEFkZE1lbWJlclJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCRIUCgxwZWVyX2FkZHJlc3MYAiABKAkiPQoRQWRkTWVtYmVyUmVzcG9uc2USKAoHY2x1c3RlchgBIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYiJwoUUHJvbW90ZU1lbWJlclJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCSIXChVQcm9tb3RlTWVtYmVyUmVzcG9uc2UiJgoTUmVtb3ZlTWVtYmVyUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJIhYKFFJlbW92ZU1lbWJlclJlc3BvbnNlIiwKGVRyYW5zZmVyTGVhZGVyc2hpcFJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCSIvChpUcmFuc2ZlckxlYWRlcnNoaXBSZXNwb25zZRIRCglsZWFkZXJfaWQYASABKAkqdAoKTWVtYmVyUm9sZRIbChdNRU1CRVJfUk9MRV9VTlNQRUNJRklFRBAAEhYKEk1FTUJFUl9ST0xFX0xFQURFUhABEhgKFE1FTUJFUl9ST0xFX0ZPTExPV0VSEAISFwoTTUVNQkVSX1JPTEVfTEVBUk5FUhADMo4ECg5DbHVzdGVyU2VydmljZRJKCglHZXRTdGF0dXMSHS5ob2xkZmFzdC52MS5HZXRTdGF0dXNSZXF1ZXN0Gh4uaG9sZGZhc3QudjEuR2V0U3RhdHVzUmVzcG9uc2USUAoLQXdhaXRMZWFkZXISHy5ob2xkZmFzdC52MS5Bd2FpdExlYWRlclJlcXVlc3QaIC5ob2xkZmFzdC52MS5Bd2FpdExlYWRlclJlc3BvbnNlEkoKCUFkZE1lbWJlchIdLmhvbGRmYXN0LnYxLkFkZE1lbWJlclJlcXVlc3QaHi5ob2xkZmFzdC52MS5BZGRNZW1iZXJSZXNwb25zZRJWCg1Qcm9tb3RlTWVtYmVyEiEuaG9sZGZhc3QudjEuUHJvbW90ZU1lbWJlclJlcXVlc3QaIi5ob2xkZmFzdC52MS5Qcm9tb3RlTWVtYmVyUmVzcG9uc2USUwoMUmVtb3ZlTWVtYmVyEiAuaG9sZGZhc3QudjEuUmVtb3ZlTWVtYmVyUmVxdWVzdBohLmhvbGRmYXN0LnYxLlJlbW92ZU1lbWJlclJlc3BvbnNlEmUKElRyYW5zZmVyTGVhZGVyc2hpcBImLmhvbGRmYXN0LnYxLlRyYW5zZmVyTGVhZGVyc2hpcFJlcXVlc3QaJy5ob2xkZmFzdC52MS5UcmFuc2ZlckxlYWRlcnNoaXBSZXNwb25zZUJGWkRnaXRodWIuY29tL2hvbGRmYXN0LWRldi9ob2xkZmFzdC9wcm90by9nZW4vZ28vaG9sZGZhc3QvdjE7aG9sZGZhc3R2MWIGcHJvdG8z", [file_google_protobuf_duration, file_holdfast_v1_types]);
 
 /**
  * GetStatusRequest asks for the status.
@@ -151,6 +151,48 @@ export const GetStatusResponseSchema: GenMessage<GetStatusResponse> = /*@__PURE_
   messageDesc(file_holdfast_v1_cluster, 1);
 
 /**
+ * AwaitLeaderRequest names the last term that the caller knows.
+ *
+ * @generated from message holdfast.v1.AwaitLeaderRequest
+ */
+export type AwaitLeaderRequest = Message<"holdfast.v1.AwaitLeaderRequest"> & {
+  /**
+   * The term from an earlier response; 0 accepts any leader.
+   *
+   * @generated from field: uint64 after_term = 1;
+   */
+  afterTerm: bigint;
+};
+
+/**
+ * Describes the message holdfast.v1.AwaitLeaderRequest.
+ * Use `create(AwaitLeaderRequestSchema)` to create a new message.
+ */
+export const AwaitLeaderRequestSchema: GenMessage<AwaitLeaderRequest> = /*@__PURE__*/
+  messageDesc(file_holdfast_v1_cluster, 2);
+
+/**
+ * AwaitLeaderResponse identifies the leader.
+ *
+ * @generated from message holdfast.v1.AwaitLeaderResponse
+ */
+export type AwaitLeaderResponse = Message<"holdfast.v1.AwaitLeaderResponse"> & {
+  /**
+   * The current term and its leader.
+   *
+   * @generated from field: holdfast.v1.ClusterRef cluster = 1;
+   */
+  cluster?: ClusterRef | undefined;
+};
+
+/**
+ * Describes the message holdfast.v1.AwaitLeaderResponse.
+ * Use `create(AwaitLeaderResponseSchema)` to create a new message.
+ */
+export const AwaitLeaderResponseSchema: GenMessage<AwaitLeaderResponse> = /*@__PURE__*/
+  messageDesc(file_holdfast_v1_cluster, 3);
+
+/**
  * Member is one node of the cluster.
  *
  * @generated from message holdfast.v1.Member
@@ -204,7 +246,7 @@ export type Member = Message<"holdfast.v1.Member"> & {
  * Use `create(MemberSchema)` to create a new message.
  */
 export const MemberSchema: GenMessage<Member> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 2);
+  messageDesc(file_holdfast_v1_cluster, 4);
 
 /**
  * AddMemberRequest names a node that has been started and waits to join.
@@ -232,7 +274,7 @@ export type AddMemberRequest = Message<"holdfast.v1.AddMemberRequest"> & {
  * Use `create(AddMemberRequestSchema)` to create a new message.
  */
 export const AddMemberRequestSchema: GenMessage<AddMemberRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 3);
+  messageDesc(file_holdfast_v1_cluster, 5);
 
 /**
  * AddMemberResponse tells the id of the cluster that was joined.
@@ -253,7 +295,7 @@ export type AddMemberResponse = Message<"holdfast.v1.AddMemberResponse"> & {
  * Use `create(AddMemberResponseSchema)` to create a new message.
  */
 export const AddMemberResponseSchema: GenMessage<AddMemberResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 4);
+  messageDesc(file_holdfast_v1_cluster, 6);
 
 /**
  * PromoteMemberRequest names a learner.
@@ -274,7 +316,7 @@ export type PromoteMemberRequest = Message<"holdfast.v1.PromoteMemberRequest"> &
  * Use `create(PromoteMemberRequestSchema)` to create a new message.
  */
 export const PromoteMemberRequestSchema: GenMessage<PromoteMemberRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 5);
+  messageDesc(file_holdfast_v1_cluster, 7);
 
 /**
  * PromoteMemberResponse says that the node votes now.
@@ -289,7 +331,7 @@ export type PromoteMemberResponse = Message<"holdfast.v1.PromoteMemberResponse">
  * Use `create(PromoteMemberResponseSchema)` to create a new message.
  */
 export const PromoteMemberResponseSchema: GenMessage<PromoteMemberResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 6);
+  messageDesc(file_holdfast_v1_cluster, 8);
 
 /**
  * RemoveMemberRequest names a member.
@@ -310,7 +352,7 @@ export type RemoveMemberRequest = Message<"holdfast.v1.RemoveMemberRequest"> & {
  * Use `create(RemoveMemberRequestSchema)` to create a new message.
  */
 export const RemoveMemberRequestSchema: GenMessage<RemoveMemberRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 7);
+  messageDesc(file_holdfast_v1_cluster, 9);
 
 /**
  * RemoveMemberResponse says that the node is no member any more.
@@ -325,7 +367,7 @@ export type RemoveMemberResponse = Message<"holdfast.v1.RemoveMemberResponse"> &
  * Use `create(RemoveMemberResponseSchema)` to create a new message.
  */
 export const RemoveMemberResponseSchema: GenMessage<RemoveMemberResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 8);
+  messageDesc(file_holdfast_v1_cluster, 10);
 
 /**
  * TransferLeadershipRequest names the next leader.
@@ -346,7 +388,7 @@ export type TransferLeadershipRequest = Message<"holdfast.v1.TransferLeadershipR
  * Use `create(TransferLeadershipRequestSchema)` to create a new message.
  */
 export const TransferLeadershipRequestSchema: GenMessage<TransferLeadershipRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 9);
+  messageDesc(file_holdfast_v1_cluster, 11);
 
 /**
  * TransferLeadershipResponse tells who leads.
@@ -367,7 +409,7 @@ export type TransferLeadershipResponse = Message<"holdfast.v1.TransferLeadership
  * Use `create(TransferLeadershipResponseSchema)` to create a new message.
  */
 export const TransferLeadershipResponseSchema: GenMessage<TransferLeadershipResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 10);
+  messageDesc(file_holdfast_v1_cluster, 12);
 
 /**
  * MemberRole is the part a member plays.
@@ -425,6 +467,18 @@ export const ClusterService: GenService<{
     methodKind: "unary";
     input: typeof GetStatusRequestSchema;
     output: typeof GetStatusResponseSchema;
+  },
+  /**
+   * AwaitLeader is a long poll for a leader election, served from the node's local Raft state
+   * (HF-10.3). It returns when the node knows the leader of a term above after_term, immediately if
+   * the node is the leader, and otherwise after 10 s, with NO_QUORUM if no leader is known then.
+   *
+   * @generated from rpc holdfast.v1.ClusterService.AwaitLeader
+   */
+  awaitLeader: {
+    methodKind: "unary";
+    input: typeof AwaitLeaderRequestSchema;
+    output: typeof AwaitLeaderResponseSchema;
   },
   /**
    * AddMember takes a node in: as a learner first, as a voter once it has caught up.

@@ -36,6 +36,9 @@ const (
 	// ClusterServiceGetStatusProcedure is the fully-qualified name of the ClusterService's GetStatus
 	// RPC.
 	ClusterServiceGetStatusProcedure = "/holdfast.v1.ClusterService/GetStatus"
+	// ClusterServiceAwaitLeaderProcedure is the fully-qualified name of the ClusterService's
+	// AwaitLeader RPC.
+	ClusterServiceAwaitLeaderProcedure = "/holdfast.v1.ClusterService/AwaitLeader"
 	// ClusterServiceAddMemberProcedure is the fully-qualified name of the ClusterService's AddMember
 	// RPC.
 	ClusterServiceAddMemberProcedure = "/holdfast.v1.ClusterService/AddMember"
@@ -54,6 +57,10 @@ const (
 type ClusterServiceClient interface {
 	// GetStatus shows the cluster as the answering node sees it.
 	GetStatus(context.Context, *v1.GetStatusRequest) (*v1.GetStatusResponse, error)
+	// AwaitLeader is a long poll for a leader election, served from the node's local Raft state
+	// (HF-10.3). It returns when the node knows the leader of a term above after_term, immediately if
+	// the node is the leader, and otherwise after 10 s, with NO_QUORUM if no leader is known then.
+	AwaitLeader(context.Context, *v1.AwaitLeaderRequest) (*v1.AwaitLeaderResponse, error)
 	// AddMember takes a node in: as a learner first, as a voter once it has caught up.
 	AddMember(context.Context, *v1.AddMemberRequest) (*v1.AddMemberResponse, error)
 	// PromoteMember makes a learner a voter.
@@ -79,6 +86,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			httpClient,
 			baseURL+ClusterServiceGetStatusProcedure,
 			connect.WithSchema(clusterServiceMethods.ByName("GetStatus")),
+			connect.WithClientOptions(opts...),
+		),
+		awaitLeader: connect.NewClient[v1.AwaitLeaderRequest, v1.AwaitLeaderResponse](
+			httpClient,
+			baseURL+ClusterServiceAwaitLeaderProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("AwaitLeader")),
 			connect.WithClientOptions(opts...),
 		),
 		addMember: connect.NewClient[v1.AddMemberRequest, v1.AddMemberResponse](
@@ -111,6 +124,7 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 // clusterServiceClient implements ClusterServiceClient.
 type clusterServiceClient struct {
 	getStatus          *connect.Client[v1.GetStatusRequest, v1.GetStatusResponse]
+	awaitLeader        *connect.Client[v1.AwaitLeaderRequest, v1.AwaitLeaderResponse]
 	addMember          *connect.Client[v1.AddMemberRequest, v1.AddMemberResponse]
 	promoteMember      *connect.Client[v1.PromoteMemberRequest, v1.PromoteMemberResponse]
 	removeMember       *connect.Client[v1.RemoveMemberRequest, v1.RemoveMemberResponse]
@@ -120,6 +134,15 @@ type clusterServiceClient struct {
 // GetStatus calls holdfast.v1.ClusterService.GetStatus.
 func (c *clusterServiceClient) GetStatus(ctx context.Context, req *v1.GetStatusRequest) (*v1.GetStatusResponse, error) {
 	response, err := c.getStatus.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// AwaitLeader calls holdfast.v1.ClusterService.AwaitLeader.
+func (c *clusterServiceClient) AwaitLeader(ctx context.Context, req *v1.AwaitLeaderRequest) (*v1.AwaitLeaderResponse, error) {
+	response, err := c.awaitLeader.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -166,6 +189,10 @@ func (c *clusterServiceClient) TransferLeadership(ctx context.Context, req *v1.T
 type ClusterServiceHandler interface {
 	// GetStatus shows the cluster as the answering node sees it.
 	GetStatus(context.Context, *v1.GetStatusRequest) (*v1.GetStatusResponse, error)
+	// AwaitLeader is a long poll for a leader election, served from the node's local Raft state
+	// (HF-10.3). It returns when the node knows the leader of a term above after_term, immediately if
+	// the node is the leader, and otherwise after 10 s, with NO_QUORUM if no leader is known then.
+	AwaitLeader(context.Context, *v1.AwaitLeaderRequest) (*v1.AwaitLeaderResponse, error)
 	// AddMember takes a node in: as a learner first, as a voter once it has caught up.
 	AddMember(context.Context, *v1.AddMemberRequest) (*v1.AddMemberResponse, error)
 	// PromoteMember makes a learner a voter.
@@ -187,6 +214,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		ClusterServiceGetStatusProcedure,
 		svc.GetStatus,
 		connect.WithSchema(clusterServiceMethods.ByName("GetStatus")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceAwaitLeaderHandler := connect.NewUnaryHandlerSimple(
+		ClusterServiceAwaitLeaderProcedure,
+		svc.AwaitLeader,
+		connect.WithSchema(clusterServiceMethods.ByName("AwaitLeader")),
 		connect.WithHandlerOptions(opts...),
 	)
 	clusterServiceAddMemberHandler := connect.NewUnaryHandlerSimple(
@@ -217,6 +250,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		switch r.URL.Path {
 		case ClusterServiceGetStatusProcedure:
 			clusterServiceGetStatusHandler.ServeHTTP(w, r)
+		case ClusterServiceAwaitLeaderProcedure:
+			clusterServiceAwaitLeaderHandler.ServeHTTP(w, r)
 		case ClusterServiceAddMemberProcedure:
 			clusterServiceAddMemberHandler.ServeHTTP(w, r)
 		case ClusterServicePromoteMemberProcedure:
@@ -236,6 +271,10 @@ type UnimplementedClusterServiceHandler struct{}
 
 func (UnimplementedClusterServiceHandler) GetStatus(context.Context, *v1.GetStatusRequest) (*v1.GetStatusResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.GetStatus is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) AwaitLeader(context.Context, *v1.AwaitLeaderRequest) (*v1.AwaitLeaderResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.AwaitLeader is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) AddMember(context.Context, *v1.AddMemberRequest) (*v1.AddMemberResponse, error) {

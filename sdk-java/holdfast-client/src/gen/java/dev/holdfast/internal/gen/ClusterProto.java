@@ -3659,6 +3659,1191 @@ public final class ClusterProto {
 
   }
 
+  public interface AwaitLeaderRequestOrBuilder extends
+      // @@protoc_insertion_point(interface_extends:holdfast.v1.AwaitLeaderRequest)
+      com.google.protobuf.MessageOrBuilder {
+
+    /**
+     * <pre>
+     * The term from an earlier response; 0 accepts any leader.
+     * </pre>
+     *
+     * <code>uint64 after_term = 1 [json_name = "afterTerm"];</code>
+     * @return The afterTerm.
+     */
+    long getAfterTerm();
+  }
+  /**
+   * <pre>
+   * AwaitLeaderRequest names the last term that the caller knows.
+   * </pre>
+   *
+   * Protobuf type {@code holdfast.v1.AwaitLeaderRequest}
+   */
+  public static final class AwaitLeaderRequest extends
+      com.google.protobuf.GeneratedMessageV3 implements
+      // @@protoc_insertion_point(message_implements:holdfast.v1.AwaitLeaderRequest)
+      AwaitLeaderRequestOrBuilder {
+  private static final long serialVersionUID = 0L;
+    // Use AwaitLeaderRequest.newBuilder() to construct.
+    private AwaitLeaderRequest(com.google.protobuf.GeneratedMessageV3.Builder<?> builder) {
+      super(builder);
+    }
+    private AwaitLeaderRequest() {
+    }
+
+    @java.lang.Override
+    @SuppressWarnings({"unused"})
+    protected java.lang.Object newInstance(
+        UnusedPrivateParameter unused) {
+      return new AwaitLeaderRequest();
+    }
+
+    public static final com.google.protobuf.Descriptors.Descriptor
+        getDescriptor() {
+      return dev.holdfast.internal.gen.ClusterProto.internal_static_holdfast_v1_AwaitLeaderRequest_descriptor;
+    }
+
+    @java.lang.Override
+    protected com.google.protobuf.GeneratedMessageV3.FieldAccessorTable
+        internalGetFieldAccessorTable() {
+      return dev.holdfast.internal.gen.ClusterProto.internal_static_holdfast_v1_AwaitLeaderRequest_fieldAccessorTable
+          .ensureFieldAccessorsInitialized(
+              dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest.class, dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest.Builder.class);
+    }
+
+    public static final int AFTER_TERM_FIELD_NUMBER = 1;
+    private long afterTerm_ = 0L;
+    /**
+     * <pre>
+     * The term from an earlier response; 0 accepts any leader.
+     * </pre>
+     *
+     * <code>uint64 after_term = 1 [json_name = "afterTerm"];</code>
+     * @return The afterTerm.
+     */
+    @java.lang.Override
+    public long getAfterTerm() {
+      return afterTerm_;
+    }
+
+    private byte memoizedIsInitialized = -1;
+    @java.lang.Override
+    public final boolean isInitialized() {
+      byte isInitialized = memoizedIsInitialized;
+      if (isInitialized == 1) return true;
+      if (isInitialized == 0) return false;
+
+      memoizedIsInitialized = 1;
+      return true;
+    }
+
+    @java.lang.Override
+    public void writeTo(com.google.protobuf.CodedOutputStream output)
+                        throws java.io.IOException {
+      if (afterTerm_ != 0L) {
+        output.writeUInt64(1, afterTerm_);
+      }
+      getUnknownFields().writeTo(output);
+    }
+
+    @java.lang.Override
+    public int getSerializedSize() {
+      int size = memoizedSize;
+      if (size != -1) return size;
+
+      size = 0;
+      if (afterTerm_ != 0L) {
+        size += com.google.protobuf.CodedOutputStream
+          .computeUInt64Size(1, afterTerm_);
+      }
+      size += getUnknownFields().getSerializedSize();
+      memoizedSize = size;
+      return size;
+    }
+
+    @java.lang.Override
+    public boolean equals(final java.lang.Object obj) {
+      if (obj == this) {
+       return true;
+      }
+      if (!(obj instanceof dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest)) {
+        return super.equals(obj);
+      }
+      dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest other = (dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest) obj;
+
+      if (getAfterTerm()
+          != other.getAfterTerm()) return false;
+      if (!getUnknownFields().equals(other.getUnknownFields())) return false;
+      return true;
+    }
+
+    @java.lang.Override
+    public int hashCode() {
+      if (memoizedHashCode != 0) {
+        return memoizedHashCode;
+      }
+      int hash = 41;
+      hash = (19 * hash) + getDescriptor().hashCode();
+      hash = (37 * hash) + AFTER_TERM_FIELD_NUMBER;
+      hash = (53 * hash) + com.google.protobuf.Internal.hashLong(
+          getAfterTerm());
+      hash = (29 * hash) + getUnknownFields().hashCode();
+      memoizedHashCode = hash;
+      return hash;
+    }
+
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest parseFrom(
+        java.nio.ByteBuffer data)
+        throws com.google.protobuf.InvalidProtocolBufferException {
+      return PARSER.parseFrom(data);
+    }
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest parseFrom(
+        java.nio.ByteBuffer data,
+        com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+        throws com.google.protobuf.InvalidProtocolBufferException {
+      return PARSER.parseFrom(data, extensionRegistry);
+    }
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest parseFrom(
+        com.google.protobuf.ByteString data)
+        throws com.google.protobuf.InvalidProtocolBufferException {
+      return PARSER.parseFrom(data);
+    }
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest parseFrom(
+        com.google.protobuf.ByteString data,
+        com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+        throws com.google.protobuf.InvalidProtocolBufferException {
+      return PARSER.parseFrom(data, extensionRegistry);
+    }
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest parseFrom(byte[] data)
+        throws com.google.protobuf.InvalidProtocolBufferException {
+      return PARSER.parseFrom(data);
+    }
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest parseFrom(
+        byte[] data,
+        com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+        throws com.google.protobuf.InvalidProtocolBufferException {
+      return PARSER.parseFrom(data, extensionRegistry);
+    }
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest parseFrom(java.io.InputStream input)
+        throws java.io.IOException {
+      return com.google.protobuf.GeneratedMessageV3
+          .parseWithIOException(PARSER, input);
+    }
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest parseFrom(
+        java.io.InputStream input,
+        com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+        throws java.io.IOException {
+      return com.google.protobuf.GeneratedMessageV3
+          .parseWithIOException(PARSER, input, extensionRegistry);
+    }
+
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest parseDelimitedFrom(java.io.InputStream input)
+        throws java.io.IOException {
+      return com.google.protobuf.GeneratedMessageV3
+          .parseDelimitedWithIOException(PARSER, input);
+    }
+
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest parseDelimitedFrom(
+        java.io.InputStream input,
+        com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+        throws java.io.IOException {
+      return com.google.protobuf.GeneratedMessageV3
+          .parseDelimitedWithIOException(PARSER, input, extensionRegistry);
+    }
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest parseFrom(
+        com.google.protobuf.CodedInputStream input)
+        throws java.io.IOException {
+      return com.google.protobuf.GeneratedMessageV3
+          .parseWithIOException(PARSER, input);
+    }
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest parseFrom(
+        com.google.protobuf.CodedInputStream input,
+        com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+        throws java.io.IOException {
+      return com.google.protobuf.GeneratedMessageV3
+          .parseWithIOException(PARSER, input, extensionRegistry);
+    }
+
+    @java.lang.Override
+    public Builder newBuilderForType() { return newBuilder(); }
+    public static Builder newBuilder() {
+      return DEFAULT_INSTANCE.toBuilder();
+    }
+    public static Builder newBuilder(dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest prototype) {
+      return DEFAULT_INSTANCE.toBuilder().mergeFrom(prototype);
+    }
+    @java.lang.Override
+    public Builder toBuilder() {
+      return this == DEFAULT_INSTANCE
+          ? new Builder() : new Builder().mergeFrom(this);
+    }
+
+    @java.lang.Override
+    protected Builder newBuilderForType(
+        com.google.protobuf.GeneratedMessageV3.BuilderParent parent) {
+      Builder builder = new Builder(parent);
+      return builder;
+    }
+    /**
+     * <pre>
+     * AwaitLeaderRequest names the last term that the caller knows.
+     * </pre>
+     *
+     * Protobuf type {@code holdfast.v1.AwaitLeaderRequest}
+     */
+    public static final class Builder extends
+        com.google.protobuf.GeneratedMessageV3.Builder<Builder> implements
+        // @@protoc_insertion_point(builder_implements:holdfast.v1.AwaitLeaderRequest)
+        dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequestOrBuilder {
+      public static final com.google.protobuf.Descriptors.Descriptor
+          getDescriptor() {
+        return dev.holdfast.internal.gen.ClusterProto.internal_static_holdfast_v1_AwaitLeaderRequest_descriptor;
+      }
+
+      @java.lang.Override
+      protected com.google.protobuf.GeneratedMessageV3.FieldAccessorTable
+          internalGetFieldAccessorTable() {
+        return dev.holdfast.internal.gen.ClusterProto.internal_static_holdfast_v1_AwaitLeaderRequest_fieldAccessorTable
+            .ensureFieldAccessorsInitialized(
+                dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest.class, dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest.Builder.class);
+      }
+
+      // Construct using dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest.newBuilder()
+      private Builder() {
+
+      }
+
+      private Builder(
+          com.google.protobuf.GeneratedMessageV3.BuilderParent parent) {
+        super(parent);
+
+      }
+      @java.lang.Override
+      public Builder clear() {
+        super.clear();
+        bitField0_ = 0;
+        afterTerm_ = 0L;
+        return this;
+      }
+
+      @java.lang.Override
+      public com.google.protobuf.Descriptors.Descriptor
+          getDescriptorForType() {
+        return dev.holdfast.internal.gen.ClusterProto.internal_static_holdfast_v1_AwaitLeaderRequest_descriptor;
+      }
+
+      @java.lang.Override
+      public dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest getDefaultInstanceForType() {
+        return dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest.getDefaultInstance();
+      }
+
+      @java.lang.Override
+      public dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest build() {
+        dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest result = buildPartial();
+        if (!result.isInitialized()) {
+          throw newUninitializedMessageException(result);
+        }
+        return result;
+      }
+
+      @java.lang.Override
+      public dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest buildPartial() {
+        dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest result = new dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest(this);
+        if (bitField0_ != 0) { buildPartial0(result); }
+        onBuilt();
+        return result;
+      }
+
+      private void buildPartial0(dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest result) {
+        int from_bitField0_ = bitField0_;
+        if (((from_bitField0_ & 0x00000001) != 0)) {
+          result.afterTerm_ = afterTerm_;
+        }
+      }
+
+      @java.lang.Override
+      public Builder clone() {
+        return super.clone();
+      }
+      @java.lang.Override
+      public Builder setField(
+          com.google.protobuf.Descriptors.FieldDescriptor field,
+          java.lang.Object value) {
+        return super.setField(field, value);
+      }
+      @java.lang.Override
+      public Builder clearField(
+          com.google.protobuf.Descriptors.FieldDescriptor field) {
+        return super.clearField(field);
+      }
+      @java.lang.Override
+      public Builder clearOneof(
+          com.google.protobuf.Descriptors.OneofDescriptor oneof) {
+        return super.clearOneof(oneof);
+      }
+      @java.lang.Override
+      public Builder setRepeatedField(
+          com.google.protobuf.Descriptors.FieldDescriptor field,
+          int index, java.lang.Object value) {
+        return super.setRepeatedField(field, index, value);
+      }
+      @java.lang.Override
+      public Builder addRepeatedField(
+          com.google.protobuf.Descriptors.FieldDescriptor field,
+          java.lang.Object value) {
+        return super.addRepeatedField(field, value);
+      }
+      @java.lang.Override
+      public Builder mergeFrom(com.google.protobuf.Message other) {
+        if (other instanceof dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest) {
+          return mergeFrom((dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest)other);
+        } else {
+          super.mergeFrom(other);
+          return this;
+        }
+      }
+
+      public Builder mergeFrom(dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest other) {
+        if (other == dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest.getDefaultInstance()) return this;
+        if (other.getAfterTerm() != 0L) {
+          setAfterTerm(other.getAfterTerm());
+        }
+        this.mergeUnknownFields(other.getUnknownFields());
+        onChanged();
+        return this;
+      }
+
+      @java.lang.Override
+      public final boolean isInitialized() {
+        return true;
+      }
+
+      @java.lang.Override
+      public Builder mergeFrom(
+          com.google.protobuf.CodedInputStream input,
+          com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+          throws java.io.IOException {
+        if (extensionRegistry == null) {
+          throw new java.lang.NullPointerException();
+        }
+        try {
+          boolean done = false;
+          while (!done) {
+            int tag = input.readTag();
+            switch (tag) {
+              case 0:
+                done = true;
+                break;
+              case 8: {
+                afterTerm_ = input.readUInt64();
+                bitField0_ |= 0x00000001;
+                break;
+              } // case 8
+              default: {
+                if (!super.parseUnknownField(input, extensionRegistry, tag)) {
+                  done = true; // was an endgroup tag
+                }
+                break;
+              } // default:
+            } // switch (tag)
+          } // while (!done)
+        } catch (com.google.protobuf.InvalidProtocolBufferException e) {
+          throw e.unwrapIOException();
+        } finally {
+          onChanged();
+        } // finally
+        return this;
+      }
+      private int bitField0_;
+
+      private long afterTerm_ ;
+      /**
+       * <pre>
+       * The term from an earlier response; 0 accepts any leader.
+       * </pre>
+       *
+       * <code>uint64 after_term = 1 [json_name = "afterTerm"];</code>
+       * @return The afterTerm.
+       */
+      @java.lang.Override
+      public long getAfterTerm() {
+        return afterTerm_;
+      }
+      /**
+       * <pre>
+       * The term from an earlier response; 0 accepts any leader.
+       * </pre>
+       *
+       * <code>uint64 after_term = 1 [json_name = "afterTerm"];</code>
+       * @param value The afterTerm to set.
+       * @return This builder for chaining.
+       */
+      public Builder setAfterTerm(long value) {
+
+        afterTerm_ = value;
+        bitField0_ |= 0x00000001;
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * The term from an earlier response; 0 accepts any leader.
+       * </pre>
+       *
+       * <code>uint64 after_term = 1 [json_name = "afterTerm"];</code>
+       * @return This builder for chaining.
+       */
+      public Builder clearAfterTerm() {
+        bitField0_ = (bitField0_ & ~0x00000001);
+        afterTerm_ = 0L;
+        onChanged();
+        return this;
+      }
+      @java.lang.Override
+      public final Builder setUnknownFields(
+          final com.google.protobuf.UnknownFieldSet unknownFields) {
+        return super.setUnknownFields(unknownFields);
+      }
+
+      @java.lang.Override
+      public final Builder mergeUnknownFields(
+          final com.google.protobuf.UnknownFieldSet unknownFields) {
+        return super.mergeUnknownFields(unknownFields);
+      }
+
+
+      // @@protoc_insertion_point(builder_scope:holdfast.v1.AwaitLeaderRequest)
+    }
+
+    // @@protoc_insertion_point(class_scope:holdfast.v1.AwaitLeaderRequest)
+    private static final dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest DEFAULT_INSTANCE;
+    static {
+      DEFAULT_INSTANCE = new dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest();
+    }
+
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest getDefaultInstance() {
+      return DEFAULT_INSTANCE;
+    }
+
+    private static final com.google.protobuf.Parser<AwaitLeaderRequest>
+        PARSER = new com.google.protobuf.AbstractParser<AwaitLeaderRequest>() {
+      @java.lang.Override
+      public AwaitLeaderRequest parsePartialFrom(
+          com.google.protobuf.CodedInputStream input,
+          com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+          throws com.google.protobuf.InvalidProtocolBufferException {
+        Builder builder = newBuilder();
+        try {
+          builder.mergeFrom(input, extensionRegistry);
+        } catch (com.google.protobuf.InvalidProtocolBufferException e) {
+          throw e.setUnfinishedMessage(builder.buildPartial());
+        } catch (com.google.protobuf.UninitializedMessageException e) {
+          throw e.asInvalidProtocolBufferException().setUnfinishedMessage(builder.buildPartial());
+        } catch (java.io.IOException e) {
+          throw new com.google.protobuf.InvalidProtocolBufferException(e)
+              .setUnfinishedMessage(builder.buildPartial());
+        }
+        return builder.buildPartial();
+      }
+    };
+
+    public static com.google.protobuf.Parser<AwaitLeaderRequest> parser() {
+      return PARSER;
+    }
+
+    @java.lang.Override
+    public com.google.protobuf.Parser<AwaitLeaderRequest> getParserForType() {
+      return PARSER;
+    }
+
+    @java.lang.Override
+    public dev.holdfast.internal.gen.ClusterProto.AwaitLeaderRequest getDefaultInstanceForType() {
+      return DEFAULT_INSTANCE;
+    }
+
+  }
+
+  public interface AwaitLeaderResponseOrBuilder extends
+      // @@protoc_insertion_point(interface_extends:holdfast.v1.AwaitLeaderResponse)
+      com.google.protobuf.MessageOrBuilder {
+
+    /**
+     * <pre>
+     * The current term and its leader.
+     * </pre>
+     *
+     * <code>.holdfast.v1.ClusterRef cluster = 1 [json_name = "cluster"];</code>
+     * @return Whether the cluster field is set.
+     */
+    boolean hasCluster();
+    /**
+     * <pre>
+     * The current term and its leader.
+     * </pre>
+     *
+     * <code>.holdfast.v1.ClusterRef cluster = 1 [json_name = "cluster"];</code>
+     * @return The cluster.
+     */
+    dev.holdfast.internal.gen.TypesProto.ClusterRef getCluster();
+    /**
+     * <pre>
+     * The current term and its leader.
+     * </pre>
+     *
+     * <code>.holdfast.v1.ClusterRef cluster = 1 [json_name = "cluster"];</code>
+     */
+    dev.holdfast.internal.gen.TypesProto.ClusterRefOrBuilder getClusterOrBuilder();
+  }
+  /**
+   * <pre>
+   * AwaitLeaderResponse identifies the leader.
+   * </pre>
+   *
+   * Protobuf type {@code holdfast.v1.AwaitLeaderResponse}
+   */
+  public static final class AwaitLeaderResponse extends
+      com.google.protobuf.GeneratedMessageV3 implements
+      // @@protoc_insertion_point(message_implements:holdfast.v1.AwaitLeaderResponse)
+      AwaitLeaderResponseOrBuilder {
+  private static final long serialVersionUID = 0L;
+    // Use AwaitLeaderResponse.newBuilder() to construct.
+    private AwaitLeaderResponse(com.google.protobuf.GeneratedMessageV3.Builder<?> builder) {
+      super(builder);
+    }
+    private AwaitLeaderResponse() {
+    }
+
+    @java.lang.Override
+    @SuppressWarnings({"unused"})
+    protected java.lang.Object newInstance(
+        UnusedPrivateParameter unused) {
+      return new AwaitLeaderResponse();
+    }
+
+    public static final com.google.protobuf.Descriptors.Descriptor
+        getDescriptor() {
+      return dev.holdfast.internal.gen.ClusterProto.internal_static_holdfast_v1_AwaitLeaderResponse_descriptor;
+    }
+
+    @java.lang.Override
+    protected com.google.protobuf.GeneratedMessageV3.FieldAccessorTable
+        internalGetFieldAccessorTable() {
+      return dev.holdfast.internal.gen.ClusterProto.internal_static_holdfast_v1_AwaitLeaderResponse_fieldAccessorTable
+          .ensureFieldAccessorsInitialized(
+              dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse.class, dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse.Builder.class);
+    }
+
+    private int bitField0_;
+    public static final int CLUSTER_FIELD_NUMBER = 1;
+    private dev.holdfast.internal.gen.TypesProto.ClusterRef cluster_;
+    /**
+     * <pre>
+     * The current term and its leader.
+     * </pre>
+     *
+     * <code>.holdfast.v1.ClusterRef cluster = 1 [json_name = "cluster"];</code>
+     * @return Whether the cluster field is set.
+     */
+    @java.lang.Override
+    public boolean hasCluster() {
+      return ((bitField0_ & 0x00000001) != 0);
+    }
+    /**
+     * <pre>
+     * The current term and its leader.
+     * </pre>
+     *
+     * <code>.holdfast.v1.ClusterRef cluster = 1 [json_name = "cluster"];</code>
+     * @return The cluster.
+     */
+    @java.lang.Override
+    public dev.holdfast.internal.gen.TypesProto.ClusterRef getCluster() {
+      return cluster_ == null ? dev.holdfast.internal.gen.TypesProto.ClusterRef.getDefaultInstance() : cluster_;
+    }
+    /**
+     * <pre>
+     * The current term and its leader.
+     * </pre>
+     *
+     * <code>.holdfast.v1.ClusterRef cluster = 1 [json_name = "cluster"];</code>
+     */
+    @java.lang.Override
+    public dev.holdfast.internal.gen.TypesProto.ClusterRefOrBuilder getClusterOrBuilder() {
+      return cluster_ == null ? dev.holdfast.internal.gen.TypesProto.ClusterRef.getDefaultInstance() : cluster_;
+    }
+
+    private byte memoizedIsInitialized = -1;
+    @java.lang.Override
+    public final boolean isInitialized() {
+      byte isInitialized = memoizedIsInitialized;
+      if (isInitialized == 1) return true;
+      if (isInitialized == 0) return false;
+
+      memoizedIsInitialized = 1;
+      return true;
+    }
+
+    @java.lang.Override
+    public void writeTo(com.google.protobuf.CodedOutputStream output)
+                        throws java.io.IOException {
+      if (((bitField0_ & 0x00000001) != 0)) {
+        output.writeMessage(1, getCluster());
+      }
+      getUnknownFields().writeTo(output);
+    }
+
+    @java.lang.Override
+    public int getSerializedSize() {
+      int size = memoizedSize;
+      if (size != -1) return size;
+
+      size = 0;
+      if (((bitField0_ & 0x00000001) != 0)) {
+        size += com.google.protobuf.CodedOutputStream
+          .computeMessageSize(1, getCluster());
+      }
+      size += getUnknownFields().getSerializedSize();
+      memoizedSize = size;
+      return size;
+    }
+
+    @java.lang.Override
+    public boolean equals(final java.lang.Object obj) {
+      if (obj == this) {
+       return true;
+      }
+      if (!(obj instanceof dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse)) {
+        return super.equals(obj);
+      }
+      dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse other = (dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse) obj;
+
+      if (hasCluster() != other.hasCluster()) return false;
+      if (hasCluster()) {
+        if (!getCluster()
+            .equals(other.getCluster())) return false;
+      }
+      if (!getUnknownFields().equals(other.getUnknownFields())) return false;
+      return true;
+    }
+
+    @java.lang.Override
+    public int hashCode() {
+      if (memoizedHashCode != 0) {
+        return memoizedHashCode;
+      }
+      int hash = 41;
+      hash = (19 * hash) + getDescriptor().hashCode();
+      if (hasCluster()) {
+        hash = (37 * hash) + CLUSTER_FIELD_NUMBER;
+        hash = (53 * hash) + getCluster().hashCode();
+      }
+      hash = (29 * hash) + getUnknownFields().hashCode();
+      memoizedHashCode = hash;
+      return hash;
+    }
+
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse parseFrom(
+        java.nio.ByteBuffer data)
+        throws com.google.protobuf.InvalidProtocolBufferException {
+      return PARSER.parseFrom(data);
+    }
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse parseFrom(
+        java.nio.ByteBuffer data,
+        com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+        throws com.google.protobuf.InvalidProtocolBufferException {
+      return PARSER.parseFrom(data, extensionRegistry);
+    }
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse parseFrom(
+        com.google.protobuf.ByteString data)
+        throws com.google.protobuf.InvalidProtocolBufferException {
+      return PARSER.parseFrom(data);
+    }
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse parseFrom(
+        com.google.protobuf.ByteString data,
+        com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+        throws com.google.protobuf.InvalidProtocolBufferException {
+      return PARSER.parseFrom(data, extensionRegistry);
+    }
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse parseFrom(byte[] data)
+        throws com.google.protobuf.InvalidProtocolBufferException {
+      return PARSER.parseFrom(data);
+    }
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse parseFrom(
+        byte[] data,
+        com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+        throws com.google.protobuf.InvalidProtocolBufferException {
+      return PARSER.parseFrom(data, extensionRegistry);
+    }
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse parseFrom(java.io.InputStream input)
+        throws java.io.IOException {
+      return com.google.protobuf.GeneratedMessageV3
+          .parseWithIOException(PARSER, input);
+    }
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse parseFrom(
+        java.io.InputStream input,
+        com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+        throws java.io.IOException {
+      return com.google.protobuf.GeneratedMessageV3
+          .parseWithIOException(PARSER, input, extensionRegistry);
+    }
+
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse parseDelimitedFrom(java.io.InputStream input)
+        throws java.io.IOException {
+      return com.google.protobuf.GeneratedMessageV3
+          .parseDelimitedWithIOException(PARSER, input);
+    }
+
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse parseDelimitedFrom(
+        java.io.InputStream input,
+        com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+        throws java.io.IOException {
+      return com.google.protobuf.GeneratedMessageV3
+          .parseDelimitedWithIOException(PARSER, input, extensionRegistry);
+    }
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse parseFrom(
+        com.google.protobuf.CodedInputStream input)
+        throws java.io.IOException {
+      return com.google.protobuf.GeneratedMessageV3
+          .parseWithIOException(PARSER, input);
+    }
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse parseFrom(
+        com.google.protobuf.CodedInputStream input,
+        com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+        throws java.io.IOException {
+      return com.google.protobuf.GeneratedMessageV3
+          .parseWithIOException(PARSER, input, extensionRegistry);
+    }
+
+    @java.lang.Override
+    public Builder newBuilderForType() { return newBuilder(); }
+    public static Builder newBuilder() {
+      return DEFAULT_INSTANCE.toBuilder();
+    }
+    public static Builder newBuilder(dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse prototype) {
+      return DEFAULT_INSTANCE.toBuilder().mergeFrom(prototype);
+    }
+    @java.lang.Override
+    public Builder toBuilder() {
+      return this == DEFAULT_INSTANCE
+          ? new Builder() : new Builder().mergeFrom(this);
+    }
+
+    @java.lang.Override
+    protected Builder newBuilderForType(
+        com.google.protobuf.GeneratedMessageV3.BuilderParent parent) {
+      Builder builder = new Builder(parent);
+      return builder;
+    }
+    /**
+     * <pre>
+     * AwaitLeaderResponse identifies the leader.
+     * </pre>
+     *
+     * Protobuf type {@code holdfast.v1.AwaitLeaderResponse}
+     */
+    public static final class Builder extends
+        com.google.protobuf.GeneratedMessageV3.Builder<Builder> implements
+        // @@protoc_insertion_point(builder_implements:holdfast.v1.AwaitLeaderResponse)
+        dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponseOrBuilder {
+      public static final com.google.protobuf.Descriptors.Descriptor
+          getDescriptor() {
+        return dev.holdfast.internal.gen.ClusterProto.internal_static_holdfast_v1_AwaitLeaderResponse_descriptor;
+      }
+
+      @java.lang.Override
+      protected com.google.protobuf.GeneratedMessageV3.FieldAccessorTable
+          internalGetFieldAccessorTable() {
+        return dev.holdfast.internal.gen.ClusterProto.internal_static_holdfast_v1_AwaitLeaderResponse_fieldAccessorTable
+            .ensureFieldAccessorsInitialized(
+                dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse.class, dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse.Builder.class);
+      }
+
+      // Construct using dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse.newBuilder()
+      private Builder() {
+        maybeForceBuilderInitialization();
+      }
+
+      private Builder(
+          com.google.protobuf.GeneratedMessageV3.BuilderParent parent) {
+        super(parent);
+        maybeForceBuilderInitialization();
+      }
+      private void maybeForceBuilderInitialization() {
+        if (com.google.protobuf.GeneratedMessageV3
+                .alwaysUseFieldBuilders) {
+          getClusterFieldBuilder();
+        }
+      }
+      @java.lang.Override
+      public Builder clear() {
+        super.clear();
+        bitField0_ = 0;
+        cluster_ = null;
+        if (clusterBuilder_ != null) {
+          clusterBuilder_.dispose();
+          clusterBuilder_ = null;
+        }
+        return this;
+      }
+
+      @java.lang.Override
+      public com.google.protobuf.Descriptors.Descriptor
+          getDescriptorForType() {
+        return dev.holdfast.internal.gen.ClusterProto.internal_static_holdfast_v1_AwaitLeaderResponse_descriptor;
+      }
+
+      @java.lang.Override
+      public dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse getDefaultInstanceForType() {
+        return dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse.getDefaultInstance();
+      }
+
+      @java.lang.Override
+      public dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse build() {
+        dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse result = buildPartial();
+        if (!result.isInitialized()) {
+          throw newUninitializedMessageException(result);
+        }
+        return result;
+      }
+
+      @java.lang.Override
+      public dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse buildPartial() {
+        dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse result = new dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse(this);
+        if (bitField0_ != 0) { buildPartial0(result); }
+        onBuilt();
+        return result;
+      }
+
+      private void buildPartial0(dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse result) {
+        int from_bitField0_ = bitField0_;
+        int to_bitField0_ = 0;
+        if (((from_bitField0_ & 0x00000001) != 0)) {
+          result.cluster_ = clusterBuilder_ == null
+              ? cluster_
+              : clusterBuilder_.build();
+          to_bitField0_ |= 0x00000001;
+        }
+        result.bitField0_ |= to_bitField0_;
+      }
+
+      @java.lang.Override
+      public Builder clone() {
+        return super.clone();
+      }
+      @java.lang.Override
+      public Builder setField(
+          com.google.protobuf.Descriptors.FieldDescriptor field,
+          java.lang.Object value) {
+        return super.setField(field, value);
+      }
+      @java.lang.Override
+      public Builder clearField(
+          com.google.protobuf.Descriptors.FieldDescriptor field) {
+        return super.clearField(field);
+      }
+      @java.lang.Override
+      public Builder clearOneof(
+          com.google.protobuf.Descriptors.OneofDescriptor oneof) {
+        return super.clearOneof(oneof);
+      }
+      @java.lang.Override
+      public Builder setRepeatedField(
+          com.google.protobuf.Descriptors.FieldDescriptor field,
+          int index, java.lang.Object value) {
+        return super.setRepeatedField(field, index, value);
+      }
+      @java.lang.Override
+      public Builder addRepeatedField(
+          com.google.protobuf.Descriptors.FieldDescriptor field,
+          java.lang.Object value) {
+        return super.addRepeatedField(field, value);
+      }
+      @java.lang.Override
+      public Builder mergeFrom(com.google.protobuf.Message other) {
+        if (other instanceof dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse) {
+          return mergeFrom((dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse)other);
+        } else {
+          super.mergeFrom(other);
+          return this;
+        }
+      }
+
+      public Builder mergeFrom(dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse other) {
+        if (other == dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse.getDefaultInstance()) return this;
+        if (other.hasCluster()) {
+          mergeCluster(other.getCluster());
+        }
+        this.mergeUnknownFields(other.getUnknownFields());
+        onChanged();
+        return this;
+      }
+
+      @java.lang.Override
+      public final boolean isInitialized() {
+        return true;
+      }
+
+      @java.lang.Override
+      public Builder mergeFrom(
+          com.google.protobuf.CodedInputStream input,
+          com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+          throws java.io.IOException {
+        if (extensionRegistry == null) {
+          throw new java.lang.NullPointerException();
+        }
+        try {
+          boolean done = false;
+          while (!done) {
+            int tag = input.readTag();
+            switch (tag) {
+              case 0:
+                done = true;
+                break;
+              case 10: {
+                input.readMessage(
+                    getClusterFieldBuilder().getBuilder(),
+                    extensionRegistry);
+                bitField0_ |= 0x00000001;
+                break;
+              } // case 10
+              default: {
+                if (!super.parseUnknownField(input, extensionRegistry, tag)) {
+                  done = true; // was an endgroup tag
+                }
+                break;
+              } // default:
+            } // switch (tag)
+          } // while (!done)
+        } catch (com.google.protobuf.InvalidProtocolBufferException e) {
+          throw e.unwrapIOException();
+        } finally {
+          onChanged();
+        } // finally
+        return this;
+      }
+      private int bitField0_;
+
+      private dev.holdfast.internal.gen.TypesProto.ClusterRef cluster_;
+      private com.google.protobuf.SingleFieldBuilderV3<
+          dev.holdfast.internal.gen.TypesProto.ClusterRef, dev.holdfast.internal.gen.TypesProto.ClusterRef.Builder, dev.holdfast.internal.gen.TypesProto.ClusterRefOrBuilder> clusterBuilder_;
+      /**
+       * <pre>
+       * The current term and its leader.
+       * </pre>
+       *
+       * <code>.holdfast.v1.ClusterRef cluster = 1 [json_name = "cluster"];</code>
+       * @return Whether the cluster field is set.
+       */
+      public boolean hasCluster() {
+        return ((bitField0_ & 0x00000001) != 0);
+      }
+      /**
+       * <pre>
+       * The current term and its leader.
+       * </pre>
+       *
+       * <code>.holdfast.v1.ClusterRef cluster = 1 [json_name = "cluster"];</code>
+       * @return The cluster.
+       */
+      public dev.holdfast.internal.gen.TypesProto.ClusterRef getCluster() {
+        if (clusterBuilder_ == null) {
+          return cluster_ == null ? dev.holdfast.internal.gen.TypesProto.ClusterRef.getDefaultInstance() : cluster_;
+        } else {
+          return clusterBuilder_.getMessage();
+        }
+      }
+      /**
+       * <pre>
+       * The current term and its leader.
+       * </pre>
+       *
+       * <code>.holdfast.v1.ClusterRef cluster = 1 [json_name = "cluster"];</code>
+       */
+      public Builder setCluster(dev.holdfast.internal.gen.TypesProto.ClusterRef value) {
+        if (clusterBuilder_ == null) {
+          if (value == null) {
+            throw new NullPointerException();
+          }
+          cluster_ = value;
+        } else {
+          clusterBuilder_.setMessage(value);
+        }
+        bitField0_ |= 0x00000001;
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * The current term and its leader.
+       * </pre>
+       *
+       * <code>.holdfast.v1.ClusterRef cluster = 1 [json_name = "cluster"];</code>
+       */
+      public Builder setCluster(
+          dev.holdfast.internal.gen.TypesProto.ClusterRef.Builder builderForValue) {
+        if (clusterBuilder_ == null) {
+          cluster_ = builderForValue.build();
+        } else {
+          clusterBuilder_.setMessage(builderForValue.build());
+        }
+        bitField0_ |= 0x00000001;
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * The current term and its leader.
+       * </pre>
+       *
+       * <code>.holdfast.v1.ClusterRef cluster = 1 [json_name = "cluster"];</code>
+       */
+      public Builder mergeCluster(dev.holdfast.internal.gen.TypesProto.ClusterRef value) {
+        if (clusterBuilder_ == null) {
+          if (((bitField0_ & 0x00000001) != 0) &&
+            cluster_ != null &&
+            cluster_ != dev.holdfast.internal.gen.TypesProto.ClusterRef.getDefaultInstance()) {
+            getClusterBuilder().mergeFrom(value);
+          } else {
+            cluster_ = value;
+          }
+        } else {
+          clusterBuilder_.mergeFrom(value);
+        }
+        if (cluster_ != null) {
+          bitField0_ |= 0x00000001;
+          onChanged();
+        }
+        return this;
+      }
+      /**
+       * <pre>
+       * The current term and its leader.
+       * </pre>
+       *
+       * <code>.holdfast.v1.ClusterRef cluster = 1 [json_name = "cluster"];</code>
+       */
+      public Builder clearCluster() {
+        bitField0_ = (bitField0_ & ~0x00000001);
+        cluster_ = null;
+        if (clusterBuilder_ != null) {
+          clusterBuilder_.dispose();
+          clusterBuilder_ = null;
+        }
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * The current term and its leader.
+       * </pre>
+       *
+       * <code>.holdfast.v1.ClusterRef cluster = 1 [json_name = "cluster"];</code>
+       */
+      public dev.holdfast.internal.gen.TypesProto.ClusterRef.Builder getClusterBuilder() {
+        bitField0_ |= 0x00000001;
+        onChanged();
+        return getClusterFieldBuilder().getBuilder();
+      }
+      /**
+       * <pre>
+       * The current term and its leader.
+       * </pre>
+       *
+       * <code>.holdfast.v1.ClusterRef cluster = 1 [json_name = "cluster"];</code>
+       */
+      public dev.holdfast.internal.gen.TypesProto.ClusterRefOrBuilder getClusterOrBuilder() {
+        if (clusterBuilder_ != null) {
+          return clusterBuilder_.getMessageOrBuilder();
+        } else {
+          return cluster_ == null ?
+              dev.holdfast.internal.gen.TypesProto.ClusterRef.getDefaultInstance() : cluster_;
+        }
+      }
+      /**
+       * <pre>
+       * The current term and its leader.
+       * </pre>
+       *
+       * <code>.holdfast.v1.ClusterRef cluster = 1 [json_name = "cluster"];</code>
+       */
+      private com.google.protobuf.SingleFieldBuilderV3<
+          dev.holdfast.internal.gen.TypesProto.ClusterRef, dev.holdfast.internal.gen.TypesProto.ClusterRef.Builder, dev.holdfast.internal.gen.TypesProto.ClusterRefOrBuilder> 
+          getClusterFieldBuilder() {
+        if (clusterBuilder_ == null) {
+          clusterBuilder_ = new com.google.protobuf.SingleFieldBuilderV3<
+              dev.holdfast.internal.gen.TypesProto.ClusterRef, dev.holdfast.internal.gen.TypesProto.ClusterRef.Builder, dev.holdfast.internal.gen.TypesProto.ClusterRefOrBuilder>(
+                  getCluster(),
+                  getParentForChildren(),
+                  isClean());
+          cluster_ = null;
+        }
+        return clusterBuilder_;
+      }
+      @java.lang.Override
+      public final Builder setUnknownFields(
+          final com.google.protobuf.UnknownFieldSet unknownFields) {
+        return super.setUnknownFields(unknownFields);
+      }
+
+      @java.lang.Override
+      public final Builder mergeUnknownFields(
+          final com.google.protobuf.UnknownFieldSet unknownFields) {
+        return super.mergeUnknownFields(unknownFields);
+      }
+
+
+      // @@protoc_insertion_point(builder_scope:holdfast.v1.AwaitLeaderResponse)
+    }
+
+    // @@protoc_insertion_point(class_scope:holdfast.v1.AwaitLeaderResponse)
+    private static final dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse DEFAULT_INSTANCE;
+    static {
+      DEFAULT_INSTANCE = new dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse();
+    }
+
+    public static dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse getDefaultInstance() {
+      return DEFAULT_INSTANCE;
+    }
+
+    private static final com.google.protobuf.Parser<AwaitLeaderResponse>
+        PARSER = new com.google.protobuf.AbstractParser<AwaitLeaderResponse>() {
+      @java.lang.Override
+      public AwaitLeaderResponse parsePartialFrom(
+          com.google.protobuf.CodedInputStream input,
+          com.google.protobuf.ExtensionRegistryLite extensionRegistry)
+          throws com.google.protobuf.InvalidProtocolBufferException {
+        Builder builder = newBuilder();
+        try {
+          builder.mergeFrom(input, extensionRegistry);
+        } catch (com.google.protobuf.InvalidProtocolBufferException e) {
+          throw e.setUnfinishedMessage(builder.buildPartial());
+        } catch (com.google.protobuf.UninitializedMessageException e) {
+          throw e.asInvalidProtocolBufferException().setUnfinishedMessage(builder.buildPartial());
+        } catch (java.io.IOException e) {
+          throw new com.google.protobuf.InvalidProtocolBufferException(e)
+              .setUnfinishedMessage(builder.buildPartial());
+        }
+        return builder.buildPartial();
+      }
+    };
+
+    public static com.google.protobuf.Parser<AwaitLeaderResponse> parser() {
+      return PARSER;
+    }
+
+    @java.lang.Override
+    public com.google.protobuf.Parser<AwaitLeaderResponse> getParserForType() {
+      return PARSER;
+    }
+
+    @java.lang.Override
+    public dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse getDefaultInstanceForType() {
+      return DEFAULT_INSTANCE;
+    }
+
+  }
+
   public interface MemberOrBuilder extends
       // @@protoc_insertion_point(interface_extends:holdfast.v1.Member)
       com.google.protobuf.MessageOrBuilder {
@@ -9615,6 +10800,16 @@ public final class ClusterProto {
     com.google.protobuf.GeneratedMessageV3.FieldAccessorTable
       internal_static_holdfast_v1_GetStatusResponse_fieldAccessorTable;
   private static final com.google.protobuf.Descriptors.Descriptor
+    internal_static_holdfast_v1_AwaitLeaderRequest_descriptor;
+  private static final 
+    com.google.protobuf.GeneratedMessageV3.FieldAccessorTable
+      internal_static_holdfast_v1_AwaitLeaderRequest_fieldAccessorTable;
+  private static final com.google.protobuf.Descriptors.Descriptor
+    internal_static_holdfast_v1_AwaitLeaderResponse_descriptor;
+  private static final 
+    com.google.protobuf.GeneratedMessageV3.FieldAccessorTable
+      internal_static_holdfast_v1_AwaitLeaderResponse_fieldAccessorTable;
+  private static final com.google.protobuf.Descriptors.Descriptor
     internal_static_holdfast_v1_Member_descriptor;
   private static final 
     com.google.protobuf.GeneratedMessageV3.FieldAccessorTable
@@ -9684,42 +10879,47 @@ public final class ClusterProto {
       "rsion\030\014 \001(\tR\rserverVersion\0221\n\006uptime\030\r \001" +
       "(\0132\031.google.protobuf.DurationR\006uptime\022\030\n" +
       "\007healthy\030\016 \001(\010R\007healthy\022\037\n\013memory_full\030\017" +
-      " \001(\010R\nmemoryFull\"\323\001\n\006Member\022\027\n\007node_id\030\001" +
-      " \001(\tR\006nodeId\022!\n\014peer_address\030\002 \001(\tR\013peer" +
-      "Address\022\035\n\nclient_url\030\003 \001(\tR\tclientUrl\022+" +
-      "\n\004role\030\004 \001(\0162\027.holdfast.v1.MemberRoleR\004r" +
-      "ole\022\034\n\treachable\030\005 \001(\010R\treachable\022#\n\rapp" +
-      "lied_index\030\006 \001(\004R\014appliedIndex\"N\n\020AddMem" +
-      "berRequest\022\027\n\007node_id\030\001 \001(\tR\006nodeId\022!\n\014p" +
-      "eer_address\030\002 \001(\tR\013peerAddress\"F\n\021AddMem" +
-      "berResponse\0221\n\007cluster\030\001 \001(\0132\027.holdfast." +
-      "v1.ClusterRefR\007cluster\"/\n\024PromoteMemberR" +
-      "equest\022\027\n\007node_id\030\001 \001(\tR\006nodeId\"\027\n\025Promo" +
-      "teMemberResponse\".\n\023RemoveMemberRequest\022" +
-      "\027\n\007node_id\030\001 \001(\tR\006nodeId\"\026\n\024RemoveMember" +
-      "Response\"4\n\031TransferLeadershipRequest\022\027\n" +
-      "\007node_id\030\001 \001(\tR\006nodeId\"9\n\032TransferLeader" +
-      "shipResponse\022\033\n\tleader_id\030\001 \001(\tR\010leaderI" +
-      "d*t\n\nMemberRole\022\033\n\027MEMBER_ROLE_UNSPECIFI" +
-      "ED\020\000\022\026\n\022MEMBER_ROLE_LEADER\020\001\022\030\n\024MEMBER_R" +
-      "OLE_FOLLOWER\020\002\022\027\n\023MEMBER_ROLE_LEARNER\020\0032" +
-      "\274\003\n\016ClusterService\022J\n\tGetStatus\022\035.holdfa" +
-      "st.v1.GetStatusRequest\032\036.holdfast.v1.Get" +
-      "StatusResponse\022J\n\tAddMember\022\035.holdfast.v" +
-      "1.AddMemberRequest\032\036.holdfast.v1.AddMemb" +
-      "erResponse\022V\n\rPromoteMember\022!.holdfast.v" +
-      "1.PromoteMemberRequest\032\".holdfast.v1.Pro" +
-      "moteMemberResponse\022S\n\014RemoveMember\022 .hol" +
-      "dfast.v1.RemoveMemberRequest\032!.holdfast." +
-      "v1.RemoveMemberResponse\022e\n\022TransferLeade" +
-      "rship\022&.holdfast.v1.TransferLeadershipRe" +
-      "quest\032\'.holdfast.v1.TransferLeadershipRe" +
-      "sponseB\272\001\n\031dev.holdfast.internal.genB\014Cl" +
-      "usterProtoZDgithub.com/holdfast-dev/hold" +
-      "fast/proto/gen/go/holdfast/v1;holdfastv1" +
-      "\242\002\003HXX\252\002\013Holdfast.V1\312\002\013Holdfast\\V1\342\002\027Hol" +
-      "dfast\\V1\\GPBMetadata\352\002\014Holdfast::V1b\006pro" +
-      "to3"
+      " \001(\010R\nmemoryFull\"3\n\022AwaitLeaderRequest\022\035" +
+      "\n\nafter_term\030\001 \001(\004R\tafterTerm\"H\n\023AwaitLe" +
+      "aderResponse\0221\n\007cluster\030\001 \001(\0132\027.holdfast" +
+      ".v1.ClusterRefR\007cluster\"\323\001\n\006Member\022\027\n\007no" +
+      "de_id\030\001 \001(\tR\006nodeId\022!\n\014peer_address\030\002 \001(" +
+      "\tR\013peerAddress\022\035\n\nclient_url\030\003 \001(\tR\tclie" +
+      "ntUrl\022+\n\004role\030\004 \001(\0162\027.holdfast.v1.Member" +
+      "RoleR\004role\022\034\n\treachable\030\005 \001(\010R\treachable" +
+      "\022#\n\rapplied_index\030\006 \001(\004R\014appliedIndex\"N\n" +
+      "\020AddMemberRequest\022\027\n\007node_id\030\001 \001(\tR\006node" +
+      "Id\022!\n\014peer_address\030\002 \001(\tR\013peerAddress\"F\n" +
+      "\021AddMemberResponse\0221\n\007cluster\030\001 \001(\0132\027.ho" +
+      "ldfast.v1.ClusterRefR\007cluster\"/\n\024Promote" +
+      "MemberRequest\022\027\n\007node_id\030\001 \001(\tR\006nodeId\"\027" +
+      "\n\025PromoteMemberResponse\".\n\023RemoveMemberR" +
+      "equest\022\027\n\007node_id\030\001 \001(\tR\006nodeId\"\026\n\024Remov" +
+      "eMemberResponse\"4\n\031TransferLeadershipReq" +
+      "uest\022\027\n\007node_id\030\001 \001(\tR\006nodeId\"9\n\032Transfe" +
+      "rLeadershipResponse\022\033\n\tleader_id\030\001 \001(\tR\010" +
+      "leaderId*t\n\nMemberRole\022\033\n\027MEMBER_ROLE_UN" +
+      "SPECIFIED\020\000\022\026\n\022MEMBER_ROLE_LEADER\020\001\022\030\n\024M" +
+      "EMBER_ROLE_FOLLOWER\020\002\022\027\n\023MEMBER_ROLE_LEA" +
+      "RNER\020\0032\216\004\n\016ClusterService\022J\n\tGetStatus\022\035" +
+      ".holdfast.v1.GetStatusRequest\032\036.holdfast" +
+      ".v1.GetStatusResponse\022P\n\013AwaitLeader\022\037.h" +
+      "oldfast.v1.AwaitLeaderRequest\032 .holdfast" +
+      ".v1.AwaitLeaderResponse\022J\n\tAddMember\022\035.h" +
+      "oldfast.v1.AddMemberRequest\032\036.holdfast.v" +
+      "1.AddMemberResponse\022V\n\rPromoteMember\022!.h" +
+      "oldfast.v1.PromoteMemberRequest\032\".holdfa" +
+      "st.v1.PromoteMemberResponse\022S\n\014RemoveMem" +
+      "ber\022 .holdfast.v1.RemoveMemberRequest\032!." +
+      "holdfast.v1.RemoveMemberResponse\022e\n\022Tran" +
+      "sferLeadership\022&.holdfast.v1.TransferLea" +
+      "dershipRequest\032\'.holdfast.v1.TransferLea" +
+      "dershipResponseB\272\001\n\031dev.holdfast.interna" +
+      "l.genB\014ClusterProtoZDgithub.com/holdfast" +
+      "-dev/holdfast/proto/gen/go/holdfast/v1;h" +
+      "oldfastv1\242\002\003HXX\252\002\013Holdfast.V1\312\002\013Holdfast" +
+      "\\V1\342\002\027Holdfast\\V1\\GPBMetadata\352\002\014Holdfast" +
+      "::V1b\006proto3"
     };
     descriptor = com.google.protobuf.Descriptors.FileDescriptor
       .internalBuildGeneratedFileFrom(descriptorData,
@@ -9739,56 +10939,68 @@ public final class ClusterProto {
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_GetStatusResponse_descriptor,
         new java.lang.String[] { "Cluster", "NodeId", "LeaderId", "Term", "Members", "Stamp", "StateHash", "SemanticsVersion", "Sessions", "Grants", "Waiting", "ServerVersion", "Uptime", "Healthy", "MemoryFull", });
-    internal_static_holdfast_v1_Member_descriptor =
+    internal_static_holdfast_v1_AwaitLeaderRequest_descriptor =
       getDescriptor().getMessageTypes().get(2);
+    internal_static_holdfast_v1_AwaitLeaderRequest_fieldAccessorTable = new
+      com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
+        internal_static_holdfast_v1_AwaitLeaderRequest_descriptor,
+        new java.lang.String[] { "AfterTerm", });
+    internal_static_holdfast_v1_AwaitLeaderResponse_descriptor =
+      getDescriptor().getMessageTypes().get(3);
+    internal_static_holdfast_v1_AwaitLeaderResponse_fieldAccessorTable = new
+      com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
+        internal_static_holdfast_v1_AwaitLeaderResponse_descriptor,
+        new java.lang.String[] { "Cluster", });
+    internal_static_holdfast_v1_Member_descriptor =
+      getDescriptor().getMessageTypes().get(4);
     internal_static_holdfast_v1_Member_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_Member_descriptor,
         new java.lang.String[] { "NodeId", "PeerAddress", "ClientUrl", "Role", "Reachable", "AppliedIndex", });
     internal_static_holdfast_v1_AddMemberRequest_descriptor =
-      getDescriptor().getMessageTypes().get(3);
+      getDescriptor().getMessageTypes().get(5);
     internal_static_holdfast_v1_AddMemberRequest_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_AddMemberRequest_descriptor,
         new java.lang.String[] { "NodeId", "PeerAddress", });
     internal_static_holdfast_v1_AddMemberResponse_descriptor =
-      getDescriptor().getMessageTypes().get(4);
+      getDescriptor().getMessageTypes().get(6);
     internal_static_holdfast_v1_AddMemberResponse_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_AddMemberResponse_descriptor,
         new java.lang.String[] { "Cluster", });
     internal_static_holdfast_v1_PromoteMemberRequest_descriptor =
-      getDescriptor().getMessageTypes().get(5);
+      getDescriptor().getMessageTypes().get(7);
     internal_static_holdfast_v1_PromoteMemberRequest_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_PromoteMemberRequest_descriptor,
         new java.lang.String[] { "NodeId", });
     internal_static_holdfast_v1_PromoteMemberResponse_descriptor =
-      getDescriptor().getMessageTypes().get(6);
+      getDescriptor().getMessageTypes().get(8);
     internal_static_holdfast_v1_PromoteMemberResponse_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_PromoteMemberResponse_descriptor,
         new java.lang.String[] { });
     internal_static_holdfast_v1_RemoveMemberRequest_descriptor =
-      getDescriptor().getMessageTypes().get(7);
+      getDescriptor().getMessageTypes().get(9);
     internal_static_holdfast_v1_RemoveMemberRequest_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_RemoveMemberRequest_descriptor,
         new java.lang.String[] { "NodeId", });
     internal_static_holdfast_v1_RemoveMemberResponse_descriptor =
-      getDescriptor().getMessageTypes().get(8);
+      getDescriptor().getMessageTypes().get(10);
     internal_static_holdfast_v1_RemoveMemberResponse_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_RemoveMemberResponse_descriptor,
         new java.lang.String[] { });
     internal_static_holdfast_v1_TransferLeadershipRequest_descriptor =
-      getDescriptor().getMessageTypes().get(9);
+      getDescriptor().getMessageTypes().get(11);
     internal_static_holdfast_v1_TransferLeadershipRequest_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_TransferLeadershipRequest_descriptor,
         new java.lang.String[] { "NodeId", });
     internal_static_holdfast_v1_TransferLeadershipResponse_descriptor =
-      getDescriptor().getMessageTypes().get(10);
+      getDescriptor().getMessageTypes().get(12);
     internal_static_holdfast_v1_TransferLeadershipResponse_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_TransferLeadershipResponse_descriptor,

@@ -2602,6 +2602,16 @@ public final class TypesProto {
      */
     com.google.protobuf.ByteString
         getLeaderBytes();
+
+    /**
+     * <pre>
+     * Raft term of the responding node; see ClusterService.AwaitLeader.
+     * </pre>
+     *
+     * <code>uint64 term = 4 [json_name = "term"];</code>
+     * @return The term.
+     */
+    long getTerm();
   }
   /**
    * <pre>
@@ -2753,6 +2763,21 @@ public final class TypesProto {
       }
     }
 
+    public static final int TERM_FIELD_NUMBER = 4;
+    private long term_ = 0L;
+    /**
+     * <pre>
+     * Raft term of the responding node; see ClusterService.AwaitLeader.
+     * </pre>
+     *
+     * <code>uint64 term = 4 [json_name = "term"];</code>
+     * @return The term.
+     */
+    @java.lang.Override
+    public long getTerm() {
+      return term_;
+    }
+
     private byte memoizedIsInitialized = -1;
     @java.lang.Override
     public final boolean isInitialized() {
@@ -2776,6 +2801,9 @@ public final class TypesProto {
       if (!com.google.protobuf.GeneratedMessageV3.isStringEmpty(leader_)) {
         com.google.protobuf.GeneratedMessageV3.writeString(output, 3, leader_);
       }
+      if (term_ != 0L) {
+        output.writeUInt64(4, term_);
+      }
       getUnknownFields().writeTo(output);
     }
 
@@ -2794,6 +2822,10 @@ public final class TypesProto {
       }
       if (!com.google.protobuf.GeneratedMessageV3.isStringEmpty(leader_)) {
         size += com.google.protobuf.GeneratedMessageV3.computeStringSize(3, leader_);
+      }
+      if (term_ != 0L) {
+        size += com.google.protobuf.CodedOutputStream
+          .computeUInt64Size(4, term_);
       }
       size += getUnknownFields().getSerializedSize();
       memoizedSize = size;
@@ -2816,6 +2848,8 @@ public final class TypesProto {
           != other.getEpoch()) return false;
       if (!getLeader()
           .equals(other.getLeader())) return false;
+      if (getTerm()
+          != other.getTerm()) return false;
       if (!getUnknownFields().equals(other.getUnknownFields())) return false;
       return true;
     }
@@ -2833,6 +2867,9 @@ public final class TypesProto {
       hash = (53 * hash) + getEpoch();
       hash = (37 * hash) + LEADER_FIELD_NUMBER;
       hash = (53 * hash) + getLeader().hashCode();
+      hash = (37 * hash) + TERM_FIELD_NUMBER;
+      hash = (53 * hash) + com.google.protobuf.Internal.hashLong(
+          getTerm());
       hash = (29 * hash) + getUnknownFields().hashCode();
       memoizedHashCode = hash;
       return hash;
@@ -2971,6 +3008,7 @@ public final class TypesProto {
         clusterId_ = "";
         epoch_ = 0;
         leader_ = "";
+        term_ = 0L;
         return this;
       }
 
@@ -3012,6 +3050,9 @@ public final class TypesProto {
         }
         if (((from_bitField0_ & 0x00000004) != 0)) {
           result.leader_ = leader_;
+        }
+        if (((from_bitField0_ & 0x00000008) != 0)) {
+          result.term_ = term_;
         }
       }
 
@@ -3072,6 +3113,9 @@ public final class TypesProto {
           bitField0_ |= 0x00000004;
           onChanged();
         }
+        if (other.getTerm() != 0L) {
+          setTerm(other.getTerm());
+        }
         this.mergeUnknownFields(other.getUnknownFields());
         onChanged();
         return this;
@@ -3113,6 +3157,11 @@ public final class TypesProto {
                 bitField0_ |= 0x00000004;
                 break;
               } // case 26
+              case 32: {
+                term_ = input.readUInt64();
+                bitField0_ |= 0x00000008;
+                break;
+              } // case 32
               default: {
                 if (!super.parseUnknownField(input, extensionRegistry, tag)) {
                   done = true; // was an endgroup tag
@@ -3354,6 +3403,50 @@ public final class TypesProto {
         checkByteStringIsUtf8(value);
         leader_ = value;
         bitField0_ |= 0x00000004;
+        onChanged();
+        return this;
+      }
+
+      private long term_ ;
+      /**
+       * <pre>
+       * Raft term of the responding node; see ClusterService.AwaitLeader.
+       * </pre>
+       *
+       * <code>uint64 term = 4 [json_name = "term"];</code>
+       * @return The term.
+       */
+      @java.lang.Override
+      public long getTerm() {
+        return term_;
+      }
+      /**
+       * <pre>
+       * Raft term of the responding node; see ClusterService.AwaitLeader.
+       * </pre>
+       *
+       * <code>uint64 term = 4 [json_name = "term"];</code>
+       * @param value The term to set.
+       * @return This builder for chaining.
+       */
+      public Builder setTerm(long value) {
+
+        term_ = value;
+        bitField0_ |= 0x00000008;
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * Raft term of the responding node; see ClusterService.AwaitLeader.
+       * </pre>
+       *
+       * <code>uint64 term = 4 [json_name = "term"];</code>
+       * @return This builder for chaining.
+       */
+      public Builder clearTerm() {
+        bitField0_ = (bitField0_ & ~0x00000008);
+        term_ = 0L;
         onChanged();
         return this;
       }
@@ -9233,56 +9326,56 @@ public final class TypesProto {
       "fast.v1.ModeR\004mode\022\024\n\005slots\030\003 \001(\rR\005slots" +
       "\"N\n\005Stamp\022\024\n\005index\030\001 \001(\004R\005index\022\026\n\006offse" +
       "t\030\002 \001(\rR\006offset\022\027\n\007time_ms\030\003 \001(\003R\006timeMs" +
-      "\"Y\n\nClusterRef\022\035\n\ncluster_id\030\001 \001(\tR\tclus" +
+      "\"m\n\nClusterRef\022\035\n\ncluster_id\030\001 \001(\tR\tclus" +
       "terId\022\024\n\005epoch\030\002 \001(\rR\005epoch\022\026\n\006leader\030\003 " +
-      "\001(\tR\006leader\"e\n\tDeadlines\022\035\n\nsession_ms\030\001" +
-      " \001(\003R\tsessionMs\022\031\n\010lease_ms\030\002 \001(\003R\007lease" +
-      "Ms\022\036\n\013max_hold_ms\030\003 \001(\003R\tmaxHoldMs\"\337\001\n\005G" +
-      "rant\022\016\n\002id\030\001 \001(\003R\002id\022\024\n\005token\030\002 \001(\003R\005tok" +
-      "en\022*\n\006claims\030\003 \003(\0132\022.holdfast.v1.ClaimR\006" +
-      "claims\022\024\n\005depth\030\004 \001(\rR\005depth\0224\n\tdeadline" +
-      "s\030\005 \001(\0132\026.holdfast.v1.DeadlinesR\tdeadlin" +
-      "es\0228\n\nexpires_in\030\006 \001(\0132\031.google.protobuf" +
-      ".DurationR\texpiresIn\"\341\001\n\007Blocker\022\022\n\004name" +
-      "\030\001 \001(\tR\004name\022%\n\004mode\030\002 \001(\0162\021.holdfast.v1" +
-      ".ModeR\004mode\022,\n\004kind\030\003 \001(\0162\030.holdfast.v1." +
-      "BlockerKindR\004kind\022\035\n\nsession_id\030\004 \001(\004R\ts" +
-      "essionId\022\024\n\005owner\030\005 \001(\tR\005owner\022\031\n\010grant_" +
-      "id\030\006 \001(\003R\007grantId\022\035\n\nrequest_id\030\007 \001(\004R\tr" +
-      "equestId\"\232\001\n\tCycleStep\022\035\n\nsession_id\030\001 \001" +
-      "(\004R\tsessionId\022\024\n\005owner\030\002 \001(\tR\005owner\022\022\n\004n" +
-      "ame\030\003 \001(\tR\004name\022%\n\004mode\030\004 \001(\0162\021.holdfast" +
-      ".v1.ModeR\004mode\022\035\n\nrequest_id\030\005 \001(\004R\trequ" +
-      "estId\"5\n\005Cycle\022,\n\005steps\030\001 \003(\0132\026.holdfast" +
-      ".v1.CycleStepR\005steps*\237\001\n\004Mode\022\024\n\020MODE_UN" +
-      "SPECIFIED\020\000\022\031\n\025MODE_INTENTION_SHARED\020\001\022\034" +
-      "\n\030MODE_INTENTION_EXCLUSIVE\020\002\022\017\n\013MODE_SHA" +
-      "RED\020\003\022#\n\037MODE_SHARED_INTENTION_EXCLUSIVE" +
-      "\020\004\022\022\n\016MODE_EXCLUSIVE\020\005*t\n\016DeadlockAction" +
-      "\022\037\n\033DEADLOCK_ACTION_UNSPECIFIED\020\000\022\036\n\032DEA" +
-      "DLOCK_ACTION_ABORT_WAIT\020\001\022!\n\035DEADLOCK_AC" +
-      "TION_RELEASE_OWNER\020\002*\341\001\n\007Outcome\022\027\n\023OUTC" +
-      "OME_UNSPECIFIED\020\000\022\023\n\017OUTCOME_GRANTED\020\001\022\022" +
-      "\n\016OUTCOME_QUEUED\020\002\022\020\n\014OUTCOME_HELD\020\003\022\036\n\032" +
-      "OUTCOME_WAIT_LIMIT_REACHED\020\004\022\025\n\021OUTCOME_" +
-      "CANCELLED\020\005\022\033\n\027OUTCOME_DEADLOCK_VICTIM\020\006" +
-      "\022\031\n\025OUTCOME_SESSION_ENDED\020\007\022\023\n\017OUTCOME_R" +
-      "EVOKED\020\010*\241\002\n\tEndReason\022\032\n\026END_REASON_UNS" +
-      "PECIFIED\020\000\022\027\n\023END_REASON_RELEASED\020\001\022\025\n\021E" +
-      "ND_REASON_CLOSED\020\002\022\030\n\024END_REASON_ABANDON" +
-      "ED\020\003\022\036\n\032END_REASON_SESSION_EXPIRED\020\004\022\034\n\030" +
-      "END_REASON_LEASE_EXPIRED\020\005\022\037\n\033END_REASON" +
-      "_MAX_HOLD_REACHED\020\006\022\026\n\022END_REASON_REVOKE" +
-      "D\020\007\022\036\n\032END_REASON_DEADLOCK_VICTIM\020\010\022\027\n\023E" +
-      "ND_REASON_RESTORED\020\t*u\n\013BlockerKind\022\034\n\030B" +
-      "LOCKER_KIND_UNSPECIFIED\020\000\022\027\n\023BLOCKER_KIN" +
-      "D_HOLDER\020\001\022\026\n\022BLOCKER_KIND_GHOST\020\002\022\027\n\023BL" +
-      "OCKER_KIND_WAITER\020\003B\270\001\n\031dev.holdfast.int" +
-      "ernal.genB\nTypesProtoZDgithub.com/holdfa" +
-      "st-dev/holdfast/proto/gen/go/holdfast/v1" +
-      ";holdfastv1\242\002\003HXX\252\002\013Holdfast.V1\312\002\013Holdfa" +
-      "st\\V1\342\002\027Holdfast\\V1\\GPBMetadata\352\002\014Holdfa" +
-      "st::V1b\006proto3"
+      "\001(\tR\006leader\022\022\n\004term\030\004 \001(\004R\004term\"e\n\tDeadl" +
+      "ines\022\035\n\nsession_ms\030\001 \001(\003R\tsessionMs\022\031\n\010l" +
+      "ease_ms\030\002 \001(\003R\007leaseMs\022\036\n\013max_hold_ms\030\003 " +
+      "\001(\003R\tmaxHoldMs\"\337\001\n\005Grant\022\016\n\002id\030\001 \001(\003R\002id" +
+      "\022\024\n\005token\030\002 \001(\003R\005token\022*\n\006claims\030\003 \003(\0132\022" +
+      ".holdfast.v1.ClaimR\006claims\022\024\n\005depth\030\004 \001(" +
+      "\rR\005depth\0224\n\tdeadlines\030\005 \001(\0132\026.holdfast.v" +
+      "1.DeadlinesR\tdeadlines\0228\n\nexpires_in\030\006 \001" +
+      "(\0132\031.google.protobuf.DurationR\texpiresIn" +
+      "\"\341\001\n\007Blocker\022\022\n\004name\030\001 \001(\tR\004name\022%\n\004mode" +
+      "\030\002 \001(\0162\021.holdfast.v1.ModeR\004mode\022,\n\004kind\030" +
+      "\003 \001(\0162\030.holdfast.v1.BlockerKindR\004kind\022\035\n" +
+      "\nsession_id\030\004 \001(\004R\tsessionId\022\024\n\005owner\030\005 " +
+      "\001(\tR\005owner\022\031\n\010grant_id\030\006 \001(\003R\007grantId\022\035\n" +
+      "\nrequest_id\030\007 \001(\004R\trequestId\"\232\001\n\tCycleSt" +
+      "ep\022\035\n\nsession_id\030\001 \001(\004R\tsessionId\022\024\n\005own" +
+      "er\030\002 \001(\tR\005owner\022\022\n\004name\030\003 \001(\tR\004name\022%\n\004m" +
+      "ode\030\004 \001(\0162\021.holdfast.v1.ModeR\004mode\022\035\n\nre" +
+      "quest_id\030\005 \001(\004R\trequestId\"5\n\005Cycle\022,\n\005st" +
+      "eps\030\001 \003(\0132\026.holdfast.v1.CycleStepR\005steps" +
+      "*\237\001\n\004Mode\022\024\n\020MODE_UNSPECIFIED\020\000\022\031\n\025MODE_" +
+      "INTENTION_SHARED\020\001\022\034\n\030MODE_INTENTION_EXC" +
+      "LUSIVE\020\002\022\017\n\013MODE_SHARED\020\003\022#\n\037MODE_SHARED" +
+      "_INTENTION_EXCLUSIVE\020\004\022\022\n\016MODE_EXCLUSIVE" +
+      "\020\005*t\n\016DeadlockAction\022\037\n\033DEADLOCK_ACTION_" +
+      "UNSPECIFIED\020\000\022\036\n\032DEADLOCK_ACTION_ABORT_W" +
+      "AIT\020\001\022!\n\035DEADLOCK_ACTION_RELEASE_OWNER\020\002" +
+      "*\341\001\n\007Outcome\022\027\n\023OUTCOME_UNSPECIFIED\020\000\022\023\n" +
+      "\017OUTCOME_GRANTED\020\001\022\022\n\016OUTCOME_QUEUED\020\002\022\020" +
+      "\n\014OUTCOME_HELD\020\003\022\036\n\032OUTCOME_WAIT_LIMIT_R" +
+      "EACHED\020\004\022\025\n\021OUTCOME_CANCELLED\020\005\022\033\n\027OUTCO" +
+      "ME_DEADLOCK_VICTIM\020\006\022\031\n\025OUTCOME_SESSION_" +
+      "ENDED\020\007\022\023\n\017OUTCOME_REVOKED\020\010*\241\002\n\tEndReas" +
+      "on\022\032\n\026END_REASON_UNSPECIFIED\020\000\022\027\n\023END_RE" +
+      "ASON_RELEASED\020\001\022\025\n\021END_REASON_CLOSED\020\002\022\030" +
+      "\n\024END_REASON_ABANDONED\020\003\022\036\n\032END_REASON_S" +
+      "ESSION_EXPIRED\020\004\022\034\n\030END_REASON_LEASE_EXP" +
+      "IRED\020\005\022\037\n\033END_REASON_MAX_HOLD_REACHED\020\006\022" +
+      "\026\n\022END_REASON_REVOKED\020\007\022\036\n\032END_REASON_DE" +
+      "ADLOCK_VICTIM\020\010\022\027\n\023END_REASON_RESTORED\020\t" +
+      "*u\n\013BlockerKind\022\034\n\030BLOCKER_KIND_UNSPECIF" +
+      "IED\020\000\022\027\n\023BLOCKER_KIND_HOLDER\020\001\022\026\n\022BLOCKE" +
+      "R_KIND_GHOST\020\002\022\027\n\023BLOCKER_KIND_WAITER\020\003B" +
+      "\270\001\n\031dev.holdfast.internal.genB\nTypesProt" +
+      "oZDgithub.com/holdfast-dev/holdfast/prot" +
+      "o/gen/go/holdfast/v1;holdfastv1\242\002\003HXX\252\002\013" +
+      "Holdfast.V1\312\002\013Holdfast\\V1\342\002\027Holdfast\\V1\\" +
+      "GPBMetadata\352\002\014Holdfast::V1b\006proto3"
     };
     descriptor = com.google.protobuf.Descriptors.FileDescriptor
       .internalBuildGeneratedFileFrom(descriptorData,
@@ -9306,7 +9399,7 @@ public final class TypesProto {
     internal_static_holdfast_v1_ClusterRef_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_ClusterRef_descriptor,
-        new java.lang.String[] { "ClusterId", "Epoch", "Leader", });
+        new java.lang.String[] { "ClusterId", "Epoch", "Leader", "Term", });
     internal_static_holdfast_v1_Deadlines_descriptor =
       getDescriptor().getMessageTypes().get(3);
     internal_static_holdfast_v1_Deadlines_fieldAccessorTable = new
