@@ -127,7 +127,9 @@ func (a *Admin) StatusOf(ctx context.Context, endpoint string) (*Status, error) 
 	t.mu.Unlock()
 	ctx, done := a.c.whileOpen(ctx)
 	defer done()
-	answer, _, err := attempt(ctx, t, n, readCall, getStatus)
+	kind := readCall
+	kind.aside = true
+	answer, _, err := attempt(ctx, t, n, kind, getStatus)
 	if err != nil {
 		return nil, a.c.closedOr(err)
 	}

@@ -64,7 +64,7 @@ func (s *session) readEvents() (heard bool, err error) {
 	req := &v1.EventsRequest{SessionId: s.id, Cursor: s.cursor}
 	s.unlock()
 	anew := req.GetCursor() == ""
-	err = streaming(s.ctx, s.t, callKind{control: true}, s.c.cfg.streamSilence,
+	err = streaming(s.ctx, s.t, callKind{control: true, awaited: s.hasWaiters}, s.c.cfg.streamSilence,
 		func(ctx context.Context, n *clients) (*connect.ServerStreamForClient[v1.EventsResponse], error) {
 			return n.lockEvents(ctx, req)
 		},
@@ -270,6 +270,7 @@ func streaming[T any](ctx context.Context, t *transport, k callKind, silence tim
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	defer n.monitor.Untrack(n.monitor.Track(func() { cancel(errSilence) }, k.awaited))
 	if k.control {
 		r := &reading{node: n, leave: func() { cancel(nil) }}
 		t.events.Store(r)
@@ -295,6 +296,7 @@ func streaming[T any](ctx context.Context, t *transport, k callKind, silence tim
 				break
 			}
 			t.heard(c.GetCluster().GetLeader(), n)
+			n.monitor.Observe(c.GetCluster().GetTerm())
 		}
 		if !each(msg) {
 			break

@@ -10,6 +10,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/holdfast-dev/holdfast/proto/failover"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 )
@@ -25,6 +26,7 @@ const (
 type node struct {
 	url       string
 	breaker   *breaker
+	monitor   *failover.Monitor
 	silent    atomic.Bool   // nothing was answered since connections were given up
 	reachable atomic.Bool   // it was given or has answered, and has not failed since
 	drawsAt   time.Duration // when it may draw the events again; guarded by the transport

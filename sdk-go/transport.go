@@ -16,6 +16,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/holdfast-dev/holdfast/proto/failover"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
@@ -37,6 +38,7 @@ type callKind struct {
 	lane    lane          // in which its attempts take turns, if it is retried
 	timeout time.Duration // of one attempt, the first
 	longest time.Duration // of any attempt; 0: no other bound
+	awaited func() bool   // whether a caller waits for the stream; nil: always
 }
 
 var (
@@ -142,7 +144,7 @@ func (t *transport) nodeLocked(base string) *node {
 	plain := strings.HasPrefix(base, "http://")
 	overHTTP := func() *clients { return &clients{http: t.newHTTP(plain), base: base} }
 	n := &node{url: base, control: newWay(overHTTP), data: newWay(overHTTP)}
-	n.batches = n.data
+	n.batches, n.monitor = n.data, t.newMonitor(n)
 	if plain && t.dialBatches != nil {
 		n.batches = newWay(func() *clients {
 			c := overHTTP()
@@ -270,6 +272,9 @@ func (t *transport) heard(leader string, from *node) {
 // A follower tells of grants later than the leader, and a node that stands still tells of none (HF-11.7).
 func (t *transport) drawEvents() {
 	n, stream := t.answering.Load(), t.events.Load()
+	if stream != nil {
+		stream.node.monitor.Wake()
+	}
 	if n == nil || stream == nil || stream.node == n {
 		return
 	}
@@ -382,13 +387,14 @@ func once[T any](ctx context.Context, t *transport, k callKind,
 // attempt makes one call to one node.
 func attempt[T any](ctx context.Context, t *transport, n *node, k callKind,
 	f func(context.Context, *clients) (T, error)) (T, timing, error) {
-	callCtx := ctx
 	level := t.slow.level.Load()
 	timeout := k.attempt(level)
-	if timeout > 0 {
-		var cancel context.CancelFunc
-		callCtx, cancel = context.WithTimeout(ctx, timeout)
-		defer cancel()
+	callCtx, cancel := withOptionalTimeout(ctx, timeout)
+	defer cancel()
+	var tracked *failover.Call
+	if !k.aside {
+		tracked = n.monitor.Track(cancel, nil)
+		defer n.monitor.Untrack(tracked)
 	}
 	sent := t.clock.Now()
 	var answer T
@@ -402,7 +408,9 @@ func attempt[T any](ctx context.Context, t *transport, n *node, k callKind,
 	if k.batch {
 		t.batchEnded(n, err)
 	}
-	if ranOut := callCtx.Err() != nil && ctx.Err() == nil; !k.aside && (err == nil || ranOut) {
+	if err != nil && tracked.Aborted() {
+		err = n.missedElection()
+	} else if ranOut := callCtx.Err() != nil && ctx.Err() == nil; !k.aside && (err == nil || ranOut) {
 		t.slow.note(level, at.took, timeout)
 	}
 	if err == nil {
@@ -414,6 +422,7 @@ func attempt[T any](ctx context.Context, t *transport, n *node, k callKind,
 			n.reachable.Store(true)
 			t.heard(answered.GetCluster().GetLeader(), n)
 			t.answering.Store(n)
+			n.monitor.Observe(answered.GetCluster().GetTerm())
 		}
 		return answer, at, nil
 	}
@@ -422,6 +431,13 @@ func attempt[T any](ctx context.Context, t *transport, n *node, k callKind,
 		n.failed(t.clock.Now(), k)
 	}
 	return answer, at, e
+}
+
+func withOptionalTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	if timeout > 0 {
+		return context.WithTimeout(ctx, timeout)
+	}
+	return context.WithCancel(ctx)
 }
 
 // unreached says whether an error is not the server's word, but that of the way to it.

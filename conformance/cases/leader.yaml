@@ -110,6 +110,6 @@ cases:
     story:
       - A: open
       - freeze A nodes=n1
-      - A: acquire orders/42 deadline=1s -> CANCELLED|UNAVAILABLE
+      - A: acquire orders/42 deadline=500ms -> CANCELLED|UNAVAILABLE
       - wait 4s # for the check
       - A: acquire orders/42 deadline=2500ms -> granted

@@ -303,14 +303,20 @@ func (p *play) nodes(what string) ([]*servers.Node, error) {
 
 // nodeNames reads an option that says n1,n2 or leader or followers; nil if it is not given.
 func (p *play) nodeNames(option string) (names []string, _ error) {
-	if option != "leader" && option != "followers" {
-		return append(names, strings.FieldsFunc(option, func(r rune) bool { return r == ',' })...), nil
+	for _, name := range strings.FieldsFunc(option, func(r rune) bool { return r == ',' }) {
+		if name != "leader" && name != "followers" {
+			names = append(names, name)
+			continue
+		}
+		nodes, err := p.nodes(name)
+		if err != nil {
+			return nil, err
+		}
+		for _, n := range nodes {
+			names = append(names, n.Name)
+		}
 	}
-	nodes, err := p.nodes(option)
-	for _, n := range nodes {
-		names = append(names, n.Name)
-	}
-	return names, err
+	return names, nil
 }
 
 func (p *play) harmActor(a *actor, s *story.Step) error {

@@ -87,7 +87,8 @@ func (l *Link) URL(node string) string {
 // URLs are the fronts of the named nodes, or of all.
 func (l *Link) URLs(only []string) []string {
 	var urls []string
-	for _, f := range l.fronts {
+	inOrderGiven := func(a, b *Front) int { return slices.Index(only, a.node) - slices.Index(only, b.node) }
+	for _, f := range slices.SortedStableFunc(slices.Values(l.fronts), inOrderGiven) {
 		if len(only) == 0 || slices.Contains(only, f.node) {
 			urls = append(urls, f.url)
 		}

@@ -18,7 +18,7 @@ import (
 
 // Op is one operation in a call, by the word that cases use.
 type Op struct {
-	Kind    string // acquire, release, convert, renew, cancel, open, keep-alive, close, events, watch, read
+	Kind    string // acquire, release, convert, renew, cancel, open, keep-alive, close, events, watch, read, await-leader
 	Request uint64 // request id or, with open, none
 	Nonce   string
 	Names   string // of an acquire
@@ -42,7 +42,7 @@ func (o Op) String() string {
 var kinds = map[string]string{"OpenSession": "open", "RenewSession": "keep-alive", "CloseSession": "close",
 	"Events": "events", "WatchLocks": "watch", "GetLock": "read", "ListLocks": "read", "ListSessions": "read",
 	"ExplainWait": "read", "Acquire": "acquire", "Release": "release", "Convert": "convert", "Renew": "renew",
-	"Cancel": "cancel", "GetStatus": "read", "ListDeadlocks": "read"}
+	"Cancel": "cancel", "GetStatus": "read", "ListDeadlocks": "read", "AwaitLeader": "await-leader"}
 
 // body is the message of a call, as one of the protocols carries it.
 type body struct {

@@ -16,6 +16,7 @@ import (
 	"os/signal"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -36,6 +37,7 @@ const patienceAlone = 2 * time.Second
 // node is the four services at one endpoint.
 type node struct {
 	url      string
+	term     atomic.Uint64 // from its last response to AwaitLeader
 	locks    holdfastv1connect.LockServiceClient
 	sessions holdfastv1connect.SessionServiceClient
 	cluster  holdfastv1connect.ClusterServiceClient

@@ -31,6 +31,7 @@ func (s *service) attend(ctx context.Context, n *node, call func(context.Context
 	silent := n.silence()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	s.abortOnFailover(ctx, n, func() { cancel(silent) })
 	go func() {
 		for {
 			select {

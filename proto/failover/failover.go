@@ -1,0 +1,196 @@
+// Package failover detects that a node has missed a leader election, so that a client can abandon
+// its calls there without waiting for their timeouts (HF-11.7, ADR 39). The Go SDK and the CLI share it.
+//
+// While a call is outstanding at a node, its Monitor long-polls another endpoint, the witness, for a
+// leader in a later Raft term than the node has reported. If there is one and the node does not
+// confirm that term, the monitor aborts the node's calls. A slow cluster stays in its term, so
+// nothing is aborted there.
+package failover
+
+import (
+	"context"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+)
+
+const (
+	stallThreshold = 250 * time.Millisecond // age of a call at which polling starts
+	confirmTimeout = 500 * time.Millisecond // for the node to report a new term
+	pollTimeout    = 15 * time.Second       // the server responds within 10s
+	witnessBackoff = 5 * time.Second        // after every witness has failed in turn
+)
+
+// Monitor tracks the calls in flight at one node. Set all exported fields before the first use.
+// Its methods are safe for concurrent use.
+type Monitor struct {
+	// URL is the base URL of the node.
+	URL string
+	// AwaitLeader calls ClusterService.AwaitLeader on the node.
+	AwaitLeader func(ctx context.Context, afterTerm uint64) (*v1.ClusterRef, error)
+	// Endpoints returns the monitors of the configured endpoints, which may include this one.
+	Endpoints func() []*Monitor
+	// Redirect is called before calls are aborted, with the URLs of the witness and of the leader
+	// that it named. The latter is empty if the witness is the leader.
+	Redirect func(witness, leader string)
+	// Go runs a function in the background, with a context that ends when the client closes.
+	Go func(func(context.Context))
+
+	mu      sync.Mutex
+	term    uint64 // the highest that the node is known to have reached
+	calls   map[*Call]struct{}
+	running bool
+	woken   bool // since run last listed the calls
+}
+
+// Call is an attempt or a stream in flight.
+type Call struct {
+	started time.Time
+	cancel  func()
+	awaited func() bool
+	aborted atomic.Bool
+}
+
+// Aborted reports whether the monitor cancelled the call. It is false for a nil Call.
+func (c *Call) Aborted() bool { return c != nil && c.aborted.Load() }
+
+// Track registers a call until Untrack. If awaited is not nil, the call causes polling only while
+// awaited returns true; call Wake when it starts to.
+func (m *Monitor) Track(cancel func(), awaited func() bool) *Call {
+	c := &Call{started: time.Now(), cancel: cancel, awaited: awaited}
+	m.mu.Lock()
+	if m.calls == nil {
+		m.calls = make(map[*Call]struct{})
+	}
+	m.calls[c] = struct{}{}
+	m.mu.Unlock()
+	m.Wake()
+	return c
+}
+
+// Untrack removes a call that has ended.
+func (m *Monitor) Untrack(c *Call) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.calls, c)
+}
+
+// Wake starts the monitor unless it is running. It stops by itself when no call is awaited.
+func (m *Monitor) Wake() {
+	m.mu.Lock()
+	running := m.running
+	m.running, m.woken = true, true
+	m.mu.Unlock()
+	if !running {
+		m.Go(m.run)
+	}
+}
+
+// Observe records the term in a response from the node.
+func (m *Monitor) Observe(term uint64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.term = max(m.term, term)
+}
+
+func (m *Monitor) knownTerm() uint64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.term
+}
+
+func (m *Monitor) run(ctx context.Context) {
+	witnesses := slices.DeleteFunc(slices.Clone(m.Endpoints()), func(w *Monitor) bool { return w == m })
+	if len(witnesses) == 0 {
+		return // running stays set, so it is never started again
+	}
+	next, failures := rand.IntN(len(witnesses)), 0 //nolint:gosec // only spreads load
+	for sleep(ctx, stallThreshold) {
+		stalled, running := m.scan()
+		switch {
+		case !running:
+			return
+		case !stalled:
+		case m.consult(ctx, witnesses[next]):
+			failures = 0
+		default:
+			next = (next + 1) % len(witnesses)
+			if failures++; failures%len(witnesses) == 0 {
+				sleep(ctx, witnessBackoff)
+			}
+		}
+	}
+}
+
+// scan reports whether an awaited call has stalled, and marks the monitor as stopped if none is awaited.
+func (m *Monitor) scan() (stalled, running bool) {
+	for _, c := range m.listCalls() {
+		if c.awaited == nil || c.awaited() { // without mu: awaited may take a lock that callers of Wake hold
+			running = true
+			stalled = stalled || time.Since(c.started) >= stallThreshold
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.running = running || m.woken
+	return stalled, m.running
+}
+
+func (m *Monitor) listCalls() []*Call {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.woken = false
+	return slices.Collect(maps.Keys(m.calls))
+}
+
+// consult polls a witness once and acts on the response. It reports whether to keep that witness.
+func (m *Monitor) consult(ctx context.Context, witness *Monitor) bool {
+	pollCtx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	after := m.knownTerm()
+	ref, err := witness.AwaitLeader(pollCtx, after)
+	if err != nil {
+		return false
+	}
+	witness.Observe(ref.GetTerm())
+	if ref.GetLeader() == m.URL {
+		m.Observe(ref.GetTerm())
+	}
+	if m.knownTerm() < ref.GetTerm() && !m.confirm(ctx, ref.GetTerm()) && ctx.Err() == nil {
+		m.Redirect(witness.URL, ref.GetLeader())
+		for _, c := range m.listCalls() {
+			c.aborted.Store(true)
+			c.cancel()
+			m.Untrack(c) // a stream whose consumer is busy may take long to end
+		}
+	}
+	// A leader responds immediately: it may be this very node under another name.
+	return ref.GetTerm() > after || ref.GetLeader() != ""
+}
+
+// confirm reports whether the node reaches a term within confirmTimeout.
+func (m *Monitor) confirm(ctx context.Context, term uint64) bool {
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	if ref, err := m.AwaitLeader(ctx, term-1); err == nil {
+		m.Observe(ref.GetTerm())
+	}
+	if m.knownTerm() < term {
+		<-ctx.Done() // a node that refuses new calls may still complete those in flight
+	}
+	return m.knownTerm() >= term
+}
+
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
