@@ -230,6 +230,11 @@ bench-quick: build .bin/bench ## The main ratios against the bare limits, on the
 bench-leaders: build .bin/bench ## Leaders that fall silent, and a hot lock whose leader changes or cannot be called, on the terminal (7 minutes).
 	.bin/bench run -only leaders
 
+.PHONY: bench-failover
+bench-failover: conformance-testees ## How soon each SDK and the CLI resume after the leader is frozen; fails above 1.5 s (2 minutes).
+	go -C conformance build -o $(ROOT)/.bin/ ./cmd/failover-bench
+	.bin/failover-bench -sdk $(CONFORMANCE_SDKS)
+
 .PHONY: bench-peers
 bench-peers: build .bin/bench .bin/etcd ## The same locks with etcd, ZooKeeper and Redis; installs the last two (Debian; 19 minutes).
 	conformance/bench/install-peers.sh
