@@ -76,6 +76,7 @@ func (n *Node) shutdownRaft() error {
 			waiting = false
 		}
 	}
+	n.fsm.halted.Store(true)
 	down := n.raft.Shutdown()
 	_ = n.trans.NetworkTransport.Close() // Raft would first wait for each dial of a silent node
 	return down.Error()

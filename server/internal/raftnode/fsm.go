@@ -5,6 +5,7 @@ import (
 	"io"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -47,6 +48,10 @@ type fsm struct {
 	table *locktable.Table
 	index uint64 // of the last entry in table
 
+	// halted is set before Raft is shut down. From then on Raft may drop a batch of committed entries
+	// and still deliver a later one, so nothing is applied any more. A restart replays the log.
+	halted atomic.Bool
+
 	own      ownProposals
 	applied  waitIndex
 	commands slabs   // of the entry at hand
@@ -58,6 +63,9 @@ type done struct{}
 
 // Apply implements raft.FSM.
 func (f *fsm) Apply(l *raft.Log) any {
+	if f.halted.Load() {
+		return nil
+	}
 	entry, err := f.commands.decode(l.Data)
 	if err != nil {
 		return f.stop.check(fmt.Errorf("log entry %d: %w", l.Index, err))
@@ -98,12 +106,18 @@ func (f *fsm) apply(index uint64, e Entry, unheard bool) (effects locktable.Effe
 // StoreConfiguration implements raft.ConfigurationStore. Without it Raft would not count changes
 // of membership as applied and would refuse a snapshot until the next command.
 func (f *fsm) StoreConfiguration(index uint64, c raft.Configuration) {
+	if f.halted.Load() {
+		return
+	}
 	f.configured(index, c)
 	f.applied.rise(index)
 }
 
 // Snapshot implements raft.FSM. It is short; Persist runs beside Apply.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
+	if f.halted.Load() {
+		return nil, errSnapshotLeft // Raft would label it with the index of an entry that was ignored
+	}
 	failpoint.Reach("before-freeze")
 	defer f.pause.since(time.Now())
 	f.mu.Lock()
