@@ -193,7 +193,11 @@ func (p *Proposer) refuse(c *call) error {
 		commands+c.weight() <= p.cfg.SessionCommandsMax && bytes+c.size <= p.cfg.SessionBytesMax
 	if fits {
 		session, commands, bytes = 0, p.queue.commands, p.queue.bytes
-		fits = commands+c.weight() <= p.cfg.CommandsMax && bytes+c.size <= p.cfg.BytesMax
+		maxCommands, maxBytes := p.cfg.CommandsMax, p.cfg.BytesMax
+		if c.shedsLoad() { // these have a reserve the size of one session's queue
+			maxCommands, maxBytes = maxCommands+p.cfg.SessionCommandsMax, maxBytes+p.cfg.SessionBytesMax
+		}
+		fits = commands+c.weight() <= maxCommands && bytes+c.size <= maxBytes
 	}
 	if fits {
 		return nil

@@ -69,6 +69,18 @@ func newCall(b Batch) *call {
 	return c
 }
 
+// shedsLoad reports whether the call is one with which an operator or the leader ends an overload.
+func (c *call) shedsLoad() bool {
+	if len(c.Commands) != 1 {
+		return false
+	}
+	switch c.Commands[0].(type) {
+	case *locktable.RevokeSession, *locktable.RevokeGrant, *locktable.SetLimits:
+		return true
+	}
+	return false
+}
+
 // weight counts commands; a marker counts as one, so that markers are bounded too.
 func (c *call) weight() int { return max(len(c.Commands)-c.taken, 1) }
 

@@ -62,7 +62,7 @@ func (s *Services) await(ctx context.Context, op *v1.Operation) (*v1.OperationRe
 		if left || s.stopping.Err() != nil {
 			s.abandon(ctx, command, nodeNonce)
 		} else {
-			go s.abandon(ctx, command, nodeNonce) // the caller need not wait for it
+			go s.recovered("cancel", func() { s.abandon(ctx, command, nodeNonce) }) // the caller need not wait for it
 		}
 	}
 	if detail != nil {

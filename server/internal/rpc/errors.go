@@ -192,7 +192,12 @@ func Invalid(field, problem, limit string) error {
 }
 
 // NotDone is the error of a change that could not be made at present.
-func NotDone() error { return &Failure{noQuorum()} }
+func NotDone() error {
+	detail := noQuorum()
+	detail.Message = "the leader could not start the membership change in time"
+	detail.Hint = "nothing was done; another change may be in progress: check `holdfast cluster status`"
+	return &Failure{detail}
+}
 
 // NotLeader is the error of a change that only another node can make.
 func NotLeader(nodeID string) error {

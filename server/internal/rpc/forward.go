@@ -69,7 +69,7 @@ func (l *lane) forward(ctx context.Context, call *peerv1.Call) *peerv1.Reply {
 	case <-ctx.Done():
 	}
 	if l.takeBack(f) {
-		return errorReply(noQuorum())
+		return errorReply(l.services.notForwarded())
 	}
 	return errorReply(unknownOutcome(context.Cause(ctx)))
 }
@@ -125,7 +125,11 @@ func (f *forwarded) inHaste() bool {
 
 // carry brings calls to the leader together, and each its reply.
 func (l *lane) carry(batch []*forwarded) {
-	for i, reply := range l.services.sendForward(batch) {
+	var replies []*peerv1.Reply
+	if internal := l.services.recovered("send to leader", func() { replies = l.services.sendForward(batch) }); internal != nil {
+		replies = sameReply(internal, len(batch))
+	}
+	for i, reply := range replies {
 		batch[i].reply <- reply
 	}
 }

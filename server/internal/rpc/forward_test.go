@@ -223,7 +223,7 @@ func TestForwardsThatAreGivenUp(t *testing.T) {
 		for i, got := range reasons {
 			want := v1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN
 			if i == forwardsInFlight {
-				want = v1.ErrorReason_ERROR_REASON_NO_QUORUM
+				want = v1.ErrorReason_ERROR_REASON_NOT_LEADER
 			}
 			if got != want {
 				t.Errorf("call %d: %v", i, got)

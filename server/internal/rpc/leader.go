@@ -77,8 +77,14 @@ func (s *Services) carry(
 	return s.replyTo(call, commands, answer, &room.results)
 }
 
-// sessionOf tells in whose line a batch stands.
-func sessionOf(command locktable.Command) locktable.SessionID { return subjectOf(command).session }
+// sessionOf returns the session that sent a command, which selects its proposal queue. It is 0 for
+// operator commands: a revocation must not wait in the queue of its target.
+func sessionOf(command locktable.Command) locktable.SessionID {
+	if _, revocation := command.(*locktable.RevokeSession); revocation {
+		return 0
+	}
+	return subjectOf(command).session
+}
 
 // replyTo makes the reply to a call out of the results of its commands.
 func (s *Services) replyTo(
@@ -174,7 +180,7 @@ func (s *Services) submitError(err error) *v1.Error {
 	case errors.Is(err, proposer.ErrNotLeader):
 		return s.notLeader()
 	case errors.Is(err, proposer.ErrNoQuorum):
-		return noQuorum()
+		return s.notCommitted()
 	case errors.Is(err, proposer.ErrShuttingDown):
 		return fail(v1.ErrorReason_ERROR_REASON_SHUTTING_DOWN, s.NodeID)
 	case errors.As(err, &limited):

@@ -26,17 +26,22 @@ func (s peerService) Forward(ctx context.Context, r *peerv1.ForwardRequest) (*pe
 	var all sync.WaitGroup
 	for i, call := range r.GetCalls() {
 		all.Go(func() {
-			room := new(callRoom)
-			commands, invalid := commandsOf(call, &room.commands)
-			if invalid != nil {
-				replies[i] = errorReply(invalid)
-				return
+			if internal := s.recovered("forwarded call", func() { replies[i] = s.executeForwarded(ctx, call) }); internal != nil {
+				replies[i] = errorReply(internal)
 			}
-			replies[i] = s.carry(ctx, call, commands, room)
 		})
 	}
 	all.Wait()
 	return &peerv1.ForwardResponse{Replies: replies}, nil
+}
+
+func (s peerService) executeForwarded(ctx context.Context, call *peerv1.Call) *peerv1.Reply {
+	room := new(callRoom)
+	commands, invalid := commandsOf(call, &room.commands)
+	if invalid != nil {
+		return errorReply(invalid)
+	}
+	return s.carry(ctx, call, commands, room)
 }
 
 func (s peerService) Await(ctx context.Context, r *peerv1.AwaitRequest) (*peerv1.AwaitResponse, error) {
@@ -109,7 +114,7 @@ func (s peerService) Removed(ctx context.Context, r *peerv1.RemovedRequest) (*pe
 		return nil, connectError(detail)
 	}
 	if err := s.Node.WaitApplied(ctx, index); err != nil {
-		return nil, connectError(noQuorum())
+		return nil, connectError(s.notApplied(index))
 	}
 	return &peerv1.RemovedResponse{Removed: !s.Members.Has(r.GetNodeId())}, nil
 }

@@ -17,7 +17,7 @@ import (
 
 // currentReads gathers reads round by round.
 type currentReads struct {
-	fetch func(context.Context) (uint64, *v1.Error)
+	services *Services
 
 	mu      sync.Mutex
 	running bool
@@ -47,7 +47,7 @@ func (c *currentReads) index(ctx context.Context) (uint64, *v1.Error) {
 	case <-round.done:
 		return round.index, round.err
 	case <-ctx.Done():
-		return 0, noQuorum()
+		return 0, c.services.notCommitted()
 	}
 }
 
@@ -62,7 +62,9 @@ func (c *currentReads) run() {
 			return
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
-		round.index, round.err = c.fetch(ctx)
+		if internal := c.services.recovered("read index", func() { round.index, round.err = c.services.fetchIndex(ctx) }); internal != nil {
+			round.err = internal
+		}
 		cancel()
 		close(round.done)
 	}
@@ -78,7 +80,7 @@ func (s *Services) fetchIndex(ctx context.Context) (uint64, *v1.Error) {
 		}
 		if !r.again(ctx, detail) {
 			if detail.GetReason() == v1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN {
-				detail = noQuorum() // a read has no outcome
+				detail = s.notCommitted() // a read has no outcome
 			}
 			return 0, detail
 		}
@@ -120,7 +122,7 @@ func (s *Services) view(ctx context.Context, stale bool, read func(*locktable.Ta
 			return &Failure{detail}
 		}
 		if err := s.Node.WaitApplied(ctx, index); err != nil {
-			return &Failure{noQuorum()}
+			return &Failure{s.notApplied(index)}
 		}
 	}
 	if refusal := takeReadTurn(ctx); refusal != nil {

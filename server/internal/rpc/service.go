@@ -124,7 +124,7 @@ func New(config Config) *Services {
 	s := &Services{Config: config, decodes: newTurns(config.Budget, "long requests to decode")}
 	s.watchers = newTurns(config.Budget, "events to tell")
 	s.commands, s.renewals = newLane(s), newLane(s)
-	s.reads.fetch = s.fetchIndex
+	s.reads.services = s
 	s.stopping, s.stop = context.WithCancelCause(context.Background())
 	s.streams.end, s.streams.cutOff = context.WithCancelCause(s.stopping)
 	return s
