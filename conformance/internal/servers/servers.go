@@ -79,24 +79,25 @@ func startOn(ctx context.Context, binary string, nodes int) (*Cluster, error) {
 	if err != nil {
 		return c, err
 	}
+	var peers []string
+	for i := range nodes {
+		peers = append(peers, address(port+3*i+1))
+	}
 	for i := range nodes {
 		name := "n" + strconv.Itoa(i+1)
 		n := &Node{Name: name, URL: "http://" + address(port+3*i), argv: []string{binary, "server",
 			"--dir", filepath.Join(dir, name), "--client-port", strconv.Itoa(port + 3*i)}}
-		if i == 0 {
+		if nodes == 1 {
 			n.argv = append(n.argv, "--bootstrap")
 		} else {
-			n.argv = append(n.argv, "--join", address(port+1))
+			n.argv = append(n.argv, "--bootstrap-expect", strconv.Itoa(nodes), "--join", strings.Join(peers, ","))
 		}
 		if err := n.Restart(); err != nil {
 			return c, err
 		}
 		c.Nodes = append(c.Nodes, n)
-		if err := c.waitWhole(ctx); err != nil {
-			return c, err
-		}
 	}
-	return c, nil
+	return c, c.waitWhole(ctx)
 }
 
 // portTaken says whether a node has ended because another process has one of its ports.
@@ -144,7 +145,7 @@ func (n *Node) Status(ctx context.Context) (*v1.GetStatusResponse, error) {
 	return holdfastv1connect.NewClusterServiceClient(http.DefaultClient, n.URL).GetStatus(ctx, &v1.GetStatusRequest{})
 }
 
-// waitWhole waits until all nodes that were made so far vote.
+// waitWhole waits until all nodes vote.
 func (c *Cluster) waitWhole(ctx context.Context) error {
 	for {
 		for _, n := range c.Nodes {

@@ -120,7 +120,7 @@ func newStatusCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "status", Short: "Show the members, who leads, and how healthy it is", Args: cobra.NoArgs,
 		Long: `Show the cluster as the node sees it that answered. Exit code 69 if the cluster
-cannot commit just now.`,
+cannot commit just now, and 1 if the endpoints belong to different clusters.`,
 		Example: `  holdfast cluster status`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			res, err := callService(cmd.Context(), a, true,
@@ -131,6 +131,9 @@ cannot commit just now.`,
 				return err
 			}
 			if err := a.printStatus(res); err != nil {
+				return err
+			}
+			if err := a.checkOneCluster(cmd.Context()); err != nil {
 				return err
 			}
 			if !res.GetHealthy() {

@@ -35,7 +35,8 @@ type serverFlags struct {
 	logLevel   slog.Level
 	drain      time.Duration
 
-	allowOrigins []string
+	bootstrapExpect int
+	allowOrigins    []string
 
 	snapshotBytes int64
 	trailing      uint64
@@ -46,9 +47,11 @@ func newServerCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "server",
 		Short: "Run one node of a cluster",
-		Long: `Run one node. The first node of a cluster is started with --bootstrap, every other one
-with --join and the peer address of a member. A node that has been started before
-goes on where it was; if --join leads to another cluster, it does not start.
+		Long: `Run one node. Start every node of a cluster with the same --bootstrap-expect N and
+--join, which lists the peer addresses of all N nodes. They found a cluster only when
+all N confirm that they have no state; otherwise a node with an empty directory joins
+the existing cluster. Keep the same flags for every restart. For a single node, use
+--bootstrap instead.
 
 A node listens on three ports: P for clients (Connect, gRPC and gRPC-Web), P+1 for
 the other nodes, and P+2 for health (/healthz, /readyz), /metrics and profiles. There
@@ -61,7 +64,8 @@ container has no room for that. GOGC and GOMEMLIMIT in the environment set anoth
 On SIGTERM or SIGINT it hands leadership over, ends the calls that wait with a word
 to their callers, and stops. A second signal stops it at once.`,
 		Example: `  holdfast server --dir /var/lib/holdfast --bootstrap
-  holdfast server --dir /var/lib/holdfast --join 10.0.0.1:7481 --listen 0.0.0.0 --advertise 10.0.0.2`,
+  holdfast server --dir /var/lib/holdfast --listen 0.0.0.0 --advertise 10.0.0.2 \
+    --bootstrap-expect 3 --join 10.0.0.1:7481,10.0.0.2:7481,10.0.0.3:7481`,
 		Args: cobra.NoArgs, PreRunE: refuseTLS,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return runServer(cmd.Context(), f, cmd.ErrOrStderr())
@@ -69,8 +73,9 @@ to their callers, and stops. A second signal stops it at once.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.dir, "dir", "", "data directory; the node's identity lives in it (required)")
-	flags.BoolVar(&f.bootstrap, "bootstrap", false, "make a new cluster with this node as its first")
-	flags.StringSliceVar(&f.join, "join", nil, "peer addresses (host:port) of members of the cluster to join")
+	flags.BoolVar(&f.bootstrap, "bootstrap", false, "found a single-node cluster if the data directory is empty")
+	flags.IntVar(&f.bootstrapExpect, "bootstrap-expect", 0, "found a cluster when all `N` nodes in --join confirm that they have no state")
+	flags.StringSliceVar(&f.join, "join", nil, "peer addresses (host:port) of the cluster's nodes; a name may resolve to several")
 	flags.StringVar(&f.listen, "listen", "127.0.0.1", "address to listen on")
 	flags.IntVar(&f.clientPort, "client-port", 7480, "port for clients; the next two are for peers and administration")
 	flags.StringVar(&f.advertise, "advertise", "", "host by which clients and nodes reach this one (default: --listen)")
@@ -102,7 +107,8 @@ func (f serverFlags) config(log io.Writer) (serve.Config, error) {
 		Join:      f.join,
 		Version:   versionText(),
 
-		AllowOrigins: f.allowOrigins,
+		BootstrapExpect: f.bootstrapExpect,
+		AllowOrigins:    f.allowOrigins,
 
 		SnapshotBytes: f.snapshotBytes,
 		Trailing:      f.trailing,

@@ -99,7 +99,8 @@ func readID(r io.Reader) (string, error) {
 }
 
 // judge decides about a dialer. A node that has joined no cluster yet may use HTTP, by which it
-// asks to join; all else is only for nodes of the same cluster.
+// asks to join; all else is only for nodes of the same cluster. A member gets no connection to a node
+// without a cluster, because the connection would stay open if that node went on to join another one.
 func judge(h hello, cluster string) code {
 	switch {
 	case h.version != version:
@@ -108,7 +109,7 @@ func judge(h hello, cluster string) code {
 		return badKind
 	case h.cluster != "" && cluster != "" && h.cluster != cluster:
 		return foreignCluster
-	case Kind(h.kind) != kindHTTP && (h.cluster == "" || cluster == ""):
+	case h.cluster == "" && Kind(h.kind) != kindHTTP, h.cluster != "" && cluster == "":
 		return noCluster
 	}
 	return welcome
@@ -164,7 +165,7 @@ func refusal(addr string, ours, theirs hello) error {
 			who, theirs.version, ours.version)
 	case noCluster:
 		e.Code = codeNone
-		e.message = fmt.Sprintf("%s takes no raft connection: one of the two has not joined a cluster", who)
+		e.message = fmt.Sprintf("%s refuses the connection: one of the two has not joined a cluster", who)
 	default:
 		e.Code = codeKind
 		e.message = fmt.Sprintf("%s does not know this kind of connection (%d)", who, ours.kind)

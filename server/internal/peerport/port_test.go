@@ -150,6 +150,9 @@ func TestNodeWithoutClusterMayAskToJoin(t *testing.T) {
 	if _, err := member.Raft().Dial("", joiner.Addr(), time.Minute); !errors.As(err, &refused) || refused.Code != codeNone {
 		t.Errorf("raft to a node without cluster: got %v", err)
 	}
+	if _, err := member.DialContext(t.Context(), "tcp", joiner.Addr()); !errors.As(err, &refused) || refused.Code != codeNone {
+		t.Errorf("HTTP to a node that may yet join another cluster: got %v", err)
+	}
 	joiner.SetClusterID("c1")
 	c, err = member.Raft().Dial("", joiner.Addr(), time.Minute)
 	if err != nil {

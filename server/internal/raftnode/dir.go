@@ -34,6 +34,8 @@ type identity struct {
 	ClusterID string `json:"cluster_id,omitempty"`
 	// Arrival is how the node comes to its cluster, empty once it is there.
 	Arrival arrival `json:"arrival,omitempty"`
+	// Founders is the first Raft configuration, if this node is one of several that founded the cluster.
+	Founders []Founder `json:"founders,omitempty"`
 	// Started is set once the log exists, so that a lost log is not taken for a new node.
 	Started bool `json:"started,omitempty"`
 	// Removed is set when the node has left its cluster for good.
@@ -42,10 +44,16 @@ type identity struct {
 	Checksum string `json:"crc32c"`
 }
 
+// Founder is a voter in the first Raft configuration of a cluster.
+type Founder struct {
+	ID      string `json:"node_id"`
+	Address string `json:"peer_address"`
+}
+
 type arrival string
 
 const (
-	// founding is a node that has made up its cluster, until its log has begun. Nobody else may begin one: a node that
+	// founding is a node that founds its cluster, alone or with others, until its log has begun. Nobody else may begin one: a node that
 	// joins has the id of a cluster too, and no log at first.
 	founding arrival = "founding"
 	// joining is a node that has joined a cluster, until it knows that it was added: until then it may ask for that.
@@ -192,11 +200,19 @@ func (d *Dir) NodeID() string { return d.id.NodeID }
 func (d *Dir) ClusterID() string { return d.id.ClusterID }
 
 // Bootstrap makes up a new cluster for a node that has none. It does nothing if it has one.
-func (d *Dir) Bootstrap() error {
+func (d *Dir) Bootstrap() error { return d.Found(NewClusterID(), nil) }
+
+// NewClusterID returns a random cluster ID.
+func NewClusterID() string { return "c-" + randomID(8) }
+
+// Found durably records that this node is one of the founders of a cluster; nil means the only one.
+// Open then writes the first log entry, so all founders must pass identical arguments. It does
+// nothing if the node has a cluster.
+func (d *Dir) Found(clusterID string, founders []Founder) error {
 	if d.id.ClusterID != "" {
 		return nil
 	}
-	d.id.ClusterID, d.id.Arrival = "c-"+randomID(8), founding
+	d.id.ClusterID, d.id.Arrival, d.id.Founders = clusterID, founding, founders
 	return d.save()
 }
 

@@ -83,7 +83,7 @@ func (e *StartError) Hint() string {
 	case NotOurs:
 		return "give the node an empty directory, or its own"
 	case NotInitialised:
-		return "start the first node of a cluster with --bootstrap, every other one with --join ADDRESS"
+		return "give every node of a cluster --bootstrap-expect N and --join with all peer addresses, or a single node --bootstrap"
 	case UnknownFormat:
 		return "start it with the version of holdfast that wrote it, or a newer one"
 	}

@@ -320,12 +320,18 @@ func (n *Node) checkTerm(logs raft.LogStore, saved uint64) error {
 	return nil
 }
 
-// bootstrap writes the first configuration, with this node as the only voter. Raft would save the first term before it:
+// bootstrap writes the first configuration, with the founders as voters. Raft would save the first term before it:
 // a crash in between would leave a node that looks bootstrapped and has no voter. The term is saved by the election.
 func (n *Node) bootstrap(conf *raft.Config, logs raft.LogStore) error {
-	err := raft.BootstrapCluster(conf, logs, raft.NewInmemStore(), n.snaps, n.trans, raft.Configuration{
-		Servers: []raft.Server{{Suffrage: raft.Voter, ID: conf.LocalID, Address: n.trans.LocalAddr()}},
-	})
+	founders := n.Founders()
+	if len(founders) == 0 {
+		founders = []Founder{{ID: n.ID(), Address: string(n.trans.LocalAddr())}}
+	}
+	var first raft.Configuration
+	for _, f := range founders {
+		first.Servers = append(first.Servers, raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(f.ID), Address: raft.ServerAddress(f.Address)})
+	}
+	err := raft.BootstrapCluster(conf, logs, raft.NewInmemStore(), n.snaps, n.trans, first)
 	if errors.Is(err, raft.ErrCantBootstrap) {
 		return nil // the start before has come so far
 	}
@@ -359,6 +365,9 @@ func (n *Node) ID() string { return n.dir.NodeID() }
 
 // ClusterID of the cluster it belongs to.
 func (n *Node) ClusterID() string { return n.dir.ClusterID() }
+
+// Founders returns the initial voters if this node is one of several. Callers must not modify them.
+func (n *Node) Founders() []Founder { return n.dir.id.Founders }
 
 // View calls f with the table, which f must only read and not keep; Hash and Snapshot are no reads.
 func (n *Node) View(f func(*locktable.Table)) {

@@ -4,6 +4,7 @@ package serve
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"log/slog"
 	"net"
@@ -30,10 +31,12 @@ type Config struct {
 	AdvertiseClient string
 	AdvertisePeer   string
 
-	// Bootstrap makes the first node of a new cluster; Join names peer addresses of members of the
-	// cluster to join. A node that has run in a cluster goes on in it; if Join leads to another one, it does not start.
-	Bootstrap bool
-	Join      []string
+	// Bootstrap founds a single-node cluster. Join lists peer addresses of the cluster to join. With
+	// BootstrapExpect, the nodes in Join found a cluster if there are exactly that many and none has
+	// state (HF-10.9). A node that already has a cluster stays in it.
+	Bootstrap       bool
+	BootstrapExpect int
+	Join            []string
 	// BootstrapWait is for how long a node listens before it makes a new cluster. If a cluster calls meanwhile, the node was
 	// its member and has lost its data, and does not start.
 	BootstrapWait time.Duration
@@ -56,6 +59,9 @@ type Config struct {
 	Version string
 	// Logger; nil means slog.Default().
 	Logger *slog.Logger
+
+	// lookupHost resolves the names in Join during discovery; tests replace it.
+	lookupHost func(ctx context.Context, host string) ([]string, error)
 }
 
 // ConfigError says that a configuration makes no sense.
@@ -71,6 +77,9 @@ func (c Config) withDefaults() Config {
 	if c.MemoryInUse == nil {
 		c.MemoryInUse = func() float64 { return 0 }
 	}
+	if c.lookupHost == nil {
+		c.lookupHost = net.DefaultResolver.LookupHost
+	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()
 	}
@@ -81,8 +90,8 @@ func (c Config) check() error {
 	if c.Dir == "" {
 		return &ConfigError{"no data directory", "give one with --dir"}
 	}
-	if c.Bootstrap && len(c.Join) > 0 {
-		return &ConfigError{"a node bootstraps a cluster or joins one, not both", "give --bootstrap or --join"}
+	if err := c.checkBootstrap(); err != nil {
+		return err
 	}
 	addresses := map[string]string{"client": c.ClientAddr, "peer": c.PeerAddr}
 	if c.AdminAddr != "" {
@@ -103,6 +112,21 @@ func (c Config) check() error {
 			return &ConfigError{fmt.Sprintf("%q is not the peer address of a node", address),
 				"write it like 10.0.0.1:7481; the peer port is the client port + 1"}
 		}
+	}
+	return nil
+}
+
+func (c Config) checkBootstrap() error {
+	const hint = "use --bootstrap for a single node, and --bootstrap-expect N with --join on every node of a cluster"
+	switch {
+	case c.Bootstrap && c.BootstrapExpect != 0:
+		return &ConfigError{"--bootstrap cannot be combined with --bootstrap-expect", hint}
+	case c.Bootstrap && len(c.Join) > 0:
+		return &ConfigError{"a node bootstraps a cluster or joins one, not both", hint}
+	case c.BootstrapExpect < 0 || c.BootstrapExpect == 1:
+		return &ConfigError{fmt.Sprintf("--bootstrap-expect %d: must be at least 2", c.BootstrapExpect), hint}
+	case c.BootstrapExpect > 0 && len(c.Join) == 0:
+		return &ConfigError{"--bootstrap-expect requires --join", "list the peer addresses of all nodes in --join"}
 	}
 	return nil
 }

@@ -18,11 +18,11 @@ import (
 // the id of the cluster from a member and notes it, asks the leader to add it as a learner, and,
 // once it has caught up, to make it a voter.
 
-// JoinError says that no member of the cluster to join answered.
+// JoinError reports that the start was cancelled while the node was waiting for a cluster.
 type JoinError struct{ Err error }
 
 func (e *JoinError) Error() string {
-	return fmt.Sprintf("the cluster to join does not answer: %v", e.Err)
+	return fmt.Sprintf("no cluster was joined or founded: %v", e.Err)
 }
 
 func (e *JoinError) Unwrap() error { return e.Err }
@@ -37,38 +37,10 @@ func (s *Server) findCluster(ctx context.Context, dir *raftnode.Dir) error {
 	if s.config.Bootstrap {
 		return s.checkUnexpected(ctx, dir)
 	}
-	if len(s.config.Join) == 0 {
+	if len(s.config.Join) == 0 || dir.ClusterID() != "" {
 		return nil
 	}
-	if dir.ClusterID() != "" {
-		return s.checkCluster(ctx, dir)
-	}
-	for pause := joinEvery; ; pause = min(2*pause, joinPauseMost) {
-		var errs []error
-		for _, addr := range s.config.Join {
-			answer, err := describe(ctx, s.peers.Client(addr), &peerv1.DescribeRequest{})
-			if err == nil && answer.GetClusterId() == "" {
-				err = fmt.Errorf("the node at %s belongs to no cluster itself", addr)
-			}
-			if err == nil {
-				if err := dir.Join(answer.GetClusterId()); err != nil {
-					return err
-				}
-				s.port.SetClusterID(answer.GetClusterId())
-				s.log.Info("joining", "cluster", answer.GetClusterId(), "through", addr)
-				return nil
-			}
-			errs = append(errs, err)
-		}
-		if pause == joinPauseMost {
-			s.log.Warn("the cluster to join does not answer yet", "error", errors.Join(errs...))
-		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return &JoinError{errors.Join(errs...)}
-		}
-	}
+	return s.discover(ctx, dir)
 }
 
 // checkUnexpected refuses to make a second cluster where clients expect the first: it would grant them what others hold.
@@ -95,22 +67,42 @@ func (s *Server) checkUnexpected(ctx context.Context, dir *raftnode.Dir) error {
 	}
 }
 
-// checkCluster refuses a directory of another cluster than the one to join. Members say which is theirs when they
-// are called, even before they have read their data.
+// checkCluster compares the cluster of a restarted node with those of the nodes in Config.Join. A node
+// that knows other members only logs a foreign node (HF-10.9). One that knows none refuses to start,
+// since it would serve as a second cluster beside the one it was told to join.
 func (s *Server) checkCluster(ctx context.Context, dir *raftnode.Dir) error {
-	for _, addr := range s.config.Join {
-		ctx, cancel := context.WithTimeout(ctx, pollTimeout)
-		conn, err := s.port.DialContext(ctx, "tcp", addr)
-		cancel()
-		var refused *peerport.RefusedError
-		switch {
-		case err == nil:
-			return conn.Close()
-		case errors.As(err, &refused) && refused.Foreign():
-			return dir.Join(refused.Theirs)
+	if len(s.addresses()) > 0 {
+		if s.config.Bootstrap {
+			s.log.Warn("--bootstrap can found a second cluster if this node loses its data; use --bootstrap-expect with --join")
 		}
+		s.tasks.Go(func() { s.findForeignNodes(s.background) })
+		return nil
+	}
+	if foreign := s.findForeignNodes(ctx); foreign != "" {
+		return dir.Join(foreign) // fails, naming both clusters
 	}
 	return nil
+}
+
+// findForeignNodes logs the nodes in Config.Join that belong to another cluster. It returns the ID of
+// one such cluster, or "" if there is none.
+func (s *Server) findForeignNodes(ctx context.Context) (foreign string) {
+	for _, entry := range s.config.Join {
+		for _, address := range resolve(ctx, entry) {
+			dial, cancel := context.WithTimeout(ctx, pollTimeout)
+			conn, err := s.port.DialContext(dial, "tcp", address)
+			cancel()
+			var refused *peerport.RefusedError
+			switch {
+			case err == nil:
+				_ = conn.Close()
+			case errors.As(err, &refused) && refused.Foreign():
+				s.log.Error("a node in --join belongs to another cluster", "error", err)
+				foreign = refused.Theirs
+			}
+		}
+	}
+	return foreign
 }
 
 // beVoter asks to be a member, at this node's address, and then a voter. It looks again when all that is so: the log that

@@ -44,7 +44,7 @@ func (m members) place(ctx context.Context, nodeID, peerAddr string, put func(co
 		}
 		if m.port.Where(member.ID, member.Address) == peerAddr {
 			return rpc.Invalid("peer_address", fmt.Sprintf("%s is that of member %s", peerAddr, member.ID),
-				"remove that member first if it is gone")
+				"if that member has lost its data, run: holdfast cluster remove "+member.ID)
 		}
 		// That one has moved too, perhaps to where this one was, and no two may have the same. It will ask for its new one.
 		if err := m.node.Move(ctx, member.ID, member.ID+".invalid:0"); err != nil {
@@ -179,7 +179,12 @@ func (m members) isVoter(nodeID string) bool {
 func (m members) Describe(asker *peerv1.DescribeRequest) *peerv1.DescribeResponse {
 	m.heardOf(asker.GetNodeId(), asker.GetPeerAddress())
 	leader, address := m.node.Leader()
+	var founders []*peerv1.Founder
+	for _, f := range m.node.Founders() {
+		founders = append(founders, &peerv1.Founder{NodeId: f.ID, PeerAddress: f.Address})
+	}
 	return &peerv1.DescribeResponse{
+		Founders:            founders,
 		ClusterId:           m.node.ClusterID(),
 		NodeId:              m.node.ID(),
 		ClientUrl:           m.clientURL,

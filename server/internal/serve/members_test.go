@@ -159,6 +159,9 @@ func TestStartFailures(t *testing.T) {
 	for what, c := range map[string]serve.Config{
 		"no data directory":              with(func(c *serve.Config) { c.Dir = "" }),
 		"bootstraps a cluster or joins":  with(func(c *serve.Config) { c.Join = []string{"127.0.0.1:1"} }),
+		"cannot be combined":             with(func(c *serve.Config) { c.BootstrapExpect = 3 }),
+		"requires --join":                with(func(c *serve.Config) { c.Bootstrap, c.BootstrapExpect = false, 3 }),
+		"must be at least 2":             with(func(c *serve.Config) { c.Bootstrap, c.BootstrapExpect = false, 1 }),
 		"is not host:port":               with(func(c *serve.Config) { c.ClientAddr = "nowhere" }),
 		"client port":                    with(func(c *serve.Config) { c.ClientAddr = running.ClientAddr() }),
 		"admin port":                     with(func(c *serve.Config) { c.AdminAddr = running.ClientAddr() }),
@@ -173,7 +176,7 @@ func TestStartFailures(t *testing.T) {
 		"belongs to cluster " + foreign.ClusterID() + ", not to " + running.ClusterID(): with(func(c *serve.Config) {
 			c.Dir, c.Bootstrap, c.Join = other.Dir, false, []string{running.PeerAddr()}
 		}),
-		"the cluster to join does not answer": with(func(c *serve.Config) {
+		"no cluster was joined or founded": with(func(c *serve.Config) {
 			c.Bootstrap, c.Join = false, []string{running.ClientAddr()}
 		}),
 	} {

@@ -46,6 +46,9 @@ type Server struct {
 	opened                          atomic.Bool // everything above is there; the admin port is served before
 	caughtUp                        atomic.Bool // the node has had all that its leader had, once
 
+	openedSignal chan struct{}                  // closed after opened is set
+	discovery    atomic.Pointer[discoveryState] // nil unless the node is waiting for a cluster
+
 	background context.Context // of what the node does by itself; ends when it stops
 	halt       context.CancelFunc
 	tasks      sync.WaitGroup
@@ -58,7 +61,7 @@ type Server struct {
 }
 
 // Start starts a node and returns once it can be called. It may not have a leader yet: see Ready.
-// The context bounds the start only, which is long only if a cluster to join does not answer.
+// The context bounds the start only, which is long only while the node waits for a cluster.
 func Start(ctx context.Context, config Config) (*Server, error) {
 	config = config.withDefaults()
 	if err := config.check(); err != nil {
@@ -72,6 +75,8 @@ func Start(ctx context.Context, config Config) (*Server, error) {
 		pollNow: make(chan struct{}, 1),
 		ended:   make(chan struct{}),
 		failed:  make(chan error, 1),
+
+		openedSignal: make(chan struct{}),
 	}
 	s.background, s.halt = context.WithCancel(context.Background())
 	if err := s.open(ctx); err != nil {
@@ -107,13 +112,17 @@ func (s *Server) open(ctx context.Context) error {
 		return errors.Join(err, dir.Close())
 	}
 	s.peers = newPeers(s.port)
+	restarted := dir.ClusterID() != ""
 	if err := s.findCluster(ctx, dir); err != nil {
 		return errors.Join(err, dir.Close())
 	}
 	if err := s.openNode(dir); err != nil {
 		return err
 	}
-	return s.checkNoCopy(ctx)
+	if err := s.checkNoCopy(ctx); err != nil || !restarted {
+		return err
+	}
+	return s.checkCluster(ctx, dir)
 }
 
 func (s *Server) openPeerPort(dir *raftnode.Dir) error {
@@ -211,9 +220,16 @@ func listen(what, addr string) (net.Listener, error) {
 // serve begins to answer clients and other nodes.
 func (s *Server) serve() {
 	s.opened.Store(true)
-	s.clientHTTP = s.run(allowOrigins(s.config.AllowOrigins, s.services.Handler()), rpc.GivingWay(s.clients),
+	close(s.openedSignal)
+	if s.clientHTTP == nil { // otherwise discovery has started the servers
+		s.serveHTTP(s.services.Handler(), s.services.PeerHandler())
+	}
+}
+
+func (s *Server) serveHTTP(clients, peers http.Handler) {
+	s.clientHTTP = s.run(allowOrigins(s.config.AllowOrigins, clients), rpc.GivingWay(s.clients),
 		newConnectionLimit("client", clientConnections, s.budget, s.log))
-	s.peerHTTP = s.run(s.services.PeerHandler(), s.peerListener(), nil)
+	s.peerHTTP = s.run(peers, s.peerListener(), nil)
 }
 
 func (s *Server) run(handler http.Handler, on net.Listener, limit *connectionLimit) *http.Server {
@@ -285,6 +301,9 @@ func (s *Server) Ready() bool { return s.unready() == "" }
 
 // unready says why the node is not ready.
 func (s *Server) unready() string {
+	if state := s.discovery.Load(); state != nil {
+		return "waiting for a cluster: " + state.waitingFor.Error()
+	}
 	switch {
 	case s.background.Err() != nil:
 		return "the node is stopping"

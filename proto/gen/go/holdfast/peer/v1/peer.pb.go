@@ -104,8 +104,15 @@ type DescribeResponse struct {
 	PeerAddress string `protobuf:"bytes,10,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
 	// Where it calls the members, and where others that have asked it lately are.
 	MemberAddresses []string `protobuf:"bytes,11,rep,name=member_addresses,json=memberAddresses,proto3" json:"member_addresses,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The node's --bootstrap-expect. Set only while it has no cluster.
+	BootstrapExpect uint32 `protobuf:"varint,12,opt,name=bootstrap_expect,json=bootstrapExpect,proto3" json:"bootstrap_expect,omitempty"`
+	// Sorted IDs of the nodes, including this one, that it found at its --join addresses. Set only
+	// while it has no cluster and all of those addresses respond.
+	CandidateIds []string `protobuf:"bytes,13,rep,name=candidate_ids,json=candidateIds,proto3" json:"candidate_ids,omitempty"`
+	// The initial voters, if this node is one of several that founded the cluster.
+	Founders      []*Founder `protobuf:"bytes,14,rep,name=founders,proto3" json:"founders,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribeResponse) Reset() {
@@ -215,6 +222,82 @@ func (x *DescribeResponse) GetMemberAddresses() []string {
 	return nil
 }
 
+func (x *DescribeResponse) GetBootstrapExpect() uint32 {
+	if x != nil {
+		return x.BootstrapExpect
+	}
+	return 0
+}
+
+func (x *DescribeResponse) GetCandidateIds() []string {
+	if x != nil {
+		return x.CandidateIds
+	}
+	return nil
+}
+
+func (x *DescribeResponse) GetFounders() []*Founder {
+	if x != nil {
+		return x.Founders
+	}
+	return nil
+}
+
+// Founder is a voter in the first Raft configuration of a cluster.
+type Founder struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// ID of the node.
+	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// Its peer address when the cluster was founded.
+	PeerAddress   string `protobuf:"bytes,2,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Founder) Reset() {
+	*x = Founder{}
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Founder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Founder) ProtoMessage() {}
+
+func (x *Founder) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Founder.ProtoReflect.Descriptor instead.
+func (*Founder) Descriptor() ([]byte, []int) {
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Founder) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *Founder) GetPeerAddress() string {
+	if x != nil {
+		return x.PeerAddress
+	}
+	return ""
+}
+
 // Call is one forwarded call with the identity of its caller.
 type Call struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -239,7 +322,7 @@ type Call struct {
 
 func (x *Call) Reset() {
 	*x = Call{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[2]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -251,7 +334,7 @@ func (x *Call) String() string {
 func (*Call) ProtoMessage() {}
 
 func (x *Call) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[2]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -264,7 +347,7 @@ func (x *Call) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call.ProtoReflect.Descriptor instead.
 func (*Call) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{2}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Call) GetPrincipal() string {
@@ -426,7 +509,7 @@ type Abandon struct {
 
 func (x *Abandon) Reset() {
 	*x = Abandon{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -438,7 +521,7 @@ func (x *Abandon) String() string {
 func (*Abandon) ProtoMessage() {}
 
 func (x *Abandon) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -451,7 +534,7 @@ func (x *Abandon) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Abandon.ProtoReflect.Descriptor instead.
 func (*Abandon) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{3}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Abandon) GetNamespace() string {
@@ -490,7 +573,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -502,7 +585,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -515,7 +598,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{4}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Reply) GetReply() isReply_Reply {
@@ -668,7 +751,7 @@ type ForwardRequest struct {
 
 func (x *ForwardRequest) Reset() {
 	*x = ForwardRequest{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -680,7 +763,7 @@ func (x *ForwardRequest) String() string {
 func (*ForwardRequest) ProtoMessage() {}
 
 func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -693,7 +776,7 @@ func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardRequest.ProtoReflect.Descriptor instead.
 func (*ForwardRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ForwardRequest) GetCalls() []*Call {
@@ -714,7 +797,7 @@ type ForwardResponse struct {
 
 func (x *ForwardResponse) Reset() {
 	*x = ForwardResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -726,7 +809,7 @@ func (x *ForwardResponse) String() string {
 func (*ForwardResponse) ProtoMessage() {}
 
 func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -739,7 +822,7 @@ func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardResponse.ProtoReflect.Descriptor instead.
 func (*ForwardResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ForwardResponse) GetReplies() []*Reply {
@@ -767,7 +850,7 @@ type AwaitRequest struct {
 
 func (x *AwaitRequest) Reset() {
 	*x = AwaitRequest{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -779,7 +862,7 @@ func (x *AwaitRequest) String() string {
 func (*AwaitRequest) ProtoMessage() {}
 
 func (x *AwaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -792,7 +875,7 @@ func (x *AwaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRequest.ProtoReflect.Descriptor instead.
 func (*AwaitRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AwaitRequest) GetPrincipal() string {
@@ -862,7 +945,7 @@ type AwaitResponse struct {
 
 func (x *AwaitResponse) Reset() {
 	*x = AwaitResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -874,7 +957,7 @@ func (x *AwaitResponse) String() string {
 func (*AwaitResponse) ProtoMessage() {}
 
 func (x *AwaitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -887,7 +970,7 @@ func (x *AwaitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitResponse.ProtoReflect.Descriptor instead.
 func (*AwaitResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AwaitResponse) GetReply() isAwaitResponse_Reply {
@@ -970,7 +1053,7 @@ type AdminRequest struct {
 
 func (x *AdminRequest) Reset() {
 	*x = AdminRequest{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -982,7 +1065,7 @@ func (x *AdminRequest) String() string {
 func (*AdminRequest) ProtoMessage() {}
 
 func (x *AdminRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -995,7 +1078,7 @@ func (x *AdminRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminRequest.ProtoReflect.Descriptor instead.
 func (*AdminRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AdminRequest) GetPrincipal() string {
@@ -1115,7 +1198,7 @@ type AdminResponse struct {
 
 func (x *AdminResponse) Reset() {
 	*x = AdminResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1127,7 +1210,7 @@ func (x *AdminResponse) String() string {
 func (*AdminResponse) ProtoMessage() {}
 
 func (x *AdminResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1140,7 +1223,7 @@ func (x *AdminResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminResponse.ProtoReflect.Descriptor instead.
 func (*AdminResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AdminResponse) GetReply() isAdminResponse_Reply {
@@ -1243,7 +1326,7 @@ type StateHashRequest struct {
 
 func (x *StateHashRequest) Reset() {
 	*x = StateHashRequest{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1255,7 +1338,7 @@ func (x *StateHashRequest) String() string {
 func (*StateHashRequest) ProtoMessage() {}
 
 func (x *StateHashRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1268,7 +1351,7 @@ func (x *StateHashRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateHashRequest.ProtoReflect.Descriptor instead.
 func (*StateHashRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 // StateHashResponse tells state hashes at recent checkpoints.
@@ -1284,7 +1367,7 @@ type StateHashResponse struct {
 
 func (x *StateHashResponse) Reset() {
 	*x = StateHashResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1296,7 +1379,7 @@ func (x *StateHashResponse) String() string {
 func (*StateHashResponse) ProtoMessage() {}
 
 func (x *StateHashResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1309,7 +1392,7 @@ func (x *StateHashResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateHashResponse.ProtoReflect.Descriptor instead.
 func (*StateHashResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StateHashResponse) GetCheckpoints() []*Checkpoint {
@@ -1339,7 +1422,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1351,7 +1434,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1364,7 +1447,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Checkpoint) GetIndex() uint64 {
@@ -1390,7 +1473,7 @@ type ReadIndexRequest struct {
 
 func (x *ReadIndexRequest) Reset() {
 	*x = ReadIndexRequest{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1402,7 +1485,7 @@ func (x *ReadIndexRequest) String() string {
 func (*ReadIndexRequest) ProtoMessage() {}
 
 func (x *ReadIndexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1415,7 +1498,7 @@ func (x *ReadIndexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexRequest.ProtoReflect.Descriptor instead.
 func (*ReadIndexRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 // ReadIndexResponse tells it.
@@ -1429,7 +1512,7 @@ type ReadIndexResponse struct {
 
 func (x *ReadIndexResponse) Reset() {
 	*x = ReadIndexResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1441,7 +1524,7 @@ func (x *ReadIndexResponse) String() string {
 func (*ReadIndexResponse) ProtoMessage() {}
 
 func (x *ReadIndexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1454,7 +1537,7 @@ func (x *ReadIndexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexResponse.ProtoReflect.Descriptor instead.
 func (*ReadIndexResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReadIndexResponse) GetIndex() uint64 {
@@ -1475,7 +1558,7 @@ type RemovedRequest struct {
 
 func (x *RemovedRequest) Reset() {
 	*x = RemovedRequest{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1487,7 +1570,7 @@ func (x *RemovedRequest) String() string {
 func (*RemovedRequest) ProtoMessage() {}
 
 func (x *RemovedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1500,7 +1583,7 @@ func (x *RemovedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedRequest.ProtoReflect.Descriptor instead.
 func (*RemovedRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RemovedRequest) GetNodeId() string {
@@ -1521,7 +1604,7 @@ type RemovedResponse struct {
 
 func (x *RemovedResponse) Reset() {
 	*x = RemovedResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1533,7 +1616,7 @@ func (x *RemovedResponse) String() string {
 func (*RemovedResponse) ProtoMessage() {}
 
 func (x *RemovedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1546,7 +1629,7 @@ func (x *RemovedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedResponse.ProtoReflect.Descriptor instead.
 func (*RemovedResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RemovedResponse) GetRemoved() bool {
@@ -1563,7 +1646,7 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x1bholdfast/peer/v1/peer.proto\x12\x10holdfast.peer.v1\x1a\x17holdfast/v1/admin.proto\x1a\x19holdfast/v1/cluster.proto\x1a\x18holdfast/v1/errors.proto\x1a\x16holdfast/v1/lock.proto\x1a\x19holdfast/v1/session.proto\"M\n" +
 	"\x0fDescribeRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
-	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\"\x9c\x03\n" +
+	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\"\xa3\x04\n" +
 	"\x10DescribeResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +
@@ -1579,7 +1662,13 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"takingOver\x12!\n" +
 	"\fpeer_address\x18\n" +
 	" \x01(\tR\vpeerAddress\x12)\n" +
-	"\x10member_addresses\x18\v \x03(\tR\x0fmemberAddresses\"\xbe\x04\n" +
+	"\x10member_addresses\x18\v \x03(\tR\x0fmemberAddresses\x12)\n" +
+	"\x10bootstrap_expect\x18\f \x01(\rR\x0fbootstrapExpect\x12#\n" +
+	"\rcandidate_ids\x18\r \x03(\tR\fcandidateIds\x125\n" +
+	"\bfounders\x18\x0e \x03(\v2\x19.holdfast.peer.v1.FounderR\bfounders\"E\n" +
+	"\aFounder\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
+	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\"\xbe\x04\n" +
 	"\x04Call\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x127\n" +
 	"\aexecute\x18\x02 \x01(\v2\x1b.holdfast.v1.ExecuteRequestH\x00R\aexecute\x126\n" +
@@ -1672,108 +1761,110 @@ func file_holdfast_peer_v1_peer_proto_rawDescGZIP() []byte {
 	return file_holdfast_peer_v1_peer_proto_rawDescData
 }
 
-var file_holdfast_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_holdfast_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_holdfast_peer_v1_peer_proto_goTypes = []any{
 	(*DescribeRequest)(nil),               // 0: holdfast.peer.v1.DescribeRequest
 	(*DescribeResponse)(nil),              // 1: holdfast.peer.v1.DescribeResponse
-	(*Call)(nil),                          // 2: holdfast.peer.v1.Call
-	(*Abandon)(nil),                       // 3: holdfast.peer.v1.Abandon
-	(*Reply)(nil),                         // 4: holdfast.peer.v1.Reply
-	(*ForwardRequest)(nil),                // 5: holdfast.peer.v1.ForwardRequest
-	(*ForwardResponse)(nil),               // 6: holdfast.peer.v1.ForwardResponse
-	(*AwaitRequest)(nil),                  // 7: holdfast.peer.v1.AwaitRequest
-	(*AwaitResponse)(nil),                 // 8: holdfast.peer.v1.AwaitResponse
-	(*AdminRequest)(nil),                  // 9: holdfast.peer.v1.AdminRequest
-	(*AdminResponse)(nil),                 // 10: holdfast.peer.v1.AdminResponse
-	(*StateHashRequest)(nil),              // 11: holdfast.peer.v1.StateHashRequest
-	(*StateHashResponse)(nil),             // 12: holdfast.peer.v1.StateHashResponse
-	(*Checkpoint)(nil),                    // 13: holdfast.peer.v1.Checkpoint
-	(*ReadIndexRequest)(nil),              // 14: holdfast.peer.v1.ReadIndexRequest
-	(*ReadIndexResponse)(nil),             // 15: holdfast.peer.v1.ReadIndexResponse
-	(*RemovedRequest)(nil),                // 16: holdfast.peer.v1.RemovedRequest
-	(*RemovedResponse)(nil),               // 17: holdfast.peer.v1.RemovedResponse
-	(*v1.ExecuteRequest)(nil),             // 18: holdfast.v1.ExecuteRequest
-	(*v1.Operation)(nil),                  // 19: holdfast.v1.Operation
-	(*v1.OpenSessionRequest)(nil),         // 20: holdfast.v1.OpenSessionRequest
-	(*v1.RenewSessionRequest)(nil),        // 21: holdfast.v1.RenewSessionRequest
-	(*v1.CloseSessionRequest)(nil),        // 22: holdfast.v1.CloseSessionRequest
-	(*v1.RevokeGrantRequest)(nil),         // 23: holdfast.v1.RevokeGrantRequest
-	(*v1.RevokeSessionRequest)(nil),       // 24: holdfast.v1.RevokeSessionRequest
-	(*v1.Error)(nil),                      // 25: holdfast.v1.Error
-	(*v1.ExecuteResponse)(nil),            // 26: holdfast.v1.ExecuteResponse
-	(*v1.OperationResult)(nil),            // 27: holdfast.v1.OperationResult
-	(*v1.OpenSessionResponse)(nil),        // 28: holdfast.v1.OpenSessionResponse
-	(*v1.RenewSessionResponse)(nil),       // 29: holdfast.v1.RenewSessionResponse
-	(*v1.CloseSessionResponse)(nil),       // 30: holdfast.v1.CloseSessionResponse
-	(*v1.RevokeGrantResponse)(nil),        // 31: holdfast.v1.RevokeGrantResponse
-	(*v1.RevokeSessionResponse)(nil),      // 32: holdfast.v1.RevokeSessionResponse
-	(*v1.AcquireRequest)(nil),             // 33: holdfast.v1.AcquireRequest
-	(*v1.ConvertRequest)(nil),             // 34: holdfast.v1.ConvertRequest
-	(*v1.AcquireResponse)(nil),            // 35: holdfast.v1.AcquireResponse
-	(*v1.ConvertResponse)(nil),            // 36: holdfast.v1.ConvertResponse
-	(*v1.AddMemberRequest)(nil),           // 37: holdfast.v1.AddMemberRequest
-	(*v1.PromoteMemberRequest)(nil),       // 38: holdfast.v1.PromoteMemberRequest
-	(*v1.RemoveMemberRequest)(nil),        // 39: holdfast.v1.RemoveMemberRequest
-	(*v1.TransferLeadershipRequest)(nil),  // 40: holdfast.v1.TransferLeadershipRequest
-	(*v1.AddMemberResponse)(nil),          // 41: holdfast.v1.AddMemberResponse
-	(*v1.PromoteMemberResponse)(nil),      // 42: holdfast.v1.PromoteMemberResponse
-	(*v1.RemoveMemberResponse)(nil),       // 43: holdfast.v1.RemoveMemberResponse
-	(*v1.TransferLeadershipResponse)(nil), // 44: holdfast.v1.TransferLeadershipResponse
+	(*Founder)(nil),                       // 2: holdfast.peer.v1.Founder
+	(*Call)(nil),                          // 3: holdfast.peer.v1.Call
+	(*Abandon)(nil),                       // 4: holdfast.peer.v1.Abandon
+	(*Reply)(nil),                         // 5: holdfast.peer.v1.Reply
+	(*ForwardRequest)(nil),                // 6: holdfast.peer.v1.ForwardRequest
+	(*ForwardResponse)(nil),               // 7: holdfast.peer.v1.ForwardResponse
+	(*AwaitRequest)(nil),                  // 8: holdfast.peer.v1.AwaitRequest
+	(*AwaitResponse)(nil),                 // 9: holdfast.peer.v1.AwaitResponse
+	(*AdminRequest)(nil),                  // 10: holdfast.peer.v1.AdminRequest
+	(*AdminResponse)(nil),                 // 11: holdfast.peer.v1.AdminResponse
+	(*StateHashRequest)(nil),              // 12: holdfast.peer.v1.StateHashRequest
+	(*StateHashResponse)(nil),             // 13: holdfast.peer.v1.StateHashResponse
+	(*Checkpoint)(nil),                    // 14: holdfast.peer.v1.Checkpoint
+	(*ReadIndexRequest)(nil),              // 15: holdfast.peer.v1.ReadIndexRequest
+	(*ReadIndexResponse)(nil),             // 16: holdfast.peer.v1.ReadIndexResponse
+	(*RemovedRequest)(nil),                // 17: holdfast.peer.v1.RemovedRequest
+	(*RemovedResponse)(nil),               // 18: holdfast.peer.v1.RemovedResponse
+	(*v1.ExecuteRequest)(nil),             // 19: holdfast.v1.ExecuteRequest
+	(*v1.Operation)(nil),                  // 20: holdfast.v1.Operation
+	(*v1.OpenSessionRequest)(nil),         // 21: holdfast.v1.OpenSessionRequest
+	(*v1.RenewSessionRequest)(nil),        // 22: holdfast.v1.RenewSessionRequest
+	(*v1.CloseSessionRequest)(nil),        // 23: holdfast.v1.CloseSessionRequest
+	(*v1.RevokeGrantRequest)(nil),         // 24: holdfast.v1.RevokeGrantRequest
+	(*v1.RevokeSessionRequest)(nil),       // 25: holdfast.v1.RevokeSessionRequest
+	(*v1.Error)(nil),                      // 26: holdfast.v1.Error
+	(*v1.ExecuteResponse)(nil),            // 27: holdfast.v1.ExecuteResponse
+	(*v1.OperationResult)(nil),            // 28: holdfast.v1.OperationResult
+	(*v1.OpenSessionResponse)(nil),        // 29: holdfast.v1.OpenSessionResponse
+	(*v1.RenewSessionResponse)(nil),       // 30: holdfast.v1.RenewSessionResponse
+	(*v1.CloseSessionResponse)(nil),       // 31: holdfast.v1.CloseSessionResponse
+	(*v1.RevokeGrantResponse)(nil),        // 32: holdfast.v1.RevokeGrantResponse
+	(*v1.RevokeSessionResponse)(nil),      // 33: holdfast.v1.RevokeSessionResponse
+	(*v1.AcquireRequest)(nil),             // 34: holdfast.v1.AcquireRequest
+	(*v1.ConvertRequest)(nil),             // 35: holdfast.v1.ConvertRequest
+	(*v1.AcquireResponse)(nil),            // 36: holdfast.v1.AcquireResponse
+	(*v1.ConvertResponse)(nil),            // 37: holdfast.v1.ConvertResponse
+	(*v1.AddMemberRequest)(nil),           // 38: holdfast.v1.AddMemberRequest
+	(*v1.PromoteMemberRequest)(nil),       // 39: holdfast.v1.PromoteMemberRequest
+	(*v1.RemoveMemberRequest)(nil),        // 40: holdfast.v1.RemoveMemberRequest
+	(*v1.TransferLeadershipRequest)(nil),  // 41: holdfast.v1.TransferLeadershipRequest
+	(*v1.AddMemberResponse)(nil),          // 42: holdfast.v1.AddMemberResponse
+	(*v1.PromoteMemberResponse)(nil),      // 43: holdfast.v1.PromoteMemberResponse
+	(*v1.RemoveMemberResponse)(nil),       // 44: holdfast.v1.RemoveMemberResponse
+	(*v1.TransferLeadershipResponse)(nil), // 45: holdfast.v1.TransferLeadershipResponse
 }
 var file_holdfast_peer_v1_peer_proto_depIdxs = []int32{
-	18, // 0: holdfast.peer.v1.Call.execute:type_name -> holdfast.v1.ExecuteRequest
-	19, // 1: holdfast.peer.v1.Call.operation:type_name -> holdfast.v1.Operation
-	20, // 2: holdfast.peer.v1.Call.open_session:type_name -> holdfast.v1.OpenSessionRequest
-	21, // 3: holdfast.peer.v1.Call.renew_session:type_name -> holdfast.v1.RenewSessionRequest
-	22, // 4: holdfast.peer.v1.Call.close_session:type_name -> holdfast.v1.CloseSessionRequest
-	23, // 5: holdfast.peer.v1.Call.revoke_grant:type_name -> holdfast.v1.RevokeGrantRequest
-	24, // 6: holdfast.peer.v1.Call.revoke_session:type_name -> holdfast.v1.RevokeSessionRequest
-	3,  // 7: holdfast.peer.v1.Call.abandon:type_name -> holdfast.peer.v1.Abandon
-	25, // 8: holdfast.peer.v1.Reply.error:type_name -> holdfast.v1.Error
-	26, // 9: holdfast.peer.v1.Reply.execute:type_name -> holdfast.v1.ExecuteResponse
-	27, // 10: holdfast.peer.v1.Reply.operation:type_name -> holdfast.v1.OperationResult
-	28, // 11: holdfast.peer.v1.Reply.open_session:type_name -> holdfast.v1.OpenSessionResponse
-	29, // 12: holdfast.peer.v1.Reply.renew_session:type_name -> holdfast.v1.RenewSessionResponse
-	30, // 13: holdfast.peer.v1.Reply.close_session:type_name -> holdfast.v1.CloseSessionResponse
-	31, // 14: holdfast.peer.v1.Reply.revoke_grant:type_name -> holdfast.v1.RevokeGrantResponse
-	32, // 15: holdfast.peer.v1.Reply.revoke_session:type_name -> holdfast.v1.RevokeSessionResponse
-	2,  // 16: holdfast.peer.v1.ForwardRequest.calls:type_name -> holdfast.peer.v1.Call
-	4,  // 17: holdfast.peer.v1.ForwardResponse.replies:type_name -> holdfast.peer.v1.Reply
-	33, // 18: holdfast.peer.v1.AwaitRequest.acquire:type_name -> holdfast.v1.AcquireRequest
-	34, // 19: holdfast.peer.v1.AwaitRequest.convert:type_name -> holdfast.v1.ConvertRequest
-	25, // 20: holdfast.peer.v1.AwaitResponse.error:type_name -> holdfast.v1.Error
-	35, // 21: holdfast.peer.v1.AwaitResponse.acquire:type_name -> holdfast.v1.AcquireResponse
-	36, // 22: holdfast.peer.v1.AwaitResponse.convert:type_name -> holdfast.v1.ConvertResponse
-	37, // 23: holdfast.peer.v1.AdminRequest.add_member:type_name -> holdfast.v1.AddMemberRequest
-	38, // 24: holdfast.peer.v1.AdminRequest.promote_member:type_name -> holdfast.v1.PromoteMemberRequest
-	39, // 25: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
-	40, // 26: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
-	37, // 27: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
-	25, // 28: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
-	41, // 29: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
-	42, // 30: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
-	43, // 31: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
-	44, // 32: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
-	13, // 33: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
-	0,  // 34: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
-	5,  // 35: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
-	7,  // 36: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
-	9,  // 37: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
-	11, // 38: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
-	14, // 39: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
-	16, // 40: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
-	1,  // 41: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
-	6,  // 42: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
-	8,  // 43: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
-	10, // 44: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
-	12, // 45: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
-	15, // 46: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
-	17, // 47: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
-	41, // [41:48] is the sub-list for method output_type
-	34, // [34:41] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	2,  // 0: holdfast.peer.v1.DescribeResponse.founders:type_name -> holdfast.peer.v1.Founder
+	19, // 1: holdfast.peer.v1.Call.execute:type_name -> holdfast.v1.ExecuteRequest
+	20, // 2: holdfast.peer.v1.Call.operation:type_name -> holdfast.v1.Operation
+	21, // 3: holdfast.peer.v1.Call.open_session:type_name -> holdfast.v1.OpenSessionRequest
+	22, // 4: holdfast.peer.v1.Call.renew_session:type_name -> holdfast.v1.RenewSessionRequest
+	23, // 5: holdfast.peer.v1.Call.close_session:type_name -> holdfast.v1.CloseSessionRequest
+	24, // 6: holdfast.peer.v1.Call.revoke_grant:type_name -> holdfast.v1.RevokeGrantRequest
+	25, // 7: holdfast.peer.v1.Call.revoke_session:type_name -> holdfast.v1.RevokeSessionRequest
+	4,  // 8: holdfast.peer.v1.Call.abandon:type_name -> holdfast.peer.v1.Abandon
+	26, // 9: holdfast.peer.v1.Reply.error:type_name -> holdfast.v1.Error
+	27, // 10: holdfast.peer.v1.Reply.execute:type_name -> holdfast.v1.ExecuteResponse
+	28, // 11: holdfast.peer.v1.Reply.operation:type_name -> holdfast.v1.OperationResult
+	29, // 12: holdfast.peer.v1.Reply.open_session:type_name -> holdfast.v1.OpenSessionResponse
+	30, // 13: holdfast.peer.v1.Reply.renew_session:type_name -> holdfast.v1.RenewSessionResponse
+	31, // 14: holdfast.peer.v1.Reply.close_session:type_name -> holdfast.v1.CloseSessionResponse
+	32, // 15: holdfast.peer.v1.Reply.revoke_grant:type_name -> holdfast.v1.RevokeGrantResponse
+	33, // 16: holdfast.peer.v1.Reply.revoke_session:type_name -> holdfast.v1.RevokeSessionResponse
+	3,  // 17: holdfast.peer.v1.ForwardRequest.calls:type_name -> holdfast.peer.v1.Call
+	5,  // 18: holdfast.peer.v1.ForwardResponse.replies:type_name -> holdfast.peer.v1.Reply
+	34, // 19: holdfast.peer.v1.AwaitRequest.acquire:type_name -> holdfast.v1.AcquireRequest
+	35, // 20: holdfast.peer.v1.AwaitRequest.convert:type_name -> holdfast.v1.ConvertRequest
+	26, // 21: holdfast.peer.v1.AwaitResponse.error:type_name -> holdfast.v1.Error
+	36, // 22: holdfast.peer.v1.AwaitResponse.acquire:type_name -> holdfast.v1.AcquireResponse
+	37, // 23: holdfast.peer.v1.AwaitResponse.convert:type_name -> holdfast.v1.ConvertResponse
+	38, // 24: holdfast.peer.v1.AdminRequest.add_member:type_name -> holdfast.v1.AddMemberRequest
+	39, // 25: holdfast.peer.v1.AdminRequest.promote_member:type_name -> holdfast.v1.PromoteMemberRequest
+	40, // 26: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
+	41, // 27: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
+	38, // 28: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
+	26, // 29: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
+	42, // 30: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
+	43, // 31: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
+	44, // 32: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
+	45, // 33: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
+	14, // 34: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
+	0,  // 35: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
+	6,  // 36: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
+	8,  // 37: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
+	10, // 38: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
+	12, // 39: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
+	15, // 40: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
+	17, // 41: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
+	1,  // 42: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
+	7,  // 43: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
+	9,  // 44: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
+	11, // 45: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
+	13, // 46: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
+	16, // 47: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
+	18, // 48: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
+	42, // [42:49] is the sub-list for method output_type
+	35, // [35:42] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_peer_v1_peer_proto_init() }
@@ -1781,7 +1872,7 @@ func file_holdfast_peer_v1_peer_proto_init() {
 	if File_holdfast_peer_v1_peer_proto != nil {
 		return
 	}
-	file_holdfast_peer_v1_peer_proto_msgTypes[2].OneofWrappers = []any{
+	file_holdfast_peer_v1_peer_proto_msgTypes[3].OneofWrappers = []any{
 		(*Call_Execute)(nil),
 		(*Call_Operation)(nil),
 		(*Call_OpenSession)(nil),
@@ -1791,7 +1882,7 @@ func file_holdfast_peer_v1_peer_proto_init() {
 		(*Call_RevokeSession)(nil),
 		(*Call_Abandon)(nil),
 	}
-	file_holdfast_peer_v1_peer_proto_msgTypes[4].OneofWrappers = []any{
+	file_holdfast_peer_v1_peer_proto_msgTypes[5].OneofWrappers = []any{
 		(*Reply_Error)(nil),
 		(*Reply_Execute)(nil),
 		(*Reply_Operation)(nil),
@@ -1801,23 +1892,23 @@ func file_holdfast_peer_v1_peer_proto_init() {
 		(*Reply_RevokeGrant)(nil),
 		(*Reply_RevokeSession)(nil),
 	}
-	file_holdfast_peer_v1_peer_proto_msgTypes[7].OneofWrappers = []any{
+	file_holdfast_peer_v1_peer_proto_msgTypes[8].OneofWrappers = []any{
 		(*AwaitRequest_Acquire)(nil),
 		(*AwaitRequest_Convert)(nil),
 	}
-	file_holdfast_peer_v1_peer_proto_msgTypes[8].OneofWrappers = []any{
+	file_holdfast_peer_v1_peer_proto_msgTypes[9].OneofWrappers = []any{
 		(*AwaitResponse_Error)(nil),
 		(*AwaitResponse_Acquire)(nil),
 		(*AwaitResponse_Convert)(nil),
 	}
-	file_holdfast_peer_v1_peer_proto_msgTypes[9].OneofWrappers = []any{
+	file_holdfast_peer_v1_peer_proto_msgTypes[10].OneofWrappers = []any{
 		(*AdminRequest_AddMember)(nil),
 		(*AdminRequest_PromoteMember)(nil),
 		(*AdminRequest_RemoveMember)(nil),
 		(*AdminRequest_TransferLeadership)(nil),
 		(*AdminRequest_MoveMember)(nil),
 	}
-	file_holdfast_peer_v1_peer_proto_msgTypes[10].OneofWrappers = []any{
+	file_holdfast_peer_v1_peer_proto_msgTypes[11].OneofWrappers = []any{
 		(*AdminResponse_Error)(nil),
 		(*AdminResponse_AddMember)(nil),
 		(*AdminResponse_PromoteMember)(nil),
@@ -1830,7 +1921,7 @@ func file_holdfast_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_peer_v1_peer_proto_rawDesc), len(file_holdfast_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

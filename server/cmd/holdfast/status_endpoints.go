@@ -1,0 +1,43 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+
+	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+)
+
+// checkOneCluster returns an error if the configured endpoints belong to different clusters.
+// Endpoints that do not respond within probeLimit are ignored.
+func (a *app) checkOneCluster(ctx context.Context) error {
+	s, err := a.connectTo()
+	if err != nil || len(s.nodes) < 2 {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, min(probeLimit, a.timeout))
+	defer cancel()
+	ids := make([]string, len(s.nodes))
+	var all sync.WaitGroup
+	for i, n := range s.nodes {
+		all.Go(func() {
+			status, _ := n.cluster.GetStatus(ctx, &holdfastv1.GetStatusRequest{})
+			ids[i] = status.GetCluster().GetClusterId()
+		})
+	}
+	all.Wait()
+	var found []string
+	clusters := map[string]bool{}
+	for i, id := range ids {
+		if id != "" {
+			clusters[id] = true
+			found = append(found, fmt.Sprintf("%s is in %s", s.nodes[i].url, printable(id)))
+		}
+	}
+	if len(clusters) < 2 {
+		return nil
+	}
+	return failure(exitFailed, "each cluster grants the same locks independently; correct the endpoints or stop the foreign node",
+		"endpoints belong to different clusters: %s", strings.Join(found, ", "))
+}

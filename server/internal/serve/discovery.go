@@ -1,0 +1,217 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+)
+
+// Discovery is how a node without state gets a cluster (HF-10.9, ADR 38). In each round it asks
+// every address in Config.Join. If a node there has a cluster, this node joins it. Otherwise, with
+// BootstrapExpect = N, the node with the lowest ID founds a cluster of N voters once all N report
+// that they have no state and see the same N nodes.
+
+const (
+	maxDiscoveryInterval = 500 * time.Millisecond
+	discoveryWarnAfter   = 2 * time.Second
+	resolveTimeout       = 10 * time.Second
+)
+
+// survey is the result of one round of discovery.
+type survey struct {
+	nodes       map[string]*peerv1.DescribeResponse // by node ID, including this node
+	unreachable error                               // nil if every address is accounted for
+}
+
+// discover blocks until dir belongs to a cluster or ctx is done.
+func (s *Server) discover(ctx context.Context, dir *raftnode.Dir) error {
+	state := discoveryState{nodeID: dir.NodeID(), waitingFor: errors.New("contacting the nodes in --join")}
+	s.discovery.Store(new(state))
+	s.serveDuringDiscovery()
+	logged := ""
+	for interval := joinEvery; ; interval = min(2*interval, maxDiscoveryInterval) {
+		found := s.survey(ctx, s.describeStateless(&state))
+		if ctx.Err() != nil {
+			return &JoinError{state.waitingFor}
+		}
+		enter, err := s.decide(ctx, dir, found)
+		if err == nil {
+			s.discovery.Store(nil) // stop reporting "no state" before there is any
+			if err := enter(); err != nil {
+				return err
+			}
+			s.port.SetClusterID(dir.ClusterID())
+			return nil
+		}
+		err = errors.New(strings.ReplaceAll(err.Error(), "\n", "; ")) // errors.Join uses one line each
+		state.waitingFor, state.candidates = err, found.candidates()
+		s.discovery.Store(new(state))
+		if time.Since(s.started) > discoveryWarnAfter && err.Error() != logged {
+			logged = err.Error()
+			s.log.Warn("waiting for a cluster", "reason", err)
+		}
+		select {
+		case <-time.After(interval):
+		case <-ctx.Done():
+			return &JoinError{err}
+		}
+	}
+}
+
+// decide returns the step that records this node's cluster, or the reason to keep waiting.
+func (s *Server) decide(ctx context.Context, dir *raftnode.Dir, found survey) (enter func() error, wait error) {
+	clusterID, founders, err := found.existingCluster()
+	if err != nil {
+		return nil, err
+	}
+	if clusterID != "" {
+		s.log.Info("joining", "cluster", clusterID)
+		if slices.ContainsFunc(founders, func(f raftnode.Founder) bool { return f.ID == dir.NodeID() }) {
+			return func() error { return dir.Found(clusterID, founders) }, nil
+		}
+		return func() error { return dir.Join(clusterID) }, nil
+	}
+	if s.config.BootstrapExpect == 0 {
+		return nil, errors.Join(errors.New("no member of a cluster responds at the addresses in --join"), found.unreachable)
+	}
+	if founders, err = found.founders(s.config.BootstrapExpect); err != nil {
+		return nil, err
+	}
+	if first := founders[0]; first.ID != dir.NodeID() {
+		return nil, fmt.Errorf("node %s at %s is to found the cluster; see its log", first.ID, first.Address)
+	}
+	for _, f := range founders[1:] {
+		if err := (members{s}).reach(ctx, f.ID, f.Address); err != nil {
+			return nil, fmt.Errorf("node %s is not reachable at %s; check its --advertise: %w", f.ID, f.Address, err)
+		}
+	}
+	clusterID = raftnode.NewClusterID()
+	s.log.Info("founding a cluster", "cluster", clusterID, "voters", founders)
+	return func() error { return dir.Found(clusterID, founders) }, nil
+}
+
+func (v survey) nodeIDs() []string { return slices.Sorted(maps.Keys(v.nodes)) }
+
+// candidates returns the nodes with which this one would found a cluster. There are none while an
+// address is unreachable, because the node there may have state.
+func (v survey) candidates() []string {
+	if v.unreachable != nil {
+		return nil
+	}
+	return v.nodeIDs()
+}
+
+// existingCluster returns the cluster that the surveyed nodes belong to, if any, and its founders
+// if one of the nodes knows them.
+func (v survey) existingCluster() (clusterID string, founders []raftnode.Founder, err error) {
+	var member *peerv1.DescribeResponse
+	for _, id := range v.nodeIDs() {
+		switch node := v.nodes[id]; {
+		case node.GetClusterId() == "":
+		case member != nil && node.GetClusterId() != member.GetClusterId():
+			return "", nil, fmt.Errorf("--join leads to different clusters: %s is in %s, %s is in %s",
+				member.GetPeerAddress(), member.GetClusterId(), node.GetPeerAddress(), node.GetClusterId())
+		case len(member.GetFounders()) == 0:
+			member = node
+		}
+	}
+	for _, f := range member.GetFounders() {
+		founders = append(founders, raftnode.Founder{ID: f.GetNodeId(), Address: f.GetPeerAddress()})
+	}
+	return member.GetClusterId(), founders, nil
+}
+
+// founders returns the voters of a new cluster, sorted by ID, or the reason why none may be founded.
+// The caller has checked that no surveyed node has a cluster.
+func (v survey) founders(expect int) ([]raftnode.Founder, error) {
+	ids := v.nodeIDs()
+	if v.unreachable != nil {
+		return nil, fmt.Errorf("found %d of %d nodes, and every address in --join must respond: %w", len(ids), expect, v.unreachable)
+	}
+	if len(ids) != expect {
+		return nil, fmt.Errorf("--bootstrap-expect is %d, but --join leads to %d distinct nodes, counting this one", expect, len(ids))
+	}
+	var founders []raftnode.Founder
+	for _, id := range ids {
+		node := v.nodes[id]
+		address := node.GetPeerAddress()
+		if theirs := int(node.GetBootstrapExpect()); theirs != expect {
+			return nil, fmt.Errorf("--bootstrap-expect is %d here, but %d on the node at %s", expect, theirs, address)
+		}
+		if slices.ContainsFunc(founders, func(f raftnode.Founder) bool { return f.Address == address }) {
+			return nil, fmt.Errorf("two nodes advertise %s; each needs its own --advertise", address)
+		}
+		founders = append(founders, raftnode.Founder{ID: id, Address: address})
+	}
+	for _, f := range founders {
+		if !slices.Equal(v.nodes[f.ID].GetCandidateIds(), ids) {
+			return nil, fmt.Errorf("the node at %s has not confirmed nodes %s; --join must list all nodes on every node",
+				f.Address, strings.Join(ids, ", "))
+		}
+	}
+	return founders, nil
+}
+
+// survey asks all addresses in Config.Join concurrently.
+func (s *Server) survey(ctx context.Context, self *peerv1.DescribeResponse) survey {
+	nodes := make([][]*peerv1.DescribeResponse, len(s.config.Join))
+	errs := make([]error, len(s.config.Join))
+	var all sync.WaitGroup
+	for i, address := range s.config.Join {
+		all.Go(func() { nodes[i], errs[i] = s.describeAll(ctx, address) })
+	}
+	all.Wait()
+	found := survey{nodes: map[string]*peerv1.DescribeResponse{self.GetNodeId(): self}, unreachable: errors.Join(errs...)}
+	for _, node := range slices.Concat(nodes...) {
+		// A node with several addresses may have got a cluster between two of its responses.
+		if node != nil && found.nodes[node.GetNodeId()].GetClusterId() == "" {
+			found.nodes[node.GetNodeId()] = node
+		}
+	}
+	return found
+}
+
+// describeAll asks every IP address of host:port; the response of one that failed is nil. It returns
+// an error unless all IPv4 or all IPv6 addresses responded: nodes often listen on only one family.
+func (s *Server) describeAll(ctx context.Context, address string) ([]*peerv1.DescribeResponse, error) {
+	host, port, _ := net.SplitHostPort(address) // validated by Config.check
+	lookup, cancel := context.WithTimeout(ctx, resolveTimeout)
+	defer cancel()
+	ips, err := s.config.lookupHost(lookup, host)
+	if err != nil {
+		return nil, err
+	}
+	slices.Sort(ips)
+	ctx, cancel = context.WithTimeout(ctx, reachLimit)
+	defer cancel()
+	nodes, errs := make([]*peerv1.DescribeResponse, len(ips)), make([]error, len(ips))
+	var all sync.WaitGroup
+	for i, ip := range ips {
+		all.Go(func() {
+			// Not a pooled connection: it would outlive the handshake's check of the cluster ID.
+			nodes[i], errs[i] = s.peers.once(net.JoinHostPort(ip, port)).Describe(ctx, &peerv1.DescribeRequest{})
+		})
+	}
+	all.Wait()
+	failed := map[bool]bool{} // by whether the family is IPv4
+	for i, ip := range ips {
+		parsed, _ := netip.ParseAddr(ip)
+		failed[parsed.Is4()] = failed[parsed.Is4()] || errs[i] != nil
+	}
+	for _, incomplete := range failed {
+		if !incomplete {
+			return nodes, nil
+		}
+	}
+	return nodes, fmt.Errorf("%s: %w", address, errors.Join(errs...))
+}

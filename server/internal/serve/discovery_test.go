@@ -1,0 +1,273 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+
+	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/ports"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+)
+
+// testNode is a node that starts in the background, because Start blocks during discovery.
+type testNode struct {
+	Config
+	t      *testing.T
+	server atomic.Pointer[Server]
+	kill   func()
+}
+
+// expecting returns n stopped nodes with identical BootstrapExpect and Join.
+func expecting(t *testing.T, n int) (nodes []*testNode) {
+	var join []string
+	for range n {
+		join = append(join, ports.For(t))
+	}
+	for _, address := range join {
+		nodes = append(nodes, &testNode{t: t, Config: Config{
+			Dir: t.TempDir(), ClientAddr: ports.For(t), PeerAddr: address, AdminAddr: ports.For(t),
+			BootstrapExpect: n, Join: slices.Clone(join), Logger: slog.New(slog.DiscardHandler),
+		}})
+	}
+	return nodes
+}
+
+func launch(nodes ...*testNode) {
+	for _, n := range nodes {
+		ctx, cancel := context.WithCancel(n.t.Context())
+		returned := make(chan struct{})
+		go func() {
+			defer close(returned)
+			s, err := Start(ctx, n.Config)
+			if err != nil && ctx.Err() == nil {
+				n.t.Errorf("start of %s: %v", n.PeerAddr, err)
+			}
+			n.server.Store(s)
+		}()
+		n.kill = func() {
+			cancel()
+			<-returned
+			if s := n.server.Swap(nil); s != nil {
+				s.Kill()
+			}
+		}
+		n.t.Cleanup(n.kill)
+	}
+}
+
+var unpooled = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+
+// waitsBecause waits until /readyz on one of the nodes gives the reason, and checks that none has a cluster.
+func waitsBecause(t *testing.T, reason string, nodes ...*testNode) {
+	t.Helper()
+	soon(t, reason, func() bool {
+		return slices.ContainsFunc(nodes, func(n *testNode) bool {
+			if s := n.server.Load(); s != nil {
+				t.Fatalf("%s started in cluster %s", n.PeerAddr, s.ClusterID())
+			}
+			response, err := unpooled.Get("http://" + n.AdminAddr + "/readyz")
+			if err != nil {
+				return false
+			}
+			defer func() { _ = response.Body.Close() }()
+			body, _ := io.ReadAll(response.Body)
+			return strings.Contains(string(body), reason)
+		})
+	})
+}
+
+// formed waits until the nodes are ready voters of one cluster, and returns its ID.
+func formed(t *testing.T, nodes ...*testNode) string {
+	t.Helper()
+	for _, n := range nodes {
+		soon(t, n.PeerAddr+" is a ready voter", func() bool {
+			s := n.server.Load()
+			return s != nil && s.Ready() && s.SeesVoter(s.NodeID())
+		})
+		if got, want := n.server.Load().ClusterID(), nodes[0].server.Load().ClusterID(); got != want {
+			t.Fatalf("%s is in cluster %s, want %s", n.PeerAddr, got, want)
+		}
+	}
+	return nodes[0].server.Load().ClusterID()
+}
+
+func (n *testNode) tryAcquire() (v1.Outcome, error) {
+	response, err := holdfastv1connect.NewLockServiceClient(unpooled, "http://"+n.ClientAddr).
+		Acquire(n.t.Context(), &v1.AcquireRequest{Name: "job"})
+	return response.GetOutcome(), err
+}
+
+func (n *testNode) wantOutcome(want v1.Outcome) {
+	n.t.Helper()
+	if got, err := n.tryAcquire(); got != want {
+		n.t.Fatalf("acquire at %s: got %v, %v; want %v", n.ClientAddr, got, err, want)
+	}
+}
+
+// stoppedCluster returns the nodes of a cluster in which "job" is held, and the ID of the first.
+func stoppedCluster(t *testing.T) (nodes []*testNode, firstID string) {
+	t.Helper()
+	nodes = expecting(t, 3)
+	launch(nodes...)
+	formed(t, nodes...)
+	nodes[0].wantOutcome(v1.Outcome_OUTCOME_GRANTED)
+	firstID = nodes[0].server.Load().NodeID()
+	for _, n := range nodes {
+		n.kill()
+	}
+	return nodes, firstID
+}
+
+// HF-10.9
+func TestWipedNodeWaitsAndRejoins(t *testing.T) {
+	nodes, oldID := stoppedCluster(t)
+	wiped := nodes[0]
+	log := &heard{text: "holdfast cluster remove " + oldID, done: make(chan struct{})}
+	wiped.Dir, wiped.Logger = t.TempDir(), slog.New(slog.NewTextHandler(log, nil))
+	launch(wiped)
+	waitsBecause(t, "found 1 of 3 nodes", wiped)
+	if _, err := wiped.tryAcquire(); connect.CodeOf(err) != connect.CodeUnavailable || !strings.Contains(err.Error(), "found 1 of 3") {
+		t.Fatalf("acquire at the wiped node: %v", err)
+	}
+
+	launch(nodes[1:]...)
+	formed(t, nodes[1:]...)
+	soon(t, "the log names the next step", log.seen)
+	cluster := holdfastv1connect.NewClusterServiceClient(unpooled, "http://"+nodes[1].ClientAddr)
+	if _, err := cluster.RemoveMember(t.Context(), &v1.RemoveMemberRequest{NodeId: oldID}); err != nil {
+		t.Fatal(err)
+	}
+	formed(t, nodes...)
+	wiped.wantOutcome(v1.Outcome_OUTCOME_HELD)
+}
+
+func (h *heard) seen() bool {
+	select {
+	case <-h.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// HF-10.9
+func TestMembersKeepRunningBesideAForeignNode(t *testing.T) {
+	nodes, _ := stoppedCluster(t)
+	foreign := startNode(t, Config{Dir: t.TempDir(), PeerAddr: nodes[0].PeerAddr, Bootstrap: true})
+	log := &heard{text: "belongs to cluster " + foreign.ClusterID(), done: make(chan struct{})}
+	nodes[1].Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelError}))
+	launch(nodes[1:]...)
+	formed(t, nodes[1:]...)
+	nodes[1].wantOutcome(v1.Outcome_OUTCOME_HELD)
+	soon(t, "the foreign node is logged", log.seen)
+
+	added := expecting(t, 1)[0]
+	added.BootstrapExpect, added.Join = 3, nodes[0].Join
+	launch(added)
+	waitsBecause(t, "--join leads to different clusters", added)
+
+	// The foreign node cannot keep its cluster by taking the others' flags, which list its own address first.
+	foreign.Kill()
+	nodes[0].Dir = foreign.config.Dir
+	if s, err := Start(t.Context(), nodes[0].Config); err == nil {
+		s.Kill()
+		t.Error("the foreign node started")
+	} else if !strings.Contains(err.Error(), "belongs to cluster "+foreign.ClusterID()) {
+		t.Error(err)
+	}
+}
+
+// HF-10.9: in each case the first three nodes run.
+func TestNoClusterIsFoundedWithoutAgreement(t *testing.T) {
+	for name, c := range map[string]struct {
+		listed int
+		change func(i int, n *testNode)
+		reason string
+	}{
+		"a majority is not enough": {5, func(int, *testNode) {}, "found 3 of 5 nodes"},
+		"a fourth node is down":    {4, func(_ int, n *testNode) { n.BootstrapExpect = 3 }, "every address in --join must respond"},
+		"more nodes than expected": {3, func(_ int, n *testNode) { n.BootstrapExpect = 2 }, "leads to 3 distinct nodes"},
+		"different counts":         {3, func(i int, n *testNode) { n.BootstrapExpect = []int{3, 3, 5}[i] }, "is 3 here, but 5"},
+		"one node only joins":      {3, func(i int, n *testNode) { n.BootstrapExpect = []int{3, 3, 0}[i] }, "is 3 here, but 0"},
+		"same advertised address":  {3, func(_ int, n *testNode) { n.AdvertisePeer = n.Join[0] }, "two nodes advertise"},
+		"wrong advertised address": {3, func(i int, n *testNode) { n.AdvertisePeer = n.Join[(i+1)%3] }, "check its --advertise"},
+		"one node under two names": {3, func(_ int, n *testNode) {
+			n.BootstrapExpect, n.Join = 4, append(n.Join, strings.Replace(n.Join[0], "127.0.0.1", "localhost", 1))
+		}, "leads to 3 distinct nodes"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			nodes := expecting(t, c.listed)[:3]
+			for i, n := range nodes {
+				c.change(i, n)
+			}
+			launch(nodes...)
+			waitsBecause(t, c.reason, nodes...)
+		})
+	}
+}
+
+// Otherwise a could found a cluster with b and c while b founds one with c and d.
+func TestFoundersMustSeeTheSameNodes(t *testing.T) {
+	found := survey{nodes: map[string]*peerv1.DescribeResponse{}}
+	for _, id := range []string{"a", "b", "c"} {
+		found.nodes[id] = &peerv1.DescribeResponse{NodeId: id, PeerAddress: id + ":1", BootstrapExpect: 3, CandidateIds: []string{"a", "b", "c"}}
+	}
+	if _, err := found.founders(3); err != nil {
+		t.Fatal(err)
+	}
+	for _, seen := range [][]string{{"b", "c", "d"}, nil} {
+		found.nodes["b"].CandidateIds = seen
+		if founders, err := found.founders(3); err == nil {
+			t.Errorf("b sees %v, but the founders are %v", seen, founders)
+		}
+	}
+}
+
+func TestUnlistedNodesJoinAfterTheFounding(t *testing.T) {
+	nodes := expecting(t, 5)
+	for _, n := range nodes {
+		n.BootstrapExpect, n.Join = 3, n.Join[:3]
+	}
+	launch(nodes...)
+	formed(t, nodes...)
+}
+
+// The founder crashes after recording its decision and before writing its log. After a restart it
+// tells one other node and is then lost for good.
+func TestFoundingSurvivesCrashes(t *testing.T) {
+	nodes := expecting(t, 3)
+	var founders []raftnode.Founder
+	for i, n := range slices.Backward(nodes) {
+		dir, err := raftnode.OpenDir(n.Dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		founders = append(founders, raftnode.Founder{ID: dir.NodeID(), Address: n.PeerAddr})
+		if i == 0 {
+			err = dir.Found("c-founded", founders)
+		}
+		if err := errors.Join(err, dir.Close()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	nodes[0].Timing = raftnode.Timing{Heartbeat: time.Hour, Election: time.Hour} // it never replicates its log
+	launch(nodes[:2]...)
+	soon(t, "the second node has a cluster", func() bool { return nodes[1].server.Load() != nil })
+	nodes[0].kill()
+	launch(nodes[2])
+	if got := formed(t, nodes[1:]...); got != "c-founded" {
+		t.Errorf("cluster %s", got)
+	}
+}
