@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 )
 
 // program lives through the README of the Go SDK; the words in capitals are its snippets.
@@ -18,6 +20,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"sync"
 	"testing"
 	"time"
 
@@ -40,6 +43,10 @@ func TestReadme(t *testing.T) {
 	other := c
 	{
 		HOLD
+		NEST
+		if counter != 10 {
+			t.Error("counter is", counter)
+		}
 		func() {
 			step := 1
 			LOSE
@@ -77,13 +84,19 @@ func TestReadme(t *testing.T) {
 }
 `
 
-func TestSnippetsOfTheSDKsReadme(t *testing.T) {
+// codeBlocks returns the matches for the README's code blocks in a language. The code is submatch 1.
+func codeBlocks(t *testing.T, language string) [][]string {
+	t.Helper()
 	readme, err := os.ReadFile("../sdk-go/README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	found := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(string(readme), -1)
-	parts := []string{"HOLD", "LOSE", "FENCE", "ERRORS", "TESTING"} // in the order of the page
+	return regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(string(readme), -1)
+}
+
+func TestSnippetsOfTheSDKsReadme(t *testing.T) {
+	found := codeBlocks(t, "go")
+	parts := []string{"HOLD", "NEST", "LOSE", "FENCE", "ERRORS", "TESTING"} // in the order of the page
 	if len(found) != len(parts) {
 		t.Fatalf("%d snippets instead of %d", len(found), len(parts))
 	}
@@ -100,5 +113,38 @@ func TestSnippetsOfTheSDKsReadme(t *testing.T) {
 	said, err := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-v", file).CombinedOutput()
 	if err != nil || !strings.Contains(string(said), "in the way: [") {
 		t.Errorf("%v\n%s", err, said)
+	}
+}
+
+const firstProgram = `package main
+
+import (
+	"context"
+	"log"
+
+	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+)
+
+func main() {
+	ctx := context.Background()
+	HOLD
+	log.Print("holding ", h.Name())
+}
+`
+
+// The README's install steps and first example work in a new module outside the repository.
+func TestReadmeInstallSteps(t *testing.T) {
+	clone, err := filepath.Abs("..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	example := strings.ReplaceAll(codeBlocks(t, "go")[0][1], "http://127.0.0.1:7480", holdfasttest.Start(t).URL())
+	setup := `ln -s "$CLONE" holdfast; mkdir app; cd app; go mod init example.com/app; cat > main.go`
+	cmd := exec.CommandContext(t.Context(), "sh", "-ec", setup+"\n"+codeBlocks(t, "sh")[0][1]+"go run .")
+	cmd.Dir = t.TempDir()
+	cmd.Env = append(cmd.Environ(), "GOWORK=off", "CLONE="+clone)
+	cmd.Stdin = strings.NewReader(strings.Replace(firstProgram, "HOLD", example, 1))
+	if output, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(output), "holding orders/42") {
+		t.Errorf("%v\n%s", err, output)
 	}
 }

@@ -66,26 +66,27 @@ func benchPairs(b *testing.B, pair func(context.Context, *Lock) error) {
 	}
 }
 
-// BenchmarkOneOwner is an acquire with its release for an owner that holds many locks, with a service that answers at once.
+// BenchmarkOneOwner is an acquire with its release in a Run that holds many locks, with a service that answers at once.
 func BenchmarkOneOwner(b *testing.B) {
 	for _, held := range []int{1, 100, 30_000} {
 		b.Run(fmt.Sprintf("held=%d", held), func(b *testing.B) {
 			w := &benchService{}
 			c := w.client(b)
-			first, err := c.Lock("first").Acquire(b.Context())
+			err := c.Run(b.Context(), func(ctx context.Context) error {
+				for i := range held {
+					if _, err := c.Lock(name(i)).Acquire(ctx); err != nil {
+						return err
+					}
+				}
+				for b.Loop() {
+					if err := pair(ctx, c.Lock("item/other")); err != nil {
+						return err
+					}
+				}
+				return nil
+			})
 			if err != nil {
 				b.Fatal(err)
-			}
-			ctx := first.Context()
-			for i := 1; i < held; i++ {
-				if _, err := c.Lock(name(i)).Acquire(ctx); err != nil {
-					b.Fatal(err)
-				}
-			}
-			for b.Loop() {
-				if err := pair(ctx, c.Lock("item/other")); err != nil {
-					b.Fatal(err)
-				}
 			}
 		})
 	}

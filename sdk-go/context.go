@@ -40,9 +40,9 @@ func (h *Handle) work(ctx context.Context, fn func(context.Context, *Handle) err
 	return fn(ctx, h)
 }
 
-// newContext makes a context within which acquires are for the owner of the handle.
+// newContext makes a context that carries the scope of the handle.
 func (h *Handle) newContext(parent context.Context) (context.Context, context.CancelCauseFunc) {
-	return context.WithCancelCause(withScope(parent, &scope{c: h.hold.s.c, own: h.hold.owner, handle: h, run: h.run}))
+	return context.WithCancelCause(withScope(parent, scope{c: h.hold.s.c, handle: h, run: h.run}))
 }
 
 // followLocked has the handle told of losses from now on. It returns why a context has to end at once; nil if it has not.

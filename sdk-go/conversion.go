@@ -45,7 +45,12 @@ func (h *Handle) convert(ctx context.Context, name string, mode Mode, drop bool,
 		opt(&cfg)
 	}
 	o := convertOp(hd, name, mode, drop, cfg, wireWait(ctx, &cfg))
+	inner := scopeOf(ctx, s.c).handle
 	s.lock()
+	if inner != nil && inner.hold.s == s { // an inner scope must not wait for its own grants (HF-5.4)
+		parents, _ := nesting{handle: inner}.parentsLocked(hd.owner, []Claim{{Name: name}})
+		o.convert.Parents = grantRefsOut(parents)
+	}
 	kept := o.keptLocked()
 	mayConvert, loss := hd.conversionsLocked(), hd.lossLocked()
 	s.unlock()
@@ -71,12 +76,13 @@ func (h *Handle) convert(ctx context.Context, name string, mode Mode, drop bool,
 		s.unlock()
 		return nil
 	}
-	if hd.uses > 1 && o.lowers() && o.raises() { // the others keep what they have
+	if o.lowers() && o.raises() {
+		o.viaSIX, o.after = true, mode
 		o.convert.Mode = v1.Mode_MODE_SHARED_INTENTION_EXCLUSIVE
 	}
 	hd.converting, hd.reentered = true, false
 	err := s.submitLocked(o, s.c.patience(ctx, &cfg))
-	if err == nil && o.lowers() && !o.raises() {
+	if err == nil && o.lowers() {
 		s.lowerLocked(hd.id)
 	}
 	s.unlock()
@@ -85,6 +91,10 @@ func (h *Handle) convert(ctx context.Context, name string, mode Mode, drop bool,
 	}
 	if err := s.wait(ctx, o); err != nil {
 		return err
+	}
+	if o.lowering != nil {
+		// The conversion has succeeded, because SIX covers the new mode. If ctx ends, the lowering continues in the background.
+		o.lowering.wait(ctx, s.c.cfg.callTimeout)
 	}
 	if lost := h.Check(); lost != nil {
 		return lost

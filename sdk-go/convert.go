@@ -64,6 +64,13 @@ func claimsIn(claims []*v1.Claim) []Claim {
 	return in
 }
 
+func grantRefsOut(refs []GrantRef) (out []*v1.GrantRef) {
+	for _, r := range refs {
+		out = append(out, &v1.GrantRef{SessionId: r.SessionID, GrantId: r.GrantID})
+	}
+	return out
+}
+
 func deadlockActionOut(a DeadlockAction) v1.DeadlockAction {
 	switch a {
 	case AbortWait:

@@ -19,7 +19,7 @@ type Detached struct {
 
 // AcquireDetached acquires without the client's session. The wait ends with ctx; a grant that came at
 // the same moment then ends with its ttl. WithDetachedTTL says how long the grant lives; with WithNonce
-// a retry, even from another process, is the same request.
+// a retry, even from another process, is the same request. It is not nested in the handles that enclose ctx; see WithParents.
 //
 // The service cancels a wait whose connection breaks. Then it is asked for again, at the end of the
 // queue; but not with a nonce of the caller, whose request has its outcome: ErrCancelled.
@@ -27,6 +27,10 @@ func (c *Client) AcquireDetached(ctx context.Context, l *Lock, opts ...AcquireOp
 	cfg := *l.config(opts)
 	if err := l.check(&cfg); err != nil {
 		return nil, err
+	}
+	if cfg.owner != nil {
+		return nil, &Error{Reason: ReasonInvalidArgument, Field: "owner",
+			Message: "owner: a detached grant has its own session and owner", Hint: "use WithParents to nest it"}
 	}
 	until := time.Now().Add(cfg.waitLimit)
 	if limit := c.patience(ctx, &cfg); limit > 0 {

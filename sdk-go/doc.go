@@ -33,14 +33,15 @@
 // greater than those before ([Handle.Token]). Package fence has the check for SQL, HTTP and
 // compare-and-set stores.
 //
-// # Owners
+// # Scopes and owners
 //
-// What waits for what is judged by owner, a line of work. Every acquire is a new owner, unless it is
-// made within the context of a handle ([Handle.Context], [Handle.Bind]): then it is made for that
-// handle's owner, which never waits for itself. Acquiring within such a context what the owner holds
-// already costs no call; each handle is released for itself, and the last release gives the lock
-// back. There is no other way to re-enter: goroutines have no identity here. [Client.Run] makes one
-// owner for a function, and begins anew if that was chosen to resolve a deadlock.
+// An acquire within the context of a handle ([Handle.Context], [Handle.Bind], [Lock.Do]) is nested in that
+// handle. It does not wait for the enclosing handles, but it waits for every other holder, so goroutines that
+// share a context exclude each other. The exception is [Lock.Acquire] of a lock that the innermost handle
+// already holds, which re-enters it without a call; each handle is then released separately.
+//
+// [WithOwner] lets several acquires share locks on purpose, and [WithoutReentry] makes an acquire wait even for
+// its enclosing handles. [Client.Run] releases a function's locks when it returns, and retries it after a deadlock.
 //
 // # Errors
 //

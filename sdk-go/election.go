@@ -32,8 +32,8 @@ func (c *Client) Election(name string, opts ...AcquireOption) *Election {
 
 // Campaign waits until this client leads, and announces value. Do the leader's work within the
 // handle's context, which ends when leadership is lost. Every Campaign is a candidate of its own,
-// so one that is called while it leads waits for itself to resign; within the context of a
-// handle, where both would have one owner, it fails with ErrHeld instead.
+// so one that is called while it leads waits for itself to resign. A campaign is never nested in the handles
+// that enclose ctx (see WithoutReentry).
 func (e *Election) Campaign(ctx context.Context, value string) (*Handle, error) {
 	opts := append(append([]AcquireOption(nil), e.opts...), WithMetadata(value), WithoutReentry())
 	h, err := e.c.Lock(e.name).Acquire(ctx, opts...)
@@ -64,12 +64,13 @@ func (e *Election) Leader(ctx context.Context, opts ...ReadOption) (leader Leade
 	if err != nil {
 		return Leader{}, false, err
 	}
-	for _, h := range info.Holders {
-		if h.Mode == Exclusive && !h.Implied {
-			return Leader{Value: h.Metadata, Token: h.Grant.Token, SessionID: h.SessionID}, true, nil
-		}
+	holders := slices.DeleteFunc(info.Holders, func(h HolderInfo) bool { return h.Mode != Exclusive || h.Implied })
+	if len(holders) == 0 {
+		return Leader{}, false, nil
 	}
-	return Leader{}, false, nil
+	// The leader is the outermost holder. Any others are nested in its grant.
+	h := slices.MinFunc(holders, func(a, b HolderInfo) int { return len(a.ParentGrantIDs) - len(b.ParentGrantIDs) })
+	return Leader{Value: h.Metadata, Token: h.Grant.Token, SessionID: h.SessionID}, true, nil
 }
 
 // Observe yields the present leader and then each new one, until ctx ends, the loop is left or the client

@@ -75,7 +75,7 @@ func TestBatchThatCannotBeSent(t *testing.T) {
 		held := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		s := held.hold.s
 		acquire := func(name string) *op {
-			return &op{kind: opAcquire, owner: s.newOwner(), claims: []Claim{{Name: name}}, cfg: &noOptions, hold: &hold{}}
+			return &op{kind: opAcquire, owner: new(ownerBinding).ownerLocked(s), claims: []Claim{{Name: name}}, cfg: &noOptions, hold: &hold{}}
 		}
 		bad, good := acquire("caf\xe9"), acquire("b")
 		s.lock()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log"
 	"net/http"
+	"sync"
 	"time"
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
@@ -145,8 +146,7 @@ func ExampleHandle_Token_http() {
 	fence.SetHeader(req.Header, h.Token()) // the server wraps itself in fence.Handler
 }
 
-// An acquire within a handle's context is made for the same owner, and re-enters what that owner
-// holds already.
+// An acquire within a handle's context re-enters the lock that the handle holds.
 func ExampleHandle_Context() {
 	outer, err := c.Lock("orders/42").Acquire(ctx)
 	if err != nil {
@@ -159,6 +159,30 @@ func ExampleHandle_Context() {
 		log.Fatal(err)
 	}
 	defer inner.Release(ctx)
+}
+
+// Goroutines that run under one lock exclude each other on another.
+func ExampleLock_Do_nested() {
+	h, err := c.Lock("job").Acquire(ctx)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer h.Release(ctx)
+
+	var wg sync.WaitGroup
+	counter := 0
+	for range 10 {
+		wg.Go(func() {
+			err := c.Lock("counter").Do(h.Context(), func(context.Context, *holdfast.Handle) error {
+				counter++ // one goroutine at a time
+				return nil
+			})
+			if err != nil {
+				log.Print(err)
+			}
+		})
+	}
+	wg.Wait()
 }
 
 func ExampleLock_Shared() {

@@ -83,9 +83,6 @@ func (f *fake) first(session uint64, s *fakeSession, id uint64, o *v1.Operation,
 	case o.GetAcquire() != nil:
 		for gid, g := range f.grants {
 			if g.session == session && g.owner == o.GetAcquire().GetOwner() && f.covered(g, o.GetAcquire()) {
-				if a := o.GetAcquire(); a.Reentrant != nil && !a.GetReentrant() {
-					return f.result(w, v1.Outcome_OUTCOME_HELD, stamp)
-				}
 				g.depth++
 				if lease := o.GetAcquire().GetLease().AsDuration(); g.lease > 0 && lease > 0 {
 					g.until = max(g.until, f.now()+lease.Milliseconds())
@@ -167,8 +164,9 @@ func (f *fake) grantable(w *fakeWait) bool {
 		owner = g.owner
 		claims = []*v1.Claim{{Name: w.convert.GetName(), Mode: w.convert.GetMode()}}
 	}
-	for _, g := range f.grants {
-		if g.session == w.session && g.owner == owner {
+	for id, g := range f.grants {
+		parent := slices.ContainsFunc(w.acquire.GetParents(), func(p *v1.GrantRef) bool { return p.GetGrantId() == id })
+		if parent || g.session == w.session && g.owner == owner {
 			continue
 		}
 		for _, have := range g.claims {
@@ -264,6 +262,11 @@ func (f *fake) grant(w *fakeWait, stamp *v1.Stamp) *v1.OperationResult {
 	}
 	if most := w.acquire.GetMaxHold().AsDuration(); most > 0 {
 		g.longest = f.now() + most.Milliseconds()
+	}
+	for _, p := range w.acquire.GetParents() {
+		if parent := f.grants[p.GetGrantId()]; parent != nil && f.covered(parent, w.acquire) {
+			g.token = parent.token
+		}
 	}
 	f.grants[f.lastGrant] = g
 	return f.granted(w, f.lastGrant, stamp)

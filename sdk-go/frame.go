@@ -98,12 +98,8 @@ func (c *acquireConfig) out(m *v1.AcquireRequest) {
 	m.Priority = c.priority
 	m.Lease, m.MaxHold, m.LockDelay = durationOut(c.lease), durationOut(c.maxHold), durationOut(c.lockDelay)
 	m.OnDeadlock = deadlockActionOut(c.onDeadlock)
-	m.Reentrant = reentrantOut(c.noReentry)
 	m.Metadata = c.metadata
-	m.Parents = nil
-	for _, p := range c.parents {
-		m.Parents = append(m.Parents, &v1.GrantRef{SessionId: p.SessionID, GrantId: p.GrantID})
-	}
+	m.Parents = grantRefsOut(c.parents)
 }
 
 func (f *frame) release(o *op) *v1.Operation {

@@ -40,6 +40,9 @@ type hold struct {
 	untold     uint64 // index up to which its end may not have been told; 0 means it was looked at
 	lost       *LostError
 	indexed    []Claim // under whose names its owner finds it; nil if it is one of the few
+
+	inheritedFrom []*hold        // parents whose token it shares (HF-5.4)
+	heirs         map[*hold]bool // held children that share its token
 }
 
 // grantRoom is what one acquire makes if it is granted, in one piece. If it is not a new grant, or
@@ -169,6 +172,18 @@ func (h *hold) runsOutLocked() int64 {
 // checkLocked is nil while the hold may be relied on; it looks at the clock, and a hold that has
 // passed its deadline is lost from that moment (HF-11.2).
 func (h *hold) checkLocked() error {
+	for _, parent := range h.inheritedFrom {
+		parent.expireLocked()
+	}
+	h.expireLocked()
+	if h.lost != nil {
+		return h.lost
+	}
+	return nil
+}
+
+// expireLocked marks the hold as lost if its own deadline, or that of the session, has passed.
+func (h *hold) expireLocked() {
 	if h.lost == nil && !h.gone && h.s.ended == nil {
 		now := h.s.clock.Now()
 		switch {
@@ -178,10 +193,6 @@ func (h *hold) checkLocked() error {
 			h.loseLocked(LostExpired, "its lease or longest hold ran out")
 		}
 	}
-	if h.lost != nil {
-		return h.lost
-	}
-	return nil
 }
 
 // loseLocked makes the hold lost, for good.
@@ -191,7 +202,6 @@ func (h *hold) loseLocked(reason LostReason, detail string) {
 	}
 	h.lost = &LostError{Name: h.name, Token: h.token, Reason: reason, Detail: detail}
 	h.s.forsaken[h.id] = h.depth
-	h.owner.victim = h.owner.victim || reason == LostVictim
 	h.forgetLocked()
 	for follower := range h.followers {
 		follower.cancelLocked(h.lost)
@@ -203,6 +213,9 @@ func (h *hold) loseLocked(reason LostReason, detail string) {
 		h.lose(h.lost)
 	}
 	h.s.c.telemetry.lost(reason)
+	for heir := range h.heirs {
+		heir.loseWithLocked(h)
+	}
 }
 
 // endedLocked makes the hold lost since the service does not know it any more. Why it ended is mostly
@@ -221,15 +234,16 @@ func (h *hold) forgetLocked() {
 	h.s.timed.remove(h)
 	h.owner.holds.remove(h)
 	h.untold = 0
+	for _, parent := range h.inheritedFrom {
+		delete(parent.heirs, h)
+	}
 }
 
 // newHandle makes a handle of a hold in its room.
-func newHandle(ctx context.Context, hd *hold, sc *scope, room *grantRoom) (*Handle, error) {
+func newHandle(ctx context.Context, hd *hold, room *grantRoom) (*Handle, error) {
 	h := &room.handle
 	h.hold, h.parent = hd, ctx
-	if sc != nil {
-		h.enclosing, h.run = sc.handle, sc.run
-	}
+	h.updateReservation()
 	if t := hd.s.c.telemetry; t.listens(ctx) {
 		h.acquired = time.Now()
 		h.tell(t)
@@ -261,6 +275,7 @@ func (h *Handle) endLocked() {
 	h.hold.told = slices.DeleteFunc(h.hold.told, func(lost chan struct{}) bool { return lost == h.lost })
 	if h.leaveRun != nil {
 		h.leaveRun()
+		h.run.recordLoss(h.hold.lost)
 	}
 	h.eachHold(func(hd *hold) {
 		delete(hd.followers, h)
@@ -286,6 +301,7 @@ func (h *Handle) release(ctx context.Context) error {
 		s.unlock()
 		return nil
 	}
+	defer h.updateReservation() // only after the response, or a sibling could overtake the release and reuse the token
 	h.endLocked()
 	o := h.hold.dropUseLocked()
 	if o != nil && s.submitLocked(o, patience) != nil {
@@ -360,22 +376,38 @@ func releaseOp(own *owner, grantID int64, name string) *op {
 	return o
 }
 
-// renew renews the lease.
+// renew renews the lease, and those of the parents whose token the handle inherited.
 func (h *Handle) renew(ctx context.Context) error {
 	if err := h.Check(); err != nil {
 		return err
 	}
-	o, s := renewOp(h.hold), h.hold.s
+	h.hold.s.lock()
+	leased := slices.DeleteFunc(slices.Clone(h.hold.inheritedFrom), func(p *hold) bool { return p.gone || p.leaseMS == 0 })
+	h.hold.s.unlock()
+	for _, parent := range leased {
+		// A parent that is not held was either released, which is harmless, or lost, which Check reports.
+		if err := parent.renew(ctx); err != nil && reasonOf(err) != ReasonNotHolder {
+			return err
+		}
+		if err := h.Check(); err != nil {
+			return err
+		}
+	}
+	if err := h.hold.renew(ctx); err != nil {
+		return err
+	}
+	return h.Check()
+}
+
+func (h *hold) renew(ctx context.Context) error {
+	o, s := renewOp(h), h.s
 	if err := s.submit(o, s.c.patience(ctx, &acquireConfig{hasLimit: true})); err != nil {
 		return err
 	}
 	if err := s.wait(ctx, o); err != nil {
 		return err
 	}
-	if o.err != nil {
-		return o.err
-	}
-	return h.Check()
+	return o.err
 }
 
 func renewOp(hd *hold) *op {

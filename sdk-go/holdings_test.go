@@ -24,12 +24,12 @@ func TestReentryAmongManyHolds(t *testing.T) {
 		row := func(i int) *Lock { return c.All(c.Lock("schema").Shared(), c.Lock(name(i))) }
 		var rows []*Handle
 		for i := range 100 {
-			rows = append(rows, must[*Handle](t)(row(i).Acquire(ctx)))
+			rows = append(rows, must[*Handle](t)(row(i).Acquire(ctx, WithOwner(first.Owner()))))
 		}
 		reenter := func(l *Lock, want *Handle) {
 			t.Helper()
 			calls := f.count("Execute")
-			h := must[*Handle](t)(l.Acquire(ctx))
+			h := must[*Handle](t)(l.Acquire(ctx, WithOwner(first.Owner())))
 			if h.GrantID() != want.GrantID() || h.Release(ctx) != nil || f.count("Execute") != calls {
 				t.Errorf("%s: grant %d for %d, with %d calls", l.label(), h.GrantID(), want.GrantID(), f.count("Execute")-calls)
 			}
@@ -45,9 +45,11 @@ func TestReentryAmongManyHolds(t *testing.T) {
 		if err := rows[99].Drop(ctx, name(99)); err != nil {
 			t.Fatal(err)
 		}
-		if first.hold.owner.reenter(c.Lock(name(99)).claims) != nil {
+		dropped := must[*Handle](t)(c.Lock(name(99)).Acquire(ctx, WithOwner(first.Owner())))
+		if dropped.GrantID() == rows[99].GrantID() {
 			t.Error("a name that was dropped is re-entered")
 		}
+		wantErr(t, dropped.Release(ctx), nil)
 		for _, h := range rows { // the lowest id that is left
 			reenter(c.Lock("schema").Shared(), h)
 			if err := h.Release(ctx); err != nil {

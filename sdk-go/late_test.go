@@ -157,12 +157,12 @@ func TestAcquireThatIsInTwoBatches(t *testing.T) {
 func TestLeaseThatRanOutHereIsAcquiredAgain(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fake, c *Client) {
 		other := must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
-		first := must[*Handle](t)(c.Lock("a").Acquire(other.Context(), WithLease(time.Hour)))
+		first := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(other.Owner()), WithLease(time.Hour)))
 		s := first.hold.s
 		s.lock()
 		first.hold.loseLocked(LostExpired, "as the clock says here")
 		s.unlock()
-		again := must[*Handle](t)(c.Lock("a").Acquire(other.Context(), WithLease(time.Hour)))
+		again := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(other.Owner()), WithLease(time.Hour)))
 		if again.GrantID() != first.GrantID() {
 			t.Fatal("the test wants the same grant")
 		}
@@ -180,7 +180,7 @@ func TestLeaseThatRanOutHereIsAcquiredAgain(t *testing.T) {
 func TestLeaseThatRanOutHereIsAcquiredInVain(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fake, c *Client) {
 		other := must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
-		first := must[*Handle](t)(c.Lock("a").Acquire(other.Context(), WithLease(time.Hour)))
+		first := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(other.Owner()), WithLease(time.Hour)))
 		s := first.hold.s
 		s.lock()
 		first.hold.loseLocked(LostExpired, "as the clock says here")
@@ -188,7 +188,7 @@ func TestLeaseThatRanOutHereIsAcquiredInVain(t *testing.T) {
 		f.slow(2 * time.Second)
 		ctx, cancel := context.WithTimeout(other.Context(), time.Second)
 		defer cancel()
-		_, err := c.Lock("a").Acquire(ctx, WithLease(time.Hour))
+		_, err := c.Lock("a").Acquire(ctx, WithOwner(other.Owner()), WithLease(time.Hour))
 		wantErr(t, err, context.DeadlineExceeded)
 		time.Sleep(10 * time.Second)
 		if f.held() != 1 {
@@ -255,7 +255,7 @@ func TestAcquireWhileAnUpgradeIsUndone(t *testing.T) {
 		if f.count("Execute") != undoing || f.mode(h.GrantID()) != v1.Mode_MODE_EXCLUSIVE {
 			t.Fatal("the test wants the undoing to be on its way")
 		}
-		inner := must[*Handle](t)(c.Lock("a").Acquire(h.Context()))
+		inner := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(h.Owner())))
 		time.Sleep(10 * time.Second)
 		if got := f.mode(inner.GrantID()); got != v1.Mode_MODE_EXCLUSIVE {
 			t.Errorf("the service has it as %v", got)
@@ -271,7 +271,7 @@ func TestAcquireWhileAnUpgradeIsUndone(t *testing.T) {
 func TestReleaseWhileAnUpgradeIsUndone(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fake, c *Client) {
 		other := must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
-		h := must[*Handle](t)(c.Lock("a").Shared().Acquire(other.Context()))
+		h := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context(), WithOwner(other.Owner())))
 		undoing := f.count("Execute") + 3 // after the upgrade and its cancel
 		f.on(func(k call) fault {
 			if k.method == "Execute" && k.n == undoing {
@@ -284,7 +284,7 @@ func TestReleaseWhileAnUpgradeIsUndone(t *testing.T) {
 		wantErr(t, h.Upgrade(ctx), context.DeadlineExceeded)
 		time.Sleep(time.Second)
 		go func() { _ = h.Release(t.Context()) }()
-		inner := must[*Handle](t)(c.Lock("a").Acquire(other.Context()))
+		inner := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(other.Owner())))
 		time.Sleep(10 * time.Second)
 		if got := f.mode(inner.GrantID()); got != v1.Mode_MODE_EXCLUSIVE {
 			t.Errorf("the service has it as %v", got)
@@ -308,7 +308,7 @@ func TestUpgradeThatSomebodyReliesOnIsKept(t *testing.T) {
 		given := make(chan error)
 		go func() { given <- h.Upgrade(ctx) }()
 		time.Sleep(time.Second)
-		inner := must[*Handle](t)(c.Lock("a").Acquire(h.Context()))
+		inner := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(h.Owner())))
 		wantErr(t, <-given, context.DeadlineExceeded)
 		time.Sleep(20 * time.Second)
 		if got := f.mode(inner.GrantID()); got != v1.Mode_MODE_EXCLUSIVE {

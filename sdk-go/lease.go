@@ -11,6 +11,7 @@ type Handle struct {
 	hold      *hold
 	parent    context.Context // of the acquire, for its values
 	enclosing *Handle         // within whose context this one was acquired
+	nesting   nesting         // its parents
 	run       *runScope
 	acquired  time.Time // zero if nobody wants to know
 
@@ -20,6 +21,7 @@ type Handle struct {
 	endWork   context.CancelCauseFunc // while the function of Do runs
 	leaveRun  func() bool             // after it a loss does not end the Run; nil outside of one
 	lost      chan struct{}           // nil until asked for
+	reserved  []Claim                 // its entries in owner.reserved
 	released  bool
 	lostFirst bool  // before the release
 	endedBy   error // what has ended its contexts, or the loss before the release if it had none
@@ -36,8 +38,8 @@ func (h *Handle) Claims() []Claim {
 }
 
 // Token is the fencing token: hand it to the resource with every access, which refuses those that
-// are too old (package fence). It is greater than that of every earlier grant in the namespace. A
-// raised conversion brings a new one.
+// are too old (package fence). It is greater than that of every earlier grant in the namespace, unless
+// it is inherited from an enclosing handle of the same lock (HF-5.4). A raised conversion brings a new one.
 func (h *Handle) Token() int64 {
 	h.hold.s.lock()
 	defer h.hold.s.unlock()
@@ -85,7 +87,7 @@ func (h *Handle) AtRisk() <-chan struct{} {
 
 // Context ends when the lock is lost (its cause is then a *LostError) or released (ErrReleased). It
 // has the values of the context given to Acquire, but not its deadline, which was for the wait.
-// Acquires within it are made for the same owner.
+// Acquires within it are nested in this handle; see Lock.Acquire.
 func (h *Handle) Context() context.Context {
 	h.hold.s.lock()
 	defer h.hold.s.unlock()
@@ -139,7 +141,13 @@ func (h *Handle) Remaining() time.Duration {
 	if h.released || h.hold.checkLocked() != nil {
 		return 0
 	}
-	return h.hold.usableLocked() - h.hold.s.clock.Now()
+	usable := h.hold.usableLocked()
+	for _, parent := range h.hold.inheritedFrom {
+		if !parent.gone {
+			usable = min(usable, parent.usableLocked())
+		}
+	}
+	return usable - h.hold.s.clock.Now()
 }
 
 // Release gives the lock back. It may be called again, and on a lock that is lost: both do nothing.
@@ -148,11 +156,12 @@ func (h *Handle) Remaining() time.Duration {
 func (h *Handle) Release(ctx context.Context) error { return h.release(ctx) }
 
 // Renew raises the deadline of the lease (WithLease) to now + lease. Locks without a lease need no
-// Renew: their session is renewed by itself.
+// Renew: their session is renewed by itself. A handle that inherited its token also renews its parent's lease.
 func (h *Handle) Renew(ctx context.Context) error { return h.renew(ctx) }
 
 // Upgrade makes every name of the handle exclusive, waiting for the others to leave. Two holders of
 // a shared lock who both upgrade are a deadlock; one of them gets ErrDeadlockVictim and stays shared.
+// Like Convert, it waits for handles nested in this one unless they enclose ctx (HF-5.4).
 func (h *Handle) Upgrade(ctx context.Context, opts ...AcquireOption) error {
 	return h.convertAll(ctx, Exclusive, opts)
 }
@@ -165,6 +174,9 @@ func (h *Handle) Downgrade(ctx context.Context) error { return h.convertAll(ctx,
 // Convert changes the mode of one of the handle's names. It waits if others are in the way, keeping
 // the old mode meanwhile; WithWaitLimit, WithPriority and WithDeadlockAction apply. While other handles
 // of the owner share the lock, nothing is lowered: they rely on it.
+//
+// A conversion between Shared and IntentionExclusive goes through SharedIntentionExclusive, so the old mode is still
+// held if it fails or is cancelled (HF-11.5).
 func (h *Handle) Convert(ctx context.Context, name string, mode Mode, opts ...AcquireOption) error {
 	return h.convert(ctx, name, mode, false, opts)
 }
@@ -172,5 +184,6 @@ func (h *Handle) Convert(ctx context.Context, name string, mode Mode, opts ...Ac
 // Drop gives up one of several names of the handle and keeps the others. While other handles of the
 // owner share the lock, nothing is lowered: they rely on it.
 func (h *Handle) Drop(ctx context.Context, name string) error {
+	defer h.updateReservation()
 	return h.convert(ctx, name, Exclusive, true, nil)
 }

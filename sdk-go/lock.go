@@ -74,18 +74,19 @@ func (l *Lock) Mode(m Mode) *Lock {
 // While nobody can be reached it goes on trying; but if there is no session yet and none can be
 // opened within the call timeout, it fails (ErrUnavailable).
 //
-// Within the context of a Handle (Handle.Context, Handle.Bind) it acquires for the same owner: what
-// that owner holds already is re-entered without a call, and the two never wait for each other.
-// Anywhere else it is a new owner, so acquiring a lock twice without that context waits for oneself.
+// Within the context of a Handle (Handle.Context, Handle.Bind, Do) the acquire is nested (HF-11.5): it does not wait for
+// the enclosing handles, but it waits for every other holder, including other acquires with the same context. The
+// exception is a lock that the innermost handle already holds in a sufficient mode: Acquire re-enters it, from any
+// goroutine. Use Do if those goroutines must exclude each other.
 func (l *Lock) Acquire(ctx context.Context, opts ...AcquireOption) (*Handle, error) {
-	return l.acquire(ctx, l.config(opts))
+	return l.acquire(ctx, l.config(opts), false)
 }
 
 // TryAcquire takes the lock if it is free. ok is false if it is held; err is for everything else.
 func (l *Lock) TryAcquire(ctx context.Context, opts ...AcquireOption) (h *Handle, ok bool, err error) {
 	cfg := *l.config(opts)
 	cfg.waitLimit, cfg.hasLimit = 0, true
-	h, err = l.acquire(ctx, &cfg)
+	h, err = l.acquire(ctx, &cfg, false)
 	if reasonOf(err) == ReasonHeld {
 		return nil, false, nil
 	}
@@ -95,9 +96,12 @@ func (l *Lock) TryAcquire(ctx context.Context, opts ...AcquireOption) (h *Handle
 // Do acquires the lock, runs fn with the handle and its context, and releases the lock. The context
 // is a child of ctx that ends when the lock is lost. If it was lost while fn ran, Do returns that
 // even if fn returned nil; if it is lost already when the grant arrives, fn does not run.
+//
+// Concurrent calls of Do exclude each other unless they share an explicit Owner. If an enclosing handle already holds
+// the lock, they run one at a time with that handle's fencing token, and lose the lock when it does (HF-11.5).
 func (l *Lock) Do(ctx context.Context, fn func(ctx context.Context, h *Handle) error,
 	opts ...AcquireOption) (err error) {
-	h, err := l.Acquire(ctx, opts...)
+	h, err := l.acquire(ctx, l.config(opts), true)
 	if err != nil {
 		return err
 	}
@@ -134,6 +138,9 @@ func (l *Lock) config(opts []AcquireOption) *acquireConfig {
 	for _, o := range opts {
 		o(cfg)
 	}
+	if cfg.noReentry {
+		cfg.owner, cfg.parents = nil, nil
+	}
 	return cfg
 }
 
@@ -154,7 +161,7 @@ func label(claims []Claim) string {
 	return strings.Join(names, ", ")
 }
 
-func (l *Lock) acquire(ctx context.Context, cfg *acquireConfig) (h *Handle, err error) {
+func (l *Lock) acquire(ctx context.Context, cfg *acquireConfig, block bool) (h *Handle, err error) {
 	if l.c.telemetry.listens(ctx) {
 		finish := l.c.telemetry.acquire(ctx, l.claims)
 		defer func() { finish(h, err) }()
@@ -166,16 +173,23 @@ func (l *Lock) acquire(ctx context.Context, cfg *acquireConfig) (h *Handle, err 
 		return nil, callerGone(ctx, l.label(), nil)
 	}
 	room := &grantRoom{}
-	sc := scopeOf(ctx, l.c)
-	own, err := l.owner(ctx, sc, room)
+	p, err := l.plan(ctx, cfg, block, room)
 	if err != nil {
 		return nil, err
 	}
-	if sc != nil && !cfg.noReentry && cfg.lease == 0 {
-		if hold := own.reenter(l.claims); hold != nil {
-			return newHandle(ctx, hold, sc, room)
+	defer p.owner.unreserve(l.claims)
+	hold := p.reentered
+	if hold == nil {
+		if hold, err = l.request(ctx, p.owner, p.cfg, room); err != nil {
+			return nil, err
 		}
+		hold.inherit(p.parents)
 	}
+	return newHandle(ctx, hold, room)
+}
+
+// request acquires the lock from the server.
+func (l *Lock) request(ctx context.Context, own *owner, cfg *acquireConfig, room *grantRoom) (*hold, error) {
 	for ranOut := 0; ; {
 		o := l.c.ops.get()
 		o.kind, o.owner, o.label, o.claims, o.cfg = opAcquire, own, l.label(), l.claims, cfg
@@ -189,7 +203,7 @@ func (l *Lock) acquire(ctx context.Context, cfg *acquireConfig) (h *Handle, err 
 			hold, err = l.c.ops.put(o)
 		}
 		if err == nil {
-			return newHandle(ctx, hold, sc, room)
+			return hold, nil
 		}
 		switch since := (*lowering)(nil); {
 		case errors.As(err, &since):
@@ -212,6 +226,9 @@ func (l *Lock) check(cfg *acquireConfig) error {
 		return &Error{Reason: ReasonInvalidArgument, Field: "claims",
 			Message: "claims: a lock needs at least one name"}
 	}
+	if cfg.owner != nil && cfg.owner.c != l.c {
+		return &Error{Reason: ReasonInvalidArgument, Field: "owner", Message: "owner: it was not created by this client"}
+	}
 	if len(cfg.parents) > maxParents {
 		return &Error{Reason: ReasonInvalidArgument, Field: "parents", Limit: "at most 256",
 			Message: fmt.Sprintf("parents: %d grants", len(cfg.parents))}
@@ -231,19 +248,6 @@ func (l *Lock) check(cfg *acquireConfig) error {
 			Message: fmt.Sprintf("claims and metadata: %d bytes cannot be sent", size)}
 	}
 	return nil
-}
-
-// owner finds on whose behalf a request is made: the owner in the context, or a new one.
-func (l *Lock) owner(ctx context.Context, sc *scope, room *grantRoom) (*owner, error) {
-	if sc != nil {
-		return sc.ownerFor(ctx)
-	}
-	s, err := l.c.session(ctx)
-	if err != nil {
-		return nil, err
-	}
-	s.begin(&room.owner)
-	return &room.owner, nil
 }
 
 // patience is how long a caller waits for the answer: a request with a wait limit must not hang
@@ -271,14 +275,6 @@ func durationOut(d time.Duration) *durationpb.Duration {
 		return nil
 	}
 	return durationpb.New(d)
-}
-
-func reentrantOut(noReentry bool) *bool {
-	if !noReentry {
-		return nil
-	}
-	no := false
-	return &no
 }
 
 // clampInt32 keeps a priority that does not fit from turning into one that does.

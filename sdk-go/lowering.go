@@ -45,7 +45,7 @@ func (s *session) lowerLocked(grant int64) {
 	s.lowered[grant] = &lowering{last: math.MaxUint64, over: make(chan struct{})}
 }
 
-// loweredLocked notes that the outcome of a conversion is known. One that has to wait lowers only then.
+// loweredLocked notes that the outcome of a conversion is known.
 func (s *session) loweredLocked(o *op) {
 	if o.lowers() {
 		s.lowerLocked(o.hold.id)

@@ -52,7 +52,7 @@ func TestForgottenRequestIsLetGo(t *testing.T) {
 			defer cancel()
 			given := make(chan error)
 			go func() {
-				_, err := c.Lock("a").Acquire(ctx)
+				_, err := c.Lock("a").Acquire(ctx, WithOwner(other.Owner()))
 				given <- err
 			}()
 			synctest.Wait()
@@ -70,7 +70,7 @@ func TestForgottenRequestIsLetGo(t *testing.T) {
 				t.Fatal("the test wants it to be granted")
 			}
 			if entered {
-				h = must[*Handle](t)(c.Lock("a").Acquire(other.Context()))
+				h = must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(other.Owner())))
 			}
 			f.mute(false)
 			time.Sleep(2 * streamSilenceMax)
@@ -174,10 +174,11 @@ func TestRunWithinRun(t *testing.T) {
 		outer, inner := 0, 0
 		err := c.Run(t.Context(), func(ctx context.Context) error {
 			outer++
+			owner := c.RunOwner(ctx)
 			return c.Run(ctx, func(ctx context.Context) error {
 				inner++
 				a := must[*Handle](t)(c.Lock("a").Acquire(ctx))
-				again := must[*Handle](t)(c.Lock("a").Acquire(ctx))
+				again := must[*Handle](t)(c.Lock("a").Acquire(ctx, WithOwner(owner), WithWaitLimit(0)))
 				if a.GrantID() != again.GrantID() {
 					t.Error("another owner")
 				}

@@ -42,7 +42,7 @@ type op struct {
 	waiting   bool          // was answered QUEUED
 	abandoned bool          // its caller has gone
 	own       bool          // nobody but the session itself has asked for it, and it has to be done
-	// handsOver is set on a conversion that is undone: the undoing takes the hold's token to convert.
+	// handsOver is set on a conversion that a lowering follows: the lowering takes the hold's token to convert.
 	handsOver bool
 	final     bool
 	free      bool   // nobody but its caller has it any more
@@ -55,9 +55,12 @@ type op struct {
 	refusals  int   // how often it was refused alone, with all of its call
 	stale     int   // how often it was answered STALE_REQUEST
 
-	hold   *hold // where a grant goes; of the handle that is converted or renewed
-	before Mode  // of a conversion: the mode to go back to
-	err    error
+	hold     *hold     // where a grant goes; of the handle that is converted or renewed
+	before   Mode      // of a conversion: the mode to go back to
+	viaSIX   bool      // a conversion between S and IX, which first raises the mode to SIX
+	after    Mode      // with viaSIX: the requested mode
+	lowering *lowering // with viaSIX: the second step, once it has started
+	err      error
 }
 
 // link is the place of an operation in one list.
@@ -260,7 +263,7 @@ func (o *op) size() int {
 		}
 		return size
 	case opConvert:
-		return rest + len(o.convert.GetName())
+		return rest + len(o.convert.GetName()) + parentBytes*len(o.convert.GetParents())
 	}
 	return 64
 }

@@ -32,10 +32,12 @@ func (f *fake) WatchLocks(ctx context.Context, _ *v1.WatchLocksRequest, out *con
 // Two goroutines that campaigned under one handle both led.
 func TestACampaignDoesNotEnterLeadershipAgain(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		e := c.Election("boss")
+		e := c.Election("boss", WithOwner(c.NewOwner()))
 		h := must[*Handle](t)(e.Campaign(t.Context(), "one"))
-		_, err := e.Campaign(h.Context(), "two")
-		wantErr(t, err, ErrHeld)
+		ctx, cancel := context.WithTimeout(h.Context(), time.Second)
+		defer cancel()
+		_, err := e.Campaign(ctx, "two")
+		wantErr(t, err, context.DeadlineExceeded)
 	})
 }
 

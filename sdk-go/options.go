@@ -64,7 +64,8 @@ func WithSafetyMargin(d time.Duration) Option { return func(c *config) { c.safet
 // Turn it off if all calls have to pass a proxy.
 func WithLeaderFollowing(follow bool) Option { return func(c *config) { c.followLeader = follow } }
 
-// WithTLS sets the TLS configuration for https endpoints.
+// WithTLS sets the TLS configuration (default: system roots, no client certificate). Unless conf is nil, every endpoint
+// must start with "https://", or New returns ErrInvalidArgument (HF-11.11).
 func WithTLS(conf *tls.Config) Option { return func(c *config) { c.tls = conf } }
 
 // WithTransport replaces the HTTP transports; make is called for each connection that the client
@@ -106,6 +107,7 @@ type acquireConfig struct {
 	maxHold     time.Duration
 	lockDelay   time.Duration
 	onDeadlock  DeadlockAction
+	owner       *Owner
 	noReentry   bool
 	parents     []GrantRef
 	metadata    string
@@ -141,7 +143,13 @@ func WithDeadlockAction(a DeadlockAction) AcquireOption {
 	return func(c *acquireConfig) { c.onDeadlock = a }
 }
 
-// WithoutReentry refuses (ErrHeld) instead of re-entering a lock that the same owner holds.
+// WithOwner acquires for an explicit owner instead of the one that the context implies (HF-11.5); nil restores the
+// default. The acquire fails with ErrInvalidArgument if the owner belongs to another client or the acquire is detached.
+func WithOwner(o *Owner) AcquireOption { return func(c *acquireConfig) { c.owner = o } }
+
+// WithoutReentry makes an acquire wait like an unrelated caller, even for the handles that enclose its context
+// (HF-11.5). It overrides WithOwner and WithParents. Releasing a handle cancels its context, so use
+// context.WithoutCancel to wait for that release.
 func WithoutReentry() AcquireOption { return func(c *acquireConfig) { c.noReentry = true } }
 
 // WithParents nests an acquire, detached or not, in grants that other processes hold (HF-5.4). The acquire does not

@@ -1,6 +1,8 @@
 package holdfast
 
 import (
+	"crypto/tls"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,8 +12,6 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
-
-var no = false
 
 // acquireOptions are the options of an acquire, each with the one field that it fills in.
 var acquireOptions = map[string]struct {
@@ -30,8 +30,10 @@ var acquireOptions = map[string]struct {
 	"abort wait": {WithDeadlockAction(AbortWait), &v1.AcquireRequest{}},
 	"release owner": {WithDeadlockAction(ReleaseOwner),
 		&v1.AcquireRequest{OnDeadlock: v1.DeadlockAction_DEADLOCK_ACTION_RELEASE_OWNER}},
-	"without reentry": {WithoutReentry(), &v1.AcquireRequest{Reentrant: &no}},
-	"metadata":        {WithMetadata("who"), &v1.AcquireRequest{Metadata: "who"}},
+	"without reentry": {WithoutReentry(), &v1.AcquireRequest{}},
+	"parents": {WithParents(GrantRef{SessionID: 3, GrantID: 4}),
+		&v1.AcquireRequest{Parents: []*v1.GrantRef{{SessionId: 3, GrantId: 4}}}},
+	"metadata": {WithMetadata("who"), &v1.AcquireRequest{Metadata: "who"}},
 }
 
 func seconds(n int64) *durationpb.Duration { return &durationpb.Duration{Seconds: n} }
@@ -156,4 +158,29 @@ func TestLeader(t *testing.T) {
 			t.Fatal("who reads the name leads nobody", reader.Token(), err)
 		}
 	})
+}
+
+func TestInvalidAcquireNamesTheField(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		_, foreign := c.Lock("a").Acquire(t.Context(), WithOwner(new(Client).NewOwner()))
+		_, detached := c.AcquireDetached(t.Context(), c.Lock("a"), WithOwner(c.NewOwner()))
+		_, tooMany := c.Lock("a").Acquire(t.Context(), WithParents(make([]GrantRef, maxParents+1)...))
+		for err, field := range map[error]string{foreign: "owner", detached: "owner", tooMany: "parents"} {
+			if wantErr(t, err, ErrInvalidArgument); asError(err).Field != field {
+				t.Errorf("%v: want field %s", err, field)
+			}
+		}
+		_, err := c.Lock("\xff").Acquire(t.Context())
+		if wantErr(t, err, ErrInvalidName); !strings.Contains(asError(err).Hint, "EscapeSegment") {
+			t.Errorf("%v: want a hint to EscapeSegment", err)
+		}
+	})
+}
+
+// HF-11.11
+func TestTLSRejectsPlaintextEndpoints(t *testing.T) {
+	for _, plaintext := range []string{"n2:7480", "http://n2:7480"} {
+		_, err := New(t.Context(), Endpoints("https://n1:7480", plaintext), WithTLS(&tls.Config{}))
+		wantErr(t, err, ErrInvalidArgument)
+	}
 }

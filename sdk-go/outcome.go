@@ -137,16 +137,24 @@ func (s *session) convertedLocked(o *op, out outcome) {
 	if out.ended != v1.EndReason_END_REASON_UNSPECIFIED {
 		o.hold.loseLocked(lostReasonIn(out.ended), out.detail)
 	}
-	if o.final || !o.abandoned || !o.raises() || o.hold.reentered || o.hold.lost != nil || o.hold.gone {
-		s.finishLocked(o, nil)
-		return
+	held := !o.final && o.hold.lost == nil && !o.hold.gone
+	switch {
+	case held && o.abandoned && o.raises() && !o.hold.reentered:
+		s.lowerAfterLocked(o, o.before)
+	case held && !o.abandoned && o.viaSIX && o.hold.uses == 1: // other handles would rely on the old mode
+		s.lowerAfterLocked(o, o.after)
+		o.lowering = s.lowered[o.hold.id]
 	}
+	s.finishLocked(o, nil) // from here on a caller that is still waiting cannot abandon it
+}
+
+// lowerAfterLocked follows a granted conversion with a lowering, which precedes any other conversion of the hold.
+func (s *session) lowerAfterLocked(o *op, mode Mode) {
 	o.handsOver = true
-	s.finishLocked(o, &Error{Reason: ReasonCancelled, Message: o.label})
 	s.lowerLocked(o.hold.id)
-	undo := convertOp(o.hold, o.convert.GetName(), o.before, false, acquireConfig{}, 0)
-	undo.before, undo.own = modeIn(o.convert.GetMode()), true
-	s.enqueueLocked(undo)
+	lower := convertOp(o.hold, o.convert.GetName(), mode, false, acquireConfig{}, 0)
+	lower.before, lower.own = modeIn(o.convert.GetMode()), true
+	s.enqueueLocked(lower)
 	s.pumpLocked()
 }
 

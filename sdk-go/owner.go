@@ -2,33 +2,79 @@ package holdfast
 
 import (
 	"context"
-	"sync"
+	"sync/atomic"
 )
 
-// owner is one line of work within a session. It never waits for itself.
+// Owner is an explicit lock owner (HF-11.5). Acquires that name it with WithOwner share its locks: they never wait for
+// each other, even from different goroutines, and the server treats them as one party when it detects deadlocks.
+//
+// An Owner belongs to one Client, needs no cleanup, and is safe for concurrent use. If the session is lost, the Owner
+// remains usable and starts again with no locks.
+type Owner struct {
+	c       *Client
+	binding *ownerBinding
+	nesting nesting
+}
+
+// NewOwner returns an owner that holds nothing. It has no parents, so it also waits for the locks of enclosing scopes.
+func (c *Client) NewOwner() *Owner { return &Owner{c: c, binding: &ownerBinding{}} }
+
+// Owner returns the owner of the handle. Its acquires have the same parents as the handle.
+func (h *Handle) Owner() *Owner {
+	o := h.hold.s.c.NewOwner()
+	o.binding.current.Store(h.hold.owner)
+	o.nesting = h.nesting
+	return o
+}
+
+// RunOwner returns the owner of the Run that encloses ctx, or nil if there is none. Its parents are the handles
+// that enclose ctx. Use it when sequential code in a Run acquires overlapping names.
+func (c *Client) RunOwner(ctx context.Context) *Owner {
+	sc := scopeOf(ctx, c)
+	if sc.run == nil {
+		return nil
+	}
+	return &Owner{c: c, binding: &sc.run.root.owner, nesting: nesting{handle: sc.handle}}
+}
+
+// ownerBinding maps an explicit owner, or that of a Run, to an owner in the current session.
+type ownerBinding struct {
+	current atomic.Pointer[owner]
+	ofRun   bool
+}
+
+// ownerLocked returns the owner in s, which must not have ended, and creates it on first use.
+func (b *ownerBinding) ownerLocked(s *session) *owner {
+	o := b.current.Load()
+	if o == nil || o.s != s {
+		o = &owner{}
+		s.begin(o)
+		if b.ofRun {
+			o.reserved = nameIndex{}
+		}
+		b.current.Store(o)
+	}
+	return o
+}
+
+// owner is an owner within one session (HF-2.4). It never waits for itself.
 type owner struct {
 	s      *session
 	number uint64   // its key, from a counter
 	holds  holdings // guarded by s.mu
-	victim bool     // something was taken from it to resolve a deadlock; guarded by s.mu
+	// reserved is nil except for the owner of a Run. It counts the names of acquires in flight and of unreleased handles.
+	// Lost handles count too: their work may still be running, and a sibling must not re-enter their grant.
+	// The contents are guarded by s.mu.
+	reserved nameIndex
 }
 
-// newOwner makes an owner with a key from a counter, which is never given twice (HF-11.5).
-func (s *session) newOwner() *owner {
-	o := &owner{}
-	s.begin(o)
-	return o
-}
-
+// begin gives the owner a key that is never reused (HF-11.5).
 func (s *session) begin(o *owner) {
 	o.s, o.number = s, s.owners.Add(1)
 }
 
-// reenter counts one more use of a grant that covers the claims, if the owner has one that may be
-// relied on. A grant that is being converted is left to the server to judge.
-func (o *owner) reenter(claims []Claim) *hold {
-	o.s.lock()
-	defer o.s.unlock()
+// coveringLocked returns a valid grant of the owner that covers the claims and is not being converted, or nil.
+func (o *owner) coveringLocked(claims []Claim) *hold {
 	var best *hold
 	for _, h := range o.holds.candidates(make([]*hold, 0, fewMost), claims) { // a look at the clock may take one away
 		if h.converting || !h.coversLocked(claims) || h.checkLocked() != nil {
@@ -38,92 +84,31 @@ func (o *owner) reenter(claims []Claim) *hold {
 			best = h
 		}
 	}
-	if best != nil {
-		best.uses++
-	}
 	return best
 }
 
-// scope is what a context says about the owner that acquires within it.
-type scope struct {
-	c      *Client
-	own    *owner  // nil within Run until the first acquire
-	handle *Handle // the innermost handle; nil if there is none
-	run    *runScope
-	outer  *scope // around it, which may be of another client
+// unreserve removes the names of a finished acquire from the owner's reservations.
+func (o *owner) unreserve(claims []Claim) {
+	if o.reserved == nil {
+		return
+	}
+	o.s.lock()
+	defer o.s.unlock()
+	o.reserved.add(claims, -1)
 }
 
-// runScope is one attempt of Run: its owner and what was acquired within it.
-type runScope struct {
-	cancel context.CancelCauseFunc
-	parent *runScope // of a Run within a Run that has acquired nothing yet; nil for the outermost
-
-	mu      sync.Mutex
-	own     *owner
-	handles map[*Handle]int // that are not released, each with its number
-	added   int
-	over    bool
-}
-
-type scopeKey struct{}
-
-func withScope(ctx context.Context, sc *scope) context.Context {
-	inner := *sc // it may be that of another context too
-	inner.outer, _ = ctx.Value(scopeKey{}).(*scope)
-	return context.WithValue(ctx, scopeKey{}, &inner)
-}
-
-// scopeOf returns the innermost scope of ctx that belongs to the client; nil if there is none.
-func scopeOf(ctx context.Context, c *Client) *scope {
-	sc, _ := ctx.Value(scopeKey{}).(*scope)
-	for sc != nil && sc.c != c {
-		sc = sc.outer
+// updateReservation reserves for the owner exactly the names that the handle has now, or none if it was released.
+func (h *Handle) updateReservation() {
+	o := h.hold.owner
+	if o.reserved == nil {
+		return
 	}
-	return sc
-}
-
-// ownerFor returns the owner of the scope, making it with the first acquire within Run.
-func (sc *scope) ownerFor(ctx context.Context) (*owner, error) {
-	if sc.own != nil {
-		return sc.own, nil
+	o.s.lock()
+	defer o.s.unlock()
+	o.reserved.add(h.reserved, -1)
+	h.reserved = nil
+	if !h.released {
+		h.reserved = h.hold.claims
+		o.reserved.add(h.reserved, +1)
 	}
-	run := sc.run
-	for run.parent != nil {
-		run = run.parent
-	}
-	s, err := sc.c.session(ctx)
-	if err != nil {
-		return nil, err
-	}
-	run.mu.Lock()
-	defer run.mu.Unlock()
-	if run.own == nil || len(run.handles) == 0 && run.own.s != s {
-		run.own = s.newOwner()
-	}
-	return run.own, nil
-}
-
-// add notes a handle that was acquired within the run, unless that is over.
-func (r *runScope) add(h *Handle) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.over {
-		return false
-	}
-	r.added++
-	r.handles[h] = r.added
-	s := h.hold.s
-	s.lock()
-	defer s.unlock()
-	loss := h.hold.lossLocked()
-	h.leaveRun = context.AfterFunc(loss, func() { r.cancel(context.Cause(loss)) })
-	return true
-}
-
-// remove forgets a handle that somebody else releases, and says whether that came before the end of the run.
-func (r *runScope) remove(h *Handle) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	delete(r.handles, h)
-	return !r.over
 }

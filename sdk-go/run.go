@@ -5,23 +5,32 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync"
+	"sync/atomic"
 )
 
-// Run runs fn as one line of work: all acquires within its context are made for one owner, and all
-// that it still holds when fn returns is released. If fn fails because it was the victim of a
-// deadlock (ErrDeadlockVictim, or the loss of one of its locks with LostVictim), Run releases, backs off
-// and runs it again, until ctx ends; so fn must be able to begin anew. The context ends when one of the
-// locks is lost. What is granted within it after fn has returned is released at once (ErrReleased).
-// A Do that outlasts it keeps its lock until its own function returns.
+// Run runs fn as a transaction: locks acquired with its context are released when fn returns. If fn fails because it was
+// the victim of a deadlock (ErrDeadlockVictim, or the loss of one of its locks with LostVictim), Run releases them, backs
+// off and calls fn again, until ctx is done (HF-11.7). The context is cancelled when one of the locks is lost.
 //
-// Within the context of a handle, or of another Run, fn runs for the owner that is there; a deadlock
-// is then for the outermost Run to retry, since only it can release everything.
+// Acquires of unrelated names share the Run's owner, so the server detects deadlocks between Runs. An acquire of a name
+// that is equal to, above or below one that this owner holds or is acquiring gets a new owner, so goroutines inside a Run
+// exclude each other (HF-11.5). Sequential code that acquires overlapping names would wait for itself: pass the first
+// handle's context to the second acquire, or use WithOwner and RunOwner.
+//
+// A lock that is granted after fn has returned is released at once (ErrReleased). A Do that outlasts the Run keeps its
+// lock until its own function returns. Inside a handle's context or another Run, Run returns a deadlock error instead of
+// retrying, because it cannot release the enclosing locks.
 func (c *Client) Run(ctx context.Context, fn func(ctx context.Context) error) error {
 	outer := scopeOf(ctx, c)
 	for failures := 1; ; failures++ {
-		run := &runScope{handles: make(map[*Handle]int)}
-		err := c.runOnce(ctx, outer, run, fn)
-		if outer != nil || !run.wasVictim(err) || ctx.Err() != nil {
+		run := &runScope{handles: make(map[*Handle]int), owner: ownerBinding{ofRun: true}}
+		run.root = run
+		if outer.run != nil {
+			run.root = outer.run.root
+		}
+		err := run.once(withScope(ctx, scope{c: c, handle: outer.handle, run: run}), fn)
+		if outer.c != nil || !run.wasVictim(err) || ctx.Err() != nil {
 			return err
 		}
 		if !sleep(ctx, backoff(failures)) {
@@ -30,35 +39,38 @@ func (c *Client) Run(ctx context.Context, fn func(ctx context.Context) error) er
 	}
 }
 
+// runScope is one attempt of Run.
+type runScope struct {
+	cancel context.CancelCauseFunc
+	root   *runScope    // the outermost Run, possibly this one
+	owner  ownerBinding // used only in the root
+	victim atomic.Bool  // in the root: a handle was lost to resolve a deadlock
+
+	mu      sync.Mutex      // locked before the session's mutex
+	handles map[*Handle]int // unreleased handles, numbered in order of acquisition
+	added   int
+	over    bool
+}
+
 // wasVictim says whether the run failed as the victim of a deadlock. If that has cost it its locks, the news
 // of their loss may come before the answer to its request, and cancel it.
 func (r *runScope) wasVictim(err error) bool {
-	if errors.Is(err, ErrDeadlockVictim) {
-		return true
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.own == nil || !errors.Is(err, ErrLost) {
-		return false
-	}
-	r.own.s.lock()
-	defer r.own.s.unlock()
-	return r.own.victim
+	return errors.Is(err, ErrDeadlockVictim) || errors.Is(err, ErrLost) && r.victim.Load()
 }
 
-func (c *Client) runOnce(ctx context.Context, outer *scope, run *runScope, fn func(context.Context) error) (err error) {
-	sc := &scope{c: c, run: run}
-	if outer != nil {
-		sc.own, sc.handle = outer.own, outer.handle
-		if outer.run != nil && sc.own == nil {
-			run.parent = outer.run
-		}
+// recordLoss remembers whether a handle of the run was lost as a deadlock victim. lost may be nil.
+func (r *runScope) recordLoss(lost *LostError) {
+	if lost != nil && lost.Reason == LostVictim {
+		r.root.victim.Store(true)
 	}
-	runCtx, cancel := context.WithCancelCause(withScope(ctx, sc))
-	run.cancel = cancel
+}
+
+func (r *runScope) once(ctx context.Context, fn func(context.Context) error) (err error) {
+	runCtx, cancel := context.WithCancelCause(ctx)
+	r.cancel = cancel
 	defer func() {
 		cancel(context.Canceled)
-		if released := run.releaseAll(ctx); err == nil {
+		if released := r.releaseAll(ctx); err == nil {
 			err = released
 		}
 	}()
@@ -76,4 +88,32 @@ func (r *runScope) releaseAll(ctx context.Context) error {
 		errs = append(errs, h.Release(ctx))
 	}
 	return errors.Join(errs...)
+}
+
+// add notes a handle that was acquired within the run, unless that is over.
+func (r *runScope) add(h *Handle) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.over {
+		return false
+	}
+	r.added++
+	r.handles[h] = r.added
+	s := h.hold.s
+	s.lock()
+	defer s.unlock()
+	loss := h.hold.lossLocked()
+	h.leaveRun = context.AfterFunc(loss, func() {
+		r.recordLoss(h.hold.lost) // set before loss ends, and never changed
+		r.cancel(h.hold.lost)
+	})
+	return true
+}
+
+// remove forgets a handle that somebody else releases, and says whether that came before the end of the run.
+func (r *runScope) remove(h *Handle) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.handles, h)
+	return !r.over
 }

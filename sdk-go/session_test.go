@@ -215,12 +215,12 @@ func TestOwnerAcquiresAgainWhatHasJustRunOut(t *testing.T) {
 	for _, limits := range [][2]AcquireOption{{lease, none}, {lease, lease}, {maxHold, maxHold}} {
 		inBubble(t, func(t *testing.T, f *fake, c *Client) {
 			other := must[*Handle](t)(c.Lock("other").Acquire(t.Context()))
-			first := must[*Handle](t)(c.Lock("a").Acquire(other.Context(), limits[0]))
+			first := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(other.Owner()), limits[0]))
 			<-first.Lost()
 			if f.held() != 2 {
 				t.Fatal("the test wants the service to hold it still")
 			}
-			again := must[*Handle](t)(c.Lock("a").Acquire(other.Context(), limits[1]))
+			again := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(other.Owner()), limits[1]))
 			time.Sleep(3 * time.Second)
 			if err := again.Check(); err != nil {
 				t.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
@@ -76,4 +77,34 @@ func TestLoweringThatWaitsForItsTurn(t *testing.T) {
 			t.Error("nobody may convert any more")
 		}
 	})
+}
+
+// HF-11.5: the caller is told of success whenever the old mode may be gone.
+func TestDeadlineDuringAConversionThroughSIX(t *testing.T) {
+	for _, test := range []struct {
+		timeout time.Duration
+		err     error
+		mode    v1.Mode
+	}{
+		{time.Second, context.DeadlineExceeded, v1.Mode_MODE_SHARED},
+		{3 * time.Second, nil, v1.Mode_MODE_INTENTION_EXCLUSIVE},
+	} {
+		inBubble(t, func(t *testing.T, f *fake, c *Client) {
+			listening(t, c)
+			h := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
+			f.slow(2 * time.Second) // each step
+			time.AfterFunc(time.Second/2, func() {
+				if got := f.mode(h.GrantID()); got != v1.Mode_MODE_SHARED_INTENTION_EXCLUSIVE {
+					t.Errorf("mode before the response is %v", got)
+				}
+			})
+			ctx, cancel := context.WithTimeout(t.Context(), test.timeout)
+			defer cancel()
+			wantErr(t, h.Convert(ctx, "a", IntentionExclusive), test.err)
+			time.Sleep(10 * time.Second)
+			if got := f.mode(h.GrantID()); got != test.mode {
+				t.Errorf("timeout %v: mode is %v, want %v", test.timeout, got, test.mode)
+			}
+		})
+	}
 }

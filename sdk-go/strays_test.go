@@ -17,7 +17,7 @@ func stray(t *testing.T, f *fake, c *Client, opts ...AcquireOption) *Handle {
 	defer cancel()
 	given := make(chan error)
 	go func() {
-		_, err := c.Lock("a").Acquire(ctx, opts...)
+		_, err := c.Lock("a", WithOwner(b.Owner())).Acquire(ctx, opts...)
 		given <- err
 	}()
 	synctest.Wait()
@@ -60,7 +60,7 @@ func TestStrayThatIsReentered(t *testing.T) {
 			}
 			return fault{hang: k.method == "Events"}
 		})
-		a := must[*Handle](t)(c.Lock("a").Acquire(b.Context()))
+		a := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(b.Owner())))
 		time.Sleep(10 * strayPause)
 		if f.held() != 2 || a.Check() != nil {
 			t.Fatal("what its owner has acquired again was released")
@@ -84,7 +84,7 @@ func TestStrayThatRunsOutIsNotAskedForWithoutEnd(t *testing.T) {
 		ctx, cancel := context.WithTimeout(b.Context(), 30*strayPause)
 		defer cancel()
 		calls := f.count("Execute")
-		_, err := c.Lock("a").Acquire(ctx)
+		_, err := c.Lock("a").Acquire(ctx, WithOwner(b.Owner()))
 		if calls = f.count("Execute") - calls; err != nil || calls > 100 {
 			t.Errorf("after %d calls: %v", calls, err)
 		}

@@ -110,6 +110,11 @@ func newTransport(cfg *config) (*transport, error) {
 		if err != nil {
 			return nil, err
 		}
+		if cfg.tls != nil && !strings.HasPrefix(base, "https://") {
+			return nil, &Error{Reason: ReasonInvalidArgument, Field: "endpoints",
+				Message: fmt.Sprintf("endpoints: %q would connect in plaintext although TLS is configured", e),
+				Hint:    `start it with "https://", or remove WithTLS`}
+		}
 		if t.learned[base] == nil {
 			n := t.nodeLocked(base)
 			n.reachable.Store(true)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
@@ -150,7 +151,7 @@ func tlsOf(o *pb.Open) *tls.Config {
 
 func (t *testee) acquire(ctx context.Context, line string, a *pb.Acquire) *pb.Result {
 	c := t.client(a.GetClient())
-	ctx, end := t.within(ctx, line)
+	ctx, end := t.within(ctx, line, a.GetParent())
 	defer end()
 	if a.DeadlineMs != nil {
 		var stop context.CancelFunc
@@ -158,19 +159,25 @@ func (t *testee) acquire(ctx context.Context, line string, a *pb.Acquire) *pb.Re
 		defer stop()
 	}
 	h := &held{name: a.GetHandle()}
+	opts := append(options(a), holdfast.WithOwner(t.owner(c, a)))
 	var err error
 	switch lock := lockOf(c, a.GetClaims()); {
 	case a.GetCampaign():
-		h.election = c.Election(a.GetClaims()[0].GetName(), options(a)...)
+		h.election = c.Election(a.GetClaims()[0].GetName(), opts...)
 		h.Handle, err = h.election.Campaign(ctx, a.GetMetadata())
+	case a.GetParent() != "":
+		if a.GetTry() {
+			opts = append(opts, holdfast.WithWaitLimit(0))
+		}
+		h.Handle, err = h.enter(ctx, lock, opts)
 	case a.GetTry():
 		var ok bool
-		h.Handle, ok, err = lock.TryAcquire(ctx, options(a)...)
+		h.Handle, ok, err = lock.TryAcquire(ctx, opts...)
 		if err == nil && !ok {
 			return &pb.Result{Reason: string(holdfast.ReasonHeld)}
 		}
 	default:
-		h.Handle, err = lock.Acquire(ctx, options(a)...)
+		h.Handle, err = lock.Acquire(ctx, opts...)
 	}
 	if err != nil {
 		return result(err)
@@ -183,6 +190,36 @@ func (t *testee) acquire(ctx context.Context, line string, a *pb.Acquire) *pb.Re
 	t.mu.Unlock()
 	t.follow(h)
 	return &pb.Result{Handle: show(h)}
+}
+
+// owner returns the explicit owner that an acquire names, or nil.
+func (t *testee) owner(c *holdfast.Client, a *pb.Acquire) *holdfast.Owner {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	key := [2]string{a.GetClient(), a.GetOwner()}
+	if a.GetOwner() != "" && t.owners[key] == nil {
+		t.owners[key] = c.NewOwner()
+	}
+	return t.owners[key]
+}
+
+// enter starts a Do block in a goroutine, which stays in the block until h.leave is called.
+func (h *held) enter(ctx context.Context, lock *holdfast.Lock, opts []holdfast.AcquireOption) (*holdfast.Handle, error) {
+	entered, failed, leave := make(chan *holdfast.Handle), make(chan error, 1), make(chan struct{})
+	h.leave = sync.OnceFunc(func() { close(leave) })
+	go func() {
+		failed <- lock.Do(ctx, func(_ context.Context, handle *holdfast.Handle) error {
+			entered <- handle
+			<-leave
+			return nil
+		}, opts...)
+	}()
+	select {
+	case handle := <-entered:
+		return handle, nil
+	case err := <-failed:
+		return nil, err
+	}
 }
 
 func lockOf(c *holdfast.Client, claims []*pb.Claim) *holdfast.Lock {
@@ -234,6 +271,9 @@ func (t *testee) release(ctx context.Context, h *held, r *pb.Release) error {
 		var stop context.CancelFunc
 		ctx, stop = context.WithTimeout(ctx, ms(r.GetDeadlineMs()))
 		defer stop()
+	}
+	if h.leave != nil {
+		defer h.leave()
 	}
 	if r.GetResign() {
 		return h.election.Resign(ctx)

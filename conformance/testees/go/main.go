@@ -28,6 +28,7 @@ type testee struct {
 	mu      sync.Mutex
 	clients map[string]*holdfast.Client
 	handles map[string]*held
+	owners  map[[2]string]*holdfast.Owner // by client and name
 	lines   map[string]*line
 	stops   map[uint64]context.CancelFunc
 	steps   map[uint64]chan struct{}
@@ -38,17 +39,18 @@ type held struct {
 	*holdfast.Handle
 	name     string
 	election *holdfast.Election
-	released bool // guarded by testee.mu
+	leave    func() // ends its Do block; nil if it has none
+	released bool   // guarded by testee.mu
 }
 
-// line is a line of work: its commands run one after the other, for the owner of the newest handle.
+// line is a line of work: its commands run one after the other, in the scope of the newest handle.
 type line struct {
 	todo    chan func()
 	handles []*held // guarded by testee.mu
 }
 
 func main() {
-	t := &testee{clients: map[string]*holdfast.Client{}, handles: map[string]*held{},
+	t := &testee{clients: map[string]*holdfast.Client{}, handles: map[string]*held{}, owners: map[[2]string]*holdfast.Owner{},
 		lines: map[string]*line{}, stops: map[uint64]context.CancelFunc{}, steps: map[uint64]chan struct{}{}}
 	err := t.serve(bufio.NewReader(os.Stdin))
 	t.closeAll()
@@ -159,10 +161,13 @@ func (t *testee) follow(h *held) {
 	})
 }
 
-// within is the context for a new acquire of a line: that of its newest handle that is held, if any.
-func (t *testee) within(ctx context.Context, name string) (context.Context, context.CancelFunc) {
+// within is the context for a new acquire in a line: that of its parent, or of the line's newest handle that is held, if any.
+func (t *testee) within(ctx context.Context, name, parent string) (context.Context, context.CancelFunc) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if parent != "" {
+		return t.handles[parent].Bind(ctx)
+	}
 	l := t.lines[name]
 	if l == nil {
 		return context.WithCancel(ctx)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"strings"
@@ -12,13 +13,24 @@ import (
 
 // connectSDK makes a client for the commands that keep a session: `lock` and `bench`.
 func (a *app) connectSDK(ctx context.Context, to destination, opts ...holdfast.Option) (*holdfast.Client, error) {
-	opts = append(opts, holdfast.Endpoints(to.endpoints...), holdfast.WithTLS(to.tls), holdfast.WithCallTimeout(a.timeout))
+	opts = append(opts, holdfast.Endpoints(to.endpoints...), holdfast.WithTLS(to.sdkTLS()), holdfast.WithCallTimeout(a.timeout))
 	if a.namespace != "" {
 		opts = append(opts, holdfast.WithNamespace(a.namespace))
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
 	return holdfast.New(ctx, opts...)
+}
+
+// sdkTLS returns the TLS configuration for the SDK, which rejects one together with a plaintext endpoint (HF-11.11).
+// With such an endpoint no TLS flags were given (see tlsFiles.config), so the SDK's defaults apply.
+func (d destination) sdkTLS() *tls.Config {
+	for _, endpoint := range d.endpoints {
+		if !hasTLS(endpoint) {
+			return nil
+		}
+	}
+	return d.tls
 }
 
 // How long to try to close a session before leaving: what is not closed ends with its ttl. After a

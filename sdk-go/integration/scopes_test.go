@@ -1,0 +1,183 @@
+package integration
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/server/holdfasttest"
+)
+
+// section runs a function in some scope.
+type section func(ctx context.Context, fn func(context.Context) error) error
+
+func withDo(l *holdfast.Lock) section {
+	return func(ctx context.Context, fn func(context.Context) error) error {
+		return l.Do(ctx, func(ctx context.Context, _ *holdfast.Handle) error { return fn(ctx) })
+	}
+}
+
+func withAcquire(l *holdfast.Lock) section {
+	return func(ctx context.Context, fn func(context.Context) error) error {
+		h, err := l.Acquire(ctx, holdfast.WithWaitLimit(20*time.Second))
+		if err != nil {
+			return err
+		}
+		defer h.Release(ctx)
+		return fn(h.Context())
+	}
+}
+
+func nest(outer, inner section) section {
+	return func(ctx context.Context, fn func(context.Context) error) error {
+		return outer(ctx, func(ctx context.Context) error { return inner(ctx, fn) })
+	}
+}
+
+// HF-11.5
+func TestGoroutinesInOneScopeExcludeEachOther(t *testing.T) {
+	c := client(t, holdfast.Endpoints(holdfasttest.Start(t).URL()))
+	job, n := c.Lock("job"), c.Lock("n")
+	for name, test := range map[string]struct {
+		outer section
+		inner []section
+	}{
+		"unrelated name":         {withAcquire(job), []section{withAcquire(n), withDo(n)}},
+		"below the parent":       {withDo(job), []section{withAcquire(c.Lock("job/1"))}},
+		"the parent's name":      {withDo(job), []section{withDo(job)}},
+		"the grandparent's name": {nest(withDo(job), withDo(n)), []section{withAcquire(job)}},
+		"in a Run":               {c.Run, []section{withAcquire(n), withDo(n)}},
+		"a subtree in a Run":     {c.Run, []section{withDo(n), withDo(c.Lock("n/1")), withDo(c.Lock("n/1/2"))}},
+		"under a lock in a Run":  {nest(c.Run, withDo(job)), []section{withDo(job), withAcquire(c.Lock("job/1"))}},
+		"Runs under a lock":      {withDo(job), []section{nest(c.Run, withAcquire(c.Lock("job/1")))}},
+		"Runs in a Run":          {c.Run, []section{nest(c.Run, withAcquire(n))}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var counter atomic.Int32
+			increment := func(context.Context) error {
+				value := counter.Load()
+				time.Sleep(10 * time.Millisecond)
+				counter.Store(value + 1)
+				return nil
+			}
+			want(t, test.outer(soon(t), func(ctx context.Context) error {
+				var wg sync.WaitGroup
+				for i := range 10 {
+					wg.Go(func() {
+						if err := test.inner[i%len(test.inner)](ctx, increment); err != nil {
+							t.Error(err)
+						}
+					})
+				}
+				wg.Wait()
+				return nil
+			}), nil)
+			if got := counter.Load(); got != 10 {
+				t.Errorf("counter is %d, want 10", got)
+			}
+		})
+	}
+}
+
+// tryIn makes one attempt at a lock and checks its error.
+func tryIn(ctx context.Context, t *testing.T, l *holdfast.Lock, target error, opts ...holdfast.AcquireOption) *holdfast.Handle {
+	t.Helper()
+	h, err := l.Acquire(ctx, append(opts, holdfast.WithWaitLimit(0))...)
+	want(t, err, target)
+	return h
+}
+
+// HF-5.4, HF-11.5
+func TestParents(t *testing.T) {
+	url := holdfasttest.Start(t).URL()
+	c, other := client(t, holdfast.Endpoints(url)), client(t, holdfast.Endpoints(url))
+
+	t.Run("held by another client", func(t *testing.T) {
+		parent := acquire(t, other.Lock("a"))
+		nested := holdfast.WithParents(holdfast.GrantRef{SessionID: parent.SessionID(), GrantID: parent.GrantID()})
+		child := tryIn(soon(t), t, c.Lock("a/1"), nil, nested)
+		tryIn(soon(t), t, c.Lock("a/1"), holdfast.ErrHeld, nested)
+		tryIn(soon(t), t, c.Lock("a/2"), holdfast.ErrHeld, nested, holdfast.WithoutReentry())
+		tryIn(child.Context(), t, c.Lock("a/2"), nil)
+		tryIn(soon(t), t, c.Lock("a/3"), nil, holdfast.WithOwner(child.Owner()))
+		_, err := c.AcquireDetached(soon(t), c.Lock("a/4"), nested, holdfast.WithWaitLimit(0))
+		want(t, err, nil)
+		info, err := c.GetLock(soon(t), "a/4")
+		want(t, err, nil)
+		if got := info.Holders[0].ParentGrantIDs; !slices.Equal(got, []int64{parent.GrantID()}) {
+			t.Errorf("parents are %v", got)
+		}
+	})
+
+	t.Run("kept by the owner of a handle", func(t *testing.T) {
+		step := tryIn(acquire(t, c.Lock("b")).Context(), t, c.Lock("step"), nil)
+		elsewhere := tryIn(soon(t), t, c.Lock("b/1"), nil, holdfast.WithOwner(step.Owner()))
+		tryIn(elsewhere.Context(), t, c.Lock("b/1/x"), nil)
+	})
+
+	t.Run("not those of a released or non-reentrant handle", func(t *testing.T) {
+		outer := acquire(t, c.Lock("c"))
+		tryIn(outer.Context(), t, c.Lock("c"), nil) // keeps the grant
+		background := tryIn(outer.Context(), t, c.Lock("background"), nil, holdfast.WithoutReentry())
+		tryIn(background.Context(), t, c.Lock("c"), holdfast.ErrHeld)
+		release(t, outer)
+		tryIn(context.WithoutCancel(outer.Context()), t, c.Lock("c"), holdfast.ErrHeld)
+	})
+
+	t.Run("of an upgrade from an inner scope", func(t *testing.T) {
+		outer := acquire(t, c.Lock("d").Shared())
+		inner := tryIn(outer.Context(), t, c.Lock("d/1").Shared(), nil)
+		want(t, outer.Upgrade(outer.Context(), holdfast.WithWaitLimit(0)), holdfast.ErrHeld)
+		want(t, outer.Upgrade(inner.Context(), holdfast.WithWaitLimit(0)), nil)
+	})
+
+	t.Run("more than the limit", func(t *testing.T) {
+		h := acquire(t, c.Lock("deep"))
+		for i := range 260 {
+			h = tryIn(h.Context(), t, c.Lock(fmt.Sprint("deep/", i)), nil)
+		}
+	})
+
+	t.Run("a leader that re-enters is still the leader", func(t *testing.T) {
+		e := c.Election("boss")
+		h, err := e.Campaign(soon(t), "me")
+		want(t, err, nil)
+		want(t, withDo(c.Lock("boss"))(h.Context(), func(ctx context.Context) error {
+			leader, _, err := e.Leader(ctx)
+			if leader.Value != "me" {
+				t.Errorf("leader is %+v", leader)
+			}
+			return err
+		}), nil)
+	})
+}
+
+// HF-8.4, HF-11.7
+func TestRunRetriesWhenANestedScopeIsTheVictim(t *testing.T) {
+	c := client(t, holdfast.Endpoints(holdfasttest.Start(t).URL()))
+	for _, action := range []holdfast.DeadlockAction{holdfast.AbortWait, holdfast.ReleaseOwner} {
+		rival, attempts := make(chan error, 1), 0
+		right := acquire(t, c.Lock("right"))
+		want(t, nest(c.Run, withDo(c.Lock("left")))(soon(t), func(ctx context.Context) error {
+			if attempts++; attempts == 1 {
+				go func() {
+					defer right.Release(t.Context())
+					rival <- withDo(c.Lock("left"))(right.Context(), func(context.Context) error { return nil })
+				}()
+				waitFor(t, func() bool { return waiters(t, c, "left") == 1 })
+			}
+			// This overlaps "left", so it does not use the owner of the Run.
+			_, err := c.All(c.Lock("left/1"), c.Lock("right")).Acquire(ctx, holdfast.WithDeadlockAction(action))
+			return err
+		}), nil)
+		want(t, <-rival, nil)
+		if attempts != 2 {
+			t.Errorf("action %d: %d attempts, want 2", action, attempts)
+		}
+	}
+}
