@@ -303,6 +303,7 @@ func (w *witness) heard() error {
 func outline(kind string, r model.Result) model.Result {
 	o := model.Result{At: r.At, Outcome: r.Outcome, Refusal: r.Refusal, Ended: r.Ended, First: r.First, Session: r.Session,
 		SessionDeadline: r.SessionDeadline, Grant: r.Grant}
+	o.Grant.Parents = nil // responses do not list them
 	switch {
 	case o.Outcome == "REFUSED":
 		o.First = 0 // an error does not tell whether it is told again

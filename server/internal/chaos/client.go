@@ -177,7 +177,8 @@ func (c *client) tree(ctx context.Context, sdk *holdfast.Client) error {
 		err = h.Upgrade(ctx, holdfast.WithWaitLimit(time.Second))
 	case 1:
 		var inner *holdfast.Handle
-		inner, err = pick().Acquire(h.Context(), holdfast.WithWaitLimit(time.Second))
+		owner := []*holdfast.Owner{nil, h.Owner()}[rand.IntN(2)] // a nested scope, or the same owner
+		inner, err = pick().Acquire(h.Context(), holdfast.WithOwner(owner), holdfast.WithWaitLimit(time.Second))
 		if err == nil {
 			err = inner.Release(context.WithoutCancel(ctx))
 		}

@@ -106,7 +106,8 @@ func ofAcquire(r *v1.AcquireRequest) model.Command {
 	c := model.Command{Kind: "Acquire", Request: r.GetRequestId(), Owner: r.GetOwner(), Wait: millis(r.GetWait()),
 		Lease: millis(r.GetLease()), MaxHold: millis(r.GetMaxHold()), LockDelay: millis(r.GetLockDelay()),
 		Priority: r.GetPriority(), Metadata: r.GetMetadata(), NoReentry: r.Reentrant != nil && !r.GetReentrant(),
-		ReleaseOwner: r.GetOnDeadlock() == v1.DeadlockAction_DEADLOCK_ACTION_RELEASE_OWNER}
+		ReleaseOwner: r.GetOnDeadlock() == v1.DeadlockAction_DEADLOCK_ACTION_RELEASE_OWNER,
+		Parents:      parentsOf(r.GetParents())}
 	if r.GetName() != "" {
 		c.Claims = []model.Claim{{Name: r.GetName(), Mode: modeOf(r.GetMode())}}
 	}
@@ -119,11 +120,19 @@ func ofAcquire(r *v1.AcquireRequest) model.Command {
 func ofConvert(r *v1.ConvertRequest) model.Command {
 	c := model.Command{Kind: "Convert", Request: r.GetRequestId(), Grant: r.GetGrantId(), Name: r.GetName(),
 		Wait: millis(r.GetWait()), Priority: r.GetPriority(),
-		ReleaseOwner: r.GetOnDeadlock() == v1.DeadlockAction_DEADLOCK_ACTION_RELEASE_OWNER}
+		ReleaseOwner: r.GetOnDeadlock() == v1.DeadlockAction_DEADLOCK_ACTION_RELEASE_OWNER,
+		Parents:      parentsOf(r.GetParents())}
 	if !r.GetDrop() {
 		c.Mode = modeOf(r.GetMode())
 	}
 	return c
+}
+
+func parentsOf(refs []*v1.GrantRef) (parents []model.GrantRef) {
+	for _, r := range refs {
+		parents = append(parents, model.GrantRef{Grant: r.GetGrantId(), Session: r.GetSessionId()})
+	}
+	return parents
 }
 
 func modeOf(m v1.Mode) model.Mode {

@@ -171,7 +171,7 @@ func (g *ring) owner(i int, holding *sync.WaitGroup) (o outcome) {
 	ctx, cancel := h.Bind(g.s.ops)
 	defer cancel()
 	o.began = time.Now()
-	second, err := g.acquire(ctx, client, next)
+	second, err := g.acquire(ctx, client, next, holdfast.WithOwner(h.Owner()))
 	o.told = time.Now()
 	switch {
 	case errors.Is(err, holdfast.ErrDeadlockVictim):
@@ -184,8 +184,8 @@ func (g *ring) owner(i int, holding *sync.WaitGroup) (o outcome) {
 	return o
 }
 
-func (g *ring) acquire(ctx context.Context, client int, n *name) (*holdfast.Handle, error) {
-	h, err := g.s.acquire(ctx, client, n.text, holdfast.Exclusive)
+func (g *ring) acquire(ctx context.Context, client int, n *name, opts ...holdfast.AcquireOption) (*holdfast.Handle, error) {
+	h, err := g.s.acquire(ctx, client, n.text, holdfast.Exclusive, opts...)
 	if err == nil {
 		n.granted(h)
 	}

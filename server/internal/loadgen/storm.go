@@ -67,9 +67,10 @@ func (s *storm) perSecond(n int64) float64 {
 }
 
 // acquire acquires a name and counts that. To be the victim is no failure here.
-func (s *storm) acquire(ctx context.Context, client int, name string, mode holdfast.Mode) (*holdfast.Handle, error) {
+func (s *storm) acquire(ctx context.Context, client int, name string, mode holdfast.Mode,
+	opts ...holdfast.AcquireOption) (*holdfast.Handle, error) {
 	began := time.Now()
-	h, err := s.cs.all[client].Lock(name).Mode(mode).Acquire(ctx)
+	h, err := s.cs.all[client].Lock(name).Mode(mode).Acquire(ctx, opts...)
 	switch {
 	case err == nil:
 		s.holders.Add(1)

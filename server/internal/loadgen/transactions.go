@@ -81,11 +81,11 @@ func (ts *transactions) plan() (claims []holdfast.Claim) {
 }
 
 // take acquires the first of some claims, and while it holds that the others, unless the time is up.
-func (ts *transactions) take(ctx context.Context, client int, claims []holdfast.Claim) error {
+func (ts *transactions) take(ctx context.Context, client int, claims []holdfast.Claim, opts ...holdfast.AcquireOption) error {
 	if len(claims) == 0 || !ts.goesOn() {
 		return nil
 	}
-	h, err := ts.acquire(ctx, client, claims[0].Name, claims[0].Mode)
+	h, err := ts.acquire(ctx, client, claims[0].Name, claims[0].Mode, opts...)
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (ts *transactions) take(ctx context.Context, client int, claims []holdfast.
 	}
 	ctx, cancel := h.Bind(ctx)
 	defer cancel()
-	err = ts.take(ctx, client, claims[1:])
+	err = ts.take(ctx, client, claims[1:], holdfast.WithOwner(h.Owner()))
 	ts.table.releasing(it)
 	return errors.Join(err, ts.release(client, h))
 }
