@@ -281,10 +281,12 @@ func untilInterrupted(ctx context.Context) (context.Context, context.CancelFunc)
 }
 
 // processMetadata is what others see of this program's sessions and requests.
-func processMetadata(what string) string {
+func processMetadata(what string) string { return metadataOf(what, os.Getpid()) }
+
+func metadataOf(what string, pid int) string {
 	host, err := os.Hostname()
 	if err != nil {
 		host = "unknown host"
 	}
-	return strings.Join([]string{"holdfast " + what, host, "pid " + itoa(os.Getpid())}, ", ")
+	return strings.Join([]string{"holdfast " + what, host, "pid " + itoa(pid)}, ", ")
 }

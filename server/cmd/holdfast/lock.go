@@ -2,10 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"io"
+	"io/fs"
 	"os"
-	"os/signal"
+	"os/exec"
 	"syscall"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/server/internal/supervise"
 )
 
 // held is a lock that is kept alive while the command runs: a *holdfast.Handle, or a test's own.
@@ -26,26 +28,33 @@ type held interface {
 	Release(context.Context) error
 }
 
+// lockFlags are the flags of `lock`.
+type lockFlags struct {
+	acquireFlags
+	killAfter time.Duration
+	workers   workerPolicy
+}
+
 func newLockCommand(a *app) *cobra.Command {
-	f := &acquireFlags{ttl: 30 * time.Second, wait: untilCancelled}
-	killAfter := 5 * time.Second
+	f := &lockFlags{acquireFlags: acquireFlags{ttl: 30 * time.Second, wait: untilCancelled}, workers: workersWait}
 	cmd := &cobra.Command{
 		Use:   "lock NAME [flags] -- COMMAND [ARGS...]",
 		Short: "Run a command under a lock",
-		Long: `Wait for a lock, run a command while it is held and kept alive, and release it.
-The exit code is the command's own; 75 means that the lock was not got in time.
+		Long: `Wait for a lock, run a command while renewing it, and release it when the command
+and every process it started (its workers) have exited. Exits with the command's
+status, or with 75 if the wait times out.
 
-The command finds HOLDFAST_TOKEN (the fencing token, to hand to what it writes to)
-and HOLDFAST_NAME in its environment. It runs in a process group of its own: INT,
-TERM, HUP, QUIT, USR1, USR2, WINCH and TSTP are passed on to all of the group, and
-the terminal is handed to it when it asks for it (not through a nested lock).
+The command's environment has HOLDFAST_NAME and HOLDFAST_TOKEN (the fencing token).
+It runs in its own process group, which gets the terminal when it needs it. HUP,
+INT, QUIT, TERM, USR1, USR2, ALRM, WINCH, TSTP and CONT are forwarded to the group.
+A suspended command keeps its lock. If holdfast is killed, so are the workers.
 
-If the lock is lost the command is stopped: when it cannot be renewed, with TERM
---kill-after before the lease can end and with KILL when it is about to; when it
-was revoked, with TERM at once and KILL after --kill-after. The exit code is then
-76, whatever the command made of it. If holdfast itself is killed the kernel kills
-the command (Linux). Processes that leave the command's group, or outlive a
-command that ends while the lock is held, are not under the lock.`,
+If the lock cannot be renewed, the command and its workers get TERM --kill-after
+before it expires, and KILL just before it expires. If it is revoked, they get TERM
+at once and KILL after --kill-after; set --lock-delay to keep the next holder out
+until then. In both cases the exit code is 76.
+
+Workers that leave the process group (setsid, daemons) are tracked on Linux only.`,
 		Example: `  holdfast lock nightly-report -- ./report.sh
   holdfast lock db/migrate --wait 0 -- ./migrate         # try once, 75 if held
   holdfast lock cache --shared -- ./read-cache
@@ -59,76 +68,131 @@ command that ends while the lock is held, are not under the lock.`,
 			if cmd.Flags().Changed("wait") && f.wait < 0 {
 				return usageError("leave --wait out to wait for as long as it takes", "--wait must not be negative")
 			}
-			return a.lock(cmd.Context(), args[0], args[1:], f, killAfter)
+			if f.killAfter < 0 {
+				return usageError("use 0 to kill at once", "--kill-after must not be negative")
+			}
+			return a.lock(cmd.Context(), args[0], args[1:], f)
 		},
 	}
 	f.register(cmd, "how long to wait for it; 0: try once (default until it is got)")
 	cmd.Flags().Lookup("wait").DefValue = "0s" // the usage says it in words
-	cmd.Flags().DurationVar(&killAfter, "kill-after", killAfter,
-		"time between TERM and KILL when the lock is lost (at most a third of ttl or lease)")
+	cmd.Flags().DurationVar(&f.killAfter, "kill-after", 5*time.Second,
+		"time between TERM and KILL (if the lock is lost, at most a third of the TTL or lease)")
+	cmd.Flags().Var(&f.workers, "workers",
+		"what to do with workers that outlive the command: wait, kill, or leave (running without the lock)")
 	return cmd
 }
 
 // untilCancelled as a wait limit means none.
 const untilCancelled = time.Duration(-1)
 
-// lock waits for the lock and runs the command under it.
-func (a *app) lock(ctx context.Context, name string, command []string, f *acquireFlags, killAfter time.Duration) error {
-	signals := make(chan os.Signal, 16)
-	signal.Notify(signals, forwarded()...)
-	defer signal.Stop(signals)
-	// A word that nobody reads must not end the keeper of a lock. The command itself has the usual disposition.
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+// lock runs twice: in the process that the user started, and in the supervisor that this one starts (ADR 41).
+func (a *app) lock(ctx context.Context, name string, command []string, f *lockFlags) error {
+	if !supervise.IsSupervisor() {
+		code, err := supervise.Wrap()
+		if err != nil {
+			return failure(exitLost, "if the lock was held, it expires after its --ttl", "%v", err)
+		}
+		return exitWith(code)
+	}
+	s, err := supervise.Attach()
+	if err != nil {
+		return err
+	}
+	err = a.runLocked(ctx, s, name, command, f)
+	s.Done()
+	return err
+}
 
+// runLocked waits for the lock and runs the command under it. Closing the client releases the
+// lock, so it is not deferred: a panic must not release it while workers are running.
+func (a *app) runLocked(ctx context.Context, s *supervise.Supervisor, name string, command []string, f *lockFlags) error {
 	to, err := a.destination()
 	if err != nil {
 		return err
 	}
-	client, err := a.connectSDK(ctx, to, holdfast.WithTTL(f.ttl), holdfast.WithClientMetadata(processMetadata("lock")))
+	client, err := a.connectSDK(ctx, to, holdfast.WithTTL(f.ttl), holdfast.WithClientMetadata(metadataOf("lock", os.Getppid())))
 	if err != nil {
 		return err
 	}
-	defer closeSDK(client, closeLimit)
-	h, err := a.waitFor(ctx, client, name, f, signals)
+	var tree *supervise.Tree
+	h, err := a.waitFor(ctx, client, name, f.acquireFlags, s.Signals)
+	if err == nil {
+		tree, err = startCommand(s, h, command)
+	}
 	if err != nil {
+		closeSDK(client, closeLimit)
 		return err
 	}
-	if err := h.Check(); err != nil { // we may have been suspended while we waited
-		return failure(exitLost, "the command was not started; try again", "%v", err)
-	}
-	env := append(os.Environ(), fmt.Sprintf("HOLDFAST_TOKEN=%d", h.Token()), "HOLDFAST_NAME="+name)
-	c, err := startChild(command, env, asFile(a.stdin, os.Stdin), asFile(a.stdout, os.Stdout), asFile(a.stderr, os.Stderr))
-	if err != nil {
-		a.release(h, name)
-		return err
-	}
+	defer tree.Close()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	if f.lease > 0 {
 		go renewLease(ctx, h, f.lease)
 	}
-	k := &keeper{lock: h, child: c, name: name, grace: graceFor(f, killAfter), stderr: a.stderr}
-	if f.maxHold > 0 {
-		k.holdEnds = time.Now().Add(f.maxHold - f.maxHold/100) // the client counts so, too
-	}
-	status := k.run(signals)
-	c.takeTerminal()
-	if k.lost {
+	k := newKeeper(h, tree, name, f, a.stderr)
+	code := supervise.ExitCode(k.run(s.Signals))
+	switch {
+	case k.wrapperDied && f.lockDelay > 0:
+		// Let the lock expire, because a release would skip the lock delay.
+	case k.lost:
+		code = exitLost
 		closeSDK(client, closeLimitLost)
-		return exitWith(exitLost)
+	default:
+		a.release(h, name)
+		closeSDK(client, closeLimit)
 	}
-	a.release(h, name)
-	if status.Signaled() {
-		return exitWith(exitSignal + int(status.Signal()))
+	return exitWith(code)
+}
+
+func startCommand(s *supervise.Supervisor, h *holdfast.Handle, command []string) (*supervise.Tree, error) {
+	if err := h.Check(); err != nil { // this process may have been frozen since the grant
+		return nil, failure(exitLost, "the command was not started; try again", "%v", err)
 	}
-	if code := status.ExitStatus(); code != exitOK {
-		return exitWith(code)
+	cmd := exec.Command(command[0], command[1:]...)
+	cmd.Env = append(os.Environ(), fmt.Sprintf("HOLDFAST_TOKEN=%d", h.Token()), "HOLDFAST_NAME="+h.Name())
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+	tree, err := s.Start(cmd)
+	if err != nil {
+		return nil, startError(command[0], err)
+	}
+	return tree, nil
+}
+
+var errSuspended = errors.New("suspended while waiting")
+
+// waitFor waits until the lock is held. A suspended job leaves the queue, so that its command does
+// not start, and joins it again when it is resumed.
+func (a *app) waitFor(ctx context.Context, client *holdfast.Client, name string, f acquireFlags,
+	signals <-chan os.Signal,
+) (*holdfast.Handle, error) {
+	deadline := time.Now().Add(f.wait)
+	for {
+		h, err := a.waitUntilSignal(ctx, client, name, &f, signals)
+		if !errors.Is(err, errSuspended) {
+			return h, err
+		}
+		for sig := <-signals; sig != syscall.SIGCONT; sig = <-signals {
+			if err := exitOn(sig); err != nil {
+				return nil, err
+			}
+		}
+		if f.wait > 0 {
+			f.wait = max(time.Until(deadline), 0)
+		}
+	}
+}
+
+// exitOn returns the exit that sig causes before the command has started, or nil.
+func exitOn(sig os.Signal) error {
+	if supervise.Terminates(sig) || sig == syscall.SIGKILL {
+		return exitWith(exitSignal + int(sig.(syscall.Signal)))
 	}
 	return nil
 }
 
-// waitFor waits until the lock is held. A signal that ends processes ends the wait.
-func (a *app) waitFor(ctx context.Context, client *holdfast.Client, name string, f *acquireFlags,
+// waitUntilSignal makes one acquire, and cancels it if a signal ends or suspends the job.
+func (a *app) waitUntilSignal(ctx context.Context, client *holdfast.Client, name string, f *acquireFlags,
 	signals <-chan os.Signal,
 ) (*holdfast.Handle, error) {
 	mode, err := f.sdkMode()
@@ -153,17 +217,18 @@ func (a *app) waitFor(ctx context.Context, client *holdfast.Client, name string,
 		case r := <-results:
 			return r.h, r.err
 		case <-patience.C:
-			go a.sayWhyItWaits(ctx, name)
+			go a.waitNotice.Do(func() { a.sayWhyItWaits(ctx, name) })
 		case sig := <-signals:
-			switch {
-			case sig == syscall.SIGTSTP:
-				suspendSelf()
-			case ends(sig):
+			err := exitOn(sig)
+			if sig == syscall.SIGTSTP {
+				err = errSuspended
+			}
+			if err != nil {
 				cancel()
 				if r := <-results; r.err == nil {
 					a.release(r.h, name)
 				}
-				return nil, exitWith(exitSignal + int(sig.(syscall.Signal)))
+				return nil, err
 			}
 		}
 	}
@@ -173,7 +238,13 @@ func (a *app) waitFor(ctx context.Context, client *holdfast.Client, name string,
 // in the way is for people only, since the words of a job that cron runs become a letter.
 func (a *app) sayWhyItWaits(ctx context.Context, name string) {
 	request := &holdfastv1.GetLockRequest{Name: name, Namespace: a.namespace, Stale: true}
-	res, err := callService(ctx, a, true, func(ctx context.Context, n *node) (*holdfastv1.GetLockResponse, error) {
+	s, err := a.connectTo()
+	if err != nil {
+		return
+	}
+	defer s.close()
+	// Not callService: it would catch an ignored SIGINT, and the command would no longer inherit that.
+	res, err := call(ctx, s, a.timeout, true, func(ctx context.Context, n *node) (*holdfastv1.GetLockResponse, error) {
 		return n.locks.GetLock(ctx, request)
 	})
 	if err == nil && isTerminal(a.stderr) {
@@ -201,12 +272,13 @@ func renewLease(ctx context.Context, h held, lease time.Duration) {
 	}
 }
 
-// asFile hands a stream on to the command as it is; a command cannot be given anything but a file.
-func asFile(stream any, standard *os.File) *os.File {
-	if f, ok := stream.(*os.File); ok {
-		return f
+// startError reports why a command could not be started, with the shell's exit codes.
+func startError(name string, err error) error {
+	if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
+		return failure(exitNotFound, "give the command after --, for example: holdfast lock NAME -- ./report.sh",
+			"command %q was not found", name)
 	}
-	return standard
+	return failure(exitNotRunnable, "check that it is executable: ls -l "+name, "command %q could not be started: %v", name, err)
 }
 
 // release gives the lock back. The command has done its work, so a failure is only worth a word.
@@ -216,149 +288,4 @@ func (a *app) release(h held, name string) {
 	if err := h.Release(ctx); err != nil {
 		fmt.Fprintf(a.stderr, "warning: %s could not be released and ends with its ttl: %v\n", printable(name), err)
 	}
-}
-
-// graceFor is the time between TERM and KILL: as asked, but never so long that an ordinary renewal
-// (each third of the ttl) would come too late to prevent the TERM.
-func graceFor(f *acquireFlags, killAfter time.Duration) time.Duration {
-	grace := min(killAfter, f.ttl/3)
-	if f.lease > 0 {
-		grace = min(grace, f.lease/3)
-	}
-	if f.maxHold > 0 {
-		grace = min(grace, f.maxHold/3)
-	}
-	return max(grace, 0)
-}
-
-// keeper stands between a held lock and the command that relies on it.
-type keeper struct {
-	lock   held
-	child  *child
-	name   string
-	grace  time.Duration
-	stderr io.Writer
-
-	holdEnds time.Time // when --max-hold is over, or a little later; zero if there is none
-
-	lost     bool          // the command was, or is being, stopped because of the lock
-	said     chan struct{} // closed when that has been written
-	killTime time.Time     // when to kill it, once the lock is gone; zero before
-	killed   bool
-}
-
-// run passes signals on until the command ends, and ends it before the lock does.
-func (k *keeper) run(signals <-chan os.Signal) syscall.WaitStatus {
-	gone := k.lock.Lost()
-	timer := time.NewTimer(k.untilNext())
-	defer timer.Stop()
-	for {
-		select {
-		case status := <-k.child.states:
-			if !status.Stopped() {
-				k.finish(signals)
-				return status
-			}
-			k.child.stopped(status.StopSignal(), k.mayGoOn)
-		case sig := <-signals:
-			k.child.forward(sig.(syscall.Signal), k.mayGoOn)
-		case <-gone:
-			gone = nil
-			k.afterLoss()
-		case <-timer.C:
-			k.onTimer()
-		}
-		timer.Reset(k.untilNext())
-	}
-}
-
-// finish looks after a command that has ended. Its lock may have gone before it, while this process stood still. And if it
-// was stopped, the rest of its group has until the kill is due: a script that dies of the TERM leaves its worker behind.
-func (k *keeper) finish(signals <-chan os.Signal) {
-	if !k.lost && k.lock.Remaining() == 0 {
-		k.afterLoss()
-	}
-	if !k.lost {
-		return
-	}
-	if k.killTime.IsZero() {
-		k.killTime = time.Now().Add(min(k.grace, k.lock.Remaining()))
-	}
-	for !k.killed && k.child.remains() && time.Now().Before(k.killTime) {
-		select {
-		case sig := <-signals:
-			k.child.signal(sig.(syscall.Signal))
-		case <-time.After(10 * time.Millisecond): // they are not our children, so nothing tells of their end
-		}
-	}
-	if k.child.remains() {
-		k.child.kill()
-	}
-	select {
-	case <-k.said:
-	case <-time.After(closeLimitLost):
-	}
-}
-
-// untilNext is the time until the keeper has to look again.
-func (k *keeper) untilNext() time.Duration {
-	switch {
-	case !k.killTime.IsZero():
-		return max(time.Until(k.killTime), 0)
-	case k.lost:
-		return time.Hour // Lost comes next, and brings the kill
-	}
-	return max(k.lock.Remaining()-k.grace, 0)
-}
-
-// holdSlack is by how much the end of --max-hold may seem later here than the client takes it for.
-const holdSlack = time.Second
-
-// onTimer warns the command when its lock was not renewed in time, and kills it when that is due.
-func (k *keeper) onTimer() {
-	if !k.killTime.IsZero() {
-		if !time.Now().Before(k.killTime) {
-			k.child.kill()
-			k.killed = true
-			k.killTime = time.Now().Add(time.Second) // again, for what was forked meanwhile
-		}
-		return
-	}
-	left := k.lock.Remaining()
-	if k.lost || left > k.grace || k.lock.LostReason() != "" {
-		return // renewed meanwhile, or lost, which is told otherwise
-	}
-	why := "could not be renewed and"
-	if !k.holdEnds.IsZero() && time.Until(k.holdEnds) < left+holdSlack {
-		why = "reaches its --max-hold and"
-	}
-	k.stop(fmt.Sprintf("%s ends in %s", why, roundDuration(left)))
-}
-
-// stop asks the command to end. It does not wait for whoever reads why: a pipe may be full.
-func (k *keeper) stop(why string) {
-	k.lost, k.said = true, make(chan struct{})
-	go func() {
-		defer close(k.said)
-		fmt.Fprintf(k.stderr, "error: %s %s; stopping the command\n", printable(k.name), why)
-	}()
-	k.child.terminate()
-}
-
-// afterLoss sets the time of the kill: at once if the lock's time is up, and after the grace if it
-// was taken away, for then the next holder has it already and tokens are what protects.
-func (k *keeper) afterLoss() {
-	if !k.lost {
-		k.stop(fmt.Sprintf("was lost: %v", k.lock.Err()))
-		if k.lock.LostReason() != holdfast.LostExpired {
-			k.killTime = time.Now().Add(k.grace)
-			return
-		}
-	}
-	k.killTime = time.Now()
-}
-
-// mayGoOn reports whether a suspended command may run again. If not, the loss is about to be told.
-func (k *keeper) mayGoOn() bool {
-	return k.lock.Remaining() > 0
 }

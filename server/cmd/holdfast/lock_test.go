@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/server/internal/supervise"
 )
 
 // fakeLock is a lock whose time the test sets.
@@ -79,17 +81,18 @@ type kept struct {
 func keep(t *testing.T, l *fakeLock, grace time.Duration, script string) *kept {
 	t.Helper()
 	k := &kept{signals: make(chan os.Signal, 1), words: new(bytes.Buffer), dir: t.TempDir()}
-	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
+	cmd := exec.Command("sh", "-c", script)
+	cmd.Dir = k.dir
+	tree, err := new(supervise.Supervisor).Start(cmd)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = null.Close() })
-	c, err := startChild([]string{"sh", "-c", "cd " + k.dir + "\n" + script}, os.Environ(), null, null, null)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.kill)
-	k.keeper = &keeper{lock: l, child: c, name: "orders/42", grace: grace, stderr: k.words}
+	t.Cleanup(func() {
+		tree.Signal(syscall.SIGKILL)
+		tree.Close()
+	})
+	flags := &lockFlags{acquireFlags: acquireFlags{ttl: 3 * grace}, killAfter: grace, workers: workersWait}
+	k.keeper = newKeeper(l, tree, "orders/42", flags, k.words)
 	return k
 }
 
@@ -142,17 +145,18 @@ func TestACommandWhoseLockIsNotRenewedIsTerminatedBeforeTheEnd(t *testing.T) {
 	}
 }
 
-func TestACommandThatDoesNotListenIsKilledWhenItsLockEnds(t *testing.T) {
+// The lock never reports its loss here: the kill must not wait for that.
+func TestACommandThatIgnoresTERMIsKilledBeforeItsLockIsLost(t *testing.T) {
 	l := newFakeLock(300 * time.Millisecond)
-	l.loseWhenDue()
+	fallback := time.AfterFunc(patience, func() { l.lose(holdfast.LostExpired) })
 	k := keep(t, l, 200*time.Millisecond, stubbornScript)
 	k.appears(t, "started")
 	status := k.keeper.run(k.signals)
 	if !status.Signaled() || status.Signal() != syscall.SIGKILL || !k.keeper.lost {
 		t.Errorf("status %v, lost %v; want killed", status, k.keeper.lost)
 	}
-	if late := time.Since(l.until); late > 100*time.Millisecond {
-		t.Errorf("killed %v after the end of the lock", late)
+	if !fallback.Stop() {
+		t.Error("the command was killed only after the lock was lost")
 	}
 }
 

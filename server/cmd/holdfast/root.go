@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -23,6 +24,8 @@ type app struct {
 	tls       tlsFiles
 	silence   time.Duration // of a stream, after which it is given up
 	service   *service      // nil until a command calls it
+
+	waitNotice sync.Once // `lock` explains a long wait once
 
 	stdin  io.Reader
 	stdout io.Writer

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -36,6 +37,7 @@ func TestMain(m *testing.M) {
 //	free-port VAR [NODES]      find ports for `dev`
 //	tls-proxy                  start a proxy with TLS in front of the first node; PROXY then names it
 func TestScripts(t *testing.T) {
+	restoreDefaultSignals()
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",
 		RequireExplicitExec: true,
@@ -60,6 +62,15 @@ func TestScripts(t *testing.T) {
 			"tls-proxy":  scriptTLSProxy,
 		},
 	})
+}
+
+// restoreDefaultSignals keeps children from inheriting an ignored INT or HUP when the tests run in the background.
+func restoreDefaultSignals() {
+	for _, sig := range []os.Signal{syscall.SIGINT, syscall.SIGHUP} {
+		if signal.Ignored(sig) {
+			signal.Notify(make(chan os.Signal, 1), sig)
+		}
+	}
 }
 
 // patience is how long a script waits for what must come.

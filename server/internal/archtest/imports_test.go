@@ -30,7 +30,7 @@ var layers = [][]string{
 	{"internal/peerport", "internal/modelcheck", "internal/shapebench"},
 	{"internal/locktable"},
 	{"internal/waitgraph"},
-	{"internal/failpoint", "internal/ports"},
+	{"internal/failpoint", "internal/ports", "internal/supervise"},
 }
 
 // apart have no place in the road from a call to the lock table; nothing imports them.
