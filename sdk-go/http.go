@@ -45,18 +45,14 @@ func (c *boundConn) Close() error {
 }
 
 // defaultHTTP is for everything but batches where there is no TLS; these go direct.
-func defaultHTTP(cfg *config, plain bool, dial dialer) http.RoundTripper {
+func defaultHTTP(cfg *config, plain bool, dialContext dialer) http.RoundTripper {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP2(true)
 	protocols.SetHTTP1(!plain)
 	protocols.SetUnencryptedHTTP2(plain)
-	proxy := http.ProxyFromEnvironment
-	if plain {
-		proxy = nil // HTTP/2 without TLS goes through no proxy
-	}
 	return &http.Transport{
-		Proxy:               proxy,
-		DialContext:         dial,
+		Proxy:               dial.Proxy,
+		DialContext:         dialContext,
 		TLSClientConfig:     cfg.tls.Clone(),
 		TLSHandshakeTimeout: connectTimeout,
 		Protocols:           protocols,

@@ -79,7 +79,7 @@ func (a *app) connectTo() (*service, error) {
 		return nil, err
 	}
 	s := &service{words: a.stderr, http: &http.Client{Transport: &http.Transport{
-		Proxy:               http.ProxyFromEnvironment,
+		Proxy:               dial.Proxy,
 		DialContext:         dial.Within(dialTimeout),
 		TLSClientConfig:     to.tls,
 		MaxIdleConnsPerHost: 4,

@@ -36,6 +36,7 @@ func TestMain(m *testing.M) {
 //	save VAR RE                keep what the first group of RE matches in stdout
 //	free-port VAR [NODES]      find ports for `dev`
 //	tls-proxy                  start a proxy with TLS in front of the first node; PROXY then names it
+//	connect-proxy              start a forward proxy that leads to PROXY, and set https_proxy
 func TestScripts(t *testing.T) {
 	restoreDefaultSignals()
 	testscript.Run(t, testscript.Params{
@@ -49,17 +50,18 @@ func TestScripts(t *testing.T) {
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"nodes":      scriptNodes,
-			"kill-node":  func(ts *testscript.TestScript, _ bool, args []string) { scriptNode(ts, args).Kill() },
-			"start-node": scriptStartNode,
-			"exits":      scriptExits,
-			"eventually": scriptEventually,
-			"appears":    scriptAppears,
-			"signal":     scriptSignal,
-			"gone":       scriptGone,
-			"save":       scriptSave,
-			"free-port":  scriptFreePort,
-			"tls-proxy":  scriptTLSProxy,
+			"nodes":         scriptNodes,
+			"kill-node":     func(ts *testscript.TestScript, _ bool, args []string) { scriptNode(ts, args).Kill() },
+			"start-node":    scriptStartNode,
+			"exits":         scriptExits,
+			"eventually":    scriptEventually,
+			"appears":       scriptAppears,
+			"signal":        scriptSignal,
+			"gone":          scriptGone,
+			"save":          scriptSave,
+			"free-port":     scriptFreePort,
+			"connect-proxy": scriptConnectProxy,
+			"tls-proxy":     scriptTLSProxy,
 		},
 	})
 }

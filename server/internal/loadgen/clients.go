@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-dev/holdfast/proto/dial"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
@@ -269,6 +270,7 @@ func newTransport(version int, secure *tls.Config) *http.Transport {
 	protocols.SetHTTP2(version == 2)
 	protocols.SetUnencryptedHTTP2(version == 2)
 	return &http.Transport{
+		Proxy:               dial.Proxy,
 		DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
 		TLSClientConfig:     secure.Clone(),
 		Protocols:           protocols,
