@@ -56,9 +56,27 @@ func refusal(command locktable.Command, a *answer) *v1.Error {
 	if alone && of.request == 1 && a.Refusal == locktable.RequestIDReused {
 		detail.Hint = "count from 2: the acquire that opened this session was its request 1"
 	}
+	if hint := revokeHint(command, a); hint != "" {
+		detail.Hint = hint
+	}
 	detail.Ended = endReasons[a.Ended]
 	detail.Stamp = a.stamp()
 	return detail
+}
+
+// revokeHint returns the hint for a revocation whose target does not exist, or "". The usual hints
+// for these errors address the holder.
+func revokeHint(command locktable.Command, a *answer) string {
+	if a.Refusal != locktable.NotHolder && a.Refusal != locktable.SessionExpired && a.Refusal != locktable.SessionNotFound {
+		return ""
+	}
+	switch command.(type) {
+	case *locktable.RevokeGrant:
+		return "nothing was revoked; check the ID and the namespace: `holdfast get NAME` lists the current grants"
+	case *locktable.RevokeSession:
+		return "nothing was revoked; check the ID and the namespace: `holdfast sessions` lists the open sessions"
+	}
+	return ""
 }
 
 // newNonce is the hint for a nonce that was meant for another request than the one that had it first.
