@@ -34,6 +34,7 @@ Ctrl-C. The same command goes on later with the same data. Node i has the client
 P+100*(i-1), the peer port one above, and the admin port two above.
 
 Kill any node (kill -9), and the others go on; it is started again after a second.
+A node taken out with 'cluster remove' stays stopped; the next start replaces it.
 If dev itself is killed, so are the nodes (Linux). Everything listens on 127.0.0.1
 only and there is no authentication.`,
 		Example: `  holdfast dev

@@ -82,7 +82,7 @@ func newClusterCommand(a *app) *cobra.Command {
 	}
 	helpOnly(cmd)
 	cmd.AddCommand(newStatusCommand(a), &cobra.Command{
-		Use: "remove NODE", Short: "Take a node out of the cluster", Args: cobra.ExactArgs(1),
+		Use: "remove NODE", Short: "Remove a node, given by name or ID", Args: cobra.ExactArgs(1),
 		Example: `  holdfast cluster remove n4`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			res, err := callService(cmd.Context(), a, false, // a second try would be told that there is no such member
@@ -95,7 +95,7 @@ func newClusterCommand(a *app) *cobra.Command {
 			return a.done(res, "%s is no member any more", printable(args[0]))
 		},
 	}, &cobra.Command{
-		Use: "transfer [NODE]", Short: "Hand leadership to another node", Args: cobra.MaximumNArgs(1),
+		Use: "transfer [NODE]", Short: "Transfer leadership to another node, given by name or ID", Args: cobra.MaximumNArgs(1),
 		Example: `  holdfast cluster transfer
   holdfast cluster transfer n2`,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"os/signal"
+	"regexp"
 	"runtime/debug"
 	"strconv"
 	"strings"
@@ -25,6 +26,7 @@ import (
 // serverFlags are what `holdfast server` is told.
 type serverFlags struct {
 	dir        string
+	name       string
 	bootstrap  bool
 	join       []string
 	listen     string
@@ -81,6 +83,7 @@ to their callers, and stops. A second signal stops it at once.`,
 	flags.StringVar(&f.advertise, "advertise", "", "host by which clients and nodes reach this one (default: --listen)")
 	flags.StringSliceVar(&f.allowOrigins, "allow-origin", nil,
 		"origins of web pages that may call the client port, like https://app.example.com; * for all (default: none)")
+	flags.StringVar(&f.name, "name", "", "name of a new node; it becomes the prefix of the node ID and is accepted in its place")
 	flags.StringVar(&f.timing, "timing", "lan", "lan: nodes within a few milliseconds of each other; wan: further apart")
 	flags.StringVar(&f.logFormat, "log-format", "text", "text or json")
 	flags.TextVar(&f.logLevel, "log-level", slog.LevelInfo, "debug, info, warn or error")
@@ -99,10 +102,13 @@ to their callers, and stops. A second signal stops it at once.`,
 // can reach is for trying things out, and begins at once.
 const bootstrapWait = 2 * time.Second
 
+var nodeNamePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,39}$`)
+
 // config turns flags into the configuration of a node.
 func (f serverFlags) config(log io.Writer) (serve.Config, error) {
 	config := serve.Config{
 		Dir:       f.dir,
+		Name:      f.name,
 		Bootstrap: f.bootstrap,
 		Join:      f.join,
 		Version:   versionText(),
@@ -116,7 +122,13 @@ func (f serverFlags) config(log io.Writer) (serve.Config, error) {
 	if f.clientPort < 1 || f.clientPort > 65533 {
 		return config, usageError("the two ports after it are taken too", "--client-port %d: from 1 to 65533", f.clientPort)
 	}
-	at := func(offset int) string { return net.JoinHostPort(f.listen, strconv.Itoa(f.clientPort+offset)) }
+	if f.name != "" && !nodeNamePattern.MatchString(f.name) {
+		return config, usageError("for example --name db-1",
+			"--name %q: must be at most 40 letters, digits, '.', '_' or '-', and start with a letter or digit", f.name)
+	}
+	at := func(offset int) string {
+		return net.JoinHostPort(strings.Trim(f.listen, "[]"), strconv.Itoa(f.clientPort+offset))
+	}
 	config.ClientAddr, config.PeerAddr, config.AdminAddr = at(0), at(1), at(2)
 	if f.advertise != "" {
 		host := net.JoinHostPort(strings.Trim(f.advertise, "[]"), "")

@@ -95,3 +95,12 @@ func TestOnlyANodeThatOthersCanReachWaitsBeforeItBootstraps(t *testing.T) {
 		}
 	}
 }
+
+func TestListenAcceptsIPv6WithOrWithoutBrackets(t *testing.T) {
+	for _, host := range []string{"::1", "[::1]"} {
+		config, err := serverFlags{listen: host, clientPort: 7480, timing: "lan", logFormat: "text"}.config(t.Output())
+		if err != nil || config.ClientAddr != "[::1]:7480" {
+			t.Errorf("--listen %s: got %q, %v", host, config.ClientAddr, err)
+		}
+	}
+}

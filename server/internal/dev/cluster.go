@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -100,7 +99,7 @@ func newNode(config Config, dir string, i int) *Node {
 	if config.Prefix != nil {
 		n.args = config.Prefix(i)
 	}
-	n.args = append(n.args, config.Binary, "server", "--dir", n.Dir,
+	n.args = append(n.args, config.Binary, "server", "--dir", n.Dir, "--name", name,
 		"--client-port", strconv.Itoa(config.ClientPort+portStep*i), "--listen", config.host(i))
 	n.args = append(n.args, config.ServerArgs...)
 	if config.NodeArgs != nil {
@@ -154,6 +153,7 @@ func nodesIn(dir string) int {
 }
 
 // Start starts all nodes and waits until they serve. If one does not, all are stopped.
+// Nodes that were removed from the cluster are replaced by new members.
 func (c *Cluster) Start(ctx context.Context) error {
 	if err := c.checkPorts(); err != nil {
 		return err
@@ -163,13 +163,22 @@ func (c *Cluster) Start(ctx context.Context) error {
 			return err
 		}
 	}
-	err := c.startAll(ctx)
-	if err != nil {
+	if _, err := c.resetRemoved(); err != nil {
+		return err
+	}
+	for {
+		err := c.startAll(ctx)
+		if err == nil {
+			return nil
+		}
 		for _, n := range c.Nodes {
 			n.Kill()
 		}
+		// A node that was removed while it was down has only now learned of it.
+		if found, resetErr := c.resetRemoved(); !found {
+			return errors.Join(err, resetErr)
+		}
 	}
-	return err
 }
 
 // startAll starts the nodes that have data together, since alone they have no majority, and then
@@ -222,7 +231,7 @@ func makeRoom(ctx context.Context, others []*Node, fresh *Node) error {
 
 // vacate has the node remove the member at a peer address, if there is one.
 func (n *Node) vacate(ctx context.Context, address string) error {
-	client := holdfastv1connect.NewClusterServiceClient(http.DefaultClient, n.ClientURL)
+	client := holdfastv1connect.NewClusterServiceClient(directClient, n.ClientURL)
 	status, err := client.GetStatus(ctx, &holdfastv1.GetStatusRequest{})
 	if err == nil && !status.GetHealthy() {
 		return fmt.Errorf("%s has no leader with a majority", n.Name)
@@ -237,7 +246,7 @@ func (n *Node) vacate(ctx context.Context, address string) error {
 
 // waitWhole waits until all nodes have a vote, so that any one of them may die.
 func (c *Cluster) waitWhole(ctx context.Context) error {
-	client := holdfastv1connect.NewClusterServiceClient(http.DefaultClient, c.Nodes[0].ClientURL)
+	client := holdfastv1connect.NewClusterServiceClient(directClient, c.Nodes[0].ClientURL)
 	for {
 		status, err := client.GetStatus(ctx, &holdfastv1.GetStatusRequest{})
 		if err == nil && status.GetHealthy() && len(voters(status)) >= len(c.Nodes) {
@@ -337,10 +346,8 @@ func (c *Cluster) Supervise(ctx context.Context, say func(format string, args ..
 	var all sync.WaitGroup
 	var left atomic.Int64
 	left.Store(int64(len(c.Nodes)))
-	if len(c.Nodes) > 1 {
-		c.Nodes[0].JoinAt(c.Nodes[1].PeerAddr) // should it lose its data, it must not begin another history
-	}
 	for _, n := range c.Nodes {
+		c.joinOthers(n) // if it loses its data, it must not found another cluster
 		all.Go(func() {
 			err := c.supervise(ctx, n, say)
 			if err == nil {
@@ -369,6 +376,9 @@ func (c *Cluster) supervise(ctx context.Context, n *Node, say func(format string
 		case <-ctx.Done():
 			return nil
 		case <-p.exited:
+		}
+		if n.removed() {
+			return fmt.Errorf("%s was removed from the cluster; restart dev to replace it", n.Name)
 		}
 		if quick++; time.Since(p.started) > restartSoon {
 			quick = 1

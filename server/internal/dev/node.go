@@ -18,6 +18,9 @@ import (
 	"time"
 )
 
+// directClient ignores the proxy variables of the environment.
+var directClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+
 // Node is one server: a place for its data, three ports, and the process, which may come and go.
 type Node struct {
 	Name      string // n1, n2, ...
@@ -205,7 +208,7 @@ func ready(ctx context.Context, adminURL string) bool {
 	if err != nil {
 		return false
 	}
-	response, err := http.DefaultClient.Do(request)
+	response, err := directClient.Do(request)
 	if err != nil {
 		return false
 	}

@@ -76,7 +76,10 @@ type Dir struct {
 
 // OpenDir locks a data directory and reads its identity; an empty or missing one becomes a new
 // node. It refuses a directory that is damaged, in use, or written by a newer version.
-func OpenDir(path string) (*Dir, error) {
+func OpenDir(path string) (*Dir, error) { return OpenNamedDir(path, "") }
+
+// OpenNamedDir is like OpenDir, but the ID of a new node starts with name.
+func OpenNamedDir(path, name string) (*Dir, error) {
 	fail := func(f StartFailure, what string, err error) (*Dir, error) {
 		return nil, &StartError{Failure: f, Dir: path, What: what, Err: err}
 	}
@@ -94,7 +97,7 @@ func OpenDir(path string) (*Dir, error) {
 		return fail(BadDirectory, "cannot be locked", err)
 	}
 	d := &Dir{path: path, lock: lock}
-	if err := d.load(); err != nil {
+	if err := d.load(name); err != nil {
 		_ = d.Close()
 		return nil, err
 	}
@@ -128,7 +131,7 @@ func checkOurs(path string) error {
 	return wrong
 }
 
-func (d *Dir) load() error {
+func (d *Dir) load(name string) error {
 	reason, err := os.ReadFile(d.file(damageFile))
 	if err == nil {
 		err = errors.New(strings.TrimSpace(string(reason)))
@@ -138,7 +141,7 @@ func (d *Dir) load() error {
 	}
 	b, err := os.ReadFile(d.file(nodeFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return d.create()
+		return d.create(name)
 	}
 	if err != nil {
 		return &StartError{Failure: BadDirectory, Dir: d.path, What: "cannot be read", Err: err}
@@ -172,8 +175,8 @@ func (d *Dir) checkLog() error {
 	return nil
 }
 
-func (d *Dir) create() error {
-	d.id = identity{Format: nodeFormat, NodeID: "n-" + randomID(8)}
+func (d *Dir) create(name string) error {
+	d.id = identity{Format: nodeFormat, NodeID: newNodeID(name)}
 	return d.save()
 }
 

@@ -19,6 +19,8 @@ import (
 type Config struct {
 	// Dir is the data directory. The node's identity lives in it.
 	Dir string
+	// Name is the prefix of the node ID (default: "n"). It has no effect if Dir already has an identity.
+	Name string
 
 	// ClientAddr, PeerAddr and AdminAddr are what the node listens on, host:port; port 0 chooses
 	// one. AdminAddr may be empty: no admin port.

@@ -65,12 +65,20 @@ func (m members) reach(ctx context.Context, nodeID, peerAddr string) error {
 	return err
 }
 
-func (m members) Promote(ctx context.Context, nodeID string) error {
+func (m members) Promote(ctx context.Context, node string) error {
+	nodeID, err := resolveNode(m.node.Members(), node)
+	if err != nil {
+		return err
+	}
 	return m.failure(m.node.Promote(ctx, nodeID), nodeID)
 }
 
 // Remove refuses to leave a cluster behind that cannot commit: the removal could not even be undone.
-func (m members) Remove(ctx context.Context, nodeID string) error {
+func (m members) Remove(ctx context.Context, node string) error {
+	nodeID, err := resolveNode(m.node.Members(), node)
+	if err != nil {
+		return err
+	}
 	if m.isVoter(nodeID) && m.voters() > 1 {
 		m.poll(ctx)
 		if reachable, voters := m.reachable(nodeID); 2*reachable <= voters {
@@ -82,14 +90,18 @@ func (m members) Remove(ctx context.Context, nodeID string) error {
 	return m.failure(m.node.Remove(ctx, nodeID), nodeID)
 }
 
-func (m members) Transfer(ctx context.Context, nodeID string) (leaderID string, err error) {
+func (m members) Transfer(ctx context.Context, node string) (leaderID string, err error) {
+	nodeID, err := resolveNode(m.node.Members(), node)
+	if err != nil {
+		return "", err
+	}
 	ctx, cancel := context.WithTimeout(ctx, transferLimit)
 	defer cancel()
 	if nodeID == m.node.ID() {
 		return nodeID, nil
 	}
 	if nodeID != "" && !m.isVoter(nodeID) {
-		return "", rpc.Invalid("node_id", nodeID+" is no voter of this cluster", "")
+		return "", rpc.Invalid("node_id", nodeID+" is no voter of this cluster", "`holdfast cluster status` lists the members")
 	}
 	if nodeID != "" && !m.answers(ctx, nodeID) { // each try would hold up all commands for a moment
 		return "", rpc.Invalid("node_id", nodeID+" cannot be reached", "name another voter, or none")
@@ -113,7 +125,7 @@ func (m members) failure(err error, nodeID string) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, raftnode.ErrNotMember):
-		return rpc.Invalid("node_id", nodeID+" is no member of this cluster", "")
+		return rpc.Invalid("node_id", nodeID+" is no member of this cluster", "`holdfast cluster status` lists the members")
 	case errors.Is(err, raftnode.ErrLastVoter):
 		return rpc.Invalid("node_id", nodeID+" is the last voter", "a cluster needs at least one")
 	case errors.Is(err, raftnode.ErrStillLeads):

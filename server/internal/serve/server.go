@@ -104,7 +104,7 @@ func (s *Server) open(ctx context.Context) error {
 	if s.clientURL, err = advertisedURL(s.config.AdvertiseClient, s.clients.Addr()); err != nil {
 		return err
 	}
-	dir, err := raftnode.OpenDir(s.config.Dir)
+	dir, err := raftnode.OpenNamedDir(s.config.Dir, s.config.Name)
 	if err != nil {
 		return err
 	}
