@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
 // withdrawLimit bounds how long Ctrl-C takes while a lock is being acquired.
@@ -31,6 +32,8 @@ type acquireFlags struct {
 	lockDelay time.Duration
 	priority  int32
 	metadata  string
+	noReentry bool
+	parents   []holdfast.GrantRef // from the environment
 }
 
 func (f *acquireFlags) register(cmd *cobra.Command, wait string) {
@@ -45,7 +48,9 @@ func (f *acquireFlags) register(cmd *cobra.Command, wait string) {
 		"how long the name stays shut if the holder dies, up to 60s")
 	flags.Int32Var(&f.priority, "priority", 0, "-100 to 100; higher goes first")
 	flags.StringVar(&f.metadata, "metadata", "", "text shown to those who look (default who and where)")
+	flags.BoolVar(&f.noReentry, "no-reentry", false, "wait for enclosing 'holdfast lock' commands like an unrelated caller")
 	cmd.MarkFlagsMutuallyExclusive("shared", "mode")
+	cmd.PreRunE = func(*cobra.Command, []string) error { return f.readParents() }
 }
 
 func (f *acquireFlags) parsedMode() (holdfastv1.Mode, error) {
@@ -100,6 +105,9 @@ func (f *acquireFlags) request(a *app, names []string, mode holdfastv1.Mode) *ho
 	}
 	if request.Metadata == "" {
 		request.Metadata = processMetadata("acquire")
+	}
+	for _, p := range f.parents {
+		request.Parents = append(request.Parents, &holdfastv1.GrantRef{GrantId: p.GrantID, SessionId: p.SessionID})
 	}
 	for _, name := range names {
 		request.Claims = append(request.Claims, &holdfastv1.Claim{Name: name, Mode: mode})

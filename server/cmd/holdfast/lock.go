@@ -54,6 +54,9 @@ before it expires, and KILL just before it expires. If it is revoked, they get T
 at once and KILL after --kill-after; set --lock-delay to keep the next holder out
 until then. In both cases the exit code is 76.
 
+A 'holdfast lock' or 'holdfast acquire' inside the command does not wait for this
+lock, which it finds in HOLDFAST_PARENTS. Parallel nested commands exclude each other.
+
 Workers that leave the process group (setsid, daemons) are tracked on Linux only.`,
 		Example: `  holdfast lock nightly-report -- ./report.sh
   holdfast lock db/migrate --wait 0 -- ./migrate         # try once, 75 if held
@@ -118,7 +121,7 @@ func (a *app) runLocked(ctx context.Context, s *supervise.Supervisor, name strin
 	var tree *supervise.Tree
 	h, err := a.waitFor(ctx, client, name, f.acquireFlags, s.Signals)
 	if err == nil {
-		tree, err = startCommand(s, h, command)
+		tree, err = startCommand(s, h, command, f)
 	}
 	if err != nil {
 		closeSDK(client, closeLimit)
@@ -145,12 +148,12 @@ func (a *app) runLocked(ctx context.Context, s *supervise.Supervisor, name strin
 	return exitWith(code)
 }
 
-func startCommand(s *supervise.Supervisor, h *holdfast.Handle, command []string) (*supervise.Tree, error) {
+func startCommand(s *supervise.Supervisor, h *holdfast.Handle, command []string, f *lockFlags) (*supervise.Tree, error) {
 	if err := h.Check(); err != nil { // this process may have been frozen since the grant
 		return nil, failure(exitLost, "the command was not started; try again", "%v", err)
 	}
 	cmd := exec.Command(command[0], command[1:]...)
-	cmd.Env = append(os.Environ(), fmt.Sprintf("HOLDFAST_TOKEN=%d", h.Token()), "HOLDFAST_NAME="+h.Name())
+	cmd.Env = append(os.Environ(), fmt.Sprintf("HOLDFAST_TOKEN=%d", h.Token()), "HOLDFAST_NAME="+h.Name(), f.parentsVariable(h))
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	tree, err := s.Start(cmd)
 	if err != nil {

@@ -142,7 +142,7 @@ func printLock(w io.Writer, l *holdfastv1.Lock) error {
 	fmt.Fprintf(w, "%s: %d holding, %d waiting\n", printable(l.GetName()), l.GetHoldersTotal(), l.GetWaitersTotal())
 	if len(l.GetHolders()) > 0 {
 		fmt.Fprintln(w)
-		t := newTable(w, "HELD BY", "MODE", "GRANT", "TOKEN", "DEPTH", "AGE", "EXPIRES IN", "WHO")
+		t := newTable(w, "HELD BY", "MODE", "GRANT", "TOKEN", "DEPTH", "AGE", "EXPIRES IN", "PARENTS", "WHO")
 		for _, h := range l.GetHolders() {
 			mode := modeName(h.GetMode())
 			if h.GetImplied() {
@@ -151,7 +151,7 @@ func printLock(w io.Writer, l *holdfastv1.Lock) error {
 			g := h.GetGrant()
 			t.row(ownerName(h.GetSessionId(), h.GetOwner()), mode, tokenText(g.GetId()), tokenText(g.GetToken()),
 				fmt.Sprint(g.GetDepth()), durationText(h.GetAge()), durationText(g.GetExpiresIn()),
-				whoText(0, "", h.GetMetadata(), h.GetSessionMetadata()))
+				parentsText(h.GetParentGrantIds()), whoText(0, "", h.GetMetadata(), h.GetSessionMetadata()))
 		}
 		if err := t.flush(); err != nil {
 			return err

@@ -69,6 +69,13 @@ lease ends and the next in line is granted.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
+	showVersion := root.Flags().Bool("version", false, "print the version")
+	root.RunE = func(cmd *cobra.Command, args []string) error {
+		if *showVersion {
+			return newVersionCommand(a).RunE(cmd, args)
+		}
+		return cmd.Help()
+	}
 	flags := root.PersistentFlags()
 	flags.StringSliceVar(&a.endpoints, "endpoints", endpointsFromEnvironment(),
 		"base URLs of the nodes, separated by commas (HOLDFAST_ENDPOINTS)")
@@ -89,7 +96,7 @@ lease ends and the next in line is granted.`,
 			root.AddCommand(c)
 		}
 	}
-	add("locks", newLockCommand(a), newAcquireCommand(a), newRenewCommand(a), newReleaseCommand(a))
+	add("locks", newLockCommand(a), newAcquireCommand(a), newRenewCommand(a), newReleaseCommand(a), newEscapeCommand(a))
 	add("look", newListCommand(a), newGetCommand(a), newExplainCommand(a), newWatchCommand(a),
 		newSessionsCommand(a))
 	add("operate", newServerCommand(), newDevCommand(a), newClusterCommand(a), newRevokeCommand(a),
@@ -97,6 +104,7 @@ lease ends and the next in line is granted.`,
 	root.AddCommand(newVersionCommand(a), &cobra.Command{
 		Use: "exit-codes", Short: "What the exit codes mean", Long: exitCodesHelp,
 	})
+	acceptDays(root)
 	return root
 }
 
