@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-dev/holdfast/proto/dial"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/loadgen"
 )
@@ -243,6 +244,7 @@ func (a *app) bench(ctx context.Context, c loadgen.Config) error {
 		return err
 	}
 	c.Endpoints, c.TLS, c.Namespace, c.Timeout = to.endpoints, to.tls, a.namespace, a.timeout
+	c.Proxy = dial.Proxy
 	c.Stay = c.Stay || slices.ContainsFunc(to.endpoints, hasTLS) // the leader itself has none
 	c.Connect = func(opts ...holdfast.Option) (*holdfast.Client, error) {
 		return a.connectSDK(ctx, to, append(opts, holdfast.WithClientMetadata(processMetadata("bench")))...)

@@ -2,7 +2,6 @@ package loadgen
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"math"
@@ -18,7 +17,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-dev/holdfast/proto/dial"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
@@ -55,7 +53,7 @@ func openClients(ctx context.Context, c Config) (*clients, error) {
 		cs.close()
 		return nil, err
 	}
-	cs.pools = newPools(c.Connections, c.TLS)
+	cs.pools = newPools(c.Connections, c)
 	for i := range c.Clients {
 		opts := []holdfast.Option{holdfast.WithTTL(c.TTL), holdfast.WithLeaderFollowing(!c.Stay)}
 		if leader != "" && !c.Stay {
@@ -200,10 +198,10 @@ func each(ctx context.Context, n, atOnce int, do func(context.Context, int) erro
 // batches, which go over HTTP/1.1, so that those under way have a connection each.
 type pool struct{ control, data, batches *http.Transport }
 
-func newPools(n int, secure *tls.Config) []*pool {
+func newPools(n int, c Config) []*pool {
 	pools := make([]*pool, n)
 	for i := range pools {
-		pools[i] = &pool{newTransport(2, secure), newTransport(2, secure), newTransport(1, secure)}
+		pools[i] = &pool{newTransport(2, c), newTransport(2, c), newTransport(1, c)}
 		for _, t := range []*http.Transport{pools[i].control, pools[i].data, pools[i].batches} {
 			t.DialContext = dialFrom(i)
 		}
@@ -264,15 +262,15 @@ func choosePortLate(_, _ string, c syscall.RawConn) error {
 }
 
 // newTransport speaks one version of HTTP, without TLS or, to https endpoints, with it.
-func newTransport(version int, secure *tls.Config) *http.Transport {
+func newTransport(version int, c Config) *http.Transport {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(version == 1)
 	protocols.SetHTTP2(version == 2)
 	protocols.SetUnencryptedHTTP2(version == 2)
 	return &http.Transport{
-		Proxy:               dial.Proxy,
+		Proxy:               c.Proxy,
 		DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
-		TLSClientConfig:     secure.Clone(),
+		TLSClientConfig:     c.TLS.Clone(),
 		Protocols:           protocols,
 		MaxIdleConnsPerHost: 1 << 16, // HTTP/1.1: every worker keeps its connection
 	}

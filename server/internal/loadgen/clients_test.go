@@ -62,7 +62,7 @@ func TestEachStopsAtTheFirstError(t *testing.T) {
 }
 
 func TestAPoolKeepsApartWhatTheSDKKeepsApart(t *testing.T) {
-	p := newPools(1, nil)[0]
+	p := newPools(1, Config{})[0]
 	for call, want := range map[string]*http.Transport{
 		"/holdfast.v1.SessionService/RenewSession":      p.control,
 		"/holdfast.v1.SessionService/OpenSession":       p.control,
@@ -86,7 +86,7 @@ func TestPoolsCallFromAddressesOfTheirOwn(t *testing.T) {
 		callers <- host
 	}))
 	defer server.Close()
-	for i, p := range newPools(2, nil) {
+	for i, p := range newPools(2, Config{}) {
 		response, err := p.batches.RoundTrip(httptest.NewRequestWithContext(t.Context(), http.MethodGet, server.URL, nil))
 		if err != nil {
 			t.Fatal(err)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"net/http"
+	"net/url"
 	"slices"
 	"time"
 
@@ -71,6 +73,8 @@ type Config struct {
 	Endpoints []string
 	// TLS is for those of them that have it; nil means what the system trusts.
 	TLS *tls.Config
+	// Proxy selects a proxy for each request, as in http.Transport. Nil means none.
+	Proxy func(*http.Request) (*url.URL, error)
 	// Namespace is that of the names, for calls without the SDK; empty means the default one.
 	Namespace string
 	// Connect makes a client of the SDK.

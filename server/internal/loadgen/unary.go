@@ -82,7 +82,7 @@ func runUnary(ctx context.Context, c Config) (*Report, error) {
 	}
 	cs := &clients{observer: observer}
 	defer cs.close()
-	rt := newTransport(c.version(), c.TLS)
+	rt := newTransport(c.version(), c)
 	defer rt.CloseIdleConnections()
 	leader, err := leaderURL(ctx, observer, c.Timeout)
 	if err != nil {
