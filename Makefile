@@ -271,7 +271,7 @@ VENV   := sdk-python/.venv
 python-setup: $(VENV)/ready ## Make sdk-python/.venv with the pinned tools (PYTHON=python3, 3.11 or later).
 
 $(VENV)/ready: sdk-python/requirements-dev.txt sdk-python/pyproject.toml
-	$(PYTHON) -m venv $(VENV)
+	$(PYTHON) -m venv --clear $(VENV)
 	$(VENV)/bin/pip install --quiet --disable-pip-version-check -r sdk-python/requirements-dev.txt
 	$(VENV)/bin/pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation -e sdk-python
 	@touch $@
@@ -319,12 +319,12 @@ python-versions: build python-setup ## Types and dependencies for each of PYTHON
 	for version in $(PYTHONS); do \
 		echo "== Python $$version" && \
 		.venv/bin/pip install --quiet --disable-pip-version-check --dry-run --ignore-installed --only-binary :all: \
-			--python-version $$version --target dist/none dist/holdfast-*.whl && \
+			--python-version $$version --target dist/none dist/holdfast_client-*.whl && \
 		.venv/bin/mypy --python-version $$version || exit 1; \
 		python$$version -c "" 2> /dev/null || { echo "no python$$version: no tests"; continue; }; \
 		env=$(ROOT)/.cache/python$$version && python$$version -m venv --clear $$env && \
-		$$env/bin/pip install --quiet --disable-pip-version-check $$(echo dist/holdfast-*.whl)[otel] \
-			opentelemetry-sdk pytest pytest-asyncio && \
+		$$env/bin/pip install --quiet --disable-pip-version-check $$(echo dist/holdfast_client-*.whl)[otel] \
+			opentelemetry-sdk pytest pytest-asyncio fastapi gevent gunicorn uvicorn && \
 		$$env/bin/python -m pytest -q || exit 1; \
 	done
 

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import contextlib
 import os
+import subprocess
+import sys
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
 
+from holdfast import Client
 from holdfast.testing import Server
 
 os.environ.setdefault("HOLDFAST_BIN", str(Path(__file__).resolve().parents[2] / "bin" / "holdfast"))
@@ -32,6 +35,12 @@ def url(server: Server) -> str:
     return server.url
 
 
+@pytest.fixture
+def client(url: str) -> Iterator[Client]:
+    with Client(url) as c:
+        yield c
+
+
 _count = 0
 
 
@@ -49,6 +58,15 @@ def eventually(what: Callable[[], object], within: float = 20.0) -> None:
     while not what():
         assert time.monotonic() < deadline, "it did not happen"
         time.sleep(0.005)
+
+
+def run_python(program: str, *arguments: str) -> None:
+    """Run a program, which must succeed without writing to stderr."""
+    done = subprocess.run(
+        [sys.executable, "-c", program, *arguments],
+        capture_output=True, text=True, timeout=120, check=False,
+    )
+    assert (done.returncode, done.stderr) == (0, ""), done.stdout + done.stderr
 
 
 def open_sockets() -> int:

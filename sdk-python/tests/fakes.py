@@ -10,6 +10,7 @@ from typing import Any
 from protobuf import Oneof
 from protobuf.wkt.google.protobuf.duration_pb import Duration
 
+import holdfast
 from holdfast._acquire import acquire
 from holdfast._batch import Op
 from holdfast._core import Core
@@ -198,7 +199,7 @@ def releases(w: World) -> list[int]:
     return [o.value.grant_id for o in sent if o is not None and o.field == "release"]
 
 
-def acquire_within(h: Hold, use: Use) -> asyncio.Task[None]:
+def acquire_within(h: Hold, use: Use) -> asyncio.Task[holdfast.Owner]:
     """Acquire the lock for the owner that holds it."""
     core = Core(Config(("http://a",)))
 
@@ -206,9 +207,9 @@ def acquire_within(h: Hold, use: Use) -> asyncio.Task[None]:
         return h.s
 
     core.session = session  # type: ignore[method-assign]
-    task = asyncio.create_task(acquire(core, Awaiting(), (Claim("a"),), Options(), use))
-    core._owners[task] = h.owner
-    return task
+    owner = holdfast.Owner()
+    core._owners[owner._identity] = h.owner
+    return asyncio.create_task(acquire(core, Awaiting(), (Claim("a"),), Options(owner=owner), use))
 
 
 def fields(w: World) -> list[str]:

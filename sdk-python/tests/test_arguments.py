@@ -6,8 +6,10 @@ import contextlib
 import functools
 import math
 import pickle
+import ssl
 import threading
 from collections.abc import AsyncIterator, Callable, Iterator
+from datetime import timedelta
 
 import pytest
 
@@ -197,7 +199,7 @@ def test_run_releases_everything_though_a_release_fails(
         client.lock(f"{name}/a").acquire()
         client.lock(f"{name}/b").acquire()
 
-    monkeypatch.setattr("holdfast._acquire.end_release", fail)
+    monkeypatch.setattr("holdfast._run.end_release", fail)
     with pytest.raises(holdfast.NotHolderError, match="refused"):
         client.run(work)
     eventually(lambda: other.get_lock(f"{name}/a").holders_total == 0)
@@ -257,3 +259,32 @@ def test_watch_and_observe_end_when_they_are_cancelled(
     for t in threads:
         t.join(30)
         assert not t.is_alive()
+
+
+@pytest.mark.parametrize("plaintext", ["locks:7480", "http://locks:7480"])
+def test_tls_with_a_plaintext_endpoint_is_rejected(plaintext: str) -> None:
+    """HF-11.11"""
+    with pytest.raises(holdfast.InvalidArgumentError, match="plaintext") as rejected:
+        Client("https://locks:7480", plaintext, tls=ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
+    assert rejected.value.field == "endpoints"
+
+
+def test_list_of_endpoints(url: str, name: str) -> None:
+    with Client(["http://127.0.0.1:1", url]) as c:
+        assert c.lock(name).try_acquire()
+    for invalid in ([], [[url]], None):
+        with pytest.raises(holdfast.InvalidArgumentError, match="endpoints"):
+            Client(invalid)
+
+
+def test_durations_accept_timedelta(url: str, name: str) -> None:
+    ms, minute = timedelta(milliseconds=1), timedelta(minutes=1)
+    with Client(url, ttl=5 * minute, call_timeout=minute, safety_margin=ms) as c:
+        lock = c.lock(name, lease=2 * minute).shared()
+        with lock.hold(wait=minute, max_hold=3 * minute, lock_delay=ms) as h:
+            assert 60 < h.remaining <= 120
+            h.upgrade(wait=minute)
+            assert not h.lost.wait(ms)
+        assert 30 < c.acquire_detached(name, ttl=minute, wait=minute).expires_in <= 60
+        with pytest.raises(holdfast.InvalidArgumentError, match="wait"):
+            c.lock(name, wait="5s")

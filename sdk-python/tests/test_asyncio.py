@@ -87,8 +87,8 @@ async def test_acquire_right_after_a_loss_beside_another_lock(client: AsyncClien
 
 
 async def test_another_task_is_another_owner(client: AsyncClient, name: str) -> None:
-    async with client.lock(name).hold():
-        assert await asyncio.create_task(client.lock(name).try_acquire()) is None
+    await client.lock(name).acquire()
+    assert await asyncio.create_task(client.lock(name).try_acquire()) is None
 
 
 async def test_timeout_around_a_wait(client: AsyncClient, other: AsyncClient, name: str) -> None:

@@ -131,8 +131,9 @@ async def test_blocking_client_in_tasks(client: Client, other: Client, name: str
         with pytest.raises(RuntimeError, match="held by a task of this event loop"):
             client.lock(name).acquire()
 
+    unrelated = asyncio.create_task(task())
     with client.lock(name).hold(), client.lock(name).hold():
-        await asyncio.create_task(task())
+        await unrelated
         eventually(lambda: waiters(other, name) == 0)
 
     async def leaves() -> holdfast.Handle:

@@ -18,7 +18,7 @@ import holdfast, holdfast.fence, holdfast.testing
 
 url, name, env = sys.argv[1:]
 assert Path(holdfast.__file__).is_relative_to(env), holdfast.__file__
-assert importlib.metadata.version("holdfast") == holdfast.__version__
+assert importlib.metadata.version("holdfast-client") == holdfast.__version__
 guard = holdfast.fence.Guard()
 
 with holdfast.Client(url) as c, c.lock(name).hold() as h:
@@ -27,7 +27,7 @@ with holdfast.Client(url) as c, c.lock(name).hold() as h:
 async def main():
     async with holdfast.AsyncClient(url) as c, c.lock(name).hold() as h:
         guard.check(name, h.token)
-        assert await asyncio.create_task(c.lock(name).try_acquire()) is None
+        assert await asyncio.create_task(c.lock(name).try_acquire(reentrant=False)) is None
 
 asyncio.run(main())
 print("works")
@@ -47,10 +47,10 @@ def run(*command: object, cwd: Path) -> str:
 def test_wheel_in_a_clean_environment(url: str, name: str, tmp_path: Path) -> None:
     python, pins = sys.executable, SDK / "requirements-dev.txt"
     run(python, "-m", "build", "--sdist", "--no-isolation", "-o", tmp_path, SDK, cwd=tmp_path)
-    (source,) = tmp_path.glob("holdfast-*.tar.gz")
+    (source,) = tmp_path.glob("holdfast_client-*.tar.gz")
     run(python, "-m", "pip", "wheel", "--quiet", "--no-deps", "--no-build-isolation",
         "-w", tmp_path, source, cwd=tmp_path)
-    (wheel,) = tmp_path.glob("holdfast-*-py3-none-any.whl")
+    (wheel,) = tmp_path.glob("holdfast_client-*-py3-none-any.whl")
     names = zipfile.ZipFile(wheel).namelist()
     assert "holdfast/py.typed" in names
     (licence,) = (n for n in names if n.endswith("/LICENSE"))
@@ -63,3 +63,15 @@ def test_wheel_in_a_clean_environment(url: str, name: str, tmp_path: Path) -> No
         "--only-binary", ":all:", "-c", pins, wheel, cwd=tmp_path)
     run(theirs, "-m", "pip", "check", cwd=tmp_path)
     assert run(theirs, "-W", "error", "-c", PROGRAM, url, name, env, cwd=tmp_path) == "works\n"
+
+
+@pytest.mark.package
+def test_readme_install_and_first_example(url: str, tmp_path: Path) -> None:
+    readme = (SDK / "README.md").read_text()
+    install, example = (readme.split(f"```{kind}\n")[1].split("```")[0] for kind in ("sh", "python"))
+    (tmp_path / "clone").symlink_to(SDK.parent)
+    (tmp_path / "pins.txt").write_text((SDK / "requirements-dev.txt").read_text())
+    (tmp_path / "first.py").write_text(example.replace("http://127.0.0.1:7480", url))
+    script = install.replace("/path/to/holdfast", "./clone") + "python first.py"
+    output = run("env", "PIP_CONSTRAINT=pins.txt", "sh", "-ec", script, cwd=tmp_path)
+    assert output.splitlines()[-1].startswith("held with token ")

@@ -7,7 +7,6 @@ import contextlib
 import gc
 import sys
 import weakref
-from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
 
@@ -17,12 +16,6 @@ import holdfast
 from conftest import eventually
 from holdfast import AsyncClient, Client, _core
 from holdfast._session import Session
-
-
-@pytest.fixture
-def client(url: str) -> Iterator[Client]:
-    with Client(url) as c:
-        yield c
 
 
 def revoked(client: Client, h: holdfast.Handle) -> holdfast.Handle:

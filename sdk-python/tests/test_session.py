@@ -534,7 +534,7 @@ async def test_callback_each_time_a_renewal_is_overdue() -> None:
     h = await hold(w)
     told: list[float] = []
     (use,) = h.uses
-    handle = holdfast.Handle(Core(Config(("http://a",))), use)
+    handle = holdfast.Handle(Core(Config(("http://a",))), use, holdfast.Owner())
     handle.on_at_risk(lambda: told.append((w.now - w.start) / 10**9))
     for seconds, time_ms in ((16, 17000), (33, 34000)):
         w.at(seconds)
@@ -856,48 +856,6 @@ async def test_acquire_while_an_upgrade_is_undone(
     assert inner.hold.id == 2
 
 
-async def test_acquire_while_a_conversion_that_gives_and_takes_is_undone(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    """The conversion lowers the grant, and so does its undoing. The acquire waits for both to end."""
-    monkeypatch.setattr("holdfast._batch.pause", lambda failures, e: 0.0)
-    w = World()
-    h = await hold(w)
-    h.claims = (holdfast.Claim("a", holdfast.Mode.INTENTION_EXCLUSIVE),)
-    gone = change(h, holdfast.Mode.SHARED)
-    await settle()
-    w.at(1)  # the conversion is late
-    inner = Use()
-    acquired = acquire_within(h, inner)
-    await settle()
-    gone.cancel()
-    w.script.answer(lambda r: error(Reason.OUTCOME_UNKNOWN, "?"))
-    w.script.answer(lambda r: results(("acquire", granted(1, index=12, depth=2))))
-    await settle()
-    assert not acquired.done()
-
-    def answer(r: lock_pb.ExecuteRequest) -> lock_pb.ExecuteResponse:
-        made: list[tuple[str, object]] = []
-        for o in r.operations:
-            assert o.operation is not None
-            if o.operation.field == "convert":
-                made.append(converted(mode_in(o.operation.value.mode), 12 + len(w.script.batches)))
-            elif o.operation.field == "acquire":
-                made.append(("acquire", granted(1, index=12 + len(w.script.batches), depth=2)))
-            elif o.operation.field == "release":
-                made.append(("release", lock_pb.ReleaseResponse()))
-            else:
-                made.append(("cancel", lock_pb.CancelResponse()))
-        return results(*made)
-
-    for _ in range(9):
-        w.script.answer(answer)
-    await asyncio.wait_for(acquired, 1)
-    assert inner.hold is h
-    assert h.claims[0].mode is holdfast.Mode.INTENTION_EXCLUSIVE
-    assert (len(h.uses), h.depth, len(h.turns)) == (2, 2, 0)
-
-
 async def test_acquire_that_may_be_older_than_a_downgrade() -> None:
     """Its outcome may be told late. One that was sent later keeps what it gets."""
     w = World()
@@ -934,7 +892,8 @@ async def test_lowering_beside_another_handle(
     core, use = Core(Config(("http://a",))), Use()
     await acquire_within(h, use)
     assert use.hold is h
-    outer, inner = (holdfast.AsyncHandle(core, u) for u in (next(iter(h.uses - {use})), use))
+    owner = holdfast.Owner()
+    outer, inner = (holdfast.AsyncHandle(core, u, owner) for u in (next(iter(h.uses - {use})), use))
     lowered = [asyncio.ensure_future(lower(handle)) for handle in (inner, outer)]
     await settle()
     assert all(task.done() for task in lowered)

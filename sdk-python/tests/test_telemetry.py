@@ -126,7 +126,7 @@ async def test_asyncio_and_a_cancelled_wait(url: str, name: str, told: Told) -> 
     async with AsyncClient(url, **told.options()) as c:
         async with c.lock(name).hold() as h:
             inside = trace.get_current_span()
-            waiting = asyncio.create_task(c.lock(name).acquire())
+            waiting = asyncio.create_task(c.lock(name).acquire(reentrant=False))
             while (await c.get_lock(name)).waiters_total == 0:
                 await asyncio.sleep(0)
             waiting.cancel()

@@ -174,3 +174,12 @@ def test_names(url: str, kind: str) -> None:
             except holdfast.InvalidArgumentError:
                 valid = False
             assert valid == case["valid"], ascii(text[:80])
+
+
+def test_escape_segment(url: str, name: str) -> None:
+    """HF-1.5"""
+    cases = [*vectors("escape.json")["cases"], {"text": "\udc80", "segment": "%ED%B2%80"}]
+    with Client(url) as c:
+        for case in cases:
+            assert holdfast.escape_segment(case["text"]) == case["segment"]
+            assert c.lock(f"{name}/{case['segment']}").try_acquire()

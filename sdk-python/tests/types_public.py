@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
+from datetime import timedelta
 from typing import Any
 
 from typing_extensions import assert_type
@@ -19,6 +20,9 @@ def blocking(c: Client) -> None:
         assert_type(h, Handle)
         assert_type(h.token, int)
         assert_type(h.lost_reason, holdfast.LostReason | None)
+    with Client(["http://a"], ttl=timedelta(minutes=1)).lock("a", parent=h) as child:
+        assert_type(child, Handle)
+        assert_type(c.lock("b", owner=child.owner).as_rlock(), holdfast.RLock)
 
     @c.locked("a/{x}")
     def work(x: int) -> str:

@@ -65,6 +65,7 @@ class Held:
 clients: dict[str, Any] = {}
 handles: dict[str, Held] = {}
 handles_of: dict[str, list[str]] = {}  # by client
+owners: dict[str, dict[str, holdfast.Owner]] = {}  # by client and name
 jobs: dict[int, Job] = {}
 lines: dict[str, Callable[[Job], None]] = {}
 guard = fence.Guard()
@@ -129,6 +130,7 @@ def open_client(a: pb.Open) -> None:
 def forget(client: str) -> None:
     """With the clients of all cases kept, one collection of garbage would stop the process for seconds."""
     clients.pop(client, None)
+    owners.pop(client, None)
     for handle in handles_of.pop(client, []):
         handles.pop(handle, None)
 
@@ -172,6 +174,10 @@ async def acquire(job: Job, a: pb.Acquire) -> str:
         options["on_deadlock"] = DeadlockAction.RELEASE_OWNER
     if a.no_reentry:
         options["reentrant"] = False
+    if a.parent:
+        options["parent"] = handles[a.parent].it
+    if a.owner:
+        options["owner"] = owners.setdefault(a.client, {}).setdefault(a.owner, holdfast.Owner())
     if a.metadata and not a.campaign:
         options["metadata"] = a.metadata
     if not is_async(c):

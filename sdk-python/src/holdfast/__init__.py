@@ -1,7 +1,7 @@
 """Holdfast for Python: hold distributed locks, and know when they are lost.
 
     with holdfast.Client("http://127.0.0.1:7480") as client:
-        with client.lock("orders/42").hold(wait=5) as handle:
+        with client.lock("orders/42", wait=5) as handle:
             write(fencing_token=handle.token)
 
 `AsyncClient` is the same for asyncio. `holdfast.fence` checks tokens at the resource,
@@ -53,8 +53,11 @@ from ._errors import (
     WaitLimitError,
 )
 from ._lock import Handle, Holding, Lock, Signal
+from ._names import escape_segment
 from ._options import Cancel
 from ._public import AcquireOptions, ClientOptions, ConvertOptions
+from ._rlock import RLock
+from ._scope import Owner
 from ._types import (
     Blocker,
     Claim,
@@ -129,9 +132,11 @@ __all__ = [
     "NotHolderError",
     "NotLeaderError",
     "OutcomeUnknownError",
+    "Owner",
     "PermissionDeniedError",
     "QueueFullError",
     "QuotaExceededError",
+    "RLock",
     "RateLimitedError",
     "Reason",
     "ReleasedError",
@@ -151,4 +156,5 @@ __all__ = [
     "WaitLimitError",
     "WaitStep",
     "WaiterInfo",
+    "escape_segment",
 ]

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine, Iterable
 from types import TracebackType
 from typing import Any, Literal, TypeVar, overload
 
 from typing_extensions import ParamSpec, Self, Unpack
 
 from . import _detached, _reads
-from ._acquire import run
 from ._admin import AsyncAdmin
 from ._alock import AsyncLock
 from ._detached import Detached
@@ -18,7 +17,7 @@ from ._election import AsyncElection
 from ._engine import Awaiting
 from ._errors import HeldError, WaitLimitError
 from ._gen.holdfast.v1.lock_pb import ExplainWaitRequest
-from ._options import Cancel, Options
+from ._options import Cancel, Options, Seconds
 from ._public import (
     AcquireOptions,
     ClientOptions,
@@ -28,6 +27,7 @@ from ._public import (
     name_for,
     options_of,
 )
+from ._run import run
 from ._types import Claim, Explanation, LockEvent, LockInfo, SessionInfo
 
 P = ParamSpec("P")
@@ -44,14 +44,14 @@ class AsyncClient:
     has a client that holds nothing.
     """
 
-    def __init__(self, *endpoints: str, **options: Unpack[ClientOptions]) -> None:
-        """The endpoints are base URLs of the nodes, such as `http://127.0.0.1:7480`. Names are
-        resolved again after failures. Options: see `ClientOptions`."""
+    def __init__(self, *endpoints: str | Iterable[str], **options: Unpack[ClientOptions]) -> None:
+        """The endpoints are base URLs of the nodes, such as `http://127.0.0.1:7480`, as separate
+        arguments or a list. Names are resolved again after failures. Options: see `ClientOptions`."""
         self._core = core_of(endpoints, options)
 
     def lock(self, name: str, **defaults: Unpack[AcquireOptions]) -> AsyncLock:
         """Name a lock, exclusive unless `shared` or `mode` say otherwise."""
-        return AsyncLock(self._core, (Claim(name),), Options(**defaults))
+        return AsyncLock(self._core, (Claim(name),), Options.of(defaults))
 
     def lock_all(self, *locks: AsyncLock | str, **defaults: Unpack[AcquireOptions]) -> AsyncLock:
         """Several locks, granted all at once or not at all, so that no order can deadlock."""
@@ -114,7 +114,7 @@ class AsyncClient:
         self,
         lock: AsyncLock | str,
         *,
-        ttl: float | None = None,
+        ttl: Seconds | None = None,
         nonce: str = "",
         **options: Unpack[AcquireOptions],
     ) -> Detached:
@@ -136,17 +136,18 @@ class AsyncClient:
         return await _detached.release(self._core, _face, grant_id)
 
     async def run(self, fn: Callable[[], Awaitable[T]]) -> T:
-        """Run a function as one line of work: what it acquires and still holds is released at its end.
+        """Call a function, and then release the locks that it and its finished tasks still hold.
 
-        If it fails because it was the victim of a deadlock, it is run again after a pause, so it must
-        be able to begin anew. Within another `run`, or while the caller holds a lock already, that is
-        left to whoever can release everything.
+        If it fails because it, or a scope inside it, is a deadlock victim, it is called again after a
+        backoff (HF-11.7). The error is raised instead if a retry cannot release everything involved:
+        the caller holds a lock or is inside another `run`, or the cycle includes a name that overlaps
+        an enclosing block's lock.
         """
         return await run(self._core, _face, fn)
 
     def election(self, name: str, **options: Unpack[AcquireOptions]) -> AsyncElection:
         """Name an election."""
-        return AsyncElection(self._core, name, Options(**options))
+        return AsyncElection(self._core, name, Options.of(options))
 
     @property
     def admin(self) -> AsyncAdmin:

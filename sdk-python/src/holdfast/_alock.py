@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import sys
 from types import TracebackType
 from typing import Any
 
@@ -11,12 +12,15 @@ from typing_extensions import Self, Unpack
 
 from . import _handle
 from ._acquire import acquire
+from ._blocks import OpenBlocks
+from ._core import Core
 from ._engine import Awaiting
 from ._errors import HeldError, LostError, fresh
 from ._hold import Use
-from ._options import Options
-from ._public import AcquireOptions, ConvertOptions, Entered, HandleBase, LockBase, Sign
-from ._types import Mode
+from ._options import Options, Seconds, to_seconds
+from ._public import AcquireOptions, ConvertOptions, HandleBase, LockBase, Sign
+from ._scope import prune_blocks
+from ._types import Claim, Mode
 
 _face = Awaiting()
 
@@ -24,9 +28,10 @@ _face = Awaiting()
 class AsyncSignal(Sign):
     """Something that may happen to a lock."""
 
-    async def wait(self, timeout: float | None = None) -> bool:
+    async def wait(self, timeout: Seconds | None = None) -> bool:
         """Wait for it; False if the time was over before."""
-        return await _face.wait(self._latch, timeout=timeout)
+        seconds = None if timeout is None else to_seconds(timeout, "timeout")
+        return await _face.wait(self._latch, timeout=seconds)
 
 
 class AsyncHandle(HandleBase):
@@ -39,6 +44,7 @@ class AsyncHandle(HandleBase):
     @property
     def lost(self) -> AsyncSignal:
         """Set when the lock is lost. A release is no loss."""
+        self._use.note_thread()
         return AsyncSignal(self._use.loss)
 
     @property
@@ -63,7 +69,7 @@ class AsyncHandle(HandleBase):
         Two holders of a shared lock who both upgrade are a deadlock; one gets `DeadlockVictimError`
         and stays shared.
         """
-        o = Options(**options)
+        o = Options.of(options)
         await _handle.convert_all(self._core, _face, self._use, Mode.EXCLUSIVE, o)
 
     async def downgrade(self) -> None:
@@ -78,9 +84,12 @@ class AsyncHandle(HandleBase):
     async def convert(self, name: str, mode: Mode, **options: Unpack[ConvertOptions]) -> None:
         """Change the mode of one name. It waits if others are in the way, keeping the old mode.
 
+        A conversion between S and IX acquires SIX first and then lowers it. If an exception, such as
+        task cancellation, interrupts that last step, the handle is lost (HF-11.5).
+
         While other handles of the owner share the lock, nothing is lowered: they rely on it.
         """
-        await _handle.convert(self._core, _face, self._use, name, mode, Options(**options))
+        await _handle.convert(self._core, _face, self._use, name, mode, Options.of(options))
 
     async def drop(self, name: str) -> None:
         """Give up one of several names and keep the others.
@@ -101,7 +110,10 @@ class AsyncHandle(HandleBase):
         traceback: TracebackType | None,
     ) -> None:
         self._leave()
-        await _handle.leave(self._core, _face, self._use, e is not None)
+        try:
+            await _handle.leave(self._core, _face, self._use, e is not None)
+        finally:
+            prune_blocks()
 
 
 class Guard:
@@ -142,15 +154,27 @@ class AsyncHolding:
     """An `async with` block that holds a lock: it acquires on entry and releases on exit. It may be
     entered again, also by several tasks at a time."""
 
-    def __init__(self, lock: AsyncLock, o: Options, cancel_on_loss: bool) -> None:
-        self._lock, self._options, self._cancel_on_loss = lock, o, cancel_on_loss
-        self._entered: Entered[tuple[AsyncHandle, Guard | None]] = Entered(_face)
+    def __init__(
+        self, core: Core, claims: tuple[Claim, ...], o: Options, cancel_on_loss: bool = False
+    ) -> None:
+        self._core, self._claims, self._options = core, claims, o
+        self._cancel_on_loss = cancel_on_loss
+        self._blocks: OpenBlocks[tuple[AsyncHandle, Guard | None]] = OpenBlocks(core)
+
+    async def _acquire(self, o: Options) -> AsyncHandle:
+        use = Use()
+        try:
+            owner = await acquire(self._core, _face, self._claims, o, use)
+            return AsyncHandle(self._core, use, owner)
+        except BaseException:
+            use.give_back()
+            raise
 
     async def __aenter__(self) -> AsyncHandle:
-        handle = await self._lock._acquire(self._options)
+        handle = await self._acquire(self._options)
         await handle.__aenter__()
         guard = Guard(handle._use) if self._cancel_on_loss else None
-        self._entered.push((handle, guard))
+        self._blocks.add(sys._getframe(), handle._use, (handle, guard))
         return handle
 
     async def __aexit__(
@@ -159,33 +183,39 @@ class AsyncHolding:
         e: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        handle, guard = self._entered.pop()
-        lost = guard.leave(e) if guard is not None else None
-        await handle.__aexit__(kind, e, traceback)
+        try:
+            block = self._blocks.begin_exit(sys._getframe(), failed=e is not None)
+            if block is None:
+                return
+            handle, guard = block
+            lost = guard.leave(e) if guard is not None else None
+            await handle.__aexit__(kind, e, traceback)
+        finally:
+            self._blocks.finish_exit(sys._getframe())
         if lost is not None:
             raise lost from e
 
 
-class AsyncLock(LockBase):
-    """One or more names to acquire together, each in a mode. Making one asks nobody."""
+class AsyncLock(LockBase, AsyncHolding):
+    """One or more names to acquire together, each in a mode. Creating one does not call the server.
+
+    `async with lock:` is short for `async with lock.hold():`. Tasks can share one lock object.
+    """
+
+    def __init__(self, core: Core, claims: tuple[Claim, ...], defaults: Options) -> None:
+        LockBase.__init__(self, core, claims, defaults)
+        AsyncHolding.__init__(self, core, claims, defaults)
 
     async def acquire(self, **options: Unpack[AcquireOptions]) -> AsyncHandle:
         """Wait until the lock is held, its wait limit passes (`WaitLimitError`) or it is cancelled.
 
-        The calling task is the owner: what it holds already is re-entered without a call, and it
-        never waits for itself. While nobody can be reached it goes on trying; but if no session can
-        be opened within the call timeout, it fails (`UnavailableError`).
+        The caller re-enters what it holds and does not wait for its enclosing `with` blocks (HF-11.5).
+        Tasks that it starts wait for the returned handle, unless that is used in a `with` block.
+
+        While nobody can be reached it goes on trying; but if no session can be opened within the
+        call timeout, it fails (`UnavailableError`).
         """
         return await self._acquire(self._defaults.changed(**options))
-
-    async def _acquire(self, o: Options) -> AsyncHandle:
-        use = Use()
-        try:
-            await acquire(self._core, _face, self._claims, o, use)
-            return AsyncHandle(self._core, use)
-        except BaseException:
-            use.give_back()
-            raise
 
     async def try_acquire(self, **options: Unpack[AcquireOptions]) -> AsyncHandle | None:
         """Take the lock if it is free; None if it is held."""
@@ -202,4 +232,6 @@ class AsyncLock(LockBase):
         With `cancel_on_loss` the task is cancelled within the block when the lock is lost, and the
         block ends with `LostError`.
         """
-        return AsyncHolding(self, self._defaults.changed(**options), cancel_on_loss)
+        return AsyncHolding(
+            self._core, self._claims, self._defaults.changed(**options), cancel_on_loss
+        )

@@ -68,6 +68,7 @@ class Op:
     target: Op | None = None  # of a cancel
     hold: Hold | None = None  # of a grant; of the handle that is converted or renewed
     use: Use | None = None  # of an acquire: who wants the grant
+    parents: tuple[tuple[Hold, int], ...] = ()  # of an acquire, each with its token at the time
     anew: Latch | None = None  # of an acquire that was given back: when it may be asked anew
     before: Mode = Mode.EXCLUSIVE  # of a conversion: the mode to go back to
     turn: Latch | None = None  # of a conversion: its turn, which its caller leaves, if still there
@@ -350,6 +351,7 @@ class Batcher:
         if op.final:
             return
         op.final, op.error = True, op.error or e  # its caller may have had an error
+        op.parents = ()
         self.answered(op)
         self.unfinished.pop(op.id, None)
         if isinstance(e, StaleRequestError) and (op.waiting or op.kind is OpKind.ACQUIRE):
@@ -378,8 +380,6 @@ class Batcher:
         if op.final or op.abandoned:
             return
         if op.id > 0 and op.kind in (OpKind.ACQUIRE, OpKind.CONVERT):
-            if op.kind is OpKind.CONVERT:
-                self._s.lowerings.unsure(op)
             self.enqueue(Op(OpKind.CANCEL, op.owner, op.label, lock_pb.CancelRequest(), target=op))
             self.pump()
         op.abandoned = True

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator
 from types import TracebackType
 from typing import Literal, TypeVar, overload
 
 from typing_extensions import ParamSpec, Self, Unpack
 
 from . import _detached, _reads
-from ._acquire import run
 from ._admin import Admin
 from ._detached import Detached
 from ._election import Election
@@ -19,7 +18,7 @@ from ._errors import HeldError, WaitLimitError
 from ._gen.holdfast.v1.lock_pb import ExplainWaitRequest
 from ._hold import Use
 from ._lock import Lock
-from ._options import Cancel, Options
+from ._options import Cancel, Options, Seconds
 from ._public import (
     AcquireOptions,
     ClientOptions,
@@ -30,6 +29,7 @@ from ._public import (
     name_for,
     options_of,
 )
+from ._run import run
 from ._types import Claim, Explanation, LockEvent, LockInfo, SessionInfo
 
 P = ParamSpec("P")
@@ -45,14 +45,14 @@ class Client:
     thread of its own until `close`. After a fork the child has a client that holds nothing.
     """
 
-    def __init__(self, *endpoints: str, **options: Unpack[ClientOptions]) -> None:
-        """The endpoints are base URLs of the nodes, such as `http://127.0.0.1:7480`. Names are
-        resolved again after failures. Options: see `ClientOptions`."""
+    def __init__(self, *endpoints: str | Iterable[str], **options: Unpack[ClientOptions]) -> None:
+        """The endpoints are base URLs of the nodes, such as `http://127.0.0.1:7480`, as separate
+        arguments or a list. Names are resolved again after failures. Options: see `ClientOptions`."""
         self._core = core_of(endpoints, options)
 
     def lock(self, name: str, **defaults: Unpack[AcquireOptions]) -> Lock:
         """Name a lock, exclusive unless `shared` or `mode` say otherwise."""
-        return Lock(self._core, (Claim(name),), Options(**defaults))
+        return Lock(self._core, (Claim(name),), Options.of(defaults))
 
     def lock_all(self, *locks: Lock | str, **defaults: Unpack[AcquireOptions]) -> Lock:
         """Several locks, granted all at once or not at all, so that no order can deadlock."""
@@ -101,7 +101,7 @@ class Client:
                 use = Use()
                 try:
                     try:
-                        handle = lock._acquire(Options(**options), use)
+                        handle = lock._acquire(Options.of(options), use)
                     except (HeldError, WaitLimitError):
                         if on_busy == "skip":
                             return None
@@ -121,7 +121,7 @@ class Client:
         self,
         lock: Lock | str,
         *,
-        ttl: float | None = None,
+        ttl: Seconds | None = None,
         nonce: str = "",
         **options: Unpack[AcquireOptions],
     ) -> Detached:
@@ -143,11 +143,12 @@ class Client:
         return drive(_detached.release(self._core, _face, grant_id))
 
     def run(self, fn: Callable[[], T]) -> T:
-        """Run a function as one line of work: what it acquires and still holds is released at its end.
+        """Call a function, and then release the locks that it and its finished tasks still hold.
 
-        If it fails because it was the victim of a deadlock, it is run again after a pause, so it must
-        be able to begin anew. Within another `run`, or while the caller holds a lock already, that is
-        left to whoever can release everything.
+        If it fails because it, or a scope inside it, is a deadlock victim, it is called again after a
+        backoff (HF-11.7). The error is raised instead if a retry cannot release everything involved:
+        the caller holds a lock or is inside another `run`, or the cycle includes a name that overlaps
+        an enclosing block's lock.
         """
 
         async def call() -> T:
@@ -157,7 +158,7 @@ class Client:
 
     def election(self, name: str, **options: Unpack[AcquireOptions]) -> Election:
         """Name an election."""
-        return Election(self._core, name, Options(**options))
+        return Election(self._core, name, Options.of(options))
 
     @property
     def admin(self) -> Admin:

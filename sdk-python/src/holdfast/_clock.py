@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-import threading
 import time
 from collections.abc import Callable
+
+from ._threads import native_rlock
 
 Clock = Callable[[], int]
 """Nanoseconds since some fixed instant, suspend included."""
@@ -25,7 +26,7 @@ class LeapClock:
 
     def __init__(self, monotonic: Clock = time.monotonic_ns, wall: Clock = time.time_ns) -> None:
         self._monotonic, self._wall = monotonic, wall
-        self._lock = threading.RLock()  # a signal handler may interrupt whoever has it
+        self._lock = native_rlock()  # a signal handler may interrupt whoever has it
         self._leapt = 0
         self._last = monotonic(), wall()
 

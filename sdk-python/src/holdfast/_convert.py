@@ -188,6 +188,7 @@ def holder_in(h: lock_pb.Holder) -> HolderInfo:
         h.metadata,
         h.session_metadata,
         seconds_in(h.age),
+        tuple(h.parent_grant_ids),
     )
 
 
@@ -250,6 +251,7 @@ def event_in(e: lock_pb.WatchLocksResponse) -> LockEvent:
         e.detail,
         stamp_in(e.stamp),
         e.cursor,
+        tuple(e.parent_grant_ids),
     )
 
 

@@ -9,7 +9,6 @@ import asyncio
 import os
 import secrets
 import sys
-import threading
 import warnings
 import weakref
 from collections.abc import Callable, Coroutine
@@ -19,11 +18,14 @@ from ._batch import Op
 from ._convert import duration_out
 from ._engine import Engine, Face, Job, Latch, in_engine, within
 from ._errors import ClosedError, InvalidArgumentError, Reason, error
+from ._exit import release_at_exit
 from ._gen.holdfast.v1 import session_pb
-from ._hold import Owner, Run
+from ._hold import Owner
 from ._options import Config
+from ._scope import Identity
 from ._session import Session
 from ._telemetry import Telemetry
+from ._threads import native_rlock
 from ._transport import Clients, Kind, Transport, parse_endpoint
 
 TTL_SURVIVES = 5.0  # below it a fail-over may end the session
@@ -49,14 +51,13 @@ class Core:
         _cores.add(self)
 
     def _clean(self) -> None:
-        self._lock = threading.RLock()  # a signal handler may interrupt whoever has it
+        self.lock = native_rlock()  # a signal handler may interrupt whoever has it
         self._closed = False
         self._engine = None
         self._transport: Transport | None = None
         self._opening: Opening | None = None
-        self._sessions: weakref.WeakSet[Session] = weakref.WeakSet()
-        self._owners: weakref.WeakKeyDictionary[object, Owner] = weakref.WeakKeyDictionary()
-        self.runs: weakref.WeakKeyDictionary[object, list[Run]] = weakref.WeakKeyDictionary()
+        self.sessions: weakref.WeakSet[Session] = weakref.WeakSet()
+        self._owners: weakref.WeakKeyDictionary[Identity, Owner] = weakref.WeakKeyDictionary()
 
     def here(self) -> None:
         """Notice a fork that Python was not told of. Called at every use."""
@@ -65,7 +66,7 @@ class Core:
 
     def fork(self) -> None:
         """This is the child of a fork: it holds nothing, and may begin anew."""
-        closed, sessions = self._closed, list(self._sessions)
+        closed, sessions = self._closed, list(self.sessions)
         self._pid = os.getpid()
         if self._engine is not None:
             self._engine.leave()
@@ -78,7 +79,7 @@ class Core:
 
     def start(self) -> tuple[Engine, Transport]:
         """The engine and the transport, begun with the first use."""
-        with self._lock:
+        with self.lock:
             if self._closed:
                 raise ClosedError("the client is closed")
             if self._engine is None or self._transport is None:
@@ -146,18 +147,18 @@ class Core:
         opened wait for that one, and when the last of them has gone the attempt ends."""
         self.here()
         engine, transport = self.start()
-        with self._lock:
+        with self.lock:
             if self._closed:
                 raise ClosedError("the client is closed")
             opening = self._opening
             if opening is None or opening.over():
-                beginning = _open(self.config, engine, transport, self._sessions, self.telemetry)
+                beginning = _open(self.config, engine, transport, self.sessions, self.telemetry)
                 opening = self._opening = Opening(engine.job(beginning))
             opening.waiters += 1
         try:
             done = await face.wait(opening.job.done, cancel, timeout=self.config.call_timeout)
         finally:
-            with self._lock:
+            with self.lock:
                 opening.waiters -= 1
                 opened = opening.job.done.is_set()  # before it is cancelled, which sets it too
                 if opening.waiters == 0 and not opened:
@@ -170,10 +171,9 @@ class Core:
             raise error(Reason.CANCELLED, "open session", cause=transport.last)
         raise error(Reason.UNAVAILABLE, "no session could be opened", cause=transport.last)
 
-    def owner(self, face: Face, session: Session | None) -> Owner | None:
-        """On whose behalf the caller acts: its thread or task. None if that is new to the session."""
-        key = face.owner()
-        with self._lock:
+    def owner(self, key: Identity, session: Session | None) -> Owner | None:
+        """Return an owner's state in the live session. It is created only if a session is given."""
+        with self.lock:
             own = self._owners.get(key)
             if own is not None and own.s.ended is None and not own.over():
                 return own
@@ -185,22 +185,23 @@ class Core:
     def holds_up(self, face: Face, op: Op) -> bool:
         """Whether a request waits for what cannot be released while its caller waits."""
         assert op.owner is not None
-        holds = op.owner.s.holds
-        grants = [holds.get(b.grant_id) for b in op.blockers if b.session_id == op.owner.s.id]
-        return any(hold is not None and face.holds_up(hold.owner.thread) for hold in grants)
+        s = op.owner.s
+        with s.lock:
+            grants = [s.holds.get(b.grant_id) for b in op.blockers if b.session_id == s.id]
+            return any(face.holds_up(use.thread_id) for h in grants if h for use in h.uses)
 
     # The end.
 
     async def close(self, face: Face) -> None:
         """Release everything, and end the engine; or wait for whoever has begun that."""
         self.here()
-        with self._lock:
+        with self.lock:
             again, self._closed = self._closed, True
             engine, transport = self._engine, self._transport
         if engine is None or transport is None:
             return
         job = None if again else self._end(engine, transport)
-        if any(session.interrupted() for session in list(self._sessions)):
+        if any(session.interrupted() for session in list(self.sessions)):
             return
         if job is not None:
             await face.wait(engine.over)
@@ -214,7 +215,7 @@ class Core:
 
     def _end(self, engine: Engine, transport: Transport) -> Job[None]:
         """Begin to end everything, whatever becomes of the caller."""
-        job = engine.job(_shut_down(transport, self._opening, self._sessions, self._patience()))
+        job = engine.job(_shut_down(transport, self._opening, self.sessions, self._patience()))
         job.done.add(engine.stop)
         return job
 
@@ -227,7 +228,7 @@ class Core:
         what = f"unclosed client of {self._bases[0]}"
         warnings.warn(what, ResourceWarning, source=self, stacklevel=2)
         # A lock is never given up because an object was collected.
-        if not any(session.holds for session in list(self._sessions)):
+        if not any(session.holds for session in list(self.sessions)):
             self._end(engine, transport)
 
 
@@ -250,6 +251,13 @@ def _examine(c: Config) -> None:
         raise InvalidArgumentError(
             "endpoints: none given", field="endpoints", hint='Client("http://127.0.0.1:7480")'
         )
+    for endpoint in c.endpoints:
+        if c.tls is not None and not parse_endpoint(endpoint).startswith("https://"):
+            raise InvalidArgumentError(
+                f"endpoints: {endpoint!r} would connect in plaintext although tls is set",
+                field="endpoints",
+                hint="start every endpoint with https://",
+            )
     if c.safety_margin < 0 or (c.safety_margin > 0 and c.safety_margin >= c.ttl / 2):
         raise InvalidArgumentError(
             f"safety_margin: {c.safety_margin} with a ttl of {c.ttl}",
@@ -298,6 +306,7 @@ async def _open(
         on_loss=telemetry.lost,
     )
     sessions.add(session)
+    release_at_exit(session)
     session.begin()
     return session
 

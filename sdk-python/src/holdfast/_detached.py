@@ -14,6 +14,7 @@ from ._convert import claims_out, duration_out, grant_in, name_in
 from ._core import Core
 from ._engine import Face, within
 from ._errors import (
+    InvalidArgumentError,
     NotHolderError,
     Reason,
     SessionExpiredError,
@@ -25,7 +26,7 @@ from ._gen.holdfast.v1 import lock_pb
 from ._gen.holdfast.v1.types_pb import Outcome
 from ._handle import RELEASE_GRACE, patience
 from ._hold import acquire_fields
-from ._options import Options
+from ._options import Options, Seconds, to_seconds
 from ._outcome import note_blockers, refusal
 from ._retry import backoff
 from ._transport import Clients, Kind, Transport
@@ -48,13 +49,17 @@ class Detached(GrantInfo):
 
 
 async def acquire(
-    core: Core, face: Face, claims: tuple[Claim, ...], o: Options, ttl: float | None, nonce: str
+    core: Core, face: Face, claims: tuple[Claim, ...], o: Options, ttl: Seconds | None, nonce: str
 ) -> Detached:
     """Acquire without the client's session.
 
     The service cancels a wait whose connection breaks. Then it is asked for again, at the end of the
     queue; but not with a nonce of the caller, whose request has its outcome.
     """
+    for option in ("owner", "parent"):
+        if getattr(o, option) is not None:
+            raise InvalidArgumentError(f"{option}: not allowed for a detached grant", field=option)
+    ttl = None if ttl is None else to_seconds(ttl, "ttl")
     started, failures = time.monotonic(), 0
     while True:
         left = o

@@ -22,7 +22,7 @@ _blocking, _awaiting = Blocking(), Awaiting()
 async def leader_of(core: Core, face: Face, name: str, *, stale: bool = False) -> Leader | None:
     """Who leads an election: the exclusive holder of its lock."""
     info = await get_lock(core, face, name, stale=stale)
-    for h in info.holders:
+    for h in sorted(info.holders, key=lambda h: len(h.parent_grant_ids)):  # outermost first
         if h.mode is Mode.EXCLUSIVE and not h.implied:
             return Leader(h.metadata, h.grant.token, h.session_id)
     return None

@@ -12,13 +12,20 @@ import asyncio
 import contextlib
 import contextvars
 import os
-import selectors
 import threading
 import weakref
 from collections.abc import Callable, Coroutine
 from typing import Any, Generic, Protocol, TypeVar
 
 from ._errors import HoldfastError, Reason, error, fresh
+from ._threads import (
+    forget_threads,
+    native_ident,
+    native_local,
+    new_selector,
+    new_waiter,
+    start_thread,
+)
 from ._turns import Ends
 
 T = TypeVar("T")
@@ -67,42 +74,17 @@ class Face(Protocol):
         """Wait until one of the latches is set; False if the time is over before."""
         ...
 
-    def owner(self) -> object:
-        """The thread or task that calls, as a thing that dies with it."""
-        ...
-
     def holds_up(self, thread: int) -> bool:
         """Whether what a thread holds stays held while the caller waits."""
         ...
 
 
-class _Anchor(threading.local):
-    """One object for each thread, which goes when the thread does."""
-
-    def __init__(self) -> None:
-        self.it = _Thread()
-
-
-class _Thread:
-    pass
-
-
-_anchor = _Anchor()
-
-
-_here = threading.local()  # `engine` is set in the threads of engines
+_here = native_local()  # `engine` is set in the threads of engines
 
 
 def in_engine() -> bool:
     """Whether the caller is a callback in the thread of a client."""
     return hasattr(_here, "engine")
-
-
-def _current_task() -> asyncio.Task[Any] | None:
-    try:
-        return asyncio.current_task()
-    except RuntimeError:  # no event loop runs in this thread
-        return None
 
 
 class Blocking:
@@ -116,17 +98,15 @@ class Blocking:
             raise RuntimeError("holdfast: a callback must not wait: the client itself would")
         if timeout is not None:
             timeout = min(timeout, threading.TIMEOUT_MAX)
-        happened = threading.Event()
-        for latch in waited:
-            latch.add(happened.set)
+        waiter = new_waiter()
         try:
-            return happened.wait(timeout)
+            for latch in waited:
+                latch.add(waiter.wake)
+            return waiter.wait(timeout) or any(map(Latch.is_set, waited))
         finally:
             for latch in waited:
-                latch.remove(happened.set)
-
-    def owner(self) -> object:
-        return _current_task() or _anchor.it
+                latch.remove(waiter.wake)
+            waiter.close()
 
     def holds_up(self, thread: int) -> bool:
         """Whether what a thread holds stays held while the caller waits: that blocks the event loop."""
@@ -166,12 +146,6 @@ class Awaiting:
             for latch in waited:
                 latch.remove(happened)
         return any(latch.is_set() for latch in waited)
-
-    def owner(self) -> object:
-        task = asyncio.current_task()
-        if task is None:
-            raise RuntimeError("this must be called from an asyncio task")
-        return task
 
     def holds_up(self, thread: int) -> bool:
         return False
@@ -271,7 +245,7 @@ class Engine:
     """One thread with one event loop. It ends with `stop`."""
 
     def __init__(self, name: str) -> None:
-        self._selector = selectors.DefaultSelector()
+        self._selector = new_selector()
         self.loop = asyncio.SelectorEventLoop(self._selector)
         self.over = Latch()  # set when all has ended but the thread, which does so at once
         self._tasks: set[asyncio.Task[Any]] = set()
@@ -279,13 +253,10 @@ class Engine:
         self._ends = Ends()
         self._left = False
         _engines.add(self)
-        empty = contextvars.Context()  # and not that of whoever called first, spans and all
-        self._thread = threading.Thread(target=empty.run, args=(self._run,), name=name, daemon=True)
-        self._thread.start()
+        self._thread = start_thread(name, self._run)
 
     def _run(self) -> None:
         _here.engine = True
-        asyncio.set_event_loop(self.loop)
         try:
             self.loop.run_forever()
             while tasks := asyncio.all_tasks(self.loop):
@@ -328,7 +299,7 @@ class Engine:
 
     def join(self) -> None:
         """Wait for the thread, once it is over."""
-        if threading.current_thread() is not self._thread:
+        if self._thread is not None and self._thread.ident != native_ident():
             self._thread.join()
 
     def leave(self) -> None:
@@ -343,6 +314,7 @@ _left_behind: list[Engine] = []
 
 
 def _after_fork_in_child() -> None:
+    forget_threads()
     if in_engine():
         del _here.engine  # whoever forked in a callback goes on as a thread like others
     for engine in list(_engines):

@@ -251,7 +251,7 @@ class InvalidArgumentError(HoldfastError, ValueError):
 
 
 class InvalidNameError(InvalidArgumentError):
-    """The lock name is malformed."""
+    """The lock name is malformed. `escape_segment` turns any string into a valid segment."""
 
     reason = Reason.INVALID_NAME
 

@@ -10,6 +10,8 @@ from ._errors import (
     ClosedError,
     HoldfastError,
     LostError,
+    LostReason,
+    NotHolderError,
     Reason,
     SessionExpiredError,
     SessionNotFoundError,
@@ -57,6 +59,7 @@ def check(core: Core, use: Use) -> HoldfastError | None:
     core.here()
     hold = use.hold
     with hold.s.lock:
+        use.note_thread()
         if use.released:
             return error(Reason.RELEASED, f"{hold.name} was released")
         lost = hold.check()
@@ -112,13 +115,18 @@ async def end_release(core: Core, face: Face, use: Use) -> None:
 
 
 async def renew(core: Core, face: Face, use: Use) -> None:
-    """Renew the lease."""
+    """Renew the lease, and those of the parents whose token the grant inherited."""
     demand(core, use)
-    op, s = renew_op(use.hold), use.hold.s
-    s.batcher.submit(op)
-    await settle(core, face, s, op, Options(wait=0))
-    if op.error is not None:
-        raise fresh(op.error)
+    hold, s = use.hold, use.hold.s
+    with s.lock:
+        ops = [renew_op(h) for h in (hold, *hold.token_parents) if h is hold or h.lease_ms]
+        for op in ops:
+            s.batcher.submit(op)
+    for op in ops:
+        await settle(core, face, s, op, Options(wait=0))
+        parent_ended = op.hold is not hold and isinstance(op.error, NotHolderError)
+        if op.error is not None and not parent_ended:
+            raise fresh(op.error)
     demand(core, use)
 
 
@@ -143,6 +151,7 @@ async def _convert(
     hold, s = use.hold, use.hold.s
     turn = Latch()
     op = convert_op(hold, name, mode, o, turn, drop=drop)
+    leaving_six = False
     try:
         with s.lock:
             hold.queue(turn)
@@ -158,21 +167,31 @@ async def _convert(
             for c in hold.claims:
                 if c.name == name:
                     op.before = c.mode
+            via_six = lowers(op) and raises(op)  # one mode is S, the other IX
+            if via_six:
+                op.request.mode = mode_out(Mode.SHARED_INTENTION_EXCLUSIVE)
             if len(hold.uses) > 1 and hold.names(name):  # the other handles rely on what is held
                 if not raises(op):
                     hold.leave_turn(turn)
                     return
-                if lowers(op):  # one mode is S, the other IX
-                    op.request.mode = mode_out(Mode.SHARED_INTENTION_EXCLUSIVE)
-            elif lowers(op) and not raises(op):
+            elif lowers(op):
                 s.lowerings.begin(op)
             s.batcher.submit(op)
         await settle(core, face, s, op, o)
         with s.lock:
-            hold.leave_turn(turn)
+            leaving_six = via_six and op.error is None and use.active and len(hold.uses) == 1
+            if leaving_six:
+                lowering = s.outcomes.lower(op, mode)
+            else:
+                hold.leave_turn(turn)
+        if leaving_six:  # SIX covers the new mode, so the call succeeds however this wait ends
+            await face.wait(lowering.done, o.latch, timeout=core.config.call_timeout)
     except BaseException:
         with s.lock:
-            s.outcomes.forsake(op)
+            if leaving_six:  # the caller would go on relying on the old mode
+                hold.forfeit(LostReason.CLOSED, f"the conversion of {name} was interrupted")
+            else:
+                s.outcomes.forsake(op)
         raise
     if op.error is None or hold.lost is not None:
         demand(core, use)

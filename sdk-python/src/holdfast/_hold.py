@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import threading
+import weakref
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ._batch import Op, OpKind
@@ -21,9 +22,11 @@ from ._errors import LostError, LostReason
 from ._gen.holdfast.v1 import lock_pb, types_pb
 from ._holdings import Holdings
 from ._options import Options
+from ._threads import current_thread
 from ._types import Claim, Mode, label
 
 if TYPE_CHECKING:
+    from ._run import Run
     from ._session import Session
     from ._telemetry import Held
 
@@ -33,7 +36,6 @@ class Owner:
 
     def __init__(self, session: Session, key: str) -> None:
         self.s, self.key = session, key
-        self.thread = threading.get_ident()  # that it was made in
         self.holds = Holdings()
         self.lost = False  # something that it held
 
@@ -71,6 +73,23 @@ class Use:
         self.loss = Latch()  # set when the lock is lost before its release, and only then
         self.when_at_risk: list[Callable[[], None]] = []
         self.run: Run | None = None  # within which it was acquired
+        self.thread_id = threading.get_ident()  # of the acquire
+        self._sole_thread: weakref.ref[object] | None = weakref.ref(current_thread())
+
+    @property
+    def active(self) -> bool:
+        """Whether the handle is granted and neither released nor known to be lost."""
+        return self.granted is not None and self in self.granted.uses and self.granted.lost is None
+
+    def confined_to_current_thread(self) -> bool:
+        """Report whether no other thread or greenlet has used the handle."""
+        thread = self._sole_thread
+        return thread is not None and thread() is current_thread()
+
+    def note_thread(self) -> None:
+        """Record that the current thread relies on the handle, which matters at interpreter exit."""
+        if not self.confined_to_current_thread():
+            self._sole_thread = None
 
     @property
     def hold(self) -> Hold:
@@ -91,23 +110,6 @@ class Use:
             if self.op is not None:
                 s.batcher.abandon(self.op)
             return None
-
-
-class Run:
-    """One attempt of a `run`."""
-
-    def __init__(self, outer: Run | None) -> None:
-        self.outer = outer
-        self.uses: dict[Use, None] = {}  # that are not released, in the order of their grants
-        self.victim = False  # something was taken from it to resolve a deadlock
-
-    def forget(self, use: Use) -> None:
-        """A use was released; a run may last as long as its program."""
-        self.uses.pop(use, None)
-        if use.hold.lost is not None and use.hold.lost.lost_reason is LostReason.VICTIM:
-            run: Run | None = self
-            while run is not None:
-                run.victim, run = True, run.outer
 
 
 class Hold:
@@ -133,6 +135,27 @@ class Hold:
         self.untold = 0  # index up to which its end may not have been told
         self.gone = False  # given back, as far as this process is concerned
         self.lost: LostError | None = None
+        # Both directions of token inheritance (HF-11.5). A hold is unlinked when it ends.
+        self.token_parents: list[Hold] = []
+        self._token_children: set[Hold] = set()
+
+    def inherit_token(self, parent: Hold) -> None:
+        """Record that this grant has the token of a parent, and is therefore lost with it."""
+        if parent.lost is not None:
+            self.forfeit(parent.lost.lost_reason, f"its parent {parent.name} was lost")
+        elif not parent.gone and self.lost is None:
+            self.token_parents.append(parent)
+            parent._token_children.add(self)
+
+    def forfeit(self, reason: LostReason, detail: str) -> None:
+        """Mark a grant that the server still holds as lost, and release it."""
+        if self.s.holds.get(self.id) is not self:
+            return
+        self.lose(reason, detail)
+        while self.depth > 0 and self.s.ended is None:
+            self.depth -= 1
+            self.s.batcher.enqueue(release_op(self.owner, self.id, self.name))
+            self.s.batcher.pump()
 
     def update(self, g: types_pb.Grant | None, stamp: types_pb.Stamp | None) -> None:
         """Take what an answer says about the grant as it was then. Answers of two batches may come the
@@ -174,6 +197,11 @@ class Hold:
     def check(self) -> LostError | None:
         """None while it may be relied on. It looks at the clock: a hold that has passed its deadline
         is lost from that moment (HF-11.2)."""
+        for parent in list(self.token_parents):
+            parent._check_deadlines()
+        return self._check_deadlines()
+
+    def _check_deadlines(self) -> LostError | None:
         if self.lost is None and not self.gone:
             now = self.s.clock()
             if self.s.ended is not None:  # and an interrupt kept this from being told
@@ -193,6 +221,8 @@ class Hold:
         self.owner.lost = True
         self._leave_owner()
         self.s.lost_one(self)
+        for child in list(self._token_children):
+            child.forfeit(reason, f"its parent {self.name} was lost")
         self._leave_session()
 
     def has_ended(self, ended: str) -> None:
@@ -203,6 +233,11 @@ class Hold:
         self.lose(lost_by_name(ended), "")
 
     def _leave_session(self) -> None:
+        for parent in self.token_parents:
+            parent._token_children.discard(self)
+        for child in self._token_children:
+            child.token_parents = [p for p in child.token_parents if p is not self]
+        self.token_parents, self._token_children = [], set()
         self.untold = 0
         self.s.holds.pop(self.id, None)
         self.s.timed.discard(self)
@@ -252,19 +287,23 @@ class Hold:
             self.turns[0].set()
 
 
-def acquire_op(owner: Owner, claims: tuple[Claim, ...], o: Options, use: Use) -> Op:
+def acquire_op(
+    owner: Owner, claims: tuple[Claim, ...], o: Options, use: Use, parents: Sequence[Hold] = ()
+) -> Op:
     request = lock_pb.AcquireRequest(
         claims=claims_out(claims),
         wait=duration_out(o.wire_wait),
         owner=owner.key,
+        parents=[lock_pb.GrantRef(grant_id=p.id) for p in parents],
         **acquire_fields(o),
     )
-    return Op(OpKind.ACQUIRE, owner, label(claims), request, use=use)
+    tokens = tuple([(p, p.token) for p in parents])
+    return Op(OpKind.ACQUIRE, owner, label(claims), request, use=use, parents=tokens)
 
 
 def acquire_fields(o: Options) -> dict[str, Any]:
     """The options as a request carries them."""
-    fields: dict[str, Any] = {
+    return {
         "priority": o.priority,
         "lease": duration_out(o.lease),
         "max_hold": duration_out(o.max_hold),
@@ -272,9 +311,6 @@ def acquire_fields(o: Options) -> dict[str, Any]:
         "on_deadlock": deadlock_action_out(o.on_deadlock),
         "metadata": o.metadata,
     }
-    if not o.reentrant:
-        fields["reentrant"] = False
-    return fields
 
 
 def release_op(owner: Owner | None, grant_id: int, name: str) -> Op:

@@ -14,7 +14,6 @@ import os
 import random
 import socket
 import ssl
-import threading
 from collections.abc import AsyncGenerator
 from urllib.parse import urlsplit
 
@@ -22,6 +21,7 @@ import h11
 from pyqwest import Headers, Request, Response
 
 from ._engine import Awaiting, Latch, within
+from ._threads import start_thread, unpatched
 
 CONNECT_TIMEOUT = 12.0  # seconds: as long as the most patient attempt (ADR 36)
 ROUND = 2.0  # seconds in which all addresses of a name have their turn
@@ -187,12 +187,14 @@ class _Lookup:
         self.done = Latch()
         self.found: list[str] = []
         self.error: Exception | None = None
-        name = f"resolve {host}"
-        threading.Thread(target=self._ask, args=(host, port), name=name, daemon=True).start()
+        try:
+            start_thread(f"resolve {host}", lambda: self._ask(host, port))
+        except RuntimeError:  # Python 3.12 starts no threads during interpreter exit
+            self._ask(host, port)
 
     def _ask(self, host: str, port: int) -> None:
         try:
-            found = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
+            found = unpatched("socket", "getaddrinfo")(host, port, type=socket.SOCK_STREAM)
             self.found = list(dict.fromkeys(str(address[0]) for *_, address in found))
         except Exception as e:
             self.error = e

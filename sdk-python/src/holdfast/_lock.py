@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
+import sys
 from types import TracebackType
 
 from typing_extensions import Self, Unpack
 
 from . import _handle
 from ._acquire import acquire
+from ._blocks import OpenBlocks
+from ._core import Core
 from ._engine import Blocking, drive
 from ._errors import HeldError
 from ._hold import Use
-from ._options import Options
-from ._public import AcquireOptions, ConvertOptions, Entered, HandleBase, LockBase, Sign
-from ._types import Mode
+from ._options import Options, Seconds, to_seconds
+from ._public import AcquireOptions, ConvertOptions, HandleBase, LockBase, Sign
+from ._rlock import RLock
+from ._scope import prune_blocks
+from ._types import Claim, Mode
 
 _face = Blocking()
 
@@ -21,9 +26,10 @@ _face = Blocking()
 class Signal(Sign):
     """Something that may happen to a lock."""
 
-    def wait(self, timeout: float | None = None) -> bool:
+    def wait(self, timeout: Seconds | None = None) -> bool:
         """Wait for it; False if the time was over before."""
-        return drive(_face.wait(self._latch, timeout=timeout))
+        seconds = None if timeout is None else to_seconds(timeout, "timeout")
+        return drive(_face.wait(self._latch, timeout=seconds))
 
 
 class Handle(HandleBase):
@@ -36,6 +42,7 @@ class Handle(HandleBase):
     @property
     def lost(self) -> Signal:
         """Set when the lock is lost. A release is no loss."""
+        self._use.note_thread()
         return Signal(self._use.loss)
 
     @property
@@ -60,7 +67,7 @@ class Handle(HandleBase):
         Two holders of a shared lock who both upgrade are a deadlock; one gets `DeadlockVictimError`
         and stays shared.
         """
-        o = Options(**options)
+        o = Options.of(options)
         drive(_handle.convert_all(self._core, _face, self._use, Mode.EXCLUSIVE, o))
 
     def downgrade(self) -> None:
@@ -75,9 +82,12 @@ class Handle(HandleBase):
     def convert(self, name: str, mode: Mode, **options: Unpack[ConvertOptions]) -> None:
         """Change the mode of one name. It waits if others are in the way, keeping the old mode.
 
+        A conversion between S and IX acquires SIX first and then lowers it. If an exception, such as
+        task cancellation, interrupts that last step, the handle is lost (HF-11.5).
+
         While other handles of the owner share the lock, nothing is lowered: they rely on it.
         """
-        drive(_handle.convert(self._core, _face, self._use, name, mode, Options(**options)))
+        drive(_handle.convert(self._core, _face, self._use, name, mode, Options.of(options)))
 
     def drop(self, name: str) -> None:
         """Give up one of several names and keep the others.
@@ -102,24 +112,34 @@ class Handle(HandleBase):
             drive(_handle.leave(self._core, _face, self._use, e is not None))
         finally:
             self._use.give_back()  # an interrupt leaves nothing half done
+            prune_blocks()
 
 
 class Holding:
     """A `with` block that holds a lock: it acquires on entry and releases on exit. It may be entered
     again, also by several threads at a time."""
 
-    def __init__(self, lock: Lock, o: Options) -> None:
-        self._lock, self._options = lock, o
-        self._entered: Entered[Handle] = Entered(_face)
+    def __init__(self, core: Core, claims: tuple[Claim, ...], o: Options) -> None:
+        self._core, self._claims, self._options = core, claims, o
+        self._blocks: OpenBlocks[Handle] = OpenBlocks(core)
+
+    def _acquire(self, o: Options, use: Use | None = None) -> Handle:
+        use = use or Use()
+        try:
+            owner = drive(acquire(self._core, _face, self._claims, o, use))
+            return Handle(self._core, use, owner)
+        except BaseException:
+            use.give_back()
+            raise
 
     def __enter__(self) -> Handle:
         use = Use()
         try:
-            handle = self._lock._acquire(self._options, use).__enter__()
-            self._entered.push(handle)
+            handle = self._acquire(self._options, use).__enter__()
+            self._blocks.add(sys._getframe(), use, handle)
             return handle
         except BaseException:
-            use.give_back()
+            self._blocks.discard(use)
             raise
 
     def __exit__(
@@ -129,31 +149,33 @@ class Holding:
         traceback: TracebackType | None,
     ) -> None:
         try:
-            self._entered.mine().__exit__(kind, e, traceback)
+            handle = self._blocks.begin_exit(sys._getframe(), failed=e is not None)
+            if handle is not None:
+                handle.__exit__(kind, e, traceback)
         finally:
-            self._entered.pop()._use.give_back()  # an interrupt leaves nothing half done
+            self._blocks.finish_exit(sys._getframe())
 
 
-class Lock(LockBase):
-    """One or more names to acquire together, each in a mode. Making one asks nobody."""
+class Lock(LockBase, Holding):
+    """One or more names to acquire together, each in a mode. Creating one does not call the server.
+
+    `with lock:` is short for `with lock.hold():`. Threads and tasks can share one lock object.
+    """
+
+    def __init__(self, core: Core, claims: tuple[Claim, ...], defaults: Options) -> None:
+        LockBase.__init__(self, core, claims, defaults)
+        Holding.__init__(self, core, claims, defaults)
 
     def acquire(self, **options: Unpack[AcquireOptions]) -> Handle:
         """Wait until the lock is held, its wait limit passes (`WaitLimitError`) or it is cancelled.
 
-        The calling thread is the owner: what it holds already is re-entered without a call, and it
-        never waits for itself. While nobody can be reached it goes on trying; but if no session can
-        be opened within the call timeout, it fails (`UnavailableError`).
+        The caller re-enters what it holds and does not wait for its enclosing `with` blocks (HF-11.5).
+        Tasks that it starts wait for the returned handle, unless that is used in a `with` block.
+
+        While nobody can be reached it goes on trying; but if no session can be opened within the
+        call timeout, it fails (`UnavailableError`).
         """
         return self._acquire(self._defaults.changed(**options))
-
-    def _acquire(self, o: Options, use: Use | None = None) -> Handle:
-        use = use or Use()
-        try:
-            drive(acquire(self._core, _face, self._claims, o, use))
-            return Handle(self._core, use)
-        except BaseException:
-            use.give_back()
-            raise
 
     def try_acquire(self, **options: Unpack[AcquireOptions]) -> Handle | None:
         """Take the lock if it is free; None if it is held."""
@@ -168,4 +190,8 @@ class Lock(LockBase):
         Since Python 3.11 an interrupt (Ctrl-C) that comes just as the block ends may leave it held until
         the client is closed; with `Client.locked` it does not.
         """
-        return Holding(self, self._defaults.changed(**options))
+        return Holding(self._core, self._claims, self._defaults.changed(**options))
+
+    def as_rlock(self) -> RLock:
+        """Return a `threading.RLock`-compatible view. It ignores the `wait` and `owner` options."""
+        return RLock(self)

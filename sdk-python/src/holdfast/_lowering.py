@@ -45,18 +45,11 @@ class Lowerings:
         assert op.hold is not None
         self._by_grant[op.hold.id] = Lowering(op)
 
-    def unsure(self, op: Op) -> None:
-        """Note that the caller of a conversion has gone: it will be known soon whether it lowered."""
-        if lowers(op):
-            self.begin(op)
-
     def end(self, op: Op) -> None:
         """Note that the outcome of a conversion is known, and forget what no answer can be about any
-        more. One that had to wait lowers only then."""
+        more."""
         assert op.hold is not None
         ended = self._by_grant.get(op.hold.id)
-        if lowers(op) and (ended is None or ended.op.final):
-            ended = self._by_grant[op.hold.id] = Lowering(op)
         if ended is not None and ended.op is op:
             ended.last = self._s.batcher.last_id
         while self._by_grant:

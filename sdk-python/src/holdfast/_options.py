@@ -5,17 +5,47 @@ from __future__ import annotations
 import logging
 import math
 import ssl
+from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any
+from datetime import timedelta
+from numbers import Real
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 from ._clock import Clock, system_clock
 from ._engine import Latch
+from ._errors import InvalidArgumentError
 from ._transport import STREAM_SILENCE
 from ._types import DeadlockAction
+
+if TYPE_CHECKING:
+    from ._public import HandleBase
+    from ._scope import Owner
 
 TTL = 30.0
 CALL_TIMEOUT = 10.0
 WAIT_MOST = 24 * 3600.0  # the longest wait the service allows; a longer one is asked for again
+
+Seconds: TypeAlias = float | timedelta
+_DURATIONS = {"wait", "lease", "max_hold", "lock_delay", "ttl", "call_timeout", "safety_margin"}
+
+
+def to_seconds(value: object, name: str) -> float:
+    """Convert the duration argument `name` to seconds."""
+    if isinstance(value, timedelta):
+        return value.total_seconds()
+    if isinstance(value, Real):
+        return float(value)
+    raise InvalidArgumentError(
+        f"{name}: {value!r} is neither a number of seconds nor a timedelta", field=name
+    )
+
+
+def in_seconds(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Return keyword options with every duration converted to seconds."""
+    return {
+        name: to_seconds(value, name) if name in _DURATIONS and value is not None else value
+        for name, value in options.items()
+    }
 
 
 class Cancel:
@@ -67,10 +97,17 @@ class Options:
     reentrant: bool = True
     metadata: str = ""
     cancel: Cancel | None = None
+    owner: Owner | None = None
+    parent: HandleBase | None = None
+
+    @staticmethod
+    def of(given: Mapping[str, Any]) -> Options:
+        """Build options from the keyword arguments of a public method."""
+        return Options(**in_seconds(given))
 
     def changed(self, **given: Any) -> Options:
         """These options with those that were given."""
-        return replace(self, **given) if given else self
+        return replace(self, **in_seconds(given)) if given else self
 
     @property
     def latch(self) -> Latch | None:

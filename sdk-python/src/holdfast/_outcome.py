@@ -11,7 +11,7 @@ from ._gen.holdfast.v1.types_pb import Grant, Outcome
 from ._hold import Hold, convert_op, release_op
 from ._lowering import raises
 from ._options import Options
-from ._types import CycleStep
+from ._types import CycleStep, Mode
 
 if TYPE_CHECKING:
     from ._session import Session
@@ -104,6 +104,9 @@ class Outcomes:
         op.hold = hold
         if int(out.ended) != 0:
             hold.lose(lost_in(out.ended), _detail(out))
+        for parent, token in op.parents:
+            if hold.depth == 1 and out.grant.token in (token, parent.token):
+                hold.inherit_token(parent)
         self._s.batcher.finish(op, None)
 
     def _running_out(self, op: Op, grant: Grant) -> bool:
@@ -138,12 +141,17 @@ class Outcomes:
 
     def undo(self, op: Op) -> None:
         """Lower a raised conversion whose caller has gone, before the next one may begin."""
+        self.lower(op, op.before)
+
+    def lower(self, op: Op, mode: Mode) -> Op:
+        """Follow a granted conversion with a lowering, which is retried until it succeeds."""
         assert op.hold is not None
-        back = convert_op(op.hold, op.request.name, op.before, Options(wait=0), op.turn)
+        back = convert_op(op.hold, op.request.name, mode, Options(wait=0), op.turn)
         back.abandoned = back.own = True
         self._s.lowerings.begin(back)
         self._s.batcher.enqueue(back)
         self._s.batcher.pump()
+        return back
 
     def forsake(self, op: Op) -> None:
         """The caller of a conversion was cut off: lower it again, if it has come through."""

@@ -5,28 +5,27 @@ from __future__ import annotations
 import inspect
 import logging
 import ssl
-import threading
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from dataclasses import fields
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from typing_extensions import Self, TypedDict
 
 from ._convert import mode_out
 from ._core import Core
-from ._engine import Face, Latch
+from ._engine import Latch
 from ._errors import HoldfastError, LostReason
 from ._handle import check, demand, enter
 from ._hold import Use
-from ._options import Cancel, Config, Options
+from ._options import Cancel, Config, Options, Seconds, in_seconds
+from ._scope import Owner, open_block
+from ._threads import on_callers_hub
 from ._types import Claim, DeadlockAction, Mode, label
-
-H = TypeVar("H")
 
 
 class AcquireOptions(TypedDict, total=False):
-    """The options of an acquire. Times are in seconds.
+    """The options of an acquire. Durations are seconds or `timedelta`.
 
     wait: how long to wait in the queue, up to 24 h; 0 means: try once. Without it an acquire waits
         until it is cancelled.
@@ -35,18 +34,25 @@ class AcquireOptions(TypedDict, total=False):
     max_hold: the grant ends after this long, whatever is renewed.
     lock_delay: keep the names shut for this long if the grant ends uncleanly, up to 60.
     on_deadlock: what else ends if this request is the victim of a deadlock.
-    reentrant: whether a grant that the owner already has may serve this request; True unless given.
+    reentrant: if False, wait like an unrelated caller, even for the caller's own locks and enclosing
+        blocks. Overrides `owner` and `parent`. Default: True (HF-11.5).
+    owner: share locks with every acquire that passes the same `Owner`. Default: the current thread,
+        greenlet or task within the current `contextvars` context.
+    parent: acquire in a new child scope of this handle, in place of the enclosing blocks. The acquire
+        does not wait for the handle, but excludes its other children. Not allowed with `owner`.
     metadata: shown to those who look at the lock, at most 4 KiB.
     cancel: ends the wait from outside.
     """
 
-    wait: float | None
+    wait: Seconds | None
     priority: int
-    lease: float | None
-    max_hold: float | None
-    lock_delay: float
+    lease: Seconds | None
+    max_hold: Seconds | None
+    lock_delay: Seconds
     on_deadlock: DeadlockAction
     reentrant: bool
+    owner: Owner | None
+    parent: HandleBase | None
     metadata: str
     cancel: Cancel | None
 
@@ -54,14 +60,14 @@ class AcquireOptions(TypedDict, total=False):
 class ConvertOptions(TypedDict, total=False):
     """The options of a conversion, as in `AcquireOptions`."""
 
-    wait: float | None
+    wait: Seconds | None
     priority: int
     on_deadlock: DeadlockAction
     cancel: Cancel | None
 
 
 class ClientOptions(TypedDict, total=False):
-    """The options of a client. Times are in seconds.
+    """The options of a client. Durations are seconds or `timedelta`.
 
     namespace: names in different namespaces have nothing to do with each other; "default".
     ttl: how long the session outlives its last renewal, 1 to 86400; 30. Below 5 locks do not survive
@@ -72,17 +78,17 @@ class ClientOptions(TypedDict, total=False):
     safety_margin: count locks as lost this much earlier; 0.
     follow_leader: go to the leader's own address; True. One that is not among the endpoints is
         followed once it has answered a check. Turn it off if all calls have to pass a proxy.
-    tls: for https endpoints; the system's certificates unless given.
+    tls: TLS settings (default: system roots). If set, every endpoint must start with `https://`.
     logger: where the client tells people what they may want to know; the logger "holdfast".
         Its handlers run in the thread that renews the session: give slow ones a `QueueHandler`.
     tracer_provider, meter_provider: of OpenTelemetry; the global ones unless given.
     """
 
     namespace: str
-    ttl: float
+    ttl: Seconds
     metadata: str
-    call_timeout: float
-    safety_margin: float
+    call_timeout: Seconds
+    safety_margin: Seconds
     follow_leader: bool
     tls: ssl.SSLContext | None
     logger: logging.Logger
@@ -90,8 +96,11 @@ class ClientOptions(TypedDict, total=False):
     meter_provider: Any
 
 
-def core_of(endpoints: tuple[str, ...], options: ClientOptions) -> Core:
-    return Core(Config(endpoints=endpoints, **options))
+def core_of(endpoints: tuple[str | Iterable[str], ...], options: ClientOptions) -> Core:
+    urls: list[str] = []
+    for e in endpoints:
+        urls += e if isinstance(e, Iterable) and not isinstance(e, (str, bytes)) else [e]
+    return Core(Config(endpoints=tuple(urls), **in_seconds(options)))
 
 
 class LockBase:
@@ -140,15 +149,20 @@ def options_of(locks: Iterable[LockBase | str], more: AcquireOptions) -> Options
                 for f in fields(Options)
                 if getattr(lock._defaults, f.name) != f.default
             }
-    return Options(**{**given, **more})
+    return Options.of({**given, **more})
 
 
 class HandleBase:
     """A lock that is held. It says when the lock is at risk and when it is lost. May be used from
     any thread or task."""
 
-    def __init__(self, core: Core, use: Use) -> None:
-        self._core, self._use = core, use
+    def __init__(self, core: Core, use: Use, owner: Owner) -> None:
+        self._core, self._use, self._owner = core, use, owner
+
+    @property
+    def owner(self) -> Owner:
+        """The handle's owner. Acquires that pass it as `owner` share all its locks (HF-11.5)."""
+        return self._owner
 
     @property
     def name(self) -> str:
@@ -164,8 +178,10 @@ class HandleBase:
     def token(self) -> int:
         """The fencing token: hand it to the resource with every access (`holdfast.fence`).
 
-        It is greater than that of every earlier grant. A raised conversion brings a new one.
+        It is greater than that of every earlier grant. A raised conversion brings a new one. A child
+        scope that takes its parent's own lock has the parent's token (HF-5.4).
         """
+        self._use.note_thread()
         return self._use.hold.token
 
     @property
@@ -209,16 +225,21 @@ class HandleBase:
         if check(self._core, self._use) is not None:
             return 0.0
         with hold.s.lock:
-            return max(0.0, (hold.usable() - hold.s.clock()) / 1e9)
+            usable = min(h.usable() for h in (hold, *hold.token_parents))
+            return max(0.0, (usable - hold.s.clock()) / 1e9)
 
     def on_lost(self, callback: Callable[[LostReason], object]) -> None:
         """Call back, from the client's own thread, when the lock is lost; soon if it is. The callback
         must be short, and may not wait for anything of the client: that raises `RuntimeError`. What it
-        raises is logged, `SystemExit` too: `sys.exit` ends a program only from its main thread."""
+        raises is logged, `SystemExit` too: `sys.exit` ends a program only from its main thread.
+
+        Under gevent the callback runs in a new greenlet of the main thread instead.
+        """
         hold = self._use.hold
 
         logger = self._core.config.logger
 
+        @on_callers_hub
         def tell() -> None:
             if hold.lost is None:
                 return
@@ -237,6 +258,7 @@ class HandleBase:
         """Call back, as `on_lost` does, each time a renewal becomes overdue; soon if one is."""
         logger, hold = self._core.config.logger, self._use.hold
 
+        @on_callers_hub
         def tell() -> None:
             try:
                 callback()
@@ -250,6 +272,7 @@ class HandleBase:
 
     def _enter(self) -> None:
         enter(self._core, self._use)
+        open_block(self._use, self._owner)
         if self._use.told is not None:
             self._use.told.enter()
 
@@ -277,35 +300,6 @@ class Sign:
 
     def __bool__(self) -> bool:
         return self._latch.is_set()
-
-
-class Entered(Generic[H]):
-    """What is held by an object of a `with` statement, which several threads or tasks may enter:
-    each leaves with its own."""
-
-    def __init__(self, face: Face) -> None:
-        self._face = face
-        self._lock = threading.Lock()
-        self._held: list[tuple[object, H]] = []
-
-    def push(self, held: H) -> None:
-        with self._lock:
-            self._held.append((self._face.owner(), held))
-
-    def mine(self) -> H:
-        with self._lock:
-            return self._held[self._last()][1]
-
-    def pop(self) -> H:
-        with self._lock:
-            return self._held.pop(self._last())[1]
-
-    def _last(self) -> int:
-        me = self._face.owner()
-        for i in reversed(range(len(self._held))):
-            if self._held[i][0] is me:
-                return i
-        return -1  # it is left in another task than it was entered in
 
 
 def demand_function(fn: Callable[..., Any], *, waits: bool) -> None:

@@ -10,7 +10,6 @@ import asyncio
 import contextlib
 import logging
 import random
-import threading
 import weakref
 from collections.abc import Callable, Coroutine
 from typing import Any
@@ -36,6 +35,7 @@ from ._lowering import Lowerings
 from ._outcome import Outcomes
 from ._retry import backoff
 from ._strays import Strays
+from ._threads import native_rlock
 from ._transport import ATTEMPT_TIMEOUT, Clients, Kind, Timing, Transport
 
 MARGIN_LEAST = 50 * 10**6  # ns
@@ -72,7 +72,7 @@ class Session:
         self._margin = int(margin * 1e9)
         self._on_loss = on_loss
 
-        self.lock = threading.RLock()
+        self.lock = native_rlock()
         self.ended: HoldfastError | None = None  # why it is over; None while it lives
         self.over = Latch()
         self.telling: Job[None] | None = None  # that it is given up as lost
@@ -342,7 +342,7 @@ class Session:
 
     def fork(self) -> None:
         """This is the child of a fork: nothing that the parent holds is held here."""
-        self.lock = threading.RLock()
+        self.lock = native_rlock()
         self.at_risk, self.over = Latch(), Latch()
         detail = "this process is a fork of the one that holds it"
         if self.ended is None:

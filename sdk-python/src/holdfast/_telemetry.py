@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import functools
-import threading
 import time
 from typing import TYPE_CHECKING, Any
 
 from ._errors import HoldfastError
+from ._scope import Caller, current_caller
+from ._threads import native_lock
 from ._types import Claim, label
 
 if TYPE_CHECKING:
@@ -124,9 +125,9 @@ class Held:
         self._span = tracer.start_span("holdfast hold")
         self._span.set_attribute("holdfast.lock", hold.name)
         self._span.set_attribute("holdfast.grant", hold.id)
-        self._lock = threading.Lock()
+        self._lock = native_lock()
         self._ended = False
-        self._entered: list[tuple[context.Context, Any]] = []
+        self._entered: list[tuple[context.Context, Any, Caller]] = []
 
     def end(self, why: str) -> None:
         """End the span, once."""
@@ -140,11 +141,11 @@ class Held:
         """Make it the current span."""
         if self._span.is_recording():
             inner = trace.set_span_in_context(self._span)
-            self._entered.append((inner, context.attach(inner)))
+            self._entered.append((inner, context.attach(inner), current_caller()))
 
     def leave(self) -> None:
         """Make the one before current again; but not in another task than that of `enter`."""
         if self._entered:
-            inner, token = self._entered.pop()
-            if context.get_current() is inner:
+            inner, token, caller = self._entered.pop()
+            if context.get_current() is inner and caller is current_caller():
                 context.detach(token)

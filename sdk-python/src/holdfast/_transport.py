@@ -164,7 +164,7 @@ class Reading:
 
 def parse_endpoint(text: str) -> str:
     """Make a base URL of what a person may write: host:port, or a URL without a query."""
-    full = text.strip() if isinstance(text, str) else ""  # a list in place of endpoints, say
+    full = text.strip() if isinstance(text, str) else ""
     if "://" not in full:
         full = "http://" + full
     try:

@@ -113,6 +113,8 @@ class HolderInfo:
     metadata: str
     session_metadata: str
     age: float
+    parent_grant_ids: tuple[int, ...]
+    """IDs of the grants in which this grant is nested, in ascending order (HF-5.4)."""
 
 
 @dataclass(frozen=True)
@@ -194,6 +196,8 @@ class LockEvent:
     stamp: Stamp
     cursor: str
     """Give it to `watch` to resume after this event."""
+    parent_grant_ids: tuple[int, ...]
+    """For `GRANTED`: IDs of the grants in which the grant is nested (HF-5.4)."""
 
 
 @dataclass(frozen=True)

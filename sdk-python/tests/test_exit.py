@@ -1,0 +1,81 @@
+"""Which locks are released when the interpreter exits."""
+
+from __future__ import annotations
+
+import pytest
+
+from conftest import run_python
+from holdfast import Client
+
+SETUP = """
+import asyncio, gc, multiprocessing.util, os, signal, sys, threading, time
+import holdfast
+
+url, name = sys.argv[1:]
+client = holdfast.Client(url, ttl=120)
+main = client.lock(name + "/main").acquire()
+main.on_lost(lambda reason: os._exit(3))
+
+def daemon(step):
+    done = threading.Event()
+    threading.Thread(target=lambda: (step(), done.set(), time.sleep(60)), daemon=True).start()
+    done.wait()
+
+def daemon_waiting_for_main():
+    threading.Thread(target=client.lock(main.name).acquire, daemon=True).start()
+    while not client.get_lock(main.name).waiters:
+        pass
+
+def work():
+    time.sleep(0.3)
+    assert client.get_lock(main.name).holders
+    with client.lock(name + "/work"):
+        pass
+"""
+IN_BLOCK = "daemon(client.lock(name + '/daemon').__enter__)"
+GEVENT = "from gevent import monkey; monkey.patch_all()"
+
+# The end of the program, and the locks that must still be held afterwards.
+CASES = {
+    "end of script": ("", []),
+    "collected client": ("del client, main; gc.collect()", []),
+    "async client": ("asyncio.run(holdfast.AsyncClient(url).lock(name + '/a').acquire())", []),
+    "non-daemon thread": ("threading.Thread(target=work).start()", []),
+    "non-daemon process": (
+        "import warnings; warnings.simplefilter('ignore')\n"
+        "multiprocessing.get_context('fork').Process(target=work).start()",
+        ["main"],
+    ),
+    "atexit handler": ("import atexit; atexit.register(work)", []),
+    "unrelated daemon": ("daemon(lambda: None)", []),
+    "waiting daemon": ("daemon_waiting_for_main()", []),
+    "daemon in a block": (IN_BLOCK + "; daemon_waiting_for_main()", ["daemon"]),
+    "daemon using a handle": ("daemon(main.check)", ["main"]),
+    "daemon in a child scope": (
+        "daemon(client.lock(name + '/daemon', parent=main).acquire)", ["daemon", "main"],
+    ),
+    "forked child": (
+        "import warnings; warnings.simplefilter('ignore')\n"
+        "if os.fork(): os._exit(os.waitstatus_to_exitcode(os.wait()[1]))\n"
+        "client.lock(name + '/child').acquire()",
+        ["main"],
+    ),
+    "gevent: non-daemon thread": ("threading.Thread(target=work).start()", []),
+    "gevent: greenlet in a block": (IN_BLOCK + "; daemon_waiting_for_main()", ["daemon"]),
+}
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_exit(url: str, client: Client, name: str, case: str) -> None:
+    ending, held = CASES[case]
+    run_python((GEVENT if case.startswith("gevent") else "") + SETUP + ending, url, name)
+    left = [lock.name for lock in client.list_locks(name) if lock.name != name]
+    assert left == [f"{name}/{suffix}" for suffix in held]
+
+
+def test_exit_does_not_hang_without_a_server() -> None:
+    run_python("""
+import holdfast.testing
+with holdfast.testing.Server() as server:
+    handle = holdfast.Client(server.url, call_timeout=600).lock("x").acquire()
+""")

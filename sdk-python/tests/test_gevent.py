@@ -1,0 +1,88 @@
+"""The blocking client under gevent. Patching is global, so each program has its own process."""
+
+from __future__ import annotations
+
+import pytest
+
+from conftest import run_python
+
+PATCH = "from gevent import monkey; monkey.patch_all()\n"
+SETUP = """
+import asyncio, os, sys, time, warnings, gevent, gevent.event, holdfast
+url, name = sys.argv[1].replace("127.0.0.1", "localhost"), sys.argv[2]
+client = holdfast.Client(url, ttl=5)
+lock = client.lock(name)
+lock.acquire().release()
+"""
+COUNTER = """
+count = 0
+def increment():
+    global count
+    with lock, lock:
+        seen = count
+        gevent.sleep(0.01)
+        count = seen + 1
+gevent.joinall([gevent.spawn(increment) for _ in range(10)], raise_error=True)
+assert count == 10, count
+"""
+PROGRAMS = {
+    "several clients": """
+def use_another():
+    with holdfast.Client(url, namespace="other") as other, other.lock(name).hold():
+        pass
+with lock.hold():
+    use_another()
+    before = len(os.listdir("/dev/fd"))
+    for _ in range(10):
+        use_another()
+    assert len(os.listdir("/dev/fd")) < before + 10
+""",
+    "no event loop is visible": """
+assert asyncio._get_running_loop() is None  # Django refuses database calls if there is one
+""",
+    "fork": """
+warnings.simplefilter("ignore")
+handle = lock.acquire()
+if (pid := os.fork()) == 0:
+    assert not handle.held and lock.try_acquire() is None
+    client.lock(name + "-child").acquire(wait=20)
+    sys.exit()
+assert os.waitpid(pid, 0)[1] == 0
+assert client.get_lock(name).holders and not client.get_lock(name + "-child").holders
+""",
+    "renewal while a greenlet blocks": """
+with lock.hold() as handle:
+    renewed = handle._use.hold.s.renewed
+    while handle._use.hold.s.renewed == renewed:
+        monkey.get_original("time", "sleep")(0.01)
+        handle.check()
+""",
+    "kill cancels a wait": """
+with lock.hold():
+    waiter = gevent.spawn(lock.acquire)
+    while not client.get_lock(name).waiters:
+        assert not waiter.dead
+    waiter.kill()
+    while client.get_lock(name).waiters:
+        pass
+""",
+    "on_lost can kill a greenlet": """
+handle, worker = lock.acquire(), gevent.spawn(time.sleep, 60)
+handle.on_lost(lambda reason: worker.kill())
+client.admin.revoke_grant(handle.grant_id)
+assert isinstance(worker.get(timeout=20), gevent.GreenletExit)
+""",
+}
+LATE_PATCH = "warnings.simplefilter('ignore')\n" + PATCH
+
+
+@pytest.mark.parametrize(
+    "setup", [PATCH + SETUP, SETUP + LATE_PATCH, SETUP], ids=["patched", "patched late", "unpatched"]
+)
+def test_greenlets_exclude_each_other(url: str, name: str, setup: str) -> None:
+    run_python(setup + COUNTER, url, name)
+
+
+@pytest.mark.parametrize("case", PROGRAMS)
+def test_patched(url: str, name: str, case: str) -> None:
+    run_python(PATCH + SETUP + PROGRAMS[case], url, name)

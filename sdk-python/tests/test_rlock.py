@@ -1,0 +1,84 @@
+"""The threading.RLock view."""
+
+from __future__ import annotations
+
+import asyncio
+import importlib.util
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
+
+import pytest
+
+import holdfast
+from conftest import eventually, run_python
+from holdfast import Client
+
+# Runs in its own process, because the suite counts threads and reaps child processes.
+SUITE = """
+import importlib, sys, unittest, uuid, holdfast
+client = holdfast.Client(sys.argv[1])
+client.session_id()
+
+class Tests(importlib.import_module(sys.argv[2]).RLockTests):
+    def locktype(self):
+        return client.lock(uuid.uuid4().hex).as_rlock()
+
+result = unittest.TextTestRunner(sys.stdout).run(unittest.TestLoader().loadTestsFromTestCase(Tests))
+assert result.wasSuccessful() and result.testsRun >= 10 and not result.skipped
+"""
+# Some distributions ship Python without its test suite. gevent includes an older copy of the module.
+HAS_SUITE = importlib.util.find_spec("test") and importlib.util.find_spec("test.lock_tests")
+
+
+@pytest.mark.parametrize("module", ["test.lock_tests" if HAS_SUITE else "gevent.tests.lock_tests"])
+def test_cpython_lock_tests(url: str, module: str) -> None:
+    run_python(SUITE, url, module)
+
+
+def test_condition_releases_and_restores_every_level(client: Client, name: str) -> None:
+    lock = client.lock(name).as_rlock()
+    condition = threading.Condition(lock)
+
+    def notify() -> None:
+        with condition:
+            condition.notify()
+
+    with ThreadPoolExecutor() as pool, condition, condition:
+        pool.submit(notify)
+        assert condition.wait(20)
+        assert lock.locked()
+    assert not lock.locked()
+
+
+def test_loss_is_reported(client: Client, name: str) -> None:
+    lock = client.lock(name).as_rlock()
+    lock.acquire()
+    client.admin.revoke_grant(lock.handle.grant_id)
+    assert lock.handle.lost.wait(20)
+    for call in (lock.acquire, lock.release):
+        with pytest.raises(holdfast.LostError):
+            call()
+    assert lock.acquire(timeout=timedelta(seconds=20))
+
+
+async def test_other_tasks_and_threads_wait(client: Client, name: str) -> None:
+    lock = client.lock(name, owner=holdfast.Owner()).as_rlock()
+
+    async def attempt() -> bool:
+        return lock.acquire(False)
+
+    with lock:
+        assert not await asyncio.create_task(attempt())
+        assert not await asyncio.to_thread(lock.acquire, False)
+
+
+def test_deadlock_victim(client: Client, name: str) -> None:
+    left, right = client.lock(f"{name}/left"), client.lock(f"{name}/right")
+    with ThreadPoolExecutor(1) as pool, left.as_rlock():
+        pool.submit(right.acquire).result()
+        pool.submit(left.acquire, priority=1)
+        eventually(lambda: client.get_lock(f"{name}/left").waiters)
+        assert not right.as_rlock().acquire(timeout=60)
+        with pytest.raises(holdfast.DeadlockVictimError):
+            right.as_rlock().acquire()

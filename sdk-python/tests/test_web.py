@@ -1,0 +1,108 @@
+"""Concurrent requests to real web servers increment a counter under one shared Lock object."""
+
+from __future__ import annotations
+
+import contextlib
+import http.client
+import os
+import socket
+import subprocess
+import sys
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+from holdfast import Client
+
+REQUESTS = 24
+COMMON = """
+import os, pathlib, time, holdfast
+name = os.environ["LOCK_NAME"]
+client = holdfast.Client(os.environ["HOLDFAST_ENDPOINTS"], ttl=120)
+lock = client.lock(name + "/counter", wait=30)
+
+def increment():
+    path = pathlib.Path("counter")
+    count = int(path.read_text()) + 1
+    time.sleep(0.01)
+    path.write_text(str(count))
+    return count
+"""
+WSGI = COMMON + """
+startup = client.lock(name + "/startup").shared().acquire()
+
+def app(environ, start_response):
+    with lock, lock:
+        count = increment()
+    start_response("200 OK", [])
+    return [str(count).encode()]
+"""
+FASTAPI = COMMON + """
+from fastapi import Depends, FastAPI
+app = FastAPI()
+
+def locked():
+    with lock as handle:
+        yield handle
+
+@app.get("/")
+def endpoint(handle=Depends(locked)):
+    count = increment()
+    with lock.hold(parent=handle):
+        handle.check()
+    return count
+"""
+
+
+@contextlib.contextmanager
+def serve(directory: Path, source: str, command: str, url: str, name: str) -> Iterator[int]:
+    (directory / "app.py").write_text(source)
+    (directory / "counter").write_text("0")
+    log = directory / "log"
+    with socket.create_server(("127.0.0.1", 0)) as listener, log.open("w") as output:
+        port, fd = listener.getsockname()[1], listener.fileno()
+        process = subprocess.Popen(
+            [sys.executable, "-m", *command.format(fd=fd).split(), "app:app"],
+            env={**os.environ, "HOLDFAST_ENDPOINTS": url, "LOCK_NAME": name, "HOME": str(directory)},
+            cwd=directory, pass_fds=[fd], stdout=output, stderr=output,
+        )
+    try:
+        yield port
+    finally:
+        process.terminate()
+        try:
+            process.wait(60)
+        finally:
+            process.kill()
+            sys.stderr.write(log.read_text())
+    assert "Traceback" not in log.read_text()
+
+
+def assert_requests_exclude_each_other(port: int) -> None:
+    def get(_: int) -> int:
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as c:
+            c.request("GET", "/")
+            return int(c.getresponse().read())
+
+    with ThreadPoolExecutor(8) as pool:
+        assert sorted(pool.map(get, range(REQUESTS))) == list(range(1, REQUESTS + 1))
+
+
+@pytest.mark.parametrize("preload", ["", "--preload"])
+@pytest.mark.parametrize("worker", ["sync", "gthread --threads 4", "gevent"])
+def test_gunicorn(
+    url: str, client: Client, name: str, tmp_path: Path, worker: str, preload: str
+) -> None:
+    command = f"gunicorn --bind fd://{{fd}} --workers 2 --worker-class {worker} {preload}"
+    with serve(tmp_path, WSGI, command, url, name) as port:
+        assert_requests_exclude_each_other(port)
+        assert client.get_lock(f"{name}/startup").holders
+    assert not client.get_lock(name).holders
+
+
+def test_fastapi_sync_dependency(url: str, client: Client, name: str, tmp_path: Path) -> None:
+    with serve(tmp_path, FASTAPI, "uvicorn --fd {fd}", url, name) as port:
+        assert_requests_exclude_each_other(port)
+    assert not client.get_lock(name).holders
