@@ -375,6 +375,9 @@ func (t *Table) resolve(namespace string) bool {
 	}
 	for _, g := range t.Grants {
 		if victim.Command.ReleaseOwner && victim.nestedIn(g) && g.Session == victim.Session {
+			if r := find(t.Order, func(r *Request) bool { return r.Converts == g }); r != nil {
+				t.finish(r, Result{Outcome: "CANCELLED", Ended: "DEADLOCK_VICTIM"})
+			}
 			t.endLater(g, "DEADLOCK_VICTIM", "")
 		}
 	}

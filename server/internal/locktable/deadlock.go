@@ -240,11 +240,7 @@ func (t *Table) abort(sp *space, bearers []bearer, steps []CycleStep) {
 	t.finish(victim, Result{Outcome: DeadlockVictim, Cycle: steps})
 	if victim.onDeadlock == ReleaseOwner {
 		t.releaseOwner(o)
-		for g := range t.liveGrants(victim.parents) {
-			if g.of == victim.session {
-				t.condemn(g, VictimReleased, "")
-			}
-		}
+		t.releaseParents(victim)
 	}
 }
 

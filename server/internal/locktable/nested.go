@@ -189,6 +189,21 @@ func (r *request) firstBlockedByParents() *request {
 	return first
 }
 
+// releaseParents ends a deadlock victim's parents in its own session (HF-8.4). Their waiting conversions
+// are cancelled immediately, because one of them may be the command that is being applied.
+func (t *Table) releaseParents(victim *request) {
+	for g := range t.liveGrants(victim.parents) {
+		if g.of != victim.session {
+			continue
+		}
+		if r := g.convert; r != nil && r.inOrder() {
+			t.decide(r, Cancelled, VictimReleased, "")
+			t.conclude(r)
+		}
+		t.condemn(g, VictimReleased, "")
+	}
+}
+
 // addChild indexes a waiter under each of its parents.
 func (sp *space) addChild(r *request) {
 	for _, id := range r.parents {
