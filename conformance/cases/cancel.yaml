@@ -38,9 +38,23 @@ cases:
       - B: acquire orders/42 -> queued $w
       - fault B cancel delay=500ms
       - B: cancel $w
+      - await $w -> CANCELLED # before the release: until B has noticed the cancel, it may still accept the grant
       - A: release $a -> ok
-      - await $w -> CANCELLED
       - server lock orders/42 within=10s -> no holder; no waiter
+      - C: try orders/42 -> granted
+
+  - name: a grant made while its cancelled caller is unreachable is released
+    clauses: [HF-4.9, HF-7.5]
+    story:
+      - A: acquire orders/42 -> granted $a
+      - B: acquire orders/42 -> queued $w
+      - freeze B
+      - B: cancel $w
+      - await $w -> CANCELLED
+      - A: release $a -> ok
+      - server lock orders/42 -> 1 holder session=B
+      - heal B
+      - server lock orders/42 within=15s -> no holder; no waiter
       - C: try orders/42 -> granted
 
   - name: a cancel whose answer is lost has its effect

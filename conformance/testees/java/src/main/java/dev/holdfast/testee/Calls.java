@@ -39,6 +39,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
@@ -50,7 +51,7 @@ final class Calls {
   final AtomicInteger unhandled = new AtomicInteger();
   private final Main testee;
   private final Map<String, Held> handles = new ConcurrentHashMap<>();
-  private final Map<Long, Runnable> stops = new ConcurrentHashMap<>(); // what ends a command that waits
+  private final Map<Long, CompletableFuture<Void>> cancels = new ConcurrentHashMap<>(); // completed by Cancel
   private final Map<Long, CountDownLatch> steps = new ConcurrentHashMap<>(); // of runs
   private final Guard guard = new Guard();
 
@@ -75,6 +76,7 @@ final class Calls {
 
   /** Says which thread a command is for. What is locked by a view is unlocked by the thread that did it. */
   Executor begin(Command c) {
+    cancels.put(c.getId(), new CompletableFuture<>()); // before the next command is read, so that no Cancel is lost
     String handle = switch (c.getActionCase()) {
       case RELEASE -> c.getRelease().getHandle();
       case RENEW -> c.getRenew().getHandle();
@@ -99,7 +101,7 @@ final class Calls {
   }
 
   void end(Command c) {
-    stops.remove(c.getId());
+    cancels.remove(c.getId());
     steps.remove(c.getId());
   }
 
@@ -127,13 +129,13 @@ final class Calls {
       });
       case CONVERT -> done = with(c.getConvert().getHandle(), h -> convert(c.getId(), h, c.getConvert()));
       case CHECK -> done = with(c.getCheck().getHandle(), h -> { });
-      case CANCEL -> stops.getOrDefault(c.getCancel().getCommand(), () -> { }).run();
+      case CANCEL -> cancels.getOrDefault(c.getCancel().getCommand(), new CompletableFuture<>()).complete(null);
       case LOOK -> {
         Opened in = clients.get(c.getLook().getClient());
         done.addAllRows(Rows.look(in.client, in.async(), c.getLook()));
       }
       case WATCH -> done = Rows.watch(clients.get(c.getWatch().getClient()).client, c.getWatch(),
-          stop -> stops.put(c.getId(), stop),
+          cancels.get(c.getId())::thenRun,
           row -> testee.push(EventKind.EVENT_KIND_ROW, Event.newBuilder().setCommand(c.getId()).setRow(row)));
       case RUN -> done = run(c.getId(), c.getRun());
       case PROCEED -> steps.get(c.getProceed().getCommand()).countDown();
@@ -264,27 +266,28 @@ final class Calls {
 
   /** What comes of a future, which the command's cancel or the end of the caller's patience ends. */
   private <T> T outcome(long id, long deadline, CompletableFuture<T> future) throws Exception {
-    stops.put(id, () -> future.cancel(true));
+    cancels.get(id).thenRun(() -> future.cancel(true));
     return (deadline < 0 ? future : future.orTimeout(deadline, TimeUnit.MILLISECONDS)).get();
   }
 
   /** What comes of a call that blocks, which an interruption ends. */
   private <T> T interruptible(long id, long deadline, Callable<T> call) throws Exception {
     Thread me = Thread.currentThread();
-    CompletableFuture<Void> over = new CompletableFuture<>();
+    Semaphore running = new Semaphore(1); // keeps a late interrupt from reaching the thread's next command
     Runnable stop = () -> {
-      if (!over.isDone()) {
+      if (running.tryAcquire()) {
         me.interrupt();
+        running.release();
       }
     };
-    stops.put(id, stop);
+    cancels.get(id).thenRun(stop);
     if (deadline >= 0) {
       CompletableFuture.delayedExecutor(deadline, TimeUnit.MILLISECONDS).execute(stop);
     }
     try {
       return call.call();
     } finally {
-      over.complete(null);
+      running.acquireUninterruptibly();
     }
   }
 
