@@ -1,8 +1,7 @@
 /** The client of Holdfast, a distributed lock service. Begin with {@link dev.holdfast.Holdfast}. */
 module dev.holdfast.client {
   requires com.google.protobuf;
-  requires io.github.resilience4j.circuitbreaker;
-  requires io.github.resilience4j.core;
+  requires dev.failsafe.core;
   requires io.grpc;
   requires transitive java.sql;
   requires static io.opentelemetry.api;

@@ -1,102 +1,87 @@
 package dev.holdfast.internal;
 
-import io.github.resilience4j.circuitbreaker.CircuitBreaker;
-import io.github.resilience4j.circuitbreaker.CircuitBreakerConfig;
-import io.github.resilience4j.circuitbreaker.CircuitBreakerConfig.SlidingWindowType;
+import dev.failsafe.CircuitBreaker;
 import java.time.Duration;
-import java.time.Instant;
-import java.time.ZoneId;
-import java.time.ZoneOffset;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.BiConsumer;
 
 /**
- * A circuit breaker for one endpoint (HF-11.8): five failures in a row open it, and after two seconds one
- * probe at a time is let through. Counting and timing are resilience4j's; added here is that attempts from
- * before the last change of state say nothing any more.
+ * A circuit breaker for one endpoint (HF-11.8): five consecutive failures open it, and after two seconds it allows
+ * one probe at a time. Failsafe keeps the state and the count. This class adds the client's clock and excluded
+ * attempts, and ignores attempts that began before the last state change. It is thread-safe.
  */
 final class Breaker {
   static final int FAILURES = 5;
   static final Duration OPEN_FOR = Duration.ofSeconds(2);
 
-  private final CircuitBreaker steps;
-  private final AtomicLong generation = new AtomicLong();
+  private final CircuitBreaker<Object> circuit =
+      CircuitBreaker.builder().withFailureThreshold(FAILURES).withSuccessThreshold(1).build();
+  private final ReentrantLock lock = new ReentrantLock();
+  private final Clock clock;
+  private final BiConsumer<String, String> changed;
+  private long generation;
+  private long changedAt;
+  private boolean probing;
 
   /** An attempt that was allowed. It must be reported once. */
   final class Attempt {
-    private final long begun = generation.get();
+    private final long begun = generation;
 
     void report(Verdict verdict) {
-      if (begun != generation.get()) {
-        return;
-      }
-      switch (verdict) {
-        case SUCCESS -> steps.onSuccess(0, TimeUnit.NANOSECONDS);
-        case FAILURE -> steps.onError(0, TimeUnit.NANOSECONDS, FAILED);
-        case EXCLUDED -> steps.releasePermission();
+      lock.lock();
+      try {
+        if (begun != generation) {
+          return;
+        }
+        probing = false;
+        if (verdict != Verdict.EXCLUDED) {
+          update(verdict == Verdict.SUCCESS ? circuit::recordSuccess : circuit::recordFailure);
+        }
+      } finally {
+        lock.unlock();
       }
     }
   }
 
-  private static final Exception FAILED = new Exception("the attempt failed");
-
-  Breaker(String name, Clock clock, BiConsumer<String, String> changed) {
-    steps = CircuitBreaker.of(name, CircuitBreakerConfig.custom()
-        .slidingWindow(FAILURES, FAILURES, SlidingWindowType.COUNT_BASED)
-        .failureRateThreshold(100)
-        .waitDurationInOpenState(OPEN_FOR)
-        .permittedNumberOfCallsInHalfOpenState(1)
-        .writableStackTraceEnabled(false)
-        .currentTimestampFunction(c -> clock.now(), TimeUnit.NANOSECONDS)
-        .clock(new Ticks(clock))
-        .build());
-    steps.getEventPublisher().onStateTransition(e -> {
-      generation.incrementAndGet();
-      changed.accept(name(e.getStateTransition().getFromState()),
-          name(e.getStateTransition().getToState()));
-    });
+  /** The listener receives the old and the new state. It must not block. */
+  Breaker(Clock clock, BiConsumer<String, String> changed) {
+    this.clock = clock;
+    this.changed = changed;
   }
 
   /** Asks to make an attempt; null if it is not allowed. */
   Attempt allow() {
-    return steps.tryAcquirePermission() ? new Attempt() : null;
+    lock.lock();
+    try {
+      if (circuit.isOpen() && clock.now() - changedAt > OPEN_FOR.toNanos()) {
+        update(circuit::halfOpen);
+      }
+      if (circuit.isOpen() || probing) {
+        return null;
+      }
+      probing = circuit.isHalfOpen();
+      return new Attempt();
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  private void update(Runnable step) {
+    String before = state();
+    step.run();
+    if (!before.equals(state())) {
+      generation++;
+      changedAt = clock.now();
+      changed.accept(before, state());
+    }
   }
 
   /** {@code closed}, {@code open} or {@code half-open}. */
   String state() {
-    return name(steps.getState());
-  }
-
-  private static String name(CircuitBreaker.State state) {
-    return switch (state) {
+    return switch (circuit.getState()) {
       case CLOSED -> "closed";
       case HALF_OPEN -> "half-open";
-      default -> "open";
+      case OPEN -> "open";
     };
-  }
-
-  /** The client's clock in the shape that resilience4j wants: its instants are no dates. */
-  private static final class Ticks extends java.time.Clock {
-    private final Clock clock;
-
-    Ticks(Clock clock) {
-      this.clock = clock;
-    }
-
-    @Override
-    public Instant instant() {
-      return Instant.ofEpochSecond(0, clock.now());
-    }
-
-    @Override
-    public ZoneId getZone() {
-      return ZoneOffset.UTC;
-    }
-
-    @Override
-    public java.time.Clock withZone(ZoneId zone) {
-      return this;
-    }
   }
 }

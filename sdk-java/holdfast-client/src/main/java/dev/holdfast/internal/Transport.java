@@ -56,7 +56,7 @@ final class Transport implements Calls {
   Node node(Endpoint endpoint) {
     lock.lock();
     try {
-      return known.computeIfAbsent(endpoint, e -> new Node(e, new Breaker(e.toString(), clock,
+      return known.computeIfAbsent(endpoint, e -> new Node(e, new Breaker(clock,
           (from, to) -> Log.soon(System.Logger.Level.INFO,
               "circuit breaker of " + e + ": " + to + ", was " + from, null)), config));
     } finally {

@@ -63,7 +63,7 @@ class BreakerTest {
 
   private static void run(JsonObject vector) {
     AtomicLong now = new AtomicLong();
-    Breaker breaker = new Breaker("test", now::get, (from, to) -> { });
+    Breaker breaker = new Breaker(now::get, (from, to) -> { });
     Map<String, Breaker.Attempt> attempts = new HashMap<>();
     for (JsonElement element : vector.getAsJsonArray("steps")) {
       JsonObject step = element.getAsJsonObject();
