@@ -2,6 +2,8 @@ package dev.holdfast;
 
 import dev.holdfast.internal.Client;
 import dev.holdfast.internal.Config;
+import dev.holdfast.internal.GrpcVersions;
+import dev.holdfast.internal.Segments;
 import io.opentelemetry.api.OpenTelemetry;
 import java.time.Duration;
 import java.util.List;
@@ -31,6 +33,17 @@ public final class Holdfast {
    */
   public static HoldfastClient connect(String... endpoints) {
     return builder().endpoints(endpoints).build();
+  }
+
+  /**
+   * Escapes any string, such as a URL or a file path, into one valid segment of a lock name. All SDKs and the CLI give
+   * the same result (HF-1.5).
+   *
+   * @param text any string, including an empty one
+   * @return the percent-encoded text, shortened with a SHA-256 hash if it would exceed 200 bytes
+   */
+  public static String escapeSegment(String text) {
+    return Segments.escape(Objects.requireNonNull(text, "text"));
   }
 
   /** Makes clients. Not for several threads at a time. */
@@ -132,24 +145,26 @@ public final class Holdfast {
     }
 
     /**
-     * Who may sign the certificates of https endpoints.
+     * Sets the CAs used to verify the server. Every endpoint must then start with {@code https://} (HF-11.11).
      *
      * @param managers those of the system unless given
      * @return this
      */
     public Builder trustManagers(TrustManager... managers) {
       config.trust = List.of(managers);
+      config.tls = true;
       return this;
     }
 
     /**
-     * What to show to https endpoints that ask who calls.
+     * Sets the client certificate. Every endpoint must then start with {@code https://} (HF-11.11).
      *
      * @param managers none unless given
      * @return this
      */
     public Builder keyManagers(KeyManager... managers) {
       config.keys = List.of(managers);
+      config.tls = true;
       return this;
     }
 
@@ -182,8 +197,10 @@ public final class Holdfast {
      *
      * @return the client
      * @throws dev.holdfast.errors.InvalidArgumentException if an option is out of range
+     * @throws IllegalStateException if the application's gRPC libraries have mismatched versions
      */
     public HoldfastClient build() {
+      GrpcVersions.check();
       return new Client(config.copy());
     }
   }

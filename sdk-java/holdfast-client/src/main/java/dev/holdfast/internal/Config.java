@@ -28,6 +28,8 @@ public final class Config {
   public boolean followLeader = true;
   public List<TrustManager> trust = List.of();
   public List<KeyManager> keys = List.of();
+  /** Whether a TLS option was set, even to an empty list. */
+  public boolean tls;
   /** Null for threads of the client's own. */
   public Executor executor;
   /** An OpenTelemetry; null for the global one. The type is not named: its API may not be there. */
@@ -56,6 +58,7 @@ public final class Config {
     c.followLeader = followLeader;
     c.trust = trust;
     c.keys = keys;
+    c.tls = tls;
     c.executor = executor;
     c.openTelemetry = openTelemetry;
     c.clock = clock;
@@ -67,6 +70,13 @@ public final class Config {
     if (endpoints.isEmpty()) {
       throw Reason.INVALID_ARGUMENT.exception(new Details().message("endpoints: none given")
           .field("endpoints", "").hint("endpoint(\"http://127.0.0.1:7480\")"));
+    }
+    for (String endpoint : endpoints) {
+      if (tls && !Endpoint.parse(endpoint).secure()) {
+        throw Reason.INVALID_ARGUMENT.exception(new Details()
+            .message("endpoints: \"" + endpoint + "\" would connect in plaintext, but TLS options are set")
+            .field("endpoints", "must start with https://"));
+      }
     }
     if (ttl.isNegative() || ttl.isZero()) {
       throw Reason.INVALID_TTL.exception(

@@ -35,6 +35,7 @@ import java.io.ObjectOutputStream;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.EnumSet;
+import java.util.List;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicLong;
@@ -222,5 +223,16 @@ class PureTest {
     long a = clock.now();
     long b = clock.now();
     assertTrue(a >= 0 && b >= a);
+  }
+
+  /** HF-11.11. */
+  @Test
+  void tlsOptionsRejectPlaintextEndpoints() {
+    for (String plaintext : List.of("127.0.0.1:1", "http://127.0.0.1:1")) {
+      for (Holdfast.Builder b : List.of(Holdfast.builder().trustManagers(), Holdfast.builder().keyManagers())) {
+        b.endpoint("https://127.0.0.1:1").build().close();
+        assertEquals("endpoints", assertThrows(InvalidArgumentException.class, b.endpoint(plaintext)::build).field());
+      }
+    }
   }
 }
