@@ -7,7 +7,7 @@ import java.util.Optional;
 /**
  * The options of an acquire or a conversion. Immutable: each method returns changed options.
  *
- * <p>A conversion takes note of the wait limit, the priority and the deadlock action.
+ * <p>A conversion takes note of the wait limit, the priority, the deadlock action and the parent.
  */
 public final class AcquireOptions {
   private static final AcquireOptions DEFAULTS = new AcquireOptions(new Values());
@@ -29,6 +29,7 @@ public final class AcquireOptions {
     boolean reentrant = true;
     String metadata = "";
     Owner owner;
+    Handle parent;
     Duration detachedTtl;
     String nonce = "";
 
@@ -126,8 +127,9 @@ public final class AcquireOptions {
   }
 
   /**
-   * Whether the owner may be given a lock that it holds already. If not, that is a
-   * {@link dev.holdfast.errors.HeldException}.
+   * With {@code false}, the acquire has a new owner and no parent, and waits like an unrelated caller, even for a lock
+   * of the calling thread. Later acquires of the thread do not re-enter it. This overrides {@link #owner(Owner)} and
+   * {@link #parent(Handle)} (HF-11.5).
    *
    * @param reentrant true unless given
    * @return the changed options
@@ -148,7 +150,7 @@ public final class AcquireOptions {
   }
 
   /**
-   * For whom the lock is acquired.
+   * Sets an explicit owner. All acquires that name it share its locks, on whichever thread they run (HF-11.5).
    *
    * @param owner an owner of the same client; the calling thread, or for asynchronous calls a new owner,
    *     unless given
@@ -157,6 +159,29 @@ public final class AcquireOptions {
   public AcquireOptions owner(Owner owner) {
     Objects.requireNonNull(owner, "owner");
     return with(c -> c.owner = owner);
+  }
+
+  /**
+   * Opens a new child scope of a handle, for a task that works under that lock on another thread (HF-11.5).
+   *
+   * <p>The acquire does not wait for the parent, for handles that the parent's owner acquired before it, or for their
+   * parents. It waits for everyone else, including other children of the same parent. Released and lost handles are
+   * ignored. If a parent covers the whole request, the child inherits its token and is lost with it.
+   *
+   * <p>The child does not belong to the calling thread. To nest further, pass the child's handle to this method, or
+   * its {@link Handle#owner} to {@link #owner(Owner)}.
+   *
+   * <p>A child that converts an enclosing handle passes its own handle here, so that it does not wait for itself.
+   *
+   * <p>The acquire throws {@link dev.holdfast.errors.InvalidArgumentException} if it also has an explicit owner, if it
+   * is detached, or if the parent belongs to another client.
+   *
+   * @param parent the enclosing handle (default: none)
+   * @return the changed options
+   */
+  public AcquireOptions parent(Handle parent) {
+    Objects.requireNonNull(parent, "parent");
+    return with(c -> c.parent = parent);
   }
 
   /**
@@ -261,6 +286,15 @@ public final class AcquireOptions {
    */
   public Optional<Owner> owner() {
     return Optional.ofNullable(v.owner);
+  }
+
+  /**
+   * The handle in which the acquire is nested.
+   *
+   * @return empty unless given
+   */
+  public Optional<Handle> parent() {
+    return Optional.ofNullable(v.parent);
   }
 
   /**

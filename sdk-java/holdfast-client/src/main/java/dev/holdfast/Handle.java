@@ -52,7 +52,8 @@ public interface Handle extends AutoCloseable {
   long sessionId();
 
   /**
-   * For whom the lock is held. What is acquired for the same owner never waits for this.
+   * For whom the lock is held. What is acquired for the same owner never waits for this,
+   * and has the same {@linkplain AcquireOptions#parent(Handle) parents}.
    *
    * @return the owner
    */
@@ -141,7 +142,10 @@ public interface Handle extends AutoCloseable {
   @Override
   void close();
 
-  /** Raises the deadline of the lease. Locks without a lease are renewed by themselves. */
+  /**
+   * Raises the deadline of the lease, and that of a parent whose token this handle inherited (HF-11.5). Locks without a
+   * lease are renewed by themselves.
+   */
   void renew();
 
   /**
@@ -191,6 +195,9 @@ public interface Handle extends AutoCloseable {
   /**
    * Changes the mode of one name. It waits if others are in the way, keeping the old mode meanwhile. While other
    * handles of the owner share the lock, nothing is lowered: they rely on it.
+   *
+   * <p>A conversion between S and IX goes through SIX, so a cancelled one never gives up the old mode. Once SIX is
+   * granted, it can no longer be cancelled and reports success (HF-11.5).
    *
    * @param name one of the names of the handle
    * @param mode its new mode

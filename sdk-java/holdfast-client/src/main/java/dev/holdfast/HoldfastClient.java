@@ -69,6 +69,9 @@ public interface HoldfastClient extends AutoCloseable {
    * to begin anew. Within another {@code run} that is left to the outermost one. If the thread holds a lock
    * from outside, which the run cannot release, the exception is thrown.
    *
+   * <p>The victim may be a {@linkplain AcquireOptions#parent(Handle) child scope}, and its exception may be the cause
+   * of the one thrown. Children on other threads must close their own handles.
+   *
    * @param work what to do
    * @param <T> what it returns
    * @return what it returned

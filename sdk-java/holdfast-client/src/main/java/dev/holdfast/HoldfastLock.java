@@ -59,13 +59,19 @@ public interface HoldfastLock {
   AcquireOptions options();
 
   /**
-   * Waits until the lock is held, for the calling thread unless the options name an owner.
+   * Waits until the lock is held, for the calling thread unless the options name an owner or a parent.
    *
    * <p>What the owner holds already is re-entered without a call. While nobody can be reached it goes on
    * trying; but if there is no session yet and none can be opened within the call timeout, it fails.
    * Interrupting the thread cancels the wait.
    *
+   * <p>Close the handle before the current task ends. For a handle that outlives a task on a pooled thread, use
+   * {@link #acquireAsync()} or {@link AcquireOptions#reentrant(boolean) reentrant(false)}, so that the thread's next
+   * task cannot re-enter it (HF-11.5).
+   *
    * @return the handle: close it to release the lock
+   * @throws dev.holdfast.errors.HeldException if a ForkJoinPool worker runs the caller inside another task that holds
+   *     the lock, so that waiting would never end
    * @throws dev.holdfast.errors.WaitLimitException if the wait limit passed
    * @throws dev.holdfast.errors.WaitCancelledException if the thread was interrupted, and still is
    * @throws dev.holdfast.errors.HoldfastException for everything else

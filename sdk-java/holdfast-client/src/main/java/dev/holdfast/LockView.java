@@ -11,6 +11,13 @@ import java.util.concurrent.locks.Lock;
  * meanwhile; so does locking this view again before that. Any view of the same names and modes unlocks it.
  * {@code tryLock} waits for 24 hours at most; if nobody answers, it throws
  * {@link dev.holdfast.errors.UnavailableException} a call timeout after its time. There are no conditions.
+ *
+ * <p>If a wait is aborted to break a deadlock (HF-8.4), {@code tryLock(time, unit)} returns false, possibly before its
+ * time has elapsed. {@code lock} and {@code lockInterruptibly} throw
+ * {@link dev.holdfast.errors.DeadlockVictimException}.
+ *
+ * <p>With {@link AcquireOptions#parent(Handle)}, each thread is one child scope of that parent. An explicit owner or
+ * {@code reentrant(false)} in the lock's options replaces ownership by the thread.
  */
 public interface LockView extends Lock {
   /**

@@ -95,7 +95,8 @@ class SeeingTest {
 
   @Test
   void anOwnerThatLeadsIsNotElectedAgain() {
-    Election election = client.election(name(), AcquireOptions.defaults().owner(client.newOwner()));
+    Election election = client.election(name(),
+        AcquireOptions.defaults().owner(client.newOwner()).waitLimit(Duration.ZERO));
     Handle lead = election.campaign("one");
     assertThrows(HeldException.class, () -> election.campaign("two"));
     lead.release();

@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import dev.holdfast.errors.DeadlockVictimException;
 import dev.holdfast.errors.LostException;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
@@ -141,6 +142,22 @@ class ViewsTest {
       throw new AssertionError("it was lost");
     } catch (LostException | dev.holdfast.errors.NotHolderException e) {
       assertTrue(e.getMessage().contains(name) || e.getMessage().contains("grant"));
+    }
+  }
+
+  @Test
+  void timedTryLockReturnsFalseForDeadlockVictim() throws Exception {
+    String name = name();
+    Lock mine = client.lock(name).asLock();
+    mine.lock();
+    try (Handle theirs = client.lock(name()).acquireAsync().get()) {
+      var rival = client.lock(name).acquireAsync(AcquireOptions.defaults().owner(theirs.owner()));
+      eventually("the rival waits", () -> client.getLock(name).waitersTotal() == 1);
+      Lock wanted = client.lock(theirs.name()).asLock();
+      assertThrows(DeadlockVictimException.class, wanted::lock);
+      assertFalse(wanted.tryLock(1, TimeUnit.MINUTES));
+      mine.unlock();
+      rival.get().close();
     }
   }
 }

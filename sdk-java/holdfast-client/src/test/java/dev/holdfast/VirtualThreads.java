@@ -45,11 +45,25 @@ final class VirtualThreads {
         t.join(TimeUnit.SECONDS.toMillis(60));
       }
       interrupt(client);
+      children(client);
     }
     if (!failures.isEmpty() || tokens.size() != THREADS) {
       throw new IllegalStateException(tokens.size() + " threads held a lock", failures.peek());
     }
     return tokens.size() + (isThere() ? " virtual" : " platform") + " threads";
+  }
+
+  /** A thread inherits nothing from its creator or from earlier threads on its carrier, unless it names a parent. */
+  private static void children(HoldfastClient client) throws InterruptedException {
+    HoldfastLock lock = client.lock("virtual/job");
+    HoldfastLock child = lock.with(AcquireOptions.defaults().parent(lock.acquire()));
+    List<Boolean> entered = new ArrayList<>();
+    for (HoldfastLock attempt : List.of(lock, child, child)) {
+      start(() -> entered.add(attempt.tryAcquire().isPresent())).join();
+    }
+    if (!entered.equals(List.of(false, true, false))) {
+      throw new IllegalStateException("only the first child may enter: " + entered);
+    }
   }
 
   private static void interrupt(HoldfastClient client) throws InterruptedException {

@@ -2,6 +2,7 @@ package dev.holdfast.info;
 
 import dev.holdfast.Mode;
 import java.time.Duration;
+import java.util.List;
 
 /**
  * A grant on one name.
@@ -14,6 +15,7 @@ import java.time.Duration;
  * @param metadata its metadata
  * @param sessionMetadata metadata of the session
  * @param age time since it was granted
+ * @param parentGrantIds IDs of the grants in which this grant is nested, in ascending order (HF-5.4)
  */
 public record HolderInfo(
     long sessionId,
@@ -23,4 +25,5 @@ public record HolderInfo(
     GrantInfo grant,
     String metadata,
     String sessionMetadata,
-    Duration age) {}
+    Duration age,
+    List<Long> parentGrantIds) {}

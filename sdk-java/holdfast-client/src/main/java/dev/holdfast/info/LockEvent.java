@@ -21,6 +21,7 @@ import java.util.Optional;
  * @param detail an operator's reason
  * @param stamp where it happened
  * @param cursor to resume after this event
+ * @param parentGrantIds with {@link Kind#GRANTED}: IDs of the grants in which the grant is nested (HF-5.4)
  */
 public record LockEvent(
     Kind kind,
@@ -35,7 +36,8 @@ public record LockEvent(
     List<CycleStep> cycle,
     String detail,
     Stamp stamp,
-    String cursor) {
+    String cursor,
+    List<Long> parentGrantIds) {
   /** Tells what happened. */
   public enum Kind {
     /** Nothing; the cursor has moved on. */

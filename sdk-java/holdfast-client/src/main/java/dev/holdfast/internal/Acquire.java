@@ -56,7 +56,8 @@ final class Acquire implements Waiting<Hold> {
     for (Claim c : claims) {
       if (c.name().codePoints().anyMatch(p -> Character.getType(p) == Character.SURROGATE)) {
         throw Reason.INVALID_NAME.exception(new Details() // it would be sent as "?", which is another name
-            .message("name: it has half of a surrogate pair").field("name", "valid Unicode"));
+            .message("name: it has half of a surrogate pair").field("name", "valid Unicode")
+            .hint("use Holdfast.escapeSegment to turn any string into one segment of a name"));
       }
     }
     if (Op.sizeMost(claims, options.metadata()) > REQUEST_BYTES_MOST) {
@@ -79,7 +80,7 @@ final class Acquire implements Waiting<Hold> {
   }
 
   private boolean reentered() {
-    if (!options.reentrant() || options.lease().isPresent()) {
+    if (options.lease().isPresent()) {
       return false;
     }
     core.lock.lock();
@@ -123,7 +124,7 @@ final class Acquire implements Waiting<Hold> {
     } finally {
       core.lock.unlock();
     }
-    Op made = Op.acquire(line, claims, options, wireWait(options));
+    Op made = Op.acquire(line, claims, options, wireWait(options), owner.parents(session, claims));
     lock.lock();
     try {
       if (left != null) {

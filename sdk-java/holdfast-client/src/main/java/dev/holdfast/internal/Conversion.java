@@ -4,6 +4,7 @@ import dev.holdfast.AcquireOptions;
 import dev.holdfast.Claim;
 import dev.holdfast.Mode;
 import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.InvalidArgumentException;
 import dev.holdfast.errors.Reason;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -12,6 +13,9 @@ import java.util.concurrent.locks.ReentrantLock;
 /**
  * One conversion on its way. Conversions of one hold go one after the other: the next begins when the outcome of
  * the one before is known, even if its caller has gone.
+ *
+ * <p>Neither of S and IX covers the other, so a direct conversion between them could not be undone safely. It raises
+ * to SIX instead, and lowers from there once the caller is certain to see success (HF-11.5).
  */
 final class Conversion implements Waiting<Void> {
   private final Core core;
@@ -22,6 +26,7 @@ final class Conversion implements Waiting<Void> {
   private final CompletableFuture<Void> outcome = new CompletableFuture<>();
   private final ReentrantLock lock = new ReentrantLock(); // before that of the session
   private CompletableFuture<Void> turn;
+  private List<Hold> scopes = List.of(); // from which it is requested (HF-5.4); set before it is queued
   private Op op;
   private boolean left;
 
@@ -36,7 +41,13 @@ final class Conversion implements Waiting<Void> {
   static Conversion begin(Core core, HandleImpl handle, String name, Mode mode,
       AcquireOptions options) {
     Conversion conversion = new Conversion(core, handle, name, mode, options);
-    conversion.queue();
+    try {
+      options.parent().map(core::parent).ifPresent(parent ->
+          conversion.scopes = OwnerImpl.childOf(parent).parents(handle.hold.session, handle.claims()));
+      conversion.queue();
+    } catch (InvalidArgumentException e) {
+      conversion.outcome.completeExceptionally(e);
+    }
     return conversion;
   }
 
@@ -77,7 +88,7 @@ final class Conversion implements Waiting<Void> {
         if (made.raises()) {
           hold.undoable.put(name, made);
         }
-        if (made.lowers() && !made.raises()) {
+        if (made.lowers()) {
           hold.session.lowerings.begin(made);
         }
         op = made;
@@ -100,7 +111,6 @@ final class Conversion implements Waiting<Void> {
   /** What to ask for; null if it would only take from the other handles of the hold what they rely on. */
   private Op wanted(Hold hold) {
     Mode before = hold.mode(name);
-    Mode asked = mode;
     if (hold.uses > 1 && before != null) {
       if (mode == null) {
         return null;
@@ -109,14 +119,20 @@ final class Conversion implements Waiting<Void> {
         hold.rely(List.of(new Claim(name, mode)));
         return null;
       }
-      asked = mode.covers(before) ? mode : Mode.SHARED_INTENTION_EXCLUSIVE; // the one is S, the other IX
     }
-    Op made = Op.convert(hold, name, asked, options, Acquire.wireWait(options));
+    boolean throughSix = mode != null && before != null && !mode.covers(before) && !before.covers(mode);
+    Mode asked = throughSix ? Mode.SHARED_INTENTION_EXCLUSIVE : mode;
+    Op made = Op.convert(hold, name, asked, options, Acquire.wireWait(options), scopes);
     made.before = before;
+    made.finalMode = throughSix ? mode : null;
     return made;
   }
 
   private void ended(Op made) {
+    if (made.finalStep != null && !made.finalStep.done.isDone()) {
+      made.finalStep.done.whenComplete((done, e) -> ended(made));
+      return;
+    }
     HoldfastException lost = handle.loss();
     if (lost != null) {
       outcome.completeExceptionally(lost);
@@ -170,26 +186,74 @@ final class Conversion implements Waiting<Void> {
     return outcome;
   }
 
+  /**
+   * Keeps the old mode from being given up, because the caller is about to leave. Returns false if it is too late: the
+   * new mode is already held, and the caller must see success.
+   */
+  private boolean keepOldMode() {
+    lock.lock();
+    handle.hold.session.lock();
+    try {
+      left = true;
+      if (op == null) {
+        return true;
+      }
+      op.finalMode = null;
+      return op.finalStep == null || op.hold.lost != null;
+    } finally {
+      handle.hold.session.unlock();
+      lock.unlock();
+    }
+  }
+
+  /** Returns a future for the caller that succeeds if it is cancelled or times out too late. */
+  CompletableFuture<Void> newFuture() {
+    return new CompletableFuture<>() {
+      @Override
+      public boolean cancel(boolean mayInterrupt) {
+        succeedIfCommitted();
+        return super.cancel(mayInterrupt);
+      }
+
+      @Override
+      public boolean completeExceptionally(Throwable e) {
+        succeedIfCommitted();
+        return super.completeExceptionally(e);
+      }
+
+      private void succeedIfCommitted() {
+        if (!keepOldMode()) {
+          complete(null);
+        }
+      }
+    };
+  }
+
   @Override
   public void leave(HoldfastException why) {
+    boolean committed;
     Session session = handle.hold.session;
     lock.lock();
     session.lock();
     try {
-      left = true;
+      committed = !keepOldMode();
       if (op == null && turn != null && !turn.isDone()) {
         handle.hold.leaveTurn(turn);
       }
-      if (op != null && op.settled) {
+      if (op != null && op.settled && op.finalStep == null) {
         return; // its outcome came first, and counts
       }
-      if (op != null) {
+      if (op != null && !op.settled) {
         session.batcher.abandon(op, why);
       }
     } finally {
       session.unlock();
       lock.unlock();
     }
-    outcome.completeExceptionally(why);
+    if (committed) {
+      outcome.complete(null);
+    } else {
+      outcome.completeExceptionally(why);
+    }
   }
 }

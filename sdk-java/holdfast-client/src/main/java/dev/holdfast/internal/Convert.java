@@ -182,7 +182,8 @@ final class Convert {
 
   private static HolderInfo holderIn(LockProto.Holder h) {
     return new HolderInfo(h.getSessionId(), h.getOwner(), modeIn(h.getMode()), h.getImplied(),
-        grantIn(h.getGrant()), h.getMetadata(), h.getSessionMetadata(), durationIn(h.getAge()));
+        grantIn(h.getGrant()), h.getMetadata(), h.getSessionMetadata(), durationIn(h.getAge()),
+        List.copyOf(h.getParentGrantIdsList()));
   }
 
   private static WaiterInfo waiterIn(LockProto.Waiter w) {
@@ -205,7 +206,7 @@ final class Convert {
         e.getGrantId(), e.getToken(),
         ended ? Optional.of(outcomeIn(e.getOutcome())) : Optional.empty(),
         Optional.ofNullable(endReasonIn(e.getEnded())), cycleIn(e.getCycle()), e.getDetail(),
-        stampIn(e.getStamp()), e.getCursor());
+        stampIn(e.getStamp()), e.getCursor(), List.copyOf(e.getParentGrantIdsList()));
   }
 
   static Explanation explanationIn(LockProto.ExplainWaitResponse r) {

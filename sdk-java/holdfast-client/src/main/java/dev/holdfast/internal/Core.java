@@ -33,7 +33,7 @@ final class Core {
   private final Executor executor;
   private final ExecutorService own; // null if the executor is the user's
   final ReentrantLock lock = new ReentrantLock();
-  private final PerThread<OwnerImpl> threads = new PerThread<>();
+  private final PerThread<ThreadScope> threads = new PerThread<>();
   /** What fails when the client is closed. */
   private final Set<Waiting<?>> underWay = ConcurrentHashMap.newKeySet();
   private final List<Session> sessions = new ArrayList<>(); // those whose end may not be told yet
@@ -252,7 +252,11 @@ final class Core {
 
   /** The owner that stands for the calling thread. */
   OwnerImpl thread() {
-    return threads.get(() -> new OwnerImpl(this));
+    return threadScope().owner(List.of());
+  }
+
+  ThreadScope threadScope() {
+    return threads.get(() -> new ThreadScope(this));
   }
 
   OwnerImpl owner(dev.holdfast.Owner given) {
@@ -261,6 +265,14 @@ final class Core {
     }
     throw Reason.INVALID_ARGUMENT.exception(
         new Details().message("owner: it is not one of this client").field("owner", ""));
+  }
+
+  HandleImpl parent(dev.holdfast.Handle given) {
+    if (given instanceof HandleImpl handle && handle.owner().core == this) {
+      return handle;
+    }
+    throw Reason.INVALID_ARGUMENT.exception(new Details()
+        .message("parent: the handle belongs to another client").field("parent", "a handle of this client"));
   }
 
   // Waiting.
@@ -308,7 +320,11 @@ final class Core {
    * The future for the user: to complete it in any way is to leave, and what comes too late is given back.
    */
   <T> CompletableFuture<T> expose(Waiting<T> waiting, String what, Consumer<T> giveBack) {
-    CompletableFuture<T> out = new CompletableFuture<>();
+    return expose(new CompletableFuture<>(), waiting, what, giveBack);
+  }
+
+  /** Like {@link #expose(Waiting, String, Consumer)}, with a future supplied by the caller. */
+  <T> CompletableFuture<T> expose(CompletableFuture<T> out, Waiting<T> waiting, String what, Consumer<T> giveBack) {
     waiting.outcome().whenComplete((value, e) -> execute(() -> {
       if (e != null) {
         out.completeExceptionally(e);

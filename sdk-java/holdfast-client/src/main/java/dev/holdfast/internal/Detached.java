@@ -37,8 +37,16 @@ final class Detached {
 
   // Acquire.
 
-  DetachedGrant acquire(List<Claim> claims, AcquireOptions o) {
+  private static void check(List<Claim> claims, AcquireOptions o) {
     Acquire.check(claims, o);
+    if (o.parent().isPresent()) {
+      throw Reason.INVALID_ARGUMENT.exception(new Details()
+          .message("parent: a detached grant cannot be nested").field("parent", "not with acquireDetached"));
+    }
+  }
+
+  DetachedGrant acquire(List<Claim> claims, AcquireOptions o) {
+    check(claims, o);
     Acquiring acquiring = core.tracked(new Acquiring(claims, o));
     acquiring.ask();
     return core.await(acquiring, acquiring.label, Acquire.patience(core, o));
@@ -46,7 +54,7 @@ final class Detached {
 
   CompletableFuture<DetachedGrant> acquireAsync(List<Claim> claims, AcquireOptions o) {
     try {
-      Acquire.check(claims, o);
+      check(claims, o);
     } catch (HoldfastException e) {
       return CompletableFuture.failedFuture(e);
     }

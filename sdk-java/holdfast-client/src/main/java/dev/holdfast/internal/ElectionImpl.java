@@ -33,7 +33,7 @@ final class ElectionImpl implements Election {
     lock = new LockImpl(core, List.of(new Claim(name, Mode.EXCLUSIVE)), options);
   }
 
-  /** Each campaign is an owner of its own, so that one waits for another; those of a given owner do not both lead. */
+  /** A campaign never re-enters. It belongs to a run only if the options name that run's owner. */
   private AcquireOptions candidate(String value) {
     AcquireOptions o = lock.options().metadata(value).reentrant(false);
     return o.owner().isPresent() ? o : o.owner(client.newOwner());
@@ -78,9 +78,15 @@ final class ElectionImpl implements Election {
     return Reads.mapped(client.getLockAsync(name), ElectionImpl::leaderOf);
   }
 
+  private static boolean isExclusive(HolderInfo h) {
+    return h.mode() == Mode.EXCLUSIVE && !h.implied();
+  }
+
   private static Optional<Leader> leaderOf(LockInfo lock) {
     for (HolderInfo h : lock.holders()) {
-      if (h.mode() == Mode.EXCLUSIVE && !h.implied()) {
+      boolean nested = lock.holders().stream()
+          .anyMatch(outer -> isExclusive(outer) && h.parentGrantIds().contains(outer.grant().id()));
+      if (isExclusive(h) && !nested) {
         return Optional.of(new Leader(h.metadata(), h.grant().token(), h.sessionId()));
       }
     }

@@ -5,7 +5,6 @@ import dev.holdfast.Claim;
 import dev.holdfast.Handle;
 import dev.holdfast.LostReason;
 import dev.holdfast.Mode;
-import dev.holdfast.Owner;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.Reason;
 import java.time.Duration;
@@ -15,10 +14,15 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
+import java.util.concurrent.atomic.AtomicLong;
 
 /** One handle's use of a hold. */
 final class HandleImpl implements Handle {
+  private static final AtomicLong NEXT_SEQUENCE = new AtomicLong();
+
   final Hold hold;
+  /** Orders an owner's handles: earlier ones enclose later ones. */
+  final long sequence = NEXT_SEQUENCE.getAndIncrement();
   private final Core core;
   private final OwnerImpl owner;
   private final long acquired = System.nanoTime();
@@ -33,6 +37,8 @@ final class HandleImpl implements Handle {
     this.owner = owner;
     watcher = hold.watch();
     held = core.telemetry.held(hold, watcher.loss);
+    owner.handles.put(sequence, this);
+    watcher.loss.thenRun(() -> owner.handles.remove(sequence));
   }
 
   @Override
@@ -56,7 +62,7 @@ final class HandleImpl implements Handle {
   }
 
   @Override
-  public Owner owner() {
+  public OwnerImpl owner() {
     return owner;
   }
 
@@ -100,7 +106,8 @@ final class HandleImpl implements Handle {
       if (released || hold.check() != null) {
         return Duration.ZERO;
       }
-      return Duration.ofNanos(Math.max(0, hold.usable() - hold.session.clock.now()));
+      long until = hold.tokenSources.stream().mapToLong(Hold::usable).reduce(hold.usable(), Math::min);
+      return Duration.ofNanos(Math.max(0, until - hold.session.clock.now()));
     } finally {
       hold.session.unlock();
     }
@@ -197,8 +204,9 @@ final class HandleImpl implements Handle {
       if (!released) {
         released = true;
         hold.watchers.remove(watcher);
-        if (run != null && hold.lost != null && hold.lost.lostReason() == LostReason.VICTIM) {
-          owner.victim = true;
+        owner.handles.remove(sequence);
+        if ((run != null || owner.parent != null) && hold.lost != null && hold.lost.lostReason() == LostReason.VICTIM) {
+          owner.root.victim = true;
         }
         op = hold.dropUse();
         if (op != null && session.ended == null) {
@@ -382,7 +390,8 @@ final class HandleImpl implements Handle {
     }
     Conversion conversion = bounded(Conversion.begin(core, this, name, mode, options),
         "convert " + name, Acquire.patience(core, options));
-    CompletableFuture<Void> out = core.expose(conversion, "convert " + name, done -> conversion.undo());
+    CompletableFuture<Void> out = core.expose(conversion.newFuture(), conversion, "convert " + name,
+        done -> conversion.undo());
     out.whenComplete((done, e) -> {
       if (e != null) {
         conversion.undo(); // now, and not when the executor comes to it: the next conversion may follow at once

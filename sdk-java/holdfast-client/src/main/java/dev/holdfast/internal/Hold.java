@@ -43,6 +43,11 @@ final class Hold {
   /** By name: the conversion that is undone if its caller goes before the outcome is told. */
   final Map<String, Op> undoable = new HashMap<>(0);
   private Stamp claimsAt = Stamp.getDefaultInstance(); // of the answer that told them
+  /** Held parents whose token it inherited. It is lost when one of them is (HF-11.5). Inverse of {@link #heirs}. */
+  final List<Hold> tokenSources = new ArrayList<>(0);
+  private final List<Hold> heirs = new ArrayList<>(0);
+  /** See {@link ThreadScope#forkJoinDepth}. Used only by the thread that owns the hold. */
+  int forkJoinDepth = Integer.MAX_VALUE;
 
   /** What one handle is told. */
   static final class Watcher {
@@ -90,6 +95,39 @@ final class Hold {
         .anyMatch(have -> have.name().equals(want.name()) && have.mode().covers(want.mode())));
   }
 
+  boolean overlaps(List<Claim> wanted) {
+    return wanted.stream().anyMatch(want -> claims.stream().anyMatch(have -> Claims.overlap(have, want)));
+  }
+
+  boolean conflicts(List<Claim> wanted) {
+    return wanted.stream().anyMatch(want -> claims.stream().anyMatch(have -> Claims.conflict(have, want)));
+  }
+
+  /** Ties a new hold to a parent if it inherited that parent's token, now or when the request was made. */
+  void inheritFrom(Op.Parent parent) {
+    Hold source = parent.hold();
+    if (lost != null || source.gone || token != parent.token() && token != source.token) {
+      return;
+    }
+    if (source.lost != null) {
+      loseWith(source);
+    } else {
+      tokenSources.add(source);
+      source.heirs.add(this);
+    }
+  }
+
+  /** Marks it lost with its parent. The server keeps a nested grant (HF-5.4), so it must be released. */
+  private void loseWith(Hold source) {
+    if (lost != null) {
+      return;
+    }
+    lose(source.lost.lostReason(), "its parent " + source.name + " was lost");
+    for (; depth > 0 && session.ended == null; depth--) {
+      session.outcomes.release(line, id, name);
+    }
+  }
+
   /** How it holds a name; null if it does not. */
   Mode mode(String name) {
     return claims.stream().filter(c -> c.name().equals(name)).map(Claim::mode).findAny().orElse(null);
@@ -118,6 +156,8 @@ final class Hold {
       } else if (usable() <= now) {
         session.outcomes.forsake(this);
         lose(LostReason.EXPIRED, "its lease or longest hold ran out");
+      } else {
+        tokenSources.stream().filter(source -> source.usable() <= now).findAny().ifPresent(Hold::check);
       }
     }
     return lost;
@@ -145,6 +185,7 @@ final class Hold {
       return;
     }
     lost = new LostException(name, token, reason, detail);
+    List.copyOf(heirs).forEach(heir -> heir.loseWith(this));
     forget();
     line.lostOne = true;
     watchers.forEach(watcher -> session.tell(() -> watcher.loss.complete(reason)));
@@ -166,6 +207,10 @@ final class Hold {
     session.holds.remove(id);
     session.timed.remove(this);
     line.holds.remove(this);
+    tokenSources.forEach(source -> source.heirs.remove(this));
+    tokenSources.clear();
+    heirs.forEach(heir -> heir.tokenSources.remove(this));
+    heirs.clear();
     untold = 0;
     while (!turns.isEmpty()) {
       CompletableFuture<Void> turn = turns.poll();

@@ -7,12 +7,14 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.SortedMap;
+import java.util.TreeMap;
 
 /** The holds of one owner, which may be 100,000. Guarded by the session's lock. */
 final class Holdings {
   /** What each began with: a grant may drop names, but gets no others (HF-5.2). */
   private final Map<Hold, List<Claim>> claims = new HashMap<>(2);
-  private final Map<String, Set<Hold>> byName = new HashMap<>(2);
+  private final SortedMap<String, Set<Hold>> byName = new TreeMap<>();
 
   boolean isEmpty() {
     return claims.isEmpty();
@@ -34,5 +36,18 @@ final class Holdings {
   List<Hold> candidates(List<Claim> wanted) {
     return List.copyOf(wanted.stream().map(c -> byName.getOrDefault(c.name(), Set.of()))
         .min(Comparator.comparingInt(Set::size)).orElse(Set.of()));
+  }
+
+  /** Returns the holds on the wanted names, above them and below them. */
+  List<Hold> overlapping(List<Claim> wanted) {
+    Set<Hold> found = new HashSet<>();
+    for (Claim c : wanted) {
+      String name = c.name();
+      byName.subMap(name + '/', name + (char) ('/' + 1)).values().forEach(found::addAll);
+      for (int end = name.length(); end > 0; end = name.lastIndexOf('/', end - 1)) {
+        found.addAll(byName.getOrDefault(name.substring(0, end), Set.of()));
+      }
+    }
+    return List.copyOf(found);
   }
 }

@@ -39,6 +39,15 @@ final class Line {
     }
   }
 
+  List<Hold> overlapping(List<Claim> claims) {
+    session.lock();
+    try {
+      return holds.overlapping(claims);
+    } finally {
+      session.unlock();
+    }
+  }
+
   /**
    * Counts one more use of a grant that covers the claims, if there is one that may be relied on; null if not. A
    * grant that is being converted is left to the server to judge.

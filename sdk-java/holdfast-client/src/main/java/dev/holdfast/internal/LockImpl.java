@@ -8,6 +8,7 @@ import dev.holdfast.LockView;
 import dev.holdfast.Mode;
 import dev.holdfast.errors.HeldException;
 import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.Reason;
 import java.time.Duration;
 import java.util.List;
@@ -30,19 +31,29 @@ record LockImpl(Core core, List<Claim> claims, AcquireOptions options) implement
 
   @Override
   public Handle acquire(AcquireOptions o) {
-    return acquire(o, true);
+    ThreadScope thread = core.threadScope();
+    if (o.owner().isPresent() || o.parent().isPresent() || !o.reentrant()) {
+      return acquire(o, core.thread(), true);
+    }
+    OwnerImpl owner = thread.ownerOfHandle(claims);
+    int depth = ThreadScope.forkJoinDepth();
+    thread.checkSuspendedTasks(claims, depth);
+    HandleImpl handle = acquire(o, owner, true);
+    handle.hold.forkJoinDepth = Math.min(handle.hold.forkJoinDepth, depth);
+    return handle;
   }
 
-  /** Acquires for the calling thread; an interruption ends the wait, or does not. */
-  HandleImpl acquire(AcquireOptions o, boolean interruptible) {
-    OwnerImpl owner = o.owner().map(core::owner).orElseGet(core::thread);
+  /** Blocks until the lock is granted. The owner is {@code implicit} unless the options choose another. */
+  HandleImpl acquire(AcquireOptions o, OwnerImpl implicit, boolean interruptible) {
+    OwnerImpl caller = o.owner().map(core::owner).orElse(implicit);
+    OwnerImpl owner = ownerFor(caller, o);
     String label = Labels.of(claims);
     if (interruptible && Thread.currentThread().isInterrupted()) {
       throw Reason.CANCELLED.exception(label + ": the thread was interrupted");
     }
     Telemetry.Acquiring told = core.telemetry.acquiring(claims);
     try {
-      Run run = run(owner);
+      Run run = run(caller);
       Acquire acquire = begin(owner, run, o);
       Duration patience = Acquire.patience(core, o);
       Hold hold = interruptible ? core.await(acquire, label, patience)
@@ -54,6 +65,28 @@ record LockImpl(Core core, List<Claim> claims, AcquireOptions options) implement
       told.refused(e.reason());
       throw e;
     }
+  }
+
+  /** Applies the reentrant and parent options (HF-11.5). */
+  private OwnerImpl ownerFor(OwnerImpl caller, AcquireOptions o) {
+    if (!o.reentrant()) {
+      return caller.isolated();
+    }
+    if (o.parent().isEmpty()) {
+      return caller;
+    }
+    if (o.owner().isPresent()) {
+      throw Reason.INVALID_ARGUMENT.exception(new Details()
+          .message("parent: cannot be combined with an explicit owner").field("parent", "either parent or owner"));
+    }
+    HandleImpl parent = core.parent(o.parent().get());
+    if (caller.parent == parent) {
+      return caller; // a view has already opened this child scope on this thread
+    }
+    if (parent.owner().root != caller && parent.isHeld()) {
+      caller.hasOuterParent = true;
+    }
+    return OwnerImpl.childOf(parent);
   }
 
   /** The run that an owner is in; null if it is in none. */
@@ -95,8 +128,9 @@ record LockImpl(Core core, List<Claim> claims, AcquireOptions options) implement
   public CompletableFuture<Handle> acquireAsync(AcquireOptions o) {
     Telemetry.Acquiring told = core.telemetry.acquiring(claims);
     try {
-      OwnerImpl owner = o.owner().map(core::owner).orElseGet(() -> new OwnerImpl(core));
-      Run run = run(owner);
+      OwnerImpl caller = o.owner().map(core::owner).orElseGet(() -> new OwnerImpl(core));
+      OwnerImpl owner = ownerFor(caller, o);
+      Run run = run(caller);
       Acquire acquire = core.tracked(begin(owner, run, o));
       String label = Labels.of(claims);
       Handling handling = new Handling(acquire, owner, run);

@@ -35,15 +35,8 @@ final class Lowerings {
     lowering.op = op;
   }
 
-  /**
-   * Notes that the outcome of a conversion is known, and forgets what no answer can be about any more. One that had to
-   * wait lowers only then.
-   */
+  /** Notes that the outcome of a conversion is known, and forgets what no answer can be about any more. */
   void end(Op op) {
-    Lowering last = byGrant.get(op.hold.id);
-    if (op.lowers() && (last == null || last.last != Long.MAX_VALUE)) {
-      begin(op);
-    }
     Lowering ended = byGrant.get(op.hold.id);
     if (ended != null && ended.op == op) {
       ended.last = s.batcher.lastId();

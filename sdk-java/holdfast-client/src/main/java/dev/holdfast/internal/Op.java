@@ -25,6 +25,10 @@ final class Op {
   /** A size that no operation of bounded length exceeds on the wire, names and metadata aside. */
   private static final int REST = 256;
   private static final int CLAIM_REST = 16;
+  private static final int PARENT_BYTES = 16;
+
+  /** A parent of an acquire, with the token that it had when the request was made. */
+  record Parent(Hold hold, long token) {}
 
   final Kind kind;
   final Line line;
@@ -32,9 +36,12 @@ final class Op {
   final CompletableFuture<Void> done = new CompletableFuture<>();
 
   List<Claim> claims = List.of(); // of an acquire
+  List<Parent> parents = List.of(); // of an acquire
   Hold hold; // where a grant goes; of the handle that is converted or renewed
   Mode before; // of a conversion: the mode to go back to
   ConvertRequest converts; // of a conversion
+  Mode finalMode; // of a conversion through SIX: the mode that the caller asked for
+  Op finalStep; // lowers to finalMode; once it is set, the conversion can no longer be cancelled
   Op target; // of a cancel
   private AcquireRequest acquires;
   long grantId; // of a release or renewal
@@ -48,7 +55,7 @@ final class Op {
   boolean abandoned; // its caller has gone
   boolean own; // nobody but the session itself has asked for it, and it has to be done
   boolean told; // its caller has had an error, before the outcome is known
-  boolean handsOver; // a conversion that is undone: the undoing takes its turn to convert
+  boolean handsOver; // a conversion followed by a lowering, which takes its turn to convert
   CompletableFuture<Void> anewAfter; // of an acquire that is to be asked anew: when
   boolean settled;
   HoldfastException error;
@@ -66,9 +73,16 @@ final class Op {
   }
 
   static Op acquire(Line line, List<Claim> claims, AcquireOptions o, Duration wait) {
+    return acquire(line, claims, o, wait, List.of());
+  }
+
+  static Op acquire(Line line, List<Claim> claims, AcquireOptions o, Duration wait, List<Hold> parents) {
     Op op = new Op(Kind.ACQUIRE, line, Labels.of(claims));
     op.claims = claims;
-    op.acquires = request(claims, o, wait).setOwner(line.key).buildPartial();
+    op.parents = parents.stream().map(parent -> new Parent(parent, parent.token)).toList();
+    AcquireRequest.Builder request = request(claims, o, wait).setOwner(line.key);
+    parents.forEach(parent -> request.addParentsBuilder().setGrantId(parent.id));
+    op.acquires = request.buildPartial();
     return op;
   }
 
@@ -82,9 +96,6 @@ final class Op {
     o.maxHold().ifPresent(d -> r.setMaxHold(Convert.durationOut(d)));
     if (!o.lockDelay().isZero()) {
       r.setLockDelay(Convert.durationOut(o.lockDelay()));
-    }
-    if (!o.reentrant()) {
-      r.setReentrant(false);
     }
     return r;
   }
@@ -108,12 +119,13 @@ final class Op {
   }
 
   /** Converts a name of a hold; a mode of null gives it up. */
-  static Op convert(Hold hold, String name, Mode mode, AcquireOptions o, Duration wait) {
+  static Op convert(Hold hold, String name, Mode mode, AcquireOptions o, Duration wait, List<Hold> parents) {
     Op op = new Op(Kind.CONVERT, hold.line, mode == null ? "drop " + name : name + " to " + mode);
     op.hold = hold;
     ConvertRequest.Builder r = ConvertRequest.newBuilder().setGrantId(hold.id).setName(name)
         .setWait(Convert.durationOut(wait)).setPriority(o.priority())
         .setOnDeadlock(Convert.deadlockActionOut(o.onDeadlock()));
+    parents.forEach(parent -> r.addParentsBuilder().setGrantId(parent.id));
     if (mode == null) {
       r.setDrop(true);
     } else {
@@ -144,10 +156,7 @@ final class Op {
     return kind == Kind.RELEASE || kind == Kind.CANCEL || own;
   }
 
-  /**
-   * Whether a conversion takes something from a claim, or drops it. One between modes of which neither covers the
-   * other lowers and raises.
-   */
+  /** Whether a conversion takes something from a claim, or drops it. */
   boolean lowers() {
     return converts.getDrop() || before == null || !Convert.modeIn(converts.getMode()).covers(before);
   }
@@ -160,8 +169,8 @@ final class Op {
   /** At least as many bytes as it has on the wire. */
   int sizeMost() {
     return switch (kind) {
-      case ACQUIRE -> sizeMost(claims, acquires.getMetadata());
-      case CONVERT -> REST + 3 * converts.getName().length();
+      case ACQUIRE -> sizeMost(claims, acquires.getMetadata()) + PARENT_BYTES * parents.size();
+      case CONVERT -> REST + 3 * converts.getName().length() + PARENT_BYTES * converts.getParentsCount();
       default -> 64;
     };
   }

@@ -1,6 +1,7 @@
 package dev.holdfast.internal;
 
 import dev.holdfast.AcquireOptions;
+import dev.holdfast.Mode;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.Reason;
@@ -239,6 +240,7 @@ final class Outcomes {
     } else {
       s.events.doubt(hold);
     }
+    op.parents.forEach(hold::inheritFrom);
     return hold;
   }
 
@@ -248,8 +250,18 @@ final class Outcomes {
     if (out.ended != NOT_ENDED) {
       op.hold.lose(Convert.lostIn(out.ended), out.detail);
     }
-    op.handsOver = op.abandoned && !op.settled && undo(op);
+    op.handsOver = !op.settled && (op.abandoned ? undo(op) : lowerToFinalMode(op));
     s.batcher.finish(op, op.abandoned ? Reason.CANCELLED.exception(op.label) : null);
+  }
+
+  /** Starts the second step of a conversion through SIX, unless other handles rely on the old mode. */
+  private boolean lowerToFinalMode(Op op) {
+    if (op.finalMode == null || op.hold.uses != 1 || op.hold.lost != null) {
+      return false;
+    }
+    op.hold.undoable.remove(op.converts.getName());
+    op.finalStep = lower(op.hold, op.converts.getName(), op.finalMode);
+    return true;
   }
 
   /**
@@ -262,12 +274,17 @@ final class Outcomes {
     if (!op.hold.undoable.remove(name, op) || op.hold.lost != null || op.hold.gone) {
       return false;
     }
-    Op lowering = Op.convert(op.hold, name, op.before, AcquireOptions.defaults(), Duration.ZERO);
+    lower(op.hold, name, op.before);
+    return true;
+  }
+
+  private Op lower(Hold hold, String name, Mode mode) {
+    Op lowering = Op.convert(hold, name, mode, AcquireOptions.defaults(), Duration.ZERO, List.of());
     lowering.own = true;
     s.lowerings.begin(lowering);
     s.batcher.enqueue(lowering);
     s.batcher.pump();
-    return true;
+    return lowering;
   }
 
   /** The error of an acquire without a session that brought no grant. */

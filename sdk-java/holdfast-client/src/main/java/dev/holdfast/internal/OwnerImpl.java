@@ -3,24 +3,82 @@ package dev.holdfast.internal;
 import dev.holdfast.Claim;
 import dev.holdfast.Owner;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.Deque;
-import java.util.HashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
-import java.util.Map;
+import java.util.NavigableMap;
+import java.util.Set;
+import java.util.concurrent.ConcurrentSkipListMap;
 
 /** A line of work, whatever session the client has. Guarded by the lock of its core. */
 final class OwnerImpl implements Owner {
+  private static final int MAX_PARENTS = 256; // HF-5.4
+
   final Core core;
+  /** The handle of which this owner is a child scope, or null. */
+  final HandleImpl parent;
+  /** The owner whose run is retried if this one is a deadlock victim. May be this owner. */
+  final OwnerImpl root;
+  /** Handles that are neither released nor known to be lost, by {@link HandleImpl#sequence}. Thread-safe. */
+  final NavigableMap<Long, HandleImpl> handles = new ConcurrentSkipListMap<>();
   /** What is acquired within a run is released at its end. */
   final Deque<Run> runs = new ArrayDeque<>(0);
-  /** Of the owner of a thread, which alone touches it: what it has locked by views, the last one first. */
-  final Map<List<Claim>, Deque<View.Locked>> locked = new HashMap<>(0);
   /** Something that its outermost run has acquired was taken from it to resolve a deadlock. */
   volatile boolean victim;
+  /** Its outermost run has acquired under a parent that the run cannot release, so a retry would deadlock again. */
+  volatile boolean hasOuterParent;
   private Line line;
 
   OwnerImpl(Core core) {
+    this(core, null, null);
+  }
+
+  private OwnerImpl(Core core, HandleImpl parent, OwnerImpl root) {
     this.core = core;
+    this.parent = parent;
+    this.root = root == null ? this : root;
+  }
+
+  /** Returns the owner of a new child scope. */
+  static OwnerImpl childOf(HandleImpl parent) {
+    return new OwnerImpl(parent.owner().core, parent, parent.owner().root);
+  }
+
+  /** Returns a new owner without parents, for a non-reentrant acquire by this one. */
+  OwnerImpl isolated() {
+    return new OwnerImpl(core, null, root);
+  }
+
+  /** Returns the held grants of the enclosing scopes, to be listed as the parents of a request (HF-11.5). */
+  List<Hold> parents(Session session, List<Claim> request) {
+    Set<Hold> innermostFirst = new LinkedHashSet<>();
+    for (HandleImpl scope = parent; scope != null; scope = scope.owner().parent) {
+      for (HandleImpl handle : scope.owner().handles.headMap(scope.sequence, true).descendingMap().values()) {
+        if (handle.hold.session == session && handle.isHeld()) {
+          innermostFirst.add(handle.hold);
+        }
+      }
+    }
+    List<Hold> parents = new ArrayList<>(innermostFirst);
+    if (parents.size() > MAX_PARENTS) {
+      parents.sort(Comparator.comparing(hold -> !hold.overlaps(request))); // stable
+      parents = parents.subList(0, MAX_PARENTS);
+    }
+    return List.copyOf(parents);
+  }
+
+  /** Returns its grants on names that overlap the request. The caller need not hold the core's lock. */
+  List<Hold> overlapping(List<Claim> request) {
+    Line current;
+    core.lock.lock();
+    try {
+      current = line();
+    } finally {
+      core.lock.unlock();
+    }
+    return current == null ? List.of() : current.overlapping(request);
   }
 
   /** Its line in the present session; null if it has none there yet. */

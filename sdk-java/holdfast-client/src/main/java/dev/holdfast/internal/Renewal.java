@@ -1,6 +1,9 @@
 package dev.holdfast.internal;
 
 import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.Reason;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /** One renewal of a lease on its way. */
@@ -11,10 +14,21 @@ final class Renewal implements Waiting<Void> {
     handle.check();
     Renewal renewal = new Renewal();
     Op op = Op.renew(handle.hold);
-    handle.hold.session.batcher.submit(op);
-    op.done.whenComplete((done, e) -> {
+    List<Op> ops = new ArrayList<>(List.of(op));
+    Session session = handle.hold.session;
+    session.lock();
+    try {
+      handle.hold.tokenSources.stream().filter(parent -> parent.leaseMs > 0).map(Op::renew).forEach(ops::add);
+      ops.forEach(session.batcher::submit);
+    } finally {
+      session.unlock();
+    }
+    CompletableFuture.allOf(ops.stream().map(o -> o.done).toArray(CompletableFuture<?>[]::new)).thenRun(() -> {
       HoldfastException lost = handle.loss();
-      HoldfastException error = lost != null ? lost : op.error;
+      // NOT_HOLDER for a parent means that it was released, which is harmless, or lost, which loses this handle too.
+      HoldfastException error = lost != null ? lost : ops.stream()
+          .filter(o -> o.error != null && (o == op || o.error.reason() != Reason.NOT_HOLDER))
+          .map(o -> o.error).findFirst().orElse(null);
       if (error != null) {
         renewal.outcome.completeExceptionally(error);
       } else {

@@ -12,9 +12,12 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import java.util.stream.Stream;
 
 /** Lines of work that are released at their end, and begun anew if they were the victim of a deadlock. */
 final class Runs {
+  private static final int MAX_CAUSES = 32; // a chain of causes can be circular
+
   private final Core core;
 
   Runs(Core core) {
@@ -29,6 +32,7 @@ final class Runs {
       boolean outermost = owner.runs.isEmpty() && (line == null || line.holdsNothing());
       if (owner.runs.isEmpty()) {
         owner.victim = false;
+        owner.hasOuterParent = false;
       }
       owner.runs.add(run);
       return outermost;
@@ -49,7 +53,9 @@ final class Runs {
 
   /** The news that a victim's locks were taken may come before the answer to its request. */
   private static boolean wasVictim(OwnerImpl owner, Throwable e) {
-    return e instanceof DeadlockVictimException || e instanceof LostException && owner.victim;
+    // The failure of a child task arrives wrapped, for example in an ExecutionException.
+    return Stream.iterate(e, Objects::nonNull, Throwable::getCause).limit(MAX_CAUSES).anyMatch(cause ->
+        cause instanceof DeadlockVictimException || cause instanceof LostException && owner.victim);
   }
 
   <T> T run(Callable<T> work) throws Exception {
@@ -59,8 +65,8 @@ final class Runs {
       boolean outermost = begin(owner, run);
       try {
         return once(owner, run, work);
-      } catch (HoldfastException e) {
-        if (!outermost || !wasVictim(owner, e)) {
+      } catch (Exception e) {
+        if (!outermost || owner.hasOuterParent || !wasVictim(owner, e)) {
           throw e;
         }
         try {

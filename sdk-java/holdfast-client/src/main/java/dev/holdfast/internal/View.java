@@ -4,12 +4,14 @@ import dev.holdfast.AcquireOptions;
 import dev.holdfast.Handle;
 import dev.holdfast.HoldfastLock;
 import dev.holdfast.LockView;
+import dev.holdfast.errors.DeadlockVictimException;
 import dev.holdfast.errors.HeldException;
 import dev.holdfast.errors.LostException;
 import dev.holdfast.errors.WaitCancelledException;
 import dev.holdfast.errors.WaitLimitException;
 import java.time.Duration;
 import java.util.ArrayDeque;
+import java.util.Deque;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
@@ -37,16 +39,23 @@ final class View implements LockView {
 
   /** What the thread has locked last by this view, or else by another of the same lock. */
   private Optional<Locked> last() {
-    return Optional.ofNullable(core.thread().locked.get(lock.claims()))
+    return Optional.ofNullable(core.threadScope().locked.get(lock.claims()))
         .map(stack -> stack.stream().filter(locked -> locked.view == this).findFirst().orElse(stack.peek()));
+  }
+
+  /** Returns the thread's owner, or the child scope that its views have already opened under the same parent. */
+  private OwnerImpl owner() {
+    return lock.options().parent().flatMap(parent -> core.threadScope().locked.values().stream().flatMap(Deque::stream)
+        .map(locked -> locked.handle.owner()).filter(owner -> owner.parent == parent).findAny())
+        .orElseGet(core::thread);
   }
 
   private void acquire(AcquireOptions options, boolean interruptible) {
     if (last().filter(l -> l.view == this).map(l -> l.handle.whyNot()).orElse(null) instanceof LostException lost) {
       throw Await.here(lost); // it believes that it re-enters, and would get a new token (HF-11.3)
     }
-    Locked locked = new Locked(this, lock.acquire(options, interruptible));
-    core.thread().locked.computeIfAbsent(lock.claims(), claims -> new ArrayDeque<>(1)).push(locked);
+    Locked locked = new Locked(this, lock.acquire(options, owner(), interruptible));
+    core.threadScope().locked.computeIfAbsent(lock.claims(), claims -> new ArrayDeque<>(1)).push(locked);
   }
 
   @Override
@@ -94,7 +103,7 @@ final class View implements LockView {
       Duration limit = Duration.ofNanos(Math.min(unit.toNanos(time), Acquire.WAIT_MOST.toNanos()));
       acquire(lock.options().waitLimit(limit), true);
       return true;
-    } catch (WaitLimitException e) {
+    } catch (WaitLimitException | DeadlockVictimException e) {
       return false;
     } catch (WaitCancelledException e) {
       throw interrupted(e);
@@ -105,7 +114,7 @@ final class View implements LockView {
   public void unlock() {
     Locked last = last().orElseThrow(
         () -> new IllegalMonitorStateException(Labels.of(lock.claims()) + " is not held by this thread"));
-    core.thread().locked.computeIfPresent(lock.claims(), (claims, stack) -> {
+    core.threadScope().locked.computeIfPresent(lock.claims(), (claims, stack) -> {
       stack.remove(last);
       return stack.isEmpty() ? null : stack;
     });

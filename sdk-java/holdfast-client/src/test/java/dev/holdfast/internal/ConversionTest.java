@@ -36,6 +36,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeoutException;
+import java.util.function.Consumer;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
@@ -361,5 +363,49 @@ class ConversionTest {
     conversion.leave(Reason.UNAVAILABLE.exception("no answer in time"));
     assertEquals(UnavailableException.class,
         assertThrows(ExecutionException.class, conversion.outcome()::get).getCause().getClass());
+  }
+
+  private CompletableFuture<Void> convertToIx() {
+    CompletableFuture<Void> conversion = handle.convertAsync("a", Mode.INTENTION_EXCLUSIVE, NONE);
+    w.time.settle();
+    return conversion;
+  }
+
+  @Test
+  void cancelledConversionToIxNeverGivesUpS() {
+    assertTrue(convertToIx().cancel(true));
+    settle();
+    assertConverted(Mode.SHARED_INTENTION_EXCLUSIVE, Mode.SHARED);
+  }
+
+  private void assertSucceedsOnceSixIsGranted(Consumer<CompletableFuture<Void>> abort) {
+    CompletableFuture<Void> conversion = convertToIx();
+    answer();
+    abort.accept(conversion);
+    assertTrue(conversion.isDone() && !conversion.isCompletedExceptionally());
+    settle();
+    assertConverted(Mode.SHARED_INTENTION_EXCLUSIVE, Mode.INTENTION_EXCLUSIVE);
+  }
+
+  @Test
+  void cancelWhileLoweringFromSixReportsSuccess() {
+    assertSucceedsOnceSixIsGranted(conversion -> assertFalse(conversion.cancel(true)));
+  }
+
+  @Test
+  void timeoutWhileLoweringFromSixReportsSuccess() {
+    assertSucceedsOnceSixIsGranted(conversion -> conversion.completeExceptionally(new TimeoutException()));
+  }
+
+  @Test
+  void interruptWhileLoweringFromSixReportsSuccess() {
+    Conversion conversion = begin(Mode.INTENTION_EXCLUSIVE);
+    w.time.settle();
+    answer();
+    assertFalse(conversion.outcome().isDone());
+    conversion.leave(Reason.CANCELLED.exception("interrupted"));
+    assertTrue(conversion.outcome().isDone() && !conversion.outcome().isCompletedExceptionally());
+    settle();
+    assertConverted(Mode.SHARED_INTENTION_EXCLUSIVE, Mode.INTENTION_EXCLUSIVE);
   }
 }

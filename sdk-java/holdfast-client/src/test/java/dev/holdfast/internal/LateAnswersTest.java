@@ -76,7 +76,7 @@ class LateAnswersTest {
   void anOlderAnswerDoesNotRaiseAgain() {
     Hold h = w.hold(grant(Mode.EXCLUSIVE, 0));
     submit(Op.renew(h));
-    submit(Op.convert(h, "a", Mode.SHARED, AcquireOptions.defaults(), Duration.ZERO));
+    submit(Op.convert(h, "a", Mode.SHARED, AcquireOptions.defaults(), Duration.ZERO, List.of()));
     assertEquals(2, w.service.pending.size());
     w.service.pending.add(w.service.pending.poll());
     w.service.batch(r -> results(OperationResult.newBuilder().setConvert(ConvertResponse.newBuilder()

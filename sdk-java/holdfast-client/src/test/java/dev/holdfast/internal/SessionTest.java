@@ -361,7 +361,7 @@ class SessionTest {
   void conversionOfAGrantThatEnds() {
     World w = new World();
     Hold h = w.hold();
-    Op op = Op.convert(h, "a", Mode.SHARED, AcquireOptions.defaults(), Duration.ofHours(1));
+    Op op = Op.convert(h, "a", Mode.SHARED, AcquireOptions.defaults(), Duration.ofHours(1), List.of());
     w.session.batcher.submit(op);
     w.time.settle();
     w.service.batch(r -> results(OperationResult.newBuilder().setConvert(ConvertResponse.newBuilder()

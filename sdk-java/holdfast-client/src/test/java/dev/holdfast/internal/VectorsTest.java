@@ -11,9 +11,12 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
 import com.google.protobuf.Any;
+import dev.holdfast.AcquireOptions;
+import dev.holdfast.Claim;
 import dev.holdfast.Handle;
 import dev.holdfast.Holdfast;
 import dev.holdfast.HoldfastClient;
+import dev.holdfast.Mode;
 import dev.holdfast.TestServer;
 import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.InvalidArgumentException;
@@ -160,5 +163,20 @@ class VectorsTest {
         }
       }
     }
+  }
+
+  /** HF-1.5. */
+  @TestFactory
+  Stream<DynamicTest> escape() {
+    return cases("escape.json",
+        c -> assertEquals(Vectors.text(c, "segment"), Holdfast.escapeSegment(Vectors.text(c, "text"))));
+  }
+
+  @Test
+  void unpairedSurrogateIsRejectedWithHintAndCanBeEscaped() {
+    assertEquals("%ED%B0%80a%ED%A0%BD", Holdfast.escapeSegment("\udc00a\ud83d"));
+    assertTrue(assertThrows(InvalidNameException.class,
+        () -> Acquire.check(List.of(new Claim("\ud83d", Mode.EXCLUSIVE)), AcquireOptions.defaults()))
+        .getMessage().contains("escapeSegment"));
   }
 }

@@ -64,6 +64,10 @@ final class Calls {
     boolean async() {
       return flavor.equals("async");
     }
+
+    Owner owner(String name) {
+      return owners.computeIfAbsent(name, n -> client.newOwner());
+    }
   }
 
   /** A handle; the election it was won in, and the view it was locked by, if it was. */
@@ -208,14 +212,24 @@ final class Calls {
     return a.getMetadata().isEmpty() ? o : o.metadata(a.getMetadata());
   }
 
+  /** Adds the parent and the owner. Futures belong to no thread, so their line is an explicit owner. */
+  private AcquireOptions scoped(AcquireOptions options, Command c, Opened in) {
+    Acquire a = c.getAcquire();
+    AcquireOptions o = a.getParent().isEmpty() ? options : options.parent(handles.get(a.getParent()).handle);
+    if (!a.getOwner().isEmpty()) {
+      return o.owner(in.owner("owner " + a.getOwner()));
+    }
+    boolean byLine = in.async() && !c.getLine().isEmpty() && a.getParent().isEmpty();
+    return byLine ? o.owner(in.owner("line " + c.getLine())) : o;
+  }
+
   private Held acquire(Command c, Acquire a) throws Exception {
     Opened in = clients.get(a.getClient());
     long deadline = a.hasDeadlineMs() ? a.getDeadlineMs() : -1;
-    AcquireOptions o = options(a);
+    AcquireOptions o = scoped(options(a), c, in);
     Held held;
     if (in.async()) {
-      held = later(c, a, in, deadline, c.getLine().isEmpty() ? o
-          : o.owner(in.owners.computeIfAbsent(c.getLine(), l -> in.client.newOwner())));
+      held = later(c, a, in, deadline, o);
     } else {
       held = interruptible(c.getId(), deadline, () -> in.flavor.equals("lock") ? byView(a, in, o) : now(a, in, o));
     }

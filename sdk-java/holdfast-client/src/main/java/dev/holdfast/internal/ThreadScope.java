@@ -1,0 +1,125 @@
+package dev.holdfast.internal;
+
+import dev.holdfast.Claim;
+import dev.holdfast.HoldfastLock;
+import dev.holdfast.errors.HoldfastException.Details;
+import dev.holdfast.errors.Reason;
+import java.lang.StackWalker.StackFrame;
+import java.util.Deque;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ForkJoinTask;
+import java.util.regex.Pattern;
+
+/**
+ * Chooses the owner of one thread's blocking acquires (HF-11.5). Only that thread uses it.
+ *
+ * <p>The thread is the owner, so nested blocks re-enter. But a pool runs unrelated tasks on one thread, and Java has no
+ * task identity. The call stack reveals two such cases:
+ *
+ * <ul>
+ *   <li>A task returns its handle, as in {@code supplyAsync(() -> lock.acquire(), pool)}. If a task's own body takes
+ *       the thread's first lock, that call site is recorded. Code nested in the block that follows has the same method
+ *       on its stack, at another instruction. Any other caller gets a new owner.
+ *   <li>A ForkJoinPool worker runs another task while the holder is in {@code join}. That task can neither enter nor
+ *       wait, because the holder is below it on the stack, so a conflicting acquire fails.
+ * </ul>
+ */
+final class ThreadScope {
+  private static final StackWalker STACK = StackWalker.getInstance();
+  private static final Set<String> SDK_CLASSES =
+      Set.of(ThreadScope.class.getName(), LockImpl.class.getName(), HoldfastLock.class.getName());
+  /** JDK classes that call the body of a task or callback. */
+  private static final Pattern TASK_RUNNER = Pattern.compile("java\\.util\\.concurrent\\.(CompletableFuture|FutureTask"
+      + "|Executors|ThreadPoolExecutor|ForkJoinTask|RecursiveTask|RecursiveAction)(\\$.*)?");
+
+  /** What the thread has locked through views, most recent first. */
+  final Map<List<Claim>, Deque<View.Locked>> locked = new HashMap<>(0);
+  private final Core core;
+  private OwnerImpl owner;
+  /** Where a task's body took the owner's first lock. Null if other code took it. */
+  private StackFrame taskSite;
+
+  ThreadScope(Core core) {
+    this.core = core;
+    owner = new OwnerImpl(core);
+  }
+
+  /** Returns the thread's owner, after replacing it if its locks were left by a task that has ended. */
+  OwnerImpl owner(List<Claim> request) {
+    if (owner.handles.isEmpty()) {
+      taskSite = null;
+    } else if (taskSite != null && !isPinned() && hasTaskEnded(request)) {
+      owner = new OwnerImpl(core);
+      taskSite = null;
+    }
+    return owner;
+  }
+
+  /** Like {@link #owner}, for an acquire whose handle the caller may pass to another thread. */
+  OwnerImpl ownerOfHandle(List<Claim> request) {
+    if (!owner(request).handles.isEmpty() || isPinned()) {
+      return owner;
+    }
+    List<StackFrame> callers = STACK.walk(frames ->
+        frames.dropWhile(f -> SDK_CLASSES.contains(f.getClassName())).limit(2).toList());
+    if (callers.size() == 2 && runsTasks(callers.get(0))) {
+      return new OwnerImpl(core); // the task is lock::acquire, so nothing can be nested in it
+    }
+    if (callers.size() == 2 && runsTasks(callers.get(1))) {
+      taskSite = callers.get(0);
+    }
+    return owner;
+  }
+
+  /** A locked view or a run ties the owner to the thread. */
+  private boolean isPinned() {
+    return !locked.isEmpty() || !owner.runs.isEmpty();
+  }
+
+  private static boolean runsTasks(StackFrame frame) {
+    return TASK_RUNNER.matcher(frame.getClassName()).matches();
+  }
+
+  private boolean hasTaskEnded(List<Claim> request) {
+    List<StackFrame> bodies = STACK.walk(frames -> frames.filter(f -> f.getClassName().equals(taskSite.getClassName())
+        && f.getMethodName().equals(taskSite.getMethodName())).toList());
+    if (bodies.stream().anyMatch(f -> f.getByteCodeIndex() != taskSite.getByteCodeIndex())) {
+      return false;
+    }
+    // The same instruction again is either the next task or a loop. A loop over different locks needs one owner for
+    // deadlock detection, so the owner changes only when the names overlap.
+    return bodies.isEmpty() || !owner.overlapping(request).isEmpty();
+  }
+
+  /** Counts the tasks that a ForkJoinPool has started on this thread's stack. Zero outside a pool. */
+  static int forkJoinDepth() {
+    if (!ForkJoinTask.inForkJoinPool()) {
+      return 0;
+    }
+    List<StackFrame> frames = STACK.walk(all -> all.toList());
+    int depth = 0;
+    for (int i = 1; i < frames.size(); i++) {
+      if (isForkJoinTask(frames.get(i - 1), "doExec") && !isForkJoinTask(frames.get(i), "invoke")) {
+        depth++; // invoke is an ordinary nested call
+      }
+    }
+    return depth;
+  }
+
+  private static boolean isForkJoinTask(StackFrame frame, String method) {
+    return frame.getClassName().equals(ForkJoinTask.class.getName()) && frame.getMethodName().equals(method);
+  }
+
+  /** Throws HELD if the request conflicts with a lock of a task that is suspended lower on this thread's stack. */
+  void checkSuspendedTasks(List<Claim> request, int depth) {
+    if (depth > 1 && owner.overlapping(request).stream()
+        .anyMatch(hold -> hold.forkJoinDepth < depth && hold.conflicts(request))) {
+      throw Reason.HELD.exception(new Details()
+          .message(Labels.of(request) + " is held by another ForkJoinPool task that is suspended on this thread")
+          .hint("give subtasks AcquireOptions.parent(handle); do not join unrelated tasks while holding a lock"));
+    }
+  }
+}

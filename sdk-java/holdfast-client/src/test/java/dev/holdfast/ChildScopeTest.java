@@ -1,0 +1,169 @@
+package dev.holdfast;
+
+import static dev.holdfast.TestServer.eventually;
+import static dev.holdfast.TestServer.name;
+import static dev.holdfast.TestServer.url;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import dev.holdfast.errors.DeadlockVictimException;
+import dev.holdfast.errors.HeldException;
+import dev.holdfast.errors.InvalidArgumentException;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.Lock;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** HF-5.4, HF-11.5: child scopes, against a real node. The conformance area "scopes" has the cross-language cases. */
+@Timeout(60)
+class ChildScopeTest {
+  private static final AcquireOptions DEFAULTS = AcquireOptions.defaults();
+  private static final AcquireOptions NO_WAIT = DEFAULTS.waitLimit(Duration.ZERO);
+
+  private final HoldfastClient client = Holdfast.connect(url());
+  private final String name = name();
+  private final HoldfastLock lock = client.lock(name);
+  private final HoldfastLock below = client.lock(name + "/1");
+
+  @AfterEach
+  void close() {
+    client.close();
+  }
+
+  @Test
+  void parallelStreamLosesNoUpdate() {
+    Handle job = lock.acquire();
+    for (HoldfastLock guard : List.of(lock, below, client.lock(name()))) {
+      AtomicInteger counter = new AtomicInteger();
+      IntStream.range(0, 10).parallel().forEach(i -> {
+        try (Handle child = guard.acquire(DEFAULTS.parent(job))) {
+          int read = counter.get();
+          client.getLock(child.name());
+          counter.set(read + 1);
+        }
+      });
+      assertEquals(10, counter.get());
+    }
+  }
+
+  @Test
+  void childNestsFurtherByParentOrOwner() {
+    Handle job = lock.acquire();
+    Handle child = below.acquire(NO_WAIT.parent(job));
+    assertEquals(child.grantId(), below.acquire(NO_WAIT.owner(child.owner())).grantId());
+    Handle second = client.lock(name + "/2").acquire(NO_WAIT.owner(child.owner()));
+    Handle grandchild = client.lock(name + "/1/x").acquire(NO_WAIT.parent(second));
+    assertEquals(List.of(job, child, second).stream().map(Handle::grantId).sorted().toList(),
+        client.getLock(grandchild.name()).holders().get(0).parentGrantIds());
+  }
+
+  @Test
+  void onlyOpenHandlesAcquiredBeforeParentEncloseChild() {
+    Handle earlier = lock.acquire();
+    Handle job = client.lock(name()).acquire();
+    below.acquire(NO_WAIT.parent(job)).close();
+    lock.acquire(); // keeps the grant held
+    earlier.close();
+    assertThrows(HeldException.class, () -> below.acquire(NO_WAIT.parent(job)));
+    assertThrows(HeldException.class, () -> below.acquire(NO_WAIT.parent(earlier)));
+  }
+
+  @Test
+  void overlappingParentIsKeptAmongTooMany() {
+    AcquireOptions owner = DEFAULTS.owner(lock.acquire().owner());
+    IntStream.range(0, 300).mapToObj(i -> client.lock(name()).acquireAsync(owner)).toList()
+        .forEach(CompletableFuture::join);
+    below.acquire(NO_WAIT.parent(client.lock(name()).acquire()));
+    assertEquals(256, client.getLock(name + "/1").holders().get(0).parentGrantIds().size());
+  }
+
+  @Test
+  void viewWithParentReentersOnItsThreadOnly() throws Exception {
+    Lock view = below.with(DEFAULTS.parent(lock.acquire())).asLock();
+    assertTrue(view.tryLock() && view.tryLock());
+    assertFalse(BlockingTest.go(view::tryLock).get());
+    view.unlock();
+    view.unlock();
+    assertTrue(BlockingTest.go(view::tryLock).get());
+  }
+
+  @Test
+  void childUpgradesItsParent() {
+    Handle job = lock.shared().acquire();
+    Handle child = below.shared().acquire(NO_WAIT.parent(job));
+    assertThrows(HeldException.class, () -> job.upgrade(NO_WAIT));
+    job.upgrade(NO_WAIT.parent(child));
+  }
+
+  @Test
+  void inheritedTokenIsBoundedByParentUntilItsRelease() {
+    Duration lease = Duration.ofSeconds(10);
+    Handle job = lock.acquire(DEFAULTS.lease(lease));
+    Handle child = lock.acquire(NO_WAIT.parent(job));
+    assertTrue(child.remaining().compareTo(lease) < 0);
+    job.close();
+    assertTrue(child.remaining().compareTo(lease) > 0);
+  }
+
+  @Test
+  void invalidParentIsRejected() {
+    AcquireOptions child = NO_WAIT.parent(lock.acquire());
+    try (HoldfastClient other = Holdfast.connect(url())) {
+      for (Runnable call : List.<Runnable>of(() -> other.lock(name).acquire(child),
+          () -> lock.acquire(child.owner(client.newOwner())), () -> client.acquireDetached(lock.with(child)))) {
+        assertEquals("parent", assertThrows(InvalidArgumentException.class, call::run).field());
+      }
+    }
+  }
+
+  /** Returns a lock whose holder waits for {@link #lock}, and releases both once it has it. */
+  private HoldfastLock heldByRival() {
+    HoldfastLock theirs = client.lock(name());
+    Handle held = theirs.acquireAsync().join();
+    lock.acquireAsync(DEFAULTS.owner(held.owner())).thenAccept(Handle::close).thenRun(held::close);
+    eventually("the rival waits", () -> client.getLock(name).waitersTotal() == 1);
+    return theirs;
+  }
+
+  @Test
+  void runRetriesWhenChildIsVictim() throws Exception {
+    for (DeadlockAction action : DeadlockAction.values()) {
+      AtomicInteger attempts = new AtomicInteger();
+      client.run(() -> {
+        AcquireOptions child = DEFAULTS.parent(lock.acquire()).onDeadlock(action);
+        return attempts.incrementAndGet() > 1 ? null : BlockingTest.go(() -> heldByRival().acquire(child)).get();
+      });
+      assertEquals(2, attempts.get());
+    }
+  }
+
+  @Test
+  void runDoesNotRetryUnderParentThatItCannotRelease() {
+    AcquireOptions child = DEFAULTS.parent(lock.acquireAsync().join());
+    HoldfastLock theirs = heldByRival();
+    AtomicInteger attempts = new AtomicInteger();
+    assertThrows(DeadlockVictimException.class,
+        () -> client.run(() -> attempts.incrementAndGet() > 1 ? null : theirs.acquire(child)));
+  }
+
+  @Test
+  void runReleasesNonReentrantAndChildHandlesOfItsThread() throws Exception {
+    client.run(() -> below.acquire(NO_WAIT.parent(lock.acquire(DEFAULTS.reentrant(false)))));
+    assertEquals(0, client.getLock(name).holdersTotal());
+  }
+
+  @Test
+  void childOfLeaderIsNeitherElectedNorReportedAsLeader() {
+    AcquireOptions child = NO_WAIT.parent(client.election(name).campaign("leader"));
+    assertThrows(HeldException.class, () -> client.election(name, child).campaign("child"));
+    lock.acquire(child);
+    assertEquals("leader", client.election(name).leader().orElseThrow().value());
+  }
+}
