@@ -1,13 +1,40 @@
 #!/usr/bin/env bash
-# Installs what was packaged into a local repository of its own, and builds and runs a program that takes it from
-# there, on the module path and on the class path. What others made comes from the user's own repository.
+# Follows the README's install steps with an empty local Maven repository, then builds and runs applications outside
+# the source tree. Third-party artifacts are copied from the user's own repository.
 set -euo pipefail
 cd "$(dirname "$0")"
-work=$(mktemp -d)
+sdk=$PWD work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
+export HOLDFAST_BIN=${HOLDFAST_BIN:-$sdk/../bin/holdfast}
+old_grpc=1.63.0
+
+fail() { printf '%s\n' "$@" >&2; exit 1; }
+
+# readme LANGUAGE N prints the README's Nth code block in that language.
+readme() { awk -v fence='```'"$1" -v n="$2" '/^```/ { on = ($0 == fence && ++seen == n); next } on' "$sdk/README.md"; }
+
+# application NAME XML builds a copy of the consumer project with XML in place of its dependency sections.
+application() {
+  mkdir -p "$1"
+  { sed '/<dependencyManagement>/,$d' "$sdk/consumer/pom.xml"; echo "$2"; sed -n '/<build>/,$p' "$sdk/consumer/pom.xml"; } > "$1/pom.xml"
+  mvn -f "$1" process-classes
+}
+
+# succeeds PATTERN ARGS and fails PATTERN ARGS run Java and match its output.
+succeeds() {
+  local out
+  out=$(java "${@:2}" 2> stderr) && [[ $out == $1 ]] || fail "expected: $1" "got: $out" "$(cat stderr)"
+  # Newer JDKs print warnings of their own about Netty and protobuf.
+  ! grep -v -e '^WARNING: ' -e 'Picked up ' -e '^$' stderr || fail "unexpected output on stderr"
+}
+fails() {
+  local out
+  ! out=$(java "${@:2}" 2>&1) && [[ $out == $1 ]] || fail "expected a failure: $1" "got: $out"
+}
 
 # Settings or options may have moved the user's repository, and only Maven knows.
-fetched=$(mvn -B -X -N validate | sed -n 's/.*Using local repository at //p')
+log=$(mvn -B -X -N dependency:get -Dartifact=io.grpc:grpc-stub:$old_grpc) || fail "$log"
+fetched=$(sed -n 's/.*Using local repository at //p' <<< "$log")
 cat > "$work/settings.xml" <<SETTINGS
 <settings>
   <mirrors>
@@ -15,16 +42,49 @@ cat > "$work/settings.xml" <<SETTINGS
   </mirrors>
 </settings>
 SETTINGS
-maven() { mvn -q -B -s "$work/settings.xml" -Dmaven.repo.local="$work/repository" "$@"; }
+mvn() { command mvn -q -B -s "$work/settings.xml" -Dmaven.repo.local="$work/repository" "$@"; }
 
-maven install -Dmaven.test.skip
-cp -r consumer "$work/consumer"
-maven -f "$work/consumer" process-classes
+# The README's install command, dependency and first example.
+cd "$work"
+mkdir -p holdfast/sdk-java readme/src/main/java
+tar -C "$sdk" --exclude target -cf - . | tar -C holdfast/sdk-java -xf -
+(cd holdfast && eval "$(readme sh 1)")
+cat > readme/src/main/java/Example.java <<JAVA
+$(readme java 1 | grep '^import ')
+public class Example {
+  public static void main(String[] args) {
+    try (var server = dev.holdfast.testing.Server.start()) {
+      $(readme java 1 | sed -e '/^import /d' -e 's|"http://127.0.0.1:7480"|server.url()|')
+    }
+  }
+}
+JAVA
+application readme "<dependencies>$(readme xml 1)</dependencies>"
+succeeds 'held with token [1-9]*' -cp 'readme/target/classes:readme/target/lib/*' Example
+! ls readme/target/lib | grep -E 'slf4j|log4j|logback' || fail "the client must leave logging libraries to the application"
 
-export HOLDFAST_BIN=${HOLDFAST_BIN:-$PWD/../bin/holdfast}
-lib="$work/consumer/target/lib" classes="$work/consumer/target/classes"
-[[ $(java --module-path "$classes:$lib" --module consumer/consumer.Main) == "works as module dev.holdfast.client" ]]
-[[ $(java -cp "$classes:$lib/*" consumer.Main) == "works on the class path" ]]
-(cd "$work" && jar xf "$lib"/holdfast-client-*.jar META-INF/LICENSE)
-cmp "$work/META-INF/LICENSE" ../LICENSE
-echo "the package works in a clean repository, on the module path and on the class path"
+# The BOM, the module path and the license.
+cp -r "$sdk/consumer" consumer
+mvn -f consumer process-classes
+classes=consumer/target/classes
+succeeds 'works as module dev.holdfast.client' --module-path $classes:consumer/target/lib --module consumer/consumer.Main
+succeeds 'works on the class path' -cp "$classes:consumer/target/lib/*" consumer.Main
+jar xf consumer/target/lib/holdfast-client-*.jar META-INF/LICENSE
+cmp META-INF/LICENSE "$sdk/../LICENSE"
+
+# An older grpc-stub that is declared first downgrades grpc-api, but not the transport.
+dependencies="<dependencies>
+  <dependency><groupId>io.grpc</groupId><artifactId>grpc-stub</artifactId><version>$old_grpc</version></dependency>
+  $(readme xml 1)
+</dependencies>"
+application mixed "$dependencies"
+mismatch="*mismatched gRPC versions*grpc-api=$old_grpc*grpc-bom*Holdfast.connect*"
+fails "$mismatch" -cp "$classes:mixed/target/lib/*" consumer.Main
+fails "$mismatch" --module-path $classes:mixed/target/lib --module consumer/consumer.Main
+mkdir merged # like a merged jar, unpacked classes have no version
+(cd merged && jar xf ../mixed/target/lib/grpc-api-*.jar)
+fails '*cannot load gRPC*grpc-bom*Holdfast.connect*' -cp "$classes:merged:mixed/target/lib/*" consumer.Main
+application aligned "$(readme xml 2)$dependencies"
+succeeds 'works on the class path' -cp "$classes:aligned/target/lib/*" consumer.Main
+
+echo "the package works as the README describes, on the module path and on the class path"
