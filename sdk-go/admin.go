@@ -62,10 +62,10 @@ type Deadlock struct {
 	Age    time.Duration
 }
 
-// RevokeGrant ends a grant, whoever holds it. Its holder is told the reason.
+// RevokeGrant ends a grant in the client's namespace, whoever holds it. Its holder is told the reason.
 // If it is gone after an attempt that failed, that counts as success.
 func (a *Admin) RevokeGrant(ctx context.Context, grantID int64, reason string) error {
-	req := &v1.RevokeGrantRequest{GrantId: grantID, Reason: reason}
+	req := &v1.RevokeGrantRequest{GrantId: grantID, Namespace: a.c.cfg.namespace, Reason: reason}
 	_, err := ending(ctx, a.c, adminCall, fmt.Sprintf("revoke grant %d", grantID),
 		func(ctx context.Context, n *clients) (*v1.RevokeGrantResponse, error) {
 			return n.admin().RevokeGrant(ctx, req)
@@ -76,7 +76,7 @@ func (a *Admin) RevokeGrant(ctx context.Context, grantID int64, reason string) e
 // RevokeSession ends a session with all it holds and waits for.
 // If it is gone after an attempt that failed, that counts as success.
 func (a *Admin) RevokeSession(ctx context.Context, sessionID uint64, reason string) error {
-	req := &v1.RevokeSessionRequest{SessionId: sessionID, Reason: reason}
+	req := &v1.RevokeSessionRequest{SessionId: sessionID, Namespace: a.c.cfg.namespace, Reason: reason}
 	_, err := ending(ctx, a.c, adminCall, fmt.Sprintf("revoke session %d", sessionID),
 		func(ctx context.Context, n *clients) (*v1.RevokeSessionResponse, error) {
 			return n.admin().RevokeSession(ctx, req)

@@ -474,7 +474,7 @@ func TestCloseEndsCallsWithoutASession(t *testing.T) {
 			return err
 		},
 		"Release": func(ctx context.Context, c *Client) error {
-			_, err := c.ReleaseDetached(ctx, 1)
+			_, err := c.ReleaseDetached(ctx, GrantRef{SessionID: 1, GrantID: 1})
 			return err
 		},
 		"GetStatus": func(ctx context.Context, c *Client) error {

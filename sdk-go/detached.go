@@ -17,6 +17,10 @@ type Detached struct {
 	SessionID uint64
 }
 
+// Ref returns the reference that RenewDetached and ReleaseDetached take. To pass it to another
+// process, use GrantRef.String and ParseGrantRef.
+func (d *Detached) Ref() GrantRef { return GrantRef{SessionID: d.SessionID, GrantID: d.ID} }
+
 // AcquireDetached acquires without the client's session. The wait ends with ctx; a grant that came at
 // the same moment then ends with its ttl. WithDetachedTTL says how long the grant lives; with WithNonce
 // a retry, even from another process, is the same request. It is not nested in the handles that enclose ctx; see WithParents.
@@ -91,28 +95,31 @@ func detachedOf(answer *v1.AcquireResponse, label string) (*Detached, error) {
 }
 
 // RenewDetached lets a detached grant live for its ttl from now on.
-func (c *Client) RenewDetached(ctx context.Context, grantID int64) (*Detached, error) {
-	req := &v1.RenewRequest{GrantId: grantID}
+//
+// It returns ErrSessionExpired if the grant has ended. It returns ErrSessionNotFound or ErrNotHolder if ref
+// is wrong, has long ended, or is outside the namespace given to WithNamespace (HF-5.3).
+func (c *Client) RenewDetached(ctx context.Context, ref GrantRef) (*Detached, error) {
+	req := &v1.RenewRequest{GrantId: ref.GrantID, SessionId: ref.SessionID, Namespace: c.cfg.namespace}
 	kind := callKind{control: true, bypass: true, bounded: true, lane: detachedLane, timeout: attemptTimeout}
-	answer, err := ask(ctx, c, kind, fmt.Sprintf("renew grant %d", grantID),
+	answer, err := ask(ctx, c, kind, fmt.Sprintf("renew grant %s", ref),
 		func(ctx context.Context, n *clients) (*v1.RenewResponse, error) {
 			return n.lock().Renew(ctx, req)
 		})
 	if err != nil {
 		return nil, err
 	}
-	return &Detached{GrantInfo: grantIn(answer.GetGrant())}, nil
+	return &Detached{GrantInfo: grantIn(answer.GetGrant()), SessionID: ref.SessionID}, nil
 }
 
 // ReleaseDetached releases a detached grant and returns the depth that is left. It is tried for up to
-// 5 s if ctx has ended, and counts once however often it is sent. With the grant the service forgets
-// who released it, so an answer that says it is gone after a failed attempt counts as success.
-func (c *Client) ReleaseDetached(ctx context.Context, grantID int64) (depth int, err error) {
+// 5 s if ctx has ended, and counts once however often it is sent. Errors are those of RenewDetached,
+// except that a grant found to have ended after a failed attempt counts as released.
+func (c *Client) ReleaseDetached(ctx context.Context, ref GrantRef) (depth int, err error) {
 	ctx, cancel := graceful(ctx, c.cfg.callTimeout)
 	defer cancel()
-	req := &v1.ReleaseRequest{GrantId: grantID, RequestId: randomID()}
+	req := &v1.ReleaseRequest{GrantId: ref.GrantID, SessionId: ref.SessionID, Namespace: c.cfg.namespace, RequestId: randomID()}
 	kind := callKind{control: true, bypass: true, lane: detachedLane, timeout: attemptTimeout}
-	answer, err := ending(ctx, c, kind, fmt.Sprintf("release grant %d", grantID),
+	answer, err := ending(ctx, c, kind, fmt.Sprintf("release grant %s", ref),
 		func(ctx context.Context, n *clients) (*v1.ReleaseResponse, error) { return n.lock().Release(ctx, req) })
 	return int(answer.GetDepth()), err
 }

@@ -98,7 +98,7 @@ func TestDetachedReleaseCountsOnce(t *testing.T) {
 		f.mu.Unlock()
 		f.on(func(k call) fault { return fault{lose: k.method == "Release" && k.n%2 == 1} })
 		for _, want := range []int{1, 0} {
-			depth, err := c.ReleaseDetached(t.Context(), d.ID)
+			depth, err := c.ReleaseDetached(t.Context(), d.Ref())
 			if err != nil || depth != want {
 				t.Fatal(depth, err)
 			}
@@ -106,12 +106,12 @@ func TestDetachedReleaseCountsOnce(t *testing.T) {
 		if f.held() != 0 || f.count("Release") != 4 {
 			t.Fatal(f.held(), f.count("Release"))
 		}
-		_, err := c.ReleaseDetached(t.Context(), d.ID)
+		_, err := c.ReleaseDetached(t.Context(), d.Ref())
 		if err != nil { // its first answer was lost too, so nobody can tell
 			t.Fatal(err)
 		}
 		f.on(nil)
-		_, err = c.ReleaseDetached(t.Context(), d.ID)
+		_, err = c.ReleaseDetached(t.Context(), d.Ref())
 		wantErr(t, err, ErrNotHolder)
 	})
 }

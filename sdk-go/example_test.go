@@ -288,5 +288,5 @@ func ExampleClient_AcquireDetached() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println("holdfast release", d.ID)
+	fmt.Println("holdfast release", d.Ref())
 }

@@ -35,7 +35,7 @@ func TestFullLanesHoldUpNobodyElseAndAreLeftWithOneReason(t *testing.T) {
 		var all sync.WaitGroup
 		for i := range len(errs) / 2 {
 			all.Go(func() { _, errs[2*i] = c.GetLock(ctx, "a") })
-			all.Go(func() { _, errs[2*i+1] = c.RenewDetached(ctx, 1) })
+			all.Go(func() { _, errs[2*i+1] = c.RenewDetached(ctx, GrantRef{SessionID: 1, GrantID: 1}) })
 		}
 		synctest.Wait()
 		must[*Handle](t)(c.Lock("a").Acquire(ctx))
@@ -84,7 +84,7 @@ func TestReleasesWhoseGraceIsOverAreUnavailable(t *testing.T) {
 		errs := make([]error, 3*turnsAtOnce)
 		var all sync.WaitGroup
 		for i := range errs {
-			all.Go(func() { _, errs[i] = c.ReleaseDetached(ctx, 1) })
+			all.Go(func() { _, errs[i] = c.ReleaseDetached(ctx, GrantRef{SessionID: 1, GrantID: 1}) })
 		}
 		all.Wait()
 		f.on(nil)

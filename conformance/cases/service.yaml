@@ -8,8 +8,37 @@ cases:
       - 'call Acquire {"namespace":"NAMESPACE","name":"orders/42","ttl":"20s"} -> ok $a outcome=OUTCOME_GRANTED'
       - server sessions -> 1 session
       - 'call Acquire {"namespace":"NAMESPACE","name":"orders/42"} -> ok outcome=OUTCOME_HELD'
-      - 'call Release {"grantId":"$a.grant.id"} -> ok'
+      - 'call Release {"grantId":"$a.grant.id","sessionId":"$a.sessionId"} -> ok'
       - server sessions -> no session
+
+  - name: a mistyped ID or the wrong namespace does not reach a grant
+    clauses: [HF-5.3]
+    level: core
+    story:
+      - 'call Acquire {"namespace":"NAMESPACE","name":"theirs"} -> ok $a outcome=OUTCOME_GRANTED'
+      - 'call Acquire {"namespace":"NAMESPACE","name":"mine"} -> ok $b outcome=OUTCOME_GRANTED'
+      - 'call Release {"grantId":"$a.grant.id"} -> INVALID_ARGUMENT'
+      - 'call Renew {"grantId":"$a.grant.id"} -> INVALID_ARGUMENT'
+      - 'call Convert {"grantId":"$a.grant.id","mode":"MODE_SHARED"} -> INVALID_ARGUMENT'
+      - 'call Release {"grantId":"$a.grant.id","sessionId":"$b.sessionId"} -> NOT_HOLDER'
+      - 'call Renew {"grantId":"$a.grant.id","sessionId":"$b.sessionId"} -> NOT_HOLDER'
+      - 'call Convert {"grantId":"$a.grant.id","sessionId":"$b.sessionId","mode":"MODE_SHARED"} -> NOT_HOLDER'
+      - 'call Release {"grantId":"$a.grant.id","sessionId":"$a.sessionId","namespace":"other"} -> SESSION_NOT_FOUND'
+      - 'call Renew {"grantId":"$a.grant.id","sessionId":"$a.sessionId","namespace":"other"} -> SESSION_NOT_FOUND'
+      - 'call Convert {"grantId":"$a.grant.id","sessionId":"$a.sessionId","namespace":"other","mode":"MODE_SHARED"} -> SESSION_NOT_FOUND'
+      - 'call AdminService/RevokeGrant {"grantId":"$a.grant.id"} -> NOT_HOLDER'
+      - 'call AdminService/RevokeGrant {"grantId":"$a.grant.id","sessionId":"$b.sessionId"} -> NOT_HOLDER'
+      - server lock theirs -> 1 holder mode=X
+      - 'call Release {"grantId":"$a.grant.id","sessionId":"$a.sessionId","namespace":"NAMESPACE"} -> ok'
+      - 'call Release {"grantId":"$b.grant.id","sessionId":"$b.sessionId"} -> ok'
+
+  - name: a retried release gets its first result although it ended the session
+    clauses: [HF-4.12, HF-7.1]
+    story:
+      - 'call Acquire {"namespace":"NAMESPACE","name":"orders/42"} -> ok $a outcome=OUTCOME_GRANTED'
+      - 'call Release {"grantId":"$a.grant.id","sessionId":"$a.sessionId","requestId":"2"} -> ok $first'
+      - 'call Release {"grantId":"$a.grant.id","sessionId":"$a.sessionId","requestId":"2"} -> ok $retry'
+      - expect $retry.firstIndex = $first.stamp.index
 
   - name: a nonce makes an acquire without a session the same request
     clauses: [HF-4.12]
@@ -18,18 +47,18 @@ cases:
       - 'call Acquire {"namespace":"NAMESPACE","name":"orders/42","nonce":"n-NAMESPACE"} -> ok $b outcome=OUTCOME_GRANTED'
       - expect $a.grant.id = $b.grant.id
       - 'call Acquire {"namespace":"NAMESPACE","name":"orders/43","nonce":"n-NAMESPACE"} -> REQUEST_ID_REUSED'
-      - 'call Release {"grantId":"$a.grant.id"} -> ok'
+      - 'call Release {"grantId":"$a.grant.id","sessionId":"$a.sessionId"} -> ok'
 
   - name: renewing a grant without a session lets it live longer
     clauses: [HF-4.12, HF-2.2]
     story:
       - 'call Acquire {"namespace":"NAMESPACE","name":"orders/42","ttl":"2s"} -> ok $a outcome=OUTCOME_GRANTED'
       - wait 1200ms
-      - 'call Renew {"grantId":"$a.grant.id"} -> ok'
+      - 'call Renew {"grantId":"$a.grant.id","sessionId":"$a.sessionId"} -> ok'
       - wait 1200ms
       - server lock orders/42 -> 1 holder
       - server lock orders/42 within=10s -> no holder
-      - 'call Release {"grantId":"$a.grant.id"} -> SESSION_EXPIRED|NOT_HOLDER'
+      - 'call Release {"grantId":"$a.grant.id","sessionId":"$a.sessionId"} -> SESSION_EXPIRED'
 
   - name: a retried acquire gets its first answer, and another command with its id is refused
     clauses: [HF-7.1]
@@ -116,7 +145,7 @@ cases:
     story:
       - 'call Acquire {"namespace":"NAMESPACE","claims":[{"name":"orders/42","slots":2}]} -> INVALID_ARGUMENT'
       - 'call Acquire {"namespace":"NAMESPACE","claims":[{"name":"orders/42","slots":1}]} -> ok $a outcome=OUTCOME_GRANTED'
-      - 'call Release {"grantId":"$a.grant.id"} -> ok'
+      - 'call Release {"grantId":"$a.grant.id","sessionId":"$a.sessionId"} -> ok'
 
   - name: an unknown field of a JSON call is refused
     clauses: [HF-10.6]

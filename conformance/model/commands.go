@@ -1,6 +1,11 @@
 package model
 
-import "slices"
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+)
 
 func (t *Table) held(s *Session, id int64) *Grant {
 	return find(t.Grants, func(g *Grant) bool { return g.ID == id && g.Session == s && g.Ending == "" })
@@ -19,19 +24,36 @@ func (s *Session) kept(request uint64) *Answer {
 	return nil
 }
 
-// named is the session that a command names: by its id, by a nonce, or by the grant of an implicit one.
+// named is the session that a command names: by its id or by a nonce.
 func (t *Table) named(c Command) *Session {
 	return find(t.Sessions, func(s *Session) bool {
 		if c.Session != 0 {
-			return s.ID == c.Session
+			return c.Kind != "RevokeGrant" && s.matches(c)
 		}
 		if c.Kind == "OpenSession" || c.Kind == "Acquire" || c.Kind == "Cancel" {
 			return s.Nonce != "" && s.Nonce == c.Nonce && s.Implicit == (c.Kind != "OpenSession") &&
 				s.Principal == c.Principal && s.Namespace == c.Namespace
 		}
-		return s.Implicit && c.Kind != "RevokeGrant" &&
-			slices.ContainsFunc(t.Grants, func(g *Grant) bool { return g.ID == c.Grant && g.Session == s })
+		return false
 	})
+}
+
+// matches reports whether s has the ID and namespace that a command gives, where it gives them (HF-5.3).
+func (s *Session) matches(c Command) bool {
+	return cmp.Or(c.Session, s.ID) == s.ID && cmp.Or(c.Namespace, s.Namespace) == s.Namespace
+}
+
+// sessionID is the ID of the n-th session (HF-2.1, docs/adr/0040).
+func sessionID(key, n uint64) uint64 {
+	if key == 0 {
+		return n
+	}
+	const half = 1 << 31
+	for round := range uint64(4) {
+		sum := sha256.Sum256(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, key), round<<32+n%half))
+		n = n%half*half + (n/half^binary.BigEndian.Uint64(sum[:]))%half
+	}
+	return half*half + n
 }
 
 func refused(refusal string) Result { return Result{Outcome: "REFUSED", Refusal: refusal} }
@@ -79,7 +101,7 @@ func (t *Table) carryOut(c Command) (*Session, Result, *Request) {
 	switch c.Kind {
 	case "Bootstrap":
 		if t.Cluster == "" {
-			t.Cluster, t.LastSession = c.Name, max(t.LastSession, c.Above)
+			t.Cluster, t.SessionKey = c.Name, c.SessionKey
 		}
 		return nil, done, nil
 	case "SetLimits":
@@ -102,7 +124,7 @@ func (t *Table) carryOut(c Command) (*Session, Result, *Request) {
 		}
 		return nil, done, nil
 	case "RevokeGrant":
-		g := find(t.Grants, func(g *Grant) bool { return g.ID == c.Grant })
+		g := find(t.Grants, func(g *Grant) bool { return g.ID == c.Grant && g.Session.matches(c) })
 		if g == nil {
 			return nil, refused("NOT_HOLDER"), nil
 		}
@@ -113,8 +135,6 @@ func (t *Table) carryOut(c Command) (*Session, Result, *Request) {
 		}
 	}
 	switch {
-	case s == nil && c.Session == 0:
-		return nil, refused("NOT_HOLDER"), nil
 	case s == nil:
 		return nil, refused("SESSION_NOT_FOUND"), nil
 	case s.ID == 0:
@@ -124,10 +144,13 @@ func (t *Table) carryOut(c Command) (*Session, Result, *Request) {
 	case (byNonce && c.Kind == "Acquire" || c.Kind == "OpenSession") && s.contents != contents(c):
 		return s, refused("REQUEST_ID_REUSED"), nil
 	case s.Ended != "" && !byNonce:
+		if a := s.kept(c.Request); s.Implicit && c.Kind == "Release" && a != nil && a.contents == contents(c) {
+			return s, t.replay(a.Result), nil
+		}
 		return s, s.expired(), nil
 	}
 	if s.Ended == "" && c.Kind != "RevokeSession" {
-		s.Deadline = max(s.Deadline, t.T+s.TTL) // by a grant that this batch made, it was not named before
+		s.Deadline = max(s.Deadline, t.T+s.TTL) // it may have been opened in this batch
 	}
 	switch c.Kind {
 	case "OpenSession":
@@ -161,8 +184,8 @@ func (t *Table) open(c Command, implicit bool) (*Session, Result, *Request) {
 		return nil, Result{Outcome: "REFUSED", Refusal: "QUOTA_EXCEEDED", Limit: most}, nil
 	}
 	t.LastSession++
-	s.ID = t.LastSession
-	t.Sessions = append(t.Sessions, s)
+	s.ID = sessionID(t.SessionKey, t.LastSession)
+	t.Sessions = sorted(append(t.Sessions, s), func(a, b *Session) int { return cmp.Compare(a.ID, b.ID) })
 	if implicit {
 		return t.request(s, c)
 	}

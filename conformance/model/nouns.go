@@ -38,7 +38,7 @@ type (
 	}
 	Command struct { // Kind says which fields count
 		Kind, Principal, Namespace, Nonce, Owner, Metadata, Name, Reason string
-		Session, Request, Acked, Above                                   uint64
+		Session, Request, Acked, SessionKey                              uint64
 		Claims                                                           []Claim
 		Parents                                                          []GrantRef
 		Wait, Lease, MaxHold, LockDelay, TTL                             Millis

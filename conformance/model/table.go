@@ -82,6 +82,7 @@ type (
 		Cluster        string
 		Epoch          uint32
 		LastSession    uint64
+		SessionKey     uint64
 		Limits         Limits
 		Sessions       []*Session // by id
 		Grants         []*Grant   // by id
@@ -385,6 +386,7 @@ func (t *Table) event(e Event) {
 
 // contents are equal for equal commands (HF-7.1).
 func contents(c Command) string {
+	c.Namespace = "" // it selects the session
 	c.Principal, c.Session, c.Request, c.Acked, c.Claims = "", 0, 0, 0, sorted(c.Claims, byName)
 	return fmt.Sprintf("%#v", c)
 }

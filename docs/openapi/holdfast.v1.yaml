@@ -1064,7 +1064,7 @@ components:
             - string
           title: session_id
           format: int64
-          description: Session, if the acquire opened one.
+          description: Session, if the acquire opened one. Release, Renew and Convert require it.
         grant:
           title: grant
           description: What is held, with GRANTED.
@@ -1382,7 +1382,7 @@ components:
             - string
           title: session_id
           format: int64
-          description: Session that holds the grant; 0 if the acquire named none.
+          description: Session that holds the grant (HF-5.3). Required, except within `Execute`.
         requestId:
           type:
             - integer
@@ -1414,6 +1414,10 @@ components:
           description: |-
             Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
              nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+        namespace:
+          type: string
+          title: namespace
+          description: If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
       title: ConvertRequest
       additionalProperties: false
       description: ConvertRequest changes one claim of a grant.
@@ -2371,7 +2375,7 @@ components:
             - string
           title: session_id
           format: int64
-          description: Id of the session.
+          description: 'ID of the session: an unpredictable number below 2^63 (HF-2.1).'
         ttl:
           title: ttl
           description: Its time to live.
@@ -2547,7 +2551,7 @@ components:
             - string
           title: session_id
           format: int64
-          description: Session that holds it; 0 if the acquire named none.
+          description: Session that holds the grant (HF-5.3). Required, except within `Execute`.
         requestId:
           type:
             - integer
@@ -2562,6 +2566,10 @@ components:
           title: acked
           format: int64
           description: The client has the final answers of all its request ids up to this one.
+        namespace:
+          type: string
+          title: namespace
+          description: If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
       title: ReleaseRequest
       additionalProperties: false
       description: ReleaseRequest gives back one of a grant's depth.
@@ -2621,7 +2629,7 @@ components:
             - string
           title: session_id
           format: int64
-          description: Session that holds it; 0 if the acquire named none.
+          description: Session that holds the grant (HF-5.3). Required, except within `Execute`.
         requestId:
           type:
             - integer
@@ -2636,6 +2644,10 @@ components:
           title: acked
           format: int64
           description: The client has the final answers of all its request ids up to this one.
+        namespace:
+          type: string
+          title: namespace
+          description: If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
       title: RenewRequest
       additionalProperties: false
       description: RenewRequest renews the lease of a grant.
@@ -2716,6 +2728,21 @@ components:
           type: string
           title: reason
           description: Why, for its holder to read; at most 4 KiB.
+        sessionId:
+          type:
+            - integer
+            - string
+          title: session_id
+          format: int64
+          description: |-
+            If set, the call fails with NOT_HOLDER unless this session holds the grant. Grant IDs are
+             sequential, so set it whenever the ID is typed by hand.
+        namespace:
+          type: string
+          title: namespace
+          description: |-
+            The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
+             of `session_id` if that is set, otherwise `default`.
       title: RevokeGrantRequest
       additionalProperties: false
       description: RevokeGrantRequest names a grant.
@@ -2747,6 +2774,10 @@ components:
           type: string
           title: reason
           description: Why, for its client to read; at most 4 KiB.
+        namespace:
+          type: string
+          title: namespace
+          description: If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
       title: RevokeSessionRequest
       additionalProperties: false
       description: RevokeSessionRequest names a session.

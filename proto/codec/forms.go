@@ -203,6 +203,7 @@ func (f *form) releaseRequest(m *v1.ReleaseRequest) {
 	wire.Number(&f.Wire, 2, &m.SessionId)
 	wire.Number(&f.Wire, 3, &m.RequestId)
 	wire.Number(&f.Wire, 4, &m.Acked)
+	f.String(5, &m.Namespace)
 }
 
 func (f *form) releaseResponse(m *v1.ReleaseResponse) {
@@ -224,6 +225,7 @@ func (f *form) convertRequest(m *v1.ConvertRequest) {
 	wire.Number(&f.Wire, 9, &m.Priority)
 	wire.Number(&f.Wire, 10, &m.OnDeadlock)
 	many(f, 11, &m.Parents, &f.parents, (*form).grantRef)
+	f.String(12, &m.Namespace)
 }
 
 func (f *form) convertResponse(m *v1.ConvertResponse) {
@@ -245,6 +247,7 @@ func (f *form) renewRequest(m *v1.RenewRequest) {
 	wire.Number(&f.Wire, 2, &m.SessionId)
 	wire.Number(&f.Wire, 3, &m.RequestId)
 	wire.Number(&f.Wire, 4, &m.Acked)
+	f.String(5, &m.Namespace)
 }
 
 func (f *form) renewResponse(m *v1.RenewResponse) {

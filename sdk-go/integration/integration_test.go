@@ -370,16 +370,14 @@ func testDetached(t *testing.T, c *holdfast.Client) {
 	}
 	_, err = c.AcquireDetached(soon(t), c.Lock("detached"), holdfast.WithWaitLimit(0))
 	want(t, err, holdfast.ErrHeld)
-	if _, err := c.RenewDetached(soon(t), d.ID); err != nil {
+	if _, err := c.RenewDetached(soon(t), d.Ref()); err != nil {
 		t.Fatal(err)
 	}
-	if depth, err := c.ReleaseDetached(soon(t), d.ID); err != nil || depth != 0 {
+	if depth, err := c.ReleaseDetached(soon(t), d.Ref()); err != nil || depth != 0 {
 		t.Fatal(depth, err)
 	}
-	_, err = c.ReleaseDetached(soon(t), d.ID)
-	if !errors.Is(err, holdfast.ErrNotHolder) && !errors.Is(err, holdfast.ErrSessionExpired) {
-		t.Fatal(err)
-	}
+	_, err = c.ReleaseDetached(soon(t), d.Ref())
+	want(t, err, holdfast.ErrSessionExpired)
 }
 
 // wires is a dialer that can break the connections it made.
@@ -442,7 +440,7 @@ func testDetachedWait(t *testing.T, url string, c *holdfast.Client) {
 		if d.SessionID != waits {
 			t.Errorf("granted to session %d, and %d waited", d.SessionID, waits)
 		}
-		if _, err := cl.ReleaseDetached(soon(t), d.ID); err != nil {
+		if _, err := cl.ReleaseDetached(soon(t), d.Ref()); err != nil {
 			t.Error(err)
 		}
 	}

@@ -26,26 +26,50 @@ def test_it_outlives_its_client(url: str, name: str) -> None:
         assert (holder.grant.token, holder.session_id) == (d.token, d.session_id)
         assert holder.metadata == "m"
         assert c.lock(name).try_acquire() is None
-        assert c.renew_detached(d.id).token == d.token
-        assert c.release_detached(d.id) == 0
+        assert c.renew_detached(d.ref).token == d.token
+        assert c.release_detached(d.ref) == 0
         assert c.get_lock(name).holders == ()
+        with pytest.raises(holdfast.SessionExpiredError):
+            c.release_detached(d.ref)
+
+
+def test_wrong_reference_does_not_reach_a_grant(url: str, name: str) -> None:
+    """HF-5.3."""
+    with Client(url, namespace="team-a") as a, Client(url, namespace="team-b") as b:
+        theirs, mine = a.acquire_detached(f"{name}/1"), a.acquire_detached(f"{name}/2")
+        assert a.renew_detached(mine.ref).ref == f"{mine.id}-{mine.session_id}"
+        for client, ref, reason in [
+            (a, theirs.id, "INVALID_ARGUMENT"),
+            (a, f"1-{2**63}", "INVALID_ARGUMENT"),
+            (a, f"{theirs.id}-{mine.session_id}", "NOT_HOLDER"),
+            (a, f"{theirs.id}-{mine.session_id - 1}", "SESSION_NOT_FOUND"),
+            (b, theirs.ref, "SESSION_NOT_FOUND"),
+        ]:
+            for call in (client.renew_detached, client.release_detached):
+                with pytest.raises(holdfast.HoldfastError) as raised:
+                    call(ref)  # type: ignore[arg-type]
+                assert raised.value.reason == holdfast.Reason(reason)
         with pytest.raises(holdfast.NotHolderError):
-            c.release_detached(d.id)
+            b.admin.revoke_grant(theirs.id)
+        with pytest.raises(holdfast.SessionNotFoundError):
+            b.admin.revoke_session(theirs.session_id)
+        a.admin.revoke_grant(theirs.id)
+        assert a.release_detached(mine.ref) == 0
 
 
 async def test_asyncio(url: str, name: str) -> None:
     async with AsyncClient(url) as c:
         d = await c.acquire_detached(c.lock(name).shared())
         assert d.claims == (holdfast.Claim(name, holdfast.Mode.SHARED),)
-        assert (await c.renew_detached(d.id)).id == d.id
-        assert await c.release_detached(d.id) == 0
+        assert (await c.renew_detached(d.ref)).id == d.id
+        assert await c.release_detached(d.ref) == 0
 
 
 def test_nonce_makes_a_retry_the_same_request(url: str, name: str) -> None:
     with Client(url) as c:
         d = c.acquire_detached(name, nonce=f"n/{name}")
         assert c.acquire_detached(name, nonce=f"n/{name}") == d
-        c.release_detached(d.id)
+        c.release_detached(d.ref)
         with pytest.raises(holdfast.NotHolderError, match="granted to this nonce before") as gone:
             c.acquire_detached(name, nonce=f"n/{name}")
         assert gone.value.ended == "RELEASED"
@@ -133,7 +157,7 @@ async def test_release_counts_once(node: tuple[Node, str]) -> None:
     gone = refused(errors_pb.ErrorReason.NOT_HOLDER, code="failed_precondition")
     node[0].answer = one_after_the_other(keep(drop), keep(gone), keep(gone))  # type: ignore[arg-type]
     async with AsyncClient(node[1]) as c:
-        assert await c.release_detached(5) == 0
+        assert await c.release_detached("5-9") == 0
         assert asked[0] == asked[1]
         with pytest.raises(holdfast.NotHolderError):
-            await c.release_detached(5)
+            await c.release_detached("5-9")

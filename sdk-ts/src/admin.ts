@@ -43,10 +43,11 @@ export class Admin {
     }
   }
 
-  /** End a grant, whoever holds it. Its holder is told the reason.
+  /** End a grant in the client's namespace, whoever holds it. Its holder is told the reason.
    * If it is gone after an attempt that failed, that counts as success. */
   async revokeGrant(grantId: bigint, reason = ""): Promise<void> {
-    const request = create(RevokeGrantRequestSchema, { grantId, reason });
+    const { namespace } = this.core.config;
+    const request = create(RevokeGrantRequestSchema, { grantId, namespace, reason });
     await this.#end(`revoke grant ${grantId}`, (s, signal) =>
       s.admin.revokeGrant(request, { signal }),
     );
@@ -55,7 +56,8 @@ export class Admin {
   /** End a session with all it holds and waits for.
    * If it is gone after an attempt that failed, that counts as success. */
   async revokeSession(sessionId: bigint, reason = ""): Promise<void> {
-    const request = create(RevokeSessionRequestSchema, { sessionId, reason });
+    const { namespace } = this.core.config;
+    const request = create(RevokeSessionRequestSchema, { sessionId, namespace, reason });
     await this.#end(`revoke session ${sessionId}`, (s, signal) =>
       s.admin.revokeSession(request, { signal }),
     );

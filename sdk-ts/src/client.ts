@@ -23,7 +23,6 @@ import type {
   Claim,
   DetachedGrant,
   Explanation,
-  GrantInfo,
   LockEvent,
   LockInfo,
   SessionInfo,
@@ -93,14 +92,19 @@ export class Client implements AsyncDisposable {
     return await detached.acquire(this.core, claims, joined<DetachedOptions>(defaults, options));
   }
 
-  /** Let a detached grant live for its ttl from now on. */
-  async renewDetached(grantId: bigint): Promise<GrantInfo> {
-    return await detached.renew(this.core, grantId);
+  /**
+   * Let a detached grant live for its ttl from now on. `ref` is its {@link DetachedGrant.ref}.
+   *
+   * Rejects with `SESSION_EXPIRED` if the grant has ended, and with `SESSION_NOT_FOUND` or `NOT_HOLDER` if
+   * `ref` is wrong, has long ended, or is outside the namespace that the client was given (HF-5.3).
+   */
+  async renewDetached(ref: string): Promise<DetachedGrant> {
+    return await detached.renew(this.core, ref);
   }
 
-  /** Release a detached grant; the depth that is left, 0 if that was all. */
-  async releaseDetached(grantId: bigint): Promise<number> {
-    return await detached.release(this.core, grantId);
+  /** Release a detached grant and return the remaining depth. Rejects as `renewDetached` does. */
+  async releaseDetached(ref: string): Promise<number> {
+    return await detached.release(this.core, ref);
   }
 
   /** Name an election. */

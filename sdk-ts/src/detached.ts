@@ -78,30 +78,48 @@ function granted(op: Op, answer: AcquireResponse): DetachedGrant {
     e.ended = endedName(answer.ended);
     throw e;
   }
-  return { ...grantIn(answer.grant), sessionId: answer.sessionId };
+  return withSession(grantIn(answer.grant), answer.sessionId);
+}
+
+function withSession(grant: GrantInfo, sessionId: bigint): DetachedGrant {
+  return { ...grant, sessionId, ref: `${grant.id}-${sessionId}` };
+}
+
+function parseRef(ref: string): { grantId: bigint; sessionId: bigint } {
+  const [grantId, sessionId] = /^[1-9]\d*-[1-9]\d*$/.test(ref) ? ref.split("-").map(BigInt) : [];
+  if (grantId && sessionId && (grantId | sessionId) < 2n ** 63n) return { grantId, sessionId };
+  throw new HoldfastError("INVALID_ARGUMENT", `ref: "${ref}" is not of the form GRANT-SESSION`, {
+    field: "ref",
+    limit: "GRANT-SESSION",
+    hint: "a grant ID alone is not enough; use the reference of the detached grant",
+  });
 }
 
 /** Let a detached grant live for its ttl from now on. */
-export async function renew(core: Core, grantId: bigint): Promise<GrantInfo> {
-  const request = create(RenewRequestSchema, { grantId });
-  const answer = await core.call(`renew grant ${grantId}`, DETACHED, (s, signal) =>
+export async function renew(core: Core, ref: string): Promise<DetachedGrant> {
+  const { namespace } = core.config;
+  const request = create(RenewRequestSchema, { ...parseRef(ref), namespace });
+  const answer = await core.call(`renew grant ${ref}`, DETACHED, (s, signal) =>
     s.lock.renew(request, { signal }),
   );
-  return grantIn(answer.grant);
+  return withSession(grantIn(answer.grant), request.sessionId);
 }
 
 /**
- * Release a detached grant; the depth that is left. It counts once however often it is sent. With the
- * grant the service forgets who released it, so an answer that says it is gone after a failed attempt
- * counts as success.
+ * Release a detached grant; the depth that is left. It counts once however often it is sent. A grant
+ * found to have ended after a failed attempt counts as released.
  */
-export async function release(core: Core, grantId: bigint): Promise<number> {
+export async function release(core: Core, ref: string): Promise<number> {
   // An id for a session in which no client numbers requests: its acquire has id 1.
-  const request = create(ReleaseRequestSchema, { grantId, requestId: largeId() });
+  const request = create(ReleaseRequestSchema, {
+    ...parseRef(ref),
+    namespace: core.config.namespace,
+    requestId: largeId(),
+  });
   let attempts = 0;
   try {
     const answer = await core.call(
-      `release grant ${grantId}`,
+      `release grant ${ref}`,
       DETACHED,
       (s, signal) => {
         attempts++;

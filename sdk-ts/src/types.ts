@@ -89,6 +89,11 @@ export interface GrantInfo {
  */
 export interface DetachedGrant extends GrantInfo {
   readonly sessionId: bigint;
+  /**
+   * The reference, `GRANT-SESSION`, that `renewDetached` and `releaseDetached` take. The other SDKs and
+   * the CLI accept it too (HF-5.3).
+   */
+  readonly ref: string;
 }
 
 /** A grant on one name. */

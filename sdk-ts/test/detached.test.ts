@@ -53,10 +53,33 @@ describe("against a server", () => {
     assert.equal(holder?.sessionId, d.sessionId);
     assert.equal(holder?.metadata, "m");
     assert.equal(await client.lock(n).tryAcquire(), undefined);
-    assert.equal((await client.renewDetached(d.id)).token, d.token);
-    assert.equal(await client.releaseDetached(d.id), 0);
+    assert.equal((await client.renewDetached(d.ref)).token, d.token);
+    assert.equal(await client.releaseDetached(d.ref), 0);
     assert.equal((await client.getLock(n)).holdersTotal, 0);
-    await assert.rejects(client.releaseDetached(d.id), refuses("NOT_HOLDER"));
+    await assert.rejects(client.releaseDetached(d.ref), refuses("SESSION_EXPIRED"));
+  });
+
+  test("HF-5.3: a wrong reference or namespace does not reach a grant", async (t) => {
+    const a = createClient({ endpoints: server.url, namespace: "team-a" });
+    const b = createClient({ endpoints: server.url, namespace: "team-b" });
+    t.after(() => Promise.all([a.close(), b.close()]));
+    const theirs = await a.acquireDetached(name());
+    const mine = await a.acquireDetached(name());
+    assert.equal((await a.renewDetached(mine.ref)).ref, `${mine.id}-${mine.sessionId}`);
+    for (const [caller, ref, reason] of [
+      [a, theirs.id as unknown as string, "INVALID_ARGUMENT"],
+      [a, `1-${2n ** 63n}`, "INVALID_ARGUMENT"],
+      [a, `${theirs.id}-${mine.sessionId}`, "NOT_HOLDER"],
+      [a, `${theirs.id}-${mine.sessionId - 1n}`, "SESSION_NOT_FOUND"],
+      [b, theirs.ref, "SESSION_NOT_FOUND"],
+    ] as const) {
+      await assert.rejects(caller.renewDetached(ref), refuses(reason));
+      await assert.rejects(caller.releaseDetached(ref), refuses(reason));
+    }
+    await assert.rejects(b.admin.revokeGrant(theirs.id), refuses("NOT_HOLDER"));
+    await assert.rejects(b.admin.revokeSession(theirs.sessionId), refuses("SESSION_NOT_FOUND"));
+    await a.admin.revokeGrant(theirs.id);
+    assert.equal(await a.releaseDetached(mine.ref), 0);
   });
 
   test("it takes the modes and options of its lock", async () => {
@@ -64,7 +87,7 @@ describe("against a server", () => {
     const d = await client.acquireDetached(client.lock(n, { metadata: "of the lock" }).shared());
     assert.deepEqual(d.claims, [{ name: n, mode: "shared" }]);
     assert.equal((await client.getLock(n)).holders[0]?.metadata, "of the lock");
-    await client.releaseDetached(d.id);
+    await client.releaseDetached(d.ref);
   });
 
   test("with a nonce a retry is the same request", async () => {
@@ -72,7 +95,7 @@ describe("against a server", () => {
     const nonce = `n/${n}`;
     const d = await client.acquireDetached(n, { nonce });
     assert.equal((await client.acquireDetached(n, { nonce })).id, d.id);
-    await client.releaseDetached(d.id);
+    await client.releaseDetached(d.ref);
     await assert.rejects(client.acquireDetached(n, { nonce }), (e) => {
       assert.ok(HoldfastError.is(e, "NOT_HOLDER"));
       assert.equal(e.ended, "RELEASED");
@@ -104,7 +127,7 @@ describe("against a server", () => {
     await eventually(async () => (await client.getLock(n)).waitersTotal === 0);
     const granted = client.acquireDetached(n);
     await h.release();
-    await client.releaseDetached((await granted).id);
+    await client.releaseDetached((await granted).ref);
   });
 
   test("a bad time is refused before anything is sent", async () => {
@@ -202,11 +225,11 @@ describe("over a connection that breaks", () => {
 
   test("HF-7.1: a release counts once, whichever of its answers is lost", async () => {
     const node = new Scripted();
-    assert.equal(await node.client.releaseDetached(5n), 0);
+    assert.equal(await node.client.releaseDetached("5-9"), 0);
     const [first, retry] = node.releases;
     assert.equal(first!.requestId, retry!.requestId);
     assert.ok(first!.requestId > 2n ** 32n && first!.requestId < 2n ** 62n);
-    await assert.rejects(node.client.releaseDetached(5n), refuses("NOT_HOLDER"));
+    await assert.rejects(node.client.releaseDetached("5-9"), refuses("NOT_HOLDER"));
     await node.client.close();
   });
 });

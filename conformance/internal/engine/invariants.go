@@ -243,7 +243,7 @@ func take(ctx context.Context, url, namespace string) (*v1.AcquireResponse, erro
 	if grant == 0 {
 		return nil, fmt.Errorf("it got %s", taken.GetOutcome())
 	}
-	_, err = c.Release(ctx, &v1.ReleaseRequest{GrantId: grant})
+	_, err = c.Release(ctx, &v1.ReleaseRequest{GrantId: grant, SessionId: taken.GetSessionId()})
 	return taken, err
 }
 

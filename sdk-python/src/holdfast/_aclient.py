@@ -127,13 +127,18 @@ class AsyncClient:
         o = options_of([lock], options)
         return await _detached.acquire(self._core, _face, claims_of([lock]), o, ttl, nonce)
 
-    async def renew_detached(self, grant_id: int) -> Detached:
-        """Let a detached grant live for its ttl from now on."""
-        return await _detached.renew(self._core, _face, grant_id)
+    async def renew_detached(self, ref: str) -> Detached:
+        """Let a detached grant live for its ttl from now on. `ref` is its `Detached.ref`.
 
-    async def release_detached(self, grant_id: int) -> int:
-        """Release a detached grant; the depth that is left, 0 if that was all."""
-        return await _detached.release(self._core, _face, grant_id)
+        Raises `SessionExpiredError` if the grant has ended, and `SessionNotFoundError` or
+        `NotHolderError` if `ref` is wrong, has long ended, or is outside the namespace that the
+        client was given (HF-5.3).
+        """
+        return await _detached.renew(self._core, _face, ref)
+
+    async def release_detached(self, ref: str) -> int:
+        """Release a detached grant and return the remaining depth. Raises as `renew_detached`."""
+        return await _detached.release(self._core, _face, ref)
 
     async def run(self, fn: Callable[[], Awaitable[T]]) -> T:
         """Call a function, and then release the locks that it and its finished tasks still hold.

@@ -89,11 +89,15 @@ class Operator:
                 raise
 
     async def revoke_grant(self, grant_id: int, reason: str) -> None:
-        request = admin_pb.RevokeGrantRequest(grant_id=grant_id, reason=reason)
+        request = admin_pb.RevokeGrantRequest(
+            grant_id=grant_id, namespace=self._core.config.namespace, reason=reason
+        )
         await self._end(f"revoke grant {grant_id}", lambda n: n.admin.revoke_grant(request))
 
     async def revoke_session(self, session_id: int, reason: str) -> None:
-        request = admin_pb.RevokeSessionRequest(session_id=session_id, reason=reason)
+        request = admin_pb.RevokeSessionRequest(
+            session_id=session_id, namespace=self._core.config.namespace, reason=reason
+        )
         await self._end(f"revoke session {session_id}", lambda n: n.admin.revoke_session(request))
 
     async def deadlocks(self, most: int, stale: bool) -> list[Deadlock]:
@@ -185,7 +189,7 @@ class Admin:
         self._do = Operator(core, Blocking())
 
     def revoke_grant(self, grant_id: int, reason: str = "") -> None:
-        """End a grant, whoever holds it. Its holder is told the reason.
+        """End a grant in the client's namespace, whoever holds it. Its holder is told the reason.
         If it is gone after an attempt that failed, that counts as success."""
         drive(self._do.revoke_grant(grant_id, reason))
 
@@ -229,7 +233,7 @@ class AsyncAdmin:
         self._do = Operator(core, Awaiting())
 
     async def revoke_grant(self, grant_id: int, reason: str = "") -> None:
-        """End a grant, whoever holds it. Its holder is told the reason.
+        """End a grant in the client's namespace, whoever holds it. Its holder is told the reason.
         If it is gone after an attempt that failed, that counts as success."""
         await self._do.revoke_grant(grant_id, reason)
 

@@ -134,13 +134,18 @@ class Client:
         o = options_of([lock], options)
         return drive(_detached.acquire(self._core, _face, claims_of([lock]), o, ttl, nonce))
 
-    def renew_detached(self, grant_id: int) -> Detached:
-        """Let a detached grant live for its ttl from now on."""
-        return drive(_detached.renew(self._core, _face, grant_id))
+    def renew_detached(self, ref: str) -> Detached:
+        """Let a detached grant live for its ttl from now on. `ref` is its `Detached.ref`.
 
-    def release_detached(self, grant_id: int) -> int:
-        """Release a detached grant; the depth that is left, 0 if that was all."""
-        return drive(_detached.release(self._core, _face, grant_id))
+        Raises `SessionExpiredError` if the grant has ended, and `SessionNotFoundError` or
+        `NotHolderError` if `ref` is wrong, has long ended, or is outside the namespace that the
+        client was given (HF-5.3).
+        """
+        return drive(_detached.renew(self._core, _face, ref))
+
+    def release_detached(self, ref: str) -> int:
+        """Release a detached grant and return the remaining depth. Raises as `renew_detached`."""
+        return drive(_detached.release(self._core, _face, ref))
 
     def run(self, fn: Callable[[], T]) -> T:
         """Call a function, and then release the locks that it and its finished tasks still hold.

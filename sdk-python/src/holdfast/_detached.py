@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import random
+import re
 import secrets
 import time
 from dataclasses import dataclass, replace
@@ -45,7 +46,27 @@ class Detached(GrantInfo):
     in one command and release in another."""
 
     session_id: int = 0
-    """The session of the grant; 0 where the service does not tell."""
+    """The session of the grant."""
+
+    @property
+    def ref(self) -> str:
+        """The reference, `GRANT-SESSION`, that `renew_detached` and `release_detached` take. The
+        other SDKs and the CLI accept it too (HF-5.3)."""
+        return f"{self.id}-{self.session_id}"
+
+
+def _parse_ref(ref: str) -> tuple[int, int]:
+    """Split a grant reference into its grant ID and session ID."""
+    match = re.fullmatch(r"([1-9][0-9]{0,18})-([1-9][0-9]{0,18})", str(ref))
+    if match and all(int(part) < 2**63 for part in match.groups()):
+        return int(match[1]), int(match[2])
+    invalid = error(
+        Reason.INVALID_ARGUMENT,
+        f"ref: {ref!r} is not of the form GRANT-SESSION",
+        hint="a grant ID alone is not enough; use the reference of the detached grant",
+    )
+    invalid.field, invalid.limit = "ref", "GRANT-SESSION"
+    raise invalid
 
 
 async def acquire(
@@ -114,33 +135,41 @@ async def _ask(
     return _detached(answer.grant, answer.session_id)
 
 
-async def renew(core: Core, face: Face, grant_id: int) -> Detached:
+async def renew(core: Core, face: Face, ref: str) -> Detached:
     """Let a detached grant live for its ttl from now on."""
-    request = lock_pb.RenewRequest(grant_id=grant_id)
+    grant_id, session_id = _parse_ref(ref)
+    request = lock_pb.RenewRequest(
+        grant_id=grant_id, session_id=session_id, namespace=core.config.namespace
+    )
 
     def ask(n: Clients) -> Any:
         return n.lock.renew(request)
 
     answer = await core.call(face, f"renew grant {grant_id}", CONTROL, ask)
-    return _detached(answer.grant, 0)
+    return _detached(answer.grant, session_id)
 
 
-async def release(core: Core, face: Face, grant_id: int) -> int:
+async def release(core: Core, face: Face, ref: str) -> int:
     """Release a detached grant, also if the caller goes meanwhile; the depth that is left.
 
-    It counts once however often it is sent. With the grant the service forgets who released it, so an
-    answer that says it is gone after a failed attempt counts as success.
+    It counts once however often it is sent. A grant found to have ended after a failed attempt
+    counts as released.
     """
+    grant_id, session_id = _parse_ref(ref)
+    request = lock_pb.ReleaseRequest(
+        grant_id=grant_id,
+        session_id=session_id,
+        namespace=core.config.namespace,
+        request_id=random.randrange(2**32, 2**62),  # no client numbers the requests of this session
+    )
     core.here()
     engine, transport = core.start()
-    job = engine.job(_release(transport, grant_id, max(RELEASE_GRACE, core.config.call_timeout)))
+    job = engine.job(_release(transport, request, max(RELEASE_GRACE, core.config.call_timeout)))
     await face.wait(job.done)
     return job.outcome()
 
 
-async def _release(transport: Transport, grant_id: int, most: float) -> int:
-    # An id for a session in which no client numbers requests: its acquire has id 1.
-    request = lock_pb.ReleaseRequest(grant_id=grant_id, request_id=random.randrange(2**32, 2**62))
+async def _release(transport: Transport, request: lock_pb.ReleaseRequest, most: float) -> int:
     attempts = 0
 
     def ask(n: Clients) -> Any:
@@ -155,7 +184,7 @@ async def _release(transport: Transport, grant_id: int, most: float) -> int:
             return 0
         raise
     except asyncio.TimeoutError:
-        what = f"release grant {grant_id}: no answer in time"
+        what = f"release grant {request.grant_id}: no answer in time"
         raise error(Reason.UNAVAILABLE, what, cause=transport.last) from None
     return int(answer.depth)
 

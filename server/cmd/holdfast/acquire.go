@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -75,12 +74,12 @@ when the ttl has passed without a 'renew'. Several names are acquired all at onc
 or not at all. For a command that runs under a lock use 'lock', which renews by
 itself and stops the command when the lock is lost.
 
-Prints the grant (which 'release' and 'renew' want) and the fencing token (which
-the resource wants). Exit code 75 if the lock was not got in time.`,
+Prints the grant reference (for 'release' and 'renew') and the fencing token (for
+the resource). Exit code 75 if the lock was not got in time.`,
 		Example: `  holdfast acquire orders/42                       # try once
   holdfast acquire orders/42 --wait 5s --ttl 1m
   holdfast acquire orders/42 stock/7 --wait 5s     # both or neither
-  grant=$(holdfast acquire orders/42 -o json | jq -r .grant.id)`,
+  grant=$(holdfast acquire orders/42 -o json | jq -r .ref)`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			mode, err := f.parsedMode()
@@ -137,12 +136,18 @@ func (a *app) acquire(ctx context.Context, request *holdfastv1.AcquireRequest) e
 	if res.GetOutcome() != holdfastv1.Outcome_OUTCOME_GRANTED {
 		return a.notGot(names, res)
 	}
-	if a.format == outputJSON {
-		return printJSON(a.stdout, res)
-	}
 	g := res.GetGrant()
-	fmt.Fprintf(a.stdout, "granted %s grant=%d token=%d expires_in=%s\n",
-		claimsWords(g.GetClaims()), g.GetId(), g.GetToken(), durationText(g.GetExpiresIn()))
+	ref := grantRef(g.GetId(), res.GetSessionId())
+	if a.format == outputJSON {
+		object, err := marshalJSON(res)
+		if err != nil {
+			return err
+		}
+		_, err = fmt.Fprintf(a.stdout, "%s,\"ref\":%q}\n", object[:len(object)-1], ref) // the response plus one field
+		return err
+	}
+	fmt.Fprintf(a.stdout, "granted %s grant=%s token=%d expires_in=%s\n",
+		claimsWords(g.GetClaims()), ref, g.GetToken(), durationText(g.GetExpiresIn()))
 	return nil
 }
 
@@ -181,7 +186,7 @@ func (s *service) withdraw(request *holdfastv1.AcquireRequest) {
 	if err != nil || res.GetOutcome() != holdfastv1.Outcome_OUTCOME_GRANTED {
 		return
 	}
-	release := &holdfastv1.ReleaseRequest{GrantId: res.GetGrant().GetId(), RequestId: requestID()}
+	release := &holdfastv1.ReleaseRequest{GrantId: res.GetGrant().GetId(), SessionId: res.GetSessionId(), RequestId: requestID()}
 	_, _ = call(context.Background(), s, withdrawLimit, true, // if it fails too, the ttl ends it
 		func(ctx context.Context, n *node) (*holdfastv1.ReleaseResponse, error) {
 			return n.locks.Release(ctx, release)
@@ -241,22 +246,20 @@ func claimsWords(claims []*holdfastv1.Claim) string {
 }
 
 func newRenewCommand(a *app) *cobra.Command {
-	var session uint64
-	cmd := &cobra.Command{
+	return &cobra.Command{
 		Use:   "renew GRANT",
 		Short: "Renew a grant, so that it lives for another ttl",
-		Long: `Renew a grant by its id: the ttl of what was acquired with 'acquire' begins anew,
+		Long: `Renew a grant by the reference that 'acquire' printed: its ttl begins anew,
 and so does its lease if it has one. Prints how long it may be relied on.`,
-		Example: `  holdfast renew 281474976710657`,
+		Example: `  holdfast renew 35-7301948265530412877`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			grant, err := parseGrant(args[0])
 			if err != nil {
 				return err
 			}
-			request := &holdfastv1.RenewRequest{GrantId: grant, SessionId: session}
-			if session == 0 {
-				request.RequestId = requestID()
+			request := &holdfastv1.RenewRequest{
+				GrantId: grant.GrantID, SessionId: grant.SessionID, Namespace: a.namespace, RequestId: requestID(),
 			}
 			res, err := callService(cmd.Context(), a, true,
 				func(ctx context.Context, n *node) (*holdfastv1.RenewResponse, error) {
@@ -268,35 +271,31 @@ and so does its lease if it has one. Prints how long it may be relied on.`,
 			if a.format == outputJSON {
 				return printJSON(a.stdout, res)
 			}
-			fmt.Fprintf(a.stdout, "renewed grant=%d token=%d expires_in=%s\n", res.GetGrant().GetId(),
+			fmt.Fprintf(a.stdout, "renewed grant=%s token=%d expires_in=%s\n", grant,
 				res.GetGrant().GetToken(), durationText(res.GetGrant().GetExpiresIn()))
 			return nil
 		},
 	}
-	cmd.Flags().Uint64Var(&session, "session", 0, "session that holds it, if the acquire named one")
-	return cmd
 }
 
 func newReleaseCommand(a *app) *cobra.Command {
-	var session uint64
-	cmd := &cobra.Command{
+	return &cobra.Command{
 		Use:   "release GRANT",
 		Short: "Release a grant",
-		Long: `Release a grant by its id, as 'acquire' printed it. Releasing what is not held (any
-more) fails and changes nothing, whoever holds the lock now. To end what somebody
-else holds, use 'revoke'.`,
-		Example: `  holdfast release 281474976710657`,
+		Long: `Release a grant by the reference that 'acquire' printed. The command fails and changes
+nothing if the reference is mistyped, the grant has ended, or --namespace names another
+namespace. To end what somebody else holds, use 'revoke'.`,
+		Example: `  holdfast release 35-7301948265530412877`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			grant, err := parseGrant(args[0])
 			if err != nil {
 				return err
 			}
-			request := &holdfastv1.ReleaseRequest{GrantId: grant, SessionId: session}
-			if session == 0 {
-				request.RequestId = requestID()
+			request := &holdfastv1.ReleaseRequest{
+				GrantId: grant.GrantID, SessionId: grant.SessionID, Namespace: a.namespace, RequestId: requestID(),
 			}
-			res, err := callService(cmd.Context(), a, session == 0,
+			res, err := callService(cmd.Context(), a, true,
 				ending(func(ctx context.Context, n *node) (*holdfastv1.ReleaseResponse, error) {
 					return n.locks.Release(ctx, request)
 				}))
@@ -307,15 +306,13 @@ else holds, use 'revoke'.`,
 				return printJSON(a.stdout, res)
 			}
 			if res.GetDepth() > 0 {
-				fmt.Fprintf(a.stdout, "released grant=%d, held %d times more\n", grant, res.GetDepth())
+				fmt.Fprintf(a.stdout, "released grant=%s, held %d times more\n", grant, res.GetDepth())
 				return nil
 			}
-			fmt.Fprintf(a.stdout, "released grant=%d\n", grant)
+			fmt.Fprintf(a.stdout, "released grant=%s\n", grant)
 			return nil
 		},
 	}
-	cmd.Flags().Uint64Var(&session, "session", 0, "session that holds it, if the acquire named one")
-	return cmd
 }
 
 // callService makes one call within the --timeout.
@@ -333,12 +330,18 @@ func callService[Res any](ctx context.Context, a *app, repeatable bool,
 	return call(ctx, s, a.timeout, repeatable, do)
 }
 
-func parseGrant(s string) (int64, error) {
-	id, err := strconv.ParseUint(strings.TrimPrefix(s, "#"), 10, 64)
-	if err != nil || id == 0 || id > math.MaxInt64 {
-		return 0, usageError("grant ids are numbers; 'holdfast get NAME' shows them", "grant %q is not a number", s)
+func parseGrant(s string) (holdfast.GrantRef, error) {
+	ref, err := holdfast.ParseGrantRef(s)
+	if err != nil {
+		return ref, usageError("a grant ID or token alone is not enough; copy the whole reference from 'holdfast acquire' or 'holdfast get NAME'",
+			"grant %q is not of the form GRANT-SESSION", s)
 	}
-	return int64(id), nil
+	return ref, nil
+}
+
+// grantRef formats a reference that parseGrant accepts.
+func grantRef(grant int64, session uint64) string {
+	return holdfast.GrantRef{GrantID: grant, SessionID: session}.String()
 }
 
 func parseSession(s string) (uint64, error) {

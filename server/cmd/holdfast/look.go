@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -149,7 +151,7 @@ func printLock(w io.Writer, l *holdfastv1.Lock) error {
 				mode += " (implied)"
 			}
 			g := h.GetGrant()
-			t.row(ownerName(h.GetSessionId(), h.GetOwner()), mode, tokenText(g.GetId()), tokenText(g.GetToken()),
+			t.row(ownerName(h.GetSessionId(), h.GetOwner()), mode, grantRef(g.GetId(), h.GetSessionId()), tokenText(g.GetToken()),
 				fmt.Sprint(g.GetDepth()), durationText(h.GetAge()), durationText(g.GetExpiresIn()),
 				parentsText(h.GetParentGrantIds()), whoText(0, "", h.GetMetadata(), h.GetSessionMetadata()))
 		}
@@ -185,7 +187,7 @@ func newExplainCommand(a *app) *cobra.Command {
 long each has held or waited and whether its session is being renewed. With a name,
 the last waiter in that lock's queue is explained.`,
 		Example: `  holdfast explain orders/42
-  holdfast explain --session 4281165307 --request 3`,
+  holdfast explain --session 7301948265530412877 --request 3`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			byRequest := request.GetSessionId() != 0 || request.GetRequestId() != 0
@@ -285,6 +287,9 @@ func (a *app) listSessions(ctx context.Context, request *holdfastv1.ListSessions
 		fmt.Fprintln(a.stderr, "no sessions")
 		return nil
 	}
+	slices.SortStableFunc(all.GetSessions(), func(x, y *holdfastv1.SessionInfo) int { // oldest first
+		return cmp.Compare(y.GetAge().AsDuration(), x.GetAge().AsDuration())
+	})
 	t := newTable(a.stdout, "SESSION", "GRANTS", "WAITING", "TTL", "EXPIRES IN", "AGE", "WHO")
 	for _, s := range all.GetSessions() {
 		who := s.GetMetadata()

@@ -30,31 +30,33 @@ func newRevokeCommand(a *app) *cobra.Command {
 		Long: `End a grant or a session on behalf of an operator, whoever holds it. The next in
 line is granted, unless the grant carries a lock delay. The holder is told, but its
 writes may still be under way: only fencing tokens keep them out.`,
-		Example: `  holdfast revoke grant 281474976710657 --reason "stuck since noon"
-  holdfast revoke session 7`,
+		Example: `  holdfast revoke grant 35-7301948265530412877 --reason "stuck since noon"
+  holdfast revoke session 7301948265530412877`,
 	}
 	helpOnly(cmd)
 	cmd.PersistentFlags().StringVar(&reason, "reason", "", "why, for the holder to read")
 	cmd.AddCommand(&cobra.Command{
-		Use: "grant GRANT", Short: "End a grant", Args: cobra.ExactArgs(1),
-		Example: `  holdfast revoke grant 281474976710657`,
+		Use: "grant GRANT", Short: "End a grant, by the reference that 'get' shows", Args: cobra.ExactArgs(1),
+		Example: `  holdfast revoke grant 35-7301948265530412877`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			id, err := parseGrant(args[0])
+			grant, err := parseGrant(args[0])
 			if err != nil {
 				return err
 			}
 			res, err := callService(cmd.Context(), a, true,
 				ending(func(ctx context.Context, n *node) (*holdfastv1.RevokeGrantResponse, error) {
-					return n.admin.RevokeGrant(ctx, &holdfastv1.RevokeGrantRequest{GrantId: id, Reason: reason})
+					return n.admin.RevokeGrant(ctx, &holdfastv1.RevokeGrantRequest{
+						GrantId: grant.GrantID, SessionId: grant.SessionID, Namespace: a.namespace, Reason: reason,
+					})
 				}))
 			if err != nil {
 				return err
 			}
-			return a.done(res, "revoked grant=%d", id)
+			return a.done(res, "revoked grant=%s", grant)
 		},
 	}, &cobra.Command{
 		Use: "session SESSION", Short: "End a session with all it holds and waits for", Args: cobra.ExactArgs(1),
-		Example: `  holdfast revoke session 7`,
+		Example: `  holdfast revoke session 7301948265530412877`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := parseSession(args[0])
 			if err != nil {
@@ -62,7 +64,7 @@ writes may still be under way: only fencing tokens keep them out.`,
 			}
 			res, err := callService(cmd.Context(), a, true,
 				ending(func(ctx context.Context, n *node) (*holdfastv1.RevokeSessionResponse, error) {
-					return n.admin.RevokeSession(ctx, &holdfastv1.RevokeSessionRequest{SessionId: id, Reason: reason})
+					return n.admin.RevokeSession(ctx, &holdfastv1.RevokeSessionRequest{SessionId: id, Namespace: a.namespace, Reason: reason})
 				}))
 			if err != nil {
 				return err

@@ -274,11 +274,11 @@ func (t *Table) renewNamed(c Command) {
 			t.raiseIfAlive(n.session, c.Principal)
 		}
 	case *Release:
-		t.raiseNamed(&c.Caller, c.Grant)
+		t.raiseNamed(&c.Caller, c.Namespace)
 	case *Convert:
-		t.raiseNamed(&c.Caller, c.Grant)
+		t.raiseNamed(&c.Caller, c.Namespace)
 	case *Renew:
-		t.raiseNamed(&c.Caller, c.Grant)
+		t.raiseNamed(&c.Caller, c.Namespace)
 		t.renewEarly(c)
 	case *Cancel:
 		if c.Session != 0 {
@@ -298,27 +298,17 @@ func (t *Table) raiseIfAlive(id SessionID, principal string) {
 	}
 }
 
-// raiseNamed renews the session that a command names itself or by its grant.
-func (t *Table) raiseNamed(c *Caller, id GrantID) {
-	if s := t.sessionOf(c, id); s != nil && s.alive() && s.principal == c.Principal {
-		t.raise(s)
+// raiseNamed renews the caller's session if it is in the expected namespace.
+func (t *Table) raiseNamed(c *Caller, namespace string) {
+	if t.session(c.Session).inNamespace(namespace) {
+		t.raiseIfAlive(c.Session, c.Principal)
 	}
-}
-
-func (t *Table) sessionOf(c *Caller, id GrantID) *session {
-	if c.Session != 0 {
-		return t.session(c.Session)
-	}
-	if g := t.grant(id); g != nil && g.session().implicit {
-		return g.session()
-	}
-	return nil
 }
 
 // renewEarly renews the lease that an authorised first Renew names.
 func (t *Table) renewEarly(c *Renew) {
-	s := t.sessionOf(&c.Caller, c.Grant)
-	if s == nil || !s.alive() || s.principal != c.Principal {
+	s := t.session(c.Session)
+	if !s.inNamespace(c.Namespace) || !s.alive() || s.principal != c.Principal {
 		return
 	}
 	if id := c.Request; id != 0 {

@@ -67,9 +67,10 @@ func (t *Table) checkHash() error {
 // checkSessions: what lives has a deadline ahead; kept answers and floor fit (HF-2.3, HF-7.2).
 func (t *Table) checkSessions() error {
 	live, kept, beside, owners := map[string]uint32{}, uint32(0), uint32(0), 0
+	next := t.NthSessionID(t.g.lastSession + 1)
 	for _, s := range t.sessionsByID() {
-		if s.id > t.g.lastSession {
-			return fmt.Errorf("session %d was never given", s.id)
+		if s.id == next {
+			return fmt.Errorf("session ID %d would be assigned again", s.id)
 		}
 		if s.alive() {
 			live[s.principal]++

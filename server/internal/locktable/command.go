@@ -8,7 +8,7 @@ package locktable
 // Millis is a span or a point of cluster time, in milliseconds.
 type Millis = int64
 
-// SessionID names a session. Ids are given out in order, starting at 1; 0 names none.
+// SessionID names a session. IDs are unpredictable and never reused (HF-2.1); 0 names none.
 type SessionID uint64
 
 // GrantID names a grant: the first token it was given. 0 names none.
@@ -43,7 +43,7 @@ type Command interface{ command() }
 // Caller says on whose behalf a command is given and which request it is (HF-7.1).
 type Caller struct {
 	Principal string
-	Session   SessionID // 0: the implicit session of the grant that is named (HF-4.12)
+	Session   SessionID // 0 only in an Acquire or Cancel without a session (HF-4.12)
 	Request   uint64    // request id; 0: no protection against doubling
 	Acked     uint64    // every request id up to this one has its final answer (HF-7.2)
 }
@@ -51,8 +51,8 @@ type Caller struct {
 type (
 	// Bootstrap begins a history; it is the first command of every log.
 	Bootstrap struct {
-		ClusterID     string
-		SessionsAbove SessionID // ids of sessions begin above it (HF-2.1)
+		ClusterID  string
+		SessionKey uint64 // see NthSessionID
 	}
 
 	// OpenSession opens a session, or finds it by its nonce (HF-2.1, HF-7.4).
@@ -102,7 +102,8 @@ type (
 	// Release takes one from the depth of a grant (HF-5.3).
 	Release struct {
 		Caller
-		Grant GrantID
+		Grant     GrantID
+		Namespace string // expected namespace; empty matches any (HF-5.3)
 	}
 
 	// Convert changes one claim of a grant in place (HF-5.2).
@@ -115,12 +116,14 @@ type (
 		Priority   int32
 		OnDeadlock DeadlockAction
 		Parents    []GrantRef // grants of the enclosing scopes (HF-5.4)
+		Namespace  string     // expected namespace; empty matches any (HF-5.3)
 	}
 
 	// Renew raises the lease deadline of a grant (HF-2.5, HF-2.8).
 	Renew struct {
 		Caller
-		Grant GrantID
+		Grant     GrantID
+		Namespace string // expected namespace; empty matches any (HF-5.3)
 	}
 
 	// Cancel ends a wait (HF-4.9). Caller.Request is the request to cancel. An acquire without a
@@ -133,14 +136,17 @@ type (
 
 	// RevokeGrant ends a grant on behalf of an operator.
 	RevokeGrant struct {
-		Grant  GrantID
-		Reason string
+		Grant     GrantID
+		Reason    string
+		Session   SessionID // expected holder; 0 matches any
+		Namespace string    // expected namespace; empty matches any (HF-5.3)
 	}
 
 	// RevokeSession ends a session on behalf of an operator.
 	RevokeSession struct {
-		Session SessionID
-		Reason  string
+		Session   SessionID
+		Reason    string
+		Namespace string // expected namespace; empty matches any (HF-5.3)
 	}
 
 	// SetLimits replaces the limits that Apply tests (HF-12).

@@ -7,7 +7,7 @@ import (
 
 // convert changes one claim of a grant in place (HF-5.2).
 func (t *Table) convert(c *Convert) {
-	s := t.ofGrant(&c.Caller, c.Grant)
+	s := t.namedIn(c.Namespace, &c.Caller)
 	if s == nil {
 		return
 	}

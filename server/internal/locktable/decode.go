@@ -91,11 +91,12 @@ func (g *globals) decode(d *decoder) {
 	g.time = d.int()
 	g.epoch = uint32(d.uint())
 	g.counter = d.uint()
-	g.lastSession = SessionID(d.uint())
+	g.lastSession = d.uint()
 	g.limits = Limits{uint32(d.uint()), uint32(d.uint()), uint32(d.uint())}
 	g.version = uint32(d.uint())
 	g.frontSeq = d.int()
 	g.backSeq = d.int()
+	g.sessionKey = d.uint()
 }
 
 func (s *session) decode(d *decoder) {

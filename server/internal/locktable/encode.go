@@ -114,13 +114,14 @@ func (g *globals) encode(to []byte) []byte {
 	e.int(g.time)
 	e.uint(uint64(g.epoch))
 	e.uint(g.counter)
-	e.uint(uint64(g.lastSession))
+	e.uint(g.lastSession)
 	e.uint(uint64(g.limits.WaitersPerName))
 	e.uint(uint64(g.limits.GrantsPerSession))
 	e.uint(uint64(g.limits.SessionsPerPrincipal))
 	e.uint(uint64(g.version))
 	e.int(g.frontSeq)
 	e.int(g.backSeq)
+	e.uint(g.sessionKey)
 	return e
 }
 

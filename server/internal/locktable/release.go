@@ -18,8 +18,9 @@ func (t *Table) heldGrant(s *session, id GrantID) *grant {
 
 // release takes one from the depth of a grant; at 0 it ends (HF-5.3).
 func (t *Table) release(c *Release) {
-	s := t.ofGrant(&c.Caller, c.Grant)
+	s := t.namedIn(c.Namespace, &c.Caller)
 	if s == nil {
+		t.replayFinalRelease(c)
 		return
 	}
 	digest := digestOf(c)
@@ -51,9 +52,21 @@ func (t *Table) release(c *Release) {
 	t.settleCommand(s.space)
 }
 
+// replayFinalRelease handles the retry of a release that ended an implicit session: it gets the first
+// result instead of SessionExpired, which would suggest that the lock had been lost (HF-4.12).
+func (t *Table) replayFinalRelease(c *Release) {
+	s := t.session(c.Session)
+	if t.result.Refusal != SessionExpired || !s.implicit || c.Request == 0 {
+		return
+	}
+	if a := t.answer(s, c.Request); a != nil && a.digest == digestOf(c) {
+		t.replay(a)
+	}
+}
+
 // renew raises the deadline of a lease (HF-2.5).
 func (t *Table) renew(c *Renew) {
-	s := t.ofGrant(&c.Caller, c.Grant)
+	s := t.namedIn(c.Namespace, &c.Caller)
 	if s == nil {
 		return
 	}
@@ -72,12 +85,15 @@ func (t *Table) renew(c *Renew) {
 // revokeGrant ends a grant on behalf of an operator, whoever holds it.
 func (t *Table) revokeGrant(c *RevokeGrant) {
 	g := t.grant(c.Grant)
-	if g == nil || g.isEnding() {
+	if g == nil || !g.session().inNamespace(c.Namespace) || c.Session != 0 && c.Session != g.session().id {
 		t.refuse(NotHolder)
-		if g != nil {
-			t.sessionIs(g.session())
-			t.result.Ended, t.result.Detail = g.endsBy()
-		}
+		t.result.Session = c.Session
+		return
+	}
+	if g.isEnding() {
+		t.refuse(NotHolder)
+		t.sessionIs(g.session())
+		t.result.Ended, t.result.Detail = g.endsBy()
 		return
 	}
 	t.done()

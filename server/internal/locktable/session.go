@@ -55,7 +55,7 @@ func (t *Table) mayOpen(principal string) bool {
 func (t *Table) newSession(principal, namespace string, ttl Millis, metadata, nonce string) *session {
 	t.g.lastSession++
 	s := &session{
-		id: t.g.lastSession, principal: strings.Clone(principal), namespace: t.space(namespace).name,
+		id: t.NthSessionID(t.g.lastSession), principal: strings.Clone(principal), namespace: t.space(namespace).name,
 		metadata: strings.Clone(metadata), nonce: strings.Clone(nonce), ttl: ttl, openedAt: t.g.time,
 	}
 	t.attachSession(s)
@@ -135,22 +135,20 @@ func (t *Table) named(id SessionID, principal string) *session {
 	return s
 }
 
-// ofGrant finds the session of a command that names a grant: its own, or the implicit one in which
-// the grant lives (HF-4.12).
-func (t *Table) ofGrant(c *Caller, id GrantID) *session {
-	if c.Session != 0 {
-		return t.named(c.Session, c.Principal)
-	}
-	g := t.grant(id)
-	if g == nil || !g.session().implicit {
-		t.refuse(NotHolder)
+// inNamespace reports whether s exists and is in the namespace that a command expects. An empty
+// namespace matches any.
+func (s *session) inNamespace(namespace string) bool {
+	return s != nil && (namespace == "" || namespace == s.namespace)
+}
+
+// namedIn is like named, but treats a session of another namespace as unknown (HF-5.3).
+func (t *Table) namedIn(namespace string, c *Caller) *session {
+	if !t.session(c.Session).inNamespace(namespace) {
+		t.refuse(SessionNotFound)
+		t.result.Session = c.Session
 		return nil
 	}
-	s := t.named(g.session().id, c.Principal)
-	if s == nil && t.result.Refusal == PermissionDenied {
-		t.result.Session = 0 // a stranger is not told what the grant belongs to
-	}
-	return s
+	return t.named(c.Session, c.Principal)
 }
 
 func (t *Table) renewSession(c *RenewSession) {
@@ -178,7 +176,7 @@ func (t *Table) revokeSession(c *RevokeSession) {
 	s := t.sessions[c.Session]
 	t.result.Session = c.Session
 	switch {
-	case s == nil:
+	case !s.inNamespace(c.Namespace):
 		t.refuse(SessionNotFound)
 	case !s.alive():
 		t.sessionEnded(s)

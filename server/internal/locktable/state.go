@@ -10,7 +10,8 @@ type globals struct {
 	time        Millis // T
 	epoch       uint32
 	counter     uint64 // of the last token
-	lastSession SessionID
+	lastSession uint64 // number of sessions ever opened
+	sessionKey  uint64 // see NthSessionID
 	limits      Limits
 	version     uint32 // semantics version
 	frontSeq    int64  // of the last backlog item put before the others

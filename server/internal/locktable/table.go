@@ -205,7 +205,7 @@ func (t *Table) refuse(why Refusal) {
 func (t *Table) bootstrap(c *Bootstrap) {
 	if t.g.clusterID == "" {
 		t.g.clusterID = strings.Clone(c.ClusterID)
-		t.g.lastSession = max(t.g.lastSession, c.SessionsAbove)
+		t.g.sessionKey = c.SessionKey
 	}
 	t.done()
 }

@@ -131,10 +131,10 @@ func (s *script) read(w *words) locktable.Command {
 		return s.acquire(w)
 	case "release":
 		caller, _ := s.caller(w)
-		return &locktable.Release{Caller: caller, Grant: grant(w)}
+		return &locktable.Release{Caller: caller, Grant: grant(w), Namespace: w.text("ns", "")}
 	case "renew-lease":
 		caller, _ := s.caller(w)
-		return &locktable.Renew{Caller: caller, Grant: grant(w)}
+		return &locktable.Renew{Caller: caller, Grant: grant(w), Namespace: w.text("ns", "")}
 	case "convert":
 		return s.convert(w)
 	case "cancel":
@@ -145,9 +145,11 @@ func (s *script) read(w *words) locktable.Command {
 		}
 		return c
 	case "revoke":
-		return &locktable.RevokeGrant{Grant: grant(w), Reason: w.rest()}
+		return &locktable.RevokeGrant{
+			Grant: grant(w), Session: locktable.SessionID(w.number("session", 0)), Namespace: w.text("ns", ""), Reason: w.rest(),
+		}
 	case "revoke-session":
-		return &locktable.RevokeSession{Session: s.session(w, w.next()), Reason: w.rest()}
+		return &locktable.RevokeSession{Session: s.session(w, w.next()), Namespace: w.text("ns", ""), Reason: w.rest()}
 	case "limits":
 		d := locktable.DefaultLimits
 		return &locktable.SetLimits{Limits: locktable.Limits{
@@ -184,7 +186,7 @@ func (s *script) acquire(w *words) locktable.Command {
 func (s *script) convert(w *words) locktable.Command {
 	caller, _ := s.caller(w)
 	c := &locktable.Convert{
-		Caller: caller, Grant: grant(w), Parents: s.parents(w),
+		Caller: caller, Grant: grant(w), Parents: s.parents(w), Namespace: w.text("ns", ""),
 		WaitLimit: w.span("wait"), Priority: int32(w.number("prio", 0)), OnDeadlock: onDeadlock(w),
 	}
 	if len(w.things) == 2 {

@@ -22,7 +22,7 @@ import (
 func ToModel(command locktable.Command) model.Command {
 	switch c := command.(type) {
 	case *locktable.Bootstrap:
-		return model.Command{Kind: "Bootstrap", Name: c.ClusterID, Above: uint64(c.SessionsAbove)}
+		return model.Command{Kind: "Bootstrap", Name: c.ClusterID, SessionKey: c.SessionKey}
 	case *locktable.OpenSession:
 		return model.Command{Kind: "OpenSession", Principal: c.Principal, Namespace: c.Namespace,
 			TTL: c.TTL, Metadata: c.Metadata, Nonce: c.Nonce}
@@ -41,26 +41,26 @@ func ToModel(command locktable.Command) model.Command {
 		return m
 	case *locktable.Release:
 		m := ofCaller("Release", c.Caller)
-		m.Grant = int64(c.Grant)
+		m.Grant, m.Namespace = int64(c.Grant), c.Namespace
 		return m
 	case *locktable.Convert:
 		m := ofCaller("Convert", c.Caller)
 		m.Grant, m.Name, m.Mode, m.Wait = int64(c.Grant), c.Name, model.Mode(c.Mode), c.WaitLimit
 		m.Parents = grantRefs(c.Parents)
-		m.Priority, m.ReleaseOwner = c.Priority, c.OnDeadlock == locktable.ReleaseOwner
+		m.Namespace, m.Priority, m.ReleaseOwner = c.Namespace, c.Priority, c.OnDeadlock == locktable.ReleaseOwner
 		return m
 	case *locktable.Renew:
 		m := ofCaller("Renew", c.Caller)
-		m.Grant = int64(c.Grant)
+		m.Grant, m.Namespace = int64(c.Grant), c.Namespace
 		return m
 	case *locktable.Cancel:
 		m := ofCaller("Cancel", c.Caller)
 		m.Namespace, m.Nonce = c.Namespace, c.Nonce
 		return m
 	case *locktable.RevokeGrant:
-		return model.Command{Kind: "RevokeGrant", Grant: int64(c.Grant), Reason: c.Reason}
+		return model.Command{Kind: "RevokeGrant", Session: uint64(c.Session), Grant: int64(c.Grant), Namespace: c.Namespace, Reason: c.Reason}
 	case *locktable.RevokeSession:
-		return model.Command{Kind: "RevokeSession", Session: uint64(c.Session), Reason: c.Reason}
+		return model.Command{Kind: "RevokeSession", Session: uint64(c.Session), Namespace: c.Namespace, Reason: c.Reason}
 	case *locktable.SetLimits:
 		return model.Command{Kind: "SetLimits", Limits: model.Limits(c.Limits)}
 	case *locktable.SetSemantics:

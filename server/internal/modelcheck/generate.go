@@ -102,7 +102,7 @@ func (g *generator) batch() locktable.Batch {
 		b.Stamp -= 500 // a stamp that does not raise T
 	}
 	if g.index == 1 {
-		b.Commands = append(b.Commands, &locktable.Bootstrap{ClusterID: "world", SessionsAbove: locktable.SessionID(g.IntN(10))})
+		b.Commands = append(b.Commands, &locktable.Bootstrap{ClusterID: "world", SessionKey: uint64(g.IntN(10))})
 		for range 2 + g.IntN(5) {
 			b.Commands = append(b.Commands, g.open())
 		}
@@ -178,12 +178,17 @@ func (g *generator) caller(c *client) locktable.Caller {
 	case g.chance(1):
 		who.Principal = "stranger"
 	case g.chance(1):
-		who.Session = locktable.SessionID(g.IntN(40))
-	}
-	if c.implicit && g.chance(70) {
-		who.Session = 0
+		who.Session = pick(g, []locktable.SessionID{0, c.id + 1, pick(g, g.sessions).id})
 	}
 	return who
+}
+
+// expectedNamespace is usually empty, and sometimes wrong (HF-5.3).
+func (g *generator) expectedNamespace(c *client) string {
+	if g.chance(80) {
+		return ""
+	}
+	return pick(g, []string{c.namespace, c.namespace, "other"})
 }
 
 func (g *generator) remember(c *client, command locktable.Command) locktable.Command {
@@ -202,7 +207,7 @@ func (g *generator) command() locktable.Command {
 		return g.remember(c, g.acquire(c))
 	case n < 550:
 		if grant, owner := g.grant(c); owner != nil {
-			return g.remember(owner, &locktable.Release{Caller: g.caller(owner), Grant: grant.id})
+			return g.remember(owner, &locktable.Release{Caller: g.caller(owner), Grant: grant.id, Namespace: g.expectedNamespace(owner)})
 		}
 	case n < 640:
 		if grant, owner := g.grant(c); owner != nil {
@@ -210,7 +215,7 @@ func (g *generator) command() locktable.Command {
 		}
 	case n < 690:
 		if grant, owner := g.grant(c); owner != nil {
-			return g.remember(owner, &locktable.Renew{Caller: g.caller(owner), Grant: grant.id})
+			return g.remember(owner, &locktable.Renew{Caller: g.caller(owner), Grant: grant.id, Namespace: g.expectedNamespace(owner)})
 		}
 	case n < 740:
 		return g.cancel(c)
@@ -226,10 +231,11 @@ func (g *generator) command() locktable.Command {
 		return g.sessionless()
 	case n < 980:
 		if grant, _ := g.grant(c); grant.id != 0 {
-			return &locktable.RevokeGrant{Grant: grant.id, Reason: "why"}
+			return &locktable.RevokeGrant{Grant: grant.id, Reason: "why", Namespace: g.expectedNamespace(c),
+				Session: pick(g, []locktable.SessionID{0, grant.client.id, c.id})}
 		}
 	case n < 988:
-		return &locktable.RevokeSession{Session: c.id, Reason: "because"}
+		return &locktable.RevokeSession{Session: c.id, Reason: "because", Namespace: g.expectedNamespace(c)}
 	case n < 993:
 		return g.limits()
 	case n < 995:
@@ -344,7 +350,7 @@ func (g *generator) sessionless() locktable.Command {
 }
 
 func (g *generator) convert(c *client, grant held) *locktable.Convert {
-	v := &locktable.Convert{Caller: g.caller(c), Grant: grant.id, Name: pick(g, grant.names),
+	v := &locktable.Convert{Caller: g.caller(c), Grant: grant.id, Name: pick(g, grant.names), Namespace: g.expectedNamespace(c),
 		Mode: pick(g, modes), WaitLimit: pick(g, waits), Priority: pick(g, priorities)}
 	switch {
 	case g.chance(10):

@@ -68,11 +68,11 @@ func sizeOf(command locktable.Command) int {
 		}
 		return n + fixed*len(c.Parents)
 	case *locktable.Convert:
-		return fixed + 8 + len(c.Principal) + len(c.Name) + fixed*len(c.Parents)
+		return fixed + 8 + len(c.Principal) + len(c.Name) + fixed*len(c.Parents) + len(c.Namespace)
 	case *locktable.Release:
-		return fixed + len(c.Principal)
+		return fixed + len(c.Principal) + len(c.Namespace)
 	case *locktable.Renew:
-		return fixed + len(c.Principal)
+		return fixed + len(c.Principal) + len(c.Namespace)
 	case *locktable.Cancel:
 		return fixed + len(c.Principal) + len(c.Namespace) + len(c.Nonce)
 	case *locktable.OpenSession:
@@ -82,9 +82,9 @@ func sizeOf(command locktable.Command) int {
 	case *locktable.CloseSession:
 		return fixed + len(c.Principal)
 	case *locktable.RevokeGrant:
-		return fixed + len(c.Reason)
+		return fixed + len(c.Reason) + len(c.Namespace)
 	case *locktable.RevokeSession:
-		return fixed + len(c.Reason)
+		return fixed + len(c.Reason) + len(c.Namespace)
 	case *locktable.Bootstrap:
 		return fixed + len(c.ClusterID)
 	}

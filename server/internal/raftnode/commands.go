@@ -238,7 +238,7 @@ func callerOf(command locktable.Command) *locktable.Caller {
 
 func (f *form) bootstrap(c *locktable.Bootstrap) {
 	f.String(1, &c.ClusterID)
-	wire.Number(&f.Wire, 2, &c.SessionsAbove)
+	wire.Number(&f.Wire, 2, &c.SessionKey)
 }
 
 func (f *form) openSession(c *locktable.OpenSession) {
@@ -361,6 +361,7 @@ func (f *form) releaseOwner(n protowire.Number, p *locktable.DeadlockAction) {
 func (f *form) release(c *locktable.Release) {
 	f.caller(&c.Caller)
 	wire.Number(&f.Wire, 4, &c.Grant)
+	f.String(5, &c.Namespace)
 }
 
 func (f *form) convert(c *locktable.Convert) {
@@ -372,11 +373,13 @@ func (f *form) convert(c *locktable.Convert) {
 	f.Zigzag(8, &c.Priority)
 	f.releaseOwner(9, &c.OnDeadlock)
 	f.grantRefs(10, &c.Parents)
+	f.String(11, &c.Namespace)
 }
 
 func (f *form) renew(c *locktable.Renew) {
 	f.caller(&c.Caller)
 	wire.Number(&f.Wire, 4, &c.Grant)
+	f.String(5, &c.Namespace)
 }
 
 func (f *form) cancel(c *locktable.Cancel) {
@@ -388,11 +391,14 @@ func (f *form) cancel(c *locktable.Cancel) {
 func (f *form) revokeGrant(c *locktable.RevokeGrant) {
 	wire.Number(&f.Wire, 1, &c.Grant)
 	f.String(2, &c.Reason)
+	wire.Number(&f.Wire, 3, &c.Session)
+	f.String(4, &c.Namespace)
 }
 
 func (f *form) revokeSession(c *locktable.RevokeSession) {
 	wire.Number(&f.Wire, 1, &c.Session)
 	f.String(2, &c.Reason)
+	f.String(3, &c.Namespace)
 }
 
 func (f *form) setLimits(c *locktable.SetLimits) {

@@ -2,10 +2,11 @@ package raftnode
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/binary"
 	"reflect"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
@@ -81,7 +82,7 @@ func (n *Node) beginHistory() bool {
 	if begun {
 		return true
 	}
-	first := &locktable.Bootstrap{ClusterID: n.ClusterID(), SessionsAbove: sessionsAbove(n.ClusterID())}
+	first := &locktable.Bootstrap{ClusterID: n.ClusterID(), SessionKey: newSessionKey()}
 	err := n.Propose(Entry{Version: SemanticsMax, Commands: []locktable.Command{first}}).Err()
 	if err != nil {
 		n.log.Warn("cannot begin the history of the cluster", "error", err)
@@ -89,11 +90,11 @@ func (n *Node) beginHistory() bool {
 	return err == nil
 }
 
-// sessionsAbove gives a number of ten digits that is as random as the id of the cluster. A client of a cluster that
-// was here before may still name its session, and must not reach somebody else's (HF-2.1).
-func sessionsAbove(clusterID string) locktable.SessionID {
-	const least, span = 1_000_000_000, 8_000_000_000
-	return locktable.SessionID(least + xxhash.Sum64String(clusterID)%span)
+// newSessionKey returns the random, nonzero key from which a new cluster derives its session IDs (HF-2.1).
+func newSessionKey() uint64 {
+	var b [8]byte
+	_, _ = rand.Read(b[:]) // never fails
+	return binary.BigEndian.Uint64(b[:]) | 1
 }
 
 // moved tells the others if this node's address has changed since it last led.

@@ -345,7 +345,8 @@ func TestOnlyItsProposerLooksWhoIsInTheWay(t *testing.T) {
 	if err := members[0].propose(1); err != nil {
 		t.Fatal(err)
 	}
-	session := sessionsAbove(members[0].ClusterID()) + 1
+	var session locktable.SessionID
+	members[0].View(func(table *locktable.Table) { session = table.NthSessionID(1) })
 	ask := func(owner string) locktable.Command {
 		return &locktable.Acquire{Caller: locktable.Caller{Principal: "p", Session: session}, Owner: owner,
 			Claims: []locktable.Claim{{Name: "a", Mode: locktable.X}}, WaitLimit: 10_000}

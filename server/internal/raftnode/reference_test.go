@@ -88,7 +88,7 @@ func toWire(command locktable.Command) (*logv1.Command, error) {
 	switch c := command.(type) {
 	case *locktable.Bootstrap:
 		return &logv1.Command{Command: &logv1.Command_Bootstrap{
-			Bootstrap: &logv1.Bootstrap{ClusterId: c.ClusterID, SessionsAbove: uint64(c.SessionsAbove)}}}, nil
+			Bootstrap: &logv1.Bootstrap{ClusterId: c.ClusterID, SessionKey: c.SessionKey}}}, nil
 	case *locktable.OpenSession:
 		return &logv1.Command{Principal: c.Principal, Command: &logv1.Command_OpenSession{
 			OpenSession: &logv1.OpenSession{
@@ -103,15 +103,15 @@ func toWire(command locktable.Command) (*logv1.Command, error) {
 		return &logv1.Command{Principal: c.Principal, Command: &logv1.Command_Acquire{Acquire: acquireToWire(c)}}, nil
 	case *locktable.Release:
 		return &logv1.Command{Principal: c.Principal, Command: &logv1.Command_Release{Release: &logv1.Release{
-			SessionId: uint64(c.Session), RequestId: c.Request, Acked: c.Acked, GrantId: int64(c.Grant)}}}, nil
+			SessionId: uint64(c.Session), RequestId: c.Request, Acked: c.Acked, GrantId: int64(c.Grant), Namespace: c.Namespace}}}, nil
 	case *locktable.Convert:
 		return &logv1.Command{Principal: c.Principal, Command: &logv1.Command_Convert{Convert: &logv1.Convert{
-			SessionId: uint64(c.Session), RequestId: c.Request, Acked: c.Acked, GrantId: int64(c.Grant),
+			SessionId: uint64(c.Session), RequestId: c.Request, Acked: c.Acked, GrantId: int64(c.Grant), Namespace: c.Namespace,
 			Name: c.Name, Mode: uint32(c.Mode), WaitMs: c.WaitLimit, Priority: c.Priority,
 			ReleaseOwner: c.OnDeadlock == locktable.ReleaseOwner, Parents: parentsToWire(c.Parents)}}}, nil
 	case *locktable.Renew:
 		return &logv1.Command{Principal: c.Principal, Command: &logv1.Command_Renew{Renew: &logv1.Renew{
-			SessionId: uint64(c.Session), RequestId: c.Request, Acked: c.Acked, GrantId: int64(c.Grant)}}}, nil
+			SessionId: uint64(c.Session), RequestId: c.Request, Acked: c.Acked, GrantId: int64(c.Grant), Namespace: c.Namespace}}}, nil
 	case *locktable.Cancel:
 		return &logv1.Command{Principal: c.Principal, Command: &logv1.Command_Cancel{Cancel: &logv1.Cancel{
 			SessionId: uint64(c.Session), Target: c.Request, Acked: c.Acked, Nonce: c.Nonce, Namespace: c.Namespace}}}, nil
@@ -124,10 +124,11 @@ func operatorToWire(command locktable.Command) (*logv1.Command, error) {
 	switch c := command.(type) {
 	case *locktable.RevokeGrant:
 		return &logv1.Command{Command: &logv1.Command_RevokeGrant{
-			RevokeGrant: &logv1.RevokeGrant{GrantId: int64(c.Grant), Reason: c.Reason}}}, nil
+			RevokeGrant: &logv1.RevokeGrant{
+				SessionId: uint64(c.Session), GrantId: int64(c.Grant), Reason: c.Reason, Namespace: c.Namespace}}}, nil
 	case *locktable.RevokeSession:
 		return &logv1.Command{Command: &logv1.Command_RevokeSession{
-			RevokeSession: &logv1.RevokeSession{SessionId: uint64(c.Session), Reason: c.Reason}}}, nil
+			RevokeSession: &logv1.RevokeSession{SessionId: uint64(c.Session), Reason: c.Reason, Namespace: c.Namespace}}}, nil
 	case *locktable.SetLimits:
 		return &logv1.Command{Command: &logv1.Command_SetLimits{SetLimits: &logv1.SetLimits{
 			WaitersPerName:       c.Limits.WaitersPerName,
@@ -166,7 +167,7 @@ func fromWire(m *logv1.Command) (locktable.Command, error) {
 	switch c := m.GetCommand().(type) {
 	case *logv1.Command_Bootstrap:
 		return &locktable.Bootstrap{
-			ClusterID: c.Bootstrap.GetClusterId(), SessionsAbove: locktable.SessionID(c.Bootstrap.GetSessionsAbove()),
+			ClusterID: c.Bootstrap.GetClusterId(), SessionKey: c.Bootstrap.GetSessionKey(),
 		}, nil
 	case *logv1.Command_OpenSession:
 		o := c.OpenSession
@@ -185,17 +186,18 @@ func fromWire(m *logv1.Command) (locktable.Command, error) {
 	case *logv1.Command_Release:
 		r := c.Release
 		return &locktable.Release{Caller: caller(r.GetSessionId(), r.GetRequestId(), r.GetAcked()),
-			Grant: locktable.GrantID(r.GetGrantId())}, nil
+			Grant: locktable.GrantID(r.GetGrantId()), Namespace: r.GetNamespace()}, nil
 	case *logv1.Command_Convert:
 		v := c.Convert
 		mode, err := modeFromWire(v.GetMode())
 		return &locktable.Convert{Caller: caller(v.GetSessionId(), v.GetRequestId(), v.GetAcked()),
 			Grant: locktable.GrantID(v.GetGrantId()), Name: v.GetName(), Mode: mode, WaitLimit: v.GetWaitMs(),
-			Priority: v.GetPriority(), OnDeadlock: onDeadlock(v.GetReleaseOwner()), Parents: parentsFromWire(v.GetParents())}, err
+			Priority: v.GetPriority(), OnDeadlock: onDeadlock(v.GetReleaseOwner()), Parents: parentsFromWire(v.GetParents()),
+			Namespace: v.GetNamespace()}, err
 	case *logv1.Command_Renew:
 		r := c.Renew
 		return &locktable.Renew{Caller: caller(r.GetSessionId(), r.GetRequestId(), r.GetAcked()),
-			Grant: locktable.GrantID(r.GetGrantId())}, nil
+			Grant: locktable.GrantID(r.GetGrantId()), Namespace: r.GetNamespace()}, nil
 	case *logv1.Command_Cancel:
 		n := c.Cancel
 		return &locktable.Cancel{Caller: caller(n.GetSessionId(), n.GetTarget(), n.GetAcked()),
@@ -208,10 +210,12 @@ func operatorFromWire(m *logv1.Command) (locktable.Command, error) {
 	switch c := m.GetCommand().(type) {
 	case *logv1.Command_RevokeGrant:
 		return &locktable.RevokeGrant{
-			Grant: locktable.GrantID(c.RevokeGrant.GetGrantId()), Reason: c.RevokeGrant.GetReason()}, nil
+			Grant: locktable.GrantID(c.RevokeGrant.GetGrantId()), Reason: c.RevokeGrant.GetReason(),
+			Session: locktable.SessionID(c.RevokeGrant.GetSessionId()), Namespace: c.RevokeGrant.GetNamespace()}, nil
 	case *logv1.Command_RevokeSession:
 		return &locktable.RevokeSession{
-			Session: locktable.SessionID(c.RevokeSession.GetSessionId()), Reason: c.RevokeSession.GetReason()}, nil
+			Session: locktable.SessionID(c.RevokeSession.GetSessionId()), Reason: c.RevokeSession.GetReason(),
+			Namespace: c.RevokeSession.GetNamespace()}, nil
 	case *logv1.Command_SetLimits:
 		return &locktable.SetLimits{Limits: locktable.Limits{
 			WaitersPerName:       c.SetLimits.GetWaitersPerName(),

@@ -148,7 +148,9 @@ func (s *Services) tryAbandon(ctx context.Context, acquire *locktable.Acquire, r
 		return err == nil
 	}
 	call.Call = &peerv1.Call_Operation{Operation: &v1.Operation{
-		Operation: &v1.Operation_Release{Release: &v1.ReleaseRequest{GrantId: came.GetGrant().GetId()}},
+		Operation: &v1.Operation_Release{Release: &v1.ReleaseRequest{
+			GrantId: came.GetGrant().GetId(), SessionId: reply.GetAbandonedSessionId(),
+		}},
 	}}
 	_, err = s.bring(ctx, call)
 	return err == nil

@@ -306,30 +306,44 @@ func (p place) claims(r *v1.AcquireRequest, one *[1]locktable.Claim) ([]locktabl
 	return claims, nil
 }
 
+// holder validates the fields that identify the holder of a grant (HF-5.3).
+func (p place) holder(session locktable.SessionID, namespace string) *v1.Error {
+	if p.verb != "" {
+		return p.unset("is not allowed within a batch; leave it unset", field{"namespace", namespace != ""})
+	}
+	if err := p.session(uint64(session)); err != nil {
+		err.Hint = "a grant ID alone is not enough; also send the session ID that Acquire or OpenSession returned"
+		return err
+	}
+	_, err := p.namespace(namespace)
+	return err
+}
+
 func release(
 	at place, r *v1.ReleaseRequest, of locktable.Caller, c *locktable.Release,
 ) (locktable.Command, *v1.Error) {
 	caller, err := at.caller(r, of)
-	c.Caller, c.Grant = caller, locktable.GrantID(r.GetGrantId())
-	return c, first(err, at.grant(r.GetGrantId()))
+	c.Caller, c.Grant, c.Namespace = caller, locktable.GrantID(r.GetGrantId()), r.GetNamespace()
+	return c, first(err, at.grant(r.GetGrantId()), at.holder(caller.Session, r.GetNamespace()))
 }
 
 func renew(at place, r *v1.RenewRequest, of locktable.Caller) (locktable.Command, *v1.Error) {
 	caller, err := at.caller(r, of)
-	c := &locktable.Renew{Caller: caller, Grant: locktable.GrantID(r.GetGrantId())}
-	return c, first(err, at.grant(r.GetGrantId()))
+	c := &locktable.Renew{Caller: caller, Grant: locktable.GrantID(r.GetGrantId()), Namespace: r.GetNamespace()}
+	return c, first(err, at.grant(r.GetGrantId()), at.holder(caller.Session, r.GetNamespace()))
 }
 
 func convert(at place, r *v1.ConvertRequest, of locktable.Caller) (locktable.Command, *v1.Error) {
 	caller, err := at.caller(r, of)
-	if err := first(err, at.grant(r.GetGrantId()), at.priority(r.GetPriority())); err != nil {
+	if err := first(err, at.grant(r.GetGrantId()), at.holder(caller.Session, r.GetNamespace()), at.priority(r.GetPriority())); err != nil {
 		return nil, err
 	}
 	c := &locktable.Convert{
-		Caller:   caller,
-		Grant:    locktable.GrantID(r.GetGrantId()),
-		Name:     r.GetName(),
-		Priority: r.GetPriority(),
+		Caller:    caller,
+		Grant:     locktable.GrantID(r.GetGrantId()),
+		Name:      r.GetName(),
+		Namespace: r.GetNamespace(),
+		Priority:  r.GetPriority(),
 	}
 	if c.Name != "" || r.GetDrop() {
 		if err := at.name("name", r.GetName()); err != nil {
@@ -378,12 +392,20 @@ func cancel(at place, r *v1.CancelRequest, of locktable.Caller) (locktable.Comma
 
 func revokeGrant(r *v1.RevokeGrantRequest) (locktable.Command, *v1.Error) {
 	var at place
-	return &locktable.RevokeGrant{Grant: locktable.GrantID(r.GetGrantId()), Reason: r.GetReason()},
-		first(at.grant(r.GetGrantId()), at.text("reason", r.GetReason(), metadataBytesMax))
+	namespace, err := at.namespace(r.GetNamespace())
+	if r.GetSessionId() != 0 { // the session implies its namespace, so the default does not apply
+		namespace = r.GetNamespace()
+	}
+	c := &locktable.RevokeGrant{
+		Grant: locktable.GrantID(r.GetGrantId()), Session: locktable.SessionID(r.GetSessionId()),
+		Namespace: namespace, Reason: r.GetReason(),
+	}
+	return c, first(at.grant(r.GetGrantId()), err, at.text("reason", r.GetReason(), metadataBytesMax))
 }
 
 func revokeSession(r *v1.RevokeSessionRequest) (locktable.Command, *v1.Error) {
 	var at place
-	return &locktable.RevokeSession{Session: locktable.SessionID(r.GetSessionId()), Reason: r.GetReason()},
-		first(at.session(r.GetSessionId()), at.text("reason", r.GetReason(), metadataBytesMax))
+	_, err := at.namespace(r.GetNamespace())
+	c := &locktable.RevokeSession{Session: locktable.SessionID(r.GetSessionId()), Namespace: r.GetNamespace(), Reason: r.GetReason()}
+	return c, first(at.session(r.GetSessionId()), err, at.text("reason", r.GetReason(), metadataBytesMax))
 }

@@ -114,7 +114,11 @@ func (s *Services) replyTo(
 	case *peerv1.Call_Operation, *peerv1.Call_Abandon:
 		result := first.operation(commands[0], room)
 		setCluster(result, cluster)
-		return &peerv1.Reply{Reply: &peerv1.Reply_Operation{Operation: result}}
+		reply := &peerv1.Reply{Reply: &peerv1.Reply_Operation{Operation: result}}
+		if call.GetAbandon() != nil {
+			reply.AbandonedSessionId = uint64(first.Session)
+		}
+		return reply
 	}
 	if first.Outcome == locktable.Refused {
 		return errorReply(refusal(commands[0], first))

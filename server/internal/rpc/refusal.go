@@ -9,11 +9,12 @@ import (
 
 // subject is what a command is about, for the message of its refusal.
 type subject struct {
-	session locktable.SessionID
-	grant   locktable.GrantID
-	request uint64
-	nonce   string // instead of a request id, of a call that opens its session
-	name    string
+	session   locktable.SessionID
+	grant     locktable.GrantID
+	request   uint64
+	nonce     string // instead of a request id, of a call that opens its session
+	name      string
+	namespace string // that the command expects, if any
 }
 
 func subjectOf(command locktable.Command) subject {
@@ -30,17 +31,17 @@ func subjectOf(command locktable.Command) subject {
 		}
 		return subject{session: c.Session, request: c.Request}
 	case *locktable.Release:
-		return subject{session: c.Session, request: c.Request, grant: c.Grant}
+		return subject{session: c.Session, request: c.Request, grant: c.Grant, namespace: c.Namespace}
 	case *locktable.Convert:
-		return subject{session: c.Session, request: c.Request, grant: c.Grant, name: c.Name}
+		return subject{session: c.Session, request: c.Request, grant: c.Grant, namespace: c.Namespace, name: c.Name}
 	case *locktable.Renew:
-		return subject{session: c.Session, request: c.Request, grant: c.Grant}
+		return subject{session: c.Session, request: c.Request, grant: c.Grant, namespace: c.Namespace}
 	case *locktable.Cancel:
 		return subject{session: c.Session, request: c.Request}
 	case *locktable.RevokeGrant:
-		return subject{grant: c.Grant}
+		return subject{grant: c.Grant, namespace: c.Namespace}
 	case *locktable.RevokeSession:
-		return subject{session: c.Session}
+		return subject{session: c.Session, namespace: c.Namespace}
 	}
 	return subject{}
 }
@@ -48,13 +49,12 @@ func subjectOf(command locktable.Command) subject {
 // refusal gives the error for a command that Apply refused.
 func refusal(command locktable.Command, a *answer) *v1.Error {
 	of := subjectOf(command)
-	alone := of.session == 0
-	if alone {
+	if of.session == 0 {
 		of.session = a.Session
 	}
 	detail := refusalOf(of, command, a)
-	if alone && of.request == 1 && a.Refusal == locktable.RequestIDReused {
-		detail.Hint = "count from 2: the acquire that opened this session was its request 1"
+	if of.grant != 0 && of.request == 1 && a.Refusal == locktable.RequestIDReused {
+		detail.Hint = "use a new request ID; if an acquire opened this session, that was request 1, so count from 2"
 	}
 	if hint := revokeHint(command, a); hint != "" {
 		detail.Hint = hint
@@ -87,14 +87,21 @@ func refusalOf(of subject, command locktable.Command, a *answer) *v1.Error {
 	switch a.Refusal {
 	case locktable.SessionExpired:
 		detail := fail(v1.ErrorReason_ERROR_REASON_SESSION_EXPIRED, of.session, endWord(a.Ended, a.Detail))
+		if of.grant != 0 {
+			detail.Hint = "the grant ended with its session; acquire the lock again"
+		}
 		if of.nonce != "" {
 			detail.Hint = newNonce
 		}
 		return detail
 	case locktable.SessionNotFound:
-		return fail(v1.ErrorReason_ERROR_REASON_SESSION_NOT_FOUND, of.session)
+		detail := fail(v1.ErrorReason_ERROR_REASON_SESSION_NOT_FOUND, of.session)
+		if of.grant != 0 {
+			detail.Hint = "check the session ID and the namespace; if they are correct, the grant has ended"
+		}
+		return of.withNamespace(detail)
 	case locktable.NotHolder:
-		return notHolder(of, command)
+		return of.withNamespace(notHolder(of))
 	case locktable.StaleRequest:
 		return fail(v1.ErrorReason_ERROR_REASON_STALE_REQUEST, of.request, a.Floor)
 	case locktable.RequestIDReused:
@@ -129,16 +136,20 @@ func refusalOf(of subject, command locktable.Command, a *answer) *v1.Error {
 	return fail(v1.ErrorReason_ERROR_REASON_INTERNAL)
 }
 
-// notHolder says who does not hold a grant. A session may hold what a call without one asks for.
-func notHolder(of subject, command locktable.Command) *v1.Error {
+// notHolder says who does not hold a grant. Only a revocation can lack a session.
+func notHolder(of subject) *v1.Error {
+	holder := "anybody"
 	if of.session != 0 {
-		return fail(v1.ErrorReason_ERROR_REASON_NOT_HOLDER, of.grant, fmt.Sprintf("session %d", of.session))
+		holder = fmt.Sprintf("session %d", of.session)
 	}
-	if _, revokes := command.(*locktable.RevokeGrant); revokes {
-		return fail(v1.ErrorReason_ERROR_REASON_NOT_HOLDER, of.grant, "anybody")
+	return fail(v1.ErrorReason_ERROR_REASON_NOT_HOLDER, of.grant, holder)
+}
+
+// withNamespace adds to an error message the namespace to which the command was restricted.
+func (s subject) withNamespace(detail *v1.Error) *v1.Error {
+	if s.namespace != "" {
+		detail.Message += " in namespace " + s.namespace
 	}
-	detail := fail(v1.ErrorReason_ERROR_REASON_NOT_HOLDER, of.grant, "a call without a session")
-	detail.Hint = "it has ended, or a session holds it: name that session, or revoke the grant"
 	return detail
 }
 

@@ -73,14 +73,12 @@ func TestRefusalsSayWhoTookTheFirstID(t *testing.T) {
 	}
 }
 
-// A grant that a session held was said to be held by nobody, when it was released without naming the session.
 func TestRefusalsNameWhoDoesNotHold(t *testing.T) {
 	for _, test := range []struct {
 		command locktable.Command
 		message string
 	}{
-		{&locktable.Release{Grant: 22}, "grant 22 is not held by a call without a session"},
-		{&locktable.Renew{Grant: 22}, "grant 22 is not held by a call without a session"},
+		{&locktable.RevokeGrant{Grant: 22, Namespace: "b"}, "grant 22 is not held by anybody in namespace b"},
 		{&locktable.Release{Caller: locktable.Caller{Session: 7}, Grant: 22}, "grant 22 is not held by session 7"},
 		{&locktable.RevokeGrant{Grant: 22}, "grant 22 is not held by anybody"},
 	} {

@@ -161,8 +161,8 @@ func hasSecondEffect(command locktable.Command) bool {
 		return c.Nonce == ""
 	case *locktable.Acquire:
 		return c.Request == 0 && (c.Session != 0 || c.Nonce == "")
-	case *locktable.Release: // without a session its answer is found by the grant, which is gone
-		return c.Request == 0 || c.Session == 0
+	case *locktable.Release:
+		return c.Request == 0
 	case *locktable.Convert:
 		return c.Request == 0
 	case *locktable.RenewSession, *locktable.Renew, *locktable.Cancel:

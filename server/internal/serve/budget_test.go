@@ -65,8 +65,8 @@ func TestStreamsAndWaitsAreBounded(t *testing.T) {
 	endStreams()
 	waitFor(t, "there is room for a stream", func() bool { return watch(t.Context()) == nil })
 	for range 30 { // each gives its room back
-		grant := c.acquired(wait).GetGrant().GetId()
-		if _, err := c.Release(t.Context(), &v1.ReleaseRequest{GrantId: grant}); err != nil {
+		got := c.acquired(wait)
+		if _, err := c.Release(t.Context(), &v1.ReleaseRequest{GrantId: got.GetGrant().GetId(), SessionId: got.GetSessionId()}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -196,7 +196,7 @@ func TestShutdownEndsWaits(t *testing.T) {
 	if took := time.Since(begin); took > 5*time.Second {
 		t.Errorf("it took %v to stop", took)
 	}
-	if _, err := other.Release(t.Context(), &v1.ReleaseRequest{GrantId: held.GetGrant().GetId()}); err != nil {
+	if _, err := other.Release(t.Context(), &v1.ReleaseRequest{GrantId: held.GetGrant().GetId(), SessionId: held.GetSessionId()}); err != nil {
 		t.Error(err)
 	}
 	all.Wait()
@@ -226,7 +226,7 @@ func TestBrokenCallIsCancelled(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 		c.waitWaiters(0)
-		if _, err := c.Release(t.Context(), &v1.ReleaseRequest{GrantId: held.GetGrant().GetId()}); err != nil {
+		if _, err := c.Release(t.Context(), &v1.ReleaseRequest{GrantId: held.GetGrant().GetId(), SessionId: held.GetSessionId()}); err != nil {
 			t.Error(err)
 		}
 	}

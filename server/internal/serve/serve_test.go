@@ -131,6 +131,18 @@ func TestSessionOfAnotherClusterIsNotFound(t *testing.T) {
 	}
 }
 
+// HF-2.1: a session ID that is slightly off does not close another session.
+func TestMistypedSessionIsNotFound(t *testing.T) {
+	c := newClient(t, holdfasttest.Start(t).URL())
+	_, mine, _ := c.open(), c.open(), c.open()
+	for _, typo := range []uint64{mine - 1, mine + 1} {
+		_, err := c.sessions.CloseSession(t.Context(), &v1.CloseSessionRequest{SessionId: typo})
+		if got := detail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_SESSION_NOT_FOUND {
+			t.Errorf("closing %d instead of %d: %v", typo, mine, got)
+		}
+	}
+}
+
 // Every node serves every call: a wait through one follower is ended by a release through another.
 func TestAnyNodeServes(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
@@ -151,7 +163,7 @@ func TestAnyNodeServes(t *testing.T) {
 			if got.GetGrant().GetToken() <= held.GetGrant().GetToken() {
 				t.Errorf("token %d is not above %d", got.GetGrant().GetToken(), held.GetGrant().GetToken())
 			}
-			if _, err := c.Release(t.Context(), &v1.ReleaseRequest{GrantId: got.GetGrant().GetId()}); err != nil {
+			if _, err := c.Release(t.Context(), &v1.ReleaseRequest{GrantId: got.GetGrant().GetId(), SessionId: got.GetSessionId()}); err != nil {
 				t.Error(err)
 			}
 		})

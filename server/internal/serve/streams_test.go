@@ -68,7 +68,7 @@ func TestEventsGoOnAtAnotherNode(t *testing.T) {
 	}
 	release := func(got *v1.AcquireResponse) {
 		t.Helper()
-		if _, err := here.Release(t.Context(), &v1.ReleaseRequest{GrantId: got.GetGrant().GetId()}); err != nil {
+		if _, err := here.Release(t.Context(), &v1.ReleaseRequest{GrantId: got.GetGrant().GetId(), SessionId: got.GetSessionId()}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -795,7 +795,7 @@ type AcquireResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// What came of it.
 	Outcome Outcome `protobuf:"varint,1,opt,name=outcome,proto3,enum=holdfast.v1.Outcome" json:"outcome,omitempty"`
-	// Session, if the acquire opened one.
+	// Session, if the acquire opened one. Release, Renew and Convert require it.
 	SessionId uint64 `protobuf:"varint,2,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	// What is held, with GRANTED.
 	Grant *Grant `protobuf:"bytes,3,opt,name=grant,proto3" json:"grant,omitempty"`
@@ -940,12 +940,14 @@ type ReleaseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Grant to release.
 	GrantId int64 `protobuf:"varint,1,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
-	// Session that holds it; 0 if the acquire named none.
+	// Session that holds the grant (HF-5.3). Required, except within `Execute`.
 	SessionId uint64 `protobuf:"varint,2,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	// Number of this request within its session; 0 means no protection against doubling.
 	RequestId uint64 `protobuf:"varint,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// The client has the final answers of all its request ids up to this one.
-	Acked         uint64 `protobuf:"varint,4,opt,name=acked,proto3" json:"acked,omitempty"`
+	Acked uint64 `protobuf:"varint,4,opt,name=acked,proto3" json:"acked,omitempty"`
+	// If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+	Namespace     string `protobuf:"bytes,5,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1006,6 +1008,13 @@ func (x *ReleaseRequest) GetAcked() uint64 {
 		return x.Acked
 	}
 	return 0
+}
+
+func (x *ReleaseRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
 }
 
 // ReleaseResponse is the result of a release.
@@ -1094,7 +1103,7 @@ type ConvertRequest struct {
 	Drop bool `protobuf:"varint,4,opt,name=drop,proto3" json:"drop,omitempty"`
 	// How long to wait, 0 to 24 h; not given means 0: try once.
 	Wait *durationpb.Duration `protobuf:"bytes,5,opt,name=wait,proto3" json:"wait,omitempty"`
-	// Session that holds the grant; 0 if the acquire named none.
+	// Session that holds the grant (HF-5.3). Required, except within `Execute`.
 	SessionId uint64 `protobuf:"varint,6,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	// Number of this request within its session; 0 means no protection against doubling.
 	RequestId uint64 `protobuf:"varint,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
@@ -1106,7 +1115,9 @@ type ConvertRequest struct {
 	OnDeadlock DeadlockAction `protobuf:"varint,10,opt,name=on_deadlock,json=onDeadlock,proto3,enum=holdfast.v1.DeadlockAction" json:"on_deadlock,omitempty"`
 	// Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
 	// nested in the converted grant count as parents of the conversion, in addition to the grant's own.
-	Parents       []*GrantRef `protobuf:"bytes,11,rep,name=parents,proto3" json:"parents,omitempty"`
+	Parents []*GrantRef `protobuf:"bytes,11,rep,name=parents,proto3" json:"parents,omitempty"`
+	// If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+	Namespace     string `protobuf:"bytes,12,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1216,6 +1227,13 @@ func (x *ConvertRequest) GetParents() []*GrantRef {
 		return x.Parents
 	}
 	return nil
+}
+
+func (x *ConvertRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
 }
 
 // ConvertResponse is the outcome of a conversion.
@@ -1360,12 +1378,14 @@ type RenewRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Grant to renew.
 	GrantId int64 `protobuf:"varint,1,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
-	// Session that holds it; 0 if the acquire named none.
+	// Session that holds the grant (HF-5.3). Required, except within `Execute`.
 	SessionId uint64 `protobuf:"varint,2,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	// Number of this request within its session; 0 means no protection against doubling.
 	RequestId uint64 `protobuf:"varint,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// The client has the final answers of all its request ids up to this one.
-	Acked         uint64 `protobuf:"varint,4,opt,name=acked,proto3" json:"acked,omitempty"`
+	Acked uint64 `protobuf:"varint,4,opt,name=acked,proto3" json:"acked,omitempty"`
+	// If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+	Namespace     string `protobuf:"bytes,5,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1426,6 +1446,13 @@ func (x *RenewRequest) GetAcked() uint64 {
 		return x.Acked
 	}
 	return 0
+}
+
+func (x *RenewRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
 }
 
 // RenewResponse tells the new deadlines.
@@ -2927,20 +2954,21 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	" \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n" +
 	"\vfirst_index\x18\v \x01(\x04R\n" +
 	"firstIndex\x121\n" +
-	"\acluster\x18\f \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\x7f\n" +
+	"\acluster\x18\f \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\x9d\x01\n" +
 	"\x0eReleaseRequest\x12\x19\n" +
 	"\bgrant_id\x18\x01 \x01(\x03R\agrantId\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x02 \x01(\x04R\tsessionId\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\x04R\trequestId\x12\x14\n" +
-	"\x05acked\x18\x04 \x01(\x04R\x05acked\"\xa5\x01\n" +
+	"\x05acked\x18\x04 \x01(\x04R\x05acked\x12\x1c\n" +
+	"\tnamespace\x18\x05 \x01(\tR\tnamespace\"\xa5\x01\n" +
 	"\x0fReleaseResponse\x12\x14\n" +
 	"\x05depth\x18\x01 \x01(\rR\x05depth\x12(\n" +
 	"\x05stamp\x18\x02 \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n" +
 	"\vfirst_index\x18\x03 \x01(\x04R\n" +
 	"firstIndex\x121\n" +
-	"\acluster\x18\x04 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\x88\x03\n" +
+	"\acluster\x18\x04 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xa6\x03\n" +
 	"\x0eConvertRequest\x12\x19\n" +
 	"\bgrant_id\x18\x01 \x01(\x03R\agrantId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12%\n" +
@@ -2956,7 +2984,8 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\von_deadlock\x18\n" +
 	" \x01(\x0e2\x1b.holdfast.v1.DeadlockActionR\n" +
 	"onDeadlock\x12/\n" +
-	"\aparents\x18\v \x03(\v2\x15.holdfast.v1.GrantRefR\aparents\"\xce\x03\n" +
+	"\aparents\x18\v \x03(\v2\x15.holdfast.v1.GrantRefR\aparents\x12\x1c\n" +
+	"\tnamespace\x18\f \x01(\tR\tnamespace\"\xce\x03\n" +
 	"\x0fConvertResponse\x12.\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\aoutcome\x12(\n" +
 	"\x05grant\x18\x02 \x01(\v2\x12.holdfast.v1.GrantR\x05grant\x12\x1a\n" +
@@ -2970,14 +2999,15 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\vfirst_index\x18\n" +
 	" \x01(\x04R\n" +
 	"firstIndex\x121\n" +
-	"\acluster\x18\v \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"}\n" +
+	"\acluster\x18\v \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\x9b\x01\n" +
 	"\fRenewRequest\x12\x19\n" +
 	"\bgrant_id\x18\x01 \x01(\x03R\agrantId\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x02 \x01(\x04R\tsessionId\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\x04R\trequestId\x12\x14\n" +
-	"\x05acked\x18\x04 \x01(\x04R\x05acked\"\xb7\x01\n" +
+	"\x05acked\x18\x04 \x01(\x04R\x05acked\x12\x1c\n" +
+	"\tnamespace\x18\x05 \x01(\tR\tnamespace\"\xb7\x01\n" +
 	"\rRenewResponse\x12(\n" +
 	"\x05grant\x18\x01 \x01(\v2\x12.holdfast.v1.GrantR\x05grant\x12(\n" +
 	"\x05stamp\x18\x02 \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n" +

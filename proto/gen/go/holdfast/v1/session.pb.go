@@ -159,7 +159,7 @@ func (x *OpenSessionRequest) GetNonce() string {
 // OpenSessionResponse is the new session.
 type OpenSessionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Id of the session.
+	// ID of the session: an unpredictable number below 2^63 (HF-2.1).
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	// Its time to live.
 	Ttl *durationpb.Duration `protobuf:"bytes,2,opt,name=ttl,proto3" json:"ttl,omitempty"`

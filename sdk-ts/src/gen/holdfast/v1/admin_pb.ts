@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file holdfast/v1/admin.proto.
  */
 export const file_holdfast_v1_admin: GenFile = /*@__PURE__*/
-  fileDesc("Chdob2xkZmFzdC92MS9hZG1pbi5wcm90bxILaG9sZGZhc3QudjEiNgoSUmV2b2tlR3JhbnRSZXF1ZXN0EhAKCGdyYW50X2lkGAEgASgDEg4KBnJlYXNvbhgCIAEoCSJiChNSZXZva2VHcmFudFJlc3BvbnNlEiEKBXN0YW1wGAEgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASKAoHY2x1c3RlchgCIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYiOgoUUmV2b2tlU2Vzc2lvblJlcXVlc3QSEgoKc2Vzc2lvbl9pZBgBIAEoBBIOCgZyZWFzb24YAiABKAkiZAoVUmV2b2tlU2Vzc2lvblJlc3BvbnNlEiEKBXN0YW1wGAEgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASKAoHY2x1c3RlchgCIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYiSwoUTGlzdERlYWRsb2Nrc1JlcXVlc3QSEQoJbmFtZXNwYWNlGAEgASgJEhEKCXBhZ2Vfc2l6ZRgCIAEoDRINCgVzdGFsZRgDIAEoCCKOAQoVTGlzdERlYWRsb2Nrc1Jlc3BvbnNlEigKCWRlYWRsb2NrcxgBIAMoCzIVLmhvbGRmYXN0LnYxLkRlYWRsb2NrEiEKBXN0YW1wGAIgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASKAoHY2x1c3RlchgDIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYioAEKCERlYWRsb2NrEiEKBWN5Y2xlGAEgASgLMhIuaG9sZGZhc3QudjEuQ3ljbGUSJgoGdmljdGltGAIgASgLMhYuaG9sZGZhc3QudjEuQ3ljbGVTdGVwEiEKBXN0YW1wGAMgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASJgoDYWdlGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uMpACCgxBZG1pblNlcnZpY2USUAoLUmV2b2tlR3JhbnQSHy5ob2xkZmFzdC52MS5SZXZva2VHcmFudFJlcXVlc3QaIC5ob2xkZmFzdC52MS5SZXZva2VHcmFudFJlc3BvbnNlElYKDVJldm9rZVNlc3Npb24SIS5ob2xkZmFzdC52MS5SZXZva2VTZXNzaW9uUmVxdWVzdBoiLmhvbGRmYXN0LnYxLlJldm9rZVNlc3Npb25SZXNwb25zZRJWCg1MaXN0RGVhZGxvY2tzEiEuaG9sZGZhc3QudjEuTGlzdERlYWRsb2Nrc1JlcXVlc3QaIi5ob2xkZmFzdC52MS5MaXN0RGVhZGxvY2tzUmVzcG9uc2VCRlpEZ2l0aHViLmNvbS9ob2xkZmFzdC1kZXYvaG9sZGZhc3QvcHJvdG8vZ2VuL2dvL2hvbGRmYXN0L3YxO2hvbGRmYXN0djFiBnByb3RvMw", [file_google_protobuf_duration, file_holdfast_v1_types]);
+  fileDesc("Chdob2xkZmFzdC92MS9hZG1pbi5wcm90bxILaG9sZGZhc3QudjEiXQoSUmV2b2tlR3JhbnRSZXF1ZXN0EhAKCGdyYW50X2lkGAEgASgDEg4KBnJlYXNvbhgCIAEoCRISCgpzZXNzaW9uX2lkGAMgASgEEhEKCW5hbWVzcGFjZRgEIAEoCSJiChNSZXZva2VHcmFudFJlc3BvbnNlEiEKBXN0YW1wGAEgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASKAoHY2x1c3RlchgCIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYiTQoUUmV2b2tlU2Vzc2lvblJlcXVlc3QSEgoKc2Vzc2lvbl9pZBgBIAEoBBIOCgZyZWFzb24YAiABKAkSEQoJbmFtZXNwYWNlGAMgASgJImQKFVJldm9rZVNlc3Npb25SZXNwb25zZRIhCgVzdGFtcBgBIAEoCzISLmhvbGRmYXN0LnYxLlN0YW1wEigKB2NsdXN0ZXIYAiABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmIksKFExpc3REZWFkbG9ja3NSZXF1ZXN0EhEKCW5hbWVzcGFjZRgBIAEoCRIRCglwYWdlX3NpemUYAiABKA0SDQoFc3RhbGUYAyABKAgijgEKFUxpc3REZWFkbG9ja3NSZXNwb25zZRIoCglkZWFkbG9ja3MYASADKAsyFS5ob2xkZmFzdC52MS5EZWFkbG9jaxIhCgVzdGFtcBgCIAEoCzISLmhvbGRmYXN0LnYxLlN0YW1wEigKB2NsdXN0ZXIYAyABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmIqABCghEZWFkbG9jaxIhCgVjeWNsZRgBIAEoCzISLmhvbGRmYXN0LnYxLkN5Y2xlEiYKBnZpY3RpbRgCIAEoCzIWLmhvbGRmYXN0LnYxLkN5Y2xlU3RlcBIhCgVzdGFtcBgDIAEoCzISLmhvbGRmYXN0LnYxLlN0YW1wEiYKA2FnZRgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbjKQAgoMQWRtaW5TZXJ2aWNlElAKC1Jldm9rZUdyYW50Eh8uaG9sZGZhc3QudjEuUmV2b2tlR3JhbnRSZXF1ZXN0GiAuaG9sZGZhc3QudjEuUmV2b2tlR3JhbnRSZXNwb25zZRJWCg1SZXZva2VTZXNzaW9uEiEuaG9sZGZhc3QudjEuUmV2b2tlU2Vzc2lvblJlcXVlc3QaIi5ob2xkZmFzdC52MS5SZXZva2VTZXNzaW9uUmVzcG9uc2USVgoNTGlzdERlYWRsb2NrcxIhLmhvbGRmYXN0LnYxLkxpc3REZWFkbG9ja3NSZXF1ZXN0GiIuaG9sZGZhc3QudjEuTGlzdERlYWRsb2Nrc1Jlc3BvbnNlQkZaRGdpdGh1Yi5jb20vaG9sZGZhc3QtZGV2L2hvbGRmYXN0L3Byb3RvL2dlbi9nby9ob2xkZmFzdC92MTtob2xkZmFzdHYxYgZwcm90bzM", [file_google_protobuf_duration, file_holdfast_v1_types]);
 
 /**
  * RevokeGrantRequest names a grant.
@@ -35,6 +35,22 @@ export type RevokeGrantRequest = Message<"holdfast.v1.RevokeGrantRequest"> & {
    * @generated from field: string reason = 2;
    */
   reason: string;
+
+  /**
+   * If set, the call fails with NOT_HOLDER unless this session holds the grant. Grant IDs are
+   * sequential, so set it whenever the ID is typed by hand.
+   *
+   * @generated from field: uint64 session_id = 3;
+   */
+  sessionId: bigint;
+
+  /**
+   * The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
+   * of `session_id` if that is set, otherwise `default`.
+   *
+   * @generated from field: string namespace = 4;
+   */
+  namespace: string;
 };
 
 /**
@@ -91,6 +107,13 @@ export type RevokeSessionRequest = Message<"holdfast.v1.RevokeSessionRequest"> &
    * @generated from field: string reason = 2;
    */
   reason: string;
+
+  /**
+   * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+   *
+   * @generated from field: string namespace = 3;
+   */
+  namespace: string;
 };
 
 /**

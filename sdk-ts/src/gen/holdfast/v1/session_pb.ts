@@ -65,7 +65,7 @@ export const OpenSessionRequestSchema: GenMessage<OpenSessionRequest> = /*@__PUR
  */
 export type OpenSessionResponse = Message<"holdfast.v1.OpenSessionResponse"> & {
   /**
-   * Id of the session.
+   * ID of the session: an unpredictable number below 2^63 (HF-2.1).
    *
    * @generated from field: uint64 session_id = 1;
    */

@@ -406,8 +406,8 @@ type Bootstrap struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Id of the cluster.
 	ClusterId string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// Ids of sessions begin above this one, so that they are not those of another cluster.
-	SessionsAbove uint64 `protobuf:"varint,2,opt,name=sessions_above,json=sessionsAbove,proto3" json:"sessions_above,omitempty"`
+	// Random key from which session IDs are derived.
+	SessionKey    uint64 `protobuf:"varint,2,opt,name=session_key,json=sessionKey,proto3" json:"session_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -449,9 +449,9 @@ func (x *Bootstrap) GetClusterId() string {
 	return ""
 }
 
-func (x *Bootstrap) GetSessionsAbove() uint64 {
+func (x *Bootstrap) GetSessionKey() uint64 {
 	if x != nil {
-		return x.SessionsAbove
+		return x.SessionKey
 	}
 	return 0
 }
@@ -942,14 +942,16 @@ func (x *GrantRef) GetSessionId() uint64 {
 // Release releases a grant.
 type Release struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Session; 0 means the grant's own.
+	// Session.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	// Request id.
 	RequestId uint64 `protobuf:"varint,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Acknowledged up to.
 	Acked uint64 `protobuf:"varint,3,opt,name=acked,proto3" json:"acked,omitempty"`
 	// Grant.
-	GrantId       int64 `protobuf:"varint,4,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
+	GrantId int64 `protobuf:"varint,4,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
+	// Expected namespace; empty matches any.
+	Namespace     string `protobuf:"bytes,5,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1012,10 +1014,17 @@ func (x *Release) GetGrantId() int64 {
 	return 0
 }
 
+func (x *Release) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
 // Convert converts a claim of a grant.
 type Convert struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Session; 0 means the grant's own.
+	// Session.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	// Request id.
 	RequestId uint64 `protobuf:"varint,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
@@ -1034,7 +1043,9 @@ type Convert struct {
 	// Whether a deadlock victim releases its owner.
 	ReleaseOwner bool `protobuf:"varint,9,opt,name=release_owner,json=releaseOwner,proto3" json:"release_owner,omitempty"`
 	// Grants of the enclosing scopes.
-	Parents       []*GrantRef `protobuf:"bytes,10,rep,name=parents,proto3" json:"parents,omitempty"`
+	Parents []*GrantRef `protobuf:"bytes,10,rep,name=parents,proto3" json:"parents,omitempty"`
+	// Expected namespace; empty matches any.
+	Namespace     string `protobuf:"bytes,11,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1139,17 +1150,26 @@ func (x *Convert) GetParents() []*GrantRef {
 	return nil
 }
 
+func (x *Convert) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
 // Renew renews a lease.
 type Renew struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Session; 0 means the grant's own.
+	// Session.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	// Request id.
 	RequestId uint64 `protobuf:"varint,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Acknowledged up to.
 	Acked uint64 `protobuf:"varint,3,opt,name=acked,proto3" json:"acked,omitempty"`
 	// Grant.
-	GrantId       int64 `protobuf:"varint,4,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
+	GrantId int64 `protobuf:"varint,4,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
+	// Expected namespace; empty matches any.
+	Namespace     string `protobuf:"bytes,5,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1210,6 +1230,13 @@ func (x *Renew) GetGrantId() int64 {
 		return x.GrantId
 	}
 	return 0
+}
+
+func (x *Renew) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
 }
 
 // Cancel ends a wait, named by session and request id, or by the nonce of an acquire without a session.
@@ -1300,7 +1327,11 @@ type RevokeGrant struct {
 	// Grant.
 	GrantId int64 `protobuf:"varint,1,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
 	// Reason.
-	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Expected holder; 0 matches any.
+	SessionId uint64 `protobuf:"varint,3,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
+	// Expected namespace; empty matches any.
+	Namespace     string `protobuf:"bytes,4,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1349,13 +1380,29 @@ func (x *RevokeGrant) GetReason() string {
 	return ""
 }
 
+func (x *RevokeGrant) GetSessionId() uint64 {
+	if x != nil {
+		return x.SessionId
+	}
+	return 0
+}
+
+func (x *RevokeGrant) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
 // RevokeSession ends a session.
 type RevokeSession struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Session.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	// Reason.
-	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Expected namespace; empty matches any.
+	Namespace     string `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1400,6 +1447,13 @@ func (x *RevokeSession) GetSessionId() uint64 {
 func (x *RevokeSession) GetReason() string {
 	if x != nil {
 		return x.Reason
+	}
+	return ""
+}
+
+func (x *RevokeSession) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
 	}
 	return ""
 }
@@ -1589,11 +1643,12 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\vraise_epoch\x18\x0e \x01(\v2\x1b.holdfast.log.v1.RaiseEpochH\x00R\n" +
 	"raiseEpoch\x12:\n" +
 	"\tbootstrap\x18\x0f \x01(\v2\x1a.holdfast.log.v1.BootstrapH\x00R\tbootstrapB\t\n" +
-	"\acommand\"Q\n" +
+	"\acommand\"K\n" +
 	"\tBootstrap\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12%\n" +
-	"\x0esessions_above\x18\x02 \x01(\x04R\rsessionsAbove\"/\n" +
+	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1f\n" +
+	"\vsession_key\x18\x02 \x01(\x04R\n" +
+	"sessionKey\"/\n" +
 	"\x05Claim\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\"t\n" +
@@ -1634,14 +1689,15 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\bGrantRef\x12\x19\n" +
 	"\bgrant_id\x18\x01 \x01(\x03R\agrantId\x12\x1d\n" +
 	"\n" +
-	"session_id\x18\x02 \x01(\x04R\tsessionId\"x\n" +
+	"session_id\x18\x02 \x01(\x04R\tsessionId\"\x96\x01\n" +
 	"\aRelease\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x02 \x01(\x04R\trequestId\x12\x14\n" +
 	"\x05acked\x18\x03 \x01(\x04R\x05acked\x12\x19\n" +
-	"\bgrant_id\x18\x04 \x01(\x03R\agrantId\"\xaf\x02\n" +
+	"\bgrant_id\x18\x04 \x01(\x03R\agrantId\x12\x1c\n" +
+	"\tnamespace\x18\x05 \x01(\tR\tnamespace\"\xcd\x02\n" +
 	"\aConvert\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n" +
@@ -1655,28 +1711,34 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\bpriority\x18\b \x01(\x11R\bpriority\x12#\n" +
 	"\rrelease_owner\x18\t \x01(\bR\freleaseOwner\x123\n" +
 	"\aparents\x18\n" +
-	" \x03(\v2\x19.holdfast.log.v1.GrantRefR\aparents\"v\n" +
+	" \x03(\v2\x19.holdfast.log.v1.GrantRefR\aparents\x12\x1c\n" +
+	"\tnamespace\x18\v \x01(\tR\tnamespace\"\x94\x01\n" +
 	"\x05Renew\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x02 \x01(\x04R\trequestId\x12\x14\n" +
 	"\x05acked\x18\x03 \x01(\x04R\x05acked\x12\x19\n" +
-	"\bgrant_id\x18\x04 \x01(\x03R\agrantId\"\x89\x01\n" +
+	"\bgrant_id\x18\x04 \x01(\x03R\agrantId\x12\x1c\n" +
+	"\tnamespace\x18\x05 \x01(\tR\tnamespace\"\x89\x01\n" +
 	"\x06Cancel\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\x04R\x06target\x12\x14\n" +
 	"\x05acked\x18\x03 \x01(\x04R\x05acked\x12\x14\n" +
 	"\x05nonce\x18\x04 \x01(\tR\x05nonce\x12\x1c\n" +
-	"\tnamespace\x18\x05 \x01(\tR\tnamespace\"@\n" +
+	"\tnamespace\x18\x05 \x01(\tR\tnamespace\"}\n" +
 	"\vRevokeGrant\x12\x19\n" +
 	"\bgrant_id\x18\x01 \x01(\x03R\agrantId\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"F\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1d\n" +
+	"\n" +
+	"session_id\x18\x03 \x01(\x04R\tsessionId\x12\x1c\n" +
+	"\tnamespace\x18\x04 \x01(\tR\tnamespace\"d\n" +
 	"\rRevokeSession\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x99\x01\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n" +
+	"\tnamespace\x18\x03 \x01(\tR\tnamespace\"\x99\x01\n" +
 	"\tSetLimits\x12(\n" +
 	"\x10waiters_per_name\x18\x01 \x01(\rR\x0ewaitersPerName\x12,\n" +
 	"\x12grants_per_session\x18\x02 \x01(\rR\x10grantsPerSession\x124\n" +

@@ -566,9 +566,11 @@ type Reply struct {
 	//	*Reply_CloseSession
 	//	*Reply_RevokeGrant
 	//	*Reply_RevokeSession
-	Reply         isReply_Reply `protobuf_oneof:"reply"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Reply isReply_Reply `protobuf_oneof:"reply"`
+	// With the answer to abandon: the session that the acquire opened, if any.
+	AbandonedSessionId uint64 `protobuf:"varint,9,opt,name=abandoned_session_id,json=abandonedSessionId,proto3" json:"abandoned_session_id,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Reply) Reset() {
@@ -678,6 +680,13 @@ func (x *Reply) GetRevokeSession() *v1.RevokeSessionResponse {
 		}
 	}
 	return nil
+}
+
+func (x *Reply) GetAbandonedSessionId() uint64 {
+	if x != nil {
+		return x.AbandonedSessionId
+	}
+	return 0
 }
 
 type isReply_Reply interface {
@@ -1682,7 +1691,7 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x04call\"=\n" +
 	"\aAbandon\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n" +
-	"\x05nonce\x18\x02 \x01(\tR\x05nonce\"\xa3\x04\n" +
+	"\x05nonce\x18\x02 \x01(\tR\x05nonce\"\xd5\x04\n" +
 	"\x05Reply\x12*\n" +
 	"\x05error\x18\x01 \x01(\v2\x12.holdfast.v1.ErrorH\x00R\x05error\x128\n" +
 	"\aexecute\x18\x02 \x01(\v2\x1c.holdfast.v1.ExecuteResponseH\x00R\aexecute\x12<\n" +
@@ -1691,7 +1700,8 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\rrenew_session\x18\x05 \x01(\v2!.holdfast.v1.RenewSessionResponseH\x00R\frenewSession\x12H\n" +
 	"\rclose_session\x18\x06 \x01(\v2!.holdfast.v1.CloseSessionResponseH\x00R\fcloseSession\x12E\n" +
 	"\frevoke_grant\x18\a \x01(\v2 .holdfast.v1.RevokeGrantResponseH\x00R\vrevokeGrant\x12K\n" +
-	"\x0erevoke_session\x18\b \x01(\v2\".holdfast.v1.RevokeSessionResponseH\x00R\rrevokeSessionB\a\n" +
+	"\x0erevoke_session\x18\b \x01(\v2\".holdfast.v1.RevokeSessionResponseH\x00R\rrevokeSession\x120\n" +
+	"\x14abandoned_session_id\x18\t \x01(\x04R\x12abandonedSessionIdB\a\n" +
 	"\x05reply\">\n" +
 	"\x0eForwardRequest\x12,\n" +
 	"\x05calls\x18\x01 \x03(\v2\x16.holdfast.peer.v1.CallR\x05calls\"D\n" +

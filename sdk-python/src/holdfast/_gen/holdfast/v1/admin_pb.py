@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from .types_pb import ClusterRef, Cycle, CycleStep, Stamp
 
 
-_RevokeGrantRequestFields: TypeAlias = Literal["grant_id", "reason"]
+_RevokeGrantRequestFields: TypeAlias = Literal["grant_id", "reason", "session_id", "namespace"]
 
 class RevokeGrantRequest(Message[_RevokeGrantRequestFields]):
     """
@@ -47,9 +47,23 @@ class RevokeGrantRequest(Message[_RevokeGrantRequestFields]):
             ```proto
             string reason = 2;
             ```
+        session_id:
+            If set, the call fails with NOT_HOLDER unless this session holds the grant. Grant IDs are
+            sequential, so set it whenever the ID is typed by hand.
+
+            ```proto
+            uint64 session_id = 3;
+            ```
+        namespace:
+            The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
+            of `session_id` if that is set, otherwise `default`.
+
+            ```proto
+            string namespace = 4;
+            ```
     """
 
-    __slots__ = ("grant_id", "reason")
+    __slots__ = ("grant_id", "reason", "session_id", "namespace")
 
     if TYPE_CHECKING:
 
@@ -58,11 +72,15 @@ class RevokeGrantRequest(Message[_RevokeGrantRequestFields]):
             *,
             grant_id: int = 0,
             reason: str = "",
+            session_id: int = 0,
+            namespace: str = "",
         ) -> None:
             pass
 
         grant_id: int
         reason: str
+        session_id: int
+        namespace: str
 
 _RevokeGrantResponseFields: TypeAlias = Literal["stamp", "cluster"]
 
@@ -104,7 +122,7 @@ class RevokeGrantResponse(Message[_RevokeGrantResponseFields]):
         stamp: Stamp | None
         cluster: ClusterRef | None
 
-_RevokeSessionRequestFields: TypeAlias = Literal["session_id", "reason"]
+_RevokeSessionRequestFields: TypeAlias = Literal["session_id", "reason", "namespace"]
 
 class RevokeSessionRequest(Message[_RevokeSessionRequestFields]):
     """
@@ -127,9 +145,15 @@ class RevokeSessionRequest(Message[_RevokeSessionRequestFields]):
             ```proto
             string reason = 2;
             ```
+        namespace:
+            If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+
+            ```proto
+            string namespace = 3;
+            ```
     """
 
-    __slots__ = ("session_id", "reason")
+    __slots__ = ("session_id", "reason", "namespace")
 
     if TYPE_CHECKING:
 
@@ -138,11 +162,13 @@ class RevokeSessionRequest(Message[_RevokeSessionRequestFields]):
             *,
             session_id: int = 0,
             reason: str = "",
+            namespace: str = "",
         ) -> None:
             pass
 
         session_id: int
         reason: str
+        namespace: str
 
 _RevokeSessionResponseFields: TypeAlias = Literal["stamp", "cluster"]
 
@@ -338,7 +364,7 @@ class Deadlock(Message[_DeadlockFields]):
 
 
 _DESC = file_desc(
-    b'\n\x17holdfast/v1/admin.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17holdfast/v1/types.proto"G\n\x12RevokeGrantRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason"r\n\x13RevokeGrantResponse\x12(\n\x05stamp\x18\x01 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x02 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"M\n\x14RevokeSessionRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason"t\n\x15RevokeSessionResponse\x12(\n\x05stamp\x18\x01 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x02 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"g\n\x14ListDeadlocksRequest\x12\x1c\n\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1b\n\tpage_size\x18\x02 \x01(\rR\x08pageSize\x12\x14\n\x05stale\x18\x03 \x01(\x08R\x05stale"\xa9\x01\n\x15ListDeadlocksResponse\x123\n\tdeadlocks\x18\x01 \x03(\x0b2\x15.holdfast.v1.DeadlockR\tdeadlocks\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x03 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xbb\x01\n\x08Deadlock\x12(\n\x05cycle\x18\x01 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12.\n\x06victim\x18\x02 \x01(\x0b2\x16.holdfast.v1.CycleStepR\x06victim\x12(\n\x05stamp\x18\x03 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12+\n\x03age\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x03age2\x90\x02\n\x0cAdminService\x12P\n\x0bRevokeGrant\x12\x1f.holdfast.v1.RevokeGrantRequest\x1a .holdfast.v1.RevokeGrantResponse\x12V\n\rRevokeSession\x12!.holdfast.v1.RevokeSessionRequest\x1a".holdfast.v1.RevokeSessionResponse\x12V\n\rListDeadlocks\x12!.holdfast.v1.ListDeadlocksRequest\x1a".holdfast.v1.ListDeadlocksResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
+    b'\n\x17holdfast/v1/admin.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17holdfast/v1/types.proto"\x84\x01\n\x12RevokeGrantRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1d\n\nsession_id\x18\x03 \x01(\x04R\tsessionId\x12\x1c\n\tnamespace\x18\x04 \x01(\tR\tnamespace"r\n\x13RevokeGrantResponse\x12(\n\x05stamp\x18\x01 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x02 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"k\n\x14RevokeSessionRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n\tnamespace\x18\x03 \x01(\tR\tnamespace"t\n\x15RevokeSessionResponse\x12(\n\x05stamp\x18\x01 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x02 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"g\n\x14ListDeadlocksRequest\x12\x1c\n\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1b\n\tpage_size\x18\x02 \x01(\rR\x08pageSize\x12\x14\n\x05stale\x18\x03 \x01(\x08R\x05stale"\xa9\x01\n\x15ListDeadlocksResponse\x123\n\tdeadlocks\x18\x01 \x03(\x0b2\x15.holdfast.v1.DeadlockR\tdeadlocks\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x03 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xbb\x01\n\x08Deadlock\x12(\n\x05cycle\x18\x01 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12.\n\x06victim\x18\x02 \x01(\x0b2\x16.holdfast.v1.CycleStepR\x06victim\x12(\n\x05stamp\x18\x03 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12+\n\x03age\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x03age2\x90\x02\n\x0cAdminService\x12P\n\x0bRevokeGrant\x12\x1f.holdfast.v1.RevokeGrantRequest\x1a .holdfast.v1.RevokeGrantResponse\x12V\n\rRevokeSession\x12!.holdfast.v1.RevokeSessionRequest\x1a".holdfast.v1.RevokeSessionResponse\x12V\n\rListDeadlocks\x12!.holdfast.v1.ListDeadlocksRequest\x1a".holdfast.v1.ListDeadlocksResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
     [
         duration_pb.desc(),
         types_pb.desc(),

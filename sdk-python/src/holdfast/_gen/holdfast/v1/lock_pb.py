@@ -422,7 +422,7 @@ class AcquireResponse(Message[_AcquireResponseFields]):
             holdfast.v1.Outcome outcome = 1;
             ```
         session_id:
-            Session, if the acquire opened one.
+            Session, if the acquire opened one. Release, Renew and Convert require it.
 
             ```proto
             uint64 session_id = 2;
@@ -524,7 +524,7 @@ class AcquireResponse(Message[_AcquireResponseFields]):
         first_index: int
         cluster: ClusterRef | None
 
-_ReleaseRequestFields: TypeAlias = Literal["grant_id", "session_id", "request_id", "acked"]
+_ReleaseRequestFields: TypeAlias = Literal["grant_id", "session_id", "request_id", "acked", "namespace"]
 
 class ReleaseRequest(Message[_ReleaseRequestFields]):
     """
@@ -542,7 +542,7 @@ class ReleaseRequest(Message[_ReleaseRequestFields]):
             int64 grant_id = 1;
             ```
         session_id:
-            Session that holds it; 0 if the acquire named none.
+            Session that holds the grant (HF-5.3). Required, except within `Execute`.
 
             ```proto
             uint64 session_id = 2;
@@ -559,9 +559,15 @@ class ReleaseRequest(Message[_ReleaseRequestFields]):
             ```proto
             uint64 acked = 4;
             ```
+        namespace:
+            If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+
+            ```proto
+            string namespace = 5;
+            ```
     """
 
-    __slots__ = ("grant_id", "session_id", "request_id", "acked")
+    __slots__ = ("grant_id", "session_id", "request_id", "acked", "namespace")
 
     if TYPE_CHECKING:
 
@@ -572,6 +578,7 @@ class ReleaseRequest(Message[_ReleaseRequestFields]):
             session_id: int = 0,
             request_id: int = 0,
             acked: int = 0,
+            namespace: str = "",
         ) -> None:
             pass
 
@@ -579,6 +586,7 @@ class ReleaseRequest(Message[_ReleaseRequestFields]):
         session_id: int
         request_id: int
         acked: int
+        namespace: str
 
 _ReleaseResponseFields: TypeAlias = Literal["depth", "stamp", "first_index", "cluster"]
 
@@ -636,7 +644,7 @@ class ReleaseResponse(Message[_ReleaseResponseFields]):
         first_index: int
         cluster: ClusterRef | None
 
-_ConvertRequestFields: TypeAlias = Literal["grant_id", "name", "mode", "drop", "wait", "session_id", "request_id", "acked", "priority", "on_deadlock", "parents"]
+_ConvertRequestFields: TypeAlias = Literal["grant_id", "name", "mode", "drop", "wait", "session_id", "request_id", "acked", "priority", "on_deadlock", "parents", "namespace"]
 
 class ConvertRequest(Message[_ConvertRequestFields]):
     """
@@ -678,7 +686,7 @@ class ConvertRequest(Message[_ConvertRequestFields]):
             optional google.protobuf.Duration wait = 5;
             ```
         session_id:
-            Session that holds the grant; 0 if the acquire named none.
+            Session that holds the grant (HF-5.3). Required, except within `Execute`.
 
             ```proto
             uint64 session_id = 6;
@@ -714,9 +722,15 @@ class ConvertRequest(Message[_ConvertRequestFields]):
             ```proto
             repeated holdfast.v1.GrantRef parents = 11;
             ```
+        namespace:
+            If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+
+            ```proto
+            string namespace = 12;
+            ```
     """
 
-    __slots__ = ("grant_id", "name", "mode", "drop", "wait", "session_id", "request_id", "acked", "priority", "on_deadlock", "parents")
+    __slots__ = ("grant_id", "name", "mode", "drop", "wait", "session_id", "request_id", "acked", "priority", "on_deadlock", "parents", "namespace")
 
     if TYPE_CHECKING:
 
@@ -734,6 +748,7 @@ class ConvertRequest(Message[_ConvertRequestFields]):
             priority: int = 0,
             on_deadlock: DeadlockAction | None = None,
             parents: list[GrantRef] | None = None,
+            namespace: str = "",
         ) -> None:
             pass
 
@@ -748,6 +763,7 @@ class ConvertRequest(Message[_ConvertRequestFields]):
         priority: int
         on_deadlock: DeadlockAction
         parents: list[GrantRef]
+        namespace: str
 
 _ConvertResponseFields: TypeAlias = Literal["outcome", "grant", "position", "blockers", "blockers_total", "cycle", "ended", "detail", "stamp", "first_index", "cluster"]
 
@@ -862,7 +878,7 @@ class ConvertResponse(Message[_ConvertResponseFields]):
         first_index: int
         cluster: ClusterRef | None
 
-_RenewRequestFields: TypeAlias = Literal["grant_id", "session_id", "request_id", "acked"]
+_RenewRequestFields: TypeAlias = Literal["grant_id", "session_id", "request_id", "acked", "namespace"]
 
 class RenewRequest(Message[_RenewRequestFields]):
     """
@@ -880,7 +896,7 @@ class RenewRequest(Message[_RenewRequestFields]):
             int64 grant_id = 1;
             ```
         session_id:
-            Session that holds it; 0 if the acquire named none.
+            Session that holds the grant (HF-5.3). Required, except within `Execute`.
 
             ```proto
             uint64 session_id = 2;
@@ -897,9 +913,15 @@ class RenewRequest(Message[_RenewRequestFields]):
             ```proto
             uint64 acked = 4;
             ```
+        namespace:
+            If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+
+            ```proto
+            string namespace = 5;
+            ```
     """
 
-    __slots__ = ("grant_id", "session_id", "request_id", "acked")
+    __slots__ = ("grant_id", "session_id", "request_id", "acked", "namespace")
 
     if TYPE_CHECKING:
 
@@ -910,6 +932,7 @@ class RenewRequest(Message[_RenewRequestFields]):
             session_id: int = 0,
             request_id: int = 0,
             acked: int = 0,
+            namespace: str = "",
         ) -> None:
             pass
 
@@ -917,6 +940,7 @@ class RenewRequest(Message[_RenewRequestFields]):
         session_id: int
         request_id: int
         acked: int
+        namespace: str
 
 _RenewResponseFields: TypeAlias = Literal["grant", "stamp", "first_index", "cluster"]
 
@@ -2124,7 +2148,7 @@ class LockEventKind(Enum):
 
 
 _DESC = file_desc(
-    b'\n\x16holdfast/v1/lock.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x18holdfast/v1/errors.proto\x1a\x17holdfast/v1/types.proto"}\n\x0eExecuteRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05acked\x18\x02 \x01(\x04R\x05acked\x126\n\noperations\x18\x03 \x03(\x0b2\x16.holdfast.v1.OperationR\noperations"\xac\x02\n\tOperation\x127\n\x07acquire\x18\x01 \x01(\x0b2\x1b.holdfast.v1.AcquireRequestH\x00R\x07acquire\x127\n\x07release\x18\x02 \x01(\x0b2\x1b.holdfast.v1.ReleaseRequestH\x00R\x07release\x127\n\x07convert\x18\x03 \x01(\x0b2\x1b.holdfast.v1.ConvertRequestH\x00R\x07convert\x121\n\x05renew\x18\x04 \x01(\x0b2\x19.holdfast.v1.RenewRequestH\x00R\x05renew\x124\n\x06cancel\x18\x05 \x01(\x0b2\x1a.holdfast.v1.CancelRequestH\x00R\x06cancelB\x0b\n\toperation"\xb2\x01\n\x0fExecuteResponse\x126\n\x07results\x18\x01 \x03(\x0b2\x1c.holdfast.v1.OperationResultR\x07results\x124\n\tdeadlines\x18\x02 \x01(\x0b2\x16.holdfast.v1.DeadlinesR\tdeadlines\x121\n\x07cluster\x18\x03 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xe0\x02\n\x0fOperationResult\x12*\n\x05error\x18\x01 \x01(\x0b2\x12.holdfast.v1.ErrorH\x00R\x05error\x128\n\x07acquire\x18\x02 \x01(\x0b2\x1c.holdfast.v1.AcquireResponseH\x00R\x07acquire\x128\n\x07release\x18\x03 \x01(\x0b2\x1c.holdfast.v1.ReleaseResponseH\x00R\x07release\x128\n\x07convert\x18\x04 \x01(\x0b2\x1c.holdfast.v1.ConvertResponseH\x00R\x07convert\x122\n\x05renew\x18\x05 \x01(\x0b2\x1a.holdfast.v1.RenewResponseH\x00R\x05renew\x125\n\x06cancel\x18\x06 \x01(\x0b2\x1b.holdfast.v1.CancelResponseH\x00R\x06cancelB\x08\n\x06result"\xea\x05\n\x0eAcquireRequest\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12%\n\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12*\n\x06claims\x18\x03 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12-\n\x04wait\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x04wait\x12\x1d\n\nsession_id\x18\x05 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x06 \x01(\tR\x05owner\x12\x1d\n\nrequest_id\x18\x07 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x08 \x01(\x04R\x05acked\x12\x1a\n\x08priority\x18\t \x01(\x05R\x08priority\x12/\n\x05lease\x18\n \x01(\x0b2\x19.google.protobuf.DurationR\x05lease\x124\n\x08max_hold\x18\x0b \x01(\x0b2\x19.google.protobuf.DurationR\x07maxHold\x128\n\nlock_delay\x18\x0c \x01(\x0b2\x19.google.protobuf.DurationR\tlockDelay\x12<\n\x0bon_deadlock\x18\r \x01(\x0e2\x1b.holdfast.v1.DeadlockActionR\nonDeadlock\x12!\n\treentrant\x18\x0e \x01(\x08H\x00R\treentrant\x88\x01\x01\x12\x1a\n\x08metadata\x18\x0f \x01(\tR\x08metadata\x12\x1c\n\tnamespace\x18\x10 \x01(\tR\tnamespace\x12+\n\x03ttl\x18\x11 \x01(\x0b2\x19.google.protobuf.DurationR\x03ttl\x12\x14\n\x05nonce\x18\x12 \x01(\tR\x05nonce\x12/\n\x07parents\x18\x13 \x03(\x0b2\x15.holdfast.v1.GrantRefR\x07parentsB\x0c\n\n_reentrant"D\n\x08GrantRef\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId"\xed\x03\n\x0fAcquireResponse\x12.\n\x07outcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId\x12(\n\x05grant\x18\x03 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12\x1a\n\x08position\x18\x04 \x01(\rR\x08position\x120\n\x08blockers\x18\x05 \x03(\x0b2\x14.holdfast.v1.BlockerR\x08blockers\x12%\n\x0eblockers_total\x18\x06 \x01(\rR\rblockersTotal\x12(\n\x05cycle\x18\x07 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12,\n\x05ended\x18\x08 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12\x16\n\x06detail\x18\t \x01(\tR\x06detail\x12(\n\x05stamp\x18\n \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x0b \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x0c \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x7f\n\x0eReleaseRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x03 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x04 \x01(\x04R\x05acked"\xa5\x01\n\x0fReleaseResponse\x12\x14\n\x05depth\x18\x01 \x01(\rR\x05depth\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x03 \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x04 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x88\x03\n\x0eConvertRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x12\n\x04name\x18\x02 \x01(\tR\x04name\x12%\n\x04mode\x18\x03 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x12\n\x04drop\x18\x04 \x01(\x08R\x04drop\x12-\n\x04wait\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\x04wait\x12\x1d\n\nsession_id\x18\x06 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x07 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x08 \x01(\x04R\x05acked\x12\x1a\n\x08priority\x18\t \x01(\x05R\x08priority\x12<\n\x0bon_deadlock\x18\n \x01(\x0e2\x1b.holdfast.v1.DeadlockActionR\nonDeadlock\x12/\n\x07parents\x18\x0b \x03(\x0b2\x15.holdfast.v1.GrantRefR\x07parents"\xce\x03\n\x0fConvertResponse\x12.\n\x07outcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12(\n\x05grant\x18\x02 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12\x1a\n\x08position\x18\x03 \x01(\rR\x08position\x120\n\x08blockers\x18\x04 \x03(\x0b2\x14.holdfast.v1.BlockerR\x08blockers\x12%\n\x0eblockers_total\x18\x05 \x01(\rR\rblockersTotal\x12(\n\x05cycle\x18\x06 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12,\n\x05ended\x18\x07 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12\x16\n\x06detail\x18\x08 \x01(\tR\x06detail\x12(\n\x05stamp\x18\t \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\n \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x0b \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"}\n\x0cRenewRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x03 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x04 \x01(\x04R\x05acked"\xb7\x01\n\rRenewResponse\x12(\n\x05grant\x18\x01 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x03 \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x04 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"c\n\rCancelRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x02 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x03 \x01(\x04R\x05acked"\xc0\x02\n\x0eCancelResponse\x12.\n\x07outcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12(\n\x05grant\x18\x02 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12(\n\x05cycle\x18\x03 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12,\n\x05ended\x18\x04 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12(\n\x05stamp\x18\x05 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x06 \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x07 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"X\n\x0eGetLockRequest\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x14\n\x05stale\x18\x03 \x01(\x08R\x05stale"\x95\x01\n\x0fGetLockResponse\x12%\n\x04lock\x18\x01 \x01(\x0b2\x11.holdfast.v1.LockR\x04lock\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x03 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x9a\x01\n\x10ListLocksRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1b\n\tpage_size\x18\x03 \x01(\rR\x08pageSize\x12\x1d\n\npage_token\x18\x04 \x01(\tR\tpageToken\x12\x14\n\x05stale\x18\x05 \x01(\x08R\x05stale"\xc1\x01\n\x11ListLocksResponse\x12\'\n\x05locks\x18\x01 \x03(\x0b2\x11.holdfast.v1.LockR\x05locks\x12&\n\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12(\n\x05stamp\x18\x03 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x04 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xee\x01\n\x04Lock\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12-\n\x07holders\x18\x02 \x03(\x0b2\x13.holdfast.v1.HolderR\x07holders\x12#\n\rholders_total\x18\x03 \x01(\rR\x0choldersTotal\x12-\n\x07waiters\x18\x04 \x03(\x0b2\x13.holdfast.v1.WaiterR\x07waiters\x12#\n\rwaiters_total\x18\x05 \x01(\rR\x0cwaitersTotal\x12*\n\x06ghosts\x18\x06 \x03(\x0b2\x12.holdfast.v1.GhostR\x06ghosts"\xc6\x02\n\x06Holder\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x02 \x01(\tR\x05owner\x12%\n\x04mode\x18\x03 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x18\n\x07implied\x18\x04 \x01(\x08R\x07implied\x12(\n\x05grant\x18\x05 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12\x1a\n\x08metadata\x18\x06 \x01(\tR\x08metadata\x12+\n\x03age\x18\x07 \x01(\x0b2\x19.google.protobuf.DurationR\x03age\x12)\n\x10session_metadata\x18\x08 \x01(\tR\x0fsessionMetadata\x12(\n\x10parent_grant_ids\x18\t \x03(\x03R\x0eparentGrantIds"\x84\x03\n\x06Waiter\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1d\n\nrequest_id\x18\x03 \x01(\x04R\trequestId\x12%\n\x04mode\x18\x04 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12*\n\x06claims\x18\x05 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12\x1a\n\x08position\x18\x06 \x01(\rR\x08position\x12\x1a\n\x08priority\x18\x07 \x01(\x05R\x08priority\x12+\n\x03age\x18\x08 \x01(\x0b2\x19.google.protobuf.DurationR\x03age\x126\n\twait_left\x18\t \x01(\x0b2\x19.google.protobuf.DurationR\x08waitLeft\x12\x1a\n\x08metadata\x18\n \x01(\tR\x08metadata\x12\x1a\n\x08converts\x18\x0b \x01(\x03R\x08converts"\x83\x01\n\x05Ghost\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12%\n\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x128\n\nexpires_in\x18\x03 \x01(\x0b2\x19.google.protobuf.DurationR\texpiresIn"a\n\x11WatchLocksRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n\x06cursor\x18\x03 \x01(\tR\x06cursor"\xb4\x04\n\x12WatchLocksResponse\x12.\n\x04kind\x18\x01 \x01(\x0e2\x1a.holdfast.v1.LockEventKindR\x04kind\x12*\n\x06claims\x18\x02 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12\x1d\n\nsession_id\x18\x03 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x04 \x01(\tR\x05owner\x12\x1d\n\nrequest_id\x18\x05 \x01(\x04R\trequestId\x12\x19\n\x08grant_id\x18\x06 \x01(\x03R\x07grantId\x12\x14\n\x05token\x18\x07 \x01(\x03R\x05token\x12.\n\x07outcome\x18\x08 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12,\n\x05ended\x18\t \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12(\n\x05cycle\x18\n \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12\x16\n\x06detail\x18\x0b \x01(\tR\x06detail\x12(\n\x05stamp\x18\x0c \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x16\n\x06cursor\x18\r \x01(\tR\x06cursor\x121\n\x07cluster\x18\x0e \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12(\n\x10parent_grant_ids\x18\x0f \x03(\x03R\x0eparentGrantIds"\x9a\x01\n\x12ExplainWaitRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x02 \x01(\x04R\trequestId\x12\x12\n\x04name\x18\x03 \x01(\tR\x04name\x12\x1c\n\tnamespace\x18\x04 \x01(\tR\tnamespace\x12\x14\n\x05stale\x18\x05 \x01(\x08R\x05stale"\xe6\x01\n\x13ExplainWaitResponse\x12\x18\n\x07waiting\x18\x01 \x01(\x08R\x07waiting\x12+\n\x06waiter\x18\x02 \x01(\x0b2\x13.holdfast.v1.WaiterR\x06waiter\x12+\n\x05steps\x18\x03 \x03(\x0b2\x15.holdfast.v1.WaitStepR\x05steps\x12(\n\x05stamp\x18\x04 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x05 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x9f\x02\n\x08WaitStep\x12\x1a\n\x08distance\x18\x01 \x01(\rR\x08distance\x12.\n\x07blocker\x18\x02 \x01(\x0b2\x14.holdfast.v1.BlockerR\x07blocker\x12+\n\x03age\x18\x03 \x01(\x0b2\x19.google.protobuf.DurationR\x03age\x12)\n\x10session_metadata\x18\x04 \x01(\tR\x0fsessionMetadata\x12G\n\x12session_expires_in\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\x10sessionExpiresIn\x12&\n\x0fsession_at_risk\x18\x06 \x01(\x08R\rsessionAtRisk*\xbb\x02\n\rLockEventKind\x12\x1f\n\x1bLOCK_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n\x18LOCK_EVENT_KIND_PROGRESS\x10\x01\x12\x1b\n\x17LOCK_EVENT_KIND_GRANTED\x10\x02\x12\x1a\n\x16LOCK_EVENT_KIND_QUEUED\x10\x03\x12\x1c\n\x18LOCK_EVENT_KIND_RELEASED\x10\x04\x12\x1b\n\x17LOCK_EVENT_KIND_EXPIRED\x10\x05\x12\x1b\n\x17LOCK_EVENT_KIND_REVOKED\x10\x06\x12\x1d\n\x19LOCK_EVENT_KIND_CANCELLED\x10\x07\x12\x1d\n\x19LOCK_EVENT_KIND_CONVERTED\x10\x08\x12\x1c\n\x18LOCK_EVENT_KIND_DEADLOCK\x10\t2\xdd\x05\n\x0bLockService\x12D\n\x07Execute\x12\x1b.holdfast.v1.ExecuteRequest\x1a\x1c.holdfast.v1.ExecuteResponse\x12D\n\x07Acquire\x12\x1b.holdfast.v1.AcquireRequest\x1a\x1c.holdfast.v1.AcquireResponse\x12D\n\x07Release\x12\x1b.holdfast.v1.ReleaseRequest\x1a\x1c.holdfast.v1.ReleaseResponse\x12D\n\x07Convert\x12\x1b.holdfast.v1.ConvertRequest\x1a\x1c.holdfast.v1.ConvertResponse\x12>\n\x05Renew\x12\x19.holdfast.v1.RenewRequest\x1a\x1a.holdfast.v1.RenewResponse\x12A\n\x06Cancel\x12\x1a.holdfast.v1.CancelRequest\x1a\x1b.holdfast.v1.CancelResponse\x12D\n\x07GetLock\x12\x1b.holdfast.v1.GetLockRequest\x1a\x1c.holdfast.v1.GetLockResponse\x12J\n\tListLocks\x12\x1d.holdfast.v1.ListLocksRequest\x1a\x1e.holdfast.v1.ListLocksResponse\x12O\n\nWatchLocks\x12\x1e.holdfast.v1.WatchLocksRequest\x1a\x1f.holdfast.v1.WatchLocksResponse0\x01\x12P\n\x0bExplainWait\x12\x1f.holdfast.v1.ExplainWaitRequest\x1a .holdfast.v1.ExplainWaitResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
+    b'\n\x16holdfast/v1/lock.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x18holdfast/v1/errors.proto\x1a\x17holdfast/v1/types.proto"}\n\x0eExecuteRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05acked\x18\x02 \x01(\x04R\x05acked\x126\n\noperations\x18\x03 \x03(\x0b2\x16.holdfast.v1.OperationR\noperations"\xac\x02\n\tOperation\x127\n\x07acquire\x18\x01 \x01(\x0b2\x1b.holdfast.v1.AcquireRequestH\x00R\x07acquire\x127\n\x07release\x18\x02 \x01(\x0b2\x1b.holdfast.v1.ReleaseRequestH\x00R\x07release\x127\n\x07convert\x18\x03 \x01(\x0b2\x1b.holdfast.v1.ConvertRequestH\x00R\x07convert\x121\n\x05renew\x18\x04 \x01(\x0b2\x19.holdfast.v1.RenewRequestH\x00R\x05renew\x124\n\x06cancel\x18\x05 \x01(\x0b2\x1a.holdfast.v1.CancelRequestH\x00R\x06cancelB\x0b\n\toperation"\xb2\x01\n\x0fExecuteResponse\x126\n\x07results\x18\x01 \x03(\x0b2\x1c.holdfast.v1.OperationResultR\x07results\x124\n\tdeadlines\x18\x02 \x01(\x0b2\x16.holdfast.v1.DeadlinesR\tdeadlines\x121\n\x07cluster\x18\x03 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xe0\x02\n\x0fOperationResult\x12*\n\x05error\x18\x01 \x01(\x0b2\x12.holdfast.v1.ErrorH\x00R\x05error\x128\n\x07acquire\x18\x02 \x01(\x0b2\x1c.holdfast.v1.AcquireResponseH\x00R\x07acquire\x128\n\x07release\x18\x03 \x01(\x0b2\x1c.holdfast.v1.ReleaseResponseH\x00R\x07release\x128\n\x07convert\x18\x04 \x01(\x0b2\x1c.holdfast.v1.ConvertResponseH\x00R\x07convert\x122\n\x05renew\x18\x05 \x01(\x0b2\x1a.holdfast.v1.RenewResponseH\x00R\x05renew\x125\n\x06cancel\x18\x06 \x01(\x0b2\x1b.holdfast.v1.CancelResponseH\x00R\x06cancelB\x08\n\x06result"\xea\x05\n\x0eAcquireRequest\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12%\n\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12*\n\x06claims\x18\x03 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12-\n\x04wait\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x04wait\x12\x1d\n\nsession_id\x18\x05 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x06 \x01(\tR\x05owner\x12\x1d\n\nrequest_id\x18\x07 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x08 \x01(\x04R\x05acked\x12\x1a\n\x08priority\x18\t \x01(\x05R\x08priority\x12/\n\x05lease\x18\n \x01(\x0b2\x19.google.protobuf.DurationR\x05lease\x124\n\x08max_hold\x18\x0b \x01(\x0b2\x19.google.protobuf.DurationR\x07maxHold\x128\n\nlock_delay\x18\x0c \x01(\x0b2\x19.google.protobuf.DurationR\tlockDelay\x12<\n\x0bon_deadlock\x18\r \x01(\x0e2\x1b.holdfast.v1.DeadlockActionR\nonDeadlock\x12!\n\treentrant\x18\x0e \x01(\x08H\x00R\treentrant\x88\x01\x01\x12\x1a\n\x08metadata\x18\x0f \x01(\tR\x08metadata\x12\x1c\n\tnamespace\x18\x10 \x01(\tR\tnamespace\x12+\n\x03ttl\x18\x11 \x01(\x0b2\x19.google.protobuf.DurationR\x03ttl\x12\x14\n\x05nonce\x18\x12 \x01(\tR\x05nonce\x12/\n\x07parents\x18\x13 \x03(\x0b2\x15.holdfast.v1.GrantRefR\x07parentsB\x0c\n\n_reentrant"D\n\x08GrantRef\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId"\xed\x03\n\x0fAcquireResponse\x12.\n\x07outcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId\x12(\n\x05grant\x18\x03 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12\x1a\n\x08position\x18\x04 \x01(\rR\x08position\x120\n\x08blockers\x18\x05 \x03(\x0b2\x14.holdfast.v1.BlockerR\x08blockers\x12%\n\x0eblockers_total\x18\x06 \x01(\rR\rblockersTotal\x12(\n\x05cycle\x18\x07 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12,\n\x05ended\x18\x08 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12\x16\n\x06detail\x18\t \x01(\tR\x06detail\x12(\n\x05stamp\x18\n \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x0b \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x0c \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x9d\x01\n\x0eReleaseRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x03 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x04 \x01(\x04R\x05acked\x12\x1c\n\tnamespace\x18\x05 \x01(\tR\tnamespace"\xa5\x01\n\x0fReleaseResponse\x12\x14\n\x05depth\x18\x01 \x01(\rR\x05depth\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x03 \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x04 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xa6\x03\n\x0eConvertRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x12\n\x04name\x18\x02 \x01(\tR\x04name\x12%\n\x04mode\x18\x03 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x12\n\x04drop\x18\x04 \x01(\x08R\x04drop\x12-\n\x04wait\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\x04wait\x12\x1d\n\nsession_id\x18\x06 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x07 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x08 \x01(\x04R\x05acked\x12\x1a\n\x08priority\x18\t \x01(\x05R\x08priority\x12<\n\x0bon_deadlock\x18\n \x01(\x0e2\x1b.holdfast.v1.DeadlockActionR\nonDeadlock\x12/\n\x07parents\x18\x0b \x03(\x0b2\x15.holdfast.v1.GrantRefR\x07parents\x12\x1c\n\tnamespace\x18\x0c \x01(\tR\tnamespace"\xce\x03\n\x0fConvertResponse\x12.\n\x07outcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12(\n\x05grant\x18\x02 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12\x1a\n\x08position\x18\x03 \x01(\rR\x08position\x120\n\x08blockers\x18\x04 \x03(\x0b2\x14.holdfast.v1.BlockerR\x08blockers\x12%\n\x0eblockers_total\x18\x05 \x01(\rR\rblockersTotal\x12(\n\x05cycle\x18\x06 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12,\n\x05ended\x18\x07 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12\x16\n\x06detail\x18\x08 \x01(\tR\x06detail\x12(\n\x05stamp\x18\t \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\n \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x0b \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x9b\x01\n\x0cRenewRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x03 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x04 \x01(\x04R\x05acked\x12\x1c\n\tnamespace\x18\x05 \x01(\tR\tnamespace"\xb7\x01\n\rRenewResponse\x12(\n\x05grant\x18\x01 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x03 \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x04 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"c\n\rCancelRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x02 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x03 \x01(\x04R\x05acked"\xc0\x02\n\x0eCancelResponse\x12.\n\x07outcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12(\n\x05grant\x18\x02 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12(\n\x05cycle\x18\x03 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12,\n\x05ended\x18\x04 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12(\n\x05stamp\x18\x05 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x06 \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x07 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"X\n\x0eGetLockRequest\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x14\n\x05stale\x18\x03 \x01(\x08R\x05stale"\x95\x01\n\x0fGetLockResponse\x12%\n\x04lock\x18\x01 \x01(\x0b2\x11.holdfast.v1.LockR\x04lock\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x03 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x9a\x01\n\x10ListLocksRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1b\n\tpage_size\x18\x03 \x01(\rR\x08pageSize\x12\x1d\n\npage_token\x18\x04 \x01(\tR\tpageToken\x12\x14\n\x05stale\x18\x05 \x01(\x08R\x05stale"\xc1\x01\n\x11ListLocksResponse\x12\'\n\x05locks\x18\x01 \x03(\x0b2\x11.holdfast.v1.LockR\x05locks\x12&\n\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12(\n\x05stamp\x18\x03 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x04 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xee\x01\n\x04Lock\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12-\n\x07holders\x18\x02 \x03(\x0b2\x13.holdfast.v1.HolderR\x07holders\x12#\n\rholders_total\x18\x03 \x01(\rR\x0choldersTotal\x12-\n\x07waiters\x18\x04 \x03(\x0b2\x13.holdfast.v1.WaiterR\x07waiters\x12#\n\rwaiters_total\x18\x05 \x01(\rR\x0cwaitersTotal\x12*\n\x06ghosts\x18\x06 \x03(\x0b2\x12.holdfast.v1.GhostR\x06ghosts"\xc6\x02\n\x06Holder\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x02 \x01(\tR\x05owner\x12%\n\x04mode\x18\x03 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x18\n\x07implied\x18\x04 \x01(\x08R\x07implied\x12(\n\x05grant\x18\x05 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12\x1a\n\x08metadata\x18\x06 \x01(\tR\x08metadata\x12+\n\x03age\x18\x07 \x01(\x0b2\x19.google.protobuf.DurationR\x03age\x12)\n\x10session_metadata\x18\x08 \x01(\tR\x0fsessionMetadata\x12(\n\x10parent_grant_ids\x18\t \x03(\x03R\x0eparentGrantIds"\x84\x03\n\x06Waiter\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1d\n\nrequest_id\x18\x03 \x01(\x04R\trequestId\x12%\n\x04mode\x18\x04 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12*\n\x06claims\x18\x05 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12\x1a\n\x08position\x18\x06 \x01(\rR\x08position\x12\x1a\n\x08priority\x18\x07 \x01(\x05R\x08priority\x12+\n\x03age\x18\x08 \x01(\x0b2\x19.google.protobuf.DurationR\x03age\x126\n\twait_left\x18\t \x01(\x0b2\x19.google.protobuf.DurationR\x08waitLeft\x12\x1a\n\x08metadata\x18\n \x01(\tR\x08metadata\x12\x1a\n\x08converts\x18\x0b \x01(\x03R\x08converts"\x83\x01\n\x05Ghost\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12%\n\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x128\n\nexpires_in\x18\x03 \x01(\x0b2\x19.google.protobuf.DurationR\texpiresIn"a\n\x11WatchLocksRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n\x06cursor\x18\x03 \x01(\tR\x06cursor"\xb4\x04\n\x12WatchLocksResponse\x12.\n\x04kind\x18\x01 \x01(\x0e2\x1a.holdfast.v1.LockEventKindR\x04kind\x12*\n\x06claims\x18\x02 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12\x1d\n\nsession_id\x18\x03 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x04 \x01(\tR\x05owner\x12\x1d\n\nrequest_id\x18\x05 \x01(\x04R\trequestId\x12\x19\n\x08grant_id\x18\x06 \x01(\x03R\x07grantId\x12\x14\n\x05token\x18\x07 \x01(\x03R\x05token\x12.\n\x07outcome\x18\x08 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12,\n\x05ended\x18\t \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12(\n\x05cycle\x18\n \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12\x16\n\x06detail\x18\x0b \x01(\tR\x06detail\x12(\n\x05stamp\x18\x0c \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x16\n\x06cursor\x18\r \x01(\tR\x06cursor\x121\n\x07cluster\x18\x0e \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12(\n\x10parent_grant_ids\x18\x0f \x03(\x03R\x0eparentGrantIds"\x9a\x01\n\x12ExplainWaitRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x02 \x01(\x04R\trequestId\x12\x12\n\x04name\x18\x03 \x01(\tR\x04name\x12\x1c\n\tnamespace\x18\x04 \x01(\tR\tnamespace\x12\x14\n\x05stale\x18\x05 \x01(\x08R\x05stale"\xe6\x01\n\x13ExplainWaitResponse\x12\x18\n\x07waiting\x18\x01 \x01(\x08R\x07waiting\x12+\n\x06waiter\x18\x02 \x01(\x0b2\x13.holdfast.v1.WaiterR\x06waiter\x12+\n\x05steps\x18\x03 \x03(\x0b2\x15.holdfast.v1.WaitStepR\x05steps\x12(\n\x05stamp\x18\x04 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x05 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x9f\x02\n\x08WaitStep\x12\x1a\n\x08distance\x18\x01 \x01(\rR\x08distance\x12.\n\x07blocker\x18\x02 \x01(\x0b2\x14.holdfast.v1.BlockerR\x07blocker\x12+\n\x03age\x18\x03 \x01(\x0b2\x19.google.protobuf.DurationR\x03age\x12)\n\x10session_metadata\x18\x04 \x01(\tR\x0fsessionMetadata\x12G\n\x12session_expires_in\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\x10sessionExpiresIn\x12&\n\x0fsession_at_risk\x18\x06 \x01(\x08R\rsessionAtRisk*\xbb\x02\n\rLockEventKind\x12\x1f\n\x1bLOCK_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n\x18LOCK_EVENT_KIND_PROGRESS\x10\x01\x12\x1b\n\x17LOCK_EVENT_KIND_GRANTED\x10\x02\x12\x1a\n\x16LOCK_EVENT_KIND_QUEUED\x10\x03\x12\x1c\n\x18LOCK_EVENT_KIND_RELEASED\x10\x04\x12\x1b\n\x17LOCK_EVENT_KIND_EXPIRED\x10\x05\x12\x1b\n\x17LOCK_EVENT_KIND_REVOKED\x10\x06\x12\x1d\n\x19LOCK_EVENT_KIND_CANCELLED\x10\x07\x12\x1d\n\x19LOCK_EVENT_KIND_CONVERTED\x10\x08\x12\x1c\n\x18LOCK_EVENT_KIND_DEADLOCK\x10\t2\xdd\x05\n\x0bLockService\x12D\n\x07Execute\x12\x1b.holdfast.v1.ExecuteRequest\x1a\x1c.holdfast.v1.ExecuteResponse\x12D\n\x07Acquire\x12\x1b.holdfast.v1.AcquireRequest\x1a\x1c.holdfast.v1.AcquireResponse\x12D\n\x07Release\x12\x1b.holdfast.v1.ReleaseRequest\x1a\x1c.holdfast.v1.ReleaseResponse\x12D\n\x07Convert\x12\x1b.holdfast.v1.ConvertRequest\x1a\x1c.holdfast.v1.ConvertResponse\x12>\n\x05Renew\x12\x19.holdfast.v1.RenewRequest\x1a\x1a.holdfast.v1.RenewResponse\x12A\n\x06Cancel\x12\x1a.holdfast.v1.CancelRequest\x1a\x1b.holdfast.v1.CancelResponse\x12D\n\x07GetLock\x12\x1b.holdfast.v1.GetLockRequest\x1a\x1c.holdfast.v1.GetLockResponse\x12J\n\tListLocks\x12\x1d.holdfast.v1.ListLocksRequest\x1a\x1e.holdfast.v1.ListLocksResponse\x12O\n\nWatchLocks\x12\x1e.holdfast.v1.WatchLocksRequest\x1a\x1f.holdfast.v1.WatchLocksResponse0\x01\x12P\n\x0bExplainWait\x12\x1f.holdfast.v1.ExplainWaitRequest\x1a .holdfast.v1.ExplainWaitResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
     [
         duration_pb.desc(),
         errors_pb.desc(),

@@ -92,7 +92,7 @@ class OpenSessionResponse(Message[_OpenSessionResponseFields]):
 
     Attributes:
         session_id:
-            Id of the session.
+            ID of the session: an unpredictable number below 2^63 (HF-2.1).
 
             ```proto
             uint64 session_id = 1;

@@ -8,7 +8,7 @@ import java.util.Optional;
 /** The calls of operators. */
 public interface Admin {
   /**
-   * Ends a grant, whoever holds it. Its holder is told the reason.
+   * Ends a grant in the client's namespace, whoever holds it. Its holder is told the reason.
    * If it is gone after an attempt that failed, that counts as success.
    *
    * @param grantId the grant

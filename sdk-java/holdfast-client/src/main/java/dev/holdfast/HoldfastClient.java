@@ -115,35 +115,39 @@ public interface HoldfastClient extends AutoCloseable {
   /**
    * Lets a detached grant live for its ttl from now on.
    *
-   * @param grantId the id of the grant
+   * <p>Fails with {@code SESSION_EXPIRED} if the grant has ended, and with {@code SESSION_NOT_FOUND} or
+   * {@code NOT_HOLDER} if the reference is wrong, has long ended, or is outside the namespace that the client was given
+   * (HF-5.3).
+   *
+   * @param ref the {@link DetachedGrant#ref} of the grant
    * @return the grant as it is then
    */
-  DetachedGrant renewDetached(long grantId);
+  DetachedGrant renewDetached(String ref);
 
   /**
    * {@link #renewDetached} without blocking.
    *
-   * @param grantId the id of the grant
+   * @param ref the {@link DetachedGrant#ref} of the grant
    * @return the grant to come
    */
-  CompletableFuture<DetachedGrant> renewDetachedAsync(long grantId);
+  CompletableFuture<DetachedGrant> renewDetachedAsync(String ref);
 
   /**
-   * Releases a detached grant. It counts once however often it is sent. With the grant the service forgets who released
-   * it, so an answer that says it is gone after a failed attempt counts as success.
+   * Releases a detached grant. It counts once however often it is sent. Fails as {@link #renewDetached} does,
+   * except that a grant found to have ended after a failed attempt counts as released.
    *
-   * @param grantId the id of the grant
+   * @param ref the {@link DetachedGrant#ref} of the grant
    * @return how often it is still held
    */
-  int releaseDetached(long grantId);
+  int releaseDetached(String ref);
 
   /**
    * {@link #releaseDetached} without blocking.
    *
-   * @param grantId the id of the grant
+   * @param ref the {@link DetachedGrant#ref} of the grant
    * @return how often it is still held
    */
-  CompletableFuture<Integer> releaseDetachedAsync(long grantId);
+  CompletableFuture<Integer> releaseDetachedAsync(String ref);
 
   /**
    * Names an election.

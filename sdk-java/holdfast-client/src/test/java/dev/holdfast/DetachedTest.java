@@ -11,6 +11,7 @@ import dev.holdfast.errors.ClosedException;
 import dev.holdfast.errors.HeldException;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.NotHolderException;
+import dev.holdfast.errors.Reason;
 import dev.holdfast.info.DetachedGrant;
 import dev.holdfast.info.SessionInfo;
 import java.time.Duration;
@@ -40,17 +41,45 @@ class DetachedTest {
           .findFirst().orElseThrow();
       assertTrue(session.implicit());
       assertEquals(Duration.ofMinutes(1), session.ttl());
-      assertEquals(grant.grant().id(), second.renewDetached(grant.grant().id()).grant().id());
-      assertEquals(0, second.releaseDetached(grant.grant().id()));
+      assertEquals(grant.grant().id(), second.renewDetached(grant.ref()).grant().id());
+      assertEquals(0, second.releaseDetached(grant.ref()));
       assertEquals(0, second.getLock(name).holdersTotal());
-      // The service remembers the session for a while, and then does not.
-      HoldfastException gone = assertThrows(HoldfastException.class,
-          () -> second.releaseDetached(grant.grant().id()));
-      assertTrue(gone instanceof NotHolderException
-          || gone instanceof dev.holdfast.errors.SessionExpiredException, gone.toString());
+      assertFails(Reason.SESSION_EXPIRED, () -> second.releaseDetached(grant.ref()));
       assertThrows(NotHolderException.class,
           () -> second.acquireDetached(second.lock(name).with(options)), "this nonce had its grant");
     }
+  }
+
+  /** HF-5.3. */
+  @Test
+  void wrongReferenceDoesNotReachAGrant() {
+    try (HoldfastClient a = Holdfast.builder().endpoints(url()).namespace("team-a").build();
+        HoldfastClient b = Holdfast.builder().endpoints(url()).namespace("team-b").build()) {
+      DetachedGrant theirs = a.acquireDetached(a.lock(name()));
+      DetachedGrant mine = a.acquireDetached(a.lock(name()));
+      long id = theirs.grant().id();
+      assertEquals(mine.grant().id() + "-" + mine.sessionId(), a.renewDetached(mine.ref()).ref());
+      assertRejected(a, Long.toString(id), Reason.INVALID_ARGUMENT);
+      assertRejected(a, "1-9223372036854775808", Reason.INVALID_ARGUMENT);
+      assertRejected(a, id + "-" + mine.sessionId(), Reason.NOT_HOLDER);
+      assertRejected(a, id + "-" + (mine.sessionId() - 1), Reason.SESSION_NOT_FOUND);
+      assertRejected(b, theirs.ref(), Reason.SESSION_NOT_FOUND);
+      assertTrue(a.renewDetachedAsync("35").isCompletedExceptionally());
+      assertTrue(a.releaseDetachedAsync("35").isCompletedExceptionally());
+      assertFails(Reason.NOT_HOLDER, () -> b.admin().revokeGrant(id, ""));
+      assertFails(Reason.SESSION_NOT_FOUND, () -> b.admin().revokeSession(theirs.sessionId(), ""));
+      a.admin().revokeGrant(id, "");
+      assertEquals(0, a.releaseDetached(mine.ref()));
+    }
+  }
+
+  private static void assertRejected(HoldfastClient client, String ref, Reason reason) {
+    assertFails(reason, () -> client.renewDetached(ref));
+    assertFails(reason, () -> client.releaseDetached(ref));
+  }
+
+  private static void assertFails(Reason reason, Runnable call) {
+    assertEquals(reason, assertThrows(HoldfastException.class, call::run).reason());
   }
 
   @Test
@@ -65,8 +94,8 @@ class DetachedTest {
       CompletableFuture<DetachedGrant> next = client.acquireDetachedAsync(client.lock(name));
       eventually("it waits", () -> client.getLock(name).waitersTotal() == 1);
       long id = grant.grant().id();
-      assertEquals(id, client.renewDetachedAsync(id).get(20, TimeUnit.SECONDS).grant().id());
-      assertEquals(0, client.releaseDetachedAsync(id).get(20, TimeUnit.SECONDS));
+      assertEquals(id, client.renewDetachedAsync(grant.ref()).get(20, TimeUnit.SECONDS).grant().id());
+      assertEquals(0, client.releaseDetachedAsync(grant.ref()).get(20, TimeUnit.SECONDS));
       assertTrue(next.get(20, TimeUnit.SECONDS).grant().token() > grant.grant().token());
     }
   }
@@ -75,8 +104,8 @@ class DetachedTest {
   void notThroughAClosedClient() {
     HoldfastClient client = Holdfast.connect(url());
     client.close();
-    assertThrows(ClosedException.class, () -> client.renewDetached(7));
+    assertThrows(ClosedException.class, () -> client.renewDetached("7-9"));
     assertThrows(ClosedException.class, () -> client.acquireDetached(client.lock(name())));
-    assertThrows(ClosedException.class, () -> client.releaseDetached(7));
+    assertThrows(ClosedException.class, () -> client.releaseDetached("7-9"));
   }
 }

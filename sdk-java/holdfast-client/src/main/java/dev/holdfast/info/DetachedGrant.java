@@ -5,6 +5,16 @@ package dev.holdfast.info;
  * if it is renewed. It outlives the process: a script can acquire in one command and release in another.
  *
  * @param grant the grant
- * @param sessionId its session; 0 where the service does not tell
+ * @param sessionId its session
  */
-public record DetachedGrant(GrantInfo grant, long sessionId) {}
+public record DetachedGrant(GrantInfo grant, long sessionId) {
+  /**
+   * Returns the reference that {@code renewDetached} and {@code releaseDetached} take. The other SDKs and the CLI
+   * accept it too (HF-5.3).
+   *
+   * @return {@code GRANT-SESSION}
+   */
+  public String ref() {
+    return grant.id() + "-" + sessionId;
+  }
+}

@@ -46,13 +46,13 @@ final class AdminImpl implements Admin {
   @Override
   public void revokeGrant(long grantId, String reason) {
     end(Method.REVOKE_GRANT, RevokeGrantRequest.newBuilder().setGrantId(grantId).setReason(reason)
-        .build(), "revoke grant " + grantId);
+        .setNamespace(core.config.namespace).build(), "revoke grant " + grantId);
   }
 
   @Override
   public void revokeSession(long sessionId, String reason) {
     end(Method.REVOKE_SESSION, RevokeSessionRequest.newBuilder().setSessionId(sessionId)
-        .setReason(reason).build(), "revoke session " + sessionId);
+        .setReason(reason).setNamespace(core.config.namespace).build(), "revoke session " + sessionId);
   }
 
   @Override

@@ -101,23 +101,23 @@ public final class Client implements HoldfastClient {
   }
 
   @Override
-  public DetachedGrant renewDetached(long grantId) {
-    return detached.renew(grantId);
+  public DetachedGrant renewDetached(String ref) {
+    return detached.renew(ref);
   }
 
   @Override
-  public CompletableFuture<DetachedGrant> renewDetachedAsync(long grantId) {
-    return detached.renewAsync(grantId);
+  public CompletableFuture<DetachedGrant> renewDetachedAsync(String ref) {
+    return detached.renewAsync(ref);
   }
 
   @Override
-  public int releaseDetached(long grantId) {
-    return detached.release(grantId);
+  public int releaseDetached(String ref) {
+    return detached.release(ref);
   }
 
   @Override
-  public CompletableFuture<Integer> releaseDetachedAsync(long grantId) {
-    return detached.releaseAsync(grantId);
+  public CompletableFuture<Integer> releaseDetachedAsync(String ref) {
+    return detached.releaseAsync(ref);
   }
 
   @Override

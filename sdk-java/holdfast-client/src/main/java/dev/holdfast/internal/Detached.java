@@ -17,6 +17,7 @@ import dev.holdfast.internal.gen.LockProto.RenewResponse;
 import dev.holdfast.internal.gen.TypesProto.EndReason;
 import dev.holdfast.internal.gen.TypesProto.Grant;
 import dev.holdfast.internal.gen.TypesProto.Outcome;
+import java.math.BigInteger;
 import java.time.Duration;
 import java.util.List;
 import java.util.UUID;
@@ -160,34 +161,65 @@ final class Detached {
     }
   }
 
+  /** A parsed {@link DetachedGrant#ref}. */
+  private record Ref(long grantId, long sessionId) {
+    static Ref parse(String ref) {
+      if (ref.matches("[1-9][0-9]*-[1-9][0-9]*")) {
+        String[] parts = ref.split("-", 2);
+        BigInteger grant = new BigInteger(parts[0]);
+        BigInteger session = new BigInteger(parts[1]);
+        if (grant.max(session).bitLength() < Long.SIZE) {
+          return new Ref(grant.longValue(), session.longValue());
+        }
+      }
+      throw Reason.INVALID_ARGUMENT.exception(new Details()
+          .message("ref: \"" + ref + "\" is not of the form GRANT-SESSION").field("ref", "GRANT-SESSION")
+          .hint("a grant ID alone is not enough; use the reference of the detached grant"));
+    }
+  }
+
   // Renew.
 
-  private Waiting<Calls.Answer<RenewResponse>> renewing(long grantId) {
-    return core.call(CallKind.DETACHED, Method.RENEW,
-        RenewRequest.newBuilder().setGrantId(grantId).build(), "renew grant " + grantId);
+  private Waiting<Calls.Answer<RenewResponse>> renewing(Ref ref) {
+    RenewRequest request = RenewRequest.newBuilder().setGrantId(ref.grantId()).setSessionId(ref.sessionId())
+        .setNamespace(core.config.namespace).build();
+    return core.call(CallKind.DETACHED, Method.RENEW, request, "renew grant " + ref.grantId());
   }
 
-  DetachedGrant renew(long grantId) {
-    return grantIn(core.await(renewing(grantId), "renew grant " + grantId, null).message().getGrant(), 0);
+  DetachedGrant renew(String text) {
+    Ref ref = Ref.parse(text);
+    return grantIn(core.await(renewing(ref), "renew grant " + text, null).message().getGrant(), ref.sessionId());
   }
 
-  CompletableFuture<DetachedGrant> renewAsync(long grantId) {
-    return Reads.mapped(core.expose(renewing(grantId), "renew grant " + grantId, late -> { }),
-        answer -> grantIn(answer.message().getGrant(), 0));
+  CompletableFuture<DetachedGrant> renewAsync(String text) {
+    Ref ref;
+    try {
+      ref = Ref.parse(text);
+    } catch (HoldfastException e) {
+      return CompletableFuture.failedFuture(e);
+    }
+    return Reads.mapped(core.expose(renewing(ref), "renew grant " + text, late -> { }),
+        answer -> grantIn(answer.message().getGrant(), ref.sessionId()));
   }
 
   // Release.
 
-  int release(long grantId) {
-    CompletableFuture<Integer> released = releasing(grantId);
+  int release(String text) {
+    CompletableFuture<Integer> released = releasing(Ref.parse(text));
     Await.uninterrupted(released, releasePatience(), () -> CallErrors.late(
-        "release grant " + grantId + ": no answer in time", core.transport.lastError()));
+        "release grant " + text + ": no answer in time", core.transport.lastError()));
     return released.join();
   }
 
-  CompletableFuture<Integer> releaseAsync(long grantId) {
+  CompletableFuture<Integer> releaseAsync(String text) {
+    Ref ref;
+    try {
+      ref = Ref.parse(text);
+    } catch (HoldfastException e) {
+      return CompletableFuture.failedFuture(e);
+    }
     CompletableFuture<Integer> out = new CompletableFuture<>();
-    releasing(grantId).whenComplete((depth, e) -> core.execute(() -> {
+    releasing(ref).whenComplete((depth, e) -> core.execute(() -> {
       if (e == null) {
         out.complete(depth);
       } else {
@@ -201,13 +233,13 @@ final class Detached {
     return Math.max(Client.RELEASE_GRACE, core.callTimeout());
   }
 
-  private CompletableFuture<Integer> releasing(long grantId) {
+  private CompletableFuture<Integer> releasing(Ref ref) {
     // An id for a session in which no client numbers requests: its acquire has id 1.
     long requestId = ThreadLocalRandom.current().nextLong(1L << 32, 1L << 62);
-    ReleaseRequest request =
-        ReleaseRequest.newBuilder().setGrantId(grantId).setRequestId(requestId).build();
+    ReleaseRequest request = ReleaseRequest.newBuilder().setGrantId(ref.grantId()).setSessionId(ref.sessionId())
+        .setNamespace(core.config.namespace).setRequestId(requestId).build();
     Retrying<ReleaseRequest, ReleaseResponse> call = core.begin(CallKind.DETACHED, Method.RELEASE, request,
-        "release grant " + grantId, releasePatience());
+        "release grant " + ref.grantId(), releasePatience());
     CompletableFuture<Integer> released = new CompletableFuture<>();
     call.outcome().whenComplete((answer, e) -> {
       boolean gone = e instanceof NotHolderException || e instanceof SessionExpiredException;

@@ -98,12 +98,12 @@ class DetachedRepeatsTest {
   void aReleaseCountsOnce() {
     Object gone = FakeNode.refusal(ErrorReason.ERROR_REASON_NOT_HOLDER, "");
     answer(Method.RELEASE, BROKEN, ReleaseResponse.newBuilder().setDepth(1).build());
-    assertEquals(1, client.releaseDetached(7));
+    assertEquals(1, client.releaseDetached("7-9"));
     List<ReleaseRequest> asked = node.asked.stream().map(r -> (ReleaseRequest) r).toList();
     assertEquals(asked.get(0), asked.get(1), "with the same request id");
     answer(Method.RELEASE, BROKEN, gone);
-    assertEquals(0, client.releaseDetached(7));
+    assertEquals(0, client.releaseDetached("7-9"));
     answer(Method.RELEASE, gone);
-    assertThrows(NotHolderException.class, () -> client.releaseDetached(7));
+    assertThrows(NotHolderException.class, () -> client.releaseDetached("7-9"));
   }
 }

@@ -48,6 +48,39 @@ public final class AdminProto {
      */
     com.google.protobuf.ByteString
         getReasonBytes();
+
+    /**
+     * <pre>
+     * If set, the call fails with NOT_HOLDER unless this session holds the grant. Grant IDs are
+     * sequential, so set it whenever the ID is typed by hand.
+     * </pre>
+     *
+     * <code>uint64 session_id = 3 [json_name = "sessionId"];</code>
+     * @return The sessionId.
+     */
+    long getSessionId();
+
+    /**
+     * <pre>
+     * The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
+     * of `session_id` if that is set, otherwise `default`.
+     * </pre>
+     *
+     * <code>string namespace = 4 [json_name = "namespace"];</code>
+     * @return The namespace.
+     */
+    java.lang.String getNamespace();
+    /**
+     * <pre>
+     * The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
+     * of `session_id` if that is set, otherwise `default`.
+     * </pre>
+     *
+     * <code>string namespace = 4 [json_name = "namespace"];</code>
+     * @return The bytes for namespace.
+     */
+    com.google.protobuf.ByteString
+        getNamespaceBytes();
   }
   /**
    * <pre>
@@ -67,6 +100,7 @@ public final class AdminProto {
     }
     private RevokeGrantRequest() {
       reason_ = "";
+      namespace_ = "";
     }
 
     @java.lang.Override
@@ -151,6 +185,71 @@ public final class AdminProto {
       }
     }
 
+    public static final int SESSION_ID_FIELD_NUMBER = 3;
+    private long sessionId_ = 0L;
+    /**
+     * <pre>
+     * If set, the call fails with NOT_HOLDER unless this session holds the grant. Grant IDs are
+     * sequential, so set it whenever the ID is typed by hand.
+     * </pre>
+     *
+     * <code>uint64 session_id = 3 [json_name = "sessionId"];</code>
+     * @return The sessionId.
+     */
+    @java.lang.Override
+    public long getSessionId() {
+      return sessionId_;
+    }
+
+    public static final int NAMESPACE_FIELD_NUMBER = 4;
+    @SuppressWarnings("serial")
+    private volatile java.lang.Object namespace_ = "";
+    /**
+     * <pre>
+     * The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
+     * of `session_id` if that is set, otherwise `default`.
+     * </pre>
+     *
+     * <code>string namespace = 4 [json_name = "namespace"];</code>
+     * @return The namespace.
+     */
+    @java.lang.Override
+    public java.lang.String getNamespace() {
+      java.lang.Object ref = namespace_;
+      if (ref instanceof java.lang.String) {
+        return (java.lang.String) ref;
+      } else {
+        com.google.protobuf.ByteString bs = 
+            (com.google.protobuf.ByteString) ref;
+        java.lang.String s = bs.toStringUtf8();
+        namespace_ = s;
+        return s;
+      }
+    }
+    /**
+     * <pre>
+     * The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
+     * of `session_id` if that is set, otherwise `default`.
+     * </pre>
+     *
+     * <code>string namespace = 4 [json_name = "namespace"];</code>
+     * @return The bytes for namespace.
+     */
+    @java.lang.Override
+    public com.google.protobuf.ByteString
+        getNamespaceBytes() {
+      java.lang.Object ref = namespace_;
+      if (ref instanceof java.lang.String) {
+        com.google.protobuf.ByteString b = 
+            com.google.protobuf.ByteString.copyFromUtf8(
+                (java.lang.String) ref);
+        namespace_ = b;
+        return b;
+      } else {
+        return (com.google.protobuf.ByteString) ref;
+      }
+    }
+
     private byte memoizedIsInitialized = -1;
     @java.lang.Override
     public final boolean isInitialized() {
@@ -171,6 +270,12 @@ public final class AdminProto {
       if (!com.google.protobuf.GeneratedMessageV3.isStringEmpty(reason_)) {
         com.google.protobuf.GeneratedMessageV3.writeString(output, 2, reason_);
       }
+      if (sessionId_ != 0L) {
+        output.writeUInt64(3, sessionId_);
+      }
+      if (!com.google.protobuf.GeneratedMessageV3.isStringEmpty(namespace_)) {
+        com.google.protobuf.GeneratedMessageV3.writeString(output, 4, namespace_);
+      }
       getUnknownFields().writeTo(output);
     }
 
@@ -186,6 +291,13 @@ public final class AdminProto {
       }
       if (!com.google.protobuf.GeneratedMessageV3.isStringEmpty(reason_)) {
         size += com.google.protobuf.GeneratedMessageV3.computeStringSize(2, reason_);
+      }
+      if (sessionId_ != 0L) {
+        size += com.google.protobuf.CodedOutputStream
+          .computeUInt64Size(3, sessionId_);
+      }
+      if (!com.google.protobuf.GeneratedMessageV3.isStringEmpty(namespace_)) {
+        size += com.google.protobuf.GeneratedMessageV3.computeStringSize(4, namespace_);
       }
       size += getUnknownFields().getSerializedSize();
       memoizedSize = size;
@@ -206,6 +318,10 @@ public final class AdminProto {
           != other.getGrantId()) return false;
       if (!getReason()
           .equals(other.getReason())) return false;
+      if (getSessionId()
+          != other.getSessionId()) return false;
+      if (!getNamespace()
+          .equals(other.getNamespace())) return false;
       if (!getUnknownFields().equals(other.getUnknownFields())) return false;
       return true;
     }
@@ -222,6 +338,11 @@ public final class AdminProto {
           getGrantId());
       hash = (37 * hash) + REASON_FIELD_NUMBER;
       hash = (53 * hash) + getReason().hashCode();
+      hash = (37 * hash) + SESSION_ID_FIELD_NUMBER;
+      hash = (53 * hash) + com.google.protobuf.Internal.hashLong(
+          getSessionId());
+      hash = (37 * hash) + NAMESPACE_FIELD_NUMBER;
+      hash = (53 * hash) + getNamespace().hashCode();
       hash = (29 * hash) + getUnknownFields().hashCode();
       memoizedHashCode = hash;
       return hash;
@@ -359,6 +480,8 @@ public final class AdminProto {
         bitField0_ = 0;
         grantId_ = 0L;
         reason_ = "";
+        sessionId_ = 0L;
+        namespace_ = "";
         return this;
       }
 
@@ -397,6 +520,12 @@ public final class AdminProto {
         }
         if (((from_bitField0_ & 0x00000002) != 0)) {
           result.reason_ = reason_;
+        }
+        if (((from_bitField0_ & 0x00000004) != 0)) {
+          result.sessionId_ = sessionId_;
+        }
+        if (((from_bitField0_ & 0x00000008) != 0)) {
+          result.namespace_ = namespace_;
         }
       }
 
@@ -452,6 +581,14 @@ public final class AdminProto {
           bitField0_ |= 0x00000002;
           onChanged();
         }
+        if (other.getSessionId() != 0L) {
+          setSessionId(other.getSessionId());
+        }
+        if (!other.getNamespace().isEmpty()) {
+          namespace_ = other.namespace_;
+          bitField0_ |= 0x00000008;
+          onChanged();
+        }
         this.mergeUnknownFields(other.getUnknownFields());
         onChanged();
         return this;
@@ -488,6 +625,16 @@ public final class AdminProto {
                 bitField0_ |= 0x00000002;
                 break;
               } // case 18
+              case 24: {
+                sessionId_ = input.readUInt64();
+                bitField0_ |= 0x00000004;
+                break;
+              } // case 24
+              case 34: {
+                namespace_ = input.readStringRequireUtf8();
+                bitField0_ |= 0x00000008;
+                break;
+              } // case 34
               default: {
                 if (!super.parseUnknownField(input, extensionRegistry, tag)) {
                   done = true; // was an endgroup tag
@@ -637,6 +784,150 @@ public final class AdminProto {
         checkByteStringIsUtf8(value);
         reason_ = value;
         bitField0_ |= 0x00000002;
+        onChanged();
+        return this;
+      }
+
+      private long sessionId_ ;
+      /**
+       * <pre>
+       * If set, the call fails with NOT_HOLDER unless this session holds the grant. Grant IDs are
+       * sequential, so set it whenever the ID is typed by hand.
+       * </pre>
+       *
+       * <code>uint64 session_id = 3 [json_name = "sessionId"];</code>
+       * @return The sessionId.
+       */
+      @java.lang.Override
+      public long getSessionId() {
+        return sessionId_;
+      }
+      /**
+       * <pre>
+       * If set, the call fails with NOT_HOLDER unless this session holds the grant. Grant IDs are
+       * sequential, so set it whenever the ID is typed by hand.
+       * </pre>
+       *
+       * <code>uint64 session_id = 3 [json_name = "sessionId"];</code>
+       * @param value The sessionId to set.
+       * @return This builder for chaining.
+       */
+      public Builder setSessionId(long value) {
+
+        sessionId_ = value;
+        bitField0_ |= 0x00000004;
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * If set, the call fails with NOT_HOLDER unless this session holds the grant. Grant IDs are
+       * sequential, so set it whenever the ID is typed by hand.
+       * </pre>
+       *
+       * <code>uint64 session_id = 3 [json_name = "sessionId"];</code>
+       * @return This builder for chaining.
+       */
+      public Builder clearSessionId() {
+        bitField0_ = (bitField0_ & ~0x00000004);
+        sessionId_ = 0L;
+        onChanged();
+        return this;
+      }
+
+      private java.lang.Object namespace_ = "";
+      /**
+       * <pre>
+       * The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
+       * of `session_id` if that is set, otherwise `default`.
+       * </pre>
+       *
+       * <code>string namespace = 4 [json_name = "namespace"];</code>
+       * @return The namespace.
+       */
+      public java.lang.String getNamespace() {
+        java.lang.Object ref = namespace_;
+        if (!(ref instanceof java.lang.String)) {
+          com.google.protobuf.ByteString bs =
+              (com.google.protobuf.ByteString) ref;
+          java.lang.String s = bs.toStringUtf8();
+          namespace_ = s;
+          return s;
+        } else {
+          return (java.lang.String) ref;
+        }
+      }
+      /**
+       * <pre>
+       * The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
+       * of `session_id` if that is set, otherwise `default`.
+       * </pre>
+       *
+       * <code>string namespace = 4 [json_name = "namespace"];</code>
+       * @return The bytes for namespace.
+       */
+      public com.google.protobuf.ByteString
+          getNamespaceBytes() {
+        java.lang.Object ref = namespace_;
+        if (ref instanceof String) {
+          com.google.protobuf.ByteString b = 
+              com.google.protobuf.ByteString.copyFromUtf8(
+                  (java.lang.String) ref);
+          namespace_ = b;
+          return b;
+        } else {
+          return (com.google.protobuf.ByteString) ref;
+        }
+      }
+      /**
+       * <pre>
+       * The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
+       * of `session_id` if that is set, otherwise `default`.
+       * </pre>
+       *
+       * <code>string namespace = 4 [json_name = "namespace"];</code>
+       * @param value The namespace to set.
+       * @return This builder for chaining.
+       */
+      public Builder setNamespace(
+          java.lang.String value) {
+        if (value == null) { throw new NullPointerException(); }
+        namespace_ = value;
+        bitField0_ |= 0x00000008;
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
+       * of `session_id` if that is set, otherwise `default`.
+       * </pre>
+       *
+       * <code>string namespace = 4 [json_name = "namespace"];</code>
+       * @return This builder for chaining.
+       */
+      public Builder clearNamespace() {
+        namespace_ = getDefaultInstance().getNamespace();
+        bitField0_ = (bitField0_ & ~0x00000008);
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
+       * of `session_id` if that is set, otherwise `default`.
+       * </pre>
+       *
+       * <code>string namespace = 4 [json_name = "namespace"];</code>
+       * @param value The bytes for namespace to set.
+       * @return This builder for chaining.
+       */
+      public Builder setNamespaceBytes(
+          com.google.protobuf.ByteString value) {
+        if (value == null) { throw new NullPointerException(); }
+        checkByteStringIsUtf8(value);
+        namespace_ = value;
+        bitField0_ |= 0x00000008;
         onChanged();
         return this;
       }
@@ -1677,6 +1968,26 @@ public final class AdminProto {
      */
     com.google.protobuf.ByteString
         getReasonBytes();
+
+    /**
+     * <pre>
+     * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+     * </pre>
+     *
+     * <code>string namespace = 3 [json_name = "namespace"];</code>
+     * @return The namespace.
+     */
+    java.lang.String getNamespace();
+    /**
+     * <pre>
+     * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+     * </pre>
+     *
+     * <code>string namespace = 3 [json_name = "namespace"];</code>
+     * @return The bytes for namespace.
+     */
+    com.google.protobuf.ByteString
+        getNamespaceBytes();
   }
   /**
    * <pre>
@@ -1696,6 +2007,7 @@ public final class AdminProto {
     }
     private RevokeSessionRequest() {
       reason_ = "";
+      namespace_ = "";
     }
 
     @java.lang.Override
@@ -1780,6 +2092,53 @@ public final class AdminProto {
       }
     }
 
+    public static final int NAMESPACE_FIELD_NUMBER = 3;
+    @SuppressWarnings("serial")
+    private volatile java.lang.Object namespace_ = "";
+    /**
+     * <pre>
+     * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+     * </pre>
+     *
+     * <code>string namespace = 3 [json_name = "namespace"];</code>
+     * @return The namespace.
+     */
+    @java.lang.Override
+    public java.lang.String getNamespace() {
+      java.lang.Object ref = namespace_;
+      if (ref instanceof java.lang.String) {
+        return (java.lang.String) ref;
+      } else {
+        com.google.protobuf.ByteString bs = 
+            (com.google.protobuf.ByteString) ref;
+        java.lang.String s = bs.toStringUtf8();
+        namespace_ = s;
+        return s;
+      }
+    }
+    /**
+     * <pre>
+     * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+     * </pre>
+     *
+     * <code>string namespace = 3 [json_name = "namespace"];</code>
+     * @return The bytes for namespace.
+     */
+    @java.lang.Override
+    public com.google.protobuf.ByteString
+        getNamespaceBytes() {
+      java.lang.Object ref = namespace_;
+      if (ref instanceof java.lang.String) {
+        com.google.protobuf.ByteString b = 
+            com.google.protobuf.ByteString.copyFromUtf8(
+                (java.lang.String) ref);
+        namespace_ = b;
+        return b;
+      } else {
+        return (com.google.protobuf.ByteString) ref;
+      }
+    }
+
     private byte memoizedIsInitialized = -1;
     @java.lang.Override
     public final boolean isInitialized() {
@@ -1800,6 +2159,9 @@ public final class AdminProto {
       if (!com.google.protobuf.GeneratedMessageV3.isStringEmpty(reason_)) {
         com.google.protobuf.GeneratedMessageV3.writeString(output, 2, reason_);
       }
+      if (!com.google.protobuf.GeneratedMessageV3.isStringEmpty(namespace_)) {
+        com.google.protobuf.GeneratedMessageV3.writeString(output, 3, namespace_);
+      }
       getUnknownFields().writeTo(output);
     }
 
@@ -1815,6 +2177,9 @@ public final class AdminProto {
       }
       if (!com.google.protobuf.GeneratedMessageV3.isStringEmpty(reason_)) {
         size += com.google.protobuf.GeneratedMessageV3.computeStringSize(2, reason_);
+      }
+      if (!com.google.protobuf.GeneratedMessageV3.isStringEmpty(namespace_)) {
+        size += com.google.protobuf.GeneratedMessageV3.computeStringSize(3, namespace_);
       }
       size += getUnknownFields().getSerializedSize();
       memoizedSize = size;
@@ -1835,6 +2200,8 @@ public final class AdminProto {
           != other.getSessionId()) return false;
       if (!getReason()
           .equals(other.getReason())) return false;
+      if (!getNamespace()
+          .equals(other.getNamespace())) return false;
       if (!getUnknownFields().equals(other.getUnknownFields())) return false;
       return true;
     }
@@ -1851,6 +2218,8 @@ public final class AdminProto {
           getSessionId());
       hash = (37 * hash) + REASON_FIELD_NUMBER;
       hash = (53 * hash) + getReason().hashCode();
+      hash = (37 * hash) + NAMESPACE_FIELD_NUMBER;
+      hash = (53 * hash) + getNamespace().hashCode();
       hash = (29 * hash) + getUnknownFields().hashCode();
       memoizedHashCode = hash;
       return hash;
@@ -1988,6 +2357,7 @@ public final class AdminProto {
         bitField0_ = 0;
         sessionId_ = 0L;
         reason_ = "";
+        namespace_ = "";
         return this;
       }
 
@@ -2026,6 +2396,9 @@ public final class AdminProto {
         }
         if (((from_bitField0_ & 0x00000002) != 0)) {
           result.reason_ = reason_;
+        }
+        if (((from_bitField0_ & 0x00000004) != 0)) {
+          result.namespace_ = namespace_;
         }
       }
 
@@ -2081,6 +2454,11 @@ public final class AdminProto {
           bitField0_ |= 0x00000002;
           onChanged();
         }
+        if (!other.getNamespace().isEmpty()) {
+          namespace_ = other.namespace_;
+          bitField0_ |= 0x00000004;
+          onChanged();
+        }
         this.mergeUnknownFields(other.getUnknownFields());
         onChanged();
         return this;
@@ -2117,6 +2495,11 @@ public final class AdminProto {
                 bitField0_ |= 0x00000002;
                 break;
               } // case 18
+              case 26: {
+                namespace_ = input.readStringRequireUtf8();
+                bitField0_ |= 0x00000004;
+                break;
+              } // case 26
               default: {
                 if (!super.parseUnknownField(input, extensionRegistry, tag)) {
                   done = true; // was an endgroup tag
@@ -2266,6 +2649,98 @@ public final class AdminProto {
         checkByteStringIsUtf8(value);
         reason_ = value;
         bitField0_ |= 0x00000002;
+        onChanged();
+        return this;
+      }
+
+      private java.lang.Object namespace_ = "";
+      /**
+       * <pre>
+       * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+       * </pre>
+       *
+       * <code>string namespace = 3 [json_name = "namespace"];</code>
+       * @return The namespace.
+       */
+      public java.lang.String getNamespace() {
+        java.lang.Object ref = namespace_;
+        if (!(ref instanceof java.lang.String)) {
+          com.google.protobuf.ByteString bs =
+              (com.google.protobuf.ByteString) ref;
+          java.lang.String s = bs.toStringUtf8();
+          namespace_ = s;
+          return s;
+        } else {
+          return (java.lang.String) ref;
+        }
+      }
+      /**
+       * <pre>
+       * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+       * </pre>
+       *
+       * <code>string namespace = 3 [json_name = "namespace"];</code>
+       * @return The bytes for namespace.
+       */
+      public com.google.protobuf.ByteString
+          getNamespaceBytes() {
+        java.lang.Object ref = namespace_;
+        if (ref instanceof String) {
+          com.google.protobuf.ByteString b = 
+              com.google.protobuf.ByteString.copyFromUtf8(
+                  (java.lang.String) ref);
+          namespace_ = b;
+          return b;
+        } else {
+          return (com.google.protobuf.ByteString) ref;
+        }
+      }
+      /**
+       * <pre>
+       * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+       * </pre>
+       *
+       * <code>string namespace = 3 [json_name = "namespace"];</code>
+       * @param value The namespace to set.
+       * @return This builder for chaining.
+       */
+      public Builder setNamespace(
+          java.lang.String value) {
+        if (value == null) { throw new NullPointerException(); }
+        namespace_ = value;
+        bitField0_ |= 0x00000004;
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+       * </pre>
+       *
+       * <code>string namespace = 3 [json_name = "namespace"];</code>
+       * @return This builder for chaining.
+       */
+      public Builder clearNamespace() {
+        namespace_ = getDefaultInstance().getNamespace();
+        bitField0_ = (bitField0_ & ~0x00000004);
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+       * </pre>
+       *
+       * <code>string namespace = 3 [json_name = "namespace"];</code>
+       * @param value The bytes for namespace to set.
+       * @return This builder for chaining.
+       */
+      public Builder setNamespaceBytes(
+          com.google.protobuf.ByteString value) {
+        if (value == null) { throw new NullPointerException(); }
+        checkByteStringIsUtf8(value);
+        namespace_ = value;
+        bitField0_ |= 0x00000004;
         onChanged();
         return this;
       }
@@ -6991,40 +7466,42 @@ public final class AdminProto {
     java.lang.String[] descriptorData = {
       "\n\027holdfast/v1/admin.proto\022\013holdfast.v1\032\036" +
       "google/protobuf/duration.proto\032\027holdfast" +
-      "/v1/types.proto\"G\n\022RevokeGrantRequest\022\031\n" +
-      "\010grant_id\030\001 \001(\003R\007grantId\022\026\n\006reason\030\002 \001(\t" +
-      "R\006reason\"r\n\023RevokeGrantResponse\022(\n\005stamp" +
-      "\030\001 \001(\0132\022.holdfast.v1.StampR\005stamp\0221\n\007clu" +
-      "ster\030\002 \001(\0132\027.holdfast.v1.ClusterRefR\007clu" +
-      "ster\"M\n\024RevokeSessionRequest\022\035\n\nsession_" +
-      "id\030\001 \001(\004R\tsessionId\022\026\n\006reason\030\002 \001(\tR\006rea" +
-      "son\"t\n\025RevokeSessionResponse\022(\n\005stamp\030\001 " +
-      "\001(\0132\022.holdfast.v1.StampR\005stamp\0221\n\007cluste" +
-      "r\030\002 \001(\0132\027.holdfast.v1.ClusterRefR\007cluste" +
-      "r\"g\n\024ListDeadlocksRequest\022\034\n\tnamespace\030\001" +
-      " \001(\tR\tnamespace\022\033\n\tpage_size\030\002 \001(\rR\010page" +
-      "Size\022\024\n\005stale\030\003 \001(\010R\005stale\"\251\001\n\025ListDeadl" +
-      "ocksResponse\0223\n\tdeadlocks\030\001 \003(\0132\025.holdfa" +
-      "st.v1.DeadlockR\tdeadlocks\022(\n\005stamp\030\002 \001(\013" +
-      "2\022.holdfast.v1.StampR\005stamp\0221\n\007cluster\030\003" +
-      " \001(\0132\027.holdfast.v1.ClusterRefR\007cluster\"\273" +
-      "\001\n\010Deadlock\022(\n\005cycle\030\001 \001(\0132\022.holdfast.v1" +
-      ".CycleR\005cycle\022.\n\006victim\030\002 \001(\0132\026.holdfast" +
-      ".v1.CycleStepR\006victim\022(\n\005stamp\030\003 \001(\0132\022.h" +
-      "oldfast.v1.StampR\005stamp\022+\n\003age\030\004 \001(\0132\031.g" +
-      "oogle.protobuf.DurationR\003age2\220\002\n\014AdminSe" +
-      "rvice\022P\n\013RevokeGrant\022\037.holdfast.v1.Revok" +
-      "eGrantRequest\032 .holdfast.v1.RevokeGrantR" +
-      "esponse\022V\n\rRevokeSession\022!.holdfast.v1.R" +
-      "evokeSessionRequest\032\".holdfast.v1.Revoke" +
-      "SessionResponse\022V\n\rListDeadlocks\022!.holdf" +
-      "ast.v1.ListDeadlocksRequest\032\".holdfast.v" +
-      "1.ListDeadlocksResponseB\270\001\n\031dev.holdfast" +
-      ".internal.genB\nAdminProtoZDgithub.com/ho" +
-      "ldfast-dev/holdfast/proto/gen/go/holdfas" +
-      "t/v1;holdfastv1\242\002\003HXX\252\002\013Holdfast.V1\312\002\013Ho" +
-      "ldfast\\V1\342\002\027Holdfast\\V1\\GPBMetadata\352\002\014Ho" +
-      "ldfast::V1b\006proto3"
+      "/v1/types.proto\"\204\001\n\022RevokeGrantRequest\022\031" +
+      "\n\010grant_id\030\001 \001(\003R\007grantId\022\026\n\006reason\030\002 \001(" +
+      "\tR\006reason\022\035\n\nsession_id\030\003 \001(\004R\tsessionId" +
+      "\022\034\n\tnamespace\030\004 \001(\tR\tnamespace\"r\n\023Revoke" +
+      "GrantResponse\022(\n\005stamp\030\001 \001(\0132\022.holdfast." +
+      "v1.StampR\005stamp\0221\n\007cluster\030\002 \001(\0132\027.holdf" +
+      "ast.v1.ClusterRefR\007cluster\"k\n\024RevokeSess" +
+      "ionRequest\022\035\n\nsession_id\030\001 \001(\004R\tsessionI" +
+      "d\022\026\n\006reason\030\002 \001(\tR\006reason\022\034\n\tnamespace\030\003" +
+      " \001(\tR\tnamespace\"t\n\025RevokeSessionResponse" +
+      "\022(\n\005stamp\030\001 \001(\0132\022.holdfast.v1.StampR\005sta" +
+      "mp\0221\n\007cluster\030\002 \001(\0132\027.holdfast.v1.Cluste" +
+      "rRefR\007cluster\"g\n\024ListDeadlocksRequest\022\034\n" +
+      "\tnamespace\030\001 \001(\tR\tnamespace\022\033\n\tpage_size" +
+      "\030\002 \001(\rR\010pageSize\022\024\n\005stale\030\003 \001(\010R\005stale\"\251" +
+      "\001\n\025ListDeadlocksResponse\0223\n\tdeadlocks\030\001 " +
+      "\003(\0132\025.holdfast.v1.DeadlockR\tdeadlocks\022(\n" +
+      "\005stamp\030\002 \001(\0132\022.holdfast.v1.StampR\005stamp\022" +
+      "1\n\007cluster\030\003 \001(\0132\027.holdfast.v1.ClusterRe" +
+      "fR\007cluster\"\273\001\n\010Deadlock\022(\n\005cycle\030\001 \001(\0132\022" +
+      ".holdfast.v1.CycleR\005cycle\022.\n\006victim\030\002 \001(" +
+      "\0132\026.holdfast.v1.CycleStepR\006victim\022(\n\005sta" +
+      "mp\030\003 \001(\0132\022.holdfast.v1.StampR\005stamp\022+\n\003a" +
+      "ge\030\004 \001(\0132\031.google.protobuf.DurationR\003age" +
+      "2\220\002\n\014AdminService\022P\n\013RevokeGrant\022\037.holdf" +
+      "ast.v1.RevokeGrantRequest\032 .holdfast.v1." +
+      "RevokeGrantResponse\022V\n\rRevokeSession\022!.h" +
+      "oldfast.v1.RevokeSessionRequest\032\".holdfa" +
+      "st.v1.RevokeSessionResponse\022V\n\rListDeadl" +
+      "ocks\022!.holdfast.v1.ListDeadlocksRequest\032" +
+      "\".holdfast.v1.ListDeadlocksResponseB\270\001\n\031" +
+      "dev.holdfast.internal.genB\nAdminProtoZDg" +
+      "ithub.com/holdfast-dev/holdfast/proto/ge" +
+      "n/go/holdfast/v1;holdfastv1\242\002\003HXX\252\002\013Hold" +
+      "fast.V1\312\002\013Holdfast\\V1\342\002\027Holdfast\\V1\\GPBM" +
+      "etadata\352\002\014Holdfast::V1b\006proto3"
     };
     descriptor = com.google.protobuf.Descriptors.FileDescriptor
       .internalBuildGeneratedFileFrom(descriptorData,
@@ -7037,7 +7514,7 @@ public final class AdminProto {
     internal_static_holdfast_v1_RevokeGrantRequest_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_RevokeGrantRequest_descriptor,
-        new java.lang.String[] { "GrantId", "Reason", });
+        new java.lang.String[] { "GrantId", "Reason", "SessionId", "Namespace", });
     internal_static_holdfast_v1_RevokeGrantResponse_descriptor =
       getDescriptor().getMessageTypes().get(1);
     internal_static_holdfast_v1_RevokeGrantResponse_fieldAccessorTable = new
@@ -7049,7 +7526,7 @@ public final class AdminProto {
     internal_static_holdfast_v1_RevokeSessionRequest_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_RevokeSessionRequest_descriptor,
-        new java.lang.String[] { "SessionId", "Reason", });
+        new java.lang.String[] { "SessionId", "Reason", "Namespace", });
     internal_static_holdfast_v1_RevokeSessionResponse_descriptor =
       getDescriptor().getMessageTypes().get(3);
     internal_static_holdfast_v1_RevokeSessionResponse_fieldAccessorTable = new

@@ -11976,7 +11976,7 @@ public final class LockProto {
 
     /**
      * <pre>
-     * Session, if the acquire opened one.
+     * Session, if the acquire opened one. Release, Renew and Convert require it.
      * </pre>
      *
      * <code>uint64 session_id = 2 [json_name = "sessionId"];</code>
@@ -12279,7 +12279,7 @@ public final class LockProto {
     private long sessionId_ = 0L;
     /**
      * <pre>
-     * Session, if the acquire opened one.
+     * Session, if the acquire opened one. Release, Renew and Convert require it.
      * </pre>
      *
      * <code>uint64 session_id = 2 [json_name = "sessionId"];</code>
@@ -13397,7 +13397,7 @@ public final class LockProto {
       private long sessionId_ ;
       /**
        * <pre>
-       * Session, if the acquire opened one.
+       * Session, if the acquire opened one. Release, Renew and Convert require it.
        * </pre>
        *
        * <code>uint64 session_id = 2 [json_name = "sessionId"];</code>
@@ -13409,7 +13409,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Session, if the acquire opened one.
+       * Session, if the acquire opened one. Release, Renew and Convert require it.
        * </pre>
        *
        * <code>uint64 session_id = 2 [json_name = "sessionId"];</code>
@@ -13425,7 +13425,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Session, if the acquire opened one.
+       * Session, if the acquire opened one. Release, Renew and Convert require it.
        * </pre>
        *
        * <code>uint64 session_id = 2 [json_name = "sessionId"];</code>
@@ -14754,7 +14754,7 @@ public final class LockProto {
 
     /**
      * <pre>
-     * Session that holds it; 0 if the acquire named none.
+     * Session that holds the grant (HF-5.3). Required, except within `Execute`.
      * </pre>
      *
      * <code>uint64 session_id = 2 [json_name = "sessionId"];</code>
@@ -14781,6 +14781,26 @@ public final class LockProto {
      * @return The acked.
      */
     long getAcked();
+
+    /**
+     * <pre>
+     * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+     * </pre>
+     *
+     * <code>string namespace = 5 [json_name = "namespace"];</code>
+     * @return The namespace.
+     */
+    java.lang.String getNamespace();
+    /**
+     * <pre>
+     * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+     * </pre>
+     *
+     * <code>string namespace = 5 [json_name = "namespace"];</code>
+     * @return The bytes for namespace.
+     */
+    com.google.protobuf.ByteString
+        getNamespaceBytes();
   }
   /**
    * <pre>
@@ -14799,6 +14819,7 @@ public final class LockProto {
       super(builder);
     }
     private ReleaseRequest() {
+      namespace_ = "";
     }
 
     @java.lang.Override
@@ -14840,7 +14861,7 @@ public final class LockProto {
     private long sessionId_ = 0L;
     /**
      * <pre>
-     * Session that holds it; 0 if the acquire named none.
+     * Session that holds the grant (HF-5.3). Required, except within `Execute`.
      * </pre>
      *
      * <code>uint64 session_id = 2 [json_name = "sessionId"];</code>
@@ -14881,6 +14902,53 @@ public final class LockProto {
       return acked_;
     }
 
+    public static final int NAMESPACE_FIELD_NUMBER = 5;
+    @SuppressWarnings("serial")
+    private volatile java.lang.Object namespace_ = "";
+    /**
+     * <pre>
+     * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+     * </pre>
+     *
+     * <code>string namespace = 5 [json_name = "namespace"];</code>
+     * @return The namespace.
+     */
+    @java.lang.Override
+    public java.lang.String getNamespace() {
+      java.lang.Object ref = namespace_;
+      if (ref instanceof java.lang.String) {
+        return (java.lang.String) ref;
+      } else {
+        com.google.protobuf.ByteString bs = 
+            (com.google.protobuf.ByteString) ref;
+        java.lang.String s = bs.toStringUtf8();
+        namespace_ = s;
+        return s;
+      }
+    }
+    /**
+     * <pre>
+     * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+     * </pre>
+     *
+     * <code>string namespace = 5 [json_name = "namespace"];</code>
+     * @return The bytes for namespace.
+     */
+    @java.lang.Override
+    public com.google.protobuf.ByteString
+        getNamespaceBytes() {
+      java.lang.Object ref = namespace_;
+      if (ref instanceof java.lang.String) {
+        com.google.protobuf.ByteString b = 
+            com.google.protobuf.ByteString.copyFromUtf8(
+                (java.lang.String) ref);
+        namespace_ = b;
+        return b;
+      } else {
+        return (com.google.protobuf.ByteString) ref;
+      }
+    }
+
     private byte memoizedIsInitialized = -1;
     @java.lang.Override
     public final boolean isInitialized() {
@@ -14907,6 +14975,9 @@ public final class LockProto {
       if (acked_ != 0L) {
         output.writeUInt64(4, acked_);
       }
+      if (!com.google.protobuf.GeneratedMessageV3.isStringEmpty(namespace_)) {
+        com.google.protobuf.GeneratedMessageV3.writeString(output, 5, namespace_);
+      }
       getUnknownFields().writeTo(output);
     }
 
@@ -14932,6 +15003,9 @@ public final class LockProto {
         size += com.google.protobuf.CodedOutputStream
           .computeUInt64Size(4, acked_);
       }
+      if (!com.google.protobuf.GeneratedMessageV3.isStringEmpty(namespace_)) {
+        size += com.google.protobuf.GeneratedMessageV3.computeStringSize(5, namespace_);
+      }
       size += getUnknownFields().getSerializedSize();
       memoizedSize = size;
       return size;
@@ -14955,6 +15029,8 @@ public final class LockProto {
           != other.getRequestId()) return false;
       if (getAcked()
           != other.getAcked()) return false;
+      if (!getNamespace()
+          .equals(other.getNamespace())) return false;
       if (!getUnknownFields().equals(other.getUnknownFields())) return false;
       return true;
     }
@@ -14978,6 +15054,8 @@ public final class LockProto {
       hash = (37 * hash) + ACKED_FIELD_NUMBER;
       hash = (53 * hash) + com.google.protobuf.Internal.hashLong(
           getAcked());
+      hash = (37 * hash) + NAMESPACE_FIELD_NUMBER;
+      hash = (53 * hash) + getNamespace().hashCode();
       hash = (29 * hash) + getUnknownFields().hashCode();
       memoizedHashCode = hash;
       return hash;
@@ -15117,6 +15195,7 @@ public final class LockProto {
         sessionId_ = 0L;
         requestId_ = 0L;
         acked_ = 0L;
+        namespace_ = "";
         return this;
       }
 
@@ -15161,6 +15240,9 @@ public final class LockProto {
         }
         if (((from_bitField0_ & 0x00000008) != 0)) {
           result.acked_ = acked_;
+        }
+        if (((from_bitField0_ & 0x00000010) != 0)) {
+          result.namespace_ = namespace_;
         }
       }
 
@@ -15220,6 +15302,11 @@ public final class LockProto {
         if (other.getAcked() != 0L) {
           setAcked(other.getAcked());
         }
+        if (!other.getNamespace().isEmpty()) {
+          namespace_ = other.namespace_;
+          bitField0_ |= 0x00000010;
+          onChanged();
+        }
         this.mergeUnknownFields(other.getUnknownFields());
         onChanged();
         return this;
@@ -15266,6 +15353,11 @@ public final class LockProto {
                 bitField0_ |= 0x00000008;
                 break;
               } // case 32
+              case 42: {
+                namespace_ = input.readStringRequireUtf8();
+                bitField0_ |= 0x00000010;
+                break;
+              } // case 42
               default: {
                 if (!super.parseUnknownField(input, extensionRegistry, tag)) {
                   done = true; // was an endgroup tag
@@ -15330,7 +15422,7 @@ public final class LockProto {
       private long sessionId_ ;
       /**
        * <pre>
-       * Session that holds it; 0 if the acquire named none.
+       * Session that holds the grant (HF-5.3). Required, except within `Execute`.
        * </pre>
        *
        * <code>uint64 session_id = 2 [json_name = "sessionId"];</code>
@@ -15342,7 +15434,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Session that holds it; 0 if the acquire named none.
+       * Session that holds the grant (HF-5.3). Required, except within `Execute`.
        * </pre>
        *
        * <code>uint64 session_id = 2 [json_name = "sessionId"];</code>
@@ -15358,7 +15450,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Session that holds it; 0 if the acquire named none.
+       * Session that holds the grant (HF-5.3). Required, except within `Execute`.
        * </pre>
        *
        * <code>uint64 session_id = 2 [json_name = "sessionId"];</code>
@@ -15455,6 +15547,98 @@ public final class LockProto {
       public Builder clearAcked() {
         bitField0_ = (bitField0_ & ~0x00000008);
         acked_ = 0L;
+        onChanged();
+        return this;
+      }
+
+      private java.lang.Object namespace_ = "";
+      /**
+       * <pre>
+       * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+       * </pre>
+       *
+       * <code>string namespace = 5 [json_name = "namespace"];</code>
+       * @return The namespace.
+       */
+      public java.lang.String getNamespace() {
+        java.lang.Object ref = namespace_;
+        if (!(ref instanceof java.lang.String)) {
+          com.google.protobuf.ByteString bs =
+              (com.google.protobuf.ByteString) ref;
+          java.lang.String s = bs.toStringUtf8();
+          namespace_ = s;
+          return s;
+        } else {
+          return (java.lang.String) ref;
+        }
+      }
+      /**
+       * <pre>
+       * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+       * </pre>
+       *
+       * <code>string namespace = 5 [json_name = "namespace"];</code>
+       * @return The bytes for namespace.
+       */
+      public com.google.protobuf.ByteString
+          getNamespaceBytes() {
+        java.lang.Object ref = namespace_;
+        if (ref instanceof String) {
+          com.google.protobuf.ByteString b = 
+              com.google.protobuf.ByteString.copyFromUtf8(
+                  (java.lang.String) ref);
+          namespace_ = b;
+          return b;
+        } else {
+          return (com.google.protobuf.ByteString) ref;
+        }
+      }
+      /**
+       * <pre>
+       * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+       * </pre>
+       *
+       * <code>string namespace = 5 [json_name = "namespace"];</code>
+       * @param value The namespace to set.
+       * @return This builder for chaining.
+       */
+      public Builder setNamespace(
+          java.lang.String value) {
+        if (value == null) { throw new NullPointerException(); }
+        namespace_ = value;
+        bitField0_ |= 0x00000010;
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+       * </pre>
+       *
+       * <code>string namespace = 5 [json_name = "namespace"];</code>
+       * @return This builder for chaining.
+       */
+      public Builder clearNamespace() {
+        namespace_ = getDefaultInstance().getNamespace();
+        bitField0_ = (bitField0_ & ~0x00000010);
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+       * </pre>
+       *
+       * <code>string namespace = 5 [json_name = "namespace"];</code>
+       * @param value The bytes for namespace to set.
+       * @return This builder for chaining.
+       */
+      public Builder setNamespaceBytes(
+          com.google.protobuf.ByteString value) {
+        if (value == null) { throw new NullPointerException(); }
+        checkByteStringIsUtf8(value);
+        namespace_ = value;
+        bitField0_ |= 0x00000010;
         onChanged();
         return this;
       }
@@ -16739,7 +16923,7 @@ public final class LockProto {
 
     /**
      * <pre>
-     * Session that holds the grant; 0 if the acquire named none.
+     * Session that holds the grant (HF-5.3). Required, except within `Execute`.
      * </pre>
      *
      * <code>uint64 session_id = 6 [json_name = "sessionId"];</code>
@@ -16844,6 +17028,26 @@ public final class LockProto {
      */
     dev.holdfast.internal.gen.LockProto.GrantRefOrBuilder getParentsOrBuilder(
         int index);
+
+    /**
+     * <pre>
+     * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+     * </pre>
+     *
+     * <code>string namespace = 12 [json_name = "namespace"];</code>
+     * @return The namespace.
+     */
+    java.lang.String getNamespace();
+    /**
+     * <pre>
+     * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+     * </pre>
+     *
+     * <code>string namespace = 12 [json_name = "namespace"];</code>
+     * @return The bytes for namespace.
+     */
+    com.google.protobuf.ByteString
+        getNamespaceBytes();
   }
   /**
    * <pre>
@@ -16866,6 +17070,7 @@ public final class LockProto {
       mode_ = 0;
       onDeadlock_ = 0;
       parents_ = java.util.Collections.emptyList();
+      namespace_ = "";
     }
 
     @java.lang.Override
@@ -17034,7 +17239,7 @@ public final class LockProto {
     private long sessionId_ = 0L;
     /**
      * <pre>
-     * Session that holds the grant; 0 if the acquire named none.
+     * Session that holds the grant (HF-5.3). Required, except within `Execute`.
      * </pre>
      *
      * <code>uint64 session_id = 6 [json_name = "sessionId"];</code>
@@ -17182,6 +17387,53 @@ public final class LockProto {
       return parents_.get(index);
     }
 
+    public static final int NAMESPACE_FIELD_NUMBER = 12;
+    @SuppressWarnings("serial")
+    private volatile java.lang.Object namespace_ = "";
+    /**
+     * <pre>
+     * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+     * </pre>
+     *
+     * <code>string namespace = 12 [json_name = "namespace"];</code>
+     * @return The namespace.
+     */
+    @java.lang.Override
+    public java.lang.String getNamespace() {
+      java.lang.Object ref = namespace_;
+      if (ref instanceof java.lang.String) {
+        return (java.lang.String) ref;
+      } else {
+        com.google.protobuf.ByteString bs = 
+            (com.google.protobuf.ByteString) ref;
+        java.lang.String s = bs.toStringUtf8();
+        namespace_ = s;
+        return s;
+      }
+    }
+    /**
+     * <pre>
+     * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+     * </pre>
+     *
+     * <code>string namespace = 12 [json_name = "namespace"];</code>
+     * @return The bytes for namespace.
+     */
+    @java.lang.Override
+    public com.google.protobuf.ByteString
+        getNamespaceBytes() {
+      java.lang.Object ref = namespace_;
+      if (ref instanceof java.lang.String) {
+        com.google.protobuf.ByteString b = 
+            com.google.protobuf.ByteString.copyFromUtf8(
+                (java.lang.String) ref);
+        namespace_ = b;
+        return b;
+      } else {
+        return (com.google.protobuf.ByteString) ref;
+      }
+    }
+
     private byte memoizedIsInitialized = -1;
     @java.lang.Override
     public final boolean isInitialized() {
@@ -17228,6 +17480,9 @@ public final class LockProto {
       }
       for (int i = 0; i < parents_.size(); i++) {
         output.writeMessage(11, parents_.get(i));
+      }
+      if (!com.google.protobuf.GeneratedMessageV3.isStringEmpty(namespace_)) {
+        com.google.protobuf.GeneratedMessageV3.writeString(output, 12, namespace_);
       }
       getUnknownFields().writeTo(output);
     }
@@ -17281,6 +17536,9 @@ public final class LockProto {
         size += com.google.protobuf.CodedOutputStream
           .computeMessageSize(11, parents_.get(i));
       }
+      if (!com.google.protobuf.GeneratedMessageV3.isStringEmpty(namespace_)) {
+        size += com.google.protobuf.GeneratedMessageV3.computeStringSize(12, namespace_);
+      }
       size += getUnknownFields().getSerializedSize();
       memoizedSize = size;
       return size;
@@ -17319,6 +17577,8 @@ public final class LockProto {
       if (onDeadlock_ != other.onDeadlock_) return false;
       if (!getParentsList()
           .equals(other.getParentsList())) return false;
+      if (!getNamespace()
+          .equals(other.getNamespace())) return false;
       if (!getUnknownFields().equals(other.getUnknownFields())) return false;
       return true;
     }
@@ -17361,6 +17621,8 @@ public final class LockProto {
         hash = (37 * hash) + PARENTS_FIELD_NUMBER;
         hash = (53 * hash) + getParentsList().hashCode();
       }
+      hash = (37 * hash) + NAMESPACE_FIELD_NUMBER;
+      hash = (53 * hash) + getNamespace().hashCode();
       hash = (29 * hash) + getUnknownFields().hashCode();
       memoizedHashCode = hash;
       return hash;
@@ -17524,6 +17786,7 @@ public final class LockProto {
           parentsBuilder_.clear();
         }
         bitField0_ = (bitField0_ & ~0x00000400);
+        namespace_ = "";
         return this;
       }
 
@@ -17603,6 +17866,9 @@ public final class LockProto {
         }
         if (((from_bitField0_ & 0x00000200) != 0)) {
           result.onDeadlock_ = onDeadlock_;
+        }
+        if (((from_bitField0_ & 0x00000800) != 0)) {
+          result.namespace_ = namespace_;
         }
         result.bitField0_ |= to_bitField0_;
       }
@@ -17709,6 +17975,11 @@ public final class LockProto {
             }
           }
         }
+        if (!other.getNamespace().isEmpty()) {
+          namespace_ = other.namespace_;
+          bitField0_ |= 0x00000800;
+          onChanged();
+        }
         this.mergeUnknownFields(other.getUnknownFields());
         onChanged();
         return this;
@@ -17800,6 +18071,11 @@ public final class LockProto {
                 }
                 break;
               } // case 90
+              case 98: {
+                namespace_ = input.readStringRequireUtf8();
+                bitField0_ |= 0x00000800;
+                break;
+              } // case 98
               default: {
                 if (!super.parseUnknownField(input, extensionRegistry, tag)) {
                   done = true; // was an endgroup tag
@@ -18230,7 +18506,7 @@ public final class LockProto {
       private long sessionId_ ;
       /**
        * <pre>
-       * Session that holds the grant; 0 if the acquire named none.
+       * Session that holds the grant (HF-5.3). Required, except within `Execute`.
        * </pre>
        *
        * <code>uint64 session_id = 6 [json_name = "sessionId"];</code>
@@ -18242,7 +18518,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Session that holds the grant; 0 if the acquire named none.
+       * Session that holds the grant (HF-5.3). Required, except within `Execute`.
        * </pre>
        *
        * <code>uint64 session_id = 6 [json_name = "sessionId"];</code>
@@ -18258,7 +18534,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Session that holds the grant; 0 if the acquire named none.
+       * Session that holds the grant (HF-5.3). Required, except within `Execute`.
        * </pre>
        *
        * <code>uint64 session_id = 6 [json_name = "sessionId"];</code>
@@ -18804,6 +19080,98 @@ public final class LockProto {
           parents_ = null;
         }
         return parentsBuilder_;
+      }
+
+      private java.lang.Object namespace_ = "";
+      /**
+       * <pre>
+       * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+       * </pre>
+       *
+       * <code>string namespace = 12 [json_name = "namespace"];</code>
+       * @return The namespace.
+       */
+      public java.lang.String getNamespace() {
+        java.lang.Object ref = namespace_;
+        if (!(ref instanceof java.lang.String)) {
+          com.google.protobuf.ByteString bs =
+              (com.google.protobuf.ByteString) ref;
+          java.lang.String s = bs.toStringUtf8();
+          namespace_ = s;
+          return s;
+        } else {
+          return (java.lang.String) ref;
+        }
+      }
+      /**
+       * <pre>
+       * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+       * </pre>
+       *
+       * <code>string namespace = 12 [json_name = "namespace"];</code>
+       * @return The bytes for namespace.
+       */
+      public com.google.protobuf.ByteString
+          getNamespaceBytes() {
+        java.lang.Object ref = namespace_;
+        if (ref instanceof String) {
+          com.google.protobuf.ByteString b = 
+              com.google.protobuf.ByteString.copyFromUtf8(
+                  (java.lang.String) ref);
+          namespace_ = b;
+          return b;
+        } else {
+          return (com.google.protobuf.ByteString) ref;
+        }
+      }
+      /**
+       * <pre>
+       * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+       * </pre>
+       *
+       * <code>string namespace = 12 [json_name = "namespace"];</code>
+       * @param value The namespace to set.
+       * @return This builder for chaining.
+       */
+      public Builder setNamespace(
+          java.lang.String value) {
+        if (value == null) { throw new NullPointerException(); }
+        namespace_ = value;
+        bitField0_ |= 0x00000800;
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+       * </pre>
+       *
+       * <code>string namespace = 12 [json_name = "namespace"];</code>
+       * @return This builder for chaining.
+       */
+      public Builder clearNamespace() {
+        namespace_ = getDefaultInstance().getNamespace();
+        bitField0_ = (bitField0_ & ~0x00000800);
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+       * </pre>
+       *
+       * <code>string namespace = 12 [json_name = "namespace"];</code>
+       * @param value The bytes for namespace to set.
+       * @return This builder for chaining.
+       */
+      public Builder setNamespaceBytes(
+          com.google.protobuf.ByteString value) {
+        if (value == null) { throw new NullPointerException(); }
+        checkByteStringIsUtf8(value);
+        namespace_ = value;
+        bitField0_ |= 0x00000800;
+        onChanged();
+        return this;
       }
       @java.lang.Override
       public final Builder setUnknownFields(
@@ -21588,7 +21956,7 @@ public final class LockProto {
 
     /**
      * <pre>
-     * Session that holds it; 0 if the acquire named none.
+     * Session that holds the grant (HF-5.3). Required, except within `Execute`.
      * </pre>
      *
      * <code>uint64 session_id = 2 [json_name = "sessionId"];</code>
@@ -21615,6 +21983,26 @@ public final class LockProto {
      * @return The acked.
      */
     long getAcked();
+
+    /**
+     * <pre>
+     * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+     * </pre>
+     *
+     * <code>string namespace = 5 [json_name = "namespace"];</code>
+     * @return The namespace.
+     */
+    java.lang.String getNamespace();
+    /**
+     * <pre>
+     * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+     * </pre>
+     *
+     * <code>string namespace = 5 [json_name = "namespace"];</code>
+     * @return The bytes for namespace.
+     */
+    com.google.protobuf.ByteString
+        getNamespaceBytes();
   }
   /**
    * <pre>
@@ -21633,6 +22021,7 @@ public final class LockProto {
       super(builder);
     }
     private RenewRequest() {
+      namespace_ = "";
     }
 
     @java.lang.Override
@@ -21674,7 +22063,7 @@ public final class LockProto {
     private long sessionId_ = 0L;
     /**
      * <pre>
-     * Session that holds it; 0 if the acquire named none.
+     * Session that holds the grant (HF-5.3). Required, except within `Execute`.
      * </pre>
      *
      * <code>uint64 session_id = 2 [json_name = "sessionId"];</code>
@@ -21715,6 +22104,53 @@ public final class LockProto {
       return acked_;
     }
 
+    public static final int NAMESPACE_FIELD_NUMBER = 5;
+    @SuppressWarnings("serial")
+    private volatile java.lang.Object namespace_ = "";
+    /**
+     * <pre>
+     * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+     * </pre>
+     *
+     * <code>string namespace = 5 [json_name = "namespace"];</code>
+     * @return The namespace.
+     */
+    @java.lang.Override
+    public java.lang.String getNamespace() {
+      java.lang.Object ref = namespace_;
+      if (ref instanceof java.lang.String) {
+        return (java.lang.String) ref;
+      } else {
+        com.google.protobuf.ByteString bs = 
+            (com.google.protobuf.ByteString) ref;
+        java.lang.String s = bs.toStringUtf8();
+        namespace_ = s;
+        return s;
+      }
+    }
+    /**
+     * <pre>
+     * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+     * </pre>
+     *
+     * <code>string namespace = 5 [json_name = "namespace"];</code>
+     * @return The bytes for namespace.
+     */
+    @java.lang.Override
+    public com.google.protobuf.ByteString
+        getNamespaceBytes() {
+      java.lang.Object ref = namespace_;
+      if (ref instanceof java.lang.String) {
+        com.google.protobuf.ByteString b = 
+            com.google.protobuf.ByteString.copyFromUtf8(
+                (java.lang.String) ref);
+        namespace_ = b;
+        return b;
+      } else {
+        return (com.google.protobuf.ByteString) ref;
+      }
+    }
+
     private byte memoizedIsInitialized = -1;
     @java.lang.Override
     public final boolean isInitialized() {
@@ -21741,6 +22177,9 @@ public final class LockProto {
       if (acked_ != 0L) {
         output.writeUInt64(4, acked_);
       }
+      if (!com.google.protobuf.GeneratedMessageV3.isStringEmpty(namespace_)) {
+        com.google.protobuf.GeneratedMessageV3.writeString(output, 5, namespace_);
+      }
       getUnknownFields().writeTo(output);
     }
 
@@ -21766,6 +22205,9 @@ public final class LockProto {
         size += com.google.protobuf.CodedOutputStream
           .computeUInt64Size(4, acked_);
       }
+      if (!com.google.protobuf.GeneratedMessageV3.isStringEmpty(namespace_)) {
+        size += com.google.protobuf.GeneratedMessageV3.computeStringSize(5, namespace_);
+      }
       size += getUnknownFields().getSerializedSize();
       memoizedSize = size;
       return size;
@@ -21789,6 +22231,8 @@ public final class LockProto {
           != other.getRequestId()) return false;
       if (getAcked()
           != other.getAcked()) return false;
+      if (!getNamespace()
+          .equals(other.getNamespace())) return false;
       if (!getUnknownFields().equals(other.getUnknownFields())) return false;
       return true;
     }
@@ -21812,6 +22256,8 @@ public final class LockProto {
       hash = (37 * hash) + ACKED_FIELD_NUMBER;
       hash = (53 * hash) + com.google.protobuf.Internal.hashLong(
           getAcked());
+      hash = (37 * hash) + NAMESPACE_FIELD_NUMBER;
+      hash = (53 * hash) + getNamespace().hashCode();
       hash = (29 * hash) + getUnknownFields().hashCode();
       memoizedHashCode = hash;
       return hash;
@@ -21951,6 +22397,7 @@ public final class LockProto {
         sessionId_ = 0L;
         requestId_ = 0L;
         acked_ = 0L;
+        namespace_ = "";
         return this;
       }
 
@@ -21995,6 +22442,9 @@ public final class LockProto {
         }
         if (((from_bitField0_ & 0x00000008) != 0)) {
           result.acked_ = acked_;
+        }
+        if (((from_bitField0_ & 0x00000010) != 0)) {
+          result.namespace_ = namespace_;
         }
       }
 
@@ -22054,6 +22504,11 @@ public final class LockProto {
         if (other.getAcked() != 0L) {
           setAcked(other.getAcked());
         }
+        if (!other.getNamespace().isEmpty()) {
+          namespace_ = other.namespace_;
+          bitField0_ |= 0x00000010;
+          onChanged();
+        }
         this.mergeUnknownFields(other.getUnknownFields());
         onChanged();
         return this;
@@ -22100,6 +22555,11 @@ public final class LockProto {
                 bitField0_ |= 0x00000008;
                 break;
               } // case 32
+              case 42: {
+                namespace_ = input.readStringRequireUtf8();
+                bitField0_ |= 0x00000010;
+                break;
+              } // case 42
               default: {
                 if (!super.parseUnknownField(input, extensionRegistry, tag)) {
                   done = true; // was an endgroup tag
@@ -22164,7 +22624,7 @@ public final class LockProto {
       private long sessionId_ ;
       /**
        * <pre>
-       * Session that holds it; 0 if the acquire named none.
+       * Session that holds the grant (HF-5.3). Required, except within `Execute`.
        * </pre>
        *
        * <code>uint64 session_id = 2 [json_name = "sessionId"];</code>
@@ -22176,7 +22636,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Session that holds it; 0 if the acquire named none.
+       * Session that holds the grant (HF-5.3). Required, except within `Execute`.
        * </pre>
        *
        * <code>uint64 session_id = 2 [json_name = "sessionId"];</code>
@@ -22192,7 +22652,7 @@ public final class LockProto {
       }
       /**
        * <pre>
-       * Session that holds it; 0 if the acquire named none.
+       * Session that holds the grant (HF-5.3). Required, except within `Execute`.
        * </pre>
        *
        * <code>uint64 session_id = 2 [json_name = "sessionId"];</code>
@@ -22289,6 +22749,98 @@ public final class LockProto {
       public Builder clearAcked() {
         bitField0_ = (bitField0_ & ~0x00000008);
         acked_ = 0L;
+        onChanged();
+        return this;
+      }
+
+      private java.lang.Object namespace_ = "";
+      /**
+       * <pre>
+       * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+       * </pre>
+       *
+       * <code>string namespace = 5 [json_name = "namespace"];</code>
+       * @return The namespace.
+       */
+      public java.lang.String getNamespace() {
+        java.lang.Object ref = namespace_;
+        if (!(ref instanceof java.lang.String)) {
+          com.google.protobuf.ByteString bs =
+              (com.google.protobuf.ByteString) ref;
+          java.lang.String s = bs.toStringUtf8();
+          namespace_ = s;
+          return s;
+        } else {
+          return (java.lang.String) ref;
+        }
+      }
+      /**
+       * <pre>
+       * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+       * </pre>
+       *
+       * <code>string namespace = 5 [json_name = "namespace"];</code>
+       * @return The bytes for namespace.
+       */
+      public com.google.protobuf.ByteString
+          getNamespaceBytes() {
+        java.lang.Object ref = namespace_;
+        if (ref instanceof String) {
+          com.google.protobuf.ByteString b = 
+              com.google.protobuf.ByteString.copyFromUtf8(
+                  (java.lang.String) ref);
+          namespace_ = b;
+          return b;
+        } else {
+          return (com.google.protobuf.ByteString) ref;
+        }
+      }
+      /**
+       * <pre>
+       * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+       * </pre>
+       *
+       * <code>string namespace = 5 [json_name = "namespace"];</code>
+       * @param value The namespace to set.
+       * @return This builder for chaining.
+       */
+      public Builder setNamespace(
+          java.lang.String value) {
+        if (value == null) { throw new NullPointerException(); }
+        namespace_ = value;
+        bitField0_ |= 0x00000010;
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+       * </pre>
+       *
+       * <code>string namespace = 5 [json_name = "namespace"];</code>
+       * @return This builder for chaining.
+       */
+      public Builder clearNamespace() {
+        namespace_ = getDefaultInstance().getNamespace();
+        bitField0_ = (bitField0_ & ~0x00000010);
+        onChanged();
+        return this;
+      }
+      /**
+       * <pre>
+       * If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+       * </pre>
+       *
+       * <code>string namespace = 5 [json_name = "namespace"];</code>
+       * @param value The bytes for namespace to set.
+       * @return This builder for chaining.
+       */
+      public Builder setNamespaceBytes(
+          com.google.protobuf.ByteString value) {
+        if (value == null) { throw new NullPointerException(); }
+        checkByteStringIsUtf8(value);
+        namespace_ = value;
+        bitField0_ |= 0x00000010;
         onChanged();
         return this;
       }
@@ -47508,161 +48060,163 @@ public final class LockProto {
       "tamp\030\n \001(\0132\022.holdfast.v1.StampR\005stamp\022\037\n" +
       "\013first_index\030\013 \001(\004R\nfirstIndex\0221\n\007cluste" +
       "r\030\014 \001(\0132\027.holdfast.v1.ClusterRefR\007cluste" +
-      "r\"\177\n\016ReleaseRequest\022\031\n\010grant_id\030\001 \001(\003R\007g" +
-      "rantId\022\035\n\nsession_id\030\002 \001(\004R\tsessionId\022\035\n" +
-      "\nrequest_id\030\003 \001(\004R\trequestId\022\024\n\005acked\030\004 " +
-      "\001(\004R\005acked\"\245\001\n\017ReleaseResponse\022\024\n\005depth\030" +
-      "\001 \001(\rR\005depth\022(\n\005stamp\030\002 \001(\0132\022.holdfast.v" +
-      "1.StampR\005stamp\022\037\n\013first_index\030\003 \001(\004R\nfir" +
-      "stIndex\0221\n\007cluster\030\004 \001(\0132\027.holdfast.v1.C" +
-      "lusterRefR\007cluster\"\210\003\n\016ConvertRequest\022\031\n" +
-      "\010grant_id\030\001 \001(\003R\007grantId\022\022\n\004name\030\002 \001(\tR\004" +
-      "name\022%\n\004mode\030\003 \001(\0162\021.holdfast.v1.ModeR\004m" +
-      "ode\022\022\n\004drop\030\004 \001(\010R\004drop\022-\n\004wait\030\005 \001(\0132\031." +
-      "google.protobuf.DurationR\004wait\022\035\n\nsessio" +
-      "n_id\030\006 \001(\004R\tsessionId\022\035\n\nrequest_id\030\007 \001(" +
-      "\004R\trequestId\022\024\n\005acked\030\010 \001(\004R\005acked\022\032\n\010pr" +
-      "iority\030\t \001(\005R\010priority\022<\n\013on_deadlock\030\n " +
-      "\001(\0162\033.holdfast.v1.DeadlockActionR\nonDead" +
-      "lock\022/\n\007parents\030\013 \003(\0132\025.holdfast.v1.Gran" +
-      "tRefR\007parents\"\316\003\n\017ConvertResponse\022.\n\007out" +
-      "come\030\001 \001(\0162\024.holdfast.v1.OutcomeR\007outcom" +
-      "e\022(\n\005grant\030\002 \001(\0132\022.holdfast.v1.GrantR\005gr" +
-      "ant\022\032\n\010position\030\003 \001(\rR\010position\0220\n\010block" +
-      "ers\030\004 \003(\0132\024.holdfast.v1.BlockerR\010blocker" +
-      "s\022%\n\016blockers_total\030\005 \001(\rR\rblockersTotal" +
-      "\022(\n\005cycle\030\006 \001(\0132\022.holdfast.v1.CycleR\005cyc" +
-      "le\022,\n\005ended\030\007 \001(\0162\026.holdfast.v1.EndReaso" +
-      "nR\005ended\022\026\n\006detail\030\010 \001(\tR\006detail\022(\n\005stam" +
-      "p\030\t \001(\0132\022.holdfast.v1.StampR\005stamp\022\037\n\013fi" +
-      "rst_index\030\n \001(\004R\nfirstIndex\0221\n\007cluster\030\013" +
-      " \001(\0132\027.holdfast.v1.ClusterRefR\007cluster\"}" +
-      "\n\014RenewRequest\022\031\n\010grant_id\030\001 \001(\003R\007grantI" +
-      "d\022\035\n\nsession_id\030\002 \001(\004R\tsessionId\022\035\n\nrequ" +
-      "est_id\030\003 \001(\004R\trequestId\022\024\n\005acked\030\004 \001(\004R\005" +
-      "acked\"\267\001\n\rRenewResponse\022(\n\005grant\030\001 \001(\0132\022" +
-      ".holdfast.v1.GrantR\005grant\022(\n\005stamp\030\002 \001(\013" +
-      "2\022.holdfast.v1.StampR\005stamp\022\037\n\013first_ind" +
-      "ex\030\003 \001(\004R\nfirstIndex\0221\n\007cluster\030\004 \001(\0132\027." +
-      "holdfast.v1.ClusterRefR\007cluster\"c\n\rCance" +
-      "lRequest\022\035\n\nsession_id\030\001 \001(\004R\tsessionId\022" +
-      "\035\n\nrequest_id\030\002 \001(\004R\trequestId\022\024\n\005acked\030" +
-      "\003 \001(\004R\005acked\"\300\002\n\016CancelResponse\022.\n\007outco" +
-      "me\030\001 \001(\0162\024.holdfast.v1.OutcomeR\007outcome\022" +
-      "(\n\005grant\030\002 \001(\0132\022.holdfast.v1.GrantR\005gran" +
-      "t\022(\n\005cycle\030\003 \001(\0132\022.holdfast.v1.CycleR\005cy" +
-      "cle\022,\n\005ended\030\004 \001(\0162\026.holdfast.v1.EndReas" +
-      "onR\005ended\022(\n\005stamp\030\005 \001(\0132\022.holdfast.v1.S" +
-      "tampR\005stamp\022\037\n\013first_index\030\006 \001(\004R\nfirstI" +
-      "ndex\0221\n\007cluster\030\007 \001(\0132\027.holdfast.v1.Clus" +
-      "terRefR\007cluster\"X\n\016GetLockRequest\022\022\n\004nam" +
-      "e\030\001 \001(\tR\004name\022\034\n\tnamespace\030\002 \001(\tR\tnamesp" +
-      "ace\022\024\n\005stale\030\003 \001(\010R\005stale\"\225\001\n\017GetLockRes" +
-      "ponse\022%\n\004lock\030\001 \001(\0132\021.holdfast.v1.LockR\004" +
-      "lock\022(\n\005stamp\030\002 \001(\0132\022.holdfast.v1.StampR" +
-      "\005stamp\0221\n\007cluster\030\003 \001(\0132\027.holdfast.v1.Cl" +
-      "usterRefR\007cluster\"\232\001\n\020ListLocksRequest\022\026" +
-      "\n\006prefix\030\001 \001(\tR\006prefix\022\034\n\tnamespace\030\002 \001(" +
-      "\tR\tnamespace\022\033\n\tpage_size\030\003 \001(\rR\010pageSiz" +
-      "e\022\035\n\npage_token\030\004 \001(\tR\tpageToken\022\024\n\005stal" +
-      "e\030\005 \001(\010R\005stale\"\301\001\n\021ListLocksResponse\022\'\n\005" +
-      "locks\030\001 \003(\0132\021.holdfast.v1.LockR\005locks\022&\n" +
-      "\017next_page_token\030\002 \001(\tR\rnextPageToken\022(\n" +
-      "\005stamp\030\003 \001(\0132\022.holdfast.v1.StampR\005stamp\022" +
-      "1\n\007cluster\030\004 \001(\0132\027.holdfast.v1.ClusterRe" +
-      "fR\007cluster\"\356\001\n\004Lock\022\022\n\004name\030\001 \001(\tR\004name\022" +
-      "-\n\007holders\030\002 \003(\0132\023.holdfast.v1.HolderR\007h" +
-      "olders\022#\n\rholders_total\030\003 \001(\rR\014holdersTo" +
-      "tal\022-\n\007waiters\030\004 \003(\0132\023.holdfast.v1.Waite" +
-      "rR\007waiters\022#\n\rwaiters_total\030\005 \001(\rR\014waite" +
-      "rsTotal\022*\n\006ghosts\030\006 \003(\0132\022.holdfast.v1.Gh" +
-      "ostR\006ghosts\"\306\002\n\006Holder\022\035\n\nsession_id\030\001 \001" +
-      "(\004R\tsessionId\022\024\n\005owner\030\002 \001(\tR\005owner\022%\n\004m" +
-      "ode\030\003 \001(\0162\021.holdfast.v1.ModeR\004mode\022\030\n\007im" +
-      "plied\030\004 \001(\010R\007implied\022(\n\005grant\030\005 \001(\0132\022.ho" +
-      "ldfast.v1.GrantR\005grant\022\032\n\010metadata\030\006 \001(\t" +
-      "R\010metadata\022+\n\003age\030\007 \001(\0132\031.google.protobu" +
-      "f.DurationR\003age\022)\n\020session_metadata\030\010 \001(" +
-      "\tR\017sessionMetadata\022(\n\020parent_grant_ids\030\t" +
-      " \003(\003R\016parentGrantIds\"\204\003\n\006Waiter\022\035\n\nsessi" +
-      "on_id\030\001 \001(\004R\tsessionId\022\024\n\005owner\030\002 \001(\tR\005o" +
-      "wner\022\035\n\nrequest_id\030\003 \001(\004R\trequestId\022%\n\004m" +
-      "ode\030\004 \001(\0162\021.holdfast.v1.ModeR\004mode\022*\n\006cl" +
-      "aims\030\005 \003(\0132\022.holdfast.v1.ClaimR\006claims\022\032" +
-      "\n\010position\030\006 \001(\rR\010position\022\032\n\010priority\030\007" +
-      " \001(\005R\010priority\022+\n\003age\030\010 \001(\0132\031.google.pro" +
-      "tobuf.DurationR\003age\0226\n\twait_left\030\t \001(\0132\031" +
-      ".google.protobuf.DurationR\010waitLeft\022\032\n\010m" +
-      "etadata\030\n \001(\tR\010metadata\022\032\n\010converts\030\013 \001(" +
-      "\003R\010converts\"\203\001\n\005Ghost\022\031\n\010grant_id\030\001 \001(\003R" +
-      "\007grantId\022%\n\004mode\030\002 \001(\0162\021.holdfast.v1.Mod" +
-      "eR\004mode\0228\n\nexpires_in\030\003 \001(\0132\031.google.pro" +
-      "tobuf.DurationR\texpiresIn\"a\n\021WatchLocksR" +
-      "equest\022\026\n\006prefix\030\001 \001(\tR\006prefix\022\034\n\tnamesp" +
-      "ace\030\002 \001(\tR\tnamespace\022\026\n\006cursor\030\003 \001(\tR\006cu" +
-      "rsor\"\264\004\n\022WatchLocksResponse\022.\n\004kind\030\001 \001(" +
-      "\0162\032.holdfast.v1.LockEventKindR\004kind\022*\n\006c" +
-      "laims\030\002 \003(\0132\022.holdfast.v1.ClaimR\006claims\022" +
-      "\035\n\nsession_id\030\003 \001(\004R\tsessionId\022\024\n\005owner\030" +
-      "\004 \001(\tR\005owner\022\035\n\nrequest_id\030\005 \001(\004R\treques" +
-      "tId\022\031\n\010grant_id\030\006 \001(\003R\007grantId\022\024\n\005token\030" +
-      "\007 \001(\003R\005token\022.\n\007outcome\030\010 \001(\0162\024.holdfast" +
-      ".v1.OutcomeR\007outcome\022,\n\005ended\030\t \001(\0162\026.ho" +
-      "ldfast.v1.EndReasonR\005ended\022(\n\005cycle\030\n \001(" +
-      "\0132\022.holdfast.v1.CycleR\005cycle\022\026\n\006detail\030\013" +
-      " \001(\tR\006detail\022(\n\005stamp\030\014 \001(\0132\022.holdfast.v" +
-      "1.StampR\005stamp\022\026\n\006cursor\030\r \001(\tR\006cursor\0221" +
-      "\n\007cluster\030\016 \001(\0132\027.holdfast.v1.ClusterRef" +
-      "R\007cluster\022(\n\020parent_grant_ids\030\017 \003(\003R\016par" +
-      "entGrantIds\"\232\001\n\022ExplainWaitRequest\022\035\n\nse" +
-      "ssion_id\030\001 \001(\004R\tsessionId\022\035\n\nrequest_id\030" +
-      "\002 \001(\004R\trequestId\022\022\n\004name\030\003 \001(\tR\004name\022\034\n\t" +
-      "namespace\030\004 \001(\tR\tnamespace\022\024\n\005stale\030\005 \001(" +
-      "\010R\005stale\"\346\001\n\023ExplainWaitResponse\022\030\n\007wait" +
-      "ing\030\001 \001(\010R\007waiting\022+\n\006waiter\030\002 \001(\0132\023.hol" +
-      "dfast.v1.WaiterR\006waiter\022+\n\005steps\030\003 \003(\0132\025" +
-      ".holdfast.v1.WaitStepR\005steps\022(\n\005stamp\030\004 " +
-      "\001(\0132\022.holdfast.v1.StampR\005stamp\0221\n\007cluste" +
-      "r\030\005 \001(\0132\027.holdfast.v1.ClusterRefR\007cluste" +
-      "r\"\237\002\n\010WaitStep\022\032\n\010distance\030\001 \001(\rR\010distan" +
-      "ce\022.\n\007blocker\030\002 \001(\0132\024.holdfast.v1.Blocke" +
-      "rR\007blocker\022+\n\003age\030\003 \001(\0132\031.google.protobu" +
-      "f.DurationR\003age\022)\n\020session_metadata\030\004 \001(" +
-      "\tR\017sessionMetadata\022G\n\022session_expires_in" +
-      "\030\005 \001(\0132\031.google.protobuf.DurationR\020sessi" +
-      "onExpiresIn\022&\n\017session_at_risk\030\006 \001(\010R\rse" +
-      "ssionAtRisk*\273\002\n\rLockEventKind\022\037\n\033LOCK_EV" +
-      "ENT_KIND_UNSPECIFIED\020\000\022\034\n\030LOCK_EVENT_KIN" +
-      "D_PROGRESS\020\001\022\033\n\027LOCK_EVENT_KIND_GRANTED\020" +
-      "\002\022\032\n\026LOCK_EVENT_KIND_QUEUED\020\003\022\034\n\030LOCK_EV" +
-      "ENT_KIND_RELEASED\020\004\022\033\n\027LOCK_EVENT_KIND_E" +
-      "XPIRED\020\005\022\033\n\027LOCK_EVENT_KIND_REVOKED\020\006\022\035\n" +
-      "\031LOCK_EVENT_KIND_CANCELLED\020\007\022\035\n\031LOCK_EVE" +
-      "NT_KIND_CONVERTED\020\010\022\034\n\030LOCK_EVENT_KIND_D" +
-      "EADLOCK\020\t2\335\005\n\013LockService\022D\n\007Execute\022\033.h" +
-      "oldfast.v1.ExecuteRequest\032\034.holdfast.v1." +
-      "ExecuteResponse\022D\n\007Acquire\022\033.holdfast.v1" +
-      ".AcquireRequest\032\034.holdfast.v1.AcquireRes" +
-      "ponse\022D\n\007Release\022\033.holdfast.v1.ReleaseRe" +
-      "quest\032\034.holdfast.v1.ReleaseResponse\022D\n\007C" +
-      "onvert\022\033.holdfast.v1.ConvertRequest\032\034.ho" +
-      "ldfast.v1.ConvertResponse\022>\n\005Renew\022\031.hol" +
-      "dfast.v1.RenewRequest\032\032.holdfast.v1.Rene" +
-      "wResponse\022A\n\006Cancel\022\032.holdfast.v1.Cancel" +
-      "Request\032\033.holdfast.v1.CancelResponse\022D\n\007" +
-      "GetLock\022\033.holdfast.v1.GetLockRequest\032\034.h" +
-      "oldfast.v1.GetLockResponse\022J\n\tListLocks\022" +
-      "\035.holdfast.v1.ListLocksRequest\032\036.holdfas" +
-      "t.v1.ListLocksResponse\022O\n\nWatchLocks\022\036.h" +
-      "oldfast.v1.WatchLocksRequest\032\037.holdfast." +
-      "v1.WatchLocksResponse0\001\022P\n\013ExplainWait\022\037" +
-      ".holdfast.v1.ExplainWaitRequest\032 .holdfa" +
-      "st.v1.ExplainWaitResponseB\267\001\n\031dev.holdfa" +
-      "st.internal.genB\tLockProtoZDgithub.com/h" +
-      "oldfast-dev/holdfast/proto/gen/go/holdfa" +
-      "st/v1;holdfastv1\242\002\003HXX\252\002\013Holdfast.V1\312\002\013H" +
-      "oldfast\\V1\342\002\027Holdfast\\V1\\GPBMetadata\352\002\014H" +
-      "oldfast::V1b\006proto3"
+      "r\"\235\001\n\016ReleaseRequest\022\031\n\010grant_id\030\001 \001(\003R\007" +
+      "grantId\022\035\n\nsession_id\030\002 \001(\004R\tsessionId\022\035" +
+      "\n\nrequest_id\030\003 \001(\004R\trequestId\022\024\n\005acked\030\004" +
+      " \001(\004R\005acked\022\034\n\tnamespace\030\005 \001(\tR\tnamespac" +
+      "e\"\245\001\n\017ReleaseResponse\022\024\n\005depth\030\001 \001(\rR\005de" +
+      "pth\022(\n\005stamp\030\002 \001(\0132\022.holdfast.v1.StampR\005" +
+      "stamp\022\037\n\013first_index\030\003 \001(\004R\nfirstIndex\0221" +
+      "\n\007cluster\030\004 \001(\0132\027.holdfast.v1.ClusterRef" +
+      "R\007cluster\"\246\003\n\016ConvertRequest\022\031\n\010grant_id" +
+      "\030\001 \001(\003R\007grantId\022\022\n\004name\030\002 \001(\tR\004name\022%\n\004m" +
+      "ode\030\003 \001(\0162\021.holdfast.v1.ModeR\004mode\022\022\n\004dr" +
+      "op\030\004 \001(\010R\004drop\022-\n\004wait\030\005 \001(\0132\031.google.pr" +
+      "otobuf.DurationR\004wait\022\035\n\nsession_id\030\006 \001(" +
+      "\004R\tsessionId\022\035\n\nrequest_id\030\007 \001(\004R\treques" +
+      "tId\022\024\n\005acked\030\010 \001(\004R\005acked\022\032\n\010priority\030\t " +
+      "\001(\005R\010priority\022<\n\013on_deadlock\030\n \001(\0162\033.hol" +
+      "dfast.v1.DeadlockActionR\nonDeadlock\022/\n\007p" +
+      "arents\030\013 \003(\0132\025.holdfast.v1.GrantRefR\007par" +
+      "ents\022\034\n\tnamespace\030\014 \001(\tR\tnamespace\"\316\003\n\017C" +
+      "onvertResponse\022.\n\007outcome\030\001 \001(\0162\024.holdfa" +
+      "st.v1.OutcomeR\007outcome\022(\n\005grant\030\002 \001(\0132\022." +
+      "holdfast.v1.GrantR\005grant\022\032\n\010position\030\003 \001" +
+      "(\rR\010position\0220\n\010blockers\030\004 \003(\0132\024.holdfas" +
+      "t.v1.BlockerR\010blockers\022%\n\016blockers_total" +
+      "\030\005 \001(\rR\rblockersTotal\022(\n\005cycle\030\006 \001(\0132\022.h" +
+      "oldfast.v1.CycleR\005cycle\022,\n\005ended\030\007 \001(\0162\026" +
+      ".holdfast.v1.EndReasonR\005ended\022\026\n\006detail\030" +
+      "\010 \001(\tR\006detail\022(\n\005stamp\030\t \001(\0132\022.holdfast." +
+      "v1.StampR\005stamp\022\037\n\013first_index\030\n \001(\004R\nfi" +
+      "rstIndex\0221\n\007cluster\030\013 \001(\0132\027.holdfast.v1." +
+      "ClusterRefR\007cluster\"\233\001\n\014RenewRequest\022\031\n\010" +
+      "grant_id\030\001 \001(\003R\007grantId\022\035\n\nsession_id\030\002 " +
+      "\001(\004R\tsessionId\022\035\n\nrequest_id\030\003 \001(\004R\trequ" +
+      "estId\022\024\n\005acked\030\004 \001(\004R\005acked\022\034\n\tnamespace" +
+      "\030\005 \001(\tR\tnamespace\"\267\001\n\rRenewResponse\022(\n\005g" +
+      "rant\030\001 \001(\0132\022.holdfast.v1.GrantR\005grant\022(\n" +
+      "\005stamp\030\002 \001(\0132\022.holdfast.v1.StampR\005stamp\022" +
+      "\037\n\013first_index\030\003 \001(\004R\nfirstIndex\0221\n\007clus" +
+      "ter\030\004 \001(\0132\027.holdfast.v1.ClusterRefR\007clus" +
+      "ter\"c\n\rCancelRequest\022\035\n\nsession_id\030\001 \001(\004" +
+      "R\tsessionId\022\035\n\nrequest_id\030\002 \001(\004R\trequest" +
+      "Id\022\024\n\005acked\030\003 \001(\004R\005acked\"\300\002\n\016CancelRespo" +
+      "nse\022.\n\007outcome\030\001 \001(\0162\024.holdfast.v1.Outco" +
+      "meR\007outcome\022(\n\005grant\030\002 \001(\0132\022.holdfast.v1" +
+      ".GrantR\005grant\022(\n\005cycle\030\003 \001(\0132\022.holdfast." +
+      "v1.CycleR\005cycle\022,\n\005ended\030\004 \001(\0162\026.holdfas" +
+      "t.v1.EndReasonR\005ended\022(\n\005stamp\030\005 \001(\0132\022.h" +
+      "oldfast.v1.StampR\005stamp\022\037\n\013first_index\030\006" +
+      " \001(\004R\nfirstIndex\0221\n\007cluster\030\007 \001(\0132\027.hold" +
+      "fast.v1.ClusterRefR\007cluster\"X\n\016GetLockRe" +
+      "quest\022\022\n\004name\030\001 \001(\tR\004name\022\034\n\tnamespace\030\002" +
+      " \001(\tR\tnamespace\022\024\n\005stale\030\003 \001(\010R\005stale\"\225\001" +
+      "\n\017GetLockResponse\022%\n\004lock\030\001 \001(\0132\021.holdfa" +
+      "st.v1.LockR\004lock\022(\n\005stamp\030\002 \001(\0132\022.holdfa" +
+      "st.v1.StampR\005stamp\0221\n\007cluster\030\003 \001(\0132\027.ho" +
+      "ldfast.v1.ClusterRefR\007cluster\"\232\001\n\020ListLo" +
+      "cksRequest\022\026\n\006prefix\030\001 \001(\tR\006prefix\022\034\n\tna" +
+      "mespace\030\002 \001(\tR\tnamespace\022\033\n\tpage_size\030\003 " +
+      "\001(\rR\010pageSize\022\035\n\npage_token\030\004 \001(\tR\tpageT" +
+      "oken\022\024\n\005stale\030\005 \001(\010R\005stale\"\301\001\n\021ListLocks" +
+      "Response\022\'\n\005locks\030\001 \003(\0132\021.holdfast.v1.Lo" +
+      "ckR\005locks\022&\n\017next_page_token\030\002 \001(\tR\rnext" +
+      "PageToken\022(\n\005stamp\030\003 \001(\0132\022.holdfast.v1.S" +
+      "tampR\005stamp\0221\n\007cluster\030\004 \001(\0132\027.holdfast." +
+      "v1.ClusterRefR\007cluster\"\356\001\n\004Lock\022\022\n\004name\030" +
+      "\001 \001(\tR\004name\022-\n\007holders\030\002 \003(\0132\023.holdfast." +
+      "v1.HolderR\007holders\022#\n\rholders_total\030\003 \001(" +
+      "\rR\014holdersTotal\022-\n\007waiters\030\004 \003(\0132\023.holdf" +
+      "ast.v1.WaiterR\007waiters\022#\n\rwaiters_total\030" +
+      "\005 \001(\rR\014waitersTotal\022*\n\006ghosts\030\006 \003(\0132\022.ho" +
+      "ldfast.v1.GhostR\006ghosts\"\306\002\n\006Holder\022\035\n\nse" +
+      "ssion_id\030\001 \001(\004R\tsessionId\022\024\n\005owner\030\002 \001(\t" +
+      "R\005owner\022%\n\004mode\030\003 \001(\0162\021.holdfast.v1.Mode" +
+      "R\004mode\022\030\n\007implied\030\004 \001(\010R\007implied\022(\n\005gran" +
+      "t\030\005 \001(\0132\022.holdfast.v1.GrantR\005grant\022\032\n\010me" +
+      "tadata\030\006 \001(\tR\010metadata\022+\n\003age\030\007 \001(\0132\031.go" +
+      "ogle.protobuf.DurationR\003age\022)\n\020session_m" +
+      "etadata\030\010 \001(\tR\017sessionMetadata\022(\n\020parent" +
+      "_grant_ids\030\t \003(\003R\016parentGrantIds\"\204\003\n\006Wai" +
+      "ter\022\035\n\nsession_id\030\001 \001(\004R\tsessionId\022\024\n\005ow" +
+      "ner\030\002 \001(\tR\005owner\022\035\n\nrequest_id\030\003 \001(\004R\tre" +
+      "questId\022%\n\004mode\030\004 \001(\0162\021.holdfast.v1.Mode" +
+      "R\004mode\022*\n\006claims\030\005 \003(\0132\022.holdfast.v1.Cla" +
+      "imR\006claims\022\032\n\010position\030\006 \001(\rR\010position\022\032" +
+      "\n\010priority\030\007 \001(\005R\010priority\022+\n\003age\030\010 \001(\0132" +
+      "\031.google.protobuf.DurationR\003age\0226\n\twait_" +
+      "left\030\t \001(\0132\031.google.protobuf.DurationR\010w" +
+      "aitLeft\022\032\n\010metadata\030\n \001(\tR\010metadata\022\032\n\010c" +
+      "onverts\030\013 \001(\003R\010converts\"\203\001\n\005Ghost\022\031\n\010gra" +
+      "nt_id\030\001 \001(\003R\007grantId\022%\n\004mode\030\002 \001(\0162\021.hol" +
+      "dfast.v1.ModeR\004mode\0228\n\nexpires_in\030\003 \001(\0132" +
+      "\031.google.protobuf.DurationR\texpiresIn\"a\n" +
+      "\021WatchLocksRequest\022\026\n\006prefix\030\001 \001(\tR\006pref" +
+      "ix\022\034\n\tnamespace\030\002 \001(\tR\tnamespace\022\026\n\006curs" +
+      "or\030\003 \001(\tR\006cursor\"\264\004\n\022WatchLocksResponse\022" +
+      ".\n\004kind\030\001 \001(\0162\032.holdfast.v1.LockEventKin" +
+      "dR\004kind\022*\n\006claims\030\002 \003(\0132\022.holdfast.v1.Cl" +
+      "aimR\006claims\022\035\n\nsession_id\030\003 \001(\004R\tsession" +
+      "Id\022\024\n\005owner\030\004 \001(\tR\005owner\022\035\n\nrequest_id\030\005" +
+      " \001(\004R\trequestId\022\031\n\010grant_id\030\006 \001(\003R\007grant" +
+      "Id\022\024\n\005token\030\007 \001(\003R\005token\022.\n\007outcome\030\010 \001(" +
+      "\0162\024.holdfast.v1.OutcomeR\007outcome\022,\n\005ende" +
+      "d\030\t \001(\0162\026.holdfast.v1.EndReasonR\005ended\022(" +
+      "\n\005cycle\030\n \001(\0132\022.holdfast.v1.CycleR\005cycle" +
+      "\022\026\n\006detail\030\013 \001(\tR\006detail\022(\n\005stamp\030\014 \001(\0132" +
+      "\022.holdfast.v1.StampR\005stamp\022\026\n\006cursor\030\r \001" +
+      "(\tR\006cursor\0221\n\007cluster\030\016 \001(\0132\027.holdfast.v" +
+      "1.ClusterRefR\007cluster\022(\n\020parent_grant_id" +
+      "s\030\017 \003(\003R\016parentGrantIds\"\232\001\n\022ExplainWaitR" +
+      "equest\022\035\n\nsession_id\030\001 \001(\004R\tsessionId\022\035\n" +
+      "\nrequest_id\030\002 \001(\004R\trequestId\022\022\n\004name\030\003 \001" +
+      "(\tR\004name\022\034\n\tnamespace\030\004 \001(\tR\tnamespace\022\024" +
+      "\n\005stale\030\005 \001(\010R\005stale\"\346\001\n\023ExplainWaitResp" +
+      "onse\022\030\n\007waiting\030\001 \001(\010R\007waiting\022+\n\006waiter" +
+      "\030\002 \001(\0132\023.holdfast.v1.WaiterR\006waiter\022+\n\005s" +
+      "teps\030\003 \003(\0132\025.holdfast.v1.WaitStepR\005steps" +
+      "\022(\n\005stamp\030\004 \001(\0132\022.holdfast.v1.StampR\005sta" +
+      "mp\0221\n\007cluster\030\005 \001(\0132\027.holdfast.v1.Cluste" +
+      "rRefR\007cluster\"\237\002\n\010WaitStep\022\032\n\010distance\030\001" +
+      " \001(\rR\010distance\022.\n\007blocker\030\002 \001(\0132\024.holdfa" +
+      "st.v1.BlockerR\007blocker\022+\n\003age\030\003 \001(\0132\031.go" +
+      "ogle.protobuf.DurationR\003age\022)\n\020session_m" +
+      "etadata\030\004 \001(\tR\017sessionMetadata\022G\n\022sessio" +
+      "n_expires_in\030\005 \001(\0132\031.google.protobuf.Dur" +
+      "ationR\020sessionExpiresIn\022&\n\017session_at_ri" +
+      "sk\030\006 \001(\010R\rsessionAtRisk*\273\002\n\rLockEventKin" +
+      "d\022\037\n\033LOCK_EVENT_KIND_UNSPECIFIED\020\000\022\034\n\030LO" +
+      "CK_EVENT_KIND_PROGRESS\020\001\022\033\n\027LOCK_EVENT_K" +
+      "IND_GRANTED\020\002\022\032\n\026LOCK_EVENT_KIND_QUEUED\020" +
+      "\003\022\034\n\030LOCK_EVENT_KIND_RELEASED\020\004\022\033\n\027LOCK_" +
+      "EVENT_KIND_EXPIRED\020\005\022\033\n\027LOCK_EVENT_KIND_" +
+      "REVOKED\020\006\022\035\n\031LOCK_EVENT_KIND_CANCELLED\020\007" +
+      "\022\035\n\031LOCK_EVENT_KIND_CONVERTED\020\010\022\034\n\030LOCK_" +
+      "EVENT_KIND_DEADLOCK\020\t2\335\005\n\013LockService\022D\n" +
+      "\007Execute\022\033.holdfast.v1.ExecuteRequest\032\034." +
+      "holdfast.v1.ExecuteResponse\022D\n\007Acquire\022\033" +
+      ".holdfast.v1.AcquireRequest\032\034.holdfast.v" +
+      "1.AcquireResponse\022D\n\007Release\022\033.holdfast." +
+      "v1.ReleaseRequest\032\034.holdfast.v1.ReleaseR" +
+      "esponse\022D\n\007Convert\022\033.holdfast.v1.Convert" +
+      "Request\032\034.holdfast.v1.ConvertResponse\022>\n" +
+      "\005Renew\022\031.holdfast.v1.RenewRequest\032\032.hold" +
+      "fast.v1.RenewResponse\022A\n\006Cancel\022\032.holdfa" +
+      "st.v1.CancelRequest\032\033.holdfast.v1.Cancel" +
+      "Response\022D\n\007GetLock\022\033.holdfast.v1.GetLoc" +
+      "kRequest\032\034.holdfast.v1.GetLockResponse\022J" +
+      "\n\tListLocks\022\035.holdfast.v1.ListLocksReque" +
+      "st\032\036.holdfast.v1.ListLocksResponse\022O\n\nWa" +
+      "tchLocks\022\036.holdfast.v1.WatchLocksRequest" +
+      "\032\037.holdfast.v1.WatchLocksResponse0\001\022P\n\013E" +
+      "xplainWait\022\037.holdfast.v1.ExplainWaitRequ" +
+      "est\032 .holdfast.v1.ExplainWaitResponseB\267\001" +
+      "\n\031dev.holdfast.internal.genB\tLockProtoZD" +
+      "github.com/holdfast-dev/holdfast/proto/g" +
+      "en/go/holdfast/v1;holdfastv1\242\002\003HXX\252\002\013Hol" +
+      "dfast.V1\312\002\013Holdfast\\V1\342\002\027Holdfast\\V1\\GPB" +
+      "Metadata\352\002\014Holdfast::V1b\006proto3"
     };
     descriptor = com.google.protobuf.Descriptors.FileDescriptor
       .internalBuildGeneratedFileFrom(descriptorData,
@@ -47718,7 +48272,7 @@ public final class LockProto {
     internal_static_holdfast_v1_ReleaseRequest_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_ReleaseRequest_descriptor,
-        new java.lang.String[] { "GrantId", "SessionId", "RequestId", "Acked", });
+        new java.lang.String[] { "GrantId", "SessionId", "RequestId", "Acked", "Namespace", });
     internal_static_holdfast_v1_ReleaseResponse_descriptor =
       getDescriptor().getMessageTypes().get(8);
     internal_static_holdfast_v1_ReleaseResponse_fieldAccessorTable = new
@@ -47730,7 +48284,7 @@ public final class LockProto {
     internal_static_holdfast_v1_ConvertRequest_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_ConvertRequest_descriptor,
-        new java.lang.String[] { "GrantId", "Name", "Mode", "Drop", "Wait", "SessionId", "RequestId", "Acked", "Priority", "OnDeadlock", "Parents", });
+        new java.lang.String[] { "GrantId", "Name", "Mode", "Drop", "Wait", "SessionId", "RequestId", "Acked", "Priority", "OnDeadlock", "Parents", "Namespace", });
     internal_static_holdfast_v1_ConvertResponse_descriptor =
       getDescriptor().getMessageTypes().get(10);
     internal_static_holdfast_v1_ConvertResponse_fieldAccessorTable = new
@@ -47742,7 +48296,7 @@ public final class LockProto {
     internal_static_holdfast_v1_RenewRequest_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_RenewRequest_descriptor,
-        new java.lang.String[] { "GrantId", "SessionId", "RequestId", "Acked", });
+        new java.lang.String[] { "GrantId", "SessionId", "RequestId", "Acked", "Namespace", });
     internal_static_holdfast_v1_RenewResponse_descriptor =
       getDescriptor().getMessageTypes().get(12);
     internal_static_holdfast_v1_RenewResponse_fieldAccessorTable = new

@@ -1432,7 +1432,7 @@ public final class SessionProto {
 
     /**
      * <pre>
-     * Id of the session.
+     * ID of the session: an unpredictable number below 2^63 (HF-2.1).
      * </pre>
      *
      * <code>uint64 session_id = 1 [json_name = "sessionId"];</code>
@@ -1592,7 +1592,7 @@ public final class SessionProto {
     private long sessionId_ = 0L;
     /**
      * <pre>
-     * Id of the session.
+     * ID of the session: an unpredictable number below 2^63 (HF-2.1).
      * </pre>
      *
      * <code>uint64 session_id = 1 [json_name = "sessionId"];</code>
@@ -2247,7 +2247,7 @@ public final class SessionProto {
       private long sessionId_ ;
       /**
        * <pre>
-       * Id of the session.
+       * ID of the session: an unpredictable number below 2^63 (HF-2.1).
        * </pre>
        *
        * <code>uint64 session_id = 1 [json_name = "sessionId"];</code>
@@ -2259,7 +2259,7 @@ public final class SessionProto {
       }
       /**
        * <pre>
-       * Id of the session.
+       * ID of the session: an unpredictable number below 2^63 (HF-2.1).
        * </pre>
        *
        * <code>uint64 session_id = 1 [json_name = "sessionId"];</code>
@@ -2275,7 +2275,7 @@ public final class SessionProto {
       }
       /**
        * <pre>
-       * Id of the session.
+       * ID of the session: an unpredictable number below 2^63 (HF-2.1).
        * </pre>
        *
        * <code>uint64 session_id = 1 [json_name = "sessionId"];</code>
