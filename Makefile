@@ -57,7 +57,7 @@ test-only: chaos-build unit ## The tests of `make test`, without its linters and
 
 # The check of Java's package compiles against a repository of its own, after which the testee would have all compiled once more.
 .PHONY: test-sdks
-test-sdks: python-docs python-test python-package ts-test java-testee java-test conformance-core ## Tests of the four SDKs, and the core cases of the conformance suite.
+test-sdks: python-docs python-test python-package ts-test java-testee java-test conformance-core openapi-test ## Tests of the four SDKs and the OpenAPI document, and the core conformance cases.
 
 .PHONY: setup
 setup: ## Build buf, and fetch meanwhile what the other languages need.
@@ -284,6 +284,7 @@ python-test: build python-setup ## Tests of the Python SDK, most of them against
 python-lint: python-setup $(BUF) ## ruff and mypy on the Python SDK; its generated messages are up to date.
 	cd sdk-python && .venv/bin/ruff check . && .venv/bin/ruff check --config pyproject.toml --ignore T20 ../examples && \
 	.venv/bin/ruff check --config pyproject.toml --extend-exclude gen ../conformance/testees/python && \
+	.venv/bin/ruff check --config pyproject.toml ../conformance/openapi && \
 	.venv/bin/ruff format --check src && .venv/bin/mypy && .venv/bin/mypy tests/types_public.py
 	@before=$$(mktemp -d) && trap "rm -rf $$before" EXIT && \
 	cp -r --parents $(PYTHON_GENERATED) $$before && $(MAKE) --no-print-directory python-generate && \
@@ -496,8 +497,18 @@ generate: $(BUF) plugins ## Regenerate all that is generated: Go code, OpenAPI, 
 .PHONY: openapi
 openapi: $(BUF) .bin/protoc-gen-connect-openapi ## Regenerate docs/openapi from the public services.
 	$(BUF) generate --template buf.gen.openapi.yaml
-	@# The plugin calls a header required that every call may leave out.
-	@sed -i '/name: Connect-Protocol-Version/,/schema:/ s/required: true/required: false/' docs/openapi/*.yaml
+	$(TOOL)/project run ./openapi $(ROOT)/docs/openapi/holdfast.v1.yaml $(ROOT)/proto/openapi.patch.yaml
+
+OPENAPI_VENV := .cache/openapi-venv
+
+.PHONY: openapi-test
+openapi-test: build $(OPENAPI_VENV)/ready ## Validate real responses against docs/openapi with Schemathesis.
+	cd $(OPENAPI_VENV) && bin/python -B -m pytest -q -p no:cacheprovider $(ROOT)/conformance/openapi
+
+$(OPENAPI_VENV)/ready: conformance/openapi/requirements.txt
+	$(PYTHON) -m venv $(OPENAPI_VENV)
+	$(OPENAPI_VENV)/bin/pip install --quiet --disable-pip-version-check -r $<
+	@touch $@
 
 GENERATED := proto/gen server/internal/shapebench/shapepb docs/openapi docs/errors.md
 

@@ -1,0 +1,176 @@
+"""Validates the OpenAPI document against real servers. Run with `make openapi-test`.
+
+Generated requests cannot guess a session ID, so they mostly cover errors. A scripted scenario
+gets a successful response from every operation and checks which request fields are required.
+"""
+
+import contextlib
+import re
+import subprocess
+from pathlib import Path
+
+import jsonschema_rs
+import pytest
+import requests
+import schemathesis
+from hypothesis import HealthCheck, Phase, given, settings
+from schemathesis.specs.openapi.checks import content_type_conformance, response_schema_conformance
+
+ROOT = Path(__file__).parents[2]
+SCHEMA = schemathesis.openapi.from_path(ROOT / "docs/openapi/holdfast.v1.yaml")
+DOCUMENT = SCHEMA.raw_schema
+PATHS = {path.rsplit("/", 1)[1]: path for path in DOCUMENT["paths"]}
+
+
+class Api:
+    """An HTTP client that validates every response."""
+
+    def __init__(self, url, http):
+        self.url, self.http = url, http
+        self.succeeded = set()
+
+    def send(self, case, timeout_ms):
+        """Send a case. The server ends waits and long polls after `timeout_ms`."""
+        case.headers["Connect-Timeout-Ms"] = str(timeout_ms)
+        response = case.call(base_url=self.url, session=self.http, timeout=30)
+        case.validate_response(
+            response, checks=[content_type_conformance, response_schema_conformance]
+        )
+        assert response.status_code != 500, response.text
+        return response.json()
+
+    def post(self, method, body):
+        """Return the response to a request, which may be an error."""
+        case = SCHEMA[PATHS[method]]["POST"].Case(body=body, media_type="application/json")
+        return self.send(case, 20_000)
+
+    def call(self, method, required=None, **optional):
+        """Make a call that must succeed. Without any one of `required`, it must be invalid."""
+        content = DOCUMENT["paths"][PATHS[method]]["post"]["requestBody"]["content"]
+        validator = jsonschema_rs.Draft202012Validator(
+            {**content["application/json"]["schema"], "components": DOCUMENT["components"]},
+            validate_formats=True,
+        )
+        required = required or {}
+        body = required | optional
+        validator.validate(required)
+        validator.validate(body)
+        for field in required:
+            partial = {key: value for key, value in body.items() if key != field}
+            assert not validator.is_valid(partial), f"{method}: {field} is not marked required"
+            assert self.post(method, partial).get("code") == "invalid_argument", (method, field)
+        response = self.post(method, body)
+        assert "code" not in response, response
+        self.succeeded.add(method)
+        return response
+
+
+@contextlib.contextmanager
+def cluster(nodes):
+    """Run a temporary cluster and yield a client of its first node."""
+    command = [ROOT / "bin/holdfast", "dev", "--temporary", "--until-stdin-ends"]
+    command += ["--client-port=0", f"--nodes={nodes}"]
+    process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    try:
+        rows = (re.match(r"n1\s.*?(http://\S+)", line) for line in process.stdout)
+        row = next(filter(None, rows), None)
+        assert row, "holdfast dev did not start"
+        with requests.Session() as http:
+            http.trust_env = False  # no proxy
+            yield Api(row[1], http)
+    finally:
+        process.communicate(timeout=60)
+
+
+@pytest.fixture(scope="module")
+def single_node():
+    with cluster(1) as api:
+        yield api
+
+
+def test_document_is_valid():
+    SCHEMA.validate()
+    for name, schema in DOCUMENT["components"]["schemas"].items():
+        assert set(schema.get("required", [])) <= set(schema.get("properties", [])), name
+
+
+@pytest.mark.parametrize("mode", schemathesis.GenerationMode, ids=lambda mode: mode.value)
+@pytest.mark.parametrize("method", PATHS)
+def test_generated_requests(single_node, method, mode):
+    @settings(
+        max_examples=20,
+        derandomize=True,
+        deadline=None,
+        phases=[Phase.generate],
+        suppress_health_check=list(HealthCheck),
+    )
+    @given(SCHEMA[PATHS[method]]["POST"].as_strategy(generation_mode=mode))
+    def check(case):
+        if isinstance(case.body, dict) and "peerAddress" in case.body:
+            case.body["peerAddress"] = "127.0.0.1:1"  # the server dials this address
+        single_node.send(case, timeout_ms=250)
+
+    check()
+
+
+def test_every_operation_succeeds():
+    with cluster(3) as api:
+        use_grants(api)
+        use_sessions(api)
+        change_members(api)
+    assert api.succeeded == set(PATHS), "add new operations to this test"
+
+
+def use_grants(api):
+    def acquire(required, **optional):
+        response = api.call("Acquire", required, ttl="600s", **optional)
+        return {"grantId": response["grant"]["id"], "sessionId": response["sessionId"]}
+
+    claims = {"claims": [{"name": "a/1"}, {"name": "a/2"}]}
+    grant = acquire(claims, lease="600.5s", nonce="n")
+    assert api.call("Acquire", {"name": "a"})["blockers"]
+    assert api.call("Acquire", {"name": "a"}, wait="0.01s")["outcome"].endswith("LIMIT_REACHED")
+    api.call("Renew", grant)
+    api.call("Convert", grant | {"drop": True, "name": "a/2"})
+    api.call("Convert", grant | {"mode": "MODE_SHARED"})
+    nested = acquire({"name": "a/1"}, parents=[grant], lockDelay="60s")
+    assert api.call("ListLocks")["locks"]
+    api.call("RevokeGrant", {"grantId": nested["grantId"]})
+    assert api.call("GetLock", {"name": "a/1"})["lock"]["ghosts"]
+    api.call("GetLock", {"name": "free"})
+    api.call("Release", grant)
+    assert acquire(claims, lease="600.5s", nonce="n") == grant  # the replay of an ended grant
+    assert api.post("Release", grant)["code"] == "failed_precondition"
+
+
+def use_sessions(api):
+    a, b = ({"sessionId": api.call("OpenSession", ttl="600s")["sessionId"]} for _ in range(2))
+    api.call("Acquire", {"name": "right"}, **b)
+    operations = [
+        {"acquire": {"name": "left"}},
+        {"acquire": {"name": "right", "wait": "600s", "requestId": "1"}},
+        {"release": {"grantId": "999"}},
+    ]
+    results = api.call("Execute", a | {"operations": operations})["results"]
+    assert [list(result) for result in results] == [["acquire"], ["acquire"], ["error"]]
+    assert api.call("GetLock", {"name": "right"})["lock"]["waiters"]
+    assert api.call("ExplainWait", {"name": "right"})["steps"]
+    assert api.call("ExplainWait", a | {"requestId": "1"})["steps"]
+    assert api.call("Acquire", {"name": "left"}, wait="10s", **b)["cycle"]
+    assert api.call("ListDeadlocks")["deadlocks"]
+    assert api.call("ListSessions", pageSize=1)["nextPageToken"]
+    api.call("Cancel", a | {"requestId": "1"})
+    api.call("RenewSession", a)
+    api.call("CloseSession", a)
+    api.call("RevokeSession", b)
+
+
+def change_members(api):
+    status = api.call("GetStatus")
+    in_use = (status["nodeId"], status["leaderId"])
+    member = next(m for m in status["members"] if m["nodeId"] not in in_use)
+    node = {"nodeId": member["nodeId"]}
+    api.call("AddMember", node | {"peerAddress": member["peerAddress"]})
+    api.call("PromoteMember", node)
+    api.call("RemoveMember", node)
+    api.call("TransferLeadership")
