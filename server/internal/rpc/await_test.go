@@ -29,7 +29,9 @@ func (f *follower) cleaned() *[]string {
 				}}
 			}
 			*said = append(*said, what)
-			response.Replies = append(response.Replies, &peerv1.Reply{Reply: &peerv1.Reply_Operation{Operation: result}})
+			response.Replies = append(response.Replies, &peerv1.Reply{
+				Reply: &peerv1.Reply_Operation{Operation: result}, AbandonedSessionId: 9,
+			})
 		}
 		return response, nil
 	}

@@ -259,7 +259,7 @@ func (c codes) Called(_, code string, _ time.Duration) { c.of[code]++ }
 func TestPanic(t *testing.T) {
 	server := unreachableServer(t)
 	client := holdfastv1connect.NewLockServiceClient(server.Client(), server.URL)
-	_, err := client.Release(t.Context(), &v1.ReleaseRequest{GrantId: 1})
+	_, err := client.Release(t.Context(), &v1.ReleaseRequest{GrantId: 1, SessionId: 1})
 	if got := detailOf(t, err); connect.CodeOf(err) != connect.CodeInternal ||
 		got.GetReason() != v1.ErrorReason_ERROR_REASON_INTERNAL || strings.Contains(err.Error(), "command") {
 		t.Errorf("got %v", err)
@@ -274,7 +274,7 @@ func TestNoCompression(t *testing.T) {
 		"grpc-encoding":    {connect.WithSendGzip(), connect.WithGRPCWeb()},
 	} {
 		client := holdfastv1connect.NewLockServiceClient(server.Client(), server.URL, options...)
-		_, err := client.Release(t.Context(), &v1.ReleaseRequest{GrantId: 1})
+		_, err := client.Release(t.Context(), &v1.ReleaseRequest{GrantId: 1, SessionId: 1})
 		want := header + ` "gzip" is not unpacked here (hint: send the body as it is)`
 		if connect.CodeOf(err) != connect.CodeUnimplemented || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v", header, err)

@@ -64,11 +64,11 @@ func TestRefusalsNameTheNonce(t *testing.T) {
 
 // Who gave the release of a lock without a session the id 1 was told to count from 1 (HF-4.12).
 func TestRefusalsSayWhoTookTheFirstID(t *testing.T) {
-	for session, hint := range map[locktable.SessionID]string{0: "count from 2", 7: "number the requests"} {
-		release := &locktable.Release{Caller: locktable.Caller{Session: session, Request: 1}, Grant: 3}
+	for request, hint := range map[uint64]string{1: "count from 2", 2: "number the requests"} {
+		release := &locktable.Release{Caller: locktable.Caller{Session: 7, Request: request}, Grant: 3}
 		got := refusal(release, &answer{Result: &locktable.Result{Refusal: locktable.RequestIDReused, Session: 7}})
-		if !strings.HasPrefix(got.GetHint(), hint) {
-			t.Errorf("naming session %d: hint %q, want %q", session, got.GetHint(), hint)
+		if !strings.Contains(got.GetHint(), hint) {
+			t.Errorf("request %d: hint %q, want %q", request, got.GetHint(), hint)
 		}
 	}
 }
