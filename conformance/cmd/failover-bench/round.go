@@ -77,7 +77,7 @@ func (r *round) run(ctx context.Context, results samples) (time.Duration, error)
 	elected := time.Now()
 	r.acquireAll(ctx, idleClient, "free")
 	r.acquireAll(ctx, newClient, "free")
-	_, err = locks.Release(ctx, &v1.ReleaseRequest{GrantId: held.GetGrant().GetId()})
+	_, err = locks.Release(ctx, &v1.ReleaseRequest{GrantId: held.GetGrant().GetId(), SessionId: held.GetSessionId()})
 	r.check(err)
 
 	for _, p := range r.probes {

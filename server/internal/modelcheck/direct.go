@@ -113,6 +113,10 @@ func (g *generator) ring(n int) {
 		}
 		second = append(second, g.take(o, 60_000, wanted...))
 	}
+	if g.chance(25) { // in one batch, because other commands and expiry break most long rings before they close
+		g.script = append(g.script, append(first, g.shuffled(second)...))
+		return
+	}
 	g.say(first...)
 	g.say(g.shuffled(second)...)
 }

@@ -12,6 +12,8 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/proposer"
 )
 
 // cleaned has the leader note what it is told about acquires whose callers have gone. All of them were granted.
@@ -154,4 +156,25 @@ func TestAWaitGoesOnToTheNextLeader(t *testing.T) {
 			t.Errorf("after %v: %v", took, err)
 		}
 	})
+}
+
+// HF-4.12: the node learns the session of an abandoned grant from the lock table, so that it can release the grant.
+func TestAbandonedGrantIsReleased(t *testing.T) {
+	table := locktable.New()
+	apply := func(commands ...locktable.Command) []locktable.Result {
+		return table.Apply(locktable.Batch{Index: table.Index() + 1, Commands: commands}).Results
+	}
+	acquire := &locktable.Acquire{
+		Namespace: "default", Nonce: "n", TTL: 30_000, Claims: []locktable.Claim{{Name: "a", Mode: locktable.X}},
+	}
+	if got := apply(acquire)[0].Outcome; got != locktable.Granted {
+		t.Fatal(got)
+	}
+	f := &follower{submit: func(_ context.Context, b proposer.Batch) (proposer.Answer, error) {
+		return proposer.Answer{Results: apply(b.Commands...)}, nil
+	}}
+	f.leads.Store(true)
+	if done := f.services().tryAbandon(t.Context(), acquire, true); !done || table.Status().Grants != 0 {
+		t.Errorf("done: %v; state:\n%s", done, table.Dump())
+	}
 }
