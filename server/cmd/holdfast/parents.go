@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"os"
 	"strconv"
 	"strings"
@@ -20,8 +19,8 @@ func (f *acquireFlags) readParents() error {
 		return nil
 	}
 	for item := range strings.SplitSeq(list, ",") {
-		var parent holdfast.GrantRef
-		if _, err := fmt.Sscanf(item, "%d-%d", &parent.GrantID, &parent.SessionID); err != nil {
+		parent, err := holdfast.ParseGrantRef(item)
+		if err != nil {
 			return usageError("'holdfast lock' sets this variable for its command; unset it or pass --no-reentry",
 				"%s: %q is not of the form GRANT-SESSION", parentsEnv, item)
 		}
@@ -34,7 +33,7 @@ func (f *acquireFlags) readParents() error {
 func (f *acquireFlags) parentsVariable(h *holdfast.Handle) string {
 	var items []string
 	for _, p := range append(f.parents, holdfast.GrantRef{GrantID: h.GrantID(), SessionID: h.SessionID()}) {
-		items = append(items, fmt.Sprintf("%d-%d", p.GrantID, p.SessionID))
+		items = append(items, p.String())
 	}
 	return parentsEnv + "=" + strings.Join(items, ",")
 }

@@ -1,6 +1,7 @@
 package serve_test
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"testing"
@@ -42,7 +43,7 @@ func testFailOverDuringAWait(t *testing.T, end func(*holdfasttest.Server)) {
 				t.Errorf("%s: %v, %v", r.GetMetadata(), got, err)
 				return
 			}
-			release := &v1.ReleaseRequest{GrantId: got.GetGrant().GetId(), SessionId: r.GetSessionId()}
+			release := &v1.ReleaseRequest{GrantId: got.GetGrant().GetId(), SessionId: cmp.Or(r.GetSessionId(), got.GetSessionId())}
 			if _, err := c.Release(t.Context(), release); err != nil {
 				t.Errorf("%s: %v", r.GetMetadata(), err)
 			}
