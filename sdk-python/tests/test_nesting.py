@@ -161,6 +161,20 @@ def test_inherited_token_follows_its_parent(client: Client, name: str) -> None:
     eventually(lambda: not client.get_lock(name).holders)
 
 
+def test_child_upgrades_its_parent_without_waiting_for_itself(client: Client, name: str) -> None:
+    def child() -> None:
+        with lock:
+            outer.upgrade(wait=0)
+
+    lock = client.lock(name).shared()
+    with lock as outer:
+        sibling = as_child(lock.acquire)
+        with pytest.raises(holdfast.HeldError):
+            as_child(child)
+        sibling.release()
+        as_child(child)
+
+
 def test_nested_holder_is_not_a_leader(client: Client, name: str) -> None:
     election = client.election(name)
     with election.campaign("first"), client.lock(name, wait=0):

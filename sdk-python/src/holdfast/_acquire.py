@@ -63,7 +63,7 @@ async def _acquire(
     assert own is not None
     given_back = 0
     while True:
-        op = use.op = acquire_op(own, claims, o, use, parents(owner, own, claims))
+        op = use.op = acquire_op(own, claims, o, use, parents(owner._enclosing, own, claims))
         if o.limit is None and face.holds_up(threading.get_ident()):
             op.queued = Latch()
         own.s.batcher.submit(op)

@@ -23,6 +23,7 @@ from ._hold import Use, convert_op, renew_op
 from ._lowering import lowers, raises
 from ._options import Options
 from ._outcome import describe
+from ._scope import current_caller, enclosing, parents
 from ._session import Session
 from ._types import Mode
 
@@ -150,7 +151,8 @@ async def _convert(
     demand(core, use)
     hold, s = use.hold, use.hold.s
     turn = Latch()
-    op = convert_op(hold, name, mode, o, turn, drop=drop)
+    scopes = parents(enclosing(current_caller()), hold.owner, hold.claims)
+    op = convert_op(hold, name, mode, o, turn, drop=drop, parents=scopes)
     leaving_six = False
     try:
         with s.lock:

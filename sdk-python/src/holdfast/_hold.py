@@ -330,11 +330,13 @@ def convert_op(
     turn: Latch | None,
     *,
     drop: bool = False,
+    parents: Sequence[Hold] = (),
 ) -> Op:
     request = lock_pb.ConvertRequest(
         grant_id=hold.id,
         name=name,
         drop=drop,
+        parents=[lock_pb.GrantRef(grant_id=p.id) for p in parents],
         wait=duration_out(o.wire_wait),
         priority=o.priority,
         on_deadlock=deadlock_action_out(o.on_deadlock),

@@ -145,10 +145,10 @@ def resolve_owner(core: Core, o: Options) -> Owner:
     return owner
 
 
-def parents(owner: Owner, state: _hold.Owner, claims: tuple[Claim, ...]) -> list[Hold]:
-    """Return the grants that an acquire lists as its parents (HF-5.4)."""
+def parents(scopes: tuple[Use, ...], state: _hold.Owner, claims: tuple[Claim, ...]) -> list[Hold]:
+    """Return the grants that a request lists as its parents (HF-5.4)."""
     with state.s.lock:
-        uses = [u for u in owner._enclosing if u.hold.s is state.s and u.active]
+        uses = [u for u in scopes if u.hold.s is state.s and u.active]
         for use in uses:
             use.note_thread()
         holds = dict.fromkeys([use.hold for use in reversed(uses)])
