@@ -17,8 +17,9 @@ import {
   TransferLeadershipRequestSchema,
 } from "./gen/holdfast/v1/cluster_pb.js";
 import type { ReadOptions } from "./options.js";
-import { ADMIN, ADMIN_TIMEOUT, type Call, parseEndpoint, READ } from "./transport.js";
+import { ADMIN, ADMIN_TIMEOUT, type Call, READ } from "./transport.js";
 import type { Deadlock, Status } from "./types.js";
+import { BOOLEAN, checkOptions, checkValue, INTEGER, STRING } from "./validate.js";
 
 /** What operators do. */
 export class Admin {
@@ -65,6 +66,8 @@ export class Admin {
 
   /** Resolved deadlocks, the newest first; the server keeps the last 1000. */
   async deadlocks(most = 100, options: Omit<ReadOptions, "signal"> = {}): Promise<Deadlock[]> {
+    checkValue("most", most, INTEGER);
+    checkOptions(options, { stale: BOOLEAN });
     const request = create(ListDeadlocksRequestSchema, {
       namespace: this.core.config.namespace,
       pageSize: most,
@@ -83,7 +86,8 @@ export class Admin {
     if (endpoint === undefined) {
       return statusIn(await this.#do("status", (s, signal) => s.cluster.getStatus(request, { signal })));
     }
-    const node = core.transport.node(parseEndpoint(endpoint));
+    checkValue("endpoint", endpoint, STRING);
+    const node = core.transport.node(core.baseUrl(endpoint));
     return await core.limited("status", core.config.callTimeoutMs, undefined, async (cut) => {
       const [answer] = await core.transport.attempt(
         node,

@@ -10,15 +10,18 @@ import { ExplainWaitRequestSchema } from "./gen/holdfast/v1/lock_pb.js";
 import { Lock } from "./lock.js";
 import {
   type AcquireOptions,
+  type CampaignOptions,
   type DetachedOptions,
   joined,
   type ListOptions,
+  mode,
   type ReadOptions,
   type WatchOptions,
 } from "./options.js";
 import { Owner } from "./owner.js";
 import * as reads from "./reads.js";
-import { run } from "./scope.js";
+import { run } from "./run.js";
+import * as schemas from "./schemas.js";
 import type {
   Claim,
   DetachedGrant,
@@ -27,6 +30,7 @@ import type {
   LockInfo,
   SessionInfo,
 } from "./types.js";
+import { ARRAY, checkOptions, checkValue, FUNCTION, OBJECT, STRING } from "./validate.js";
 
 /**
  * Talks to one cluster in one namespace. A program needs one.
@@ -46,7 +50,7 @@ export class Client implements AsyncDisposable {
 
   /** Name a lock, exclusive unless `shared` or `mode` say otherwise. */
   lock(name: string, defaults: AcquireOptions = {}): Lock {
-    return new Lock(this.core, [{ name, mode: "exclusive" }], defaults);
+    return new Lock(this.core, [{ name, mode: "exclusive" }], checkOptions(defaults, schemas.ACQUIRE));
   }
 
   /**
@@ -54,23 +58,29 @@ export class Client implements AsyncDisposable {
    * joined in order, and those given here come last.
    */
   lockAll(locks: readonly (string | Claim | Lock)[], defaults: AcquireOptions = {}): Lock {
+    checkValue("locks", locks, ARRAY);
     const claims = locks.flatMap((lock): readonly Claim[] => {
       if (typeof lock === "string") return [{ name: lock, mode: "exclusive" }];
-      return lock instanceof Lock ? lock.claims : [lock];
+      if (lock instanceof Lock) return lock.claims;
+      checkValue("locks", lock, { ...OBJECT, expected: "a name, a claim or a Lock" });
+      checkOptions(lock, schemas.CLAIM);
+      return [{ name: lock.name, mode: mode(lock.mode) }];
     });
     const theirs = locks.map((lock) => (lock instanceof Lock ? lock.defaults : {}));
-    return new Lock(this.core, claims, joined(...theirs, defaults));
+    return new Lock(this.core, claims, joined(...theirs, checkOptions(defaults, schemas.ACQUIRE)));
   }
 
-  /** A new line of work. What is acquired for it may be acquired again, and never waits for itself. */
+  /** Returns a new explicit owner without parents. Acquires that name it share its locks (HF-11.5). */
   owner(): Owner {
     return new Owner(this.core);
   }
 
   /**
-   * Run a function as one line of work: what is acquired for its owner and still held is released at
-   * its end. In Node every acquire within the function is made for it; in browsers those are that get
-   * the owner, which is the function's argument. When one of the locks is lost, or the function has
+   * Runs a function and then releases the locks that it still holds. In Node this covers the acquires inside
+   * the function; in browsers, those that name the owner passed to it.
+   *
+   * Acquires of overlapping names exclude each other, even consecutive ones, unless they are nested or name
+   * that owner explicitly (HF-11.5). When one of the locks is lost, or the function has
    * ended, what is still being acquired for it is cancelled. A `using` that outlasts it keeps its lock
    * until its own function ends.
    *
@@ -79,6 +89,7 @@ export class Client implements AsyncDisposable {
    * since only there everything can be released.
    */
   async run<T>(fn: (owner: Owner) => Promise<T>): Promise<T> {
+    checkValue("fn", fn, FUNCTION);
     return await this.core.keepAlive.until(run(this.core, fn));
   }
 
@@ -88,7 +99,8 @@ export class Client implements AsyncDisposable {
    * with its ttl.
    */
   async acquireDetached(lock: Lock | string, options: DetachedOptions = {}): Promise<DetachedGrant> {
-    const { claims, defaults } = typeof lock === "string" ? this.lock(lock) : lock;
+    const { claims, defaults } = lock instanceof Lock ? lock : this.lock(lock);
+    for (const given of [defaults, options]) checkOptions<DetachedOptions>(given, schemas.DETACHED);
     return await detached.acquire(this.core, claims, joined<DetachedOptions>(defaults, options));
   }
 
@@ -108,8 +120,9 @@ export class Client implements AsyncDisposable {
   }
 
   /** Name an election. */
-  election(name: string, defaults: AcquireOptions = {}): Election {
-    return new Election(this.core, name, defaults);
+  election(name: string, defaults: CampaignOptions = {}): Election {
+    checkValue("name", name, STRING);
+    return new Election(this.core, name, checkOptions(defaults, schemas.CAMPAIGN));
   }
 
   /** The id of the client's session, which is opened if there is none. */
@@ -144,6 +157,7 @@ export class Client implements AsyncDisposable {
 
   /** What the last waiter in the lock's queue waits for. */
   async explainLock(name: string, options: ReadOptions = {}): Promise<Explanation> {
+    checkValue("name", name, STRING);
     const { namespace } = this.core.config;
     return await reads.explain(
       this.core,

@@ -9,6 +9,7 @@ import { acquireOp, convertOp, type Hold, renewOp } from "./hold.js";
 import { type Logger, safely } from "./logger.js";
 import { lowers } from "./lowering.js";
 import type { Op } from "./op.js";
+import { Opening } from "./opening.js";
 import {
   type AcquireOptions,
   type Config,
@@ -19,10 +20,10 @@ import {
   waitOf,
 } from "./options.js";
 import { describe, raised } from "./outcome.js";
-import { Owner } from "./owner.js";
+import type { Owner } from "./owner.js";
 import { type Ambient, nonce, type Platform } from "./platform.js";
 import { backoff, cancellation, Limit, sleep, unless } from "./retry.js";
-import type { Scope } from "./scope.js";
+import { type AcquireForm, parentGrants, resolveOwner, type Scope } from "./scope.js";
 import { Session } from "./session.js";
 import { KeepAlive } from "./timers.js";
 import { type Call, type Kind, OPEN, parseEndpoint, Transport } from "./transport.js";
@@ -32,28 +33,6 @@ import { type Claim, label, type Mode } from "./types.js";
 const RELEASE_GRACE = 5000;
 /** How long an unreachable cluster may delay the exit of the process. */
 const EXIT_TIMEOUT = 2000;
-
-/** A session that is being opened, or is open. */
-class Opening {
-  waiters = 0;
-  session: Session | undefined;
-  over = false;
-  readonly cut = new AbortController();
-  readonly promise: Promise<Session>;
-
-  constructor(open: (signal: AbortSignal) => Promise<Session>) {
-    this.promise = open(this.cut.signal);
-    this.promise.then(
-      (session) => (this.session = session),
-      () => (this.over = true),
-    );
-  }
-
-  /** Whether it may still serve. */
-  get live(): boolean {
-    return !this.over && (this.session === undefined || this.session.alive());
-  }
-}
 
 export class Core {
   readonly log: Logger;
@@ -72,11 +51,18 @@ export class Core {
     readonly config: Config,
     readonly platform: Platform,
   ) {
-    this.#bases = config.endpoints.map(parseEndpoint);
+    this.#bases = config.endpoints.map((endpoint) => this.baseUrl(endpoint));
     this.scope = platform.ambient<Scope>();
     this.log = safely(config.logger);
     const short = shortTtl(config.ttlMs);
     if (short !== undefined) this.log.warn?.(short);
+  }
+
+  /** Parses an endpoint, and rejects a plaintext one if the client has TLS options (HF-11.11). */
+  baseUrl(endpoint: string): string {
+    const base = parseEndpoint(endpoint);
+    if (!this.config.requireTls || base.startsWith("https://")) return base;
+    throw invalid("endpoints", `${JSON.stringify(endpoint)} must start with https:// because the tls option is set`);
   }
 
   /** How long a release is tried. */
@@ -248,33 +234,33 @@ export class Core {
 
   // Acquiring.
 
-  async acquire(claims: readonly Claim[], o: AcquireOptions): Promise<Handle> {
+  async acquire(claims: readonly Claim[], o: AcquireOptions, form: AcquireForm = "plain"): Promise<Handle> {
     if (claims.length === 0) throw invalid("claims", "a lock needs at least one name");
-    const scope = this.scope.get();
-    const owner = o.owner ?? scope?.owner ?? new Owner(this);
-    if (!owner.belongsTo(this)) throw invalid("owner", "it belongs to another client");
-    const enclosing = o.owner === undefined || o.owner === scope?.owner ? scope?.handle : undefined;
-    enclosing?.check();
     const wait = waitOf(o);
-    const { attempt } = owner;
+    const { owner, enclosing } = resolveOwner(this, claims, o, form);
+    for (const outer of enclosing) outer.check();
+    const { attempt, identity } = owner;
     const watched = this.config.telemetry?.acquire(claims);
+    identity.names?.add(claims);
     let hold: Hold;
     try {
-      const signals = [wait.signal, enclosing?.signal, attempt?.signal];
+      const signals = [wait.signal, ...enclosing.map((outer) => outer.hold.lossSignal), attempt?.signal];
       hold = await this.keepAlive.until(this.#acquire(owner, claims, wait, signals));
     } catch (e) {
+      identity.names?.delete(claims);
       watched?.end({ error: e instanceof HoldfastError ? e : undefined });
       throw e;
     }
     watched?.end({ token: hold.token });
-    const handle = new Handle(this, hold, owner, enclosing);
-    if (attempt?.signal.aborted) {
+    const handle = new Handle(this, hold, owner, claims, enclosing);
+    if (attempt === undefined) return handle;
+    if (attempt.signal.aborted) {
       await this.leave(handle); // `run` has ended since it was granted
       cancelled([attempt.signal], label(claims));
     }
-    if (attempt !== undefined) handle.addEventListener("lost", (e) => attempt.abort(e.error));
-    if (hold.lost !== undefined) attempt?.abort(hold.lost);
-    owner.taken.add(handle);
+    handle.addEventListener("lost", (e) => attempt.onLost(e.error));
+    if (hold.lost !== undefined) attempt.onLost(hold.lost);
+    if (form === "plain") attempt.handles.add(handle);
     return handle;
   }
 
@@ -285,7 +271,7 @@ export class Core {
     signals: readonly (AbortSignal | undefined)[],
   ): Promise<Hold> {
     cancelled(signals, label(claims));
-    if (wait.reentrant && wait.leaseMs === undefined) {
+    if (wait.leaseMs === undefined) {
       const again = owner.line?.reenter(claims);
       if (again !== undefined) return again;
     }
@@ -293,7 +279,9 @@ export class Core {
     cancelled(signals, label(claims));
     const line = owner.lineIn(session);
     for (let givenBack = 0; ; ) {
-      const op = acquireOp(line, claims, wait);
+      const parents = parentGrants(owner, claims);
+      const tokens = parents.map((parent) => parent.token); // an upgrade may change them during the wait
+      const op = acquireOp(line, claims, wait, parents);
       session.batcher.submit(op);
       await this.#outcome(session, op, wait, signals);
       if (op.anewAfter !== undefined) {
@@ -307,8 +295,10 @@ export class Core {
       }
       if (op.error?.reason === "WAIT_LIMIT_REACHED" && !wait.limited) continue;
       if (op.error !== undefined) throw op.error;
-      if (op.hold !== undefined) return op.hold;
-      throw new HoldfastError("INTERNAL", `${op.label}: granted without a grant`);
+      const { hold } = op;
+      if (hold === undefined) throw new HoldfastError("INTERNAL", `${op.label}: granted without a grant`);
+      hold.inheritFrom(parents.filter((parent, i) => hold.token === parent.token || hold.token === tokens[i]));
+      return hold;
     }
   }
 
@@ -338,11 +328,17 @@ export class Core {
   /** Give up a handle's use of its hold, and with the last use the grant. */
   async release(handle: Handle): Promise<void> {
     if (!handle.leave()) return;
-    const { hold } = handle;
+    const { hold, owner } = handle;
+    this.config.telemetry?.released((this.platform.clock() - handle.acquiredAt) / 1000);
+    owner.attempt?.handles.delete(handle);
+    await this.#release(hold);
+    // Not earlier: another task of the `run` could overtake the release and re-enter the grant.
+    owner.identity.names?.delete(handle.requested);
+  }
+
+  async #release(hold: Hold): Promise<void> {
     const { session } = hold;
     const op = hold.dropUse();
-    this.config.telemetry?.released((this.platform.clock() - handle.acquiredAt) / 1000);
-    handle.owner.taken.delete(handle);
     if (op === undefined || session.ended !== undefined) return;
     session.batcher.submit(op);
     const limit = new Limit(this.releaseTimeoutMs, []);
@@ -371,11 +367,15 @@ export class Core {
 
   async renew(handle: Handle, signal: AbortSignal | undefined): Promise<void> {
     handle.check();
-    const op = renewOp(handle.hold);
-    const { session } = handle.hold;
-    session.batcher.submit(op);
-    await this.#outcome(session, op, { limited: true, waitMs: 0 }, [signal]);
-    if (op.error !== undefined && handle.lost === undefined) throw op.error;
+    const { session, tokenSources } = handle.hold;
+    const leased = tokenSources.filter((parent) => parent.leaseMs > 0 && !parent.gone);
+    const renewals = [handle.hold, ...leased].map(async (hold) => {
+      const op = renewOp(hold);
+      session.batcher.submit(op);
+      await this.#outcome(session, op, { limited: true, waitMs: 0 }, [signal]);
+      if (op.error !== undefined && handle.lost === undefined && !hold.gone) throw op.error;
+    });
+    await Promise.all(renewals);
     handle.check();
   }
 
@@ -400,6 +400,7 @@ export class Core {
         }
         op = convertOp(hold, name, wanted, wait);
         op.before = hold.mode(name) ?? op.before;
+        if (mode !== "drop" && mode !== wanted) op.lowerTo = mode;
         hold.converting = true;
         hold.reentered = false;
         session.batcher.submit(op);
@@ -409,6 +410,12 @@ export class Core {
         throw e;
       }
       await this.#outcome(session, op, wait, [wait.signal]);
+      if (op.lowering !== undefined) {
+        // SIX covers the requested mode, so the call has succeeded even if the lowering finishes in the background.
+        const limit = new Limit(this.config.callTimeoutMs, [wait.signal]);
+        await this.keepAlive.until(finality(op.lowering, limit));
+        limit.done();
+      }
       if (op.error === undefined || hold.lost !== undefined) {
         handle.check();
         return;

@@ -1,9 +1,11 @@
 /** Elections: one leader among those who campaign. */
 import type { Core } from "./core.js";
 import type { Handle } from "./handle.js";
-import { type AcquireOptions, joined, type ReadOptions } from "./options.js";
+import { type CampaignOptions, joined, type ReadOptions } from "./options.js";
 import * as reads from "./reads.js";
+import * as schemas from "./schemas.js";
 import type { Leader } from "./types.js";
+import { checkOptions, checkValue, STRING } from "./validate.js";
 
 /**
  * Elects one leader among those who campaign under a name: the holder of the lock of that name. What
@@ -16,16 +18,17 @@ export class Election {
   constructor(
     private readonly core: Core,
     readonly name: string,
-    private readonly defaults: AcquireOptions,
+    private readonly defaults: CampaignOptions,
   ) {}
 
-  /** Wait until this client leads, and announce a value. Lead while the handle is held. */
-  async campaign(
-    value = "",
-    options: Omit<AcquireOptions, "metadata" | "reentrant"> = {},
-  ): Promise<Handle> {
+  /**
+   * Waits until this candidate leads, and announces a value. It leads while the handle is held. A campaign
+   * is never reentrant: it also waits for a leader in the same client or scope (HF-11.5).
+   */
+  async campaign(value = "", options: CampaignOptions = {}): Promise<Handle> {
+    checkValue("value", value, STRING);
     this.#lead = await this.core.acquire([{ name: this.name, mode: "exclusive" }], {
-      ...joined(this.defaults, options),
+      ...joined(this.defaults, checkOptions(options, schemas.CAMPAIGN)),
       metadata: value,
       reentrant: false,
     });

@@ -13,12 +13,15 @@
  *
  * @module
  */
+import { checkOptions, checkValue, oneOf, STRING } from "./validate.js";
 
 /** Carries the token of the lock under which a request is made, in decimal. */
 export const HEADER = "Holdfast-Token";
 
 /** What is done to the resource. */
 export type Access = "write" | "read";
+
+const ACCESS = oneOf("write", "read");
 
 /** The token is too old: the lock has been granted again since. */
 export class StaleError extends Error {
@@ -42,6 +45,7 @@ export class Mark {
 
   /** The mark after an access, or undefined if it is refused. A token that is not positive is none. */
   admit(token: bigint, access: Access = "write"): Mark | undefined {
+    checkValue("access", access, ACCESS);
     if (token <= 0n) return undefined;
     if (access === "write") return token >= this.seen ? new Mark(token, token) : undefined;
     if (token < this.written) return undefined;
@@ -138,6 +142,7 @@ export class Sql {
   readonly #values: string;
 
   constructor(options: SqlOptions = {}) {
+    checkOptions(options, { table: STRING, placeholder: oneOf("?", "$") });
     this.#table = options.table ?? "holdfast_fence";
     this.#values = options.placeholder === "$" ? "$1, $2, $3" : "?, ?, ?";
   }
@@ -183,6 +188,7 @@ export class Sql {
    * refused. A token that is not positive must not get this far.
    */
   statement(access: Access = "write"): string {
+    checkValue("access", access, ACCESS);
     const t = this.#table;
     const insert =
       `INSERT INTO ${t} (resource, seen, written) VALUES (${this.#values}) ` +

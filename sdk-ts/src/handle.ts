@@ -4,10 +4,12 @@ import { asyncDispose } from "./dispose.js";
 import { HoldfastError, type LostError, type LostReason } from "./errors.js";
 import type { Hold, HoldWatcher } from "./hold.js";
 import { type ConvertOptions, mode as checked } from "./options.js";
-import { Owner } from "./owner.js";
+import type { Owner } from "./owner.js";
 import { cancellation, onAbort } from "./retry.js";
+import * as schemas from "./schemas.js";
 import { within } from "./scope.js";
 import { type Claim, label, type Mode } from "./types.js";
+import { checkOptions } from "./validate.js";
 
 /** Tells that a lock was lost, and why. */
 export class LostEvent extends Event {
@@ -56,12 +58,14 @@ export interface Handle {
 export class Handle extends EventTarget implements AsyncDisposable {
   /** @internal */
   readonly hold: Hold;
-  /** The line of work that holds the lock; give it to an acquire that belongs to it. */
+  /** The owner of the lock. Acquires that name it share its locks and do not exclude each other (HF-11.5). */
   readonly owner: Owner;
+  /** @internal The claims that the acquire asked for. */
+  readonly requested: readonly Claim[];
   /** @internal 0 if nobody wants to know. */
   readonly acquiredAt: number;
   readonly #core: Core;
-  /** Its own hold, and those of the handles within whose scopes it was acquired, unless given back. */
+  /** Its own hold, and those of the handles within whose scopes it was acquired. */
   readonly #holds: ReadonlySet<Hold>;
   readonly #watcher: HoldWatcher;
   /** Watches all of them for the signal. */
@@ -70,13 +74,13 @@ export class Handle extends EventTarget implements AsyncDisposable {
   #released = false;
 
   /** @internal */
-  constructor(core: Core, hold: Hold, owner: Owner, enclosing: Handle | undefined) {
+  constructor(core: Core, hold: Hold, owner: Owner, requested: readonly Claim[], enclosing: readonly Handle[]) {
     super();
     this.#core = core;
     this.hold = hold;
     this.owner = owner;
-    const around = enclosing === undefined ? [] : [...enclosing.#holds];
-    this.#holds = new Set([hold, ...around.filter((outer) => !outer.gone)]);
+    this.requested = requested;
+    this.#holds = new Set([hold, ...enclosing.map((outer) => outer.hold)]);
     this.acquiredAt = core.config.telemetry === undefined ? 0 : core.platform.clock();
     this.#watcher = {
       lost: () => {
@@ -103,7 +107,8 @@ export class Handle extends EventTarget implements AsyncDisposable {
 
   /**
    * The fencing token: hand it to the resource with every access (`@holdfast/client/fence`). It is
-   * greater than that of every earlier grant. A raised conversion brings a new one.
+   * greater than that of every earlier grant, except that re-entering a lock keeps its token (HF-5.4).
+   * A raised conversion brings a new one.
    */
   get token(): bigint {
     return this.hold.token;
@@ -215,15 +220,20 @@ export class Handle extends EventTarget implements AsyncDisposable {
   leave(): boolean {
     if (this.#released) return false;
     this.#released = true;
+    // Hand-over-hand locking would otherwise retain every handle of the chain.
+    this.owner.parents = this.owner.parents.filter((parent) => !parent.released);
     this.hold.watchers.delete(this.#watcher);
     for (const hold of this.#holds) hold.watchers.delete(this.#ending);
     if (this.#controller !== undefined) this.#abort(releasedError(this.hold)); // an error is dear, for its stack
     return true;
   }
 
-  /** Raise the deadline of the lease. Locks without a lease are renewed by themselves. */
+  /**
+   * Extends the lease, and that of a parent whose token this handle inherited (HF-11.5). Locks without a lease
+   * are renewed automatically.
+   */
   async renew(options: { signal?: AbortSignal | undefined } = {}): Promise<void> {
-    await this.#core.renew(this, options.signal);
+    await this.#core.renew(this, checkOptions(options, schemas.CANCELLABLE).signal);
   }
 
   /**
@@ -231,7 +241,7 @@ export class Handle extends EventTarget implements AsyncDisposable {
    * upgrade are a deadlock; one gets `DEADLOCK_VICTIM` and stays shared.
    */
   async upgrade(options: ConvertOptions = {}): Promise<void> {
-    await this.#core.convertAll(this, "exclusive", options);
+    await this.#core.convertAll(this, "exclusive", checkOptions(options, schemas.CONVERT));
   }
 
   /**
@@ -248,7 +258,7 @@ export class Handle extends EventTarget implements AsyncDisposable {
    * handles of the owner share the lock, nothing is lowered: they rely on it.
    */
   async convert(name: string, mode: Mode, options: ConvertOptions = {}): Promise<void> {
-    await this.#core.convert(this, name, checked(mode), options);
+    await this.#core.convert(this, name, checked(mode), checkOptions(options, schemas.CONVERT));
   }
 
   /**
@@ -260,10 +270,13 @@ export class Handle extends EventTarget implements AsyncDisposable {
   }
 
   /**
-   * Run a function within the scope of this lock. In Node, what is acquired in it is acquired for the
-   * owner of this handle, and the loss of this lock ends it too. In browsers give `handle.owner` along.
+   * Runs a function in the scope of this lock, until the function returns or its promise settles. In Node,
+   * acquires inside it do not wait for this lock, and fail if it is lost (HF-11.5). Browsers have no async
+   * context and pass `{ parent: handle }` instead.
    */
-  within<T>(fn: () => T): T {
+  within<T>(fn: () => PromiseLike<T>): Promise<T>;
+  within<T>(fn: () => T): T;
+  within<T>(fn: () => T | PromiseLike<T>): T | Promise<T> {
     return within(this.#core, this, fn);
   }
 

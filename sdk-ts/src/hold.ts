@@ -29,8 +29,6 @@ const REQUEST_BYTES_MOST = 256 << 10;
 /** One line of work within a session. It never waits for itself. */
 export class Line {
   readonly holds = new Holdings();
-  /** Something was taken from it to resolve a deadlock. */
-  victim = false;
 
   constructor(
     readonly session: Session,
@@ -89,6 +87,11 @@ export class Hold {
   /** Given back, as far as this process is concerned. */
   gone = false;
   lost: LostError | undefined;
+  /** The parents whose token it inherited. */
+  readonly tokenSources: Hold[] = [];
+  /** The nested grants that inherited its token. */
+  #heirs: Set<Hold> | undefined;
+  #loss: AbortController | undefined;
   /** Of the answer that told the claims. */
   #claimsAt = stampIn(undefined);
   #converters: (() => void)[] = [];
@@ -154,8 +157,8 @@ export class Hold {
    */
   wanted(name: string, mode: Mode | "drop"): Mode | "drop" | undefined {
     const before = this.mode(name);
-    if (this.uses === 1 || before === undefined) return mode;
-    if (mode === "drop" || covers(before, mode)) return undefined;
+    if (before === undefined) return mode;
+    if (mode === "drop" || covers(before, mode)) return this.uses === 1 ? mode : undefined;
     return covers(mode, before) ? mode : "shared-intention-exclusive"; // they are shared and intention-exclusive
   }
 
@@ -164,11 +167,42 @@ export class Hold {
     return Math.min(this.leaseMs, this.maxHoldMs) || Math.max(this.leaseMs, this.maxHoldMs);
   }
 
-  /** Until when it may be relied on: the earliest of session, lease and longest hold. */
+  /** Until when it may be relied on: the earliest of session, lease and longest hold, including inherited ones. */
   usable(): number {
+    let until = this.#ownDeadline();
+    for (const parent of this.tokenSources) if (!parent.gone) until = Math.min(until, parent.#ownDeadline());
+    return until;
+  }
+
+  #ownDeadline(): number {
     const until = this.session.usable();
     const own = this.runsOut();
     return own > 0 ? Math.min(until, this.session.usable(own)) : until;
+  }
+
+  /** Aborted when the grant is lost, but not when it is released. */
+  get lossSignal(): AbortSignal {
+    this.#loss ??= new AbortController();
+    if (this.lost !== undefined) this.#loss.abort(this.lost);
+    return this.#loss.signal;
+  }
+
+  /** Makes the grant depend on the parents whose token it inherited: it is lost when they are (HF-11.5). */
+  inheritFrom(parents: readonly Hold[]): void {
+    for (const parent of parents) {
+      if (this.lost !== undefined || this.tokenSources.includes(parent)) continue;
+      this.tokenSources.push(parent);
+      (parent.#heirs ??= new Set()).add(this);
+      if (parent.lost !== undefined) this.#loseWithParent(parent.lost);
+    }
+  }
+
+  /** The server keeps a nested grant after its parent has ended (HF-5.4), so the client releases it. */
+  #loseWithParent({ lostReason, detail }: LostError): void {
+    this.lose(lostReason, detail);
+    for (; this.depth > 0 && this.session.ended === undefined; this.depth--) {
+      this.session.batcher.enqueue(releaseOp(this.line, this.id, this.name));
+    }
   }
 
   /**
@@ -176,23 +210,29 @@ export class Hold {
    * is lost from that moment (HF-11.2).
    */
   check(): LostError | undefined {
+    for (const parent of this.tokenSources) parent.#expireIfDue();
+    this.#expireIfDue();
+    return this.lost;
+  }
+
+  #expireIfDue(): void {
     if (this.lost === undefined && !this.gone && this.session.alive()) {
-      if (this.usable() <= this.session.context.platform.clock()) {
+      if (this.#ownDeadline() <= this.session.context.platform.clock()) {
         this.session.forsaken.set(this.id, this);
         this.lose("expired", "its lease or longest hold ran out");
       }
     }
-    return this.lost;
   }
 
   /** Make it lost, for good. */
   lose(reason: LostReason, detail: string): void {
     if (this.lost !== undefined || this.gone) return;
     this.lost = new LostError(this.name, this.token, reason, detail);
-    this.line.victim ||= reason === "victim";
     this.forget();
     this.session.context.onLoss(this);
     this.tell("lost");
+    this.#loss?.abort(this.lost);
+    for (const heir of this.#heirs ?? []) heir.#loseWithParent(this.lost);
   }
 
   /**
@@ -226,6 +266,7 @@ export class Hold {
     this.session.holds.delete(this.id);
     this.session.timed.delete(this);
     this.line.holds.delete(this);
+    for (const parent of this.tokenSources.splice(0)) parent.#heirs?.delete(this);
     this.untold = 0n;
     for (const begin of this.#converters.splice(0)) begin();
   }
@@ -279,11 +320,10 @@ export interface Asked {
   readonly maxHoldMs: number | undefined;
   readonly lockDelayMs: number;
   readonly onDeadlock: DeadlockAction;
-  readonly reentrant: boolean;
   readonly metadata: string;
 }
 
-export function acquireOp(line: Line | undefined, claims: readonly Claim[], a: Asked): Op {
+export function acquireOp(line: Line | undefined, claims: readonly Claim[], a: Asked, parents: readonly Hold[] = []): Op {
   const value = create(AcquireRequestSchema, {
     claims: claimsOut(claims),
     wait: durationOut(a.waitMs),
@@ -291,11 +331,11 @@ export function acquireOp(line: Line | undefined, claims: readonly Claim[], a: A
     priority: a.priority,
     onDeadlock: deadlockActionOut(a.onDeadlock),
     metadata: a.metadata,
+    parents: parents.map(({ id }) => ({ grantId: id })),
   });
   if (a.leaseMs !== undefined) value.lease = durationOut(a.leaseMs);
   if (a.maxHoldMs !== undefined) value.maxHold = durationOut(a.maxHoldMs);
   if (a.lockDelayMs !== 0) value.lockDelay = durationOut(a.lockDelayMs);
-  if (!a.reentrant) value.reentrant = false;
   const op = new Op({ case: "acquire", value }, label(claims), line);
   // A proxy may refuse it like a failure, and it would be tried again before all others.
   if (bytesMost(op) <= REQUEST_BYTES_MOST) return op;

@@ -9,17 +9,39 @@ import { Client } from "./client.js";
 import { Core } from "./core.js";
 import { nodePlatform, type TlsOptions } from "./node.js";
 import { type ClientOptions, configOf } from "./options.js";
+import * as schemas from "./schemas.js";
+import { BOOLEAN, checkOptions, OBJECT, oneOf, type Rule, type Schema, STRING } from "./validate.js";
 
 export * from "./public.js";
 export type { TlsOptions } from "./node.js";
 
 /** The options of a client in Node. */
 export interface NodeClientOptions extends ClientOptions {
-  /** How https endpoints are trusted, and how the client shows who it is. Default: as Node does. */
+  /**
+   * The CA bundle and client certificate. If it is set, every endpoint must start with `https://` (HF-11.11).
+   * Default: Node's root certificates.
+   */
   tls?: TlsOptions | undefined;
 }
 
-/** Make a client. It connects with its first use. */
+const PEM: Rule = {
+  expected: "a PEM string, a Buffer or an array of them",
+  accepts: (v) => typeof v === "string" || ArrayBuffer.isView(v) || Array.isArray(v),
+};
+
+const TLS: Schema<TlsOptions> = {
+  ca: PEM,
+  cert: PEM,
+  key: PEM,
+  passphrase: STRING,
+  servername: STRING,
+  minVersion: oneOf("TLSv1.3", "TLSv1.2", "TLSv1.1", "TLSv1"),
+  rejectUnauthorized: BOOLEAN,
+};
+
+/** Creates a client, which connects on first use. Throws `INVALID_ARGUMENT` for an unknown or invalid option. */
 export function createClient(options: NodeClientOptions): Client {
-  return new Client(new Core(configOf(options), nodePlatform(options.tls)));
+  const { tls } = checkOptions(options, { ...schemas.CLIENT, tls: OBJECT });
+  if (tls !== undefined) checkOptions(tls, TLS, "tls.");
+  return new Client(new Core(configOf(options, tls !== undefined), nodePlatform(tls)));
 }

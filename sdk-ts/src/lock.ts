@@ -1,10 +1,12 @@
 /** Locks as the user names them. */
 import type { Core } from "./core.js";
-import { HoldfastError } from "./errors.js";
+import { HoldfastError, invalid } from "./errors.js";
 import type { Handle } from "./handle.js";
 import { type AcquireOptions, joined, mode as checked } from "./options.js";
+import * as schemas from "./schemas.js";
 import { holding } from "./scope.js";
 import type { Claim, Mode } from "./types.js";
+import { checkOptions, checkValue, FUNCTION, STRING } from "./validate.js";
 
 /** One or more names to acquire together, each in a mode. Making one asks nobody. */
 export class Lock {
@@ -15,7 +17,9 @@ export class Lock {
     readonly claims: readonly Claim[],
     /** @internal */
     readonly defaults: AcquireOptions,
-  ) {}
+  ) {
+    for (const { name } of claims) checkValue("name", name, STRING);
+  }
 
   /** The same lock together with other readers. */
   shared(): Lock {
@@ -41,15 +45,23 @@ export class Lock {
    * timeout, it fails (`UNAVAILABLE`).
    */
   acquire(options: AcquireOptions = {}): Promise<Handle> {
-    const held = this.core.acquire(this.claims, joined(this.defaults, options));
+    const held = this.#acquire(options);
     held.catch(() => undefined); // `run` may end it before anybody waits for it
     return held;
+  }
+
+  async #acquire(options: AcquireOptions): Promise<Handle> {
+    return await this.core.acquire(this.claims, this.#withDefaults(options));
+  }
+
+  #withDefaults(options: AcquireOptions): AcquireOptions {
+    return joined(this.defaults, checkOptions(options, schemas.ACQUIRE));
   }
 
   /** Take the lock if it is free; undefined if it is held. */
   async tryAcquire(options: Omit<AcquireOptions, "waitMs"> = {}): Promise<Handle | undefined> {
     try {
-      return await this.acquire({ ...options, waitMs: 0 });
+      return await this.acquire({ ...checkOptions(options, schemas.TRY_ACQUIRE), waitMs: 0 });
     } catch (e) {
       if (HoldfastError.is(e, "HELD")) return undefined;
       throw e;
@@ -60,6 +72,8 @@ export class Lock {
    * Hold the lock while a function runs, within the scope of the handle. If the lock was lost
    * meanwhile and the function threw nothing, it throws a `LostError`; if it is lost already when the
    * grant arrives, the function does not run.
+   *
+   * A nested `using` does not wait for the locks of the scopes around it, but concurrent ones exclude each other (HF-11.5).
    */
   using<T>(fn: (handle: Handle) => T | Promise<T>): Promise<T>;
   using<T>(options: AcquireOptions, fn: (handle: Handle) => T | Promise<T>): Promise<T>;
@@ -67,8 +81,12 @@ export class Lock {
     first: AcquireOptions | ((handle: Handle) => T | Promise<T>),
     second?: (handle: Handle) => T | Promise<T>,
   ): Promise<T> {
+    if (typeof first === "function" && second !== undefined) {
+      throw invalid("options", "they must come before the function: using(options, fn)");
+    }
     const [options, fn] = typeof first === "function" ? [{}, first] : [first, second!];
-    return await this.core.keepAlive.until(holding(this.core, () => this.acquire(options), fn));
+    checkValue("fn", fn, FUNCTION);
+    return await holding(this.core, this.claims, this.#withDefaults(options), fn);
   }
 
   toString(): string {

@@ -20,6 +20,10 @@ export class Op {
   target: Op | undefined;
   /** Of a conversion: the mode to go back to. */
   before: Mode = "exclusive";
+  /** Of a conversion between S and IX, which first raises to SIX: the requested mode (HF-11.5). */
+  lowerTo: Mode | undefined;
+  /** The conversion from SIX to `lowerTo`, once it has started. */
+  lowering: Op | undefined;
 
   /** 0 until it is put into a batch for the first time; a cancel has none of its own. */
   id = 0;
@@ -35,7 +39,7 @@ export class Op {
   abandoned = false;
   /** Nobody but the session itself has asked for it, and it has to be done. */
   own = false;
-  /** The undoing of this conversion takes its turn to convert. */
+  /** The lowering that follows this conversion runs before any other conversion of the grant. */
   handsOver = false;
   /** Of an acquire that is to be asked anew: what is to be over first. */
   anewAfter: Promise<void> | undefined;
@@ -100,14 +104,17 @@ export class Op {
   }
 }
 
+/** Upper bound for one encoded `GrantRef`. */
+const PARENT_BYTES = 25;
+
 /** At least as many bytes as an operation has on the wire within a batch. */
 export function bytesMost(op: Op): number {
   const { request } = op;
   if (request.case === "convert") return 128 + utf8Most(request.value.name);
   if (request.case !== "acquire") return 64;
-  const { claims, metadata, owner } = request.value;
+  const { claims, metadata, owner, parents } = request.value;
   const names = claims.reduce((sum, claim) => sum + 16 + utf8Most(claim.name), 0);
-  return 128 + names + utf8Most(metadata) + utf8Most(owner);
+  return 128 + names + PARENT_BYTES * parents.length + utf8Most(metadata) + utf8Most(owner);
 }
 
 function utf8Most(text: string): number {

@@ -1,5 +1,6 @@
 /** What may be asked for, and what happens if it is not. */
 import { HoldfastError, invalid } from "./errors.js";
+import type { Handle } from "./handle.js";
 import type { Asked } from "./hold.js";
 import type { Logger } from "./logger.js";
 import type { Owner } from "./owner.js";
@@ -44,16 +45,28 @@ export interface AcquireOptions extends ConvertOptions {
   maxHoldMs?: number | undefined;
   /** Keep the names shut for so long if the grant ends uncleanly, up to 60 s. Default: 0. */
   lockDelayMs?: number | undefined;
-  /** Whether a grant that the owner has already may serve. Default: true. */
+  /**
+   * If false, the acquire waits like an unrelated caller, even for the locks of its own scope. It overrides
+   * `owner` and `parent` (HF-11.5). Default: true.
+   */
   reentrant?: boolean | undefined;
   /** Shown to those who look, at most 4 KiB. */
   metadata?: string | undefined;
-  /** The line of work that acquires. Default: that of the enclosing handle or `run`, else a new one. */
+  /** Acquires with the same owner share its locks and do not exclude each other (HF-11.5). Default: none. */
   owner?: Owner | undefined;
+  /**
+   * Acquires in a new child scope of this handle: the request does not wait for the handle or its parents, but
+   * does wait for its other children (HF-11.5). It cannot be combined with `owner`. Default: the enclosing
+   * `using` or `within` in Node, none in browsers.
+   */
+  parent?: Handle | undefined;
 }
 
+/** The options of a campaign, which is never reentrant. */
+export type CampaignOptions = Omit<AcquireOptions, "owner" | "parent" | "reentrant" | "metadata">;
+
 /** How long to wait for a lock, and what to hold it with, when no client keeps it. */
-export interface DetachedOptions extends Omit<AcquireOptions, "owner" | "reentrant"> {
+export interface DetachedOptions extends Omit<AcquireOptions, "owner" | "parent" | "reentrant"> {
   /** How long the grant lives, from when it was given or last renewed. Default: 30 s. */
   ttlMs?: number | undefined;
   /** With it a retry is the same request, even from another process. Default: one for each request. */
@@ -95,6 +108,7 @@ export interface WatchOptions {
 /** The options of a client with nothing left open. */
 export interface Config {
   readonly endpoints: readonly string[];
+  readonly requireTls: boolean;
   readonly namespace: string;
   readonly ttlMs: number;
   readonly metadata: string;
@@ -105,7 +119,7 @@ export interface Config {
   readonly telemetry: Telemetry | undefined;
 }
 
-export function configOf(o: ClientOptions): Config {
+export function configOf(o: ClientOptions, requireTls = false): Config {
   const given: ClientOptions["endpoints"] | undefined = o.endpoints; // JavaScript may lack them
   const endpoints = typeof given === "string" ? [given] : (given ?? []);
   if (endpoints.length === 0) {
@@ -120,6 +134,7 @@ export function configOf(o: ClientOptions): Config {
   }
   return {
     endpoints,
+    requireTls,
     namespace: o.namespace ?? "",
     ttlMs,
     metadata: o.metadata ?? "",
@@ -186,17 +201,9 @@ export function waitOf(o: AcquireOptions): Wait {
     maxHoldMs: time("maxHoldMs", o.maxHoldMs),
     lockDelayMs: time("lockDelayMs", o.lockDelayMs) ?? 0,
     onDeadlock: o.onDeadlock ?? "abort-wait",
-    reentrant: o.reentrant ?? true,
     metadata: o.metadata ?? "",
-    signal: signal(o.signal),
+    signal: o.signal,
   };
-}
-
-/** A signal, or none; `null` is none, as for `fetch`. */
-function signal(given: AbortSignal | null | undefined): AbortSignal | undefined {
-  if (given === undefined || given === null) return undefined;
-  if (typeof given.addEventListener !== "function") throw invalid("signal", "it is no AbortSignal");
-  return given;
 }
 
 /** Options over their defaults, the last ones first. What is `undefined` was not given. */

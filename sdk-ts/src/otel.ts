@@ -15,6 +15,7 @@ import {
 
 import type { Telemetry } from "./telemetry.js";
 import { label } from "./types.js";
+import { checkOptions, withMethods } from "./validate.js";
 
 export type { Acquiring, Telemetry } from "./telemetry.js";
 
@@ -25,6 +26,10 @@ const INSTRUMENTATION = "holdfast";
 export function openTelemetry(
   providers: { tracerProvider?: TracerProvider; meterProvider?: MeterProvider } = {},
 ): Telemetry {
+  checkOptions(providers, {
+    tracerProvider: withMethods("a TracerProvider", "getTracer"),
+    meterProvider: withMethods("a MeterProvider", "getMeter"),
+  });
   const tracer = (providers.tracerProvider ?? trace.getTracerProvider()).getTracer(INSTRUMENTATION);
   const meter = (providers.meterProvider ?? metrics.getMeterProvider()).getMeter(INSTRUMENTATION);
   const acquires = meter.createCounter("holdfast.client.acquires", {

@@ -13,7 +13,7 @@ import {
 import { convertOp, Hold, releaseOp } from "./hold.js";
 import type { Op } from "./op.js";
 import type { Session } from "./session.js";
-import { covers, type CycleStep } from "./types.js";
+import { covers, type CycleStep, type Mode } from "./types.js";
 
 /** What tells an outcome: an answer to an acquire, convert or cancel, or an event. */
 export interface Told {
@@ -160,24 +160,30 @@ export class Outcomes {
     const { hold } = op;
     hold?.update(out.grant, out.stamp);
     if (out.ended !== EndReason.UNSPECIFIED) hold?.lose(lostIn(out.ended), out.detail ?? "");
-    const kept = op.final || hold?.reentered || hold?.lost !== undefined || hold?.gone;
-    if (!op.abandoned || !raised(op) || kept) {
+    const settled = op.final || hold?.lost !== undefined || hold?.gone;
+    if (!settled && op.abandoned && raised(op) && !hold?.reentered) {
+      op.handsOver = true;
+      batcher.finish(op, new HoldfastError("CANCELLED", op.label));
+      this.#lower(op, op.before);
+    } else if (!settled && !op.abandoned && op.lowerTo !== undefined && hold?.uses === 1) {
+      // The caller is now certain to see success, so it no longer relies on the old mode.
+      op.handsOver = true;
       batcher.finish(op, undefined);
-      return;
+      op.lowering = this.#lower(op, op.lowerTo);
+    } else {
+      batcher.finish(op, undefined);
     }
-    op.handsOver = true;
-    batcher.finish(op, new HoldfastError("CANCELLED", op.label));
-    this.undo(op);
   }
 
-  /** Lower a raised conversion whose caller has gone, before the next one may begin. */
-  undo(op: Op): void {
-    if (op.hold === undefined || op.request.case !== "convert") return;
+  /** Lowers the claim that a conversion has raised, before the next conversion may begin. */
+  #lower(op: Op, mode: Mode): Op | undefined {
+    if (op.hold === undefined || op.request.case !== "convert") return undefined;
     this.session.lowerings.begin(op.hold.id);
     const now = { waitMs: 0, priority: 0, onDeadlock: "abort-wait" } as const;
-    const back = convertOp(op.hold, op.request.value.name, op.before, now);
-    back.own = true;
-    this.session.batcher.enqueue(back);
+    const lowering = convertOp(op.hold, op.request.value.name, mode, now);
+    lowering.own = true;
+    this.session.batcher.enqueue(lowering);
+    return lowering;
   }
 }
 

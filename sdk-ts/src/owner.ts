@@ -1,56 +1,64 @@
-/** Lines of work as the user sees them. */
+/** Owners: the parties that hold locks and wait for them. */
 import type { Core } from "./core.js";
 import type { Handle } from "./handle.js";
 import type { Line } from "./hold.js";
-import { type AcquireOptions } from "./options.js";
-import type { Session } from "./session.js";
 import { Lock } from "./lock.js";
+import type { NameSet } from "./names.js";
+import type { AcquireOptions } from "./options.js";
+import type { RunAttempt } from "./run.js";
+import * as schemas from "./schemas.js";
+import type { Session } from "./session.js";
+import { checkOptions } from "./validate.js";
 
-/** Which line of a session an owner stands for at present. Owners of one line of work share it. */
-export interface Slot {
-  line: Line | undefined;
+/** Shared by all `Owner` objects that the server sees as one owner. It outlives a session. */
+export interface Identity {
+  line?: Line;
+  /** The names that it holds or is acquiring. Tracked only for the owner of a `run`. */
+  readonly names?: NameSet;
 }
 
 /**
- * One line of work: it may acquire again what it holds, and never waits for itself.
+ * An explicit owner. All acquires that name it share its locks, wherever they run, so they do not exclude
+ * each other (HF-11.5).
  *
- * Holding, waiting, re-entry and deadlocks are about owners. Make one with `client.owner()`, take that
- * of a handle (`handle.owner`), or in Node let `using` and `run` carry it along.
+ * `client.owner()` returns a new owner without parents. `handle.owner` keeps the parents of its handle.
  */
 export class Owner {
-  /** @internal What was acquired for it; `run` releases what is left. */
-  readonly taken = new Set<Handle>();
-  /** @internal Whether its attempt of `run` has ended. */
-  over = false;
+  /** @internal */
+  readonly identity: Identity;
+  /** @internal The handles of all enclosing scopes, innermost first. */
+  parents: readonly Handle[];
+  /** @internal The `run` that cancels its waits and releases its locks. */
+  readonly attempt: RunAttempt | undefined;
 
   /** @internal */
   constructor(
     private readonly core: Core,
-    private readonly slot: Slot = { line: undefined },
-    /** @internal Of an attempt of `run`: aborted at its end, and when it loses a lock. */
-    readonly attempt?: AbortController,
-  ) {}
-
-  /** Name a lock that is acquired for this owner. */
-  lock(name: string, defaults: Omit<AcquireOptions, "owner"> = {}): Lock {
-    return new Lock(this.core, [{ name, mode: "exclusive" }], { ...defaults, owner: this });
+    identity: Identity = {},
+    parents: readonly Handle[] = [],
+    attempt?: RunAttempt,
+  ) {
+    this.identity = identity;
+    this.parents = parents;
+    this.attempt = attempt;
   }
 
-  /** @internal The same line of work in an attempt of `run`, noting separately what is taken. */
-  within(attempt: AbortController): Owner {
-    return new Owner(this.core, this.slot, attempt);
+  /** Name a lock that is acquired for this owner. */
+  lock(name: string, defaults: Omit<AcquireOptions, "owner" | "parent"> = {}): Lock {
+    checkOptions(defaults, schemas.OWNER_LOCK);
+    return new Lock(this.core, [{ name, mode: "exclusive" }], { ...defaults, owner: this });
   }
 
   /** @internal Its line in the session that lives; undefined if it has none. */
   get line(): Line | undefined {
-    const { line } = this.slot;
+    const { line } = this.identity;
     return line?.session.alive() ? line : undefined;
   }
 
   /** @internal Its line in a session, made if it is new there. */
   lineIn(session: Session): Line {
-    if (this.slot.line?.session !== session) this.slot.line = session.newLine();
-    return this.slot.line;
+    if (this.identity.line?.session !== session) this.identity.line = session.newLine();
+    return this.identity.line;
   }
 
   /** @internal */

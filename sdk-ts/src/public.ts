@@ -8,8 +8,10 @@ export { LostEvent } from "./handle.js";
 export type { Handle, HandleEvents } from "./handle.js";
 export type { Lock } from "./lock.js";
 export type { Logger } from "./logger.js";
+export { escapeSegment } from "./names.js";
 export type {
   AcquireOptions,
+  CampaignOptions,
   ClientOptions,
   ConvertOptions,
   DetachedOptions,

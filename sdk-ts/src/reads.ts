@@ -13,10 +13,14 @@ import {
 import { ListSessionsRequestSchema } from "./gen/holdfast/v1/session_pb.js";
 import type { ListOptions, ReadOptions, WatchOptions } from "./options.js";
 import { Limit, pause, sleep } from "./retry.js";
+import * as schemas from "./schemas.js";
 import { READ } from "./transport.js";
 import type { Explanation, Leader, LockEvent, LockInfo, SessionInfo } from "./types.js";
+import { checkOptions, checkValue, STRING } from "./validate.js";
 
 export async function getLock(core: Core, name: string, o: ReadOptions): Promise<LockInfo> {
+  checkValue("name", name, STRING);
+  checkOptions(o, schemas.READ);
   const { namespace } = core.config;
   const request = create(GetLockRequestSchema, { name, namespace, stale: o.stale ?? false });
   const answer = await core.call(
@@ -33,6 +37,7 @@ export async function explain(
   request: ExplainWaitRequest,
   o: ReadOptions,
 ): Promise<Explanation> {
+  checkOptions(o, schemas.READ);
   request.stale = o.stale ?? false;
   const answer = await core.call(
     "explain",
@@ -49,6 +54,8 @@ export async function* listLocks(
   prefix: string,
   o: ListOptions,
 ): AsyncGenerator<LockInfo, void, undefined> {
+  checkValue("prefix", prefix, STRING);
+  checkOptions(o, schemas.LIST);
   const request = create(ListLocksRequestSchema, {
     prefix,
     namespace: core.config.namespace,
@@ -71,6 +78,7 @@ export async function* listSessions(
   core: Core,
   o: ListOptions,
 ): AsyncGenerator<SessionInfo, void, undefined> {
+  checkOptions(o, schemas.LIST);
   const request = create(ListSessionsRequestSchema, {
     namespace: core.config.namespace,
     pageSize: o.pageSize ?? 0,
@@ -94,6 +102,8 @@ export async function* watch(
   prefix: string,
   o: WatchOptions,
 ): AsyncGenerator<LockEvent, void, undefined> {
+  checkValue("prefix", prefix, STRING);
+  checkOptions(o, schemas.WATCH);
   const { transport } = core;
   const request = create(WatchLocksRequestSchema, {
     prefix,
@@ -129,10 +139,11 @@ export async function* watch(
   }
 }
 
-/** Who leads an election: the exclusive holder of its lock. */
+/** Who leads an election: the outermost exclusive holder of its lock. */
 export async function leader(core: Core, name: string, o: ReadOptions): Promise<Leader | undefined> {
   const info = await getLock(core, name, o);
-  const h = info.holders.find((holder) => holder.mode === "exclusive" && !holder.implied);
+  const holders = info.holders.filter((holder) => holder.mode === "exclusive" && !holder.implied);
+  const h = holders.find((holder) => !holders.some((other) => holder.parentGrantIds.includes(other.grant.id)));
   return h && { value: h.metadata, token: h.grant.token, sessionId: h.sessionId };
 }
 
@@ -142,6 +153,7 @@ export async function* observe(
   name: string,
   o: { signal?: AbortSignal | undefined },
 ): AsyncGenerator<Leader, void, undefined> {
+  checkOptions(o, schemas.CANCELLABLE);
   let last = 0n;
   for (;;) {
     try {

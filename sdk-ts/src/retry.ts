@@ -40,7 +40,7 @@ const nothing = (): void => undefined;
  */
 export function onAbort(signal: AbortSignal | undefined, aborted: () => void): () => void {
   if (signal?.aborted) aborted();
-  if (signal === undefined || signal.aborted) return nothing;
+  if (!signal || signal.aborted) return nothing;
   const all = followers.get(signal) ?? new Followers();
   if (all.size === 0) {
     followers.set(signal, all);

@@ -1,109 +1,147 @@
-/** Functions that run as a line of work: `run`, `using` and `within`. */
+/** Scopes, which decide the owner and the parents of each acquire (HF-11.5, ADR 37). */
 import type { Core } from "./core.js";
-import { HoldfastError, LostError } from "./errors.js";
+import { invalid } from "./errors.js";
 import type { Handle } from "./handle.js";
+import type { Hold } from "./hold.js";
+import { NameSet } from "./names.js";
+import type { AcquireOptions } from "./options.js";
 import { Owner } from "./owner.js";
-import { backoff, follow, sleep } from "./retry.js";
+import type { RunAttempt } from "./run.js";
+import type { Claim } from "./types.js";
+import { hasMethod } from "./validate.js";
 
-/** What is carried along with a line of work, where the platform can. */
+/** HF-5.4. */
+const MAX_PARENTS = 256;
+
+/** One call of a function passed to `using`, `within` or `run`. In Node it follows the async context. */
 export interface Scope {
-  readonly owner: Owner;
-  /** The innermost handle; undefined if there is none. */
+  /** Undefined for `run`. */
   readonly handle: Handle | undefined;
+  /** The innermost enclosing `run`. */
+  readonly attempt: RunAttempt | undefined;
   readonly outer: Scope | undefined;
-  /** Whether the work has ended. What it has left behind, such as a timer, still carries the scope. */
-  readonly over: () => boolean;
+  /** Whether the function has finished. Timers and promises that it left behind still carry the scope. */
+  ended: boolean;
 }
 
-/** The innermost scope whose work goes on. What gives back by itself what it takes begins there. */
-function present(core: Core): Scope | undefined {
+/** How a lock is taken: `block` by `using`, which releases it, and `plain` by every other call. */
+export type AcquireForm = "plain" | "block";
+
+/** Returns the innermost scope that has not ended. */
+export function activeScope(core: Core): Scope | undefined {
   let scope = core.scope.get();
-  while (scope?.over()) scope = scope.outer;
+  while (scope?.ended) scope = scope.outer;
   return scope;
 }
 
-/** Run a function within the scope of a handle. */
-export function within<T>(core: Core, handle: Handle, fn: () => T, over = () => handle.owner.over): T {
-  return core.scope.run({ owner: handle.owner, handle, outer: present(core), over }, fn);
+/** Returns the unreleased handles of a scope and of the active scopes around it, innermost first. */
+export function enclosingHandles(innermost: Scope | undefined): Handle[] {
+  const handles = new Set<Handle>();
+  for (let scope = innermost; scope !== undefined; scope = scope.outer) {
+    if (scope.ended || scope.handle === undefined || handles.has(scope.handle)) continue;
+    handles.add(scope.handle);
+    for (const parent of scope.handle.owner.parents) handles.add(parent);
+  }
+  return [...handles].filter((handle) => !handle.released);
 }
 
-/** Hold a lock while a function runs. */
+function scopeOf(handle: Handle, outer: Scope | undefined): Scope {
+  const attempt = outer?.attempt ?? (handle.released ? undefined : handle.owner.attempt);
+  return { handle, attempt, outer, ended: false };
+}
+
+/** Returns the handle whose grant a plain acquire may re-enter. Code that has outlived its scope has none. */
+function innermostHandle(innermost: Scope | undefined): Handle | undefined {
+  for (let scope = innermost; scope !== undefined && !scope.ended; scope = scope.outer) {
+    if (scope.handle !== undefined) return scope.handle.released ? undefined : scope.handle;
+  }
+  return undefined;
+}
+
+/** Chooses the owner of an acquire. The loss of an `enclosing` handle fails the acquire and aborts its handle's signal. */
+export function resolveOwner(
+  core: Core,
+  claims: readonly Claim[],
+  o: AcquireOptions,
+  form: AcquireForm,
+): { owner: Owner; enclosing: readonly Handle[] } {
+  if (o.owner?.belongsTo(core) === false) throw invalid("owner", "it belongs to another client");
+  if (o.parent?.owner.belongsTo(core) === false) throw invalid("parent", "it belongs to another client");
+  const active = activeScope(core);
+  if (o.reentrant === false) {
+    // `run` still releases a plain handle. Otherwise its next attempt would wait for that handle forever.
+    const attempt = form === "plain" ? (o.owner?.attempt ?? active?.attempt) : undefined;
+    return { owner: new Owner(core, {}, [], attempt), enclosing: [] };
+  }
+  if (o.owner !== undefined) {
+    if (o.parent !== undefined) throw invalid("parent", "it cannot be combined with owner");
+    const { identity, parents } = o.owner;
+    const own = enclosingHandles(active).filter((handle) => handle.owner.identity === identity);
+    return { owner: o.owner, enclosing: [...own, ...parents.filter((handle) => handle.held)] };
+  }
+  // A plain acquire stays in a `run` that has ended, which cancels it: nothing would release its lock.
+  const ambient = form === "plain" ? core.scope.get() : active;
+  const scope = o.parent === undefined ? ambient : { ...scopeOf(o.parent, ambient), outer: undefined };
+  const enclosing = enclosingHandles(scope);
+  const innermost = form === "plain" && o.parent === undefined ? innermostHandle(scope) : undefined;
+  const identity = innermost?.hold.covers(claims) ? innermost.owner.identity : scope?.attempt?.identityFor(claims);
+  return { owner: new Owner(core, identity, enclosing, scope?.attempt), enclosing };
+}
+
+/** Returns the grants that an acquire sends as its parents. */
+export function parentGrants(owner: Owner, claims: readonly Claim[]): Hold[] {
+  const held = owner.parents.filter((handle) => handle.owner.identity !== owner.identity && handle.held);
+  const grants = [...new Set(held.map((handle) => handle.hold))];
+  if (grants.length <= MAX_PARENTS) return grants;
+  const requested = new NameSet();
+  requested.add(claims);
+  const overlapping = grants.filter((grant) => requested.overlaps(grant.claims));
+  return [...new Set([...overlapping, ...grants])].slice(0, MAX_PARENTS);
+}
+
+/** Runs a function in a scope, which ends when the function returns or the promise that it returns settles. */
+export function enter<T>(core: Core, scope: Scope, fn: () => T | PromiseLike<T>): T | Promise<T> {
+  return core.scope.run(scope, () => {
+    let pending = false;
+    try {
+      const result = fn();
+      pending = hasMethod(result, "then");
+      if (!pending) return result as T;
+      return core.keepAlive.until(Promise.resolve(result).finally(() => (scope.ended = true)));
+    } finally {
+      scope.ended = !pending;
+    }
+  });
+}
+
+/** Runs a function in the scope of a handle. */
+export function within<T>(core: Core, handle: Handle, fn: () => T | PromiseLike<T>): T | Promise<T> {
+  return enter(core, scopeOf(handle, activeScope(core)), fn);
+}
+
+/** Holds a lock while a function runs in its scope. */
 export async function holding<T>(
   core: Core,
-  acquire: () => Promise<Handle>,
+  claims: readonly Claim[],
+  o: AcquireOptions,
   fn: (handle: Handle) => T | Promise<T>,
 ): Promise<T> {
-  const handle = await core.scope.run(present(core), acquire);
+  const handle = await core.acquire(claims, o, "block");
   // A `run` that ends first tells the function so, and does not take the lock from under it.
-  handle.owner.taken.delete(handle);
   const unfollow = handle.endWith(handle.owner.attempt?.signal);
-  let over = false;
+  const scope = scopeOf(handle, o.reentrant === false ? undefined : activeScope(core));
   let result: T;
   try {
     handle.check();
-    result = await within(core, handle, () => fn(handle), () => over);
+    result = await enter(core, scope, () => fn(handle));
   } catch (e) {
-    over = true;
     await core.leave(handle);
     throw e;
   } finally {
     unfollow();
   }
-  over = true;
   const lost = handle.released ? undefined : handle.why();
   await handle.release();
   if (lost !== undefined) throw lost;
   return result;
-}
-
-/**
- * Run a function as one line of work: what is acquired for it and still held is released at its end.
- * If it was the victim of a deadlock it is run again after a pause, unless there is something around it
- * that may hold what the deadlock is about.
- */
-export async function run<T>(core: Core, fn: (owner: Owner) => Promise<T>): Promise<T> {
-  const outer = present(core);
-  for (let failures = 1; ; failures++) {
-    const owner = outer?.owner ?? new Owner(core);
-    try {
-      return await runOnce(core, outer, owner, fn);
-    } catch (e) {
-      if (outer !== undefined || !wasVictim(owner, e)) throw e;
-      if (!(await sleep(backoff(failures), core.life.signal))) throw e;
-    }
-  }
-}
-
-async function runOnce<T>(
-  core: Core,
-  outer: Scope | undefined,
-  whose: Owner,
-  fn: (owner: Owner) => Promise<T>,
-): Promise<T> {
-  const attempt = new AbortController();
-  const unfollow = follow(whose.attempt?.signal, attempt);
-  const owner = whose.within(attempt);
-  /** Cancel what is still being acquired; what is left to release, the last one first. */
-  const end = (): Handle[] => {
-    unfollow();
-    owner.over = true;
-    attempt.abort(new Error("the function given to run has ended"));
-    return [...owner.taken].reverse();
-  };
-  let result: T;
-  try {
-    const scope = { owner, handle: outer?.handle, outer, over: () => owner.over };
-    result = await core.scope.run(scope, () => fn(owner));
-  } catch (e) {
-    await Promise.all(end().map((taken) => core.leave(taken)));
-    throw e;
-  }
-  const released = await Promise.allSettled(end().map((taken) => core.release(taken)));
-  for (const r of released) if (r.status === "rejected") throw r.reason;
-  return result;
-}
-
-/** Whether something failed because its own owner was the victim of a deadlock. */
-function wasVictim(owner: Owner, e: unknown): boolean {
-  return HoldfastError.is(e, "DEADLOCK_VICTIM") || (e instanceof LostError && owner.line?.victim === true);
 }

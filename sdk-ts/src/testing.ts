@@ -17,6 +17,7 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 
 import { asyncDispose } from "./dispose.js";
+import { checkOptions, checkValue, INTEGER, STRING } from "./validate.js";
 
 /** How long a server may take to stop before it is killed: longer than it waits for its nodes. */
 const STOP_MOST = 20_000;
@@ -47,6 +48,8 @@ export class Server implements AsyncDisposable {
 
   /** Start 1, 3 or 5 nodes, and wait until they serve. */
   static async start(nodes = 1, options: ServerOptions = {}): Promise<Server> {
+    checkValue("nodes", nodes, INTEGER);
+    checkOptions(options, { binary: STRING, allowOrigin: STRING });
     const binary = options.binary ?? (process.env["HOLDFAST_BIN"] || "holdfast");
     const own = ["--temporary", "--client-port", "0", "--until-stdin-ends", "--nodes", `${nodes}`];
     const origin = options.allowOrigin === undefined ? [] : ["--allow-origin", options.allowOrigin];

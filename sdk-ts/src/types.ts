@@ -104,6 +104,8 @@ export interface HolderInfo {
   /** Whether the claim is implied by claims further down. */
   readonly implied: boolean;
   readonly grant: GrantInfo;
+  /** The grants in which this one is nested (HF-5.4). */
+  readonly parentGrantIds: readonly bigint[];
   readonly metadata: string;
   readonly sessionMetadata: string;
   readonly ageMs: number;
@@ -182,6 +184,8 @@ export interface LockEvent {
   readonly requestId: bigint;
   readonly grantId: bigint;
   readonly token: bigint;
+  /** With `GRANTED`: the grants in which this one is nested (HF-5.4). */
+  readonly parentGrantIds: readonly bigint[];
   /** Of a wait that ended without a grant; empty otherwise. */
   readonly outcome: string;
   /** Why a grant ended; empty otherwise. */

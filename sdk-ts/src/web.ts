@@ -1,8 +1,8 @@
 /**
  * The client of Holdfast for browsers, over fetch.
  *
- * Nothing carries an owner along with a line of work here: give `{ owner }` to an acquire that belongs
- * to another. A hidden page is slowed down by browsers, to a turn a minute; hold locks in a worker, or
+ * Browsers have no async context, so a nested acquire needs `{ parent: handle }` (HF-11.5).
+ * A hidden page is slowed down by browsers, to a turn a minute; hold locks in a worker, or
  * with a ttl of some minutes.
  *
  * @module
@@ -14,12 +14,14 @@ import { leapClock } from "./clock.js";
 import { Core } from "./core.js";
 import { type ClientOptions, configOf } from "./options.js";
 import type { Platform } from "./platform.js";
+import * as schemas from "./schemas.js";
+import { checkOptions } from "./validate.js";
 
 export * from "./public.js";
 
-/** Make a client. It connects with its first use. */
+/** Creates a client, which connects on first use. Throws `INVALID_ARGUMENT` for an unknown or invalid option. */
 export function createClient(options: ClientOptions): Client {
-  return new Client(new Core(configOf(options), webPlatform()));
+  return new Client(new Core(configOf(checkOptions(options, schemas.CLIENT)), webPlatform()));
 }
 
 /** Connections are the browser's own: with HTTP/2 all calls share one, and none blocks another. */

@@ -11,7 +11,7 @@ import { ErrorReason, ErrorSchema } from "../src/gen/holdfast/v1/errors_pb.js";
 import { AcquireResponseSchema } from "../src/gen/holdfast/v1/lock_pb.js";
 import { EventsResponseSchema, SessionEventKind } from "../src/gen/holdfast/v1/session_pb.js";
 import { EndReason, Outcome } from "../src/gen/holdfast/v1/types_pb.js";
-import { type Handle, HoldfastError, type Reason } from "../src/index.js";
+import { type Handle, HoldfastError, type Mode, type Reason } from "../src/index.js";
 import { granted, queued, settle } from "./fakes.js";
 import { type Results, World } from "./world.js";
 
@@ -397,4 +397,38 @@ test("HF-11.1: after a suspend the renewal does not wait for its timer, which ha
   session.inspectOnce();
   await settle();
   assert.equal(world.renewals, 1);
+});
+
+test("HF-11.5: a handle that inherited its token expires with its parent, before any timer fires", async () => {
+  world.answers.set("acquire a", ["acquire", granted(9n, { leaseMs: 2000n })]);
+  const parent = await world.acquire("a", { leaseMs: 1000 });
+  const nested = granted(10n);
+  nested.grant!.token = parent.token;
+  world.answers.set("acquire a", ["acquire", nested]);
+  world.held.set(10n, "child");
+  const child = await world.acquire("a", { parent });
+  assert.equal(child.remainingMs, parent.remainingMs);
+  world.now = 945;
+  assert.equal(child.held, false);
+  await settle();
+  assert.equal(world.asked.at(-1), "release child");
+});
+
+test("HF-11.5: a conversion from S to IX that is cancelled while it lowers from SIX succeeds", async () => {
+  const h = await world.client.lock("a").shared().acquire();
+  const cancel = new AbortController();
+  const response = (index: bigint, mode: Mode): Results[number] => ["convert", granted(1n, { index, mode })];
+  world.answers.set("convert", response(11n, "shared-intention-exclusive"));
+  const conversion = h.convert("a", "intention-exclusive", { signal: cancel.signal });
+  while (!world.asked.includes("convert")) await settle(1);
+  let respond = (): void => undefined;
+  world.slow.set("convert", new Promise((resolve) => (respond = resolve)));
+  world.answers.set("convert", response(12n, "intention-exclusive"));
+  await settle();
+  cancel.abort();
+  await conversion;
+  assert.equal(h.claims[0]?.mode, "shared-intention-exclusive");
+  respond();
+  await settle();
+  assert.deepEqual([h.claims[0].mode, world.asked], ["intention-exclusive", ["acquire a", "convert", "convert"]]);
 });

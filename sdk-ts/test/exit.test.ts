@@ -68,6 +68,7 @@ test("pending calls and running scopes keep the process alive", async () => {
     }
     await lock.shared().using(idle);
     await client.run(idle);
+    await reader.within(idle);
     await reader.renew();
     await reader.release();
     await lock.using({ metadata: "last" }, () => console.log("granted"));`);

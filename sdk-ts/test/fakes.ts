@@ -165,7 +165,6 @@ export class World {
       maxHoldMs: undefined,
       lockDelayMs: 0,
       onDeadlock: "abort-wait",
-      reentrant: true,
       metadata: "",
     };
     const op = acquireOp(line, [{ name, mode: "exclusive" }], asked);

@@ -32,9 +32,9 @@ async function waiting(lock: string, n: number): Promise<void> {
 describe("run", () => {
   test("what is acquired within it is released at its end, also after an error", async () => {
     const [n, m] = [name(), name()];
-    await client.run(async () => {
+    await client.run(async (owner) => {
       const first = await client.lock(n).acquire();
-      const second = await client.lock(n).acquire(); // one line of work
+      const second = await owner.lock(n).acquire();
       assert.equal(first.token, second.token);
       await client.lock(m).acquire();
     });

@@ -1,5 +1,5 @@
 /**
- * The package as it is published: packed, installed in an empty directory, and used as ESM, as CommonJS
+ * The package as it is published: installed in an empty directory by the README's steps, and used as ESM, as CommonJS
  * and from TypeScript; the examples and the snippets of the README run against it.
  */
 import assert from "node:assert/strict";
@@ -15,9 +15,9 @@ import { PACKAGE, ROOT, Server } from "./server.js";
 const run = promisify(execFile);
 const TSC = path.join(PACKAGE, "node_modules/typescript/bin/tsc");
 const EXAMPLES = ["quickstart", "fencing", "election", "readwrite", "hierarchy"];
-const SNIPPETS = [
-  ...readFileSync(path.join(PACKAGE, "README.md"), "utf8").matchAll(/```ts\n(.*?)```/gs),
-].map((found) => found[1]!);
+const README = readFileSync(path.join(PACKAGE, "README.md"), "utf8");
+const INSTALL = /```sh\n(.*?)```/s.exec(README)![1]!;
+const SNIPPETS = [...README.matchAll(/```[jt]s\n(.*?)```/gs)].map((found) => found[1]!);
 
 let server: Server;
 let dir: string;
@@ -25,11 +25,9 @@ let dir: string;
 before(async () => {
   server = await Server.start();
   dir = mkdtempSync(path.join(tmpdir(), "holdfast-package-"));
-  const npm = (...args: string[]) => run("npm", args, { cwd: dir });
-  const { stdout } = await npm("pack", PACKAGE, "--ignore-scripts", "--json");
-  const [packed] = JSON.parse(stdout) as [{ filename: string }];
   writeFileSync(path.join(dir, "package.json"), JSON.stringify({ type: "module" }));
-  await npm("install", "--omit=peer", "--no-audit", "--no-fund", "--prefer-offline", `./${packed.filename}`);
+  const env = { ...process.env, HOLDFAST: ROOT, npm_config_audit: "false", npm_config_prefer_offline: "true" };
+  await run("sh", ["-ec", INSTALL], { cwd: dir, env });
   // What the programs need beside it comes from the tools that are installed already.
   for (const beside of ["sql.js", "@types"]) {
     symlinkSync(path.join(PACKAGE, "node_modules", beside), path.join(dir, "node_modules", beside));
@@ -39,7 +37,8 @@ before(async () => {
   }
   for (const [i, snippet] of SNIPPETS.entries()) {
     const code = snippet.replaceAll("http://127.0.0.1:7480", server.url);
-    writeFileSync(path.join(dir, `snippet${i}.ts`), code);
+    writeFileSync(path.join(dir, `snippet${i}.ts`), code); // type-checked
+    writeFileSync(path.join(dir, `snippet${i}.mjs`), code); // run without compiling
   }
   const options = ["--strict", "--exactOptionalPropertyTypes", "--target", "es2022"];
   const modules = ["--module", "nodenext", "--lib", "es2023,esnext.disposable,dom", "--types", "node"];
@@ -110,6 +109,20 @@ test("CommonJS programs get its types", async () => {
   }).catch(told);
 });
 
+test("every subpath resolves with the default of TypeScript 5 for --module commonjs, which ignores exports", async (t) => {
+  const peer = path.join(dir, "node_modules/@opentelemetry");
+  symlinkSync(path.join(PACKAGE, "node_modules/@opentelemetry"), peer);
+  t.after(() => rmSync(peer));
+  const { exports } = JSON.parse(readFileSync(path.join(PACKAGE, "package.json"), "utf8")) as { exports: object };
+  const lines = Object.keys(exports)
+    .filter((subpath) => !subpath.endsWith(".json"))
+    .map((subpath, i) => `export * as m${i} from "@holdfast/client${subpath.slice(1)}";`);
+  writeFileSync(path.join(dir, "subpaths.cts"), lines.join("\n"));
+  const options = ["--module", "commonjs", "--moduleResolution", "node10", "--ignoreDeprecations", "6.0"];
+  await run(process.execPath, [TSC, ...options, "--strict", "--types", "node", "subpaths.cts"], { cwd: dir }).catch(told);
+  await node("subpaths.cjs");
+});
+
 test("programs for browsers get its types without those of Node, and without a lib for disposal", async () => {
   const file = path.join(dir, "program.mts");
   writeFileSync(file, `export { createClient } from "@holdfast/client/web";`);
@@ -143,7 +156,8 @@ describe("snippets of the README", () => {
   test("there are some", () => assert.ok(SNIPPETS.length >= 6));
   for (const i of SNIPPETS.keys()) {
     test(`number ${i + 1}`, async () => {
-      await node(`snippet${i}.js`);
+      const output = await node(`snippet${i}.mjs`);
+      if (i === 0) assert.match(output, /^held with token \d+\n$/);
     });
   }
 });

@@ -82,7 +82,7 @@ describe("using", () => {
       await client.lock(name()).using(() => {
         later = AsyncResource.bind(() => client.lock(n).using({ waitMs: 0 }, (h) => h));
       });
-      assert.equal((await later()).owner, outer.owner);
+      assert.equal((await later()).token, outer.token);
     });
     assert.equal((await later()).released, true);
   });

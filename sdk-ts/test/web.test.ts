@@ -13,7 +13,7 @@ import * as path from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { after, before, test } from "node:test";
 
-import { createClient } from "../src/index.js";
+import { createClient, escapeSegment } from "../src/index.js";
 import { eventually, PACKAGE, Server } from "./server.js";
 
 const CHROMIUM = process.env["CHROMIUM"] ?? "/usr/bin/chromium";
@@ -123,6 +123,7 @@ function importMap(): string {
       imports[path.posix.join(name, entry)] = path.posix.join("/node_modules", name, file);
     }
   }
+  for (const name of ["sha2", "utils", "crypto"]) imports[`@noble/hashes/${name}`] = `/node_modules/@noble/hashes/esm/${name}.js`;
   imports["cockatiel"] = "/node_modules/cockatiel/dist/esm/index.js";
   return JSON.stringify({ imports });
 }
@@ -216,6 +217,23 @@ test("owners go by hand, and batches go together", async () => {
     return same && calls < 32;
   })()`);
   assert.equal(depth, true);
+});
+
+test("HF-11.5: children of an explicit parent exclude each other", async () => {
+  const count = await browser.eval(`client.lock("web/job").using(async (parent) => {
+    let n = 0;
+    await Promise.all(Array.from({ length: 10 }, () => client.lock("web/job").using({ parent }, async () => {
+      const seen = n;
+      await new Promise((resolve) => setTimeout(resolve, 5));
+      n = seen + 1;
+    })));
+    return n;
+  })`);
+  assert.equal(count, 10);
+});
+
+test("HF-1.5: a page escapes and hashes a name synchronously", async () => {
+  assert.equal(await browser.eval(`holdfast.escapeSegment("/".repeat(100)) + ""`), escapeSegment("/".repeat(100)));
 });
 
 test("a page that closes its client leaves nothing", async () => {

@@ -31,7 +31,7 @@ const EXTRAS = ["context", "context-cause", "worker", "unhandled"];
 const FEATURES = ["deadline", "election", "explain", "run", "fence", "tls", ...EXTRAS];
 
 /** What the runner has made so far, by its names. */
-const clients = new Map<string, { it: node.Client; open: Open }>();
+const clients = new Map<string, { it: node.Client; open: Open; owners: Map<string, node.Owner> }>();
 const handles = new Map<string, { it: node.Handle; election: node.Election | undefined }>();
 const lines = new Map<string, node.Handle[]>();
 const jobs = new Map<bigint, Job>();
@@ -87,7 +87,7 @@ const calls: { [A in Action as A["case"]]: Call<A["value"]> } = {
     const tls = authority === "" ? {} : { tls: { ca: authority, cert: identity, key: identity } };
     const more = given(o, "ttlMs", "callTimeoutMs", "safetyMarginMs", "followLeader");
     const { createClient } = o.flavor === "web" ? web : node;
-    clients.set(o.client, { it: createClient({ endpoints, namespace, metadata, ...more, ...tls }), open: o });
+    clients.set(o.client, { it: createClient({ endpoints, namespace, metadata, ...more, ...tls }), open: o, owners: new Map() });
     return undefined;
   },
   close: async (c) => {
@@ -133,13 +133,13 @@ const calls: { [A in Action as A["case"]]: Call<A["value"]> } = {
     return undefined;
   },
   run: async (r, { id, push, proceeded, stop: { signal } }) => {
-    const { it } = clients.get(r.client)!;
+    const { it, open } = clients.get(r.client)!;
     let attempts = 0;
     const result = await it
       .run(async (owner) => {
         attempts++;
         for (const [i, claim] of r.claims.entries()) {
-          await lockOf(it, [claim]).acquire({ signal, owner });
+          await lockOf(it, [claim]).acquire(open.flavor === "web" ? { signal, owner } : { signal });
           if (i > 0 || attempts > 1) continue;
           push({ kind: EventKind.STEP, command: id });
           await proceeded;
@@ -171,12 +171,12 @@ const calls: { [A in Action as A["case"]]: Call<A["value"]> } = {
 };
 
 async function acquire(a: Acquire, job: Job): Promise<Result | undefined> {
-  const { it, open } = clients.get(a.client)!;
+  const { it, open, owners } = clients.get(a.client)!;
   const options: node.AcquireOptions = {
     ...given(a, "waitMs", "priority", "leaseMs", "maxHoldMs", "lockDelayMs"),
     ...(a.releaseOwner ? { onDeadlock: "release-owner" } : {}),
     ...(a.noReentry ? { reentrant: false } : {}),
-    ...(a.metadata === "" ? {} : { metadata: a.metadata }),
+    ...(a.metadata === "" || a.campaign ? {} : { metadata: a.metadata }),
     signal: job.stop.signal,
   };
   if (a.deadlineMs !== undefined) setTimeout(() => job.stop.abort(), a.deadlineMs);
@@ -188,8 +188,14 @@ async function acquire(a: Acquire, job: Job): Promise<Result | undefined> {
   };
   const mine = lines.get(job.line) ?? [];
   const enclosing = mine.findLast((h) => !h.released && h.lost === undefined);
-  // A line is one owner, also when it holds nothing any more; and a browser carries none along.
-  if (enclosing === undefined || open.flavor === "web") options.owner = mine.at(-1)?.owner;
+  if (a.owner !== "") {
+    if (!owners.has(a.owner)) owners.set(a.owner, it.owner());
+    options.owner = owners.get(a.owner);
+  } else if (a.parent !== "") {
+    options.parent = handles.get(a.parent)!.it;
+  } else if (open.flavor === "web" && election === undefined) {
+    options.owner = enclosing?.owner; // browsers have no async context
+  }
   const handle = await (enclosing === undefined ? take() : enclosing.within(take));
   if (handle === undefined) return { reason: "HELD" };
   if (job.line !== "") lines.set(job.line, [...mine, handle]);

@@ -5,10 +5,11 @@ import { createClient, type Handle } from "@holdfast/client";
 
 const endpoints = (process.env["HOLDFAST_ENDPOINTS"] ?? "http://127.0.0.1:7480").split(",");
 
-await using client = createClient({ endpoints });
-await using handle = await client.lock("orders/42").acquire();
-console.log(`holding ${handle.name}`);
-work(handle);
+const client = createClient({ endpoints });
+await client.lock("orders/42").using((handle) => {
+  console.log(`holding ${handle.name}`);
+  work(handle);
+});
 
 /** Look before each step whether the lock is still held, and hand the token to whatever is written to:
  * see the fencing example. */

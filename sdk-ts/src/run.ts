@@ -1,0 +1,87 @@
+/** `client.run`: releases a function's locks when it ends, and retries it after a deadlock (HF-11.7). */
+import type { Core } from "./core.js";
+import { HoldfastError, type LostError } from "./errors.js";
+import type { Handle } from "./handle.js";
+import { NameSet } from "./names.js";
+import { type Identity, Owner } from "./owner.js";
+import { backoff, follow, sleep } from "./retry.js";
+import { activeScope, enclosingHandles, enter, type Scope } from "./scope.js";
+import type { Claim } from "./types.js";
+
+/** One call of the function passed to `run`. */
+export class RunAttempt {
+  /** The run's owner. A nested `run` shares that of the outer one. */
+  readonly identity: Identity & { readonly names: NameSet };
+  /** The handles to release at the end. */
+  readonly handles = new Set<Handle>();
+  /** Whether the server released one of its locks to break a deadlock. */
+  victim = false;
+  readonly #controller = new AbortController();
+  readonly #unfollow: () => void;
+
+  constructor(private readonly outer: RunAttempt | undefined) {
+    this.identity = outer?.identity ?? { names: new NameSet() };
+    this.#unfollow = follow(outer?.signal, this.#controller);
+  }
+
+  /** Aborted when the attempt ends or loses a lock. */
+  get signal(): AbortSignal {
+    return this.#controller.signal;
+  }
+
+  /** Returns the run's owner, or a new one if sharing it could let two tasks into one lock (HF-11.5). */
+  identityFor(claims: readonly Claim[]): Identity {
+    return this.identity.names.overlaps(claims) ? {} : this.identity;
+  }
+
+  onLost(error: LostError): void {
+    if (error.lostReason === "victim") this.#markVictim();
+    this.#controller.abort(error);
+  }
+
+  #markVictim(): void {
+    this.victim = true;
+    if (this.outer !== undefined) this.outer.#markVictim();
+  }
+
+  /** Cancels pending acquires and returns the handles to release, newest first. */
+  end(): Handle[] {
+    this.#unfollow();
+    this.#controller.abort(new Error("the function given to run has ended"));
+    return [...this.handles].reverse();
+  }
+}
+
+/** Retries only outside any scope, because an enclosing scope may hold a lock of the cycle. */
+export async function run<T>(core: Core, fn: (owner: Owner) => Promise<T>): Promise<T> {
+  const outer = activeScope(core);
+  for (let failures = 1; ; failures++) {
+    const attempt = new RunAttempt(outer?.attempt);
+    try {
+      return await runOnce(core, outer, attempt, fn);
+    } catch (e) {
+      const victim = HoldfastError.is(e, "DEADLOCK_VICTIM") || (attempt.victim && HoldfastError.is(e, "LOST"));
+      if (outer !== undefined || !victim) throw e;
+      if (!(await sleep(backoff(failures), core.life.signal))) throw e;
+    }
+  }
+}
+
+async function runOnce<T>(
+  core: Core,
+  outer: Scope | undefined,
+  attempt: RunAttempt,
+  fn: (owner: Owner) => Promise<T>,
+): Promise<T> {
+  const owner = new Owner(core, attempt.identity, enclosingHandles(outer), attempt);
+  let result: T;
+  try {
+    result = await enter(core, { handle: undefined, attempt, outer, ended: false }, () => fn(owner));
+  } catch (e) {
+    await Promise.all(attempt.end().map((handle) => core.leave(handle)));
+    throw e;
+  }
+  const released = await Promise.allSettled(attempt.end().map((handle) => core.release(handle)));
+  for (const r of released) if (r.status === "rejected") throw r.reason;
+  return result;
+}

@@ -1,0 +1,32 @@
+/** Escaping and overlap of lock names. */
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { test } from "node:test";
+
+import { escapeSegment, NameSet } from "../src/names.js";
+import type { Claim } from "../src/types.js";
+import { read } from "./vectors.js";
+
+test("HF-1.5: escapeSegment matches the shared vectors", () => {
+  const { cases } = read("escape.json") as { cases: { text: string; segment: string }[] };
+  assert.ok(cases.length > 0);
+  for (const { text, segment } of cases) assert.equal(escapeSegment(text), segment);
+});
+
+test("HF-1.5: unpaired surrogates stay distinct, also in the hash", () => {
+  assert.equal(escapeSegment("\udfffa\ud800"), "%ED%BF%BFa%ED%A0%80");
+  const hash = createHash("sha256").update("a".repeat(200)).update(Uint8Array.of(0xed, 0xa0, 0x80)).digest("hex");
+  assert.equal(escapeSegment(`${"a".repeat(200)}\ud800`), `${"a".repeat(134)}%%${hash}`);
+});
+
+test("HF-11.5: names overlap by whole segments, until their last use is deleted", () => {
+  const claim = (name: string): Claim[] => [{ name, mode: "shared" }];
+  const names = new NameSet();
+  const overlapping = (): string[] => ["a", "a/b", "a/b/c/d", "a/bc", "ab"].filter((n) => names.overlaps(claim(n)));
+  names.add(claim("a/b"));
+  names.add(claim("a/b"));
+  names.delete(claim("a/b"));
+  assert.deepEqual(overlapping(), ["a", "a/b", "a/b/c/d"]);
+  names.delete(claim("a/b"));
+  assert.deepEqual(overlapping(), []);
+});
