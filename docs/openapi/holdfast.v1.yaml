@@ -1082,12 +1082,11 @@ components:
       type: object
       properties:
         afterTerm:
-          type:
-            - integer
-            - string
+          type: string
           title: after_term
           format: int64
           description: The term from an earlier response; 0 accepts any leader.
+          pattern: ^[0-9]{1,20}$
       title: AwaitLeaderRequest
       additionalProperties: false
       description: AwaitLeaderRequest names the last term that the caller knows.
@@ -1280,12 +1279,11 @@ components:
           title: leader
           description: Base URL of the leader, if the answering node knows it and is not the leader itself.
         term:
-          type:
-            - integer
-            - string
+          type: string
           title: term
           format: int64
           description: Raft term of the responding node; see ClusterService.AwaitLeader.
+          pattern: ^[0-9]{1,20}$
       title: ClusterRef
       additionalProperties: false
       description: ClusterRef names the history that an answer belongs to.
