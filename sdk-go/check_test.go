@@ -27,7 +27,7 @@ func TestDetachedAcquireGetsPastAFrozenNode(t *testing.T) {
 		defer cancel()
 		began := time.Now()
 		_, err := c.AcquireDetached(ctx, c.Lock("a"))
-		if took := time.Since(began); err != nil || took > doubtEvery+attemptTimeout+backoffFirst {
+		if took := time.Since(began); err != nil || took > clusterCheckGrace+doubtEvery+attemptTimeout+backoffFirst {
 			t.Errorf("after %v: %v", took, err)
 		}
 		if c.transport.slow.level.Load() > 0 {

@@ -39,6 +39,8 @@ type Client struct {
 	mu      sync.Mutex
 	closed  bool
 	current *opening // the session, or the attempt to open one
+
+	clusterCheck clusterCheck
 }
 
 // opening is a session that is being opened, or is open.
@@ -88,6 +90,9 @@ func New(_ context.Context, opts ...Option) (*Client, error) {
 // session returns the live session, opening one if there is none. Callers that come while one is
 // being opened wait for that one; when the last of them has gone the attempt ends.
 func (c *Client) session(ctx context.Context) (*session, error) {
+	if err := c.checkCluster(ctx); err != nil {
+		return nil, err
+	}
 	if s := c.live.Load(); s != nil && !s.over.Load() {
 		return s, nil
 	}

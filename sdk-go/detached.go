@@ -42,6 +42,9 @@ func (c *Client) AcquireDetached(ctx context.Context, l *Lock, opts ...AcquireOp
 		ctx, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
 	}
+	if err := c.checkCluster(ctx); err != nil {
+		return nil, err
+	}
 	for failures := 1; ; failures++ {
 		answer, err := c.acquireAlone(ctx, l, cfg)
 		if err != nil {

@@ -120,7 +120,8 @@ var (
 	ErrUnavailable = sentinel(ReasonUnavailable, "the service is unavailable")
 	// ErrCircuitOpen: the circuit breakers of all endpoints are open.
 	ErrCircuitOpen = sentinel(ReasonCircuitOpen, "the circuit breakers of all endpoints are open")
-	// ErrForked: an answer came from another cluster, or from an older epoch of this one.
+	// ErrForked: an answer came from another cluster, or from an older epoch of this one,
+	// or the endpoints belong to different clusters (HF-11.13).
 	ErrForked = sentinel(ReasonForked, "the answer belongs to another history")
 	// ErrLost: the lock was lost; errors.As with *LostError tells why.
 	ErrLost = sentinel(ReasonLost, "the lock was lost")

@@ -292,7 +292,7 @@ func streaming[T any](ctx context.Context, t *transport, k callKind, silence tim
 		}
 		msg := str.Msg()
 		if c, ok := any(msg).(interface{ GetCluster() *v1.ClusterRef }); ok {
-			if err = t.accept(c.GetCluster()); err != nil {
+			if err = t.accept(n, c.GetCluster()); err != nil {
 				break
 			}
 			t.heard(c.GetCluster().GetLeader(), n)

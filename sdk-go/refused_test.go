@@ -73,7 +73,7 @@ func TestRateLimitIsWhyNoSessionWasOpened(t *testing.T) {
 		_, err := c.Lock("a").Acquire(t.Context())
 		wantErr(t, err, ErrUnavailable)
 		wantErr(t, err, ErrRateLimited)
-		if f.dialled("n1") > 0 && f.dialled("n2") > 0 {
+		if f.dialled("n1") > 1 && f.dialled("n2") > 1 { // one each is the probe of HF-11.13
 			t.Error("another node was asked")
 		}
 	}, Endpoints("http://n2"))

@@ -108,7 +108,7 @@ func (l *Lock) plan(ctx context.Context, cfg *acquireConfig, block bool, room *g
 // session instead of continuing in a new one.
 func (c *Client) sessionUnder(ctx context.Context, enclosing *Handle) (*session, error) {
 	if enclosing != nil {
-		return enclosing.hold.s, nil
+		return enclosing.hold.s, c.checkCluster(ctx)
 	}
 	return c.session(ctx)
 }

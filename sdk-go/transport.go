@@ -313,7 +313,7 @@ func (t *transport) batchEnded(n *node, err error) {
 }
 
 // accept refuses an answer of another cluster or of an older epoch (HF-11.7).
-func (t *transport) accept(ref *v1.ClusterRef) error {
+func (t *transport) accept(from *node, ref *v1.ClusterRef) error {
 	if ref.GetClusterId() == "" {
 		return nil
 	}
@@ -323,8 +323,8 @@ func (t *transport) accept(ref *v1.ClusterRef) error {
 		t.clusterID, t.epoch = ref.GetClusterId(), ref.GetEpoch()
 	}
 	if ref.GetClusterId() != t.clusterID {
-		return &Error{Reason: ReasonForked, Message: fmt.Sprintf("the answer is from cluster %s, not %s",
-			ref.GetClusterId(), t.clusterID), Hint: "do all endpoints belong to one cluster?"}
+		return &Error{Reason: ReasonForked, Message: fmt.Sprintf("%s is in cluster %s, not %s",
+			from.url, ref.GetClusterId(), t.clusterID), Hint: "do all endpoints belong to one cluster?"}
 	}
 	if ref.GetEpoch() < t.epoch {
 		return &Error{Reason: ReasonForked, Message: fmt.Sprintf("the answer is from epoch %d, after one "+
@@ -421,7 +421,7 @@ func attempt[T any](ctx context.Context, t *transport, n *node, k callKind,
 	if err == nil {
 		n.answered()
 		if answered, ok := any(answer).(interface{ GetCluster() *v1.ClusterRef }); ok {
-			if err := t.accept(answered.GetCluster()); err != nil {
+			if err := t.accept(n, answered.GetCluster()); err != nil {
 				return answer, at, err
 			}
 			n.reachable.Store(true)

@@ -109,6 +109,8 @@ cases:
     nodes: 3
     story:
       - A: open
+      - fault A open answer=FROZEN
+      - A: try warm -> FROZEN # completes the endpoint check (HF-11.13) without learning the leader
       - freeze A nodes=n1
       - A: acquire orders/42 deadline=500ms -> CANCELLED|UNAVAILABLE
       - wait 4s # for the check

@@ -62,6 +62,14 @@ class World:
         await asyncio.gather(*self.t.checks.running)
 
 
+@pytest.fixture
+def no_cluster_probes(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Keep the probes of HF-11.13 away from nodes that expect an exact sequence of calls."""
+    monkeypatch.setattr(
+        "holdfast._cluster_check.ClusterCheck._probe", lambda *_: asyncio.sleep(0, "")
+    )
+
+
 async def until(what: Callable[[], object]) -> None:
     for _ in range(4000):
         if what():
@@ -93,6 +101,7 @@ def short_checks(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("short_checks")
+@pytest.mark.usefixtures("no_cluster_probes")
 async def test_detached_acquire_goes_on_elsewhere_with_its_nonce(world: World) -> None:
     async def grant(body: bytes) -> tuple[int, str, bytes]:
         if body != CHECK:  # this node is checked too, if it takes a moment
@@ -117,6 +126,7 @@ async def test_call_of_an_operator_goes_on_elsewhere(world: World) -> None:
 @pytest.mark.parametrize(
     "call", [lambda c: c.get_lock("a"), lambda c: c.lock("a").try_acquire()], ids=["read", "open"]
 )
+@pytest.mark.usefixtures("no_cluster_probes")
 async def test_callers_with_little_patience_get_past(
     world: World, call: Callable[[holdfast.AsyncClient], Awaitable[object]]
 ) -> None:
@@ -187,6 +197,7 @@ async def test_only_endpoint_is_not_checked(world: World) -> None:
     assert world.checks == 0
 
 
+@pytest.mark.usefixtures("no_cluster_probes")
 async def test_close_checks_nothing(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
     checked: list[object] = []
 

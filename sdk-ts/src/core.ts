@@ -1,6 +1,7 @@
 /** What a client does, once: sessions, acquiring, releasing, converting. */
 import { create } from "@bufbuild/protobuf";
 
+import { ClusterCheck } from "./cluster_check.js";
 import { durationOut } from "./convert.js";
 import { HoldfastError, invalid } from "./errors.js";
 import { OpenSessionRequestSchema } from "./gen/holdfast/v1/session_pb.js";
@@ -40,6 +41,7 @@ export class Core {
   readonly life = new AbortController();
   readonly scope: Ambient<Scope>;
   readonly keepAlive = new KeepAlive();
+  readonly clusterCheck: ClusterCheck;
   readonly #bases: readonly string[];
   readonly #sessions = new Set<Session>();
   #transport: Transport | undefined;
@@ -54,6 +56,7 @@ export class Core {
     this.#bases = config.endpoints.map((endpoint) => this.baseUrl(endpoint));
     this.scope = platform.ambient<Scope>();
     this.log = safely(config.logger);
+    this.clusterCheck = new ClusterCheck(new Set(this.#bases), platform, this.log, this.life.signal);
     const short = shortTtl(config.ttlMs);
     if (short !== undefined) this.log.warn?.(short);
   }
@@ -124,8 +127,10 @@ export class Core {
    */
   async session(signal?: AbortSignal): Promise<Session> {
     const { transport } = this;
-    if (this.#opening?.live && this.#opening.session !== undefined) return this.#opening.session;
+    const { passed } = this.clusterCheck;
+    if (passed && this.#opening?.live && this.#opening.session !== undefined) return this.#opening.session;
     return await this.limited("open session", this.config.callTimeoutMs, signal, async (cut) => {
+      if (!passed) await this.clusterCheck.verify(cut);
       for (;;) {
         const session = await this.#opened(transport, cut);
         if (session.alive()) return session;

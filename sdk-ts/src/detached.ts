@@ -34,6 +34,7 @@ export async function acquire(
   const until = clock() + wait.waitMs;
   let op = acquireOp(undefined, claims, wait);
   return await core.limited(op.label, patienceOf(wait, core.config), o.signal, async (cut) => {
+    if (!core.clusterCheck.passed) await core.clusterCheck.verify(cut);
     for (let failures = 1; ; failures++) {
       const answer = await ask(core, op, o, cut);
       if (answer.outcome === Outcome.GRANTED) return granted(op, answer);

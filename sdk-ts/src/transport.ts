@@ -243,7 +243,7 @@ export class Transport {
     if (ref.clusterId !== this.#clusterId) {
       throw new HoldfastError(
         "FORKED",
-        `the answer is from cluster ${ref.clusterId}, not ${this.#clusterId}`,
+        `${node.base} is in cluster ${ref.clusterId}, not ${this.#clusterId}`,
         { hint: "do all endpoints belong to one cluster?" },
       );
     }

@@ -210,7 +210,11 @@ func (p *play) enter(name string, role Role) error {
 	if err != nil {
 		return err
 	}
-	link, err := proxy.NewLink(p.stage.Servers.URLs(), secured)
+	backends, err := p.backendsOf(name)
+	if err != nil {
+		return err
+	}
+	link, err := proxy.NewLink(backends, secured)
 	if err != nil {
 		return err
 	}

@@ -128,6 +128,9 @@ func opsOf(method string, request proto.Message) []Op {
 		}
 		return ops
 	}
+	if r, ok := request.(*v1.GetLockRequest); ok && r.GetName() == "holdfast/cluster-id" { // HF-11.13
+		return []Op{{Kind: "identify"}}
+	}
 	kind := kinds[method]
 	if kind == "" {
 		kind = strings.ToLower(method)

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -32,6 +33,9 @@ type Cluster struct {
 	dir   string // of the data; empty if the servers are not ours
 
 	claims []net.PacketConn // of its ports
+
+	otherMu sync.Mutex
+	other   *Cluster // see Other
 }
 
 // Node is one server.
@@ -100,6 +104,21 @@ func startOn(ctx context.Context, binary string, nodes int) (*Cluster, error) {
 	return c, c.waitWhole(ctx)
 }
 
+// Other returns the only node of a second cluster, which starts on first use and stops with this one.
+func (c *Cluster) Other(ctx context.Context) (_ *Node, err error) {
+	if !c.Ours() {
+		return nil, errors.New("a second cluster cannot be started with --server")
+	}
+	c.otherMu.Lock()
+	defer c.otherMu.Unlock()
+	if c.other == nil {
+		if c.other, err = Start(ctx, c.Nodes[0].argv[0], 1); err != nil {
+			return nil, err
+		}
+	}
+	return c.other.Nodes[0], nil
+}
+
 // portTaken says whether a node has ended because another process has one of its ports.
 func (c *Cluster) portTaken() bool {
 	return slices.ContainsFunc(c.Nodes, func(n *Node) bool {
@@ -114,6 +133,9 @@ func (c *Cluster) Stop() {
 	}
 	for _, n := range c.Nodes {
 		n.process.Kill()
+	}
+	if c.other != nil {
+		c.other.Stop()
 	}
 	c.releasePorts()
 	_ = os.RemoveAll(c.dir)

@@ -15,6 +15,7 @@ from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
 from ._batch import Op
+from ._cluster_check import ClusterCheck
 from ._convert import duration_out
 from ._engine import Engine, Face, Job, Latch, in_engine, within
 from ._errors import ClosedError, InvalidArgumentError, Reason, error
@@ -58,6 +59,7 @@ class Core:
         self._opening: Opening | None = None
         self.sessions: weakref.WeakSet[Session] = weakref.WeakSet()
         self._owners: weakref.WeakKeyDictionary[Identity, Owner] = weakref.WeakKeyDictionary()
+        self._cluster_check = ClusterCheck(self._bases, self.config.tls, self.config.logger)
 
     def here(self) -> None:
         """Notice a fork that Python was not told of. Called at every use."""
@@ -70,7 +72,7 @@ class Core:
         self._pid = os.getpid()
         if self._engine is not None:
             self._engine.leave()
-            _left_behind.append((self._engine, self._transport, self._opening))
+            _left_behind.append((self._engine, self._transport, self._opening, self._cluster_check))
         for session in sessions:
             _left_behind.append((session,))
             session.fork()
@@ -140,12 +142,20 @@ class Core:
 
         return await self.ask(face, what, asking, timeout, cancel)
 
+    async def check_cluster(self, face: Face, cancel: Latch | None) -> None:
+        """Raise ForkedError if the endpoints belong to different clusters (HF-11.13)."""
+        if not self._cluster_check.passed:
+            await self.ask(
+                face, "check endpoints", lambda _: self._cluster_check.verify(), cancel=cancel
+            )
+
     # The session.
 
     async def session(self, face: Face, cancel: Latch | None = None) -> Session:
         """The live session. It is opened if there is none; callers that come while one is being
         opened wait for that one, and when the last of them has gone the attempt ends."""
         self.here()
+        await self.check_cluster(face, cancel)
         engine, transport = self.start()
         with self.lock:
             if self._closed:

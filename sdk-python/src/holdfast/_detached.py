@@ -81,6 +81,7 @@ async def acquire(
         if getattr(o, option) is not None:
             raise InvalidArgumentError(f"{option}: not allowed for a detached grant", field=option)
     ttl = None if ttl is None else to_seconds(ttl, "ttl")
+    await core.check_cluster(face, o.latch)
     started, failures = time.monotonic(), 0
     while True:
         left = o

@@ -335,7 +335,10 @@ class RevokedError(HoldfastError):
 
 
 class ForkedError(HoldfastError):
-    """An answer came from another cluster, or from an older epoch of this one."""
+    """An answer came from another cluster, or from an older epoch of this one.
+
+    Also raised by acquires while the endpoints belong to different clusters (HF-11.13).
+    """
 
     reason = Reason.FORKED
 

@@ -313,7 +313,7 @@ class Transport:
             node.draws_at = now + DRAW_EVERY
             self._events.left.cancel()
 
-    def _accept(self, ref: ClusterRef | None) -> None:
+    def _accept(self, node: Node, ref: ClusterRef | None) -> None:
         """Refuse an answer of another cluster or of an older epoch (HF-11.7)."""
         if ref is None or not ref.cluster_id:
             return
@@ -322,7 +322,7 @@ class Transport:
         if ref.cluster_id != self._cluster_id:
             raise error(
                 Reason.FORKED,
-                f"the answer is from cluster {ref.cluster_id}, not {self._cluster_id}",
+                f"{node.base} is in cluster {ref.cluster_id}, not {self._cluster_id}",
                 hint="do all endpoints belong to one cluster?",
             )
         if ref.epoch < self._epoch:
@@ -397,7 +397,7 @@ class Transport:
         elif telling and at.took < limit / 16 * 10**9:
             self._pace(slack, 1 / 2)
         ref = getattr(answer, "cluster", None)  # some answers to operators have none
-        self._accept(ref)
+        self._accept(node, ref)
         if ref is not None:
             node.reachable = True
             self._heard(ref.leader, node)
@@ -454,7 +454,7 @@ class Transport:
                 if attempt is not None:
                     node.breaker.report(attempt, Verdict.SUCCESS)
                     attempt = None
-                self._accept(message.cluster)
+                self._accept(node, message.cluster)
                 if message.cluster is not None:
                     self._heard(message.cluster.leader, node)
                 yield message

@@ -1,6 +1,6 @@
 package dev.holdfast.errors;
 
-/** An answer came from another cluster, or from an older epoch of this one. */
+/** A response came from another cluster or an older epoch, or the endpoints are in different clusters (HF-11.13). */
 public class ForkedException extends HoldfastException {
   private static final long serialVersionUID = 1L;
 

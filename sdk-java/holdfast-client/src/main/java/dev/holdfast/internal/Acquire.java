@@ -95,6 +95,10 @@ final class Acquire implements Waiting<Hold> {
   }
 
   private void submit() {
+    core.clusterCheck.guard(outcome, this::submitInSession);
+  }
+
+  private void submitInSession() {
     Session live = core.live();
     if (live != null) {
       submit(live);

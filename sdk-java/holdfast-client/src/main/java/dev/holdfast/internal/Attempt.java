@@ -242,7 +242,7 @@ final class Attempt<Q, A> implements Cancellable {
       if (message == null) {
         return Failure.of(Reason.INTERNAL, "the call ended without an answer");
       }
-      Failure refused = transport.accept(method.cluster().apply(message));
+      Failure refused = transport.accept(node, method.cluster().apply(message));
       if (refused == null) {
         node.reachable = true;
         transport.heard(method.cluster().apply(message).getLeader(), node);

@@ -29,6 +29,7 @@ final class Core {
   final Config config;
   final ThreadTimers timers = new ThreadTimers();
   final Transport transport;
+  final ClusterCheck clusterCheck;
   final Telemetry telemetry;
   private final Executor executor;
   private final ExecutorService own; // null if the executor is the user's
@@ -48,6 +49,7 @@ final class Core {
     executor = own == null ? config.executor : own;
     telemetry = Telemetry.of(config);
     transport = new Transport(config, timers);
+    clusterCheck = new ClusterCheck(config, timers);
     if (config.ttl.compareTo(Config.TTL_SURVIVES) < 0) {
       Log.LOGGER.log(System.Logger.Level.WARNING, "a session with a ttl of {0} does not survive a fail-over "
           + "of the server; at least {1} are advised", config.ttl, Config.TTL_SURVIVES);
@@ -365,6 +367,7 @@ final class Core {
     CompletableFuture<?>[] ends =
         all.stream().map(s -> s.close(patience)).toArray(CompletableFuture<?>[]::new);
     List.copyOf(underWay).forEach(w -> w.leave(Reason.CLOSED.exception("the client is closed")));
+    clusterCheck.close();
     if (last != null && last.call != null) {
       last.call.leave(Reason.CLOSED.exception("the client is closed"));
     }

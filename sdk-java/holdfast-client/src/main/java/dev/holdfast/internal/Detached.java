@@ -49,7 +49,7 @@ final class Detached {
   DetachedGrant acquire(List<Claim> claims, AcquireOptions o) {
     check(claims, o);
     Acquiring acquiring = core.tracked(new Acquiring(claims, o));
-    acquiring.ask();
+    core.clusterCheck.guard(acquiring.outcome, acquiring::ask);
     return core.await(acquiring, acquiring.label, Acquire.patience(core, o));
   }
 
@@ -60,7 +60,7 @@ final class Detached {
       return CompletableFuture.failedFuture(e);
     }
     Acquiring acquiring = core.tracked(new Acquiring(claims, o));
-    acquiring.ask();
+    core.clusterCheck.guard(acquiring.outcome, acquiring::ask);
     Duration patience = Acquire.patience(core, o);
     if (patience != null) {
       Cancellable bound = core.timers.after(Await.nanos(patience), () -> acquiring.leave(

@@ -102,7 +102,7 @@ final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellabl
       picked.report(Verdict.SUCCESS);
       picked.node().answered();
     }
-    refused = transport.accept(method.cluster().apply(message));
+    refused = transport.accept(picked.node(), method.cluster().apply(message));
     if (refused != null) {
       call.cancel("the message belongs to another history", null);
       return;

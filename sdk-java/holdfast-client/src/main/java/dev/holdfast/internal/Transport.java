@@ -219,7 +219,7 @@ final class Transport implements Calls {
   }
 
   /** Refuses an answer of another cluster or of an older epoch (HF-11.7); null if it is accepted. */
-  Failure accept(ClusterRef ref) {
+  Failure accept(Node from, ClusterRef ref) {
     if (ref.getClusterId().isEmpty()) {
       return null;
     }
@@ -231,7 +231,7 @@ final class Transport implements Calls {
       }
       if (!ref.getClusterId().equals(clusterId)) {
         return Failure.of(Reason.FORKED.exception(new Details()
-            .message("the answer is from cluster " + ref.getClusterId() + ", not " + clusterId)
+            .message(from.endpoint + " is in cluster " + ref.getClusterId() + ", not " + clusterId)
             .hint("do all endpoints belong to one cluster?")));
       }
       if (ref.getEpoch() < epoch) {

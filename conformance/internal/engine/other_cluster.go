@@ -1,0 +1,28 @@
+package engine
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/conformance/internal/story"
+)
+
+// otherNode names, in `open nodes=`, the only node of a second cluster.
+const otherNode = "other"
+
+// backendsOf returns the URLs of the nodes that an actor can reach, by name. It starts the second
+// cluster if the actor uses it.
+func (p *play) backendsOf(actor string) (map[string]string, error) {
+	urls := p.stage.Servers.URLs()
+	if !slices.ContainsFunc(p.c.Steps, func(s *story.Step) bool {
+		return s.Actor == actor && slices.Contains(strings.Split(s.Opt("nodes"), ","), otherNode)
+	}) {
+		return urls, nil
+	}
+	other, err := p.stage.Servers.Other(p.ctx)
+	if err != nil {
+		return nil, err
+	}
+	urls[otherNode] = other.URL
+	return urls, nil
+}

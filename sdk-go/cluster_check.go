@@ -1,0 +1,117 @@
+package holdfast
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+)
+
+const (
+	clusterProbeName     = "holdfast/cluster-id"
+	clusterCheckGrace    = 250 * time.Millisecond // how long acquires wait for more responses after the first
+	clusterCheckInterval = time.Second            // min time between checks while the IDs differ
+)
+
+// clusterCheck is the state of the check that all endpoints belong to one cluster (HF-11.13).
+type clusterCheck struct {
+	passed atomic.Bool
+
+	mu       sync.Mutex
+	ready    chan struct{} // closed when acquires stop waiting for the latest check; nil before the first
+	running  bool
+	nextAt   time.Time
+	mismatch string // empty unless the endpoints are known to differ
+}
+
+// checkCluster returns ErrForked if the endpoints are known to belong to different clusters. It starts
+// a check if one is due, and waits briefly for it.
+func (c *Client) checkCluster(ctx context.Context) error {
+	k := &c.clusterCheck
+	if len(c.transport.nodes) < 2 || k.passed.Load() {
+		return nil
+	}
+	ready, err := c.startClusterCheck()
+	if err != nil {
+		return err
+	}
+	select {
+	case <-ready:
+	case <-ctx.Done():
+		return callerGone(ctx, "check endpoints", nil)
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.mismatch == "" {
+		return nil
+	}
+	return &Error{Reason: ReasonForked, Message: k.mismatch, Hint: "correct the endpoints or stop the foreign node"}
+}
+
+func (c *Client) startClusterCheck() (<-chan struct{}, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed {
+		return nil, errClosed()
+	}
+	k := &c.clusterCheck
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.ready == nil || k.mismatch != "" && !k.running && !time.Now().Before(k.nextAt) {
+		ready := make(chan struct{})
+		k.ready, k.running = ready, true
+		c.wg.Go(func() { c.runClusterCheck(sync.OnceFunc(func() { close(ready) })) })
+	}
+	return k.ready, nil
+}
+
+func (c *Client) runClusterCheck(unblock func()) {
+	defer unblock()
+	k := &c.clusterCheck
+	clusters := map[string]bool{}
+	var found []string
+	var probes sync.WaitGroup
+	for _, n := range c.transport.nodes {
+		probes.Go(func() {
+			id := c.probeClusterID(n.url)
+			if id == "" {
+				return
+			}
+			time.AfterFunc(clusterCheckGrace, unblock)
+			k.mu.Lock()
+			defer k.mu.Unlock()
+			clusters[id], found = true, append(found, fmt.Sprintf("%s is in %s", n.url, id))
+			if len(clusters) > 1 {
+				slices.Sort(found)
+				k.mismatch = "endpoints belong to different clusters: " + strings.Join(found, ", ")
+			}
+		})
+	}
+	probes.Wait()
+	if len(clusters) > 1 {
+		c.log.Error("endpoints belong to different clusters", "endpoints", found)
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.running, k.nextAt = false, time.Now().Add(clusterCheckInterval)
+	if len(clusters) < 2 {
+		k.mismatch = ""
+		k.passed.Store(true)
+	}
+}
+
+// probeClusterID returns the cluster ID of an endpoint, or "" if it does not respond. It uses a
+// temporary connection, so it affects neither routing nor circuit breakers.
+func (c *Client) probeClusterID(base string) string {
+	ctx, cancel := context.WithTimeout(c.ctx, min(attemptTimeout, c.cfg.callTimeout))
+	defer cancel()
+	conn := &clients{http: c.transport.newHTTP(strings.HasPrefix(base, "http://")), base: base}
+	defer conn.closeIdle()
+	response, _ := conn.lock().GetLock(ctx, &v1.GetLockRequest{Name: clusterProbeName, Stale: true})
+	return response.GetCluster().GetClusterId()
+}

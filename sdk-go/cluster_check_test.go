@@ -1,0 +1,34 @@
+package holdfast
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// HF-11.13: the first acquire fails although every endpoint that responds works, and a frozen one
+// delays it by no more than the grace period.
+func TestEndpointsOfDifferentClusters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, foreign := newFake(t), newFake(t)
+		foreign.clusterID = "c2"
+		foreign.serve("n2")
+		f.hosts["n2"] = foreign.hosts["n2"]
+		f.on(func(k call) fault { return fault{hang: k.host == "n3"} })
+		c := f.client([]string{"n1", "n2", "n3"})
+		defer f.stop(c)
+
+		start := time.Now()
+		_, err := c.Lock("a").Acquire(t.Context())
+		wantErr(t, err, ErrForked)
+		if !strings.Contains(err.Error(), "http://n1 is in c1, http://n2 is in c2") || time.Since(start) != clusterCheckGrace {
+			t.Errorf("after %v: %v", time.Since(start), err)
+		}
+		_, err = c.AcquireDetached(t.Context(), c.Lock("a"))
+		wantErr(t, err, ErrForked)
+		if f.held()+foreign.held() != 0 {
+			t.Error("a lock was granted")
+		}
+	})
+}

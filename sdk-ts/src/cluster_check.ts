@@ -1,0 +1,79 @@
+/** Checks that all endpoints belong to one cluster (HF-11.13). */
+import { createClient } from "@connectrpc/connect";
+
+import { HoldfastError } from "./errors.js";
+import { LockService } from "./gen/holdfast/v1/lock_pb.js";
+import type { Logger } from "./logger.js";
+import type { Platform } from "./platform.js";
+import { Limit, sleep, unless } from "./retry.js";
+
+const PROBE_NAME = "holdfast/cluster-id";
+const PROBE_TIMEOUT_MS = 3000;
+/** How long acquires wait for more responses after the first. */
+const GRACE_MS = 250;
+/** Min time between checks while the IDs differ. */
+const INTERVAL_MS = 1000;
+
+export class ClusterCheck {
+  /** Whether `verify` may be skipped from now on. */
+  passed: boolean;
+  #ready = Promise.resolve();
+  #nextAt = Number.NEGATIVE_INFINITY;
+  #mismatch: string | undefined;
+
+  constructor(
+    private readonly bases: ReadonlySet<string>,
+    private readonly platform: Platform,
+    private readonly log: Logger,
+    private readonly closed: AbortSignal,
+  ) {
+    this.passed = bases.size < 2;
+  }
+
+  /** Rejects with `FORKED` if the endpoints are known to differ. Starts a check if one is due, and waits briefly for it. */
+  async verify(signal: AbortSignal): Promise<void> {
+    if (!this.passed && this.platform.clock() >= this.#nextAt) {
+      this.#nextAt = Number.POSITIVE_INFINITY;
+      this.#ready = new Promise((resolve, reject) => void this.#run(resolve).then(resolve, reject));
+    }
+    await unless(signal, this.#ready);
+    if (this.#mismatch !== undefined) {
+      throw new HoldfastError("FORKED", this.#mismatch, { hint: "correct the endpoints or stop the foreign node" });
+    }
+  }
+
+  async #run(unblock: () => void): Promise<void> {
+    const clusters = new Set<string>();
+    const found: string[] = [];
+    const probes = [...this.bases].map(async (base) => {
+      const id = await this.#probe(base);
+      if (id === "") return;
+      void sleep(GRACE_MS, this.closed).then(unblock);
+      clusters.add(id);
+      found.push(`${base} is in ${id}`);
+      if (clusters.size > 1) this.#mismatch = `endpoints belong to different clusters: ${found.sort().join(", ")}`;
+    });
+    await Promise.all(probes);
+    this.#nextAt = this.platform.clock() + INTERVAL_MS;
+    this.passed = clusters.size < 2;
+    if (this.passed) this.#mismatch = undefined;
+    if (this.#mismatch !== undefined) this.log.error?.(this.#mismatch);
+  }
+
+  /** The cluster ID of an endpoint, or "". A temporary connection keeps routing and breakers unaffected. */
+  async #probe(base: string): Promise<string> {
+    const wire = this.platform.connect(base);
+    const limit = new Limit(PROBE_TIMEOUT_MS, [this.closed]);
+    try {
+      await unless(limit.signal, wire.connected("control"));
+      const locks = createClient(LockService, wire.transport("control"));
+      const response = await locks.getLock({ name: PROBE_NAME, stale: true }, { signal: limit.signal });
+      return response.cluster?.clusterId ?? "";
+    } catch {
+      return "";
+    } finally {
+      limit.done();
+      wire.close();
+    }
+  }
+}
