@@ -11,8 +11,8 @@ import org.junit.jupiter.api.Test;
 class ClusterCheckTest {
   @Test
   void theErrorNamesEndpointsAndClusters() {
-    try (Server a = Server.start(1, TestServer.binary();
-        Server b = Server.start(1, TestServer.binary();
+    try (Server a = Server.start(1, TestServer.binary());
+        Server b = Server.start(1, TestServer.binary());
         HoldfastClient client = Holdfast.connect(a.url(), b.url())) {
       String message = assertThrows(ForkedException.class, () -> {
         for (int i = 0; i < 30; i++) { // on a busy machine the second response may be late
