@@ -80,8 +80,10 @@ export class Client implements AsyncDisposable {
    * the function; in browsers, those that name the owner passed to it.
    *
    * Acquires of overlapping names exclude each other, even consecutive ones, unless they are nested or name
-   * that owner explicitly (HF-11.5). When one of the locks is lost, or the function has
-   * ended, what is still being acquired for it is cancelled. A `using` that outlasts it keeps its lock
+   * that owner explicitly (HF-11.5).
+   *
+   * When one of the locks is lost, or the function has ended,
+   * what is still being acquired for it is cancelled. A `using` that outlasts it keeps its lock
    * until its own function ends.
    *
    * If it fails because it was the victim of a deadlock, it is run again after a pause, so it must be

@@ -24,7 +24,7 @@ import { describe, raised } from "./outcome.js";
 import type { Owner } from "./owner.js";
 import { type Ambient, nonce, type Platform } from "./platform.js";
 import { backoff, cancellation, Limit, sleep, unless } from "./retry.js";
-import { type AcquireForm, parentGrants, resolveOwner, type Scope } from "./scope.js";
+import { type AcquireForm, conversionParents, parentGrants, resolveOwner, type Scope } from "./scope.js";
 import { Session } from "./session.js";
 import { KeepAlive } from "./timers.js";
 import { type Call, type Kind, OPEN, parseEndpoint, Transport } from "./transport.js";
@@ -403,7 +403,7 @@ export class Core {
           hold.nextConversion();
           return;
         }
-        op = convertOp(hold, name, wanted, wait);
+        op = convertOp(hold, name, wanted, wait, conversionParents(this, handle, o.parent));
         op.before = hold.mode(name) ?? op.before;
         if (mode !== "drop" && mode !== wanted) op.lowerTo = mode;
         hold.converting = true;

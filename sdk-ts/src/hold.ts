@@ -358,11 +358,13 @@ export function convertOp(
   name: string,
   mode: Mode | "drop",
   a: Pick<Asked, "waitMs" | "priority" | "onDeadlock">,
+  parents: readonly Hold[] = [],
 ): Op {
   const value = create(ConvertRequestSchema, {
     grantId: hold.id,
     name,
     drop: mode === "drop",
+    parents: parents.map(({ id }) => ({ grantId: id })),
     wait: durationOut(a.waitMs),
     priority: a.priority,
     onDeadlock: deadlockActionOut(a.onDeadlock),

@@ -110,7 +110,7 @@ const PARENT_BYTES = 25;
 /** At least as many bytes as an operation has on the wire within a batch. */
 export function bytesMost(op: Op): number {
   const { request } = op;
-  if (request.case === "convert") return 128 + utf8Most(request.value.name);
+  if (request.case === "convert") return 128 + utf8Most(request.value.name) + PARENT_BYTES * request.value.parents.length;
   if (request.case !== "acquire") return 64;
   const { claims, metadata, owner, parents } = request.value;
   const names = claims.reduce((sum, claim) => sum + 16 + utf8Most(claim.name), 0);

@@ -81,6 +81,11 @@ export interface ConvertOptions {
   priority?: number | undefined;
   /** What happens if this is the victim of a deadlock. Default: `abort-wait`. */
   onDeadlock?: DeadlockAction | undefined;
+  /**
+   * The handle of the inner scope that converts an outer lock. The conversion does not wait for it (HF-5.4).
+   * Default: the enclosing `using` or `within` in Node, none in browsers.
+   */
+  parent?: Handle | undefined;
   /** Ends the wait when it is aborted: `CANCELLED`, with the signal's reason as the cause. */
   signal?: AbortSignal | undefined;
 }

@@ -37,6 +37,7 @@ export const CONVERT: Schema<ConvertOptions> = {
   waitMs: MILLISECONDS,
   priority: INTEGER,
   onDeadlock: oneOf("abort-wait", "release-owner"),
+  parent: withMethods("a Handle", "within", "release"),
   ...CANCELLABLE,
 };
 
@@ -48,7 +49,6 @@ export const ACQUIRE: Schema<AcquireOptions> = {
   reentrant: BOOLEAN,
   metadata: STRING,
   owner: withMethods("an Owner, such as client.owner()", "lock", "belongsTo"),
-  parent: withMethods("a Handle", "within", "release"),
 };
 
 export const TRY_ACQUIRE = omit(ACQUIRE, "waitMs");

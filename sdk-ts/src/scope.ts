@@ -5,7 +5,7 @@ import type { Handle } from "./handle.js";
 import type { Hold } from "./hold.js";
 import { NameSet } from "./names.js";
 import type { AcquireOptions } from "./options.js";
-import { Owner } from "./owner.js";
+import { type Identity, Owner } from "./owner.js";
 import type { RunAttempt } from "./run.js";
 import type { Claim } from "./types.js";
 import { hasMethod } from "./validate.js";
@@ -66,7 +66,7 @@ export function resolveOwner(
   form: AcquireForm,
 ): { owner: Owner; enclosing: readonly Handle[] } {
   if (o.owner?.belongsTo(core) === false) throw invalid("owner", "it belongs to another client");
-  if (o.parent?.owner.belongsTo(core) === false) throw invalid("parent", "it belongs to another client");
+  checkParent(core, o.parent);
   const active = activeScope(core);
   if (o.reentrant === false) {
     // `run` still releases a plain handle. Otherwise its next attempt would wait for that handle forever.
@@ -89,7 +89,7 @@ export function resolveOwner(
 }
 
 /** Returns the grants that an acquire sends as its parents. */
-export function parentGrants(owner: Owner, claims: readonly Claim[]): Hold[] {
+export function parentGrants(owner: { identity: Identity; parents: readonly Handle[] }, claims: readonly Claim[]): Hold[] {
   const held = owner.parents.filter((handle) => handle.owner.identity !== owner.identity && handle.held);
   const grants = [...new Set(held.map((handle) => handle.hold))];
   if (grants.length <= MAX_PARENTS) return grants;
@@ -97,6 +97,17 @@ export function parentGrants(owner: Owner, claims: readonly Claim[]): Hold[] {
   requested.add(claims);
   const overlapping = grants.filter((grant) => requested.overlaps(grant.claims));
   return [...new Set([...overlapping, ...grants])].slice(0, MAX_PARENTS);
+}
+
+/** Returns the grants that a conversion sends as its parents: those of the scopes from which it is requested (HF-5.4). */
+export function conversionParents(core: Core, handle: Handle, parent: Handle | undefined): Hold[] {
+  checkParent(core, parent);
+  const scope = parent === undefined ? core.scope.get() : scopeOf(parent, undefined);
+  return parentGrants({ identity: handle.owner.identity, parents: enclosingHandles(scope) }, handle.claims);
+}
+
+function checkParent(core: Core, parent: Handle | undefined): void {
+  if (parent?.owner.belongsTo(core) === false) throw invalid("parent", "it belongs to another client");
 }
 
 /** Runs a function in a scope, which ends when the function returns or the promise that it returns settles. */

@@ -77,6 +77,17 @@ test("a plain acquire re-enters the innermost grant, and a block nests in it", a
   });
 });
 
+test("HF-5.4: an inner scope upgrades an outer lock without waiting for itself", async () => {
+  const reader = lock(name()).shared();
+  await reader.using(async (outer) => {
+    await reader.using(() => outer.upgrade({ waitMs: 0 }));
+    await outer.downgrade();
+    await using child = await reader.acquire({ parent: outer });
+    await assert.rejects(outer.upgrade({ waitMs: 0 }), { reason: "HELD" });
+    await outer.upgrade({ waitMs: 0, parent: child });
+  });
+});
+
 describe("code that outlives its scope", () => {
   const probe = (n: string) => AsyncResource.bind(() => lock(n).tryAcquire());
 
