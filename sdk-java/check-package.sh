@@ -6,6 +6,7 @@ cd "$(dirname "$0")"
 sdk=$PWD work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 export HOLDFAST_BIN=${HOLDFAST_BIN:-$sdk/../bin/holdfast}
+export MAVEN_OPTS="-XX:TieredStopAtLevel=1 ${MAVEN_OPTS:-}" # the builds are short
 old_grpc=1.63.0
 
 fail() { printf '%s\n' "$@" >&2; exit 1; }

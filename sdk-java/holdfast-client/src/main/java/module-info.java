@@ -4,6 +4,7 @@ module dev.holdfast.client {
   requires dev.failsafe.core;
   requires io.grpc;
   requires transitive java.sql;
+  requires jdk.unsupported; // Netty needs it for direct buffers, and as an automatic module cannot require it
   requires static io.opentelemetry.api;
 
   exports dev.holdfast;
