@@ -6,14 +6,12 @@ import { createClient, type Handle } from "@holdfast/client";
 const endpoints = (process.env["HOLDFAST_ENDPOINTS"] ?? "http://127.0.0.1:7480").split(",");
 
 const client = createClient({ endpoints });
-await client.lock("orders/42").using((handle) => {
-  console.log(`holding ${handle.name}`);
-  work(handle);
-});
+await client.lock("orders/42").using(work);
 
 /** Look before each step whether the lock is still held, and hand the token to whatever is written to:
  * see the fencing example. */
 function work(handle: Handle): void {
   handle.check();
+  console.log(`holding ${handle.name}`);
   console.log(`working with a token: ${handle.token > 0n}`);
 }
