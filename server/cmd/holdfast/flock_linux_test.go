@@ -23,7 +23,7 @@ import (
 // jobFiles are the scripts in each job's directory. Loops end when the directory is removed.
 var jobFiles = map[string]string{
 	// A worker runs until the file "finish" exists. It logs INT and TERM but does not exit on them.
-	"worker": `trap 'echo TERM >> signals' TERM; trap 'echo INT >> signals' INT; . ./plain`,
+	"worker": `trap 'echo TERM >> signals' TERM; trap 'echo INT >> signals' INT; trap 'echo yes > resized' WINCH; . ./plain`,
 	"plain":  `echo $$ > worker.pid; while [ -e plain ] && [ ! -e finish ]; do sleep 0.1; done; exit 0`,
 	"reader": `read line; echo $line > first; read line; echo $line > second`,
 	// The next holder reports whether the worker is alive. A process without a working directory has exited.
@@ -156,6 +156,13 @@ func toCommand(sig syscall.Signal) step {
 	return func(j *job) { j.check(syscall.Kill(j.pidIn("command.pid"), sig)) }
 }
 
+// awaitSupervision waits until a signal has been forwarded. The supervisor can set up its kernel
+// backstop only after the command has started, and forwards signals only after that.
+func awaitSupervision(j *job) {
+	toGroup(syscall.SIGWINCH)(j)
+	j.await("resized")
+}
+
 // outlastTTL waits until a lock with --ttl 3s would have expired without renewals.
 func outlastTTL(j *job) {
 	if !j.flock {
@@ -259,7 +266,7 @@ func TestLockAgainstFlock(t *testing.T) {
 		{"KILL group with setsid", "", detached, []step{toGroup(kill)}, outcome{byKILL, stopped, ""}, outcome{byKILL, waited, ""}},
 		{"KILL group nested", "", nested, []step{toGroup(kill)}, outcome{byKILL, stopped, ""}, outcome{byKILL, waited, ""}},
 		{"KILL supervisor", "--ttl 2s", detached, []step{toParent(kill)}, outcome{"exit status 76", stopped, ""}, outcome{byKILL, waited, ""}},
-		{"KILL both", "--ttl 2s", child, []step{toWrapper(syscall.SIGSTOP), toParent(kill), toWrapper(kill)},
+		{"KILL both", "--ttl 2s", child, []step{awaitSupervision, toWrapper(syscall.SIGSTOP), toParent(kill), toWrapper(kill)},
 			outcome{byKILL, stopped, ""}, outcome{byKILL, waited, ""}},
 	} {
 		withBothTools(t, endpoint, c.name, c.flags, func(j *job) {
