@@ -130,7 +130,8 @@ func (h *Handle) innermostUnreleased() *Handle {
 func (h *Handle) heldLocked() bool { return !h.released && h.hold.checkLocked() == nil }
 
 // parentsLocked lists the held grants of the enclosing scopes, except those of own. If there are too many, refs has
-// those that overlap the claims, then external ones (whose names are unknown), then the innermost.
+// those that overlap the claims, then external ones (whose names are unknown), then the innermost. Overlapping
+// grants are never omitted: the request would wait for them forever instead of being rejected.
 func (n nesting) parentsLocked(own *owner, claims []Claim) (refs []GrantRef, holds []*hold) {
 	var overlapping, others []GrantRef
 	external := slices.Clone(n.external)
@@ -155,7 +156,7 @@ func (n nesting) parentsLocked(own *owner, claims []Claim) (refs []GrantRef, hol
 		}
 	}
 	refs = slices.Concat(overlapping, external, others)
-	return refs[:min(len(refs), maxParents)], holds
+	return refs[:max(len(overlapping), min(len(refs), maxParents))], holds
 }
 
 // inherit ties the hold to the parents whose token it shares, so that it is lost with them.

@@ -155,3 +155,12 @@ def test_run_begins_anew_for_a_loss_as_a_victim(client: Client, name: str) -> No
 
     with pytest.raises(holdfast.LostError):
         client.run(meets_it)
+
+
+def test_nesting_beyond_the_limit_is_rejected(client: Client, name: str) -> None:
+    lock = client.lock(name)
+    innermost = lock.acquire()
+    for _ in range(256):
+        innermost = lock.acquire(parent=innermost, wait=0)
+    with pytest.raises(holdfast.InvalidArgumentError, match="parents"):
+        lock.acquire(parent=innermost, wait=0)

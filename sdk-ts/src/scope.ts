@@ -96,7 +96,8 @@ export function parentGrants(owner: { identity: Identity; parents: readonly Hand
   const requested = new NameSet();
   requested.add(claims);
   const overlapping = grants.filter((grant) => requested.overlaps(grant.claims));
-  return [...new Set([...overlapping, ...grants])].slice(0, MAX_PARENTS);
+  // Overlapping grants are never omitted: the request would wait for them forever instead of being rejected.
+  return [...new Set([...overlapping, ...grants])].slice(0, Math.max(MAX_PARENTS, overlapping.length));
 }
 
 /** Returns the grants that a conversion sends as its parents: those of the scopes from which it is requested (HF-5.4). */

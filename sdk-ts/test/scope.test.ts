@@ -144,3 +144,9 @@ test("what cannot be sent is the mistake of its caller, and of no node", async (
   // A proxy would refuse it in words that sound like a failure, and it would be tried again before all others.
   await assert.rejects(client.lock(name()).acquire({ metadata: "x".repeat(2 ** 20) }), /cannot be sent/);
 });
+
+test("nesting beyond the limit is rejected", async () => {
+  const lock = client.lock(name(), { waitMs: 0 });
+  const recurse = (): Promise<void> => lock.using(recurse);
+  await assert.rejects(recurse(), is("INVALID_ARGUMENT"));
+});

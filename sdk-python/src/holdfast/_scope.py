@@ -153,6 +153,8 @@ def parents(scopes: tuple[Use, ...], state: _hold.Owner, claims: tuple[Claim, ..
             use.note_thread()
         holds = dict.fromkeys([use.hold for use in reversed(uses)])
         found = [h for h in holds if h.owner is not state and h.check() is None]
-    if len(found) > MAX_PARENTS:
-        found.sort(key=lambda h: not overlap(h.claims, claims))  # stable: innermost first
-    return found[:MAX_PARENTS]
+    if len(found) <= MAX_PARENTS:
+        return found
+    # Overlapping grants are never omitted: the request would hang instead of being rejected.
+    overlapping = [h for h in found if overlap(h.claims, claims)]
+    return list(dict.fromkeys(overlapping + found))[: max(MAX_PARENTS, len(overlapping))]

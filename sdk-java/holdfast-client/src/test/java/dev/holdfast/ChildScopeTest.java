@@ -85,6 +85,16 @@ class ChildScopeTest {
   }
 
   @Test
+  void nestingBeyondTheLimitIsRejected() {
+    Handle innermost = lock.acquire();
+    for (int i = 0; i < 256; i++) {
+      innermost = lock.acquire(NO_WAIT.parent(innermost));
+    }
+    AcquireOptions tooDeep = NO_WAIT.parent(innermost);
+    assertThrows(InvalidArgumentException.class, () -> lock.acquire(tooDeep));
+  }
+
+  @Test
   void viewWithParentReentersOnItsThreadOnly() throws Exception {
     Lock view = below.with(DEFAULTS.parent(lock.acquire())).asLock();
     assertTrue(view.tryLock() && view.tryLock());

@@ -64,7 +64,9 @@ final class OwnerImpl implements Owner {
     List<Hold> parents = new ArrayList<>(innermostFirst);
     if (parents.size() > MAX_PARENTS) {
       parents.sort(Comparator.comparing(hold -> !hold.overlaps(request))); // stable
-      parents = parents.subList(0, MAX_PARENTS);
+      // Overlapping grants are never omitted: the request would wait for them forever instead of being rejected.
+      int overlapping = (int) parents.stream().filter(hold -> hold.overlaps(request)).count();
+      parents = parents.subList(0, Math.max(MAX_PARENTS, overlapping));
     }
     return List.copyOf(parents);
   }
