@@ -69,7 +69,7 @@ class Script:
     def draw_events(self) -> None:
         pass
 
-    async def stream(self, begin: Any, *, events: bool = False) -> AsyncIterator[Any]:
+    async def stream(self, begin: Any, **_: object) -> AsyncIterator[Any]:
         await asyncio.Event().wait()
         yield
 

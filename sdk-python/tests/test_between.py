@@ -10,7 +10,8 @@ import pytest
 import holdfast
 from holdfast._convert import name_in
 from holdfast._gen.holdfast.v1 import lock_pb, types_pb
-from holdfast._transport import Clients, Kind, Transport
+from holdfast._node import Clients
+from holdfast._transport import Kind, Transport
 from nodes import Node, ok
 
 

@@ -13,7 +13,7 @@ from connectrpc.errors import ConnectError
 
 import holdfast
 from fakes import granted
-from holdfast import _checks, _http, _transport
+from holdfast import _checks, _http, _node, _transport
 from holdfast._detached import WAIT
 from holdfast._engine import within
 from holdfast._gen.holdfast.v1 import cluster_pb, errors_pb, lock_pb, session_pb, types_pb
@@ -234,7 +234,7 @@ async def test_stream_that_is_answered_with_a_page_leaves_no_connection(world: W
         return 200, "text/html", b"<p>Please log in.</p>"
 
     world.nodes[0].answer = page
-    clients = _transport.Clients(world.urls[0], None)
+    clients = _node.Clients(world.urls[0], None)
     with pytest.raises(ConnectError, match="text/html"):
         await clients.lock.watch_locks(lock_pb.WatchLocksRequest()).__anext__()
     assert not clients.http._all

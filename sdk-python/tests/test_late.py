@@ -97,7 +97,7 @@ async def test_forgotten_wait_while_streams_are_refused(
     await answer(w, ("acquire", queued()))
     tries = asyncio.Semaphore(0)
 
-    async def stream(begin: object, *, events: bool) -> AsyncIterator[session_pb.EventsResponse]:
+    async def stream(begin: object, **_: object) -> AsyncIterator[session_pb.EventsResponse]:
         await tries.acquire()
         raise error(Reason.RATE_LIMITED)
         yield

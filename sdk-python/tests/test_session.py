@@ -399,7 +399,7 @@ async def test_wait_while_no_stream_begins(
     w.script.answer(lambda r: results(("acquire", queued())))
     await settle()
 
-    async def stream(begin: object, *, events: bool) -> AsyncIterator[session_pb.EventsResponse]:
+    async def stream(begin: object, **_: object) -> AsyncIterator[session_pb.EventsResponse]:
         if failure is not None:
             raise failure
         for nothing in ():

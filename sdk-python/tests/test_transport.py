@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator
 import pytest
 
 import holdfast
-from holdfast import _checks, _http, _transport
+from holdfast import _checks, _http, _node, _transport
 from holdfast._engine import within
 from holdfast._gen.holdfast.v1 import errors_pb, lock_pb, types_pb
 from holdfast._options import CALL_TIMEOUT
@@ -101,7 +101,7 @@ async def test_streams_have_time_to_begin_while_the_service_is_slow(
     monkeypatch.setattr(_transport, "STREAM_FIRST", 0.05)
     world.t._slack = 4
 
-    async def silent(n: _transport.Clients) -> AsyncIterator[lock_pb.GetLockResponse]:
+    async def silent(n: _node.Clients) -> AsyncIterator[lock_pb.GetLockResponse]:
         await asyncio.sleep(60)
         yield lock_pb.GetLockResponse()
 
@@ -116,7 +116,7 @@ async def test_stream_that_falls_silent_is_given_up(world: World) -> None:
     """The silence begins when a message is asked for, and its node is not trusted afterwards."""
     world.t._silence = 0.05
 
-    async def two(n: _transport.Clients) -> AsyncIterator[lock_pb.GetLockResponse]:
+    async def two(n: _node.Clients) -> AsyncIterator[lock_pb.GetLockResponse]:
         yield lock_pb.GetLockResponse()
         yield lock_pb.GetLockResponse()
         await asyncio.sleep(60)
@@ -136,7 +136,7 @@ async def events_at(world: World, node: int) -> asyncio.Task[None]:
     """Read a stream of events that is silent after its first message, until it ends."""
     begun = asyncio.Event()
 
-    async def events(n: _transport.Clients) -> AsyncIterator[lock_pb.GetLockResponse]:
+    async def events(n: _node.Clients) -> AsyncIterator[lock_pb.GetLockResponse]:
         yield lock_pb.GetLockResponse()
         await asyncio.sleep(60)
 

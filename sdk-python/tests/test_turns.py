@@ -13,8 +13,9 @@ from holdfast import Client, _http
 from holdfast._detached import CONTROL, WAIT
 from holdfast._engine import Awaiting
 from holdfast._gen.holdfast.v1.lock_pb import GetLockRequest, GetLockResponse
+from holdfast._node import Clients
 from holdfast._reads import Watcher
-from holdfast._transport import READ, Clients, Kind, Transport
+from holdfast._transport import READ, Kind, Transport
 from holdfast._turns import STARTS, TURNS, Turns
 from nodes import Node
 

@@ -11,7 +11,8 @@ from ._core import Core
 from ._engine import Awaiting, Blocking, Face, drive
 from ._errors import NotHolderError, SessionExpiredError
 from ._gen.holdfast.v1 import admin_pb, cluster_pb
-from ._transport import ADMIN, ADMIN_TIMEOUT, Clients, Kind, Transport, parse_endpoint
+from ._node import Clients
+from ._transport import ADMIN, ADMIN_TIMEOUT, Kind, Transport, parse_endpoint
 from ._types import Claim, CycleStep, Stamp
 
 

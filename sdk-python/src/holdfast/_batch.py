@@ -28,8 +28,9 @@ from ._errors import (
     retryable,
 )
 from ._gen.holdfast.v1 import lock_pb, types_pb
+from ._node import Clients
 from ._retry import pause
-from ._transport import Clients, Kind, Timing
+from ._transport import Kind, Timing
 from ._types import Mode
 
 if TYPE_CHECKING:

@@ -9,13 +9,10 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Iterator
-from typing import TYPE_CHECKING
 
 from ._clock import Clock
 from ._errors import HoldfastError
-
-if TYPE_CHECKING:
-    from ._transport import Node
+from ._node import Node
 
 CHECK_EVERY = 10 * 10**9  # at most, for one address, ns
 DOUBT_EVERY = 1.0  # while a long attempt is not answered, seconds

@@ -22,12 +22,13 @@ from ._errors import ClosedError, InvalidArgumentError, Reason, error
 from ._exit import release_at_exit
 from ._gen.holdfast.v1 import session_pb
 from ._hold import Owner
+from ._node import Clients
 from ._options import Config
 from ._scope import Identity
 from ._session import Session
 from ._telemetry import Telemetry
 from ._threads import native_rlock
-from ._transport import Clients, Kind, Transport, parse_endpoint
+from ._transport import Kind, Transport, parse_endpoint
 
 TTL_SURVIVES = 5.0  # below it a fail-over may end the session
 CLOSE_GRACE = 5.0  # how long a close is tried at least

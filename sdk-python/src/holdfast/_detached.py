@@ -27,10 +27,11 @@ from ._gen.holdfast.v1 import lock_pb
 from ._gen.holdfast.v1.types_pb import Outcome
 from ._handle import RELEASE_GRACE, patience
 from ._hold import acquire_fields
+from ._node import Clients
 from ._options import Options, Seconds, to_seconds
 from ._outcome import note_blockers, refusal
 from ._retry import backoff
-from ._transport import Clients, Kind, Transport
+from ._transport import Kind, Transport
 from ._turns import Lane
 from ._types import Claim, GrantInfo, label
 

@@ -18,8 +18,9 @@ from ._errors import CompactedError, HoldfastError, LostError
 from ._gen.holdfast.v1 import lock_pb, session_pb
 from ._gen.holdfast.v1.session_pb import SessionEventKind
 from ._hold import Hold, renew_op
+from ._node import Clients
 from ._retry import pause
-from ._transport import Clients, Kind
+from ._transport import Kind
 
 if TYPE_CHECKING:
     from ._batch import Op
@@ -51,7 +52,7 @@ class Listener:
 
             failure: HoldfastError | None = None
             try:
-                stream = self._s.transport.stream(begin, events=True)
+                stream = self._s.transport.stream(begin, events=True, awaited=self._has_waiters)
                 async with contextlib.aclosing(stream):
                     async for event in stream:
                         heard = True
@@ -86,9 +87,12 @@ class Listener:
     def follow(self) -> None:
         """After an answer, take the events there if something waits. Thousands of sessions that have
         no need of it would only add their connections to the work of a new leader."""
+        if self._has_waiters():
+            self._s.transport.draw_events()
+
+    def _has_waiters(self) -> bool:
         with self._s.lock:
-            if any(op.waiting for op in self._s.batcher.unfinished.values()):
-                self._s.transport.draw_events()
+            return any(op.waiting for op in self._s.batcher.unfinished.values())
 
     def will_tell(self, op: Op) -> bool:
         """Whether an event is sure to tell the outcome of a request, should the service forget it."""

@@ -19,9 +19,10 @@ from ._core import Core
 from ._engine import Engine, Face, Latch
 from ._errors import ClosedError, CompactedError, HoldfastError, retryable
 from ._gen.holdfast.v1 import lock_pb, session_pb
+from ._node import Clients
 from ._options import Cancel
 from ._retry import pause
-from ._transport import READ, Clients, Transport
+from ._transport import READ, Transport
 from ._types import (
     Explanation,
     LockEvent,

@@ -95,6 +95,9 @@ class SessionServiceClient(ConnectClient):
 class ClusterServiceClient(ConnectClient):
     _of = "ClusterService"
     get_status = _unary(_of, "GetStatus", cluster_pb.GetStatusRequest, cluster_pb.GetStatusResponse)
+    await_leader = _unary(
+        _of, "AwaitLeader", cluster_pb.AwaitLeaderRequest, cluster_pb.AwaitLeaderResponse
+    )
     add_member = _unary(_of, "AddMember", cluster_pb.AddMemberRequest, cluster_pb.AddMemberResponse)
     promote_member = _unary(
         _of, "PromoteMember", cluster_pb.PromoteMemberRequest, cluster_pb.PromoteMemberResponse

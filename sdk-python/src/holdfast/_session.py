@@ -32,11 +32,12 @@ from ._gen.holdfast.v1 import session_pb, types_pb
 from ._hold import Hold, Owner
 from ._holdings import TimedHolds
 from ._lowering import Lowerings
+from ._node import Clients
 from ._outcome import Outcomes
 from ._retry import backoff
 from ._strays import Strays
 from ._threads import native_rlock
-from ._transport import ATTEMPT_TIMEOUT, Clients, Kind, Timing, Transport
+from ._transport import ATTEMPT_TIMEOUT, Kind, Timing, Transport
 
 MARGIN_LEAST = 50 * 10**6  # ns
 RATIO = 990_000

@@ -12,12 +12,9 @@ import logging
 import ssl
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
-from typing import Any, Protocol, TypeVar
+from typing import Protocol, TypeVar
 from urllib.parse import urlsplit
 
-from pyqwest import Client as HTTPClient
-
-from . import _http
 from ._breaker import Attempt, Breaker, Verdict, judge
 from ._call_error import call_error, turned_away, unmasked
 from ._checks import Checks
@@ -32,15 +29,11 @@ from ._errors import (
     error,
     retryable,
 )
+from ._failover import Failover
 from ._gen.holdfast.v1.lock_pb import GetLockRequest
 from ._gen.holdfast.v1.types_pb import ClusterRef
+from ._node import Clients, Node
 from ._retry import pause
-from ._services import (
-    AdminServiceClient,
-    ClusterServiceClient,
-    LockServiceClient,
-    SessionServiceClient,
-)
 from ._turns import STARTS, TURNS, Lane, Turns
 
 ATTEMPT_TIMEOUT = 3.0  # a node without a quorum says so within 2 s
@@ -48,16 +41,10 @@ ATTEMPT_MOST = 12.0  # what it grows to while attempts run out of time
 READ_MOST = 5.0  # half of the call timeout: the other half is for another node
 ADMIN_TIMEOUT = 30.0
 LEADER_HOPS = 3  # how often in a row NOT_LEADER is followed at once
-DISTRUST = 10 * 10**9  # how long the address of a leader that failed is not followed, ns
 DRAW_EVERY = 10 * 10**9  # at most, since a node that answers calls may refuse streams, ns
 CHECK_NAME = "holdfast"  # any name would do
-REDIAL_FIRST, REDIAL_MOST = (
-    10**9,
-    30 * 10**9,
-)  # how often an endpoint's connections are given up, ns
 STREAM_FIRST = 5.0  # a stream that hangs must not keep its breaker from another probe
 STREAM_SILENCE = 20.0  # the server is never silent for longer than 10 s
-RESPONSE_BYTES = 64 << 20
 
 
 class Answer(Protocol):
@@ -93,65 +80,6 @@ class Timing:
 
     sent: int
     took: int
-
-
-class Clients:
-    """The services of one node over connections of their own."""
-
-    def __init__(self, base: str, tls: ssl.SSLContext | None) -> None:
-        self.http = _http.Transport(base, tls)
-        self.redialled: int | None = None  # when its connections were last given up
-        options: dict[str, Any] = {
-            "http_client": HTTPClient(self.http),
-            "send_compression": None,  # messages are small
-            "accept_compression": (),
-            "read_max_bytes": RESPONSE_BYTES,
-        }
-        self.lock = LockServiceClient(base, **options)
-        self.session = SessionServiceClient(base, **options)
-        self.cluster = ClusterServiceClient(base, **options)
-        self.admin = AdminServiceClient(base, **options)
-
-
-class Node:
-    """One endpoint: its breaker and its connections."""
-
-    def __init__(self, base: str, breaker: Breaker, tls: ssl.SSLContext | None) -> None:
-        self.base, self.breaker = base, breaker
-        self.control, self.data = Clients(base, tls), Clients(base, tls)
-        self.draws_at = 0  # when it may draw the events again
-        self.reachable = False  # it was given or has answered, and has not failed since
-        self.check_at = 0  # when it may be checked again
-        self.cuts: set[asyncio.Future[None]] = set()  # what ends each long attempt that is here
-        self._redial_after = REDIAL_FIRST
-        self._in_vain = False  # it has answered nothing since
-        self._distrusted = 0
-
-    def clients(self, control: bool) -> Clients:
-        return self.control if control else self.data
-
-    def failed(self, now: int, control: bool) -> None:
-        """Note a failure on the way: the name is resolved again before the next call of this kind (what
-        was late for one may be on time for the other), but ever more rarely while the node answers
-        nothing, since it may have too much to do."""
-        self._distrusted, self.reachable = now + DISTRUST, False
-        late = self.clients(control)
-        if late.redialled is None or now - late.redialled >= self._redial_after:
-            if self._in_vain:
-                self._redial_after = min(2 * self._redial_after, REDIAL_MOST)
-            late.redialled, self._in_vain = now, True
-            late.http.redial()
-
-    def answered(self) -> None:
-        """Note that it answers."""
-        self._redial_after, self._in_vain = REDIAL_FIRST, False
-
-    def trusted(self, now: int) -> bool:
-        return now >= self._distrusted
-
-    def close(self) -> None:
-        self.control.http.close()
-        self.data.http.close()
 
 
 @dataclass(frozen=True)
@@ -208,6 +136,7 @@ class Transport:
         for node in self._nodes:
             node.reachable = True
         self.checks = Checks(self._nodes, clock, self._check, self._avoid)
+        self._failover = Failover(self._nodes, lambda: self._cluster_id, self._redirect)
         self._leader: Node | None = None
         self._answering: Node | None = None  # who has answered last
         self._events: Reading | None = None
@@ -259,6 +188,11 @@ class Transport:
         if self._nodes[self._next % len(self._nodes)] is node:
             self._next = (self._next + 1) % len(self._nodes)
 
+    def _redirect(self, witness: Node, leader: str) -> None:
+        """Send the next attempts to the leader if it may be followed, and otherwise to the witness."""
+        self._leader, self._next = None, self._nodes.index(witness)
+        self._heard(leader, witness)
+
     def _named(self, leader: str, source: Node) -> Node | None:
         """The node that another one calls the leader; None if it is not to be followed."""
         if not leader or not self._follow:
@@ -305,6 +239,8 @@ class Transport:
         A follower tells of grants later than the leader, and a node that stands still tells of none
         (HF-11.7).
         """
+        if self._events is not None:
+            self._failover.wake(self._events.node)
         node = self._answering
         if node is None or self._events is None or self._events.node is node:
             return
@@ -339,8 +275,9 @@ class Transport:
         while True:
             node, attempt = self._pick(kind.bypass)
             failure: BaseException | None = None
+            aborted = self._failover.track(node)
             try:
-                return await self.attempt(node, kind, call)
+                return await self.attempt(node, kind, call, aborted)
             except HoldfastError as e:
                 failure = e
                 if not retryable(e) and not turned_away(e):
@@ -358,21 +295,24 @@ class Transport:
                 failure = e
                 raise
             finally:
+                self._failover.untrack(node, aborted)
                 if attempt is not None:
                     node.breaker.report(attempt, judge(failure))
 
-    async def attempt(self, node: Node, kind: Kind, call: Call[T]) -> tuple[T, Timing]:
-        """Make one call to one node."""
+    async def attempt(
+        self, node: Node, kind: Kind, call: Call[T], *ends: asyncio.Future[None]
+    ) -> tuple[T, Timing]:
+        """Make one call to one node. It times out early when one of `ends` completes."""
         sent, slack = self._clock(), self._slack
         limit = min(kind.timeout * slack, kind.most)
-        cut: asyncio.Future[None] | None = None
         try:
             asked = unmasked(call(node.clients(kind.control)))
             if kind.long:
                 with self.checks.attending(node) as cut:
-                    answer = await within(asked, limit or None, cut)
+                    ends = (*ends, cut)
+                    answer = await within(asked, limit or None, *ends)
             else:
-                answer = await within(asked, limit or None)
+                answer = await within(asked, limit or None, *ends)
         except asyncio.CancelledError:
             self.checks.doubt(node)  # else callers with little patience would come here for ever
             raise
@@ -385,7 +325,7 @@ class Transport:
             if (
                 isinstance(e, asyncio.TimeoutError)
                 and kind is not CHECK
-                and not (cut and cut.done())
+                and not any(end.done() for end in ends)
             ):
                 self._pace(slack, 2)
             raise failure from failure.__cause__
@@ -402,6 +342,7 @@ class Transport:
             node.reachable = True
             self._heard(ref.leader, node)
             self._answering = node
+            node.observe(ref.term)
         return answer, at
 
     def _pace(self, began_with: float, factor: float) -> None:
@@ -428,11 +369,16 @@ class Transport:
             await asyncio.sleep(wait)
 
     async def stream(
-        self, begin: Callable[[Clients], AsyncIterator[T]], *, events: bool = False
+        self,
+        begin: Callable[[Clients], AsyncIterator[T]],
+        *,
+        events: bool = False,
+        awaited: Callable[[], bool] | None = None,
     ) -> AsyncGenerator[T, None]:
         """Read one stream from one node until it breaks, goes silent, or is not read any more.
 
-        That of the `events` of a session ends too when another node draws it.
+        That of the `events` of a session ends too when another node draws it. `awaited` says whether
+        a caller depends on the stream; by default one always does.
         """
         if not events:
             await self._starts.stagger()
@@ -443,11 +389,14 @@ class Transport:
         messages: AsyncIterator[T] | None = None
         failure: BaseException | None = None
         patience = min(self._silence, STREAM_FIRST * self._slack)
+        aborted = self._failover.track(node, awaited)
         try:
             messages = begin(node.data)
             while True:
                 try:
-                    message = await within(unmasked(messages.__anext__()), patience, reading.left)
+                    message = await within(
+                        unmasked(messages.__anext__()), patience, reading.left, aborted
+                    )
                 except StopAsyncIteration:
                     return
                 patience = self._silence
@@ -457,6 +406,7 @@ class Transport:
                 self._accept(node, message.cluster)
                 if message.cluster is not None:
                     self._heard(message.cluster.leader, node)
+                    node.observe(message.cluster.term)
                 yield message
         except Exception as e:
             if reading.left.done():
@@ -469,6 +419,7 @@ class Transport:
             failure = e
             raise
         finally:
+            self._failover.untrack(node, aborted)
             if self._events is reading:
                 self._events = None
             if attempt is not None:
@@ -489,5 +440,6 @@ class Transport:
         """Close every connection."""
         self._follow = False
         self.checks.close()
+        self._failover.close()
         for node in self._known.values():
             node.close()
