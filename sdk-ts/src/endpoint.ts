@@ -26,6 +26,8 @@ export class Node {
   drawsAt = Number.NEGATIVE_INFINITY;
   /** It was given or has answered, and has not failed since. */
   reachable = false;
+  /** The highest Raft term that it is known to have reached. */
+  term = 0n;
   /** When it may be checked again. */
   checkAt = Number.NEGATIVE_INFINITY;
   /** What cuts the long attempts that wait for it. */
@@ -78,6 +80,10 @@ export class Node {
     this.#redialled.set(via, now);
     this.#services.delete(via);
     this.#wire.redial(via);
+  }
+
+  observe(term: bigint): void {
+    if (term > this.term) this.term = term;
   }
 
   trusted(now: number): boolean {

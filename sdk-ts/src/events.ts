@@ -52,6 +52,7 @@ export class Listener {
           "control",
           (s, cut) => s.session.events(request, { signal: cut }),
           signal,
+          () => this.#hasWaiters(),
         );
         for await (const event of stream) {
           heard = true;
@@ -136,12 +137,12 @@ export class Listener {
   /** After an answer, take the events there if something waits. Thousands of sessions that have no need
    * of it would only add their connections to the work of a new leader. */
   follow(): void {
-    const { batcher, context } = this.session;
-    for (const op of batcher.unfinished.values()) {
-      if (!op.waiting) continue;
-      context.transport.drawEvents();
-      return;
-    }
+    if (this.#hasWaiters()) this.session.context.transport.drawEvents();
+  }
+
+  #hasWaiters(): boolean {
+    for (const op of this.session.batcher.unfinished.values()) if (op.waiting) return true;
+    return false;
   }
 
   /** Whether an event is sure to tell the outcome of a request, should the service forget it. */

@@ -3,6 +3,7 @@ import { type Attempt, Breaker, judge } from "./breaker.js";
 import { callError, onTheWay, turnedAway } from "./call_error.js";
 import { Node, type Services } from "./endpoint.js";
 import { HoldfastError, invalid, retryable } from "./errors.js";
+import { Failover } from "./failover.js";
 import type { ClusterRef } from "./gen/holdfast/v1/types_pb.js";
 import type { Logger } from "./logger.js";
 import type { Platform, Via } from "./platform.js";
@@ -93,6 +94,7 @@ export class Transport {
   readonly #nodes: readonly Node[];
   /** Aborted once the client begins to close. */
   readonly #checks = new AbortController();
+  readonly #failover: Failover;
   #leader: Node | undefined;
   /** Who has answered last. */
   #answering: Node | undefined;
@@ -110,6 +112,7 @@ export class Transport {
   ) {
     this.#nodes = [...new Set(bases)].map((base) => this.node(base));
     for (const node of this.#nodes) node.reachable = true;
+    this.#failover = new Failover(this.#nodes, () => this.#clusterId, this.#redirect.bind(this));
   }
 
   /** Where the leader is, as far as it is known. */
@@ -158,6 +161,13 @@ export class Transport {
   #avoid(node: Node): void {
     if (this.#leader === node) this.#leader = undefined;
     if (this.#nodes[this.#next % this.#nodes.length] === node) this.#next++;
+  }
+
+  /** Send the next attempts to the leader if it may be followed, and otherwise to the witness. */
+  #redirect(witness: Node, leader: string): void {
+    this.#leader = undefined;
+    this.#next = this.#nodes.indexOf(witness);
+    this.#heard(leader, witness);
   }
 
   /** The node that another one calls the leader; undefined if it is not to be followed. */
@@ -227,6 +237,7 @@ export class Transport {
   /** End their stream if another node has answered last, and that leads or the stream's has failed. A
    * follower tells of grants later than the leader, and a node that stands still tells of none (HF-11.7). */
   drawEvents(): void {
+    if (this.#events !== undefined) this.#failover.wake(this.#events.node);
     const node = this.#answering;
     if (node === undefined || this.#events === undefined || this.#events.node === node) return;
     const now = this.platform.clock();
@@ -257,6 +268,7 @@ export class Transport {
     this.#epoch = ref.epoch;
     this.last = undefined;
     this.#heard(ref.leader, node);
+    node.observe(ref.term);
   }
 
   /** Make one attempt at the best node, and follow NOT_LEADER to the address it names. */
@@ -265,8 +277,10 @@ export class Transport {
     for (let hop = 0; ; hop++) {
       const { node, attempt } = this.#pick(kind.bypass);
       let failure: unknown;
+      const cut = new AbortController();
+      const untrack = this.#failover.track(node, () => cut.abort());
       try {
-        return await this.attempt(node, kind, call, signal);
+        return await this.attempt(node, kind, call, signal, cut);
       } catch (e) {
         failure = e;
         if (!retryable(e) && !turnedAway(e)) throw e;
@@ -278,19 +292,20 @@ export class Transport {
         this.#advance(node, e);
         throw e;
       } finally {
+        untrack();
         if (attempt !== undefined) node.breaker.report(attempt, judge(failure));
       }
     }
   }
 
-  /** Make one call to one node. */
+  /** Make one call to one node. Aborting `cut` fails it as unreachable. */
   async attempt<T extends object>(
     node: Node,
     kind: Kind,
     call: Call<T>,
     signal?: AbortSignal,
+    cut = new AbortController(),
   ): Promise<[T, Timing]> {
-    const cut = new AbortController();
     const unfollow = follow(signal, cut);
     const unattend = kind.long ? this.#attend(node, cut) : undefined;
     const { level } = this.#slowness;
@@ -370,6 +385,7 @@ export class Transport {
     via: Via,
     begin: (services: Services, signal: AbortSignal) => AsyncIterable<T>,
     signal: AbortSignal,
+    awaited?: () => boolean,
   ): AsyncGenerator<T, void, undefined> {
     if (via !== "control") await this.#stagger(signal);
     if (signal.aborted) throw gone(signal);
@@ -384,6 +400,7 @@ export class Transport {
       late = true;
       cut.abort();
     };
+    const untrack = this.#failover.track(node, expire, awaited);
     let timer = startTimer(expire, Math.min(this.silence, this.#slowness.patience(STREAM)));
     let failure: unknown = new HoldfastError("CANCELLED"); // unless something else happens
     try {
@@ -407,6 +424,7 @@ export class Transport {
       throw failure;
     } finally {
       clearTimeout(timer);
+      untrack();
       unfollow();
       cut.abort();
       if (this.#events?.cut === cut) this.#events = undefined;
@@ -428,6 +446,7 @@ export class Transport {
   /** Close every connection. */
   close(): void {
     this.endChecks();
+    this.#failover.close();
     for (const node of this.#known.values()) node.close();
   }
 }
