@@ -22,6 +22,7 @@ final class Attempt<Q, A> implements Cancellable {
   private final Q request;
   private final Calls.Then<A> then;
   private int hops;
+  private boolean monitored; // false if the caller chose the node
   private volatile long begun;
   private volatile Slowness.Time time;
   private volatile Hop unanswered; // null while no node is asked
@@ -43,6 +44,7 @@ final class Attempt<Q, A> implements Cancellable {
       then.accept(null, Failure.of(e));
       return;
     }
+    monitored = true;
     startAt(picked);
   }
 
@@ -57,6 +59,9 @@ final class Attempt<Q, A> implements Cancellable {
     }
     Hop hop = new Hop(channel, picked);
     unanswered = hop;
+    if (monitored) {
+      transport.monitor(picked.node()).track(hop, hop::cut, () -> !gone);
+    }
     hop.begin();
   }
 
@@ -181,6 +186,7 @@ final class Attempt<Q, A> implements Cancellable {
     @Override
     public void onClose(Status closed, Metadata trailers) {
       unanswered = null;
+      transport.monitor(picked.node()).untrack(this);
       vigil.cancel();
       Status status = cut && closed.getCode() == Status.Code.CANCELLED ? CUT : closed;
       long took = transport.clock.now() - sent;
@@ -247,6 +253,7 @@ final class Attempt<Q, A> implements Cancellable {
         node.reachable = true;
         transport.heard(method.cluster().apply(message).getLeader(), node);
         transport.answering = node;
+        transport.monitor(node).observe(method.cluster().apply(message).getTerm());
       }
       return refused;
     }

@@ -48,6 +48,15 @@ public interface Calls {
      * @param failure why; null if it just ended
      */
     void end(Failure failure);
+
+    /**
+     * Whether a caller depends on the stream at present.
+     *
+     * @return false if a failover need not be noticed promptly
+     */
+    default boolean awaited() {
+      return true;
+    }
   }
 
   /**

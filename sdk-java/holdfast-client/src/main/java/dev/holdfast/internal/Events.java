@@ -56,9 +56,13 @@ final class Events {
    * only add their connections to the work of a new leader.
    */
   void followAnswer() {
-    if (s.batcher.unfinished.values().stream().anyMatch(op -> op.waiting)) {
+    if (hasWaiters()) {
       s.afterwards(s.calls::drawEvents);
     }
+  }
+
+  private boolean hasWaiters() {
+    return s.batcher.unfinished.values().stream().anyMatch(op -> op.waiting);
   }
 
   private void listen(int failures) {
@@ -91,6 +95,16 @@ final class Events {
     Reader(boolean anew, int failures) {
       this.anew = anew;
       this.failures = failures;
+    }
+
+    @Override
+    public boolean awaited() {
+      s.lock();
+      try {
+        return hasWaiters();
+      } finally {
+        s.unlock();
+      }
     }
 
     @Override

@@ -79,6 +79,10 @@ public record Method<Q, A>(MethodDescriptor<Q, A> descriptor, Function<A, Cluste
       unary("ClusterService/GetStatus", ClusterProto.GetStatusRequest.getDefaultInstance(),
           ClusterProto.GetStatusResponse.getDefaultInstance(),
           ClusterProto.GetStatusResponse::getCluster);
+  static final Method<ClusterProto.AwaitLeaderRequest, ClusterProto.AwaitLeaderResponse> AWAIT_LEADER =
+      unary("ClusterService/AwaitLeader", ClusterProto.AwaitLeaderRequest.getDefaultInstance(),
+          ClusterProto.AwaitLeaderResponse.getDefaultInstance(),
+          ClusterProto.AwaitLeaderResponse::getCluster);
   static final Method<ClusterProto.AddMemberRequest, ClusterProto.AddMemberResponse> ADD_MEMBER =
       unary("ClusterService/AddMember", ClusterProto.AddMemberRequest.getDefaultInstance(),
           ClusterProto.AddMemberResponse.getDefaultInstance(),

@@ -62,6 +62,10 @@ final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellabl
     if (method.equals(Method.EVENTS)) {
       transport.events.set(this); // not before: from now on it may be cancelled
     }
+    transport.monitor(node()).track(this, this::abort, reader::awaited);
+    if (over) {
+      transport.monitor(node()).untrack(this); // it ended before it was tracked
+    }
     listenFor(patience);
   }
 
@@ -80,9 +84,13 @@ final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellabl
         listenFor(left);
         return;
       }
-      stalled = true;
-      call.cancel("nothing was heard for too long", null);
+      abort();
     });
+  }
+
+  private void abort() {
+    stalled = true;
+    call.cancel("nothing was heard for too long", null);
   }
 
   @Override
@@ -108,6 +116,7 @@ final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellabl
       return;
     }
     transport.heard(method.cluster().apply(message).getLeader(), picked.node());
+    transport.monitor(node()).observe(method.cluster().apply(message).getTerm());
     reader.message(message, this::askForMore);
   }
 
@@ -120,6 +129,7 @@ final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellabl
   @Override
   public void onClose(Status status, Metadata trailers) {
     over = true;
+    transport.monitor(node()).untrack(this);
     transport.events.compareAndSet(this, null);
     Failure failure = why(status, trailers);
     if (failure != null && failure.unreached() && !gone) {

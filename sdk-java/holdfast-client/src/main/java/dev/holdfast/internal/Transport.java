@@ -10,6 +10,7 @@ import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.ReentrantLock;
@@ -33,6 +34,7 @@ final class Transport implements Calls {
   private final ReentrantLock lock = new ReentrantLock();
   private final Map<Endpoint, Node> known = new LinkedHashMap<>();
   private final List<Node> nodes; // the endpoints given
+  private final Map<Node, FailoverMonitor> monitors = new ConcurrentHashMap<>();
   private Node leader; // where the leader is, as last heard
   private int next;
   private String clusterId = "";
@@ -145,6 +147,32 @@ final class Transport implements Calls {
     }
   }
 
+  FailoverMonitor monitor(Node node) {
+    return monitors.computeIfAbsent(node, n -> new FailoverMonitor(this, n, nodes));
+  }
+
+  /** Sends the next attempts to the leader if it may be followed, and otherwise to the witness. */
+  void redirect(Node witness, String leaderAddress) {
+    lock.lock();
+    try {
+      leader = null;
+      next = nodes.indexOf(witness);
+    } finally {
+      lock.unlock();
+    }
+    heard(leaderAddress, witness);
+  }
+
+  /** Whether a response is from the cluster of all earlier ones. */
+  boolean isSameCluster(ClusterRef ref) {
+    lock.lock();
+    try {
+      return clusterId.isEmpty() || clusterId.equals(ref.getClusterId());
+    } finally {
+      lock.unlock();
+    }
+  }
+
   /** The node that another one calls the leader; null if it is not to be followed. */
   private Node named(String address, Node from) {
     if (address.isEmpty() || !config.followLeader) {
@@ -202,6 +230,9 @@ final class Transport implements Calls {
   public void drawEvents() {
     Node n = answering;
     Streaming<?, ?> stream = events.get();
+    if (stream != null) {
+      monitor(stream.node()).wake();
+    }
     if (n == null || stream == null || stream.node() == n) {
       return;
     }
