@@ -111,7 +111,8 @@ cases:
       - A: open
       - fault A open answer=FROZEN
       - A: try warm -> FROZEN # completes the endpoint check (HF-11.13) without learning the leader
+      - fault A await-leader lose-request times=1000 # no other node reports the election
       - freeze A nodes=n1
-      - A: acquire orders/42 deadline=500ms -> CANCELLED|UNAVAILABLE
+      - A: acquire orders/42 deadline=1s -> CANCELLED|UNAVAILABLE
       - wait 4s # for the check
       - A: acquire orders/42 deadline=2500ms -> granted

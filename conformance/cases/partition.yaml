@@ -79,6 +79,7 @@ cases:
     story:
       - A: open ttl=2m
       - B: open ttl=2m
+      - fault B await-leader lose-request times=1000 # no other node reports the election
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
       - pause leader
@@ -94,6 +95,7 @@ cases:
     story:
       - A: open ttl=2m
       - B: open ttl=12s # a renewal is due after 4 s, and may take 2
+      - fault B await-leader lose-request times=1000 # no other node reports the election
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
       - pause leader
