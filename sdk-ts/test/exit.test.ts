@@ -102,3 +102,8 @@ test("a finished program exits although the server does not respond", async () =
     process.kill(pid, "SIGCONT");
   }
 });
+
+test("polling for a new leader does not keep the process alive", async () => {
+  // The watch stays open, so the client would poll forever (HF-11.7).
+  assert.equal(await program(name(), `await client.watch(name).next(); await sleep(1000);`), "");
+});
