@@ -11,7 +11,8 @@ from ._call_error import unmasked
 from ._engine import within
 from ._errors import Reason, error
 from ._gen.holdfast.v1.lock_pb import GetLockRequest
-from ._transport import ATTEMPT_TIMEOUT, Clients
+from ._node import Clients
+from ._transport import ATTEMPT_TIMEOUT
 
 PROBE_NAME = "holdfast/cluster-id"
 GRACE = 0.25  # seconds that acquires wait for more responses after the first
