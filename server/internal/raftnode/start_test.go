@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -295,7 +296,7 @@ func TestEveryFlippedBitOfTheIdentityIsNoticed(t *testing.T) {
 		m.write(nodeFile, string(bad))
 		var start *StartError
 		if d, err := OpenDir(m.path); err == nil {
-			if d.id != want {
+			if !reflect.DeepEqual(d.id, want) {
 				t.Errorf("bit %d: the node is taken for %+v", bit, d.id)
 			}
 			_ = d.Close()
@@ -398,7 +399,7 @@ func TestMembershipIsNotedAgainAfterAWriteThatFailed(t *testing.T) {
 	if err := errors.Join(d.Join("c-1"), os.Mkdir(inTheWay, 0o700)); err != nil || d.added() == nil {
 		t.Fatalf("the write has not failed: %v", err)
 	}
-	if err := errors.Join(os.Remove(inTheWay), d.added(), d.load()); err != nil || d.id.Arrival != "" {
+	if err := errors.Join(os.Remove(inTheWay), d.added(), d.load("")); err != nil || d.id.Arrival != "" {
 		t.Errorf("the directory says %q: %v", d.id.Arrival, err)
 	}
 }
