@@ -116,3 +116,4 @@ cases:
       - A: acquire orders/42 deadline=1s -> CANCELLED|UNAVAILABLE
       - wait 4s # for the check
       - A: acquire orders/42 deadline=2500ms -> granted
+      - cut A nodes=n1 # discards the abandoned OpenSession, which would otherwise be delivered at teardown
