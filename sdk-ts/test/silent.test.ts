@@ -59,6 +59,7 @@ const platform: Platform = {
 
 function connect(endpoints = [ONE, TWO]): Client {
   core = new Core(configOf({ endpoints, followLeader: false }), platform);
+  core.clusterCheck.passed = true; // its initial probe (HF-11.13) would be counted as a liveness check
   return new Client(core);
 }
 
