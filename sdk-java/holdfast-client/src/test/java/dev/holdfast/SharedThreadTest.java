@@ -75,6 +75,24 @@ class SharedThreadTest {
   }
 
   @Test
+  void handleReturnedThroughBridgeMethodIsNotReentered() throws Exception {
+    assertSecondTaskWaits(() -> pool.submit(new Callable<Handle>() {
+      @Override
+      public Handle call() {
+        Handle handle = lock.acquire();
+        assertTrue(enters(lock), "the task itself re-enters");
+        return handle;
+      }
+    }));
+    assertSecondTaskWaits(() -> CompletableFuture.supplyAsync(new Supplier<Handle>() {
+      @Override
+      public Handle get() {
+        return lock.acquire();
+      }
+    }, pool));
+  }
+
+  @Test
   void handleReturnedByCallbackIsNotReentered() throws Exception {
     assertSecondTaskWaits(() -> client.getLockAsync(name).thenApplyAsync(info -> lock.acquire(), pool));
   }

@@ -17,7 +17,7 @@ import java.util.regex.Pattern;
  * Chooses the owner of one thread's blocking acquires (HF-11.5). Only that thread uses it.
  *
  * <p>The thread is the owner, so nested blocks re-enter. But a pool runs unrelated tasks on one thread, and Java has no
- * task identity. The call stack reveals two such cases:
+ * task identity. As a best-effort safety net, two such cases are detected from the call stack:
  *
  * <ul>
  *   <li>A task returns its handle, as in {@code supplyAsync(() -> lock.acquire(), pool)}. If a task's own body takes
@@ -28,7 +28,7 @@ import java.util.regex.Pattern;
  * </ul>
  */
 final class ThreadScope {
-  private static final StackWalker STACK = StackWalker.getInstance();
+  private static final StackWalker STACK = StackWalker.getInstance(StackWalker.Option.RETAIN_CLASS_REFERENCE);
   private static final Set<String> SDK_CLASSES =
       Set.of(ThreadScope.class.getName(), LockImpl.class.getName(), HoldfastLock.class.getName());
   /** JDK classes that call the body of a task or callback. */
@@ -64,11 +64,12 @@ final class ThreadScope {
       return owner;
     }
     List<StackFrame> callers = STACK.walk(frames ->
-        frames.dropWhile(f -> SDK_CLASSES.contains(f.getClassName())).limit(2).toList());
-    if (callers.size() == 2 && runsTasks(callers.get(0))) {
+        frames.dropWhile(f -> SDK_CLASSES.contains(f.getClassName())).limit(3).toList());
+    if (callers.size() >= 2 && runsTasks(callers.get(0))) {
       return new OwnerImpl(core); // the task is lock::acquire, so nothing can be nested in it
     }
-    if (callers.size() == 2 && runsTasks(callers.get(1))) {
+    int runner = callers.size() == 3 && isBridge(callers.get(1), callers.get(0)) ? 2 : 1;
+    if (callers.size() > runner && runsTasks(callers.get(runner))) {
       taskSite = callers.get(0);
     }
     return owner;
@@ -83,9 +84,19 @@ final class ThreadScope {
     return TASK_RUNNER.matcher(frame.getClassName()).matches();
   }
 
+  /** Recognizes the method that javac generates for a generic interface: {@code Object call()} for a Callable. */
+  private static boolean isBridge(StackFrame caller, StackFrame callee) {
+    return hasSameName(caller, callee) && !caller.getDescriptor().equals(callee.getDescriptor())
+        && caller.getMethodType().parameterCount() == callee.getMethodType().parameterCount();
+  }
+
+  private static boolean hasSameName(StackFrame a, StackFrame b) {
+    return a.getClassName().equals(b.getClassName()) && a.getMethodName().equals(b.getMethodName());
+  }
+
   private boolean hasTaskEnded(List<Claim> request) {
-    List<StackFrame> bodies = STACK.walk(frames -> frames.filter(f -> f.getClassName().equals(taskSite.getClassName())
-        && f.getMethodName().equals(taskSite.getMethodName())).toList());
+    List<StackFrame> bodies = STACK.walk(frames ->
+        frames.filter(f -> hasSameName(f, taskSite) && f.getDescriptor().equals(taskSite.getDescriptor())).toList());
     if (bodies.stream().anyMatch(f -> f.getByteCodeIndex() != taskSite.getByteCodeIndex())) {
       return false;
     }
