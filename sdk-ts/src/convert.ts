@@ -114,7 +114,8 @@ const KNOWN: ReadonlySet<string> = new Set(SERVER_REASONS);
 export function errorIn(e: errors.Error): HoldfastError {
   const name = nameIn(errors.ErrorReason, e.reason);
   const known = KNOWN.has(name);
-  const made = new HoldfastError(known ? (name as Reason) : "INTERNAL", e.message, {
+  const message = name === "INVALID_NAME" && e.hint !== "" ? `${e.message} (hint: ${e.hint})` : e.message;
+  const made = new HoldfastError(known ? (name as Reason) : "INTERNAL", message, {
     hint: e.hint,
     field: e.field,
     limit: e.limit,

@@ -293,6 +293,7 @@ describe("refusals", () => {
   test("a bad name, with its field and limit", async () => {
     await assert.rejects(client.lock("a//b").acquire(), (e) => {
       assert.ok(HoldfastError.is(e, "INVALID_NAME"));
+      assert.match(e.message, /escapeSegment/);
       assert.ok(!e.field.includes("operations"), e.field);
       return true;
     });
