@@ -14,6 +14,7 @@ type Handle struct {
 	nesting   nesting         // its parents
 	run       *runScope
 	acquired  time.Time // zero if nobody wants to know
+	block     bool      // acquired by Do
 
 	// What follows is guarded by the session's mutex.
 	ctx       context.Context // nil until asked for

@@ -177,7 +177,7 @@ func (l *Lock) acquire(ctx context.Context, cfg *acquireConfig, block bool) (h *
 	if err != nil {
 		return nil, err
 	}
-	defer p.owner.unreserve(l.claims)
+	defer p.owner.unreserve(l.claims, block)
 	hold := p.reentered
 	if hold == nil {
 		if hold, err = l.request(ctx, p.owner, p.cfg, room); err != nil {

@@ -28,7 +28,7 @@ func (h *Handle) Owner() *Owner {
 }
 
 // RunOwner returns the owner of the Run that encloses ctx, or nil if there is none. Its parents are the handles
-// that enclose ctx. Use it when sequential code in a Run acquires overlapping names.
+// that enclose ctx or the acquire. Use it when sequential code in a Run acquires overlapping names.
 func (c *Client) RunOwner(ctx context.Context) *Owner {
 	sc := scopeOf(ctx, c)
 	if sc.run == nil {
@@ -66,6 +66,8 @@ type owner struct {
 	// Lost handles count too: their work may still be running, and a sibling must not re-enter their grant.
 	// The contents are guarded by s.mu.
 	reserved nameIndex
+	// plainClaims counts the reserved claims that do not belong to a Do. It is guarded by s.mu.
+	plainClaims int
 }
 
 // begin gives the owner a key that is never reused (HF-11.5).
@@ -87,14 +89,25 @@ func (o *owner) coveringLocked(claims []Claim) *hold {
 	return best
 }
 
+// reserveLocked adds (+1) or removes (-1) reservations, if this is the owner of a Run. block is true for Do.
+func (o *owner) reserveLocked(claims []Claim, block bool, delta int) {
+	if o.reserved == nil {
+		return
+	}
+	o.reserved.add(claims, delta)
+	if !block {
+		o.plainClaims += delta * len(claims)
+	}
+}
+
 // unreserve removes the names of a finished acquire from the owner's reservations.
-func (o *owner) unreserve(claims []Claim) {
+func (o *owner) unreserve(claims []Claim, block bool) {
 	if o.reserved == nil {
 		return
 	}
 	o.s.lock()
 	defer o.s.unlock()
-	o.reserved.add(claims, -1)
+	o.reserveLocked(claims, block, -1)
 }
 
 // updateReservation reserves for the owner exactly the names that the handle has now, or none if it was released.
@@ -105,10 +118,10 @@ func (h *Handle) updateReservation() {
 	}
 	o.s.lock()
 	defer o.s.unlock()
-	o.reserved.add(h.reserved, -1)
+	o.reserveLocked(h.reserved, h.block, -1)
 	h.reserved = nil
 	if !h.released {
 		h.reserved = h.hold.claims
-		o.reserved.add(h.reserved, +1)
+		o.reserveLocked(h.reserved, h.block, +1)
 	}
 }

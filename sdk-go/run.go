@@ -13,10 +13,12 @@ import (
 // the victim of a deadlock (ErrDeadlockVictim, or the loss of one of its locks with LostVictim), Run releases them, backs
 // off and calls fn again, until ctx is done (HF-11.7). The context is cancelled when one of the locks is lost.
 //
-// Acquires of unrelated names share the Run's owner, so the server detects deadlocks between Runs. An acquire of a name
-// that is equal to, above or below one that this owner holds or is acquiring gets a new owner, so goroutines inside a Run
-// exclude each other (HF-11.5). Sequential code that acquires overlapping names would wait for itself: pass the first
-// handle's context to the second acquire, or use WithOwner and RunOwner.
+// Plain acquires of unrelated names share the Run's owner, so the server detects deadlocks between Runs. A Do shares it only
+// while that owner has a plain acquire, held or pending. An acquire of a name that is equal to, above or below one that
+// this owner holds or is acquiring gets a new owner (HF-11.5). Sequential code that acquires overlapping names would wait
+// for itself: pass the first handle's context to the second acquire, or use WithOwner and RunOwner.
+//
+// Goroutines inside a Run must use Do: plain handles are released when fn returns, even if a goroutine still uses them.
 //
 // A lock that is granted after fn has returned is released at once (ErrReleased). A Do that outlasts the Run keeps its
 // lock until its own function returns. Inside a handle's context or another Run, Run returns a deadlock error instead of

@@ -56,7 +56,7 @@ type acquirePlan struct {
 // It reserves the names for the owner; the caller must unreserve them when the acquire ends.
 func (l *Lock) plan(ctx context.Context, cfg *acquireConfig, block bool, room *grantRoom) (acquirePlan, error) {
 	sc, h := scopeOf(ctx, l.c), &room.handle
-	h.run, h.nesting.external = sc.run, cfg.parents
+	h.run, h.block, h.nesting.external = sc.run, block, cfg.parents
 	if !cfg.noReentry {
 		h.enclosing = sc.handle.innermostUnreleased()
 	}
@@ -80,19 +80,16 @@ func (l *Lock) plan(ctx context.Context, cfg *acquireConfig, block bool, room *g
 	switch {
 	case cfg.owner != nil:
 		p.owner = cfg.owner.binding.ownerLocked(s)
-		h.nesting = nesting{cfg.owner.nesting.handle, slices.Concat(cfg.parents, cfg.owner.nesting.external)}
-		if outer := h.nesting.handle; outer != nil && outer.hold.s != s {
-			h.nesting.handle = nil
-		}
+		h.nesting = nesting{cfg.owner.parentIn(s, sc), slices.Concat(cfg.parents, cfg.owner.nesting.external)}
 		covering = p.owner.coveringLocked(l.claims)
 	case !block && h.enclosing != nil && sc.handle.heldLocked() && sc.handle.hold.coversLocked(l.claims):
 		p.owner, covering = sc.handle.hold.owner, sc.handle.hold
 	case sc.run != nil:
-		if own := sc.run.root.owner.ownerLocked(s); !own.reserved.overlaps(l.claims) {
+		if own := sc.run.root.owner.ownerLocked(s); (!block || own.plainClaims > 0) && !own.reserved.overlaps(l.claims) {
 			p.owner = own
 		}
 	}
-	p.owner.reserved.add(l.claims, +1)
+	p.owner.reserveLocked(l.claims, block, +1)
 	if covering != nil && !covering.converting && cfg.lease == 0 {
 		covering.uses++
 		p.reentered = covering
@@ -102,6 +99,27 @@ func (l *Lock) plan(ctx context.Context, cfg *acquireConfig, block bool, room *g
 	nested.parents, p.parents = h.nesting.parentsLocked(p.owner, l.claims)
 	p.cfg = &nested
 	return p, nil
+}
+
+// parentIn returns the innermost parent of an acquire that names o from sc, or nil. The owner of a Run is also nested
+// in the blocks of that Run that enclose the acquire, because they may have owners of their own.
+func (o *Owner) parentIn(s *session, sc scope) *Handle {
+	parent := o.nesting.handle
+	if sc.run != nil && o.binding == &sc.run.root.owner && sc.handle.isWithin(parent) {
+		parent = sc.handle
+	}
+	if parent != nil && parent.hold.s != s {
+		return nil
+	}
+	return parent
+}
+
+// isWithin reports whether outer is h, encloses h, or is nil.
+func (h *Handle) isWithin(outer *Handle) bool {
+	for h != nil && h != outer {
+		h = h.enclosing
+	}
+	return h == outer
 }
 
 // sessionUnder returns the session of the enclosing handle, if there is one. Work under a lock must fail with its

@@ -2,6 +2,7 @@ package integration
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -188,4 +189,62 @@ func TestNestingBeyondTheLimitIsRejected(t *testing.T) {
 	var recurse func(context.Context, *holdfast.Handle) error
 	recurse = func(ctx context.Context, _ *holdfast.Handle) error { return lock.Do(ctx, recurse) }
 	want(t, recurse(soon(t), nil), holdfast.ErrInvalidArgument)
+}
+
+// HF-11.5: one goroutine holds "a" and another waits for "b". A rival that holds "b" can wait for "a".
+func TestConcurrentBlocksInRunAreNotADeadlock(t *testing.T) {
+	c := client(t, holdfast.Endpoints(holdfasttest.Start(t).URL()))
+	a, b := c.Lock("a"), c.Lock("b")
+	rival, done := acquire(t, b), make(chan error, 1)
+	want(t, c.Run(soon(t), func(ctx context.Context) error {
+		// Plain acquires that were released or failed have no effect on later blocks.
+		release(t, tryIn(ctx, t, a, nil))
+		tryIn(ctx, t, b, holdfast.ErrHeld)
+		want(t, withDo(a)(ctx, func(context.Context) error {
+			go func() { done <- withDo(b)(ctx, func(context.Context) error { return nil }) }()
+			waitFor(t, func() bool { return waiters(t, c, "b") == 1 })
+			_, err := a.Acquire(rival.Context(), holdfast.WithWaitLimit(50*time.Millisecond))
+			return err
+		}), holdfast.ErrWaitLimit)
+		release(t, rival)
+		return <-done
+	}), nil)
+}
+
+// HF-11.5, HF-11.7
+func TestRunRetriesDeadlocksOfBlocksAndPlainAcquires(t *testing.T) {
+	c := client(t, holdfast.Endpoints(holdfasttest.Start(t).URL()))
+	a, b := c.Lock("a"), c.Lock("b")
+	noop := func(context.Context) error { return nil }
+	var runOwner *holdfast.Owner
+	unnested := func(ctx context.Context, fn func(context.Context) error) error {
+		return withAcquire(a)(ctx, func(context.Context) error { return fn(ctx) })
+	}
+	explicit := func(ctx context.Context, fn func(context.Context) error) error {
+		return withAcquire(c.Lock("b", holdfast.WithOwner(runOwner)))(ctx, fn)
+	}
+	for name, steps := range map[string][2]section{
+		"block in block":           {withDo(a), withDo(b)},
+		"plain in block":           {withDo(a), withAcquire(b)},
+		"block after plain":        {unnested, withDo(b)},
+		"the run's owner in block": {withDo(a), explicit},
+	} {
+		t.Run(name, func(t *testing.T) {
+			rival, done, attempts := acquire(t, b), make(chan error, 1), 0
+			want(t, c.Run(soon(t), func(ctx context.Context) error {
+				runOwner = c.RunOwner(ctx)
+				return steps[0](ctx, func(ctx context.Context) error {
+					if attempts++; attempts == 1 {
+						go func() { done <- errors.Join(withDo(a)(rival.Context(), noop), rival.Release(t.Context())) }()
+						waitFor(t, func() bool { return waiters(t, c, "a") == 1 })
+					}
+					return steps[1](ctx, noop)
+				})
+			}), nil)
+			want(t, <-done, nil)
+			if attempts != 2 {
+				t.Errorf("%d attempts, want 2", attempts)
+			}
+		})
+	}
 }

@@ -80,7 +80,8 @@ export class Client implements AsyncDisposable {
    * the function; in browsers, those that name the owner passed to it.
    *
    * Acquires of overlapping names exclude each other, even consecutive ones, unless they are nested or name
-   * that owner explicitly (HF-11.5).
+   * that owner explicitly (HF-11.5). Concurrent tasks must use `using`: plain handles are released when the
+   * function ends, even if a task still uses them.
    *
    * When one of the locks is lost, or the function has ended,
    * what is still being acquired for it is cancelled. A `using` that outlasts it keeps its lock

@@ -246,18 +246,18 @@ export class Core {
     for (const outer of enclosing) outer.check();
     const { attempt, identity } = owner;
     const watched = this.config.telemetry?.acquire(claims);
-    identity.names?.add(claims);
+    identity.reserved?.add(claims, form);
     let hold: Hold;
     try {
       const signals = [wait.signal, ...enclosing.map((outer) => outer.hold.lossSignal), attempt?.signal];
       hold = await this.keepAlive.until(this.#acquire(owner, claims, wait, signals));
     } catch (e) {
-      identity.names?.delete(claims);
+      identity.reserved?.delete(claims, form);
       watched?.end({ error: e instanceof HoldfastError ? e : undefined });
       throw e;
     }
     watched?.end({ token: hold.token });
-    const handle = new Handle(this, hold, owner, claims, enclosing);
+    const handle = new Handle(this, hold, owner, { claims, form }, enclosing);
     if (attempt === undefined) return handle;
     if (attempt.signal.aborted) {
       await this.leave(handle); // `run` has ended since it was granted
@@ -338,7 +338,7 @@ export class Core {
     owner.attempt?.handles.delete(handle);
     await this.#release(hold);
     // Not earlier: another task of the `run` could overtake the release and re-enter the grant.
-    owner.identity.names?.delete(handle.requested);
+    owner.identity.reserved?.delete(handle.requested.claims, handle.requested.form);
   }
 
   async #release(hold: Hold): Promise<void> {

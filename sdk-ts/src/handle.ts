@@ -7,7 +7,7 @@ import { type ConvertOptions, mode as checked } from "./options.js";
 import type { Owner } from "./owner.js";
 import { cancellation, onAbort } from "./retry.js";
 import * as schemas from "./schemas.js";
-import { within } from "./scope.js";
+import { type AcquireForm, within } from "./scope.js";
 import { type Claim, label, type Mode } from "./types.js";
 import { checkOptions } from "./validate.js";
 
@@ -60,8 +60,8 @@ export class Handle extends EventTarget implements AsyncDisposable {
   readonly hold: Hold;
   /** The owner of the lock. Acquires that name it share its locks and do not exclude each other (HF-11.5). */
   readonly owner: Owner;
-  /** @internal The claims that the acquire asked for. */
-  readonly requested: readonly Claim[];
+  /** @internal What the acquire asked for. */
+  readonly requested: { readonly claims: readonly Claim[]; readonly form: AcquireForm };
   /** @internal 0 if nobody wants to know. */
   readonly acquiredAt: number;
   readonly #core: Core;
@@ -74,7 +74,7 @@ export class Handle extends EventTarget implements AsyncDisposable {
   #released = false;
 
   /** @internal */
-  constructor(core: Core, hold: Hold, owner: Owner, requested: readonly Claim[], enclosing: readonly Handle[]) {
+  constructor(core: Core, hold: Hold, owner: Owner, requested: Handle["requested"], enclosing: readonly Handle[]) {
     super();
     this.#core = core;
     this.hold = hold;

@@ -3,9 +3,8 @@ import type { Core } from "./core.js";
 import type { Handle } from "./handle.js";
 import type { Line } from "./hold.js";
 import { Lock } from "./lock.js";
-import type { NameSet } from "./names.js";
 import type { AcquireOptions } from "./options.js";
-import type { RunAttempt } from "./run.js";
+import type { Reservations, RunAttempt } from "./run.js";
 import * as schemas from "./schemas.js";
 import type { Session } from "./session.js";
 import { checkOptions } from "./validate.js";
@@ -14,7 +13,7 @@ import { checkOptions } from "./validate.js";
 export interface Identity {
   line?: Line;
   /** The names that it holds or is acquiring. Tracked only for the owner of a `run`. */
-  readonly names?: NameSet;
+  readonly reserved?: Reservations;
 }
 
 /**

@@ -5,13 +5,37 @@ import type { Handle } from "./handle.js";
 import { NameSet } from "./names.js";
 import { type Identity, Owner } from "./owner.js";
 import { backoff, follow, sleep } from "./retry.js";
-import { activeScope, enclosingHandles, enter, type Scope } from "./scope.js";
+import { type AcquireForm, activeScope, enclosingHandles, enter, type Scope } from "./scope.js";
 import type { Claim } from "./types.js";
+
+/** What the owner of a `run` holds or is acquiring. */
+export class Reservations {
+  readonly #names = new NameSet();
+  #plainAcquires = 0;
+
+  add(claims: readonly Claim[], form: AcquireForm): void {
+    this.#names.add(claims);
+    if (form === "plain") this.#plainAcquires++;
+  }
+
+  delete(claims: readonly Claim[], form: AcquireForm): void {
+    this.#names.delete(claims);
+    if (form === "plain") this.#plainAcquires--;
+  }
+
+  /**
+   * Reports whether an acquire may share the owner (HF-11.5). Overlapping names could let two tasks into one lock.
+   * A block shares it only to expose deadlocks through plain handles, which are not among its parents.
+   */
+  admits(claims: readonly Claim[], form: AcquireForm): boolean {
+    return (form === "plain" || this.#plainAcquires > 0) && !this.#names.overlaps(claims);
+  }
+}
 
 /** One call of the function passed to `run`. */
 export class RunAttempt {
   /** The run's owner. A nested `run` shares that of the outer one. */
-  readonly identity: Identity & { readonly names: NameSet };
+  readonly identity: Identity & { readonly reserved: Reservations };
   /** The handles to release at the end. */
   readonly handles = new Set<Handle>();
   /** Whether the server released one of its locks to break a deadlock. */
@@ -20,7 +44,7 @@ export class RunAttempt {
   readonly #unfollow: () => void;
 
   constructor(private readonly outer: RunAttempt | undefined) {
-    this.identity = outer?.identity ?? { names: new NameSet() };
+    this.identity = outer?.identity ?? { reserved: new Reservations() };
     this.#unfollow = follow(outer?.signal, this.#controller);
   }
 
@@ -29,9 +53,9 @@ export class RunAttempt {
     return this.#controller.signal;
   }
 
-  /** Returns the run's owner, or a new one if sharing it could let two tasks into one lock (HF-11.5). */
-  identityFor(claims: readonly Claim[]): Identity {
-    return this.identity.names.overlaps(claims) ? {} : this.identity;
+  /** Returns the run's owner if the acquire may share it, and otherwise a new one. */
+  identityFor(claims: readonly Claim[], form: AcquireForm): Identity {
+    return this.identity.reserved.admits(claims, form) ? this.identity : {};
   }
 
   onLost(error: LostError): void {

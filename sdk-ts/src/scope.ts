@@ -75,16 +75,20 @@ export function resolveOwner(
   }
   if (o.owner !== undefined) {
     if (o.parent !== undefined) throw invalid("parent", "it cannot be combined with owner");
-    const { identity, parents } = o.owner;
-    const own = enclosingHandles(active).filter((handle) => handle.owner.identity === identity);
-    return { owner: o.owner, enclosing: [...own, ...parents.filter((handle) => handle.held)] };
+    const { identity, parents, attempt } = o.owner;
+    const handles = enclosingHandles(active);
+    const own = handles.filter((handle) => handle.owner.identity === identity);
+    // The owner of a `run` is also nested in the enclosing blocks of that run, which may have owners of their own.
+    const blocks = handles.filter(({ owner }) => owner.identity !== identity && owner.attempt?.identity === identity);
+    const owner = blocks.length === 0 ? o.owner : new Owner(core, identity, [...blocks, ...parents], attempt);
+    return { owner, enclosing: [...own, ...blocks, ...parents.filter((handle) => handle.held)] };
   }
   // A plain acquire stays in a `run` that has ended, which cancels it: nothing would release its lock.
   const ambient = form === "plain" ? core.scope.get() : active;
   const scope = o.parent === undefined ? ambient : { ...scopeOf(o.parent, ambient), outer: undefined };
   const enclosing = enclosingHandles(scope);
   const innermost = form === "plain" && o.parent === undefined ? innermostHandle(scope) : undefined;
-  const identity = innermost?.hold.covers(claims) ? innermost.owner.identity : scope?.attempt?.identityFor(claims);
+  const identity = innermost?.hold.covers(claims) ? innermost.owner.identity : scope?.attempt?.identityFor(claims, form);
   return { owner: new Owner(core, identity, enclosing, scope?.attempt), enclosing };
 }
 

@@ -4,7 +4,7 @@ import { AsyncResource } from "node:async_hooks";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { type Client, createClient, type Handle, type Lock } from "../src/index.js";
+import { type Client, createClient, type Handle, type Lock, type Owner } from "../src/index.js";
 import { eventually, name, Server } from "./server.js";
 
 let server: Server;
@@ -165,6 +165,47 @@ describe("run", () => {
     });
     assert.equal((await client.getLock(n)).holdersTotal, 0);
   });
+
+  test("reports no deadlock when one block holds a lock and a concurrent one waits", async () => {
+    const [a, b] = [name(), name()];
+    const rival = await lock(b).acquire();
+    await client.run(async () => {
+      // Plain acquires that were released or failed have no effect on later blocks.
+      await (await lock(a).acquire()).release();
+      assert.equal(await lock(b).tryAcquire(), undefined);
+      const holding = lock(a).using(async () => {
+        await queued(b);
+        await assert.rejects(rival.owner.lock(a).acquire({ waitMs: 50 }), { reason: "WAIT_LIMIT_REACHED" });
+        await rival.release();
+      });
+      await Promise.all([holding, lock(b).using(() => undefined)]);
+    });
+  });
+
+  type Step = (n: string, work: Work, owner: Owner) => Promise<unknown>;
+  const block: Step = (n, work) => lock(n).using(work);
+  const deadlocks: Record<string, [Step, Step]> = {
+    "a block in a block": [block, block],
+    "a plain acquire in a block": [block, plain],
+    "a block after a plain acquire": [plain, block],
+    "its explicit owner in a block": [block, (n, _, owner) => lock(n).acquire({ owner })],
+  };
+  for (const [title, [first, second]] of Object.entries(deadlocks)) {
+    test(`retries a deadlock of ${title}`, async () => {
+      const [a, b] = [name(), name()];
+      const rival = await lock(b).acquire();
+      let attempts = 0;
+      const contend = async (owner: Owner): Promise<void> => {
+        if (++attempts === 1) {
+          void rival.owner.lock(a).using(() => rival.release());
+          await queued(a);
+        }
+        await second(b, () => sleep(0), owner);
+      };
+      await client.run((owner) => first(a, () => contend(owner), owner));
+      assert.equal(attempts, 2);
+    });
+  }
 
   for (const onDeadlock of ["abort-wait", "release-owner"] as const) {
     test(`retries when a scope with its own owner is the victim, with ${onDeadlock}`, async () => {
