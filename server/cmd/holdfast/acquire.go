@@ -128,6 +128,12 @@ func (a *app) acquire(ctx context.Context, request *holdfastv1.AcquireRequest) e
 		return err
 	}
 	defer s.close()
+	if err := a.checkOneCluster(ctx, clusterCheckGrace); err != nil {
+		return err
+	}
+	if err := ctx.Err(); err != nil { // interrupted during the check: there is nothing to withdraw
+		return err
+	}
 	res, err := a.acquireOnce(ctx, s, request)
 	if err != nil {
 		return err

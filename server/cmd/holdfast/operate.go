@@ -135,7 +135,7 @@ cannot commit just now, and 1 if the endpoints belong to different clusters.`,
 			if err := a.printStatus(res); err != nil {
 				return err
 			}
-			if err := a.checkOneCluster(cmd.Context()); err != nil {
+			if err := a.checkOneCluster(cmd.Context(), probeLimit); err != nil {
 				return err
 			}
 			if !res.GetHealthy() {

@@ -2,10 +2,13 @@ package main
 
 import (
 	"context"
-	"io"
 	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
@@ -45,29 +48,27 @@ func TestCommandsGetPastAFrozenNode(t *testing.T) {
 	})
 }
 
-// lastCall is a node that has one call carried out, and freezes before it answers. It tells when the answer is there.
-func lastCall(t *testing.T, url string, done func()) (address string) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = l.Close() })
-	server, err := net.Dial("tcp", strings.TrimPrefix(url, "http://"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	go func() {
-		defer func() { _ = server.Close() }()
-		if caller, err := l.Accept(); err == nil {
-			_, _ = io.Copy(server, caller)
-			_ = caller.Close()
+// lastCall starts a node that never responds. It forwards the first write to url and then calls done.
+func lastCall(t *testing.T, url string, done func()) (endpoint string) {
+	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+		r.Out.URL.Scheme, r.Out.URL.Host, _ = strings.Cut(url, "://")
+	}}
+	write := regexp.MustCompile(`/(Acquire|Release|RevokeGrant)$`)
+	var forwarded atomic.Bool
+	frozen := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if write.MatchString(r.URL.Path) && !forwarded.Swap(true) {
+			proxy.ServeHTTP(httptest.NewRecorder(), r)
+			done()
 		}
-	}()
-	go func() {
-		_, _ = server.Read(make([]byte, 1))
-		done()
-	}()
-	return l.Addr().String()
+		<-t.Context().Done()
+	}))
+	t.Cleanup(func() {
+		frozen.Close()
+		if !forwarded.Load() {
+			t.Error("the frozen node received no write")
+		}
+	})
+	return frozen.URL
 }
 
 func TestWhatAFrozenNodeHasDoneIsSeenTo(t *testing.T) {
@@ -90,7 +91,7 @@ func TestWhatAFrozenNodeHasDoneIsSeenTo(t *testing.T) {
 		t.Run(command+" has succeeded", func(t *testing.T) {
 			t.Parallel()
 			granted, _ := say(t.Context(), url, "acquire "+command[:3])
-			grant := regexp.MustCompile(`grant=(\d+)`).FindStringSubmatch(granted)[1]
+			grant := regexp.MustCompile(`grant=(\S+)`).FindStringSubmatch(granted)[1]
 			if said, code := say(t.Context(), lastCall(t, url, func() {})+","+url, command+" "+grant); code != 0 {
 				t.Error(said)
 			}

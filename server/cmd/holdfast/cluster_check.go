@@ -5,13 +5,17 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"time"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// checkOneCluster returns an error if the configured endpoints belong to different clusters.
-// Endpoints that do not respond within probeLimit are ignored.
-func (a *app) checkOneCluster(ctx context.Context) error {
+// clusterCheckGrace limits how long an unresponsive endpoint delays an acquire.
+const clusterCheckGrace = 250 * time.Millisecond
+
+// checkOneCluster returns an error if the configured endpoints belong to different clusters (HF-11.13).
+// Endpoints that do not respond within probeLimit, or within grace of the first response, are ignored.
+func (a *app) checkOneCluster(ctx context.Context, grace time.Duration) error {
 	s, err := a.connectTo()
 	if err != nil || len(s.nodes) < 2 {
 		return err
@@ -22,8 +26,11 @@ func (a *app) checkOneCluster(ctx context.Context) error {
 	var all sync.WaitGroup
 	for i, n := range s.nodes {
 		all.Go(func() {
-			status, _ := n.cluster.GetStatus(ctx, &holdfastv1.GetStatusRequest{})
-			ids[i] = status.GetCluster().GetClusterId()
+			res, err := n.locks.GetLock(ctx, &holdfastv1.GetLockRequest{Name: "holdfast/cluster-id", Stale: true})
+			if err == nil {
+				ids[i] = res.GetCluster().GetClusterId()
+				time.AfterFunc(grace, cancel)
+			}
 		})
 	}
 	all.Wait()
