@@ -50,7 +50,7 @@ components:
     holdfast.v1.RemoveMemberRequest: {required: [nodeId]}
     holdfast.v1.RenewRequest: {required: [grantId]}
     holdfast.v1.RenewSessionRequest: {required: [sessionId]}
-    holdfast.v1.RevokeGrantRequest: {required: [grantId]}
+    holdfast.v1.RevokeGrantRequest: {required: [grantId, sessionId]}
     holdfast.v1.RevokeSessionRequest: {required: [sessionId]}
 
     # Responses. JSON omits zero values, so only a field that is never zero can be required.

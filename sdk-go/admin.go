@@ -63,10 +63,11 @@ type Deadlock struct {
 }
 
 // RevokeGrant ends a grant in the client's namespace, whoever holds it. Its holder is told the reason.
-// If it is gone after an attempt that failed, that counts as success.
-func (a *Admin) RevokeGrant(ctx context.Context, grantID int64, reason string) error {
-	req := &v1.RevokeGrantRequest{GrantId: grantID, Namespace: a.c.cfg.namespace, Reason: reason}
-	_, err := ending(ctx, a.c, adminCall, fmt.Sprintf("revoke grant %d", grantID),
+// If it is gone after an attempt that failed, that counts as success. It returns ErrInvalidArgument if ref
+// lacks either ID, and ErrNotHolder if the session does not hold the grant (HF-5.3).
+func (a *Admin) RevokeGrant(ctx context.Context, ref GrantRef, reason string) error {
+	req := &v1.RevokeGrantRequest{GrantId: ref.GrantID, SessionId: ref.SessionID, Namespace: a.c.cfg.namespace, Reason: reason}
+	_, err := ending(ctx, a.c, adminCall, "revoke grant "+ref.String(),
 		func(ctx context.Context, n *clients) (*v1.RevokeGrantResponse, error) {
 			return n.admin().RevokeGrant(ctx, req)
 		})

@@ -481,7 +481,9 @@ func TestCloseEndsCallsWithoutASession(t *testing.T) {
 			_, err := c.Admin().StatusOf(ctx, "http://n1")
 			return err
 		},
-		"RevokeGrant": func(ctx context.Context, c *Client) error { return c.Admin().RevokeGrant(ctx, 1, "") },
+		"RevokeGrant": func(ctx context.Context, c *Client) error {
+			return c.Admin().RevokeGrant(ctx, GrantRef{SessionID: 1, GrantID: 1}, "")
+		},
 	}
 	for method, do := range calls {
 		t.Run(method, func(t *testing.T) {

@@ -53,6 +53,9 @@ func (h *Handle) GrantID() int64 { return h.hold.id }
 // SessionID is the id of the session that holds the lock.
 func (h *Handle) SessionID() uint64 { return h.hold.s.id }
 
+// Ref returns the grant reference, which Admin.RevokeGrant and WithParents take (HF-5.3).
+func (h *Handle) Ref() GrantRef { return GrantRef{SessionID: h.SessionID(), GrantID: h.GrantID()} }
+
 // Lost is closed when the lock is lost. A release is no loss. Err and LostReason tell why.
 func (h *Handle) Lost() <-chan struct{} {
 	h.hold.s.lock()

@@ -93,10 +93,10 @@ func TestWhatIsGoneAfterALostAnswerWasRevoked(t *testing.T) {
 			}
 			return fault{err: wireError(connect.CodeFailedPrecondition, &v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NOT_HOLDER})}
 		})
-		if err := c.Admin().RevokeGrant(t.Context(), 7, ""); err != nil {
+		if err := c.Admin().RevokeGrant(t.Context(), GrantRef{SessionID: 1, GrantID: 7}, ""); err != nil {
 			t.Error(err)
 		}
-		wantErr(t, c.Admin().RevokeGrant(t.Context(), 7, ""), ErrNotHolder)
+		wantErr(t, c.Admin().RevokeGrant(t.Context(), GrantRef{SessionID: 1, GrantID: 7}, ""), ErrNotHolder)
 	})
 }
 

@@ -144,7 +144,7 @@ type CycleStep struct {
 	Claim     Claim
 }
 
-// GrantRef identifies a grant and the session that holds it. See Handle.SessionID and Handle.GrantID.
+// GrantRef identifies a grant and the session that holds it. See Handle.Ref and Detached.Ref.
 type GrantRef struct {
 	SessionID uint64
 	GrantID   int64

@@ -26,7 +26,8 @@ cases:
       - 'call Release {"grantId":"$a.grant.id","sessionId":"$a.sessionId","namespace":"other"} -> SESSION_NOT_FOUND'
       - 'call Renew {"grantId":"$a.grant.id","sessionId":"$a.sessionId","namespace":"other"} -> SESSION_NOT_FOUND'
       - 'call Convert {"grantId":"$a.grant.id","sessionId":"$a.sessionId","namespace":"other","mode":"MODE_SHARED"} -> SESSION_NOT_FOUND'
-      - 'call AdminService/RevokeGrant {"grantId":"$a.grant.id"} -> NOT_HOLDER'
+      - 'call AdminService/RevokeGrant {"grantId":"$a.grant.id","namespace":"NAMESPACE"} -> INVALID_ARGUMENT'
+      - 'call AdminService/RevokeGrant {"grantId":"$a.grant.id","sessionId":"$a.sessionId","namespace":"other"} -> NOT_HOLDER'
       - 'call AdminService/RevokeGrant {"grantId":"$a.grant.id","sessionId":"$b.sessionId"} -> NOT_HOLDER'
       - server lock theirs -> 1 holder mode=X
       - 'call Release {"grantId":"$a.grant.id","sessionId":"$a.sessionId","namespace":"NAMESPACE"} -> ok'

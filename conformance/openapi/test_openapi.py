@@ -136,7 +136,7 @@ def use_grants(api):
     api.call("Convert", grant | {"mode": "MODE_SHARED"})
     nested = acquire({"name": "a/1"}, parents=[grant], lockDelay="60s")
     assert api.call("ListLocks")["locks"]
-    api.call("RevokeGrant", {"grantId": nested["grantId"]})
+    api.call("RevokeGrant", nested)
     assert api.call("GetLock", {"name": "a/1"})["lock"]["ghosts"]
     api.call("GetLock", {"name": "free"})
     api.call("Release", grant)

@@ -2609,19 +2609,17 @@ components:
           title: session_id
           format: int64
           description: |-
-            If set, the call fails with NOT_HOLDER unless this session holds the grant. Grant IDs are
-             sequential, so set it whenever the ID is typed by hand.
+            Session that holds the grant. Required, because grant IDs are sequential and a mistyped one
+             would end another grant. The call fails with NOT_HOLDER if the two do not match (HF-5.3).
           pattern: ^[0-9]{1,20}$
         namespace:
           type: string
           title: namespace
-          description: |-
-            The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
-             of `session_id` if that is set, otherwise `default`.
+          description: If set, the call fails with NOT_HOLDER unless the grant is in this namespace.
       title: RevokeGrantRequest
       additionalProperties: false
       description: RevokeGrantRequest names a grant.
-      required: [grantId]
+      required: [grantId, sessionId]
     holdfast.v1.RevokeGrantResponse:
       type: object
       properties:

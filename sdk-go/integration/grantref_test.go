@@ -36,9 +36,11 @@ func TestWrongGrantRef(t *testing.T) {
 		_, err = test.client.ReleaseDetached(soon(t), test.ref)
 		want(t, err, test.want)
 	}
-	want(t, b.Admin().RevokeGrant(soon(t), theirs.GrantID, ""), holdfast.ErrNotHolder)
+	want(t, a.Admin().RevokeGrant(soon(t), holdfast.GrantRef{GrantID: theirs.GrantID}, ""), holdfast.ErrInvalidArgument)
+	want(t, a.Admin().RevokeGrant(soon(t), holdfast.GrantRef{GrantID: theirs.GrantID, SessionID: mine.SessionID}, ""), holdfast.ErrNotHolder)
+	want(t, b.Admin().RevokeGrant(soon(t), theirs, ""), holdfast.ErrNotHolder)
 	want(t, b.Admin().RevokeSession(soon(t), theirs.SessionID, ""), holdfast.ErrSessionNotFound)
-	if err := a.Admin().RevokeGrant(soon(t), theirs.GrantID, ""); err != nil {
+	if err := a.Admin().RevokeGrant(soon(t), theirs, ""); err != nil {
 		t.Fatal(err)
 	}
 

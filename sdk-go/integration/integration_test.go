@@ -190,7 +190,7 @@ func TestLocks(t *testing.T) {
 
 	t.Run("revoked", func(t *testing.T) {
 		h := acquire(t, c.Lock("revoked"))
-		if err := other.Admin().RevokeGrant(soon(t), h.GrantID(), "maintenance"); err != nil {
+		if err := other.Admin().RevokeGrant(soon(t), h.Ref(), "maintenance"); err != nil {
 			t.Fatal(err)
 		}
 		select {

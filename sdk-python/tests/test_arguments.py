@@ -48,7 +48,7 @@ def test_what_cannot_be_sent_is_refused_at_once(client: Client, url: str, name: 
         lambda: next(client.watch(HALF)),
         lambda: list(client.list_locks(page_size=-1)),
         lambda: client.explain_request(-1, 1),
-        lambda: client.admin.revoke_grant(2**63),
+        lambda: client.admin.revoke_session(2**64),
         lambda: client.acquire_detached(HALF),
     ]
     for call in wrong:

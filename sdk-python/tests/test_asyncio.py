@@ -176,7 +176,7 @@ async def test_release_in_a_cancelled_task(client: AsyncClient, name: str) -> No
 async def test_cancel_on_loss(client: AsyncClient, name: str) -> None:
     with pytest.raises(holdfast.LostError) as lost:
         async with client.lock(name).hold(cancel_on_loss=True) as h:
-            await client.admin.revoke_grant(h.grant_id)
+            await client.admin.revoke_grant(h.ref)
             await asyncio.sleep(3600)
     assert lost.value.lost_reason is holdfast.LostReason.REVOKED
     task = asyncio.current_task()
@@ -189,7 +189,7 @@ async def test_cancel_on_loss(client: AsyncClient, name: str) -> None:
 async def test_lost_can_be_awaited(client: AsyncClient, name: str) -> None:
     h = await client.lock(name).acquire()
     assert not await h.lost.wait(0)
-    await client.admin.revoke_grant(h.grant_id, "why")
+    await client.admin.revoke_grant(h.ref, "why")
     assert await h.lost.wait(10)
     with pytest.raises(holdfast.LostError, match="why"):
         h.check()

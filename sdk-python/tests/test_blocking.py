@@ -262,7 +262,7 @@ def test_with_block_tells_a_loss(client: Client, name: str) -> None:
     seen: list[holdfast.LostReason] = []
     with pytest.raises(holdfast.LostError) as lost, client.lock(name).hold() as h:
         h.on_lost(seen.append)
-        client.admin.revoke_grant(h.grant_id, "maintenance")
+        client.admin.revoke_grant(h.ref, "maintenance")
         assert h.lost.wait(10)
         assert not h.held
     assert lost.value.lost_reason is holdfast.LostReason.REVOKED
@@ -272,7 +272,7 @@ def test_with_block_tells_a_loss(client: Client, name: str) -> None:
 
 def test_own_error_is_not_hidden(client: Client, name: str) -> None:
     with pytest.raises(KeyError), client.lock(name).hold() as h:
-        client.admin.revoke_grant(h.grant_id)
+        client.admin.revoke_grant(h.ref)
         assert h.lost.wait(10)
         raise KeyError("own")
 

@@ -50,10 +50,14 @@ def test_wrong_reference_does_not_reach_a_grant(url: str, name: str) -> None:
                     call(ref)  # type: ignore[arg-type]
                 assert raised.value.reason == holdfast.Reason(reason)
         with pytest.raises(holdfast.NotHolderError):
-            b.admin.revoke_grant(theirs.id)
+            b.admin.revoke_grant(theirs.ref)
+        with pytest.raises(holdfast.InvalidArgumentError):
+            a.admin.revoke_grant(str(theirs.id))
+        with pytest.raises(holdfast.NotHolderError):
+            a.admin.revoke_grant(f"{theirs.id}-{mine.session_id}")
         with pytest.raises(holdfast.SessionNotFoundError):
             b.admin.revoke_session(theirs.session_id)
-        a.admin.revoke_grant(theirs.id)
+        a.admin.revoke_grant(theirs.ref)
         assert a.release_detached(mine.ref) == 0
 
 

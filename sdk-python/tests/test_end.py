@@ -159,7 +159,7 @@ def test_callback_may_not_wait(
         h = c.lock(f"{name}/lost").acquire()
         h.on_lost(lambda reason: c.lock(f"{name}/more").acquire())
         h.on_lost(lambda reason: kept.release())
-        other.admin.revoke_grant(h.grant_id)
+        other.admin.revoke_grant(h.ref)
         refused = "a callback must not wait"
         eventually(lambda: [refused in str(r.exc_info) for r in caplog.records] == [True, True])
         eventually(lambda: other.get_lock(f"{name}/kept").holders_total == 0)  # it went all the same
@@ -180,7 +180,7 @@ def test_error_is_a_new_one_each_time(url: str, other: Client, name: str) -> Non
     """One object that is raised again and again would keep the frames of all who ever caught it."""
     with Client(url) as c:
         h = c.lock(name).acquire()
-        other.admin.revoke_grant(h.grant_id)
+        other.admin.revoke_grant(h.ref)
         assert h.lost.wait(20)
         errors = []
         for _ in range(3):

@@ -69,7 +69,7 @@ with lock.hold():
     "on_lost can kill a greenlet": """
 handle, worker = lock.acquire(), gevent.spawn(time.sleep, 60)
 handle.on_lost(lambda reason: worker.kill())
-client.admin.revoke_grant(handle.grant_id)
+client.admin.revoke_grant(handle.ref)
 assert isinstance(worker.get(timeout=20), gevent.GreenletExit)
 """,
 }

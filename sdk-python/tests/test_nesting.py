@@ -156,7 +156,7 @@ def test_inherited_token_follows_its_parent(client: Client, name: str) -> None:
     assert child.remaining <= 20
     deadline = parent._use.hold.lease_ms
     eventually(lambda: child.renew() or parent._use.hold.lease_ms > deadline)
-    client.admin.revoke_grant(parent.grant_id)
+    client.admin.revoke_grant(parent.ref)
     assert child.lost.wait(20)
     eventually(lambda: not client.get_lock(name).holders)
 
@@ -216,7 +216,7 @@ def test_threads_sharing_a_lock_release_their_own_handles(client: Client, name: 
 def test_ambiguous_exit_does_not_release_another_blocks_lock(client: Client, name: str) -> None:
     block = client.lock(name).hold()
     first = as_child(block.__enter__)
-    client.admin.revoke_grant(first.grant_id)
+    client.admin.revoke_grant(first.ref)
     assert first.lost.wait(20)
     second = as_child(block.__enter__)
     for still_held in (True, False):

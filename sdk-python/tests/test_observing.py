@@ -82,9 +82,9 @@ async def test_what_is_gone_after_a_lost_answer_was_revoked() -> None:
     unknown = refused(errors_pb.ErrorReason.OUTCOME_UNKNOWN)
     node.answer = lambda body: (unknown if node.calls == 1 else gone)(body)
     async with AsyncClient(await node.begin()) as client:
-        await client.admin.revoke_grant(7)
+        await client.admin.revoke_grant("7-1")
         with pytest.raises(holdfast.NotHolderError):
-            await client.admin.revoke_grant(7)
+            await client.admin.revoke_grant("7-1")
     await node.end()
 
 
@@ -95,6 +95,6 @@ async def test_an_operators_call_has_a_longer_call_timeout(monkeypatch: pytest.M
     unknown = refused(errors_pb.ErrorReason.OUTCOME_UNKNOWN)
     node.answer = lambda body: (unknown if node.calls < 3 else gone)(body)
     async with AsyncClient(await node.begin(), call_timeout=20) as client:
-        await client.admin.revoke_grant(7)
+        await client.admin.revoke_grant("7-1")
     assert node.calls == 3
     await node.end()

@@ -54,7 +54,7 @@ def test_condition_releases_and_restores_every_level(client: Client, name: str) 
 def test_loss_is_reported(client: Client, name: str) -> None:
     lock = client.lock(name).as_rlock()
     lock.acquire()
-    client.admin.revoke_grant(lock.handle.grant_id)
+    client.admin.revoke_grant(lock.handle.ref)
     assert lock.handle.lost.wait(20)
     for call in (lock.acquire, lock.release):
         with pytest.raises(holdfast.LostError):

@@ -19,7 +19,7 @@ from holdfast._session import Session
 
 
 def revoked(client: Client, h: holdfast.Handle) -> holdfast.Handle:
-    client.admin.revoke_grant(h.grant_id)
+    client.admin.revoke_grant(h.ref)
     assert h.lost.wait(20)
     return h
 

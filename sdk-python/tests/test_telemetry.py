@@ -112,7 +112,7 @@ def test_loss(url: str, name: str, told: Told) -> None:
     with Client(url, **told.options()) as c:
         h = c.lock(name).acquire()
         again = c.lock(name).acquire()
-        c.admin.revoke_grant(h.grant_id, "why")
+        c.admin.revoke_grant(h.ref, "why")
         assert h.lost.wait(20)
         eventually(lambda: len(told.spans("holdfast hold")) == 2)  # one of each handle
         for span in told.spans("holdfast hold"):
@@ -160,7 +160,7 @@ def test_calls_carry_no_span_of_whoever_came_first(url: str, name: str, told: To
         with told.tracer.start_as_current_span("first"):
             h = c.lock(name).acquire()
         h.on_lost(lambda reason: seen.append(trace.get_current_span()))
-        c.admin.revoke_grant(h.grant_id)
+        c.admin.revoke_grant(h.ref)
         eventually(lambda: seen)
     assert seen == [trace.INVALID_SPAN]
 

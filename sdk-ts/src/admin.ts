@@ -3,6 +3,7 @@ import { create } from "@bufbuild/protobuf";
 
 import { deadlockIn, statusIn } from "./convert.js";
 import type { Core } from "./core.js";
+import { parseRef } from "./detached.js";
 import { HoldfastError } from "./errors.js";
 import {
   ListDeadlocksRequestSchema,
@@ -45,11 +46,13 @@ export class Admin {
   }
 
   /** End a grant in the client's namespace, whoever holds it. Its holder is told the reason.
-   * If it is gone after an attempt that failed, that counts as success. */
-  async revokeGrant(grantId: bigint, reason = ""): Promise<void> {
+   * If it is gone after an attempt that failed, that counts as success.
+   * `ref` is `GRANT-SESSION`, such as a handle's `ref`. Rejects with `INVALID_ARGUMENT` for any other form,
+   * and with `NOT_HOLDER` if the session does not hold the grant (HF-5.3). */
+  async revokeGrant(ref: string, reason = ""): Promise<void> {
     const { namespace } = this.core.config;
-    const request = create(RevokeGrantRequestSchema, { grantId, namespace, reason });
-    await this.#end(`revoke grant ${grantId}`, (s, signal) =>
+    const request = create(RevokeGrantRequestSchema, { ...parseRef(ref), namespace, reason });
+    await this.#end(`revoke grant ${ref}`, (s, signal) =>
       s.admin.revokeGrant(request, { signal }),
     );
   }

@@ -86,13 +86,14 @@ function withSession(grant: GrantInfo, sessionId: bigint): DetachedGrant {
   return { ...grant, sessionId, ref: `${grant.id}-${sessionId}` };
 }
 
-function parseRef(ref: string): { grantId: bigint; sessionId: bigint } {
+/** Splits a grant reference into its grant ID and session ID. */
+export function parseRef(ref: string): { grantId: bigint; sessionId: bigint } {
   const [grantId, sessionId] = /^[1-9]\d*-[1-9]\d*$/.test(ref) ? ref.split("-").map(BigInt) : [];
   if (grantId && sessionId && (grantId | sessionId) < 2n ** 63n) return { grantId, sessionId };
   throw new HoldfastError("INVALID_ARGUMENT", `ref: "${ref}" is not of the form GRANT-SESSION`, {
     field: "ref",
     limit: "GRANT-SESSION",
-    hint: "a grant ID alone is not enough; use the reference of the detached grant",
+    hint: "a grant ID alone is not enough; use the reference of the handle or detached grant",
   });
 }
 

@@ -124,6 +124,11 @@ export class Handle extends EventTarget implements AsyncDisposable {
     return this.hold.session.id;
   }
 
+  /** The grant reference, `GRANT-SESSION`, that `admin.revokeGrant` takes (HF-5.3). */
+  get ref(): string {
+    return `${this.grantId}-${this.sessionId}`;
+  }
+
   /**
    * Aborted when the lock is lost (its reason is then a `LostError`), when a lock within whose scope
    * this one was acquired is lost, and when the lock is released. That of a `using` also when the `run`

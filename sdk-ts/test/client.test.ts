@@ -272,7 +272,7 @@ describe("leases", () => {
     const told = new Promise<LostError>((resolve) => {
       h.addEventListener("lost", (e) => resolve(e.error));
     });
-    await other.admin.revokeGrant(h.grantId, "maintenance");
+    await other.admin.revokeGrant(h.ref, "maintenance");
     const e = await told;
     assert.equal(e.lostReason, "revoked");
     assert.equal(e.detail, "maintenance");

@@ -76,9 +76,11 @@ describe("against a server", () => {
       await assert.rejects(caller.renewDetached(ref), refuses(reason));
       await assert.rejects(caller.releaseDetached(ref), refuses(reason));
     }
-    await assert.rejects(b.admin.revokeGrant(theirs.id), refuses("NOT_HOLDER"));
+    await assert.rejects(a.admin.revokeGrant(String(theirs.id)), refuses("INVALID_ARGUMENT"));
+    await assert.rejects(a.admin.revokeGrant(`${theirs.id}-${mine.sessionId}`), refuses("NOT_HOLDER"));
+    await assert.rejects(b.admin.revokeGrant(theirs.ref), refuses("NOT_HOLDER"));
     await assert.rejects(b.admin.revokeSession(theirs.sessionId), refuses("SESSION_NOT_FOUND"));
-    await a.admin.revokeGrant(theirs.id);
+    await a.admin.revokeGrant(theirs.ref);
     assert.equal(await a.releaseDetached(mine.ref), 0);
   });
 

@@ -109,7 +109,7 @@ describe("run", () => {
     await outer.within(async () => {
       const inner = await client.lock(m).acquire();
       const ended = new Promise((resolve) => inner.signal.addEventListener("abort", resolve));
-      await other.admin.revokeGrant(outer.grantId);
+      await other.admin.revokeGrant(outer.ref);
       await ended;
       assert.equal(inner.signal.reason, outer.lost);
       inner.check(); // it is held all the same
@@ -118,7 +118,7 @@ describe("run", () => {
     });
     await assert.rejects(
       client.lock(n).using(async (h) => {
-        await other.admin.revokeGrant(h.grantId);
+        await other.admin.revokeGrant(h.ref);
         await eventually(() => h.lost !== undefined);
       }),
       (e) => HoldfastError.is(e, "LOST"),

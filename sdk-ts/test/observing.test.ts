@@ -94,15 +94,15 @@ test("what is gone after a lost answer was revoked", async (t) => {
       },
     }),
   );
-  await client.admin.revokeGrant(7n);
-  await assert.rejects(client.admin.revokeGrant(7n), { reason: "NOT_HOLDER" });
+  await client.admin.revokeGrant("7-1");
+  await assert.rejects(client.admin.revokeGrant("7-1"), { reason: "NOT_HOLDER" });
 });
 
 test("an operator's call has the call timeout, and 30 s at least", async (t) => {
   const limited = t.mock.method(Core.prototype, "limited");
   for (const callTimeoutMs of [1000, 60_000]) {
     const client = clientOf(t, ({ service }) => service(AdminService, { revokeGrant: () => ({}) }), callTimeoutMs);
-    await client.admin.revokeGrant(7n);
+    await client.admin.revokeGrant("7-1");
   }
   assert.deepEqual(
     limited.mock.calls.map((call) => call.arguments[1]),

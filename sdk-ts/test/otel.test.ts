@@ -36,7 +36,7 @@ test("what is told to OpenTelemetry", async () => {
     await using client = createClient({ endpoints: server.url, telemetry });
     const h = await client.lock(n).shared().acquire();
     assert.equal(await client.lock(n).tryAcquire(), undefined);
-    await client.admin.revokeGrant(h.grantId);
+    await client.admin.revokeGrant(h.ref);
     await eventually(() => h.lost !== undefined);
     await h.release();
   }

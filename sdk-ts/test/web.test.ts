@@ -199,7 +199,7 @@ test("a page holds a lock, keeps it, waits for one, and sees a loss", async () =
   await browser.eval(`void (globalThis.lost = new Promise((resolve) => {
     handle.signal.addEventListener("abort", () => resolve(handle.signal.reason.lostReason));
   }))`);
-  await node.admin.revokeGrant(holder.grant.id);
+  await node.admin.revokeGrant(`${holder.grant.id}-${holder.sessionId}`);
   assert.equal(await browser.eval("lost"), "revoked");
 });
 

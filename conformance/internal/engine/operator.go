@@ -31,7 +31,7 @@ func (p *play) revoke(s *story.Step) error {
 		return err
 	}
 	return p.operate(func(ctx context.Context, admin holdfastv1connect.AdminServiceClient) error {
-		_, err := admin.RevokeGrant(ctx, &v1.RevokeGrantRequest{GrantId: v.state.GetGrantId(), Namespace: p.stage.Namespace, Reason: words})
+		_, err := admin.RevokeGrant(ctx, &v1.RevokeGrantRequest{GrantId: v.state.GetGrantId(), SessionId: v.state.GetSessionId(), Reason: words})
 		return err
 	})
 }

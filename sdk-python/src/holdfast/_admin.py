@@ -8,6 +8,7 @@ from typing import Any
 
 from ._convert import cycle_in, mode_in, name_in, seconds_in, stamp_in
 from ._core import Core
+from ._detached import parse_ref
 from ._engine import Awaiting, Blocking, Face, drive
 from ._errors import NotHolderError, SessionExpiredError
 from ._gen.holdfast.v1 import admin_pb, cluster_pb
@@ -89,11 +90,13 @@ class Operator:
             if attempts == 1:
                 raise
 
-    async def revoke_grant(self, grant_id: int, reason: str) -> None:
+    async def revoke_grant(self, ref: str, reason: str) -> None:
+        grant_id, session_id = parse_ref(ref)
+        namespace = self._core.config.namespace
         request = admin_pb.RevokeGrantRequest(
-            grant_id=grant_id, namespace=self._core.config.namespace, reason=reason
+            grant_id=grant_id, session_id=session_id, namespace=namespace, reason=reason
         )
-        await self._end(f"revoke grant {grant_id}", lambda n: n.admin.revoke_grant(request))
+        await self._end(f"revoke grant {ref}", lambda n: n.admin.revoke_grant(request))
 
     async def revoke_session(self, session_id: int, reason: str) -> None:
         request = admin_pb.RevokeSessionRequest(
@@ -189,10 +192,13 @@ class Admin:
     def __init__(self, core: Core) -> None:
         self._do = Operator(core, Blocking())
 
-    def revoke_grant(self, grant_id: int, reason: str = "") -> None:
+    def revoke_grant(self, ref: str, reason: str = "") -> None:
         """End a grant in the client's namespace, whoever holds it. Its holder is told the reason.
-        If it is gone after an attempt that failed, that counts as success."""
-        drive(self._do.revoke_grant(grant_id, reason))
+        If it is gone after an attempt that failed, that counts as success.
+
+        `ref` is `GRANT-SESSION`, such as a handle's `ref`. Raises `InvalidArgumentError` for any
+        other form, and `NotHolderError` if the session does not hold the grant (HF-5.3)."""
+        drive(self._do.revoke_grant(ref, reason))
 
     def revoke_session(self, session_id: int, reason: str = "") -> None:
         """End a session with all it holds and waits for.
@@ -233,10 +239,13 @@ class AsyncAdmin:
     def __init__(self, core: Core) -> None:
         self._do = Operator(core, Awaiting())
 
-    async def revoke_grant(self, grant_id: int, reason: str = "") -> None:
+    async def revoke_grant(self, ref: str, reason: str = "") -> None:
         """End a grant in the client's namespace, whoever holds it. Its holder is told the reason.
-        If it is gone after an attempt that failed, that counts as success."""
-        await self._do.revoke_grant(grant_id, reason)
+        If it is gone after an attempt that failed, that counts as success.
+
+        `ref` is `GRANT-SESSION`, such as a handle's `ref`. Raises `InvalidArgumentError` for any
+        other form, and `NotHolderError` if the session does not hold the grant (HF-5.3)."""
+        await self._do.revoke_grant(ref, reason)
 
     async def revoke_session(self, session_id: int, reason: str = "") -> None:
         """End a session with all it holds and waits for.

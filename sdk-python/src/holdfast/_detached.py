@@ -56,7 +56,7 @@ class Detached(GrantInfo):
         return f"{self.id}-{self.session_id}"
 
 
-def _parse_ref(ref: str) -> tuple[int, int]:
+def parse_ref(ref: str) -> tuple[int, int]:
     """Split a grant reference into its grant ID and session ID."""
     match = re.fullmatch(r"([1-9][0-9]{0,18})-([1-9][0-9]{0,18})", str(ref))
     if match and all(int(part) < 2**63 for part in match.groups()):
@@ -64,7 +64,7 @@ def _parse_ref(ref: str) -> tuple[int, int]:
     invalid = error(
         Reason.INVALID_ARGUMENT,
         f"ref: {ref!r} is not of the form GRANT-SESSION",
-        hint="a grant ID alone is not enough; use the reference of the detached grant",
+        hint="a grant ID alone is not enough; use the reference of the handle or detached grant",
     )
     invalid.field, invalid.limit = "ref", "GRANT-SESSION"
     raise invalid
@@ -139,7 +139,7 @@ async def _ask(
 
 async def renew(core: Core, face: Face, ref: str) -> Detached:
     """Let a detached grant live for its ttl from now on."""
-    grant_id, session_id = _parse_ref(ref)
+    grant_id, session_id = parse_ref(ref)
     request = lock_pb.RenewRequest(
         grant_id=grant_id, session_id=session_id, namespace=core.config.namespace
     )
@@ -157,7 +157,7 @@ async def release(core: Core, face: Face, ref: str) -> int:
     It counts once however often it is sent. A grant found to have ended after a failed attempt
     counts as released.
     """
-    grant_id, session_id = _parse_ref(ref)
+    grant_id, session_id = parse_ref(ref)
     request = lock_pb.ReleaseRequest(
         grant_id=grant_id,
         session_id=session_id,

@@ -195,6 +195,11 @@ class HandleBase:
         return self._use.hold.s.id
 
     @property
+    def ref(self) -> str:
+        """The grant reference, `GRANT-SESSION`, that `admin.revoke_grant` takes (HF-5.3)."""
+        return f"{self.grant_id}-{self.session_id}"
+
+    @property
     def lost_reason(self) -> LostReason | None:
         """Why the lock was lost; None if it was not."""
         lost = self._use.hold.lost

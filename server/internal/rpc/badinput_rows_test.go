@@ -271,11 +271,13 @@ var badMethods = map[string]badMethod{
 		},
 	},
 	"AdminService/RevokeGrant": {
-		valid: []string{`{"grantId":1}`},
+		valid: []string{`{"grantId":1,"sessionId":1}`},
 		bad: []badRequest{
 			{`{}`, argument, "grant_id", "at least 1"},
 			{`{"grantId":-1}`, argument, "grant_id", "at least 1"},
-			{`{"grantId":1,"reason":"` + long(4097) + `"}`, argument, "reason", "at most 4096 bytes"},
+			{`{"grantId":1}`, argument, "session_id", "at least 1"},
+			{`{"grantId":1,"namespace":"a"}`, argument, "session_id", "at least 1"},
+			{`{"grantId":1,"sessionId":1,"reason":"` + long(4097) + `"}`, argument, "reason", "at most 4096 bytes"},
 		},
 	},
 	"AdminService/RevokeSession": {

@@ -392,15 +392,12 @@ func cancel(at place, r *v1.CancelRequest, of locktable.Caller) (locktable.Comma
 
 func revokeGrant(r *v1.RevokeGrantRequest) (locktable.Command, *v1.Error) {
 	var at place
-	namespace, err := at.namespace(r.GetNamespace())
-	if r.GetSessionId() != 0 { // the session implies its namespace, so the default does not apply
-		namespace = r.GetNamespace()
-	}
+	_, err := at.namespace(r.GetNamespace())
 	c := &locktable.RevokeGrant{
 		Grant: locktable.GrantID(r.GetGrantId()), Session: locktable.SessionID(r.GetSessionId()),
-		Namespace: namespace, Reason: r.GetReason(),
+		Namespace: r.GetNamespace(), Reason: r.GetReason(),
 	}
-	return c, first(at.grant(r.GetGrantId()), err, at.text("reason", r.GetReason(), metadataBytesMax))
+	return c, first(at.grant(r.GetGrantId()), at.session(r.GetSessionId()), err, at.text("reason", r.GetReason(), metadataBytesMax))
 }
 
 func revokeSession(r *v1.RevokeSessionRequest) (locktable.Command, *v1.Error) {

@@ -137,7 +137,8 @@ func TestWatchLocks(t *testing.T) {
 	from, index := stream.Msg().GetCursor(), stream.Msg().GetStamp().GetIndex()
 	here.acquired(&v1.AcquireRequest{Name: "ab"})
 	held := here.acquired(&v1.AcquireRequest{Name: "a/1"})
-	if _, err := here.admin.RevokeGrant(t.Context(), &v1.RevokeGrantRequest{GrantId: held.GetGrant().GetId(), Reason: "why"}); err != nil {
+	revoke := &v1.RevokeGrantRequest{GrantId: held.GetGrant().GetId(), SessionId: held.GetSessionId(), Reason: "why"}
+	if _, err := here.admin.RevokeGrant(t.Context(), revoke); err != nil {
 		t.Fatal(err)
 	}
 	want := []v1.LockEventKind{v1.LockEventKind_LOCK_EVENT_KIND_GRANTED, v1.LockEventKind_LOCK_EVENT_KIND_REVOKED}

@@ -29,11 +29,10 @@ type RevokeGrantRequest struct {
 	GrantId int64 `protobuf:"varint,1,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
 	// Why, for its holder to read; at most 4 KiB.
 	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
-	// If set, the call fails with NOT_HOLDER unless this session holds the grant. Grant IDs are
-	// sequential, so set it whenever the ID is typed by hand.
+	// Session that holds the grant. Required, because grant IDs are sequential and a mistyped one
+	// would end another grant. The call fails with NOT_HOLDER if the two do not match (HF-5.3).
 	SessionId uint64 `protobuf:"varint,3,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
-	// of `session_id` if that is set, otherwise `default`.
+	// If set, the call fails with NOT_HOLDER unless the grant is in this namespace.
 	Namespace     string `protobuf:"bytes,4,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -48,15 +48,14 @@ class RevokeGrantRequest(Message[_RevokeGrantRequestFields]):
             string reason = 2;
             ```
         session_id:
-            If set, the call fails with NOT_HOLDER unless this session holds the grant. Grant IDs are
-            sequential, so set it whenever the ID is typed by hand.
+            Session that holds the grant. Required, because grant IDs are sequential and a mistyped one
+            would end another grant. The call fails with NOT_HOLDER if the two do not match (HF-5.3).
 
             ```proto
             uint64 session_id = 3;
             ```
         namespace:
-            The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
-            of `session_id` if that is set, otherwise `default`.
+            If set, the call fails with NOT_HOLDER unless the grant is in this namespace.
 
             ```proto
             string namespace = 4;

@@ -11,10 +11,12 @@ public interface Admin {
    * Ends a grant in the client's namespace, whoever holds it. Its holder is told the reason.
    * If it is gone after an attempt that failed, that counts as success.
    *
-   * @param grantId the grant
+   * @param ref the grant reference, {@code GRANT-SESSION}, such as {@link Handle#ref} (HF-5.3)
    * @param reason why, at most 4 KiB
+   * @throws dev.holdfast.errors.InvalidArgumentException if {@code ref} has any other form
+   * @throws dev.holdfast.errors.NotHolderException if the session does not hold the grant
    */
-  void revokeGrant(long grantId, String reason);
+  void revokeGrant(String ref, String reason);
 
   /**
    * Ends a session with all it holds and waits for.

@@ -52,6 +52,15 @@ public interface Handle extends AutoCloseable {
   long sessionId();
 
   /**
+   * Returns the grant reference that {@link Admin#revokeGrant} takes (HF-5.3).
+   *
+   * @return {@code GRANT-SESSION}
+   */
+  default String ref() {
+    return grantId() + "-" + sessionId();
+  }
+
+  /**
    * For whom the lock is held. What is acquired for the same owner never waits for this,
    * and has the same {@linkplain AcquireOptions#parent(Handle) parents}.
    *

@@ -288,11 +288,11 @@ class BlockingTest {
     Handle handle = client.lock(name).acquire(DEFAULTS.metadata("m").lockDelay(
         Duration.ofMillis(200)));
     assertEquals("m", client.getLock(name).holders().get(0).metadata());
-    client.admin().revokeGrant(handle.grantId(), "why not");
+    client.admin().revokeGrant(handle.ref(), "why not");
     assertEquals(LostReason.REVOKED, handle.lost().toCompletableFuture().get(20, TimeUnit.SECONDS));
     assertEquals("why not", assertThrows(LostException.class, handle::check).detail());
     assertThrows(NotHolderException.class,
-        () -> client.admin().revokeGrant(handle.grantId(), ""));
+        () -> client.admin().revokeGrant(handle.ref(), ""));
 
     try (HoldfastClient doomed = Holdfast.connect(url())) {
       Handle held = client.lock(name).acquire(Duration.ofSeconds(20));

@@ -66,9 +66,11 @@ class DetachedTest {
       assertRejected(b, theirs.ref(), Reason.SESSION_NOT_FOUND);
       assertTrue(a.renewDetachedAsync("35").isCompletedExceptionally());
       assertTrue(a.releaseDetachedAsync("35").isCompletedExceptionally());
-      assertFails(Reason.NOT_HOLDER, () -> b.admin().revokeGrant(id, ""));
+      assertFails(Reason.INVALID_ARGUMENT, () -> a.admin().revokeGrant(Long.toString(id), ""));
+      assertFails(Reason.NOT_HOLDER, () -> a.admin().revokeGrant(id + "-" + mine.sessionId(), ""));
+      assertFails(Reason.NOT_HOLDER, () -> b.admin().revokeGrant(theirs.ref(), ""));
       assertFails(Reason.SESSION_NOT_FOUND, () -> b.admin().revokeSession(theirs.sessionId(), ""));
-      a.admin().revokeGrant(id, "");
+      a.admin().revokeGrant(theirs.ref(), "");
       assertEquals(0, a.releaseDetached(mine.ref()));
     }
   }

@@ -45,7 +45,7 @@ class ScopeTest {
   }
 
   private static Handle revoked(Handle handle) throws Exception {
-    client.admin().revokeGrant(handle.grantId(), "");
+    client.admin().revokeGrant(handle.ref(), "");
     of(handle.lost().toCompletableFuture());
     return handle;
   }

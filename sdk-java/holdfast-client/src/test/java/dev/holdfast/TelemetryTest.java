@@ -37,7 +37,7 @@ class TelemetryTest {
       assertTrue(client.lock(name).tryAcquireAsync().join().isEmpty());
       handle.release();
       Handle lost = client.lock(name).shared().acquire();
-      client.admin().revokeGrant(lost.grantId(), "");
+      client.admin().revokeGrant(lost.ref(), "");
       eventually("it is lost", () -> !lost.isHeld());
       eventually("all spans have ended", () -> spans.getFinishedSpanItems().size() == 5);
       lost.release();

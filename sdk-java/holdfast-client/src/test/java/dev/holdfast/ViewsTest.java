@@ -134,7 +134,8 @@ class ViewsTest {
     String name = name();
     Lock lock = client.lock(name).asLock();
     lock.lock();
-    client.admin().revokeGrant(client.getLock(name).holders().get(0).grant().id(), "why");
+    var holder = client.getLock(name).holders().get(0);
+    client.admin().revokeGrant(holder.grant().id() + "-" + holder.sessionId(), "why");
     eventually("it is told", () -> client.getLock(name).holdersTotal() == 0);
     // The loss is told by the events, or by the refusal of the release.
     try {

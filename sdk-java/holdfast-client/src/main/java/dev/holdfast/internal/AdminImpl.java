@@ -44,9 +44,10 @@ final class AdminImpl implements Admin {
   }
 
   @Override
-  public void revokeGrant(long grantId, String reason) {
-    end(Method.REVOKE_GRANT, RevokeGrantRequest.newBuilder().setGrantId(grantId).setReason(reason)
-        .setNamespace(core.config.namespace).build(), "revoke grant " + grantId);
+  public void revokeGrant(String ref, String reason) {
+    Detached.Ref grant = Detached.Ref.parse(ref);
+    end(Method.REVOKE_GRANT, RevokeGrantRequest.newBuilder().setGrantId(grant.grantId()).setReason(reason)
+        .setSessionId(grant.sessionId()).setNamespace(core.config.namespace).build(), "revoke grant " + ref);
   }
 
   @Override

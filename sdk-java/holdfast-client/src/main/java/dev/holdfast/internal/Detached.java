@@ -162,7 +162,7 @@ final class Detached {
   }
 
   /** A parsed {@link DetachedGrant#ref}. */
-  private record Ref(long grantId, long sessionId) {
+  record Ref(long grantId, long sessionId) {
     static Ref parse(String ref) {
       if (ref.matches("[1-9][0-9]*-[1-9][0-9]*")) {
         String[] parts = ref.split("-", 2);
@@ -174,7 +174,7 @@ final class Detached {
       }
       throw Reason.INVALID_ARGUMENT.exception(new Details()
           .message("ref: \"" + ref + "\" is not of the form GRANT-SESSION").field("ref", "GRANT-SESSION")
-          .hint("a grant ID alone is not enough; use the reference of the detached grant"));
+          .hint("a grant ID alone is not enough; use the reference of the handle or detached grant"));
     }
   }
 

@@ -65,8 +65,8 @@ class ObservingTest {
     try (FakeNode node = new FakeNode(); Client client = clientOf(node)) {
       node.on(Method.REVOKE_GRANT, r -> FakeNode.refusal(node.asked.size() == 1
           ? ErrorReason.ERROR_REASON_OUTCOME_UNKNOWN : ErrorReason.ERROR_REASON_NOT_HOLDER, ""));
-      client.admin().revokeGrant(7, "");
-      assertThrows(NotHolderException.class, () -> client.admin().revokeGrant(7, ""));
+      client.admin().revokeGrant("7-1", "");
+      assertThrows(NotHolderException.class, () -> client.admin().revokeGrant("7-1", ""));
     }
   }
 }

@@ -51,8 +51,8 @@ public final class AdminProto {
 
     /**
      * <pre>
-     * If set, the call fails with NOT_HOLDER unless this session holds the grant. Grant IDs are
-     * sequential, so set it whenever the ID is typed by hand.
+     * Session that holds the grant. Required, because grant IDs are sequential and a mistyped one
+     * would end another grant. The call fails with NOT_HOLDER if the two do not match (HF-5.3).
      * </pre>
      *
      * <code>uint64 session_id = 3 [json_name = "sessionId"];</code>
@@ -62,8 +62,7 @@ public final class AdminProto {
 
     /**
      * <pre>
-     * The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
-     * of `session_id` if that is set, otherwise `default`.
+     * If set, the call fails with NOT_HOLDER unless the grant is in this namespace.
      * </pre>
      *
      * <code>string namespace = 4 [json_name = "namespace"];</code>
@@ -72,8 +71,7 @@ public final class AdminProto {
     java.lang.String getNamespace();
     /**
      * <pre>
-     * The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
-     * of `session_id` if that is set, otherwise `default`.
+     * If set, the call fails with NOT_HOLDER unless the grant is in this namespace.
      * </pre>
      *
      * <code>string namespace = 4 [json_name = "namespace"];</code>
@@ -189,8 +187,8 @@ public final class AdminProto {
     private long sessionId_ = 0L;
     /**
      * <pre>
-     * If set, the call fails with NOT_HOLDER unless this session holds the grant. Grant IDs are
-     * sequential, so set it whenever the ID is typed by hand.
+     * Session that holds the grant. Required, because grant IDs are sequential and a mistyped one
+     * would end another grant. The call fails with NOT_HOLDER if the two do not match (HF-5.3).
      * </pre>
      *
      * <code>uint64 session_id = 3 [json_name = "sessionId"];</code>
@@ -206,8 +204,7 @@ public final class AdminProto {
     private volatile java.lang.Object namespace_ = "";
     /**
      * <pre>
-     * The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
-     * of `session_id` if that is set, otherwise `default`.
+     * If set, the call fails with NOT_HOLDER unless the grant is in this namespace.
      * </pre>
      *
      * <code>string namespace = 4 [json_name = "namespace"];</code>
@@ -228,8 +225,7 @@ public final class AdminProto {
     }
     /**
      * <pre>
-     * The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
-     * of `session_id` if that is set, otherwise `default`.
+     * If set, the call fails with NOT_HOLDER unless the grant is in this namespace.
      * </pre>
      *
      * <code>string namespace = 4 [json_name = "namespace"];</code>
@@ -791,8 +787,8 @@ public final class AdminProto {
       private long sessionId_ ;
       /**
        * <pre>
-       * If set, the call fails with NOT_HOLDER unless this session holds the grant. Grant IDs are
-       * sequential, so set it whenever the ID is typed by hand.
+       * Session that holds the grant. Required, because grant IDs are sequential and a mistyped one
+       * would end another grant. The call fails with NOT_HOLDER if the two do not match (HF-5.3).
        * </pre>
        *
        * <code>uint64 session_id = 3 [json_name = "sessionId"];</code>
@@ -804,8 +800,8 @@ public final class AdminProto {
       }
       /**
        * <pre>
-       * If set, the call fails with NOT_HOLDER unless this session holds the grant. Grant IDs are
-       * sequential, so set it whenever the ID is typed by hand.
+       * Session that holds the grant. Required, because grant IDs are sequential and a mistyped one
+       * would end another grant. The call fails with NOT_HOLDER if the two do not match (HF-5.3).
        * </pre>
        *
        * <code>uint64 session_id = 3 [json_name = "sessionId"];</code>
@@ -821,8 +817,8 @@ public final class AdminProto {
       }
       /**
        * <pre>
-       * If set, the call fails with NOT_HOLDER unless this session holds the grant. Grant IDs are
-       * sequential, so set it whenever the ID is typed by hand.
+       * Session that holds the grant. Required, because grant IDs are sequential and a mistyped one
+       * would end another grant. The call fails with NOT_HOLDER if the two do not match (HF-5.3).
        * </pre>
        *
        * <code>uint64 session_id = 3 [json_name = "sessionId"];</code>
@@ -838,8 +834,7 @@ public final class AdminProto {
       private java.lang.Object namespace_ = "";
       /**
        * <pre>
-       * The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
-       * of `session_id` if that is set, otherwise `default`.
+       * If set, the call fails with NOT_HOLDER unless the grant is in this namespace.
        * </pre>
        *
        * <code>string namespace = 4 [json_name = "namespace"];</code>
@@ -859,8 +854,7 @@ public final class AdminProto {
       }
       /**
        * <pre>
-       * The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
-       * of `session_id` if that is set, otherwise `default`.
+       * If set, the call fails with NOT_HOLDER unless the grant is in this namespace.
        * </pre>
        *
        * <code>string namespace = 4 [json_name = "namespace"];</code>
@@ -881,8 +875,7 @@ public final class AdminProto {
       }
       /**
        * <pre>
-       * The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
-       * of `session_id` if that is set, otherwise `default`.
+       * If set, the call fails with NOT_HOLDER unless the grant is in this namespace.
        * </pre>
        *
        * <code>string namespace = 4 [json_name = "namespace"];</code>
@@ -899,8 +892,7 @@ public final class AdminProto {
       }
       /**
        * <pre>
-       * The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
-       * of `session_id` if that is set, otherwise `default`.
+       * If set, the call fails with NOT_HOLDER unless the grant is in this namespace.
        * </pre>
        *
        * <code>string namespace = 4 [json_name = "namespace"];</code>
@@ -914,8 +906,7 @@ public final class AdminProto {
       }
       /**
        * <pre>
-       * The call fails with NOT_HOLDER unless the grant is in this namespace. Default: the namespace
-       * of `session_id` if that is set, otherwise `default`.
+       * If set, the call fails with NOT_HOLDER unless the grant is in this namespace.
        * </pre>
        *
        * <code>string namespace = 4 [json_name = "namespace"];</code>
