@@ -43,3 +43,22 @@ cases:
       - wait 4500ms # the probe's timeout, and the interval between checks
       - A: acquire orders/43 -> granted
       - wire A identify node=n1 -> calls n=1
+
+  - name: a wiped node does not found a second cluster while the others are down
+    clauses: [HF-10.9]
+    nodes: 3
+    story:
+      - A: open ttl=120s
+      - A: acquire orders/42 -> granted $a
+      - kill n2
+      - kill n3
+      - wipe n1
+      - restart n1
+      - B: open call-timeout=60s
+      - B: acquire orders/42 -> pending $w
+      - still $w during=3s
+      - restart nodes
+      - server lock orders/42 -> 1 holder token=$a; 1 waiter
+      - A: release $a -> ok
+      - await $w -> granted $b
+      - expect $b.token > $a.token

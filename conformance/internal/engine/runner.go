@@ -51,7 +51,7 @@ func (p *play) runnerStep(s *story.Step) error {
 		return p.revoke(s)
 	case "cut", "freeze", "heal", "fault", "wire", "quiet":
 		return p.network(s)
-	case "pause", "resume", "kill", "restart", "transfer", "fill", "ended":
+	case "pause", "resume", "kill", "restart", "transfer", "fill", "wipe", "ended":
 		return p.harm(s)
 	case "swap":
 		return p.swap(s)
@@ -250,6 +250,8 @@ func (p *play) harm(s *story.Step) error {
 			err = n.Restart()
 		case "fill":
 			err = n.Fill()
+		case "wipe":
+			err = n.Wipe()
 		case "ended":
 			err = n.WaitEnd(p.within(s.Opts))
 		}

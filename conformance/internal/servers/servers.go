@@ -280,6 +280,12 @@ func (n *Node) Restart() (err error) {
 // Kill ends the node as kill -9 does.
 func (n *Node) Kill() { n.process.Kill() }
 
+// Wipe kills the node and deletes its data directory.
+func (n *Node) Wipe() error {
+	n.Kill()
+	return os.RemoveAll(n.argv[slices.Index(n.argv, "--dir")+1])
+}
+
 // Swap kills two nodes and gives each the data of the other, so that they come back at each other's addresses.
 func (n *Node) Swap(other *Node) {
 	n.Kill()

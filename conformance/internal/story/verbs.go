@@ -100,6 +100,7 @@ var verbs = map[string]verb{
 	"fill":     {usage: "fill n1: its disk takes no more writes", least: 1, most: 1, harm: true},
 	"ended":    {usage: "ended n1 [within=]: the node ends by itself", least: 1, most: 1, opts: []string{"within"}, harm: true},
 	"restart":  {usage: "restart n1 | nodes", least: 1, most: 1, harm: true},
+	"wipe":     {usage: "wipe n1: the node is killed and its data is deleted", least: 1, most: 1, harm: true},
 	"swap":     {usage: "swap n1 n2: both are killed, and each gets the data of the other", least: 2, most: 2, harm: true},
 	"transfer": {usage: "transfer leadership", least: 1, most: 1, harm: true},
 	"cut":      {usage: "cut A [nodes=n1]: its connections break and new ones are refused", least: 1, most: 1, opts: []string{"nodes"}},
