@@ -50,3 +50,24 @@ func TestGrantInAGapIsReached(t *testing.T) {
 		t.Error("a grant from after the gap is reached without its event")
 	}
 }
+
+// A restarted node replays its log to a new watch, so events can be older than the state that was read after the gap.
+func TestEventsOlderThanTheStateAreNotAppliedAgain(t *testing.T) {
+	h := newHistory()
+	grant := func(id int64, index uint64) {
+		h.take(&v1.WatchLocksResponse{
+			Kind: v1.LockEventKind_LOCK_EVENT_KIND_GRANTED, GrantId: id, Token: id, SessionId: uint64(id),
+			Claims: []*v1.Claim{{Name: "a", Mode: v1.Mode_MODE_EXCLUSIVE}}, Stamp: &v1.Stamp{Index: index},
+		})
+	}
+	grant(2, 10)
+	h.missed, h.readAt = true, 10
+	grant(1, 5)
+	if broken := h.Broken(); len(broken) > 0 {
+		t.Fatal(broken)
+	}
+	grant(3, 11)
+	if broken := h.Broken(); len(broken) != 1 {
+		t.Errorf("violations after a conflicting grant: %q, want one", broken)
+	}
+}

@@ -149,7 +149,9 @@ func (h *History) take(e *v1.WatchLocksResponse) {
 		return
 	}
 	h.events = append(h.events, e)
-	h.applyLocked(e)
+	if !h.missed || e.GetStamp().GetIndex() > h.readAt { // the state that was read includes earlier events
+		h.applyLocked(e)
+	}
 	h.tellLocked()
 	h.mu.Unlock()
 }
