@@ -118,11 +118,11 @@ clauses: ## List the clauses of SEMANTICS that no test names, or no mutant break
 
 .PHONY: mutants-core
 mutants-core: ## Break the lock table clause by clause and see that its tests notice.
-	@$(TOOL)/project run ./mutants $(ROOT)
+	@$(TOOL)/project run ./mutants -run ^locktable/ $(ROOT)
 
 .PHONY: mutants-faults
 mutants-faults: ## Break the server in the ways that faults would show, and see that the simulation notices (10 minutes).
-	@SIM_BUDGET=4m $(TOOL)/project run ./mutants -dir server/internal/sim/mutants -timeout 8m -jobs 1 $(ROOT)
+	@$(TOOL)/project run ./mutants -run ^cluster/ $(ROOT)
 
 ## Take your time
 
@@ -483,7 +483,7 @@ conformance-core: conformance-testees ## The core cases and those of TLS, each S
 FAULTS ?= .
 .PHONY: conformance-faults
 conformance-faults: conformance-testees ## Break the SDKs on purpose and see that a case notices (FAULTS=regexp).
-	go -C conformance run ./cmd/seeded-faults -run '$(FAULTS)' $(ROOT)
+	@$(TOOL)/project run ./mutants -run '^(go|python|java|ts)/' $(ROOT)
 
 ## Generate
 

@@ -21,7 +21,7 @@ import (
 
 const (
 	semantics = "docs/SEMANTICS.md"
-	mutants   = "server/internal/locktable/mutants"
+	mutants   = "server/test/mutants/locktable"
 )
 
 // later are the clauses that do not hold yet.
@@ -65,7 +65,7 @@ func check(root fs.FS) ([]string, error) {
 		return nil, err
 	}
 	patches, err := mentions(root, []string{mutants}, func(path string) bool {
-		return strings.HasSuffix(path, ".patch")
+		return strings.HasSuffix(path, ".mutant")
 	})
 	if err != nil {
 		return nil, err
@@ -122,8 +122,8 @@ func mentions(root fs.FS, dirs []string, choose func(path string) bool) (map[str
 			if err != nil {
 				return err
 			}
-			if strings.HasSuffix(path, ".patch") {
-				header, _, _ := strings.Cut(string(text), "\n--- ")
+			if strings.HasSuffix(path, ".mutant") {
+				header, _, _ := strings.Cut(string(text), "\n\n")
 				text = []byte(header)
 			}
 			for _, m := range mention.FindAllStringSubmatch(string(text), -1) {
