@@ -490,7 +490,6 @@ conformance-faults: conformance-testees ## Break the SDKs on purpose and see tha
 .PHONY: generate
 generate: $(BUF) plugins ## Regenerate all that is generated: Go code, OpenAPI, the page of errors.
 	$(BUF) generate
-	$(BUF) generate --template server/internal/shapebench/shapepb/buf.gen.yaml server/internal/shapebench/shapepb
 	$(MAKE) --no-print-directory openapi
 	$(BUF) build --as-file-descriptor-set -o -#format=json | $(TOOL)/project run ./errorsdoc > docs/errors.md
 
@@ -510,7 +509,7 @@ $(OPENAPI_VENV)/ready: conformance/openapi/requirements.txt
 	$(OPENAPI_VENV)/bin/pip install --quiet --disable-pip-version-check -r $<
 	@touch $@
 
-GENERATED := proto/gen server/internal/shapebench/shapepb docs/openapi docs/errors.md
+GENERATED := proto/gen docs/openapi docs/errors.md
 
 .PHONY: check-generate
 check-generate: ## Regenerate, and fail if anything changed or was not committed.
