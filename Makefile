@@ -15,7 +15,7 @@ SHELL := /bin/bash
 export GOFLAGS := -buildvcs=false -trimpath $(GOFLAGS)
 
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
-MODULES := $(patsubst %/go.mod,%,$(sort $(wildcard */go.mod sdk-go/*/go.mod examples/*/go.mod)))
+MODULES := $(patsubst %/go.mod,%,$(sort $(wildcard */go.mod sdk-go/*/go.mod server/*/go.mod examples/*/go.mod)))
 BUF     := .bin/buf
 TOOL    := GOWORK=off go -C tools
 ROOT    := $(CURDIR)
@@ -134,24 +134,24 @@ LOAD     ?= 10m
 
 .PHONY: crash
 crash: ## Kill -9 a node of a cluster of real processes, ROUNDS=200 times, under load.
-	go -C server test ./internal/crashtest -run TestKillRounds -count=1 -v -timeout 0 -args -rounds $(ROUNDS)
+	go -C server test ./test/crash -run TestKillRounds -count=1 -v -timeout 0 -args -rounds $(ROUNDS)
 
 .PHONY: lateness
 lateness: ## How late locks end that nobody renews, LEASES=30 times in each situation (5 minutes).
-	go -C server test ./internal/crashtest -run TestLateness -count=1 -v -timeout 0 -args -leases $(LEASES)
+	go -C server test ./test/crash -run TestLateness -count=1 -v -timeout 0 -args -leases $(LEASES)
 
 .PHONY: sim
 sim: ## Live through ROUNDS=200 simulated clusters with every fault of the menu, on virtual time.
-	go -C server test ./internal/sim -run 'TestWorlds|TestPlainLocks|TestTheRest' -count=1 -v -timeout 0 -args -rounds $(ROUNDS)
+	go -C server test ./test/sim -run 'TestWorlds|TestPlainLocks|TestTheRest' -count=1 -v -timeout 0 -args -rounds $(ROUNDS)
 
 .PHONY: sim-leaders
 sim-leaders: CHANGES = 10000
 sim-leaders: ## Simulated clusters until their leader has changed CHANGES=10000 times (10 minutes).
-	go -C server test ./internal/sim -run TestWorlds -count=1 -v -timeout 0 -args -leaders $(CHANGES)
+	go -C server test ./test/sim -run TestWorlds -count=1 -v -timeout 0 -args -leaders $(CHANGES)
 
 .PHONY: chaos-build
 chaos-build: build
-	go -C server build -o $(ROOT)/bin/ ./cmd/holdfast-chaos
+	go -C server build -o $(ROOT)/bin/ ./test/cmd/holdfast-chaos
 	@# What cannot be had is no error: the faults that need it are then reported as not possible.
 	@which strace iptables-legacy > /dev/null || { [[ $$(id -u) == 0 && -e /etc/debian_version ]] && \
 		timeout 60 apt-get update -qq && DEBIAN_FRONTEND=noninteractive \
@@ -187,7 +187,7 @@ chaos: chaos-build ## Real clusters under every fault of the menu, for MINUTES=6
 
 .PHONY: model
 model: ## Compare the lock table with its model, COMMANDS=10000000 of random worlds, on all cores (15 to 40 minutes on two).
-	go -C server test ./internal/modelcheck -run TestTableAndModelAgree -count=1 -v -timeout 0 -args -commands $(COMMANDS) \
+	go -C server test ./test/modelcheck -run TestTableAndModelAgree -count=1 -v -timeout 0 -args -commands $(COMMANDS) \
 		-shards $$(getconf _NPROCESSORS_ONLN)
 
 .PHONY: leader

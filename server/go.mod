@@ -14,7 +14,6 @@ require (
 	github.com/hashicorp/go-hclog v1.6.3
 	github.com/hashicorp/raft v1.7.3
 	github.com/hashicorp/raft-boltdb/v2 v2.3.1
-	github.com/holdfast-dev/holdfast/conformance v0.0.0
 	github.com/holdfast-dev/holdfast/proto v0.0.0
 	github.com/holdfast-dev/holdfast/sdk-go v0.0.0
 	github.com/prometheus/client_golang v1.25.0
@@ -29,11 +28,9 @@ require (
 	go.uber.org/goleak v1.3.0
 	golang.org/x/sys v0.49.0
 	google.golang.org/protobuf v1.36.12
-	pgregory.net/rapid v1.3.0
 )
 
 require (
-	github.com/anishathalye/porcupine v1.3.1 // indirect
 	github.com/armon/go-metrics v0.4.1 // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/boltdb/bolt v1.3.1 // indirect
@@ -62,7 +59,6 @@ require (
 )
 
 replace (
-	github.com/holdfast-dev/holdfast/conformance => ../conformance
 	github.com/holdfast-dev/holdfast/proto => ../proto
 	github.com/holdfast-dev/holdfast/sdk-go => ../sdk-go
 )

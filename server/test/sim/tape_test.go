@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/conformance/check"
-	"github.com/holdfast-dev/holdfast/server/internal/modelcheck"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/test/modelcheck"
 )
 
 // tape records what happens in a world, and holds replicas against each other as it does.

@@ -1,4 +1,4 @@
-package archtest
+package arch
 
 import (
 	"go/parser"

@@ -31,7 +31,7 @@ func build(t *testing.T) (server, self string) {
 	dir := t.TempDir()
 	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", dir+"/",
 		"github.com/holdfast-dev/holdfast/server/cmd/holdfast",
-		"github.com/holdfast-dev/holdfast/server/cmd/holdfast-chaos").CombinedOutput()
+		"github.com/holdfast-dev/holdfast/server/test/cmd/holdfast-chaos").CombinedOutput()
 	if err != nil {
 		t.Fatalf("build: %v\n%s", err, out)
 	}

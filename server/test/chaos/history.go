@@ -6,8 +6,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/conformance/check"
 	"github.com/holdfast-dev/holdfast/conformance/model"
-	"github.com/holdfast-dev/holdfast/server/internal/modelcheck"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/test/modelcheck"
 )
 
 // keptLog has by index what logs had at some time.

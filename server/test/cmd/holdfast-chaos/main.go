@@ -1,5 +1,5 @@
 // Command holdfast-chaos breaks real clusters on purpose and judges what their clients were told. See
-// server/internal/chaos/DESIGN.md.
+// server/test/chaos/DESIGN.md.
 package main
 
 import (
@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-dev/holdfast/server/internal/chaos"
+	"github.com/holdfast-dev/holdfast/server/test/chaos"
 )
 
 func main() {
