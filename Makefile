@@ -219,7 +219,7 @@ COUNT ?= 6
 ONLY  ?= .
 
 .PHONY: bench
-bench: build .bin/bench ## Measure all targets with real servers, and write docs/benchmarks.md (20 to 26 minutes, by the processor).
+bench: build .bin/bench ## Measure all targets with real servers, and write docs/benchmarks/README.md (20 to 26 minutes, by the processor).
 	.bin/bench run
 
 .PHONY: bench-quick
@@ -464,7 +464,7 @@ conformance-testees: conformance-build
 
 .PHONY: conformance
 conformance: conformance-testees ## All cases on 1 and 3 nodes, with all pairs of SDKs; results in .cache/conformance.
-	bin/holdfast-conformance clauses docs/SEMANTICS.md
+	bin/holdfast-conformance clauses docs/reference/semantics.md
 	$(CONFORMANCE) --nodes 1,3 --time-scale $(TIME_SCALE) --out .cache/conformance
 
 .PHONY: conformance-full
@@ -491,17 +491,17 @@ conformance-faults: conformance-testees ## Break the SDKs on purpose and see tha
 generate: $(BUF) plugins ## Regenerate all that is generated: Go code, OpenAPI, the page of errors.
 	$(BUF) generate
 	$(MAKE) --no-print-directory openapi
-	$(BUF) build --as-file-descriptor-set -o -#format=json | $(TOOL)/project run ./errorsdoc > docs/errors.md
+	$(BUF) build --as-file-descriptor-set -o -#format=json | $(TOOL)/project run ./errorsdoc > docs/reference/errors.md
 
 .PHONY: openapi
-openapi: $(BUF) .bin/protoc-gen-connect-openapi ## Regenerate docs/openapi from the public services.
+openapi: $(BUF) .bin/protoc-gen-connect-openapi ## Regenerate docs/reference/openapi from the public services.
 	$(BUF) generate --template buf.gen.openapi.yaml
-	$(TOOL)/project run ./openapi $(ROOT)/docs/openapi/holdfast.v1.yaml $(ROOT)/proto/openapi.patch.yaml
+	$(TOOL)/project run ./openapi $(ROOT)/docs/reference/openapi/holdfast.v1.yaml $(ROOT)/proto/openapi.patch.yaml
 
 OPENAPI_VENV := .cache/openapi-venv
 
 .PHONY: openapi-test
-openapi-test: build $(OPENAPI_VENV)/ready ## Validate real responses against docs/openapi with Schemathesis.
+openapi-test: build $(OPENAPI_VENV)/ready ## Validate real responses against docs/reference/openapi with Schemathesis.
 	cd $(OPENAPI_VENV) && bin/python -B -m pytest -q -p no:cacheprovider $(ROOT)/conformance/openapi
 
 $(OPENAPI_VENV)/ready: conformance/openapi/requirements.txt
@@ -509,7 +509,7 @@ $(OPENAPI_VENV)/ready: conformance/openapi/requirements.txt
 	$(OPENAPI_VENV)/bin/pip install --quiet --disable-pip-version-check -r $<
 	@touch $@
 
-GENERATED := proto/gen docs/openapi docs/errors.md
+GENERATED := proto/gen docs/reference/openapi docs/reference/errors.md
 
 .PHONY: check-generate
 check-generate: ## Regenerate, and fail if anything changed or was not committed.

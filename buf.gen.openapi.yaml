@@ -6,7 +6,7 @@ inputs:
     paths: [proto/holdfast/v1]
 plugins:
   - local: .bin/protoc-gen-connect-openapi
-    out: docs/openapi
+    out: docs/reference/openapi
     strategy: all
     opt:
       - path=holdfast.v1.yaml

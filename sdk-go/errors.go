@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Reason is why a call failed, by the catalogue of docs/errors.md. Programs decide by it, or by
+// Reason is why a call failed, by the catalogue of docs/reference/errors.md. Programs decide by it, or by
 // errors.Is with one of the Err values, and never by message text.
 type Reason string
 

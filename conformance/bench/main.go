@@ -1,5 +1,5 @@
 // Command bench measures Holdfast: against its targets, against the limits of the machine and the
-// libraries, and against peers. docs/benchmarks.md is what it writes.
+// libraries, and against peers. docs/benchmarks/README.md is what it writes.
 package main
 
 import (
@@ -29,7 +29,7 @@ const usage = `usage: bench COMMAND [FLAGS]
 
   run      measure the targets            (-only NAMES, -quick, -scale F, -out FILE)
   peers    measure etcd, ZooKeeper, Redis and Holdfast in turns    (-only NAMES, -scale F, -out FILE)
-  page     write docs/benchmarks.md from the last results
+  page     write docs/benchmarks/README.md from the last results
   compare  say how far runs agree         (FILE...)
   list     say which scenarios run has
 
@@ -355,7 +355,7 @@ func setAside(dir, kind string) error {
 	return nil
 }
 
-// page writes docs/benchmarks.md from what was measured last.
+// page writes docs/benchmarks/README.md from what was measured last.
 func page() error {
 	root, err := repository()
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package model is a second, independent telling of docs/SEMANTICS.md sections 1 to 8 and 12: a
+// Package model is a second, independent telling of docs/reference/semantics.md sections 1 to 8 and 12: a
 // lock service in as few lines as say it, against which the real one is compared. It keeps lists
 // and scans them; whatever can be worked out is worked out anew each time it is asked for.
 package model

@@ -17,7 +17,7 @@ from hypothesis import HealthCheck, Phase, given, settings
 from schemathesis.specs.openapi.checks import content_type_conformance, response_schema_conformance
 
 ROOT = Path(__file__).parents[2]
-SCHEMA = schemathesis.openapi.from_path(ROOT / "docs/openapi/holdfast.v1.yaml")
+SCHEMA = schemathesis.openapi.from_path(ROOT / "docs/reference/openapi/holdfast.v1.yaml")
 DOCUMENT = SCHEMA.raw_schema
 PATHS = {path.rsplit("/", 1)[1]: path for path in DOCUMENT["paths"]}
 

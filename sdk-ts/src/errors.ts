@@ -49,7 +49,7 @@ export const CLIENT_REASONS = [
 /**
  * Why a call failed.
  *
- * Those of the [catalogue](../../docs/errors.md) come from the server. `HELD`, `WAIT_LIMIT_REACHED`,
+ * Those of the [catalogue](../../docs/reference/errors.md) come from the server. `HELD`, `WAIT_LIMIT_REACHED`,
  * `CANCELLED`, `DEADLOCK_VICTIM` and `REVOKED` are outcomes of a wait. The client finds itself that no
  * endpoint could serve (`UNAVAILABLE`), that all circuit breakers are open (`CIRCUIT_OPEN`), that an
  * answer came from another cluster or an older epoch (`FORKED`), that a lock is `LOST` or `RELEASED`,

@@ -4,7 +4,7 @@
 //	holdfast-conformance run --cmd ./my-testee --level core
 //	holdfast-conformance run --server http://127.0.0.1:7480 --sdk go
 //	holdfast-conformance list
-//	holdfast-conformance clauses docs/SEMANTICS.md
+//	holdfast-conformance clauses docs/reference/semantics.md
 package main
 
 import (

@@ -4,7 +4,7 @@ import "testing"
 
 // Every clause of sections 2 to 8, 10 and 11 has a case.
 func TestEveryClauseIsCited(t *testing.T) {
-	if ok, err := clauses("../../../docs/SEMANTICS.md"); err != nil || !ok {
+	if ok, err := clauses("../../../docs/reference/semantics.md"); err != nil || !ok {
 		t.Errorf("see above (%v)", err)
 	}
 }

@@ -222,7 +222,7 @@ func (j *job) verify(command string, steps []step, want outcome) {
 	}
 }
 
-// TestLockAgainstFlock backs the comparison in docs/cli.md.
+// TestLockAgainstFlock backs the comparison in docs/guides/cli.md.
 func TestLockAgainstFlock(t *testing.T) {
 	const (
 		hup, interrupt, term, kill = syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM, syscall.SIGKILL

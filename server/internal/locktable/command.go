@@ -2,7 +2,7 @@
 // commands with a time and answers with results and events. It does no IO, reads no clock, starts
 // no goroutine, draws no random number and iterates over no map where the order could show.
 //
-// The rules it follows are numbered in docs/SEMANTICS.md (HF-4.5 and so on).
+// The rules it follows are numbered in docs/reference/semantics.md (HF-4.5 and so on).
 package locktable
 
 // Millis is a span or a point of cluster time, in milliseconds.

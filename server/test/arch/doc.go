@@ -1,3 +1,3 @@
-// Package arch holds the test of who may import whom (docs/ARCHITECTURE.md, section 4). It has
+// Package arch holds the test of who may import whom (docs/design/architecture.md, section 4). It has
 // no other content.
 package arch

@@ -118,7 +118,7 @@ func TestPackagesImportDownwardsOnly(t *testing.T) {
 		}
 		from, known := layer(pkg)
 		if !known {
-			t.Errorf("%s has no layer: give it one here and in docs/ARCHITECTURE.md, section 4", pkg)
+			t.Errorf("%s has no layer: give it one here and in docs/design/architecture.md, section 4", pkg)
 			continue
 		}
 		for _, name := range names {

@@ -1,4 +1,4 @@
-// Command clauses lists the clauses of docs/SEMANTICS.md that hold today (docs/ROADMAP.md) and that
+// Command clauses lists the clauses of docs/reference/semantics.md that hold today (docs/roadmap.md) and that
 // no test names, and those of sections 1 to 8 that no mutant of the core breaks. It prints nothing
 // and exits with 0 if there is none.
 //
@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	semantics = "docs/SEMANTICS.md"
+	semantics = "docs/reference/semantics.md"
 	mutants   = "server/test/mutants/locktable"
 )
 

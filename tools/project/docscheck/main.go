@@ -65,7 +65,7 @@ func check(root fs.FS, files []string) ([]string, error) {
 	if c.targets, err = matches(root, "Makefile", target); err != nil {
 		return nil, err
 	}
-	if c.clauses, err = matches(root, "docs/SEMANTICS.md", clause); err != nil {
+	if c.clauses, err = matches(root, "docs/reference/semantics.md", clause); err != nil {
 		return nil, err
 	}
 	for _, name := range files {

@@ -13,7 +13,7 @@ func TestFaultsOfPages(t *testing.T) {
 	}
 	root := fstest.MapFS{
 		"Makefile":            file("test: lint", "\tgo test"),
-		"docs/SEMANTICS.md":   file("## 1 Names", "- 1.1 A name."),
+		"docs/reference/semantics.md":   file("## 1 Names", "- 1.1 A name."),
 		"examples/go/main.go": file("func main() {", "\tone()", "", "\t\ttwo()", "}"),
 		"docs/good.md":        file("# One, two `x`", "[a](SEMANTICS.md) [b](#one-two-x) HF-1.1 `make test`"),
 		"docs/link.md":        file("[a](gone.md)", "[b](good.md#two)", "[c](https://example.org/x)"),

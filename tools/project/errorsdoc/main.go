@@ -1,6 +1,6 @@
-// Command errorsdoc writes docs/errors.md from the comments of ErrorReason.
+// Command errorsdoc writes docs/reference/errors.md from the comments of ErrorReason.
 //
-//	buf build --as-file-descriptor-set -o -#format=json | errorsdoc > docs/errors.md
+//	buf build --as-file-descriptor-set -o -#format=json | errorsdoc > docs/reference/errors.md
 //
 // Each comment has one fixed form: what it means, then "Code:", "Retry:" and "Example:".
 package main

@@ -66,7 +66,7 @@ var funcs = template.FuncMap{
 
 var templates = template.Must(template.New("page").Funcs(funcs).Parse(pageTemplate))
 
-// Page writes docs/benchmarks.md and its pictures below a directory. One of the runs may be nil.
+// Page writes docs/benchmarks/README.md and its pictures below a directory. One of the runs may be nil.
 // Earlier are runs before these, to tell how far they agree.
 func Page(dir string, bench, peers *results.Run, earlier ...*results.Run) error {
 	p := page{Bench: bench, Peers: peers}
