@@ -55,9 +55,9 @@ test: setup ## Everything that has to hold before a change goes in.
 test-only: chaos-build unit ## The tests of `make test`, without its linters and checks.
 	@$(call beside,chaos-quick,test-sdks,0)
 
-# The check of Java's package compiles against a repository of its own, after which the testee would have all compiled once more.
+# The check of Java's package compiles against a repository of its own, after which the driver would have all compiled once more.
 .PHONY: test-sdks
-test-sdks: python-docs python-test python-package ts-test java-testee java-test conformance-core openapi-test ## Tests of the four SDKs and the OpenAPI document, and the core conformance cases.
+test-sdks: python-docs python-test python-package ts-test java-driver java-test conformance-core openapi-test ## Tests of the four SDKs and the OpenAPI document, and the core conformance cases.
 
 .PHONY: setup
 setup: ## Build buf, and fetch meanwhile what the other languages need.
@@ -231,7 +231,7 @@ bench-leaders: build .bin/bench ## Leaders that fall silent, and a hot lock whos
 	.bin/bench run -only leaders
 
 .PHONY: bench-failover
-bench-failover: conformance-testees ## How soon each SDK and the CLI resume after the leader is frozen; fails above 1.5 s (2 minutes).
+bench-failover: conformance-drivers ## How soon each SDK and the CLI resume after the leader is frozen; fails above 1.5 s (2 minutes).
 	go -C conformance build -o $(ROOT)/.bin/ ./cmd/failover-bench
 	.bin/failover-bench -sdk $(CONFORMANCE_SDKS)
 
@@ -283,21 +283,21 @@ python-test: build python-setup ## Tests of the Python SDK, most of them against
 .PHONY: python-lint
 python-lint: python-setup $(BUF) ## ruff and mypy on the Python SDK; its generated messages are up to date.
 	cd sdk-python && .venv/bin/ruff check . && .venv/bin/ruff check --config pyproject.toml --ignore T20 ../examples && \
-	.venv/bin/ruff check --config pyproject.toml --extend-exclude gen ../conformance/testees/python && \
+	.venv/bin/ruff check --config pyproject.toml --extend-exclude gen ../conformance/drivers/python && \
 	.venv/bin/ruff check --config pyproject.toml ../conformance/openapi && \
 	.venv/bin/ruff format --check src && .venv/bin/mypy && .venv/bin/mypy tests/types_public.py
 	@before=$$(mktemp -d) && trap "rm -rf $$before" EXIT && \
 	cp -r --parents $(PYTHON_GENERATED) $$before && $(MAKE) --no-print-directory python-generate && \
 	for path in $(PYTHON_GENERATED); do diff -r -x __pycache__ $$before/$$path $$path; done
 
-PYTHON_GENERATED := sdk-python/src/holdfast/_gen conformance/testees/python/gen
+PYTHON_GENERATED := sdk-python/src/holdfast/_gen conformance/drivers/python/gen
 
 .PHONY: python-generate
-python-generate: python-setup $(BUF) ## Regenerate the messages of the Python SDK and of its testee.
+python-generate: python-setup $(BUF) ## Regenerate the messages of the Python SDK and of its driver.
 	$(BUF) generate proto --path proto/holdfast/v1 --template sdk-python/buf.gen.yaml
-	$(BUF) generate proto --path proto/holdfast/conformance/v1 --template conformance/testees/python/buf.gen.yaml
+	$(BUF) generate proto --path proto/holdfast/conformance/v1 --template conformance/drivers/python/buf.gen.yaml
 
-conformance-testees: python-setup
+conformance-drivers: python-setup
 
 .PHONY: python-package
 python-package: build python-setup ## The wheel of the Python SDK, built, and used in a clean environment (asks PyPI).
@@ -360,7 +360,7 @@ ts-test: build ts-setup $(CHROMIUM) ## Tests of the TypeScript SDK: real servers
 	cd sdk-ts && CHROMIUM=$(CHROMIUM) npm run --silent test
 
 .PHONY: ts-lint
-ts-lint: ts-testee $(BUF) ## tsc and eslint on the TypeScript SDK and its testee, publint on its package; its generated messages are up to date.
+ts-lint: ts-driver $(BUF) ## tsc and eslint on the TypeScript SDK and its driver, publint on its package; its generated messages are up to date.
 	cd sdk-ts && npm run --silent lint
 	@fresh=$$(mktemp -d) && trap "rm -rf $$fresh $$fresh.yaml" EXIT && \
 	sed "s|out: sdk-ts/src/gen|out: $$fresh|" sdk-ts/buf.gen.yaml > $$fresh.yaml && \
@@ -371,12 +371,12 @@ ts-lint: ts-testee $(BUF) ## tsc and eslint on the TypeScript SDK and its testee
 ts-generate: ts-setup $(BUF) ## Regenerate the messages of the TypeScript SDK.
 	$(BUF) generate proto --path proto/holdfast/v1 --template sdk-ts/buf.gen.yaml
 
-.PHONY: ts-testee
-ts-testee: ts-setup $(BUF) ## Build the testee of the TypeScript SDK for the conformance runner.
-	$(BUF) generate proto --path proto/holdfast/conformance/v1 --template conformance/testees/ts/buf.gen.yaml
-	cd sdk-ts && npm run --silent testee
+.PHONY: ts-driver
+ts-driver: ts-setup $(BUF) ## Build the driver of the TypeScript SDK for the conformance runner.
+	$(BUF) generate proto --path proto/holdfast/conformance/v1 --template conformance/drivers/ts/buf.gen.yaml
+	cd sdk-ts && npm run --silent driver
 
-conformance-testees: ts-testee
+conformance-drivers: ts-driver
 
 .PHONY: ts-docs
 ts-docs: ts-setup ## Pages of the TypeScript API, into sdk-ts/docs.
@@ -428,12 +428,12 @@ java-docs: java-setup ## Javadoc of the Java SDK into sdk-java/holdfast-client/t
 java-bench: build java-setup ## What batching brings in the Java SDK, and what many held locks cost it (a minute).
 	$(MVN) test -Dtest=Bench -Dmaven.test.redirectTestOutputToFile=false -Dsurefire.failIfNoSpecifiedTests=false
 
-.PHONY: java-testee
-java-testee: java-setup $(BUF) .bin/protoc-java ## Build the testee of the Java SDK for the conformance runner.
-	$(BUF) generate proto --path proto/holdfast/conformance/v1 --template conformance/testees/java/buf.gen.yaml
-	$(MVN) -Ptestee package -DskipTests
+.PHONY: java-driver
+java-driver: java-setup $(BUF) .bin/protoc-java ## Build the driver of the Java SDK for the conformance runner.
+	$(BUF) generate proto --path proto/holdfast/conformance/v1 --template conformance/drivers/java/buf.gen.yaml
+	$(MVN) -Pdriver package -DskipTests
 
-conformance-testees: java-testee
+conformance-drivers: java-driver
 
 .PHONY: java-generate
 java-generate: $(BUF) .bin/protoc-java ## Regenerate the messages of the Java SDK.
@@ -447,42 +447,42 @@ java-generate: $(BUF) .bin/protoc-java ## Regenerate the messages of the Java SD
 
 ## Conformance
 
-# Every testee that is there; a section above may add what it needs: `conformance-testees: python-setup`.
+# Every driver that is there; a section above may add what it needs: `conformance-drivers: python-setup`.
 comma := ,
 space := $(subst ,, )
-CONFORMANCE_SDKS ?= $(subst $(space),$(comma),$(patsubst conformance/testees/%/run,%,$(wildcard conformance/testees/*/run)))
+CONFORMANCE_SDKS ?= $(subst $(space),$(comma),$(patsubst conformance/drivers/%/run,%,$(wildcard conformance/drivers/*/run)))
 CONFORMANCE      := bin/holdfast-conformance run --sdk $(CONFORMANCE_SDKS)
 TIME_SCALE       ?= 2
 
 .PHONY: conformance-build
-conformance-build: build ## Build bin/holdfast-conformance and the testee of the Go SDK.
+conformance-build: build ## Build bin/holdfast-conformance and the driver of the Go SDK.
 	go -C conformance build -o $(ROOT)/bin/ ./cmd/holdfast-conformance
-	go -C conformance build -o $(ROOT)/bin/testee-go ./testees/go
+	go -C conformance build -o $(ROOT)/bin/driver-go ./drivers/go
 
-.PHONY: conformance-testees
-conformance-testees: conformance-build
+.PHONY: conformance-drivers
+conformance-drivers: conformance-build
 
 .PHONY: conformance
-conformance: conformance-testees ## All cases on 1 and 3 nodes, with all pairs of SDKs; results in .cache/conformance.
+conformance: conformance-drivers ## All cases on 1 and 3 nodes, with all pairs of SDKs; results in .cache/conformance.
 	bin/holdfast-conformance clauses docs/reference/semantics.md
 	$(CONFORMANCE) --nodes 1,3 --time-scale $(TIME_SCALE) --out .cache/conformance
 
 .PHONY: conformance-full
 conformance-full: ROUNDS = 3
-conformance-full: conformance-testees ## The same ROUNDS=3 times in a row, without a single flake (45 minutes each at most).
+conformance-full: conformance-drivers ## The same ROUNDS=3 times in a row, without a single flake (45 minutes each at most).
 	@for round in $$(seq $(ROUNDS)); do \
 		echo "== round $$round of $(ROUNDS)"; \
 		$(CONFORMANCE) --nodes 1,3 --time-scale $(TIME_SCALE) --out .cache/conformance/round-$$round; \
 	done
 
 .PHONY: conformance-core
-conformance-core: conformance-testees ## The core cases and those of TLS, each SDK in each part, on one node (100 s).
+conformance-core: conformance-drivers ## The core cases and those of TLS, each SDK in each part, on one node (100 s).
 	$(CONFORMANCE) --level core --pairs=false --time-scale $(TIME_SCALE) --out .cache/conformance
 	$(CONFORMANCE) --only '^tls/' --pairs=false --time-scale $(TIME_SCALE) --out .cache/conformance/tls
 
 FAULTS ?= .
 .PHONY: conformance-faults
-conformance-faults: conformance-testees ## Break the SDKs on purpose and see that a case notices (FAULTS=regexp).
+conformance-faults: conformance-drivers ## Break the SDKs on purpose and see that a case notices (FAULTS=regexp).
 	@$(TOOL)/project run ./mutants -run '^(go|python|java|ts)/' $(ROOT)
 
 ## Generate

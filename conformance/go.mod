@@ -4,9 +4,9 @@ go 1.26.0
 
 // There is no Go in these, and their builds remove directories while ./... may be looked through.
 ignore (
-	./testees/java
-	./testees/python
-	./testees/ts
+	./drivers/java
+	./drivers/python
+	./drivers/ts
 )
 
 replace (

@@ -16,7 +16,7 @@ const (
 	sdk  = ours + "sdk-go"
 )
 
-// The judge must not lean on what it judges: of ours the runner knows the contract, and only the testee of
+// The judge must not lean on what it judges: of ours the runner knows the contract, and only the driver of
 // the Go SDK knows that SDK.
 func TestTheRunnerDoesNotKnowTheSDK(t *testing.T) {
 	allowed := func(dir, name string) bool {
@@ -24,9 +24,9 @@ func TestTheRunnerDoesNotKnowTheSDK(t *testing.T) {
 		case !strings.HasPrefix(name, ours):
 			return true
 		case strings.HasPrefix(name, ours+"conformance"):
-			return !strings.HasPrefix(dir, "testees/") || name == ours+"conformance/internal/wire"
+			return !strings.HasPrefix(dir, "drivers/") || name == ours+"conformance/internal/wire"
 		case strings.HasPrefix(name, sdk):
-			return dir == "testees/go"
+			return dir == "drivers/go"
 		}
 		return strings.HasPrefix(name, ours+"proto/gen/go/holdfast/")
 	}
@@ -36,7 +36,7 @@ func TestTheRunnerDoesNotKnowTheSDK(t *testing.T) {
 			return err
 		}
 		if d.IsDir() && file != "." && !strings.HasPrefix(file, "internal") && !strings.HasPrefix(file, "cmd") &&
-			!strings.HasPrefix(file, "testees") {
+			!strings.HasPrefix(file, "drivers") {
 			return fs.SkipDir // the model, the benchmarks and others have rules of their own
 		}
 		if !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") {

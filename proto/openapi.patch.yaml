@@ -67,7 +67,7 @@ components:
     holdfast.v1.ExplainWaitResponse: {required: [stamp, cluster]}
     holdfast.v1.GetLockResponse: {required: [lock, stamp, cluster]}
     holdfast.v1.GetStatusResponse: {required: [nodeId]}
-    holdfast.v1.Ghost: {required: [grantId, mode]}
+    holdfast.v1.Tombstone: {required: [grantId, mode]}
     holdfast.v1.Grant: {required: [id, token]}
     holdfast.v1.Holder: {required: [sessionId, mode, grant]}
     holdfast.v1.ListDeadlocksResponse: {required: [stamp, cluster]}

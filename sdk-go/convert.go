@@ -159,8 +159,8 @@ func lockIn(l *v1.Lock) LockInfo {
 	for _, w := range l.GetWaiters() {
 		in.Waiters = append(in.Waiters, waiterIn(w))
 	}
-	for _, g := range l.GetGhosts() {
-		in.Ghosts = append(in.Ghosts, GhostInfo{GrantID: g.GetGrantId(), Mode: modeIn(g.GetMode()),
+	for _, g := range l.GetTombstones() {
+		in.Tombstones = append(in.Tombstones, TombstoneInfo{GrantID: g.GetGrantId(), Mode: modeIn(g.GetMode()),
 			ExpiresIn: g.GetExpiresIn().AsDuration()})
 	}
 	return in

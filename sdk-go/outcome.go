@@ -196,7 +196,7 @@ func (o *op) describe(e *Error) {
 	switch b.Kind {
 	case BlockerHolder:
 		e.Message = fmt.Sprintf("%s is held by session %d (%s)", b.Name, b.SessionID, b.Mode)
-	case BlockerGhost:
+	case BlockerTombstone:
 		e.Message = fmt.Sprintf("%s is shut for its lock delay", b.Name)
 	case BlockerWaiter:
 		e.Message = fmt.Sprintf("%s: session %d waits ahead (%s)", b.Name, b.SessionID, b.Mode)

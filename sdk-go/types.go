@@ -119,12 +119,12 @@ type BlockerKind string
 
 // Kinds of blockers.
 const (
-	BlockerHolder BlockerKind = "holder" // holds the name
-	BlockerGhost  BlockerKind = "ghost"  // left behind by an unclean end, for the lock delay
-	BlockerWaiter BlockerKind = "waiter" // waits ahead
+	BlockerHolder    BlockerKind = "holder"    // holds the name
+	BlockerTombstone BlockerKind = "tombstone" // left behind by an unclean end, for the lock delay
+	BlockerWaiter    BlockerKind = "waiter"    // waits ahead
 )
 
-// Blocker is one holder, ghost or earlier waiter in the way of a request.
+// Blocker is one holder, tombstone or earlier waiter in the way of a request.
 type Blocker struct {
 	Kind      BlockerKind
 	Name      string
@@ -187,8 +187,8 @@ type WaiterInfo struct {
 	Converts  int64 // grant that is being converted; 0 for an acquire
 }
 
-// GhostInfo shows what an unclean end left on a name.
-type GhostInfo struct {
+// TombstoneInfo shows what an unclean end left on a name.
+type TombstoneInfo struct {
 	GrantID   int64
 	Mode      Mode
 	ExpiresIn time.Duration
@@ -201,7 +201,7 @@ type LockInfo struct {
 	HoldersTotal int
 	Waiters      []WaiterInfo // in order; the first 1000, or as many as fit in 1 MiB
 	WaitersTotal int
-	Ghosts       []GhostInfo
+	Tombstones   []TombstoneInfo
 }
 
 // SessionInfo shows one session.

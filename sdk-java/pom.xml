@@ -162,10 +162,10 @@
 
   <profiles>
     <profile>
-      <!-- What the conformance runner drives; `make java-testee`. -->
-      <id>testee</id>
+      <!-- What the conformance runner drives; `make java-driver`. -->
+      <id>driver</id>
       <modules>
-        <module>../conformance/testees/java</module>
+        <module>../conformance/drivers/java</module>
       </modules>
     </profile>
   </profiles>

@@ -8,7 +8,7 @@ export default defineConfig(
   {
     languageOptions: {
       parserOptions: {
-        project: ["./tsconfig.test.json", "../conformance/testees/ts/tsconfig.json"],
+        project: ["./tsconfig.test.json", "../conformance/drivers/ts/tsconfig.json"],
         tsconfigRootDir: import.meta.dirname,
       },
     },

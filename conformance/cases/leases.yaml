@@ -135,17 +135,17 @@ cases:
       - A: acquire orders/42 lease=5s lock-delay=4s -> granted $a
       - B: acquire orders/42 -> queued $w
       - A: sees $a -> lost reason=expired
-      - server lock orders/42 -> 1 ghost mode=X
+      - server lock orders/42 -> 1 tombstone mode=X
       - still $w during=1s
       - await $w -> granted
-      - server lock orders/42 -> no ghost
+      - server lock orders/42 -> no tombstone
 
   - name: a lock delay means nothing after a release
     clauses: [HF-4.11]
     story:
       - A: acquire orders/42 lock-delay=30s -> granted $a
       - A: release $a -> ok
-      - server lock orders/42 -> no ghost
+      - server lock orders/42 -> no tombstone
       - B: try orders/42 -> granted
 
   - name: closing is a clean end too
@@ -155,18 +155,18 @@ cases:
       - A: close -> ok
       - B: try orders/42 -> granted
 
-  - name: a ghost shuts its own owner out too
+  - name: a tombstone shuts its own owner out too
     clauses: [HF-4.3, HF-4.11]
     story:
       - A: acquire orders/42 lease=5s lock-delay=10s owner=job -> granted $a
       - A: sees $a -> lost reason=expired
-      - server lock orders/42 -> 1 ghost
+      - server lock orders/42 -> 1 tombstone
       - A: try orders/42 owner=job -> HELD
 
-  - name: what blocks is told to be a ghost
+  - name: what blocks is told to be a tombstone
     clauses: [HF-4.2, HF-4.11]
     story:
       - A: acquire orders/42 lease=5s lock-delay=10s -> granted $a
       - A: sees $a -> lost reason=expired
-      - server lock orders/42 -> 1 ghost
-      - B: acquire orders/42 wait=300ms -> WAIT_LIMIT_REACHED blocker-kind=ghost
+      - server lock orders/42 -> 1 tombstone
+      - B: acquire orders/42 wait=300ms -> WAIT_LIMIT_REACHED blocker-kind=tombstone

@@ -180,14 +180,14 @@ func TestRequestIDs(t *testing.T) {
 	}
 }
 
-// HF-4.11: an unclean end leaves a ghost, which excludes its former owner too.
-func TestGhost(t *testing.T) {
+// HF-4.11: an unclean end leaves a tombstone, which excludes its former owner too.
+func TestTombstone(t *testing.T) {
 	w := newWorld(t, standard)
 	c := acquire(1, 0, 0, Claim{"a", X})
 	c.LockDelay = 50
 	grant := w.do(c).Grant.ID
 	w.do(Command{Kind: "RevokeGrant", Grant: grant})
-	if r := w.want(w.do(acquire(1, 0, 0, Claim{"a", X})), "HELD"); r.Blockers[0].Kind != "ghost" {
+	if r := w.want(w.do(acquire(1, 0, 0, Claim{"a", X})), "HELD"); r.Blockers[0].Kind != "tombstone" {
 		t.Errorf("blockers %v", r.Blockers)
 	}
 	w.now += 50

@@ -57,7 +57,7 @@ type (
 		Parents                   []int64
 	}
 	Blocker struct {
-		Kind, Name string // holder, ghost, waiter
+		Kind, Name string // holder, tombstone, waiter
 		Mode       Mode
 		Owner      Owner
 		Grant      int64

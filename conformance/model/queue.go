@@ -27,7 +27,7 @@ type obstacle struct {
 // obstacles are in the way of a request at a place of the order (HF-4.2, HF-4.3). Modes of grants
 // are looked at one by one: a join is compatible with what all its parts are.
 func (t *Table) obstacles(r *Request, place int) (holders []obstacle) {
-	var ghosts, waiters []obstacle
+	var tombstones, waiters []obstacle
 	for _, c := range r.Claims {
 		against := func(namespace string, claims []Claim) Mode {
 			if m := modeOf(claims, c.Name); namespace == r.Session.Namespace && !compatible(m, c.Mode) {
@@ -44,9 +44,9 @@ func (t *Table) obstacles(r *Request, place int) (holders []obstacle) {
 		if covers(t.mode(r.Owner, c.Name), c.Mode) {
 			continue
 		}
-		for _, g := range t.Ghosts {
+		for _, g := range t.Tombstones {
 			if m := against(g.Namespace, g.Claims); m != None {
-				ghosts = append(ghosts, obstacle{Blocker: Blocker{Kind: "ghost", Name: c.Name, Mode: m, Grant: g.ID}})
+				tombstones = append(tombstones, obstacle{Blocker: Blocker{Kind: "tombstone", Name: c.Name, Mode: m, Grant: g.ID}})
 			}
 		}
 		for i, w := range t.Order[:place] {
@@ -56,7 +56,7 @@ func (t *Table) obstacles(r *Request, place int) (holders []obstacle) {
 			}
 		}
 	}
-	return slices.Concat(holders, ghosts, waiters)
+	return slices.Concat(holders, tombstones, waiters)
 }
 
 // conflict tells whether two requests are against each other on a name (HF-4.3).
@@ -237,7 +237,7 @@ func (t *Table) edges(namespace string) (all []edge) {
 	for i, r := range t.Order {
 		if r.Session.Namespace == namespace {
 			for _, o := range t.obstacles(r, i) {
-				if o.Kind != "ghost" && !o.ending {
+				if o.Kind != "tombstone" && !o.ending {
 					all = append(all, t.withChildren(edge{r.Owner, r, i, o})...)
 				}
 			}

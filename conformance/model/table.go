@@ -35,8 +35,8 @@ type (
 		Metadata, Ending, Detail     string
 		Parents                      []int64 // HF-5.4
 	}
-	// Ghost is what an unclean end left.
-	Ghost struct {
+	// Tombstone is what an unclean end left.
+	Tombstone struct {
 		ID        int64
 		Namespace string
 		Claims    []Claim
@@ -67,14 +67,14 @@ type (
 	}
 	// end is one thing of the backlog: an end to carry out, or grants owed in a namespace.
 	end struct {
-		at      Millis
-		kind    int
-		id      int64
-		session *Session
-		grant   *Grant
-		ghost   *Ghost
-		wait    *Request
-		word    string // reason, or namespace
+		at        Millis
+		kind      int
+		id        int64
+		session   *Session
+		grant     *Grant
+		tombstone *Tombstone
+		wait      *Request
+		word      string // reason, or namespace
 	}
 	// Table is the whole state.
 	Table struct {
@@ -86,7 +86,7 @@ type (
 		Limits         Limits
 		Sessions       []*Session // by id
 		Grants         []*Grant   // by id
-		Ghosts         []*Ghost
+		Tombstones     []*Tombstone
 		Order, Decided []*Request // that of each namespace, mixed; out of it with an untold outcome
 		Deadlocks      []Deadlock
 		tuning         Tuning
@@ -164,9 +164,9 @@ func (t *Table) passDeadlines() {
 		due = append(due, end{at: g.LeaseAt, kind: 1, id: g.ID, grant: g, word: "LEASE_EXPIRED"},
 			end{at: g.MaxAt, kind: 2, id: g.ID, grant: g, word: "MAX_HOLD_REACHED"})
 	}
-	for _, g := range t.Ghosts {
-		if !slices.ContainsFunc(t.backlog, func(e end) bool { return e.ghost == g }) {
-			due = append(due, end{at: g.Until, kind: 3, id: g.ID, ghost: g})
+	for _, g := range t.Tombstones {
+		if !slices.ContainsFunc(t.backlog, func(e end) bool { return e.tombstone == g }) {
+			due = append(due, end{at: g.Until, kind: 3, id: g.ID, tombstone: g})
 		}
 	}
 	for _, r := range sorted(t.Order, byArrival) {
@@ -181,7 +181,7 @@ func (t *Table) passDeadlines() {
 			t.expire(e.session, "SESSION_EXPIRED")
 		case e.grant != nil:
 			t.endLater(e.grant, e.word, "")
-		case e.ghost != nil:
+		case e.tombstone != nil:
 			t.backlog = append(t.backlog, e)
 		case e.wait != nil:
 			t.decide(e.wait, Result{Outcome: "WAIT_LIMIT_REACHED"})
@@ -207,9 +207,9 @@ func (t *Table) work() {
 			case e.grant != nil:
 				namespace = e.grant.Session.Namespace
 				t.endNow(e.grant)
-			case e.ghost != nil:
-				namespace = e.ghost.Namespace
-				t.Ghosts = drop(t.Ghosts, e.ghost)
+			case e.tombstone != nil:
+				namespace = e.tombstone.Namespace
+				t.Tombstones = drop(t.Tombstones, e.tombstone)
 			}
 		}
 		if t.settle(namespace) {
@@ -241,7 +241,7 @@ func (t *Table) serve(namespace string) {
 
 // real tells whether an end is still to be carried out.
 func (t *Table) real(e end) bool {
-	return e.session != nil || e.ghost != nil || slices.Contains(t.Grants, e.grant) || slices.Contains(t.Decided, e.wait)
+	return e.session != nil || e.tombstone != nil || slices.Contains(t.Grants, e.grant) || slices.Contains(t.Decided, e.wait)
 }
 
 // settle grants what can be granted and resolves cycles, until neither is left (HF-8.2). It
@@ -324,8 +324,8 @@ func (t *Table) endNow(g *Grant) {
 		t.finish(r, r.verdict)
 	}
 	if g.Delay > 0 && g.Ending != "RELEASED" && g.Ending != "CLOSED" {
-		t.Ghosts = sorted(append(t.Ghosts, &Ghost{g.ID, g.Session.Namespace, g.Claims, t.T + g.Delay}),
-			func(a, b *Ghost) int { return cmp.Compare(a.ID, b.ID) })
+		t.Tombstones = sorted(append(t.Tombstones, &Tombstone{g.ID, g.Session.Namespace, g.Claims, t.T + g.Delay}),
+			func(a, b *Tombstone) int { return cmp.Compare(a.ID, b.ID) })
 	}
 	t.Grants = drop(t.Grants, g)
 	t.gone[g.ID] = Result{Ended: g.Ending, Detail: g.Detail}

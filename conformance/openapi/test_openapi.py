@@ -137,7 +137,7 @@ def use_grants(api):
     nested = acquire({"name": "a/1"}, parents=[grant], lockDelay="60s")
     assert api.call("ListLocks")["locks"]
     api.call("RevokeGrant", nested)
-    assert api.call("GetLock", {"name": "a/1"})["lock"]["ghosts"]
+    assert api.call("GetLock", {"name": "a/1"})["lock"]["tombstones"]
     api.call("GetLock", {"name": "free"})
     api.call("Release", grant)
     assert acquire(claims, lease="600.5s", nonce="n") == grant  # the replay of an ended grant

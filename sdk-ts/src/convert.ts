@@ -135,7 +135,7 @@ export function stampIn(s: types.Stamp | undefined): Stamp {
 const BLOCKER_KINDS: Record<types.BlockerKind, Blocker["kind"]> = {
   [types.BlockerKind.UNSPECIFIED]: "holder",
   [types.BlockerKind.HOLDER]: "holder",
-  [types.BlockerKind.GHOST]: "ghost",
+  [types.BlockerKind.TOMBSTONE]: "tombstone",
   [types.BlockerKind.WAITER]: "waiter",
 };
 
@@ -211,7 +211,7 @@ export function lockIn(l: lock.Lock | undefined): LockInfo {
     holdersTotal: l?.holdersTotal ?? 0,
     waiters: (l?.waiters ?? []).map(waiterIn),
     waitersTotal: l?.waitersTotal ?? 0,
-    ghosts: (l?.ghosts ?? []).map((g) => ({
+    tombstones: (l?.tombstones ?? []).map((g) => ({
       grantId: g.grantId,
       mode: modeIn(g.mode),
       expiresInMs: msIn(g.expiresIn),

@@ -235,7 +235,7 @@ function inTheWay(op: Op): string {
   if (b === undefined) return `${op.label} is held`;
   const first = {
     holder: `${b.name} is held by session ${b.sessionId} (${b.mode})`,
-    ghost: `${b.name} is shut for its lock delay`,
+    tombstone: `${b.name} is shut for its lock delay`,
     waiter: `${b.name}: session ${b.sessionId} waits ahead (${b.mode})`,
   }[b.kind];
   return op.blocking > 1 ? `${first} and ${op.blocking - 1} more` : first;

@@ -29,7 +29,7 @@ export type {
   DeadlockAction,
   DetachedGrant,
   Explanation,
-  GhostInfo,
+  TombstoneInfo,
   GrantInfo,
   HolderInfo,
   Leader,

@@ -53,9 +53,9 @@ export interface Stamp {
   readonly timeMs: number;
 }
 
-/** One holder, ghost (left behind by an unclean end) or earlier waiter in the way of a request. */
+/** One holder, tombstone (left behind by an unclean end) or earlier waiter in the way of a request. */
 export interface Blocker {
-  readonly kind: "holder" | "ghost" | "waiter";
+  readonly kind: "holder" | "tombstone" | "waiter";
   readonly name: string;
   readonly mode: Mode;
   readonly sessionId: bigint;
@@ -129,7 +129,7 @@ export interface WaiterInfo {
 }
 
 /** What an unclean end left on a name. */
-export interface GhostInfo {
+export interface TombstoneInfo {
   readonly grantId: bigint;
   readonly mode: Mode;
   readonly expiresInMs: number;
@@ -142,7 +142,7 @@ export interface LockInfo {
   readonly holdersTotal: number;
   readonly waiters: readonly WaiterInfo[];
   readonly waitersTotal: number;
-  readonly ghosts: readonly GhostInfo[];
+  readonly tombstones: readonly TombstoneInfo[];
 }
 
 /** One session. */

@@ -17,8 +17,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/conformance/internal/driver"
 	"github.com/holdfast-dev/holdfast/conformance/internal/servers"
-	"github.com/holdfast-dev/holdfast/conformance/internal/testee"
 )
 
 const (
@@ -59,23 +59,23 @@ func run(sdks []string, rounds int) error {
 		return err
 	}
 	defer cluster.Stop()
-	testees := map[string]*testee.Testee{}
+	drivers := map[string]*driver.Driver{}
 	defer func() {
-		for _, t := range testees {
+		for _, t := range drivers {
 			t.Kill()
 		}
 	}()
 	for _, sdk := range sdks {
-		t, err := testee.Start(ctx, sdk, []string{"conformance/testees/" + sdk + "/run"})
+		t, err := driver.Start(ctx, sdk, []string{"conformance/drivers/" + sdk + "/run"})
 		if err != nil {
 			return err
 		}
-		testees[sdk] = t
+		drivers[sdk] = t
 	}
 	results := samples{}
 	var elections []time.Duration
 	for i := range rounds {
-		r := &round{namespace: fmt.Sprint("round", i), cluster: cluster, testees: testees}
+		r := &round{namespace: fmt.Sprint("round", i), cluster: cluster, drivers: drivers}
 		election, err := r.run(ctx, results)
 		if err != nil {
 			return fmt.Errorf("round %d: %w", i+1, err)

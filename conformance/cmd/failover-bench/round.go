@@ -10,9 +10,9 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/holdfast-dev/holdfast/conformance/internal/driver"
 	"github.com/holdfast-dev/holdfast/conformance/internal/proc"
 	"github.com/holdfast-dev/holdfast/conformance/internal/servers"
-	"github.com/holdfast-dev/holdfast/conformance/internal/testee"
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
@@ -29,7 +29,7 @@ const (
 type round struct {
 	namespace string
 	cluster   *servers.Cluster
-	testees   map[string]*testee.Testee
+	drivers   map[string]*driver.Driver
 
 	endpoints []string // the leader first
 	fail      context.CancelCauseFunc
@@ -105,21 +105,21 @@ func (r *round) check(err error) {
 
 // startClients returns once all waiters are queued.
 func (r *round) startClients(ctx context.Context, locks holdfastv1connect.LockServiceClient) {
-	for sdk, t := range r.testees {
+	for sdk, t := range r.drivers {
 		r.startSDK(ctx, sdk, t)
 	}
 	r.acquireAll(ctx, waiter, contended)
 	r.startCLI(waiter, "granted", "lock", contended, "--mode=S", "--", "echo", "granted")
 	r.startCLI(waiter, "granted", "acquire", contended, "--mode=S", "--wait=1m")
 	r.startCLI(watch, "released", "watch", contended)
-	for queued := 0; queued < len(r.testees)+2 && ctx.Err() == nil; time.Sleep(settleTime) {
+	for queued := 0; queued < len(r.drivers)+2 && ctx.Err() == nil; time.Sleep(settleTime) {
 		res, err := locks.GetLock(ctx, &v1.GetLockRequest{Namespace: r.namespace, Name: contended})
 		r.check(err)
 		queued = len(res.GetLock().GetWaiters())
 	}
 }
 
-func (r *round) startSDK(ctx context.Context, sdk string, t *testee.Testee) {
+func (r *round) startSDK(ctx context.Context, sdk string, t *driver.Driver) {
 	for _, workload := range []string{waiter, watch, activeCaller, idleClient, newClient} {
 		client := r.namespace + workload
 		r.call(ctx, t, &pb.Command{Action: &pb.Command_Open{Open: &pb.Open{
@@ -175,7 +175,7 @@ func (r *round) addProbe(client, workload string) (resumed func()) {
 
 // acquireAll starts a measured acquire in every SDK.
 func (r *round) acquireAll(ctx context.Context, workload, name string) {
-	for sdk, t := range r.testees {
+	for sdk, t := range r.drivers {
 		resumed := r.addProbe(sdk, workload)
 		go func() {
 			r.acquire(ctx, t, workload, name)
@@ -184,14 +184,14 @@ func (r *round) acquireAll(ctx context.Context, workload, name string) {
 	}
 }
 
-func (r *round) acquire(ctx context.Context, t *testee.Testee, workload, name string) {
+func (r *round) acquire(ctx context.Context, t *driver.Driver, workload, name string) {
 	client := r.namespace + workload
 	r.call(ctx, t, &pb.Command{Action: &pb.Command_Acquire{Acquire: &pb.Acquire{
 		Client: client, Handle: client + name, Claims: []*pb.Claim{{Name: name, Mode: "S"}},
 	}}})
 }
 
-func (r *round) call(ctx context.Context, t *testee.Testee, command *pb.Command) {
+func (r *round) call(ctx context.Context, t *driver.Driver, command *pb.Command) {
 	result, err := t.Call(ctx, command)
 	r.check(err)
 	if result.GetReason() != "" {

@@ -1,7 +1,7 @@
 // Command holdfast-conformance runs the conformance suite against SDKs, and against servers.
 //
 //	holdfast-conformance run --sdk go,python
-//	holdfast-conformance run --cmd ./my-testee --level core
+//	holdfast-conformance run --cmd ./my-driver --level core
 //	holdfast-conformance run --server http://127.0.0.1:7480 --sdk go
 //	holdfast-conformance list
 //	holdfast-conformance clauses docs/reference/semantics.md
@@ -84,10 +84,10 @@ func parse(name string, args []string) (*options, error) {
 	o := &options{}
 	f := flag.NewFlagSet(name, flag.ExitOnError)
 	f.StringVar(&o.sdk, "sdk", "", "SDKs of this repository: go,python,java,ts")
-	f.StringVar(&o.cmd, "cmd", "", "command line of your own testee, named `other`; or NAME=command line")
+	f.StringVar(&o.cmd, "cmd", "", "command line of your own driver, named `other`; or NAME=command line")
 	f.StringVar(&o.server, "server", "", "base `URL` of a server that runs already; cases that harm servers are left out")
 	f.StringVar(&o.binary, "binary", "", "the holdfast binary (default: bin/holdfast below --root)")
-	f.StringVar(&o.root, "root", ".", "root of the repository, where the testees are")
+	f.StringVar(&o.root, "root", ".", "root of the repository, where the drivers are")
 	f.StringVar(&o.level, "level", "full", "core, standard or full")
 	f.StringVar(&o.only, "only", "", "only cases whose area/name matches the regular `expression`")
 	f.StringVar(&o.skip, "skip", "", "no cases whose area/name matches the regular `expression`")
@@ -166,7 +166,7 @@ func (o *options) run(ctx context.Context, cases []*story.Case) (bool, error) {
 			return false, fmt.Errorf("nodes %q: 1, 3, or 1,3", o.nodes)
 		}
 	}
-	if err := o.testees(&cfg); err != nil {
+	if err := o.drivers(&cfg); err != nil {
 		return false, err
 	}
 	cfg.Binary = o.binary
@@ -187,11 +187,11 @@ func (o *options) run(ctx context.Context, cases []*story.Case) (bool, error) {
 	return r.OK(), nil
 }
 
-// testees says how the chosen SDKs are started.
-func (o *options) testees(cfg *suite.Config) error {
+// drivers says how the chosen SDKs are started.
+func (o *options) drivers(cfg *suite.Config) error {
 	for name := range strings.SplitSeq(o.sdk, ",") {
 		if name != "" {
-			cfg.SDKs[name] = []string{filepath.Join(o.root, "conformance", "testees", name, "run")}
+			cfg.SDKs[name] = []string{filepath.Join(o.root, "conformance", "drivers", name, "run")}
 		}
 	}
 	if o.cmd != "" {
@@ -202,7 +202,7 @@ func (o *options) testees(cfg *suite.Config) error {
 		cfg.SDKs[name] = strings.Fields(line)
 	}
 	if len(cfg.SDKs) == 0 {
-		return fmt.Errorf("choose SDKs with --sdk, or your testee with --cmd")
+		return fmt.Errorf("choose SDKs with --sdk, or your driver with --cmd")
 	}
 	lists := conformance.KnownFailing()
 	if o.known != "" {

@@ -54,8 +54,8 @@ func runs(t *testing.T, args ...string) (ok bool, r suite.Report) {
 	return ok, r
 }
 
-// Others have a server that runs already, and a testee that is a command line.
-func TestAForeignServerAndTesteesByTheirCommandLines(t *testing.T) {
+// Others have a server that runs already, and a driver that is a command line.
+func TestAForeignServerAndDriversByTheirCommandLines(t *testing.T) {
 	url := foreign(t)
 	t.Run("one with an SDK", func(t *testing.T) { strangersAreJudged(t, url) })
 	t.Run("the skeleton", func(t *testing.T) { theSkeletonHasNoSDK(t, url) })
@@ -63,13 +63,13 @@ func TestAForeignServerAndTesteesByTheirCommandLines(t *testing.T) {
 
 // What does no harm to a server of others is performed there.
 func strangersAreJudged(t *testing.T, url string) {
-	testee := build(t, "conformance", "./testees/go")
-	ok, r := runs(t, "--server", url, "--cmd", testee, "--only", "^(basic|service|failover)/")
+	driver := build(t, "conformance", "./drivers/go")
+	ok, r := runs(t, "--server", url, "--cmd", driver, "--only", "^(basic|service|failover)/")
 	if !ok || r.Count(suite.Failed) > 0 || r.Count(suite.Passed) < 20 {
 		t.Errorf("%d passed, %d failed, faults %q", r.Count(suite.Passed), r.Count(suite.Failed), r.Faults)
 	}
 	if strings.Join(r.SDKs, ",") != "other" {
-		t.Errorf("a testee without a name is %q", r.SDKs)
+		t.Errorf("a driver without a name is %q", r.SDKs)
 	}
 	if !strings.Contains(strings.Join(r.Skipped, "\n"), "it does harm to servers") {
 		t.Errorf("nothing was left out: %q", r.Skipped)
@@ -78,7 +78,7 @@ func strangersAreJudged(t *testing.T, url string) {
 
 // The skeleton speaks the protocol from the first day on: every case is answered UNSUPPORTED, and it ends well.
 func theSkeletonHasNoSDK(t *testing.T, url string) {
-	ok, r := runs(t, "--server", url, "--cmd", "mine="+build(t, "conformance", "./testees/skeleton"), "--level", "core",
+	ok, r := runs(t, "--server", url, "--cmd", "mine="+build(t, "conformance", "./drivers/skeleton"), "--level", "core",
 		"--only", "^(basic|wait)/")
 	if ok || len(r.Performances) < 5 || r.Count(suite.Failed) != len(r.Performances) || len(r.Faults) > 0 {
 		t.Errorf("%v, %d of %d failed, faults %q", ok, r.Count(suite.Failed), len(r.Performances), r.Faults)

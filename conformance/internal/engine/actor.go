@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/conformance/internal/driver"
 	"github.com/holdfast-dev/holdfast/conformance/internal/story"
-	"github.com/holdfast-dev/holdfast/conformance/internal/testee"
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
@@ -77,7 +77,7 @@ func (p *play) call(a *actor, c *pb.Command) (*pb.Result, error) {
 	ctx, cancel := context.WithTimeoutCause(p.ctx, p.scaled(patience), fmt.Errorf("no answer within %s", p.scaled(patience)))
 	defer cancel()
 	r, err := a.t.Call(ctx, c)
-	if errors.Is(err, testee.ErrGone) {
+	if errors.Is(err, driver.ErrGone) {
 		return nil, fmt.Errorf("%w: %s", err, a.t.LastWords())
 	}
 	return r, err

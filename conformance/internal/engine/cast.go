@@ -10,7 +10,7 @@ import (
 // Casts says who plays the actors of a case, performance by performance. Every flavour of every SDK
 // plays every part; with pairs, also every ordered pair of SDKs meets in every two parts (a covering
 // array of strength 2), so that Go holds while Python waits while Java times out.
-func Casts(c *story.Case, sdks []*pb.Testee, pairs bool) [][]Role {
+func Casts(c *story.Case, sdks []*pb.Driver, pairs bool) [][]Role {
 	var roles []Role
 	for _, t := range sdks {
 		for _, flavor := range t.GetFlavors() {
@@ -35,7 +35,7 @@ func Casts(c *story.Case, sdks []*pb.Testee, pairs bool) [][]Role {
 	return casts
 }
 
-func hasAll(t *pb.Testee, features []string) bool {
+func hasAll(t *pb.Driver, features []string) bool {
 	return !slices.ContainsFunc(features, func(f string) bool { return !slices.Contains(t.GetFeatures(), f) })
 }
 

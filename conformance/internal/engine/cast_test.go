@@ -8,7 +8,7 @@ import (
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
 )
 
-var four = []*pb.Testee{
+var four = []*pb.Driver{
 	{Sdk: "go", Flavors: []string{"sync"}, Features: []string{"a"}},
 	{Sdk: "python", Flavors: []string{"sync", "async"}},
 	{Sdk: "java", Flavors: []string{"sync", "async", "lock"}},

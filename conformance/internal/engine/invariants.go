@@ -141,7 +141,7 @@ func (p *play) finish() error {
 // underWay is how long a call that was sent before a client was closed may take to arrive.
 const underWay = 500 * time.Millisecond
 
-// tidy closes what is open after a step that failed, for those who use the testees next.
+// tidy closes what is open after a step that failed, for those who use the drivers next.
 func (p *play) tidy() {
 	for _, a := range p.actors {
 		a.link.Clear()

@@ -16,7 +16,7 @@ import (
 // told is a result as text, for failures and reports.
 func told(r *pb.Result) string {
 	if r == nil {
-		return "nothing: the testee has ended"
+		return "nothing: the driver has ended"
 	}
 	var b strings.Builder
 	switch {
@@ -74,7 +74,7 @@ func rowText(r *pb.Row) string {
 func (p *play) judge(a *actor, r *pb.Result, took time.Duration, wants []story.Want) error {
 	w := wants[0]
 	if r == nil {
-		return errors.New("the testee ended: " + a.t.LastWords())
+		return errors.New("the driver ended: " + a.t.LastWords())
 	}
 	if r.GetReason() == "UNSUPPORTED" {
 		return Unsupported{a.role}
@@ -109,7 +109,7 @@ func isTime(name string) bool { return name == "within" || name == "after" || na
 
 // isRow says whether an outcome is about rows.
 func isRow(word string) bool {
-	return slices.Contains([]string{"lock", "holder", "waiter", "ghost", "session", "step", "leader", "row"}, word)
+	return slices.Contains([]string{"lock", "holder", "waiter", "tombstone", "session", "step", "leader", "row"}, word)
 }
 
 func isReason(word string) bool { return word == strings.ToUpper(word) }

@@ -1,4 +1,4 @@
-// Package engine performs cases: it has testees do what the actors of a story do, and judges what
+// Package engine performs cases: it has drivers do what the actors of a story do, and judges what
 // comes of it.
 package engine
 
@@ -11,11 +11,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/conformance/internal/driver"
 	"github.com/holdfast-dev/holdfast/conformance/internal/judge"
 	"github.com/holdfast-dev/holdfast/conformance/internal/proxy"
 	"github.com/holdfast-dev/holdfast/conformance/internal/servers"
 	"github.com/holdfast-dev/holdfast/conformance/internal/story"
-	"github.com/holdfast-dev/holdfast/conformance/internal/testee"
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
 )
 
@@ -38,7 +38,7 @@ type Stage struct {
 	Servers   *servers.Cluster
 	Namespace string
 	Scale     float64                                            // of upper bounds
-	Testee    func(actor string, r Role) (*testee.Testee, error) // may be one that others use too
+	Driver    func(actor string, r Role) (*driver.Driver, error) // may be one that others use too
 }
 
 // play is one performance of a case.
@@ -64,11 +64,11 @@ type play struct {
 	handles  []*value
 }
 
-// actor is a client of one testee.
+// actor is a client of one driver.
 type actor struct {
 	name   string
 	role   Role
-	t      *testee.Testee
+	t      *driver.Driver
 	link   *proxy.Link
 	client string
 	opened bool
@@ -83,9 +83,9 @@ type value struct {
 	name    string
 	actor   *actor
 	work    string
-	handle  string // name in the testee
+	handle  string // name in the driver
 	state   *pb.Handle
-	pending *testee.Pending
+	pending *driver.Pending
 	number  int64
 	json    string // answer of a call to the service
 	step    *story.Step
@@ -202,7 +202,7 @@ func (p *play) perform(cast []Role) error {
 
 // enter prepares an actor; its client is opened by its first step.
 func (p *play) enter(name string, role Role) error {
-	t, err := p.stage.Testee(name, role)
+	t, err := p.stage.Driver(name, role)
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ func lockRows(ctx context.Context, n *servers.Node, namespace, name string) ([]*
 	}
 	l := answer.GetLock()
 	rows := []*pb.Row{row("what", "lock", "name", l.GetName(), "holders", l.GetHoldersTotal(),
-		"waiters", l.GetWaitersTotal(), "ghosts", len(l.GetGhosts()))}
+		"waiters", l.GetWaitersTotal(), "tombstones", len(l.GetTombstones()))}
 	for _, h := range l.GetHolders() {
 		rows = append(rows, row("what", "holder", "name", l.GetName(), "session", h.GetSessionId(),
 			"owner", h.GetOwner(), "mode", judge.Short(h.GetMode()), "token", h.GetGrant().GetToken(),
@@ -33,8 +33,8 @@ func lockRows(ctx context.Context, n *servers.Node, namespace, name string) ([]*
 			"owner", w.GetOwner(), "mode", judge.Short(w.GetMode()), "position", w.GetPosition(),
 			"priority", w.GetPriority(), "metadata", w.GetMetadata(), "converts", w.GetConverts()))
 	}
-	for _, g := range l.GetGhosts() {
-		rows = append(rows, row("what", "ghost", "name", l.GetName(), "mode", judge.Short(g.GetMode()), "grant", g.GetGrantId()))
+	for _, g := range l.GetTombstones() {
+		rows = append(rows, row("what", "tombstone", "name", l.GetName(), "mode", judge.Short(g.GetMode()), "grant", g.GetGrantId()))
 	}
 	return rows, nil
 }

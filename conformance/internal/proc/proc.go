@@ -1,4 +1,4 @@
-// Package proc runs the processes of a conformance run: servers and testees. They end with the runner.
+// Package proc runs the processes of a conformance run: servers and drivers. They end with the runner.
 package proc
 
 import (

@@ -32,11 +32,11 @@ type Case struct {
 	Clauses  []string
 	Level    string   // full if it needs something special, else standard, unless it says so
 	Nodes    int      // 1 or 3 if only so many will do; 0 if any number will
-	Needs    []string // features of the testee, of every actor
+	Needs    []string // features of the driver, of every actor
 	Extra    []string // language extras: run only where they are offered
 	Flavor   string   // only this flavour
 	Own      bool     // has servers of its own, because it does harm to them
-	Alone    bool     // has testees of its own, because it does harm to them
+	Alone    bool     // has drivers of its own, because it does harm to them
 	Heavy    bool     // has so many calls at once that few cases may go on beside it
 	Unjudged []string // invariants that the case breaks on purpose, see engine
 	Actors   []string
@@ -192,7 +192,7 @@ func compile(name, area string, y yamlCase) (*Case, error) {
 	return c, nil
 }
 
-// heavy says whether so many calls at once keep a testee busy for a while.
+// heavy says whether so many calls at once keep a driver busy for a while.
 func heavy(calls string) bool {
 	n, err := strconv.Atoi(calls)
 	return err == nil && n >= 200

@@ -26,7 +26,7 @@ type verb struct {
 var (
 	acquireOpts = []string{"wait", "deadline", "priority", "lease", "max-hold", "lock-delay", "release-owner",
 		"no-reentry", "meta", "parent", "owner"}
-	rowWords = []string{"lock", "holder", "waiter", "ghost", "session", "step", "leader"}
+	rowWords = []string{"lock", "holder", "waiter", "tombstone", "session", "step", "leader"}
 	times    = []string{"wait", "deadline", "lease", "max-hold", "lock-delay", "ttl", "call-timeout",
 		"safety-margin", "within", "after", "before", "during", "delay", "late", "for"}
 	numbers = []string{"priority", "times", "skip", "attempts", "page"}

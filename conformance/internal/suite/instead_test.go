@@ -10,7 +10,7 @@ import (
 )
 
 func TestAnotherFlavourTakesThePartOfOneThatCannot(t *testing.T) {
-	r := &run{report: &Report{}, infos: []*pb.Testee{{Sdk: "go", Flavors: []string{"sync"}}, {Sdk: "java", Flavors: []string{"sync", "lock"}}}}
+	r := &run{report: &Report{}, infos: []*pb.Driver{{Sdk: "go", Flavors: []string{"sync"}}, {Sdk: "java", Flavors: []string{"sync", "lock"}}}}
 	goes, view, java := engine.Role{SDK: "go", Flavor: "sync"}, engine.Role{SDK: "java", Flavor: "lock"}, engine.Role{SDK: "java", Flavor: "sync"}
 	c := &story.Case{Actors: []string{"A", "B"}}
 	for _, x := range []struct {

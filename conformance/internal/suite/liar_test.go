@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 )
 
-// liar is a testee with a small client of its own, which does one thing wrong if it is told to: see
+// liar is a driver with a small client of its own, which does one thing wrong if it is told to: see
 // TestEverySinIsSeen. Without a sin it is as good as a client without renewals can be.
 type liar struct {
 	sin string
@@ -40,7 +40,7 @@ type liarHandle struct {
 	over   bool
 }
 
-// beLiar is the main function of the testee.
+// beLiar is the main function of the driver.
 func beLiar(sin string) {
 	l := &liar{sin: sin, clients: map[string]*liarClient{}, handles: map[string]*liarHandle{}}
 	in := bufio.NewReader(os.Stdin)
@@ -82,7 +82,7 @@ func (l *liar) answer(c *pb.Command) *pb.Result {
 	defer l.mu.Unlock()
 	switch a := c.GetAction().(type) {
 	case *pb.Command_Hello:
-		return &pb.Result{Testee: &pb.Testee{Sdk: "liar", Version: "1", Flavors: []string{"sync"}}}
+		return &pb.Result{Driver: &pb.Driver{Sdk: "liar", Version: "1", Flavors: []string{"sync"}}}
 	case *pb.Command_Open:
 		url := a.Open.GetEndpoints()[0]
 		s, err := holdfastv1connect.NewSessionServiceClient(http.DefaultClient, url).OpenSession(context.Background(),

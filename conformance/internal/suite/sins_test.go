@@ -104,8 +104,8 @@ func TestEverySinIsSeen(t *testing.T) {
 		{"", []string{"A: acquire x -> granted $a", "B: acquire x -> queued $w", "A: release $a -> ok", "wait 3s",
 			"await $w -> granted within=2500ms"}, ""},
 		{"", []string{"A: acquire x -> granted $a", "kill n1"}, "none of the cases can be performed"},
-		{"ends badly", plain, "testee of liar: it ended badly: exit status 3"},
-		{"does not end", plain, "testee of liar: it did not end within 5s"},
+		{"ends badly", plain, "driver of liar: it ended badly: exit status 3"},
+		{"does not end", plain, "driver of liar: it did not end within 5s"},
 	} {
 		t.Run(c.sin, func(t *testing.T) {
 			t.Parallel()

@@ -13,17 +13,17 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/conformance/internal/driver"
 	"github.com/holdfast-dev/holdfast/conformance/internal/engine"
 	"github.com/holdfast-dev/holdfast/conformance/internal/servers"
 	"github.com/holdfast-dev/holdfast/conformance/internal/story"
-	"github.com/holdfast-dev/holdfast/conformance/internal/testee"
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
 )
 
 // Config is what to run.
 type Config struct {
 	Cases    []*story.Case
-	SDKs     map[string][]string // how to start the testee of each SDK
+	SDKs     map[string][]string // how to start the driver of each SDK
 	Nodes    []int               // 1, 3 or both
 	Binary   string              // of the server
 	Server   string              // base URL of a foreign server instead
@@ -96,9 +96,9 @@ func (r *Report) Count(s Status) int {
 type run struct {
 	cfg    Config
 	report *Report
-	infos  []*pb.Testee // of each SDK
-	shared map[engine.Role]*testee.Testee
-	idle   map[string][]*testee.Testee // those for one case at a time, while they have none
+	infos  []*pb.Driver // of each SDK
+	shared map[engine.Role]*driver.Driver
+	idle   map[string][]*driver.Driver // those for one case at a time, while they have none
 	stage  map[int]*servers.Cluster
 	prefix string
 
@@ -110,10 +110,10 @@ type run struct {
 
 // Run runs everything. An error means that it could not.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
-	r := &run{cfg: cfg, report: &Report{Started: time.Now()}, shared: map[engine.Role]*testee.Testee{},
-		idle: map[string][]*testee.Testee{}, stage: map[int]*servers.Cluster{}, prefix: fmt.Sprintf("c%05d", rand.IntN(100_000))}
+	r := &run{cfg: cfg, report: &Report{Started: time.Now()}, shared: map[engine.Role]*driver.Driver{},
+		idle: map[string][]*driver.Driver{}, stage: map[int]*servers.Cluster{}, prefix: fmt.Sprintf("c%05d", rand.IntN(100_000))}
 	defer r.end()
-	if err := r.startTestees(ctx); err != nil {
+	if err := r.startDrivers(ctx); err != nil {
 		return nil, err
 	}
 	plan := r.plan()
@@ -125,7 +125,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 			return nil, err
 		}
 	}
-	r.warmTestees(ctx)
+	r.warmDrivers(ctx)
 	few := max(1, cfg.Jobs/4)
 	var waiting sync.WaitGroup // what has processes of its own mostly waits for their leases and elections
 	waiting.Go(func() { r.perform(ctx, plan.harsh, few) })
@@ -133,7 +133,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	waiting.Wait()
 	r.perform(ctx, plan.heavy, few)
 	if ctx.Err() == nil {
-		r.closeTestees()
+		r.closeDrivers()
 		r.checkRefusals()
 		r.checkKnown()
 	} else {
@@ -151,7 +151,7 @@ func (r *run) cutShort() {
 		fmt.Sprintf("the run was cut short: %d of %d were performed", len(r.report.Performances), all))
 }
 
-func (r *run) startTestees(ctx context.Context) error {
+func (r *run) startDrivers(ctx context.Context) error {
 	for name := range r.cfg.SDKs {
 		r.report.SDKs = append(r.report.SDKs, name)
 	}
@@ -169,8 +169,8 @@ func (r *run) startTestees(ctx context.Context) error {
 	return nil
 }
 
-func (r *run) start(ctx context.Context, sdk string) (*testee.Testee, error) {
-	t, err := testee.Start(ctx, sdk, r.cfg.SDKs[sdk])
+func (r *run) start(ctx context.Context, sdk string) (*driver.Driver, error) {
+	t, err := driver.Start(ctx, sdk, r.cfg.SDKs[sdk])
 	if err == nil {
 		t.Info.Sdk = sdk
 	}
@@ -186,7 +186,7 @@ func (r *run) startServers(ctx context.Context, nodes int) (err error) {
 	return err
 }
 
-// plan is what to perform: what shares servers and testees, what has its own, and what needs the machine.
+// plan is what to perform: what shares servers and drivers, what has its own, and what needs the machine.
 type plan struct{ gentle, harsh, heavy []*Performance }
 
 func (r *run) plan() plan {
@@ -325,7 +325,7 @@ func (r *run) instead(p *Performance) *Performance {
 
 // usual is the first flavour of an SDK, which can do the most.
 func (r *run) usual(sdk string) engine.Role {
-	i := slices.IndexFunc(r.infos, func(t *pb.Testee) bool { return t.GetSdk() == sdk })
+	i := slices.IndexFunc(r.infos, func(t *pb.Driver) bool { return t.GetSdk() == sdk })
 	return engine.Role{SDK: sdk, Flavor: r.infos[i].GetFlavors()[0]}
 }
 
@@ -336,7 +336,7 @@ func (r *run) stageFor(ctx context.Context, p *Performance) engine.Result {
 	namespace := fmt.Sprintf("%s-%d", r.prefix, r.next)
 	r.mu.Unlock()
 	stage := engine.Stage{Servers: r.stage[p.Nodes], Namespace: namespace, Scale: r.cfg.Scale,
-		Testee: func(_ string, role engine.Role) (*testee.Testee, error) { return r.common(ctx, role) }}
+		Driver: func(_ string, role engine.Role) (*driver.Driver, error) { return r.common(ctx, role) }}
 	if p.c.Own {
 		own, err := servers.Start(ctx, r.cfg.Binary, p.Nodes)
 		if err != nil {
@@ -348,8 +348,8 @@ func (r *run) stageFor(ctx context.Context, p *Performance) engine.Result {
 	if !p.c.Alone {
 		return engine.Perform(ctx, p.c, p.cast, stage)
 	}
-	var alone []*testee.Testee
-	stage.Testee = func(_ string, role engine.Role) (*testee.Testee, error) {
+	var alone []*driver.Driver
+	stage.Driver = func(_ string, role engine.Role) (*driver.Driver, error) {
 		t, err := r.spare(ctx, role.SDK)
 		if err != nil {
 			return nil, err
@@ -365,8 +365,8 @@ func (r *run) stageFor(ctx context.Context, p *Performance) engine.Result {
 	return result
 }
 
-// spare is a testee that no other case has meanwhile: one that another case has left, or a new one.
-func (r *run) spare(ctx context.Context, sdk string) (*testee.Testee, error) {
+// spare is a driver that no other case has meanwhile: one that another case has left, or a new one.
+func (r *run) spare(ctx context.Context, sdk string) (*driver.Driver, error) {
 	r.mu.Lock()
 	if left := r.idle[sdk]; len(left) > 0 {
 		t := left[len(left)-1]
@@ -378,8 +378,8 @@ func (r *run) spare(ctx context.Context, sdk string) (*testee.Testee, error) {
 	return r.start(ctx, sdk)
 }
 
-// spared keeps a testee for the next case, if all went well with it.
-func (r *run) spared(t *testee.Testee, well bool) {
+// spared keeps a driver for the next case, if all went well with it.
+func (r *run) spared(t *driver.Driver, well bool) {
 	if t.Gone() {
 		return
 	}
@@ -392,10 +392,10 @@ func (r *run) spared(t *testee.Testee, well bool) {
 	r.idle[t.Info.GetSdk()] = append(r.idle[t.Info.GetSdk()], t)
 }
 
-// common is the testee that cases share; each flavour of an SDK has one, since a process of Node or Python
+// common is the driver that cases share; each flavour of an SDK has one, since a process of Node or Python
 // does one thing at a time. One that has ended, which the cases then under way have noticed, is replaced for
 // the next ones.
-func (r *run) common(ctx context.Context, role engine.Role) (*testee.Testee, error) {
+func (r *run) common(ctx context.Context, role engine.Role) (*driver.Driver, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if t := r.shared[role]; t != nil && !t.Gone() {
@@ -409,30 +409,30 @@ func (r *run) common(ctx context.Context, role engine.Role) (*testee.Testee, err
 	return t, nil
 }
 
-// exitLimit is how long a testee may take to end: 5 s by the protocol.
+// exitLimit is how long a driver may take to end: 5 s by the protocol.
 func (r *run) exitLimit() time.Duration {
 	return time.Duration(5 * r.cfg.Scale * float64(time.Second))
 }
 
-// closeTestees ends all testees, which has to go well.
-func (r *run) closeTestees() {
-	for _, t := range r.testees() {
+// closeDrivers ends all drivers, which has to go well.
+func (r *run) closeDrivers() {
+	for _, t := range r.drivers() {
 		if err := t.Close(r.exitLimit()); err != nil {
-			r.report.Faults = append(r.report.Faults, fmt.Sprintf("testee of %s: %v", t.Info.GetSdk(), err))
+			r.report.Faults = append(r.report.Faults, fmt.Sprintf("driver of %s: %v", t.Info.GetSdk(), err))
 		}
 	}
 	clear(r.shared)
 	clear(r.idle)
 }
 
-// testees are those that wait for a case.
-func (r *run) testees() []*testee.Testee {
+// drivers are those that wait for a case.
+func (r *run) drivers() []*driver.Driver {
 	return slices.Concat(slices.Collect(maps.Values(r.shared)), slices.Concat(slices.Collect(maps.Values(r.idle))...))
 }
 
 // end stops what still runs.
 func (r *run) end() {
-	for _, t := range r.testees() {
+	for _, t := range r.drivers() {
 		t.Kill()
 	}
 	for _, c := range r.stage {

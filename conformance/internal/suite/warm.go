@@ -7,17 +7,17 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/conformance/internal/driver"
 	"github.com/holdfast-dev/holdfast/conformance/internal/engine"
 	"github.com/holdfast-dev/holdfast/conformance/internal/servers"
-	"github.com/holdfast-dev/holdfast/conformance/internal/testee"
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
 )
 
-// warmNamespace is where testees get warm; no case has it.
+// warmNamespace is where drivers get warm; no case has it.
 const warmNamespace = "conformance-warm"
 
-// warmTestees makes the common testees warm, all at once.
-func (r *run) warmTestees(ctx context.Context) {
+// warmDrivers makes the common drivers warm, all at once.
+func (r *run) warmDrivers(ctx context.Context) {
 	var all sync.WaitGroup
 	for _, info := range r.infos {
 		for _, flavor := range info.GetFlavors() {
@@ -32,16 +32,16 @@ func (r *run) warmTestees(ctx context.Context) {
 	all.Wait()
 }
 
-// How long a testee may take to get warm, and how often it begins anew.
+// How long a driver may take to get warm, and how often it begins anew.
 const (
 	warmLimit = time.Minute
 	warmTries = 5
 )
 
-// warm has a testee take a lock and give it back before a story begins, until it can. A process that has just
+// warm has a driver take a lock and give it back before a story begins, until it can. A process that has just
 // started loads and compiles for seconds at its first calls, and stories of short leases are not about that.
 // Nothing is judged here: what goes wrong for good, goes wrong in the story too.
-func warm(ctx context.Context, t *testee.Testee, flavor string, c *servers.Cluster) {
+func warm(ctx context.Context, t *driver.Driver, flavor string, c *servers.Cluster) {
 	ctx, cancel := context.WithTimeout(ctx, warmLimit)
 	defer cancel()
 	for i := range warmTries {
@@ -52,7 +52,7 @@ func warm(ctx context.Context, t *testee.Testee, flavor string, c *servers.Clust
 }
 
 // tooSlow has a new client take a lock and give it back, and says whether it failed because it took too long.
-func tooSlow(ctx context.Context, t *testee.Testee, flavor string, c *servers.Cluster, client string) bool {
+func tooSlow(ctx context.Context, t *driver.Driver, flavor string, c *servers.Cluster, client string) bool {
 	var urls []string
 	for _, n := range c.Nodes {
 		urls = append(urls, n.URL)

@@ -1,4 +1,4 @@
-// Package wire reads and writes the frames between runner and testee: four bytes of length, the
+// Package wire reads and writes the frames between runner and driver: four bytes of length, the
 // highest first, and a protobuf message.
 package wire
 

@@ -32,7 +32,7 @@ func TestFramesComeBackAsTheyWere(t *testing.T) {
 }
 
 func TestWhatIsNoFrameIsTold(t *testing.T) {
-	if err := Read(strings.NewReader("Starting testee..."), &pb.Command{}); err == nil || !strings.Contains(err.Error(), `"Star"`) {
+	if err := Read(strings.NewReader("Starting driver..."), &pb.Command{}); err == nil || !strings.Contains(err.Error(), `"Star"`) {
 		t.Errorf("a log line: %v", err)
 	}
 	if err := Read(strings.NewReader("\x00\x00\x00\x05abc"), &pb.Command{}); err == nil || !strings.Contains(err.Error(), "too early") {

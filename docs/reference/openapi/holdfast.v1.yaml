@@ -535,7 +535,7 @@ paths:
       tags:
         - LockService
       summary: GetLock
-      description: 'GetLock shows one lock: holders, queue, ghosts.'
+      description: 'GetLock shows one lock: holders, queue, tombstones.'
       operationId: LockService_GetLock
       parameters:
         - name: Connect-Protocol-Version
@@ -1119,7 +1119,7 @@ components:
           type: string
           title: session_id
           format: int64
-          description: Session of the holder or waiter; 0 for a ghost.
+          description: Session of the holder or waiter; 0 for a tombstone.
           pattern: ^[0-9]{1,20}$
         owner:
           type: string
@@ -1129,7 +1129,7 @@ components:
           type: string
           title: grant_id
           format: int64
-          description: Grant of a holder, or the grant that left the ghost; 0 for a waiter.
+          description: Grant of a holder, or the grant that left the tombstone; 0 for a waiter.
           pattern: ^[0-9]{1,20}$
         requestId:
           type: string
@@ -1139,7 +1139,7 @@ components:
           pattern: ^[0-9]{1,20}$
       title: Blocker
       additionalProperties: false
-      description: Blocker is one holder, ghost or earlier waiter that stands in the way of a request.
+      description: Blocker is one holder, tombstone or earlier waiter that stands in the way of a request.
       required: [name, mode, kind]
     holdfast.v1.BlockerKind:
       type: string
@@ -1147,9 +1147,9 @@ components:
       enum:
         - BLOCKER_KIND_UNSPECIFIED
         - BLOCKER_KIND_HOLDER
-        - BLOCKER_KIND_GHOST
+        - BLOCKER_KIND_TOMBSTONE
         - BLOCKER_KIND_WAITER
-      description: BlockerKind tells holders, ghosts and waiters apart.
+      description: BlockerKind tells holders, tombstones and waiters apart.
     holdfast.v1.CancelRequest:
       type: object
       properties:
@@ -1243,7 +1243,7 @@ components:
         abandon:
           type: boolean
           title: abandon
-          description: 'The client gives it up as lost: its grants end uncleanly and leave ghosts if they carry a lock delay.'
+          description: 'The client gives it up as lost: its grants end uncleanly and leave tombstones if they carry a lock delay.'
       title: CloseSessionRequest
       additionalProperties: false
       description: CloseSessionRequest ends a session.
@@ -1817,7 +1817,7 @@ components:
       title: GetLockResponse
       additionalProperties: false
       description: |-
-        GetLockResponse shows the lock. A lock that nobody holds, waits for or left a ghost on is
+        GetLockResponse shows the lock. A lock that nobody holds, waits for or left a tombstone on is
          shown empty.
       required: [lock, stamp, cluster]
     holdfast.v1.GetStatusRequest:
@@ -1902,27 +1902,6 @@ components:
       additionalProperties: false
       description: GetStatusResponse is the cluster as one node sees it.
       required: [nodeId]
-    holdfast.v1.Ghost:
-      type: object
-      properties:
-        grantId:
-          type: string
-          title: grant_id
-          format: int64
-          description: Grant that left it.
-          pattern: ^[0-9]{1,20}$
-        mode:
-          title: mode
-          description: Mode it shuts out others with.
-          $ref: '#/components/schemas/holdfast.v1.Mode'
-        expiresIn:
-          title: expires_in
-          description: Time left.
-          $ref: '#/components/schemas/google.protobuf.Duration'
-      title: Ghost
-      additionalProperties: false
-      description: Ghost shows what an unclean end left on a name.
-      required: [grantId, mode]
     holdfast.v1.Grant:
       type: object
       properties:
@@ -2196,11 +2175,11 @@ components:
           type: integer
           title: waiters_total
           description: How many wait.
-        ghosts:
+        tombstones:
           type: array
           items:
-            $ref: '#/components/schemas/holdfast.v1.Ghost'
-          title: ghosts
+            $ref: '#/components/schemas/holdfast.v1.Tombstone'
+          title: tombstones
           description: What unclean ends left behind.
       title: Lock
       additionalProperties: false
@@ -2748,6 +2727,27 @@ components:
       title: Stamp
       additionalProperties: false
       description: Stamp is the place in the log, and the cluster time, at which a command was applied.
+    holdfast.v1.Tombstone:
+      type: object
+      properties:
+        grantId:
+          type: string
+          title: grant_id
+          format: int64
+          description: Grant that left it.
+          pattern: ^[0-9]{1,20}$
+        mode:
+          title: mode
+          description: Mode it shuts out others with.
+          $ref: '#/components/schemas/holdfast.v1.Mode'
+        expiresIn:
+          title: expires_in
+          description: Time left.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+      title: Tombstone
+      additionalProperties: false
+      description: Tombstone shows what an unclean end left on a name.
+      required: [grantId, mode]
     holdfast.v1.TransferLeadershipRequest:
       type: object
       properties:

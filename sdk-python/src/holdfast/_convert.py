@@ -25,7 +25,7 @@ from ._types import (
     CycleStep,
     DeadlockAction,
     Explanation,
-    GhostInfo,
+    TombstoneInfo,
     GrantInfo,
     HolderInfo,
     LockEvent,
@@ -217,7 +217,7 @@ def lock_in(lock: lock_pb.Lock | None) -> LockInfo:
         tuple(waiter_in(w) for w in lock.waiters),
         lock.waiters_total,
         tuple(
-            GhostInfo(g.grant_id, mode_in(g.mode), seconds_in(g.expires_in)) for g in lock.ghosts
+            TombstoneInfo(g.grant_id, mode_in(g.mode), seconds_in(g.expires_in)) for g in lock.tombstones
         ),
     )
 

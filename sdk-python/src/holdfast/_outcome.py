@@ -211,7 +211,7 @@ def describe(op: Op, e: HoldfastError) -> None:
     b = e.blockers[0]
     e.message = {
         "holder": f"{b.name} is held by session {b.session_id} ({b.mode})",
-        "ghost": f"{b.name} is shut for its lock delay",
+        "tombstone": f"{b.name} is shut for its lock delay",
         "waiter": f"{b.name}: session {b.session_id} waits ahead ({b.mode})",
     }.get(b.kind, f"{op.label} is held")
     if e.blockers_total > 1:

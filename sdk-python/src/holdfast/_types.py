@@ -66,10 +66,10 @@ class Stamp:
 
 @dataclass(frozen=True)
 class Blocker:
-    """One holder, ghost or earlier waiter in the way of a request."""
+    """One holder, tombstone or earlier waiter in the way of a request."""
 
     kind: str
-    """`holder`, `ghost` (left behind by an unclean end) or `waiter` (waits ahead)."""
+    """`holder`, `tombstone` (left behind by an unclean end) or `waiter` (waits ahead)."""
     name: str
     mode: Mode
     session_id: int
@@ -136,7 +136,7 @@ class WaiterInfo:
 
 
 @dataclass(frozen=True)
-class GhostInfo:
+class TombstoneInfo:
     """What an unclean end left on a name."""
 
     grant_id: int
@@ -153,7 +153,7 @@ class LockInfo:
     holders_total: int
     waiters: tuple[WaiterInfo, ...]
     waiters_total: int
-    ghosts: tuple[GhostInfo, ...]
+    tombstones: tuple[TombstoneInfo, ...]
 
 
 @dataclass(frozen=True)

@@ -84,7 +84,7 @@ func (a *app) listLocks(ctx context.Context, request *holdfastv1.ListLocksReques
 func lockRow(l *holdfastv1.Lock) []string {
 	row := []string{l.GetName(), "", fmt.Sprint(l.GetHoldersTotal()), fmt.Sprint(l.GetWaitersTotal()), "", "", ""}
 	if len(l.GetHolders()) == 0 {
-		if len(l.GetGhosts()) > 0 {
+		if len(l.GetTombstones()) > 0 {
 			row[6] = "(lock delay)"
 		}
 		return row
@@ -171,7 +171,7 @@ func printLock(w io.Writer, l *holdfastv1.Lock) error {
 			return err
 		}
 	}
-	for _, g := range l.GetGhosts() {
+	for _, g := range l.GetTombstones() {
 		fmt.Fprintf(w, "\nshut (%s) for %s more: grant %d ended uncleanly with a lock delay\n",
 			modeName(g.GetMode()), durationText(g.GetExpiresIn()), g.GetGrantId())
 	}

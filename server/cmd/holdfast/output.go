@@ -195,7 +195,7 @@ func claimsText(claims []*holdfastv1.Claim) string {
 func blockerText(b *holdfastv1.Blocker) string {
 	what := fmt.Sprintf("%s (%s)", printable(b.GetName()), modeName(b.GetMode()))
 	switch b.GetKind() {
-	case holdfastv1.BlockerKind_BLOCKER_KIND_GHOST:
+	case holdfastv1.BlockerKind_BLOCKER_KIND_TOMBSTONE:
 		return fmt.Sprintf("%s: lock delay left by grant %d", what, b.GetGrantId())
 	case holdfastv1.BlockerKind_BLOCKER_KIND_WAITER:
 		return fmt.Sprintf("%s: %s waits ahead", what, ownerName(b.GetSessionId(), printable(b.GetOwner())))

@@ -93,7 +93,7 @@ func TestAllGrantsAreRestored(t *testing.T) {
 	}
 }
 
-// A table that was restored with nothing but a ghost has a lock, and no memory for holds yet.
+// A table that was restored with nothing but a tombstone has a lock, and no memory for holds yet.
 func TestLockWithoutHoldsIsReadAhead(t *testing.T) {
 	w, shut := opened(aheadLeast), []Claim{{"shut", X}}
 	w.apply([]Command{

@@ -65,12 +65,12 @@ func (t *Table) pass(d *timer) {
 		if g := t.grant(GrantID(d.id.Entry)); !g.isEnding() {
 			t.condemn(g, why, "")
 		}
-	case ghostTimer:
+	case tombstoneTimer:
 		t.deadlines.remove(d)
-		h := t.ghosts[GrantID(d.id.Entry)]
+		h := t.tombstones[GrantID(d.id.Entry)]
 		t.es.touch(h.node())
 		h.passed = true
-		t.putOff(&backlogItem{kind: endGhost, grant: h.grant, h: h})
+		t.putOff(&backlogItem{kind: endTombstone, grant: h.grant, h: h})
 	case waitTimer:
 		r := d.request
 		t.decide(r, WaitLimitReached, NotEnded, "")
@@ -151,7 +151,7 @@ func (t *Table) isVoid(it *backlogItem) bool {
 		return it.r.gone
 	case endGrant:
 		return t.grant(it.grant) == nil
-	case endGhost:
+	case endTombstone:
 		return it.h.gone
 	default:
 		return it.done
@@ -192,9 +192,9 @@ func (t *Table) carryOut(it *backlogItem) *space {
 		sp := g.session().space
 		t.endGrant(g, g.ending, g.detail)
 		return sp
-	case endGhost:
+	case endTombstone:
 		t.budget--
-		t.dropGhost(it.h)
+		t.dropTombstone(it.h)
 		return it.h.space
 	default:
 		sp := t.space(it.namespace)

@@ -238,7 +238,7 @@ func (t *Table) isPutOff(kind backlogKind, id GrantID) bool {
 func (t *Table) checkLocks() error {
 	locks, stances := 0, 0
 	for _, sp := range t.spacesByName() {
-		if c := sp.noCrowd; c.queued != 0 || c.first != nil || c.ghosts != nil || c.isDirty || c.lock != nil || c.parent != nil ||
+		if c := sp.noCrowd; c.queued != 0 || c.first != nil || c.tombstones != nil || c.isDirty || c.lock != nil || c.parent != nil ||
 			c.holds.size != 0 || c.owners != (modeCounts{}) || c.held != (modeCounts{}) || c.waiting != (modeCounts{}) {
 			return fmt.Errorf("the crowd that the locks of %s share is %v", sp.name, *c)
 		}
@@ -254,7 +254,7 @@ func (t *Table) checkLocks() error {
 				return fmt.Errorf("lock %s has another parent", l.name)
 			case !sp.sorted.has(l):
 				return fmt.Errorf("lock %s is not at its spot", l.name)
-			case l.holders() == 0 && l.queued == 0 && l.ghosts == nil:
+			case l.holders() == 0 && l.queued == 0 && l.tombstones == nil:
 				return fmt.Errorf("lock %s is empty and kept", l.name)
 			}
 			n, err := l.check()
@@ -346,7 +346,7 @@ func (l *lock) check() (stances int, err error) {
 		return 0, nil
 	}
 	owners[None], l.owners[None], held[None], l.held[None] = 0, 0, 0, 0
-	if l.holds.size == 0 && l.queued == 0 && l.ghosts == nil {
+	if l.holds.size == 0 && l.queued == 0 && l.tombstones == nil {
 		return 0, fmt.Errorf("a crowd of nobody")
 	}
 	if err := l.checkAlike(); err != nil {

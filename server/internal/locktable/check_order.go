@@ -131,7 +131,7 @@ func (t *Table) checkTimers() error {
 			want++
 		}
 	}
-	for _, h := range t.ghosts {
+	for _, h := range t.tombstones {
 		if !h.passed {
 			want++
 		}

@@ -203,7 +203,7 @@ func (r *request) decode(d *decoder) SessionID {
 	return of
 }
 
-func (h *ghost) decode(d *decoder) {
+func (h *tombstone) decode(d *decoder) {
 	h.grant = GrantID(d.int())
 	h.namespace = d.text()
 	h.claims = d.claims()

@@ -19,7 +19,7 @@ func who(s SessionID, key string) string {
 	return fmt.Sprintf("s%d/%s", s, key)
 }
 
-// String shows the locks as people think of them: who holds, what ghosts shut, who waits.
+// String shows the locks as people think of them: who holds, what tombstones shut, who waits.
 func (t *Table) String() string {
 	var b strings.Builder
 	for _, sp := range t.spacesByName() {
@@ -35,7 +35,7 @@ func (t *Table) String() string {
 
 func (l *lock) print(b *strings.Builder) {
 	fmt.Fprintln(b, l.name)
-	var held, ghosts, queue []string
+	var held, tombstones, queue []string
 	for h := range l.eachHold() {
 		g := l.space.t.grantOf(h)
 		line := fmt.Sprintf("%s %s #%d", who(g.session().id, g.ownerKey()), h.mode, g.id)
@@ -50,10 +50,10 @@ func (l *lock) print(b *strings.Builder) {
 		}
 		held = append(held, line)
 	}
-	for h := range l.eachGhost() {
+	for h := range l.eachTombstone() {
 		for _, c := range h.claims {
 			if c.Name == l.name {
-				ghosts = append(ghosts, fmt.Sprintf("%s #%d", c.Mode, h.grant))
+				tombstones = append(tombstones, fmt.Sprintf("%s #%d", c.Mode, h.grant))
 			}
 		}
 	}
@@ -63,7 +63,7 @@ func (l *lock) print(b *strings.Builder) {
 	for _, row := range []struct {
 		name  string
 		items []string
-	}{{"held", held}, {"ghost", ghosts}, {"queue", queue}} {
+	}{{"held", held}, {"tombstone", tombstones}, {"queue", queue}} {
 		if len(row.items) > 0 {
 			fmt.Fprintf(b, "  %-6s %s\n", row.name, strings.Join(row.items, ", "))
 		}
@@ -86,8 +86,8 @@ func (t *Table) Dump() string {
 			g.id, g.token(), who(g.session().id, g.ownerKey()), g.depth, g.named(nil), g.lease, g.leaseEnd, g.maxHold,
 			g.lockDelay, why)
 	}
-	for _, h := range t.ghostsByGrant() {
-		fmt.Fprintf(&b, "ghost #%d in %s claims=%v until=%d passed=%v\n", h.grant, h.namespace, h.claims,
+	for _, h := range t.tombstonesByGrant() {
+		fmt.Fprintf(&b, "tombstone #%d in %s claims=%v until=%d passed=%v\n", h.grant, h.namespace, h.claims,
 			h.until, h.passed)
 	}
 	for _, sp := range t.spacesByName() {
@@ -172,9 +172,9 @@ func (t *Table) grantsByID() []*grant {
 	return all
 }
 
-func (t *Table) ghostsByGrant() []*ghost {
-	all := make([]*ghost, 0, len(t.ghosts))
-	for _, h := range t.ghosts {
+func (t *Table) tombstonesByGrant() []*tombstone {
+	all := make([]*tombstone, 0, len(t.tombstones))
+	for _, h := range t.tombstones {
 		all = append(all, h)
 	}
 	sort.Slice(all, func(i, j int) bool { return all[i].grant < all[j].grant })

@@ -18,7 +18,7 @@ const (
 	recordAnswer
 	recordGrant
 	recordRequest
-	recordGhost
+	recordTombstone
 	recordNonce
 	recordBacklog
 	recordReport
@@ -218,9 +218,9 @@ func (r *request) encode(to []byte) []byte {
 	return e
 }
 
-func (h *ghost) encode(to []byte) []byte {
+func (h *tombstone) encode(to []byte) []byte {
 	e := encoder(to)
-	e.kind(recordGhost)
+	e.kind(recordTombstone)
 	e.int(int64(h.grant))
 	e.text(h.namespace)
 	e.claims(h.claims)

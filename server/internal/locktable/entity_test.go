@@ -18,7 +18,7 @@ var derived = map[string][]string{
 	"grant":       {"owner", "holds", "refs", "links"},
 	"grantTerms":  {"convert", "timers"},
 	"request":     {"space", "owner", "grant", "places", "order", "label", "mine", "timer"},
-	"ghost":       {"space", "timer", "item"},
+	"tombstone":   {"space", "timer", "item"},
 	"nonce":       {},
 	"report":      {},
 	"backlogItem": {"s", "r", "h"},
@@ -29,7 +29,7 @@ func TestHashCoversEveryField(t *testing.T) {
 	for _, e := range []entity{
 		&globals{}, &session{}, &answer{session: &session{}, more: &answerDetails{}},
 		&grant{id: 100, grantTerms: &grantTerms{of: &session{}}}, &request{session: &session{}},
-		&ghost{}, &nonce{}, &report{}, &backlogItem{},
+		&tombstone{}, &nonce{}, &report{}, &backlogItem{},
 	} {
 		v := reflect.ValueOf(e).Elem()
 		name := v.Type().Name()

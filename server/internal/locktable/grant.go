@@ -296,10 +296,10 @@ func (g *grant) tell(detail string) {
 	}
 }
 
-// unclean tells which ends leave a ghost (HF-4.11).
+// unclean tells which ends leave a tombstone (HF-4.11).
 func (why EndReason) unclean() bool { return why != Released && why != Closed }
 
-// endGrant carries out the end of a grant: what it held is free, unless it leaves a ghost.
+// endGrant carries out the end of a grant: what it held is free, unless it leaves a tombstone.
 func (t *Table) endGrant(g *grant, why EndReason, detail string) {
 	t.endShown(g, t.info(g), why, detail)
 }
@@ -324,7 +324,7 @@ func (t *Table) endShown(g *grant, info GrantInfo, why EndReason, detail string)
 	t.live--
 	s.grants.remove(&g.links, t.grantLinks(g.links.prev), t.grantLinks(g.links.next))
 	if g.lockDelay > 0 && why.unclean() {
-		t.leaveGhost(g)
+		t.leaveTombstone(g)
 	}
 	key := t.showKey(g)
 	t.dropHolds(g)

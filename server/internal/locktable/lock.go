@@ -92,7 +92,7 @@ func (l *lock) tidy() {
 	if l.crowd == nil { // it is forgotten already
 		return
 	}
-	if l.holds.size > 1 || l.queued > 0 || l.ghosts != nil {
+	if l.holds.size > 1 || l.queued > 0 || l.tombstones != nil {
 		return
 	}
 	if l.crowded() {
@@ -262,7 +262,7 @@ func (sp *space) touch(o *owner) {
 	}
 }
 
-// isShut tells whether other owners or ghosts keep an owner from a mode here (HF-4.3 a, c).
+// isShut tells whether other owners or tombstones keep an owner from a mode here (HF-4.3 a, c).
 func (l *lock) isShut(o *owner, mode Mode) bool {
 	if l.shut.against(mode) > 0 {
 		return true

@@ -83,17 +83,17 @@ func records(from io.Reader) iter.Seq2[string, error] {
 
 // loader collects entities, then links them.
 type loader struct {
-	t        *Table
-	globals  bool
-	sessions []*session
-	answers  map[SessionID][]answerRef
-	grants   slab[uint32, string] // their records: each is made when its turn comes
-	requests []*request
-	ghosts   []*ghost
-	nonces   []*nonce
-	backlog  []*backlogItem
-	reports  []*report
-	of       map[*request]SessionID
+	t          *Table
+	globals    bool
+	sessions   []*session
+	answers    map[SessionID][]answerRef
+	grants     slab[uint32, string] // their records: each is made when its turn comes
+	requests   []*request
+	tombstones []*tombstone
+	nonces     []*nonce
+	backlog    []*backlogItem
+	reports    []*report
+	of         map[*request]SessionID
 }
 
 func (l *loader) load(record string) error {
@@ -120,10 +120,10 @@ func (l *loader) load(record string) error {
 		r := &request{}
 		l.of[r] = r.decode(d)
 		l.requests = append(l.requests, r)
-	case recordGhost:
-		h := &ghost{}
+	case recordTombstone:
+		h := &tombstone{}
 		h.decode(d)
-		l.ghosts = append(l.ghosts, h)
+		l.tombstones = append(l.tombstones, h)
 	case recordNonce:
 		n := &nonce{}
 		n.decode(d)
@@ -204,8 +204,8 @@ func (l *loader) build() error {
 	if err := l.buildRequests(); err != nil {
 		return err
 	}
-	for _, h := range l.ghosts {
-		t.attachGhost(h)
+	for _, h := range l.tombstones {
+		t.attachTombstone(h)
 		t.es.add(h)
 	}
 	t.sortLocks() // all are there
@@ -415,7 +415,7 @@ func (l *loader) buildBacklog() error {
 	}
 	sort.Slice(l.backlog, func(i, j int) bool { return l.backlog[i].seq < l.backlog[j].seq })
 	for _, it := range l.backlog {
-		it.s, it.r, it.h = t.sessions[it.session], waits[it.wait], t.ghosts[it.grant]
+		it.s, it.r, it.h = t.sessions[it.session], waits[it.wait], t.tombstones[it.grant]
 		switch {
 		case it.kind == endSession && it.s == nil && it.announced:
 			it.s = &session{}
@@ -427,8 +427,8 @@ func (l *loader) buildBacklog() error {
 			t.space(it.namespace).owed = it
 		case it.kind == endWait && it.r == nil:
 			it.r = &request{entityNode: entityNode{gone: true}}
-		case it.kind == endGhost && it.h == nil:
-			it.h = &ghost{entityNode: entityNode{gone: true}}
+		case it.kind == endTombstone && it.h == nil:
+			it.h = &tombstone{entityNode: entityNode{gone: true}}
 		}
 		t.backlog.items = append(t.backlog.items, it)
 		t.es.add(it)

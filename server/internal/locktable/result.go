@@ -85,7 +85,7 @@ type Result struct {
 	Detail string    // an operator's reason
 
 	Position      int       // Queued
-	Blockers      []Blocker // Queued, Held: the first 16, holders and ghosts first
+	Blockers      []Blocker // Queued, Held: the first 16, holders and tombstones first
 	BlockersTotal int
 	Cycle         []CycleStep // DeadlockVictim
 
@@ -99,18 +99,18 @@ type BlockerKind uint8
 
 const (
 	Holder BlockerKind = iota
-	GhostLeft
+	TombstoneLeft
 	WaiterAhead
 )
 
-// Blocker is one holder, ghost or waiter in the way of a request.
+// Blocker is one holder, tombstone or waiter in the way of a request.
 type Blocker struct {
 	Kind    BlockerKind
 	Name    string
 	Mode    Mode
-	Session SessionID // 0 for a ghost
+	Session SessionID // 0 for a tombstone
 	Owner   string
-	Grant   GrantID // holder or ghost
+	Grant   GrantID // holder or tombstone
 	Request uint64  // waiter
 	Arrival Index   // waiter
 }

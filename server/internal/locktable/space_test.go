@@ -19,7 +19,7 @@ func TestNamespacesAreForgotten(t *testing.T) {
 			Claims: []Claim{{"a/b", X}}, LockDelay: 60_000,
 		})
 	}
-	now += 100_000 // the sessions have ended, and left ghosts
+	now += 100_000 // the sessions have ended, and left tombstones
 	apply(&Bootstrap{})
 	if got := len(table.spaces); got != 100 {
 		t.Fatalf("%d namespaces, want those of the sessions that are remembered", got)

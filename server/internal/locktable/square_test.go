@@ -193,7 +193,7 @@ func BenchmarkSquares(b *testing.B) {
 			}
 		}
 	})
-	b.Run("ghosts below one name", timed(func(b *testing.B) func() {
+	b.Run("tombstones below one name", timed(func(b *testing.B) func() {
 		w := opened(100)
 		for i := range 100_000 {
 			row := w.wants(SessionID(1+i%100), "", "table/"+strconv.Itoa(i))
@@ -201,7 +201,7 @@ func BenchmarkSquares(b *testing.B) {
 			w.do(b, row, Granted)
 		}
 		return func() {
-			for w.index += uint64(day); w.live > 0 || len(w.ghosts) > 0; {
+			for w.index += uint64(day); w.live > 0 || len(w.tombstones) > 0; {
 				w.apply(nil)
 			}
 		}

@@ -199,8 +199,8 @@ type request struct {
 // inOrder tells whether the request still stands in the order.
 func (r *request) inOrder() bool { return r.decided == OutcomeNone }
 
-// ghost is what an unclean end leaves for the lock delay (HF-4.11).
-type ghost struct {
+// tombstone is what an unclean end leaves for the lock delay (HF-4.11).
+type tombstone struct {
 	entityNode
 	grant     GrantID
 	namespace string
@@ -236,14 +236,14 @@ type backlogItem struct {
 	kind      backlogKind
 	session   SessionID // endSession
 	wait      Index     // endWait
-	grant     GrantID   // endGrant, endGhost
+	grant     GrantID   // endGrant, endTombstone
 	namespace string    // owedGrants
 	announced bool      // endSession: its event is out
 	done      bool      // owedGrants: they have been made
 
-	s *session // derived
-	r *request // derived
-	h *ghost   // derived
+	s *session   // derived
+	r *request   // derived
+	h *tombstone // derived
 }
 
 type backlogKind uint8
@@ -252,7 +252,7 @@ const (
 	endSession backlogKind = iota + 1 // the session's event, then its waits, then its grants
 	endWait
 	endGrant
-	endGhost
+	endTombstone
 	owedGrants
 )
 
@@ -367,14 +367,14 @@ type lock struct {
 // crowd is what a lock has beyond a single hold. The locks of a space that have none share one that says only
 // where they are: see gather.
 type crowd struct {
-	space  *space
-	lock   *lock          // nil: it is the shared one, or has scattered
-	holds  chain[holdRef] // by grant id
-	parent *lock          // once it was looked for; it lasts as long, since all that stands here has a claim there
-	owners modeCounts     // owners by the mode in which they exclude others
-	held   modeCounts     // grants by their mode here
-	ghosts *ghostsByGrant // nil if there is none
-	shut   modeCounts     // ghosts by their mode here
+	space      *space
+	lock       *lock              // nil: it is the shared one, or has scattered
+	holds      chain[holdRef]     // by grant id
+	parent     *lock              // once it was looked for; it lasts as long, since all that stands here has a claim there
+	owners     modeCounts         // owners by the mode in which they exclude others
+	held       modeCounts         // grants by their mode here
+	tombstones *tombstonesByGrant // nil if there is none
+	shut       modeCounts         // tombstones by their mode here
 
 	first, last *place
 	firstOf     [modeCount]*place // by mode: nobody needs to pass ten thousand others to find who is in the way

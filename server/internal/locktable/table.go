@@ -31,7 +31,7 @@ type Table struct {
 
 	sessions   map[SessionID]*session // ended ones too, while they are remembered
 	nonces     map[nonceKey]*nonce
-	ghosts     map[GrantID]*ghost
+	tombstones map[GrantID]*tombstone
 	spaces     map[string]*space
 	spacesMade uint64
 	restoring  bool // the locks of a snapshot are being made, and will be sorted together
@@ -93,7 +93,7 @@ func newTable(tuning Tuning) *Table {
 		tuning:     tuning,
 		sessions:   map[SessionID]*session{},
 		nonces:     map[nonceKey]*nonce{},
-		ghosts:     map[GrantID]*ghost{},
+		tombstones: map[GrantID]*tombstone{},
 		spaces:     map[string]*space{},
 		principals: map[string]uint32{},
 	}

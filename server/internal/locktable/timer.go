@@ -18,7 +18,7 @@ const (
 	sessionTimer timerKind = iota
 	leaseTimer
 	maxHoldTimer
-	ghostTimer
+	tombstoneTimer
 	waitTimer
 )
 

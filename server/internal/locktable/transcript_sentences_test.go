@@ -141,8 +141,8 @@ func blockers(before string, r locktable.Result) string {
 		switch b.Kind {
 		case locktable.Holder:
 			s = fmt.Sprintf("%s (%s %s #%s)", owner(b.Session, b.Owner), b.Name, b.Mode, token(int64(b.Grant)))
-		case locktable.GhostLeft:
-			s = fmt.Sprintf("ghost (%s %s #%s)", b.Name, b.Mode, token(int64(b.Grant)))
+		case locktable.TombstoneLeft:
+			s = fmt.Sprintf("tombstone (%s %s #%s)", b.Name, b.Mode, token(int64(b.Grant)))
 		case locktable.WaiterAhead:
 			s = fmt.Sprintf("%s (%s %s waiting)", request(b.Session, b.Owner, b.Request), b.Name, b.Mode)
 		}

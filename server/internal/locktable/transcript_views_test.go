@@ -18,8 +18,8 @@ func (s *script) view(w *words) (out []string, ok bool) {
 		ns, after := w.text("ns", locktable.DefaultNamespace), w.text("after", "")
 		locks, more := t.Locks(ns, w.next(), after, int(w.number("limit", 1000)))
 		for _, l := range locks {
-			out = append(out, fmt.Sprintf("%s: %d held, %d waiting, %d ghosts",
-				l.Name, l.HoldersTotal, l.WaitersTotal, len(l.Ghosts)))
+			out = append(out, fmt.Sprintf("%s: %d held, %d waiting, %d tombstones",
+				l.Name, l.HoldersTotal, l.WaitersTotal, len(l.Tombstones)))
 		}
 		out = andMore(out, more)
 	case "sessions":
@@ -67,8 +67,8 @@ func lockWords(l locktable.LockView) (out []string) {
 		line += deadlineWords(h.Grant) + flagWord(h.Implied, "implied") + flagWord(h.Ending, "ending")
 		out = append(out, line+metaWord("meta", h.Metadata)+metaWord("session-meta", h.SessionMetadata))
 	}
-	for _, g := range l.Ghosts {
-		out = append(out, fmt.Sprintf("ghost of #%s %s until %s", token(int64(g.Grant)), g.Mode, span(g.Until)))
+	for _, g := range l.Tombstones {
+		out = append(out, fmt.Sprintf("tombstone of #%s %s until %s", token(int64(g.Grant)), g.Mode, span(g.Until)))
 	}
 	for _, v := range l.Waiters {
 		out = append(out, waiterWords(v))

@@ -9,7 +9,7 @@ import (
 // Views for those who look (HF-9.1, HF-9.2). They change nothing, but the log waits while they are taken.
 
 const (
-	// shownMax is how many holders, waiters or ghosts of one lock a view lists.
+	// shownMax is how many holders, waiters or tombstones of one lock a view lists.
 	shownMax = 1000
 	// pageEntriesMax is after how many of these, each counted once for every claim, a page of locks ends early.
 	pageEntriesMax = 5_000
@@ -73,12 +73,12 @@ type LockView struct {
 	HoldersTotal int
 	Waiters      []WaiterView // in order, the first 1,000
 	WaitersTotal int
-	Ghosts       []GhostView // by the grant that left them, the first 1,000
+	Tombstones   []TombstoneView // by the grant that left them, the first 1,000
 }
 
 // entries counts what is shown, for pageEntriesMax.
 func (v *LockView) entries() int {
-	n := len(v.Ghosts)
+	n := len(v.Tombstones)
 	for i := range v.Holders {
 		n += len(v.Holders[i].Grant.Claims)
 	}
@@ -118,8 +118,8 @@ type WaiterView struct {
 	Converts  GrantID
 }
 
-// GhostView shows a ghost on one name.
-type GhostView struct {
+// TombstoneView shows a tombstone on one name.
+type TombstoneView struct {
 	Grant GrantID
 	Mode  Mode
 	Until Millis
@@ -182,13 +182,13 @@ func (l *lock) view() LockView {
 			SessionMetadata: s.metadata,
 		})
 	}
-	for h := range l.eachGhost() {
-		if len(v.Ghosts) == shownMax {
+	for h := range l.eachTombstone() {
+		if len(v.Tombstones) == shownMax {
 			break
 		}
 		for _, c := range h.claims {
 			if c.Name == l.name {
-				v.Ghosts = append(v.Ghosts, GhostView{Grant: h.grant, Mode: c.Mode, Until: h.until})
+				v.Tombstones = append(v.Tombstones, TombstoneView{Grant: h.grant, Mode: c.Mode, Until: h.until})
 			}
 		}
 	}
@@ -406,7 +406,7 @@ func (t *Table) step(b Blocker, distance int) (WaitStep, *owner) {
 	step := WaitStep{Distance: distance, Blocker: b}
 	s := t.sessions[b.Session]
 	if s == nil {
-		if h := t.ghosts[b.Grant]; h != nil {
+		if h := t.tombstones[b.Grant]; h != nil {
 			step.Since = h.until
 		}
 		return step, nil

@@ -127,7 +127,7 @@ func (t *Table) standing(r *request) ([]Claim, []*lock) {
 const blockersShown = 16
 
 // inTheWay gives a request's position and those in its way (HF-4.2): holders by name and grant,
-// ghosts likewise, waiters by name and place.
+// tombstones likewise, waiters by name and place.
 func (r *request) inTheWay() (position int, shown []Blocker, total int) {
 	shown = make([]Blocker, 0, min(r.blockersMost(), blockersShown))
 	for i := range r.places {
@@ -151,8 +151,8 @@ func (r *request) inTheWay() (position int, shown []Blocker, total int) {
 		if p.satisfied {
 			continue
 		}
-		ghosts := p.lock.ghostsAgainst(p.mode)
-		shown = append(shown, ghosts[:min(len(ghosts), blockersShown-len(shown))]...)
+		tombstones := p.lock.tombstonesAgainst(p.mode)
+		shown = append(shown, tombstones[:min(len(tombstones), blockersShown-len(shown))]...)
 		total += int(p.lock.shut.against(p.mode))
 	}
 	most := 0
@@ -211,18 +211,18 @@ func (p *place) blocker() Blocker {
 	}
 }
 
-// ghostsAgainst lists the first ghosts that are not compatible with mode, by the grant that left them.
-func (l *lock) ghostsAgainst(mode Mode) []Blocker {
+// tombstonesAgainst lists the first tombstones that are not compatible with mode, by the grant that left them.
+func (l *lock) tombstonesAgainst(mode Mode) []Blocker {
 	if l.shut.against(mode) == 0 {
 		return nil
 	}
 	var all []Blocker
-	for h := range l.eachGhost() {
+	for h := range l.eachTombstone() {
 		if len(all) == blockersShown {
 			break
 		}
 		if at, _ := search(h.claims, l.name); !compatible[mode][h.claims[at].Mode] {
-			all = append(all, Blocker{Kind: GhostLeft, Name: l.name, Mode: h.claims[at].Mode, Grant: h.grant})
+			all = append(all, Blocker{Kind: TombstoneLeft, Name: l.name, Mode: h.claims[at].Mode, Grant: h.grant})
 		}
 	}
 	return all

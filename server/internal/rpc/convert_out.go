@@ -46,9 +46,9 @@ var (
 		locktable.Restored:          v1.EndReason_END_REASON_RESTORED,
 	}
 	blockerKinds = [...]v1.BlockerKind{
-		locktable.Holder:      v1.BlockerKind_BLOCKER_KIND_HOLDER,
-		locktable.GhostLeft:   v1.BlockerKind_BLOCKER_KIND_GHOST,
-		locktable.WaiterAhead: v1.BlockerKind_BLOCKER_KIND_WAITER,
+		locktable.Holder:        v1.BlockerKind_BLOCKER_KIND_HOLDER,
+		locktable.TombstoneLeft: v1.BlockerKind_BLOCKER_KIND_TOMBSTONE,
+		locktable.WaiterAhead:   v1.BlockerKind_BLOCKER_KIND_WAITER,
 	}
 )
 

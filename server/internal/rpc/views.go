@@ -118,8 +118,8 @@ func lockShown(l *locktable.LockView, now locktable.Millis) *v1.Lock {
 	for i := range l.Waiters {
 		out.Waiters = append(out.Waiters, waiterShown(&l.Waiters[i], now))
 	}
-	for _, g := range l.Ghosts {
-		out.Ghosts = append(out.Ghosts, &v1.Ghost{
+	for _, g := range l.Tombstones {
+		out.Tombstones = append(out.Tombstones, &v1.Tombstone{
 			GrantId: int64(g.Grant), Mode: modes[g.Mode], ExpiresIn: duration(max(g.Until-now, 0)),
 		})
 	}
@@ -196,7 +196,7 @@ func stepShown(step *locktable.WaitStep, now locktable.Millis) *v1.WaitStep {
 		Blocker:         blocker(step.Blocker),
 		SessionMetadata: step.SessionMetadata,
 	}
-	if step.Blocker.Kind == locktable.GhostLeft {
+	if step.Blocker.Kind == locktable.TombstoneLeft {
 		return out // it was left by somebody who has gone, and has no age of its own
 	}
 	out.Age = duration(now - step.Since)

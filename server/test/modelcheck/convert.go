@@ -115,7 +115,7 @@ var (
 		locktable.RevokedByOperator: "REVOKED", locktable.VictimReleased: "DEADLOCK_VICTIM",
 		locktable.Restored: "RESTORED",
 	}
-	blockerKinds = [...]string{locktable.Holder: "holder", locktable.GhostLeft: "ghost",
+	blockerKinds = [...]string{locktable.Holder: "holder", locktable.TombstoneLeft: "tombstone",
 		locktable.WaiterAhead: "waiter"}
 	eventKinds = [...]string{
 		locktable.EventQueued: "queued", locktable.EventOutcome: "outcome",

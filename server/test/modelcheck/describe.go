@@ -43,8 +43,8 @@ func describe(m *model.Table) string {
 			g.ID, g.Token, who(g.Owner), g.Depth, spelled(g.Named), g.Lease, g.LeaseAt, g.MaxAt, g.Delay,
 			code(reasons[:], g.Ending))
 	}
-	for _, g := range m.Ghosts {
-		fmt.Fprintf(&b, "ghost #%d in %s claims=%v until=%d passed=%v\n", g.ID, g.Namespace, spelled(g.Claims),
+	for _, g := range m.Tombstones {
+		fmt.Fprintf(&b, "tombstone #%d in %s claims=%v until=%d passed=%v\n", g.ID, g.Namespace, spelled(g.Claims),
 			g.Until, m.T >= g.Until)
 	}
 	spaces := slices.Clone(m.Order)

@@ -97,9 +97,9 @@ func TestSnapshotWithTwoDecidedConversions(t *testing.T) {
 		at(17, 110), at(18, 110), at(19, 110), at(20, 110), at(21, 110), at(22, 110))
 }
 
-// HF-4.11: the ghosts of a name were listed in the order in which they came about, which a restored
+// HF-4.11: the tombstones of a name were listed in the order in which they came about, which a restored
 // table does not know.
-func TestGhostsAreListedByGrant(t *testing.T) {
+func TestTombstonesAreListedByGrant(t *testing.T) {
 	left := func(key string) *locktable.Acquire {
 		a := wants(1, key, 0, claim("n", locktable.S))
 		a.LockDelay = 50_000

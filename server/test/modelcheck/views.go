@@ -63,7 +63,7 @@ func locks(m *model.Table, namespace string) (names []string) {
 	for _, r := range m.Order {
 		add(r.Session.Namespace, r.Claims)
 	}
-	for _, g := range m.Ghosts {
+	for _, g := range m.Tombstones {
 		add(g.Namespace, g.Claims)
 	}
 	slices.Sort(names)
@@ -81,11 +81,11 @@ func modeOn(claims []model.Claim, name string) locktable.Mode {
 
 // How both sides tell of a lock and a session.
 const (
-	heldForm    = "held #%d %s %s implied=%v ending=%v since=%d %q of session %q\n"
-	waitsForm   = "waits %s %s id=%d %s position=%d prio=%d since=%d until=%d %q converts=%d claims=%v\n"
-	ghostForm   = "ghost #%d %s until=%d\n"
-	totalsForm  = "%d hold, %d wait\n"
-	sessionForm = "s%d %s %q ttl=%d deadline=%d since=%d implicit=%v grants=%d waiting=%d\n"
+	heldForm      = "held #%d %s %s implied=%v ending=%v since=%d %q of session %q\n"
+	waitsForm     = "waits %s %s id=%d %s position=%d prio=%d since=%d until=%d %q converts=%d claims=%v\n"
+	tombstoneForm = "tombstone #%d %s until=%d\n"
+	totalsForm    = "%d hold, %d wait\n"
+	sessionForm   = "s%d %s %q ttl=%d deadline=%d since=%d implicit=%v grants=%d waiting=%d\n"
 )
 
 func lockInModel(m *model.Table, namespace, name string) string {
@@ -106,9 +106,9 @@ func lockInModel(m *model.Table, namespace, name string) string {
 				r.Command.Priority, r.LimitAt-r.Command.Wait, r.LimitAt, r.Command.Metadata, converts, named)
 		}
 	}
-	for _, g := range m.Ghosts {
+	for _, g := range m.Tombstones {
 		if mode := modeOn(g.Claims, name); g.Namespace == namespace && mode != locktable.None {
-			fmt.Fprintf(&b, ghostForm, g.ID, mode, g.Until)
+			fmt.Fprintf(&b, tombstoneForm, g.ID, mode, g.Until)
 		}
 	}
 	fmt.Fprintf(&b, totalsForm, holders, waiters)
@@ -126,8 +126,8 @@ func lockInTable(t *locktable.Table, namespace, name string) string {
 		fmt.Fprintf(&b, waitsForm, w.Arrival, ownerOf(w.Session, w.Owner), w.Request, w.Mode, w.Position,
 			w.Priority, w.ArrivedAt, w.Until, w.Metadata, w.Converts, w.Claims)
 	}
-	for _, g := range v.Ghosts {
-		fmt.Fprintf(&b, ghostForm, g.Grant, g.Mode, g.Until)
+	for _, g := range v.Tombstones {
+		fmt.Fprintf(&b, tombstoneForm, g.Grant, g.Mode, g.Until)
 	}
 	fmt.Fprintf(&b, totalsForm, v.HoldersTotal, v.WaitersTotal)
 	return b.String()
@@ -201,7 +201,7 @@ func deadlineInModel(m *model.Table) model.Millis {
 			add(g.MaxAt)
 		}
 	}
-	for _, g := range m.Ghosts {
+	for _, g := range m.Tombstones {
 		if g.Until > m.T {
 			add(g.Until)
 		}

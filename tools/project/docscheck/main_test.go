@@ -12,16 +12,16 @@ func TestFaultsOfPages(t *testing.T) {
 		return &fstest.MapFile{Data: []byte(strings.Join(lines, "\n") + "\n")}
 	}
 	root := fstest.MapFS{
-		"Makefile":            file("test: lint", "\tgo test"),
-		"docs/reference/semantics.md":   file("## 1 Names", "- 1.1 A name."),
-		"examples/go/main.go": file("func main() {", "\tone()", "", "\t\ttwo()", "}"),
-		"docs/good.md":        file("# One, two `x`", "[a](SEMANTICS.md) [b](#one-two-x) HF-1.1 `make test`"),
-		"docs/link.md":        file("[a](gone.md)", "[b](good.md#two)", "[c](https://example.org/x)"),
-		"docs/target.md":      file("`make gone`", "do not make haste"),
-		"docs/snippet.md":     file("<!-- from examples/go/main.go -->", "```go", "one()", "two()", "```"),
-		"docs/old.md":         file("<!-- from examples/go/main.go -->", "```go", "one()", "three()", "```"),
-		"server/x.go":         file("// HF-1.2 and HF-1"),
-		"README.md":           file(slices.Repeat([]string{"x"}, 151)...),
+		"Makefile":                    file("test: lint", "\tgo test"),
+		"docs/reference/semantics.md": file("## 1 Names", "- 1.1 A name."),
+		"examples/go/main.go":         file("func main() {", "\tone()", "", "\t\ttwo()", "}"),
+		"docs/good.md":                file("# One, two `x`", "[a](SEMANTICS.md) [b](#one-two-x) HF-1.1 `make test`"),
+		"docs/link.md":                file("[a](gone.md)", "[b](good.md#two)", "[c](https://example.org/x)"),
+		"docs/target.md":              file("`make gone`", "do not make haste"),
+		"docs/snippet.md":             file("<!-- from examples/go/main.go -->", "```go", "one()", "two()", "```"),
+		"docs/old.md":                 file("<!-- from examples/go/main.go -->", "```go", "one()", "three()", "```"),
+		"server/x.go":                 file("// HF-1.2 and HF-1"),
+		"README.md":                   file(slices.Repeat([]string{"x"}, 151)...),
 	}
 	got, err := check(root, []string{
 		"docs/good.md", "docs/link.md", "docs/target.md", "docs/snippet.md", "docs/old.md", "server/x.go", "README.md",

@@ -1756,7 +1756,7 @@ func (x *GetLockRequest) GetStale() bool {
 	return false
 }
 
-// GetLockResponse shows the lock. A lock that nobody holds, waits for or left a ghost on is
+// GetLockResponse shows the lock. A lock that nobody holds, waits for or left a tombstone on is
 // shown empty.
 type GetLockResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1990,7 +1990,7 @@ type Lock struct {
 	// How many wait.
 	WaitersTotal uint32 `protobuf:"varint,5,opt,name=waiters_total,json=waitersTotal,proto3" json:"waiters_total,omitempty"`
 	// What unclean ends left behind.
-	Ghosts        []*Ghost `protobuf:"bytes,6,rep,name=ghosts,proto3" json:"ghosts,omitempty"`
+	Tombstones    []*Tombstone `protobuf:"bytes,6,rep,name=tombstones,proto3" json:"tombstones,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2060,9 +2060,9 @@ func (x *Lock) GetWaitersTotal() uint32 {
 	return 0
 }
 
-func (x *Lock) GetGhosts() []*Ghost {
+func (x *Lock) GetTombstones() []*Tombstone {
 	if x != nil {
-		return x.Ghosts
+		return x.Tombstones
 	}
 	return nil
 }
@@ -2321,8 +2321,8 @@ func (x *Waiter) GetConverts() int64 {
 	return 0
 }
 
-// Ghost shows what an unclean end left on a name.
-type Ghost struct {
+// Tombstone shows what an unclean end left on a name.
+type Tombstone struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Grant that left it.
 	GrantId int64 `protobuf:"varint,1,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
@@ -2334,20 +2334,20 @@ type Ghost struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Ghost) Reset() {
-	*x = Ghost{}
+func (x *Tombstone) Reset() {
+	*x = Tombstone{}
 	mi := &file_holdfast_v1_lock_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Ghost) String() string {
+func (x *Tombstone) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Ghost) ProtoMessage() {}
+func (*Tombstone) ProtoMessage() {}
 
-func (x *Ghost) ProtoReflect() protoreflect.Message {
+func (x *Tombstone) ProtoReflect() protoreflect.Message {
 	mi := &file_holdfast_v1_lock_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -2359,26 +2359,26 @@ func (x *Ghost) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use Ghost.ProtoReflect.Descriptor instead.
-func (*Ghost) Descriptor() ([]byte, []int) {
+// Deprecated: Use Tombstone.ProtoReflect.Descriptor instead.
+func (*Tombstone) Descriptor() ([]byte, []int) {
 	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{22}
 }
 
-func (x *Ghost) GetGrantId() int64 {
+func (x *Tombstone) GetGrantId() int64 {
 	if x != nil {
 		return x.GrantId
 	}
 	return 0
 }
 
-func (x *Ghost) GetMode() Mode {
+func (x *Tombstone) GetMode() Mode {
 	if x != nil {
 		return x.Mode
 	}
 	return Mode_MODE_UNSPECIFIED
 }
 
-func (x *Ghost) GetExpiresIn() *durationpb.Duration {
+func (x *Tombstone) GetExpiresIn() *durationpb.Duration {
 	if x != nil {
 		return x.ExpiresIn
 	}
@@ -3048,14 +3048,16 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\x05locks\x18\x01 \x03(\v2\x11.holdfast.v1.LockR\x05locks\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12(\n" +
 	"\x05stamp\x18\x03 \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x121\n" +
-	"\acluster\x18\x04 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xee\x01\n" +
+	"\acluster\x18\x04 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xfa\x01\n" +
 	"\x04Lock\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12-\n" +
 	"\aholders\x18\x02 \x03(\v2\x13.holdfast.v1.HolderR\aholders\x12#\n" +
 	"\rholders_total\x18\x03 \x01(\rR\fholdersTotal\x12-\n" +
 	"\awaiters\x18\x04 \x03(\v2\x13.holdfast.v1.WaiterR\awaiters\x12#\n" +
-	"\rwaiters_total\x18\x05 \x01(\rR\fwaitersTotal\x12*\n" +
-	"\x06ghosts\x18\x06 \x03(\v2\x12.holdfast.v1.GhostR\x06ghosts\"\xc6\x02\n" +
+	"\rwaiters_total\x18\x05 \x01(\rR\fwaitersTotal\x126\n" +
+	"\n" +
+	"tombstones\x18\x06 \x03(\v2\x16.holdfast.v1.TombstoneR\n" +
+	"tombstones\"\xc6\x02\n" +
 	"\x06Holder\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n" +
@@ -3081,8 +3083,8 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\twait_left\x18\t \x01(\v2\x19.google.protobuf.DurationR\bwaitLeft\x12\x1a\n" +
 	"\bmetadata\x18\n" +
 	" \x01(\tR\bmetadata\x12\x1a\n" +
-	"\bconverts\x18\v \x01(\x03R\bconverts\"\x83\x01\n" +
-	"\x05Ghost\x12\x19\n" +
+	"\bconverts\x18\v \x01(\x03R\bconverts\"\x87\x01\n" +
+	"\tTombstone\x12\x19\n" +
 	"\bgrant_id\x18\x01 \x01(\x03R\agrantId\x12%\n" +
 	"\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x128\n" +
 	"\n" +
@@ -3193,7 +3195,7 @@ var file_holdfast_v1_lock_proto_goTypes = []any{
 	(*Lock)(nil),                // 20: holdfast.v1.Lock
 	(*Holder)(nil),              // 21: holdfast.v1.Holder
 	(*Waiter)(nil),              // 22: holdfast.v1.Waiter
-	(*Ghost)(nil),               // 23: holdfast.v1.Ghost
+	(*Tombstone)(nil),           // 23: holdfast.v1.Tombstone
 	(*WatchLocksRequest)(nil),   // 24: holdfast.v1.WatchLocksRequest
 	(*WatchLocksResponse)(nil),  // 25: holdfast.v1.WatchLocksResponse
 	(*ExplainWaitRequest)(nil),  // 26: holdfast.v1.ExplainWaitRequest
@@ -3275,7 +3277,7 @@ var file_holdfast_v1_lock_proto_depIdxs = []int32{
 	30, // 58: holdfast.v1.ListLocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
 	21, // 59: holdfast.v1.Lock.holders:type_name -> holdfast.v1.Holder
 	22, // 60: holdfast.v1.Lock.waiters:type_name -> holdfast.v1.Waiter
-	23, // 61: holdfast.v1.Lock.ghosts:type_name -> holdfast.v1.Ghost
+	23, // 61: holdfast.v1.Lock.tombstones:type_name -> holdfast.v1.Tombstone
 	32, // 62: holdfast.v1.Holder.mode:type_name -> holdfast.v1.Mode
 	37, // 63: holdfast.v1.Holder.grant:type_name -> holdfast.v1.Grant
 	34, // 64: holdfast.v1.Holder.age:type_name -> google.protobuf.Duration
@@ -3283,8 +3285,8 @@ var file_holdfast_v1_lock_proto_depIdxs = []int32{
 	33, // 66: holdfast.v1.Waiter.claims:type_name -> holdfast.v1.Claim
 	34, // 67: holdfast.v1.Waiter.age:type_name -> google.protobuf.Duration
 	34, // 68: holdfast.v1.Waiter.wait_left:type_name -> google.protobuf.Duration
-	32, // 69: holdfast.v1.Ghost.mode:type_name -> holdfast.v1.Mode
-	34, // 70: holdfast.v1.Ghost.expires_in:type_name -> google.protobuf.Duration
+	32, // 69: holdfast.v1.Tombstone.mode:type_name -> holdfast.v1.Mode
+	34, // 70: holdfast.v1.Tombstone.expires_in:type_name -> google.protobuf.Duration
 	0,  // 71: holdfast.v1.WatchLocksResponse.kind:type_name -> holdfast.v1.LockEventKind
 	33, // 72: holdfast.v1.WatchLocksResponse.claims:type_name -> holdfast.v1.Claim
 	36, // 73: holdfast.v1.WatchLocksResponse.outcome:type_name -> holdfast.v1.Outcome

@@ -362,7 +362,7 @@ type CloseSessionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Session to end.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// The client gives it up as lost: its grants end uncleanly and leave ghosts if they carry a lock delay.
+	// The client gives it up as lost: its grants end uncleanly and leave tombstones if they carry a lock delay.
 	Abandon       bool `protobuf:"varint,2,opt,name=abandon,proto3" json:"abandon,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -301,7 +301,7 @@ func (EndReason) EnumDescriptor() ([]byte, []int) {
 	return file_holdfast_v1_types_proto_rawDescGZIP(), []int{3}
 }
 
-// BlockerKind tells holders, ghosts and waiters apart.
+// BlockerKind tells holders, tombstones and waiters apart.
 type BlockerKind int32
 
 const (
@@ -310,7 +310,7 @@ const (
 	// Holds the name in a mode that is not compatible.
 	BlockerKind_BLOCKER_KIND_HOLDER BlockerKind = 1
 	// Was left by a grant that ended uncleanly, for its lock delay.
-	BlockerKind_BLOCKER_KIND_GHOST BlockerKind = 2
+	BlockerKind_BLOCKER_KIND_TOMBSTONE BlockerKind = 2
 	// Waits ahead in the queue with a claim that is not compatible.
 	BlockerKind_BLOCKER_KIND_WAITER BlockerKind = 3
 )
@@ -320,13 +320,13 @@ var (
 	BlockerKind_name = map[int32]string{
 		0: "BLOCKER_KIND_UNSPECIFIED",
 		1: "BLOCKER_KIND_HOLDER",
-		2: "BLOCKER_KIND_GHOST",
+		2: "BLOCKER_KIND_TOMBSTONE",
 		3: "BLOCKER_KIND_WAITER",
 	}
 	BlockerKind_value = map[string]int32{
 		"BLOCKER_KIND_UNSPECIFIED": 0,
 		"BLOCKER_KIND_HOLDER":      1,
-		"BLOCKER_KIND_GHOST":       2,
+		"BLOCKER_KIND_TOMBSTONE":   2,
 		"BLOCKER_KIND_WAITER":      3,
 	}
 )
@@ -716,7 +716,7 @@ func (x *Grant) GetExpiresIn() *durationpb.Duration {
 	return nil
 }
 
-// Blocker is one holder, ghost or earlier waiter that stands in the way of a request.
+// Blocker is one holder, tombstone or earlier waiter that stands in the way of a request.
 type Blocker struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name that is contended.
@@ -725,11 +725,11 @@ type Blocker struct {
 	Mode Mode `protobuf:"varint,2,opt,name=mode,proto3,enum=holdfast.v1.Mode" json:"mode,omitempty"`
 	// Kind of blocker.
 	Kind BlockerKind `protobuf:"varint,3,opt,name=kind,proto3,enum=holdfast.v1.BlockerKind" json:"kind,omitempty"`
-	// Session of the holder or waiter; 0 for a ghost.
+	// Session of the holder or waiter; 0 for a tombstone.
 	SessionId uint64 `protobuf:"varint,4,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	// Owner key within that session.
 	Owner string `protobuf:"bytes,5,opt,name=owner,proto3" json:"owner,omitempty"`
-	// Grant of a holder, or the grant that left the ghost; 0 for a waiter.
+	// Grant of a holder, or the grant that left the tombstone; 0 for a waiter.
 	GrantId int64 `protobuf:"varint,6,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
 	// Request id of a waiter; 0 for others.
 	RequestId     uint64 `protobuf:"varint,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
@@ -1028,11 +1028,11 @@ const file_holdfast_v1_types_proto_rawDesc = "" +
 	"\x1bEND_REASON_MAX_HOLD_REACHED\x10\x06\x12\x16\n" +
 	"\x12END_REASON_REVOKED\x10\a\x12\x1e\n" +
 	"\x1aEND_REASON_DEADLOCK_VICTIM\x10\b\x12\x17\n" +
-	"\x13END_REASON_RESTORED\x10\t*u\n" +
+	"\x13END_REASON_RESTORED\x10\t*y\n" +
 	"\vBlockerKind\x12\x1c\n" +
 	"\x18BLOCKER_KIND_UNSPECIFIED\x10\x00\x12\x17\n" +
-	"\x13BLOCKER_KIND_HOLDER\x10\x01\x12\x16\n" +
-	"\x12BLOCKER_KIND_GHOST\x10\x02\x12\x17\n" +
+	"\x13BLOCKER_KIND_HOLDER\x10\x01\x12\x1a\n" +
+	"\x16BLOCKER_KIND_TOMBSTONE\x10\x02\x12\x17\n" +
 	"\x13BLOCKER_KIND_WAITER\x10\x03BFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3"
 
 var (

@@ -184,7 +184,7 @@ export type CloseSessionRequest = Message<"holdfast.v1.CloseSessionRequest"> & {
   sessionId: bigint;
 
   /**
-   * The client gives it up as lost: its grants end uncleanly and leave ghosts if they carry a lock delay.
+   * The client gives it up as lost: its grants end uncleanly and leave tombstones if they carry a lock delay.
    *
    * @generated from field: bool abandon = 2;
    */

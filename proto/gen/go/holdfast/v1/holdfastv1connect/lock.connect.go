@@ -72,7 +72,7 @@ type LockServiceClient interface {
 	Renew(context.Context, *v1.RenewRequest) (*v1.RenewResponse, error)
 	// Cancel ends a wait. If the grant came first the answer is that grant.
 	Cancel(context.Context, *v1.CancelRequest) (*v1.CancelResponse, error)
-	// GetLock shows one lock: holders, queue, ghosts.
+	// GetLock shows one lock: holders, queue, tombstones.
 	GetLock(context.Context, *v1.GetLockRequest) (*v1.GetLockResponse, error)
 	// ListLocks lists the locks at and below a prefix, in order of their names.
 	ListLocks(context.Context, *v1.ListLocksRequest) (*v1.ListLocksResponse, error)
@@ -273,7 +273,7 @@ type LockServiceHandler interface {
 	Renew(context.Context, *v1.RenewRequest) (*v1.RenewResponse, error)
 	// Cancel ends a wait. If the grant came first the answer is that grant.
 	Cancel(context.Context, *v1.CancelRequest) (*v1.CancelResponse, error)
-	// GetLock shows one lock: holders, queue, ghosts.
+	// GetLock shows one lock: holders, queue, tombstones.
 	GetLock(context.Context, *v1.GetLockRequest) (*v1.GetLockResponse, error)
 	// ListLocks lists the locks at and below a prefix, in order of their names.
 	ListLocks(context.Context, *v1.ListLocksRequest) (*v1.ListLocksResponse, error)

@@ -250,7 +250,7 @@ class CloseSessionRequest(Message[_CloseSessionRequestFields]):
             uint64 session_id = 1;
             ```
         abandon:
-            The client gives it up as lost: its grants end uncleanly and leave ghosts if they carry a lock delay.
+            The client gives it up as lost: its grants end uncleanly and leave tombstones if they carry a lock delay.
 
             ```proto
             bool abandon = 2;

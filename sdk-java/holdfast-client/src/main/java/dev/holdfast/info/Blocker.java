@@ -3,14 +3,14 @@ package dev.holdfast.info;
 import dev.holdfast.Mode;
 
 /**
- * One holder, ghost or earlier waiter in the way of a request.
+ * One holder, tombstone or earlier waiter in the way of a request.
  *
  * @param kind what it is
  * @param name the name that is contended
  * @param mode the mode that stands against the request
- * @param sessionId session of the holder or waiter; 0 for a ghost
+ * @param sessionId session of the holder or waiter; 0 for a tombstone
  * @param owner owner key within that session
- * @param grantId grant of a holder or ghost; 0 for a waiter
+ * @param grantId grant of a holder or tombstone; 0 for a waiter
  * @param requestId request id of a waiter; 0 for others
  */
 public record Blocker(
@@ -26,7 +26,7 @@ public record Blocker(
     /** Holds the name. */
     HOLDER,
     /** Left behind by an unclean end, for the lock delay. */
-    GHOST,
+    TOMBSTONE,
     /** Waits ahead. */
     WAITER
   }

@@ -10,7 +10,7 @@ import java.util.List;
  * @param holdersTotal how many hold it
  * @param waiters those who wait, in order; at most the first 1000
  * @param waitersTotal how many wait
- * @param ghosts what unclean ends left behind
+ * @param tombstones what unclean ends left behind
  */
 public record LockInfo(
     String name,
@@ -18,4 +18,4 @@ public record LockInfo(
     int holdersTotal,
     List<WaiterInfo> waiters,
     int waitersTotal,
-    List<GhostInfo> ghosts) {}
+    List<TombstoneInfo> tombstones) {}

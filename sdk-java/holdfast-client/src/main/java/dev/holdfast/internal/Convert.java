@@ -12,7 +12,7 @@ import dev.holdfast.info.CycleStep;
 import dev.holdfast.info.Deadlock;
 import dev.holdfast.info.EndReason;
 import dev.holdfast.info.Explanation;
-import dev.holdfast.info.GhostInfo;
+import dev.holdfast.info.TombstoneInfo;
 import dev.holdfast.info.GrantInfo;
 import dev.holdfast.info.HolderInfo;
 import dev.holdfast.info.LockEvent;
@@ -176,7 +176,7 @@ final class Convert {
   static LockInfo lockIn(LockProto.Lock l) {
     return new LockInfo(l.getName(), each(l.getHoldersList(), Convert::holderIn),
         l.getHoldersTotal(), each(l.getWaitersList(), Convert::waiterIn), l.getWaitersTotal(),
-        each(l.getGhostsList(), g -> new GhostInfo(g.getGrantId(), modeIn(g.getMode()),
+        each(l.getTombstonesList(), g -> new TombstoneInfo(g.getGrantId(), modeIn(g.getMode()),
             durationIn(g.getExpiresIn()))));
   }
 

@@ -325,7 +325,7 @@ final class Outcomes {
     Blocker b = blockers.get(0);
     String text = switch (b.kind()) {
       case HOLDER -> b.name() + " is held by session " + b.sessionId() + " (" + b.mode() + ")";
-      case GHOST -> b.name() + " is shut for its lock delay";
+      case TOMBSTONE -> b.name() + " is shut for its lock delay";
       case WAITER -> b.name() + ": session " + b.sessionId() + " waits ahead (" + b.mode() + ")";
     };
     int others = op.blocking - 1;

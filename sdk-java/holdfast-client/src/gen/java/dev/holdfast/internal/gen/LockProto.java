@@ -27687,7 +27687,7 @@ public final class LockProto {
   }
   /**
    * <pre>
-   * GetLockResponse shows the lock. A lock that nobody holds, waits for or left a ghost on is
+   * GetLockResponse shows the lock. A lock that nobody holds, waits for or left a tombstone on is
    * shown empty.
    * </pre>
    *
@@ -28036,7 +28036,7 @@ public final class LockProto {
     }
     /**
      * <pre>
-     * GetLockResponse shows the lock. A lock that nobody holds, waits for or left a ghost on is
+     * GetLockResponse shows the lock. A lock that nobody holds, waits for or left a tombstone on is
      * shown empty.
      * </pre>
      *
@@ -31703,43 +31703,43 @@ public final class LockProto {
      * What unclean ends left behind.
      * </pre>
      *
-     * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+     * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
      */
-    java.util.List<dev.holdfast.internal.gen.LockProto.Ghost> 
-        getGhostsList();
+    java.util.List<dev.holdfast.internal.gen.LockProto.Tombstone> 
+        getTombstonesList();
     /**
      * <pre>
      * What unclean ends left behind.
      * </pre>
      *
-     * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+     * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
      */
-    dev.holdfast.internal.gen.LockProto.Ghost getGhosts(int index);
+    dev.holdfast.internal.gen.LockProto.Tombstone getTombstones(int index);
     /**
      * <pre>
      * What unclean ends left behind.
      * </pre>
      *
-     * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+     * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
      */
-    int getGhostsCount();
+    int getTombstonesCount();
     /**
      * <pre>
      * What unclean ends left behind.
      * </pre>
      *
-     * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+     * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
      */
-    java.util.List<? extends dev.holdfast.internal.gen.LockProto.GhostOrBuilder> 
-        getGhostsOrBuilderList();
+    java.util.List<? extends dev.holdfast.internal.gen.LockProto.TombstoneOrBuilder> 
+        getTombstonesOrBuilderList();
     /**
      * <pre>
      * What unclean ends left behind.
      * </pre>
      *
-     * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+     * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
      */
-    dev.holdfast.internal.gen.LockProto.GhostOrBuilder getGhostsOrBuilder(
+    dev.holdfast.internal.gen.LockProto.TombstoneOrBuilder getTombstonesOrBuilder(
         int index);
   }
   /**
@@ -31762,7 +31762,7 @@ public final class LockProto {
       name_ = "";
       holders_ = java.util.Collections.emptyList();
       waiters_ = java.util.Collections.emptyList();
-      ghosts_ = java.util.Collections.emptyList();
+      tombstones_ = java.util.Collections.emptyList();
     }
 
     @java.lang.Override
@@ -31984,65 +31984,65 @@ public final class LockProto {
       return waitersTotal_;
     }
 
-    public static final int GHOSTS_FIELD_NUMBER = 6;
+    public static final int TOMBSTONES_FIELD_NUMBER = 6;
     @SuppressWarnings("serial")
-    private java.util.List<dev.holdfast.internal.gen.LockProto.Ghost> ghosts_;
+    private java.util.List<dev.holdfast.internal.gen.LockProto.Tombstone> tombstones_;
     /**
      * <pre>
      * What unclean ends left behind.
      * </pre>
      *
-     * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+     * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
      */
     @java.lang.Override
-    public java.util.List<dev.holdfast.internal.gen.LockProto.Ghost> getGhostsList() {
-      return ghosts_;
+    public java.util.List<dev.holdfast.internal.gen.LockProto.Tombstone> getTombstonesList() {
+      return tombstones_;
     }
     /**
      * <pre>
      * What unclean ends left behind.
      * </pre>
      *
-     * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+     * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
      */
     @java.lang.Override
-    public java.util.List<? extends dev.holdfast.internal.gen.LockProto.GhostOrBuilder> 
-        getGhostsOrBuilderList() {
-      return ghosts_;
+    public java.util.List<? extends dev.holdfast.internal.gen.LockProto.TombstoneOrBuilder> 
+        getTombstonesOrBuilderList() {
+      return tombstones_;
     }
     /**
      * <pre>
      * What unclean ends left behind.
      * </pre>
      *
-     * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+     * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
      */
     @java.lang.Override
-    public int getGhostsCount() {
-      return ghosts_.size();
+    public int getTombstonesCount() {
+      return tombstones_.size();
     }
     /**
      * <pre>
      * What unclean ends left behind.
      * </pre>
      *
-     * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+     * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
      */
     @java.lang.Override
-    public dev.holdfast.internal.gen.LockProto.Ghost getGhosts(int index) {
-      return ghosts_.get(index);
+    public dev.holdfast.internal.gen.LockProto.Tombstone getTombstones(int index) {
+      return tombstones_.get(index);
     }
     /**
      * <pre>
      * What unclean ends left behind.
      * </pre>
      *
-     * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+     * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
      */
     @java.lang.Override
-    public dev.holdfast.internal.gen.LockProto.GhostOrBuilder getGhostsOrBuilder(
+    public dev.holdfast.internal.gen.LockProto.TombstoneOrBuilder getTombstonesOrBuilder(
         int index) {
-      return ghosts_.get(index);
+      return tombstones_.get(index);
     }
 
     private byte memoizedIsInitialized = -1;
@@ -32074,8 +32074,8 @@ public final class LockProto {
       if (waitersTotal_ != 0) {
         output.writeUInt32(5, waitersTotal_);
       }
-      for (int i = 0; i < ghosts_.size(); i++) {
-        output.writeMessage(6, ghosts_.get(i));
+      for (int i = 0; i < tombstones_.size(); i++) {
+        output.writeMessage(6, tombstones_.get(i));
       }
       getUnknownFields().writeTo(output);
     }
@@ -32105,9 +32105,9 @@ public final class LockProto {
         size += com.google.protobuf.CodedOutputStream
           .computeUInt32Size(5, waitersTotal_);
       }
-      for (int i = 0; i < ghosts_.size(); i++) {
+      for (int i = 0; i < tombstones_.size(); i++) {
         size += com.google.protobuf.CodedOutputStream
-          .computeMessageSize(6, ghosts_.get(i));
+          .computeMessageSize(6, tombstones_.get(i));
       }
       size += getUnknownFields().getSerializedSize();
       memoizedSize = size;
@@ -32134,8 +32134,8 @@ public final class LockProto {
           .equals(other.getWaitersList())) return false;
       if (getWaitersTotal()
           != other.getWaitersTotal()) return false;
-      if (!getGhostsList()
-          .equals(other.getGhostsList())) return false;
+      if (!getTombstonesList()
+          .equals(other.getTombstonesList())) return false;
       if (!getUnknownFields().equals(other.getUnknownFields())) return false;
       return true;
     }
@@ -32161,9 +32161,9 @@ public final class LockProto {
       }
       hash = (37 * hash) + WAITERS_TOTAL_FIELD_NUMBER;
       hash = (53 * hash) + getWaitersTotal();
-      if (getGhostsCount() > 0) {
-        hash = (37 * hash) + GHOSTS_FIELD_NUMBER;
-        hash = (53 * hash) + getGhostsList().hashCode();
+      if (getTombstonesCount() > 0) {
+        hash = (37 * hash) + TOMBSTONES_FIELD_NUMBER;
+        hash = (53 * hash) + getTombstonesList().hashCode();
       }
       hash = (29 * hash) + getUnknownFields().hashCode();
       memoizedHashCode = hash;
@@ -32317,11 +32317,11 @@ public final class LockProto {
         }
         bitField0_ = (bitField0_ & ~0x00000008);
         waitersTotal_ = 0;
-        if (ghostsBuilder_ == null) {
-          ghosts_ = java.util.Collections.emptyList();
+        if (tombstonesBuilder_ == null) {
+          tombstones_ = java.util.Collections.emptyList();
         } else {
-          ghosts_ = null;
-          ghostsBuilder_.clear();
+          tombstones_ = null;
+          tombstonesBuilder_.clear();
         }
         bitField0_ = (bitField0_ & ~0x00000020);
         return this;
@@ -32375,14 +32375,14 @@ public final class LockProto {
         } else {
           result.waiters_ = waitersBuilder_.build();
         }
-        if (ghostsBuilder_ == null) {
+        if (tombstonesBuilder_ == null) {
           if (((bitField0_ & 0x00000020) != 0)) {
-            ghosts_ = java.util.Collections.unmodifiableList(ghosts_);
+            tombstones_ = java.util.Collections.unmodifiableList(tombstones_);
             bitField0_ = (bitField0_ & ~0x00000020);
           }
-          result.ghosts_ = ghosts_;
+          result.tombstones_ = tombstones_;
         } else {
-          result.ghosts_ = ghostsBuilder_.build();
+          result.tombstones_ = tombstonesBuilder_.build();
         }
       }
 
@@ -32506,29 +32506,29 @@ public final class LockProto {
         if (other.getWaitersTotal() != 0) {
           setWaitersTotal(other.getWaitersTotal());
         }
-        if (ghostsBuilder_ == null) {
-          if (!other.ghosts_.isEmpty()) {
-            if (ghosts_.isEmpty()) {
-              ghosts_ = other.ghosts_;
+        if (tombstonesBuilder_ == null) {
+          if (!other.tombstones_.isEmpty()) {
+            if (tombstones_.isEmpty()) {
+              tombstones_ = other.tombstones_;
               bitField0_ = (bitField0_ & ~0x00000020);
             } else {
-              ensureGhostsIsMutable();
-              ghosts_.addAll(other.ghosts_);
+              ensureTombstonesIsMutable();
+              tombstones_.addAll(other.tombstones_);
             }
             onChanged();
           }
         } else {
-          if (!other.ghosts_.isEmpty()) {
-            if (ghostsBuilder_.isEmpty()) {
-              ghostsBuilder_.dispose();
-              ghostsBuilder_ = null;
-              ghosts_ = other.ghosts_;
+          if (!other.tombstones_.isEmpty()) {
+            if (tombstonesBuilder_.isEmpty()) {
+              tombstonesBuilder_.dispose();
+              tombstonesBuilder_ = null;
+              tombstones_ = other.tombstones_;
               bitField0_ = (bitField0_ & ~0x00000020);
-              ghostsBuilder_ = 
+              tombstonesBuilder_ = 
                 com.google.protobuf.GeneratedMessageV3.alwaysUseFieldBuilders ?
-                   getGhostsFieldBuilder() : null;
+                   getTombstonesFieldBuilder() : null;
             } else {
-              ghostsBuilder_.addAllMessages(other.ghosts_);
+              tombstonesBuilder_.addAllMessages(other.tombstones_);
             }
           }
         }
@@ -32600,15 +32600,15 @@ public final class LockProto {
                 break;
               } // case 40
               case 50: {
-                dev.holdfast.internal.gen.LockProto.Ghost m =
+                dev.holdfast.internal.gen.LockProto.Tombstone m =
                     input.readMessage(
-                        dev.holdfast.internal.gen.LockProto.Ghost.parser(),
+                        dev.holdfast.internal.gen.LockProto.Tombstone.parser(),
                         extensionRegistry);
-                if (ghostsBuilder_ == null) {
-                  ensureGhostsIsMutable();
-                  ghosts_.add(m);
+                if (tombstonesBuilder_ == null) {
+                  ensureTombstonesIsMutable();
+                  tombstones_.add(m);
                 } else {
-                  ghostsBuilder_.addMessage(m);
+                  tombstonesBuilder_.addMessage(m);
                 }
                 break;
               } // case 50
@@ -33433,30 +33433,30 @@ public final class LockProto {
         return this;
       }
 
-      private java.util.List<dev.holdfast.internal.gen.LockProto.Ghost> ghosts_ =
+      private java.util.List<dev.holdfast.internal.gen.LockProto.Tombstone> tombstones_ =
         java.util.Collections.emptyList();
-      private void ensureGhostsIsMutable() {
+      private void ensureTombstonesIsMutable() {
         if (!((bitField0_ & 0x00000020) != 0)) {
-          ghosts_ = new java.util.ArrayList<dev.holdfast.internal.gen.LockProto.Ghost>(ghosts_);
+          tombstones_ = new java.util.ArrayList<dev.holdfast.internal.gen.LockProto.Tombstone>(tombstones_);
           bitField0_ |= 0x00000020;
          }
       }
 
       private com.google.protobuf.RepeatedFieldBuilderV3<
-          dev.holdfast.internal.gen.LockProto.Ghost, dev.holdfast.internal.gen.LockProto.Ghost.Builder, dev.holdfast.internal.gen.LockProto.GhostOrBuilder> ghostsBuilder_;
+          dev.holdfast.internal.gen.LockProto.Tombstone, dev.holdfast.internal.gen.LockProto.Tombstone.Builder, dev.holdfast.internal.gen.LockProto.TombstoneOrBuilder> tombstonesBuilder_;
 
       /**
        * <pre>
        * What unclean ends left behind.
        * </pre>
        *
-       * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+       * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
        */
-      public java.util.List<dev.holdfast.internal.gen.LockProto.Ghost> getGhostsList() {
-        if (ghostsBuilder_ == null) {
-          return java.util.Collections.unmodifiableList(ghosts_);
+      public java.util.List<dev.holdfast.internal.gen.LockProto.Tombstone> getTombstonesList() {
+        if (tombstonesBuilder_ == null) {
+          return java.util.Collections.unmodifiableList(tombstones_);
         } else {
-          return ghostsBuilder_.getMessageList();
+          return tombstonesBuilder_.getMessageList();
         }
       }
       /**
@@ -33464,13 +33464,13 @@ public final class LockProto {
        * What unclean ends left behind.
        * </pre>
        *
-       * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+       * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
        */
-      public int getGhostsCount() {
-        if (ghostsBuilder_ == null) {
-          return ghosts_.size();
+      public int getTombstonesCount() {
+        if (tombstonesBuilder_ == null) {
+          return tombstones_.size();
         } else {
-          return ghostsBuilder_.getCount();
+          return tombstonesBuilder_.getCount();
         }
       }
       /**
@@ -33478,13 +33478,13 @@ public final class LockProto {
        * What unclean ends left behind.
        * </pre>
        *
-       * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+       * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
        */
-      public dev.holdfast.internal.gen.LockProto.Ghost getGhosts(int index) {
-        if (ghostsBuilder_ == null) {
-          return ghosts_.get(index);
+      public dev.holdfast.internal.gen.LockProto.Tombstone getTombstones(int index) {
+        if (tombstonesBuilder_ == null) {
+          return tombstones_.get(index);
         } else {
-          return ghostsBuilder_.getMessage(index);
+          return tombstonesBuilder_.getMessage(index);
         }
       }
       /**
@@ -33492,19 +33492,19 @@ public final class LockProto {
        * What unclean ends left behind.
        * </pre>
        *
-       * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+       * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
        */
-      public Builder setGhosts(
-          int index, dev.holdfast.internal.gen.LockProto.Ghost value) {
-        if (ghostsBuilder_ == null) {
+      public Builder setTombstones(
+          int index, dev.holdfast.internal.gen.LockProto.Tombstone value) {
+        if (tombstonesBuilder_ == null) {
           if (value == null) {
             throw new NullPointerException();
           }
-          ensureGhostsIsMutable();
-          ghosts_.set(index, value);
+          ensureTombstonesIsMutable();
+          tombstones_.set(index, value);
           onChanged();
         } else {
-          ghostsBuilder_.setMessage(index, value);
+          tombstonesBuilder_.setMessage(index, value);
         }
         return this;
       }
@@ -33513,16 +33513,16 @@ public final class LockProto {
        * What unclean ends left behind.
        * </pre>
        *
-       * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+       * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
        */
-      public Builder setGhosts(
-          int index, dev.holdfast.internal.gen.LockProto.Ghost.Builder builderForValue) {
-        if (ghostsBuilder_ == null) {
-          ensureGhostsIsMutable();
-          ghosts_.set(index, builderForValue.build());
+      public Builder setTombstones(
+          int index, dev.holdfast.internal.gen.LockProto.Tombstone.Builder builderForValue) {
+        if (tombstonesBuilder_ == null) {
+          ensureTombstonesIsMutable();
+          tombstones_.set(index, builderForValue.build());
           onChanged();
         } else {
-          ghostsBuilder_.setMessage(index, builderForValue.build());
+          tombstonesBuilder_.setMessage(index, builderForValue.build());
         }
         return this;
       }
@@ -33531,18 +33531,18 @@ public final class LockProto {
        * What unclean ends left behind.
        * </pre>
        *
-       * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+       * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
        */
-      public Builder addGhosts(dev.holdfast.internal.gen.LockProto.Ghost value) {
-        if (ghostsBuilder_ == null) {
+      public Builder addTombstones(dev.holdfast.internal.gen.LockProto.Tombstone value) {
+        if (tombstonesBuilder_ == null) {
           if (value == null) {
             throw new NullPointerException();
           }
-          ensureGhostsIsMutable();
-          ghosts_.add(value);
+          ensureTombstonesIsMutable();
+          tombstones_.add(value);
           onChanged();
         } else {
-          ghostsBuilder_.addMessage(value);
+          tombstonesBuilder_.addMessage(value);
         }
         return this;
       }
@@ -33551,19 +33551,19 @@ public final class LockProto {
        * What unclean ends left behind.
        * </pre>
        *
-       * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+       * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
        */
-      public Builder addGhosts(
-          int index, dev.holdfast.internal.gen.LockProto.Ghost value) {
-        if (ghostsBuilder_ == null) {
+      public Builder addTombstones(
+          int index, dev.holdfast.internal.gen.LockProto.Tombstone value) {
+        if (tombstonesBuilder_ == null) {
           if (value == null) {
             throw new NullPointerException();
           }
-          ensureGhostsIsMutable();
-          ghosts_.add(index, value);
+          ensureTombstonesIsMutable();
+          tombstones_.add(index, value);
           onChanged();
         } else {
-          ghostsBuilder_.addMessage(index, value);
+          tombstonesBuilder_.addMessage(index, value);
         }
         return this;
       }
@@ -33572,16 +33572,16 @@ public final class LockProto {
        * What unclean ends left behind.
        * </pre>
        *
-       * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+       * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
        */
-      public Builder addGhosts(
-          dev.holdfast.internal.gen.LockProto.Ghost.Builder builderForValue) {
-        if (ghostsBuilder_ == null) {
-          ensureGhostsIsMutable();
-          ghosts_.add(builderForValue.build());
+      public Builder addTombstones(
+          dev.holdfast.internal.gen.LockProto.Tombstone.Builder builderForValue) {
+        if (tombstonesBuilder_ == null) {
+          ensureTombstonesIsMutable();
+          tombstones_.add(builderForValue.build());
           onChanged();
         } else {
-          ghostsBuilder_.addMessage(builderForValue.build());
+          tombstonesBuilder_.addMessage(builderForValue.build());
         }
         return this;
       }
@@ -33590,16 +33590,16 @@ public final class LockProto {
        * What unclean ends left behind.
        * </pre>
        *
-       * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+       * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
        */
-      public Builder addGhosts(
-          int index, dev.holdfast.internal.gen.LockProto.Ghost.Builder builderForValue) {
-        if (ghostsBuilder_ == null) {
-          ensureGhostsIsMutable();
-          ghosts_.add(index, builderForValue.build());
+      public Builder addTombstones(
+          int index, dev.holdfast.internal.gen.LockProto.Tombstone.Builder builderForValue) {
+        if (tombstonesBuilder_ == null) {
+          ensureTombstonesIsMutable();
+          tombstones_.add(index, builderForValue.build());
           onChanged();
         } else {
-          ghostsBuilder_.addMessage(index, builderForValue.build());
+          tombstonesBuilder_.addMessage(index, builderForValue.build());
         }
         return this;
       }
@@ -33608,17 +33608,17 @@ public final class LockProto {
        * What unclean ends left behind.
        * </pre>
        *
-       * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+       * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
        */
-      public Builder addAllGhosts(
-          java.lang.Iterable<? extends dev.holdfast.internal.gen.LockProto.Ghost> values) {
-        if (ghostsBuilder_ == null) {
-          ensureGhostsIsMutable();
+      public Builder addAllTombstones(
+          java.lang.Iterable<? extends dev.holdfast.internal.gen.LockProto.Tombstone> values) {
+        if (tombstonesBuilder_ == null) {
+          ensureTombstonesIsMutable();
           com.google.protobuf.AbstractMessageLite.Builder.addAll(
-              values, ghosts_);
+              values, tombstones_);
           onChanged();
         } else {
-          ghostsBuilder_.addAllMessages(values);
+          tombstonesBuilder_.addAllMessages(values);
         }
         return this;
       }
@@ -33627,15 +33627,15 @@ public final class LockProto {
        * What unclean ends left behind.
        * </pre>
        *
-       * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+       * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
        */
-      public Builder clearGhosts() {
-        if (ghostsBuilder_ == null) {
-          ghosts_ = java.util.Collections.emptyList();
+      public Builder clearTombstones() {
+        if (tombstonesBuilder_ == null) {
+          tombstones_ = java.util.Collections.emptyList();
           bitField0_ = (bitField0_ & ~0x00000020);
           onChanged();
         } else {
-          ghostsBuilder_.clear();
+          tombstonesBuilder_.clear();
         }
         return this;
       }
@@ -33644,15 +33644,15 @@ public final class LockProto {
        * What unclean ends left behind.
        * </pre>
        *
-       * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+       * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
        */
-      public Builder removeGhosts(int index) {
-        if (ghostsBuilder_ == null) {
-          ensureGhostsIsMutable();
-          ghosts_.remove(index);
+      public Builder removeTombstones(int index) {
+        if (tombstonesBuilder_ == null) {
+          ensureTombstonesIsMutable();
+          tombstones_.remove(index);
           onChanged();
         } else {
-          ghostsBuilder_.remove(index);
+          tombstonesBuilder_.remove(index);
         }
         return this;
       }
@@ -33661,24 +33661,24 @@ public final class LockProto {
        * What unclean ends left behind.
        * </pre>
        *
-       * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+       * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
        */
-      public dev.holdfast.internal.gen.LockProto.Ghost.Builder getGhostsBuilder(
+      public dev.holdfast.internal.gen.LockProto.Tombstone.Builder getTombstonesBuilder(
           int index) {
-        return getGhostsFieldBuilder().getBuilder(index);
+        return getTombstonesFieldBuilder().getBuilder(index);
       }
       /**
        * <pre>
        * What unclean ends left behind.
        * </pre>
        *
-       * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+       * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
        */
-      public dev.holdfast.internal.gen.LockProto.GhostOrBuilder getGhostsOrBuilder(
+      public dev.holdfast.internal.gen.LockProto.TombstoneOrBuilder getTombstonesOrBuilder(
           int index) {
-        if (ghostsBuilder_ == null) {
-          return ghosts_.get(index);  } else {
-          return ghostsBuilder_.getMessageOrBuilder(index);
+        if (tombstonesBuilder_ == null) {
+          return tombstones_.get(index);  } else {
+          return tombstonesBuilder_.getMessageOrBuilder(index);
         }
       }
       /**
@@ -33686,14 +33686,14 @@ public final class LockProto {
        * What unclean ends left behind.
        * </pre>
        *
-       * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+       * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
        */
-      public java.util.List<? extends dev.holdfast.internal.gen.LockProto.GhostOrBuilder> 
-           getGhostsOrBuilderList() {
-        if (ghostsBuilder_ != null) {
-          return ghostsBuilder_.getMessageOrBuilderList();
+      public java.util.List<? extends dev.holdfast.internal.gen.LockProto.TombstoneOrBuilder> 
+           getTombstonesOrBuilderList() {
+        if (tombstonesBuilder_ != null) {
+          return tombstonesBuilder_.getMessageOrBuilderList();
         } else {
-          return java.util.Collections.unmodifiableList(ghosts_);
+          return java.util.Collections.unmodifiableList(tombstones_);
         }
       }
       /**
@@ -33701,48 +33701,48 @@ public final class LockProto {
        * What unclean ends left behind.
        * </pre>
        *
-       * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+       * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
        */
-      public dev.holdfast.internal.gen.LockProto.Ghost.Builder addGhostsBuilder() {
-        return getGhostsFieldBuilder().addBuilder(
-            dev.holdfast.internal.gen.LockProto.Ghost.getDefaultInstance());
+      public dev.holdfast.internal.gen.LockProto.Tombstone.Builder addTombstonesBuilder() {
+        return getTombstonesFieldBuilder().addBuilder(
+            dev.holdfast.internal.gen.LockProto.Tombstone.getDefaultInstance());
       }
       /**
        * <pre>
        * What unclean ends left behind.
        * </pre>
        *
-       * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+       * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
        */
-      public dev.holdfast.internal.gen.LockProto.Ghost.Builder addGhostsBuilder(
+      public dev.holdfast.internal.gen.LockProto.Tombstone.Builder addTombstonesBuilder(
           int index) {
-        return getGhostsFieldBuilder().addBuilder(
-            index, dev.holdfast.internal.gen.LockProto.Ghost.getDefaultInstance());
+        return getTombstonesFieldBuilder().addBuilder(
+            index, dev.holdfast.internal.gen.LockProto.Tombstone.getDefaultInstance());
       }
       /**
        * <pre>
        * What unclean ends left behind.
        * </pre>
        *
-       * <code>repeated .holdfast.v1.Ghost ghosts = 6 [json_name = "ghosts"];</code>
+       * <code>repeated .holdfast.v1.Tombstone tombstones = 6 [json_name = "tombstones"];</code>
        */
-      public java.util.List<dev.holdfast.internal.gen.LockProto.Ghost.Builder> 
-           getGhostsBuilderList() {
-        return getGhostsFieldBuilder().getBuilderList();
+      public java.util.List<dev.holdfast.internal.gen.LockProto.Tombstone.Builder> 
+           getTombstonesBuilderList() {
+        return getTombstonesFieldBuilder().getBuilderList();
       }
       private com.google.protobuf.RepeatedFieldBuilderV3<
-          dev.holdfast.internal.gen.LockProto.Ghost, dev.holdfast.internal.gen.LockProto.Ghost.Builder, dev.holdfast.internal.gen.LockProto.GhostOrBuilder> 
-          getGhostsFieldBuilder() {
-        if (ghostsBuilder_ == null) {
-          ghostsBuilder_ = new com.google.protobuf.RepeatedFieldBuilderV3<
-              dev.holdfast.internal.gen.LockProto.Ghost, dev.holdfast.internal.gen.LockProto.Ghost.Builder, dev.holdfast.internal.gen.LockProto.GhostOrBuilder>(
-                  ghosts_,
+          dev.holdfast.internal.gen.LockProto.Tombstone, dev.holdfast.internal.gen.LockProto.Tombstone.Builder, dev.holdfast.internal.gen.LockProto.TombstoneOrBuilder> 
+          getTombstonesFieldBuilder() {
+        if (tombstonesBuilder_ == null) {
+          tombstonesBuilder_ = new com.google.protobuf.RepeatedFieldBuilderV3<
+              dev.holdfast.internal.gen.LockProto.Tombstone, dev.holdfast.internal.gen.LockProto.Tombstone.Builder, dev.holdfast.internal.gen.LockProto.TombstoneOrBuilder>(
+                  tombstones_,
                   ((bitField0_ & 0x00000020) != 0),
                   getParentForChildren(),
                   isClean());
-          ghosts_ = null;
+          tombstones_ = null;
         }
-        return ghostsBuilder_;
+        return tombstonesBuilder_;
       }
       @java.lang.Override
       public final Builder setUnknownFields(
@@ -38274,8 +38274,8 @@ public final class LockProto {
 
   }
 
-  public interface GhostOrBuilder extends
-      // @@protoc_insertion_point(interface_extends:holdfast.v1.Ghost)
+  public interface TombstoneOrBuilder extends
+      // @@protoc_insertion_point(interface_extends:holdfast.v1.Tombstone)
       com.google.protobuf.MessageOrBuilder {
 
     /**
@@ -38336,21 +38336,21 @@ public final class LockProto {
   }
   /**
    * <pre>
-   * Ghost shows what an unclean end left on a name.
+   * Tombstone shows what an unclean end left on a name.
    * </pre>
    *
-   * Protobuf type {@code holdfast.v1.Ghost}
+   * Protobuf type {@code holdfast.v1.Tombstone}
    */
-  public static final class Ghost extends
+  public static final class Tombstone extends
       com.google.protobuf.GeneratedMessageV3 implements
-      // @@protoc_insertion_point(message_implements:holdfast.v1.Ghost)
-      GhostOrBuilder {
+      // @@protoc_insertion_point(message_implements:holdfast.v1.Tombstone)
+      TombstoneOrBuilder {
   private static final long serialVersionUID = 0L;
-    // Use Ghost.newBuilder() to construct.
-    private Ghost(com.google.protobuf.GeneratedMessageV3.Builder<?> builder) {
+    // Use Tombstone.newBuilder() to construct.
+    private Tombstone(com.google.protobuf.GeneratedMessageV3.Builder<?> builder) {
       super(builder);
     }
-    private Ghost() {
+    private Tombstone() {
       mode_ = 0;
     }
 
@@ -38358,20 +38358,20 @@ public final class LockProto {
     @SuppressWarnings({"unused"})
     protected java.lang.Object newInstance(
         UnusedPrivateParameter unused) {
-      return new Ghost();
+      return new Tombstone();
     }
 
     public static final com.google.protobuf.Descriptors.Descriptor
         getDescriptor() {
-      return dev.holdfast.internal.gen.LockProto.internal_static_holdfast_v1_Ghost_descriptor;
+      return dev.holdfast.internal.gen.LockProto.internal_static_holdfast_v1_Tombstone_descriptor;
     }
 
     @java.lang.Override
     protected com.google.protobuf.GeneratedMessageV3.FieldAccessorTable
         internalGetFieldAccessorTable() {
-      return dev.holdfast.internal.gen.LockProto.internal_static_holdfast_v1_Ghost_fieldAccessorTable
+      return dev.holdfast.internal.gen.LockProto.internal_static_holdfast_v1_Tombstone_fieldAccessorTable
           .ensureFieldAccessorsInitialized(
-              dev.holdfast.internal.gen.LockProto.Ghost.class, dev.holdfast.internal.gen.LockProto.Ghost.Builder.class);
+              dev.holdfast.internal.gen.LockProto.Tombstone.class, dev.holdfast.internal.gen.LockProto.Tombstone.Builder.class);
     }
 
     private int bitField0_;
@@ -38508,10 +38508,10 @@ public final class LockProto {
       if (obj == this) {
        return true;
       }
-      if (!(obj instanceof dev.holdfast.internal.gen.LockProto.Ghost)) {
+      if (!(obj instanceof dev.holdfast.internal.gen.LockProto.Tombstone)) {
         return super.equals(obj);
       }
-      dev.holdfast.internal.gen.LockProto.Ghost other = (dev.holdfast.internal.gen.LockProto.Ghost) obj;
+      dev.holdfast.internal.gen.LockProto.Tombstone other = (dev.holdfast.internal.gen.LockProto.Tombstone) obj;
 
       if (getGrantId()
           != other.getGrantId()) return false;
@@ -38546,44 +38546,44 @@ public final class LockProto {
       return hash;
     }
 
-    public static dev.holdfast.internal.gen.LockProto.Ghost parseFrom(
+    public static dev.holdfast.internal.gen.LockProto.Tombstone parseFrom(
         java.nio.ByteBuffer data)
         throws com.google.protobuf.InvalidProtocolBufferException {
       return PARSER.parseFrom(data);
     }
-    public static dev.holdfast.internal.gen.LockProto.Ghost parseFrom(
+    public static dev.holdfast.internal.gen.LockProto.Tombstone parseFrom(
         java.nio.ByteBuffer data,
         com.google.protobuf.ExtensionRegistryLite extensionRegistry)
         throws com.google.protobuf.InvalidProtocolBufferException {
       return PARSER.parseFrom(data, extensionRegistry);
     }
-    public static dev.holdfast.internal.gen.LockProto.Ghost parseFrom(
+    public static dev.holdfast.internal.gen.LockProto.Tombstone parseFrom(
         com.google.protobuf.ByteString data)
         throws com.google.protobuf.InvalidProtocolBufferException {
       return PARSER.parseFrom(data);
     }
-    public static dev.holdfast.internal.gen.LockProto.Ghost parseFrom(
+    public static dev.holdfast.internal.gen.LockProto.Tombstone parseFrom(
         com.google.protobuf.ByteString data,
         com.google.protobuf.ExtensionRegistryLite extensionRegistry)
         throws com.google.protobuf.InvalidProtocolBufferException {
       return PARSER.parseFrom(data, extensionRegistry);
     }
-    public static dev.holdfast.internal.gen.LockProto.Ghost parseFrom(byte[] data)
+    public static dev.holdfast.internal.gen.LockProto.Tombstone parseFrom(byte[] data)
         throws com.google.protobuf.InvalidProtocolBufferException {
       return PARSER.parseFrom(data);
     }
-    public static dev.holdfast.internal.gen.LockProto.Ghost parseFrom(
+    public static dev.holdfast.internal.gen.LockProto.Tombstone parseFrom(
         byte[] data,
         com.google.protobuf.ExtensionRegistryLite extensionRegistry)
         throws com.google.protobuf.InvalidProtocolBufferException {
       return PARSER.parseFrom(data, extensionRegistry);
     }
-    public static dev.holdfast.internal.gen.LockProto.Ghost parseFrom(java.io.InputStream input)
+    public static dev.holdfast.internal.gen.LockProto.Tombstone parseFrom(java.io.InputStream input)
         throws java.io.IOException {
       return com.google.protobuf.GeneratedMessageV3
           .parseWithIOException(PARSER, input);
     }
-    public static dev.holdfast.internal.gen.LockProto.Ghost parseFrom(
+    public static dev.holdfast.internal.gen.LockProto.Tombstone parseFrom(
         java.io.InputStream input,
         com.google.protobuf.ExtensionRegistryLite extensionRegistry)
         throws java.io.IOException {
@@ -38591,26 +38591,26 @@ public final class LockProto {
           .parseWithIOException(PARSER, input, extensionRegistry);
     }
 
-    public static dev.holdfast.internal.gen.LockProto.Ghost parseDelimitedFrom(java.io.InputStream input)
+    public static dev.holdfast.internal.gen.LockProto.Tombstone parseDelimitedFrom(java.io.InputStream input)
         throws java.io.IOException {
       return com.google.protobuf.GeneratedMessageV3
           .parseDelimitedWithIOException(PARSER, input);
     }
 
-    public static dev.holdfast.internal.gen.LockProto.Ghost parseDelimitedFrom(
+    public static dev.holdfast.internal.gen.LockProto.Tombstone parseDelimitedFrom(
         java.io.InputStream input,
         com.google.protobuf.ExtensionRegistryLite extensionRegistry)
         throws java.io.IOException {
       return com.google.protobuf.GeneratedMessageV3
           .parseDelimitedWithIOException(PARSER, input, extensionRegistry);
     }
-    public static dev.holdfast.internal.gen.LockProto.Ghost parseFrom(
+    public static dev.holdfast.internal.gen.LockProto.Tombstone parseFrom(
         com.google.protobuf.CodedInputStream input)
         throws java.io.IOException {
       return com.google.protobuf.GeneratedMessageV3
           .parseWithIOException(PARSER, input);
     }
-    public static dev.holdfast.internal.gen.LockProto.Ghost parseFrom(
+    public static dev.holdfast.internal.gen.LockProto.Tombstone parseFrom(
         com.google.protobuf.CodedInputStream input,
         com.google.protobuf.ExtensionRegistryLite extensionRegistry)
         throws java.io.IOException {
@@ -38623,7 +38623,7 @@ public final class LockProto {
     public static Builder newBuilder() {
       return DEFAULT_INSTANCE.toBuilder();
     }
-    public static Builder newBuilder(dev.holdfast.internal.gen.LockProto.Ghost prototype) {
+    public static Builder newBuilder(dev.holdfast.internal.gen.LockProto.Tombstone prototype) {
       return DEFAULT_INSTANCE.toBuilder().mergeFrom(prototype);
     }
     @java.lang.Override
@@ -38640,29 +38640,29 @@ public final class LockProto {
     }
     /**
      * <pre>
-     * Ghost shows what an unclean end left on a name.
+     * Tombstone shows what an unclean end left on a name.
      * </pre>
      *
-     * Protobuf type {@code holdfast.v1.Ghost}
+     * Protobuf type {@code holdfast.v1.Tombstone}
      */
     public static final class Builder extends
         com.google.protobuf.GeneratedMessageV3.Builder<Builder> implements
-        // @@protoc_insertion_point(builder_implements:holdfast.v1.Ghost)
-        dev.holdfast.internal.gen.LockProto.GhostOrBuilder {
+        // @@protoc_insertion_point(builder_implements:holdfast.v1.Tombstone)
+        dev.holdfast.internal.gen.LockProto.TombstoneOrBuilder {
       public static final com.google.protobuf.Descriptors.Descriptor
           getDescriptor() {
-        return dev.holdfast.internal.gen.LockProto.internal_static_holdfast_v1_Ghost_descriptor;
+        return dev.holdfast.internal.gen.LockProto.internal_static_holdfast_v1_Tombstone_descriptor;
       }
 
       @java.lang.Override
       protected com.google.protobuf.GeneratedMessageV3.FieldAccessorTable
           internalGetFieldAccessorTable() {
-        return dev.holdfast.internal.gen.LockProto.internal_static_holdfast_v1_Ghost_fieldAccessorTable
+        return dev.holdfast.internal.gen.LockProto.internal_static_holdfast_v1_Tombstone_fieldAccessorTable
             .ensureFieldAccessorsInitialized(
-                dev.holdfast.internal.gen.LockProto.Ghost.class, dev.holdfast.internal.gen.LockProto.Ghost.Builder.class);
+                dev.holdfast.internal.gen.LockProto.Tombstone.class, dev.holdfast.internal.gen.LockProto.Tombstone.Builder.class);
       }
 
-      // Construct using dev.holdfast.internal.gen.LockProto.Ghost.newBuilder()
+      // Construct using dev.holdfast.internal.gen.LockProto.Tombstone.newBuilder()
       private Builder() {
         maybeForceBuilderInitialization();
       }
@@ -38695,17 +38695,17 @@ public final class LockProto {
       @java.lang.Override
       public com.google.protobuf.Descriptors.Descriptor
           getDescriptorForType() {
-        return dev.holdfast.internal.gen.LockProto.internal_static_holdfast_v1_Ghost_descriptor;
+        return dev.holdfast.internal.gen.LockProto.internal_static_holdfast_v1_Tombstone_descriptor;
       }
 
       @java.lang.Override
-      public dev.holdfast.internal.gen.LockProto.Ghost getDefaultInstanceForType() {
-        return dev.holdfast.internal.gen.LockProto.Ghost.getDefaultInstance();
+      public dev.holdfast.internal.gen.LockProto.Tombstone getDefaultInstanceForType() {
+        return dev.holdfast.internal.gen.LockProto.Tombstone.getDefaultInstance();
       }
 
       @java.lang.Override
-      public dev.holdfast.internal.gen.LockProto.Ghost build() {
-        dev.holdfast.internal.gen.LockProto.Ghost result = buildPartial();
+      public dev.holdfast.internal.gen.LockProto.Tombstone build() {
+        dev.holdfast.internal.gen.LockProto.Tombstone result = buildPartial();
         if (!result.isInitialized()) {
           throw newUninitializedMessageException(result);
         }
@@ -38713,14 +38713,14 @@ public final class LockProto {
       }
 
       @java.lang.Override
-      public dev.holdfast.internal.gen.LockProto.Ghost buildPartial() {
-        dev.holdfast.internal.gen.LockProto.Ghost result = new dev.holdfast.internal.gen.LockProto.Ghost(this);
+      public dev.holdfast.internal.gen.LockProto.Tombstone buildPartial() {
+        dev.holdfast.internal.gen.LockProto.Tombstone result = new dev.holdfast.internal.gen.LockProto.Tombstone(this);
         if (bitField0_ != 0) { buildPartial0(result); }
         onBuilt();
         return result;
       }
 
-      private void buildPartial0(dev.holdfast.internal.gen.LockProto.Ghost result) {
+      private void buildPartial0(dev.holdfast.internal.gen.LockProto.Tombstone result) {
         int from_bitField0_ = bitField0_;
         if (((from_bitField0_ & 0x00000001) != 0)) {
           result.grantId_ = grantId_;
@@ -38772,16 +38772,16 @@ public final class LockProto {
       }
       @java.lang.Override
       public Builder mergeFrom(com.google.protobuf.Message other) {
-        if (other instanceof dev.holdfast.internal.gen.LockProto.Ghost) {
-          return mergeFrom((dev.holdfast.internal.gen.LockProto.Ghost)other);
+        if (other instanceof dev.holdfast.internal.gen.LockProto.Tombstone) {
+          return mergeFrom((dev.holdfast.internal.gen.LockProto.Tombstone)other);
         } else {
           super.mergeFrom(other);
           return this;
         }
       }
 
-      public Builder mergeFrom(dev.holdfast.internal.gen.LockProto.Ghost other) {
-        if (other == dev.holdfast.internal.gen.LockProto.Ghost.getDefaultInstance()) return this;
+      public Builder mergeFrom(dev.holdfast.internal.gen.LockProto.Tombstone other) {
+        if (other == dev.holdfast.internal.gen.LockProto.Tombstone.getDefaultInstance()) return this;
         if (other.getGrantId() != 0L) {
           setGrantId(other.getGrantId());
         }
@@ -39137,23 +39137,23 @@ public final class LockProto {
       }
 
 
-      // @@protoc_insertion_point(builder_scope:holdfast.v1.Ghost)
+      // @@protoc_insertion_point(builder_scope:holdfast.v1.Tombstone)
     }
 
-    // @@protoc_insertion_point(class_scope:holdfast.v1.Ghost)
-    private static final dev.holdfast.internal.gen.LockProto.Ghost DEFAULT_INSTANCE;
+    // @@protoc_insertion_point(class_scope:holdfast.v1.Tombstone)
+    private static final dev.holdfast.internal.gen.LockProto.Tombstone DEFAULT_INSTANCE;
     static {
-      DEFAULT_INSTANCE = new dev.holdfast.internal.gen.LockProto.Ghost();
+      DEFAULT_INSTANCE = new dev.holdfast.internal.gen.LockProto.Tombstone();
     }
 
-    public static dev.holdfast.internal.gen.LockProto.Ghost getDefaultInstance() {
+    public static dev.holdfast.internal.gen.LockProto.Tombstone getDefaultInstance() {
       return DEFAULT_INSTANCE;
     }
 
-    private static final com.google.protobuf.Parser<Ghost>
-        PARSER = new com.google.protobuf.AbstractParser<Ghost>() {
+    private static final com.google.protobuf.Parser<Tombstone>
+        PARSER = new com.google.protobuf.AbstractParser<Tombstone>() {
       @java.lang.Override
-      public Ghost parsePartialFrom(
+      public Tombstone parsePartialFrom(
           com.google.protobuf.CodedInputStream input,
           com.google.protobuf.ExtensionRegistryLite extensionRegistry)
           throws com.google.protobuf.InvalidProtocolBufferException {
@@ -39172,17 +39172,17 @@ public final class LockProto {
       }
     };
 
-    public static com.google.protobuf.Parser<Ghost> parser() {
+    public static com.google.protobuf.Parser<Tombstone> parser() {
       return PARSER;
     }
 
     @java.lang.Override
-    public com.google.protobuf.Parser<Ghost> getParserForType() {
+    public com.google.protobuf.Parser<Tombstone> getParserForType() {
       return PARSER;
     }
 
     @java.lang.Override
-    public dev.holdfast.internal.gen.LockProto.Ghost getDefaultInstanceForType() {
+    public dev.holdfast.internal.gen.LockProto.Tombstone getDefaultInstanceForType() {
       return DEFAULT_INSTANCE;
     }
 
@@ -47962,10 +47962,10 @@ public final class LockProto {
     com.google.protobuf.GeneratedMessageV3.FieldAccessorTable
       internal_static_holdfast_v1_Waiter_fieldAccessorTable;
   private static final com.google.protobuf.Descriptors.Descriptor
-    internal_static_holdfast_v1_Ghost_descriptor;
+    internal_static_holdfast_v1_Tombstone_descriptor;
   private static final 
     com.google.protobuf.GeneratedMessageV3.FieldAccessorTable
-      internal_static_holdfast_v1_Ghost_fieldAccessorTable;
+      internal_static_holdfast_v1_Tombstone_fieldAccessorTable;
   private static final com.google.protobuf.Descriptors.Descriptor
     internal_static_holdfast_v1_WatchLocksRequest_descriptor;
   private static final 
@@ -48124,99 +48124,100 @@ public final class LockProto {
       "ckR\005locks\022&\n\017next_page_token\030\002 \001(\tR\rnext" +
       "PageToken\022(\n\005stamp\030\003 \001(\0132\022.holdfast.v1.S" +
       "tampR\005stamp\0221\n\007cluster\030\004 \001(\0132\027.holdfast." +
-      "v1.ClusterRefR\007cluster\"\356\001\n\004Lock\022\022\n\004name\030" +
+      "v1.ClusterRefR\007cluster\"\372\001\n\004Lock\022\022\n\004name\030" +
       "\001 \001(\tR\004name\022-\n\007holders\030\002 \003(\0132\023.holdfast." +
       "v1.HolderR\007holders\022#\n\rholders_total\030\003 \001(" +
       "\rR\014holdersTotal\022-\n\007waiters\030\004 \003(\0132\023.holdf" +
       "ast.v1.WaiterR\007waiters\022#\n\rwaiters_total\030" +
-      "\005 \001(\rR\014waitersTotal\022*\n\006ghosts\030\006 \003(\0132\022.ho" +
-      "ldfast.v1.GhostR\006ghosts\"\306\002\n\006Holder\022\035\n\nse" +
-      "ssion_id\030\001 \001(\004R\tsessionId\022\024\n\005owner\030\002 \001(\t" +
-      "R\005owner\022%\n\004mode\030\003 \001(\0162\021.holdfast.v1.Mode" +
-      "R\004mode\022\030\n\007implied\030\004 \001(\010R\007implied\022(\n\005gran" +
-      "t\030\005 \001(\0132\022.holdfast.v1.GrantR\005grant\022\032\n\010me" +
-      "tadata\030\006 \001(\tR\010metadata\022+\n\003age\030\007 \001(\0132\031.go" +
-      "ogle.protobuf.DurationR\003age\022)\n\020session_m" +
-      "etadata\030\010 \001(\tR\017sessionMetadata\022(\n\020parent" +
-      "_grant_ids\030\t \003(\003R\016parentGrantIds\"\204\003\n\006Wai" +
-      "ter\022\035\n\nsession_id\030\001 \001(\004R\tsessionId\022\024\n\005ow" +
-      "ner\030\002 \001(\tR\005owner\022\035\n\nrequest_id\030\003 \001(\004R\tre" +
-      "questId\022%\n\004mode\030\004 \001(\0162\021.holdfast.v1.Mode" +
-      "R\004mode\022*\n\006claims\030\005 \003(\0132\022.holdfast.v1.Cla" +
-      "imR\006claims\022\032\n\010position\030\006 \001(\rR\010position\022\032" +
-      "\n\010priority\030\007 \001(\005R\010priority\022+\n\003age\030\010 \001(\0132" +
-      "\031.google.protobuf.DurationR\003age\0226\n\twait_" +
-      "left\030\t \001(\0132\031.google.protobuf.DurationR\010w" +
-      "aitLeft\022\032\n\010metadata\030\n \001(\tR\010metadata\022\032\n\010c" +
-      "onverts\030\013 \001(\003R\010converts\"\203\001\n\005Ghost\022\031\n\010gra" +
-      "nt_id\030\001 \001(\003R\007grantId\022%\n\004mode\030\002 \001(\0162\021.hol" +
-      "dfast.v1.ModeR\004mode\0228\n\nexpires_in\030\003 \001(\0132" +
-      "\031.google.protobuf.DurationR\texpiresIn\"a\n" +
-      "\021WatchLocksRequest\022\026\n\006prefix\030\001 \001(\tR\006pref" +
-      "ix\022\034\n\tnamespace\030\002 \001(\tR\tnamespace\022\026\n\006curs" +
-      "or\030\003 \001(\tR\006cursor\"\264\004\n\022WatchLocksResponse\022" +
-      ".\n\004kind\030\001 \001(\0162\032.holdfast.v1.LockEventKin" +
-      "dR\004kind\022*\n\006claims\030\002 \003(\0132\022.holdfast.v1.Cl" +
-      "aimR\006claims\022\035\n\nsession_id\030\003 \001(\004R\tsession" +
-      "Id\022\024\n\005owner\030\004 \001(\tR\005owner\022\035\n\nrequest_id\030\005" +
-      " \001(\004R\trequestId\022\031\n\010grant_id\030\006 \001(\003R\007grant" +
-      "Id\022\024\n\005token\030\007 \001(\003R\005token\022.\n\007outcome\030\010 \001(" +
-      "\0162\024.holdfast.v1.OutcomeR\007outcome\022,\n\005ende" +
-      "d\030\t \001(\0162\026.holdfast.v1.EndReasonR\005ended\022(" +
-      "\n\005cycle\030\n \001(\0132\022.holdfast.v1.CycleR\005cycle" +
-      "\022\026\n\006detail\030\013 \001(\tR\006detail\022(\n\005stamp\030\014 \001(\0132" +
-      "\022.holdfast.v1.StampR\005stamp\022\026\n\006cursor\030\r \001" +
-      "(\tR\006cursor\0221\n\007cluster\030\016 \001(\0132\027.holdfast.v" +
-      "1.ClusterRefR\007cluster\022(\n\020parent_grant_id" +
-      "s\030\017 \003(\003R\016parentGrantIds\"\232\001\n\022ExplainWaitR" +
-      "equest\022\035\n\nsession_id\030\001 \001(\004R\tsessionId\022\035\n" +
-      "\nrequest_id\030\002 \001(\004R\trequestId\022\022\n\004name\030\003 \001" +
-      "(\tR\004name\022\034\n\tnamespace\030\004 \001(\tR\tnamespace\022\024" +
-      "\n\005stale\030\005 \001(\010R\005stale\"\346\001\n\023ExplainWaitResp" +
-      "onse\022\030\n\007waiting\030\001 \001(\010R\007waiting\022+\n\006waiter" +
-      "\030\002 \001(\0132\023.holdfast.v1.WaiterR\006waiter\022+\n\005s" +
-      "teps\030\003 \003(\0132\025.holdfast.v1.WaitStepR\005steps" +
-      "\022(\n\005stamp\030\004 \001(\0132\022.holdfast.v1.StampR\005sta" +
-      "mp\0221\n\007cluster\030\005 \001(\0132\027.holdfast.v1.Cluste" +
-      "rRefR\007cluster\"\237\002\n\010WaitStep\022\032\n\010distance\030\001" +
-      " \001(\rR\010distance\022.\n\007blocker\030\002 \001(\0132\024.holdfa" +
-      "st.v1.BlockerR\007blocker\022+\n\003age\030\003 \001(\0132\031.go" +
-      "ogle.protobuf.DurationR\003age\022)\n\020session_m" +
-      "etadata\030\004 \001(\tR\017sessionMetadata\022G\n\022sessio" +
-      "n_expires_in\030\005 \001(\0132\031.google.protobuf.Dur" +
-      "ationR\020sessionExpiresIn\022&\n\017session_at_ri" +
-      "sk\030\006 \001(\010R\rsessionAtRisk*\273\002\n\rLockEventKin" +
-      "d\022\037\n\033LOCK_EVENT_KIND_UNSPECIFIED\020\000\022\034\n\030LO" +
-      "CK_EVENT_KIND_PROGRESS\020\001\022\033\n\027LOCK_EVENT_K" +
-      "IND_GRANTED\020\002\022\032\n\026LOCK_EVENT_KIND_QUEUED\020" +
-      "\003\022\034\n\030LOCK_EVENT_KIND_RELEASED\020\004\022\033\n\027LOCK_" +
-      "EVENT_KIND_EXPIRED\020\005\022\033\n\027LOCK_EVENT_KIND_" +
-      "REVOKED\020\006\022\035\n\031LOCK_EVENT_KIND_CANCELLED\020\007" +
-      "\022\035\n\031LOCK_EVENT_KIND_CONVERTED\020\010\022\034\n\030LOCK_" +
-      "EVENT_KIND_DEADLOCK\020\t2\335\005\n\013LockService\022D\n" +
-      "\007Execute\022\033.holdfast.v1.ExecuteRequest\032\034." +
-      "holdfast.v1.ExecuteResponse\022D\n\007Acquire\022\033" +
-      ".holdfast.v1.AcquireRequest\032\034.holdfast.v" +
-      "1.AcquireResponse\022D\n\007Release\022\033.holdfast." +
-      "v1.ReleaseRequest\032\034.holdfast.v1.ReleaseR" +
-      "esponse\022D\n\007Convert\022\033.holdfast.v1.Convert" +
-      "Request\032\034.holdfast.v1.ConvertResponse\022>\n" +
-      "\005Renew\022\031.holdfast.v1.RenewRequest\032\032.hold" +
-      "fast.v1.RenewResponse\022A\n\006Cancel\022\032.holdfa" +
-      "st.v1.CancelRequest\032\033.holdfast.v1.Cancel" +
-      "Response\022D\n\007GetLock\022\033.holdfast.v1.GetLoc" +
-      "kRequest\032\034.holdfast.v1.GetLockResponse\022J" +
-      "\n\tListLocks\022\035.holdfast.v1.ListLocksReque" +
-      "st\032\036.holdfast.v1.ListLocksResponse\022O\n\nWa" +
-      "tchLocks\022\036.holdfast.v1.WatchLocksRequest" +
-      "\032\037.holdfast.v1.WatchLocksResponse0\001\022P\n\013E" +
-      "xplainWait\022\037.holdfast.v1.ExplainWaitRequ" +
-      "est\032 .holdfast.v1.ExplainWaitResponseB\267\001" +
-      "\n\031dev.holdfast.internal.genB\tLockProtoZD" +
-      "github.com/holdfast-dev/holdfast/proto/g" +
-      "en/go/holdfast/v1;holdfastv1\242\002\003HXX\252\002\013Hol" +
-      "dfast.V1\312\002\013Holdfast\\V1\342\002\027Holdfast\\V1\\GPB" +
-      "Metadata\352\002\014Holdfast::V1b\006proto3"
+      "\005 \001(\rR\014waitersTotal\0226\n\ntombstones\030\006 \003(\0132" +
+      "\026.holdfast.v1.TombstoneR\ntombstones\"\306\002\n\006" +
+      "Holder\022\035\n\nsession_id\030\001 \001(\004R\tsessionId\022\024\n" +
+      "\005owner\030\002 \001(\tR\005owner\022%\n\004mode\030\003 \001(\0162\021.hold" +
+      "fast.v1.ModeR\004mode\022\030\n\007implied\030\004 \001(\010R\007imp" +
+      "lied\022(\n\005grant\030\005 \001(\0132\022.holdfast.v1.GrantR" +
+      "\005grant\022\032\n\010metadata\030\006 \001(\tR\010metadata\022+\n\003ag" +
+      "e\030\007 \001(\0132\031.google.protobuf.DurationR\003age\022" +
+      ")\n\020session_metadata\030\010 \001(\tR\017sessionMetada" +
+      "ta\022(\n\020parent_grant_ids\030\t \003(\003R\016parentGran" +
+      "tIds\"\204\003\n\006Waiter\022\035\n\nsession_id\030\001 \001(\004R\tses" +
+      "sionId\022\024\n\005owner\030\002 \001(\tR\005owner\022\035\n\nrequest_" +
+      "id\030\003 \001(\004R\trequestId\022%\n\004mode\030\004 \001(\0162\021.hold" +
+      "fast.v1.ModeR\004mode\022*\n\006claims\030\005 \003(\0132\022.hol" +
+      "dfast.v1.ClaimR\006claims\022\032\n\010position\030\006 \001(\r" +
+      "R\010position\022\032\n\010priority\030\007 \001(\005R\010priority\022+" +
+      "\n\003age\030\010 \001(\0132\031.google.protobuf.DurationR\003" +
+      "age\0226\n\twait_left\030\t \001(\0132\031.google.protobuf" +
+      ".DurationR\010waitLeft\022\032\n\010metadata\030\n \001(\tR\010m" +
+      "etadata\022\032\n\010converts\030\013 \001(\003R\010converts\"\207\001\n\t" +
+      "Tombstone\022\031\n\010grant_id\030\001 \001(\003R\007grantId\022%\n\004" +
+      "mode\030\002 \001(\0162\021.holdfast.v1.ModeR\004mode\0228\n\ne" +
+      "xpires_in\030\003 \001(\0132\031.google.protobuf.Durati" +
+      "onR\texpiresIn\"a\n\021WatchLocksRequest\022\026\n\006pr" +
+      "efix\030\001 \001(\tR\006prefix\022\034\n\tnamespace\030\002 \001(\tR\tn" +
+      "amespace\022\026\n\006cursor\030\003 \001(\tR\006cursor\"\264\004\n\022Wat" +
+      "chLocksResponse\022.\n\004kind\030\001 \001(\0162\032.holdfast" +
+      ".v1.LockEventKindR\004kind\022*\n\006claims\030\002 \003(\0132" +
+      "\022.holdfast.v1.ClaimR\006claims\022\035\n\nsession_i" +
+      "d\030\003 \001(\004R\tsessionId\022\024\n\005owner\030\004 \001(\tR\005owner" +
+      "\022\035\n\nrequest_id\030\005 \001(\004R\trequestId\022\031\n\010grant" +
+      "_id\030\006 \001(\003R\007grantId\022\024\n\005token\030\007 \001(\003R\005token" +
+      "\022.\n\007outcome\030\010 \001(\0162\024.holdfast.v1.OutcomeR" +
+      "\007outcome\022,\n\005ended\030\t \001(\0162\026.holdfast.v1.En" +
+      "dReasonR\005ended\022(\n\005cycle\030\n \001(\0132\022.holdfast" +
+      ".v1.CycleR\005cycle\022\026\n\006detail\030\013 \001(\tR\006detail" +
+      "\022(\n\005stamp\030\014 \001(\0132\022.holdfast.v1.StampR\005sta" +
+      "mp\022\026\n\006cursor\030\r \001(\tR\006cursor\0221\n\007cluster\030\016 " +
+      "\001(\0132\027.holdfast.v1.ClusterRefR\007cluster\022(\n" +
+      "\020parent_grant_ids\030\017 \003(\003R\016parentGrantIds\"" +
+      "\232\001\n\022ExplainWaitRequest\022\035\n\nsession_id\030\001 \001" +
+      "(\004R\tsessionId\022\035\n\nrequest_id\030\002 \001(\004R\treque" +
+      "stId\022\022\n\004name\030\003 \001(\tR\004name\022\034\n\tnamespace\030\004 " +
+      "\001(\tR\tnamespace\022\024\n\005stale\030\005 \001(\010R\005stale\"\346\001\n" +
+      "\023ExplainWaitResponse\022\030\n\007waiting\030\001 \001(\010R\007w" +
+      "aiting\022+\n\006waiter\030\002 \001(\0132\023.holdfast.v1.Wai" +
+      "terR\006waiter\022+\n\005steps\030\003 \003(\0132\025.holdfast.v1" +
+      ".WaitStepR\005steps\022(\n\005stamp\030\004 \001(\0132\022.holdfa" +
+      "st.v1.StampR\005stamp\0221\n\007cluster\030\005 \001(\0132\027.ho" +
+      "ldfast.v1.ClusterRefR\007cluster\"\237\002\n\010WaitSt" +
+      "ep\022\032\n\010distance\030\001 \001(\rR\010distance\022.\n\007blocke" +
+      "r\030\002 \001(\0132\024.holdfast.v1.BlockerR\007blocker\022+" +
+      "\n\003age\030\003 \001(\0132\031.google.protobuf.DurationR\003" +
+      "age\022)\n\020session_metadata\030\004 \001(\tR\017sessionMe" +
+      "tadata\022G\n\022session_expires_in\030\005 \001(\0132\031.goo" +
+      "gle.protobuf.DurationR\020sessionExpiresIn\022" +
+      "&\n\017session_at_risk\030\006 \001(\010R\rsessionAtRisk*" +
+      "\273\002\n\rLockEventKind\022\037\n\033LOCK_EVENT_KIND_UNS" +
+      "PECIFIED\020\000\022\034\n\030LOCK_EVENT_KIND_PROGRESS\020\001" +
+      "\022\033\n\027LOCK_EVENT_KIND_GRANTED\020\002\022\032\n\026LOCK_EV" +
+      "ENT_KIND_QUEUED\020\003\022\034\n\030LOCK_EVENT_KIND_REL" +
+      "EASED\020\004\022\033\n\027LOCK_EVENT_KIND_EXPIRED\020\005\022\033\n\027" +
+      "LOCK_EVENT_KIND_REVOKED\020\006\022\035\n\031LOCK_EVENT_" +
+      "KIND_CANCELLED\020\007\022\035\n\031LOCK_EVENT_KIND_CONV" +
+      "ERTED\020\010\022\034\n\030LOCK_EVENT_KIND_DEADLOCK\020\t2\335\005" +
+      "\n\013LockService\022D\n\007Execute\022\033.holdfast.v1.E" +
+      "xecuteRequest\032\034.holdfast.v1.ExecuteRespo" +
+      "nse\022D\n\007Acquire\022\033.holdfast.v1.AcquireRequ" +
+      "est\032\034.holdfast.v1.AcquireResponse\022D\n\007Rel" +
+      "ease\022\033.holdfast.v1.ReleaseRequest\032\034.hold" +
+      "fast.v1.ReleaseResponse\022D\n\007Convert\022\033.hol" +
+      "dfast.v1.ConvertRequest\032\034.holdfast.v1.Co" +
+      "nvertResponse\022>\n\005Renew\022\031.holdfast.v1.Ren" +
+      "ewRequest\032\032.holdfast.v1.RenewResponse\022A\n" +
+      "\006Cancel\022\032.holdfast.v1.CancelRequest\032\033.ho" +
+      "ldfast.v1.CancelResponse\022D\n\007GetLock\022\033.ho" +
+      "ldfast.v1.GetLockRequest\032\034.holdfast.v1.G" +
+      "etLockResponse\022J\n\tListLocks\022\035.holdfast.v" +
+      "1.ListLocksRequest\032\036.holdfast.v1.ListLoc" +
+      "ksResponse\022O\n\nWatchLocks\022\036.holdfast.v1.W" +
+      "atchLocksRequest\032\037.holdfast.v1.WatchLock" +
+      "sResponse0\001\022P\n\013ExplainWait\022\037.holdfast.v1" +
+      ".ExplainWaitRequest\032 .holdfast.v1.Explai" +
+      "nWaitResponseB\267\001\n\031dev.holdfast.internal." +
+      "genB\tLockProtoZDgithub.com/holdfast-dev/" +
+      "holdfast/proto/gen/go/holdfast/v1;holdfa" +
+      "stv1\242\002\003HXX\252\002\013Holdfast.V1\312\002\013Holdfast\\V1\342\002" +
+      "\027Holdfast\\V1\\GPBMetadata\352\002\014Holdfast::V1b" +
+      "\006proto3"
     };
     descriptor = com.google.protobuf.Descriptors.FileDescriptor
       .internalBuildGeneratedFileFrom(descriptorData,
@@ -48344,7 +48345,7 @@ public final class LockProto {
     internal_static_holdfast_v1_Lock_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_Lock_descriptor,
-        new java.lang.String[] { "Name", "Holders", "HoldersTotal", "Waiters", "WaitersTotal", "Ghosts", });
+        new java.lang.String[] { "Name", "Holders", "HoldersTotal", "Waiters", "WaitersTotal", "Tombstones", });
     internal_static_holdfast_v1_Holder_descriptor =
       getDescriptor().getMessageTypes().get(20);
     internal_static_holdfast_v1_Holder_fieldAccessorTable = new
@@ -48357,11 +48358,11 @@ public final class LockProto {
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
         internal_static_holdfast_v1_Waiter_descriptor,
         new java.lang.String[] { "SessionId", "Owner", "RequestId", "Mode", "Claims", "Position", "Priority", "Age", "WaitLeft", "Metadata", "Converts", });
-    internal_static_holdfast_v1_Ghost_descriptor =
+    internal_static_holdfast_v1_Tombstone_descriptor =
       getDescriptor().getMessageTypes().get(22);
-    internal_static_holdfast_v1_Ghost_fieldAccessorTable = new
+    internal_static_holdfast_v1_Tombstone_fieldAccessorTable = new
       com.google.protobuf.GeneratedMessageV3.FieldAccessorTable(
-        internal_static_holdfast_v1_Ghost_descriptor,
+        internal_static_holdfast_v1_Tombstone_descriptor,
         new java.lang.String[] { "GrantId", "Mode", "ExpiresIn", });
     internal_static_holdfast_v1_WatchLocksRequest_descriptor =
       getDescriptor().getMessageTypes().get(23);

@@ -4793,7 +4793,7 @@ public final class SessionProto {
 
     /**
      * <pre>
-     * The client gives it up as lost: its grants end uncleanly and leave ghosts if they carry a lock delay.
+     * The client gives it up as lost: its grants end uncleanly and leave tombstones if they carry a lock delay.
      * </pre>
      *
      * <code>bool abandon = 2 [json_name = "abandon"];</code>
@@ -4859,7 +4859,7 @@ public final class SessionProto {
     private boolean abandon_ = false;
     /**
      * <pre>
-     * The client gives it up as lost: its grants end uncleanly and leave ghosts if they carry a lock delay.
+     * The client gives it up as lost: its grants end uncleanly and leave tombstones if they carry a lock delay.
      * </pre>
      *
      * <code>bool abandon = 2 [json_name = "abandon"];</code>
@@ -5271,7 +5271,7 @@ public final class SessionProto {
       private boolean abandon_ ;
       /**
        * <pre>
-       * The client gives it up as lost: its grants end uncleanly and leave ghosts if they carry a lock delay.
+       * The client gives it up as lost: its grants end uncleanly and leave tombstones if they carry a lock delay.
        * </pre>
        *
        * <code>bool abandon = 2 [json_name = "abandon"];</code>
@@ -5283,7 +5283,7 @@ public final class SessionProto {
       }
       /**
        * <pre>
-       * The client gives it up as lost: its grants end uncleanly and leave ghosts if they carry a lock delay.
+       * The client gives it up as lost: its grants end uncleanly and leave tombstones if they carry a lock delay.
        * </pre>
        *
        * <code>bool abandon = 2 [json_name = "abandon"];</code>
@@ -5299,7 +5299,7 @@ public final class SessionProto {
       }
       /**
        * <pre>
-       * The client gives it up as lost: its grants end uncleanly and leave ghosts if they carry a lock delay.
+       * The client gives it up as lost: its grants end uncleanly and leave tombstones if they carry a lock delay.
        * </pre>
        *
        * <code>bool abandon = 2 [json_name = "abandon"];</code>

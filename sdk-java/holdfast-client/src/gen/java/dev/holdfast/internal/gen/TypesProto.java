@@ -870,7 +870,7 @@ public final class TypesProto {
 
   /**
    * <pre>
-   * BlockerKind tells holders, ghosts and waiters apart.
+   * BlockerKind tells holders, tombstones and waiters apart.
    * </pre>
    *
    * Protobuf enum {@code holdfast.v1.BlockerKind}
@@ -898,9 +898,9 @@ public final class TypesProto {
      * Was left by a grant that ended uncleanly, for its lock delay.
      * </pre>
      *
-     * <code>BLOCKER_KIND_GHOST = 2;</code>
+     * <code>BLOCKER_KIND_TOMBSTONE = 2;</code>
      */
-    BLOCKER_KIND_GHOST(2),
+    BLOCKER_KIND_TOMBSTONE(2),
     /**
      * <pre>
      * Waits ahead in the queue with a claim that is not compatible.
@@ -933,9 +933,9 @@ public final class TypesProto {
      * Was left by a grant that ended uncleanly, for its lock delay.
      * </pre>
      *
-     * <code>BLOCKER_KIND_GHOST = 2;</code>
+     * <code>BLOCKER_KIND_TOMBSTONE = 2;</code>
      */
-    public static final int BLOCKER_KIND_GHOST_VALUE = 2;
+    public static final int BLOCKER_KIND_TOMBSTONE_VALUE = 2;
     /**
      * <pre>
      * Waits ahead in the queue with a claim that is not compatible.
@@ -972,7 +972,7 @@ public final class TypesProto {
       switch (value) {
         case 0: return BLOCKER_KIND_UNSPECIFIED;
         case 1: return BLOCKER_KIND_HOLDER;
-        case 2: return BLOCKER_KIND_GHOST;
+        case 2: return BLOCKER_KIND_TOMBSTONE;
         case 3: return BLOCKER_KIND_WAITER;
         default: return null;
       }
@@ -5985,7 +5985,7 @@ public final class TypesProto {
 
     /**
      * <pre>
-     * Session of the holder or waiter; 0 for a ghost.
+     * Session of the holder or waiter; 0 for a tombstone.
      * </pre>
      *
      * <code>uint64 session_id = 4 [json_name = "sessionId"];</code>
@@ -6015,7 +6015,7 @@ public final class TypesProto {
 
     /**
      * <pre>
-     * Grant of a holder, or the grant that left the ghost; 0 for a waiter.
+     * Grant of a holder, or the grant that left the tombstone; 0 for a waiter.
      * </pre>
      *
      * <code>int64 grant_id = 6 [json_name = "grantId"];</code>
@@ -6035,7 +6035,7 @@ public final class TypesProto {
   }
   /**
    * <pre>
-   * Blocker is one holder, ghost or earlier waiter that stands in the way of a request.
+   * Blocker is one holder, tombstone or earlier waiter that stands in the way of a request.
    * </pre>
    *
    * Protobuf type {@code holdfast.v1.Blocker}
@@ -6179,7 +6179,7 @@ public final class TypesProto {
     private long sessionId_ = 0L;
     /**
      * <pre>
-     * Session of the holder or waiter; 0 for a ghost.
+     * Session of the holder or waiter; 0 for a tombstone.
      * </pre>
      *
      * <code>uint64 session_id = 4 [json_name = "sessionId"];</code>
@@ -6241,7 +6241,7 @@ public final class TypesProto {
     private long grantId_ = 0L;
     /**
      * <pre>
-     * Grant of a holder, or the grant that left the ghost; 0 for a waiter.
+     * Grant of a holder, or the grant that left the tombstone; 0 for a waiter.
      * </pre>
      *
      * <code>int64 grant_id = 6 [json_name = "grantId"];</code>
@@ -6491,7 +6491,7 @@ public final class TypesProto {
     }
     /**
      * <pre>
-     * Blocker is one holder, ghost or earlier waiter that stands in the way of a request.
+     * Blocker is one holder, tombstone or earlier waiter that stands in the way of a request.
      * </pre>
      *
      * Protobuf type {@code holdfast.v1.Blocker}
@@ -6978,7 +6978,7 @@ public final class TypesProto {
       private long sessionId_ ;
       /**
        * <pre>
-       * Session of the holder or waiter; 0 for a ghost.
+       * Session of the holder or waiter; 0 for a tombstone.
        * </pre>
        *
        * <code>uint64 session_id = 4 [json_name = "sessionId"];</code>
@@ -6990,7 +6990,7 @@ public final class TypesProto {
       }
       /**
        * <pre>
-       * Session of the holder or waiter; 0 for a ghost.
+       * Session of the holder or waiter; 0 for a tombstone.
        * </pre>
        *
        * <code>uint64 session_id = 4 [json_name = "sessionId"];</code>
@@ -7006,7 +7006,7 @@ public final class TypesProto {
       }
       /**
        * <pre>
-       * Session of the holder or waiter; 0 for a ghost.
+       * Session of the holder or waiter; 0 for a tombstone.
        * </pre>
        *
        * <code>uint64 session_id = 4 [json_name = "sessionId"];</code>
@@ -7114,7 +7114,7 @@ public final class TypesProto {
       private long grantId_ ;
       /**
        * <pre>
-       * Grant of a holder, or the grant that left the ghost; 0 for a waiter.
+       * Grant of a holder, or the grant that left the tombstone; 0 for a waiter.
        * </pre>
        *
        * <code>int64 grant_id = 6 [json_name = "grantId"];</code>
@@ -7126,7 +7126,7 @@ public final class TypesProto {
       }
       /**
        * <pre>
-       * Grant of a holder, or the grant that left the ghost; 0 for a waiter.
+       * Grant of a holder, or the grant that left the tombstone; 0 for a waiter.
        * </pre>
        *
        * <code>int64 grant_id = 6 [json_name = "grantId"];</code>
@@ -7142,7 +7142,7 @@ public final class TypesProto {
       }
       /**
        * <pre>
-       * Grant of a holder, or the grant that left the ghost; 0 for a waiter.
+       * Grant of a holder, or the grant that left the tombstone; 0 for a waiter.
        * </pre>
        *
        * <code>int64 grant_id = 6 [json_name = "grantId"];</code>
@@ -9368,14 +9368,14 @@ public final class TypesProto {
       "IRED\020\005\022\037\n\033END_REASON_MAX_HOLD_REACHED\020\006\022" +
       "\026\n\022END_REASON_REVOKED\020\007\022\036\n\032END_REASON_DE" +
       "ADLOCK_VICTIM\020\010\022\027\n\023END_REASON_RESTORED\020\t" +
-      "*u\n\013BlockerKind\022\034\n\030BLOCKER_KIND_UNSPECIF" +
-      "IED\020\000\022\027\n\023BLOCKER_KIND_HOLDER\020\001\022\026\n\022BLOCKE" +
-      "R_KIND_GHOST\020\002\022\027\n\023BLOCKER_KIND_WAITER\020\003B" +
-      "\270\001\n\031dev.holdfast.internal.genB\nTypesProt" +
-      "oZDgithub.com/holdfast-dev/holdfast/prot" +
-      "o/gen/go/holdfast/v1;holdfastv1\242\002\003HXX\252\002\013" +
-      "Holdfast.V1\312\002\013Holdfast\\V1\342\002\027Holdfast\\V1\\" +
-      "GPBMetadata\352\002\014Holdfast::V1b\006proto3"
+      "*y\n\013BlockerKind\022\034\n\030BLOCKER_KIND_UNSPECIF" +
+      "IED\020\000\022\027\n\023BLOCKER_KIND_HOLDER\020\001\022\032\n\026BLOCKE" +
+      "R_KIND_TOMBSTONE\020\002\022\027\n\023BLOCKER_KIND_WAITE" +
+      "R\020\003B\270\001\n\031dev.holdfast.internal.genB\nTypes" +
+      "ProtoZDgithub.com/holdfast-dev/holdfast/" +
+      "proto/gen/go/holdfast/v1;holdfastv1\242\002\003HX" +
+      "X\252\002\013Holdfast.V1\312\002\013Holdfast\\V1\342\002\027Holdfast" +
+      "\\V1\\GPBMetadata\352\002\014Holdfast::V1b\006proto3"
     };
     descriptor = com.google.protobuf.Descriptors.FileDescriptor
       .internalBuildGeneratedFileFrom(descriptorData,

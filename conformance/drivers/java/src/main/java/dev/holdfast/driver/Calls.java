@@ -1,0 +1,431 @@
+package dev.holdfast.driver;
+
+import dev.holdfast.AcquireOptions;
+import dev.holdfast.DeadlockAction;
+import dev.holdfast.Election;
+import dev.holdfast.Handle;
+import dev.holdfast.Holdfast;
+import dev.holdfast.HoldfastClient;
+import dev.holdfast.HoldfastLock;
+import dev.holdfast.LockView;
+import dev.holdfast.Mode;
+import dev.holdfast.Owner;
+import dev.holdfast.errors.LostException;
+import dev.holdfast.fence.Access;
+import dev.holdfast.fence.Guard;
+import dev.holdfast.driver.gen.Acquire;
+import dev.holdfast.driver.gen.Claim;
+import dev.holdfast.driver.gen.Command;
+import dev.holdfast.driver.gen.Convert;
+import dev.holdfast.driver.gen.Event;
+import dev.holdfast.driver.gen.EventKind;
+import dev.holdfast.driver.gen.Extra;
+import dev.holdfast.driver.gen.Open;
+import dev.holdfast.driver.gen.Release;
+import dev.holdfast.driver.gen.Result;
+import dev.holdfast.driver.gen.Run;
+import dev.holdfast.driver.gen.Driver;
+import java.io.IOException;
+import java.security.GeneralSecurityException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+
+/** Carries out each command with one call: a blocking one, one that gives a future, or one of a view. */
+final class Calls {
+  private static final int VIRTUAL_THREADS = 1000;
+
+  final Map<String, Opened> clients = new ConcurrentHashMap<>();
+  final AtomicInteger unhandled = new AtomicInteger();
+  private final Main driver;
+  private final Map<String, Held> handles = new ConcurrentHashMap<>();
+  private final Map<Long, CompletableFuture<Void>> cancels = new ConcurrentHashMap<>(); // completed by Cancel
+  private final Map<Long, CountDownLatch> steps = new ConcurrentHashMap<>(); // of runs
+  private final Guard guard = new Guard();
+
+  Calls(Main driver) {
+    this.driver = driver;
+  }
+
+  /** A client, its threads that are lines of work, and the owners that are where calls do not block. */
+  record Opened(HoldfastClient client, String flavor, Map<String, ExecutorService> lines, Map<String, Owner> owners) {
+    boolean async() {
+      return flavor.equals("async");
+    }
+
+    Owner owner(String name) {
+      return owners.computeIfAbsent(name, n -> client.newOwner());
+    }
+  }
+
+  /** A handle; the election it was won in, and the view it was locked by, if it was. */
+  record Held(Opened in, Handle handle, Election election, LockView view) {}
+
+  /** Something that fails as it likes. */
+  private interface Task {
+    void run(Held held) throws Exception;
+  }
+
+  /** Says which thread a command is for. What is locked by a view is unlocked by the thread that did it. */
+  Executor begin(Command c) {
+    cancels.put(c.getId(), new CompletableFuture<>()); // before the next command is read, so that no Cancel is lost
+    String handle = switch (c.getActionCase()) {
+      case RELEASE -> c.getRelease().getHandle();
+      case RENEW -> c.getRenew().getHandle();
+      case CONVERT -> c.getConvert().getHandle();
+      default -> c.getAcquire().getHandle();
+    };
+    Held held = handles.get(handle);
+    Opened in = switch (c.getActionCase()) {
+      case ACQUIRE -> clients.get(c.getAcquire().getClient());
+      case RUN -> clients.get(c.getRun().getClient());
+      default -> held == null ? null : held.in;
+    };
+    if (c.hasRun()) {
+      steps.put(c.getId(), new CountDownLatch(1));
+    }
+    boolean byView = in != null && in.flavor.equals("lock") && (c.hasAcquire() || c.hasRelease());
+    if (in == null || c.getLine().isEmpty() && !byView) {
+      return task -> Main.daemon(task).start();
+    }
+    String line = c.getLine().isEmpty() ? "of " + handle : c.getLine();
+    return in.lines.computeIfAbsent(line, l -> Executors.newSingleThreadExecutor(Main::daemon));
+  }
+
+  void end(Command c) {
+    cancels.remove(c.getId());
+    steps.remove(c.getId());
+  }
+
+  Result.Builder answer(Command c) throws Exception {
+    Result.Builder done = Result.newBuilder();
+    switch (c.getActionCase()) {
+      case HELLO -> done.setDriver(hello());
+      case OPEN -> open(c.getOpen());
+      case CLOSE -> {
+        Opened closed = clients.get(c.getClose().getClient());
+        closed.client.close();
+        closed.lines.values().removeIf(line -> {
+          line.shutdown();
+          return true;
+        });
+      }
+      case ACQUIRE -> done.setHandle(Rows.handle(acquire(c, c.getAcquire()).handle));
+      case RELEASE -> done = with(c.getRelease().getHandle(), h -> release(h, c.getRelease()));
+      case RENEW -> done = with(c.getRenew().getHandle(), h -> {
+        if (h.in.async()) {
+          h.handle.renewAsync().get();
+        } else {
+          h.handle.renew();
+        }
+      });
+      case CONVERT -> done = with(c.getConvert().getHandle(), h -> convert(c.getId(), h, c.getConvert()));
+      case CHECK -> done = with(c.getCheck().getHandle(), h -> { });
+      case CANCEL -> cancels.getOrDefault(c.getCancel().getCommand(), new CompletableFuture<>()).complete(null);
+      case LOOK -> {
+        Opened in = clients.get(c.getLook().getClient());
+        done.addAllRows(Rows.look(in.client, in.async(), c.getLook()));
+      }
+      case WATCH -> done = Rows.watch(clients.get(c.getWatch().getClient()).client, c.getWatch(),
+          cancels.get(c.getId())::thenRun,
+          row -> driver.push(EventKind.EVENT_KIND_ROW, Event.newBuilder().setCommand(c.getId()).setRow(row)));
+      case RUN -> done = run(c.getId(), c.getRun());
+      case PROCEED -> steps.get(c.getProceed().getCommand()).countDown();
+      case FENCE -> guard.check(c.getFence().getResource(), c.getFence().getToken(),
+          c.getFence().getRead() ? Access.READ : Access.WRITE);
+      case EXTRA -> extra(done, c.getExtra());
+      default -> throw new Rows.Told("UNSUPPORTED");
+    }
+    return done;
+  }
+
+  private static Driver hello() {
+    Driver.Builder t = Driver.newBuilder().setSdk("java").setVersion("0.1.0")
+        .addAllFlavors(List.of("sync", "async", "lock"))
+        .addAllFeatures(List.of("deadline", "election", "explain", "run", "fence", "tls", "context", "unhandled",
+            "lock-unlock-other"));
+    if (Runtime.version().feature() >= 21) {
+      t.addFeatures("virtual-threads");
+    }
+    return t.build();
+  }
+
+  private void open(Open o) throws GeneralSecurityException, IOException {
+    Holdfast.Builder b = Holdfast.builder().endpoints(o.getEndpointsList().toArray(new String[0]))
+        .namespace(o.getNamespace()).metadata(o.getMetadata());
+    b = o.hasTtlMs() ? b.ttl(Duration.ofMillis(o.getTtlMs())) : b;
+    b = o.hasCallTimeoutMs() ? b.callTimeout(Duration.ofMillis(o.getCallTimeoutMs())) : b;
+    b = o.hasSafetyMarginMs() ? b.safetyMargin(Duration.ofMillis(o.getSafetyMarginMs())) : b;
+    b = o.hasFollowLeader() ? b.followLeader(o.getFollowLeader()) : b;
+    b = o.getAuthority().isEmpty() ? b : b.trustManagers(Pem.trust(o.getAuthority()));
+    b = o.getIdentity().isEmpty() ? b : b.keyManagers(Pem.keys(o.getIdentity()));
+    clients.put(o.getClient(),
+        new Opened(b.build(), o.getFlavor(), new ConcurrentHashMap<>(), new ConcurrentHashMap<>()));
+  }
+
+  /** Calls with a handle, and tells the handle as it is then. */
+  private Result.Builder with(String name, Task task) {
+    Held held = handles.get(name);
+    if (held == null) {
+      throw new Rows.Told("UNSUPPORTED");
+    }
+    Result.Builder result = Result.newBuilder();
+    try {
+      task.run(held);
+    } catch (Exception e) {
+      result = Rows.failure(e);
+    }
+    return result.setHandle(Rows.handle(held.handle));
+  }
+
+  private static HoldfastLock lock(HoldfastClient c, List<Claim> claims) {
+    HoldfastLock[] locks = claims.stream().map(claim -> claim.getMode().isEmpty() ? c.lock(claim.getName())
+        : c.lock(claim.getName()).mode(mode(claim.getMode()))).toArray(HoldfastLock[]::new);
+    return locks.length == 1 ? locks[0] : c.lockAll(locks);
+  }
+
+  private static Mode mode(String letters) {
+    return Arrays.stream(Mode.values()).filter(m -> m.letters().equals(letters)).findFirst().orElseThrow();
+  }
+
+  private static AcquireOptions options(Acquire a) {
+    AcquireOptions o = AcquireOptions.defaults();
+    o = a.hasWaitMs() ? o.waitLimit(Duration.ofMillis(a.getWaitMs())) : o;
+    o = a.hasPriority() ? o.priority(a.getPriority()) : o;
+    o = a.hasLeaseMs() ? o.lease(Duration.ofMillis(a.getLeaseMs())) : o;
+    o = a.hasMaxHoldMs() ? o.maxHold(Duration.ofMillis(a.getMaxHoldMs())) : o;
+    o = a.hasLockDelayMs() ? o.lockDelay(Duration.ofMillis(a.getLockDelayMs())) : o;
+    o = a.getReleaseOwner() ? o.onDeadlock(DeadlockAction.RELEASE_OWNER) : o;
+    o = a.getNoReentry() ? o.reentrant(false) : o;
+    return a.getMetadata().isEmpty() ? o : o.metadata(a.getMetadata());
+  }
+
+  /** Adds the parent and the owner. Futures belong to no thread, so their line is an explicit owner. */
+  private AcquireOptions scoped(AcquireOptions options, Command c, Opened in) {
+    Acquire a = c.getAcquire();
+    AcquireOptions o = a.getParent().isEmpty() ? options : options.parent(handles.get(a.getParent()).handle);
+    if (!a.getOwner().isEmpty()) {
+      return o.owner(in.owner("owner " + a.getOwner()));
+    }
+    boolean byLine = in.async() && !c.getLine().isEmpty() && a.getParent().isEmpty();
+    return byLine ? o.owner(in.owner("line " + c.getLine())) : o;
+  }
+
+  private Held acquire(Command c, Acquire a) throws Exception {
+    Opened in = clients.get(a.getClient());
+    long deadline = a.hasDeadlineMs() ? a.getDeadlineMs() : -1;
+    AcquireOptions o = scoped(options(a), c, in);
+    Held held;
+    if (in.async()) {
+      held = later(c, a, in, deadline, o);
+    } else {
+      held = interruptible(c.getId(), deadline, () -> in.flavor.equals("lock") ? byView(a, in, o) : now(a, in, o));
+    }
+    handles.put(a.getHandle(), held);
+    held.handle.onAtRisk(() -> driver.push(EventKind.EVENT_KIND_AT_RISK, Event.newBuilder().setHandle(a.getHandle())));
+    held.handle.onLost(reason -> { // the future of the loss is the one signal there is
+      Event.Builder event = Event.newBuilder().setHandle(a.getHandle()).setLost(reason.toString());
+      driver.push(EventKind.EVENT_KIND_LOST, event);
+      driver.push(EventKind.EVENT_KIND_ENDED, event);
+    });
+    return held;
+  }
+
+  private static Held now(Acquire a, Opened in, AcquireOptions o) {
+    if (a.getCampaign()) {
+      Election election = in.client.election(a.getClaims(0).getName(), o);
+      return new Held(in, election.campaign(a.getMetadata()), election, null);
+    }
+    HoldfastLock lock = lock(in.client, a.getClaimsList()).with(o);
+    Handle handle = a.getTry() ? lock.tryAcquire().orElseThrow(() -> new Rows.Told("HELD")) : lock.acquire();
+    return new Held(in, handle, null, null);
+  }
+
+  private Held later(Command c, Acquire a, Opened in, long deadline, AcquireOptions o) throws Exception {
+    if (a.getCampaign()) {
+      Election election = in.client.election(a.getClaims(0).getName(), o);
+      return new Held(in, outcome(c.getId(), deadline, election.campaignAsync(a.getMetadata())), election, null);
+    }
+    HoldfastLock lock = lock(in.client, a.getClaimsList()).with(o);
+    Handle handle = a.getTry()
+        ? outcome(c.getId(), deadline, lock.tryAcquireAsync()).orElseThrow(() -> new Rows.Told("HELD"))
+        : outcome(c.getId(), deadline, lock.acquireAsync());
+    return new Held(in, handle, null, null);
+  }
+
+  private static Held byView(Acquire a, Opened in, AcquireOptions o) throws InterruptedException {
+    if (a.getCampaign()) {
+      throw new Rows.Told("UNSUPPORTED"); // a view elects nobody
+    }
+    LockView view = lock(in.client, a.getClaimsList()).with(o).asLock();
+    if (!a.getTry()) {
+      view.lockInterruptibly();
+    } else if (!view.tryLock()) {
+      throw new Rows.Told("HELD");
+    }
+    return new Held(in, view.handle().orElseThrow(), null, view);
+  }
+
+  /** What comes of a future, which the command's cancel or the end of the caller's patience ends. */
+  private <T> T outcome(long id, long deadline, CompletableFuture<T> future) throws Exception {
+    cancels.get(id).thenRun(() -> future.cancel(true));
+    return (deadline < 0 ? future : future.orTimeout(deadline, TimeUnit.MILLISECONDS)).get();
+  }
+
+  /** What comes of a call that blocks, which an interruption ends. */
+  private <T> T interruptible(long id, long deadline, Callable<T> call) throws Exception {
+    Thread me = Thread.currentThread();
+    Semaphore running = new Semaphore(1); // keeps a late interrupt from reaching the thread's next command
+    Runnable stop = () -> {
+      if (running.tryAcquire()) {
+        me.interrupt();
+        running.release();
+      }
+    };
+    cancels.get(id).thenRun(stop);
+    if (deadline >= 0) {
+      CompletableFuture.delayedExecutor(deadline, TimeUnit.MILLISECONDS).execute(stop);
+    }
+    try {
+      return call.call();
+    } finally {
+      running.acquireUninterruptibly();
+    }
+  }
+
+  private static void release(Held held, Release r) throws Exception {
+    if (r.hasDeadlineMs() && r.getDeadlineMs() == 0 && !held.in.async()) {
+      Thread.currentThread().interrupt(); // the caller's patience has ended already
+    }
+    boolean resign = r.getResign() && held.election != null;
+    if (resign && held.in.async()) {
+      held.election.resignAsync().get();
+    } else if (resign) {
+      held.election.resign();
+    } else if (held.in.async()) {
+      held.handle.releaseAsync().get();
+    } else if (held.view != null) {
+      if (held.view.handle().orElse(null) != held.handle) {
+        throw new Rows.Told("UNSUPPORTED"); // a view is not unlocked twice
+      }
+      try {
+        held.view.unlock();
+      } catch (LostException e) {
+        throw new Rows.Told("UNSUPPORTED"); // it tells a loss where a release says nothing
+      }
+    } else {
+      held.handle.release();
+    }
+  }
+
+  private void convert(long id, Held held, Convert c) throws Exception {
+    AcquireOptions o = AcquireOptions.defaults();
+    o = c.hasWaitMs() ? o.waitLimit(Duration.ofMillis(c.getWaitMs())) : o;
+    AcquireOptions options = c.hasPriority() ? o.priority(c.getPriority()) : o;
+    if (c.getMode().isEmpty() && held.in.async()) {
+      held.handle.dropAsync(c.getName()).get();
+    } else if (c.getMode().isEmpty()) {
+      held.handle.drop(c.getName());
+    } else if (held.in.async()) {
+      outcome(id, -1, held.handle.convertAsync(c.getName(), mode(c.getMode()), options));
+    } else {
+      interruptible(id, -1, () -> {
+        held.handle.convert(c.getName(), mode(c.getMode()), options);
+        return null;
+      });
+    }
+  }
+
+  /** Acquires one lock after the other within run, and lets others in between in its first attempt. */
+  private Result.Builder run(long id, Run r) {
+    Opened in = clients.get(r.getClient());
+    AtomicInteger attempts = new AtomicInteger();
+    Result.Builder result = Result.newBuilder();
+    try {
+      if (in.async()) {
+        outcome(id, -1, in.client.runAsync(owner -> {
+          attempts.incrementAndGet();
+          CompletableFuture<Void> done = CompletableFuture.completedFuture(null);
+          for (Claim claim : r.getClaimsList()) {
+            done = done.thenCompose(v -> lock(in.client, List.of(claim))
+                .acquireAsync(AcquireOptions.defaults().owner(owner))).thenAccept(h -> step(id, attempts.get()));
+          }
+          return done;
+        }));
+      } else if (in.flavor.equals("sync")) {
+        interruptible(id, -1, () -> in.client.run(() -> {
+          attempts.incrementAndGet();
+          for (Claim claim : r.getClaimsList()) {
+            lock(in.client, List.of(claim)).acquire();
+            step(id, attempts.get());
+          }
+          return null;
+        }));
+      } else {
+        throw new Rows.Told("UNSUPPORTED"); // a view runs nothing
+      }
+    } catch (Exception e) {
+      result = Rows.failure(e);
+    }
+    return result.setAttempts(attempts.get());
+  }
+
+  /** Tells of the first grant of all, and waits to be let on; after that it is let on at once. */
+  private void step(long id, int attempt) {
+    CountDownLatch proceed = steps.get(id);
+    if (attempt > 1 || proceed == null || proceed.getCount() == 0) {
+      return;
+    }
+    driver.push(EventKind.EVENT_KIND_STEP, Event.newBuilder().setCommand(id));
+    try {
+      proceed.await();
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+  }
+
+  private void extra(Result.Builder done, Extra x) throws Exception {
+    switch (x.getName()) {
+      case "unhandled" -> done.addRows(Rows.row("count", unhandled));
+      case "virtual-threads" -> done.addRows(Rows.row("done", virtualThreads(clients.get(x.getClient()).client)));
+      case "lock-unlock-other" -> {
+        String thrown = CompletableFuture.runAsync(handles.get(x.getHandle()).view::unlock).handle((v, e) ->
+            e == null ? "none" : (e.getCause() == null ? e : e.getCause()).getClass().getSimpleName()).get();
+        done.addRows(Rows.row("exception", thrown));
+      }
+      default -> throw new Rows.Told("UNSUPPORTED");
+    }
+  }
+
+  private static int virtualThreads(HoldfastClient c) throws Exception {
+    AtomicInteger done = new AtomicInteger();
+    var start = Thread.class.getMethod("startVirtualThread", Runnable.class);
+    List<Thread> threads = new ArrayList<>();
+    for (int i = 0; i < VIRTUAL_THREADS; i++) {
+      String name = "virtual/" + i % 10;
+      Runnable task = () -> {
+        try (Handle h = c.lock(name).acquire()) {
+          h.check();
+          done.incrementAndGet();
+        }
+      };
+      threads.add((Thread) start.invoke(null, task));
+    }
+    for (Thread t : threads) {
+      t.join();
+    }
+    return done.get();
+  }
+}

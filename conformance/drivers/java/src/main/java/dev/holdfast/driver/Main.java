@@ -1,0 +1,102 @@
+package dev.holdfast.driver;
+
+import dev.holdfast.driver.gen.Command;
+import dev.holdfast.driver.gen.Event;
+import dev.holdfast.driver.gen.EventKind;
+import dev.holdfast.driver.gen.Report;
+import dev.holdfast.driver.gen.Result;
+import java.io.DataInputStream;
+import java.io.EOFException;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.nio.ByteBuffer;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.locks.ReentrantLock;
+
+/**
+ * The driver of the Java SDK: it carries out what the conformance runner says, by the public API of the SDK only. See
+ * conformance/PROTOCOL.md. Here are the frames; {@link Calls} has the commands, {@link Rows} what is told.
+ */
+public final class Main {
+  private final ReentrantLock out = new ReentrantLock();
+  private final OutputStream stdout = System.out;
+  private final Calls calls = new Calls(this);
+
+  private Main() {}
+
+  public static void main(String[] args) throws IOException {
+    Main driver = new Main();
+    System.setOut(System.err); // stdout carries reports and nothing else
+    Thread.setDefaultUncaughtExceptionHandler((thread, e) -> {
+      driver.calls.unhandled.incrementAndGet();
+      e.printStackTrace();
+    });
+    driver.serve(new DataInputStream(System.in));
+    driver.end();
+  }
+
+  private void serve(DataInputStream in) throws IOException {
+    while (true) {
+      int length;
+      try {
+        length = in.readInt();
+      } catch (EOFException e) {
+        return;
+      }
+      Command command = Command.parseFrom(in.readNBytes(length));
+      calls.begin(command).execute(() -> carryOut(command));
+    }
+  }
+
+  static Thread daemon(Runnable task) {
+    Thread t = new Thread(task);
+    t.setDaemon(true);
+    return t;
+  }
+
+  private void carryOut(Command command) {
+    Result.Builder result;
+    try {
+      result = calls.answer(command);
+    } catch (Exception e) {
+      result = Rows.failure(e);
+    } finally {
+      calls.end(command);
+      Thread.interrupted(); // a cancel that came too late
+    }
+    say(Report.newBuilder().setResult(result.setCommand(command.getId())).build());
+  }
+
+  void push(EventKind kind, Event.Builder event) {
+    say(Report.newBuilder().setEvent(event.setKind(kind)).build());
+  }
+
+  private void say(Report report) {
+    byte[] message = report.toByteArray();
+    ByteBuffer frame = ByteBuffer.allocate(4 + message.length).putInt(message.length).put(message);
+    out.lock();
+    try {
+      stdout.write(frame.array());
+      stdout.flush();
+    } catch (IOException e) {
+      Runtime.getRuntime().halt(1); // the runner has gone
+    } finally {
+      out.unlock();
+    }
+  }
+
+  /** The clean end; a session that cannot be closed now ends by its ttl. */
+  private void end() {
+    CompletableFuture<?>[] closes = calls.clients.values().stream()
+        .map(c -> CompletableFuture.runAsync(c.client()::close, task -> daemon(task).start()))
+        .toArray(CompletableFuture<?>[]::new);
+    try {
+      CompletableFuture.allOf(closes).exceptionally(e -> null).get(4, TimeUnit.SECONDS);
+    } catch (TimeoutException | InterruptedException | java.util.concurrent.ExecutionException e) {
+      System.err.println("not all clients were closed: " + e);
+    }
+    System.exit(0);
+  }
+}

@@ -1,0 +1,189 @@
+package dev.holdfast.driver;
+
+import dev.holdfast.Election;
+import dev.holdfast.Handle;
+import dev.holdfast.HoldfastClient;
+import dev.holdfast.Watch;
+import dev.holdfast.errors.ClosedException;
+import dev.holdfast.errors.CompactedException;
+import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.LostException;
+import dev.holdfast.errors.UnavailableException;
+import dev.holdfast.fence.StaleTokenException;
+import dev.holdfast.info.Explanation;
+import dev.holdfast.info.Leader;
+import dev.holdfast.info.LockEvent;
+import dev.holdfast.info.LockInfo;
+import dev.holdfast.driver.gen.Failure;
+import dev.holdfast.driver.gen.Look;
+import dev.holdfast.driver.gen.Result;
+import dev.holdfast.driver.gen.Row;
+import dev.holdfast.driver.gen.WatchKind;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+import java.util.Optional;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/** What the runner is told: errors, handles and what was read, as text. */
+final class Rows {
+  private Rows() {}
+
+  /** A reason that the SDK tells without an exception. */
+  static final class Told extends RuntimeException {
+    private static final long serialVersionUID = 1;
+
+    Told(String reason) {
+      super(reason);
+    }
+  }
+
+  /** Makes a row of cell names and values; what is empty, 0 or false is left out. */
+  static Row row(Object... cells) {
+    Row.Builder row = Row.newBuilder();
+    for (int i = 0; i < cells.length; i += 2) {
+      Object value = cells[i + 1] instanceof Optional<?> given ? given.map(Object::toString).orElse("") : cells[i + 1];
+      String text = value.toString();
+      if (!text.isEmpty() && !text.equals("0") && !text.equals("false")) {
+        row.putCells((String) cells[i], text);
+      }
+    }
+    return row.build();
+  }
+
+  static Result.Builder failure(Throwable thrown) {
+    Throwable e = thrown;
+    while ((e instanceof CompletionException || e instanceof ExecutionException) && e.getCause() != null) {
+      e = e.getCause();
+    }
+    Failure.Builder f = Failure.newBuilder().setUnavailable(e instanceof UnavailableException);
+    String reason = e.getClass().getName();
+    if (e instanceof HoldfastException known) {
+      reason = known.reason().name();
+      f.setField(known.field()).setLimit(known.limit()).setPosition(known.position());
+      known.blockers().forEach(b -> f.addBlockers(row("kind", b.kind().name().toLowerCase(Locale.ROOT), "name",
+          b.name(), "mode", b.mode().letters(), "session", b.sessionId(), "grant", b.grantId())));
+      known.cycle().forEach(s -> f.addCycle(row("session", s.sessionId(), "name", s.claim().name(), "mode",
+          s.claim().mode().letters())));
+    } else if (e instanceof Told) {
+      reason = e.getMessage();
+    } else if (e instanceof StaleTokenException) {
+      reason = "STALE";
+    } else if (e instanceof CancellationException || e instanceof TimeoutException
+        || e instanceof InterruptedException) {
+      reason = "CANCELLED";
+    }
+    if (e instanceof LostException lost) {
+      f.setLost(lost.lostReason().toString());
+    }
+    return Result.newBuilder().setReason(reason).setMessage(String.valueOf(e.getMessage())).setFailure(f);
+  }
+
+  static dev.holdfast.driver.gen.Handle handle(Handle h) {
+    boolean held = h.isHeld();
+    String lost = h.lostReason().map(Object::toString).orElse("");
+    var shown = dev.holdfast.driver.gen.Handle.newBuilder().setHeld(held).setLost(lost).setToken(h.token())
+        .setGrantId(h.grantId()).setSessionId(h.sessionId())
+        .setRemainingMs((int) Math.min(Integer.MAX_VALUE, h.remaining().toMillis())).setAtRisk(h.isAtRisk())
+        .setEnded(!lost.isEmpty());
+    h.claims().forEach(c -> shown.addClaims(dev.holdfast.driver.gen.Claim.newBuilder().setName(c.name())
+        .setMode(c.mode().letters())));
+    return shown.build();
+  }
+
+  static List<Row> look(HoldfastClient c, boolean async, Look l) {
+    return switch (l.getKind()) {
+      case LOOK_KIND_LOCK -> lock(async && !l.getStale()
+          ? c.getLockAsync(l.getName()).join() : c.getLock(l.getName(), l.getStale()));
+      case LOOK_KIND_LOCKS -> {
+        Stream<LockInfo> locks = async && !l.getStale() && !l.hasPageSize()
+            ? c.listLocksAsync(l.getName()).join().stream()
+            : c.listLocks(l.getName(), l.getPageSize(), l.getStale());
+        yield locks.flatMap(i -> lock(i).stream()).toList();
+      }
+      case LOOK_KIND_SESSIONS -> (async ? c.listSessionsAsync().join().stream() : c.listSessions())
+          .map(s -> row("what", "session", "session", s.id(), "namespace", s.namespace(), "metadata", s.metadata(),
+              "ttl_ms", s.ttl().toMillis(), "grants", s.grants(), "waiting", s.waiting())).toList();
+      case LOOK_KIND_EXPLAIN -> explain(async
+          ? c.explainLockAsync(l.getName()).join() : c.explainLock(l.getName()));
+      case LOOK_KIND_LEADER -> {
+        Election election = c.election(l.getName());
+        yield (async ? election.leaderAsync().join() : election.leader()).map(Rows::leader).stream().toList();
+      }
+      case LOOK_KIND_SESSION -> List.of(row("what", "session", "session", c.sessionId()));
+      default -> throw new Told("UNSUPPORTED");
+    };
+  }
+
+  private static List<Row> lock(LockInfo l) {
+    List<Row> rows = new ArrayList<>();
+    rows.add(row("what", "lock", "name", l.name(), "holders", l.holdersTotal(), "waiters", l.waitersTotal(), "tombstones",
+        l.tombstones().size()));
+    l.holders().forEach(h -> rows.add(row("what", "holder", "name", l.name(), "session", h.sessionId(), "owner",
+        h.owner(), "mode", h.mode().letters(), "token", h.grant().token(), "grant", h.grant().id(), "depth",
+        h.grant().depth(), "metadata", h.metadata(), "implied", h.implied())));
+    l.waiters().forEach(w -> rows.add(row("what", "waiter", "name", l.name(), "session", w.sessionId(), "owner",
+        w.owner(), "mode", w.mode().letters(), "position", w.position(), "priority", w.priority(), "metadata",
+        w.metadata(), "converts", w.converts())));
+    l.tombstones().forEach(g -> rows.add(row("what", "tombstone", "name", l.name(), "mode", g.mode().letters(), "grant",
+        g.grantId())));
+    return rows;
+  }
+
+  private static List<Row> explain(Explanation e) {
+    List<Row> rows = new ArrayList<>();
+    if (e.waiting()) {
+      rows.add(row("what", "waiter", "session", e.waiter().sessionId(), "mode", e.waiter().mode().letters(),
+          "position", e.waiter().position()));
+    }
+    e.steps().forEach(s -> rows.add(row("what", "step", "distance", s.distance(), "kind",
+        s.blocker().kind().name().toLowerCase(Locale.ROOT), "name", s.blocker().name(), "mode",
+        s.blocker().mode().letters(), "session", s.blocker().sessionId(), "grant", s.blocker().grantId(), "at_risk",
+        s.sessionAtRisk())));
+    return rows;
+  }
+
+  private static Row leader(Leader l) {
+    return row("what", "leader", "value", l.value(), "token", l.token(), "session", l.sessionId());
+  }
+
+  private static Row event(LockEvent e) {
+    String claims = e.claims().stream().map(c -> c.name() + ":" + c.mode().letters()).collect(Collectors.joining(","));
+    return row("what", "event", "kind", e.kind(), "claims", claims, "session", e.sessionId(), "grant", e.grantId(),
+        "token", e.token(), "outcome", e.outcome(), "ended", e.ended(), "cursor", e.cursor());
+  }
+
+  /** Pushes what comes until it is stopped. */
+  static Result.Builder watch(HoldfastClient c, dev.holdfast.driver.gen.Watch w, Consumer<Runnable> stop,
+      Consumer<Row> push) {
+    return w.getKind() == WatchKind.WATCH_KIND_LEADERS
+        ? watch(c.election(w.getName()).observe(), Rows::leader, stop, push)
+        : watch(c.watch(w.getName(), w.getCursor()), Rows::event, stop, push);
+  }
+
+  private static <T> Result.Builder watch(Watch<T> watched, Function<T, Row> told, Consumer<Runnable> stop,
+      Consumer<Row> push) {
+    AtomicBoolean stopped = new AtomicBoolean();
+    stop.accept(() -> {
+      stopped.set(true);
+      watched.close();
+    });
+    while (true) {
+      try {
+        push.accept(told.apply(watched.next()));
+      } catch (CompactedException e) {
+        push.accept(row("what", "event", "kind", "COMPACTED"));
+      } catch (ClosedException e) {
+        throw stopped.get() ? new Told("CANCELLED") : e;
+      }
+    }
+  }
+}

@@ -1,0 +1,109 @@
+/** What the SDK shows, as rows of text. */
+import type { Claim, Client, Explanation, Leader, LockEvent, LockInfo, Mode, SessionInfo } from "@holdfast/client";
+
+import { type Look, LookKind } from "./gen/holdfast/conformance/v1/driver_pb.js";
+
+const MODES: Record<Mode, string> = {
+  exclusive: "X",
+  shared: "S",
+  "intention-shared": "IS",
+  "intention-exclusive": "IX",
+  "shared-intention-exclusive": "SIX",
+};
+
+export const modeOut = (mode: Mode): string => MODES[mode];
+
+/** A mode that is none goes to the SDK as it is. */
+export function modeIn(text: string): Mode {
+  const found = Object.entries(MODES).find(([, short]) => short === text);
+  return (found?.[0] ?? text) as Mode;
+}
+
+export interface Row {
+  cells: Record<string, string>;
+}
+
+/** A row of cells; empty ones are left out. */
+export function row(cells: Record<string, string | number | bigint | boolean>): Row {
+  const full = Object.entries(cells).filter(([, value]) => Boolean(value));
+  return { cells: Object.fromEntries(full.map(([name, value]) => [name, String(value)])) };
+}
+
+/** Read something of the service. */
+export async function look(client: Client, l: Look, signal: AbortSignal): Promise<Row[]> {
+  const { name, stale, pageSize } = l;
+  const paging = pageSize === undefined ? {} : { pageSize };
+  switch (l.kind) {
+    case LookKind.LOCK:
+      return lockRows(await client.getLock(name, { stale, signal }));
+    case LookKind.LOCKS:
+      return await all(client.listLocks(name, { stale, signal, ...paging }), lockRows);
+    case LookKind.SESSIONS:
+      return await all(client.listSessions({ stale, signal, ...paging }), sessionRows);
+    case LookKind.EXPLAIN:
+      return explanationRows(await client.explainLock(name, { stale, signal }));
+    case LookKind.LEADER: {
+      const leader = await client.election(name).leader({ stale, signal });
+      return leader === undefined ? [] : [leaderRow(leader)];
+    }
+    default:
+      return [row({ what: "session", session: await client.sessionId() })];
+  }
+}
+
+async function all<T>(items: AsyncIterable<T>, rows: (item: T) => Row[]): Promise<Row[]> {
+  const found: Row[] = [];
+  for await (const item of items) found.push(...rows(item));
+  return found;
+}
+
+function lockRows(l: LockInfo): Row[] {
+  const { name, holdersTotal: holders, waitersTotal: waiters } = l;
+  const rows = [row({ what: "lock", name, holders, waiters, tombstones: l.tombstones.length })];
+  for (const { sessionId: session, owner, mode, metadata, implied, grant } of l.holders) {
+    const { id, token, depth } = grant;
+    const cells = { name, session, owner, mode: modeOut(mode), token, grant: id, depth };
+    rows.push(row({ what: "holder", ...cells, metadata, implied }));
+  }
+  for (const { sessionId: session, owner, mode, metadata, position, priority, converts } of l.waiters) {
+    const cells = { name, session, owner, mode: modeOut(mode), position, priority };
+    rows.push(row({ what: "waiter", ...cells, metadata, converts }));
+  }
+  for (const { mode, grantId: grant } of l.tombstones) {
+    rows.push(row({ what: "tombstone", name, mode: modeOut(mode), grant }));
+  }
+  return rows;
+}
+
+function sessionRows(s: SessionInfo): Row[] {
+  const { id: session, namespace, metadata, ttlMs: ttl_ms, grants, waiting } = s;
+  return [row({ what: "session", session, namespace, metadata, ttl_ms, grants, waiting })];
+}
+
+function explanationRows({ waiting, waiter, steps }: Explanation): Row[] {
+  const rows: Row[] = [];
+  if (waiting && waiter !== undefined) {
+    const { sessionId: session, mode, position } = waiter;
+    rows.push(row({ what: "waiter", session, mode: modeOut(mode), position }));
+  }
+  for (const { distance, blocker, sessionAtRisk: at_risk } of steps) {
+    rows.push(row({ what: "step", distance, ...blockerCells(blocker), at_risk }));
+  }
+  return rows;
+}
+
+type Blocker = Explanation["steps"][number]["blocker"];
+
+export function blockerCells({ kind, name, mode, sessionId, grantId }: Blocker): Parameters<typeof row>[0] {
+  return { kind, name, mode: modeOut(mode), session: sessionId, grant: grantId };
+}
+
+export function leaderRow({ value, token, sessionId: session }: Leader): Row {
+  return row({ what: "leader", value, token, session });
+}
+
+export function eventRow(e: LockEvent): Row {
+  const { kind, sessionId: session, grantId: grant, token, outcome, ended, cursor } = e;
+  const claims = e.claims.map((c: Claim) => `${c.name}:${modeOut(c.mode)}`).join(",");
+  return row({ what: "event", kind, claims, session, grant, token, outcome, ended, cursor });
+}

@@ -1,5 +1,0 @@
-version: v2
-clean: true
-plugins:
-  - local: sdk-python/.venv/bin/protoc-gen-py
-    out: conformance/testees/python/gen
