@@ -18,23 +18,24 @@ const (
 	ours   = "github.com/holdfast-dev/holdfast/"
 )
 
-// layers stand from the top down: a package may import those of its own layer and below.
+// layers lists the server's packages from the top down. A package may import packages in its own
+// layer or a lower one. A subpackage belongs to the layer of its parent.
 var layers = [][]string{
-	{"cmd/holdfast", "cmd/holdfast-chaos", "internal/crashtest", "internal/sim"},
-	{"internal/chaos"},
+	{"test"},
+	{"cmd/holdfast", "internal/cli"},
 	{"internal/dev", "holdfasttest", "internal/loadgen"},
 	{"internal/serve"},
 	{"internal/rpc"},
-	{"internal/proposer", "internal/proposer/logtest", "internal/waiters", "internal/watch", "internal/metrics"},
+	{"internal/proposer", "internal/waiters", "internal/watch", "internal/metrics"},
 	{"internal/raftnode"},
-	{"internal/peerport", "internal/modelcheck", "internal/shapebench"},
+	{"internal/peerport"},
 	{"internal/locktable"},
 	{"internal/waitgraph"},
 	{"internal/failpoint", "internal/ports", "internal/supervise"},
 }
 
-// apart have no place in the road from a call to the lock table; nothing imports them.
-var apart = []string{"internal/archtest", "internal/shapebench/shapepb"}
+// within reports whether pkg is parent or one of its subpackages.
+func within(pkg, parent string) bool { return strings.HasPrefix(pkg+"/", parent+"/") }
 
 // impure is what the lock table and the wait-for graph must not know: they are a pure function of
 // (state, time, command).
@@ -104,7 +105,7 @@ func importsOf(t *testing.T, file string) []string {
 
 func layer(pkg string) (int, bool) {
 	for i, l := range layers {
-		if slices.Contains(l, pkg) {
+		if slices.ContainsFunc(l, func(parent string) bool { return within(pkg, parent) }) {
 			return i, true
 		}
 	}
@@ -113,9 +114,6 @@ func layer(pkg string) (int, bool) {
 
 func TestPackagesImportDownwardsOnly(t *testing.T) {
 	for pkg, names := range imports(t) {
-		if slices.Contains(apart, pkg) {
-			continue
-		}
 		from, known := layer(pkg)
 		if !known {
 			t.Errorf("%s has no layer: give it one here and in docs/design/architecture.md, section 4", pkg)
@@ -157,7 +155,7 @@ func TestTheCoreIsPure(t *testing.T) {
 func TestOnlyRaftnodeKnowsTheRaftLibrary(t *testing.T) {
 	for pkg, names := range imports(t) {
 		for _, name := range names {
-			if strings.HasPrefix(name, "github.com/hashicorp/raft") && pkg != "internal/raftnode" {
+			if strings.HasPrefix(name, "github.com/hashicorp/raft") && !within(pkg, "internal/raftnode") {
 				t.Errorf("%s imports %s", pkg, name)
 			}
 		}
