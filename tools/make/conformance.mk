@@ -1,0 +1,33 @@
+# Conformance suite and OpenAPI tests.
+
+CONFORMANCE_SDKS ?= go,java,python,ts
+TIME_SCALE       ?= 2
+CONFORMANCE      := bin/holdfast-conformance run --sdk $(CONFORMANCE_SDKS) --time-scale $(TIME_SCALE)
+
+# Build the runner and the Go driver.
+.PHONY: conformance-build
+conformance-build: build
+	go -C conformance build -o $(ROOT)/bin/ ./cmd/holdfast-conformance
+	go -C conformance build -o $(ROOT)/bin/driver-go ./drivers/go
+
+.PHONY: conformance-drivers
+conformance-drivers: conformance-build python-setup java-driver ts-driver
+
+# Run the runner's unit tests, and then the core and TLS cases with each SDK on one node.
+.PHONY: conformance-test
+conformance-test: conformance-drivers
+	$(GO_TEST) ./conformance/...
+	$(CONFORMANCE) --level core --pairs=false --out .cache/conformance
+	$(CONFORMANCE) --only '^tls/' --pairs=false --out .cache/conformance/tls
+
+OPENAPI_VENV := .cache/openapi-venv
+
+# Validate real responses against the OpenAPI document with Schemathesis.
+.PHONY: openapi-test
+openapi-test: build $(OPENAPI_VENV)/ready
+	cd $(OPENAPI_VENV) && bin/python -B -m pytest -q -p no:cacheprovider $(ROOT)/conformance/openapi
+
+$(OPENAPI_VENV)/ready: conformance/openapi/requirements.txt
+	$(PYTHON) -m venv $(OPENAPI_VENV)
+	$(OPENAPI_VENV)/bin/pip install --quiet --disable-pip-version-check -r $<
+	@touch $@

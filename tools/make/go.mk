@@ -1,0 +1,50 @@
+# Tests and linters for the Go modules.
+
+MODULES       := proto server server/test sdk-go sdk-go/integration conformance examples
+GOLANGCI_LINT := GOGC=400 $(ROOT)/.bin/golangci-lint run --allow-parallel-runners --config $(ROOT)/.golangci.yml
+# go-lint runs vet.
+GO_TEST       := go test -vet=off
+E2E_PACKAGES  := server/test/(chaos|crash|cmd)
+
+.PHONY: server-test
+server-test:
+	$(GO_TEST) $$(go list ./proto/... ./server/... | grep -Ev '$(E2E_PACKAGES)')
+
+.PHONY: server-e2e
+server-e2e:
+	$(GO_TEST) $$(go list ./server/... | grep -E '$(E2E_PACKAGES)')
+
+.PHONY: go-test
+go-test:
+	$(GO_TEST) ./sdk-go/... ./examples/...
+
+# The last command verifies that each module lists its dependencies without relying on go.work.
+.PHONY: go-lint
+go-lint: .bin/golangci-lint
+	GOWORK=$(ROOT)/go.work $(GOLANGCI_LINT) $(MODULES:%=./%/...)
+	cd tools/project && GOWORK=off $(GOLANGCI_LINT)
+	@for module in $(MODULES); do GOWORK=off go -C $$module mod tidy -diff; done
+
+# The Go 1.26 race detector crashes when two threads fire timers in one synctest bubble
+# (golang/go#78156), so packages that use synctest run with -cpu 1. Races are still detected,
+# because detection relies on happens-before order and not on parallel execution.
+TEST_IMPORTS := go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}'
+RACE_TEST    := CGO_ENABLED=1 xargs -r $(GO_TEST) -race -count=1 -timeout 30m
+race-test     = $(TEST_IMPORTS) $(1) | awk '!/testing\/synctest/ { print $$1 }' | $(RACE_TEST) || status=1; \
+                $(TEST_IMPORTS) $(1) | awk '/testing\/synctest/ { print $$1 }' | $(RACE_TEST) -cpu 1 || status=1
+
+.PHONY: go-race
+go-race:
+	@status=0; $(call race-test,$(MODULES:%=./%/...)); export GOWORK=off; \
+	for module in tools/project conformance/bench; do cd $(ROOT)/$$module; $(call race-test,./...); done; \
+	exit $$status
+
+FUZZTIME ?= 1m
+
+# Minimization is disabled because it pauses fuzzing for up to a minute per new input.
+.PHONY: go-fuzz
+go-fuzz:
+	@git grep -o '^func Fuzz[A-Za-z0-9_]*' -- '*_test.go' | while IFS=': ' read -r file _ name; do \
+		echo "== $$file $$name"; \
+		go test -C "$$(dirname "$$file")" . -run '^$$' -fuzz "^$$name\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 0 -timeout 0; \
+	done

@@ -1,0 +1,62 @@
+# Python SDK.
+
+PYTHON ?= python3
+VENV   := sdk-python/.venv
+
+.PHONY: python-setup
+python-setup: $(VENV)/ready
+
+$(VENV)/ready: sdk-python/requirements-dev.txt sdk-python/pyproject.toml
+	$(PYTHON) -m venv --clear $(VENV)
+	$(VENV)/bin/pip install --quiet --disable-pip-version-check -r sdk-python/requirements-dev.txt
+	$(VENV)/bin/pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation -e sdk-python
+	@touch $@
+
+.PHONY: python-test
+python-test: build python-setup
+	cd sdk-python && .venv/bin/python -m pytest -q
+
+.PHONY: python-e2e
+python-e2e: build python-setup
+	cd sdk-python && .venv/bin/python -m pytest -q -m e2e
+
+.PHONY: python-lint
+python-lint: python-setup python-docs
+	cd sdk-python && .venv/bin/ruff check . && .venv/bin/ruff format --check src
+	cd sdk-python && .venv/bin/ruff check --config pyproject.toml --ignore T20 ../examples
+	cd sdk-python && .venv/bin/ruff check --config pyproject.toml --extend-exclude gen ../conformance/drivers/python ../conformance/openapi
+	cd sdk-python && .venv/bin/mypy && .venv/bin/mypy tests/types_public.py
+
+.PHONY: python-generate
+python-generate: python-setup $(BUF)
+	$(BUF) generate proto --path proto/holdfast/v1 --template sdk-python/buf.gen.yaml
+	$(BUF) generate proto --path proto/holdfast/conformance/v1 --template conformance/drivers/python/buf.gen.yaml
+
+# Build the API reference in sdk-python/.docs. Warnings are errors.
+.PHONY: python-docs
+python-docs: python-setup
+	cd sdk-python && rm -rf .docs && \
+	.venv/bin/python -W error -m pdoc -o .docs holdfast holdfast.fence holdfast.testing
+
+# Measure the gain from batching and the cost of holding many locks.
+.PHONY: python-bench
+python-bench: build python-setup
+	cd sdk-python && HOLDFAST_BIN=$(ROOT)/bin/holdfast .venv/bin/python bench.py
+
+PYTHONS ?= 3.10 3.11 3.12 3.13 3.14
+
+# Check types and dependencies for each of PYTHONS, and run the tests on the installed versions.
+.PHONY: python-versions
+python-versions: build python-setup
+	@cd sdk-python && rm -rf dist && .venv/bin/pip wheel --quiet --no-deps --no-build-isolation -w dist . && \
+	for version in $(PYTHONS); do \
+		echo "== Python $$version" && \
+		.venv/bin/pip install --quiet --disable-pip-version-check --dry-run --ignore-installed --only-binary :all: \
+			--python-version $$version --target dist/none dist/holdfast_client-*.whl && \
+		.venv/bin/mypy --python-version $$version || exit 1; \
+		python$$version -c "" 2> /dev/null || { echo "no python$$version: no tests"; continue; }; \
+		env=$(ROOT)/.cache/python$$version && python$$version -m venv --clear $$env && \
+		$$env/bin/pip install --quiet --disable-pip-version-check $$(echo dist/holdfast_client-*.whl)[otel] \
+			opentelemetry-sdk pytest pytest-asyncio fastapi gevent gunicorn uvicorn && \
+		$$env/bin/python -m pytest -q || exit 1; \
+	done

@@ -1,0 +1,18 @@
+# Runs the steps of `make test`, `make lint` and `make e2e`, and prints a summary.
+
+# $(call run-steps,JOBS,TARGETS) makes TARGETS, at most JOBS at a time, and continues after a
+# failure. The summary fails unless every target recorded a success.
+run-steps = rm -f $(2:%=.cache/logs/%.*); \
+	$(MAKE) -k -j$(1) $(2:%=step-%) || true; \
+	tools/make/step.sh summary $(2)
+
+# Each step runs in its own make process so that its output can be captured. Prerequisites that
+# concurrent steps share are built once, by the parent, and must be listed below.
+step-%:
+	+@tools/make/step.sh run $* $(MAKE) $(^:%=-o %) $*
+
+step-server-test step-server-e2e step-go-test step-chaos-quick step-openapi-test: build
+step-python-test step-python-e2e: build python-setup
+step-java-test step-java-e2e: build java-driver
+step-ts-test step-ts-e2e: build ts-setup
+step-conformance-test: conformance-drivers

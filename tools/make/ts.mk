@@ -1,0 +1,49 @@
+# TypeScript SDK.
+
+TS_READY := sdk-ts/node_modules/ready
+# The build writes this file last.
+TS_BUILT := sdk-ts/dist/cjs/package.json
+
+.PHONY: ts-setup
+ts-setup: $(TS_BUILT)
+
+# Directories are prerequisites too, so that deleting a file triggers a rebuild.
+$(TS_BUILT): $(TS_READY) $(wildcard sdk-ts/tsconfig*.json) $(shell find sdk-ts/src)
+	cd sdk-ts && npm run --silent build
+
+$(TS_READY): sdk-ts/package.json sdk-ts/package-lock.json
+	cd sdk-ts && npm ci --silent --ignore-scripts --no-audit --no-fund
+	@touch $@
+
+.PHONY: ts-test
+ts-test: build ts-setup
+	cd sdk-ts && npm run --silent test
+
+# Requires Chromium on PATH, or its location in CHROMIUM.
+.PHONY: ts-e2e
+ts-e2e: build ts-setup
+	cd sdk-ts && npm run --silent test:e2e
+
+.PHONY: ts-lint
+ts-lint: ts-driver
+	cd sdk-ts && npm run --silent lint
+
+.PHONY: ts-generate
+ts-generate: $(TS_READY) $(BUF)
+	$(BUF) generate proto --path proto/holdfast/v1 --template sdk-ts/buf.gen.yaml
+	$(BUF) generate proto --path proto/holdfast/conformance/v1 --template conformance/drivers/ts/buf.gen.yaml
+
+.PHONY: ts-driver
+ts-driver: ts-setup $(BUF)
+	$(BUF) generate proto --path proto/holdfast/conformance/v1 --template conformance/drivers/ts/buf.gen.yaml
+	cd sdk-ts && npm run --silent driver
+
+# Build the API reference in sdk-ts/docs.
+.PHONY: ts-docs
+ts-docs: ts-setup
+	cd sdk-ts && npm run --silent docs
+
+# Measure the gain from batching and the cost of holding many locks.
+.PHONY: ts-bench
+ts-bench: build ts-setup
+	cd sdk-ts && HOLDFAST_BIN=$(ROOT)/bin/holdfast npm run --silent bench
