@@ -23,9 +23,6 @@ type Batch struct {
 	// Commands to apply. None at all makes a marker: it succeeds once an entry proposed after it
 	// was submitted has been applied here, and is how a current read finds its index.
 	Commands []locktable.Command
-	// Room, if there is any, is memory for the results. After a submit that has failed, it and the commands
-	// may still be in use.
-	Room []locktable.Result
 	// OnApplied, if set, is called on the goroutine that applies the log, before anything that
 	// comes later in the log is seen by the other observers; it must not block. It is called at
 	// most once, and also if the submit has given up in the meantime.

@@ -46,7 +46,7 @@ type call struct {
 }
 
 func newCall(b Batch) *call {
-	c := &call{Batch: b, answer: Answer{Results: b.Room[:0]}, done: make(chan struct{})}
+	c := &call{Batch: b, done: make(chan struct{})}
 	renewals, waits := 0, 0
 	for _, command := range b.Commands {
 		c.size += sizeOf(command)

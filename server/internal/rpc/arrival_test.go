@@ -27,7 +27,6 @@ func served(t *testing.T, config *http.Server, version int) (url string, client 
 	t.Helper()
 	server := httptest.NewUnstartedServer(nil)
 	server.Config = config
-	server.Listener = Buffered(server.Listener)
 	server.Start()
 	t.Cleanup(server.Close)
 	transport := &http.Transport{Protocols: new(http.Protocols)}

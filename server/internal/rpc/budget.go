@@ -14,7 +14,6 @@ import (
 const (
 	connectionBytes = 36 << 10 // of HTTP/2; one of HTTP/1.1 has half
 	callBytes       = 24 << 10
-	shortcutBytes   = 20 << 10 // a stream of events that has taken the shortcut; 13 until its first event
 )
 
 // Shares of the memory of a node, in percent. Connections count together with the calls that stay, and have more: where

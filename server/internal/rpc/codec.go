@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/holdfast-dev/holdfast/proto/codec"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
@@ -114,7 +113,6 @@ func (c jsonCodec) Unmarshal(data []byte, message any) error {
 // protoCodec reads the binary form. Fields that this server does not know are left out, so that
 // clients may be newer than it.
 type protoCodec struct {
-	codec.Proto
 	decodes *turns
 }
 
@@ -123,19 +121,14 @@ func (c protoCodec) Unmarshal(data []byte, message any) error {
 	if !ok {
 		return fmt.Errorf("%T is no message", message)
 	}
-	unmarshal := codec.Unmarshal
-	switch m.(type) {
-	case *v1.AcquireRequest, *v1.ConvertRequest:
-		if len(data) > sharedMost {
-			unmarshal = proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal
-		}
-	}
-	return leaveError(m, c.decodes.decode(data, shortBinary, func() *v1.Error { return noMessage(m, unmarshal(data, m)) }))
+	return leaveError(m, c.decodes.decode(data, shortBinary, func() *v1.Error {
+		return noMessage(m, proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(data, m))
+	}))
 }
 
-// sharedMost is the longest request that may wait and whose texts are cut from one copy of all its bytes. The call keeps that
-// copy while it waits, with whatever its caller has put in to fill it.
-const sharedMost = 2 << 10
+func (protoCodec) Name() string { return "proto" }
+
+func (protoCodec) Marshal(message any) ([]byte, error) { return proto.Marshal(message.(proto.Message)) }
 
 // noMessage is the error for bytes that should have been a message like m; nil if they were.
 func noMessage(m proto.Message, err error) *v1.Error {

@@ -156,11 +156,6 @@ type blockerRoom struct {
 	pointers wire.Slab[*v1.Blocker]
 }
 
-func (r *blockerRoom) reset() {
-	r.blockers.Reset()
-	r.pointers.Reset()
-}
-
 func (r *blockerRoom) show(list []locktable.Blocker) []*v1.Blocker {
 	if len(list) == 0 {
 		return nil

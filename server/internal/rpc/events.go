@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"context"
-	"sync"
 
 	"connectrpc.com/connect"
 
@@ -81,8 +80,7 @@ func (e *sessionEvents) sendState(state *v1.EventsResponse) error {
 func (e *sessionEvents) turns() *turns { return nil }
 
 func (e *sessionEvents) item(item *watch.Item) error {
-	room := eventRooms.Get().(*eventRoom)
-	defer eventRooms.Put(room)
+	room := new(eventRoom)
 	if err := e.send(room.show(item)); err != nil || item.Event.Kind != locktable.EventSessionEnded {
 		return err
 	}
@@ -96,8 +94,6 @@ type eventRoom struct {
 	stamp   v1.Stamp
 	cluster v1.ClusterRef
 }
-
-var eventRooms = sync.Pool{New: func() any { return new(eventRoom) }}
 
 // show shows an event of a session, in place of the last one.
 func (r *eventRoom) show(item *watch.Item) *v1.EventsResponse {

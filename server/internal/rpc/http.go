@@ -46,11 +46,7 @@ func (s *Services) Handler() http.Handler {
 		methods: map[string]http.Handler{}, errors: connect.NewErrorWriter(codecOptions(s.decodes)), node: s.Node, budget: s.Budget,
 	}
 	d.open(holdfastv1connect.NewLockServiceHandler(lockService{s}, options))
-	const execute = holdfastv1connect.LockServiceExecuteProcedure
-	d.methods[execute] = shortcut{lockService: lockService{s}, connect: d.methods[execute], errors: d.errors}
 	d.open(holdfastv1connect.NewSessionServiceHandler(sessionService{s}, options))
-	const events = holdfastv1connect.SessionServiceEventsProcedure
-	d.methods[events] = &eventsShortcut{sessionService: sessionService{s}, connect: d.methods[events], errors: d.errors}
 	d.open(holdfastv1connect.NewAdminServiceHandler(adminService{s}, options))
 	d.open(holdfastv1connect.NewClusterServiceHandler(clusterService{s}, options))
 	d.takeTurns(newTurns(s.Budget, "locks to show"),

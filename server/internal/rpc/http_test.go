@@ -182,7 +182,7 @@ func TestSlowHeaders(t *testing.T) {
 		t.Fatal(err)
 	}
 	served := make(chan error, 1)
-	go func() { served <- server.Serve(Buffered(listener)) }()
+	go func() { served <- server.Serve(listener) }()
 	conn, err := net.Dial("tcp", listener.Addr().String())
 	if err != nil {
 		t.Fatal(err)
@@ -202,32 +202,6 @@ func TestSlowHeaders(t *testing.T) {
 	}
 	if err := <-served; !errors.Is(err, http.ErrServerClosed) {
 		t.Error(err)
-	}
-}
-
-// While a request is served, net/http reads single bytes to learn whether its caller has gone. That matters to an
-// Acquire, which may wait for minutes; for an Execute nothing is read.
-func TestOnlyCallersWhoWaitAreWatched(t *testing.T) {
-	for _, c := range []struct {
-		path    string
-		watched bool
-	}{{acquirePath, true}, {holdfastv1connect.LockServiceExecuteProcedure, false}, {acquirePath, true}} {
-		caller, server := net.Pipe()
-		conn := &bufferedConn{Conn: server}
-		go func() {
-			_, _ = io.WriteString(caller, "POST "+c.path+" HTTP/1.1\r\n")
-			_ = caller.Close()
-		}()
-		if _, err := conn.Read(make([]byte, 100)); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := conn.Read(make([]byte, 1)); errors.Is(err, io.EOF) != c.watched {
-			t.Errorf("%s: %v, want to be watched: %t", c.path, err, c.watched)
-		}
-		if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, io.EOF) { // as a buffer with room for one byte does
-			t.Errorf("%s: the next request: %v, want the end", c.path, err)
-		}
-		_ = server.Close()
 	}
 }
 
@@ -292,7 +266,7 @@ func TestHealthAndReflection(t *testing.T) {
 	}
 	server := NewHTTPServer(s.Handler())
 	served := make(chan error, 1)
-	go func() { served <- server.Serve(Buffered(listener)) }()
+	go func() { served <- server.Serve(listener) }()
 	defer func() {
 		_ = server.Close()
 		if err := <-served; !errors.Is(err, http.ErrServerClosed) {

@@ -17,17 +17,7 @@ import (
 // callRoom is the memory for a call on its way to the log and back. The zero value is ready.
 type callRoom struct {
 	commands commandRoom
-	applied  []locktable.Result
 	results  resultRoom
-}
-
-// reset is for the next call.
-func (r *callRoom) reset() {
-	r.commands.acquires.Reset()
-	r.commands.releases.Reset()
-	r.results.acquires.Reset()
-	r.results.releases.Reset()
-	r.results.blockers.reset()
 }
 
 // commandsOf gives the commands of a call.
@@ -67,12 +57,11 @@ func (s *Services) carry(
 	ctx context.Context, call *peerv1.Call, commands []locktable.Command, room *callRoom,
 ) *peerv1.Reply {
 	start := time.Now()
-	answer, err := s.Proposer.Submit(ctx, proposer.Batch{Session: sessionOf(commands[0]), Commands: commands, Room: room.applied})
+	answer, err := s.Proposer.Submit(ctx, proposer.Batch{Session: sessionOf(commands[0]), Commands: commands})
 	if err != nil {
 		*room = callRoom{} // the proposer may yet read the commands, and write their results
 		return errorReply(s.submitError(err))
 	}
-	room.applied = answer.Results
 	s.Observer.Committed(time.Since(start))
 	return s.replyTo(call, commands, answer, &room.results)
 }

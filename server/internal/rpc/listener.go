@@ -1,14 +1,10 @@
 package rpc
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"net"
 	"net/http"
 	"time"
-
-	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 )
 
 // streamsMax bounds the calls that share one HTTP/2 connection. A call that waits for a lock keeps
@@ -43,58 +39,6 @@ func NewHTTPServer(handler http.Handler) *http.Server {
 
 // connKey is the key of a call's connection in its context.
 type connKey struct{}
-
-// Buffered gives a listener whose connections read no more often than they must. Without TLS, HTTP/2 reads the head
-// and the body of every frame from the socket on its own; here it has a buffer, as HTTP/1.1 has already. That one
-// reads on while it serves a request, in a goroutine that notices if the caller goes. An Execute never waits, so
-// nobody needs to know; with thousands of clients these are a quarter of all goroutines.
-func Buffered(l net.Listener) net.Listener { return bufferedListener{l} }
-
-type bufferedListener struct{ net.Listener }
-
-func (l bufferedListener) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	return &bufferedConn{Conn: c}, nil
-}
-
-type bufferedConn struct {
-	net.Conn
-	begun  bool
-	reader *bufio.Reader // nil: no HTTP/2
-	prompt bool          // the request being served is an Execute of HTTP/1.1
-}
-
-var (
-	postLine    = []byte("POST /")
-	executeLine = []byte("POST " + holdfastv1connect.LockServiceExecuteProcedure + " ")
-)
-
-func (c *bufferedConn) Read(p []byte) (int, error) {
-	if c.reader != nil {
-		return c.reader.Read(p)
-	}
-	if c.prompt && len(p) == 1 { // as that goroutine does
-		c.prompt = false
-		return 0, nil
-	}
-	n, err := c.Conn.Read(p)
-	if bytes.HasPrefix(p[:n], postLine) {
-		c.prompt = bytes.HasPrefix(p[:n], executeLine)
-	}
-	if !c.begun && n > 0 {
-		c.begun = true
-		if bytes.HasPrefix(p[:n], []byte("PRI ")) { // no request of HTTP/1.1 begins like this
-			c.reader = bufio.NewReaderSize(c.Conn, 4<<10)
-		}
-	}
-	return n, err
-}
-
-// CloseWrite lets the server end a connection without cutting off what it has written.
-func (c *bufferedConn) CloseWrite() error { return closeWrite(c.Conn) }
 
 func closeWrite(c net.Conn) error {
 	if half, ok := c.(interface{ CloseWrite() error }); ok {

@@ -1,10 +1,12 @@
 package rpc
 
 import (
+	"encoding/binary"
 	"errors"
 	"testing"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
@@ -25,4 +27,15 @@ func detailOf(t *testing.T, err error) *v1.Error {
 		t.Fatalf("detail is a %T", value)
 	}
 	return detail
+}
+
+const connectStreamType = "application/connect+proto"
+
+// framed encodes m as one message of an enveloped protocol.
+func framed(m proto.Message) []byte {
+	data, err := proto.Marshal(m)
+	if err != nil {
+		panic(err)
+	}
+	return append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(data))), data...)
 }

@@ -239,7 +239,7 @@ func (s *Server) run(handler http.Handler, on net.Listener, limit *connectionLim
 	}
 	server.ErrorLog = slog.NewLogLogger(s.log.Handler(), slog.LevelDebug) // broken connections and the like
 	s.serving.Go(func() {
-		if err := server.Serve(rpc.Buffered(on)); !errors.Is(err, http.ErrServerClosed) {
+		if err := server.Serve(on); !errors.Is(err, http.ErrServerClosed) {
 			s.fail(fmt.Errorf("serve %s: %w", on.Addr(), err))
 		}
 	})

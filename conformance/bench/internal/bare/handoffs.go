@@ -13,8 +13,9 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/load"
-	"github.com/holdfast-dev/holdfast/proto/codec"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 )
@@ -85,7 +86,7 @@ func (s *inboxes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.mu.Unlock()
 		for _, heir := range heirs {
 			event.Grant.Id = heir
-			message, _ = codec.MarshalAppend(append(message[:0], make([]byte, envelopeHead)...), event) // it has no texts
+			message, _ = (proto.MarshalOptions{}).MarshalAppend(append(message[:0], make([]byte, envelopeHead)...), event) // it has no texts
 			binary.BigEndian.PutUint32(message[1:], uint32(len(message)-envelopeHead))
 			_, _ = w.Write(message) // the flush fails too
 		}
@@ -138,7 +139,7 @@ func readEvents(from io.Reader, turns []chan struct{}) error {
 		if _, err := io.ReadFull(from, message); err != nil {
 			return err
 		}
-		if err := codec.Unmarshal(message, &event); err != nil {
+		if err := proto.Unmarshal(message, &event); err != nil {
 			return err
 		}
 		nudge(turns[event.GetGrant().GetId()])

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"sync"
 
-	"github.com/holdfast-dev/holdfast/proto/codec"
+	"google.golang.org/protobuf/proto"
+
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 )
@@ -24,8 +24,6 @@ type line struct {
 	buffer  bytes.Buffer
 }
 
-var answers = sync.Pool{New: func() any { return new(codec.Answer) }}
-
 // execute makes a call. The connection lasts until the context of the first one ends.
 func (l *line) execute(ctx context.Context, request *v1.ExecuteRequest) (err error) {
 	if l.conn == nil {
@@ -35,7 +33,7 @@ func (l *line) execute(ctx context.Context, request *v1.ExecuteRequest) (err err
 		l.in = bufio.NewReader(l.conn)
 		context.AfterFunc(ctx, func() { _ = l.conn.Close() })
 	}
-	if l.message, err = codec.MarshalAppend(l.message[:0], request); err != nil {
+	if l.message, err = (proto.MarshalOptions{}).MarshalAppend(l.message[:0], request); err != nil {
 		return err
 	}
 	l.buffer.Reset()
@@ -60,7 +58,5 @@ func (l *line) read() error {
 	if response.StatusCode != http.StatusOK {
 		return fmt.Errorf("%s: %s", response.Status, &l.buffer)
 	}
-	answer := answers.Get().(*codec.Answer)
-	defer answers.Put(answer)
-	return answer.Unmarshal(l.buffer.Bytes())
+	return proto.Unmarshal(l.buffer.Bytes(), new(v1.ExecuteResponse))
 }

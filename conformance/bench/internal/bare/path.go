@@ -8,7 +8,8 @@ import (
 	"connectrpc.com/connect"
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfast-dev/holdfast/proto/codec"
+	"google.golang.org/protobuf/proto"
+
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/proto/wire"
@@ -66,7 +67,7 @@ func (p *path) commit() {
 }
 
 func (p *path) Execute(_ context.Context, r *v1.ExecuteRequest) (*v1.ExecuteResponse, error) {
-	data, err := codec.MarshalAppend(nil, r)
+	data, err := proto.Marshal(r)
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +128,6 @@ func (r *released) answer() *v1.OperationResult {
 func (p *path) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle(holdfastv1connect.SessionServiceEventsProcedure, &p.inboxes)
-	mux.Handle(holdfastv1connect.NewLockServiceHandler(p,
-		connect.WithCodec(codec.Proto{}), connect.WithCompression("gzip", nil, nil)))
+	mux.Handle(holdfastv1connect.NewLockServiceHandler(p, connect.WithCompression("gzip", nil, nil)))
 	return mux
 }
