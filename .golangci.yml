@@ -1,24 +1,24 @@
-# Rules for all Go modules; `make lint` runs them with the version pinned in tools/lint.
-# A rule that is off for everybody has its reason here; one that is off at one place has it there
-# (nolintlint sees to that).
+# Linter configuration for all Go modules. `make lint` uses the version pinned in tools/lint.
+# Every disabled rule needs a reason, either here or in its nolint directive.
 version: "2"
 
 run:
   timeout: 10m
-  build-tags: [soak] # long runs are looked at, too
+  build-tags: [soak] # also lint the soak tests
 
 linters:
   default: none
   enable:
-    - asasalint       # a []any handed over as one variadic argument
-    - bidichk         # characters that make code look like other code
-    - bodyclose       # response bodies that stay open
-    - copyloopvar     # copies that Go 1.22 made needless
-    - dupword         # the the
+    - asasalint       # []any passed as a single variadic argument
+    - bidichk         # bidirectional Unicode control characters
+    - bodyclose       # unclosed response bodies
+    - copyloopvar     # redundant loop variable copies
+    - dupword         # duplicated words
     - durationcheck   # duration times duration
-    - errcheck        # errors that nobody looks at
+    - errcheck        # unchecked errors
     - errorlint       # comparing wrapped errors with ==
-    - exhaustive      # a switch marked exhaustive:enforce that forgets a value of its enum
+    - exhaustive      # missing cases in switches marked exhaustive:enforce
+    - gochecksumtype  # missing cases in type switches on interfaces marked sumtype:decl
     - fatcontext      # contexts nested in a loop
     - gocheckcompilerdirectives
     - govet
@@ -28,10 +28,10 @@ linters:
     - mirror          # needless conversions between strings and bytes
     - misspell
     - nakedret
-    - nilerr          # returning nil although there is an error
+    - nilerr          # nil returned after a non-nil error
     - nolintlint
     - nosprintfhostport
-    - reassign        # package variables of others, written
+    - reassign        # assignments to another package's variables
     - revive
     - rowserrcheck
     - sqlclosecheck
@@ -43,8 +43,7 @@ linters:
     - whitespace
   settings:
     errcheck:
-      # Nothing can be done about these: a failed write to a terminal or to a builder in memory,
-      # and a failed close of something that was only read.
+      # Callers cannot usefully handle errors from terminal output or from cleanup.
       exclude-functions:
         - fmt.Fprint
         - fmt.Fprintf
@@ -56,26 +55,28 @@ linters:
         - (net.Listener).Close
         - os.Remove
         - os.RemoveAll
-        # Deferred: what they could not do is done in the background, or by the session's end.
+        # Usually deferred. After a failure, the SDK retries in the background or the session expires.
         - (*github.com/holdfast-dev/holdfast/sdk-go.Client).Close
         - (*github.com/holdfast-dev/holdfast/sdk-go.Handle).Release
         - (*github.com/holdfast-dev/holdfast/sdk-go.Election).Resign
-        - (*database/sql.Tx).Rollback # after a commit it has nothing to do
+        - (*database/sql.Tx).Rollback # no-op after Commit
     exhaustive:
-      # Most switches pick some values and leave the rest alone, which is fine.
+      # Most switches intentionally handle only some values.
       explicit-exhaustive: true
+    gochecksumtype:
+      default-signifies-exhaustive: false
     govet:
       enable-all: true
       disable:
-        - fieldalignment # order of fields is for readers; the lock table measures its own
+        - fieldalignment # fields are ordered for readability
         - shadow         # err in an inner scope is idiomatic
     misspell:
-      ignore-rules: [nmae] # what a hurried hand sends in a test
+      ignore-rules: [nmae] # deliberate typo in a test
     nolintlint:
       require-explanation: true
       require-specific: true
     revive:
-      # exported and package-comments matter where users look; staticcheck has the rest.
+      # These rules complement staticcheck.
       rules:
         - name: blank-imports
         - name: context-as-argument
@@ -108,18 +109,18 @@ linters:
     staticcheck:
       checks:
         - all
-        - -ST1000 # package comments: revive looks at them once a package, not once a file
-        - -ST1003 # ID and URL in capitals: generated code and field names of others decide
-        - -ST1020 # a comment begins with the name: said better by a sentence in some places
+        - -ST1000 # package comments: checked by revive
+        - -ST1003 # initialisms: some names follow generated code
+        - -ST1020 # comment format: one comment may describe a group of declarations
         - -ST1021
         - -ST1022
-        - -QF1001 # De Morgan: which side reads better is for the writer to say
-        - -QF1008 # the embedded field may be named where it tells whose it is
+        - -QF1001 # De Morgan's law: either form can be the clearer one
+        - -QF1008 # naming an embedded field can be clearer
   exclusions:
     generated: strict
     presets: [std-error-handling]
     rules:
-      # A test's function often has a parameter only because all of a table have it.
+      # Functions in a test table share one signature.
       - path: _test\.go$
         text: unused-parameter
 

@@ -8,15 +8,15 @@ E2E_PACKAGES  := server/test/(chaos|crash|cmd)
 
 .PHONY: server-test
 server-test:
-	$(GO_TEST) $$(go list ./proto/... ./server/... | grep -Ev '$(E2E_PACKAGES)')
+	$(GO_TEST) $$(go list ./proto/... ./server/... ./server/test/... | grep -Ev '$(E2E_PACKAGES)')
 
 .PHONY: server-e2e
 server-e2e:
-	$(GO_TEST) $$(go list ./server/... | grep -E '$(E2E_PACKAGES)')
+	$(GO_TEST) $$(go list ./server/test/... | grep -E '$(E2E_PACKAGES)')
 
 .PHONY: go-test
 go-test:
-	$(GO_TEST) ./sdk-go/... ./examples/...
+	$(GO_TEST) ./sdk-go/... ./sdk-go/integration/... ./examples/...
 
 # The last command verifies that each module lists its dependencies without relying on go.work.
 .PHONY: go-lint

@@ -37,7 +37,7 @@ tools-test:
 .PHONY: docs-check
 docs-check:
 	@$(PROJECT_TOOL) ./docscheck $(ROOT) \
-		$$(git ls-files --cached --others --exclude-standard -- '*.md' '*.go' '*.proto' '*/testdata/*.txt*' | xargs ls -d 2>/dev/null)
+		$$(git ls-files --cached --others --exclude-standard -- Makefile '*.mk' '*.md' '*.go' '*.proto' '*/testdata/*.txt*' | xargs ls -d 2>/dev/null)
 
 # Check that every clause of the specification has a test, and every lock table clause a mutant.
 .PHONY: clauses

@@ -1,11 +1,11 @@
-// Command clauses lists the clauses of docs/reference/semantics.md that hold today (docs/roadmap.md) and that
-// no test names, and those of sections 1 to 8 that no mutant of the core breaks. It prints nothing
-// and exits with 0 if there is none.
+// Command clauses checks the test coverage of docs/reference/semantics.md. Every implemented clause
+// must be cited by a test, and every clause in sections 1 to 8 by a lock table mutant. It prints
+// the violations and exits with status 1 if there are any.
 //
 //	clauses ROOT
 //
-// A test names a clause by its number, HF-4.5, in a Go test file or in a transcript below a
-// testdata directory. A mutant names one in its header (see tools/project/mutants).
+// A citation is a clause number, such as HF-4.5, in a Go test file, in a file under a testdata
+// directory, or in the header of a mutant.
 package main
 
 import (
@@ -24,8 +24,8 @@ const (
 	mutants   = "server/test/mutants/locktable"
 )
 
-// later are the clauses that do not hold yet.
-var later = []string{"9.4"}
+// planned lists the clauses that describe future features.
+var planned = []string{"9.4"}
 
 var (
 	clause  = regexp.MustCompile(`^- \*{0,2}(\d+\.\d+[a-z]?)\*{0,2} `)
@@ -64,7 +64,7 @@ func check(root fs.FS) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	patches, err := mentions(root, []string{mutants}, func(path string) bool {
+	mutated, err := mentions(root, []string{mutants}, func(path string) bool {
 		return strings.HasSuffix(path, ".mutant")
 	})
 	if err != nil {
@@ -73,16 +73,16 @@ func check(root fs.FS) ([]string, error) {
 	var missing []string
 	for _, c := range clauses {
 		if !tests[c] {
-			missing = append(missing, fmt.Sprintf("HF-%s: no test names it", c))
+			missing = append(missing, fmt.Sprintf("HF-%s: not cited by any test", c))
 		}
-		if core.MatchString(c) && !patches[c] {
-			missing = append(missing, fmt.Sprintf("HF-%s: no mutant breaks it", c))
+		if core.MatchString(c) && !mutated[c] {
+			missing = append(missing, fmt.Sprintf("HF-%s: not covered by any mutant", c))
 		}
 	}
 	return missing, nil
 }
 
-// list returns the numbers of the clauses that hold today, in the order of the page.
+// list returns the numbers of the implemented clauses in document order.
 func list(root fs.FS) ([]string, error) {
 	f, err := root.Open(semantics)
 	if err != nil {
@@ -98,7 +98,7 @@ func list(root fs.FS) ([]string, error) {
 		if slices.Contains(clauses, m[1]) {
 			return nil, fmt.Errorf("%s has clause %s twice", semantics, m[1])
 		}
-		if !slices.Contains(later, m[1]) {
+		if !slices.Contains(planned, m[1]) {
 			clauses = append(clauses, m[1])
 		}
 	}
@@ -109,8 +109,8 @@ func isTest(path string) bool {
 	return strings.HasSuffix(path, "_test.go") || strings.Contains(filepath.ToSlash(path), "/testdata/")
 }
 
-// mentions returns the clauses that the chosen files below the directories name. A patch names
-// those of its header only, since the lines it changes may name others.
+// mentions returns the clauses cited by the files under dirs that choose accepts. For a mutant,
+// only the header counts.
 func mentions(root fs.FS, dirs []string, choose func(path string) bool) (map[string]bool, error) {
 	found := map[string]bool{}
 	for _, dir := range dirs {

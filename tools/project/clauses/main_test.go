@@ -21,17 +21,17 @@ func TestClausesWithoutTestOrMutantAreListed(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []string{
-		"HF-1.2: no mutant breaks it",
-		"HF-4.5: no test names it",
-		"HF-4.5: no mutant breaks it",
-		"HF-9.1: no test names it",
+		"HF-1.2: not covered by any mutant",
+		"HF-4.5: not cited by any test",
+		"HF-4.5: not covered by any mutant",
+		"HF-9.1: not cited by any test",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
-func TestClauseThatStandsTwiceIsAnError(t *testing.T) {
+func TestDuplicateClauseIsRejected(t *testing.T) {
 	root := fstest.MapFS{"docs/reference/semantics.md": {Data: []byte("- 1.1 A\n- 1.1 B\n")}}
 	if _, err := check(root); err == nil {
 		t.Error("no error")

@@ -1,27 +1,31 @@
-// Command docscheck reads the repository as a reader of its pages would, and reports
+// Command docscheck reports broken references in documents and source files:
 //
-//   - links between pages that lead nowhere,
-//   - snippets of code that differ from the program they were taken from,
-//   - make targets and clauses (HF-4.5) that are named somewhere and do not exist,
-//   - a README that has grown too long to be read.
+//   - Markdown links to missing files or headings,
+//   - code snippets that differ from their source,
+//   - references to make targets, Go tests and clauses (HF-4.5) that do not exist,
+//   - a README longer than 150 lines.
 //
-// It is run with the root of the repository and the files to look at, which may be any; only
-// pages (.md) are searched for links and snippets.
+// Usage:
 //
-// A snippet is a block that follows a comment "<!-- from examples/go/quickstart/main.go -->"; its
-// lines must stand in that file, one after the other, indentation aside.
+//	docscheck ROOT FILE...
+//
+// A snippet is a code block preceded by a comment such as "<!-- from examples/quickstart/go/main.go
+// -->". Its lines must appear consecutively in that file, ignoring indentation and blank lines.
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 )
 
-const readmeLines = 150
+const maxReadmeLines = 150
 
 var (
 	link     = regexp.MustCompile(`\]\(([^)\s]+)\)`)
@@ -30,6 +34,8 @@ var (
 	from     = regexp.MustCompile(`^<!-- from (\S+) -->$`)
 	makeCall = regexp.MustCompile("(?:^|`)make ([a-z][a-z0-9-]*)")
 	target   = regexp.MustCompile(`^([a-z][a-z0-9-]*):`)
+	testDecl = regexp.MustCompile(`^func ((?:Test|Fuzz|Benchmark)\w+)`)
+	testName = regexp.MustCompile(`\b(?:Test|Fuzz|Benchmark)[A-Z]\w+`)
 	mention  = regexp.MustCompile(`\bHF-(\d+(?:\.\d+[a-z]?)?)\b`)
 	clause   = regexp.MustCompile(`^(?:- |## )\*{0,2}(\d+(?:\.\d+[a-z]?)?)\*{0,2}[ .]`)
 )
@@ -39,33 +45,38 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: docscheck ROOT FILE...")
 		os.Exit(2)
 	}
-	faults, err := check(os.DirFS(os.Args[1]), os.Args[2:])
+	problems, err := check(os.DirFS(os.Args[1]), os.Args[2:])
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "docscheck:", err)
 		os.Exit(2)
 	}
-	for _, f := range faults {
+	for _, f := range problems {
 		fmt.Println(f)
 	}
-	if len(faults) > 0 {
+	if len(problems) > 0 {
 		os.Exit(1)
 	}
 }
 
 type checker struct {
-	root    fs.FS
-	targets map[string]bool // of make
-	clauses map[string]bool
-	faults  []string
+	root     fs.FS
+	targets  map[string]bool // make targets
+	tests    map[string]bool // Go tests, fuzz tests and benchmarks
+	clauses  map[string]bool
+	problems []string
 }
 
 func check(root fs.FS, files []string) ([]string, error) {
-	c := &checker{root: root}
-	var err error
-	if c.targets, err = matches(root, "Makefile", target); err != nil {
-		return nil, err
+	c := &checker{root: root, targets: map[string]bool{}, tests: map[string]bool{}, clauses: map[string]bool{}}
+	err := c.collect(c.clauses, "docs/reference/semantics.md", clause)
+	for _, name := range files {
+		if isMakefile(name) {
+			err = errors.Join(err, c.collect(c.targets, name, target))
+		} else if strings.HasSuffix(name, "_test.go") {
+			err = errors.Join(err, c.collect(c.tests, name, testDecl))
+		}
 	}
-	if c.clauses, err = matches(root, "docs/reference/semantics.md", clause); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	for _, name := range files {
@@ -74,52 +85,66 @@ func check(root fs.FS, files []string) ([]string, error) {
 			return nil, err
 		}
 		lines := strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")
-		c.clausesExist(name, lines)
+		c.checkClauses(name, lines)
+		if isMakefile(name) || strings.HasSuffix(name, ".md") {
+			c.checkTestNames(name, lines)
+		}
 		if !strings.HasSuffix(name, ".md") {
 			continue
 		}
-		c.targetsExist(name, lines)
-		c.linksLead(name, lines)
-		if err := c.snippetsMatch(name, lines); err != nil {
+		c.checkTargets(name, lines)
+		c.checkLinks(name, lines)
+		if err := c.checkSnippets(name, lines); err != nil {
 			return nil, err
 		}
-		if name == "README.md" && len(lines) > readmeLines {
-			c.fault(name, readmeLines, "the page has %d lines, at most %d are read", len(lines), readmeLines)
+		if name == "README.md" && len(lines) > maxReadmeLines {
+			c.report(name, maxReadmeLines, "%d lines exceed the limit of %d", len(lines), maxReadmeLines)
 		}
 	}
-	return c.faults, nil
+	return c.problems, nil
 }
 
-func (c *checker) fault(name string, line int, format string, args ...any) {
-	c.faults = append(c.faults, fmt.Sprintf("%s:%d: %s", name, line+1, fmt.Sprintf(format, args...)))
+func (c *checker) report(name string, line int, format string, args ...any) {
+	c.problems = append(c.problems, fmt.Sprintf("%s:%d: %s", name, line+1, fmt.Sprintf(format, args...)))
 }
 
-// matches returns what the first group of the pattern matches in the lines of a file.
-func matches(root fs.FS, name string, pattern *regexp.Regexp) (map[string]bool, error) {
-	text, err := fs.ReadFile(root, name)
-	if err != nil {
-		return nil, err
-	}
-	found := map[string]bool{}
+func isMakefile(name string) bool { return name == "Makefile" || strings.HasSuffix(name, ".mk") }
+
+// collect adds to set the first submatch of pattern on each line of the named file.
+func (c *checker) collect(set map[string]bool, name string, pattern *regexp.Regexp) error {
+	text, err := fs.ReadFile(c.root, name)
 	for line := range strings.Lines(string(text)) {
 		if m := pattern.FindStringSubmatch(line); m != nil {
-			found[m[1]] = true
+			set[m[1]] = true
 		}
 	}
-	return found, nil
+	return err
 }
 
-func (c *checker) clausesExist(name string, lines []string) {
+// checkTestNames matters most for makefiles, because `go test -run` succeeds if nothing matches.
+// Like -run, it accepts a prefix of a test's name.
+func (c *checker) checkTestNames(name string, lines []string) {
+	tests := slices.Collect(maps.Keys(c.tests))
 	for i, line := range lines {
-		for _, m := range mention.FindAllStringSubmatch(line, -1) {
-			if !c.clauses[m[1]] {
-				c.fault(name, i, "there is no clause HF-%s", m[1])
+		for _, prefix := range testName.FindAllString(line, -1) {
+			if !slices.ContainsFunc(tests, func(test string) bool { return strings.HasPrefix(test, prefix) }) {
+				c.report(name, i, "unknown Go test %s", prefix)
 			}
 		}
 	}
 }
 
-func (c *checker) targetsExist(name string, lines []string) {
+func (c *checker) checkClauses(name string, lines []string) {
+	for i, line := range lines {
+		for _, m := range mention.FindAllStringSubmatch(line, -1) {
+			if !c.clauses[m[1]] {
+				c.report(name, i, "unknown clause HF-%s", m[1])
+			}
+		}
+	}
+}
+
+func (c *checker) checkTargets(name string, lines []string) {
 	inBlock := false
 	for i, line := range lines {
 		if strings.HasPrefix(line, "```") {
@@ -127,13 +152,13 @@ func (c *checker) targetsExist(name string, lines []string) {
 		}
 		for _, m := range makeCall.FindAllStringSubmatch(line, -1) {
 			if (inBlock || strings.Contains(line, "`make ")) && !c.targets[m[1]] {
-				c.fault(name, i, "there is no target %q in the Makefile", m[1])
+				c.report(name, i, "unknown make target %q", m[1])
 			}
 		}
 	}
 }
 
-func (c *checker) linksLead(name string, lines []string) {
+func (c *checker) checkLinks(name string, lines []string) {
 	inBlock := false
 	for i, line := range lines {
 		if strings.HasPrefix(strings.TrimSpace(line), "```") {
@@ -152,9 +177,9 @@ func (c *checker) linksLead(name string, lines []string) {
 				page = path.Join(path.Dir(name), file)
 			}
 			if _, err := fs.Stat(c.root, page); err != nil {
-				c.fault(name, i, "the link leads nowhere: %s", m[1])
+				c.report(name, i, "broken link: %s", m[1])
 			} else if anchor != "" && !c.hasAnchor(page, anchor) {
-				c.fault(name, i, "there is no such heading: %s", m[1])
+				c.report(name, i, "unknown heading: %s", m[1])
 			}
 		}
 	}
@@ -173,12 +198,12 @@ func (c *checker) hasAnchor(page, anchor string) bool {
 	return false
 }
 
-// slug is the anchor that a heading gets when the page is shown.
+// slug returns the anchor that GitHub generates for a heading.
 func slug(heading string) string {
 	return strings.ReplaceAll(notWord.ReplaceAllString(strings.ToLower(heading), ""), " ", "-")
 }
 
-func (c *checker) snippetsMatch(name string, lines []string) error {
+func (c *checker) checkSnippets(name string, lines []string) error {
 	for i, line := range lines {
 		m := from.FindStringSubmatch(line)
 		if m == nil {
@@ -186,7 +211,7 @@ func (c *checker) snippetsMatch(name string, lines []string) error {
 		}
 		source, err := fs.ReadFile(c.root, m[1])
 		if err != nil {
-			c.fault(name, i, "the snippet's source is gone: %s", m[1])
+			c.report(name, i, "snippet source not found: %s", m[1])
 			continue
 		}
 		var block []string
@@ -196,15 +221,15 @@ func (c *checker) snippetsMatch(name string, lines []string) error {
 			}
 			block = append(block, l)
 		}
-		if len(block) == 0 || !strings.Contains(flat(strings.Split(string(source), "\n")), flat(block)) {
-			c.fault(name, i, "the snippet is not in %s any more", m[1])
+		if len(block) == 0 || !strings.Contains(normalize(strings.Split(string(source), "\n")), normalize(block)) {
+			c.report(name, i, "snippet differs from %s", m[1])
 		}
 	}
 	return nil
 }
 
-// flat removes indentation and empty lines.
-func flat(lines []string) string {
+// normalize removes indentation and empty lines.
+func normalize(lines []string) string {
 	var b strings.Builder
 	b.WriteByte('\n')
 	for _, l := range lines {

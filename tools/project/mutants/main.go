@@ -3,7 +3,7 @@
 //
 //	mutants [-run REGEXP] [-check | -list] [-timeout DURATION] [-v] ROOT
 //
-// Mutants are named SUITE/NAME, for example locktable/4.5-barging or python/breaker-counts-held.
+// Mutants are named SUITE/NAME after their directory and file name.
 // docs/design/mutation-testing.md describes the file format. The exit status is 0 if every selected
 // mutant is killed or, with -check, still matches the source.
 package main
