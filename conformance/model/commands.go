@@ -107,6 +107,9 @@ func (t *Table) carryOut(c Command) (*Session, Result, *Request) {
 	case "SetLimits":
 		t.Limits = c.Limits
 		return nil, done, nil
+	case "SetMemoryFull":
+		t.MemoryFull = c.Full
+		return nil, done, nil
 	case "SetSemantics":
 		if c.Number != 1 {
 			return nil, refused("INVALID_VERSION"), nil
@@ -179,7 +182,7 @@ func (t *Table) open(c Command, implicit bool) (*Session, Result, *Request) {
 		t.Sessions = append(t.Sessions, s)
 		return nil, Result{Outcome: "CANCELLED"}, nil
 	}
-	most := t.Limits.SessionsPerPrincipal
+	most := t.quota(t.Limits.SessionsPerPrincipal)
 	if have := without(t.Sessions, func(o *Session) bool { return o.Principal != c.Principal || o.Ended != "" }); len(have) >= int(most) {
 		return nil, Result{Outcome: "REFUSED", Refusal: "QUOTA_EXCEEDED", Limit: most}, nil
 	}
@@ -299,7 +302,7 @@ func (t *Table) acquire(s *Session, c Command) (Result, *Request) {
 	}
 	have := len(without(t.Grants, func(g *Grant) bool { return g.Session != s })) +
 		len(without(t.Order, func(w *Request) bool { return w.Session != s || w.Converts != nil }))
-	if most := t.Limits.GrantsPerSession; have >= int(most) {
+	if most := t.quota(t.Limits.GrantsPerSession); have >= int(most) {
 		return Result{Outcome: "REFUSED", Refusal: "QUOTA_EXCEEDED", Limit: most}, nil
 	}
 	r.Pure = !slices.ContainsFunc(c.Claims, func(c Claim) bool {
@@ -375,4 +378,12 @@ func (t *Table) arrive(r *Request) (Result, *Request) {
 	t.move(r, i)
 	t.limit()
 	return Result{}, r
+}
+
+// quota returns a configured limit, or 0 while memory is full (HF-10.6).
+func (t *Table) quota(limit uint32) uint32 {
+	if t.MemoryFull {
+		return 0
+	}
+	return limit
 }

@@ -43,7 +43,7 @@ type (
 		Parents                                                          []GrantRef
 		Wait, Lease, MaxHold, LockDelay, TTL                             Millis
 		Priority                                                         int32
-		ReleaseOwner, NoReentry, Abandon                                 bool
+		ReleaseOwner, NoReentry, Abandon, Full                           bool
 		Grant                                                            int64
 		Mode                                                             Mode
 		Number                                                           uint32

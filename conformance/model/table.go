@@ -84,6 +84,7 @@ type (
 		LastSession    uint64
 		SessionKey     uint64
 		Limits         Limits
+		MemoryFull     bool
 		Sessions       []*Session // by id
 		Grants         []*Grant   // by id
 		Tombstones     []*Tombstone

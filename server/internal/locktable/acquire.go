@@ -24,7 +24,7 @@ func (t *Table) acquire(c *Acquire) {
 
 // acquireAlone opens an implicit session for an acquire, or finds it by its nonce (HF-4.12).
 func (t *Table) acquireAlone(c *Acquire) {
-	key := nonceKey{acquire: true, principal: c.Principal, namespace: c.Namespace, nonce: c.Nonce}
+	key := c.nonceKey()
 	digest := digestOf(c)
 	if n := t.nonces[key]; c.Nonce != "" && n != nil {
 		t.acquireAgain(n, digest)
@@ -97,7 +97,7 @@ func (t *Table) arrive(s *session, c *Acquire, digest uint64) {
 		t.arriveCovered(s, c, g, digest)
 		return
 	}
-	if limit := t.g.limits.GrantsPerSession; s.grants.size+uint32(s.acquiring) >= limit {
+	if limit := t.effectiveLimits().GrantsPerSession; s.grants.size+uint32(s.acquiring) >= limit {
 		t.refuse(QuotaExceeded)
 		t.result.Limit = limit
 		t.keep(s, &c.Caller, digest, waitAnswer)
@@ -274,7 +274,7 @@ func (t *Table) request(r *request, wait Millis, grant func()) {
 
 // isFull refuses a wait where too many wait already (HF-12).
 func (t *Table) isFull(r *request) bool {
-	limit := t.g.limits.WaitersPerName
+	limit := t.effectiveLimits().WaitersPerName
 	for i := range r.places {
 		if l := r.places[i].lock; uint32(l.queued-1) >= limit {
 			t.refuse(QueueFull)

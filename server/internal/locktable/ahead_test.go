@@ -97,7 +97,7 @@ func TestAllGrantsAreRestored(t *testing.T) {
 func TestLockWithoutHoldsIsReadAhead(t *testing.T) {
 	w, shut := opened(aheadLeast), []Claim{{"shut", X}}
 	w.apply([]Command{
-		&Acquire{Caller: w.caller(1, 0), Claims: shut, LockDelay: 60_000},
+		&Acquire{Caller: w.caller(1, 0), Claims: shut, GrantOptions: GrantOptions{LockDelay: 60_000}},
 		&CloseSession{Session: 1, Abandon: true},
 	})
 	var err error

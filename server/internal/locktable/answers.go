@@ -260,7 +260,7 @@ func (t *Table) cancelRequest(s *session, id uint64) {
 
 // cancelByNonce cancels an acquire without a session (HF-4.12).
 func (t *Table) cancelByNonce(c *Cancel) {
-	key := nonceKey{acquire: true, principal: c.Principal, namespace: c.Namespace, nonce: c.Nonce}
+	key := c.nonceKey()
 	n := t.nonces[key]
 	switch {
 	case n == nil:

@@ -37,7 +37,9 @@ func (b *backlog) pop() {
 func (t *Table) rise(stamp Millis, commands []Command) {
 	t.g.time = max(t.g.time, stamp)
 	for _, c := range commands {
-		t.renewNamed(c)
+		if c.MinVersion() <= t.batchVersion {
+			c.keepAlive(t)
+		}
 	}
 	t.forget()
 	for len(t.deadlines) > 0 && t.deadlines[0].at <= t.g.time {
@@ -247,47 +249,6 @@ func (t *Table) settle(sp *space) (cut bool) {
 				t.settled(sp)
 			}
 			return cut
-		}
-	}
-}
-
-// renewNamed renews the session that a command names, and the lease that a first Renew names, if
-// they lived before the rise (HF-2.8).
-func (t *Table) renewNamed(c Command) {
-	switch c := c.(type) {
-	case *OpenSession:
-		key := nonceKey{principal: c.Principal, namespace: c.Namespace, nonce: c.Nonce}
-		if n := t.nonces[key]; n != nil && c.Nonce != "" {
-			t.raiseIfAlive(n.session, c.Principal)
-		}
-	case *RenewSession:
-		t.raiseIfAlive(c.Session, c.Principal)
-	case *CloseSession:
-		t.raiseIfAlive(c.Session, c.Principal)
-	case *Acquire:
-		if c.Session != 0 {
-			t.raiseIfAlive(c.Session, c.Principal)
-			return
-		}
-		key := nonceKey{acquire: true, principal: c.Principal, namespace: c.Namespace, nonce: c.Nonce}
-		if n := t.nonces[key]; n != nil && c.Nonce != "" {
-			t.raiseIfAlive(n.session, c.Principal)
-		}
-	case *Release:
-		t.raiseNamed(&c.Caller, c.Namespace)
-	case *Convert:
-		t.raiseNamed(&c.Caller, c.Namespace)
-	case *Renew:
-		t.raiseNamed(&c.Caller, c.Namespace)
-		t.renewEarly(c)
-	case *Cancel:
-		if c.Session != 0 {
-			t.raiseIfAlive(c.Session, c.Principal)
-			return
-		}
-		key := nonceKey{acquire: true, principal: c.Principal, namespace: c.Namespace, nonce: c.Nonce}
-		if n := t.nonces[key]; n != nil {
-			t.raiseIfAlive(n.session, c.Principal)
 		}
 	}
 }

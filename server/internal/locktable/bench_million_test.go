@@ -34,7 +34,7 @@ func newTurnover(sessions, locks int, lease Millis) *turnover {
 
 func (t *turnover) another(s SessionID) *Acquire {
 	caller, name := t.caller(s, 8), fmt.Sprintf("tenants/%d/rows/%x", t.random.IntN(100), t.random.Uint64())
-	return &Acquire{Caller: caller, Owner: strconv.FormatUint(caller.Request, 36), Claims: []Claim{{name, X}}, Lease: t.lease}
+	return &Acquire{Caller: caller, Owner: strconv.FormatUint(caller.Request, 36), Claims: []Claim{{name, X}}, GrantOptions: GrantOptions{Lease: t.lease}}
 }
 
 // applyAll tells the processor time of the Apply.
@@ -127,13 +127,13 @@ func BenchmarkSnapshot(b *testing.B) {
 			s := w.Snapshot()
 			for more := true; more; {
 				start := time.Now()
-				_, more = s.Hash()
+				_, more, _ = s.Hash()
 				parts = append(parts, time.Since(start))
 			}
 			buf, size := []byte(nil), 0
 			for more := true; more; {
 				start := time.Now()
-				buf, more = s.Next(buf[:0])
+				buf, more, _ = s.Next(buf[:0])
 				parts = append(parts, time.Since(start))
 				size += len(buf)
 			}
@@ -147,7 +147,7 @@ func BenchmarkSnapshot(b *testing.B) {
 func (w *world) file() (file []byte) {
 	s := w.Snapshot()
 	for more := true; more; {
-		file, more = s.Next(file)
+		file, more, _ = s.Next(file)
 	}
 	return file
 }
@@ -200,7 +200,8 @@ func leasedUntil(end Millis, leases int) *world {
 		var commands []Command
 		for i, name := range names {
 			commands = append(commands, &Acquire{
-				Caller: Caller{Session: SessionID(i + 1)}, Owner: strconv.Itoa(name), Claims: besideHeld(name), Lease: end - Millis(w.index+1),
+				Caller: Caller{Session: SessionID(i + 1)}, Owner: strconv.Itoa(name), Claims: besideHeld(name),
+				GrantOptions: GrantOptions{Lease: end - Millis(w.index+1)},
 			})
 		}
 		w.apply(commands)

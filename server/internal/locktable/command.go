@@ -1,61 +1,95 @@
-// Package locktable is the lock service without the service: a pure state machine that is given
-// commands with a time and answers with results and events. It does no IO, reads no clock, starts
-// no goroutine, draws no random number and iterates over no map where the order could show.
-//
-// The rules it follows are numbered in docs/reference/semantics.md (HF-4.5 and so on).
 package locktable
 
-// Millis is a span or a point of cluster time, in milliseconds.
+// Millis is a duration or a point in cluster time, in milliseconds.
 type Millis = int64
 
-// SessionID names a session. IDs are unpredictable and never reused (HF-2.1); 0 names none.
+// SessionID identifies a session. IDs are unpredictable and never reused (HF-2.1). 0 is not a valid ID.
 type SessionID uint64
 
-// GrantID names a grant: the first token it was given. 0 names none.
+// GrantID identifies a grant. It is drawn from the same sequence as fencing tokens. 0 is not a valid ID.
 type GrantID int64
 
-// Token is a fencing token: 15 bits of epoch above 48 bits of counter.
+// Token is a fencing token: a 15-bit epoch followed by a 48-bit counter.
 type Token int64
 
-// Index is the place of a command in the log, or of the effects of a batch that no command
-// caused (expiry, backlog): those have the offset of the first command, 0.
+// Index is the position of a command in the log. Effects that precede the first command of a batch,
+// such as expiries, have offset 0.
 type Index struct {
 	Entry  uint64 // Raft index
-	Offset uint32 // position in the batch, from 0
+	Offset uint32 // zero-based position in the batch
 }
 
-// Batch is one Raft entry: commands applied one after the other at one cluster time.
+// Batch is one Raft entry. Its commands are applied in order at the same cluster time.
 type Batch struct {
-	Index    uint64 // Raft index; rises from batch to batch
-	Stamp    Millis // cluster time proposed by the leader; a stamp below T leaves T as it is
-	Version  uint32 // semantics version it is applied under
+	Index    uint64 // Raft index; must increase from batch to batch
+	Stamp    Millis // cluster time proposed by the leader; ignored if it is in the past
+	Version  uint32 // semantics version under which the entry was proposed; 0 means 1
 	Commands []Command
 
-	// Unheard says that no client is answered from the results, as on a follower. Those that are Queued then have
-	// neither position nor blockers, which take a walk through the queue. Nothing else depends on it.
-	Unheard bool
+	// SkipBlockers omits the position and blockers from Queued results, which saves a queue scan.
+	// Followers set it because they discard the results. It does not affect state or events.
+	SkipBlockers bool
 }
 
-// Command is one change of the state. The types below are all there are, by pointer: an entry has one
-// piece of memory for all its commands of a kind. Nobody writes to a command once it is made.
-type Command interface{ command() }
+// Command is a request to change the state. It is implemented by pointers to the types in this file.
+// The table does not modify a command, and copies any strings that it stores.
+//
+//sumtype:decl
+type Command interface {
+	// Kind returns the command's name in snake case, for metrics and logs.
+	Kind() string
+	// Subject returns the identifiers that the command refers to.
+	Subject() Subject
+	// Idempotent reports whether the command may be resubmitted when its outcome is unknown. It is
+	// false if a duplicate could take effect twice or fail because the original succeeded (HF-7.1).
+	Idempotent() bool
+	// Size estimates the command's size in the log, in bytes.
+	Size() int
+	// MinVersion returns the lowest semantics version that supports the command and all fields
+	// that are set in it. Under a lower version, Apply rejects it with InvalidVersion (HF-10.7).
+	MinVersion() uint32
 
-// Caller says on whose behalf a command is given and which request it is (HF-7.1).
+	// keepAlive renews the session and lease that the command refers to. Apply calls it for the
+	// whole batch before any deadline expires (HF-2.8).
+	keepAlive(t *Table)
+	// apply executes the command and fills in t.result.
+	apply(t *Table)
+}
+
+// Subject holds the identifiers that a command refers to. Fields that do not apply are zero.
+type Subject struct {
+	Session   SessionID // the sender, except in RevokeSession, where it is the target
+	Request   uint64
+	Grant     GrantID
+	Name      string // lock name of a conversion
+	Nonce     string // nonce of a command that opens a session
+	Namespace string // namespace in which the session or grant is expected
+}
+
+// Caller identifies the sender of a command and carries its deduplication fields (HF-7.1).
 type Caller struct {
 	Principal string
-	Session   SessionID // 0 only in an Acquire or Cancel without a session (HF-4.12)
-	Request   uint64    // request id; 0: no protection against doubling
-	Acked     uint64    // every request id up to this one has its final answer (HF-7.2)
+	Session   SessionID // 0 only in a sessionless Acquire or Cancel (HF-4.12)
+	Request   uint64    // idempotency key within the session; 0 disables deduplication
+	Acked     uint64    // the client has the final results of all requests up to this ID (HF-7.2)
+}
+
+// GrantOptions are the settings that an acquire passes on to its grant. A zero field disables the option.
+type GrantOptions struct {
+	Lease     Millis // the grant expires unless it is renewed within this duration (HF-2.5)
+	MaxHold   Millis // the grant expires after this duration regardless of renewals
+	LockDelay Millis // how long the claims stay blocked after an unclean end (HF-4.11)
+	Metadata  string // opaque; returned by reads
 }
 
 type (
-	// Bootstrap begins a history; it is the first command of every log.
+	// Bootstrap initializes a cluster. It is the first command in every log.
 	Bootstrap struct {
 		ClusterID  string
 		SessionKey uint64 // see NthSessionID
 	}
 
-	// OpenSession opens a session, or finds it by its nonce (HF-2.1, HF-7.4).
+	// OpenSession opens a session. A retry with the same nonce returns the same session (HF-2.1, HF-7.4).
 	OpenSession struct {
 		Principal string
 		Namespace string
@@ -64,54 +98,52 @@ type (
 		Nonce     string
 	}
 
-	// RenewSession raises the deadline of a session and does nothing else (HF-2.2).
+	// RenewSession extends a session's deadline (HF-2.2).
 	RenewSession struct {
 		Principal string
 		Session   SessionID
-		Acked     uint64 // as in Caller
+		Acked     uint64 // see Caller
 	}
 
-	// CloseSession ends a session: cleanly, or abandoned as lost (HF-2.3, HF-4.11).
+	// CloseSession ends a session (HF-2.3).
 	CloseSession struct {
 		Principal string
 		Session   SessionID
-		Abandon   bool
+		Abandon   bool // the end is unclean, so lock delays apply (HF-4.11)
 	}
 
-	// Acquire asks for claims, all at once or not at all (HF-4.1). With Caller.Session 0 it opens
-	// an implicit session, in which its request id is 1 (HF-4.12).
+	// Acquire requests a set of claims atomically (HF-4.1). If Caller.Session is 0, it opens an
+	// implicit session and uses request ID 1 (HF-4.12).
 	Acquire struct {
 		Caller
+		GrantOptions
 		Owner      string
 		Claims     []Claim
-		WaitLimit  Millis // 0: try
+		WaitLimit  Millis // 0 returns Held instead of waiting
 		Priority   int32
-		Lease      Millis // 0: none
-		MaxHold    Millis // 0: none
-		LockDelay  Millis
 		OnDeadlock DeadlockAction
 		NoReentry  bool
-		Metadata   string
 		Parents    []GrantRef // grants of the enclosing scopes (HF-5.4)
 
-		Namespace string // only without a session, as are those below
+		// The remaining fields describe the implicit session of a sessionless acquire.
+		Namespace string
 		TTL       Millis
-		Nonce     string // the node makes one if the client gave none
+		Nonce     string // generated by the server if the client sent none
 	}
 
-	// Release takes one from the depth of a grant (HF-5.3).
+	// Release decrements a grant's re-entry depth and ends the grant at 0 (HF-5.3).
 	Release struct {
 		Caller
 		Grant     GrantID
 		Namespace string // expected namespace; empty matches any (HF-5.3)
 	}
 
-	// Convert changes one claim of a grant in place (HF-5.2).
+	// Convert changes the mode of one claim without releasing the grant (HF-5.2).
 	Convert struct {
 		Caller
 		Grant      GrantID
-		Name       string // empty: the only claim
-		Mode       Mode   // None: drop the name
+		Name       string // may be empty if the grant has a single named claim
+		Mode       Mode   // None drops the claim
 		WaitLimit  Millis
 		Priority   int32
 		OnDeadlock DeadlockAction
@@ -119,15 +151,15 @@ type (
 		Namespace  string     // expected namespace; empty matches any (HF-5.3)
 	}
 
-	// Renew raises the lease deadline of a grant (HF-2.5, HF-2.8).
+	// Renew extends a grant's lease (HF-2.5, HF-2.8).
 	Renew struct {
 		Caller
 		Grant     GrantID
 		Namespace string // expected namespace; empty matches any (HF-5.3)
 	}
 
-	// Cancel ends a wait (HF-4.9). Caller.Request is the request to cancel. An acquire without a
-	// session may be named by its nonce instead.
+	// Cancel ends the wait of the request with ID Caller.Request (HF-4.9). A sessionless acquire
+	// can be identified by Namespace and Nonce instead.
 	Cancel struct {
 		Caller
 		Namespace string
@@ -149,32 +181,22 @@ type (
 		Namespace string // expected namespace; empty matches any (HF-5.3)
 	}
 
-	// SetLimits replaces the limits that Apply tests (HF-12).
+	// SetLimits replaces the configured limits (HF-12).
 	SetLimits struct{ Limits Limits }
 
-	// SetSemantics switches on a semantics version (HF-10.7).
+	// SetSemantics activates a semantics version (HF-10.7).
 	SetSemantics struct{ Version uint32 }
 
-	// RaiseEpoch raises the epoch and ends all sessions (HF-6.2).
+	// RaiseEpoch increases the fencing epoch and ends all sessions (HF-6.2).
 	RaiseEpoch struct{ Epoch uint32 }
+
+	// SetMemoryFull sets or clears the memory-full flag (HF-10.6). While it is set, new sessions
+	// and new acquires other than re-entries are rejected with QuotaExceeded and a Limit of 0. The
+	// configured limits are not changed.
+	SetMemoryFull struct{ Full bool }
 )
 
-func (*Bootstrap) command()     {}
-func (*OpenSession) command()   {}
-func (*RenewSession) command()  {}
-func (*CloseSession) command()  {}
-func (*Acquire) command()       {}
-func (*Release) command()       {}
-func (*Convert) command()       {}
-func (*Renew) command()         {}
-func (*Cancel) command()        {}
-func (*RevokeGrant) command()   {}
-func (*RevokeSession) command() {}
-func (*SetLimits) command()     {}
-func (*SetSemantics) command()  {}
-func (*RaiseEpoch) command()    {}
-
-// Claim is a name and the mode in which it is asked for or held.
+// Claim is a lock name and the mode in which it is requested or held.
 type Claim struct {
 	Name string
 	Mode Mode
@@ -183,26 +205,24 @@ type Claim struct {
 // GrantRef identifies a grant and the session that holds it.
 type GrantRef struct {
 	Grant   GrantID
-	Session SessionID // 0: the session of the command
+	Session SessionID // 0 means the session of the command
 }
 
-// DeadlockAction says what else ends when a request is the victim of a deadlock (HF-8.4).
+// DeadlockAction selects what happens when a request is chosen as a deadlock victim (HF-8.4).
 type DeadlockAction uint8
 
+// Deadlock actions.
 const (
-	AbortWait    DeadlockAction = iota // the wait alone
-	ReleaseOwner                       // all waits and grants of its owner
+	AbortWait    DeadlockAction = iota // abort only this request
+	ReleaseOwner                       // also end all other waits and grants of its owner
 )
 
-// Limits are the limits that Apply tests; they are part of the state.
+// Limits are the quotas that Apply enforces. They are part of the replicated state.
 type Limits struct {
 	WaitersPerName       uint32
-	GrantsPerSession     uint32
+	GrantsPerSession     uint32 // includes waiting acquires
 	SessionsPerPrincipal uint32
 }
 
 // DefaultLimits are the limits of a new table (HF-12).
 var DefaultLimits = Limits{WaitersPerName: 100_000, GrantsPerSession: 100_000, SessionsPerPrincipal: 100_000}
-
-// FullLimits let no new session, grant or wait in: they are for a cluster whose memory is full (HF-10.6).
-var FullLimits = Limits{WaitersPerName: DefaultLimits.WaitersPerName}

@@ -97,6 +97,7 @@ func (g *globals) decode(d *decoder) {
 	g.frontSeq = d.int()
 	g.backSeq = d.int()
 	g.sessionKey = d.uint()
+	g.memoryFull = d.flag()
 }
 
 func (s *session) decode(d *decoder) {

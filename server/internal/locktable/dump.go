@@ -77,6 +77,9 @@ func (t *Table) Dump() string {
 	fmt.Fprintf(&b, "T=%d epoch=%d counter=%d last-session=%d version=%d limits=%d,%d,%d\n", g.time, g.epoch,
 		g.counter, g.lastSession, g.version, g.limits.WaitersPerName, g.limits.GrantsPerSession,
 		g.limits.SessionsPerPrincipal)
+	if g.memoryFull {
+		b.WriteString("memory full\n")
+	}
 	for _, s := range t.sessionsByID() {
 		t.dumpSession(&b, s)
 	}

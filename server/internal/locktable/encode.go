@@ -122,6 +122,7 @@ func (g *globals) encode(to []byte) []byte {
 	e.int(g.frontSeq)
 	e.int(g.backSeq)
 	e.uint(g.sessionKey)
+	e.flag(g.memoryFull)
 	return e
 }
 

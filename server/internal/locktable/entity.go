@@ -2,6 +2,7 @@ package locktable
 
 import (
 	"encoding/binary"
+	"errors"
 
 	"github.com/cespare/xxhash/v2"
 )
@@ -234,6 +235,9 @@ func (es *entities) count(r entityRef) {
 	}
 }
 
+// ErrSnapshotClosed is returned when a snapshot is read after it was closed or superseded.
+var ErrSnapshotClosed = errors.New("snapshot was closed or superseded by a newer one")
+
 // Snapshot is the state as it was when it was taken, on its way out. Its Next may be called
 // between later calls of Apply; what they change is set aside as it was (HF-10.1).
 type Snapshot struct {
@@ -262,24 +266,27 @@ func (t *Table) Snapshot() *Snapshot {
 
 // Hash brings the next part of what was dirty into the hash of the state as it was, and tells whether
 // more follows; if not, that is the hash. It comes before Next, and its caller holds the same lock.
-func (s *Snapshot) Hash() (hash uint64, more bool) {
+func (s *Snapshot) Hash() (hash uint64, more bool, err error) {
+	if s.es.open != s {
+		return 0, false, ErrSnapshotClosed
+	}
 	q := &s.es.dirty
-	for n := 0; s.es.open == s && int32(s.dirty-q.taken()) > 0; n++ {
+	for n := 0; int32(s.dirty-q.taken()) > 0; n++ {
 		if n == hashChunk {
-			return 0, true
+			return 0, true, nil
 		}
 		if r := q.pop(); r != 0 {
 			s.es.count(r)
 		}
 	}
-	return s.hash, false
+	return s.hash, false, nil
 }
 
 // Next appends the next part to dst and tells whether more follows. The caller holds a lock that
 // keeps Apply out.
-func (s *Snapshot) Next(dst []byte) (out []byte, more bool) {
+func (s *Snapshot) Next(dst []byte) (out []byte, more bool, err error) {
 	if s.es.open != s {
-		return dst, false
+		return dst, false, ErrSnapshotClosed
 	}
 	if len(dst) == 0 { // there may be megabytes, and Apply waits
 		dst, s.before = s.before, dst
@@ -305,7 +312,18 @@ func (s *Snapshot) Next(dst []byte) (out []byte, more bool) {
 		s.Close()
 		dst = append(dst, 0) // an empty record ends it
 	}
-	return dst, more
+	return dst, more, nil
+}
+
+// ReadAll returns the rest of the snapshot in one piece. It must not run concurrently with Apply, so
+// a serving node uses Next instead.
+func (s *Snapshot) ReadAll() (data []byte, err error) {
+	for more := true; more; {
+		if data, more, err = s.Next(data); err != nil {
+			return nil, err
+		}
+	}
+	return data, nil
 }
 
 // Close ends the snapshot, finished or not.

@@ -95,9 +95,9 @@ func TestNoTextOfACommandIsKept(t *testing.T) {
 	open := &OpenSession{Principal: principal, Namespace: namespace, TTL: 60_000, Metadata: next(), Nonce: next()}
 	owner, name := next(), next()
 	caller := Caller{Principal: principal, Session: 1}
-	acquire := &Acquire{Caller: caller, Owner: owner, Claims: []Claim{{name, X}}, Metadata: next(), LockDelay: 1}
+	acquire := &Acquire{Caller: caller, Owner: owner, Claims: []Claim{{name, X}}, GrantOptions: GrantOptions{Metadata: next(), LockDelay: 1}}
 	cluster := next()
-	queue := &Acquire{Caller: caller, Owner: next(), Claims: acquire.Claims, WaitLimit: 1, Metadata: principal}
+	queue := &Acquire{Caller: caller, Owner: next(), Claims: acquire.Claims, WaitLimit: 1, GrantOptions: GrantOptions{Metadata: principal}}
 	cancel := &Cancel{Caller: Caller{Principal: principal}, Namespace: namespace, Nonce: cluster}
 	reason := next()
 	effects := table.Apply(Batch{Index: 1, Version: 1, Commands: []Command{
@@ -197,8 +197,9 @@ func TestSnapshotBesideApply(t *testing.T) {
 	var grants []GrantID
 	for i := range 3 * snapshotChunk {
 		e := apply(&Acquire{
-			Caller: Caller{Session: SessionID(i%10 + 1), Request: uint64(i/10 + 1)},
-			Claims: []Claim{{fmt.Sprintf("a/%d", i), X}}, LockDelay: 1000,
+			Caller:       Caller{Session: SessionID(i%10 + 1), Request: uint64(i/10 + 1)},
+			Claims:       []Claim{{fmt.Sprintf("a/%d", i), X}},
+			GrantOptions: GrantOptions{LockDelay: 1000},
 		})
 		grants = append(grants, e.Results[0].Grant.ID)
 	}
@@ -210,11 +211,11 @@ func TestSnapshotBesideApply(t *testing.T) {
 	parts := 0
 	for i, more, hashed := 0, true, false; more; i++ {
 		if !hashed {
-			hash, more = s.Hash()
+			hash, more, _ = s.Hash()
 			hashed, more = !more, true
 			parts++
 		} else {
-			file, more = s.Next(file)
+			file, more, _ = s.Next(file)
 		}
 		apply(
 			&Release{Caller: Caller{Session: SessionID(i%10 + 1)}, Grant: grants[i]},
@@ -253,14 +254,14 @@ func TestRestoreRefusesDamage(t *testing.T) {
 	table := New()
 	table.Apply(Batch{Index: 1, Version: 1, Commands: []Command{
 		&Bootstrap{ClusterID: "c"}, &OpenSession{Namespace: DefaultNamespace, TTL: 60_000},
-		&Acquire{Caller: Caller{Session: 1, Request: 1}, Claims: []Claim{{"a/b", X}}, Lease: 5000},
+		&Acquire{Caller: Caller{Session: 1, Request: 1}, Claims: []Claim{{"a/b", X}}, GrantOptions: GrantOptions{Lease: 5000}},
 		&OpenSession{Namespace: DefaultNamespace, TTL: 60_000},
 		&Acquire{Caller: Caller{Session: 2, Request: 1}, Claims: []Claim{{"a", S}}, WaitLimit: 5000},
 	}})
 	var file []byte
 	s := table.Snapshot()
 	for more := true; more; {
-		file, more = s.Next(file)
+		file, more, _ = s.Next(file)
 	}
 	for cut := range file {
 		if _, err := Restore(bytes.NewReader(file[:cut])); err == nil {

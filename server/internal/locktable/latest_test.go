@@ -39,7 +39,7 @@ func TestGrantsAreFoundAfterManyOthers(t *testing.T) {
 	var file []byte
 	s := table.Snapshot()
 	for more := true; more; {
-		file, more = s.Next(file)
+		file, more, _ = s.Next(file)
 	}
 	hash := table.Hash()
 	table, err := Restore(bytes.NewReader(file))

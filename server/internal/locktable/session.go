@@ -9,7 +9,7 @@ import (
 
 // openSession opens a session, or finds it by its nonce (HF-2.1, HF-7.4).
 func (t *Table) openSession(c *OpenSession) {
-	key := nonceKey{principal: c.Principal, namespace: c.Namespace, nonce: c.Nonce}
+	key := c.nonceKey()
 	digest := digestOf(c)
 	if n := t.nonces[key]; c.Nonce != "" && n != nil {
 		s := t.sessions[n.session]
@@ -44,7 +44,7 @@ func (t *Table) openSession(c *OpenSession) {
 
 // mayOpen refuses what would be one session too many (HF-12).
 func (t *Table) mayOpen(principal string) bool {
-	if limit := t.g.limits.SessionsPerPrincipal; t.principals[principal] >= limit {
+	if limit := t.effectiveLimits().SessionsPerPrincipal; t.principals[principal] >= limit {
 		t.refuse(QuotaExceeded)
 		t.result.Limit = limit
 		return false

@@ -16,7 +16,8 @@ func TestNamespacesAreForgotten(t *testing.T) {
 	for i := range 100 {
 		apply(&Acquire{
 			Caller: Caller{Principal: "p"}, Namespace: fmt.Sprintf("tenant-%d", i), TTL: 1000,
-			Claims: []Claim{{"a/b", X}}, LockDelay: 60_000,
+			Claims:       []Claim{{"a/b", X}},
+			GrantOptions: GrantOptions{LockDelay: 60_000},
 		})
 	}
 	now += 100_000 // the sessions have ended, and left tombstones

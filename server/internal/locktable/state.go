@@ -13,6 +13,7 @@ type globals struct {
 	lastSession uint64 // number of sessions ever opened
 	sessionKey  uint64 // see NthSessionID
 	limits      Limits
+	memoryFull  bool
 	version     uint32 // semantics version
 	frontSeq    int64  // of the last backlog item put before the others
 	backSeq     int64  // of the last one put behind them

@@ -6,9 +6,6 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/waitgraph"
 )
 
-// Version is the highest semantics version that this table knows (HF-10.7).
-const Version = 1
-
 // memory is how long ended sessions and nonces are remembered (HF-4.12, HF-7.4).
 const memory Millis = 600_000
 
@@ -55,24 +52,25 @@ type Table struct {
 	stances     index                  // by lock and owner: see lock.go
 
 	// The batch that is being applied.
-	at        Index
-	budget    int
-	unheard   bool
-	results   []Result // in room that the next batch uses again
-	result    *Result
-	answering *request        // the new waiter whose outcome is the result, if it comes in this command
-	events    []Event         // in room that the next batch uses again
-	expanded  []Claim         // room for the claims of the command at hand
-	found     []*lock         // room for their locks
-	shown     []Claim         // of grants in results and events
-	shownKeys strings.Builder // of the owners in events
-	live      int             // grants that are held
-	recent    *session        // that a command named last
-	waits     int             // requests in the order
-	touched   []*space        // where an owner was touched since the last rise
-	edges     edges
-	search    waitgraph.Search[*owner]
-	ahead     ahead
+	at           Index
+	budget       int
+	batchVersion uint32
+	unheard      bool
+	results      []Result // in room that the next batch uses again
+	result       *Result
+	answering    *request        // the new waiter whose outcome is the result, if it comes in this command
+	events       []Event         // in room that the next batch uses again
+	expanded     []Claim         // room for the claims of the command at hand
+	found        []*lock         // room for their locks
+	shown        []Claim         // of grants in results and events
+	shownKeys    strings.Builder // of the owners in events
+	live         int             // grants that are held
+	recent       *session        // that a command named last
+	waits        int             // requests in the order
+	touched      []*space        // where an owner was touched since the last rise
+	edges        edges
+	search       waitgraph.Search[*owner]
+	ahead        ahead
 }
 
 // New makes an empty table.
@@ -82,7 +80,7 @@ func New() *Table { return NewWith(Standard) }
 func NewWith(tuning Tuning) *Table {
 	t := newTable(tuning)
 	t.g.limits = DefaultLimits
-	t.g.version = 1
+	t.g.version = initialVersion
 	t.es.add(&t.g)
 	t.es.settle(0)
 	return t
@@ -110,8 +108,9 @@ func newTable(tuning Tuning) *Table {
 // the deadlines that have passed are worked off as far as the budget goes, then come the commands.
 func (t *Table) Apply(b Batch) Effects {
 	t.at = Index{Entry: b.Index}
+	t.batchVersion = t.versionFor(&b)
 	t.budget = t.tuning.BatchWork
-	t.events, t.unheard = t.events[:0], b.Unheard
+	t.events, t.unheard = t.events[:0], b.SkipBlockers
 	t.readAheadOfRenewals(b.Commands)
 	t.es.touch(t.g.node())
 	t.g.index = b.Index
@@ -126,7 +125,11 @@ func (t *Table) Apply(b Batch) Effects {
 		t.at.Offset = uint32(i)
 		results[i] = Result{}
 		t.result = &results[i]
-		t.command(c)
+		if c.MinVersion() <= t.batchVersion {
+			c.apply(t)
+		} else {
+			t.refuse(InvalidVersion)
+		}
 		t.result.At = t.at
 		t.workOff()
 		t.complete()
@@ -161,40 +164,6 @@ func (t *Table) complete() {
 	}
 }
 
-func (t *Table) command(c Command) {
-	switch c := c.(type) {
-	case *Bootstrap:
-		t.bootstrap(c)
-	case *OpenSession:
-		t.openSession(c)
-	case *RenewSession:
-		t.renewSession(c)
-	case *CloseSession:
-		t.closeSession(c)
-	case *Acquire:
-		t.acquire(c)
-	case *Release:
-		t.release(c)
-	case *Convert:
-		t.convert(c)
-	case *Renew:
-		t.renew(c)
-	case *Cancel:
-		t.cancel(c)
-	case *RevokeGrant:
-		t.revokeGrant(c)
-	case *RevokeSession:
-		t.revokeSession(c)
-	case *SetLimits:
-		t.g.limits = c.Limits
-		t.done()
-	case *SetSemantics:
-		t.setSemantics(c)
-	case *RaiseEpoch:
-		t.raiseEpoch(c)
-	}
-}
-
 func (t *Table) done() { t.result.Outcome = Done }
 
 func (t *Table) refuse(why Refusal) {
@@ -207,16 +176,6 @@ func (t *Table) bootstrap(c *Bootstrap) {
 		t.g.clusterID = strings.Clone(c.ClusterID)
 		t.g.sessionKey = c.SessionKey
 	}
-	t.done()
-}
-
-// setSemantics switches on a version that every member knows (HF-10.7).
-func (t *Table) setSemantics(c *SetSemantics) {
-	if c.Version < t.g.version || c.Version > Version {
-		t.refuse(InvalidVersion)
-		return
-	}
-	t.g.version = c.Version
 	t.done()
 }
 
@@ -293,7 +252,7 @@ func (t *Table) NextDeadline() (at Millis, ok bool) {
 	switch {
 	case len(t.deadlines) > 0:
 		return t.deadlines[0].at, true
-	case t.g.limits == FullLimits: // perhaps of sessions that have ended, which only time takes away
+	case t.g.memoryFull: // perhaps of sessions that have ended, which only time takes away
 		return t.g.time + memory, true
 	}
 	return 0, false

@@ -170,8 +170,8 @@ func (s *script) acquire(w *words) locktable.Command {
 	c := &locktable.Acquire{
 		Caller: caller, Owner: owner, Claims: claims(w),
 		WaitLimit: w.span("wait"), Priority: int32(w.number("prio", 0)),
-		Lease: w.span("lease"), MaxHold: w.span("max-hold"), LockDelay: w.span("delay"),
-		OnDeadlock: onDeadlock(w), NoReentry: w.flag("no-reentry"), Metadata: w.text("meta", ""),
+		GrantOptions: locktable.GrantOptions{Lease: w.span("lease"), MaxHold: w.span("max-hold"), LockDelay: w.span("delay"), Metadata: w.text("meta", "")},
+		OnDeadlock:   onDeadlock(w), NoReentry: w.flag("no-reentry"),
 	}
 	c.Parents = s.parents(w)
 	if caller.Session == 0 {

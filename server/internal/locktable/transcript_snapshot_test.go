@@ -50,13 +50,13 @@ func (k *reloaded) between(t *locktable.Table) (*locktable.Table, error) {
 }
 
 func (k *reloaded) restore(s *locktable.Snapshot) (*locktable.Table, error) {
-	hash, more := s.Hash()
+	hash, more, _ := s.Hash()
 	for more {
-		hash, more = s.Hash()
+		hash, more, _ = s.Hash()
 	}
 	var out []byte
 	for more = true; more; {
-		out, more = s.Next(out)
+		out, more, _ = s.Next(out)
 	}
 	back, err := locktable.RestoreWith(k.tuning, bytes.NewReader(out))
 	if err == nil && back.Hash() != hash {

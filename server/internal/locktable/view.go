@@ -26,6 +26,7 @@ type Status struct {
 	Grants           int
 	Waiting          int
 	Limits           Limits
+	MemoryFull       bool
 }
 
 // Status gives the state in numbers.
@@ -37,7 +38,7 @@ func (t *Table) Status() Status {
 	return Status{
 		ClusterID: t.g.clusterID, Index: t.g.index, Time: t.g.time, Epoch: t.g.epoch,
 		SemanticsVersion: t.g.version, Sessions: sessions, Grants: t.live, Waiting: t.waits,
-		Limits: t.g.limits,
+		Limits: t.g.limits, MemoryFull: t.g.memoryFull,
 	}
 }
 

@@ -129,7 +129,7 @@ func TestRestoredTableDropsAnswersAtTheSamePace(t *testing.T) {
 		var file []byte
 		s := w.Snapshot()
 		for more := true; more; {
-			file, more = s.Next(file)
+			file, more, _ = s.Next(file)
 		}
 		restored, err := Restore(bytes.NewReader(file))
 		if err != nil {
@@ -153,7 +153,7 @@ func TestUnheardBatchDoesTheSame(t *testing.T) {
 	}
 	leader, follower := New(), New()
 	want := leader.Apply(Batch{Index: 1, Version: 1, Commands: commands})
-	got := follower.Apply(Batch{Index: 1, Version: 1, Commands: commands, Unheard: true})
+	got := follower.Apply(Batch{Index: 1, Version: 1, Commands: commands, SkipBlockers: true})
 	if last := want.Results[len(commands)-1]; last.Position != 2 || len(last.Blockers) != 2 {
 		t.Errorf("who is heard is told %+v", last)
 	}

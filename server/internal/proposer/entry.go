@@ -46,7 +46,7 @@ func (e *entry) add(c *call) (n, size int) {
 // room tells how many commands have room, at least one, and their size.
 func (e *entry) room(commands []locktable.Command) (n, size int) {
 	for n < len(commands) && len(e.Commands)+n < e.commandsMax {
-		next := sizeOf(commands[n])
+		next := commands[n].Size()
 		if n > 0 && e.bytes+size+next > e.bytesMax {
 			break
 		}
@@ -54,39 +54,4 @@ func (e *entry) room(commands []locktable.Command) (n, size int) {
 		size += next
 	}
 	return n, size
-}
-
-// sizeOf tells about how many bytes a command takes in the log: its strings, and a little for each
-// field and message around them.
-func sizeOf(command locktable.Command) int {
-	const fixed = 24
-	switch c := command.(type) {
-	case *locktable.Acquire:
-		n := fixed + 8 + len(c.Principal) + len(c.Owner) + len(c.Metadata) + len(c.Namespace) + len(c.Nonce)
-		for _, claim := range c.Claims {
-			n += 6 + len(claim.Name)
-		}
-		return n + fixed*len(c.Parents)
-	case *locktable.Convert:
-		return fixed + 8 + len(c.Principal) + len(c.Name) + fixed*len(c.Parents) + len(c.Namespace)
-	case *locktable.Release:
-		return fixed + len(c.Principal) + len(c.Namespace)
-	case *locktable.Renew:
-		return fixed + len(c.Principal) + len(c.Namespace)
-	case *locktable.Cancel:
-		return fixed + len(c.Principal) + len(c.Namespace) + len(c.Nonce)
-	case *locktable.OpenSession:
-		return fixed + len(c.Principal) + len(c.Namespace) + len(c.Metadata) + len(c.Nonce)
-	case *locktable.RenewSession:
-		return fixed + len(c.Principal)
-	case *locktable.CloseSession:
-		return fixed + len(c.Principal)
-	case *locktable.RevokeGrant:
-		return fixed + len(c.Reason) + len(c.Namespace)
-	case *locktable.RevokeSession:
-		return fixed + len(c.Reason) + len(c.Namespace)
-	case *locktable.Bootstrap:
-		return fixed + len(c.ClusterID)
-	}
-	return fixed
 }

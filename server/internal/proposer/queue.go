@@ -49,7 +49,7 @@ func newCall(b Batch) *call {
 	c := &call{Batch: b, done: make(chan struct{})}
 	renewals, waits := 0, 0
 	for _, command := range b.Commands {
-		c.size += sizeOf(command)
+		c.size += command.Size()
 		switch command := command.(type) {
 		case *locktable.RenewSession:
 			renewals++
@@ -75,10 +75,11 @@ func (c *call) shedsLoad() bool {
 		return false
 	}
 	switch c.Commands[0].(type) {
-	case *locktable.RevokeSession, *locktable.RevokeGrant, *locktable.SetLimits:
+	case *locktable.RevokeSession, *locktable.RevokeGrant, *locktable.SetLimits, *locktable.SetMemoryFull:
 		return true
+	default:
+		return false
 	}
-	return false
 }
 
 // weight counts commands; a marker counts as one, so that markers are bounded too.

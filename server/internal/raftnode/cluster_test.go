@@ -218,7 +218,7 @@ func open(n uint64) []locktable.Command {
 
 // propose puts an entry in that opens a session.
 func (m *member) propose(proposal uint64) error {
-	return m.Propose(Entry{Proposal: proposal, Version: SemanticsMax, Stamp: int64(proposal), Commands: open(proposal)}).Err()
+	return m.Propose(Entry{Proposal: proposal, Version: locktable.MaxSemanticsVersion, Stamp: int64(proposal), Commands: open(proposal)}).Err()
 }
 
 // corruption is applied to one replica behind Raft's back.

@@ -75,9 +75,9 @@ func (s *slabs) decode(frame []byte) (Entry, error) {
 	var e Entry
 	f := form{Wire: wire.Reader(body), slabs: s, absolute: frame[0] == frameFirst}
 	wire.Whole(&f, &e, (*form).entry)
-	if e.Version > SemanticsMax {
+	if e.Version > locktable.MaxSemanticsVersion {
 		return Entry{}, newerf("entry is to be applied under semantics version %d; this version knows %d",
-			e.Version, SemanticsMax)
+			e.Version, locktable.MaxSemanticsVersion)
 	}
 	var n newer
 	switch err := f.Err(); {

@@ -22,16 +22,16 @@ var everyCommand = []locktable.Command{
 	&locktable.Bootstrap{}, &locktable.OpenSession{}, &locktable.RenewSession{}, &locktable.CloseSession{},
 	&locktable.Acquire{}, &locktable.Release{}, &locktable.Convert{}, &locktable.Renew{}, &locktable.Cancel{},
 	&locktable.RevokeGrant{}, &locktable.RevokeSession{}, &locktable.SetLimits{}, &locktable.SetSemantics{},
-	&locktable.RaiseEpoch{},
+	&locktable.RaiseEpoch{}, &locktable.SetMemoryFull{},
 }
 
 func TestEveryCommandHasAFormInTheLog(t *testing.T) {
-	source, err := os.ReadFile("../locktable/command.go")
+	source, err := os.ReadFile("../locktable/command_methods.go")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var declared, tried []string
-	for _, m := range regexp.MustCompile(`(?m)^func \(\*(\w+)\) command\(\)`).FindAllStringSubmatch(string(source), -1) {
+	for _, m := range regexp.MustCompile(`(?m)^func \(c \*(\w+)\) apply\(`).FindAllStringSubmatch(string(source), -1) {
 		declared = append(declared, m[1])
 	}
 	for _, c := range everyCommand {
@@ -100,14 +100,14 @@ func roundTrip(t *testing.T, e Entry) Entry {
 func TestEveryFieldOfEveryCommandComesBack(t *testing.T) {
 	var all []locktable.Command
 	for i, c := range everyCommand {
-		want := Entry{Proposal: math.MaxUint64 - uint64(i), Version: SemanticsMax, Stamp: math.MaxInt64,
+		want := Entry{Proposal: math.MaxUint64 - uint64(i), Version: locktable.MaxSemanticsVersion, Stamp: math.MaxInt64,
 			Commands: []locktable.Command{filled(c, int64(i*50))}}
 		if got := roundTrip(t, want); !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 		all = append(all, want.Commands[0])
 	}
-	want := Entry{Proposal: 1, Version: SemanticsMax, Stamp: 5, Commands: all}
+	want := Entry{Proposal: 1, Version: locktable.MaxSemanticsVersion, Stamp: 5, Commands: all}
 	if got := roundTrip(t, want); !reflect.DeepEqual(got, want) {
 		t.Errorf("all together: got %+v, want %+v", got, want)
 	}
@@ -166,7 +166,7 @@ func TestEveryFlippedBitOfAnEntryIsNoticed(t *testing.T) {
 }
 
 func TestEntryOfANewerVersionIsNoDamage(t *testing.T) {
-	later, err := Encode(Entry{Version: SemanticsMax + 1})
+	later, err := Encode(Entry{Version: locktable.MaxSemanticsVersion + 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -241,7 +241,7 @@ func TestOnlyTheFirstCommandOfABatchSaysWhoGivesIt(t *testing.T) {
 }
 
 func randomEntry(random *rand.Rand) Entry {
-	e := Entry{Proposal: random.Uint64(), Version: random.Uint32N(SemanticsMax + 1), Stamp: random.Int64()}
+	e := Entry{Proposal: random.Uint64(), Version: random.Uint32N(locktable.MaxSemanticsVersion + 1), Stamp: random.Int64()}
 	for range random.IntN(100) {
 		c := reflect.New(reflect.TypeOf(everyCommand[random.IntN(len(everyCommand))]).Elem())
 		randomFields(random, c.Elem())

@@ -78,6 +78,7 @@ const (
 	setSemantics
 	raiseEpoch
 	bootstrap
+	setMemoryFull
 )
 
 func (f *form) writeCommand(m *command) {
@@ -111,6 +112,8 @@ func (f *form) writeCommand(m *command) {
 		wire.Message(f, setSemantics, c, (*form).setSemantics)
 	case *locktable.RaiseEpoch:
 		wire.Message(f, raiseEpoch, c, (*form).raiseEpoch)
+	case *locktable.SetMemoryFull:
+		wire.Message(f, setMemoryFull, c, (*form).setMemoryFull)
 	case *locktable.Bootstrap:
 		wire.Message(f, bootstrap, c, (*form).bootstrap)
 	default:
@@ -148,6 +151,8 @@ func (f *form) readCommand(m *command) {
 		one(f, m, new(wire.Slab[locktable.SetSemantics]), (*form).setSemantics)
 	case raiseEpoch:
 		one(f, m, new(wire.Slab[locktable.RaiseEpoch]), (*form).raiseEpoch)
+	case setMemoryFull:
+		one(f, m, new(wire.Slab[locktable.SetMemoryFull]), (*form).setMemoryFull)
 	case bootstrap:
 		one(f, m, new(wire.Slab[locktable.Bootstrap]), (*form).bootstrap)
 	}
@@ -408,6 +413,8 @@ func (f *form) setLimits(c *locktable.SetLimits) {
 }
 
 func (f *form) setSemantics(c *locktable.SetSemantics) { wire.Number(&f.Wire, 1, &c.Version) }
+
+func (f *form) setMemoryFull(c *locktable.SetMemoryFull) { f.Bool(1, &c.Full) }
 
 func (f *form) raiseEpoch(c *locktable.RaiseEpoch) { wire.Number(&f.Wire, 1, &c.Epoch) }
 

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
 // earlyCluster is three members whose leader, the first, has a store with faults.
@@ -45,7 +47,7 @@ func TestFollowersWriteWhileTheLeaderDoes(t *testing.T) {
 		f.store = func([]*raft.Log) error { writing <- struct{}{}; <-gate; return nil }
 	})
 	before := members[0].lastIndex(t)
-	future := members[0].Propose(Entry{Proposal: 2, Version: SemanticsMax, Stamp: 2, Commands: open(2)})
+	future := members[0].Propose(Entry{Proposal: 2, Version: locktable.MaxSemanticsVersion, Stamp: 2, Commands: open(2)})
 	<-writing
 	for _, m := range members[1:] {
 		eventually(t, "a follower has the entry", func() bool { return m.lastIndex(t) == before+1 })
@@ -88,7 +90,7 @@ func TestAnEntryTravelsOnce(t *testing.T) {
 	begun := members[0].lastIndex(t)
 	counts := [3]int64{0, stored[1].Load(), stored[2].Load()}
 	for i := uint64(2); i < entries+2; i += 2 { // two in flight, as the proposer has
-		one := members[0].Propose(Entry{Proposal: i, Version: SemanticsMax, Stamp: int64(i), Commands: open(i)})
+		one := members[0].Propose(Entry{Proposal: i, Version: locktable.MaxSemanticsVersion, Stamp: int64(i), Commands: open(i)})
 		two := members[0].propose(i + 1)
 		if err := errors.Join(one.Err(), two); err != nil {
 			t.Fatal(err)

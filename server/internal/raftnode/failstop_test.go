@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
 var errDisk = &os.PathError{Op: "fdatasync", Path: logFile, Err: syscall.EIO}
@@ -196,7 +198,7 @@ func TestCommittedEntryThatCannotBeReadStopsTheNode(t *testing.T) {
 	}{
 		"damaged":         {[]byte{frameVersion, 1, 2, 3, 4, 5}, true},
 		"newer":           {[]byte{frameVersion + 1, 1, 2, 3, 4, 5}, false},
-		"newer semantics": {mustEncode(t, Entry{Version: SemanticsMax + 1}), false},
+		"newer semantics": {mustEncode(t, Entry{Version: locktable.MaxSemanticsVersion + 1}), false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newMember(t)

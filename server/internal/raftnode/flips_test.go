@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/peerport"
 )
 
@@ -70,7 +71,7 @@ func useOnce(path string) error {
 			}
 		}
 		for i := range uint64(entriesAfter) {
-			e := Entry{Proposal: i, Version: SemanticsMax, Stamp: 1 << 30, Commands: open(1<<20 + i)}
+			e := Entry{Proposal: i, Version: locktable.MaxSemanticsVersion, Stamp: 1 << 30, Commands: open(1<<20 + i)}
 			if err := n.Propose(e).Err(); err != nil {
 				return err
 			}

@@ -106,7 +106,7 @@ func newClients(b *testing.B, held int) *clients {
 }
 
 func (l *clients) apply(commands []locktable.Command) []locktable.Result {
-	frame, err := Encode(Entry{Version: SemanticsMax, Stamp: locktable.Millis(l.index), Commands: commands})
+	frame, err := Encode(Entry{Version: locktable.MaxSemanticsVersion, Stamp: locktable.Millis(l.index), Commands: commands})
 	if err != nil {
 		l.b.Fatal(err)
 	}

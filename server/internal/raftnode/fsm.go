@@ -23,8 +23,8 @@ type Applied struct {
 	Commands []locktable.Command
 	// Effects of the entry.
 	Effects locktable.Effects
-	// Unheard says that another process proposed it, and results do not say who is in the way of a waiter.
-	Unheard bool
+	// SkipBlockers says that another process proposed it, and results do not say who is in the way of a waiter.
+	SkipBlockers bool
 	// Restored says that the whole state was replaced by a snapshot: what happened in between is
 	// not told. Effects has Index and Time only.
 	Restored bool
@@ -77,7 +77,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 		return f.stop.check(err)
 	}
 	failpoint.Reach("after-apply")
-	f.observer.Applied(Applied{Proposal: entry.Proposal, Commands: entry.Commands, Effects: effects, Unheard: unheard})
+	f.observer.Applied(Applied{Proposal: entry.Proposal, Commands: entry.Commands, Effects: effects, SkipBlockers: unheard})
 	failpoint.Reach("after-telling")
 	f.applied.rise(l.Index)
 	f.grown(len(l.Data) + commandCost*len(entry.Commands))
@@ -94,7 +94,7 @@ func (f *fsm) apply(index uint64, e Entry, unheard bool) (effects locktable.Effe
 		}
 	}()
 	effects = f.table.Apply(locktable.Batch{
-		Index: index, Stamp: e.Stamp, Version: e.Version, Commands: e.Commands, Unheard: unheard,
+		Index: index, Stamp: e.Stamp, Version: e.Version, Commands: e.Commands, SkipBlockers: unheard,
 	})
 	f.index = index
 	if index%checkpointEvery == 0 {

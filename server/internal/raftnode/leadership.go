@@ -83,7 +83,7 @@ func (n *Node) beginHistory() bool {
 		return true
 	}
 	first := &locktable.Bootstrap{ClusterID: n.ClusterID(), SessionKey: newSessionKey()}
-	err := n.Propose(Entry{Version: SemanticsMax, Commands: []locktable.Command{first}}).Err()
+	err := n.Propose(Entry{Version: locktable.MaxSemanticsVersion, Commands: []locktable.Command{first}}).Err()
 	if err != nil {
 		n.log.Warn("cannot begin the history of the cluster", "error", err)
 	}

@@ -19,7 +19,7 @@ var leaderLoad = flag.Duration("leader-load", 10*time.Minute, "how long TestLead
 const pairsOfEntry = 256
 
 func fullEntry(n uint64, session locktable.SessionID) Entry {
-	e := Entry{Proposal: n, Version: SemanticsMax, Stamp: locktable.Millis(n)}
+	e := Entry{Proposal: n, Version: locktable.MaxSemanticsVersion, Stamp: locktable.Millis(n)}
 	request := n * pairsOfEntry * 2
 	for i := range uint64(pairsOfEntry) {
 		caller := locktable.Caller{Principal: "load", Session: session, Request: request + i*2, Acked: request - 1}
@@ -59,7 +59,7 @@ func writeAtFullLoad(t *testing.T, d time.Duration) bool {
 	leader := leaderOf(t, members)
 	term := leader.Term()
 	const first = 1 << 40
-	err := leader.Propose(Entry{Proposal: first, Version: SemanticsMax, Commands: []locktable.Command{
+	err := leader.Propose(Entry{Proposal: first, Version: locktable.MaxSemanticsVersion, Commands: []locktable.Command{
 		&locktable.OpenSession{Principal: "load", Namespace: "default", TTL: 86_400_000, Nonce: "load"}}}).Err()
 	if err != nil {
 		return false

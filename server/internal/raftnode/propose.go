@@ -10,9 +10,6 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 )
 
-// SemanticsMax is the highest semantics version that this program can apply.
-const SemanticsMax = 1
-
 // proposalsMax bounds the entries that wait for Raft to take them.
 const proposalsMax = 64
 

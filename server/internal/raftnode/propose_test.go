@@ -352,7 +352,7 @@ func TestOnlyItsProposerLooksWhoIsInTheWay(t *testing.T) {
 			Claims: []locktable.Claim{{Name: "a", Mode: locktable.X}}, WaitLimit: 10_000}
 	}
 	const proposal = 2
-	entry := Entry{Proposal: proposal, Version: SemanticsMax, Commands: []locktable.Command{ask("holder"), ask("waiter")}}
+	entry := Entry{Proposal: proposal, Version: locktable.MaxSemanticsVersion, Commands: []locktable.Command{ask("holder"), ask("waiter")}}
 	if err := members[0].Propose(entry).Err(); err != nil {
 		t.Fatal(err)
 	}

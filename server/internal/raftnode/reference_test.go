@@ -64,7 +64,7 @@ func decodeGenerated(body []byte) (Entry, error) {
 	if err := proto.Unmarshal(body, &m); err != nil {
 		return Entry{}, damagef("entry cannot be read: %w", err)
 	}
-	if m.GetSemanticsVersion() > SemanticsMax {
+	if m.GetSemanticsVersion() > locktable.MaxSemanticsVersion {
 		return Entry{}, newerf("semantics version %d", m.GetSemanticsVersion())
 	}
 	e := Entry{Proposal: m.GetProposal(), Version: m.GetSemanticsVersion(), Stamp: m.GetStampMs()}
@@ -129,6 +129,8 @@ func operatorToWire(command locktable.Command) (*logv1.Command, error) {
 	case *locktable.RevokeSession:
 		return &logv1.Command{Command: &logv1.Command_RevokeSession{
 			RevokeSession: &logv1.RevokeSession{SessionId: uint64(c.Session), Reason: c.Reason, Namespace: c.Namespace}}}, nil
+	case *locktable.SetMemoryFull:
+		return &logv1.Command{Command: &logv1.Command_SetMemoryFull{SetMemoryFull: &logv1.SetMemoryFull{Full: c.Full}}}, nil
 	case *locktable.SetLimits:
 		return &logv1.Command{Command: &logv1.Command_SetLimits{SetLimits: &logv1.SetLimits{
 			WaitersPerName:       c.Limits.WaitersPerName,
@@ -216,6 +218,8 @@ func operatorFromWire(m *logv1.Command) (locktable.Command, error) {
 		return &locktable.RevokeSession{
 			Session: locktable.SessionID(c.RevokeSession.GetSessionId()), Reason: c.RevokeSession.GetReason(),
 			Namespace: c.RevokeSession.GetNamespace()}, nil
+	case *logv1.Command_SetMemoryFull:
+		return &locktable.SetMemoryFull{Full: c.SetMemoryFull.GetFull()}, nil
 	case *logv1.Command_SetLimits:
 		return &locktable.SetLimits{Limits: locktable.Limits{
 			WaitersPerName:       c.SetLimits.GetWaitersPerName(),
@@ -240,8 +244,8 @@ func acquireFromWire(caller locktable.Caller, a *logv1.Acquire) (locktable.Comma
 	}
 	return &locktable.Acquire{
 		Caller: caller, Owner: a.GetOwner(), Claims: claims, WaitLimit: a.GetWaitMs(), Priority: a.GetPriority(),
-		Lease: a.GetLeaseMs(), MaxHold: a.GetMaxHoldMs(), LockDelay: a.GetLockDelayMs(),
-		OnDeadlock: onDeadlock(a.GetReleaseOwner()), NoReentry: a.GetNotReentrant(), Metadata: a.GetMetadata(),
+		GrantOptions: locktable.GrantOptions{Lease: a.GetLeaseMs(), MaxHold: a.GetMaxHoldMs(), LockDelay: a.GetLockDelayMs(), Metadata: a.GetMetadata()},
+		OnDeadlock:   onDeadlock(a.GetReleaseOwner()), NoReentry: a.GetNotReentrant(),
 		Namespace: a.GetNamespace(), TTL: a.GetTtlMs(), Nonce: a.GetNonce(), Parents: parentsFromWire(a.GetParents()),
 	}, nil
 }

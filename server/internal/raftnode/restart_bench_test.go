@@ -70,7 +70,7 @@ func (m *member) fill(from, to int) {
 	const each = restartLocks / restartSessions
 	var commands []locktable.Command
 	flush := func() {
-		if err := m.Propose(Entry{Version: SemanticsMax, Commands: commands}).Err(); err != nil {
+		if err := m.Propose(Entry{Version: locktable.MaxSemanticsVersion, Commands: commands}).Err(); err != nil {
 			m.t.Fatal(err)
 		}
 		commands = nil

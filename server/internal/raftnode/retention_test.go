@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
 // Beside a million locks and 100,000 operations a second, a follower behind a link of 50 Mbit/s was sent one snapshot
@@ -18,7 +20,7 @@ func TestTheLogAfterASnapshotOnItsWayIsKept(t *testing.T) {
 	write := func(entries, sessions int) {
 		t.Helper()
 		for range entries {
-			e := Entry{Proposal: next + 1, Version: SemanticsMax, Stamp: 1}
+			e := Entry{Proposal: next + 1, Version: locktable.MaxSemanticsVersion, Stamp: 1}
 			for range sessions {
 				next++
 				e.Commands = append(e.Commands, open(next)...)

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
 func framesOf(t *testing.T, content []byte) []byte {
@@ -333,7 +335,7 @@ func TestInstalledSnapshotLeavesNothingOfALostBranch(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i := last + 1; i <= 2*appendMax; i++ { // the leader sent them to this one, and was killed
-		entry := Entry{Proposal: lost + i, Version: SemanticsMax, Stamp: int64(i), Commands: open(lost + i)}
+		entry := Entry{Proposal: lost + i, Version: locktable.MaxSemanticsVersion, Stamp: int64(i), Commands: open(lost + i)}
 		l := &raft.Log{Index: i, Term: old.Term(), Data: mustEncode(t, entry)}
 		l.Extensions = seal(l)
 		if err := store.StoreLog(l); err != nil {

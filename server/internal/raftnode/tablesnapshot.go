@@ -30,6 +30,9 @@ func restoreTable(from io.Reader) (info snapshotInfo, table *locktable.Table, er
 		_, err = io.Copy(io.Discard, frames) // the end is checked too
 	}
 	if err != nil {
+		if errors.Is(err, locktable.ErrUnsupportedVersion) {
+			return info, nil, newer{err}
+		}
 		if isKnown(err) {
 			return info, nil, err
 		}
@@ -70,7 +73,7 @@ func (s *fsmSnapshot) write(sink io.Writer) error {
 	runtime.LockOSThread() // for keepOut
 	defer runtime.UnlockOSThread()
 	for more := true; more; {
-		if err := s.keepOut(func() { s.info.hash, more = s.table.Hash() }); err != nil {
+		if err := s.keepOut(func() (err error) { s.info.hash, more, err = s.table.Hash(); return err }); err != nil {
 			return err
 		}
 	}
@@ -80,7 +83,7 @@ func (s *fsmSnapshot) write(sink io.Writer) error {
 	}
 	var part []byte
 	for more := true; more; {
-		if err := s.keepOut(func() { part, more = s.table.Next(part[:0]) }); err != nil {
+		if err := s.keepOut(func() (err error) { part, more, err = s.table.Next(part[:0]); return err }); err != nil {
 			return err
 		}
 		if _, err := w.Write(part); err != nil {
@@ -95,7 +98,7 @@ func (s *fsmSnapshot) write(sink io.Writer) error {
 // Whoever has used a processor for a while must let others have it, and on a busy machine that takes tens of
 // milliseconds. It must not happen while Apply waits: a thread of its own that sleeps before each part is given
 // time for it.
-func (s *fsmSnapshot) keepOut(part func()) error {
+func (s *fsmSnapshot) keepOut(part func() error) error {
 	select {
 	case <-s.stopped:
 		return errSnapshotLeft
@@ -105,8 +108,7 @@ func (s *fsmSnapshot) keepOut(part func()) error {
 	s.lock.RLock()
 	defer s.lock.RUnlock()
 	defer s.pause.since(time.Now())
-	part()
-	return nil
+	return part()
 }
 
 // Release implements raft.FSMSnapshot.

@@ -179,7 +179,7 @@ func quotaExceeded(of subject, command locktable.Command, a *answer) *v1.Error {
 	switch {
 	case a.First != 0:
 		detail.Hint = "release something first; or the memory of the cluster was full"
-	case a.Limit == 0: // locktable.FullLimits
+	case a.Limit == 0: // see locktable.SetMemoryFull
 		detail.Message, detail.Limit = "the memory of the cluster is full, so it takes no new "+what, "the memory of the leader"
 		detail.Hint = "release or revoke something (holdfast sessions tells who holds how much), or give the nodes more memory"
 	}

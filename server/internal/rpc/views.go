@@ -321,7 +321,7 @@ func (s clusterService) GetStatus(ctx context.Context, _ *v1.GetStatusRequest) (
 		response.Sessions = uint64(status.Sessions)
 		response.Grants = uint64(status.Grants)
 		response.Waiting = uint64(status.Waiting)
-		response.MemoryFull = status.Limits == locktable.FullLimits
+		response.MemoryFull = status.MemoryFull
 	})
 	s.Members.Status(ctx, response)
 	return response, nil

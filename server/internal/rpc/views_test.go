@@ -43,7 +43,8 @@ func opening(metadata string) locktable.Command {
 func acquiring(name string, owner int, mode locktable.Mode, metadata string) locktable.Command {
 	return &locktable.Acquire{
 		Caller: locktable.Caller{Session: 1, Request: uint64(owner + 1)}, Owner: fmt.Sprint(owner), WaitLimit: 60_000,
-		Claims: []locktable.Claim{{Name: name, Mode: mode}}, Metadata: metadata,
+		Claims:       []locktable.Claim{{Name: name, Mode: mode}},
+		GrantOptions: locktable.GrantOptions{Metadata: metadata},
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc"
 )
@@ -201,7 +202,7 @@ func (m members) Describe(asker *peerv1.DescribeRequest) *peerv1.DescribeRespons
 		NodeId:              m.node.ID(),
 		ClientUrl:           m.clientURL,
 		AppliedIndex:        m.node.AppliedIndex(),
-		SemanticsVersionMax: raftnode.SemanticsMax,
+		SemanticsVersionMax: locktable.MaxSemanticsVersion,
 		ServerVersion:       m.config.Version,
 		LeaderId:            leader,
 		LeaderAddress:       address,

@@ -9,7 +9,7 @@ import (
 )
 
 // All nodes hold the same, so locks that outgrow their memory would end them all, and again after each start. Before that the
-// leader lets nothing new in, by limits in the log: every answer stays that of the lock table (HF-10.6, ADR 26).
+// leader lets nothing new in, by a flag in the log: every answer stays that of the lock table (HF-10.6, ADR 26).
 
 // Shares of the memory that a node may have.
 const (
@@ -41,13 +41,13 @@ type memoryWatch struct {
 	most int // sessions, grants and waits, since memory is full
 }
 
-// look sets the limits that fit the memory, if the node leads, and then tells whether that was full before. A follower only
+// look sets the flag that fits the memory, if the node leads, and then tells whether that was full before. A follower only
 // counts: it may come to lead when much has been released already.
 func (w *memoryWatch) look(ctx context.Context) (wasFull bool) {
 	var now locktable.Status
 	w.node.View(func(t *locktable.Table) { now = t.Status() })
 	size := now.Sessions + now.Grants + now.Waiting
-	full := now.Limits == locktable.FullLimits
+	full := now.MemoryFull
 	if !full || size > w.most {
 		w.most = size
 	}
@@ -55,7 +55,7 @@ func (w *memoryWatch) look(ctx context.Context) (wasFull bool) {
 		return false
 	}
 	if !full {
-		if w.config.MemoryInUse() > memoryFull && w.set(ctx, locktable.FullLimits) {
+		if w.config.MemoryInUse() > memoryFull && w.set(ctx, true) {
 			w.log.Error("memory is full: new sessions, grants and waits are refused",
 				"sessions", now.Sessions, "grants", now.Grants, "waiters", now.Waiting)
 		}
@@ -66,17 +66,17 @@ func (w *memoryWatch) look(ctx context.Context) (wasFull bool) {
 	if 10*size < 9*w.most { // the gaps that this has left are in use for Go, and room for the table
 		enough = memoryFull
 	}
-	if w.config.MemoryInUse() < enough && w.set(ctx, locktable.DefaultLimits) {
+	if w.config.MemoryInUse() < enough && w.set(ctx, false) {
 		w.log.Info("memory has room again")
 	}
 	return true
 }
 
-// set tells whether the limits are in force now.
-func (w *memoryWatch) set(ctx context.Context, limits locktable.Limits) bool {
-	err := w.submit(ctx, &locktable.SetLimits{Limits: limits})
+// set replicates the memory-full flag and reports whether it succeeded.
+func (w *memoryWatch) set(ctx context.Context, full bool) bool {
+	err := w.submit(ctx, &locktable.SetMemoryFull{Full: full})
 	if err != nil {
-		w.log.Debug("limits are not changed yet", "error", err)
+		w.log.Debug("cannot update the memory-full flag yet", "error", err)
 	}
 	return err == nil
 }

@@ -42,3 +42,26 @@ func TestANewLeaderKnowsWhatWasReleasedSinceMemoryIsFull(t *testing.T) {
 	percent.Store(80)
 	soon(t, "memory has room", func() bool { return !next.Full() })
 }
+
+// HF-10.6: recovering from memory pressure must not reset the operator's quotas.
+func TestMemoryPressurePreservesConfiguredLimits(t *testing.T) {
+	var percent atomic.Int32
+	s := startNode(t, Config{
+		Dir: t.TempDir(), PeerAddr: "127.0.0.1:0", Bootstrap: true,
+		MemoryInUse: func() float64 { return float64(percent.Load()) / 100 },
+	})
+	soon(t, "the node is the leader", s.Leads)
+	want := locktable.Limits{WaitersPerName: 3, GrantsPerSession: 4, SessionsPerPrincipal: 5}
+	if err := s.submit(t.Context(), &locktable.SetLimits{Limits: want}); err != nil {
+		t.Fatal(err)
+	}
+	percent.Store(90)
+	soon(t, "memory is full", s.Full)
+	percent.Store(10)
+	soon(t, "memory is no longer full", func() bool { return !s.Full() })
+	s.node.View(func(table *locktable.Table) {
+		if got := table.Status().Limits; got != want {
+			t.Errorf("limits = %+v, want %+v", got, want)
+		}
+	})
+}

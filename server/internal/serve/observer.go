@@ -50,7 +50,7 @@ func (o *observers) Applied(a raftnode.Applied) {
 	o.proposer.Applied(applied)
 	o.waiters.Applied(applied)
 	o.hub.Applied(applied)
-	if !a.Unheard && o.hub.Elsewhere(a.Effects.Events) {
+	if !a.SkipBlockers && o.hub.Elsewhere(a.Effects.Events) {
 		o.announce() // the next entry may be the release that this grant leads to
 	}
 	o.metrics.Applied(len(a.Commands))

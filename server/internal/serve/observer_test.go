@@ -24,7 +24,7 @@ func TestRenewalsOfSessionsAreNoOperations(t *testing.T) {
 	s := &Server{observers: observing(nil)}
 	commands := []locktable.Command{&locktable.Acquire{}, &locktable.RenewSession{}, &locktable.Release{}}
 	s.observers.Applied(raftnode.Applied{
-		Unheard: true, Commands: commands, Effects: locktable.Effects{Index: 1, Results: make([]locktable.Result, len(commands))},
+		SkipBlockers: true, Commands: commands, Effects: locktable.Effects{Index: 1, Results: make([]locktable.Result, len(commands))},
 	})
 	if got := s.Operations(); got != 2 {
 		t.Errorf("%d operations, want 2", got)
@@ -54,7 +54,7 @@ func TestOnlyOutcomesThatAreHeardElsewhereAreAnnounced(t *testing.T) {
 	} {
 		announced = false
 		o.Applied(raftnode.Applied{
-			Unheard: c.unheard, Effects: locktable.Effects{Index: uint64(i + 1), Events: []locktable.Event{c.event}},
+			SkipBlockers: c.unheard, Effects: locktable.Effects{Index: uint64(i + 1), Events: []locktable.Event{c.event}},
 		})
 		if announced != c.want {
 			t.Errorf("%s: announced: %v", c.what, announced)

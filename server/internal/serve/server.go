@@ -358,7 +358,7 @@ func (s *Server) state() metrics.State {
 	s.node.View(func(t *locktable.Table) {
 		status := t.Status()
 		out.Sessions, out.Grants, out.Waiting = uint64(status.Sessions), uint64(status.Grants), uint64(status.Waiting)
-		out.Full = status.Limits == locktable.FullLimits
+		out.Full = status.MemoryFull
 		out.SemanticsVersion = t.SemanticsVersion()
 		out.ClusterTime = time.Duration(t.Time()) * time.Millisecond
 	})

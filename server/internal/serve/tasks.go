@@ -132,7 +132,7 @@ func (s *Server) raiseSemantics(ctx context.Context) {
 		}
 		others = append(others, known.DescribeResponse)
 	}
-	version := commonSemantics(raftnode.SemanticsMax, others)
+	version := commonSemantics(locktable.MaxSemanticsVersion, others)
 	if version <= present {
 		return
 	}

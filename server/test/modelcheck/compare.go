@@ -193,10 +193,9 @@ func lineDiff(got, want string) string {
 }
 
 func snapshotAndRestore(t *locktable.Table, tuning locktable.Tuning) (*locktable.Table, error) {
-	var all []byte
-	s := t.Snapshot()
-	for more := true; more; {
-		all, more = s.Next(all)
+	all, err := t.Snapshot().ReadAll()
+	if err != nil {
+		return nil, err
 	}
 	return locktable.RestoreWith(tuning, bytes.NewReader(all))
 }

@@ -63,6 +63,8 @@ func ToModel(command locktable.Command) model.Command {
 		return model.Command{Kind: "RevokeSession", Session: uint64(c.Session), Namespace: c.Namespace, Reason: c.Reason}
 	case *locktable.SetLimits:
 		return model.Command{Kind: "SetLimits", Limits: model.Limits(c.Limits)}
+	case *locktable.SetMemoryFull:
+		return model.Command{Kind: "SetMemoryFull", Full: c.Full}
 	case *locktable.SetSemantics:
 		return model.Command{Kind: "SetSemantics", Number: c.Version}
 	case *locktable.RaiseEpoch:

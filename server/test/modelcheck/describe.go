@@ -15,6 +15,9 @@ func describe(m *model.Table) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "T=%d epoch=%d counter=%d last-session=%d version=1 limits=%d,%d,%d\n", m.T, m.Epoch, m.Counter,
 		m.LastSession, m.Limits.WaitersPerName, m.Limits.GrantsPerSession, m.Limits.SessionsPerPrincipal)
+	if m.MemoryFull {
+		b.WriteString("memory full\n")
+	}
 	for _, s := range m.Sessions {
 		if s.ID == 0 {
 			continue

@@ -252,8 +252,8 @@ func (g *generator) command() locktable.Command {
 // limits are low ones, or those of a full memory for some batches (HF-10.6).
 func (g *generator) limits() locktable.Command {
 	if g.chance(25) {
-		g.say(g.command(), g.command(), g.command(), &locktable.SetLimits{Limits: locktable.DefaultLimits})
-		return &locktable.SetLimits{Limits: locktable.FullLimits}
+		g.say(g.command(), g.command(), g.command(), &locktable.SetMemoryFull{}, &locktable.SetLimits{Limits: locktable.DefaultLimits})
+		return &locktable.SetMemoryFull{Full: true}
 	}
 	return &locktable.SetLimits{Limits: locktable.Limits{WaitersPerName: uint32(1 + g.IntN(12)),
 		GrantsPerSession: uint32(1 + g.IntN(20)), SessionsPerPrincipal: uint32(3 + g.IntN(20))}}
@@ -296,8 +296,8 @@ func (g *generator) acquire(c *client) *locktable.Acquire {
 		most = 4
 	}
 	a := &locktable.Acquire{Caller: g.caller(c), Owner: pick(g, keys), Claims: g.names(most),
-		WaitLimit: pick(g, waits), Priority: pick(g, priorities), Lease: pick(g, leases),
-		MaxHold: pick(g, holds), LockDelay: pick(g, delays), NoReentry: g.chance(8), Metadata: pick(g, notes)}
+		WaitLimit: pick(g, waits), Priority: pick(g, priorities),
+		GrantOptions: locktable.GrantOptions{Lease: pick(g, leases), MaxHold: pick(g, holds), LockDelay: pick(g, delays), Metadata: pick(g, notes)}, NoReentry: g.chance(8)}
 	if g.chance(10) {
 		a.OnDeadlock = locktable.ReleaseOwner
 	}
@@ -340,7 +340,7 @@ func (g *generator) sessionless() locktable.Command {
 	names := []string{"default", "default", "default", "other"}
 	a := &locktable.Acquire{Caller: locktable.Caller{Principal: pick(g, []string{"p", "p", "q"})},
 		Claims: g.names(2), WaitLimit: pick(g, waits), TTL: pick(g, ttls), Namespace: pick(g, names),
-		Lease: pick(g, leases), LockDelay: pick(g, delays), Nonce: fmt.Sprint("a", g.IntN(30)), Metadata: pick(g, notes)}
+		GrantOptions: locktable.GrantOptions{Lease: pick(g, leases), LockDelay: pick(g, delays), Metadata: pick(g, notes)}, Nonce: fmt.Sprint("a", g.IntN(30))}
 	if g.chance(30) {
 		return &locktable.Cancel{Caller: locktable.Caller{Principal: a.Principal}, Namespace: a.Namespace,
 			Nonce: a.Nonce}

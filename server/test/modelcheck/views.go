@@ -212,7 +212,7 @@ func deadlineInModel(m *model.Table) model.Millis {
 	switch {
 	case next < math.MaxInt64:
 		return next
-	case m.Limits == model.Limits(locktable.FullLimits): // time must go on, to forget what has ended (HF-10.6)
+	case m.MemoryFull: // time must go on, to forget what has ended (HF-10.6)
 		return m.T + 600_000
 	}
 	return 0

@@ -168,7 +168,7 @@ func (c *client) caller() locktable.Caller {
 }
 
 func (l *line) acquire() {
-	a := &locktable.Acquire{Caller: l.caller(), Owner: l.owner, WaitLimit: pick(l.chance, waits), Lease: pick(l.chance, leases)}
+	a := &locktable.Acquire{Caller: l.caller(), Owner: l.owner, WaitLimit: pick(l.chance, waits), GrantOptions: locktable.GrantOptions{Lease: pick(l.chance, leases)}}
 	for range 1 + l.chance.of(2) {
 		name := pick(l.chance, lockNames)
 		if !slices.ContainsFunc(a.Claims, func(c locktable.Claim) bool { return c.Name == name }) {

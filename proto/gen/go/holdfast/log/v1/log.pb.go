@@ -124,6 +124,7 @@ type Command struct {
 	//	*Command_SetSemantics
 	//	*Command_RaiseEpoch
 	//	*Command_Bootstrap
+	//	*Command_SetMemoryFull
 	Command       isCommand_Command `protobuf_oneof:"command"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -299,6 +300,15 @@ func (x *Command) GetBootstrap() *Bootstrap {
 	return nil
 }
 
+func (x *Command) GetSetMemoryFull() *SetMemoryFull {
+	if x != nil {
+		if x, ok := x.Command.(*Command_SetMemoryFull); ok {
+			return x.SetMemoryFull
+		}
+	}
+	return nil
+}
+
 type isCommand_Command interface {
 	isCommand_Command()
 }
@@ -373,6 +383,11 @@ type Command_Bootstrap struct {
 	Bootstrap *Bootstrap `protobuf:"bytes,15,opt,name=bootstrap,proto3,oneof"`
 }
 
+type Command_SetMemoryFull struct {
+	// Set or clear the memory-full flag.
+	SetMemoryFull *SetMemoryFull `protobuf:"bytes,16,opt,name=set_memory_full,json=setMemoryFull,proto3,oneof"`
+}
+
 func (*Command_OpenSession) isCommand_Command() {}
 
 func (*Command_RenewSession) isCommand_Command() {}
@@ -400,6 +415,8 @@ func (*Command_SetSemantics) isCommand_Command() {}
 func (*Command_RaiseEpoch) isCommand_Command() {}
 
 func (*Command_Bootstrap) isCommand_Command() {}
+
+func (*Command_SetMemoryFull) isCommand_Command() {}
 
 // Bootstrap begins a history.
 type Bootstrap struct {
@@ -1614,6 +1631,52 @@ func (x *RaiseEpoch) GetEpoch() uint32 {
 	return 0
 }
 
+// SetMemoryFull sets or clears the memory-full flag (HF-10.6). It does not change the configured limits.
+type SetMemoryFull struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Whether new sessions and acquires are rejected.
+	Full          bool `protobuf:"varint,1,opt,name=full,proto3" json:"full,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetMemoryFull) Reset() {
+	*x = SetMemoryFull{}
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetMemoryFull) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetMemoryFull) ProtoMessage() {}
+
+func (x *SetMemoryFull) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetMemoryFull.ProtoReflect.Descriptor instead.
+func (*SetMemoryFull) Descriptor() ([]byte, []int) {
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *SetMemoryFull) GetFull() bool {
+	if x != nil {
+		return x.Full
+	}
+	return false
+}
+
 var File_holdfast_log_v1_log_proto protoreflect.FileDescriptor
 
 const file_holdfast_log_v1_log_proto_rawDesc = "" +
@@ -1623,7 +1686,7 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\x11semantics_version\x18\x01 \x01(\rR\x10semanticsVersion\x12\x19\n" +
 	"\bstamp_ms\x18\x02 \x01(\x03R\astampMs\x124\n" +
 	"\bcommands\x18\x03 \x03(\v2\x18.holdfast.log.v1.CommandR\bcommands\x12\x1a\n" +
-	"\bproposal\x18\x04 \x01(\x06R\bproposal\"\x91\a\n" +
+	"\bproposal\x18\x04 \x01(\x06R\bproposal\"\xdb\a\n" +
 	"\aCommand\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12A\n" +
 	"\fopen_session\x18\x02 \x01(\v2\x1c.holdfast.log.v1.OpenSessionH\x00R\vopenSession\x12D\n" +
@@ -1642,7 +1705,8 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\rset_semantics\x18\r \x01(\v2\x1d.holdfast.log.v1.SetSemanticsH\x00R\fsetSemantics\x12>\n" +
 	"\vraise_epoch\x18\x0e \x01(\v2\x1b.holdfast.log.v1.RaiseEpochH\x00R\n" +
 	"raiseEpoch\x12:\n" +
-	"\tbootstrap\x18\x0f \x01(\v2\x1a.holdfast.log.v1.BootstrapH\x00R\tbootstrapB\t\n" +
+	"\tbootstrap\x18\x0f \x01(\v2\x1a.holdfast.log.v1.BootstrapH\x00R\tbootstrap\x12H\n" +
+	"\x0fset_memory_full\x18\x10 \x01(\v2\x1e.holdfast.log.v1.SetMemoryFullH\x00R\rsetMemoryFullB\t\n" +
 	"\acommand\"K\n" +
 	"\tBootstrap\x12\x1d\n" +
 	"\n" +
@@ -1747,7 +1811,9 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\aversion\x18\x01 \x01(\rR\aversion\"\"\n" +
 	"\n" +
 	"RaiseEpoch\x12\x14\n" +
-	"\x05epoch\x18\x01 \x01(\rR\x05epochBEZCgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/log/v1;logv1b\x06proto3"
+	"\x05epoch\x18\x01 \x01(\rR\x05epoch\"#\n" +
+	"\rSetMemoryFull\x12\x12\n" +
+	"\x04full\x18\x01 \x01(\bR\x04fullBEZCgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/log/v1;logv1b\x06proto3"
 
 var (
 	file_holdfast_log_v1_log_proto_rawDescOnce sync.Once
@@ -1761,7 +1827,7 @@ func file_holdfast_log_v1_log_proto_rawDescGZIP() []byte {
 	return file_holdfast_log_v1_log_proto_rawDescData
 }
 
-var file_holdfast_log_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_holdfast_log_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_holdfast_log_v1_log_proto_goTypes = []any{
 	(*Entry)(nil),         // 0: holdfast.log.v1.Entry
 	(*Command)(nil),       // 1: holdfast.log.v1.Command
@@ -1781,6 +1847,7 @@ var file_holdfast_log_v1_log_proto_goTypes = []any{
 	(*SetLimits)(nil),     // 15: holdfast.log.v1.SetLimits
 	(*SetSemantics)(nil),  // 16: holdfast.log.v1.SetSemantics
 	(*RaiseEpoch)(nil),    // 17: holdfast.log.v1.RaiseEpoch
+	(*SetMemoryFull)(nil), // 18: holdfast.log.v1.SetMemoryFull
 }
 var file_holdfast_log_v1_log_proto_depIdxs = []int32{
 	1,  // 0: holdfast.log.v1.Entry.commands:type_name -> holdfast.log.v1.Command
@@ -1798,14 +1865,15 @@ var file_holdfast_log_v1_log_proto_depIdxs = []int32{
 	16, // 12: holdfast.log.v1.Command.set_semantics:type_name -> holdfast.log.v1.SetSemantics
 	17, // 13: holdfast.log.v1.Command.raise_epoch:type_name -> holdfast.log.v1.RaiseEpoch
 	2,  // 14: holdfast.log.v1.Command.bootstrap:type_name -> holdfast.log.v1.Bootstrap
-	3,  // 15: holdfast.log.v1.Acquire.claims:type_name -> holdfast.log.v1.Claim
-	8,  // 16: holdfast.log.v1.Acquire.parents:type_name -> holdfast.log.v1.GrantRef
-	8,  // 17: holdfast.log.v1.Convert.parents:type_name -> holdfast.log.v1.GrantRef
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	18, // 15: holdfast.log.v1.Command.set_memory_full:type_name -> holdfast.log.v1.SetMemoryFull
+	3,  // 16: holdfast.log.v1.Acquire.claims:type_name -> holdfast.log.v1.Claim
+	8,  // 17: holdfast.log.v1.Acquire.parents:type_name -> holdfast.log.v1.GrantRef
+	8,  // 18: holdfast.log.v1.Convert.parents:type_name -> holdfast.log.v1.GrantRef
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_log_v1_log_proto_init() }
@@ -1828,6 +1896,7 @@ func file_holdfast_log_v1_log_proto_init() {
 		(*Command_SetSemantics)(nil),
 		(*Command_RaiseEpoch)(nil),
 		(*Command_Bootstrap)(nil),
+		(*Command_SetMemoryFull)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1835,7 +1904,7 @@ func file_holdfast_log_v1_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_log_v1_log_proto_rawDesc), len(file_holdfast_log_v1_log_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

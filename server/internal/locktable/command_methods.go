@@ -1,0 +1,211 @@
+package locktable
+
+// This file implements Command for each command type. The interface documents the methods.
+
+// Estimated bytes of framing and numeric fields in the log, used by Size.
+const (
+	commandOverhead = 24
+	waitOverhead    = 8 // additional fields of commands that can wait
+	claimOverhead   = 6
+	grantRefSize    = 24
+)
+
+func (c *Bootstrap) Kind() string       { return "bootstrap" }
+func (c *Bootstrap) Subject() Subject   { return Subject{} }
+func (c *Bootstrap) Idempotent() bool   { return false }
+func (c *Bootstrap) Size() int          { return commandOverhead + len(c.ClusterID) }
+func (c *Bootstrap) MinVersion() uint32 { return initialVersion }
+func (c *Bootstrap) keepAlive(*Table)   {}
+func (c *Bootstrap) apply(t *Table)     { t.bootstrap(c) }
+
+func (c *OpenSession) Kind() string       { return "open_session" }
+func (c *OpenSession) Subject() Subject   { return Subject{Nonce: c.Nonce} }
+func (c *OpenSession) Idempotent() bool   { return c.Nonce != "" }
+func (c *OpenSession) MinVersion() uint32 { return initialVersion }
+func (c *OpenSession) apply(t *Table)     { t.openSession(c) }
+
+func (c *OpenSession) Size() int {
+	return commandOverhead + len(c.Principal) + len(c.Namespace) + len(c.Metadata) + len(c.Nonce)
+}
+
+func (c *OpenSession) keepAlive(t *Table) {
+	if c.Nonce != "" {
+		t.extendByNonce(c.nonceKey())
+	}
+}
+
+func (c *RenewSession) Kind() string       { return "renew_session" }
+func (c *RenewSession) Subject() Subject   { return Subject{Session: c.Session} }
+func (c *RenewSession) Idempotent() bool   { return true }
+func (c *RenewSession) Size() int          { return commandOverhead + len(c.Principal) }
+func (c *RenewSession) MinVersion() uint32 { return initialVersion }
+func (c *RenewSession) keepAlive(t *Table) { t.raiseIfAlive(c.Session, c.Principal) }
+func (c *RenewSession) apply(t *Table)     { t.renewSession(c) }
+
+func (c *CloseSession) Kind() string       { return "close_session" }
+func (c *CloseSession) Subject() Subject   { return Subject{Session: c.Session} }
+func (c *CloseSession) Idempotent() bool   { return false }
+func (c *CloseSession) Size() int          { return commandOverhead + len(c.Principal) }
+func (c *CloseSession) MinVersion() uint32 { return initialVersion }
+func (c *CloseSession) keepAlive(t *Table) { t.raiseIfAlive(c.Session, c.Principal) }
+func (c *CloseSession) apply(t *Table)     { t.closeSession(c) }
+
+func (c *Acquire) Kind() string       { return "acquire" }
+func (c *Acquire) MinVersion() uint32 { return initialVersion }
+func (c *Acquire) apply(t *Table)     { t.acquire(c) }
+
+func (c *Acquire) Subject() Subject {
+	if c.Session == 0 {
+		return Subject{Nonce: c.Nonce}
+	}
+	return Subject{Session: c.Session, Request: c.Request}
+}
+
+func (c *Acquire) Idempotent() bool {
+	return c.Request != 0 || c.Session == 0 && c.Nonce != ""
+}
+
+func (c *Acquire) Size() int {
+	n := commandOverhead + waitOverhead + grantRefSize*len(c.Parents) +
+		len(c.Principal) + len(c.Owner) + len(c.Metadata) + len(c.Namespace) + len(c.Nonce)
+	for _, claim := range c.Claims {
+		n += claimOverhead + len(claim.Name)
+	}
+	return n
+}
+
+func (c *Acquire) keepAlive(t *Table) {
+	if c.Session != 0 {
+		t.raiseIfAlive(c.Session, c.Principal)
+	} else if c.Nonce != "" {
+		t.extendByNonce(c.nonceKey())
+	}
+}
+
+func (c *Release) Kind() string       { return "release" }
+func (c *Release) Idempotent() bool   { return c.Request != 0 }
+func (c *Release) MinVersion() uint32 { return initialVersion }
+func (c *Release) keepAlive(t *Table) { t.raiseNamed(&c.Caller, c.Namespace) }
+func (c *Release) apply(t *Table)     { t.release(c) }
+
+func (c *Release) Subject() Subject {
+	return Subject{Session: c.Session, Request: c.Request, Grant: c.Grant, Namespace: c.Namespace}
+}
+
+func (c *Release) Size() int {
+	return commandOverhead + len(c.Principal) + len(c.Namespace)
+}
+
+func (c *Convert) Kind() string       { return "convert" }
+func (c *Convert) Idempotent() bool   { return c.Request != 0 }
+func (c *Convert) MinVersion() uint32 { return initialVersion }
+func (c *Convert) keepAlive(t *Table) { t.raiseNamed(&c.Caller, c.Namespace) }
+func (c *Convert) apply(t *Table)     { t.convert(c) }
+
+func (c *Convert) Subject() Subject {
+	return Subject{Session: c.Session, Request: c.Request, Grant: c.Grant, Namespace: c.Namespace, Name: c.Name}
+}
+
+func (c *Convert) Size() int {
+	return commandOverhead + waitOverhead + grantRefSize*len(c.Parents) +
+		len(c.Principal) + len(c.Name) + len(c.Namespace)
+}
+
+func (c *Renew) Kind() string       { return "renew" }
+func (c *Renew) Idempotent() bool   { return true }
+func (c *Renew) MinVersion() uint32 { return initialVersion }
+func (c *Renew) apply(t *Table)     { t.renew(c) }
+
+func (c *Renew) Subject() Subject {
+	return Subject{Session: c.Session, Request: c.Request, Grant: c.Grant, Namespace: c.Namespace}
+}
+
+func (c *Renew) Size() int {
+	return commandOverhead + len(c.Principal) + len(c.Namespace)
+}
+
+func (c *Renew) keepAlive(t *Table) {
+	t.raiseNamed(&c.Caller, c.Namespace)
+	t.renewEarly(c)
+}
+
+func (c *Cancel) Kind() string       { return "cancel" }
+func (c *Cancel) Idempotent() bool   { return true }
+func (c *Cancel) MinVersion() uint32 { return initialVersion }
+func (c *Cancel) apply(t *Table)     { t.cancel(c) }
+
+func (c *Cancel) Subject() Subject {
+	return Subject{Session: c.Session, Request: c.Request}
+}
+
+func (c *Cancel) Size() int {
+	return commandOverhead + len(c.Principal) + len(c.Namespace) + len(c.Nonce)
+}
+
+func (c *Cancel) keepAlive(t *Table) {
+	if c.Session != 0 {
+		t.raiseIfAlive(c.Session, c.Principal)
+	} else {
+		t.extendByNonce(c.nonceKey())
+	}
+}
+
+func (c *RevokeGrant) Kind() string       { return "revoke_grant" }
+func (c *RevokeGrant) Idempotent() bool   { return false }
+func (c *RevokeGrant) MinVersion() uint32 { return initialVersion }
+func (c *RevokeGrant) keepAlive(*Table)   {}
+func (c *RevokeGrant) apply(t *Table)     { t.revokeGrant(c) }
+
+func (c *RevokeGrant) Subject() Subject {
+	return Subject{Grant: c.Grant, Namespace: c.Namespace}
+}
+
+func (c *RevokeGrant) Size() int {
+	return commandOverhead + len(c.Reason) + len(c.Namespace)
+}
+
+func (c *RevokeSession) Kind() string       { return "revoke_session" }
+func (c *RevokeSession) Idempotent() bool   { return false }
+func (c *RevokeSession) MinVersion() uint32 { return initialVersion }
+func (c *RevokeSession) keepAlive(*Table)   {}
+func (c *RevokeSession) apply(t *Table)     { t.revokeSession(c) }
+
+func (c *RevokeSession) Subject() Subject {
+	return Subject{Session: c.Session, Namespace: c.Namespace}
+}
+
+func (c *RevokeSession) Size() int {
+	return commandOverhead + len(c.Reason) + len(c.Namespace)
+}
+
+func (c *SetLimits) Kind() string       { return "set_limits" }
+func (c *SetLimits) Subject() Subject   { return Subject{} }
+func (c *SetLimits) Idempotent() bool   { return false }
+func (c *SetLimits) Size() int          { return commandOverhead }
+func (c *SetLimits) MinVersion() uint32 { return initialVersion }
+func (c *SetLimits) keepAlive(*Table)   {}
+func (c *SetLimits) apply(t *Table)     { t.setLimits(c) }
+
+func (c *SetSemantics) Kind() string       { return "set_semantics" }
+func (c *SetSemantics) Subject() Subject   { return Subject{} }
+func (c *SetSemantics) Idempotent() bool   { return false }
+func (c *SetSemantics) Size() int          { return commandOverhead }
+func (c *SetSemantics) MinVersion() uint32 { return initialVersion }
+func (c *SetSemantics) keepAlive(*Table)   {}
+func (c *SetSemantics) apply(t *Table)     { t.setSemantics(c) }
+
+func (c *RaiseEpoch) Kind() string       { return "raise_epoch" }
+func (c *RaiseEpoch) Subject() Subject   { return Subject{} }
+func (c *RaiseEpoch) Idempotent() bool   { return false }
+func (c *RaiseEpoch) Size() int          { return commandOverhead }
+func (c *RaiseEpoch) MinVersion() uint32 { return initialVersion }
+func (c *RaiseEpoch) keepAlive(*Table)   {}
+func (c *RaiseEpoch) apply(t *Table)     { t.raiseEpoch(c) }
+
+func (c *SetMemoryFull) Kind() string       { return "set_memory_full" }
+func (c *SetMemoryFull) Subject() Subject   { return Subject{} }
+func (c *SetMemoryFull) Idempotent() bool   { return false }
+func (c *SetMemoryFull) Size() int          { return commandOverhead }
+func (c *SetMemoryFull) MinVersion() uint32 { return initialVersion }
+func (c *SetMemoryFull) keepAlive(*Table)   {}
+func (c *SetMemoryFull) apply(t *Table)     { t.setMemoryFull(c) }

@@ -1,0 +1,31 @@
+package locktable
+
+import "errors"
+
+// MaxSemanticsVersion is the highest semantics version that this build can apply (HF-10.7). Increase
+// it when a release adds a command or a field, or changes the effect of an existing one.
+const MaxSemanticsVersion = 1
+
+// initialVersion is the semantics version of a new table.
+const initialVersion = 1
+
+// ErrUnsupportedVersion is returned by Restore for a snapshot that uses a semantics version, record
+// kind or extension that this build does not know.
+var ErrUnsupportedVersion = errors.New("snapshot was written by a newer version of Holdfast")
+
+// versionFor returns the semantics version under which a batch is applied. A feature must be active
+// in the table and also declared by the entry, because an older node relies on the entry's version
+// to detect that it cannot apply it.
+func (t *Table) versionFor(b *Batch) uint32 {
+	return min(max(b.Version, initialVersion), t.g.version)
+}
+
+// setSemantics activates a version. The leader proposes it once every member supports it (HF-10.7).
+func (t *Table) setSemantics(c *SetSemantics) {
+	if c.Version < t.g.version || c.Version > MaxSemanticsVersion {
+		t.refuse(InvalidVersion)
+		return
+	}
+	t.g.version = c.Version
+	t.done()
+}
