@@ -19,7 +19,7 @@ func TestLargeTableAnswersAsOthersDo(t *testing.T) {
 		&Release{Caller: w.caller((aheadLarge-1)%10+1, 0), Grant: aheadLarge}, // the latest
 		&Release{Caller: w.caller(1, 0), Grant: 1},                            // another has its place among those
 	}).Results
-	for i, want := range []Outcome{Refused, Granted, Held, Done, Granted, Done, Done} {
+	for i, want := range []Outcome{Rejected, Granted, Held, Done, Granted, Done, Done} {
 		if results[i].Outcome != want {
 			t.Errorf("command %d came to %v, want %v", i, results[i], want)
 		}
@@ -66,7 +66,7 @@ func TestLeasesThatPassTogetherEndInOrder(t *testing.T) {
 	w.index = day / 2
 	for more := true; more; more = w.hasBacklog() {
 		for _, e := range w.apply(nil).Events {
-			if ended++; e.Grant.ID != ended || e.Ended != LeasePassed {
+			if ended++; e.Grant.ID != ended || e.Ended != LeaseExpired {
 				t.Fatalf("end %d is %+v", ended, e)
 			}
 		}
@@ -82,7 +82,7 @@ func TestAllGrantsAreRestored(t *testing.T) {
 		w := holding(3, grants)
 		restored, err := Restore(bytes.NewReader(w.file()))
 		if err == nil {
-			err = restored.Check()
+			err = restored.CheckInvariants()
 		}
 		if err != nil {
 			t.Fatalf("%d grants: %v", grants, err)

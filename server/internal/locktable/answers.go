@@ -48,7 +48,7 @@ func (t *Table) seen(s *session, c *Caller, digest uint64, kind answerKind) bool
 // replay gives a kept answer again; its deadlines are the present ones (HF-7.2, HF-2.9).
 func (t *Table) replay(a *answer) {
 	r := t.result
-	r.First, r.Outcome, r.Refusal = a.first, a.outcome, a.refusal
+	r.First, r.Outcome, r.Rejection = a.first, a.outcome, a.refusal
 	r.Ended, r.Detail = a.ended, a.detail()
 	if a.grantID == 0 {
 		return
@@ -101,7 +101,7 @@ func (t *Table) keep(s *session, c *Caller, digest uint64, kind answerKind) {
 func (t *Table) keepAnswer(s *session, request, digest uint64, kind answerKind, r *Result) {
 	a := t.es.newAnswer()
 	a.session, a.request, a.digest, a.kind = s, request, digest, kind
-	a.outcome, a.refusal, a.ended = r.Outcome, r.Refusal, r.Ended
+	a.outcome, a.refusal, a.ended = r.Outcome, r.Rejection, r.Ended
 	a.grantID, a.first = r.Grant.ID, t.at.Entry
 	a.tell(r.Grant.Token, r.Detail)
 	if s.kept.last != 0 {
@@ -114,7 +114,7 @@ func (t *Table) keepAnswer(s *session, request, digest uint64, kind answerKind, 
 	}
 	t.attachAnswer(s, a)
 	t.es.join(a.node())
-	if s.kept.size > uint32(t.tuning.KeptAnswers) {
+	if s.kept.size > uint32(t.tuning.DedupEntries) {
 		oldest := t.es.answers.at(s.kept.first)
 		t.es.touch(s.node())
 		s.floor = max(s.floor, oldest.request)

@@ -56,12 +56,12 @@ func (t *Table) pass(d *timer) {
 			t.deadlines.set(d, s.deadline)
 			return
 		}
-		t.endSession(s, SessionTTLPassed, "")
+		t.endSession(s, SessionTTLExpired, "")
 		t.putOff(&backlogItem{kind: endSession, session: s.id, s: s})
 	case leaseTimer, maxHoldTimer:
-		why := LeasePassed
+		why := LeaseExpired
 		if d.kind == maxHoldTimer {
-			why = MaxHoldPassed
+			why = MaxHoldExpired
 		}
 		t.deadlines.remove(d)
 		if g := t.grant(GrantID(d.id.Entry)); !g.isEnding() {

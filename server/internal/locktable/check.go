@@ -8,9 +8,9 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// Check restates every invariant of the table from scratch, without its indexes, and tells the
+// CheckInvariants restates every invariant of the table from scratch, without its indexes, and tells the
 // first that does not hold. It is for tests: it costs the whole state.
-func (t *Table) Check() error {
+func (t *Table) CheckInvariants() error {
 	for _, check := range []func() error{
 		t.checkHash, t.checkSessions, t.checkGrants, t.checkLocks, t.checkOrder, t.checkGraph, t.checkTimers,
 	} {
@@ -154,7 +154,7 @@ func (s *session) checkOwners() (values int, err error) {
 
 // checkAnswers: kept answers are in order of completion and found by their ids (HF-7.2).
 func (t *Table) checkAnswers(s *session) error {
-	if int(s.kept.size) > t.tuning.KeptAnswers {
+	if int(s.kept.size) > t.tuning.DedupEntries {
 		return fmt.Errorf("%d answers are kept", s.kept.size)
 	}
 	n, last := uint32(0), uint64(0)

@@ -26,10 +26,10 @@ func (t *Table) convert(c *Convert) {
 		return
 	}
 	claim, refusal := g.claimToConvert(c.Name)
-	if refusal == NoRefusal && c.Mode == None && len(g.named(nil)) == 1 {
+	if refusal == NoRejection && c.Mode == None && len(g.named(nil)) == 1 {
 		refusal = LastClaim
 	}
-	if refusal != NoRefusal {
+	if refusal != NoRejection {
 		t.refuse(refusal)
 		t.keep(s, &c.Caller, digest, waitAnswer)
 		return
@@ -42,14 +42,14 @@ func (t *Table) convert(c *Convert) {
 }
 
 // claimToConvert finds the named claim that a conversion is about.
-func (g *grant) claimToConvert(name string) (Claim, Refusal) {
+func (g *grant) claimToConvert(name string) (Claim, Rejection) {
 	named := g.named(nil)
 	if name == "" && len(named) == 1 {
-		return named[0], NoRefusal
+		return named[0], NoRejection
 	}
 	for _, c := range named {
 		if c.Name == name {
-			return c, NoRefusal
+			return c, NoRejection
 		}
 	}
 	return Claim{}, NoSuchClaim

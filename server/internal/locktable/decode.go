@@ -125,7 +125,7 @@ func (a *answer) decode(d *decoder) SessionID {
 	a.digest = d.uint()
 	a.kind = answerKind(d.uint())
 	a.outcome = Outcome(d.uint())
-	a.refusal = Refusal(d.uint())
+	a.refusal = Rejection(d.uint())
 	a.grantID = GrantID(d.int())
 	token := Token(d.int())
 	a.first = d.uint()

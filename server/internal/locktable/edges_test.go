@@ -190,7 +190,7 @@ func TestASearchReachesWhatTheEdgesDo(t *testing.T) {
 		for command := range w.crowding(chance) {
 			w.apply([]Command{command})
 		}
-		if err := w.Check(); err != nil {
+		if err := w.CheckInvariants(); err != nil {
 			t.Fatal(err)
 		}
 		order := &w.spaces[DefaultNamespace].order

@@ -116,7 +116,7 @@ func TestNoTextOfACommandIsKept(t *testing.T) {
 	if now := fmt.Sprint(effects.Events); now != events {
 		t.Errorf("events changed with the text of the commands:\n%s\nare\n%s", events, now)
 	}
-	if err := table.Check(); err != nil {
+	if err := table.CheckInvariants(); err != nil {
 		t.Error(err)
 	}
 	if table.Hash() != hash {
@@ -227,7 +227,7 @@ func TestSnapshotBesideApply(t *testing.T) {
 		if i == 1 {
 			table.Hash() // which brings in all that is dirty
 		}
-		if err := table.Check(); err != nil {
+		if err := table.CheckInvariants(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -241,7 +241,7 @@ func TestSnapshotBesideApply(t *testing.T) {
 	if parts < 3 {
 		t.Errorf("the hash came in %d parts", parts)
 	}
-	if err := restored.Check(); err != nil {
+	if err := restored.CheckInvariants(); err != nil {
 		t.Error(err)
 	}
 	if table.Hash() == hash {

@@ -129,7 +129,7 @@ func TestIndexesGrowAndShrinkWithTheTable(t *testing.T) {
 	}
 	for n, i := range random.Perm(grants) {
 		if n%(grants/3) == 0 || n == grants-100 {
-			if err := w.Check(); err != nil {
+			if err := w.CheckInvariants(); err != nil {
 				t.Fatalf("after %d releases: %v", n, err)
 			}
 		}

@@ -30,7 +30,7 @@ func TestGrantsAreFoundAfterManyOthers(t *testing.T) {
 			t.Fatalf("grant %d was %v, its release came to %v", last, young, r)
 		}
 	}
-	if err := table.Check(); err != nil {
+	if err := table.CheckInvariants(); err != nil {
 		t.Fatal(err)
 	}
 	if n := table.grantIndex.len(); n != len(old) {
@@ -54,12 +54,12 @@ func TestGrantsAreFoundAfterManyOthers(t *testing.T) {
 			t.Errorf("release of old grant %d came to %v", id, r)
 		}
 		for _, gone := range []GrantID{id, id + latestGrants, -id, last} {
-			if r := release(gone); r.Refusal != NotHolder {
+			if r := release(gone); r.Rejection != NotHolder {
 				t.Errorf("release of %d, which nobody has, came to %v", gone, r)
 			}
 		}
 	}
-	if err := table.Check(); err != nil {
+	if err := table.CheckInvariants(); err != nil {
 		t.Error(err)
 	}
 }

@@ -8,9 +8,9 @@ import (
 
 // Limits of names (HF-1.1, HF-1.2).
 const (
-	NameBytesMax      = 512
-	NameSegmentsMax   = 32
-	NamespaceBytesMax = 63
+	MaxNameBytes      = 512
+	MaxNameSegments   = 32
+	MaxNamespaceBytes = 63
 	DefaultNamespace  = "default"
 )
 
@@ -33,12 +33,12 @@ func ValidateName(name string) error {
 	switch {
 	case name == "":
 		return &NameError{Problem: "empty", Limit: "1 to 32 segments"}
-	case len(name) > NameBytesMax:
+	case len(name) > MaxNameBytes:
 		return &NameError{Problem: fmt.Sprintf("%d bytes", len(name)), Limit: "at most 512 bytes"}
 	case !utf8.ValidString(name):
 		return &NameError{Problem: "not valid UTF-8"}
 	}
-	if n := strings.Count(name, "/") + 1; n > NameSegmentsMax {
+	if n := strings.Count(name, "/") + 1; n > MaxNameSegments {
 		return &NameError{Problem: fmt.Sprintf("%d segments", n), Limit: "at most 32 segments"}
 	}
 	for at, r := range name {
@@ -81,7 +81,7 @@ func ValidateNamespace(namespace string) error {
 	if namespace == "" {
 		return &NameError{Problem: "empty"}
 	}
-	if len(namespace) > NamespaceBytesMax {
+	if len(namespace) > MaxNamespaceBytes {
 		return &NameError{Problem: fmt.Sprintf("%d bytes", len(namespace)), Limit: "at most 63 bytes"}
 	}
 	for at := range len(namespace) {

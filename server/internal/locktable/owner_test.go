@@ -16,7 +16,7 @@ func TestOwnersOfEveryKey(t *testing.T) {
 	one := func(c Command) Effects {
 		t.Helper()
 		effects := w.apply([]Command{c})
-		if err := w.Check(); err != nil {
+		if err := w.CheckInvariants(); err != nil {
 			t.Fatal(err)
 		}
 		return effects
@@ -77,7 +77,7 @@ func TestStrangersBecomeOwnersWhenTheyComeAgain(t *testing.T) {
 		if r := acquire("1", S); r.Grant.ID != first || r.Grant.Depth != 2 {
 			t.Errorf("the first did not re-enter: %v", r)
 		}
-		if err := w.Check(); err != nil {
+		if err := w.CheckInvariants(); err != nil {
 			t.Error(err)
 		}
 	}
@@ -113,7 +113,7 @@ func (w *world) restored(t *testing.T) *Table {
 	t.Helper()
 	restored, err := Restore(bytes.NewReader(w.file()))
 	if err == nil {
-		err = restored.Check()
+		err = restored.CheckInvariants()
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -56,7 +56,7 @@ func (t *Table) release(c *Release) {
 // result instead of SessionExpired, which would suggest that the lock had been lost (HF-4.12).
 func (t *Table) replayFinalRelease(c *Release) {
 	s := t.session(c.Session)
-	if t.result.Refusal != SessionExpired || !s.implicit || c.Request == 0 {
+	if t.result.Rejection != SessionExpired || !s.implicit || c.Request == 0 {
 		return
 	}
 	if a := t.answer(s, c.Request); a != nil && a.digest == digestOf(c) {

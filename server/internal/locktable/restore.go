@@ -14,17 +14,17 @@ import (
 	"strings"
 )
 
-// ErrDamaged says that bytes given to Restore are not a snapshot.
-var ErrDamaged = errors.New("not a snapshot of a lock table")
+// ErrCorrupt says that bytes given to Restore are not a snapshot.
+var ErrCorrupt = errors.New("not a snapshot of a lock table")
 
 // recordMax bounds one record, so that damaged lengths do not take all memory.
 const recordMax = 64 << 20
 
 // Restore makes a table of what Snapshot gave.
-func Restore(from io.Reader) (*Table, error) { return RestoreWith(Standard, from) }
+func Restore(from io.Reader) (*Table, error) { return RestoreWithTuning(DefaultTuning, from) }
 
-// RestoreWith is Restore with other constants, for tests.
-func RestoreWith(tuning Tuning, from io.Reader) (table *Table, err error) {
+// RestoreWithTuning is Restore with other constants, for tests.
+func RestoreWithTuning(tuning Tuning, from io.Reader) (table *Table, err error) {
 	l := loader{t: newTable(tuning), answers: map[SessionID][]answerRef{}, of: map[*request]SessionID{}}
 	l.t.restoring = true
 	for record, err := range records(from) {
@@ -62,7 +62,7 @@ func records(from io.Reader) iter.Seq2[string, error] {
 					_, err = io.ReadFull(in, room[len(room)-int(size):])
 				}
 				if err != nil {
-					yield("", fmt.Errorf("%w: %w", ErrDamaged, err))
+					yield("", fmt.Errorf("%w: %w", ErrCorrupt, err))
 					return
 				}
 				ends = append(ends, len(room))
@@ -137,7 +137,7 @@ func (l *loader) load(record string) error {
 		r.decode(d)
 		l.reports = append(l.reports, r)
 	default:
-		return fmt.Errorf("%w: record of kind %d", ErrDamaged, record[0])
+		return fmt.Errorf("%w: record of kind %d", ErrCorrupt, record[0])
 	}
 	return d.end(record)
 }
@@ -145,7 +145,7 @@ func (l *loader) load(record string) error {
 // end refuses a record that was not of its kind.
 func (d *decoder) end(record string) error {
 	if d.bad || len(d.rest) > 0 {
-		return fmt.Errorf("%w: record of kind %d is malformed", ErrDamaged, record[0])
+		return fmt.Errorf("%w: record of kind %d is malformed", ErrCorrupt, record[0])
 	}
 	return nil
 }
@@ -179,7 +179,7 @@ func (l *loader) grantsByID() iter.Seq[[]string] {
 // the table would have made them, and refuses what does not fit together.
 func (l *loader) build() error {
 	if !l.globals {
-		return fmt.Errorf("%w: no globals", ErrDamaged)
+		return fmt.Errorf("%w: no globals", ErrCorrupt)
 	}
 	t := l.t
 	sort.Slice(l.sessions, func(i, j int) bool { return l.sessions[i].id < l.sessions[j].id })
@@ -248,7 +248,7 @@ func (t *Table) sortLocks() {
 }
 
 func (l *loader) missing(what string, id any) error {
-	return fmt.Errorf("%w: %s %v is missing", ErrDamaged, what, id)
+	return fmt.Errorf("%w: %s %v is missing", ErrCorrupt, what, id)
 }
 
 // buildGrants links the grants that live, and gives those that are remembered only.
@@ -339,7 +339,7 @@ func (l *loader) buildRequests() error {
 		}
 		if r.inOrder() {
 			if len(claims) == 0 {
-				return fmt.Errorf("%w: waiter %s waits for nothing", ErrDamaged, r.arrival)
+				return fmt.Errorf("%w: waiter %s waits for nothing", ErrCorrupt, r.arrival)
 			}
 			r.owner = s.owner(r.ownerKey)
 			r.setPlaces(claims, r.space.findAll(claims))

@@ -43,7 +43,7 @@ func TestAWaitForNothingIsDamage(t *testing.T) {
 	grant := w.do(t, w.wantsIn(S, 2, "", "a"), Granted).Grant.ID
 	w.do(t, &Convert{Caller: w.caller(2, 1000), Grant: grant, Mode: X, WaitLimit: day}, Queued)
 	w.sessions[2].waits.first.named[0].Mode = S
-	if _, err := Restore(bytes.NewReader(w.file())); !errors.Is(err, ErrDamaged) {
+	if _, err := Restore(bytes.NewReader(w.file())); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("a conversion that waits for the mode that it has is read with %v", err)
 	}
 }

@@ -7,7 +7,7 @@ type Outcome uint8
 const (
 	OutcomeNone      Outcome = iota
 	Done                     // the command was carried out (all but acquire, convert, cancel)
-	Refused                  // it was refused; Result.Refusal says why
+	Rejected                 // it was refused; Result.Refusal says why
 	Granted                  // the whole request is held
 	Queued                   // the request waits
 	Held                     // wait limit 0, and not grantable
@@ -18,24 +18,24 @@ const (
 	Revoked                  //
 )
 
-// Refusal says why a command had no effect. Each is one reason of the error catalogue.
-type Refusal uint8
+// Rejection says why a command had no effect. Each is one reason of the error catalogue.
+type Rejection uint8
 
 const (
-	NoRefusal         Refusal = iota
-	SessionExpired            // the session has ended; Result.Ended says why
-	SessionNotFound           // there is no such session
-	NotHolder                 // the grant is not held, or not by this session
-	StaleRequest              // the request id is at or below the floor and its answer is gone
-	RequestIDReused           // the request id names another command
-	ConversionWaiting         // the grant has a conversion that waits
-	LastClaim                 // a conversion would drop the last name
-	NoSuchClaim               // a conversion names no named claim of the grant
-	QueueFull                 // Result.Limit waiters stand at Result.Name
-	QuotaExceeded             // Result.Limit grants or sessions exist
-	PermissionDenied          // the session belongs to another principal
-	InvalidEpoch              // the epoch would not rise, or passes 15 bits
-	InvalidVersion            // the semantics version is not known
+	NoRejection       Rejection = iota
+	SessionExpired              // the session has ended; Result.Ended says why
+	SessionNotFound             // there is no such session
+	NotHolder                   // the grant is not held, or not by this session
+	StaleRequest                // the request id is at or below the floor and its answer is gone
+	RequestIDReused             // the request id names another command
+	ConversionWaiting           // the grant has a conversion that waits
+	LastClaim                   // a conversion would drop the last name
+	NoSuchClaim                 // a conversion names no named claim of the grant
+	QueueFull                   // Result.Limit waiters stand at Result.Name
+	QuotaExceeded               // Result.Limit grants or sessions exist
+	PermissionDenied            // the session belongs to another principal
+	InvalidEpoch                // the epoch would not rise, or passes 15 bits
+	InvalidVersion              // the semantics version is not known
 )
 
 // EndReason says why a session or a grant ended.
@@ -46,9 +46,9 @@ const (
 	Released
 	Closed
 	Abandoned
-	SessionTTLPassed
-	LeasePassed
-	MaxHoldPassed
+	SessionTTLExpired
+	LeaseExpired
+	MaxHoldExpired
 	RevokedByOperator
 	VictimReleased // its owner was a deadlock victim with ReleaseOwner
 	Restored       // RaiseEpoch
@@ -69,10 +69,10 @@ type GrantInfo struct {
 
 // Result is the answer to one command. The zero value of a field means that it does not apply.
 type Result struct {
-	At      Index  // where this command was applied
-	First   uint64 // replays: Raft index of the first answer
-	Outcome Outcome
-	Refusal Refusal
+	At        Index  // where this command was applied
+	First     uint64 // replays: Raft index of the first answer
+	Outcome   Outcome
+	Rejection Rejection
 
 	Session         SessionID // the session it belongs to; of OpenSession and of Acquire without one: the new one
 	TTL             Millis    // OpenSession
@@ -99,7 +99,7 @@ type BlockerKind uint8
 
 const (
 	Holder BlockerKind = iota
-	TombstoneLeft
+	Tombstone
 	WaiterAhead
 )
 

@@ -240,7 +240,7 @@ func (t *Table) endImplicit(s *session, why EndReason, detail string) {
 // forget drops sessions and nonces whose time of memory has passed, or after which too many others ended. A session
 // with an end in the backlog is remembered until that has been carried out.
 func (t *Table) forget() {
-	most := t.tuning.Remembered
+	most := t.tuning.RetainedSessions
 	if t.hasBacklog() { // many have just ended
 		most = math.MaxInt
 	}

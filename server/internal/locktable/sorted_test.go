@@ -95,7 +95,7 @@ func TestNamesWithZerosAreSorted(t *testing.T) {
 // mustList demands a table that is sound, and lists these locks and their parents.
 func (t *Table) mustList(tb testing.TB, held map[string]GrantID) {
 	tb.Helper()
-	if err := t.Check(); err != nil {
+	if err := t.CheckInvariants(); err != nil {
 		tb.Fatal(err)
 	}
 	for _, prefix := range []string{"", "b", "c/1"} {

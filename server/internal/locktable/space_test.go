@@ -30,7 +30,7 @@ func TestNamespacesAreForgotten(t *testing.T) {
 	if got := len(table.spaces); got != 0 {
 		t.Errorf("%d namespaces are left, and nothing in them", got)
 	}
-	if err := table.Check(); err != nil {
+	if err := table.CheckInvariants(); err != nil {
 		t.Error(err)
 	}
 }

@@ -109,7 +109,7 @@ func TestAConversionOfOneDeepClaimAmongMany(t *testing.T) {
 			t.Errorf("%+v", got)
 		}
 	}
-	if err := w.Check(); err != nil {
+	if err := w.CheckInvariants(); err != nil {
 		t.Error(err)
 	}
 }
@@ -117,7 +117,7 @@ func TestAConversionOfOneDeepClaimAmongMany(t *testing.T) {
 // HF-2.3a Each batch that left a backlog sorted all namespaces.
 func TestABacklogBesideManyNamespaces(t *testing.T) {
 	const namespaces = 20_000
-	w := &world{Table: NewWith(Tuning{BatchWork: 1, PassLimit: 1, KeptAnswers: 1, Remembered: 1})}
+	w := &world{Table: NewWithTuning(Tuning{BatchWork: 1, PassLimit: 1, DedupEntries: 1, RetainedSessions: 1})}
 	for i := range namespaces {
 		w.apply([]Command{&OpenSession{Namespace: fmt.Sprint("n", i), TTL: day}})
 	}

@@ -66,7 +66,7 @@ type answer struct {
 	more      *answerDetails // nil: they follow from the rest
 	kind      answerKind
 	outcome   Outcome
-	refusal   Refusal
+	refusal   Rejection
 	ended     EndReason
 
 	grant grantRef              // derived: counted in its refs

@@ -11,14 +11,14 @@ const memory Millis = 600_000
 
 // Tuning are the constants of the semantics. They differ from Standard in tests only.
 type Tuning struct {
-	BatchWork   int // ends and grants a batch may carry out besides those of its commands (HF-2.3a)
-	PassLimit   int // how often a waiter may be passed (HF-4.6)
-	KeptAnswers int // answers kept for a session (HF-7.2)
-	Remembered  int // ended sessions, and nonces that were cancelled unseen (HF-2.3)
+	BatchWork        int // ends and grants a batch may carry out besides those of its commands (HF-2.3a)
+	PassLimit        int // how often a waiter may be passed (HF-4.6)
+	DedupEntries     int // answers kept for a session (HF-7.2)
+	RetainedSessions int // ended sessions, and nonces that were cancelled unseen (HF-2.3)
 }
 
-// Standard is what SEMANTICS says.
-var Standard = Tuning{BatchWork: 1024, PassLimit: 64, KeptAnswers: 1024, Remembered: 200_000}
+// DefaultTuning is what SEMANTICS says.
+var DefaultTuning = Tuning{BatchWork: 1024, PassLimit: 64, DedupEntries: 1024, RetainedSessions: 200_000}
 
 // Table is the state machine. It is not safe for concurrent use.
 type Table struct {
@@ -74,10 +74,10 @@ type Table struct {
 }
 
 // New makes an empty table.
-func New() *Table { return NewWith(Standard) }
+func New() *Table { return NewWithTuning(DefaultTuning) }
 
-// NewWith makes an empty table with other constants, for tests.
-func NewWith(tuning Tuning) *Table {
+// NewWithTuning makes an empty table with other constants, for tests.
+func NewWithTuning(tuning Tuning) *Table {
 	t := newTable(tuning)
 	t.g.limits = DefaultLimits
 	t.g.version = initialVersion
@@ -166,8 +166,8 @@ func (t *Table) complete() {
 
 func (t *Table) done() { t.result.Outcome = Done }
 
-func (t *Table) refuse(why Refusal) {
-	t.result.Outcome, t.result.Refusal = Refused, why
+func (t *Table) refuse(why Rejection) {
+	t.result.Outcome, t.result.Rejection = Rejected, why
 }
 
 // bootstrap names the history; a second one changes nothing.

@@ -27,7 +27,7 @@ type script struct {
 func newScript(under keeper) *script {
 	return &script{
 		under:      under,
-		tuning:     locktable.Standard,
+		tuning:     locktable.DefaultTuning,
 		principals: map[locktable.SessionID]string{},
 		rules:      newRules(),
 	}
@@ -159,8 +159,8 @@ func (s *script) look(w *words) (out []string, ok bool, err error) {
 		}
 		s.tuning.BatchWork = int(w.number("batch-work", int64(s.tuning.BatchWork)))
 		s.tuning.PassLimit = int(w.number("pass-limit", int64(s.tuning.PassLimit)))
-		s.tuning.KeptAnswers = int(w.number("kept", int64(s.tuning.KeptAnswers)))
-		s.tuning.Remembered = int(w.number("remembered", int64(s.tuning.Remembered)))
+		s.tuning.DedupEntries = int(w.number("kept", int64(s.tuning.DedupEntries)))
+		s.tuning.RetainedSessions = int(w.number("remembered", int64(s.tuning.RetainedSessions)))
 	case "show":
 		s.deadlines = w.next() == "deadlines"
 	case "print":
@@ -250,7 +250,7 @@ func (s *script) apply(stamp locktable.Millis, commands []locktable.Command) ([]
 
 	var out []string
 	for i, r := range effects.Results {
-		if r.Session > s.opened && r.Outcome != locktable.Refused {
+		if r.Session > s.opened && r.Outcome != locktable.Rejected {
 			s.opened = r.Session
 			s.principals[r.Session] = principal(commands[i])
 		}

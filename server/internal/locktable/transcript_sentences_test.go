@@ -10,13 +10,13 @@ import (
 )
 
 var outcomes = map[locktable.Outcome]string{
-	locktable.Done: "done", locktable.Refused: "refused", locktable.Granted: "granted",
+	locktable.Done: "done", locktable.Rejected: "refused", locktable.Granted: "granted",
 	locktable.Queued: "queued", locktable.Held: "held", locktable.WaitLimitReached: "wait limit reached",
 	locktable.Cancelled: "cancelled", locktable.DeadlockVictim: "deadlock victim",
 	locktable.SessionEnded: "session ended", locktable.Revoked: "revoked",
 }
 
-var refusals = map[locktable.Refusal]string{
+var refusals = map[locktable.Rejection]string{
 	locktable.SessionExpired: "session expired", locktable.SessionNotFound: "session not found",
 	locktable.NotHolder: "not holder", locktable.StaleRequest: "stale request",
 	locktable.RequestIDReused: "request id reused", locktable.ConversionWaiting: "conversion waiting",
@@ -28,8 +28,8 @@ var refusals = map[locktable.Refusal]string{
 
 var reasons = map[locktable.EndReason]string{
 	locktable.Released: "released", locktable.Closed: "closed", locktable.Abandoned: "abandoned",
-	locktable.SessionTTLPassed: "ttl passed", locktable.LeasePassed: "lease passed",
-	locktable.MaxHoldPassed: "max hold passed", locktable.RevokedByOperator: "revoked",
+	locktable.SessionTTLExpired: "ttl passed", locktable.LeaseExpired: "lease passed",
+	locktable.MaxHoldExpired: "max hold passed", locktable.RevokedByOperator: "revoked",
 	locktable.VictimReleased: "victim released", locktable.Restored: "restored",
 }
 
@@ -47,8 +47,8 @@ func sentence(c locktable.Command, r locktable.Result) string {
 		s += blockers(" by ", r)
 	case locktable.DeadlockVictim:
 		s += cycle(": ", r.Cycle)
-	case locktable.Refused:
-		s += ": " + word(refusals, r.Refusal) + numbers(r)
+	case locktable.Rejected:
+		s += ": " + word(refusals, r.Rejection) + numbers(r)
 	}
 	s += ended(r.Ended, r.Detail)
 	if r.First != 0 {
@@ -112,7 +112,7 @@ func numbers(r locktable.Result) string {
 	if r.First != 0 {
 		return "" // a replay does not tell them (HF-7.2)
 	}
-	switch r.Refusal {
+	switch r.Rejection {
 	case locktable.QueueFull:
 		return fmt.Sprintf(" (%d wait for %s)", r.Limit, r.Name)
 	case locktable.QuotaExceeded:
@@ -141,7 +141,7 @@ func blockers(before string, r locktable.Result) string {
 		switch b.Kind {
 		case locktable.Holder:
 			s = fmt.Sprintf("%s (%s %s #%s)", owner(b.Session, b.Owner), b.Name, b.Mode, token(int64(b.Grant)))
-		case locktable.TombstoneLeft:
+		case locktable.Tombstone:
 			s = fmt.Sprintf("tombstone (%s %s #%s)", b.Name, b.Mode, token(int64(b.Grant)))
 		case locktable.WaiterAhead:
 			s = fmt.Sprintf("%s (%s %s waiting)", request(b.Session, b.Owner, b.Request), b.Name, b.Mode)

@@ -21,11 +21,11 @@ type pending struct {
 
 func (k *reloaded) make(tuning locktable.Tuning) *locktable.Table {
 	k.tuning, k.open = tuning, map[*locktable.Table]pending{}
-	return locktable.NewWith(tuning)
+	return locktable.NewWithTuning(tuning)
 }
 
 func (k *reloaded) between(t *locktable.Table) (*locktable.Table, error) {
-	if err := t.Check(); err != nil {
+	if err := t.CheckInvariants(); err != nil {
 		return t, err
 	}
 	if p, ok := k.open[t]; ok {
@@ -46,7 +46,7 @@ func (k *reloaded) between(t *locktable.Table) (*locktable.Table, error) {
 		return t, fmt.Errorf("read back with hash %x, not %x:\n%s\nof\n%s", back.Hash(), t.Hash(), b, a)
 	}
 	k.open[back] = pending{back.Snapshot(), back.Hash()}
-	return back, back.Check()
+	return back, back.CheckInvariants()
 }
 
 func (k *reloaded) restore(s *locktable.Snapshot) (*locktable.Table, error) {
@@ -58,7 +58,7 @@ func (k *reloaded) restore(s *locktable.Snapshot) (*locktable.Table, error) {
 	for more = true; more; {
 		out, more, _ = s.Next(out)
 	}
-	back, err := locktable.RestoreWith(k.tuning, bytes.NewReader(out))
+	back, err := locktable.RestoreWithTuning(k.tuning, bytes.NewReader(out))
 	if err == nil && back.Hash() != hash {
 		err = fmt.Errorf("it has hash %x, the snapshot %x", back.Hash(), hash)
 	}

@@ -116,6 +116,6 @@ type keeper interface {
 
 type plain struct{}
 
-func (*plain) make(tuning locktable.Tuning) *locktable.Table { return locktable.NewWith(tuning) }
+func (*plain) make(tuning locktable.Tuning) *locktable.Table { return locktable.NewWithTuning(tuning) }
 
-func (*plain) between(t *locktable.Table) (*locktable.Table, error) { return t, t.Check() }
+func (*plain) between(t *locktable.Table) (*locktable.Table, error) { return t, t.CheckInvariants() }

@@ -222,7 +222,7 @@ func (l *lock) tombstonesAgainst(mode Mode) []Blocker {
 			break
 		}
 		if at, _ := search(h.claims, l.name); !compatible[mode][h.claims[at].Mode] {
-			all = append(all, Blocker{Kind: TombstoneLeft, Name: l.name, Mode: h.claims[at].Mode, Grant: h.grant})
+			all = append(all, Blocker{Kind: Tombstone, Name: l.name, Mode: h.claims[at].Mode, Grant: h.grant})
 		}
 	}
 	return all

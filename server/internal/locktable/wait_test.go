@@ -88,9 +88,9 @@ func TestManyWaitsOfOneOwner(t *testing.T) {
 // HF-2.3a: a wait whose end stands in the backlog may be asked for before its turn comes. Those behind it are not
 // forgotten then.
 func TestWhoWaitsBehindADecidedWait(t *testing.T) {
-	tuning := Standard
+	tuning := DefaultTuning
 	tuning.BatchWork = 1
-	table := NewWith(tuning)
+	table := NewWithTuning(tuning)
 	index := uint64(0)
 	apply := func(at Millis, commands ...Command) Effects {
 		index++

@@ -11,7 +11,7 @@ import (
 func TestAnswersAreFoundByAnyRequestIDs(t *testing.T) {
 	const kept = 40
 	random := rand.New(rand.NewPCG(7, 7))
-	table := NewWith(Tuning{BatchWork: 1024, PassLimit: 64, KeptAnswers: kept, Remembered: 10})
+	table := NewWithTuning(Tuning{BatchWork: 1024, PassLimit: 64, DedupEntries: kept, RetainedSessions: 10})
 	table.Apply(Batch{Index: 1, Version: 1, Commands: []Command{
 		&OpenSession{Namespace: DefaultNamespace, TTL: day}, &OpenSession{Namespace: DefaultNamespace, TTL: day},
 	}})
@@ -46,15 +46,15 @@ func TestAnswersAreFoundByAnyRequestIDs(t *testing.T) {
 		}}).Results[0]
 		switch at := slices.Index(order, id); {
 		case at >= 0:
-			if got.Refusal != NotHolder || got.First != first[id] {
+			if got.Rejection != NotHolder || got.First != first[id] {
 				t.Fatalf("index %d: request %d, first answered at %d, got %+v", index, id, first[id], got)
 			}
 		case id <= floor:
-			if got.Refusal != StaleRequest || got.Floor != floor {
+			if got.Rejection != StaleRequest || got.Floor != floor {
 				t.Fatalf("index %d: request %d, at or below the floor %d, got %+v", index, id, floor, got)
 			}
 		default:
-			if got.Refusal != NotHolder || got.First != 0 {
+			if got.Rejection != NotHolder || got.First != 0 {
 				t.Fatalf("index %d: request %d is new, got %+v", index, id, got)
 			}
 			first[id], order = index, append(order, id)
@@ -63,7 +63,7 @@ func TestAnswersAreFoundByAnyRequestIDs(t *testing.T) {
 			}
 		}
 		if index%50 == 0 {
-			if err := table.Check(); err != nil {
+			if err := table.CheckInvariants(); err != nil {
 				t.Fatalf("index %d: %v", index, err)
 			}
 		}

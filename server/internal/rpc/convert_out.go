@@ -23,7 +23,7 @@ var (
 	outcomes = [...]v1.Outcome{
 		locktable.OutcomeNone:      v1.Outcome_OUTCOME_UNSPECIFIED,
 		locktable.Done:             v1.Outcome_OUTCOME_UNSPECIFIED,
-		locktable.Refused:          v1.Outcome_OUTCOME_UNSPECIFIED,
+		locktable.Rejected:         v1.Outcome_OUTCOME_UNSPECIFIED,
 		locktable.Granted:          v1.Outcome_OUTCOME_GRANTED,
 		locktable.Queued:           v1.Outcome_OUTCOME_QUEUED,
 		locktable.Held:             v1.Outcome_OUTCOME_HELD,
@@ -38,17 +38,17 @@ var (
 		locktable.Released:          v1.EndReason_END_REASON_RELEASED,
 		locktable.Closed:            v1.EndReason_END_REASON_CLOSED,
 		locktable.Abandoned:         v1.EndReason_END_REASON_ABANDONED,
-		locktable.SessionTTLPassed:  v1.EndReason_END_REASON_SESSION_EXPIRED,
-		locktable.LeasePassed:       v1.EndReason_END_REASON_LEASE_EXPIRED,
-		locktable.MaxHoldPassed:     v1.EndReason_END_REASON_MAX_HOLD_REACHED,
+		locktable.SessionTTLExpired: v1.EndReason_END_REASON_SESSION_EXPIRED,
+		locktable.LeaseExpired:      v1.EndReason_END_REASON_LEASE_EXPIRED,
+		locktable.MaxHoldExpired:    v1.EndReason_END_REASON_MAX_HOLD_REACHED,
 		locktable.RevokedByOperator: v1.EndReason_END_REASON_REVOKED,
 		locktable.VictimReleased:    v1.EndReason_END_REASON_DEADLOCK_VICTIM,
 		locktable.Restored:          v1.EndReason_END_REASON_RESTORED,
 	}
 	blockerKinds = [...]v1.BlockerKind{
-		locktable.Holder:        v1.BlockerKind_BLOCKER_KIND_HOLDER,
-		locktable.TombstoneLeft: v1.BlockerKind_BLOCKER_KIND_TOMBSTONE,
-		locktable.WaiterAhead:   v1.BlockerKind_BLOCKER_KIND_WAITER,
+		locktable.Holder:      v1.BlockerKind_BLOCKER_KIND_HOLDER,
+		locktable.Tombstone:   v1.BlockerKind_BLOCKER_KIND_TOMBSTONE,
+		locktable.WaiterAhead: v1.BlockerKind_BLOCKER_KIND_WAITER,
 	}
 )
 
@@ -294,7 +294,7 @@ func (a *answer) sessionDeadlines() *v1.Deadlines {
 
 // operation is the answer to one operation of a batch; an error of the catalogue if refused.
 func (a *answer) operation(command locktable.Command, room *resultRoom) *v1.OperationResult {
-	if a.Outcome == locktable.Refused {
+	if a.Outcome == locktable.Rejected {
 		return &v1.OperationResult{Result: &v1.OperationResult_Error{Error: refusal(command, a)}}
 	}
 	switch c := command.(type) {

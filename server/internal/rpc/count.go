@@ -34,7 +34,7 @@ var (
 	outcomeWords = [...]string{
 		locktable.OutcomeNone:      "none",
 		locktable.Done:             "done",
-		locktable.Refused:          "refused",
+		locktable.Rejected:         "refused",
 		locktable.Granted:          "granted",
 		locktable.Queued:           "queued",
 		locktable.Held:             "held",
@@ -45,7 +45,7 @@ var (
 		locktable.Revoked:          "revoked",
 	}
 	refusalWords = [...]string{
-		locktable.NoRefusal:         "refused",
+		locktable.NoRejection:       "refused",
 		locktable.SessionExpired:    "session_expired",
 		locktable.SessionNotFound:   "session_not_found",
 		locktable.NotHolder:         "not_holder",
@@ -74,8 +74,8 @@ type counted struct {
 // count gives the tally with one command more.
 func (t tally) count(command locktable.Command, a *answer) tally {
 	kind, word := kindOf(command), outcomeWords[a.Outcome]
-	if a.Outcome == locktable.Refused {
-		word = refusalWords[a.Refusal]
+	if a.Outcome == locktable.Rejected {
+		word = refusalWords[a.Rejection]
 	}
 	for i := range t {
 		if c := &t[i]; c.kind == kind && c.outcome == word {

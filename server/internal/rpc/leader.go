@@ -109,7 +109,7 @@ func (s *Services) replyTo(
 		}
 		return reply
 	}
-	if first.Outcome == locktable.Refused {
+	if first.Outcome == locktable.Rejected {
 		return errorReply(refusal(commands[0], first))
 	}
 	switch call.GetCall().(type) {

@@ -53,7 +53,7 @@ func refusal(command locktable.Command, a *answer) *v1.Error {
 		of.session = a.Session
 	}
 	detail := refusalOf(of, command, a)
-	if of.grant != 0 && of.request == 1 && a.Refusal == locktable.RequestIDReused {
+	if of.grant != 0 && of.request == 1 && a.Rejection == locktable.RequestIDReused {
 		detail.Hint = "use a new request ID; if an acquire opened this session, that was request 1, so count from 2"
 	}
 	if hint := revokeHint(command, a); hint != "" {
@@ -67,7 +67,7 @@ func refusal(command locktable.Command, a *answer) *v1.Error {
 // revokeHint returns the hint for a revocation whose target does not exist, or "". The usual hints
 // for these errors address the holder.
 func revokeHint(command locktable.Command, a *answer) string {
-	if a.Refusal != locktable.NotHolder && a.Refusal != locktable.SessionExpired && a.Refusal != locktable.SessionNotFound {
+	if a.Rejection != locktable.NotHolder && a.Rejection != locktable.SessionExpired && a.Rejection != locktable.SessionNotFound {
 		return ""
 	}
 	switch command.(type) {
@@ -84,7 +84,7 @@ const newNonce = "take a new nonce for each new request, and repeat one only to 
 
 func refusalOf(of subject, command locktable.Command, a *answer) *v1.Error {
 	var at place
-	switch a.Refusal {
+	switch a.Rejection {
 	case locktable.SessionExpired:
 		detail := fail(v1.ErrorReason_ERROR_REASON_SESSION_EXPIRED, of.session, endWord(a.Ended, a.Detail))
 		if of.grant != 0 {
@@ -192,9 +192,9 @@ var endWords = map[locktable.EndReason]string{
 	locktable.Released:          "released",
 	locktable.Closed:            "closed",
 	locktable.Abandoned:         "abandoned by its client",
-	locktable.SessionTTLPassed:  "session expired",
-	locktable.LeasePassed:       "lease expired",
-	locktable.MaxHoldPassed:     "longest hold reached",
+	locktable.SessionTTLExpired: "session expired",
+	locktable.LeaseExpired:      "lease expired",
+	locktable.MaxHoldExpired:    "longest hold reached",
 	locktable.RevokedByOperator: "revoked",
 	locktable.VictimReleased:    "victim of a deadlock",
 	locktable.Restored:          "the cluster was restored",

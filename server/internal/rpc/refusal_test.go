@@ -16,23 +16,23 @@ func TestRefusalsNameTheLimit(t *testing.T) {
 		message, limit string
 	}{
 		{
-			locktable.Result{Refusal: locktable.QueueFull, Name: "a/b", Limit: 5},
+			locktable.Result{Rejection: locktable.QueueFull, Name: "a/b", Limit: 5},
 			"a/b has 5 waiters, the most allowed", "at most 5 waiters",
 		},
 		{
-			locktable.Result{Refusal: locktable.QueueFull, First: 12},
+			locktable.Result{Rejection: locktable.QueueFull, First: 12},
 			"a name of the request had the most waiters allowed when this request was first answered, at index 12", "",
 		},
 		{
-			locktable.Result{Refusal: locktable.QuotaExceeded, Limit: 5},
+			locktable.Result{Rejection: locktable.QuotaExceeded, Limit: 5},
 			"session 7 has 5 grants, the most allowed", "at most 5 grants",
 		},
 		{
-			locktable.Result{Refusal: locktable.QuotaExceeded},
+			locktable.Result{Rejection: locktable.QuotaExceeded},
 			"the memory of the cluster is full, so it takes no new grants", "the memory of the leader",
 		},
 		{
-			locktable.Result{Refusal: locktable.QuotaExceeded, First: 12},
+			locktable.Result{Rejection: locktable.QuotaExceeded, First: 12},
 			"session 7 had the most grants allowed when this request was first answered, at index 12", "",
 		},
 	} {
@@ -51,9 +51,9 @@ func TestRefusalsNameTheNonce(t *testing.T) {
 		result  locktable.Result
 		message string
 	}{
-		{acquire, locktable.Result{Refusal: locktable.RequestIDReused, Session: 7}, `nonce "nightly" was used before for a different request`},
-		{open, locktable.Result{Refusal: locktable.RequestIDReused, Session: 7}, `nonce "nightly" was used before for a different request`},
-		{open, locktable.Result{Refusal: locktable.SessionExpired, Session: 7, Ended: locktable.Closed}, "session 7 has ended (closed)"},
+		{acquire, locktable.Result{Rejection: locktable.RequestIDReused, Session: 7}, `nonce "nightly" was used before for a different request`},
+		{open, locktable.Result{Rejection: locktable.RequestIDReused, Session: 7}, `nonce "nightly" was used before for a different request`},
+		{open, locktable.Result{Rejection: locktable.SessionExpired, Session: 7, Ended: locktable.Closed}, "session 7 has ended (closed)"},
 	} {
 		got := refusal(test.command, &answer{Result: &test.result})
 		if got.GetMessage() != test.message || got.GetHint() != newNonce {
@@ -66,7 +66,7 @@ func TestRefusalsNameTheNonce(t *testing.T) {
 func TestRefusalsSayWhoTookTheFirstID(t *testing.T) {
 	for request, hint := range map[uint64]string{1: "count from 2", 2: "number the requests"} {
 		release := &locktable.Release{Caller: locktable.Caller{Session: 7, Request: request}, Grant: 3}
-		got := refusal(release, &answer{Result: &locktable.Result{Refusal: locktable.RequestIDReused, Session: 7}})
+		got := refusal(release, &answer{Result: &locktable.Result{Rejection: locktable.RequestIDReused, Session: 7}})
 		if !strings.Contains(got.GetHint(), hint) {
 			t.Errorf("request %d: hint %q, want %q", request, got.GetHint(), hint)
 		}
@@ -82,7 +82,7 @@ func TestRefusalsNameWhoDoesNotHold(t *testing.T) {
 		{&locktable.Release{Caller: locktable.Caller{Session: 7}, Grant: 22}, "grant 22 is not held by session 7"},
 		{&locktable.RevokeGrant{Grant: 22}, "grant 22 is not held by anybody"},
 	} {
-		got := refusal(test.command, &answer{Result: &locktable.Result{Refusal: locktable.NotHolder}})
+		got := refusal(test.command, &answer{Result: &locktable.Result{Rejection: locktable.NotHolder}})
 		if got.GetMessage() != test.message || got.GetHint() == "" {
 			t.Errorf("%T: got %q, %q", test.command, got.GetMessage(), got.GetHint())
 		}

@@ -196,7 +196,7 @@ func stepShown(step *locktable.WaitStep, now locktable.Millis) *v1.WaitStep {
 		Blocker:         blocker(step.Blocker),
 		SessionMetadata: step.SessionMetadata,
 	}
-	if step.Blocker.Kind == locktable.TombstoneLeft {
+	if step.Blocker.Kind == locktable.Tombstone {
 		return out // it was left by somebody who has gone, and has no age of its own
 	}
 	out.Age = duration(now - step.Since)

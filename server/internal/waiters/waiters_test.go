@@ -169,7 +169,7 @@ func TestRefusalsAndFinalOutcomesAreNotParked(t *testing.T) {
 		try := acquire(b, 1, "x")
 		try.WaitLimit = 0
 		r.want(<-r.await(r.Context(), waiters.Call{Command: try}), locktable.Held)
-		r.want(<-r.await(r.Context(), waiters.Call{Command: acquire(99, 1, "x")}), locktable.Refused)
+		r.want(<-r.await(r.Context(), waiters.Call{Command: acquire(99, 1, "x")}), locktable.Rejected)
 	})
 }
 

@@ -116,7 +116,7 @@ func TestASessionHearsItsOwn(t *testing.T) {
 	released := grantedAt("x")
 	released.Kind, released.Session, released.Ended = locktable.EventGrantEnded, 7, locktable.Released
 	expired := released
-	expired.Ended, expired.Request = locktable.LeasePassed, 2
+	expired.Ended, expired.Request = locktable.LeaseExpired, 2
 	other := outcomeOf(8, 3, "x")
 	end := locktable.Event{Kind: locktable.EventSessionEnded, Namespace: "default", Session: 7, Request: 9}
 	f.events(outcomeOf(7, 1, "x"), released, expired, other)

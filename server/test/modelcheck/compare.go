@@ -24,9 +24,9 @@ type pair struct {
 func newPair(tuning locktable.Tuning) *pair {
 	return &pair{
 		tuning: tuning,
-		table:  locktable.NewWith(tuning),
+		table:  locktable.NewWithTuning(tuning),
 		model: model.New(model.Tuning{Work: tuning.BatchWork, Overtaking: tuning.PassLimit,
-			Answers: tuning.KeptAnswers, Deadlocks: 1000, Sessions: tuning.Remembered}),
+			Answers: tuning.DedupEntries, Deadlocks: 1000, Sessions: tuning.RetainedSessions}),
 	}
 }
 
@@ -63,7 +63,7 @@ func (p *pair) apply(b locktable.Batch) (fx locktable.Effects, difference string
 	if difference := p.viewsDiffer(b.Index, fx.Backlog); difference != "" {
 		return fx, difference
 	}
-	if err := p.table.Check(); err != nil {
+	if err := p.table.CheckInvariants(); err != nil {
 		return fx, "check: " + err.Error()
 	}
 	if b.Index%restoreEvery == 0 {
@@ -105,8 +105,8 @@ func (p *pair) restore() string {
 		return "restore: " + err.Error()
 	case restored.Hash() != p.table.Hash():
 		return "a restored table has another hash:\n" + lineDiff(p.table.Dump(), restored.Dump())
-	case restored.Check() != nil:
-		return "check of a restored table: " + restored.Check().Error()
+	case restored.CheckInvariants() != nil:
+		return "check of a restored table: " + restored.CheckInvariants().Error()
 	}
 	p.table = restored
 	return ""
@@ -197,5 +197,5 @@ func snapshotAndRestore(t *locktable.Table, tuning locktable.Tuning) (*locktable
 	if err != nil {
 		return nil, err
 	}
-	return locktable.RestoreWith(tuning, bytes.NewReader(all))
+	return locktable.RestoreWithTuning(tuning, bytes.NewReader(all))
 }

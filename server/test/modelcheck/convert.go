@@ -95,14 +95,14 @@ func claims(all []locktable.Claim) (out []model.Claim) {
 // The words of the model for the values of the table.
 var (
 	outcomes = [...]string{
-		locktable.OutcomeNone: "", locktable.Done: "DONE", locktable.Refused: "REFUSED",
+		locktable.OutcomeNone: "", locktable.Done: "DONE", locktable.Rejected: "REFUSED",
 		locktable.Granted: "GRANTED", locktable.Queued: "QUEUED", locktable.Held: "HELD",
 		locktable.WaitLimitReached: "WAIT_LIMIT_REACHED", locktable.Cancelled: "CANCELLED",
 		locktable.DeadlockVictim: "DEADLOCK_VICTIM", locktable.SessionEnded: "SESSION_ENDED",
 		locktable.Revoked: "REVOKED",
 	}
 	refusals = [...]string{
-		locktable.NoRefusal: "", locktable.SessionExpired: "SESSION_EXPIRED",
+		locktable.NoRejection: "", locktable.SessionExpired: "SESSION_EXPIRED",
 		locktable.SessionNotFound: "SESSION_NOT_FOUND", locktable.NotHolder: "NOT_HOLDER",
 		locktable.StaleRequest: "STALE_REQUEST", locktable.RequestIDReused: "REQUEST_ID_REUSED",
 		locktable.ConversionWaiting: "CONVERSION_WAITING", locktable.LastClaim: "LAST_CLAIM",
@@ -112,12 +112,12 @@ var (
 	}
 	reasons = [...]string{
 		locktable.NotEnded: "", locktable.Released: "RELEASED", locktable.Closed: "CLOSED",
-		locktable.Abandoned: "ABANDONED", locktable.SessionTTLPassed: "SESSION_EXPIRED",
-		locktable.LeasePassed: "LEASE_EXPIRED", locktable.MaxHoldPassed: "MAX_HOLD_REACHED",
+		locktable.Abandoned: "ABANDONED", locktable.SessionTTLExpired: "SESSION_EXPIRED",
+		locktable.LeaseExpired: "LEASE_EXPIRED", locktable.MaxHoldExpired: "MAX_HOLD_REACHED",
 		locktable.RevokedByOperator: "REVOKED", locktable.VictimReleased: "DEADLOCK_VICTIM",
 		locktable.Restored: "RESTORED",
 	}
-	blockerKinds = [...]string{locktable.Holder: "holder", locktable.TombstoneLeft: "tombstone",
+	blockerKinds = [...]string{locktable.Holder: "holder", locktable.Tombstone: "tombstone",
 		locktable.WaiterAhead: "waiter"}
 	eventKinds = [...]string{
 		locktable.EventQueued: "queued", locktable.EventOutcome: "outcome",
@@ -143,7 +143,7 @@ func FromEffects(fx locktable.Effects) model.Effects {
 func FromResult(r locktable.Result) model.Result {
 	m := model.Result{
 		At: model.Index(r.At), Arrival: model.Index(r.Arrival), First: r.First,
-		Outcome: outcomes[r.Outcome], Refusal: refusals[r.Refusal],
+		Outcome: outcomes[r.Outcome], Refusal: refusals[r.Rejection],
 		Session: uint64(r.Session), TTL: r.TTL, SessionDeadline: r.SessionDeadline,
 		Grant: grantFromTable(r.Grant), Ended: reasons[r.Ended], Detail: r.Detail,
 		Position: r.Position, BlockersTotal: r.BlockersTotal, Cycle: cycleFromTable(r.Cycle),

@@ -43,7 +43,7 @@ func agree(t *testing.T, tuning locktable.Tuning, batches ...locktable.Batch) {
 
 // HF-2.8: a session that was renewed since its timer was set kept the place of the old deadline.
 func TestRenewedSessionEndsInOrder(t *testing.T) {
-	agree(t, locktable.Standard,
+	agree(t, locktable.DefaultTuning,
 		opened(1_000, 2_000),
 		at(2, 50, &locktable.OpenSession{Principal: "p", Namespace: "default", TTL: 2_000}),
 		at(3, 100, &locktable.RenewSession{Principal: "p", Session: 2}),
@@ -58,7 +58,7 @@ func TestRiseClosesCycleBeyondItsRoom(t *testing.T) {
 	ahead.Priority = 1
 	first := wants(1, "", 0, claim("z", locktable.X))
 	first.Lease = 200
-	agree(t, locktable.Tuning{BatchWork: 1, PassLimit: 64, KeptAnswers: 10, Remembered: 100},
+	agree(t, locktable.Tuning{BatchWork: 1, PassLimit: 64, DedupEntries: 10, RetainedSessions: 100},
 		at(1, 0, &locktable.OpenSession{Principal: "p", Namespace: "other", TTL: 90_000},
 			&locktable.OpenSession{Principal: "p", Namespace: "default", TTL: 90_000}),
 		at(2, 100, first, wants(2, "m", 0, claim("a", locktable.IS))),
@@ -72,7 +72,7 @@ func TestRiseClosesCycleBeyondItsRoom(t *testing.T) {
 // HF-2.3a: a conversion past its limit, whose grant was then released, was missing its grant when
 // the table was restored.
 func TestSnapshotWithConversionOfEndedGrant(t *testing.T) {
-	agree(t, locktable.Tuning{BatchWork: 1, PassLimit: 64, KeptAnswers: 10, Remembered: 100},
+	agree(t, locktable.Tuning{BatchWork: 1, PassLimit: 64, DedupEntries: 10, RetainedSessions: 100},
 		opened(90_000, 100, 101, 102),
 		at(2, 0, wants(1, "a", 0, claim("n", locktable.S)), wants(1, "b", 0, claim("n", locktable.S))),
 		at(3, 0, &locktable.Convert{Caller: of(1), Grant: 1, Mode: locktable.X, WaitLimit: 110}),
@@ -88,7 +88,7 @@ func TestSnapshotWithTwoDecidedConversions(t *testing.T) {
 	}
 	lease := wants(1, "a", 0, claim("n", locktable.S))
 	lease.Lease = 110
-	agree(t, locktable.Tuning{BatchWork: 1, PassLimit: 64, KeptAnswers: 10, Remembered: 100},
+	agree(t, locktable.Tuning{BatchWork: 1, PassLimit: 64, DedupEntries: 10, RetainedSessions: 100},
 		opened(90_000, 100, 101, 102, 103, 104),
 		at(2, 0, lease, wants(1, "b", 0, claim("n", locktable.S))),
 		at(3, 0, convert(105)),
@@ -105,7 +105,7 @@ func TestTombstonesAreListedByGrant(t *testing.T) {
 		a.LockDelay = 50_000
 		return a
 	}
-	agree(t, locktable.Standard,
+	agree(t, locktable.DefaultTuning,
 		opened(90_000),
 		at(2, 0, left("a"), left("b")),
 		at(3, 0, &locktable.RevokeGrant{Grant: 2}, &locktable.RevokeGrant{Grant: 1}),
@@ -120,7 +120,7 @@ func TestHeldAfterATurnNamesTheHolder(t *testing.T) {
 	again.NoReentry = true
 	sooner := wants(2, "m", 5_000, claim("a", locktable.X))
 	sooner.Priority = 1
-	agree(t, locktable.Tuning{BatchWork: 1024, PassLimit: 3, KeptAnswers: 4, Remembered: 100},
+	agree(t, locktable.Tuning{BatchWork: 1024, PassLimit: 3, DedupEntries: 4, RetainedSessions: 100},
 		opened(90_000, 90_000, 90_000, 90_000, 90_000),
 		at(2, 100, wants(1, "", 50, claim("a", locktable.X))),
 		at(5, 350, &locktable.Convert{Caller: of(1), Grant: 1, Name: "a", Mode: locktable.S}),
@@ -131,7 +131,7 @@ func TestHeldAfterATurnNamesTheHolder(t *testing.T) {
 
 // HF-2.1: no name lets a client into the sessions of others.
 func TestSessionOfAnother(t *testing.T) {
-	agree(t, locktable.Standard,
+	agree(t, locktable.DefaultTuning,
 		opened(90_000),
 		at(2, 0, &locktable.CloseSession{Principal: "operator", Session: 1}))
 }
@@ -140,7 +140,7 @@ func TestSessionOfAnother(t *testing.T) {
 func TestRequestIDWithOtherTexts(t *testing.T) {
 	one, other := wants(1, "x ", 0, claim("a", locktable.X)), wants(1, "x", 0, claim("a", locktable.X))
 	one.Request, other.Request, other.Metadata = 1, 1, " "
-	agree(t, locktable.Standard, opened(90_000), at(2, 0, one), at(3, 0, other))
+	agree(t, locktable.DefaultTuning, opened(90_000), at(2, 0, one), at(3, 0, other))
 }
 
 // HF-8.4: of a long cycle the first hundred owners are told.
@@ -151,13 +151,13 @@ func TestLongCycle(t *testing.T) {
 		hold = append(hold, wants(1, fmt.Sprint(i), 0, claim(fmt.Sprint("n", i), locktable.X)))
 		ask = append(ask, wants(1, fmt.Sprint(i), 60_000, claim(fmt.Sprint("n", (i+1)%owners), locktable.X)))
 	}
-	agree(t, locktable.Standard, opened(90_000), at(2, 0, hold...), at(3, 0, ask...))
+	agree(t, locktable.DefaultTuning, opened(90_000), at(2, 0, hold...), at(3, 0, ask...))
 }
 
 // HF-2.2: a session without an id is renewed by its grant, even by one that the same batch has made.
 func TestRenewalByAFreshGrant(t *testing.T) {
 	alone := locktable.Caller{Principal: "p"}
-	agree(t, locktable.Standard,
+	agree(t, locktable.DefaultTuning,
 		opened(90_000),
 		at(2, 0,
 			&locktable.Acquire{Caller: alone, Namespace: "default", TTL: 1_000, Claims: []locktable.Claim{claim("a", locktable.X)}},

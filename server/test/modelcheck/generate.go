@@ -385,7 +385,7 @@ func (g *generator) cancel(c *client) locktable.Command {
 // learn takes note of what came of a batch.
 func (g *generator) learn(b locktable.Batch, fx locktable.Effects) {
 	for i, r := range fx.Results {
-		if r.Session == 0 || r.Outcome == locktable.Refused && r.SessionDeadline == 0 {
+		if r.Session == 0 || r.Outcome == locktable.Rejected && r.SessionDeadline == 0 {
 			continue
 		}
 		switch c := b.Commands[i].(type) {

@@ -61,8 +61,8 @@ func (n *counts) add(b locktable.Batch, fx locktable.Effects) {
 	}
 	for i, r := range fx.Results {
 		n.kinds[strings.TrimPrefix(fmt.Sprintf("%T", b.Commands[i]), "*locktable.")]++
-		if r.Refusal != locktable.NoRefusal {
-			n.refusals[refusals[r.Refusal]]++
+		if r.Rejection != locktable.NoRejection {
+			n.refusals[refusals[r.Rejection]]++
 		}
 		if r.Outcome == locktable.Held && r.First == 0 {
 			n.arrivals++
@@ -175,10 +175,10 @@ const batchesPerWorld = 70
 // tuningOf makes the constants of HF-2.3, HF-2.3a, HF-4.6 and HF-7.2 small in most worlds.
 func tuningOf(c chooser) locktable.Tuning {
 	return locktable.Tuning{
-		BatchWork:   pick(&generator{chooser: c}, []int{1, 2, 3, 5, 8, 1024, 1024}),
-		PassLimit:   pick(&generator{chooser: c}, []int{1, 2, 3, 3, 5, 64}),
-		KeptAnswers: pick(&generator{chooser: c}, []int{2, 4, 10, 1024}),
-		Remembered:  pick(&generator{chooser: c}, []int{1, 3, 1000, 1000}),
+		BatchWork:        pick(&generator{chooser: c}, []int{1, 2, 3, 5, 8, 1024, 1024}),
+		PassLimit:        pick(&generator{chooser: c}, []int{1, 2, 3, 3, 5, 64}),
+		DedupEntries:     pick(&generator{chooser: c}, []int{2, 4, 10, 1024}),
+		RetainedSessions: pick(&generator{chooser: c}, []int{1, 3, 1000, 1000}),
 	}
 }
 

@@ -116,7 +116,7 @@ func (f *failure) size() int {
 func (f *failure) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "table and model differ (seed %d, work %d, overtaking %d, answers %d)\n", f.seed,
-		f.tuning.BatchWork, f.tuning.PassLimit, f.tuning.KeptAnswers)
+		f.tuning.BatchWork, f.tuning.PassLimit, f.tuning.DedupEntries)
 	p := newPair(f.tuning)
 	for _, batch := range f.batches {
 		fmt.Fprintf(&b, "batch %d at %d\n", batch.Index, batch.Stamp)
@@ -151,7 +151,7 @@ func sentence(c locktable.Command) string {
 }
 
 func answer(r locktable.Result) string {
-	text := outcomes[r.Outcome] + " " + refusals[r.Refusal]
+	text := outcomes[r.Outcome] + " " + refusals[r.Rejection]
 	if r.Session != 0 {
 		text += fmt.Sprintf(" session=%d", r.Session)
 	}

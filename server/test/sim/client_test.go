@@ -195,7 +195,7 @@ func (l *line) acquire() {
 func (l *line) release() {
 	i := l.chance.of(len(l.held))
 	r, ok := l.finish(&locktable.Release{Caller: l.caller(), Grant: l.held[i]})
-	if ok && (r.Outcome == locktable.Refused || r.Grant.Depth == 0) {
+	if ok && (r.Outcome == locktable.Rejected || r.Grant.Depth == 0) {
 		l.held = slices.Delete(l.held, i, i+1)
 	}
 }
@@ -285,7 +285,7 @@ func (c *client) note(answered *host, r locktable.Result) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.target = answered
-	ended := r.Refusal == locktable.SessionExpired || r.Refusal == locktable.SessionNotFound
+	ended := r.Rejection == locktable.SessionExpired || r.Rejection == locktable.SessionNotFound
 	if answered != nil && (ended || r.SessionDeadline == 0 && r.Session == c.session) {
 		c.session = 0
 	}

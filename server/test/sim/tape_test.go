@@ -56,7 +56,7 @@ func (t *tape) failLocked(format string, args ...any) {
 // applied is told what a replica did. At equal index all must do the same with the same commands
 // (HF-10.5).
 func (t *tape) applied(host string, a raftnode.Applied) {
-	e := check.Entry{Applied: t.now(), Unheard: a.Unheard}
+	e := check.Entry{Applied: t.now(), Unheard: a.SkipBlockers}
 	e.Index, e.Stamp = a.Effects.Index, a.Effects.Time
 	for _, c := range a.Commands {
 		e.Commands = append(e.Commands, modelcheck.ToModel(c))
