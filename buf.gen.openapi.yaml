@@ -1,4 +1,4 @@
-# OpenAPI of the JSON face: the public services, JSON only. `make generate` runs it.
+# Generates the OpenAPI document for the public JSON API. Run by `make generate`.
 version: v2
 clean: true
 inputs:

@@ -3,14 +3,19 @@ info:
   title: Holdfast
   version: v1
   description: |
-    The JSON face of the Holdfast lock service: every call is a POST with a JSON body, for curl and
-    for programs without an SDK. The same port speaks Connect with protobuf, gRPC and gRPC-Web. The
-    two streams (SessionService.Events, LockService.WatchLocks) are not described here; docs/guides/http-api.md
-    shows them. Fields may be written in lowerCamelCase or as in the proto files, unknown fields are
-    refused, durations are written "30s", 64-bit numbers are strings. Errors: docs/reference/errors.md.
+    The HTTP/JSON API of the Holdfast lock service, for curl and for programs that do not use an SDK.
+    Every call is a POST with a JSON body. The same port also serves Connect with binary protobuf,
+    gRPC and gRPC-Web.
+
+    Requests may use lowerCamelCase or snake_case field names. Unknown fields are rejected. Durations
+    are strings such as "30s", and 64-bit integers are encoded as strings.
+
+    See docs/guides/http-api.md for the two streaming methods (SessionService.Events and
+    LockService.WatchLocks), which this document omits, and docs/reference/errors.md for errors.
+    References such as HF-4.5 are clauses of docs/reference/semantics.md.
   license:
     name: Apache-2.0
     identifier: Apache-2.0
 servers:
   - url: http://127.0.0.1:7480
-    description: a node started with "make run"
+    description: A local node started with "make run"

@@ -1,7 +1,7 @@
-# What the proto files cannot express, as a JSON merge patch of the generated OpenAPI document.
-# `make openapi` applies it; `make openapi-test` checks the result against a real server.
+# JSON merge patch that adds constraints the proto files cannot express to the OpenAPI document.
+# `make generate` applies it; `make openapi-test` checks the result against a real server.
 paths:
-  # Streams are not described.
+  # Omit the streaming methods.
   /holdfast.v1.LockService/WatchLocks: null
   /holdfast.v1.SessionService/Events: null
   # These messages need a session only outside Execute, so the requirement belongs to the call.

@@ -4,24 +4,31 @@ info:
   title: Holdfast
   version: v1
   description: |
-    The JSON face of the Holdfast lock service: every call is a POST with a JSON body, for curl and
-    for programs without an SDK. The same port speaks Connect with protobuf, gRPC and gRPC-Web. The
-    two streams (SessionService.Events, LockService.WatchLocks) are not described here; docs/guides/http-api.md
-    shows them. Fields may be written in lowerCamelCase or as in the proto files, unknown fields are
-    refused, durations are written "30s", 64-bit numbers are strings. Errors: docs/reference/errors.md.
+    The HTTP/JSON API of the Holdfast lock service, for curl and for programs that do not use an SDK.
+    Every call is a POST with a JSON body. The same port also serves Connect with binary protobuf,
+    gRPC and gRPC-Web.
+
+    Requests may use lowerCamelCase or snake_case field names. Unknown fields are rejected. Durations
+    are strings such as "30s", and 64-bit integers are encoded as strings.
+
+    See docs/guides/http-api.md for the two streaming methods (SessionService.Events and
+    LockService.WatchLocks), which this document omits, and docs/reference/errors.md for errors.
+    References such as HF-4.5 are clauses of docs/reference/semantics.md.
   license:
     name: Apache-2.0
     identifier: Apache-2.0
 servers:
   - url: http://127.0.0.1:7480
-    description: a node started with "make run"
+    description: A local node started with "make run"
 paths:
   /holdfast.v1.AdminService/ListDeadlocks:
     post:
       tags:
         - AdminService
       summary: ListDeadlocks
-      description: ListDeadlocks shows the resolved deadlocks, the newest first; the last 1000 are kept.
+      description: |-
+        ListDeadlocks returns recently resolved deadlocks, newest first. The server retains the last
+         1,000 (HF-8.5).
       operationId: AdminService_ListDeadlocks
       parameters:
         - name: Connect-Protocol-Version
@@ -57,7 +64,10 @@ paths:
       tags:
         - AdminService
       summary: RevokeGrant
-      description: RevokeGrant ends a grant, whoever holds it. Its holder is told.
+      description: |-
+        RevokeGrant forcibly ends a grant and notifies the holder through its session's event stream.
+         The grant's lock delay applies (HF-4.11). It fails with NOT_HOLDER if the specified session
+         does not hold the grant (HF-5.3).
       operationId: AdminService_RevokeGrant
       parameters:
         - name: Connect-Protocol-Version
@@ -93,7 +103,9 @@ paths:
       tags:
         - AdminService
       summary: RevokeSession
-      description: RevokeSession ends a session with all it holds and waits for.
+      description: |-
+        RevokeSession forcibly ends a session together with its grants and queued requests (HF-2.3). It
+         fails with SESSION_EXPIRED or SESSION_NOT_FOUND if the session is not alive.
       operationId: AdminService_RevokeSession
       parameters:
         - name: Connect-Protocol-Version
@@ -129,7 +141,9 @@ paths:
       tags:
         - ClusterService
       summary: AddMember
-      description: 'AddMember takes a node in: as a learner first, as a voter once it has caught up.'
+      description: |-
+        AddMember adds a node to the cluster. The node starts as a learner and becomes a voter after it
+         has caught up with the log.
       operationId: ClusterService_AddMember
       parameters:
         - name: Connect-Protocol-Version
@@ -204,7 +218,7 @@ paths:
       tags:
         - ClusterService
       summary: GetStatus
-      description: GetStatus shows the cluster as the answering node sees it.
+      description: GetStatus returns the responding node's view of the cluster. It does not require a quorum.
       operationId: ClusterService_GetStatus
       parameters:
         - name: Connect-Protocol-Version
@@ -240,7 +254,7 @@ paths:
       tags:
         - ClusterService
       summary: PromoteMember
-      description: PromoteMember makes a learner a voter.
+      description: PromoteMember promotes a learner to a voter.
       operationId: ClusterService_PromoteMember
       parameters:
         - name: Connect-Protocol-Version
@@ -276,7 +290,7 @@ paths:
       tags:
         - ClusterService
       summary: RemoveMember
-      description: RemoveMember takes a node out.
+      description: RemoveMember removes a node from the cluster.
       operationId: ClusterService_RemoveMember
       parameters:
         - name: Connect-Protocol-Version
@@ -312,7 +326,9 @@ paths:
       tags:
         - ClusterService
       summary: TransferLeadership
-      description: TransferLeadership hands leadership to another voter.
+      description: |-
+        TransferLeadership transfers leadership to another voter. Sessions, grants and queues are
+         preserved.
       operationId: ClusterService_TransferLeadership
       parameters:
         - name: Connect-Protocol-Version
@@ -347,10 +363,11 @@ paths:
     post:
       tags:
         - LockService
-      summary: Acquire
-      description: |-
-        Acquire asks for a lock and waits on the server up to its wait limit. Without a session it
-         opens one that lives and dies with the grant.
+      summary: |-
+        Acquire requests one or more locks atomically and blocks until the request has a final outcome,
+         at the latest when its wait limit expires (HF-4.2). Without a session ID it opens an implicit
+         session that ends with the grant (HF-4.12).
+      description: It fails with QUEUE_FULL or QUOTA_EXCEEDED when a limit is reached (HF-12).
       operationId: LockService_Acquire
       parameters:
         - name: Connect-Protocol-Version
@@ -386,7 +403,9 @@ paths:
       tags:
         - LockService
       summary: Cancel
-      description: Cancel ends a wait. If the grant came first the answer is that grant.
+      description: |-
+        Cancel aborts a queued acquire or conversion and returns its final outcome. If the request was
+         granted first, the response contains the grant, which the caller must use or release (HF-4.9).
       operationId: LockService_Cancel
       parameters:
         - name: Connect-Protocol-Version
@@ -422,8 +441,13 @@ paths:
     post:
       tags:
         - LockService
-      summary: Convert
-      description: Convert changes the mode of a grant in place, and waits on the server up to its wait limit.
+      summary: |-
+        Convert changes the mode of one claim of a grant, or drops the claim (HF-5.2). A downgrade
+         takes effect immediately. An upgrade blocks up to its wait limit, keeps the old mode while it
+         waits, and produces a new fencing token.
+      description: |-
+        It fails with NOT_HOLDER if the session does not hold the grant, and with CONVERSION_WAITING if
+         another conversion of the grant is queued.
       operationId: LockService_Convert
       parameters:
         - name: Connect-Protocol-Version
@@ -459,11 +483,13 @@ paths:
     post:
       tags:
         - LockService
-      summary: Execute
+      summary: |-
+        Execute applies a batch of operations for one session, in order. The batch is not atomic: each
+         operation has its own result, and a failure does not stop later operations (HF-7.6). A
+         malformed operation, however, causes the whole call to be rejected.
       description: |-
-        Execute carries many operations of one session in one call. They are applied in order, each
-         with its own result; one failure does not stop the next. It never waits: an acquire that
-         must wait is answered QUEUED, and its outcome comes by `Events`.
+        Execute never waits for a lock. An acquire or conversion that has to wait returns QUEUED, and
+         `SessionService.Events` delivers its final outcome.
       operationId: LockService_Execute
       parameters:
         - name: Connect-Protocol-Version
@@ -499,7 +525,7 @@ paths:
       tags:
         - LockService
       summary: ExplainWait
-      description: 'ExplainWait tells why a request waits: the chain of those in its way.'
+      description: ExplainWait returns the chain of blockers that a queued request is waiting for (HF-9.2).
       operationId: LockService_ExplainWait
       parameters:
         - name: Connect-Protocol-Version
@@ -535,7 +561,7 @@ paths:
       tags:
         - LockService
       summary: GetLock
-      description: 'GetLock shows one lock: holders, queue, tombstones.'
+      description: GetLock returns the holders, waiters and lock-delay tombstones of one lock (HF-9.1).
       operationId: LockService_GetLock
       parameters:
         - name: Connect-Protocol-Version
@@ -571,7 +597,7 @@ paths:
       tags:
         - LockService
       summary: ListLocks
-      description: ListLocks lists the locks at and below a prefix, in order of their names.
+      description: ListLocks returns a page of the locks at and below a prefix, sorted by name (HF-9.1).
       operationId: LockService_ListLocks
       parameters:
         - name: Connect-Protocol-Version
@@ -607,7 +633,9 @@ paths:
       tags:
         - LockService
       summary: Release
-      description: Release gives back one of a grant's depth; at 0 the grant ends.
+      description: |-
+        Release decrements the reentrancy depth of a grant and ends the grant when the depth reaches 0.
+         It fails with NOT_HOLDER if the session does not hold the grant (HF-5.3).
       operationId: LockService_Release
       parameters:
         - name: Connect-Protocol-Version
@@ -644,7 +672,9 @@ paths:
       tags:
         - LockService
       summary: Renew
-      description: Renew raises the deadline of a grant's lease.
+      description: |-
+        Renew restarts the lease of a grant, if it has one (HF-2.5). Like every command, it also renews
+         the session. It fails with NOT_HOLDER if the session does not hold the grant.
       operationId: LockService_Renew
       parameters:
         - name: Connect-Protocol-Version
@@ -681,7 +711,10 @@ paths:
       tags:
         - SessionService
       summary: CloseSession
-      description: 'CloseSession ends a session: its waits end, then its grants, and the next in line are granted.'
+      description: |-
+        CloseSession ends a session. The server ends the session's queued requests, releases its
+         grants, and grants the freed locks to the next waiters (HF-2.3). It fails with SESSION_EXPIRED
+         or SESSION_NOT_FOUND if the session has already ended.
       operationId: SessionService_CloseSession
       parameters:
         - name: Connect-Protocol-Version
@@ -717,7 +750,7 @@ paths:
       tags:
         - SessionService
       summary: ListSessions
-      description: ListSessions lists sessions in order of their ids.
+      description: ListSessions returns a page of the live sessions in a namespace, sorted by ID (HF-9.1).
       operationId: SessionService_ListSessions
       parameters:
         - name: Connect-Protocol-Version
@@ -753,7 +786,10 @@ paths:
       tags:
         - SessionService
       summary: OpenSession
-      description: OpenSession begins a session. It is idempotent by its nonce.
+      description: |-
+        OpenSession creates a session (HF-2.1). It is idempotent if the request has a nonce (HF-7.4).
+         It fails with INVALID_TTL if the TTL is out of range, and with QUOTA_EXCEEDED if the session
+         limit is reached.
       operationId: SessionService_OpenSession
       parameters:
         - name: Connect-Protocol-Version
@@ -789,7 +825,10 @@ paths:
       tags:
         - SessionService
       summary: RenewSession
-      description: RenewSession raises the session's deadline. Every other command of the session does that too.
+      description: |-
+        RenewSession extends the session deadline to one TTL from now, as every other command on the
+         session also does (HF-2.2). It does not renew the leases of individual grants. It fails with
+         SESSION_EXPIRED or SESSION_NOT_FOUND if the session is not alive.
       operationId: SessionService_RenewSession
       parameters:
         - name: Connect-Protocol-Version
@@ -899,86 +938,109 @@ components:
         name:
           type: string
           title: name
-          description: Name to acquire. Give either this or `claims`.
+          description: Name of the lock to acquire, such as `orders/42` (HF-1.1). Set either `name` or `claims`.
         mode:
           title: mode
-          description: Mode for `name`; not given means exclusive.
+          description: 'Mode for `name`. Default: exclusive. Must be unset when `claims` is used.'
           $ref: '#/components/schemas/holdfast.v1.Mode'
         claims:
           type: array
           items:
             $ref: '#/components/schemas/holdfast.v1.Claim'
           title: claims
-          description: Names with modes, 1 to 64, each name once. Give either this or `name`.
+          description: 'Locks to acquire atomically: 1 to 64 claims with distinct names. Set either `name` or `claims`.'
         wait:
           title: wait
-          description: 'How long to wait, 0 to 24 h; not given means 0: try once.'
+          description: |-
+            Wait limit: the maximum time to spend in the queue, from 0 to 24 h of cluster time (HF-4.8).
+             Default: 0, which returns HELD if the request cannot be granted immediately.
           $ref: '#/components/schemas/google.protobuf.Duration'
         sessionId:
           type: string
           title: session_id
           format: int64
-          description: Session; 0 opens one that lives and dies with the grant.
+          description: |-
+            Session that will hold the grant. Outside `Execute`, 0 opens an implicit session that ends with
+             the grant (HF-4.12).
           pattern: ^[0-9]{1,20}$
         owner:
           type: string
           title: owner
-          description: 'Owner key within the session, at most 128 bytes: one line of work.'
+          description: |-
+            Owner key, at most 128 bytes. It identifies a thread, task or job within the session. Requests
+             with the same session and owner key do not conflict with each other (HF-2.4). Default: empty.
         requestId:
           type: string
           title: request_id
           format: int64
-          description: Number of this request within its session, from 1 on; 0 means no protection against doubling.
+          description: |-
+            Idempotency key, unique within the session and starting at 1. A retry with the same ID is not
+             executed again. 0 disables deduplication (HF-7.1). Without a session, leave this field and
+             `acked` unset and use `nonce`.
           pattern: ^[0-9]{1,20}$
         acked:
           type: string
           title: acked
           format: int64
-          description: The client has the final answers of all its request ids up to this one.
+          description: |-
+            Acknowledges that the client has the final result of every request ID up to and including this
+             one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
           pattern: ^[0-9]{1,20}$
         priority:
           type: integer
           title: priority
           format: int32
-          description: Priority, -100 to 100; higher goes first. Not given means 0.
+          description: |-
+            Queue priority, from -100 to 100. Higher values are served first (HF-4.4), and lower values are
+             preferred as deadlock victims (HF-8.3). Default: 0.
         lease:
           title: lease
-          description: Lease of the grant, 100 ms to 30 d; not given means none.
+          description: |-
+            Lease duration, from 100 ms to 30 days. The grant expires after this time unless the holder
+             calls `Renew`, even if the session is alive (HF-2.5). Default: no lease.
           $ref: '#/components/schemas/google.protobuf.Duration'
         maxHold:
           title: max_hold
-          description: Longest hold whatever is renewed, 100 ms to 30 d; not given means none.
+          description: |-
+            Maximum hold time, from 100 ms to 30 days. The grant expires after this time regardless of
+             renewals (HF-2.5). Default: unlimited.
           $ref: '#/components/schemas/google.protobuf.Duration'
         lockDelay:
           title: lock_delay
-          description: How long the names stay shut after the grant ended uncleanly, 0 to 60 s; not given means 0.
+          description: |-
+            Time for which conflicting requests stay blocked after the grant ends uncleanly, for example by
+             expiry or revocation, from 0 to 60 s (HF-4.11). Default: 0.
           $ref: '#/components/schemas/google.protobuf.Duration'
         onDeadlock:
           title: on_deadlock
-          description: What to do if this request is the victim of a deadlock.
+          description: 'Action to take if this request is chosen as a deadlock victim (HF-8.4). Default: ABORT_WAIT.'
           $ref: '#/components/schemas/holdfast.v1.DeadlockAction'
         reentrant:
           type:
             - boolean
             - "null"
           title: reentrant
-          description: Whether a grant that the owner already has may serve this request; not given means true.
+          description: |-
+            Whether the request may re-enter a grant of the same owner that covers all of its claims. If
+             false, such a request returns HELD (HF-5.1). Default: true.
         metadata:
           type: string
           title: metadata
-          description: Shown to those who look, at most 4 KiB.
+          description: Free-form text that `GetLock` and `ListLocks` return with the holder or waiter. At most 4 KiB.
         namespace:
           type: string
           title: namespace
-          description: Namespace, only without a session; not given means `default`.
+          description: 'Namespace of the implicit session. Allowed only without a session. Default: `default`.'
         ttl:
           title: ttl
-          description: Time to live of the session that is opened, only without a session; not given means 30 s.
+          description: 'TTL of the implicit session, from 1 s to 24 h. Allowed only without a session. Default: 30 s.'
           $ref: '#/components/schemas/google.protobuf.Duration'
         nonce:
           type: string
           title: nonce
-          description: 'Made by the client, only without a session, at most 128 bytes: a retry with it is the same request.'
+          description: |-
+            Client-generated idempotency key, at most 128 bytes. Allowed only without a session. A retry
+             with the same nonce is treated as the same request (HF-4.12).
         parents:
           type: array
           items:
@@ -986,72 +1048,79 @@ components:
           title: parents
           description: |-
             Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
-             for them, but still waits for every other holder, including other requests with the same parents.
-             List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+             for them, but still waits for every other holder, including other requests with the same
+             parents. List all enclosing grants, not only the innermost. Grants that are no longer held are
+             ignored.
       title: AcquireRequest
       additionalProperties: false
-      description: AcquireRequest asks for one or more names, all at once or not at all.
+      description: AcquireRequest requests one or more locks. Either all are granted together or none is (HF-4.1).
       anyOf: [{required: [name]}, {required: [claims]}]
     holdfast.v1.AcquireResponse:
       type: object
       properties:
         outcome:
           title: outcome
-          description: What came of it.
+          description: Outcome of the request. The caller holds the lock only if this is GRANTED and `ended` is unset.
           $ref: '#/components/schemas/holdfast.v1.Outcome'
         sessionId:
           type: string
           title: session_id
           format: int64
-          description: Session, if the acquire opened one. Release, Renew and Convert require it.
+          description: ID of the implicit session, if the acquire opened one. Release, Renew and Convert require it.
           pattern: ^[0-9]{1,20}$
         grant:
           title: grant
-          description: What is held, with GRANTED.
+          description: The new or re-entered grant. Set when the outcome is GRANTED.
           $ref: '#/components/schemas/holdfast.v1.Grant'
         position:
           type: integer
           title: position
-          description: 'Place in the queue with QUEUED: 1 is next.'
+          description: Queue position, where 1 is next (HF-4.2). Set when the outcome is QUEUED.
         blockers:
           type: array
           items:
             $ref: '#/components/schemas/holdfast.v1.Blocker'
           title: blockers
-          description: 'Who is in the way, with QUEUED and HELD: the first 16, holders first.'
+          description: |-
+            The first 16 blockers of the request: holders and tombstones first, then waiters (HF-4.2). Set
+             when the outcome is QUEUED or HELD. Omitted from replays of HELD.
         blockersTotal:
           type: integer
           title: blockers_total
-          description: How many are in the way.
+          description: Total number of blockers, including those omitted from `blockers`.
         cycle:
           title: cycle
-          description: The deadlock, with DEADLOCK_VICTIM.
+          description: The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM, except in a replay (HF-7.2).
           $ref: '#/components/schemas/holdfast.v1.Cycle'
         ended:
           title: ended
-          description: Why the session ended with SESSION_ENDED; why the grant has ended since, with a replayed GRANTED.
+          description: |-
+            For SESSION_ENDED, the reason the session ended. For a replayed GRANTED whose grant is no
+             longer held, the reason the grant ended (HF-2.9).
           $ref: '#/components/schemas/holdfast.v1.EndReason'
         detail:
           type: string
           title: detail
-          description: An operator's reason, with REVOKED.
+          description: The operator's explanation for a revocation, if one was provided.
         stamp:
           title: stamp
-          description: Where the command was applied.
+          description: Log position and cluster time at which the command was applied.
           $ref: '#/components/schemas/holdfast.v1.Stamp'
         firstIndex:
           type: string
           title: first_index
           format: int64
-          description: 'If this repeats an answer given before: the index of the first.'
+          description: For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
           pattern: ^[0-9]{1,20}$
         cluster:
           title: cluster
-          description: Which history it belongs to; unset within `Execute`, whose response has it.
+          description: |-
+            Identity and epoch of the responding cluster. Unset within `Execute`; see
+             `ExecuteResponse.cluster`.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
       title: AcquireResponse
       additionalProperties: false
-      description: AcquireResponse is the outcome of an acquire.
+      description: AcquireResponse reports the outcome of an acquire.
       required: [outcome, stamp]
     holdfast.v1.AddMemberRequest:
       type: object
@@ -1059,25 +1128,25 @@ components:
         nodeId:
           type: string
           title: node_id
-          description: Id of the node.
+          description: 'ID of the node: at most 128 ASCII letters, digits, `-`, `_` and `.`. Required.'
         peerAddress:
           type: string
           title: peer_address
-          description: Host and port at which other nodes reach it.
+          description: Address (`host:port`) at which other nodes reach the node, at most 256 bytes. Required.
       title: AddMemberRequest
       additionalProperties: false
-      description: AddMemberRequest names a node that has been started and waits to join.
+      description: AddMemberRequest identifies a running node that is waiting to join the cluster.
       required: [nodeId, peerAddress]
     holdfast.v1.AddMemberResponse:
       type: object
       properties:
         cluster:
           title: cluster
-          description: Which history the node joins.
+          description: Identity and epoch of the cluster that the node joined.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
       title: AddMemberResponse
       additionalProperties: false
-      description: AddMemberResponse tells the id of the cluster that was joined.
+      description: AddMemberResponse confirms that the node was added.
     holdfast.v1.AwaitLeaderRequest:
       type: object
       properties:
@@ -1089,7 +1158,7 @@ components:
           pattern: ^[0-9]{1,20}$
       title: AwaitLeaderRequest
       additionalProperties: false
-      description: AwaitLeaderRequest names the last term that the caller knows.
+      description: AwaitLeaderRequest specifies the latest Raft term that the caller has seen.
     holdfast.v1.AwaitLeaderResponse:
       type: object
       properties:
@@ -1106,14 +1175,14 @@ components:
         name:
           type: string
           title: name
-          description: Name that is contended.
+          description: Lock name on which the conflict occurs.
         mode:
           title: mode
-          description: Mode that stands against the request.
+          description: Mode that the blocker holds or requests.
           $ref: '#/components/schemas/holdfast.v1.Mode'
         kind:
           title: kind
-          description: Kind of blocker.
+          description: Whether the blocker is a holder, a tombstone or a waiter.
           $ref: '#/components/schemas/holdfast.v1.BlockerKind'
         sessionId:
           type: string
@@ -1124,22 +1193,22 @@ components:
         owner:
           type: string
           title: owner
-          description: Owner key within that session.
+          description: Owner key within the session (HF-2.4).
         grantId:
           type: string
           title: grant_id
           format: int64
-          description: Grant of a holder, or the grant that left the tombstone; 0 for a waiter.
+          description: ID of the holder's grant, or of the grant that left the tombstone; 0 for a waiter.
           pattern: ^[0-9]{1,20}$
         requestId:
           type: string
           title: request_id
           format: int64
-          description: Request id of a waiter; 0 for others.
+          description: Request ID of the waiter; 0 for a holder or tombstone.
           pattern: ^[0-9]{1,20}$
       title: Blocker
       additionalProperties: false
-      description: Blocker is one holder, tombstone or earlier waiter that stands in the way of a request.
+      description: Blocker is a holder, tombstone or waiter that prevents a request from being granted (HF-4.2).
       required: [name, mode, kind]
     holdfast.v1.BlockerKind:
       type: string
@@ -1149,7 +1218,7 @@ components:
         - BLOCKER_KIND_HOLDER
         - BLOCKER_KIND_TOMBSTONE
         - BLOCKER_KIND_WAITER
-      description: BlockerKind tells holders, tombstones and waiters apart.
+      description: BlockerKind is the type of a `Blocker`.
     holdfast.v1.CancelRequest:
       type: object
       properties:
@@ -1157,60 +1226,68 @@ components:
           type: string
           title: session_id
           format: int64
-          description: Session of the wait.
+          description: Session of the request to cancel. Required, except within `Execute`.
           pattern: ^[0-9]{1,20}$
         requestId:
           type: string
           title: request_id
           format: int64
-          description: Request id of the acquire or conversion that waits (or has not arrived yet).
+          description: |-
+            Request ID of the acquire or conversion to cancel. Required. If that request has not arrived
+             yet, it returns CANCELLED when it does (HF-4.9).
           pattern: ^[0-9]{1,20}$
         acked:
           type: string
           title: acked
           format: int64
-          description: The client has the final answers of all its request ids up to this one.
+          description: |-
+            Acknowledges that the client has the final result of every request ID up to and including this
+             one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
           pattern: ^[0-9]{1,20}$
       title: CancelRequest
       additionalProperties: false
-      description: 'CancelRequest ends a wait. It needs no request id of its own: it names the request it cancels.'
+      description: |-
+        CancelRequest identifies the request to cancel. Cancellation is idempotent and has no request ID
+         of its own.
       required: [requestId]
     holdfast.v1.CancelResponse:
       type: object
       properties:
         outcome:
           title: outcome
-          description: CANCELLED, or the outcome that came first.
+          description: CANCELLED, or the final outcome that the request had already reached.
           $ref: '#/components/schemas/holdfast.v1.Outcome'
         grant:
           title: grant
-          description: What is held, if the grant came first.
+          description: The grant, if the request was granted before the cancellation arrived.
           $ref: '#/components/schemas/holdfast.v1.Grant'
         cycle:
           title: cycle
-          description: The deadlock, if the outcome is DEADLOCK_VICTIM.
+          description: The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM, except in a replay (HF-7.2).
           $ref: '#/components/schemas/holdfast.v1.Cycle'
         ended:
           title: ended
-          description: Why the session or grant ended, if it did.
+          description: The reason the session or grant ended, if it did.
           $ref: '#/components/schemas/holdfast.v1.EndReason'
         stamp:
           title: stamp
-          description: Where the command was applied.
+          description: Log position and cluster time at which the command was applied.
           $ref: '#/components/schemas/holdfast.v1.Stamp'
         firstIndex:
           type: string
           title: first_index
           format: int64
-          description: 'If the outcome came before: the index of the first.'
+          description: If the request already had a final outcome, the Raft index of that outcome; otherwise 0.
           pattern: ^[0-9]{1,20}$
         cluster:
           title: cluster
-          description: Which history it belongs to; unset within `Execute`.
+          description: |-
+            Identity and epoch of the responding cluster. Unset within `Execute`; see
+             `ExecuteResponse.cluster`.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
       title: CancelResponse
       additionalProperties: false
-      description: CancelResponse is the final outcome of the request that was cancelled.
+      description: CancelResponse reports the final outcome of the request that the caller tried to cancel.
       required: [outcome, stamp]
     holdfast.v1.Claim:
       type: object
@@ -1218,18 +1295,18 @@ components:
         name:
           type: string
           title: name
-          description: 'Lock name: 1 to 32 non-empty segments joined by `/`, at most 512 bytes of UTF-8.'
+          description: 'Lock name: 1 to 32 non-empty segments joined by `/`, at most 512 bytes of UTF-8 (HF-1.1).'
         mode:
           title: mode
-          description: Mode; not given means exclusive.
+          description: 'Lock mode. Default: exclusive.'
           $ref: '#/components/schemas/holdfast.v1.Mode'
         slots:
           type: integer
           title: slots
-          description: Reserved for counted locks; 0 or 1.
+          description: Reserved for semaphores. Must be 0 or 1 (HF-3.5).
       title: Claim
       additionalProperties: false
-      description: Claim is one lock name together with the mode in which it is asked for or held.
+      description: Claim is a lock name and the mode in which it is requested or held.
       required: [name]
     holdfast.v1.CloseSessionRequest:
       type: object
@@ -1238,30 +1315,32 @@ components:
           type: string
           title: session_id
           format: int64
-          description: Session to end.
+          description: ID of the session to close. Required.
           pattern: ^[0-9]{1,20}$
         abandon:
           type: boolean
           title: abandon
-          description: 'The client gives it up as lost: its grants end uncleanly and leave tombstones if they carry a lock delay.'
+          description: |-
+            Set this if the client considers the session lost and work under its locks may still be
+             running. The grants then end uncleanly, so their lock delays apply (HF-4.11).
       title: CloseSessionRequest
       additionalProperties: false
-      description: CloseSessionRequest ends a session.
+      description: CloseSessionRequest identifies the session to close.
       required: [sessionId]
     holdfast.v1.CloseSessionResponse:
       type: object
       properties:
         stamp:
           title: stamp
-          description: Where it was applied.
+          description: Log position and cluster time at which the command was applied.
           $ref: '#/components/schemas/holdfast.v1.Stamp'
         cluster:
           title: cluster
-          description: Which history it belongs to.
+          description: Identity and epoch of the cluster that produced this message.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
       title: CloseSessionResponse
       additionalProperties: false
-      description: CloseSessionResponse says that the session has ended.
+      description: CloseSessionResponse confirms that the session has ended.
       required: [stamp, cluster]
     holdfast.v1.ClusterRef:
       type: object
@@ -1269,15 +1348,17 @@ components:
         clusterId:
           type: string
           title: cluster_id
-          description: Id of the cluster, made when it was bootstrapped.
+          description: Cluster ID, generated at bootstrap.
         epoch:
           type: integer
           title: epoch
-          description: Epoch; it rises when the cluster is restored. It is the upper part of every token.
+          description: |-
+            Epoch of the cluster. It starts at 0, increases on every restore, and forms the upper 15 bits
+             of each fencing token (HF-6.2, HF-6.3).
         leader:
           type: string
           title: leader
-          description: Base URL of the leader, if the answering node knows it and is not the leader itself.
+          description: Base URL of the leader. Empty if the responding node is the leader or does not know the URL.
         term:
           type: string
           title: term
@@ -1286,7 +1367,9 @@ components:
           pattern: ^[0-9]{1,20}$
       title: ClusterRef
       additionalProperties: false
-      description: ClusterRef names the history that an answer belongs to.
+      description: |-
+        ClusterRef identifies the cluster incarnation that produced a response, and its leader. Clients
+         use it to detect a replaced or restored cluster.
     holdfast.v1.ConvertRequest:
       type: object
       properties:
@@ -1294,23 +1377,27 @@ components:
           type: string
           title: grant_id
           format: int64
-          description: Grant to convert.
+          description: ID of the grant to convert. Required.
           pattern: ^[0-9]{1,20}$
         name:
           type: string
           title: name
-          description: Name of the claim; may be left out if the grant has one claim.
+          description: Lock name of the claim to change. Optional if the grant has only one claim and `drop` is false.
         mode:
           title: mode
-          description: New mode.
+          description: 'New mode of the claim. There is no default: set either `mode` or `drop`.'
           $ref: '#/components/schemas/holdfast.v1.Mode'
         drop:
           type: boolean
           title: drop
-          description: Give the name up instead; it must not be the grant's last.
+          description: |-
+            If true, removes the claim from the grant. Dropping the last claim fails with INVALID_ARGUMENT;
+             release the grant instead.
         wait:
           title: wait
-          description: 'How long to wait, 0 to 24 h; not given means 0: try once.'
+          description: |-
+            Wait limit: the maximum time to spend in the queue, from 0 to 24 h of cluster time (HF-4.8).
+             Default: 0, which returns HELD if the request cannot be granted immediately.
           $ref: '#/components/schemas/google.protobuf.Duration'
         sessionId:
           type: string
@@ -1322,22 +1409,29 @@ components:
           type: string
           title: request_id
           format: int64
-          description: Number of this request within its session; 0 means no protection against doubling.
+          description: |-
+            Idempotency key, unique within the session. A retry with the same ID returns the original
+             result and is not executed again. 0 disables deduplication (HF-7.1). IDs start at 1, or at 2 in
+             an implicit session (HF-4.12).
           pattern: ^[0-9]{1,20}$
         acked:
           type: string
           title: acked
           format: int64
-          description: The client has the final answers of all its request ids up to this one.
+          description: |-
+            Acknowledges that the client has the final result of every request ID up to and including this
+             one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
           pattern: ^[0-9]{1,20}$
         priority:
           type: integer
           title: priority
           format: int32
-          description: Priority, -100 to 100; not given means 0.
+          description: |-
+            Queue priority, from -100 to 100. Higher values are served first (HF-4.4), and lower values are
+             preferred as deadlock victims (HF-8.3). Default: 0.
         onDeadlock:
           title: on_deadlock
-          description: What to do if this request is the victim of a deadlock.
+          description: 'Action to take if this request is chosen as a deadlock victim (HF-8.4). Default: ABORT_WAIT.'
           $ref: '#/components/schemas/holdfast.v1.DeadlockAction'
         parents:
           type: array
@@ -1345,15 +1439,16 @@ components:
             $ref: '#/components/schemas/holdfast.v1.GrantRef'
           title: parents
           description: |-
-            Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
-             nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+            Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that
+             are nested in the converted grant count as parents of the conversion, in addition to the
+             grant's own.
         namespace:
           type: string
           title: namespace
           description: If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
       title: ConvertRequest
       additionalProperties: false
-      description: ConvertRequest changes one claim of a grant.
+      description: ConvertRequest changes or drops one claim of a grant (HF-5.2).
       required: [grantId]
       anyOf: [{required: [mode]}, {required: [drop, name]}]
     holdfast.v1.ConvertResponse:
@@ -1361,57 +1456,63 @@ components:
       properties:
         outcome:
           title: outcome
-          description: What came of it.
+          description: Outcome of the conversion. The claim has changed only if this is GRANTED.
           $ref: '#/components/schemas/holdfast.v1.Outcome'
         grant:
           title: grant
-          description: The grant as it is now, with GRANTED. A raised conversion has a new token.
+          description: |-
+            The converted grant. Set when the outcome is GRANTED. After an upgrade it has a new fencing
+             token.
           $ref: '#/components/schemas/holdfast.v1.Grant'
         position:
           type: integer
           title: position
-          description: 'Place in the queue with QUEUED: 1 is next.'
+          description: Queue position, where 1 is next (HF-4.2). Set when the outcome is QUEUED.
         blockers:
           type: array
           items:
             $ref: '#/components/schemas/holdfast.v1.Blocker'
           title: blockers
-          description: 'Who is in the way, with QUEUED and HELD: the first 16, holders first.'
+          description: |-
+            The first 16 blockers of the request: holders and tombstones first, then waiters (HF-4.2). Set
+             when the outcome is QUEUED or HELD. Omitted from replays of HELD.
         blockersTotal:
           type: integer
           title: blockers_total
-          description: How many are in the way.
+          description: Total number of blockers, including those omitted from `blockers`.
         cycle:
           title: cycle
-          description: The deadlock, with DEADLOCK_VICTIM.
+          description: The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM, except in a replay (HF-7.2).
           $ref: '#/components/schemas/holdfast.v1.Cycle'
         ended:
           title: ended
           description: |-
-            Why the session or grant ended, with SESSION_ENDED and CANCELLED, or with a replayed GRANTED
-             whose grant has ended since.
+            The reason the session or grant ended, if it did. Applies to SESSION_ENDED, to CANCELLED, and
+             to a replayed GRANTED whose grant is no longer held.
           $ref: '#/components/schemas/holdfast.v1.EndReason'
         detail:
           type: string
           title: detail
-          description: An operator's reason, with REVOKED.
+          description: The operator's explanation for a revocation, if one was provided.
         stamp:
           title: stamp
-          description: Where the command was applied.
+          description: Log position and cluster time at which the command was applied.
           $ref: '#/components/schemas/holdfast.v1.Stamp'
         firstIndex:
           type: string
           title: first_index
           format: int64
-          description: 'If this repeats an answer given before: the index of the first.'
+          description: For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
           pattern: ^[0-9]{1,20}$
         cluster:
           title: cluster
-          description: Which history it belongs to; unset within `Execute`.
+          description: |-
+            Identity and epoch of the responding cluster. Unset within `Execute`; see
+             `ExecuteResponse.cluster`.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
       title: ConvertResponse
       additionalProperties: false
-      description: ConvertResponse is the outcome of a conversion.
+      description: ConvertResponse reports the outcome of a conversion.
       required: [outcome, stamp]
     holdfast.v1.Cycle:
       type: object
@@ -1421,10 +1522,14 @@ components:
           items:
             $ref: '#/components/schemas/holdfast.v1.CycleStep'
           title: steps
-          description: The steps, from the least owner on; of more than 100 the first.
+          description: |-
+            Steps of the cycle, starting at the owner with the lowest session ID and owner key. Truncated
+             to 100 entries.
       title: Cycle
       additionalProperties: false
-      description: 'Cycle is a deadlock: each step waits for the next one, the last for the first.'
+      description: |-
+        Cycle describes a deadlock. Each step waits for the next, and the last waits for the first
+         (HF-8.4).
       required: [steps]
     holdfast.v1.CycleStep:
       type: object
@@ -1438,24 +1543,24 @@ components:
         owner:
           type: string
           title: owner
-          description: Owner key.
+          description: Owner key within the session (HF-2.4).
         name:
           type: string
           title: name
-          description: Name for which it waits.
+          description: Lock name on which this owner waits for the next owner in the cycle.
         mode:
           title: mode
-          description: Mode for which it waits.
+          description: Mode requested on that name.
           $ref: '#/components/schemas/holdfast.v1.Mode'
         requestId:
           type: string
           title: request_id
           format: int64
-          description: Request id of the waiting request.
+          description: Request ID of the waiting request.
           pattern: ^[0-9]{1,20}$
       title: CycleStep
       additionalProperties: false
-      description: CycleStep is one owner of a deadlock and what it waits for.
+      description: CycleStep describes one owner in a deadlock cycle and the claim that it is waiting for.
       required: [sessionId, name, mode]
     holdfast.v1.Deadlines:
       type: object
@@ -1464,47 +1569,48 @@ components:
           type: string
           title: session_ms
           format: int64
-          description: When the session ends unless it is renewed.
+          description: Time at which the session expires unless it is renewed.
           pattern: ^[0-9]{1,20}$
         leaseMs:
           type: string
           title: lease_ms
           format: int64
-          description: When the grant's lease ends unless it is renewed.
+          description: Time at which the grant's lease expires unless it is renewed.
           pattern: ^[0-9]{1,20}$
         maxHoldMs:
           type: string
           title: max_hold_ms
           format: int64
-          description: When the grant ends whatever is renewed.
+          description: Time at which the grant expires regardless of renewals.
           pattern: ^[0-9]{1,20}$
       title: Deadlines
       additionalProperties: false
       description: |-
-        Deadlines are points in cluster time (milliseconds). A client turns them into its own clock
-         with the time of the answer they came in; 0 means none.
+        Deadlines contains expiry times in milliseconds of cluster time. 0 means no deadline. A client
+         converts a deadline D to its own clock as s + 0.99 * (D - T), where s is the local time before it
+         sent the command and T is `Stamp.time_ms` of the response (HF-2.9).
     holdfast.v1.Deadlock:
       type: object
       properties:
         cycle:
           title: cycle
-          description: The cycle.
+          description: The owners that were waiting for each other.
           $ref: '#/components/schemas/holdfast.v1.Cycle'
         victim:
           title: victim
-          description: The request that was ended; unset if the cycle was resolved by turning a queue edge.
+          description: The aborted request. Unset if the deadlock was resolved by reordering the wait queue (HF-8.3).
           $ref: '#/components/schemas/holdfast.v1.CycleStep'
         stamp:
           title: stamp
-          description: Where it was resolved.
+          description: Log position and cluster time at which the deadlock was resolved.
           $ref: '#/components/schemas/holdfast.v1.Stamp'
         age:
           title: age
-          description: How long ago, in cluster time.
+          description: Cluster time elapsed since the deadlock was resolved.
           $ref: '#/components/schemas/google.protobuf.Duration'
       title: Deadlock
       additionalProperties: false
-      description: Deadlock is a cycle that was resolved.
+      description: Deadlock describes a resolved deadlock.
       required: [cycle, stamp]
     holdfast.v1.DeadlockAction:
       type: string
@@ -1513,7 +1619,9 @@ components:
         - DEADLOCK_ACTION_UNSPECIFIED
         - DEADLOCK_ACTION_ABORT_WAIT
         - DEADLOCK_ACTION_RELEASE_OWNER
-      description: DeadlockAction says what happens to a request that is chosen as the victim of a deadlock.
+      description: |-
+        DeadlockAction selects what the server does when a request is chosen as a deadlock victim
+         (HF-8.4).
     holdfast.v1.EndReason:
       type: string
       title: EndReason
@@ -1528,49 +1636,55 @@ components:
         - END_REASON_REVOKED
         - END_REASON_DEADLOCK_VICTIM
         - END_REASON_RESTORED
-      description: EndReason says why a session or a grant ended.
+      description: |-
+        EndReason is the reason a session or grant ended. RELEASED and CLOSED are clean ends; all others
+         trigger the grant's lock delay (HF-4.11).
     holdfast.v1.Error:
       type: object
       properties:
         reason:
           title: reason
-          description: What went wrong, for programs.
+          description: Machine-readable cause of the failure.
           $ref: '#/components/schemas/holdfast.v1.ErrorReason'
         message:
           type: string
           title: message
-          description: 'What went wrong, for people: lower case, what and which.'
+          description: Human-readable description. The wording can change, so do not parse it.
         field:
           type: string
           title: field
-          description: The field of the request that is at fault, by its path (`operations[3].acquire.claims[0].name`).
+          description: Path of the invalid request field, such as `operations[3].acquire.claims[0].name`.
         limit:
           type: string
           title: limit
-          description: The limit that was passed, in words (`at most 64`).
+          description: Human-readable description of the violated limit, such as `at most 64`.
         hint:
           type: string
           title: hint
-          description: What to try, for people.
+          description: Human-readable suggestion for resolving the error.
         retryAfter:
           title: retry_after
-          description: How long to wait before trying again.
+          description: Suggested delay before retrying. Set for QUEUE_FULL, QUOTA_EXCEEDED and RATE_LIMITED.
           $ref: '#/components/schemas/google.protobuf.Duration'
         leader:
           type: string
           title: leader
-          description: Base URL of the leader, with NOT_LEADER.
+          description: For NOT_LEADER, the base URL of the leader, if known.
         ended:
           title: ended
-          description: Why the session or grant ended, with SESSION_EXPIRED and NOT_HOLDER.
+          description: For SESSION_EXPIRED and NOT_HOLDER, the reason the session or grant ended, if known.
           $ref: '#/components/schemas/holdfast.v1.EndReason'
         stamp:
           title: stamp
-          description: Place in the log, if the refusal was decided there.
+          description: |-
+            Log position and cluster time of the rejection. Set only if the command was committed and then
+             rejected by the state machine (HF-7.1).
           $ref: '#/components/schemas/holdfast.v1.Stamp'
       title: Error
       additionalProperties: false
-      description: Error is the detail of every failed call, and the answer to a failed operation in a batch.
+      description: |-
+        Error is attached as a detail to every failed call. It is also the result of a failed operation
+         in a batch.
       required: [reason, message]
     holdfast.v1.ErrorReason:
       type: string
@@ -1600,8 +1714,8 @@ components:
         - ERROR_REASON_UNAUTHENTICATED
         - ERROR_REASON_INTERNAL
       description: |-
-        ErrorReason is the catalogue of failures. Programs decide by it and never by message text.
-         Each value tells its code, whether to retry, and an example.
+        ErrorReason identifies the cause of a failure. Programs must branch on the reason, never on the
+         message text. Each value documents its status code, retry advice and an example message.
     holdfast.v1.EventsRequest:
       type: object
       properties:
@@ -1609,69 +1723,72 @@ components:
           type: string
           title: session_id
           format: int64
-          description: Session whose events are wanted.
+          description: ID of the session. Required.
           pattern: ^[0-9]{1,20}$
         cursor:
           type: string
           title: cursor
           description: |-
-            Cursor of the last message received; empty to begin now. If that place is gone the answer
-             is COMPACTED: begin anew, and repeat the request ids that still wait.
+            Cursor of the last message received, or empty to start at the node's current position. If the
+             call fails with COMPACTED, open a stream without a cursor and resend each queued request with
+             its original request ID to learn its state (HF-7.5).
       title: EventsRequest
       additionalProperties: false
-      description: EventsRequest asks for the events of a session.
+      description: EventsRequest selects the session whose events are streamed.
     holdfast.v1.EventsResponse:
       type: object
       properties:
         kind:
           title: kind
-          description: What it says.
+          description: Type of the event.
           $ref: '#/components/schemas/holdfast.v1.SessionEventKind'
         requestId:
           type: string
           title: request_id
           format: int64
-          description: Request id of the wait, with OUTCOME.
+          description: For OUTCOME, the ID of the request that completed.
           pattern: ^[0-9]{1,20}$
         outcome:
           title: outcome
-          description: Final outcome, with OUTCOME.
+          description: For OUTCOME, the final outcome of the request.
           $ref: '#/components/schemas/holdfast.v1.Outcome'
         grant:
           title: grant
-          description: Grant, with OUTCOME (if granted) and LOST.
+          description: For OUTCOME, the grant if the request was granted. For LOST, the grant that ended.
           $ref: '#/components/schemas/holdfast.v1.Grant'
         ended:
           title: ended
-          description: Why the grant or session ended, with LOST and ENDED.
+          description: For LOST and ENDED, the reason the grant or session ended.
           $ref: '#/components/schemas/holdfast.v1.EndReason'
         cycle:
           title: cycle
-          description: The deadlock, if the outcome is DEADLOCK_VICTIM.
+          description: The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM.
           $ref: '#/components/schemas/holdfast.v1.Cycle'
         detail:
           type: string
           title: detail
-          description: An operator's reason, if one was given.
+          description: The operator's explanation for a revocation, if one was provided.
         deadlines:
           title: deadlines
-          description: Deadlines of the session, with STATE.
+          description: For STATE, the session deadline.
           $ref: '#/components/schemas/holdfast.v1.Deadlines'
         stamp:
           title: stamp
-          description: Where it happened. A STATE message anchors no deadline.
+          description: |-
+            Log position and cluster time of the event. Events can be delayed, so a client must not use
+             this time to convert deadlines to its own clock (HF-2.9).
           $ref: '#/components/schemas/holdfast.v1.Stamp'
         cursor:
           type: string
           title: cursor
-          description: Give it back to resume after this message.
+          description: Opaque stream position. Pass it in a new request, to any node, to resume after this message.
         cluster:
           title: cluster
-          description: Which history it belongs to.
+          description: Identity and epoch of the cluster that produced this message.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
       title: EventsResponse
       additionalProperties: false
-      description: EventsResponse is one event of a session.
+      description: EventsResponse is one session event.
     holdfast.v1.ExecuteRequest:
       type: object
       properties:
@@ -1680,24 +1797,26 @@ components:
           title: session_id
           format: int64
           description: |-
-            Session of all operations. Within an operation, `session_id`, `acked`, `namespace`, `ttl`
-             and `nonce` stay unset.
+            Session that all operations belong to. Required. The operations must leave their own
+             `session_id`, `acked`, `namespace`, `ttl` and `nonce` fields unset.
           pattern: ^[0-9]{1,20}$
         acked:
           type: string
           title: acked
           format: int64
-          description: The client has the final answers of all its request ids up to this one.
+          description: |-
+            Acknowledges that the client has the final result of every request ID up to and including this
+             one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
           pattern: ^[0-9]{1,20}$
         operations:
           type: array
           items:
             $ref: '#/components/schemas/holdfast.v1.Operation'
           title: operations
-          description: Operations, 1 to 1024, at most 256 KiB together.
+          description: 'Operations to apply in order: 1 to 1,024, at most 256 KiB in total.'
       title: ExecuteRequest
       additionalProperties: false
-      description: ExecuteRequest is a batch of operations of one session.
+      description: ExecuteRequest is a batch of operations for one session.
       required: [sessionId, operations]
     holdfast.v1.ExecuteResponse:
       type: object
@@ -1707,18 +1826,18 @@ components:
           items:
             $ref: '#/components/schemas/holdfast.v1.OperationResult'
           title: results
-          description: One for each operation, in the same order.
+          description: One result per operation, in request order.
         deadlines:
           title: deadlines
-          description: The session's deadline after the batch.
+          description: The session deadline after the batch was applied.
           $ref: '#/components/schemas/holdfast.v1.Deadlines'
         cluster:
           title: cluster
-          description: Which history the results belong to.
+          description: Identity and epoch of the cluster that produced this message.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
       title: ExecuteResponse
       additionalProperties: false
-      description: ExecuteResponse holds the results of a batch.
+      description: ExecuteResponse contains the results of a batch.
       required: [results, cluster]
     holdfast.v1.ExplainWaitRequest:
       type: object
@@ -1733,23 +1852,27 @@ components:
           type: string
           title: request_id
           format: int64
-          description: Request id of the waiting request.
+          description: Request ID of the waiting request.
           pattern: ^[0-9]{1,20}$
         name:
           type: string
           title: name
-          description: 'Instead of a request: a lock name, to explain what the last waiter in its queue waits for.'
+          description: Name of a lock. Selects the last waiter in that lock's queue.
         namespace:
           type: string
           title: namespace
-          description: Namespace, with `name`; not given means `default`.
+          description: 'Namespace of `name`. Default: `default`.'
         stale:
           type: boolean
           title: stale
-          description: Answer at once from this node's state, which may lag.
+          description: |-
+            If true, the node responds immediately from its local state, which may be out of date. This
+             works without a quorum. By default the read is linearizable (HF-9.1).
       title: ExplainWaitRequest
       additionalProperties: false
-      description: ExplainWaitRequest names a waiting request, or a lock.
+      description: |-
+        ExplainWaitRequest identifies a queued request, either by `session_id` and `request_id` or by
+         `name`.
       anyOf: [{required: [name]}, {required: [sessionId, requestId]}]
     holdfast.v1.ExplainWaitResponse:
       type: object
@@ -1757,28 +1880,28 @@ components:
         waiting:
           type: boolean
           title: waiting
-          description: Whether the request waits at all.
+          description: True if the request is queued. If false, `waiter` and `steps` are unset.
         waiter:
           title: waiter
-          description: The request that waits.
+          description: The queued request.
           $ref: '#/components/schemas/holdfast.v1.Waiter'
         steps:
           type: array
           items:
             $ref: '#/components/schemas/holdfast.v1.WaitStep'
           title: steps
-          description: Those in its way, those in their way, and so on, breadth first; the first 64.
+          description: Direct and transitive blockers in breadth-first order. Truncated to 64 entries.
         stamp:
           title: stamp
-          description: State from which this was read.
+          description: Log position and cluster time of the state that was read.
           $ref: '#/components/schemas/holdfast.v1.Stamp'
         cluster:
           title: cluster
-          description: Which history it belongs to.
+          description: Identity and epoch of the cluster that produced this message.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
       title: ExplainWaitResponse
       additionalProperties: false
-      description: ExplainWaitResponse is the chain of blockers.
+      description: ExplainWaitResponse describes the chain of blockers of a request.
       required: [stamp, cluster]
     holdfast.v1.GetLockRequest:
       type: object
@@ -1786,121 +1909,125 @@ components:
         name:
           type: string
           title: name
-          description: Name of the lock.
+          description: Name of the lock. Required.
         namespace:
           type: string
           title: namespace
-          description: Namespace; not given means `default`.
+          description: 'Namespace to read from. Default: `default`.'
         stale:
           type: boolean
           title: stale
-          description: Answer at once from this node's state, which may lag.
+          description: |-
+            If true, the node responds immediately from its local state, which may be out of date. This
+             works without a quorum. By default the read is linearizable (HF-9.1).
       title: GetLockRequest
       additionalProperties: false
-      description: GetLockRequest asks for one lock.
+      description: GetLockRequest identifies the lock to read.
       required: [name]
     holdfast.v1.GetLockResponse:
       type: object
       properties:
         lock:
           title: lock
-          description: The lock.
+          description: The lock. If it has no holders, waiters or tombstones, only its name is set.
           $ref: '#/components/schemas/holdfast.v1.Lock'
         stamp:
           title: stamp
-          description: State from which this was read.
+          description: Log position and cluster time of the state that was read.
           $ref: '#/components/schemas/holdfast.v1.Stamp'
         cluster:
           title: cluster
-          description: Which history it belongs to.
+          description: Identity and epoch of the cluster that produced this message.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
       title: GetLockResponse
       additionalProperties: false
-      description: |-
-        GetLockResponse shows the lock. A lock that nobody holds, waits for or left a tombstone on is
-         shown empty.
+      description: GetLockResponse contains the state of one lock.
       required: [lock, stamp, cluster]
     holdfast.v1.GetStatusRequest:
       type: object
       title: GetStatusRequest
       additionalProperties: false
-      description: GetStatusRequest asks for the status.
+      description: GetStatusRequest has no parameters.
     holdfast.v1.GetStatusResponse:
       type: object
       properties:
         cluster:
           title: cluster
-          description: Which history it belongs to.
+          description: Identity and epoch of the cluster that produced this message.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
         nodeId:
           type: string
           title: node_id
-          description: Id of the answering node.
+          description: ID of the responding node.
         leaderId:
           type: string
           title: leader_id
-          description: Id of the leader; empty if none is known.
+          description: Node ID of the leader; empty if no leader is known.
         term:
           type: string
           title: term
           format: int64
-          description: Raft term.
+          description: Current Raft term of the responding node.
           pattern: ^[0-9]{1,20}$
         members:
           type: array
           items:
             $ref: '#/components/schemas/holdfast.v1.Member'
           title: members
-          description: Members, by id.
+          description: Cluster members, sorted by node ID.
         stamp:
           title: stamp
-          description: State of the answering node.
+          description: Last log position that the responding node applied, and its cluster time.
           $ref: '#/components/schemas/holdfast.v1.Stamp'
         stateHash:
           type: string
           title: state_hash
-          description: State hash at that index, in hexadecimal.
+          description: |-
+            Hexadecimal hash of the replicated state at `stamp`. All replicas have the same hash at the
+             same index (HF-10.5).
         semanticsVersion:
           type: integer
           title: semantics_version
-          description: Semantics version in force.
+          description: Semantics version under which new log entries are applied (HF-10.7).
         sessions:
           type: string
           title: sessions
           format: int64
-          description: Sessions that live.
+          description: Number of live sessions in all namespaces.
           pattern: ^[0-9]{1,20}$
         grants:
           type: string
           title: grants
           format: int64
-          description: Grants that are held.
+          description: Number of grants in all namespaces.
           pattern: ^[0-9]{1,20}$
         waiting:
           type: string
           title: waiting
           format: int64
-          description: Requests that wait.
+          description: Number of queued requests in all namespaces.
           pattern: ^[0-9]{1,20}$
         serverVersion:
           type: string
           title: server_version
-          description: Version of the answering server.
+          description: Software version of the responding node.
         uptime:
           title: uptime
-          description: Time since the answering node started.
+          description: Time since the responding node started.
           $ref: '#/components/schemas/google.protobuf.Duration'
         healthy:
           type: boolean
           title: healthy
-          description: 'Whether commands can be committed: there is a leader, and it reaches a majority.'
+          description: 'True if the cluster can commit commands: it has a leader that can reach a majority of voters.'
         memoryFull:
           type: boolean
           title: memory_full
-          description: Whether new sessions, grants and waits are refused, since the leader's memory is full.
+          description: |-
+            True while new sessions, grants and waits are rejected with QUOTA_EXCEEDED because the leader
+             is low on memory (HF-10.6).
       title: GetStatusResponse
       additionalProperties: false
-      description: GetStatusResponse is the cluster as one node sees it.
+      description: GetStatusResponse is one node's view of the cluster.
       required: [nodeId]
     holdfast.v1.Grant:
       type: object
@@ -1909,37 +2036,40 @@ components:
           type: string
           title: id
           format: int64
-          description: 'Id of the grant: its first token. It never changes.'
+          description: ID of the grant. It comes from the fencing token counter and never changes.
           pattern: ^[0-9]{1,20}$
         token:
           type: string
           title: token
           format: int64
           description: |-
-            Current fencing token: hand it to the resource with every access. Positive, and greater
-             than that of every earlier grant.
+            Current fencing token, a positive number. Send it with every access to the protected resource
+             (HF-6.4). A new grant or an upgrade gets a token greater than all earlier ones; re-entry keeps
+             the existing token (HF-6.1).
           pattern: ^[0-9]{1,20}$
         claims:
           type: array
           items:
             $ref: '#/components/schemas/holdfast.v1.Claim'
           title: claims
-          description: Names and modes that were asked for (those implied on ancestors are not listed).
+          description: Requested names and their modes. Implied claims on ancestors are not listed.
         depth:
           type: integer
           title: depth
-          description: How often the owner holds it; a release takes one.
+          description: 'Reentrancy depth: the number of releases needed to end the grant.'
         deadlines:
           title: deadlines
-          description: Deadlines, in cluster time.
+          description: Session, lease and max_hold deadlines, in cluster time.
           $ref: '#/components/schemas/holdfast.v1.Deadlines'
         expiresIn:
           title: expires_in
-          description: 'How long it may be relied on from this answer on, unless renewed: the least of its deadlines.'
+          description: |-
+            Time from the stamp of this response to the grant's earliest deadline, reduced by 1% for clock
+             drift. It does not account for network delay (HF-2.9).
           $ref: '#/components/schemas/google.protobuf.Duration'
       title: Grant
       additionalProperties: false
-      description: Grant is what an owner holds.
+      description: Grant is a set of locks that an owner acquired with one request (HF-5.1).
       required: [id, token]
     holdfast.v1.GrantRef:
       type: object
@@ -1967,36 +2097,36 @@ components:
           type: string
           title: session_id
           format: int64
-          description: Session of the owner.
+          description: Session that holds the grant.
           pattern: ^[0-9]{1,20}$
         owner:
           type: string
           title: owner
-          description: Owner key.
+          description: Owner key within the session (HF-2.4).
         mode:
           title: mode
-          description: Mode held on this name.
+          description: Mode in which the grant holds this name.
           $ref: '#/components/schemas/holdfast.v1.Mode'
         implied:
           type: boolean
           title: implied
-          description: Whether the claim is implied by claims further down.
+          description: True if the grant holds this name only as an ancestor of a name that it requested (HF-3.3).
         grant:
           title: grant
-          description: The grant.
+          description: The grant, including its fencing token and deadlines.
           $ref: '#/components/schemas/holdfast.v1.Grant'
         metadata:
           type: string
           title: metadata
-          description: Its metadata.
+          description: Metadata from the acquire request.
         age:
           title: age
-          description: Time since it was granted.
+          description: Cluster time elapsed since the grant was made.
           $ref: '#/components/schemas/google.protobuf.Duration'
         sessionMetadata:
           type: string
           title: session_metadata
-          description: Metadata of the session.
+          description: Metadata of the holder's session.
         parentGrantIds:
           type: array
           items:
@@ -2007,7 +2137,7 @@ components:
           description: IDs of the grants in which this grant is nested, in ascending order (HF-5.4).
       title: Holder
       additionalProperties: false
-      description: Holder shows a grant on a name.
+      description: Holder describes one grant on a lock name.
       required: [sessionId, mode, grant]
     holdfast.v1.ListDeadlocksRequest:
       type: object
@@ -2015,18 +2145,20 @@ components:
         namespace:
           type: string
           title: namespace
-          description: Namespace; not given means `default`.
+          description: 'Namespace to read from. Default: `default`.'
         pageSize:
           type: integer
           title: page_size
-          description: Most deadlocks to return, 1 to 1000; not given means 100.
+          description: 'Maximum number of deadlocks to return, from 1 to 1,000. Default: 100.'
         stale:
           type: boolean
           title: stale
-          description: Answer at once from this node's state, which may lag.
+          description: |-
+            If true, the node responds immediately from its local state, which may be out of date. This
+             works without a quorum. By default the read is linearizable (HF-9.1).
       title: ListDeadlocksRequest
       additionalProperties: false
-      description: ListDeadlocksRequest asks for resolved deadlocks.
+      description: ListDeadlocksRequest selects the resolved deadlocks to return.
     holdfast.v1.ListDeadlocksResponse:
       type: object
       properties:
@@ -2035,18 +2167,18 @@ components:
           items:
             $ref: '#/components/schemas/holdfast.v1.Deadlock'
           title: deadlocks
-          description: Deadlocks, the newest first.
+          description: Deadlocks, newest first. Truncated to 1 MiB.
         stamp:
           title: stamp
-          description: State from which this was read.
+          description: Log position and cluster time of the state that was read.
           $ref: '#/components/schemas/holdfast.v1.Stamp'
         cluster:
           title: cluster
-          description: Which history it belongs to.
+          description: Identity and epoch of the cluster that produced this message.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
       title: ListDeadlocksResponse
       additionalProperties: false
-      description: ListDeadlocksResponse is the report.
+      description: ListDeadlocksResponse lists resolved deadlocks.
       required: [stamp, cluster]
     holdfast.v1.ListLocksRequest:
       type: object
@@ -2054,26 +2186,30 @@ components:
         prefix:
           type: string
           title: prefix
-          description: Name at and below which to list; empty lists all.
+          description: |-
+            Restricts the list to this name and its descendants. It matches whole segments, so `a/b`
+             matches `a/b/c` but not `a/bc` (HF-1.3). Default: all locks.
         namespace:
           type: string
           title: namespace
-          description: Namespace; not given means `default`.
+          description: 'Namespace to read from. Default: `default`.'
         pageSize:
           type: integer
           title: page_size
-          description: Most locks to return, 1 to 1000; not given means 100.
+          description: 'Maximum number of locks to return, from 1 to 1,000. Default: 100.'
         pageToken:
           type: string
           title: page_token
-          description: '`next_page_token` of the page before.'
+          description: The `next_page_token` of the previous response. Empty for the first page.
         stale:
           type: boolean
           title: stale
-          description: Answer at once from this node's state, which may lag.
+          description: |-
+            If true, the node responds immediately from its local state, which may be out of date. This
+             works without a quorum. By default the read is linearizable (HF-9.1).
       title: ListLocksRequest
       additionalProperties: false
-      description: ListLocksRequest asks for a page of locks.
+      description: ListLocksRequest selects a page of locks.
     holdfast.v1.ListLocksResponse:
       type: object
       properties:
@@ -2082,18 +2218,20 @@ components:
           items:
             $ref: '#/components/schemas/holdfast.v1.Lock'
           title: locks
-          description: Locks, by name. A page of large ones has fewer than were asked for.
+          description: |-
+            Locks sorted by name. A page that reaches a size limit has fewer than `page_size` entries even
+             if more locks follow (HF-9.1).
         nextPageToken:
           type: string
           title: next_page_token
-          description: Give it back for the next page; empty at the end.
+          description: Opaque value to pass as `page_token` to get the next page. Empty on the last page.
         stamp:
           title: stamp
-          description: State from which this was read.
+          description: Log position and cluster time of the state that was read.
           $ref: '#/components/schemas/holdfast.v1.Stamp'
         cluster:
           title: cluster
-          description: Which history it belongs to.
+          description: Identity and epoch of the cluster that produced this message.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
       title: ListLocksResponse
       additionalProperties: false
@@ -2105,24 +2243,24 @@ components:
         namespace:
           type: string
           title: namespace
-          description: Namespace; not given means `default`.
+          description: 'Namespace to read from. Default: `default`.'
         pageSize:
           type: integer
           title: page_size
-          description: Most sessions to return, 1 to 1000; not given means 100.
+          description: 'Maximum number of sessions to return, from 1 to 1,000. Default: 100.'
         pageToken:
           type: string
           title: page_token
-          description: '`next_page_token` of the page before.'
+          description: The `next_page_token` of the previous response. Empty for the first page.
         stale:
           type: boolean
           title: stale
           description: |-
-            Answer at once from this node's state, which may lag, instead of waiting for an index
-             committed after the call arrived.
+            If true, the node responds immediately from its local state, which may be out of date. This
+             works without a quorum. By default the read is linearizable (HF-9.1).
       title: ListSessionsRequest
       additionalProperties: false
-      description: ListSessionsRequest asks for a page of sessions.
+      description: ListSessionsRequest selects a page of sessions.
     holdfast.v1.ListSessionsResponse:
       type: object
       properties:
@@ -2131,18 +2269,20 @@ components:
           items:
             $ref: '#/components/schemas/holdfast.v1.SessionInfo'
           title: sessions
-          description: Sessions, by id. A page of large ones has fewer than were asked for.
+          description: |-
+            Sessions sorted by ID. A page that reaches the 1 MiB limit has fewer than `page_size` entries
+             even if more sessions follow (HF-9.1).
         nextPageToken:
           type: string
           title: next_page_token
-          description: Give it back for the next page; empty at the end.
+          description: Opaque value to pass as `page_token` to get the next page. Empty on the last page.
         stamp:
           title: stamp
-          description: State from which this was read.
+          description: Log position and cluster time of the state that was read.
           $ref: '#/components/schemas/holdfast.v1.Stamp'
         cluster:
           title: cluster
-          description: Which history it belongs to.
+          description: Identity and epoch of the cluster that produced this message.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
       title: ListSessionsResponse
       additionalProperties: false
@@ -2154,36 +2294,36 @@ components:
         name:
           type: string
           title: name
-          description: Its name.
+          description: Name of the lock.
         holders:
           type: array
           items:
             $ref: '#/components/schemas/holdfast.v1.Holder'
           title: holders
-          description: Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
+          description: Current holders, sorted by grant ID. Truncated to 1,000 entries or 1 MiB.
         holdersTotal:
           type: integer
           title: holders_total
-          description: How many hold it.
+          description: Total number of holders, including those omitted from `holders`.
         waiters:
           type: array
           items:
             $ref: '#/components/schemas/holdfast.v1.Waiter'
           title: waiters
-          description: Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
+          description: Waiting requests in queue order. Truncated to 1,000 entries or 1 MiB.
         waitersTotal:
           type: integer
           title: waiters_total
-          description: How many wait.
+          description: Total number of waiters, including those omitted from `waiters`.
         tombstones:
           type: array
           items:
             $ref: '#/components/schemas/holdfast.v1.Tombstone'
           title: tombstones
-          description: What unclean ends left behind.
+          description: Lock-delay tombstones left by grants that ended uncleanly (HF-4.11).
       title: Lock
       additionalProperties: false
-      description: Lock shows one lock.
+      description: Lock describes the state of one lock name.
       required: [name]
     holdfast.v1.LockEventKind:
       type: string
@@ -2199,39 +2339,41 @@ components:
         - LOCK_EVENT_KIND_CANCELLED
         - LOCK_EVENT_KIND_CONVERTED
         - LOCK_EVENT_KIND_DEADLOCK
-      description: LockEventKind tells what happened to a lock.
+      description: LockEventKind is the type of a `WatchLocks` message (HF-9.3).
     holdfast.v1.Member:
       type: object
       properties:
         nodeId:
           type: string
           title: node_id
-          description: Id of the node; it lives in its data directory.
+          description: |-
+            ID of the node. It is stored in the node's data directory and is independent of its address
+             (HF-10.8).
         peerAddress:
           type: string
           title: peer_address
-          description: Host and port at which other nodes reach it.
+          description: Address (`host:port`) at which other nodes reach this member.
         clientUrl:
           type: string
           title: client_url
-          description: Base URL at which clients reach it; empty if it could not be asked.
+          description: Base URL of the member's client API; empty if the member could not be reached.
         role:
           title: role
-          description: Its part.
+          description: Raft role of the member.
           $ref: '#/components/schemas/holdfast.v1.MemberRole'
         reachable:
           type: boolean
           title: reachable
-          description: Whether the answering node could reach it.
+          description: True if the responding node could reach this member.
         appliedIndex:
           type: string
           title: applied_index
           format: int64
-          description: Index it has applied; 0 if it could not be asked.
+          description: Last Raft index that the member applied; 0 if the member could not be reached.
           pattern: ^[0-9]{1,20}$
       title: Member
       additionalProperties: false
-      description: Member is one node of the cluster.
+      description: Member describes one node of the cluster.
       required: [nodeId, peerAddress, role]
     holdfast.v1.MemberRole:
       type: string
@@ -2241,7 +2383,7 @@ components:
         - MEMBER_ROLE_LEADER
         - MEMBER_ROLE_FOLLOWER
         - MEMBER_ROLE_LEARNER
-      description: MemberRole is the part a member plays.
+      description: MemberRole is the Raft role of a member.
     holdfast.v1.Mode:
       type: string
       title: Mode
@@ -2253,30 +2395,38 @@ components:
         - MODE_SHARED_INTENTION_EXCLUSIVE
         - MODE_EXCLUSIVE
       description: |-
-        Mode says how a lock is held. Two owners may hold one name together only if
-         their modes are compatible.
+        Mode is the access mode of a lock. Two owners can hold the same name only if their modes are
+         compatible (HF-3.1).
     holdfast.v1.OpenSessionRequest:
       type: object
       properties:
         namespace:
           type: string
           title: namespace
-          description: Namespace of everything the session will do; not given means `default`.
+          description: |-
+            Namespace of the session and all of its locks. It must match `[a-z][a-z0-9-]{0,62}` and must
+             not start with `sys` (HF-1.2). Default: `default`.
         ttl:
           title: ttl
-          description: Time to live without a renewal, 1 s to 24 h; not given means 30 s.
+          description: |-
+            Time for which the session stays alive without a renewal, from 1 s to 24 h. A session with a
+             TTL under 5 s may not survive a failover (HF-2.1). Default: 30 s.
           $ref: '#/components/schemas/google.protobuf.Duration'
         metadata:
           type: string
           title: metadata
-          description: Shown to those who look, at most 4 KiB (program, host, process id, ...).
+          description: |-
+            Free-form description of the client, such as program, host and process ID, that appears in
+             listings. At most 4 KiB.
         nonce:
           type: string
           title: nonce
-          description: 'Made by the client, unique, at most 128 bytes: a retry with it finds the same session.'
+          description: |-
+            Client-generated idempotency key, at most 128 bytes. A retry with the same nonce returns the
+             same session (HF-7.4).
       title: OpenSessionRequest
       additionalProperties: false
-      description: OpenSessionRequest asks for a session.
+      description: OpenSessionRequest contains the settings of a new session.
     holdfast.v1.OpenSessionResponse:
       type: object
       properties:
@@ -2288,49 +2438,49 @@ components:
           pattern: ^[0-9]{1,20}$
         ttl:
           title: ttl
-          description: Its time to live.
+          description: Effective TTL of the session.
           $ref: '#/components/schemas/google.protobuf.Duration'
         deadlines:
           title: deadlines
-          description: Its deadline.
+          description: The session deadline. Only `session_ms` is set.
           $ref: '#/components/schemas/holdfast.v1.Deadlines'
         stamp:
           title: stamp
-          description: Where it was applied.
+          description: Log position and cluster time at which the command was applied.
           $ref: '#/components/schemas/holdfast.v1.Stamp'
         cluster:
           title: cluster
-          description: Which history it belongs to.
+          description: Identity and epoch of the cluster that produced this message.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
       title: OpenSessionResponse
       additionalProperties: false
-      description: OpenSessionResponse is the new session.
+      description: OpenSessionResponse describes the new session.
       required: [sessionId, ttl, deadlines, stamp, cluster]
     holdfast.v1.Operation:
       type: object
       title: Operation
       additionalProperties: false
-      description: Operation is one of the things a batch can carry; the same messages as the single calls.
+      description: Operation is one element of a batch. It wraps the request message of the corresponding RPC.
       properties:
         acquire:
           title: acquire
-          description: Acquire locks.
+          description: Acquires one or more locks.
           $ref: '#/components/schemas/holdfast.v1.AcquireRequest'
         cancel:
           title: cancel
-          description: Cancel a wait.
+          description: Cancels a queued request.
           $ref: '#/components/schemas/holdfast.v1.CancelRequest'
         convert:
           title: convert
-          description: Convert a grant.
+          description: Changes or drops a claim of a grant.
           $ref: '#/components/schemas/holdfast.v1.ConvertRequest'
         release:
           title: release
-          description: Release a grant.
+          description: Releases a grant.
           $ref: '#/components/schemas/holdfast.v1.ReleaseRequest'
         renew:
           title: renew
-          description: Renew a grant's lease.
+          description: Renews the lease of a grant.
           $ref: '#/components/schemas/holdfast.v1.RenewRequest'
       minProperties: 1
       maxProperties: 1
@@ -2338,7 +2488,7 @@ components:
       type: object
       title: OperationResult
       additionalProperties: false
-      description: OperationResult is the result of one operation; the same messages as the single calls.
+      description: OperationResult is the result of one operation in a batch.
       properties:
         acquire:
           title: acquire
@@ -2346,7 +2496,7 @@ components:
           $ref: '#/components/schemas/holdfast.v1.AcquireResponse'
         cancel:
           title: cancel
-          description: Result of a cancel.
+          description: Result of a cancellation.
           $ref: '#/components/schemas/holdfast.v1.CancelResponse'
         convert:
           title: convert
@@ -2354,7 +2504,7 @@ components:
           $ref: '#/components/schemas/holdfast.v1.ConvertResponse'
         error:
           title: error
-          description: It failed, or was refused.
+          description: Set if the operation failed.
           $ref: '#/components/schemas/holdfast.v1.Error'
         release:
           title: release
@@ -2379,23 +2529,25 @@ components:
         - OUTCOME_DEADLOCK_VICTIM
         - OUTCOME_SESSION_ENDED
         - OUTCOME_REVOKED
-      description: Outcome is the answer to an acquire or a conversion. Contention is an outcome, never an error.
+      description: |-
+        Outcome is the result of an acquire or conversion (HF-4.2). Contention is reported as an outcome,
+         never as an error. Every outcome except QUEUED is final.
     holdfast.v1.PromoteMemberRequest:
       type: object
       properties:
         nodeId:
           type: string
           title: node_id
-          description: Id of the node.
+          description: Node ID of the learner. Required.
       title: PromoteMemberRequest
       additionalProperties: false
-      description: PromoteMemberRequest names a learner.
+      description: PromoteMemberRequest identifies the learner to promote.
       required: [nodeId]
     holdfast.v1.PromoteMemberResponse:
       type: object
       title: PromoteMemberResponse
       additionalProperties: false
-      description: PromoteMemberResponse says that the node votes now.
+      description: PromoteMemberResponse confirms that the node is a voter.
     holdfast.v1.ReleaseRequest:
       type: object
       properties:
@@ -2403,7 +2555,7 @@ components:
           type: string
           title: grant_id
           format: int64
-          description: Grant to release.
+          description: ID of the grant to release. Required.
           pattern: ^[0-9]{1,20}$
         sessionId:
           type: string
@@ -2415,13 +2567,18 @@ components:
           type: string
           title: request_id
           format: int64
-          description: Number of this request within its session; 0 means no protection against doubling.
+          description: |-
+            Idempotency key, unique within the session. A retry with the same ID returns the original
+             result and is not executed again. 0 disables deduplication (HF-7.1). IDs start at 1, or at 2 in
+             an implicit session (HF-4.12).
           pattern: ^[0-9]{1,20}$
         acked:
           type: string
           title: acked
           format: int64
-          description: The client has the final answers of all its request ids up to this one.
+          description: |-
+            Acknowledges that the client has the final result of every request ID up to and including this
+             one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
           pattern: ^[0-9]{1,20}$
         namespace:
           type: string
@@ -2429,7 +2586,7 @@ components:
           description: If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
       title: ReleaseRequest
       additionalProperties: false
-      description: ReleaseRequest gives back one of a grant's depth.
+      description: ReleaseRequest identifies the grant to release.
       required: [grantId]
     holdfast.v1.ReleaseResponse:
       type: object
@@ -2437,24 +2594,26 @@ components:
         depth:
           type: integer
           title: depth
-          description: Depth that is left; at 0 the grant has ended.
+          description: Remaining reentrancy depth. 0 means that the grant has ended.
         stamp:
           title: stamp
-          description: Where the command was applied.
+          description: Log position and cluster time at which the command was applied.
           $ref: '#/components/schemas/holdfast.v1.Stamp'
         firstIndex:
           type: string
           title: first_index
           format: int64
-          description: 'If this repeats an answer given before: the index of the first.'
+          description: For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
           pattern: ^[0-9]{1,20}$
         cluster:
           title: cluster
-          description: Which history it belongs to; unset within `Execute`.
+          description: |-
+            Identity and epoch of the responding cluster. Unset within `Execute`; see
+             `ExecuteResponse.cluster`.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
       title: ReleaseResponse
       additionalProperties: false
-      description: ReleaseResponse is the result of a release.
+      description: ReleaseResponse reports the result of a release.
       required: [stamp]
     holdfast.v1.RemoveMemberRequest:
       type: object
@@ -2462,16 +2621,16 @@ components:
         nodeId:
           type: string
           title: node_id
-          description: Id of the node.
+          description: Node ID of the member. Required.
       title: RemoveMemberRequest
       additionalProperties: false
-      description: RemoveMemberRequest names a member.
+      description: RemoveMemberRequest identifies the member to remove.
       required: [nodeId]
     holdfast.v1.RemoveMemberResponse:
       type: object
       title: RemoveMemberResponse
       additionalProperties: false
-      description: RemoveMemberResponse says that the node is no member any more.
+      description: RemoveMemberResponse confirms that the node is no longer a member.
     holdfast.v1.RenewRequest:
       type: object
       properties:
@@ -2479,7 +2638,7 @@ components:
           type: string
           title: grant_id
           format: int64
-          description: Grant to renew.
+          description: ID of the grant to renew. Required.
           pattern: ^[0-9]{1,20}$
         sessionId:
           type: string
@@ -2491,13 +2650,18 @@ components:
           type: string
           title: request_id
           format: int64
-          description: Number of this request within its session; 0 means no protection against doubling.
+          description: |-
+            Idempotency key, unique within the session. A retry with the same ID returns the original
+             result and is not executed again. 0 disables deduplication (HF-7.1). IDs start at 1, or at 2 in
+             an implicit session (HF-4.12).
           pattern: ^[0-9]{1,20}$
         acked:
           type: string
           title: acked
           format: int64
-          description: The client has the final answers of all its request ids up to this one.
+          description: |-
+            Acknowledges that the client has the final result of every request ID up to and including this
+             one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
           pattern: ^[0-9]{1,20}$
         namespace:
           type: string
@@ -2505,32 +2669,34 @@ components:
           description: If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
       title: RenewRequest
       additionalProperties: false
-      description: RenewRequest renews the lease of a grant.
+      description: RenewRequest identifies the grant whose lease is renewed.
       required: [grantId]
     holdfast.v1.RenewResponse:
       type: object
       properties:
         grant:
           title: grant
-          description: The grant as it is now.
+          description: The grant with its updated deadlines.
           $ref: '#/components/schemas/holdfast.v1.Grant'
         stamp:
           title: stamp
-          description: Where the command was applied.
+          description: Log position and cluster time at which the command was applied.
           $ref: '#/components/schemas/holdfast.v1.Stamp'
         firstIndex:
           type: string
           title: first_index
           format: int64
-          description: 'If this repeats an answer given before: the index of the first.'
+          description: For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
           pattern: ^[0-9]{1,20}$
         cluster:
           title: cluster
-          description: Which history it belongs to; unset within `Execute`.
+          description: |-
+            Identity and epoch of the responding cluster. Unset within `Execute`; see
+             `ExecuteResponse.cluster`.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
       title: RenewResponse
       additionalProperties: false
-      description: RenewResponse tells the new deadlines.
+      description: RenewResponse reports the deadlines after a renewal.
       required: [grant, stamp]
     holdfast.v1.RenewSessionRequest:
       type: object
@@ -2539,36 +2705,38 @@ components:
           type: string
           title: session_id
           format: int64
-          description: Session to renew.
+          description: ID of the session to renew. Required.
           pattern: ^[0-9]{1,20}$
         acked:
           type: string
           title: acked
           format: int64
-          description: The client has the final answers of all its request ids up to this one.
+          description: |-
+            Acknowledges that the client has the final result of every request ID up to and including this
+             one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
           pattern: ^[0-9]{1,20}$
       title: RenewSessionRequest
       additionalProperties: false
-      description: RenewSessionRequest renews a session.
+      description: RenewSessionRequest identifies the session to renew.
       required: [sessionId]
     holdfast.v1.RenewSessionResponse:
       type: object
       properties:
         deadlines:
           title: deadlines
-          description: The session's deadline.
+          description: The new session deadline. Only `session_ms` is set.
           $ref: '#/components/schemas/holdfast.v1.Deadlines'
         stamp:
           title: stamp
-          description: Where it was applied.
+          description: Log position and cluster time at which the command was applied.
           $ref: '#/components/schemas/holdfast.v1.Stamp'
         cluster:
           title: cluster
-          description: Which history it belongs to.
+          description: Identity and epoch of the cluster that produced this message.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
       title: RenewSessionResponse
       additionalProperties: false
-      description: RenewSessionResponse tells the new deadline.
+      description: RenewSessionResponse reports the deadline after a renewal.
       required: [deadlines, stamp, cluster]
     holdfast.v1.RevokeGrantRequest:
       type: object
@@ -2577,12 +2745,12 @@ components:
           type: string
           title: grant_id
           format: int64
-          description: Grant to end.
+          description: ID of the grant to revoke. Required.
           pattern: ^[0-9]{1,20}$
         reason:
           type: string
           title: reason
-          description: Why, for its holder to read; at most 4 KiB.
+          description: Optional explanation that is delivered to the holder. At most 4 KiB.
         sessionId:
           type: string
           title: session_id
@@ -2597,22 +2765,22 @@ components:
           description: If set, the call fails with NOT_HOLDER unless the grant is in this namespace.
       title: RevokeGrantRequest
       additionalProperties: false
-      description: RevokeGrantRequest names a grant.
+      description: RevokeGrantRequest identifies the grant to revoke.
       required: [grantId, sessionId]
     holdfast.v1.RevokeGrantResponse:
       type: object
       properties:
         stamp:
           title: stamp
-          description: Where it was applied.
+          description: Log position and cluster time at which the command was applied.
           $ref: '#/components/schemas/holdfast.v1.Stamp'
         cluster:
           title: cluster
-          description: Which history it belongs to.
+          description: Identity and epoch of the cluster that produced this message.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
       title: RevokeGrantResponse
       additionalProperties: false
-      description: RevokeGrantResponse says that the grant has ended.
+      description: RevokeGrantResponse confirms that the grant has ended.
       required: [stamp, cluster]
     holdfast.v1.RevokeSessionRequest:
       type: object
@@ -2621,34 +2789,34 @@ components:
           type: string
           title: session_id
           format: int64
-          description: Session to end.
+          description: ID of the session to revoke. Required.
           pattern: ^[0-9]{1,20}$
         reason:
           type: string
           title: reason
-          description: Why, for its client to read; at most 4 KiB.
+          description: Optional explanation that is delivered to the session's client. At most 4 KiB.
         namespace:
           type: string
           title: namespace
           description: If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
       title: RevokeSessionRequest
       additionalProperties: false
-      description: RevokeSessionRequest names a session.
+      description: RevokeSessionRequest identifies the session to revoke.
       required: [sessionId]
     holdfast.v1.RevokeSessionResponse:
       type: object
       properties:
         stamp:
           title: stamp
-          description: Where it was applied.
+          description: Log position and cluster time at which the command was applied.
           $ref: '#/components/schemas/holdfast.v1.Stamp'
         cluster:
           title: cluster
-          description: Which history it belongs to.
+          description: Identity and epoch of the cluster that produced this message.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
       title: RevokeSessionResponse
       additionalProperties: false
-      description: RevokeSessionResponse says that the session has ended.
+      description: RevokeSessionResponse confirms that the session has ended.
       required: [stamp, cluster]
     holdfast.v1.SessionEventKind:
       type: string
@@ -2659,7 +2827,7 @@ components:
         - SESSION_EVENT_KIND_OUTCOME
         - SESSION_EVENT_KIND_LOST
         - SESSION_EVENT_KIND_ENDED
-      description: SessionEventKind tells what a message of `Events` says.
+      description: SessionEventKind is the type of an `Events` message.
     holdfast.v1.SessionInfo:
       type: object
       properties:
@@ -2667,43 +2835,43 @@ components:
           type: string
           title: session_id
           format: int64
-          description: Id of the session.
+          description: ID of the session.
           pattern: ^[0-9]{1,20}$
         namespace:
           type: string
           title: namespace
-          description: Namespace.
+          description: Namespace that the session belongs to.
         metadata:
           type: string
           title: metadata
-          description: Its metadata.
+          description: Metadata provided when the session was opened.
         ttl:
           title: ttl
-          description: Time to live.
+          description: Time for which the session stays alive without a renewal.
           $ref: '#/components/schemas/google.protobuf.Duration'
         expiresIn:
           title: expires_in
-          description: Time left until its deadline.
+          description: Time until the session expires unless it is renewed.
           $ref: '#/components/schemas/google.protobuf.Duration'
         age:
           title: age
-          description: Time since it was opened.
+          description: Cluster time elapsed since the session was opened.
           $ref: '#/components/schemas/google.protobuf.Duration'
         grants:
           type: integer
           title: grants
-          description: Number of grants.
+          description: Number of grants that the session holds.
         waiting:
           type: integer
           title: waiting
-          description: Number of waiting requests.
+          description: Number of the session's queued requests.
         implicit:
           type: boolean
           title: implicit
-          description: Whether it was opened by an acquire without a session and ends with it.
+          description: True if the session was opened implicitly by an acquire (HF-4.12).
       title: SessionInfo
       additionalProperties: false
-      description: SessionInfo shows a session.
+      description: SessionInfo describes a live session.
       required: [sessionId, namespace, ttl]
     holdfast.v1.Stamp:
       type: object
@@ -2712,21 +2880,23 @@ components:
           type: string
           title: index
           format: int64
-          description: Raft index of the entry.
+          description: Raft index of the log entry.
           pattern: ^[0-9]{1,20}$
         offset:
           type: integer
           title: offset
-          description: Place of the command within the entry, starting at 0.
+          description: Zero-based position of the command within the entry.
         timeMs:
           type: string
           title: time_ms
           format: int64
-          description: Cluster time T of the entry, in milliseconds. It is elapsed time, not a date.
+          description: |-
+            Cluster time of the entry, in milliseconds. Cluster time measures elapsed time and stops while
+             there is no leader; it is not a wall-clock timestamp.
           pattern: ^[0-9]{1,20}$
       title: Stamp
       additionalProperties: false
-      description: Stamp is the place in the log, and the cluster time, at which a command was applied.
+      description: Stamp is the log position and cluster time at which a command was applied (HF-2.9).
     holdfast.v1.Tombstone:
       type: object
       properties:
@@ -2734,19 +2904,21 @@ components:
           type: string
           title: grant_id
           format: int64
-          description: Grant that left it.
+          description: ID of the grant that ended.
           pattern: ^[0-9]{1,20}$
         mode:
           title: mode
-          description: Mode it shuts out others with.
+          description: Mode in which the grant held this name. Requests that conflict with it are blocked.
           $ref: '#/components/schemas/holdfast.v1.Mode'
         expiresIn:
           title: expires_in
-          description: Time left.
+          description: Remaining lock delay.
           $ref: '#/components/schemas/google.protobuf.Duration'
       title: Tombstone
       additionalProperties: false
-      description: Tombstone shows what an unclean end left on a name.
+      description: |-
+        Tombstone describes a grant that ended uncleanly and still blocks conflicting requests until its
+         lock delay expires (HF-4.11).
       required: [grantId, mode]
     holdfast.v1.TransferLeadershipRequest:
       type: object
@@ -2754,52 +2926,52 @@ components:
         nodeId:
           type: string
           title: node_id
-          description: Id of the voter that shall lead; empty lets the leader choose.
+          description: Node ID of the voter that should become leader. If empty, the current leader chooses one.
       title: TransferLeadershipRequest
       additionalProperties: false
-      description: TransferLeadershipRequest names the next leader.
+      description: TransferLeadershipRequest selects the next leader.
     holdfast.v1.TransferLeadershipResponse:
       type: object
       properties:
         leaderId:
           type: string
           title: leader_id
-          description: Id of the new leader; empty if it is not known yet.
+          description: Node ID of the new leader; empty if it is not known yet.
       title: TransferLeadershipResponse
       additionalProperties: false
-      description: TransferLeadershipResponse tells who leads.
+      description: TransferLeadershipResponse identifies the new leader.
     holdfast.v1.WaitStep:
       type: object
       properties:
         distance:
           type: integer
           title: distance
-          description: 'How far it is from the request: 1 blocks it directly.'
+          description: Distance from the request in the wait-for graph. 1 is a direct blocker.
         blocker:
           title: blocker
-          description: The blocker.
+          description: The blocking holder, tombstone or waiter.
           $ref: '#/components/schemas/holdfast.v1.Blocker'
         age:
           title: age
-          description: How long it has held, or waited.
+          description: Time for which the blocker has held or waited for the lock.
           $ref: '#/components/schemas/google.protobuf.Duration'
         sessionMetadata:
           type: string
           title: session_metadata
-          description: Metadata of its session.
+          description: Metadata of the blocker's session.
         sessionExpiresIn:
           title: session_expires_in
-          description: Time left until its session ends unless renewed.
+          description: Time until the blocker's session expires unless it is renewed.
           $ref: '#/components/schemas/google.protobuf.Duration'
         sessionAtRisk:
           type: boolean
           title: session_at_risk
           description: |-
-            Whether less than a third of the session's time to live is left, so that it seems to be
-             without renewal.
+            True if less than a third of the session's TTL remains, which suggests that its client has
+             stopped renewing it.
       title: WaitStep
       additionalProperties: false
-      description: WaitStep is one blocker of the chain.
+      description: WaitStep is one blocker in the chain that `ExplainWait` returns.
       required: [distance, blocker]
     holdfast.v1.Waiter:
       type: object
@@ -2808,58 +2980,58 @@ components:
           type: string
           title: session_id
           format: int64
-          description: Session of the owner.
+          description: Session that made the request.
           pattern: ^[0-9]{1,20}$
         owner:
           type: string
           title: owner
-          description: Owner key.
+          description: Owner key within the session (HF-2.4).
         requestId:
           type: string
           title: request_id
           format: int64
-          description: Request id.
+          description: Request ID of the acquire or conversion; 0 if it has none.
           pattern: ^[0-9]{1,20}$
         mode:
           title: mode
-          description: Mode asked for on this name.
+          description: Mode requested on this name.
           $ref: '#/components/schemas/holdfast.v1.Mode'
         claims:
           type: array
           items:
             $ref: '#/components/schemas/holdfast.v1.Claim'
           title: claims
-          description: All names asked for.
+          description: All claims that the request named.
         position:
           type: integer
           title: position
-          description: 'Place on this name: 1 is next.'
+          description: Position in the queue of this name, where 1 is next.
         priority:
           type: integer
           title: priority
           format: int32
-          description: Priority.
+          description: Priority of the request, from -100 to 100.
         age:
           title: age
-          description: Time since it arrived.
+          description: Cluster time elapsed since the request arrived.
           $ref: '#/components/schemas/google.protobuf.Duration'
         waitLeft:
           title: wait_left
-          description: Time left until its wait limit.
+          description: Time remaining until the wait limit expires.
           $ref: '#/components/schemas/google.protobuf.Duration'
         metadata:
           type: string
           title: metadata
-          description: Its metadata.
+          description: Metadata from the request.
         converts:
           type: string
           title: converts
           format: int64
-          description: Grant that is being converted; 0 for an acquire.
+          description: ID of the grant being converted; 0 for an acquire.
           pattern: ^[0-9]{1,20}$
       title: Waiter
       additionalProperties: false
-      description: Waiter shows a waiting request on a name.
+      description: Waiter describes one queued request on a lock name.
       required: [sessionId, claims]
     holdfast.v1.WatchLocksRequest:
       type: object
@@ -2867,86 +3039,88 @@ components:
         prefix:
           type: string
           title: prefix
-          description: Name at and below which to watch; empty watches all.
+          description: 'Restricts the stream to this name and its descendants (HF-1.3). Default: all locks.'
         namespace:
           type: string
           title: namespace
-          description: Namespace; not given means `default`.
+          description: 'Namespace to watch. Default: `default`.'
         cursor:
           type: string
           title: cursor
-          description: Cursor of the last message received; empty to begin now. If that place is gone the answer is COMPACTED.
+          description: |-
+            Cursor of the last message received, or empty to start at the node's current position. The call
+             fails with COMPACTED if the events after the cursor are no longer available.
       title: WatchLocksRequest
       additionalProperties: false
-      description: WatchLocksRequest asks for a stream of lock events.
+      description: WatchLocksRequest selects the lock events to stream.
     holdfast.v1.WatchLocksResponse:
       type: object
       properties:
         kind:
           title: kind
-          description: What happened.
+          description: Type of the event.
           $ref: '#/components/schemas/holdfast.v1.LockEventKind'
         claims:
           type: array
           items:
             $ref: '#/components/schemas/holdfast.v1.Claim'
           title: claims
-          description: Names concerned, with modes.
+          description: Lock names and modes of the affected grant or request.
         sessionId:
           type: string
           title: session_id
           format: int64
-          description: Session of the owner.
+          description: Session of the affected grant or request.
           pattern: ^[0-9]{1,20}$
         owner:
           type: string
           title: owner
-          description: Owner key.
+          description: Owner key within the session (HF-2.4).
         requestId:
           type: string
           title: request_id
           format: int64
-          description: Request id, if it was given.
+          description: ID of the affected request; 0 if it has none.
           pattern: ^[0-9]{1,20}$
         grantId:
           type: string
           title: grant_id
           format: int64
-          description: Grant concerned; 0 for waits.
+          description: ID of the affected grant; 0 if the event does not concern a grant.
           pattern: ^[0-9]{1,20}$
         token:
           type: string
           title: token
           format: int64
-          description: Token of the grant.
+          description: Fencing token of the grant.
           pattern: ^[0-9]{1,20}$
         outcome:
           title: outcome
-          description: Outcome of a wait that ended.
+          description: Final outcome, if the event ends a wait.
           $ref: '#/components/schemas/holdfast.v1.Outcome'
         ended:
           title: ended
-          description: Why a grant ended.
+          description: End reason, if the event ends a grant.
           $ref: '#/components/schemas/holdfast.v1.EndReason'
         cycle:
           title: cycle
-          description: The deadlock.
+          description: The cycle, if the event concerns a deadlock.
           $ref: '#/components/schemas/holdfast.v1.Cycle'
         detail:
           type: string
           title: detail
-          description: An operator's reason.
+          description: The operator's explanation for a revocation, if one was provided.
         stamp:
           title: stamp
-          description: Where it happened.
+          description: Log position and cluster time of the event.
           $ref: '#/components/schemas/holdfast.v1.Stamp'
         cursor:
           type: string
           title: cursor
-          description: Give it back to resume after this message.
+          description: Opaque stream position. Pass it in a new request, to any node, to resume after this message.
         cluster:
           title: cluster
-          description: Which history it belongs to.
+          description: Identity and epoch of the cluster that produced this message.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
         parentGrantIds:
           type: array
@@ -2955,19 +3129,29 @@ components:
             format: int64
             pattern: ^[0-9]{1,20}$
           title: parent_grant_ids
-          description: 'With GRANTED: IDs of the grants in which the grant is nested, in ascending order (HF-5.4).'
+          description: For GRANTED, the IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
       title: WatchLocksResponse
       additionalProperties: false
       description: WatchLocksResponse is one lock event.
 security: []
 tags:
   - name: AdminService
-    description: 'AdminService is for operators: it ends what others hold, and shows resolved deadlocks.'
+    description: AdminService lets operators revoke grants and sessions and inspect resolved deadlocks.
   - name: ClusterService
-    description: 'ClusterService is for operators: who is a member, who leads, how healthy it is.'
+    description: |-
+      ClusterService reports cluster health and manages membership and leadership. If a change fails
+       with OUTCOME_UNKNOWN, check `GetStatus` before repeating it.
   - name: LockService
-    description: LockService acquires, converts and releases locks, and shows them.
+    description: |-
+      LockService acquires, converts, releases and inspects locks. Any node accepts any call and
+       forwards it to the leader if necessary.
+
+       Contention is reported as an `Outcome` in a successful response. A failed call carries an `Error`
+       detail. Besides the errors listed on each method, a call can fail validation or fail with
+       NOT_LEADER, NO_QUORUM, OUTCOME_UNKNOWN, SHUTTING_DOWN or RATE_LIMITED. A command that identifies
+       a session can also fail with SESSION_EXPIRED or SESSION_NOT_FOUND, and one with a request ID with
+       STALE_REQUEST or REQUEST_ID_REUSED.
   - name: SessionService
     description: |-
-      SessionService keeps clients alive. A session owns liveness: while it is renewed, everything
-       held under it stays held; when it ends, everything ends.
+      SessionService manages sessions. A session represents a live client: the client must renew it
+       within its TTL, and when it ends, so do all of its grants and queued requests (HF-2.3).

@@ -22,12 +22,12 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// RevokeGrantRequest names a grant.
+// RevokeGrantRequest identifies the grant to revoke.
 type RevokeGrantRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Grant to end.
+	// ID of the grant to revoke. Required.
 	GrantId int64 `protobuf:"varint,1,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
-	// Why, for its holder to read; at most 4 KiB.
+	// Optional explanation that is delivered to the holder. At most 4 KiB.
 	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Session that holds the grant. Required, because grant IDs are sequential and a mistyped one
 	// would end another grant. The call fails with NOT_HOLDER if the two do not match (HF-5.3).
@@ -96,12 +96,12 @@ func (x *RevokeGrantRequest) GetNamespace() string {
 	return ""
 }
 
-// RevokeGrantResponse says that the grant has ended.
+// RevokeGrantResponse confirms that the grant has ended.
 type RevokeGrantResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Where it was applied.
+	// Log position and cluster time at which the command was applied.
 	Stamp *Stamp `protobuf:"bytes,1,opt,name=stamp,proto3" json:"stamp,omitempty"`
-	// Which history it belongs to.
+	// Identity and epoch of the cluster that produced this message.
 	Cluster       *ClusterRef `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -151,12 +151,12 @@ func (x *RevokeGrantResponse) GetCluster() *ClusterRef {
 	return nil
 }
 
-// RevokeSessionRequest names a session.
+// RevokeSessionRequest identifies the session to revoke.
 type RevokeSessionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Session to end.
+	// ID of the session to revoke. Required.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Why, for its client to read; at most 4 KiB.
+	// Optional explanation that is delivered to the session's client. At most 4 KiB.
 	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	// If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
 	Namespace     string `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -215,12 +215,12 @@ func (x *RevokeSessionRequest) GetNamespace() string {
 	return ""
 }
 
-// RevokeSessionResponse says that the session has ended.
+// RevokeSessionResponse confirms that the session has ended.
 type RevokeSessionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Where it was applied.
+	// Log position and cluster time at which the command was applied.
 	Stamp *Stamp `protobuf:"bytes,1,opt,name=stamp,proto3" json:"stamp,omitempty"`
-	// Which history it belongs to.
+	// Identity and epoch of the cluster that produced this message.
 	Cluster       *ClusterRef `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -270,14 +270,15 @@ func (x *RevokeSessionResponse) GetCluster() *ClusterRef {
 	return nil
 }
 
-// ListDeadlocksRequest asks for resolved deadlocks.
+// ListDeadlocksRequest selects the resolved deadlocks to return.
 type ListDeadlocksRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Namespace; not given means `default`.
+	// Namespace to read from. Default: `default`.
 	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Most deadlocks to return, 1 to 1000; not given means 100.
+	// Maximum number of deadlocks to return, from 1 to 1,000. Default: 100.
 	PageSize uint32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// Answer at once from this node's state, which may lag.
+	// If true, the node responds immediately from its local state, which may be out of date. This
+	// works without a quorum. By default the read is linearizable (HF-9.1).
 	Stale         bool `protobuf:"varint,3,opt,name=stale,proto3" json:"stale,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -334,14 +335,14 @@ func (x *ListDeadlocksRequest) GetStale() bool {
 	return false
 }
 
-// ListDeadlocksResponse is the report.
+// ListDeadlocksResponse lists resolved deadlocks.
 type ListDeadlocksResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Deadlocks, the newest first.
+	// Deadlocks, newest first. Truncated to 1 MiB.
 	Deadlocks []*Deadlock `protobuf:"bytes,1,rep,name=deadlocks,proto3" json:"deadlocks,omitempty"`
-	// State from which this was read.
+	// Log position and cluster time of the state that was read.
 	Stamp *Stamp `protobuf:"bytes,2,opt,name=stamp,proto3" json:"stamp,omitempty"`
-	// Which history it belongs to.
+	// Identity and epoch of the cluster that produced this message.
 	Cluster       *ClusterRef `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -398,16 +399,16 @@ func (x *ListDeadlocksResponse) GetCluster() *ClusterRef {
 	return nil
 }
 
-// Deadlock is a cycle that was resolved.
+// Deadlock describes a resolved deadlock.
 type Deadlock struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cycle.
+	// The owners that were waiting for each other.
 	Cycle *Cycle `protobuf:"bytes,1,opt,name=cycle,proto3" json:"cycle,omitempty"`
-	// The request that was ended; unset if the cycle was resolved by turning a queue edge.
+	// The aborted request. Unset if the deadlock was resolved by reordering the wait queue (HF-8.3).
 	Victim *CycleStep `protobuf:"bytes,2,opt,name=victim,proto3" json:"victim,omitempty"`
-	// Where it was resolved.
+	// Log position and cluster time at which the deadlock was resolved.
 	Stamp *Stamp `protobuf:"bytes,3,opt,name=stamp,proto3" json:"stamp,omitempty"`
-	// How long ago, in cluster time.
+	// Cluster time elapsed since the deadlock was resolved.
 	Age           *durationpb.Duration `protobuf:"bytes,4,opt,name=age,proto3" json:"age,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

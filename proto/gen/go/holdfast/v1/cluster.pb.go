@@ -22,17 +22,17 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// MemberRole is the part a member plays.
+// MemberRole is the Raft role of a member.
 type MemberRole int32
 
 const (
-	// Never sent.
+	// Default value. Never sent.
 	MemberRole_MEMBER_ROLE_UNSPECIFIED MemberRole = 0
-	// Leads.
+	// The voter that currently leads the cluster.
 	MemberRole_MEMBER_ROLE_LEADER MemberRole = 1
-	// Votes and follows.
+	// A voter that replicates the leader's log.
 	MemberRole_MEMBER_ROLE_FOLLOWER MemberRole = 2
-	// Follows and does not vote yet.
+	// A member that replicates the log but does not vote or count toward the quorum.
 	MemberRole_MEMBER_ROLE_LEARNER MemberRole = 3
 )
 
@@ -79,7 +79,7 @@ func (MemberRole) EnumDescriptor() ([]byte, []int) {
 	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{0}
 }
 
-// GetStatusRequest asks for the status.
+// GetStatusRequest has no parameters.
 type GetStatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -116,38 +116,40 @@ func (*GetStatusRequest) Descriptor() ([]byte, []int) {
 	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{0}
 }
 
-// GetStatusResponse is the cluster as one node sees it.
+// GetStatusResponse is one node's view of the cluster.
 type GetStatusResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Which history it belongs to.
+	// Identity and epoch of the cluster that produced this message.
 	Cluster *ClusterRef `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	// Id of the answering node.
+	// ID of the responding node.
 	NodeId string `protobuf:"bytes,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	// Id of the leader; empty if none is known.
+	// Node ID of the leader; empty if no leader is known.
 	LeaderId string `protobuf:"bytes,3,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
-	// Raft term.
+	// Current Raft term of the responding node.
 	Term uint64 `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
-	// Members, by id.
+	// Cluster members, sorted by node ID.
 	Members []*Member `protobuf:"bytes,5,rep,name=members,proto3" json:"members,omitempty"`
-	// State of the answering node.
+	// Last log position that the responding node applied, and its cluster time.
 	Stamp *Stamp `protobuf:"bytes,6,opt,name=stamp,proto3" json:"stamp,omitempty"`
-	// State hash at that index, in hexadecimal.
+	// Hexadecimal hash of the replicated state at `stamp`. All replicas have the same hash at the
+	// same index (HF-10.5).
 	StateHash string `protobuf:"bytes,7,opt,name=state_hash,json=stateHash,proto3" json:"state_hash,omitempty"`
-	// Semantics version in force.
+	// Semantics version under which new log entries are applied (HF-10.7).
 	SemanticsVersion uint32 `protobuf:"varint,8,opt,name=semantics_version,json=semanticsVersion,proto3" json:"semantics_version,omitempty"`
-	// Sessions that live.
+	// Number of live sessions in all namespaces.
 	Sessions uint64 `protobuf:"varint,9,opt,name=sessions,proto3" json:"sessions,omitempty"`
-	// Grants that are held.
+	// Number of grants in all namespaces.
 	Grants uint64 `protobuf:"varint,10,opt,name=grants,proto3" json:"grants,omitempty"`
-	// Requests that wait.
+	// Number of queued requests in all namespaces.
 	Waiting uint64 `protobuf:"varint,11,opt,name=waiting,proto3" json:"waiting,omitempty"`
-	// Version of the answering server.
+	// Software version of the responding node.
 	ServerVersion string `protobuf:"bytes,12,opt,name=server_version,json=serverVersion,proto3" json:"server_version,omitempty"`
-	// Time since the answering node started.
+	// Time since the responding node started.
 	Uptime *durationpb.Duration `protobuf:"bytes,13,opt,name=uptime,proto3" json:"uptime,omitempty"`
-	// Whether commands can be committed: there is a leader, and it reaches a majority.
+	// True if the cluster can commit commands: it has a leader that can reach a majority of voters.
 	Healthy bool `protobuf:"varint,14,opt,name=healthy,proto3" json:"healthy,omitempty"`
-	// Whether new sessions, grants and waits are refused, since the leader's memory is full.
+	// True while new sessions, grants and waits are rejected with QUOTA_EXCEEDED because the leader
+	// is low on memory (HF-10.6).
 	MemoryFull    bool `protobuf:"varint,15,opt,name=memory_full,json=memoryFull,proto3" json:"memory_full,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -288,7 +290,7 @@ func (x *GetStatusResponse) GetMemoryFull() bool {
 	return false
 }
 
-// AwaitLeaderRequest names the last term that the caller knows.
+// AwaitLeaderRequest specifies the latest Raft term that the caller has seen.
 type AwaitLeaderRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The term from an earlier response; 0 accepts any leader.
@@ -380,20 +382,21 @@ func (x *AwaitLeaderResponse) GetCluster() *ClusterRef {
 	return nil
 }
 
-// Member is one node of the cluster.
+// Member describes one node of the cluster.
 type Member struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Id of the node; it lives in its data directory.
+	// ID of the node. It is stored in the node's data directory and is independent of its address
+	// (HF-10.8).
 	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	// Host and port at which other nodes reach it.
+	// Address (`host:port`) at which other nodes reach this member.
 	PeerAddress string `protobuf:"bytes,2,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
-	// Base URL at which clients reach it; empty if it could not be asked.
+	// Base URL of the member's client API; empty if the member could not be reached.
 	ClientUrl string `protobuf:"bytes,3,opt,name=client_url,json=clientUrl,proto3" json:"client_url,omitempty"`
-	// Its part.
+	// Raft role of the member.
 	Role MemberRole `protobuf:"varint,4,opt,name=role,proto3,enum=holdfast.v1.MemberRole" json:"role,omitempty"`
-	// Whether the answering node could reach it.
+	// True if the responding node could reach this member.
 	Reachable bool `protobuf:"varint,5,opt,name=reachable,proto3" json:"reachable,omitempty"`
-	// Index it has applied; 0 if it could not be asked.
+	// Last Raft index that the member applied; 0 if the member could not be reached.
 	AppliedIndex  uint64 `protobuf:"varint,6,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -471,12 +474,12 @@ func (x *Member) GetAppliedIndex() uint64 {
 	return 0
 }
 
-// AddMemberRequest names a node that has been started and waits to join.
+// AddMemberRequest identifies a running node that is waiting to join the cluster.
 type AddMemberRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Id of the node.
+	// ID of the node: at most 128 ASCII letters, digits, `-`, `_` and `.`. Required.
 	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	// Host and port at which other nodes reach it.
+	// Address (`host:port`) at which other nodes reach the node, at most 256 bytes. Required.
 	PeerAddress   string `protobuf:"bytes,2,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -526,10 +529,10 @@ func (x *AddMemberRequest) GetPeerAddress() string {
 	return ""
 }
 
-// AddMemberResponse tells the id of the cluster that was joined.
+// AddMemberResponse confirms that the node was added.
 type AddMemberResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Which history the node joins.
+	// Identity and epoch of the cluster that the node joined.
 	Cluster       *ClusterRef `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -572,10 +575,10 @@ func (x *AddMemberResponse) GetCluster() *ClusterRef {
 	return nil
 }
 
-// PromoteMemberRequest names a learner.
+// PromoteMemberRequest identifies the learner to promote.
 type PromoteMemberRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Id of the node.
+	// Node ID of the learner. Required.
 	NodeId        string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -618,7 +621,7 @@ func (x *PromoteMemberRequest) GetNodeId() string {
 	return ""
 }
 
-// PromoteMemberResponse says that the node votes now.
+// PromoteMemberResponse confirms that the node is a voter.
 type PromoteMemberResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -655,10 +658,10 @@ func (*PromoteMemberResponse) Descriptor() ([]byte, []int) {
 	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{8}
 }
 
-// RemoveMemberRequest names a member.
+// RemoveMemberRequest identifies the member to remove.
 type RemoveMemberRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Id of the node.
+	// Node ID of the member. Required.
 	NodeId        string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -701,7 +704,7 @@ func (x *RemoveMemberRequest) GetNodeId() string {
 	return ""
 }
 
-// RemoveMemberResponse says that the node is no member any more.
+// RemoveMemberResponse confirms that the node is no longer a member.
 type RemoveMemberResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -738,10 +741,10 @@ func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
 	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{10}
 }
 
-// TransferLeadershipRequest names the next leader.
+// TransferLeadershipRequest selects the next leader.
 type TransferLeadershipRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Id of the voter that shall lead; empty lets the leader choose.
+	// Node ID of the voter that should become leader. If empty, the current leader chooses one.
 	NodeId        string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -784,10 +787,10 @@ func (x *TransferLeadershipRequest) GetNodeId() string {
 	return ""
 }
 
-// TransferLeadershipResponse tells who leads.
+// TransferLeadershipResponse identifies the new leader.
 type TransferLeadershipResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Id of the new leader; empty if it is not known yet.
+	// Node ID of the new leader; empty if it is not known yet.
 	LeaderId      string `protobuf:"bytes,1,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -22,84 +22,129 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// ErrorReason is the catalogue of failures. Programs decide by it and never by message text.
-// Each value tells its code, whether to retry, and an example.
+// ErrorReason identifies the cause of a failure. Programs must branch on the reason, never on the
+// message text. Each value documents its status code, retry advice and an example message.
 type ErrorReason int32
 
 const (
-	// Never sent.
+	// Default value. Never sent.
 	ErrorReason_ERROR_REASON_UNSPECIFIED ErrorReason = 0
-	// The session has ended, and with it everything it held. Code: failed_precondition.
-	// Retry: no; open a new session. Example: session 7 has ended (session expired).
+	// The session expired, was closed or was revoked, and all of its grants have ended (HF-2.3).
+	// Code: failed_precondition.
+	// Retry: no; open a new session.
+	// Example: session 7 has ended (session expired).
 	ErrorReason_ERROR_REASON_SESSION_EXPIRED ErrorReason = 1
-	// The grant is not held by this session, or not any more. Code: failed_precondition.
-	// Retry: no. Example: grant 17 is not held by session 7.
+	// The session does not hold the grant. The grant has ended, or one of the IDs is wrong (HF-5.3).
+	// Code: failed_precondition.
+	// Retry: no.
+	// Example: grant 17 is not held by session 7.
 	ErrorReason_ERROR_REASON_NOT_HOLDER ErrorReason = 2
-	// The request id is at or below the session's floor and its answer is gone. Code:
-	// failed_precondition. Retry: no; whether it took effect before is unknown. Example:
-	// request 3 is at or below the floor 9 and its answer is not kept.
+	// The request ID is at or below the session's deduplication floor, and its result is no longer
+	// stored (HF-7.2).
+	// Code: failed_precondition.
+	// Retry: no; an earlier attempt may have taken effect, so read the lock to find out.
+	// Example: request 3 is at or below the floor 9 and its answer is not kept.
 	ErrorReason_ERROR_REASON_STALE_REQUEST ErrorReason = 3
-	// The request id was used before for a different command. Code: failed_precondition.
-	// Retry: no; this is a fault in the client. Example: request 4 of
-	// session 7 was used before for a different command.
+	// The request ID or nonce was already used for a different command (HF-7.1).
+	// Code: failed_precondition.
+	// Retry: no; this indicates a bug in the client.
+	// Example: request 4 of session 7 was used before for a different command.
 	ErrorReason_ERROR_REASON_REQUEST_ID_REUSED ErrorReason = 4
-	// An operator has frozen the prefix. Code: failed_precondition. Retry: after it is thawed.
+	// An operator has frozen the prefix. Reserved for a planned feature; the server does not return
+	// this reason yet.
+	// Code: failed_precondition.
+	// Retry: after the prefix is unfrozen.
 	// Example: batch/nightly is frozen (maintenance).
 	ErrorReason_ERROR_REASON_FROZEN ErrorReason = 5
-	// The grant has a conversion that waits already. Code: failed_precondition. Retry: after it
-	// ended. Example: grant 17 already has a waiting conversion.
+	// Another conversion of this grant is already queued (HF-5.2).
+	// Code: failed_precondition.
+	// Retry: after that conversion completes or is cancelled.
+	// Example: grant 17 already has a waiting conversion.
 	ErrorReason_ERROR_REASON_CONVERSION_WAITING ErrorReason = 6
-	// The place to resume from is no longer kept. Code: out_of_range. Retry: start anew from a
-	// current read. Example: events after this cursor are gone.
+	// The node does not have the events that follow the cursor (HF-9.3).
+	// Code: out_of_range.
+	// Retry: open a new stream without a cursor, then read the current state.
+	// Example: events after this cursor are gone.
 	ErrorReason_ERROR_REASON_COMPACTED ErrorReason = 10
-	// There never was such a session, or it ended long ago. Code: not_found. Retry: no; open a
-	// new session. Example: session 99 is not known.
+	// The session never existed, is in another namespace, or ended so long ago (normally 10 minutes)
+	// that the server has discarded its record (HF-2.3).
+	// Code: not_found.
+	// Retry: no; open a new session.
+	// Example: session 99 is not known.
 	ErrorReason_ERROR_REASON_SESSION_NOT_FOUND ErrorReason = 11
-	// This node is not the leader and could not reach it. Nothing was done. Code: unavailable.
-	// Retry: at once at the leader if its address is given, else elsewhere. Example: node n2 is
-	// not the leader and could not reach it.
+	// The node is not the leader and could not forward the request, or catch up with the leader, in
+	// time. The request had no effect (HF-10.2).
+	// Code: unavailable.
+	// Retry: immediately at the URL in `leader` if it is set, otherwise at another node.
+	// Example: node n2 is not the leader and could not reach it.
 	ErrorReason_ERROR_REASON_NOT_LEADER ErrorReason = 20
-	// The cluster has no majority, so nothing can be committed. Nothing was done. Code:
-	// unavailable. Retry: with back-off. Example: no quorum: no leader for 2s.
+	// The node cannot reach a leader that is backed by a majority of voters. The request had no
+	// effect (HF-10.2).
+	// Code: unavailable.
+	// Retry: with backoff.
+	// Example: no quorum: no leader for 2s.
 	ErrorReason_ERROR_REASON_NO_QUORUM ErrorReason = 21
-	// The command may or may not have taken effect. Code: unavailable. Retry: with the same
-	// request id, which gets the one true answer. Example: the command may or may not
-	// have taken effect: leadership was lost.
+	// The command may or may not have taken effect (HF-7.3).
+	// Code: unavailable.
+	// Retry: with the same request ID or nonce; the command takes effect at most once.
+	// Example: the command may or may not have taken effect: leadership was lost.
 	ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN ErrorReason = 22
-	// The node is shutting down. Nothing was done. Code: unavailable. Retry: at another node.
+	// The node is shutting down. The request had no effect.
+	// Code: unavailable.
+	// Retry: at another node.
 	// Example: node n1 is shutting down.
 	ErrorReason_ERROR_REASON_SHUTTING_DOWN ErrorReason = 23
-	// Too many wait for the name already. Code: resource_exhausted. Retry: after the time given.
+	// A requested name, or one of its ancestors, has the maximum number of waiters (HF-4.3).
+	// Code: resource_exhausted.
+	// Retry: after `retry_after`, with a new request ID.
 	// Example: orders/42 has 100000 waiters, the most allowed.
 	ErrorReason_ERROR_REASON_QUEUE_FULL ErrorReason = 30
-	// The session or principal has as much as it may have, or the memory of the cluster is full. Code:
-	// resource_exhausted. Retry: after releasing something. Example: session 7 has 100000 grants, the
-	// most allowed.
+	// The session has reached its grant limit, the principal has reached its session limit, or the
+	// leader is low on memory (HF-12, HF-10.6).
+	// Code: resource_exhausted.
+	// Retry: after releasing grants or closing sessions, with a new request ID.
+	// Example: session 7 has 100000 grants, the most allowed.
 	ErrorReason_ERROR_REASON_QUOTA_EXCEEDED ErrorReason = 31
-	// Too many requests wait to be proposed, or callers have all that they get of the node's memory or
-	// processors. Nothing was done. Code: resource_exhausted. Retry: after the time given. Example:
-	// session 7 has 4096 operations waiting.
+	// The node is overloaded: too many commands are waiting to be proposed, or admission control has
+	// reached a memory or CPU limit. The request had no effect (HF-10.6).
+	// Code: resource_exhausted.
+	// Retry: after `retry_after`.
+	// Example: session 7 has 4096 operations waiting.
 	ErrorReason_ERROR_REASON_RATE_LIMITED ErrorReason = 32
-	// The lock name is malformed. Code: invalid_argument. Retry: no. Example: name: empty segment
-	// at byte 7.
+	// The lock name is malformed (HF-1.1).
+	// Code: invalid_argument.
+	// Retry: no.
+	// Example: name: empty segment at byte 7.
 	ErrorReason_ERROR_REASON_INVALID_NAME ErrorReason = 40
-	// The mode is not one of the five, or not allowed here. Code: invalid_argument. Retry: no.
-	// Example: mode: 9 is not a mode.
+	// The mode is not one of the five lock modes, or is missing where it is required (HF-3.1).
+	// Code: invalid_argument.
+	// Retry: no.
+	// Example: mode: unknown mode 9.
 	ErrorReason_ERROR_REASON_INVALID_MODE ErrorReason = 41
-	// The time to live is out of range. Code: invalid_argument. Retry: no. Example: ttl: 500ms is
-	// below the least, 1s.
+	// The session TTL is outside the range of 1 s to 24 h (HF-2.1).
+	// Code: invalid_argument.
+	// Retry: no.
+	// Example: ttl: 0.5s is below the minimum; at least 1s.
 	ErrorReason_ERROR_REASON_INVALID_TTL ErrorReason = 42
-	// A field is missing, malformed or out of range. Code: invalid_argument. Retry: no. Example:
-	// claims: 65 claims, at most 64 are allowed.
+	// A request field is missing, malformed or out of range (HF-12).
+	// Code: invalid_argument.
+	// Retry: no.
+	// Example: claims: 65 claims; at most 64.
 	ErrorReason_ERROR_REASON_INVALID_ARGUMENT ErrorReason = 43
-	// The caller may not do this. Code: permission_denied. Retry: no. Example: session 7 belongs
-	// to another principal.
+	// The caller is not authorized to perform the operation.
+	// Code: permission_denied.
+	// Retry: no.
+	// Example: session 7 belongs to another principal.
 	ErrorReason_ERROR_REASON_PERMISSION_DENIED ErrorReason = 50
-	// The caller could not be identified. Code: unauthenticated. Retry: with credentials.
+	// The caller did not present valid credentials. The server does not authenticate callers yet.
+	// Code: unauthenticated.
+	// Retry: with valid credentials.
 	// Example: no credentials.
 	ErrorReason_ERROR_REASON_UNAUTHENTICATED ErrorReason = 51
-	// A fault in the server; nothing the caller did. Code: internal. Retry: with back-off and the
-	// same request id. Example: internal error.
+	// The server encountered an unexpected error. The command may have taken effect.
+	// Code: internal.
+	// Retry: with backoff and the same request ID.
+	// Example: internal error.
 	ErrorReason_ERROR_REASON_INTERNAL ErrorReason = 52
 )
 
@@ -184,26 +229,28 @@ func (ErrorReason) EnumDescriptor() ([]byte, []int) {
 	return file_holdfast_v1_errors_proto_rawDescGZIP(), []int{0}
 }
 
-// Error is the detail of every failed call, and the answer to a failed operation in a batch.
+// Error is attached as a detail to every failed call. It is also the result of a failed operation
+// in a batch.
 type Error struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What went wrong, for programs.
+	// Machine-readable cause of the failure.
 	Reason ErrorReason `protobuf:"varint,1,opt,name=reason,proto3,enum=holdfast.v1.ErrorReason" json:"reason,omitempty"`
-	// What went wrong, for people: lower case, what and which.
+	// Human-readable description. The wording can change, so do not parse it.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
-	// The field of the request that is at fault, by its path (`operations[3].acquire.claims[0].name`).
+	// Path of the invalid request field, such as `operations[3].acquire.claims[0].name`.
 	Field string `protobuf:"bytes,3,opt,name=field,proto3" json:"field,omitempty"`
-	// The limit that was passed, in words (`at most 64`).
+	// Human-readable description of the violated limit, such as `at most 64`.
 	Limit string `protobuf:"bytes,4,opt,name=limit,proto3" json:"limit,omitempty"`
-	// What to try, for people.
+	// Human-readable suggestion for resolving the error.
 	Hint string `protobuf:"bytes,5,opt,name=hint,proto3" json:"hint,omitempty"`
-	// How long to wait before trying again.
+	// Suggested delay before retrying. Set for QUEUE_FULL, QUOTA_EXCEEDED and RATE_LIMITED.
 	RetryAfter *durationpb.Duration `protobuf:"bytes,6,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"`
-	// Base URL of the leader, with NOT_LEADER.
+	// For NOT_LEADER, the base URL of the leader, if known.
 	Leader string `protobuf:"bytes,7,opt,name=leader,proto3" json:"leader,omitempty"`
-	// Why the session or grant ended, with SESSION_EXPIRED and NOT_HOLDER.
+	// For SESSION_EXPIRED and NOT_HOLDER, the reason the session or grant ended, if known.
 	Ended EndReason `protobuf:"varint,8,opt,name=ended,proto3,enum=holdfast.v1.EndReason" json:"ended,omitempty"`
-	// Place in the log, if the refusal was decided there.
+	// Log position and cluster time of the rejection. Set only if the command was committed and then
+	// rejected by the state machine (HF-7.1).
 	Stamp         *Stamp `protobuf:"bytes,9,opt,name=stamp,proto3" json:"stamp,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -22,29 +22,31 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// LockEventKind tells what happened to a lock.
+// LockEventKind is the type of a `WatchLocks` message (HF-9.3).
 type LockEventKind int32
 
 const (
-	// Never sent.
+	// Default value. Never sent.
 	LockEventKind_LOCK_EVENT_KIND_UNSPECIFIED LockEventKind = 0
-	// Nothing happened; sent first, and from time to time with a cursor that moves on.
+	// No lock changed. Sent as the first message, and periodically as a heartbeat that advances the
+	// cursor.
 	LockEventKind_LOCK_EVENT_KIND_PROGRESS LockEventKind = 1
-	// A request was granted.
+	// A request was granted, or re-entered an existing grant.
 	LockEventKind_LOCK_EVENT_KIND_GRANTED LockEventKind = 2
-	// A request began to wait.
+	// A request joined the wait queue.
 	LockEventKind_LOCK_EVENT_KIND_QUEUED LockEventKind = 3
-	// A grant was released, or ended with its session being closed.
+	// A grant was released, or its session was closed.
 	LockEventKind_LOCK_EVENT_KIND_RELEASED LockEventKind = 4
-	// A grant ended by time: session, lease or longest hold.
+	// A grant reached its session, lease or max_hold deadline, or its session was abandoned.
 	LockEventKind_LOCK_EVENT_KIND_EXPIRED LockEventKind = 5
-	// A grant or wait was ended by an operator.
+	// An operator revoked a grant or a waiting request, or a grant was ended by RELEASE_OWNER or a
+	// restore.
 	LockEventKind_LOCK_EVENT_KIND_REVOKED LockEventKind = 6
-	// A wait ended without a grant: cancelled, wait limit reached, session ended.
+	// A request left the queue without being granted; `outcome` has the cause.
 	LockEventKind_LOCK_EVENT_KIND_CANCELLED LockEventKind = 7
-	// A grant changed its mode.
+	// A claim of a grant was changed or dropped.
 	LockEventKind_LOCK_EVENT_KIND_CONVERTED LockEventKind = 8
-	// A deadlock was resolved; the victim is named.
+	// A deadlock was resolved. The event identifies the victim.
 	LockEventKind_LOCK_EVENT_KIND_DEADLOCK LockEventKind = 9
 )
 
@@ -103,15 +105,16 @@ func (LockEventKind) EnumDescriptor() ([]byte, []int) {
 	return file_holdfast_v1_lock_proto_rawDescGZIP(), []int{0}
 }
 
-// ExecuteRequest is a batch of operations of one session.
+// ExecuteRequest is a batch of operations for one session.
 type ExecuteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Session of all operations. Within an operation, `session_id`, `acked`, `namespace`, `ttl`
-	// and `nonce` stay unset.
+	// Session that all operations belong to. Required. The operations must leave their own
+	// `session_id`, `acked`, `namespace`, `ttl` and `nonce` fields unset.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// The client has the final answers of all its request ids up to this one.
+	// Acknowledges that the client has the final result of every request ID up to and including this
+	// one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
 	Acked uint64 `protobuf:"varint,2,opt,name=acked,proto3" json:"acked,omitempty"`
-	// Operations, 1 to 1024, at most 256 KiB together.
+	// Operations to apply in order: 1 to 1,024, at most 256 KiB in total.
 	Operations    []*Operation `protobuf:"bytes,3,rep,name=operations,proto3" json:"operations,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -168,10 +171,10 @@ func (x *ExecuteRequest) GetOperations() []*Operation {
 	return nil
 }
 
-// Operation is one of the things a batch can carry; the same messages as the single calls.
+// Operation is one element of a batch. It wraps the request message of the corresponding RPC.
 type Operation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What to do.
+	// Exactly one operation must be set.
 	//
 	// Types that are valid to be assigned to Operation:
 	//
@@ -272,27 +275,27 @@ type isOperation_Operation interface {
 }
 
 type Operation_Acquire struct {
-	// Acquire locks.
+	// Acquires one or more locks.
 	Acquire *AcquireRequest `protobuf:"bytes,1,opt,name=acquire,proto3,oneof"`
 }
 
 type Operation_Release struct {
-	// Release a grant.
+	// Releases a grant.
 	Release *ReleaseRequest `protobuf:"bytes,2,opt,name=release,proto3,oneof"`
 }
 
 type Operation_Convert struct {
-	// Convert a grant.
+	// Changes or drops a claim of a grant.
 	Convert *ConvertRequest `protobuf:"bytes,3,opt,name=convert,proto3,oneof"`
 }
 
 type Operation_Renew struct {
-	// Renew a grant's lease.
+	// Renews the lease of a grant.
 	Renew *RenewRequest `protobuf:"bytes,4,opt,name=renew,proto3,oneof"`
 }
 
 type Operation_Cancel struct {
-	// Cancel a wait.
+	// Cancels a queued request.
 	Cancel *CancelRequest `protobuf:"bytes,5,opt,name=cancel,proto3,oneof"`
 }
 
@@ -306,14 +309,14 @@ func (*Operation_Renew) isOperation_Operation() {}
 
 func (*Operation_Cancel) isOperation_Operation() {}
 
-// ExecuteResponse holds the results of a batch.
+// ExecuteResponse contains the results of a batch.
 type ExecuteResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One for each operation, in the same order.
+	// One result per operation, in request order.
 	Results []*OperationResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
-	// The session's deadline after the batch.
+	// The session deadline after the batch was applied.
 	Deadlines *Deadlines `protobuf:"bytes,2,opt,name=deadlines,proto3" json:"deadlines,omitempty"`
-	// Which history the results belong to.
+	// Identity and epoch of the cluster that produced this message.
 	Cluster       *ClusterRef `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -370,10 +373,10 @@ func (x *ExecuteResponse) GetCluster() *ClusterRef {
 	return nil
 }
 
-// OperationResult is the result of one operation; the same messages as the single calls.
+// OperationResult is the result of one operation in a batch.
 type OperationResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What came of it.
+	// Either an error or the response that corresponds to the operation.
 	//
 	// Types that are valid to be assigned to Result:
 	//
@@ -484,7 +487,7 @@ type isOperationResult_Result interface {
 }
 
 type OperationResult_Error struct {
-	// It failed, or was refused.
+	// Set if the operation failed.
 	Error *Error `protobuf:"bytes,1,opt,name=error,proto3,oneof"`
 }
 
@@ -509,7 +512,7 @@ type OperationResult_Renew struct {
 }
 
 type OperationResult_Cancel struct {
-	// Result of a cancel.
+	// Result of a cancellation.
 	Cancel *CancelResponse `protobuf:"bytes,6,opt,name=cancel,proto3,oneof"`
 }
 
@@ -525,48 +528,61 @@ func (*OperationResult_Renew) isOperationResult_Result() {}
 
 func (*OperationResult_Cancel) isOperationResult_Result() {}
 
-// AcquireRequest asks for one or more names, all at once or not at all.
+// AcquireRequest requests one or more locks. Either all are granted together or none is (HF-4.1).
 type AcquireRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name to acquire. Give either this or `claims`.
+	// Name of the lock to acquire, such as `orders/42` (HF-1.1). Set either `name` or `claims`.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Mode for `name`; not given means exclusive.
+	// Mode for `name`. Default: exclusive. Must be unset when `claims` is used.
 	Mode Mode `protobuf:"varint,2,opt,name=mode,proto3,enum=holdfast.v1.Mode" json:"mode,omitempty"`
-	// Names with modes, 1 to 64, each name once. Give either this or `name`.
+	// Locks to acquire atomically: 1 to 64 claims with distinct names. Set either `name` or `claims`.
 	Claims []*Claim `protobuf:"bytes,3,rep,name=claims,proto3" json:"claims,omitempty"`
-	// How long to wait, 0 to 24 h; not given means 0: try once.
+	// Wait limit: the maximum time to spend in the queue, from 0 to 24 h of cluster time (HF-4.8).
+	// Default: 0, which returns HELD if the request cannot be granted immediately.
 	Wait *durationpb.Duration `protobuf:"bytes,4,opt,name=wait,proto3" json:"wait,omitempty"`
-	// Session; 0 opens one that lives and dies with the grant.
+	// Session that will hold the grant. Outside `Execute`, 0 opens an implicit session that ends with
+	// the grant (HF-4.12).
 	SessionId uint64 `protobuf:"varint,5,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Owner key within the session, at most 128 bytes: one line of work.
+	// Owner key, at most 128 bytes. It identifies a thread, task or job within the session. Requests
+	// with the same session and owner key do not conflict with each other (HF-2.4). Default: empty.
 	Owner string `protobuf:"bytes,6,opt,name=owner,proto3" json:"owner,omitempty"`
-	// Number of this request within its session, from 1 on; 0 means no protection against doubling.
+	// Idempotency key, unique within the session and starting at 1. A retry with the same ID is not
+	// executed again. 0 disables deduplication (HF-7.1). Without a session, leave this field and
+	// `acked` unset and use `nonce`.
 	RequestId uint64 `protobuf:"varint,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// The client has the final answers of all its request ids up to this one.
+	// Acknowledges that the client has the final result of every request ID up to and including this
+	// one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
 	Acked uint64 `protobuf:"varint,8,opt,name=acked,proto3" json:"acked,omitempty"`
-	// Priority, -100 to 100; higher goes first. Not given means 0.
+	// Queue priority, from -100 to 100. Higher values are served first (HF-4.4), and lower values are
+	// preferred as deadlock victims (HF-8.3). Default: 0.
 	Priority int32 `protobuf:"varint,9,opt,name=priority,proto3" json:"priority,omitempty"`
-	// Lease of the grant, 100 ms to 30 d; not given means none.
+	// Lease duration, from 100 ms to 30 days. The grant expires after this time unless the holder
+	// calls `Renew`, even if the session is alive (HF-2.5). Default: no lease.
 	Lease *durationpb.Duration `protobuf:"bytes,10,opt,name=lease,proto3" json:"lease,omitempty"`
-	// Longest hold whatever is renewed, 100 ms to 30 d; not given means none.
+	// Maximum hold time, from 100 ms to 30 days. The grant expires after this time regardless of
+	// renewals (HF-2.5). Default: unlimited.
 	MaxHold *durationpb.Duration `protobuf:"bytes,11,opt,name=max_hold,json=maxHold,proto3" json:"max_hold,omitempty"`
-	// How long the names stay shut after the grant ended uncleanly, 0 to 60 s; not given means 0.
+	// Time for which conflicting requests stay blocked after the grant ends uncleanly, for example by
+	// expiry or revocation, from 0 to 60 s (HF-4.11). Default: 0.
 	LockDelay *durationpb.Duration `protobuf:"bytes,12,opt,name=lock_delay,json=lockDelay,proto3" json:"lock_delay,omitempty"`
-	// What to do if this request is the victim of a deadlock.
+	// Action to take if this request is chosen as a deadlock victim (HF-8.4). Default: ABORT_WAIT.
 	OnDeadlock DeadlockAction `protobuf:"varint,13,opt,name=on_deadlock,json=onDeadlock,proto3,enum=holdfast.v1.DeadlockAction" json:"on_deadlock,omitempty"`
-	// Whether a grant that the owner already has may serve this request; not given means true.
+	// Whether the request may re-enter a grant of the same owner that covers all of its claims. If
+	// false, such a request returns HELD (HF-5.1). Default: true.
 	Reentrant *bool `protobuf:"varint,14,opt,name=reentrant,proto3,oneof" json:"reentrant,omitempty"`
-	// Shown to those who look, at most 4 KiB.
+	// Free-form text that `GetLock` and `ListLocks` return with the holder or waiter. At most 4 KiB.
 	Metadata string `protobuf:"bytes,15,opt,name=metadata,proto3" json:"metadata,omitempty"`
-	// Namespace, only without a session; not given means `default`.
+	// Namespace of the implicit session. Allowed only without a session. Default: `default`.
 	Namespace string `protobuf:"bytes,16,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Time to live of the session that is opened, only without a session; not given means 30 s.
+	// TTL of the implicit session, from 1 s to 24 h. Allowed only without a session. Default: 30 s.
 	Ttl *durationpb.Duration `protobuf:"bytes,17,opt,name=ttl,proto3" json:"ttl,omitempty"`
-	// Made by the client, only without a session, at most 128 bytes: a retry with it is the same request.
+	// Client-generated idempotency key, at most 128 bytes. Allowed only without a session. A retry
+	// with the same nonce is treated as the same request (HF-4.12).
 	Nonce string `protobuf:"bytes,18,opt,name=nonce,proto3" json:"nonce,omitempty"`
 	// Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
-	// for them, but still waits for every other holder, including other requests with the same parents.
-	// List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+	// for them, but still waits for every other holder, including other requests with the same
+	// parents. List all enclosing grants, not only the innermost. Grants that are no longer held are
+	// ignored.
 	Parents       []*GrantRef `protobuf:"bytes,19,rep,name=parents,proto3" json:"parents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -790,32 +806,35 @@ func (x *GrantRef) GetSessionId() uint64 {
 	return 0
 }
 
-// AcquireResponse is the outcome of an acquire.
+// AcquireResponse reports the outcome of an acquire.
 type AcquireResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What came of it.
+	// Outcome of the request. The caller holds the lock only if this is GRANTED and `ended` is unset.
 	Outcome Outcome `protobuf:"varint,1,opt,name=outcome,proto3,enum=holdfast.v1.Outcome" json:"outcome,omitempty"`
-	// Session, if the acquire opened one. Release, Renew and Convert require it.
+	// ID of the implicit session, if the acquire opened one. Release, Renew and Convert require it.
 	SessionId uint64 `protobuf:"varint,2,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// What is held, with GRANTED.
+	// The new or re-entered grant. Set when the outcome is GRANTED.
 	Grant *Grant `protobuf:"bytes,3,opt,name=grant,proto3" json:"grant,omitempty"`
-	// Place in the queue with QUEUED: 1 is next.
+	// Queue position, where 1 is next (HF-4.2). Set when the outcome is QUEUED.
 	Position uint32 `protobuf:"varint,4,opt,name=position,proto3" json:"position,omitempty"`
-	// Who is in the way, with QUEUED and HELD: the first 16, holders first.
+	// The first 16 blockers of the request: holders and tombstones first, then waiters (HF-4.2). Set
+	// when the outcome is QUEUED or HELD. Omitted from replays of HELD.
 	Blockers []*Blocker `protobuf:"bytes,5,rep,name=blockers,proto3" json:"blockers,omitempty"`
-	// How many are in the way.
+	// Total number of blockers, including those omitted from `blockers`.
 	BlockersTotal uint32 `protobuf:"varint,6,opt,name=blockers_total,json=blockersTotal,proto3" json:"blockers_total,omitempty"`
-	// The deadlock, with DEADLOCK_VICTIM.
+	// The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM, except in a replay (HF-7.2).
 	Cycle *Cycle `protobuf:"bytes,7,opt,name=cycle,proto3" json:"cycle,omitempty"`
-	// Why the session ended with SESSION_ENDED; why the grant has ended since, with a replayed GRANTED.
+	// For SESSION_ENDED, the reason the session ended. For a replayed GRANTED whose grant is no
+	// longer held, the reason the grant ended (HF-2.9).
 	Ended EndReason `protobuf:"varint,8,opt,name=ended,proto3,enum=holdfast.v1.EndReason" json:"ended,omitempty"`
-	// An operator's reason, with REVOKED.
+	// The operator's explanation for a revocation, if one was provided.
 	Detail string `protobuf:"bytes,9,opt,name=detail,proto3" json:"detail,omitempty"`
-	// Where the command was applied.
+	// Log position and cluster time at which the command was applied.
 	Stamp *Stamp `protobuf:"bytes,10,opt,name=stamp,proto3" json:"stamp,omitempty"`
-	// If this repeats an answer given before: the index of the first.
+	// For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
 	FirstIndex uint64 `protobuf:"varint,11,opt,name=first_index,json=firstIndex,proto3" json:"first_index,omitempty"`
-	// Which history it belongs to; unset within `Execute`, whose response has it.
+	// Identity and epoch of the responding cluster. Unset within `Execute`; see
+	// `ExecuteResponse.cluster`.
 	Cluster       *ClusterRef `protobuf:"bytes,12,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -935,16 +954,19 @@ func (x *AcquireResponse) GetCluster() *ClusterRef {
 	return nil
 }
 
-// ReleaseRequest gives back one of a grant's depth.
+// ReleaseRequest identifies the grant to release.
 type ReleaseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Grant to release.
+	// ID of the grant to release. Required.
 	GrantId int64 `protobuf:"varint,1,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
 	// Session that holds the grant (HF-5.3). Required, except within `Execute`.
 	SessionId uint64 `protobuf:"varint,2,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Number of this request within its session; 0 means no protection against doubling.
+	// Idempotency key, unique within the session. A retry with the same ID returns the original
+	// result and is not executed again. 0 disables deduplication (HF-7.1). IDs start at 1, or at 2 in
+	// an implicit session (HF-4.12).
 	RequestId uint64 `protobuf:"varint,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// The client has the final answers of all its request ids up to this one.
+	// Acknowledges that the client has the final result of every request ID up to and including this
+	// one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
 	Acked uint64 `protobuf:"varint,4,opt,name=acked,proto3" json:"acked,omitempty"`
 	// If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
 	Namespace     string `protobuf:"bytes,5,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -1017,16 +1039,17 @@ func (x *ReleaseRequest) GetNamespace() string {
 	return ""
 }
 
-// ReleaseResponse is the result of a release.
+// ReleaseResponse reports the result of a release.
 type ReleaseResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Depth that is left; at 0 the grant has ended.
+	// Remaining reentrancy depth. 0 means that the grant has ended.
 	Depth uint32 `protobuf:"varint,1,opt,name=depth,proto3" json:"depth,omitempty"`
-	// Where the command was applied.
+	// Log position and cluster time at which the command was applied.
 	Stamp *Stamp `protobuf:"bytes,2,opt,name=stamp,proto3" json:"stamp,omitempty"`
-	// If this repeats an answer given before: the index of the first.
+	// For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
 	FirstIndex uint64 `protobuf:"varint,3,opt,name=first_index,json=firstIndex,proto3" json:"first_index,omitempty"`
-	// Which history it belongs to; unset within `Execute`.
+	// Identity and epoch of the responding cluster. Unset within `Execute`; see
+	// `ExecuteResponse.cluster`.
 	Cluster       *ClusterRef `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1090,31 +1113,38 @@ func (x *ReleaseResponse) GetCluster() *ClusterRef {
 	return nil
 }
 
-// ConvertRequest changes one claim of a grant.
+// ConvertRequest changes or drops one claim of a grant (HF-5.2).
 type ConvertRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Grant to convert.
+	// ID of the grant to convert. Required.
 	GrantId int64 `protobuf:"varint,1,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
-	// Name of the claim; may be left out if the grant has one claim.
+	// Lock name of the claim to change. Optional if the grant has only one claim and `drop` is false.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// New mode.
+	// New mode of the claim. There is no default: set either `mode` or `drop`.
 	Mode Mode `protobuf:"varint,3,opt,name=mode,proto3,enum=holdfast.v1.Mode" json:"mode,omitempty"`
-	// Give the name up instead; it must not be the grant's last.
+	// If true, removes the claim from the grant. Dropping the last claim fails with INVALID_ARGUMENT;
+	// release the grant instead.
 	Drop bool `protobuf:"varint,4,opt,name=drop,proto3" json:"drop,omitempty"`
-	// How long to wait, 0 to 24 h; not given means 0: try once.
+	// Wait limit: the maximum time to spend in the queue, from 0 to 24 h of cluster time (HF-4.8).
+	// Default: 0, which returns HELD if the request cannot be granted immediately.
 	Wait *durationpb.Duration `protobuf:"bytes,5,opt,name=wait,proto3" json:"wait,omitempty"`
 	// Session that holds the grant (HF-5.3). Required, except within `Execute`.
 	SessionId uint64 `protobuf:"varint,6,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Number of this request within its session; 0 means no protection against doubling.
+	// Idempotency key, unique within the session. A retry with the same ID returns the original
+	// result and is not executed again. 0 disables deduplication (HF-7.1). IDs start at 1, or at 2 in
+	// an implicit session (HF-4.12).
 	RequestId uint64 `protobuf:"varint,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// The client has the final answers of all its request ids up to this one.
+	// Acknowledges that the client has the final result of every request ID up to and including this
+	// one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
 	Acked uint64 `protobuf:"varint,8,opt,name=acked,proto3" json:"acked,omitempty"`
-	// Priority, -100 to 100; not given means 0.
+	// Queue priority, from -100 to 100. Higher values are served first (HF-4.4), and lower values are
+	// preferred as deadlock victims (HF-8.3). Default: 0.
 	Priority int32 `protobuf:"varint,9,opt,name=priority,proto3" json:"priority,omitempty"`
-	// What to do if this request is the victim of a deadlock.
+	// Action to take if this request is chosen as a deadlock victim (HF-8.4). Default: ABORT_WAIT.
 	OnDeadlock DeadlockAction `protobuf:"varint,10,opt,name=on_deadlock,json=onDeadlock,proto3,enum=holdfast.v1.DeadlockAction" json:"on_deadlock,omitempty"`
-	// Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
-	// nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+	// Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that
+	// are nested in the converted grant count as parents of the conversion, in addition to the
+	// grant's own.
 	Parents []*GrantRef `protobuf:"bytes,11,rep,name=parents,proto3" json:"parents,omitempty"`
 	// If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
 	Namespace     string `protobuf:"bytes,12,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -1236,31 +1266,34 @@ func (x *ConvertRequest) GetNamespace() string {
 	return ""
 }
 
-// ConvertResponse is the outcome of a conversion.
+// ConvertResponse reports the outcome of a conversion.
 type ConvertResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What came of it.
+	// Outcome of the conversion. The claim has changed only if this is GRANTED.
 	Outcome Outcome `protobuf:"varint,1,opt,name=outcome,proto3,enum=holdfast.v1.Outcome" json:"outcome,omitempty"`
-	// The grant as it is now, with GRANTED. A raised conversion has a new token.
+	// The converted grant. Set when the outcome is GRANTED. After an upgrade it has a new fencing
+	// token.
 	Grant *Grant `protobuf:"bytes,2,opt,name=grant,proto3" json:"grant,omitempty"`
-	// Place in the queue with QUEUED: 1 is next.
+	// Queue position, where 1 is next (HF-4.2). Set when the outcome is QUEUED.
 	Position uint32 `protobuf:"varint,3,opt,name=position,proto3" json:"position,omitempty"`
-	// Who is in the way, with QUEUED and HELD: the first 16, holders first.
+	// The first 16 blockers of the request: holders and tombstones first, then waiters (HF-4.2). Set
+	// when the outcome is QUEUED or HELD. Omitted from replays of HELD.
 	Blockers []*Blocker `protobuf:"bytes,4,rep,name=blockers,proto3" json:"blockers,omitempty"`
-	// How many are in the way.
+	// Total number of blockers, including those omitted from `blockers`.
 	BlockersTotal uint32 `protobuf:"varint,5,opt,name=blockers_total,json=blockersTotal,proto3" json:"blockers_total,omitempty"`
-	// The deadlock, with DEADLOCK_VICTIM.
+	// The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM, except in a replay (HF-7.2).
 	Cycle *Cycle `protobuf:"bytes,6,opt,name=cycle,proto3" json:"cycle,omitempty"`
-	// Why the session or grant ended, with SESSION_ENDED and CANCELLED, or with a replayed GRANTED
-	// whose grant has ended since.
+	// The reason the session or grant ended, if it did. Applies to SESSION_ENDED, to CANCELLED, and
+	// to a replayed GRANTED whose grant is no longer held.
 	Ended EndReason `protobuf:"varint,7,opt,name=ended,proto3,enum=holdfast.v1.EndReason" json:"ended,omitempty"`
-	// An operator's reason, with REVOKED.
+	// The operator's explanation for a revocation, if one was provided.
 	Detail string `protobuf:"bytes,8,opt,name=detail,proto3" json:"detail,omitempty"`
-	// Where the command was applied.
+	// Log position and cluster time at which the command was applied.
 	Stamp *Stamp `protobuf:"bytes,9,opt,name=stamp,proto3" json:"stamp,omitempty"`
-	// If this repeats an answer given before: the index of the first.
+	// For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
 	FirstIndex uint64 `protobuf:"varint,10,opt,name=first_index,json=firstIndex,proto3" json:"first_index,omitempty"`
-	// Which history it belongs to; unset within `Execute`.
+	// Identity and epoch of the responding cluster. Unset within `Execute`; see
+	// `ExecuteResponse.cluster`.
 	Cluster       *ClusterRef `protobuf:"bytes,11,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1373,16 +1406,19 @@ func (x *ConvertResponse) GetCluster() *ClusterRef {
 	return nil
 }
 
-// RenewRequest renews the lease of a grant.
+// RenewRequest identifies the grant whose lease is renewed.
 type RenewRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Grant to renew.
+	// ID of the grant to renew. Required.
 	GrantId int64 `protobuf:"varint,1,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
 	// Session that holds the grant (HF-5.3). Required, except within `Execute`.
 	SessionId uint64 `protobuf:"varint,2,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Number of this request within its session; 0 means no protection against doubling.
+	// Idempotency key, unique within the session. A retry with the same ID returns the original
+	// result and is not executed again. 0 disables deduplication (HF-7.1). IDs start at 1, or at 2 in
+	// an implicit session (HF-4.12).
 	RequestId uint64 `protobuf:"varint,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// The client has the final answers of all its request ids up to this one.
+	// Acknowledges that the client has the final result of every request ID up to and including this
+	// one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
 	Acked uint64 `protobuf:"varint,4,opt,name=acked,proto3" json:"acked,omitempty"`
 	// If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
 	Namespace     string `protobuf:"bytes,5,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -1455,16 +1491,17 @@ func (x *RenewRequest) GetNamespace() string {
 	return ""
 }
 
-// RenewResponse tells the new deadlines.
+// RenewResponse reports the deadlines after a renewal.
 type RenewResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The grant as it is now.
+	// The grant with its updated deadlines.
 	Grant *Grant `protobuf:"bytes,1,opt,name=grant,proto3" json:"grant,omitempty"`
-	// Where the command was applied.
+	// Log position and cluster time at which the command was applied.
 	Stamp *Stamp `protobuf:"bytes,2,opt,name=stamp,proto3" json:"stamp,omitempty"`
-	// If this repeats an answer given before: the index of the first.
+	// For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
 	FirstIndex uint64 `protobuf:"varint,3,opt,name=first_index,json=firstIndex,proto3" json:"first_index,omitempty"`
-	// Which history it belongs to; unset within `Execute`.
+	// Identity and epoch of the responding cluster. Unset within `Execute`; see
+	// `ExecuteResponse.cluster`.
 	Cluster       *ClusterRef `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1528,14 +1565,17 @@ func (x *RenewResponse) GetCluster() *ClusterRef {
 	return nil
 }
 
-// CancelRequest ends a wait. It needs no request id of its own: it names the request it cancels.
+// CancelRequest identifies the request to cancel. Cancellation is idempotent and has no request ID
+// of its own.
 type CancelRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Session of the wait.
+	// Session of the request to cancel. Required, except within `Execute`.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Request id of the acquire or conversion that waits (or has not arrived yet).
+	// Request ID of the acquire or conversion to cancel. Required. If that request has not arrived
+	// yet, it returns CANCELLED when it does (HF-4.9).
 	RequestId uint64 `protobuf:"varint,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// The client has the final answers of all its request ids up to this one.
+	// Acknowledges that the client has the final result of every request ID up to and including this
+	// one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
 	Acked         uint64 `protobuf:"varint,3,opt,name=acked,proto3" json:"acked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1592,22 +1632,23 @@ func (x *CancelRequest) GetAcked() uint64 {
 	return 0
 }
 
-// CancelResponse is the final outcome of the request that was cancelled.
+// CancelResponse reports the final outcome of the request that the caller tried to cancel.
 type CancelResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// CANCELLED, or the outcome that came first.
+	// CANCELLED, or the final outcome that the request had already reached.
 	Outcome Outcome `protobuf:"varint,1,opt,name=outcome,proto3,enum=holdfast.v1.Outcome" json:"outcome,omitempty"`
-	// What is held, if the grant came first.
+	// The grant, if the request was granted before the cancellation arrived.
 	Grant *Grant `protobuf:"bytes,2,opt,name=grant,proto3" json:"grant,omitempty"`
-	// The deadlock, if the outcome is DEADLOCK_VICTIM.
+	// The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM, except in a replay (HF-7.2).
 	Cycle *Cycle `protobuf:"bytes,3,opt,name=cycle,proto3" json:"cycle,omitempty"`
-	// Why the session or grant ended, if it did.
+	// The reason the session or grant ended, if it did.
 	Ended EndReason `protobuf:"varint,4,opt,name=ended,proto3,enum=holdfast.v1.EndReason" json:"ended,omitempty"`
-	// Where the command was applied.
+	// Log position and cluster time at which the command was applied.
 	Stamp *Stamp `protobuf:"bytes,5,opt,name=stamp,proto3" json:"stamp,omitempty"`
-	// If the outcome came before: the index of the first.
+	// If the request already had a final outcome, the Raft index of that outcome; otherwise 0.
 	FirstIndex uint64 `protobuf:"varint,6,opt,name=first_index,json=firstIndex,proto3" json:"first_index,omitempty"`
-	// Which history it belongs to; unset within `Execute`.
+	// Identity and epoch of the responding cluster. Unset within `Execute`; see
+	// `ExecuteResponse.cluster`.
 	Cluster       *ClusterRef `protobuf:"bytes,7,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1692,14 +1733,15 @@ func (x *CancelResponse) GetCluster() *ClusterRef {
 	return nil
 }
 
-// GetLockRequest asks for one lock.
+// GetLockRequest identifies the lock to read.
 type GetLockRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name of the lock.
+	// Name of the lock. Required.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Namespace; not given means `default`.
+	// Namespace to read from. Default: `default`.
 	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Answer at once from this node's state, which may lag.
+	// If true, the node responds immediately from its local state, which may be out of date. This
+	// works without a quorum. By default the read is linearizable (HF-9.1).
 	Stale         bool `protobuf:"varint,3,opt,name=stale,proto3" json:"stale,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1756,15 +1798,14 @@ func (x *GetLockRequest) GetStale() bool {
 	return false
 }
 
-// GetLockResponse shows the lock. A lock that nobody holds, waits for or left a tombstone on is
-// shown empty.
+// GetLockResponse contains the state of one lock.
 type GetLockResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The lock.
+	// The lock. If it has no holders, waiters or tombstones, only its name is set.
 	Lock *Lock `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`
-	// State from which this was read.
+	// Log position and cluster time of the state that was read.
 	Stamp *Stamp `protobuf:"bytes,2,opt,name=stamp,proto3" json:"stamp,omitempty"`
-	// Which history it belongs to.
+	// Identity and epoch of the cluster that produced this message.
 	Cluster       *ClusterRef `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1821,18 +1862,20 @@ func (x *GetLockResponse) GetCluster() *ClusterRef {
 	return nil
 }
 
-// ListLocksRequest asks for a page of locks.
+// ListLocksRequest selects a page of locks.
 type ListLocksRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name at and below which to list; empty lists all.
+	// Restricts the list to this name and its descendants. It matches whole segments, so `a/b`
+	// matches `a/b/c` but not `a/bc` (HF-1.3). Default: all locks.
 	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// Namespace; not given means `default`.
+	// Namespace to read from. Default: `default`.
 	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Most locks to return, 1 to 1000; not given means 100.
+	// Maximum number of locks to return, from 1 to 1,000. Default: 100.
 	PageSize uint32 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// `next_page_token` of the page before.
+	// The `next_page_token` of the previous response. Empty for the first page.
 	PageToken string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Answer at once from this node's state, which may lag.
+	// If true, the node responds immediately from its local state, which may be out of date. This
+	// works without a quorum. By default the read is linearizable (HF-9.1).
 	Stale         bool `protobuf:"varint,5,opt,name=stale,proto3" json:"stale,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1906,13 +1949,14 @@ func (x *ListLocksRequest) GetStale() bool {
 // ListLocksResponse is a page of locks.
 type ListLocksResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Locks, by name. A page of large ones has fewer than were asked for.
+	// Locks sorted by name. A page that reaches a size limit has fewer than `page_size` entries even
+	// if more locks follow (HF-9.1).
 	Locks []*Lock `protobuf:"bytes,1,rep,name=locks,proto3" json:"locks,omitempty"`
-	// Give it back for the next page; empty at the end.
+	// Opaque value to pass as `page_token` to get the next page. Empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
-	// State from which this was read.
+	// Log position and cluster time of the state that was read.
 	Stamp *Stamp `protobuf:"bytes,3,opt,name=stamp,proto3" json:"stamp,omitempty"`
-	// Which history it belongs to.
+	// Identity and epoch of the cluster that produced this message.
 	Cluster       *ClusterRef `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1976,20 +2020,20 @@ func (x *ListLocksResponse) GetCluster() *ClusterRef {
 	return nil
 }
 
-// Lock shows one lock.
+// Lock describes the state of one lock name.
 type Lock struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
+	// Name of the lock.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
+	// Current holders, sorted by grant ID. Truncated to 1,000 entries or 1 MiB.
 	Holders []*Holder `protobuf:"bytes,2,rep,name=holders,proto3" json:"holders,omitempty"`
-	// How many hold it.
+	// Total number of holders, including those omitted from `holders`.
 	HoldersTotal uint32 `protobuf:"varint,3,opt,name=holders_total,json=holdersTotal,proto3" json:"holders_total,omitempty"`
-	// Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
+	// Waiting requests in queue order. Truncated to 1,000 entries or 1 MiB.
 	Waiters []*Waiter `protobuf:"bytes,4,rep,name=waiters,proto3" json:"waiters,omitempty"`
-	// How many wait.
+	// Total number of waiters, including those omitted from `waiters`.
 	WaitersTotal uint32 `protobuf:"varint,5,opt,name=waiters_total,json=waitersTotal,proto3" json:"waiters_total,omitempty"`
-	// What unclean ends left behind.
+	// Lock-delay tombstones left by grants that ended uncleanly (HF-4.11).
 	Tombstones    []*Tombstone `protobuf:"bytes,6,rep,name=tombstones,proto3" json:"tombstones,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2067,24 +2111,24 @@ func (x *Lock) GetTombstones() []*Tombstone {
 	return nil
 }
 
-// Holder shows a grant on a name.
+// Holder describes one grant on a lock name.
 type Holder struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Session of the owner.
+	// Session that holds the grant.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Owner key.
+	// Owner key within the session (HF-2.4).
 	Owner string `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
-	// Mode held on this name.
+	// Mode in which the grant holds this name.
 	Mode Mode `protobuf:"varint,3,opt,name=mode,proto3,enum=holdfast.v1.Mode" json:"mode,omitempty"`
-	// Whether the claim is implied by claims further down.
+	// True if the grant holds this name only as an ancestor of a name that it requested (HF-3.3).
 	Implied bool `protobuf:"varint,4,opt,name=implied,proto3" json:"implied,omitempty"`
-	// The grant.
+	// The grant, including its fencing token and deadlines.
 	Grant *Grant `protobuf:"bytes,5,opt,name=grant,proto3" json:"grant,omitempty"`
-	// Its metadata.
+	// Metadata from the acquire request.
 	Metadata string `protobuf:"bytes,6,opt,name=metadata,proto3" json:"metadata,omitempty"`
-	// Time since it was granted.
+	// Cluster time elapsed since the grant was made.
 	Age *durationpb.Duration `protobuf:"bytes,7,opt,name=age,proto3" json:"age,omitempty"`
-	// Metadata of the session.
+	// Metadata of the holder's session.
 	SessionMetadata string `protobuf:"bytes,8,opt,name=session_metadata,json=sessionMetadata,proto3" json:"session_metadata,omitempty"`
 	// IDs of the grants in which this grant is nested, in ascending order (HF-5.4).
 	ParentGrantIds []int64 `protobuf:"varint,9,rep,packed,name=parent_grant_ids,json=parentGrantIds,proto3" json:"parent_grant_ids,omitempty"`
@@ -2185,30 +2229,30 @@ func (x *Holder) GetParentGrantIds() []int64 {
 	return nil
 }
 
-// Waiter shows a waiting request on a name.
+// Waiter describes one queued request on a lock name.
 type Waiter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Session of the owner.
+	// Session that made the request.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Owner key.
+	// Owner key within the session (HF-2.4).
 	Owner string `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
-	// Request id.
+	// Request ID of the acquire or conversion; 0 if it has none.
 	RequestId uint64 `protobuf:"varint,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Mode asked for on this name.
+	// Mode requested on this name.
 	Mode Mode `protobuf:"varint,4,opt,name=mode,proto3,enum=holdfast.v1.Mode" json:"mode,omitempty"`
-	// All names asked for.
+	// All claims that the request named.
 	Claims []*Claim `protobuf:"bytes,5,rep,name=claims,proto3" json:"claims,omitempty"`
-	// Place on this name: 1 is next.
+	// Position in the queue of this name, where 1 is next.
 	Position uint32 `protobuf:"varint,6,opt,name=position,proto3" json:"position,omitempty"`
-	// Priority.
+	// Priority of the request, from -100 to 100.
 	Priority int32 `protobuf:"varint,7,opt,name=priority,proto3" json:"priority,omitempty"`
-	// Time since it arrived.
+	// Cluster time elapsed since the request arrived.
 	Age *durationpb.Duration `protobuf:"bytes,8,opt,name=age,proto3" json:"age,omitempty"`
-	// Time left until its wait limit.
+	// Time remaining until the wait limit expires.
 	WaitLeft *durationpb.Duration `protobuf:"bytes,9,opt,name=wait_left,json=waitLeft,proto3" json:"wait_left,omitempty"`
-	// Its metadata.
+	// Metadata from the request.
 	Metadata string `protobuf:"bytes,10,opt,name=metadata,proto3" json:"metadata,omitempty"`
-	// Grant that is being converted; 0 for an acquire.
+	// ID of the grant being converted; 0 for an acquire.
 	Converts      int64 `protobuf:"varint,11,opt,name=converts,proto3" json:"converts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2321,14 +2365,15 @@ func (x *Waiter) GetConverts() int64 {
 	return 0
 }
 
-// Tombstone shows what an unclean end left on a name.
+// Tombstone describes a grant that ended uncleanly and still blocks conflicting requests until its
+// lock delay expires (HF-4.11).
 type Tombstone struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Grant that left it.
+	// ID of the grant that ended.
 	GrantId int64 `protobuf:"varint,1,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
-	// Mode it shuts out others with.
+	// Mode in which the grant held this name. Requests that conflict with it are blocked.
 	Mode Mode `protobuf:"varint,2,opt,name=mode,proto3,enum=holdfast.v1.Mode" json:"mode,omitempty"`
-	// Time left.
+	// Remaining lock delay.
 	ExpiresIn     *durationpb.Duration `protobuf:"bytes,3,opt,name=expires_in,json=expiresIn,proto3" json:"expires_in,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2385,14 +2430,15 @@ func (x *Tombstone) GetExpiresIn() *durationpb.Duration {
 	return nil
 }
 
-// WatchLocksRequest asks for a stream of lock events.
+// WatchLocksRequest selects the lock events to stream.
 type WatchLocksRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name at and below which to watch; empty watches all.
+	// Restricts the stream to this name and its descendants (HF-1.3). Default: all locks.
 	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// Namespace; not given means `default`.
+	// Namespace to watch. Default: `default`.
 	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Cursor of the last message received; empty to begin now. If that place is gone the answer is COMPACTED.
+	// Cursor of the last message received, or empty to start at the node's current position. The call
+	// fails with COMPACTED if the events after the cursor are no longer available.
 	Cursor        string `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2452,35 +2498,35 @@ func (x *WatchLocksRequest) GetCursor() string {
 // WatchLocksResponse is one lock event.
 type WatchLocksResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What happened.
+	// Type of the event.
 	Kind LockEventKind `protobuf:"varint,1,opt,name=kind,proto3,enum=holdfast.v1.LockEventKind" json:"kind,omitempty"`
-	// Names concerned, with modes.
+	// Lock names and modes of the affected grant or request.
 	Claims []*Claim `protobuf:"bytes,2,rep,name=claims,proto3" json:"claims,omitempty"`
-	// Session of the owner.
+	// Session of the affected grant or request.
 	SessionId uint64 `protobuf:"varint,3,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Owner key.
+	// Owner key within the session (HF-2.4).
 	Owner string `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`
-	// Request id, if it was given.
+	// ID of the affected request; 0 if it has none.
 	RequestId uint64 `protobuf:"varint,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Grant concerned; 0 for waits.
+	// ID of the affected grant; 0 if the event does not concern a grant.
 	GrantId int64 `protobuf:"varint,6,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
-	// Token of the grant.
+	// Fencing token of the grant.
 	Token int64 `protobuf:"varint,7,opt,name=token,proto3" json:"token,omitempty"`
-	// Outcome of a wait that ended.
+	// Final outcome, if the event ends a wait.
 	Outcome Outcome `protobuf:"varint,8,opt,name=outcome,proto3,enum=holdfast.v1.Outcome" json:"outcome,omitempty"`
-	// Why a grant ended.
+	// End reason, if the event ends a grant.
 	Ended EndReason `protobuf:"varint,9,opt,name=ended,proto3,enum=holdfast.v1.EndReason" json:"ended,omitempty"`
-	// The deadlock.
+	// The cycle, if the event concerns a deadlock.
 	Cycle *Cycle `protobuf:"bytes,10,opt,name=cycle,proto3" json:"cycle,omitempty"`
-	// An operator's reason.
+	// The operator's explanation for a revocation, if one was provided.
 	Detail string `protobuf:"bytes,11,opt,name=detail,proto3" json:"detail,omitempty"`
-	// Where it happened.
+	// Log position and cluster time of the event.
 	Stamp *Stamp `protobuf:"bytes,12,opt,name=stamp,proto3" json:"stamp,omitempty"`
-	// Give it back to resume after this message.
+	// Opaque stream position. Pass it in a new request, to any node, to resume after this message.
 	Cursor string `protobuf:"bytes,13,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	// Which history it belongs to.
+	// Identity and epoch of the cluster that produced this message.
 	Cluster *ClusterRef `protobuf:"bytes,14,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	// With GRANTED: IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
+	// For GRANTED, the IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
 	ParentGrantIds []int64 `protobuf:"varint,15,rep,packed,name=parent_grant_ids,json=parentGrantIds,proto3" json:"parent_grant_ids,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -2621,18 +2667,20 @@ func (x *WatchLocksResponse) GetParentGrantIds() []int64 {
 	return nil
 }
 
-// ExplainWaitRequest names a waiting request, or a lock.
+// ExplainWaitRequest identifies a queued request, either by `session_id` and `request_id` or by
+// `name`.
 type ExplainWaitRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Session of the waiting request.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Request id of the waiting request.
+	// Request ID of the waiting request.
 	RequestId uint64 `protobuf:"varint,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Instead of a request: a lock name, to explain what the last waiter in its queue waits for.
+	// Name of a lock. Selects the last waiter in that lock's queue.
 	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// Namespace, with `name`; not given means `default`.
+	// Namespace of `name`. Default: `default`.
 	Namespace string `protobuf:"bytes,4,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Answer at once from this node's state, which may lag.
+	// If true, the node responds immediately from its local state, which may be out of date. This
+	// works without a quorum. By default the read is linearizable (HF-9.1).
 	Stale         bool `protobuf:"varint,5,opt,name=stale,proto3" json:"stale,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2703,18 +2751,18 @@ func (x *ExplainWaitRequest) GetStale() bool {
 	return false
 }
 
-// ExplainWaitResponse is the chain of blockers.
+// ExplainWaitResponse describes the chain of blockers of a request.
 type ExplainWaitResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Whether the request waits at all.
+	// True if the request is queued. If false, `waiter` and `steps` are unset.
 	Waiting bool `protobuf:"varint,1,opt,name=waiting,proto3" json:"waiting,omitempty"`
-	// The request that waits.
+	// The queued request.
 	Waiter *Waiter `protobuf:"bytes,2,opt,name=waiter,proto3" json:"waiter,omitempty"`
-	// Those in its way, those in their way, and so on, breadth first; the first 64.
+	// Direct and transitive blockers in breadth-first order. Truncated to 64 entries.
 	Steps []*WaitStep `protobuf:"bytes,3,rep,name=steps,proto3" json:"steps,omitempty"`
-	// State from which this was read.
+	// Log position and cluster time of the state that was read.
 	Stamp *Stamp `protobuf:"bytes,4,opt,name=stamp,proto3" json:"stamp,omitempty"`
-	// Which history it belongs to.
+	// Identity and epoch of the cluster that produced this message.
 	Cluster       *ClusterRef `protobuf:"bytes,5,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2785,21 +2833,21 @@ func (x *ExplainWaitResponse) GetCluster() *ClusterRef {
 	return nil
 }
 
-// WaitStep is one blocker of the chain.
+// WaitStep is one blocker in the chain that `ExplainWait` returns.
 type WaitStep struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How far it is from the request: 1 blocks it directly.
+	// Distance from the request in the wait-for graph. 1 is a direct blocker.
 	Distance uint32 `protobuf:"varint,1,opt,name=distance,proto3" json:"distance,omitempty"`
-	// The blocker.
+	// The blocking holder, tombstone or waiter.
 	Blocker *Blocker `protobuf:"bytes,2,opt,name=blocker,proto3" json:"blocker,omitempty"`
-	// How long it has held, or waited.
+	// Time for which the blocker has held or waited for the lock.
 	Age *durationpb.Duration `protobuf:"bytes,3,opt,name=age,proto3" json:"age,omitempty"`
-	// Metadata of its session.
+	// Metadata of the blocker's session.
 	SessionMetadata string `protobuf:"bytes,4,opt,name=session_metadata,json=sessionMetadata,proto3" json:"session_metadata,omitempty"`
-	// Time left until its session ends unless renewed.
+	// Time until the blocker's session expires unless it is renewed.
 	SessionExpiresIn *durationpb.Duration `protobuf:"bytes,5,opt,name=session_expires_in,json=sessionExpiresIn,proto3" json:"session_expires_in,omitempty"`
-	// Whether less than a third of the session's time to live is left, so that it seems to be
-	// without renewal.
+	// True if less than a third of the session's TTL remains, which suggests that its client has
+	// stopped renewing it.
 	SessionAtRisk bool `protobuf:"varint,6,opt,name=session_at_risk,json=sessionAtRisk,proto3" json:"session_at_risk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -22,19 +22,19 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// SessionEventKind tells what a message of `Events` says.
+// SessionEventKind is the type of an `Events` message.
 type SessionEventKind int32
 
 const (
-	// Never sent.
+	// Default value. Never sent.
 	SessionEventKind_SESSION_EVENT_KIND_UNSPECIFIED SessionEventKind = 0
-	// State of the session: first message, and from time to time so that the stream is seen alive.
+	// Current state of the session. Sent as the first message, and periodically as a heartbeat.
 	SessionEventKind_SESSION_EVENT_KIND_STATE SessionEventKind = 1
-	// A waiting request got its final outcome.
+	// A queued request reached its final outcome.
 	SessionEventKind_SESSION_EVENT_KIND_OUTCOME SessionEventKind = 2
-	// A grant ended otherwise than by a release.
+	// A grant ended without being released by its holder.
 	SessionEventKind_SESSION_EVENT_KIND_LOST SessionEventKind = 3
-	// The session ended; the stream ends after it.
+	// The session ended. This is the last message of the stream.
 	SessionEventKind_SESSION_EVENT_KIND_ENDED SessionEventKind = 4
 )
 
@@ -83,16 +83,20 @@ func (SessionEventKind) EnumDescriptor() ([]byte, []int) {
 	return file_holdfast_v1_session_proto_rawDescGZIP(), []int{0}
 }
 
-// OpenSessionRequest asks for a session.
+// OpenSessionRequest contains the settings of a new session.
 type OpenSessionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Namespace of everything the session will do; not given means `default`.
+	// Namespace of the session and all of its locks. It must match `[a-z][a-z0-9-]{0,62}` and must
+	// not start with `sys` (HF-1.2). Default: `default`.
 	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Time to live without a renewal, 1 s to 24 h; not given means 30 s.
+	// Time for which the session stays alive without a renewal, from 1 s to 24 h. A session with a
+	// TTL under 5 s may not survive a failover (HF-2.1). Default: 30 s.
 	Ttl *durationpb.Duration `protobuf:"bytes,2,opt,name=ttl,proto3" json:"ttl,omitempty"`
-	// Shown to those who look, at most 4 KiB (program, host, process id, ...).
+	// Free-form description of the client, such as program, host and process ID, that appears in
+	// listings. At most 4 KiB.
 	Metadata string `protobuf:"bytes,3,opt,name=metadata,proto3" json:"metadata,omitempty"`
-	// Made by the client, unique, at most 128 bytes: a retry with it finds the same session.
+	// Client-generated idempotency key, at most 128 bytes. A retry with the same nonce returns the
+	// same session (HF-7.4).
 	Nonce         string `protobuf:"bytes,4,opt,name=nonce,proto3" json:"nonce,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -156,18 +160,18 @@ func (x *OpenSessionRequest) GetNonce() string {
 	return ""
 }
 
-// OpenSessionResponse is the new session.
+// OpenSessionResponse describes the new session.
 type OpenSessionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// ID of the session: an unpredictable number below 2^63 (HF-2.1).
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Its time to live.
+	// Effective TTL of the session.
 	Ttl *durationpb.Duration `protobuf:"bytes,2,opt,name=ttl,proto3" json:"ttl,omitempty"`
-	// Its deadline.
+	// The session deadline. Only `session_ms` is set.
 	Deadlines *Deadlines `protobuf:"bytes,3,opt,name=deadlines,proto3" json:"deadlines,omitempty"`
-	// Where it was applied.
+	// Log position and cluster time at which the command was applied.
 	Stamp *Stamp `protobuf:"bytes,4,opt,name=stamp,proto3" json:"stamp,omitempty"`
-	// Which history it belongs to.
+	// Identity and epoch of the cluster that produced this message.
 	Cluster       *ClusterRef `protobuf:"bytes,5,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -238,12 +242,13 @@ func (x *OpenSessionResponse) GetCluster() *ClusterRef {
 	return nil
 }
 
-// RenewSessionRequest renews a session.
+// RenewSessionRequest identifies the session to renew.
 type RenewSessionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Session to renew.
+	// ID of the session to renew. Required.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// The client has the final answers of all its request ids up to this one.
+	// Acknowledges that the client has the final result of every request ID up to and including this
+	// one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
 	Acked         uint64 `protobuf:"varint,2,opt,name=acked,proto3" json:"acked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -293,14 +298,14 @@ func (x *RenewSessionRequest) GetAcked() uint64 {
 	return 0
 }
 
-// RenewSessionResponse tells the new deadline.
+// RenewSessionResponse reports the deadline after a renewal.
 type RenewSessionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The session's deadline.
+	// The new session deadline. Only `session_ms` is set.
 	Deadlines *Deadlines `protobuf:"bytes,1,opt,name=deadlines,proto3" json:"deadlines,omitempty"`
-	// Where it was applied.
+	// Log position and cluster time at which the command was applied.
 	Stamp *Stamp `protobuf:"bytes,2,opt,name=stamp,proto3" json:"stamp,omitempty"`
-	// Which history it belongs to.
+	// Identity and epoch of the cluster that produced this message.
 	Cluster       *ClusterRef `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -357,12 +362,13 @@ func (x *RenewSessionResponse) GetCluster() *ClusterRef {
 	return nil
 }
 
-// CloseSessionRequest ends a session.
+// CloseSessionRequest identifies the session to close.
 type CloseSessionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Session to end.
+	// ID of the session to close. Required.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// The client gives it up as lost: its grants end uncleanly and leave tombstones if they carry a lock delay.
+	// Set this if the client considers the session lost and work under its locks may still be
+	// running. The grants then end uncleanly, so their lock delays apply (HF-4.11).
 	Abandon       bool `protobuf:"varint,2,opt,name=abandon,proto3" json:"abandon,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -412,12 +418,12 @@ func (x *CloseSessionRequest) GetAbandon() bool {
 	return false
 }
 
-// CloseSessionResponse says that the session has ended.
+// CloseSessionResponse confirms that the session has ended.
 type CloseSessionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Where it was applied.
+	// Log position and cluster time at which the command was applied.
 	Stamp *Stamp `protobuf:"bytes,1,opt,name=stamp,proto3" json:"stamp,omitempty"`
-	// Which history it belongs to.
+	// Identity and epoch of the cluster that produced this message.
 	Cluster       *ClusterRef `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -467,17 +473,17 @@ func (x *CloseSessionResponse) GetCluster() *ClusterRef {
 	return nil
 }
 
-// ListSessionsRequest asks for a page of sessions.
+// ListSessionsRequest selects a page of sessions.
 type ListSessionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Namespace; not given means `default`.
+	// Namespace to read from. Default: `default`.
 	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Most sessions to return, 1 to 1000; not given means 100.
+	// Maximum number of sessions to return, from 1 to 1,000. Default: 100.
 	PageSize uint32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// `next_page_token` of the page before.
+	// The `next_page_token` of the previous response. Empty for the first page.
 	PageToken string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Answer at once from this node's state, which may lag, instead of waiting for an index
-	// committed after the call arrived.
+	// If true, the node responds immediately from its local state, which may be out of date. This
+	// works without a quorum. By default the read is linearizable (HF-9.1).
 	Stale         bool `protobuf:"varint,4,opt,name=stale,proto3" json:"stale,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -544,13 +550,14 @@ func (x *ListSessionsRequest) GetStale() bool {
 // ListSessionsResponse is a page of sessions.
 type ListSessionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Sessions, by id. A page of large ones has fewer than were asked for.
+	// Sessions sorted by ID. A page that reaches the 1 MiB limit has fewer than `page_size` entries
+	// even if more sessions follow (HF-9.1).
 	Sessions []*SessionInfo `protobuf:"bytes,1,rep,name=sessions,proto3" json:"sessions,omitempty"`
-	// Give it back for the next page; empty at the end.
+	// Opaque value to pass as `page_token` to get the next page. Empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
-	// State from which this was read.
+	// Log position and cluster time of the state that was read.
 	Stamp *Stamp `protobuf:"bytes,3,opt,name=stamp,proto3" json:"stamp,omitempty"`
-	// Which history it belongs to.
+	// Identity and epoch of the cluster that produced this message.
 	Cluster       *ClusterRef `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -614,26 +621,26 @@ func (x *ListSessionsResponse) GetCluster() *ClusterRef {
 	return nil
 }
 
-// SessionInfo shows a session.
+// SessionInfo describes a live session.
 type SessionInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Id of the session.
+	// ID of the session.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Namespace.
+	// Namespace that the session belongs to.
 	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Its metadata.
+	// Metadata provided when the session was opened.
 	Metadata string `protobuf:"bytes,3,opt,name=metadata,proto3" json:"metadata,omitempty"`
-	// Time to live.
+	// Time for which the session stays alive without a renewal.
 	Ttl *durationpb.Duration `protobuf:"bytes,4,opt,name=ttl,proto3" json:"ttl,omitempty"`
-	// Time left until its deadline.
+	// Time until the session expires unless it is renewed.
 	ExpiresIn *durationpb.Duration `protobuf:"bytes,5,opt,name=expires_in,json=expiresIn,proto3" json:"expires_in,omitempty"`
-	// Time since it was opened.
+	// Cluster time elapsed since the session was opened.
 	Age *durationpb.Duration `protobuf:"bytes,6,opt,name=age,proto3" json:"age,omitempty"`
-	// Number of grants.
+	// Number of grants that the session holds.
 	Grants uint32 `protobuf:"varint,7,opt,name=grants,proto3" json:"grants,omitempty"`
-	// Number of waiting requests.
+	// Number of the session's queued requests.
 	Waiting uint32 `protobuf:"varint,8,opt,name=waiting,proto3" json:"waiting,omitempty"`
-	// Whether it was opened by an acquire without a session and ends with it.
+	// True if the session was opened implicitly by an acquire (HF-4.12).
 	Implicit      bool `protobuf:"varint,9,opt,name=implicit,proto3" json:"implicit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -732,13 +739,14 @@ func (x *SessionInfo) GetImplicit() bool {
 	return false
 }
 
-// EventsRequest asks for the events of a session.
+// EventsRequest selects the session whose events are streamed.
 type EventsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Session whose events are wanted.
+	// ID of the session. Required.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Cursor of the last message received; empty to begin now. If that place is gone the answer
-	// is COMPACTED: begin anew, and repeat the request ids that still wait.
+	// Cursor of the last message received, or empty to start at the node's current position. If the
+	// call fails with COMPACTED, open a stream without a cursor and resend each queued request with
+	// its original request ID to learn its state (HF-7.5).
 	Cursor        string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -788,30 +796,31 @@ func (x *EventsRequest) GetCursor() string {
 	return ""
 }
 
-// EventsResponse is one event of a session.
+// EventsResponse is one session event.
 type EventsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What it says.
+	// Type of the event.
 	Kind SessionEventKind `protobuf:"varint,1,opt,name=kind,proto3,enum=holdfast.v1.SessionEventKind" json:"kind,omitempty"`
-	// Request id of the wait, with OUTCOME.
+	// For OUTCOME, the ID of the request that completed.
 	RequestId uint64 `protobuf:"varint,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Final outcome, with OUTCOME.
+	// For OUTCOME, the final outcome of the request.
 	Outcome Outcome `protobuf:"varint,3,opt,name=outcome,proto3,enum=holdfast.v1.Outcome" json:"outcome,omitempty"`
-	// Grant, with OUTCOME (if granted) and LOST.
+	// For OUTCOME, the grant if the request was granted. For LOST, the grant that ended.
 	Grant *Grant `protobuf:"bytes,4,opt,name=grant,proto3" json:"grant,omitempty"`
-	// Why the grant or session ended, with LOST and ENDED.
+	// For LOST and ENDED, the reason the grant or session ended.
 	Ended EndReason `protobuf:"varint,5,opt,name=ended,proto3,enum=holdfast.v1.EndReason" json:"ended,omitempty"`
-	// The deadlock, if the outcome is DEADLOCK_VICTIM.
+	// The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM.
 	Cycle *Cycle `protobuf:"bytes,6,opt,name=cycle,proto3" json:"cycle,omitempty"`
-	// An operator's reason, if one was given.
+	// The operator's explanation for a revocation, if one was provided.
 	Detail string `protobuf:"bytes,7,opt,name=detail,proto3" json:"detail,omitempty"`
-	// Deadlines of the session, with STATE.
+	// For STATE, the session deadline.
 	Deadlines *Deadlines `protobuf:"bytes,8,opt,name=deadlines,proto3" json:"deadlines,omitempty"`
-	// Where it happened. A STATE message anchors no deadline.
+	// Log position and cluster time of the event. Events can be delayed, so a client must not use
+	// this time to convert deadlines to its own clock (HF-2.9).
 	Stamp *Stamp `protobuf:"bytes,9,opt,name=stamp,proto3" json:"stamp,omitempty"`
-	// Give it back to resume after this message.
+	// Opaque stream position. Pass it in a new request, to any node, to resume after this message.
 	Cursor string `protobuf:"bytes,10,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	// Which history it belongs to.
+	// Identity and epoch of the cluster that produced this message.
 	Cluster       *ClusterRef `protobuf:"bytes,11,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -4,7 +4,9 @@
 // 	protoc        (unknown)
 // source: holdfast/v1/types.proto
 
-// Package holdfast.v1 is the public contract of the Holdfast lock service.
+// Package holdfast.v1 is the public API of the Holdfast lock service. References such as HF-4.5 are
+// clauses of docs/reference/semantics.md. Durations in requests are rounded up to whole
+// milliseconds.
 
 package holdfastv1
 
@@ -24,22 +26,22 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Mode says how a lock is held. Two owners may hold one name together only if
-// their modes are compatible.
+// Mode is the access mode of a lock. Two owners can hold the same name only if their modes are
+// compatible (HF-3.1).
 type Mode int32
 
 const (
-	// Not given: exclusive.
+	// Treated as exclusive in an acquire.
 	Mode_MODE_UNSPECIFIED Mode = 0
-	// IS: the holder has a shared claim somewhere below this name.
+	// IS: declares shared locks on descendants of this name. Compatible with every mode except X.
 	Mode_MODE_INTENTION_SHARED Mode = 1
-	// IX: the holder has an exclusive claim somewhere below this name.
+	// IX: declares exclusive locks on descendants of this name. Compatible with IS and IX.
 	Mode_MODE_INTENTION_EXCLUSIVE Mode = 2
-	// S: many may hold it together, nobody may hold it exclusively meanwhile.
+	// S: a read lock on this name and its descendants. Compatible with IS and S.
 	Mode_MODE_SHARED Mode = 3
-	// SIX: shared here, and exclusive claims below.
+	// SIX: S and IX combined, to read a subtree while writing parts of it. Compatible only with IS.
 	Mode_MODE_SHARED_INTENTION_EXCLUSIVE Mode = 4
-	// X: nobody else may hold it, nor anything below it.
+	// X: a write lock. No other owner can hold this name or any of its descendants.
 	Mode_MODE_EXCLUSIVE Mode = 5
 )
 
@@ -90,15 +92,17 @@ func (Mode) EnumDescriptor() ([]byte, []int) {
 	return file_holdfast_v1_types_proto_rawDescGZIP(), []int{0}
 }
 
-// DeadlockAction says what happens to a request that is chosen as the victim of a deadlock.
+// DeadlockAction selects what the server does when a request is chosen as a deadlock victim
+// (HF-8.4).
 type DeadlockAction int32
 
 const (
-	// Not given: abort the wait alone.
+	// Treated as ABORT_WAIT.
 	DeadlockAction_DEADLOCK_ACTION_UNSPECIFIED DeadlockAction = 0
-	// The wait ends; everything the owner holds stays held.
+	// Aborts only this request. The owner keeps its grants.
 	DeadlockAction_DEADLOCK_ACTION_ABORT_WAIT DeadlockAction = 1
-	// The wait ends, and so do all other waits and all grants of its owner.
+	// Aborts this request, cancels the owner's other queued requests, and ends the owner's grants and
+	// the request's parent grants in the same session.
 	DeadlockAction_DEADLOCK_ACTION_RELEASE_OWNER DeadlockAction = 2
 )
 
@@ -143,27 +147,30 @@ func (DeadlockAction) EnumDescriptor() ([]byte, []int) {
 	return file_holdfast_v1_types_proto_rawDescGZIP(), []int{1}
 }
 
-// Outcome is the answer to an acquire or a conversion. Contention is an outcome, never an error.
+// Outcome is the result of an acquire or conversion (HF-4.2). Contention is reported as an outcome,
+// never as an error. Every outcome except QUEUED is final.
 type Outcome int32
 
 const (
-	// Never sent.
+	// Default value. Never sent.
 	Outcome_OUTCOME_UNSPECIFIED Outcome = 0
-	// The whole request is held.
+	// All claims of the request were granted.
 	Outcome_OUTCOME_GRANTED Outcome = 1
-	// The request waits; the final outcome comes later. Only `Execute` answers this.
+	// The request is in the wait queue, and its final outcome will arrive as a session event. Only
+	// `Execute` returns this outcome.
 	Outcome_OUTCOME_QUEUED Outcome = 2
-	// The wait limit was 0 and the request could not be granted at once.
+	// The request had a wait limit of 0 and could not be granted immediately, or it was non-reentrant
+	// and its owner already holds the lock.
 	Outcome_OUTCOME_HELD Outcome = 3
-	// The wait limit passed.
+	// The wait limit expired before the request could be granted.
 	Outcome_OUTCOME_WAIT_LIMIT_REACHED Outcome = 4
-	// The wait was cancelled, or the grant that was being converted ended.
+	// The request was cancelled, or the grant being converted ended.
 	Outcome_OUTCOME_CANCELLED Outcome = 5
-	// The wait closed a cycle of owners and was chosen to end.
+	// The request was aborted to break a deadlock (HF-8.4).
 	Outcome_OUTCOME_DEADLOCK_VICTIM Outcome = 6
-	// The session ended while the request waited.
+	// The session ended while the request was queued.
 	Outcome_OUTCOME_SESSION_ENDED Outcome = 7
-	// An operator ended the wait.
+	// An operator revoked the session while the request was queued.
 	Outcome_OUTCOME_REVOKED Outcome = 8
 )
 
@@ -220,29 +227,30 @@ func (Outcome) EnumDescriptor() ([]byte, []int) {
 	return file_holdfast_v1_types_proto_rawDescGZIP(), []int{2}
 }
 
-// EndReason says why a session or a grant ended.
+// EndReason is the reason a session or grant ended. RELEASED and CLOSED are clean ends; all others
+// trigger the grant's lock delay (HF-4.11).
 type EndReason int32
 
 const (
-	// It has not ended.
+	// The session or grant has not ended.
 	EndReason_END_REASON_UNSPECIFIED EndReason = 0
-	// Its holder released it.
+	// The holder released the grant.
 	EndReason_END_REASON_RELEASED EndReason = 1
-	// Its session was closed by its client.
+	// The client closed the session.
 	EndReason_END_REASON_CLOSED EndReason = 2
-	// Its client gave the session up as lost.
+	// The client considered the session lost and closed it with `abandon` set.
 	EndReason_END_REASON_ABANDONED EndReason = 3
-	// The session's time to live passed without a renewal.
+	// The session was not renewed within its TTL.
 	EndReason_END_REASON_SESSION_EXPIRED EndReason = 4
-	// The grant's lease passed without a renewal.
+	// The grant's lease was not renewed in time.
 	EndReason_END_REASON_LEASE_EXPIRED EndReason = 5
-	// The grant reached its longest allowed hold.
+	// The grant reached its maximum hold time.
 	EndReason_END_REASON_MAX_HOLD_REACHED EndReason = 6
-	// An operator revoked it.
+	// An operator revoked the grant or session.
 	EndReason_END_REASON_REVOKED EndReason = 7
-	// Its owner was the victim of a deadlock and had asked to release everything.
+	// A request with the RELEASE_OWNER action was chosen as a deadlock victim (HF-8.4).
 	EndReason_END_REASON_DEADLOCK_VICTIM EndReason = 8
-	// The cluster was restored from a backup, which ends all sessions.
+	// The cluster was restored from a backup, which ends all sessions (HF-6.2).
 	EndReason_END_REASON_RESTORED EndReason = 9
 )
 
@@ -301,17 +309,17 @@ func (EndReason) EnumDescriptor() ([]byte, []int) {
 	return file_holdfast_v1_types_proto_rawDescGZIP(), []int{3}
 }
 
-// BlockerKind tells holders, tombstones and waiters apart.
+// BlockerKind is the type of a `Blocker`.
 type BlockerKind int32
 
 const (
-	// Never sent.
+	// Default value. Never sent.
 	BlockerKind_BLOCKER_KIND_UNSPECIFIED BlockerKind = 0
-	// Holds the name in a mode that is not compatible.
+	// A grant that holds the name in an incompatible mode.
 	BlockerKind_BLOCKER_KIND_HOLDER BlockerKind = 1
-	// Was left by a grant that ended uncleanly, for its lock delay.
+	// A grant that ended uncleanly and whose lock delay has not expired (HF-4.11).
 	BlockerKind_BLOCKER_KIND_TOMBSTONE BlockerKind = 2
-	// Waits ahead in the queue with a claim that is not compatible.
+	// A request with an incompatible claim that is ahead in the queue.
 	BlockerKind_BLOCKER_KIND_WAITER BlockerKind = 3
 )
 
@@ -358,14 +366,14 @@ func (BlockerKind) EnumDescriptor() ([]byte, []int) {
 	return file_holdfast_v1_types_proto_rawDescGZIP(), []int{4}
 }
 
-// Claim is one lock name together with the mode in which it is asked for or held.
+// Claim is a lock name and the mode in which it is requested or held.
 type Claim struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Lock name: 1 to 32 non-empty segments joined by `/`, at most 512 bytes of UTF-8.
+	// Lock name: 1 to 32 non-empty segments joined by `/`, at most 512 bytes of UTF-8 (HF-1.1).
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Mode; not given means exclusive.
+	// Lock mode. Default: exclusive.
 	Mode Mode `protobuf:"varint,2,opt,name=mode,proto3,enum=holdfast.v1.Mode" json:"mode,omitempty"`
-	// Reserved for counted locks; 0 or 1.
+	// Reserved for semaphores. Must be 0 or 1 (HF-3.5).
 	Slots         uint32 `protobuf:"varint,3,opt,name=slots,proto3" json:"slots,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -422,14 +430,15 @@ func (x *Claim) GetSlots() uint32 {
 	return 0
 }
 
-// Stamp is the place in the log, and the cluster time, at which a command was applied.
+// Stamp is the log position and cluster time at which a command was applied (HF-2.9).
 type Stamp struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Raft index of the entry.
+	// Raft index of the log entry.
 	Index uint64 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
-	// Place of the command within the entry, starting at 0.
+	// Zero-based position of the command within the entry.
 	Offset uint32 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
-	// Cluster time T of the entry, in milliseconds. It is elapsed time, not a date.
+	// Cluster time of the entry, in milliseconds. Cluster time measures elapsed time and stops while
+	// there is no leader; it is not a wall-clock timestamp.
 	TimeMs        int64 `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -486,14 +495,16 @@ func (x *Stamp) GetTimeMs() int64 {
 	return 0
 }
 
-// ClusterRef names the history that an answer belongs to.
+// ClusterRef identifies the cluster incarnation that produced a response, and its leader. Clients
+// use it to detect a replaced or restored cluster.
 type ClusterRef struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Id of the cluster, made when it was bootstrapped.
+	// Cluster ID, generated at bootstrap.
 	ClusterId string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// Epoch; it rises when the cluster is restored. It is the upper part of every token.
+	// Epoch of the cluster. It starts at 0, increases on every restore, and forms the upper 15 bits
+	// of each fencing token (HF-6.2, HF-6.3).
 	Epoch uint32 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// Base URL of the leader, if the answering node knows it and is not the leader itself.
+	// Base URL of the leader. Empty if the responding node is the leader or does not know the URL.
 	Leader string `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`
 	// Raft term of the responding node; see ClusterService.AwaitLeader.
 	Term          uint64 `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
@@ -559,15 +570,16 @@ func (x *ClusterRef) GetTerm() uint64 {
 	return 0
 }
 
-// Deadlines are points in cluster time (milliseconds). A client turns them into its own clock
-// with the time of the answer they came in; 0 means none.
+// Deadlines contains expiry times in milliseconds of cluster time. 0 means no deadline. A client
+// converts a deadline D to its own clock as s + 0.99 * (D - T), where s is the local time before it
+// sent the command and T is `Stamp.time_ms` of the response (HF-2.9).
 type Deadlines struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// When the session ends unless it is renewed.
+	// Time at which the session expires unless it is renewed.
 	SessionMs int64 `protobuf:"varint,1,opt,name=session_ms,json=sessionMs,proto3" json:"session_ms,omitempty"`
-	// When the grant's lease ends unless it is renewed.
+	// Time at which the grant's lease expires unless it is renewed.
 	LeaseMs int64 `protobuf:"varint,2,opt,name=lease_ms,json=leaseMs,proto3" json:"lease_ms,omitempty"`
-	// When the grant ends whatever is renewed.
+	// Time at which the grant expires regardless of renewals.
 	MaxHoldMs     int64 `protobuf:"varint,3,opt,name=max_hold_ms,json=maxHoldMs,proto3" json:"max_hold_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -624,21 +636,23 @@ func (x *Deadlines) GetMaxHoldMs() int64 {
 	return 0
 }
 
-// Grant is what an owner holds.
+// Grant is a set of locks that an owner acquired with one request (HF-5.1).
 type Grant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Id of the grant: its first token. It never changes.
+	// ID of the grant. It comes from the fencing token counter and never changes.
 	Id int64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Current fencing token: hand it to the resource with every access. Positive, and greater
-	// than that of every earlier grant.
+	// Current fencing token, a positive number. Send it with every access to the protected resource
+	// (HF-6.4). A new grant or an upgrade gets a token greater than all earlier ones; re-entry keeps
+	// the existing token (HF-6.1).
 	Token int64 `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`
-	// Names and modes that were asked for (those implied on ancestors are not listed).
+	// Requested names and their modes. Implied claims on ancestors are not listed.
 	Claims []*Claim `protobuf:"bytes,3,rep,name=claims,proto3" json:"claims,omitempty"`
-	// How often the owner holds it; a release takes one.
+	// Reentrancy depth: the number of releases needed to end the grant.
 	Depth uint32 `protobuf:"varint,4,opt,name=depth,proto3" json:"depth,omitempty"`
-	// Deadlines, in cluster time.
+	// Session, lease and max_hold deadlines, in cluster time.
 	Deadlines *Deadlines `protobuf:"bytes,5,opt,name=deadlines,proto3" json:"deadlines,omitempty"`
-	// How long it may be relied on from this answer on, unless renewed: the least of its deadlines.
+	// Time from the stamp of this response to the grant's earliest deadline, reduced by 1% for clock
+	// drift. It does not account for network delay (HF-2.9).
 	ExpiresIn     *durationpb.Duration `protobuf:"bytes,6,opt,name=expires_in,json=expiresIn,proto3" json:"expires_in,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -716,22 +730,22 @@ func (x *Grant) GetExpiresIn() *durationpb.Duration {
 	return nil
 }
 
-// Blocker is one holder, tombstone or earlier waiter that stands in the way of a request.
+// Blocker is a holder, tombstone or waiter that prevents a request from being granted (HF-4.2).
 type Blocker struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name that is contended.
+	// Lock name on which the conflict occurs.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Mode that stands against the request.
+	// Mode that the blocker holds or requests.
 	Mode Mode `protobuf:"varint,2,opt,name=mode,proto3,enum=holdfast.v1.Mode" json:"mode,omitempty"`
-	// Kind of blocker.
+	// Whether the blocker is a holder, a tombstone or a waiter.
 	Kind BlockerKind `protobuf:"varint,3,opt,name=kind,proto3,enum=holdfast.v1.BlockerKind" json:"kind,omitempty"`
 	// Session of the holder or waiter; 0 for a tombstone.
 	SessionId uint64 `protobuf:"varint,4,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Owner key within that session.
+	// Owner key within the session (HF-2.4).
 	Owner string `protobuf:"bytes,5,opt,name=owner,proto3" json:"owner,omitempty"`
-	// Grant of a holder, or the grant that left the tombstone; 0 for a waiter.
+	// ID of the holder's grant, or of the grant that left the tombstone; 0 for a waiter.
 	GrantId int64 `protobuf:"varint,6,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
-	// Request id of a waiter; 0 for others.
+	// Request ID of the waiter; 0 for a holder or tombstone.
 	RequestId     uint64 `protobuf:"varint,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -816,18 +830,18 @@ func (x *Blocker) GetRequestId() uint64 {
 	return 0
 }
 
-// CycleStep is one owner of a deadlock and what it waits for.
+// CycleStep describes one owner in a deadlock cycle and the claim that it is waiting for.
 type CycleStep struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Session of the owner.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Owner key.
+	// Owner key within the session (HF-2.4).
 	Owner string `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
-	// Name for which it waits.
+	// Lock name on which this owner waits for the next owner in the cycle.
 	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// Mode for which it waits.
+	// Mode requested on that name.
 	Mode Mode `protobuf:"varint,4,opt,name=mode,proto3,enum=holdfast.v1.Mode" json:"mode,omitempty"`
-	// Request id of the waiting request.
+	// Request ID of the waiting request.
 	RequestId     uint64 `protobuf:"varint,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -898,10 +912,12 @@ func (x *CycleStep) GetRequestId() uint64 {
 	return 0
 }
 
-// Cycle is a deadlock: each step waits for the next one, the last for the first.
+// Cycle describes a deadlock. Each step waits for the next, and the last waits for the first
+// (HF-8.4).
 type Cycle struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The steps, from the least owner on; of more than 100 the first.
+	// Steps of the cycle, starting at the owner with the lowest session ID and owner key. Truncated
+	// to 100 entries.
 	Steps         []*CycleStep `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -17,20 +17,20 @@ export const file_holdfast_v1_admin: GenFile = /*@__PURE__*/
   fileDesc("Chdob2xkZmFzdC92MS9hZG1pbi5wcm90bxILaG9sZGZhc3QudjEiXQoSUmV2b2tlR3JhbnRSZXF1ZXN0EhAKCGdyYW50X2lkGAEgASgDEg4KBnJlYXNvbhgCIAEoCRISCgpzZXNzaW9uX2lkGAMgASgEEhEKCW5hbWVzcGFjZRgEIAEoCSJiChNSZXZva2VHcmFudFJlc3BvbnNlEiEKBXN0YW1wGAEgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASKAoHY2x1c3RlchgCIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYiTQoUUmV2b2tlU2Vzc2lvblJlcXVlc3QSEgoKc2Vzc2lvbl9pZBgBIAEoBBIOCgZyZWFzb24YAiABKAkSEQoJbmFtZXNwYWNlGAMgASgJImQKFVJldm9rZVNlc3Npb25SZXNwb25zZRIhCgVzdGFtcBgBIAEoCzISLmhvbGRmYXN0LnYxLlN0YW1wEigKB2NsdXN0ZXIYAiABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmIksKFExpc3REZWFkbG9ja3NSZXF1ZXN0EhEKCW5hbWVzcGFjZRgBIAEoCRIRCglwYWdlX3NpemUYAiABKA0SDQoFc3RhbGUYAyABKAgijgEKFUxpc3REZWFkbG9ja3NSZXNwb25zZRIoCglkZWFkbG9ja3MYASADKAsyFS5ob2xkZmFzdC52MS5EZWFkbG9jaxIhCgVzdGFtcBgCIAEoCzISLmhvbGRmYXN0LnYxLlN0YW1wEigKB2NsdXN0ZXIYAyABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmIqABCghEZWFkbG9jaxIhCgVjeWNsZRgBIAEoCzISLmhvbGRmYXN0LnYxLkN5Y2xlEiYKBnZpY3RpbRgCIAEoCzIWLmhvbGRmYXN0LnYxLkN5Y2xlU3RlcBIhCgVzdGFtcBgDIAEoCzISLmhvbGRmYXN0LnYxLlN0YW1wEiYKA2FnZRgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbjKQAgoMQWRtaW5TZXJ2aWNlElAKC1Jldm9rZUdyYW50Eh8uaG9sZGZhc3QudjEuUmV2b2tlR3JhbnRSZXF1ZXN0GiAuaG9sZGZhc3QudjEuUmV2b2tlR3JhbnRSZXNwb25zZRJWCg1SZXZva2VTZXNzaW9uEiEuaG9sZGZhc3QudjEuUmV2b2tlU2Vzc2lvblJlcXVlc3QaIi5ob2xkZmFzdC52MS5SZXZva2VTZXNzaW9uUmVzcG9uc2USVgoNTGlzdERlYWRsb2NrcxIhLmhvbGRmYXN0LnYxLkxpc3REZWFkbG9ja3NSZXF1ZXN0GiIuaG9sZGZhc3QudjEuTGlzdERlYWRsb2Nrc1Jlc3BvbnNlQkZaRGdpdGh1Yi5jb20vaG9sZGZhc3QtZGV2L2hvbGRmYXN0L3Byb3RvL2dlbi9nby9ob2xkZmFzdC92MTtob2xkZmFzdHYxYgZwcm90bzM", [file_google_protobuf_duration, file_holdfast_v1_types]);
 
 /**
- * RevokeGrantRequest names a grant.
+ * RevokeGrantRequest identifies the grant to revoke.
  *
  * @generated from message holdfast.v1.RevokeGrantRequest
  */
 export type RevokeGrantRequest = Message<"holdfast.v1.RevokeGrantRequest"> & {
   /**
-   * Grant to end.
+   * ID of the grant to revoke. Required.
    *
    * @generated from field: int64 grant_id = 1;
    */
   grantId: bigint;
 
   /**
-   * Why, for its holder to read; at most 4 KiB.
+   * Optional explanation that is delivered to the holder. At most 4 KiB.
    *
    * @generated from field: string reason = 2;
    */
@@ -60,20 +60,20 @@ export const RevokeGrantRequestSchema: GenMessage<RevokeGrantRequest> = /*@__PUR
   messageDesc(file_holdfast_v1_admin, 0);
 
 /**
- * RevokeGrantResponse says that the grant has ended.
+ * RevokeGrantResponse confirms that the grant has ended.
  *
  * @generated from message holdfast.v1.RevokeGrantResponse
  */
 export type RevokeGrantResponse = Message<"holdfast.v1.RevokeGrantResponse"> & {
   /**
-   * Where it was applied.
+   * Log position and cluster time at which the command was applied.
    *
    * @generated from field: holdfast.v1.Stamp stamp = 1;
    */
   stamp?: Stamp | undefined;
 
   /**
-   * Which history it belongs to.
+   * Identity and epoch of the cluster that produced this message.
    *
    * @generated from field: holdfast.v1.ClusterRef cluster = 2;
    */
@@ -88,20 +88,20 @@ export const RevokeGrantResponseSchema: GenMessage<RevokeGrantResponse> = /*@__P
   messageDesc(file_holdfast_v1_admin, 1);
 
 /**
- * RevokeSessionRequest names a session.
+ * RevokeSessionRequest identifies the session to revoke.
  *
  * @generated from message holdfast.v1.RevokeSessionRequest
  */
 export type RevokeSessionRequest = Message<"holdfast.v1.RevokeSessionRequest"> & {
   /**
-   * Session to end.
+   * ID of the session to revoke. Required.
    *
    * @generated from field: uint64 session_id = 1;
    */
   sessionId: bigint;
 
   /**
-   * Why, for its client to read; at most 4 KiB.
+   * Optional explanation that is delivered to the session's client. At most 4 KiB.
    *
    * @generated from field: string reason = 2;
    */
@@ -123,20 +123,20 @@ export const RevokeSessionRequestSchema: GenMessage<RevokeSessionRequest> = /*@_
   messageDesc(file_holdfast_v1_admin, 2);
 
 /**
- * RevokeSessionResponse says that the session has ended.
+ * RevokeSessionResponse confirms that the session has ended.
  *
  * @generated from message holdfast.v1.RevokeSessionResponse
  */
 export type RevokeSessionResponse = Message<"holdfast.v1.RevokeSessionResponse"> & {
   /**
-   * Where it was applied.
+   * Log position and cluster time at which the command was applied.
    *
    * @generated from field: holdfast.v1.Stamp stamp = 1;
    */
   stamp?: Stamp | undefined;
 
   /**
-   * Which history it belongs to.
+   * Identity and epoch of the cluster that produced this message.
    *
    * @generated from field: holdfast.v1.ClusterRef cluster = 2;
    */
@@ -151,27 +151,28 @@ export const RevokeSessionResponseSchema: GenMessage<RevokeSessionResponse> = /*
   messageDesc(file_holdfast_v1_admin, 3);
 
 /**
- * ListDeadlocksRequest asks for resolved deadlocks.
+ * ListDeadlocksRequest selects the resolved deadlocks to return.
  *
  * @generated from message holdfast.v1.ListDeadlocksRequest
  */
 export type ListDeadlocksRequest = Message<"holdfast.v1.ListDeadlocksRequest"> & {
   /**
-   * Namespace; not given means `default`.
+   * Namespace to read from. Default: `default`.
    *
    * @generated from field: string namespace = 1;
    */
   namespace: string;
 
   /**
-   * Most deadlocks to return, 1 to 1000; not given means 100.
+   * Maximum number of deadlocks to return, from 1 to 1,000. Default: 100.
    *
    * @generated from field: uint32 page_size = 2;
    */
   pageSize: number;
 
   /**
-   * Answer at once from this node's state, which may lag.
+   * If true, the node responds immediately from its local state, which may be out of date. This
+   * works without a quorum. By default the read is linearizable (HF-9.1).
    *
    * @generated from field: bool stale = 3;
    */
@@ -186,27 +187,27 @@ export const ListDeadlocksRequestSchema: GenMessage<ListDeadlocksRequest> = /*@_
   messageDesc(file_holdfast_v1_admin, 4);
 
 /**
- * ListDeadlocksResponse is the report.
+ * ListDeadlocksResponse lists resolved deadlocks.
  *
  * @generated from message holdfast.v1.ListDeadlocksResponse
  */
 export type ListDeadlocksResponse = Message<"holdfast.v1.ListDeadlocksResponse"> & {
   /**
-   * Deadlocks, the newest first.
+   * Deadlocks, newest first. Truncated to 1 MiB.
    *
    * @generated from field: repeated holdfast.v1.Deadlock deadlocks = 1;
    */
   deadlocks: Deadlock[];
 
   /**
-   * State from which this was read.
+   * Log position and cluster time of the state that was read.
    *
    * @generated from field: holdfast.v1.Stamp stamp = 2;
    */
   stamp?: Stamp | undefined;
 
   /**
-   * Which history it belongs to.
+   * Identity and epoch of the cluster that produced this message.
    *
    * @generated from field: holdfast.v1.ClusterRef cluster = 3;
    */
@@ -221,34 +222,34 @@ export const ListDeadlocksResponseSchema: GenMessage<ListDeadlocksResponse> = /*
   messageDesc(file_holdfast_v1_admin, 5);
 
 /**
- * Deadlock is a cycle that was resolved.
+ * Deadlock describes a resolved deadlock.
  *
  * @generated from message holdfast.v1.Deadlock
  */
 export type Deadlock = Message<"holdfast.v1.Deadlock"> & {
   /**
-   * The cycle.
+   * The owners that were waiting for each other.
    *
    * @generated from field: holdfast.v1.Cycle cycle = 1;
    */
   cycle?: Cycle | undefined;
 
   /**
-   * The request that was ended; unset if the cycle was resolved by turning a queue edge.
+   * The aborted request. Unset if the deadlock was resolved by reordering the wait queue (HF-8.3).
    *
    * @generated from field: holdfast.v1.CycleStep victim = 2;
    */
   victim?: CycleStep | undefined;
 
   /**
-   * Where it was resolved.
+   * Log position and cluster time at which the deadlock was resolved.
    *
    * @generated from field: holdfast.v1.Stamp stamp = 3;
    */
   stamp?: Stamp | undefined;
 
   /**
-   * How long ago, in cluster time.
+   * Cluster time elapsed since the deadlock was resolved.
    *
    * @generated from field: google.protobuf.Duration age = 4;
    */
@@ -263,13 +264,15 @@ export const DeadlockSchema: GenMessage<Deadlock> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_admin, 6);
 
 /**
- * AdminService is for operators: it ends what others hold, and shows resolved deadlocks.
+ * AdminService lets operators revoke grants and sessions and inspect resolved deadlocks.
  *
  * @generated from service holdfast.v1.AdminService
  */
 export const AdminService: GenService<{
   /**
-   * RevokeGrant ends a grant, whoever holds it. Its holder is told.
+   * RevokeGrant forcibly ends a grant and notifies the holder through its session's event stream.
+   * The grant's lock delay applies (HF-4.11). It fails with NOT_HOLDER if the specified session
+   * does not hold the grant (HF-5.3).
    *
    * @generated from rpc holdfast.v1.AdminService.RevokeGrant
    */
@@ -279,7 +282,8 @@ export const AdminService: GenService<{
     output: typeof RevokeGrantResponseSchema;
   },
   /**
-   * RevokeSession ends a session with all it holds and waits for.
+   * RevokeSession forcibly ends a session together with its grants and queued requests (HF-2.3). It
+   * fails with SESSION_EXPIRED or SESSION_NOT_FOUND if the session is not alive.
    *
    * @generated from rpc holdfast.v1.AdminService.RevokeSession
    */
@@ -289,7 +293,8 @@ export const AdminService: GenService<{
     output: typeof RevokeSessionResponseSchema;
   },
   /**
-   * ListDeadlocks shows the resolved deadlocks, the newest first; the last 1000 are kept.
+   * ListDeadlocks returns recently resolved deadlocks, newest first. The server retains the last
+   * 1,000 (HF-8.5).
    *
    * @generated from rpc holdfast.v1.AdminService.ListDeadlocks
    */

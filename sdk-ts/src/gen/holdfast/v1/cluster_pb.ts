@@ -17,7 +17,7 @@ export const file_holdfast_v1_cluster: GenFile = /*@__PURE__*/
   fileDesc("Chlob2xkZmFzdC92MS9jbHVzdGVyLnByb3RvEgtob2xkZmFzdC52MSISChBHZXRTdGF0dXNSZXF1ZXN0IoMDChFHZXRTdGF0dXNSZXNwb25zZRIoCgdjbHVzdGVyGAEgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZhIPCgdub2RlX2lkGAIgASgJEhEKCWxlYWRlcl9pZBgDIAEoCRIMCgR0ZXJtGAQgASgEEiQKB21lbWJlcnMYBSADKAsyEy5ob2xkZmFzdC52MS5NZW1iZXISIQoFc3RhbXAYBiABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBISCgpzdGF0ZV9oYXNoGAcgASgJEhkKEXNlbWFudGljc192ZXJzaW9uGAggASgNEhAKCHNlc3Npb25zGAkgASgEEg4KBmdyYW50cxgKIAEoBBIPCgd3YWl0aW5nGAsgASgEEhYKDnNlcnZlcl92ZXJzaW9uGAwgASgJEikKBnVwdGltZRgNIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIPCgdoZWFsdGh5GA4gASgIEhMKC21lbW9yeV9mdWxsGA8gASgIIigKEkF3YWl0TGVhZGVyUmVxdWVzdBISCgphZnRlcl90ZXJtGAEgASgEIj8KE0F3YWl0TGVhZGVyUmVzcG9uc2USKAoHY2x1c3RlchgBIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYilAEKBk1lbWJlchIPCgdub2RlX2lkGAEgASgJEhQKDHBlZXJfYWRkcmVzcxgCIAEoCRISCgpjbGllbnRfdXJsGAMgASgJEiUKBHJvbGUYBCABKA4yFy5ob2xkZmFzdC52MS5NZW1iZXJSb2xlEhEKCXJlYWNoYWJsZRgFIAEoCBIVCg1hcHBsaWVkX2luZGV4GAYgASgEIjkKEEFkZE1lbWJlclJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCRIUCgxwZWVyX2FkZHJlc3MYAiABKAkiPQoRQWRkTWVtYmVyUmVzcG9uc2USKAoHY2x1c3RlchgBIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYiJwoUUHJvbW90ZU1lbWJlclJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCSIXChVQcm9tb3RlTWVtYmVyUmVzcG9uc2UiJgoTUmVtb3ZlTWVtYmVyUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJIhYKFFJlbW92ZU1lbWJlclJlc3BvbnNlIiwKGVRyYW5zZmVyTGVhZGVyc2hpcFJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCSIvChpUcmFuc2ZlckxlYWRlcnNoaXBSZXNwb25zZRIRCglsZWFkZXJfaWQYASABKAkqdAoKTWVtYmVyUm9sZRIbChdNRU1CRVJfUk9MRV9VTlNQRUNJRklFRBAAEhYKEk1FTUJFUl9ST0xFX0xFQURFUhABEhgKFE1FTUJFUl9ST0xFX0ZPTExPV0VSEAISFwoTTUVNQkVSX1JPTEVfTEVBUk5FUhADMo4ECg5DbHVzdGVyU2VydmljZRJKCglHZXRTdGF0dXMSHS5ob2xkZmFzdC52MS5HZXRTdGF0dXNSZXF1ZXN0Gh4uaG9sZGZhc3QudjEuR2V0U3RhdHVzUmVzcG9uc2USUAoLQXdhaXRMZWFkZXISHy5ob2xkZmFzdC52MS5Bd2FpdExlYWRlclJlcXVlc3QaIC5ob2xkZmFzdC52MS5Bd2FpdExlYWRlclJlc3BvbnNlEkoKCUFkZE1lbWJlchIdLmhvbGRmYXN0LnYxLkFkZE1lbWJlclJlcXVlc3QaHi5ob2xkZmFzdC52MS5BZGRNZW1iZXJSZXNwb25zZRJWCg1Qcm9tb3RlTWVtYmVyEiEuaG9sZGZhc3QudjEuUHJvbW90ZU1lbWJlclJlcXVlc3QaIi5ob2xkZmFzdC52MS5Qcm9tb3RlTWVtYmVyUmVzcG9uc2USUwoMUmVtb3ZlTWVtYmVyEiAuaG9sZGZhc3QudjEuUmVtb3ZlTWVtYmVyUmVxdWVzdBohLmhvbGRmYXN0LnYxLlJlbW92ZU1lbWJlclJlc3BvbnNlEmUKElRyYW5zZmVyTGVhZGVyc2hpcBImLmhvbGRmYXN0LnYxLlRyYW5zZmVyTGVhZGVyc2hpcFJlcXVlc3QaJy5ob2xkZmFzdC52MS5UcmFuc2ZlckxlYWRlcnNoaXBSZXNwb25zZUJGWkRnaXRodWIuY29tL2hvbGRmYXN0LWRldi9ob2xkZmFzdC9wcm90by9nZW4vZ28vaG9sZGZhc3QvdjE7aG9sZGZhc3R2MWIGcHJvdG8z", [file_google_protobuf_duration, file_holdfast_v1_types]);
 
 /**
- * GetStatusRequest asks for the status.
+ * GetStatusRequest has no parameters.
  *
  * @generated from message holdfast.v1.GetStatusRequest
  */
@@ -32,111 +32,113 @@ export const GetStatusRequestSchema: GenMessage<GetStatusRequest> = /*@__PURE__*
   messageDesc(file_holdfast_v1_cluster, 0);
 
 /**
- * GetStatusResponse is the cluster as one node sees it.
+ * GetStatusResponse is one node's view of the cluster.
  *
  * @generated from message holdfast.v1.GetStatusResponse
  */
 export type GetStatusResponse = Message<"holdfast.v1.GetStatusResponse"> & {
   /**
-   * Which history it belongs to.
+   * Identity and epoch of the cluster that produced this message.
    *
    * @generated from field: holdfast.v1.ClusterRef cluster = 1;
    */
   cluster?: ClusterRef | undefined;
 
   /**
-   * Id of the answering node.
+   * ID of the responding node.
    *
    * @generated from field: string node_id = 2;
    */
   nodeId: string;
 
   /**
-   * Id of the leader; empty if none is known.
+   * Node ID of the leader; empty if no leader is known.
    *
    * @generated from field: string leader_id = 3;
    */
   leaderId: string;
 
   /**
-   * Raft term.
+   * Current Raft term of the responding node.
    *
    * @generated from field: uint64 term = 4;
    */
   term: bigint;
 
   /**
-   * Members, by id.
+   * Cluster members, sorted by node ID.
    *
    * @generated from field: repeated holdfast.v1.Member members = 5;
    */
   members: Member[];
 
   /**
-   * State of the answering node.
+   * Last log position that the responding node applied, and its cluster time.
    *
    * @generated from field: holdfast.v1.Stamp stamp = 6;
    */
   stamp?: Stamp | undefined;
 
   /**
-   * State hash at that index, in hexadecimal.
+   * Hexadecimal hash of the replicated state at `stamp`. All replicas have the same hash at the
+   * same index (HF-10.5).
    *
    * @generated from field: string state_hash = 7;
    */
   stateHash: string;
 
   /**
-   * Semantics version in force.
+   * Semantics version under which new log entries are applied (HF-10.7).
    *
    * @generated from field: uint32 semantics_version = 8;
    */
   semanticsVersion: number;
 
   /**
-   * Sessions that live.
+   * Number of live sessions in all namespaces.
    *
    * @generated from field: uint64 sessions = 9;
    */
   sessions: bigint;
 
   /**
-   * Grants that are held.
+   * Number of grants in all namespaces.
    *
    * @generated from field: uint64 grants = 10;
    */
   grants: bigint;
 
   /**
-   * Requests that wait.
+   * Number of queued requests in all namespaces.
    *
    * @generated from field: uint64 waiting = 11;
    */
   waiting: bigint;
 
   /**
-   * Version of the answering server.
+   * Software version of the responding node.
    *
    * @generated from field: string server_version = 12;
    */
   serverVersion: string;
 
   /**
-   * Time since the answering node started.
+   * Time since the responding node started.
    *
    * @generated from field: google.protobuf.Duration uptime = 13;
    */
   uptime?: Duration | undefined;
 
   /**
-   * Whether commands can be committed: there is a leader, and it reaches a majority.
+   * True if the cluster can commit commands: it has a leader that can reach a majority of voters.
    *
    * @generated from field: bool healthy = 14;
    */
   healthy: boolean;
 
   /**
-   * Whether new sessions, grants and waits are refused, since the leader's memory is full.
+   * True while new sessions, grants and waits are rejected with QUOTA_EXCEEDED because the leader
+   * is low on memory (HF-10.6).
    *
    * @generated from field: bool memory_full = 15;
    */
@@ -151,7 +153,7 @@ export const GetStatusResponseSchema: GenMessage<GetStatusResponse> = /*@__PURE_
   messageDesc(file_holdfast_v1_cluster, 1);
 
 /**
- * AwaitLeaderRequest names the last term that the caller knows.
+ * AwaitLeaderRequest specifies the latest Raft term that the caller has seen.
  *
  * @generated from message holdfast.v1.AwaitLeaderRequest
  */
@@ -193,48 +195,49 @@ export const AwaitLeaderResponseSchema: GenMessage<AwaitLeaderResponse> = /*@__P
   messageDesc(file_holdfast_v1_cluster, 3);
 
 /**
- * Member is one node of the cluster.
+ * Member describes one node of the cluster.
  *
  * @generated from message holdfast.v1.Member
  */
 export type Member = Message<"holdfast.v1.Member"> & {
   /**
-   * Id of the node; it lives in its data directory.
+   * ID of the node. It is stored in the node's data directory and is independent of its address
+   * (HF-10.8).
    *
    * @generated from field: string node_id = 1;
    */
   nodeId: string;
 
   /**
-   * Host and port at which other nodes reach it.
+   * Address (`host:port`) at which other nodes reach this member.
    *
    * @generated from field: string peer_address = 2;
    */
   peerAddress: string;
 
   /**
-   * Base URL at which clients reach it; empty if it could not be asked.
+   * Base URL of the member's client API; empty if the member could not be reached.
    *
    * @generated from field: string client_url = 3;
    */
   clientUrl: string;
 
   /**
-   * Its part.
+   * Raft role of the member.
    *
    * @generated from field: holdfast.v1.MemberRole role = 4;
    */
   role: MemberRole;
 
   /**
-   * Whether the answering node could reach it.
+   * True if the responding node could reach this member.
    *
    * @generated from field: bool reachable = 5;
    */
   reachable: boolean;
 
   /**
-   * Index it has applied; 0 if it could not be asked.
+   * Last Raft index that the member applied; 0 if the member could not be reached.
    *
    * @generated from field: uint64 applied_index = 6;
    */
@@ -249,20 +252,20 @@ export const MemberSchema: GenMessage<Member> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_cluster, 4);
 
 /**
- * AddMemberRequest names a node that has been started and waits to join.
+ * AddMemberRequest identifies a running node that is waiting to join the cluster.
  *
  * @generated from message holdfast.v1.AddMemberRequest
  */
 export type AddMemberRequest = Message<"holdfast.v1.AddMemberRequest"> & {
   /**
-   * Id of the node.
+   * ID of the node: at most 128 ASCII letters, digits, `-`, `_` and `.`. Required.
    *
    * @generated from field: string node_id = 1;
    */
   nodeId: string;
 
   /**
-   * Host and port at which other nodes reach it.
+   * Address (`host:port`) at which other nodes reach the node, at most 256 bytes. Required.
    *
    * @generated from field: string peer_address = 2;
    */
@@ -277,13 +280,13 @@ export const AddMemberRequestSchema: GenMessage<AddMemberRequest> = /*@__PURE__*
   messageDesc(file_holdfast_v1_cluster, 5);
 
 /**
- * AddMemberResponse tells the id of the cluster that was joined.
+ * AddMemberResponse confirms that the node was added.
  *
  * @generated from message holdfast.v1.AddMemberResponse
  */
 export type AddMemberResponse = Message<"holdfast.v1.AddMemberResponse"> & {
   /**
-   * Which history the node joins.
+   * Identity and epoch of the cluster that the node joined.
    *
    * @generated from field: holdfast.v1.ClusterRef cluster = 1;
    */
@@ -298,13 +301,13 @@ export const AddMemberResponseSchema: GenMessage<AddMemberResponse> = /*@__PURE_
   messageDesc(file_holdfast_v1_cluster, 6);
 
 /**
- * PromoteMemberRequest names a learner.
+ * PromoteMemberRequest identifies the learner to promote.
  *
  * @generated from message holdfast.v1.PromoteMemberRequest
  */
 export type PromoteMemberRequest = Message<"holdfast.v1.PromoteMemberRequest"> & {
   /**
-   * Id of the node.
+   * Node ID of the learner. Required.
    *
    * @generated from field: string node_id = 1;
    */
@@ -319,7 +322,7 @@ export const PromoteMemberRequestSchema: GenMessage<PromoteMemberRequest> = /*@_
   messageDesc(file_holdfast_v1_cluster, 7);
 
 /**
- * PromoteMemberResponse says that the node votes now.
+ * PromoteMemberResponse confirms that the node is a voter.
  *
  * @generated from message holdfast.v1.PromoteMemberResponse
  */
@@ -334,13 +337,13 @@ export const PromoteMemberResponseSchema: GenMessage<PromoteMemberResponse> = /*
   messageDesc(file_holdfast_v1_cluster, 8);
 
 /**
- * RemoveMemberRequest names a member.
+ * RemoveMemberRequest identifies the member to remove.
  *
  * @generated from message holdfast.v1.RemoveMemberRequest
  */
 export type RemoveMemberRequest = Message<"holdfast.v1.RemoveMemberRequest"> & {
   /**
-   * Id of the node.
+   * Node ID of the member. Required.
    *
    * @generated from field: string node_id = 1;
    */
@@ -355,7 +358,7 @@ export const RemoveMemberRequestSchema: GenMessage<RemoveMemberRequest> = /*@__P
   messageDesc(file_holdfast_v1_cluster, 9);
 
 /**
- * RemoveMemberResponse says that the node is no member any more.
+ * RemoveMemberResponse confirms that the node is no longer a member.
  *
  * @generated from message holdfast.v1.RemoveMemberResponse
  */
@@ -370,13 +373,13 @@ export const RemoveMemberResponseSchema: GenMessage<RemoveMemberResponse> = /*@_
   messageDesc(file_holdfast_v1_cluster, 10);
 
 /**
- * TransferLeadershipRequest names the next leader.
+ * TransferLeadershipRequest selects the next leader.
  *
  * @generated from message holdfast.v1.TransferLeadershipRequest
  */
 export type TransferLeadershipRequest = Message<"holdfast.v1.TransferLeadershipRequest"> & {
   /**
-   * Id of the voter that shall lead; empty lets the leader choose.
+   * Node ID of the voter that should become leader. If empty, the current leader chooses one.
    *
    * @generated from field: string node_id = 1;
    */
@@ -391,13 +394,13 @@ export const TransferLeadershipRequestSchema: GenMessage<TransferLeadershipReque
   messageDesc(file_holdfast_v1_cluster, 11);
 
 /**
- * TransferLeadershipResponse tells who leads.
+ * TransferLeadershipResponse identifies the new leader.
  *
  * @generated from message holdfast.v1.TransferLeadershipResponse
  */
 export type TransferLeadershipResponse = Message<"holdfast.v1.TransferLeadershipResponse"> & {
   /**
-   * Id of the new leader; empty if it is not known yet.
+   * Node ID of the new leader; empty if it is not known yet.
    *
    * @generated from field: string leader_id = 1;
    */
@@ -412,34 +415,34 @@ export const TransferLeadershipResponseSchema: GenMessage<TransferLeadershipResp
   messageDesc(file_holdfast_v1_cluster, 12);
 
 /**
- * MemberRole is the part a member plays.
+ * MemberRole is the Raft role of a member.
  *
  * @generated from enum holdfast.v1.MemberRole
  */
 export enum MemberRole {
   /**
-   * Never sent.
+   * Default value. Never sent.
    *
    * @generated from enum value: MEMBER_ROLE_UNSPECIFIED = 0;
    */
   UNSPECIFIED = 0,
 
   /**
-   * Leads.
+   * The voter that currently leads the cluster.
    *
    * @generated from enum value: MEMBER_ROLE_LEADER = 1;
    */
   LEADER = 1,
 
   /**
-   * Votes and follows.
+   * A voter that replicates the leader's log.
    *
    * @generated from enum value: MEMBER_ROLE_FOLLOWER = 2;
    */
   FOLLOWER = 2,
 
   /**
-   * Follows and does not vote yet.
+   * A member that replicates the log but does not vote or count toward the quorum.
    *
    * @generated from enum value: MEMBER_ROLE_LEARNER = 3;
    */
@@ -453,13 +456,14 @@ export const MemberRoleSchema: GenEnum<MemberRole> = /*@__PURE__*/
   enumDesc(file_holdfast_v1_cluster, 0);
 
 /**
- * ClusterService is for operators: who is a member, who leads, how healthy it is.
+ * ClusterService reports cluster health and manages membership and leadership. If a change fails
+ * with OUTCOME_UNKNOWN, check `GetStatus` before repeating it.
  *
  * @generated from service holdfast.v1.ClusterService
  */
 export const ClusterService: GenService<{
   /**
-   * GetStatus shows the cluster as the answering node sees it.
+   * GetStatus returns the responding node's view of the cluster. It does not require a quorum.
    *
    * @generated from rpc holdfast.v1.ClusterService.GetStatus
    */
@@ -481,7 +485,8 @@ export const ClusterService: GenService<{
     output: typeof AwaitLeaderResponseSchema;
   },
   /**
-   * AddMember takes a node in: as a learner first, as a voter once it has caught up.
+   * AddMember adds a node to the cluster. The node starts as a learner and becomes a voter after it
+   * has caught up with the log.
    *
    * @generated from rpc holdfast.v1.ClusterService.AddMember
    */
@@ -491,7 +496,7 @@ export const ClusterService: GenService<{
     output: typeof AddMemberResponseSchema;
   },
   /**
-   * PromoteMember makes a learner a voter.
+   * PromoteMember promotes a learner to a voter.
    *
    * @generated from rpc holdfast.v1.ClusterService.PromoteMember
    */
@@ -501,7 +506,7 @@ export const ClusterService: GenService<{
     output: typeof PromoteMemberResponseSchema;
   },
   /**
-   * RemoveMember takes a node out.
+   * RemoveMember removes a node from the cluster.
    *
    * @generated from rpc holdfast.v1.ClusterService.RemoveMember
    */
@@ -511,7 +516,8 @@ export const ClusterService: GenService<{
     output: typeof RemoveMemberResponseSchema;
   },
   /**
-   * TransferLeadership hands leadership to another voter.
+   * TransferLeadership transfers leadership to another voter. Sessions, grants and queues are
+   * preserved.
    *
    * @generated from rpc holdfast.v1.ClusterService.TransferLeadership
    */

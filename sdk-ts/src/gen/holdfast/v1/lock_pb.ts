@@ -19,28 +19,29 @@ export const file_holdfast_v1_lock: GenFile = /*@__PURE__*/
   fileDesc("ChZob2xkZmFzdC92MS9sb2NrLnByb3RvEgtob2xkZmFzdC52MSJfCg5FeGVjdXRlUmVxdWVzdBISCgpzZXNzaW9uX2lkGAEgASgEEg0KBWFja2VkGAIgASgEEioKCm9wZXJhdGlvbnMYAyADKAsyFi5ob2xkZmFzdC52MS5PcGVyYXRpb24iggIKCU9wZXJhdGlvbhIuCgdhY3F1aXJlGAEgASgLMhsuaG9sZGZhc3QudjEuQWNxdWlyZVJlcXVlc3RIABIuCgdyZWxlYXNlGAIgASgLMhsuaG9sZGZhc3QudjEuUmVsZWFzZVJlcXVlc3RIABIuCgdjb252ZXJ0GAMgASgLMhsuaG9sZGZhc3QudjEuQ29udmVydFJlcXVlc3RIABIqCgVyZW5ldxgEIAEoCzIZLmhvbGRmYXN0LnYxLlJlbmV3UmVxdWVzdEgAEiwKBmNhbmNlbBgFIAEoCzIaLmhvbGRmYXN0LnYxLkNhbmNlbFJlcXVlc3RIAEILCglvcGVyYXRpb24ilQEKD0V4ZWN1dGVSZXNwb25zZRItCgdyZXN1bHRzGAEgAygLMhwuaG9sZGZhc3QudjEuT3BlcmF0aW9uUmVzdWx0EikKCWRlYWRsaW5lcxgCIAEoCzIWLmhvbGRmYXN0LnYxLkRlYWRsaW5lcxIoCgdjbHVzdGVyGAMgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZiKvAgoPT3BlcmF0aW9uUmVzdWx0EiMKBWVycm9yGAEgASgLMhIuaG9sZGZhc3QudjEuRXJyb3JIABIvCgdhY3F1aXJlGAIgASgLMhwuaG9sZGZhc3QudjEuQWNxdWlyZVJlc3BvbnNlSAASLwoHcmVsZWFzZRgDIAEoCzIcLmhvbGRmYXN0LnYxLlJlbGVhc2VSZXNwb25zZUgAEi8KB2NvbnZlcnQYBCABKAsyHC5ob2xkZmFzdC52MS5Db252ZXJ0UmVzcG9uc2VIABIrCgVyZW5ldxgFIAEoCzIaLmhvbGRmYXN0LnYxLlJlbmV3UmVzcG9uc2VIABItCgZjYW5jZWwYBiABKAsyGy5ob2xkZmFzdC52MS5DYW5jZWxSZXNwb25zZUgAQggKBnJlc3VsdCLGBAoOQWNxdWlyZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIfCgRtb2RlGAIgASgOMhEuaG9sZGZhc3QudjEuTW9kZRIiCgZjbGFpbXMYAyADKAsyEi5ob2xkZmFzdC52MS5DbGFpbRInCgR3YWl0GAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhIKCnNlc3Npb25faWQYBSABKAQSDQoFb3duZXIYBiABKAkSEgoKcmVxdWVzdF9pZBgHIAEoBBINCgVhY2tlZBgIIAEoBBIQCghwcmlvcml0eRgJIAEoBRIoCgVsZWFzZRgKIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIrCghtYXhfaG9sZBgLIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhItCgpsb2NrX2RlbGF5GAwgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEjAKC29uX2RlYWRsb2NrGA0gASgOMhsuaG9sZGZhc3QudjEuRGVhZGxvY2tBY3Rpb24SFgoJcmVlbnRyYW50GA4gASgISACIAQESEAoIbWV0YWRhdGEYDyABKAkSEQoJbmFtZXNwYWNlGBAgASgJEiYKA3R0bBgRIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhINCgVub25jZRgSIAEoCRImCgdwYXJlbnRzGBMgAygLMhUuaG9sZGZhc3QudjEuR3JhbnRSZWZCDAoKX3JlZW50cmFudCIwCghHcmFudFJlZhIQCghncmFudF9pZBgBIAEoAxISCgpzZXNzaW9uX2lkGAIgASgEIv0CCg9BY3F1aXJlUmVzcG9uc2USJQoHb3V0Y29tZRgBIAEoDjIULmhvbGRmYXN0LnYxLk91dGNvbWUSEgoKc2Vzc2lvbl9pZBgCIAEoBBIhCgVncmFudBgDIAEoCzISLmhvbGRmYXN0LnYxLkdyYW50EhAKCHBvc2l0aW9uGAQgASgNEiYKCGJsb2NrZXJzGAUgAygLMhQuaG9sZGZhc3QudjEuQmxvY2tlchIWCg5ibG9ja2Vyc190b3RhbBgGIAEoDRIhCgVjeWNsZRgHIAEoCzISLmhvbGRmYXN0LnYxLkN5Y2xlEiUKBWVuZGVkGAggASgOMhYuaG9sZGZhc3QudjEuRW5kUmVhc29uEg4KBmRldGFpbBgJIAEoCRIhCgVzdGFtcBgKIAEoCzISLmhvbGRmYXN0LnYxLlN0YW1wEhMKC2ZpcnN0X2luZGV4GAsgASgEEigKB2NsdXN0ZXIYDCABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmImwKDlJlbGVhc2VSZXF1ZXN0EhAKCGdyYW50X2lkGAEgASgDEhIKCnNlc3Npb25faWQYAiABKAQSEgoKcmVxdWVzdF9pZBgDIAEoBBINCgVhY2tlZBgEIAEoBBIRCgluYW1lc3BhY2UYBSABKAkiggEKD1JlbGVhc2VSZXNwb25zZRINCgVkZXB0aBgBIAEoDRIhCgVzdGFtcBgCIAEoCzISLmhvbGRmYXN0LnYxLlN0YW1wEhMKC2ZpcnN0X2luZGV4GAMgASgEEigKB2NsdXN0ZXIYBCABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmIr4CCg5Db252ZXJ0UmVxdWVzdBIQCghncmFudF9pZBgBIAEoAxIMCgRuYW1lGAIgASgJEh8KBG1vZGUYAyABKA4yES5ob2xkZmFzdC52MS5Nb2RlEgwKBGRyb3AYBCABKAgSJwoEd2FpdBgFIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhISCgpzZXNzaW9uX2lkGAYgASgEEhIKCnJlcXVlc3RfaWQYByABKAQSDQoFYWNrZWQYCCABKAQSEAoIcHJpb3JpdHkYCSABKAUSMAoLb25fZGVhZGxvY2sYCiABKA4yGy5ob2xkZmFzdC52MS5EZWFkbG9ja0FjdGlvbhImCgdwYXJlbnRzGAsgAygLMhUuaG9sZGZhc3QudjEuR3JhbnRSZWYSEQoJbmFtZXNwYWNlGAwgASgJIukCCg9Db252ZXJ0UmVzcG9uc2USJQoHb3V0Y29tZRgBIAEoDjIULmhvbGRmYXN0LnYxLk91dGNvbWUSIQoFZ3JhbnQYAiABKAsyEi5ob2xkZmFzdC52MS5HcmFudBIQCghwb3NpdGlvbhgDIAEoDRImCghibG9ja2VycxgEIAMoCzIULmhvbGRmYXN0LnYxLkJsb2NrZXISFgoOYmxvY2tlcnNfdG90YWwYBSABKA0SIQoFY3ljbGUYBiABKAsyEi5ob2xkZmFzdC52MS5DeWNsZRIlCgVlbmRlZBgHIAEoDjIWLmhvbGRmYXN0LnYxLkVuZFJlYXNvbhIOCgZkZXRhaWwYCCABKAkSIQoFc3RhbXAYCSABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBITCgtmaXJzdF9pbmRleBgKIAEoBBIoCgdjbHVzdGVyGAsgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZiJqCgxSZW5ld1JlcXVlc3QSEAoIZ3JhbnRfaWQYASABKAMSEgoKc2Vzc2lvbl9pZBgCIAEoBBISCgpyZXF1ZXN0X2lkGAMgASgEEg0KBWFja2VkGAQgASgEEhEKCW5hbWVzcGFjZRgFIAEoCSKUAQoNUmVuZXdSZXNwb25zZRIhCgVncmFudBgBIAEoCzISLmhvbGRmYXN0LnYxLkdyYW50EiEKBXN0YW1wGAIgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASEwoLZmlyc3RfaW5kZXgYAyABKAQSKAoHY2x1c3RlchgEIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYiRgoNQ2FuY2VsUmVxdWVzdBISCgpzZXNzaW9uX2lkGAEgASgEEhIKCnJlcXVlc3RfaWQYAiABKAQSDQoFYWNrZWQYAyABKAQihgIKDkNhbmNlbFJlc3BvbnNlEiUKB291dGNvbWUYASABKA4yFC5ob2xkZmFzdC52MS5PdXRjb21lEiEKBWdyYW50GAIgASgLMhIuaG9sZGZhc3QudjEuR3JhbnQSIQoFY3ljbGUYAyABKAsyEi5ob2xkZmFzdC52MS5DeWNsZRIlCgVlbmRlZBgEIAEoDjIWLmhvbGRmYXN0LnYxLkVuZFJlYXNvbhIhCgVzdGFtcBgFIAEoCzISLmhvbGRmYXN0LnYxLlN0YW1wEhMKC2ZpcnN0X2luZGV4GAYgASgEEigKB2NsdXN0ZXIYByABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmIkAKDkdldExvY2tSZXF1ZXN0EgwKBG5hbWUYASABKAkSEQoJbmFtZXNwYWNlGAIgASgJEg0KBXN0YWxlGAMgASgIIn8KD0dldExvY2tSZXNwb25zZRIfCgRsb2NrGAEgASgLMhEuaG9sZGZhc3QudjEuTG9jaxIhCgVzdGFtcBgCIAEoCzISLmhvbGRmYXN0LnYxLlN0YW1wEigKB2NsdXN0ZXIYAyABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmImsKEExpc3RMb2Nrc1JlcXVlc3QSDgoGcHJlZml4GAEgASgJEhEKCW5hbWVzcGFjZRgCIAEoCRIRCglwYWdlX3NpemUYAyABKA0SEgoKcGFnZV90b2tlbhgEIAEoCRINCgVzdGFsZRgFIAEoCCKbAQoRTGlzdExvY2tzUmVzcG9uc2USIAoFbG9ja3MYASADKAsyES5ob2xkZmFzdC52MS5Mb2NrEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCRIhCgVzdGFtcBgDIAEoCzISLmhvbGRmYXN0LnYxLlN0YW1wEigKB2NsdXN0ZXIYBCABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmIroBCgRMb2NrEgwKBG5hbWUYASABKAkSJAoHaG9sZGVycxgCIAMoCzITLmhvbGRmYXN0LnYxLkhvbGRlchIVCg1ob2xkZXJzX3RvdGFsGAMgASgNEiQKB3dhaXRlcnMYBCADKAsyEy5ob2xkZmFzdC52MS5XYWl0ZXISFQoNd2FpdGVyc190b3RhbBgFIAEoDRIqCgp0b21ic3RvbmVzGAYgAygLMhYuaG9sZGZhc3QudjEuVG9tYnN0b25lIu4BCgZIb2xkZXISEgoKc2Vzc2lvbl9pZBgBIAEoBBINCgVvd25lchgCIAEoCRIfCgRtb2RlGAMgASgOMhEuaG9sZGZhc3QudjEuTW9kZRIPCgdpbXBsaWVkGAQgASgIEiEKBWdyYW50GAUgASgLMhIuaG9sZGZhc3QudjEuR3JhbnQSEAoIbWV0YWRhdGEYBiABKAkSJgoDYWdlGAcgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhgKEHNlc3Npb25fbWV0YWRhdGEYCCABKAkSGAoQcGFyZW50X2dyYW50X2lkcxgJIAMoAyKiAgoGV2FpdGVyEhIKCnNlc3Npb25faWQYASABKAQSDQoFb3duZXIYAiABKAkSEgoKcmVxdWVzdF9pZBgDIAEoBBIfCgRtb2RlGAQgASgOMhEuaG9sZGZhc3QudjEuTW9kZRIiCgZjbGFpbXMYBSADKAsyEi5ob2xkZmFzdC52MS5DbGFpbRIQCghwb3NpdGlvbhgGIAEoDRIQCghwcmlvcml0eRgHIAEoBRImCgNhZ2UYCCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SLAoJd2FpdF9sZWZ0GAkgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhAKCG1ldGFkYXRhGAogASgJEhAKCGNvbnZlcnRzGAsgASgDIm0KCVRvbWJzdG9uZRIQCghncmFudF9pZBgBIAEoAxIfCgRtb2RlGAIgASgOMhEuaG9sZGZhc3QudjEuTW9kZRItCgpleHBpcmVzX2luGAMgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uIkYKEVdhdGNoTG9ja3NSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoCRIRCgluYW1lc3BhY2UYAiABKAkSDgoGY3Vyc29yGAMgASgJIrIDChJXYXRjaExvY2tzUmVzcG9uc2USKAoEa2luZBgBIAEoDjIaLmhvbGRmYXN0LnYxLkxvY2tFdmVudEtpbmQSIgoGY2xhaW1zGAIgAygLMhIuaG9sZGZhc3QudjEuQ2xhaW0SEgoKc2Vzc2lvbl9pZBgDIAEoBBINCgVvd25lchgEIAEoCRISCgpyZXF1ZXN0X2lkGAUgASgEEhAKCGdyYW50X2lkGAYgASgDEg0KBXRva2VuGAcgASgDEiUKB291dGNvbWUYCCABKA4yFC5ob2xkZmFzdC52MS5PdXRjb21lEiUKBWVuZGVkGAkgASgOMhYuaG9sZGZhc3QudjEuRW5kUmVhc29uEiEKBWN5Y2xlGAogASgLMhIuaG9sZGZhc3QudjEuQ3ljbGUSDgoGZGV0YWlsGAsgASgJEiEKBXN0YW1wGAwgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASDgoGY3Vyc29yGA0gASgJEigKB2NsdXN0ZXIYDiABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmEhgKEHBhcmVudF9ncmFudF9pZHMYDyADKAMibAoSRXhwbGFpbldhaXRSZXF1ZXN0EhIKCnNlc3Npb25faWQYASABKAQSEgoKcmVxdWVzdF9pZBgCIAEoBBIMCgRuYW1lGAMgASgJEhEKCW5hbWVzcGFjZRgEIAEoCRINCgVzdGFsZRgFIAEoCCK+AQoTRXhwbGFpbldhaXRSZXNwb25zZRIPCgd3YWl0aW5nGAEgASgIEiMKBndhaXRlchgCIAEoCzITLmhvbGRmYXN0LnYxLldhaXRlchIkCgVzdGVwcxgDIAMoCzIVLmhvbGRmYXN0LnYxLldhaXRTdGVwEiEKBXN0YW1wGAQgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASKAoHY2x1c3RlchgFIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYi1QEKCFdhaXRTdGVwEhAKCGRpc3RhbmNlGAEgASgNEiUKB2Jsb2NrZXIYAiABKAsyFC5ob2xkZmFzdC52MS5CbG9ja2VyEiYKA2FnZRgDIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIYChBzZXNzaW9uX21ldGFkYXRhGAQgASgJEjUKEnNlc3Npb25fZXhwaXJlc19pbhgFIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIXCg9zZXNzaW9uX2F0X3Jpc2sYBiABKAgquwIKDUxvY2tFdmVudEtpbmQSHwobTE9DS19FVkVOVF9LSU5EX1VOU1BFQ0lGSUVEEAASHAoYTE9DS19FVkVOVF9LSU5EX1BST0dSRVNTEAESGwoXTE9DS19FVkVOVF9LSU5EX0dSQU5URUQQAhIaChZMT0NLX0VWRU5UX0tJTkRfUVVFVUVEEAMSHAoYTE9DS19FVkVOVF9LSU5EX1JFTEVBU0VEEAQSGwoXTE9DS19FVkVOVF9LSU5EX0VYUElSRUQQBRIbChdMT0NLX0VWRU5UX0tJTkRfUkVWT0tFRBAGEh0KGUxPQ0tfRVZFTlRfS0lORF9DQU5DRUxMRUQQBxIdChlMT0NLX0VWRU5UX0tJTkRfQ09OVkVSVEVEEAgSHAoYTE9DS19FVkVOVF9LSU5EX0RFQURMT0NLEAky3QUKC0xvY2tTZXJ2aWNlEkQKB0V4ZWN1dGUSGy5ob2xkZmFzdC52MS5FeGVjdXRlUmVxdWVzdBocLmhvbGRmYXN0LnYxLkV4ZWN1dGVSZXNwb25zZRJECgdBY3F1aXJlEhsuaG9sZGZhc3QudjEuQWNxdWlyZVJlcXVlc3QaHC5ob2xkZmFzdC52MS5BY3F1aXJlUmVzcG9uc2USRAoHUmVsZWFzZRIbLmhvbGRmYXN0LnYxLlJlbGVhc2VSZXF1ZXN0GhwuaG9sZGZhc3QudjEuUmVsZWFzZVJlc3BvbnNlEkQKB0NvbnZlcnQSGy5ob2xkZmFzdC52MS5Db252ZXJ0UmVxdWVzdBocLmhvbGRmYXN0LnYxLkNvbnZlcnRSZXNwb25zZRI+CgVSZW5ldxIZLmhvbGRmYXN0LnYxLlJlbmV3UmVxdWVzdBoaLmhvbGRmYXN0LnYxLlJlbmV3UmVzcG9uc2USQQoGQ2FuY2VsEhouaG9sZGZhc3QudjEuQ2FuY2VsUmVxdWVzdBobLmhvbGRmYXN0LnYxLkNhbmNlbFJlc3BvbnNlEkQKB0dldExvY2sSGy5ob2xkZmFzdC52MS5HZXRMb2NrUmVxdWVzdBocLmhvbGRmYXN0LnYxLkdldExvY2tSZXNwb25zZRJKCglMaXN0TG9ja3MSHS5ob2xkZmFzdC52MS5MaXN0TG9ja3NSZXF1ZXN0Gh4uaG9sZGZhc3QudjEuTGlzdExvY2tzUmVzcG9uc2USTwoKV2F0Y2hMb2NrcxIeLmhvbGRmYXN0LnYxLldhdGNoTG9ja3NSZXF1ZXN0Gh8uaG9sZGZhc3QudjEuV2F0Y2hMb2Nrc1Jlc3BvbnNlMAESUAoLRXhwbGFpbldhaXQSHy5ob2xkZmFzdC52MS5FeHBsYWluV2FpdFJlcXVlc3QaIC5ob2xkZmFzdC52MS5FeHBsYWluV2FpdFJlc3BvbnNlQkZaRGdpdGh1Yi5jb20vaG9sZGZhc3QtZGV2L2hvbGRmYXN0L3Byb3RvL2dlbi9nby9ob2xkZmFzdC92MTtob2xkZmFzdHYxYgZwcm90bzM", [file_google_protobuf_duration, file_holdfast_v1_errors, file_holdfast_v1_types]);
 
 /**
- * ExecuteRequest is a batch of operations of one session.
+ * ExecuteRequest is a batch of operations for one session.
  *
  * @generated from message holdfast.v1.ExecuteRequest
  */
 export type ExecuteRequest = Message<"holdfast.v1.ExecuteRequest"> & {
   /**
-   * Session of all operations. Within an operation, `session_id`, `acked`, `namespace`, `ttl`
-   * and `nonce` stay unset.
+   * Session that all operations belong to. Required. The operations must leave their own
+   * `session_id`, `acked`, `namespace`, `ttl` and `nonce` fields unset.
    *
    * @generated from field: uint64 session_id = 1;
    */
   sessionId: bigint;
 
   /**
-   * The client has the final answers of all its request ids up to this one.
+   * Acknowledges that the client has the final result of every request ID up to and including this
+   * one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
    *
    * @generated from field: uint64 acked = 2;
    */
   acked: bigint;
 
   /**
-   * Operations, 1 to 1024, at most 256 KiB together.
+   * Operations to apply in order: 1 to 1,024, at most 256 KiB in total.
    *
    * @generated from field: repeated holdfast.v1.Operation operations = 3;
    */
@@ -55,19 +56,19 @@ export const ExecuteRequestSchema: GenMessage<ExecuteRequest> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_lock, 0);
 
 /**
- * Operation is one of the things a batch can carry; the same messages as the single calls.
+ * Operation is one element of a batch. It wraps the request message of the corresponding RPC.
  *
  * @generated from message holdfast.v1.Operation
  */
 export type Operation = Message<"holdfast.v1.Operation"> & {
   /**
-   * What to do.
+   * Exactly one operation must be set.
    *
    * @generated from oneof holdfast.v1.Operation.operation
    */
   operation: {
     /**
-     * Acquire locks.
+     * Acquires one or more locks.
      *
      * @generated from field: holdfast.v1.AcquireRequest acquire = 1;
      */
@@ -75,7 +76,7 @@ export type Operation = Message<"holdfast.v1.Operation"> & {
     case: "acquire";
   } | {
     /**
-     * Release a grant.
+     * Releases a grant.
      *
      * @generated from field: holdfast.v1.ReleaseRequest release = 2;
      */
@@ -83,7 +84,7 @@ export type Operation = Message<"holdfast.v1.Operation"> & {
     case: "release";
   } | {
     /**
-     * Convert a grant.
+     * Changes or drops a claim of a grant.
      *
      * @generated from field: holdfast.v1.ConvertRequest convert = 3;
      */
@@ -91,7 +92,7 @@ export type Operation = Message<"holdfast.v1.Operation"> & {
     case: "convert";
   } | {
     /**
-     * Renew a grant's lease.
+     * Renews the lease of a grant.
      *
      * @generated from field: holdfast.v1.RenewRequest renew = 4;
      */
@@ -99,7 +100,7 @@ export type Operation = Message<"holdfast.v1.Operation"> & {
     case: "renew";
   } | {
     /**
-     * Cancel a wait.
+     * Cancels a queued request.
      *
      * @generated from field: holdfast.v1.CancelRequest cancel = 5;
      */
@@ -116,27 +117,27 @@ export const OperationSchema: GenMessage<Operation> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_lock, 1);
 
 /**
- * ExecuteResponse holds the results of a batch.
+ * ExecuteResponse contains the results of a batch.
  *
  * @generated from message holdfast.v1.ExecuteResponse
  */
 export type ExecuteResponse = Message<"holdfast.v1.ExecuteResponse"> & {
   /**
-   * One for each operation, in the same order.
+   * One result per operation, in request order.
    *
    * @generated from field: repeated holdfast.v1.OperationResult results = 1;
    */
   results: OperationResult[];
 
   /**
-   * The session's deadline after the batch.
+   * The session deadline after the batch was applied.
    *
    * @generated from field: holdfast.v1.Deadlines deadlines = 2;
    */
   deadlines?: Deadlines | undefined;
 
   /**
-   * Which history the results belong to.
+   * Identity and epoch of the cluster that produced this message.
    *
    * @generated from field: holdfast.v1.ClusterRef cluster = 3;
    */
@@ -151,19 +152,19 @@ export const ExecuteResponseSchema: GenMessage<ExecuteResponse> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_lock, 2);
 
 /**
- * OperationResult is the result of one operation; the same messages as the single calls.
+ * OperationResult is the result of one operation in a batch.
  *
  * @generated from message holdfast.v1.OperationResult
  */
 export type OperationResult = Message<"holdfast.v1.OperationResult"> & {
   /**
-   * What came of it.
+   * Either an error or the response that corresponds to the operation.
    *
    * @generated from oneof holdfast.v1.OperationResult.result
    */
   result: {
     /**
-     * It failed, or was refused.
+     * Set if the operation failed.
      *
      * @generated from field: holdfast.v1.Error error = 1;
      */
@@ -203,7 +204,7 @@ export type OperationResult = Message<"holdfast.v1.OperationResult"> & {
     case: "renew";
   } | {
     /**
-     * Result of a cancel.
+     * Result of a cancellation.
      *
      * @generated from field: holdfast.v1.CancelResponse cancel = 6;
      */
@@ -220,132 +221,144 @@ export const OperationResultSchema: GenMessage<OperationResult> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_lock, 3);
 
 /**
- * AcquireRequest asks for one or more names, all at once or not at all.
+ * AcquireRequest requests one or more locks. Either all are granted together or none is (HF-4.1).
  *
  * @generated from message holdfast.v1.AcquireRequest
  */
 export type AcquireRequest = Message<"holdfast.v1.AcquireRequest"> & {
   /**
-   * Name to acquire. Give either this or `claims`.
+   * Name of the lock to acquire, such as `orders/42` (HF-1.1). Set either `name` or `claims`.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * Mode for `name`; not given means exclusive.
+   * Mode for `name`. Default: exclusive. Must be unset when `claims` is used.
    *
    * @generated from field: holdfast.v1.Mode mode = 2;
    */
   mode: Mode;
 
   /**
-   * Names with modes, 1 to 64, each name once. Give either this or `name`.
+   * Locks to acquire atomically: 1 to 64 claims with distinct names. Set either `name` or `claims`.
    *
    * @generated from field: repeated holdfast.v1.Claim claims = 3;
    */
   claims: Claim[];
 
   /**
-   * How long to wait, 0 to 24 h; not given means 0: try once.
+   * Wait limit: the maximum time to spend in the queue, from 0 to 24 h of cluster time (HF-4.8).
+   * Default: 0, which returns HELD if the request cannot be granted immediately.
    *
    * @generated from field: google.protobuf.Duration wait = 4;
    */
   wait?: Duration | undefined;
 
   /**
-   * Session; 0 opens one that lives and dies with the grant.
+   * Session that will hold the grant. Outside `Execute`, 0 opens an implicit session that ends with
+   * the grant (HF-4.12).
    *
    * @generated from field: uint64 session_id = 5;
    */
   sessionId: bigint;
 
   /**
-   * Owner key within the session, at most 128 bytes: one line of work.
+   * Owner key, at most 128 bytes. It identifies a thread, task or job within the session. Requests
+   * with the same session and owner key do not conflict with each other (HF-2.4). Default: empty.
    *
    * @generated from field: string owner = 6;
    */
   owner: string;
 
   /**
-   * Number of this request within its session, from 1 on; 0 means no protection against doubling.
+   * Idempotency key, unique within the session and starting at 1. A retry with the same ID is not
+   * executed again. 0 disables deduplication (HF-7.1). Without a session, leave this field and
+   * `acked` unset and use `nonce`.
    *
    * @generated from field: uint64 request_id = 7;
    */
   requestId: bigint;
 
   /**
-   * The client has the final answers of all its request ids up to this one.
+   * Acknowledges that the client has the final result of every request ID up to and including this
+   * one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
    *
    * @generated from field: uint64 acked = 8;
    */
   acked: bigint;
 
   /**
-   * Priority, -100 to 100; higher goes first. Not given means 0.
+   * Queue priority, from -100 to 100. Higher values are served first (HF-4.4), and lower values are
+   * preferred as deadlock victims (HF-8.3). Default: 0.
    *
    * @generated from field: int32 priority = 9;
    */
   priority: number;
 
   /**
-   * Lease of the grant, 100 ms to 30 d; not given means none.
+   * Lease duration, from 100 ms to 30 days. The grant expires after this time unless the holder
+   * calls `Renew`, even if the session is alive (HF-2.5). Default: no lease.
    *
    * @generated from field: google.protobuf.Duration lease = 10;
    */
   lease?: Duration | undefined;
 
   /**
-   * Longest hold whatever is renewed, 100 ms to 30 d; not given means none.
+   * Maximum hold time, from 100 ms to 30 days. The grant expires after this time regardless of
+   * renewals (HF-2.5). Default: unlimited.
    *
    * @generated from field: google.protobuf.Duration max_hold = 11;
    */
   maxHold?: Duration | undefined;
 
   /**
-   * How long the names stay shut after the grant ended uncleanly, 0 to 60 s; not given means 0.
+   * Time for which conflicting requests stay blocked after the grant ends uncleanly, for example by
+   * expiry or revocation, from 0 to 60 s (HF-4.11). Default: 0.
    *
    * @generated from field: google.protobuf.Duration lock_delay = 12;
    */
   lockDelay?: Duration | undefined;
 
   /**
-   * What to do if this request is the victim of a deadlock.
+   * Action to take if this request is chosen as a deadlock victim (HF-8.4). Default: ABORT_WAIT.
    *
    * @generated from field: holdfast.v1.DeadlockAction on_deadlock = 13;
    */
   onDeadlock: DeadlockAction;
 
   /**
-   * Whether a grant that the owner already has may serve this request; not given means true.
+   * Whether the request may re-enter a grant of the same owner that covers all of its claims. If
+   * false, such a request returns HELD (HF-5.1). Default: true.
    *
    * @generated from field: optional bool reentrant = 14;
    */
   reentrant?: boolean | undefined;
 
   /**
-   * Shown to those who look, at most 4 KiB.
+   * Free-form text that `GetLock` and `ListLocks` return with the holder or waiter. At most 4 KiB.
    *
    * @generated from field: string metadata = 15;
    */
   metadata: string;
 
   /**
-   * Namespace, only without a session; not given means `default`.
+   * Namespace of the implicit session. Allowed only without a session. Default: `default`.
    *
    * @generated from field: string namespace = 16;
    */
   namespace: string;
 
   /**
-   * Time to live of the session that is opened, only without a session; not given means 30 s.
+   * TTL of the implicit session, from 1 s to 24 h. Allowed only without a session. Default: 30 s.
    *
    * @generated from field: google.protobuf.Duration ttl = 17;
    */
   ttl?: Duration | undefined;
 
   /**
-   * Made by the client, only without a session, at most 128 bytes: a retry with it is the same request.
+   * Client-generated idempotency key, at most 128 bytes. Allowed only without a session. A retry
+   * with the same nonce is treated as the same request (HF-4.12).
    *
    * @generated from field: string nonce = 18;
    */
@@ -353,8 +366,9 @@ export type AcquireRequest = Message<"holdfast.v1.AcquireRequest"> & {
 
   /**
    * Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
-   * for them, but still waits for every other holder, including other requests with the same parents.
-   * List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+   * for them, but still waits for every other holder, including other requests with the same
+   * parents. List all enclosing grants, not only the innermost. Grants that are no longer held are
+   * ignored.
    *
    * @generated from field: repeated holdfast.v1.GrantRef parents = 19;
    */
@@ -397,90 +411,93 @@ export const GrantRefSchema: GenMessage<GrantRef> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_lock, 5);
 
 /**
- * AcquireResponse is the outcome of an acquire.
+ * AcquireResponse reports the outcome of an acquire.
  *
  * @generated from message holdfast.v1.AcquireResponse
  */
 export type AcquireResponse = Message<"holdfast.v1.AcquireResponse"> & {
   /**
-   * What came of it.
+   * Outcome of the request. The caller holds the lock only if this is GRANTED and `ended` is unset.
    *
    * @generated from field: holdfast.v1.Outcome outcome = 1;
    */
   outcome: Outcome;
 
   /**
-   * Session, if the acquire opened one. Release, Renew and Convert require it.
+   * ID of the implicit session, if the acquire opened one. Release, Renew and Convert require it.
    *
    * @generated from field: uint64 session_id = 2;
    */
   sessionId: bigint;
 
   /**
-   * What is held, with GRANTED.
+   * The new or re-entered grant. Set when the outcome is GRANTED.
    *
    * @generated from field: holdfast.v1.Grant grant = 3;
    */
   grant?: Grant | undefined;
 
   /**
-   * Place in the queue with QUEUED: 1 is next.
+   * Queue position, where 1 is next (HF-4.2). Set when the outcome is QUEUED.
    *
    * @generated from field: uint32 position = 4;
    */
   position: number;
 
   /**
-   * Who is in the way, with QUEUED and HELD: the first 16, holders first.
+   * The first 16 blockers of the request: holders and tombstones first, then waiters (HF-4.2). Set
+   * when the outcome is QUEUED or HELD. Omitted from replays of HELD.
    *
    * @generated from field: repeated holdfast.v1.Blocker blockers = 5;
    */
   blockers: Blocker[];
 
   /**
-   * How many are in the way.
+   * Total number of blockers, including those omitted from `blockers`.
    *
    * @generated from field: uint32 blockers_total = 6;
    */
   blockersTotal: number;
 
   /**
-   * The deadlock, with DEADLOCK_VICTIM.
+   * The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM, except in a replay (HF-7.2).
    *
    * @generated from field: holdfast.v1.Cycle cycle = 7;
    */
   cycle?: Cycle | undefined;
 
   /**
-   * Why the session ended with SESSION_ENDED; why the grant has ended since, with a replayed GRANTED.
+   * For SESSION_ENDED, the reason the session ended. For a replayed GRANTED whose grant is no
+   * longer held, the reason the grant ended (HF-2.9).
    *
    * @generated from field: holdfast.v1.EndReason ended = 8;
    */
   ended: EndReason;
 
   /**
-   * An operator's reason, with REVOKED.
+   * The operator's explanation for a revocation, if one was provided.
    *
    * @generated from field: string detail = 9;
    */
   detail: string;
 
   /**
-   * Where the command was applied.
+   * Log position and cluster time at which the command was applied.
    *
    * @generated from field: holdfast.v1.Stamp stamp = 10;
    */
   stamp?: Stamp | undefined;
 
   /**
-   * If this repeats an answer given before: the index of the first.
+   * For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
    *
    * @generated from field: uint64 first_index = 11;
    */
   firstIndex: bigint;
 
   /**
-   * Which history it belongs to; unset within `Execute`, whose response has it.
+   * Identity and epoch of the responding cluster. Unset within `Execute`; see
+   * `ExecuteResponse.cluster`.
    *
    * @generated from field: holdfast.v1.ClusterRef cluster = 12;
    */
@@ -495,13 +512,13 @@ export const AcquireResponseSchema: GenMessage<AcquireResponse> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_lock, 6);
 
 /**
- * ReleaseRequest gives back one of a grant's depth.
+ * ReleaseRequest identifies the grant to release.
  *
  * @generated from message holdfast.v1.ReleaseRequest
  */
 export type ReleaseRequest = Message<"holdfast.v1.ReleaseRequest"> & {
   /**
-   * Grant to release.
+   * ID of the grant to release. Required.
    *
    * @generated from field: int64 grant_id = 1;
    */
@@ -515,14 +532,17 @@ export type ReleaseRequest = Message<"holdfast.v1.ReleaseRequest"> & {
   sessionId: bigint;
 
   /**
-   * Number of this request within its session; 0 means no protection against doubling.
+   * Idempotency key, unique within the session. A retry with the same ID returns the original
+   * result and is not executed again. 0 disables deduplication (HF-7.1). IDs start at 1, or at 2 in
+   * an implicit session (HF-4.12).
    *
    * @generated from field: uint64 request_id = 3;
    */
   requestId: bigint;
 
   /**
-   * The client has the final answers of all its request ids up to this one.
+   * Acknowledges that the client has the final result of every request ID up to and including this
+   * one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
    *
    * @generated from field: uint64 acked = 4;
    */
@@ -544,34 +564,35 @@ export const ReleaseRequestSchema: GenMessage<ReleaseRequest> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_lock, 7);
 
 /**
- * ReleaseResponse is the result of a release.
+ * ReleaseResponse reports the result of a release.
  *
  * @generated from message holdfast.v1.ReleaseResponse
  */
 export type ReleaseResponse = Message<"holdfast.v1.ReleaseResponse"> & {
   /**
-   * Depth that is left; at 0 the grant has ended.
+   * Remaining reentrancy depth. 0 means that the grant has ended.
    *
    * @generated from field: uint32 depth = 1;
    */
   depth: number;
 
   /**
-   * Where the command was applied.
+   * Log position and cluster time at which the command was applied.
    *
    * @generated from field: holdfast.v1.Stamp stamp = 2;
    */
   stamp?: Stamp | undefined;
 
   /**
-   * If this repeats an answer given before: the index of the first.
+   * For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
    *
    * @generated from field: uint64 first_index = 3;
    */
   firstIndex: bigint;
 
   /**
-   * Which history it belongs to; unset within `Execute`.
+   * Identity and epoch of the responding cluster. Unset within `Execute`; see
+   * `ExecuteResponse.cluster`.
    *
    * @generated from field: holdfast.v1.ClusterRef cluster = 4;
    */
@@ -586,41 +607,43 @@ export const ReleaseResponseSchema: GenMessage<ReleaseResponse> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_lock, 8);
 
 /**
- * ConvertRequest changes one claim of a grant.
+ * ConvertRequest changes or drops one claim of a grant (HF-5.2).
  *
  * @generated from message holdfast.v1.ConvertRequest
  */
 export type ConvertRequest = Message<"holdfast.v1.ConvertRequest"> & {
   /**
-   * Grant to convert.
+   * ID of the grant to convert. Required.
    *
    * @generated from field: int64 grant_id = 1;
    */
   grantId: bigint;
 
   /**
-   * Name of the claim; may be left out if the grant has one claim.
+   * Lock name of the claim to change. Optional if the grant has only one claim and `drop` is false.
    *
    * @generated from field: string name = 2;
    */
   name: string;
 
   /**
-   * New mode.
+   * New mode of the claim. There is no default: set either `mode` or `drop`.
    *
    * @generated from field: holdfast.v1.Mode mode = 3;
    */
   mode: Mode;
 
   /**
-   * Give the name up instead; it must not be the grant's last.
+   * If true, removes the claim from the grant. Dropping the last claim fails with INVALID_ARGUMENT;
+   * release the grant instead.
    *
    * @generated from field: bool drop = 4;
    */
   drop: boolean;
 
   /**
-   * How long to wait, 0 to 24 h; not given means 0: try once.
+   * Wait limit: the maximum time to spend in the queue, from 0 to 24 h of cluster time (HF-4.8).
+   * Default: 0, which returns HELD if the request cannot be granted immediately.
    *
    * @generated from field: google.protobuf.Duration wait = 5;
    */
@@ -634,36 +657,41 @@ export type ConvertRequest = Message<"holdfast.v1.ConvertRequest"> & {
   sessionId: bigint;
 
   /**
-   * Number of this request within its session; 0 means no protection against doubling.
+   * Idempotency key, unique within the session. A retry with the same ID returns the original
+   * result and is not executed again. 0 disables deduplication (HF-7.1). IDs start at 1, or at 2 in
+   * an implicit session (HF-4.12).
    *
    * @generated from field: uint64 request_id = 7;
    */
   requestId: bigint;
 
   /**
-   * The client has the final answers of all its request ids up to this one.
+   * Acknowledges that the client has the final result of every request ID up to and including this
+   * one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
    *
    * @generated from field: uint64 acked = 8;
    */
   acked: bigint;
 
   /**
-   * Priority, -100 to 100; not given means 0.
+   * Queue priority, from -100 to 100. Higher values are served first (HF-4.4), and lower values are
+   * preferred as deadlock victims (HF-8.3). Default: 0.
    *
    * @generated from field: int32 priority = 9;
    */
   priority: number;
 
   /**
-   * What to do if this request is the victim of a deadlock.
+   * Action to take if this request is chosen as a deadlock victim (HF-8.4). Default: ABORT_WAIT.
    *
    * @generated from field: holdfast.v1.DeadlockAction on_deadlock = 10;
    */
   onDeadlock: DeadlockAction;
 
   /**
-   * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
-   * nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+   * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that
+   * are nested in the converted grant count as parents of the conversion, in addition to the
+   * grant's own.
    *
    * @generated from field: repeated holdfast.v1.GrantRef parents = 11;
    */
@@ -685,84 +713,87 @@ export const ConvertRequestSchema: GenMessage<ConvertRequest> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_lock, 9);
 
 /**
- * ConvertResponse is the outcome of a conversion.
+ * ConvertResponse reports the outcome of a conversion.
  *
  * @generated from message holdfast.v1.ConvertResponse
  */
 export type ConvertResponse = Message<"holdfast.v1.ConvertResponse"> & {
   /**
-   * What came of it.
+   * Outcome of the conversion. The claim has changed only if this is GRANTED.
    *
    * @generated from field: holdfast.v1.Outcome outcome = 1;
    */
   outcome: Outcome;
 
   /**
-   * The grant as it is now, with GRANTED. A raised conversion has a new token.
+   * The converted grant. Set when the outcome is GRANTED. After an upgrade it has a new fencing
+   * token.
    *
    * @generated from field: holdfast.v1.Grant grant = 2;
    */
   grant?: Grant | undefined;
 
   /**
-   * Place in the queue with QUEUED: 1 is next.
+   * Queue position, where 1 is next (HF-4.2). Set when the outcome is QUEUED.
    *
    * @generated from field: uint32 position = 3;
    */
   position: number;
 
   /**
-   * Who is in the way, with QUEUED and HELD: the first 16, holders first.
+   * The first 16 blockers of the request: holders and tombstones first, then waiters (HF-4.2). Set
+   * when the outcome is QUEUED or HELD. Omitted from replays of HELD.
    *
    * @generated from field: repeated holdfast.v1.Blocker blockers = 4;
    */
   blockers: Blocker[];
 
   /**
-   * How many are in the way.
+   * Total number of blockers, including those omitted from `blockers`.
    *
    * @generated from field: uint32 blockers_total = 5;
    */
   blockersTotal: number;
 
   /**
-   * The deadlock, with DEADLOCK_VICTIM.
+   * The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM, except in a replay (HF-7.2).
    *
    * @generated from field: holdfast.v1.Cycle cycle = 6;
    */
   cycle?: Cycle | undefined;
 
   /**
-   * Why the session or grant ended, with SESSION_ENDED and CANCELLED, or with a replayed GRANTED
-   * whose grant has ended since.
+   * The reason the session or grant ended, if it did. Applies to SESSION_ENDED, to CANCELLED, and
+   * to a replayed GRANTED whose grant is no longer held.
    *
    * @generated from field: holdfast.v1.EndReason ended = 7;
    */
   ended: EndReason;
 
   /**
-   * An operator's reason, with REVOKED.
+   * The operator's explanation for a revocation, if one was provided.
    *
    * @generated from field: string detail = 8;
    */
   detail: string;
 
   /**
-   * Where the command was applied.
+   * Log position and cluster time at which the command was applied.
    *
    * @generated from field: holdfast.v1.Stamp stamp = 9;
    */
   stamp?: Stamp | undefined;
 
   /**
-   * If this repeats an answer given before: the index of the first.
+   * For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
    *
    * @generated from field: uint64 first_index = 10;
    */
   firstIndex: bigint;
 
   /**
-   * Which history it belongs to; unset within `Execute`.
+   * Identity and epoch of the responding cluster. Unset within `Execute`; see
+   * `ExecuteResponse.cluster`.
    *
    * @generated from field: holdfast.v1.ClusterRef cluster = 11;
    */
@@ -777,13 +808,13 @@ export const ConvertResponseSchema: GenMessage<ConvertResponse> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_lock, 10);
 
 /**
- * RenewRequest renews the lease of a grant.
+ * RenewRequest identifies the grant whose lease is renewed.
  *
  * @generated from message holdfast.v1.RenewRequest
  */
 export type RenewRequest = Message<"holdfast.v1.RenewRequest"> & {
   /**
-   * Grant to renew.
+   * ID of the grant to renew. Required.
    *
    * @generated from field: int64 grant_id = 1;
    */
@@ -797,14 +828,17 @@ export type RenewRequest = Message<"holdfast.v1.RenewRequest"> & {
   sessionId: bigint;
 
   /**
-   * Number of this request within its session; 0 means no protection against doubling.
+   * Idempotency key, unique within the session. A retry with the same ID returns the original
+   * result and is not executed again. 0 disables deduplication (HF-7.1). IDs start at 1, or at 2 in
+   * an implicit session (HF-4.12).
    *
    * @generated from field: uint64 request_id = 3;
    */
   requestId: bigint;
 
   /**
-   * The client has the final answers of all its request ids up to this one.
+   * Acknowledges that the client has the final result of every request ID up to and including this
+   * one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
    *
    * @generated from field: uint64 acked = 4;
    */
@@ -826,34 +860,35 @@ export const RenewRequestSchema: GenMessage<RenewRequest> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_lock, 11);
 
 /**
- * RenewResponse tells the new deadlines.
+ * RenewResponse reports the deadlines after a renewal.
  *
  * @generated from message holdfast.v1.RenewResponse
  */
 export type RenewResponse = Message<"holdfast.v1.RenewResponse"> & {
   /**
-   * The grant as it is now.
+   * The grant with its updated deadlines.
    *
    * @generated from field: holdfast.v1.Grant grant = 1;
    */
   grant?: Grant | undefined;
 
   /**
-   * Where the command was applied.
+   * Log position and cluster time at which the command was applied.
    *
    * @generated from field: holdfast.v1.Stamp stamp = 2;
    */
   stamp?: Stamp | undefined;
 
   /**
-   * If this repeats an answer given before: the index of the first.
+   * For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
    *
    * @generated from field: uint64 first_index = 3;
    */
   firstIndex: bigint;
 
   /**
-   * Which history it belongs to; unset within `Execute`.
+   * Identity and epoch of the responding cluster. Unset within `Execute`; see
+   * `ExecuteResponse.cluster`.
    *
    * @generated from field: holdfast.v1.ClusterRef cluster = 4;
    */
@@ -868,27 +903,30 @@ export const RenewResponseSchema: GenMessage<RenewResponse> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_lock, 12);
 
 /**
- * CancelRequest ends a wait. It needs no request id of its own: it names the request it cancels.
+ * CancelRequest identifies the request to cancel. Cancellation is idempotent and has no request ID
+ * of its own.
  *
  * @generated from message holdfast.v1.CancelRequest
  */
 export type CancelRequest = Message<"holdfast.v1.CancelRequest"> & {
   /**
-   * Session of the wait.
+   * Session of the request to cancel. Required, except within `Execute`.
    *
    * @generated from field: uint64 session_id = 1;
    */
   sessionId: bigint;
 
   /**
-   * Request id of the acquire or conversion that waits (or has not arrived yet).
+   * Request ID of the acquire or conversion to cancel. Required. If that request has not arrived
+   * yet, it returns CANCELLED when it does (HF-4.9).
    *
    * @generated from field: uint64 request_id = 2;
    */
   requestId: bigint;
 
   /**
-   * The client has the final answers of all its request ids up to this one.
+   * Acknowledges that the client has the final result of every request ID up to and including this
+   * one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
    *
    * @generated from field: uint64 acked = 3;
    */
@@ -903,55 +941,56 @@ export const CancelRequestSchema: GenMessage<CancelRequest> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_lock, 13);
 
 /**
- * CancelResponse is the final outcome of the request that was cancelled.
+ * CancelResponse reports the final outcome of the request that the caller tried to cancel.
  *
  * @generated from message holdfast.v1.CancelResponse
  */
 export type CancelResponse = Message<"holdfast.v1.CancelResponse"> & {
   /**
-   * CANCELLED, or the outcome that came first.
+   * CANCELLED, or the final outcome that the request had already reached.
    *
    * @generated from field: holdfast.v1.Outcome outcome = 1;
    */
   outcome: Outcome;
 
   /**
-   * What is held, if the grant came first.
+   * The grant, if the request was granted before the cancellation arrived.
    *
    * @generated from field: holdfast.v1.Grant grant = 2;
    */
   grant?: Grant | undefined;
 
   /**
-   * The deadlock, if the outcome is DEADLOCK_VICTIM.
+   * The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM, except in a replay (HF-7.2).
    *
    * @generated from field: holdfast.v1.Cycle cycle = 3;
    */
   cycle?: Cycle | undefined;
 
   /**
-   * Why the session or grant ended, if it did.
+   * The reason the session or grant ended, if it did.
    *
    * @generated from field: holdfast.v1.EndReason ended = 4;
    */
   ended: EndReason;
 
   /**
-   * Where the command was applied.
+   * Log position and cluster time at which the command was applied.
    *
    * @generated from field: holdfast.v1.Stamp stamp = 5;
    */
   stamp?: Stamp | undefined;
 
   /**
-   * If the outcome came before: the index of the first.
+   * If the request already had a final outcome, the Raft index of that outcome; otherwise 0.
    *
    * @generated from field: uint64 first_index = 6;
    */
   firstIndex: bigint;
 
   /**
-   * Which history it belongs to; unset within `Execute`.
+   * Identity and epoch of the responding cluster. Unset within `Execute`; see
+   * `ExecuteResponse.cluster`.
    *
    * @generated from field: holdfast.v1.ClusterRef cluster = 7;
    */
@@ -966,27 +1005,28 @@ export const CancelResponseSchema: GenMessage<CancelResponse> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_lock, 14);
 
 /**
- * GetLockRequest asks for one lock.
+ * GetLockRequest identifies the lock to read.
  *
  * @generated from message holdfast.v1.GetLockRequest
  */
 export type GetLockRequest = Message<"holdfast.v1.GetLockRequest"> & {
   /**
-   * Name of the lock.
+   * Name of the lock. Required.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * Namespace; not given means `default`.
+   * Namespace to read from. Default: `default`.
    *
    * @generated from field: string namespace = 2;
    */
   namespace: string;
 
   /**
-   * Answer at once from this node's state, which may lag.
+   * If true, the node responds immediately from its local state, which may be out of date. This
+   * works without a quorum. By default the read is linearizable (HF-9.1).
    *
    * @generated from field: bool stale = 3;
    */
@@ -1001,28 +1041,27 @@ export const GetLockRequestSchema: GenMessage<GetLockRequest> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_lock, 15);
 
 /**
- * GetLockResponse shows the lock. A lock that nobody holds, waits for or left a tombstone on is
- * shown empty.
+ * GetLockResponse contains the state of one lock.
  *
  * @generated from message holdfast.v1.GetLockResponse
  */
 export type GetLockResponse = Message<"holdfast.v1.GetLockResponse"> & {
   /**
-   * The lock.
+   * The lock. If it has no holders, waiters or tombstones, only its name is set.
    *
    * @generated from field: holdfast.v1.Lock lock = 1;
    */
   lock?: Lock | undefined;
 
   /**
-   * State from which this was read.
+   * Log position and cluster time of the state that was read.
    *
    * @generated from field: holdfast.v1.Stamp stamp = 2;
    */
   stamp?: Stamp | undefined;
 
   /**
-   * Which history it belongs to.
+   * Identity and epoch of the cluster that produced this message.
    *
    * @generated from field: holdfast.v1.ClusterRef cluster = 3;
    */
@@ -1037,41 +1076,43 @@ export const GetLockResponseSchema: GenMessage<GetLockResponse> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_lock, 16);
 
 /**
- * ListLocksRequest asks for a page of locks.
+ * ListLocksRequest selects a page of locks.
  *
  * @generated from message holdfast.v1.ListLocksRequest
  */
 export type ListLocksRequest = Message<"holdfast.v1.ListLocksRequest"> & {
   /**
-   * Name at and below which to list; empty lists all.
+   * Restricts the list to this name and its descendants. It matches whole segments, so `a/b`
+   * matches `a/b/c` but not `a/bc` (HF-1.3). Default: all locks.
    *
    * @generated from field: string prefix = 1;
    */
   prefix: string;
 
   /**
-   * Namespace; not given means `default`.
+   * Namespace to read from. Default: `default`.
    *
    * @generated from field: string namespace = 2;
    */
   namespace: string;
 
   /**
-   * Most locks to return, 1 to 1000; not given means 100.
+   * Maximum number of locks to return, from 1 to 1,000. Default: 100.
    *
    * @generated from field: uint32 page_size = 3;
    */
   pageSize: number;
 
   /**
-   * `next_page_token` of the page before.
+   * The `next_page_token` of the previous response. Empty for the first page.
    *
    * @generated from field: string page_token = 4;
    */
   pageToken: string;
 
   /**
-   * Answer at once from this node's state, which may lag.
+   * If true, the node responds immediately from its local state, which may be out of date. This
+   * works without a quorum. By default the read is linearizable (HF-9.1).
    *
    * @generated from field: bool stale = 5;
    */
@@ -1092,28 +1133,29 @@ export const ListLocksRequestSchema: GenMessage<ListLocksRequest> = /*@__PURE__*
  */
 export type ListLocksResponse = Message<"holdfast.v1.ListLocksResponse"> & {
   /**
-   * Locks, by name. A page of large ones has fewer than were asked for.
+   * Locks sorted by name. A page that reaches a size limit has fewer than `page_size` entries even
+   * if more locks follow (HF-9.1).
    *
    * @generated from field: repeated holdfast.v1.Lock locks = 1;
    */
   locks: Lock[];
 
   /**
-   * Give it back for the next page; empty at the end.
+   * Opaque value to pass as `page_token` to get the next page. Empty on the last page.
    *
    * @generated from field: string next_page_token = 2;
    */
   nextPageToken: string;
 
   /**
-   * State from which this was read.
+   * Log position and cluster time of the state that was read.
    *
    * @generated from field: holdfast.v1.Stamp stamp = 3;
    */
   stamp?: Stamp | undefined;
 
   /**
-   * Which history it belongs to.
+   * Identity and epoch of the cluster that produced this message.
    *
    * @generated from field: holdfast.v1.ClusterRef cluster = 4;
    */
@@ -1128,48 +1170,48 @@ export const ListLocksResponseSchema: GenMessage<ListLocksResponse> = /*@__PURE_
   messageDesc(file_holdfast_v1_lock, 18);
 
 /**
- * Lock shows one lock.
+ * Lock describes the state of one lock name.
  *
  * @generated from message holdfast.v1.Lock
  */
 export type Lock = Message<"holdfast.v1.Lock"> & {
   /**
-   * Its name.
+   * Name of the lock.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
+   * Current holders, sorted by grant ID. Truncated to 1,000 entries or 1 MiB.
    *
    * @generated from field: repeated holdfast.v1.Holder holders = 2;
    */
   holders: Holder[];
 
   /**
-   * How many hold it.
+   * Total number of holders, including those omitted from `holders`.
    *
    * @generated from field: uint32 holders_total = 3;
    */
   holdersTotal: number;
 
   /**
-   * Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
+   * Waiting requests in queue order. Truncated to 1,000 entries or 1 MiB.
    *
    * @generated from field: repeated holdfast.v1.Waiter waiters = 4;
    */
   waiters: Waiter[];
 
   /**
-   * How many wait.
+   * Total number of waiters, including those omitted from `waiters`.
    *
    * @generated from field: uint32 waiters_total = 5;
    */
   waitersTotal: number;
 
   /**
-   * What unclean ends left behind.
+   * Lock-delay tombstones left by grants that ended uncleanly (HF-4.11).
    *
    * @generated from field: repeated holdfast.v1.Tombstone tombstones = 6;
    */
@@ -1184,62 +1226,62 @@ export const LockSchema: GenMessage<Lock> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_lock, 19);
 
 /**
- * Holder shows a grant on a name.
+ * Holder describes one grant on a lock name.
  *
  * @generated from message holdfast.v1.Holder
  */
 export type Holder = Message<"holdfast.v1.Holder"> & {
   /**
-   * Session of the owner.
+   * Session that holds the grant.
    *
    * @generated from field: uint64 session_id = 1;
    */
   sessionId: bigint;
 
   /**
-   * Owner key.
+   * Owner key within the session (HF-2.4).
    *
    * @generated from field: string owner = 2;
    */
   owner: string;
 
   /**
-   * Mode held on this name.
+   * Mode in which the grant holds this name.
    *
    * @generated from field: holdfast.v1.Mode mode = 3;
    */
   mode: Mode;
 
   /**
-   * Whether the claim is implied by claims further down.
+   * True if the grant holds this name only as an ancestor of a name that it requested (HF-3.3).
    *
    * @generated from field: bool implied = 4;
    */
   implied: boolean;
 
   /**
-   * The grant.
+   * The grant, including its fencing token and deadlines.
    *
    * @generated from field: holdfast.v1.Grant grant = 5;
    */
   grant?: Grant | undefined;
 
   /**
-   * Its metadata.
+   * Metadata from the acquire request.
    *
    * @generated from field: string metadata = 6;
    */
   metadata: string;
 
   /**
-   * Time since it was granted.
+   * Cluster time elapsed since the grant was made.
    *
    * @generated from field: google.protobuf.Duration age = 7;
    */
   age?: Duration | undefined;
 
   /**
-   * Metadata of the session.
+   * Metadata of the holder's session.
    *
    * @generated from field: string session_metadata = 8;
    */
@@ -1261,83 +1303,83 @@ export const HolderSchema: GenMessage<Holder> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_lock, 20);
 
 /**
- * Waiter shows a waiting request on a name.
+ * Waiter describes one queued request on a lock name.
  *
  * @generated from message holdfast.v1.Waiter
  */
 export type Waiter = Message<"holdfast.v1.Waiter"> & {
   /**
-   * Session of the owner.
+   * Session that made the request.
    *
    * @generated from field: uint64 session_id = 1;
    */
   sessionId: bigint;
 
   /**
-   * Owner key.
+   * Owner key within the session (HF-2.4).
    *
    * @generated from field: string owner = 2;
    */
   owner: string;
 
   /**
-   * Request id.
+   * Request ID of the acquire or conversion; 0 if it has none.
    *
    * @generated from field: uint64 request_id = 3;
    */
   requestId: bigint;
 
   /**
-   * Mode asked for on this name.
+   * Mode requested on this name.
    *
    * @generated from field: holdfast.v1.Mode mode = 4;
    */
   mode: Mode;
 
   /**
-   * All names asked for.
+   * All claims that the request named.
    *
    * @generated from field: repeated holdfast.v1.Claim claims = 5;
    */
   claims: Claim[];
 
   /**
-   * Place on this name: 1 is next.
+   * Position in the queue of this name, where 1 is next.
    *
    * @generated from field: uint32 position = 6;
    */
   position: number;
 
   /**
-   * Priority.
+   * Priority of the request, from -100 to 100.
    *
    * @generated from field: int32 priority = 7;
    */
   priority: number;
 
   /**
-   * Time since it arrived.
+   * Cluster time elapsed since the request arrived.
    *
    * @generated from field: google.protobuf.Duration age = 8;
    */
   age?: Duration | undefined;
 
   /**
-   * Time left until its wait limit.
+   * Time remaining until the wait limit expires.
    *
    * @generated from field: google.protobuf.Duration wait_left = 9;
    */
   waitLeft?: Duration | undefined;
 
   /**
-   * Its metadata.
+   * Metadata from the request.
    *
    * @generated from field: string metadata = 10;
    */
   metadata: string;
 
   /**
-   * Grant that is being converted; 0 for an acquire.
+   * ID of the grant being converted; 0 for an acquire.
    *
    * @generated from field: int64 converts = 11;
    */
@@ -1352,27 +1394,28 @@ export const WaiterSchema: GenMessage<Waiter> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_lock, 21);
 
 /**
- * Tombstone shows what an unclean end left on a name.
+ * Tombstone describes a grant that ended uncleanly and still blocks conflicting requests until its
+ * lock delay expires (HF-4.11).
  *
  * @generated from message holdfast.v1.Tombstone
  */
 export type Tombstone = Message<"holdfast.v1.Tombstone"> & {
   /**
-   * Grant that left it.
+   * ID of the grant that ended.
    *
    * @generated from field: int64 grant_id = 1;
    */
   grantId: bigint;
 
   /**
-   * Mode it shuts out others with.
+   * Mode in which the grant held this name. Requests that conflict with it are blocked.
    *
    * @generated from field: holdfast.v1.Mode mode = 2;
    */
   mode: Mode;
 
   /**
-   * Time left.
+   * Remaining lock delay.
    *
    * @generated from field: google.protobuf.Duration expires_in = 3;
    */
@@ -1387,27 +1430,28 @@ export const TombstoneSchema: GenMessage<Tombstone> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_lock, 22);
 
 /**
- * WatchLocksRequest asks for a stream of lock events.
+ * WatchLocksRequest selects the lock events to stream.
  *
  * @generated from message holdfast.v1.WatchLocksRequest
  */
 export type WatchLocksRequest = Message<"holdfast.v1.WatchLocksRequest"> & {
   /**
-   * Name at and below which to watch; empty watches all.
+   * Restricts the stream to this name and its descendants (HF-1.3). Default: all locks.
    *
    * @generated from field: string prefix = 1;
    */
   prefix: string;
 
   /**
-   * Namespace; not given means `default`.
+   * Namespace to watch. Default: `default`.
    *
    * @generated from field: string namespace = 2;
    */
   namespace: string;
 
   /**
-   * Cursor of the last message received; empty to begin now. If that place is gone the answer is COMPACTED.
+   * Cursor of the last message received, or empty to start at the node's current position. The call
+   * fails with COMPACTED if the events after the cursor are no longer available.
    *
    * @generated from field: string cursor = 3;
    */
@@ -1428,105 +1472,105 @@ export const WatchLocksRequestSchema: GenMessage<WatchLocksRequest> = /*@__PURE_
  */
 export type WatchLocksResponse = Message<"holdfast.v1.WatchLocksResponse"> & {
   /**
-   * What happened.
+   * Type of the event.
    *
    * @generated from field: holdfast.v1.LockEventKind kind = 1;
    */
   kind: LockEventKind;
 
   /**
-   * Names concerned, with modes.
+   * Lock names and modes of the affected grant or request.
    *
    * @generated from field: repeated holdfast.v1.Claim claims = 2;
    */
   claims: Claim[];
 
   /**
-   * Session of the owner.
+   * Session of the affected grant or request.
    *
    * @generated from field: uint64 session_id = 3;
    */
   sessionId: bigint;
 
   /**
-   * Owner key.
+   * Owner key within the session (HF-2.4).
    *
    * @generated from field: string owner = 4;
    */
   owner: string;
 
   /**
-   * Request id, if it was given.
+   * ID of the affected request; 0 if it has none.
    *
    * @generated from field: uint64 request_id = 5;
    */
   requestId: bigint;
 
   /**
-   * Grant concerned; 0 for waits.
+   * ID of the affected grant; 0 if the event does not concern a grant.
    *
    * @generated from field: int64 grant_id = 6;
    */
   grantId: bigint;
 
   /**
-   * Token of the grant.
+   * Fencing token of the grant.
    *
    * @generated from field: int64 token = 7;
    */
   token: bigint;
 
   /**
-   * Outcome of a wait that ended.
+   * Final outcome, if the event ends a wait.
    *
    * @generated from field: holdfast.v1.Outcome outcome = 8;
    */
   outcome: Outcome;
 
   /**
-   * Why a grant ended.
+   * End reason, if the event ends a grant.
    *
    * @generated from field: holdfast.v1.EndReason ended = 9;
    */
   ended: EndReason;
 
   /**
-   * The deadlock.
+   * The cycle, if the event concerns a deadlock.
    *
    * @generated from field: holdfast.v1.Cycle cycle = 10;
    */
   cycle?: Cycle | undefined;
 
   /**
-   * An operator's reason.
+   * The operator's explanation for a revocation, if one was provided.
    *
    * @generated from field: string detail = 11;
    */
   detail: string;
 
   /**
-   * Where it happened.
+   * Log position and cluster time of the event.
    *
    * @generated from field: holdfast.v1.Stamp stamp = 12;
    */
   stamp?: Stamp | undefined;
 
   /**
-   * Give it back to resume after this message.
+   * Opaque stream position. Pass it in a new request, to any node, to resume after this message.
    *
    * @generated from field: string cursor = 13;
    */
   cursor: string;
 
   /**
-   * Which history it belongs to.
+   * Identity and epoch of the cluster that produced this message.
    *
    * @generated from field: holdfast.v1.ClusterRef cluster = 14;
    */
   cluster?: ClusterRef | undefined;
 
   /**
-   * With GRANTED: IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
+   * For GRANTED, the IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
    *
    * @generated from field: repeated int64 parent_grant_ids = 15;
    */
@@ -1541,7 +1585,8 @@ export const WatchLocksResponseSchema: GenMessage<WatchLocksResponse> = /*@__PUR
   messageDesc(file_holdfast_v1_lock, 24);
 
 /**
- * ExplainWaitRequest names a waiting request, or a lock.
+ * ExplainWaitRequest identifies a queued request, either by `session_id` and `request_id` or by
+ * `name`.
  *
  * @generated from message holdfast.v1.ExplainWaitRequest
  */
@@ -1554,28 +1599,29 @@ export type ExplainWaitRequest = Message<"holdfast.v1.ExplainWaitRequest"> & {
   sessionId: bigint;
 
   /**
-   * Request id of the waiting request.
+   * Request ID of the waiting request.
    *
    * @generated from field: uint64 request_id = 2;
    */
   requestId: bigint;
 
   /**
-   * Instead of a request: a lock name, to explain what the last waiter in its queue waits for.
+   * Name of a lock. Selects the last waiter in that lock's queue.
    *
    * @generated from field: string name = 3;
    */
   name: string;
 
   /**
-   * Namespace, with `name`; not given means `default`.
+   * Namespace of `name`. Default: `default`.
    *
    * @generated from field: string namespace = 4;
    */
   namespace: string;
 
   /**
-   * Answer at once from this node's state, which may lag.
+   * If true, the node responds immediately from its local state, which may be out of date. This
+   * works without a quorum. By default the read is linearizable (HF-9.1).
    *
    * @generated from field: bool stale = 5;
    */
@@ -1590,41 +1636,41 @@ export const ExplainWaitRequestSchema: GenMessage<ExplainWaitRequest> = /*@__PUR
   messageDesc(file_holdfast_v1_lock, 25);
 
 /**
- * ExplainWaitResponse is the chain of blockers.
+ * ExplainWaitResponse describes the chain of blockers of a request.
  *
  * @generated from message holdfast.v1.ExplainWaitResponse
  */
 export type ExplainWaitResponse = Message<"holdfast.v1.ExplainWaitResponse"> & {
   /**
-   * Whether the request waits at all.
+   * True if the request is queued. If false, `waiter` and `steps` are unset.
    *
    * @generated from field: bool waiting = 1;
    */
   waiting: boolean;
 
   /**
-   * The request that waits.
+   * The queued request.
    *
    * @generated from field: holdfast.v1.Waiter waiter = 2;
    */
   waiter?: Waiter | undefined;
 
   /**
-   * Those in its way, those in their way, and so on, breadth first; the first 64.
+   * Direct and transitive blockers in breadth-first order. Truncated to 64 entries.
    *
    * @generated from field: repeated holdfast.v1.WaitStep steps = 3;
    */
   steps: WaitStep[];
 
   /**
-   * State from which this was read.
+   * Log position and cluster time of the state that was read.
    *
    * @generated from field: holdfast.v1.Stamp stamp = 4;
    */
   stamp?: Stamp | undefined;
 
   /**
-   * Which history it belongs to.
+   * Identity and epoch of the cluster that produced this message.
    *
    * @generated from field: holdfast.v1.ClusterRef cluster = 5;
    */
@@ -1639,49 +1685,49 @@ export const ExplainWaitResponseSchema: GenMessage<ExplainWaitResponse> = /*@__P
   messageDesc(file_holdfast_v1_lock, 26);
 
 /**
- * WaitStep is one blocker of the chain.
+ * WaitStep is one blocker in the chain that `ExplainWait` returns.
  *
  * @generated from message holdfast.v1.WaitStep
  */
 export type WaitStep = Message<"holdfast.v1.WaitStep"> & {
   /**
-   * How far it is from the request: 1 blocks it directly.
+   * Distance from the request in the wait-for graph. 1 is a direct blocker.
    *
    * @generated from field: uint32 distance = 1;
    */
   distance: number;
 
   /**
-   * The blocker.
+   * The blocking holder, tombstone or waiter.
    *
    * @generated from field: holdfast.v1.Blocker blocker = 2;
    */
   blocker?: Blocker | undefined;
 
   /**
-   * How long it has held, or waited.
+   * Time for which the blocker has held or waited for the lock.
    *
    * @generated from field: google.protobuf.Duration age = 3;
    */
   age?: Duration | undefined;
 
   /**
-   * Metadata of its session.
+   * Metadata of the blocker's session.
    *
    * @generated from field: string session_metadata = 4;
    */
   sessionMetadata: string;
 
   /**
-   * Time left until its session ends unless renewed.
+   * Time until the blocker's session expires unless it is renewed.
    *
    * @generated from field: google.protobuf.Duration session_expires_in = 5;
    */
   sessionExpiresIn?: Duration | undefined;
 
   /**
-   * Whether less than a third of the session's time to live is left, so that it seems to be
-   * without renewal.
+   * True if less than a third of the session's TTL remains, which suggests that its client has
+   * stopped renewing it.
    *
    * @generated from field: bool session_at_risk = 6;
    */
@@ -1696,76 +1742,78 @@ export const WaitStepSchema: GenMessage<WaitStep> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_lock, 27);
 
 /**
- * LockEventKind tells what happened to a lock.
+ * LockEventKind is the type of a `WatchLocks` message (HF-9.3).
  *
  * @generated from enum holdfast.v1.LockEventKind
  */
 export enum LockEventKind {
   /**
-   * Never sent.
+   * Default value. Never sent.
    *
    * @generated from enum value: LOCK_EVENT_KIND_UNSPECIFIED = 0;
    */
   UNSPECIFIED = 0,
 
   /**
-   * Nothing happened; sent first, and from time to time with a cursor that moves on.
+   * No lock changed. Sent as the first message, and periodically as a heartbeat that advances the
+   * cursor.
    *
    * @generated from enum value: LOCK_EVENT_KIND_PROGRESS = 1;
    */
   PROGRESS = 1,
 
   /**
-   * A request was granted.
+   * A request was granted, or re-entered an existing grant.
    *
    * @generated from enum value: LOCK_EVENT_KIND_GRANTED = 2;
    */
   GRANTED = 2,
 
   /**
-   * A request began to wait.
+   * A request joined the wait queue.
    *
    * @generated from enum value: LOCK_EVENT_KIND_QUEUED = 3;
    */
   QUEUED = 3,
 
   /**
-   * A grant was released, or ended with its session being closed.
+   * A grant was released, or its session was closed.
    *
    * @generated from enum value: LOCK_EVENT_KIND_RELEASED = 4;
    */
   RELEASED = 4,
 
   /**
-   * A grant ended by time: session, lease or longest hold.
+   * A grant reached its session, lease or max_hold deadline, or its session was abandoned.
    *
    * @generated from enum value: LOCK_EVENT_KIND_EXPIRED = 5;
    */
   EXPIRED = 5,
 
   /**
-   * A grant or wait was ended by an operator.
+   * An operator revoked a grant or a waiting request, or a grant was ended by RELEASE_OWNER or a
+   * restore.
    *
    * @generated from enum value: LOCK_EVENT_KIND_REVOKED = 6;
    */
   REVOKED = 6,
 
   /**
-   * A wait ended without a grant: cancelled, wait limit reached, session ended.
+   * A request left the queue without being granted; `outcome` has the cause.
    *
    * @generated from enum value: LOCK_EVENT_KIND_CANCELLED = 7;
    */
   CANCELLED = 7,
 
   /**
-   * A grant changed its mode.
+   * A claim of a grant was changed or dropped.
    *
    * @generated from enum value: LOCK_EVENT_KIND_CONVERTED = 8;
    */
   CONVERTED = 8,
 
   /**
-   * A deadlock was resolved; the victim is named.
+   * A deadlock was resolved. The event identifies the victim.
    *
    * @generated from enum value: LOCK_EVENT_KIND_DEADLOCK = 9;
    */
@@ -1779,15 +1827,25 @@ export const LockEventKindSchema: GenEnum<LockEventKind> = /*@__PURE__*/
   enumDesc(file_holdfast_v1_lock, 0);
 
 /**
- * LockService acquires, converts and releases locks, and shows them.
+ * LockService acquires, converts, releases and inspects locks. Any node accepts any call and
+ * forwards it to the leader if necessary.
+ *
+ * Contention is reported as an `Outcome` in a successful response. A failed call carries an `Error`
+ * detail. Besides the errors listed on each method, a call can fail validation or fail with
+ * NOT_LEADER, NO_QUORUM, OUTCOME_UNKNOWN, SHUTTING_DOWN or RATE_LIMITED. A command that identifies
+ * a session can also fail with SESSION_EXPIRED or SESSION_NOT_FOUND, and one with a request ID with
+ * STALE_REQUEST or REQUEST_ID_REUSED.
  *
  * @generated from service holdfast.v1.LockService
  */
 export const LockService: GenService<{
   /**
-   * Execute carries many operations of one session in one call. They are applied in order, each
-   * with its own result; one failure does not stop the next. It never waits: an acquire that
-   * must wait is answered QUEUED, and its outcome comes by `Events`.
+   * Execute applies a batch of operations for one session, in order. The batch is not atomic: each
+   * operation has its own result, and a failure does not stop later operations (HF-7.6). A
+   * malformed operation, however, causes the whole call to be rejected.
+   *
+   * Execute never waits for a lock. An acquire or conversion that has to wait returns QUEUED, and
+   * `SessionService.Events` delivers its final outcome.
    *
    * @generated from rpc holdfast.v1.LockService.Execute
    */
@@ -1797,8 +1855,11 @@ export const LockService: GenService<{
     output: typeof ExecuteResponseSchema;
   },
   /**
-   * Acquire asks for a lock and waits on the server up to its wait limit. Without a session it
-   * opens one that lives and dies with the grant.
+   * Acquire requests one or more locks atomically and blocks until the request has a final outcome,
+   * at the latest when its wait limit expires (HF-4.2). Without a session ID it opens an implicit
+   * session that ends with the grant (HF-4.12).
+   *
+   * It fails with QUEUE_FULL or QUOTA_EXCEEDED when a limit is reached (HF-12).
    *
    * @generated from rpc holdfast.v1.LockService.Acquire
    */
@@ -1808,7 +1869,8 @@ export const LockService: GenService<{
     output: typeof AcquireResponseSchema;
   },
   /**
-   * Release gives back one of a grant's depth; at 0 the grant ends.
+   * Release decrements the reentrancy depth of a grant and ends the grant when the depth reaches 0.
+   * It fails with NOT_HOLDER if the session does not hold the grant (HF-5.3).
    *
    * @generated from rpc holdfast.v1.LockService.Release
    */
@@ -1818,7 +1880,12 @@ export const LockService: GenService<{
     output: typeof ReleaseResponseSchema;
   },
   /**
-   * Convert changes the mode of a grant in place, and waits on the server up to its wait limit.
+   * Convert changes the mode of one claim of a grant, or drops the claim (HF-5.2). A downgrade
+   * takes effect immediately. An upgrade blocks up to its wait limit, keeps the old mode while it
+   * waits, and produces a new fencing token.
+   *
+   * It fails with NOT_HOLDER if the session does not hold the grant, and with CONVERSION_WAITING if
+   * another conversion of the grant is queued.
    *
    * @generated from rpc holdfast.v1.LockService.Convert
    */
@@ -1828,7 +1895,8 @@ export const LockService: GenService<{
     output: typeof ConvertResponseSchema;
   },
   /**
-   * Renew raises the deadline of a grant's lease.
+   * Renew restarts the lease of a grant, if it has one (HF-2.5). Like every command, it also renews
+   * the session. It fails with NOT_HOLDER if the session does not hold the grant.
    *
    * @generated from rpc holdfast.v1.LockService.Renew
    */
@@ -1838,7 +1906,8 @@ export const LockService: GenService<{
     output: typeof RenewResponseSchema;
   },
   /**
-   * Cancel ends a wait. If the grant came first the answer is that grant.
+   * Cancel aborts a queued acquire or conversion and returns its final outcome. If the request was
+   * granted first, the response contains the grant, which the caller must use or release (HF-4.9).
    *
    * @generated from rpc holdfast.v1.LockService.Cancel
    */
@@ -1848,7 +1917,7 @@ export const LockService: GenService<{
     output: typeof CancelResponseSchema;
   },
   /**
-   * GetLock shows one lock: holders, queue, tombstones.
+   * GetLock returns the holders, waiters and lock-delay tombstones of one lock (HF-9.1).
    *
    * @generated from rpc holdfast.v1.LockService.GetLock
    */
@@ -1858,7 +1927,7 @@ export const LockService: GenService<{
     output: typeof GetLockResponseSchema;
   },
   /**
-   * ListLocks lists the locks at and below a prefix, in order of their names.
+   * ListLocks returns a page of the locks at and below a prefix, sorted by name (HF-9.1).
    *
    * @generated from rpc holdfast.v1.LockService.ListLocks
    */
@@ -1868,7 +1937,9 @@ export const LockService: GenService<{
     output: typeof ListLocksResponseSchema;
   },
   /**
-   * WatchLocks streams what happens to the locks at and below a prefix.
+   * WatchLocks streams events for the locks at and below a prefix (HF-9.3). It sends a message at
+   * least every 10 s. The stream fails with COMPACTED if events after the cursor are no longer
+   * available, and with NO_QUORUM if the node has had no leader for 2 s.
    *
    * @generated from rpc holdfast.v1.LockService.WatchLocks
    */
@@ -1878,7 +1949,7 @@ export const LockService: GenService<{
     output: typeof WatchLocksResponseSchema;
   },
   /**
-   * ExplainWait tells why a request waits: the chain of those in its way.
+   * ExplainWait returns the chain of blockers that a queued request is waiting for (HF-9.2).
    *
    * @generated from rpc holdfast.v1.LockService.ExplainWait
    */

@@ -17,34 +17,38 @@ export const file_holdfast_v1_session: GenFile = /*@__PURE__*/
   fileDesc("Chlob2xkZmFzdC92MS9zZXNzaW9uLnByb3RvEgtob2xkZmFzdC52MSJwChJPcGVuU2Vzc2lvblJlcXVlc3QSEQoJbmFtZXNwYWNlGAEgASgJEiYKA3R0bBgCIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIQCghtZXRhZGF0YRgDIAEoCRINCgVub25jZRgEIAEoCSLJAQoTT3BlblNlc3Npb25SZXNwb25zZRISCgpzZXNzaW9uX2lkGAEgASgEEiYKA3R0bBgCIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIpCglkZWFkbGluZXMYAyABKAsyFi5ob2xkZmFzdC52MS5EZWFkbGluZXMSIQoFc3RhbXAYBCABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBIoCgdjbHVzdGVyGAUgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZiI4ChNSZW5ld1Nlc3Npb25SZXF1ZXN0EhIKCnNlc3Npb25faWQYASABKAQSDQoFYWNrZWQYAiABKAQijgEKFFJlbmV3U2Vzc2lvblJlc3BvbnNlEikKCWRlYWRsaW5lcxgBIAEoCzIWLmhvbGRmYXN0LnYxLkRlYWRsaW5lcxIhCgVzdGFtcBgCIAEoCzISLmhvbGRmYXN0LnYxLlN0YW1wEigKB2NsdXN0ZXIYAyABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmIjoKE0Nsb3NlU2Vzc2lvblJlcXVlc3QSEgoKc2Vzc2lvbl9pZBgBIAEoBBIPCgdhYmFuZG9uGAIgASgIImMKFENsb3NlU2Vzc2lvblJlc3BvbnNlEiEKBXN0YW1wGAEgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASKAoHY2x1c3RlchgCIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYiXgoTTGlzdFNlc3Npb25zUmVxdWVzdBIRCgluYW1lc3BhY2UYASABKAkSEQoJcGFnZV9zaXplGAIgASgNEhIKCnBhZ2VfdG9rZW4YAyABKAkSDQoFc3RhbGUYBCABKAgiqAEKFExpc3RTZXNzaW9uc1Jlc3BvbnNlEioKCHNlc3Npb25zGAEgAygLMhguaG9sZGZhc3QudjEuU2Vzc2lvbkluZm8SFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJEiEKBXN0YW1wGAMgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASKAoHY2x1c3RlchgEIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYi+AEKC1Nlc3Npb25JbmZvEhIKCnNlc3Npb25faWQYASABKAQSEQoJbmFtZXNwYWNlGAIgASgJEhAKCG1ldGFkYXRhGAMgASgJEiYKA3R0bBgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhItCgpleHBpcmVzX2luGAUgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEiYKA2FnZRgGIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIOCgZncmFudHMYByABKA0SDwoHd2FpdGluZxgIIAEoDRIQCghpbXBsaWNpdBgJIAEoCCIzCg1FdmVudHNSZXF1ZXN0EhIKCnNlc3Npb25faWQYASABKAQSDgoGY3Vyc29yGAIgASgJIv0CCg5FdmVudHNSZXNwb25zZRIrCgRraW5kGAEgASgOMh0uaG9sZGZhc3QudjEuU2Vzc2lvbkV2ZW50S2luZBISCgpyZXF1ZXN0X2lkGAIgASgEEiUKB291dGNvbWUYAyABKA4yFC5ob2xkZmFzdC52MS5PdXRjb21lEiEKBWdyYW50GAQgASgLMhIuaG9sZGZhc3QudjEuR3JhbnQSJQoFZW5kZWQYBSABKA4yFi5ob2xkZmFzdC52MS5FbmRSZWFzb24SIQoFY3ljbGUYBiABKAsyEi5ob2xkZmFzdC52MS5DeWNsZRIOCgZkZXRhaWwYByABKAkSKQoJZGVhZGxpbmVzGAggASgLMhYuaG9sZGZhc3QudjEuRGVhZGxpbmVzEiEKBXN0YW1wGAkgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASDgoGY3Vyc29yGAogASgJEigKB2NsdXN0ZXIYCyABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmKq8BChBTZXNzaW9uRXZlbnRLaW5kEiIKHlNFU1NJT05fRVZFTlRfS0lORF9VTlNQRUNJRklFRBAAEhwKGFNFU1NJT05fRVZFTlRfS0lORF9TVEFURRABEh4KGlNFU1NJT05fRVZFTlRfS0lORF9PVVRDT01FEAISGwoXU0VTU0lPTl9FVkVOVF9LSU5EX0xPU1QQAxIcChhTRVNTSU9OX0VWRU5UX0tJTkRfRU5ERUQQBDKmAwoOU2Vzc2lvblNlcnZpY2USUAoLT3BlblNlc3Npb24SHy5ob2xkZmFzdC52MS5PcGVuU2Vzc2lvblJlcXVlc3QaIC5ob2xkZmFzdC52MS5PcGVuU2Vzc2lvblJlc3BvbnNlElMKDFJlbmV3U2Vzc2lvbhIgLmhvbGRmYXN0LnYxLlJlbmV3U2Vzc2lvblJlcXVlc3QaIS5ob2xkZmFzdC52MS5SZW5ld1Nlc3Npb25SZXNwb25zZRJTCgxDbG9zZVNlc3Npb24SIC5ob2xkZmFzdC52MS5DbG9zZVNlc3Npb25SZXF1ZXN0GiEuaG9sZGZhc3QudjEuQ2xvc2VTZXNzaW9uUmVzcG9uc2USUwoMTGlzdFNlc3Npb25zEiAuaG9sZGZhc3QudjEuTGlzdFNlc3Npb25zUmVxdWVzdBohLmhvbGRmYXN0LnYxLkxpc3RTZXNzaW9uc1Jlc3BvbnNlEkMKBkV2ZW50cxIaLmhvbGRmYXN0LnYxLkV2ZW50c1JlcXVlc3QaGy5ob2xkZmFzdC52MS5FdmVudHNSZXNwb25zZTABQkZaRGdpdGh1Yi5jb20vaG9sZGZhc3QtZGV2L2hvbGRmYXN0L3Byb3RvL2dlbi9nby9ob2xkZmFzdC92MTtob2xkZmFzdHYxYgZwcm90bzM", [file_google_protobuf_duration, file_holdfast_v1_types]);
 
 /**
- * OpenSessionRequest asks for a session.
+ * OpenSessionRequest contains the settings of a new session.
  *
  * @generated from message holdfast.v1.OpenSessionRequest
  */
 export type OpenSessionRequest = Message<"holdfast.v1.OpenSessionRequest"> & {
   /**
-   * Namespace of everything the session will do; not given means `default`.
+   * Namespace of the session and all of its locks. It must match `[a-z][a-z0-9-]{0,62}` and must
+   * not start with `sys` (HF-1.2). Default: `default`.
    *
    * @generated from field: string namespace = 1;
    */
   namespace: string;
 
   /**
-   * Time to live without a renewal, 1 s to 24 h; not given means 30 s.
+   * Time for which the session stays alive without a renewal, from 1 s to 24 h. A session with a
+   * TTL under 5 s may not survive a failover (HF-2.1). Default: 30 s.
    *
    * @generated from field: google.protobuf.Duration ttl = 2;
    */
   ttl?: Duration | undefined;
 
   /**
-   * Shown to those who look, at most 4 KiB (program, host, process id, ...).
+   * Free-form description of the client, such as program, host and process ID, that appears in
+   * listings. At most 4 KiB.
    *
    * @generated from field: string metadata = 3;
    */
   metadata: string;
 
   /**
-   * Made by the client, unique, at most 128 bytes: a retry with it finds the same session.
+   * Client-generated idempotency key, at most 128 bytes. A retry with the same nonce returns the
+   * same session (HF-7.4).
    *
    * @generated from field: string nonce = 4;
    */
@@ -59,7 +63,7 @@ export const OpenSessionRequestSchema: GenMessage<OpenSessionRequest> = /*@__PUR
   messageDesc(file_holdfast_v1_session, 0);
 
 /**
- * OpenSessionResponse is the new session.
+ * OpenSessionResponse describes the new session.
  *
  * @generated from message holdfast.v1.OpenSessionResponse
  */
@@ -72,28 +76,28 @@ export type OpenSessionResponse = Message<"holdfast.v1.OpenSessionResponse"> & {
   sessionId: bigint;
 
   /**
-   * Its time to live.
+   * Effective TTL of the session.
    *
    * @generated from field: google.protobuf.Duration ttl = 2;
    */
   ttl?: Duration | undefined;
 
   /**
-   * Its deadline.
+   * The session deadline. Only `session_ms` is set.
    *
    * @generated from field: holdfast.v1.Deadlines deadlines = 3;
    */
   deadlines?: Deadlines | undefined;
 
   /**
-   * Where it was applied.
+   * Log position and cluster time at which the command was applied.
    *
    * @generated from field: holdfast.v1.Stamp stamp = 4;
    */
   stamp?: Stamp | undefined;
 
   /**
-   * Which history it belongs to.
+   * Identity and epoch of the cluster that produced this message.
    *
    * @generated from field: holdfast.v1.ClusterRef cluster = 5;
    */
@@ -108,20 +112,21 @@ export const OpenSessionResponseSchema: GenMessage<OpenSessionResponse> = /*@__P
   messageDesc(file_holdfast_v1_session, 1);
 
 /**
- * RenewSessionRequest renews a session.
+ * RenewSessionRequest identifies the session to renew.
  *
  * @generated from message holdfast.v1.RenewSessionRequest
  */
 export type RenewSessionRequest = Message<"holdfast.v1.RenewSessionRequest"> & {
   /**
-   * Session to renew.
+   * ID of the session to renew. Required.
    *
    * @generated from field: uint64 session_id = 1;
    */
   sessionId: bigint;
 
   /**
-   * The client has the final answers of all its request ids up to this one.
+   * Acknowledges that the client has the final result of every request ID up to and including this
+   * one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
    *
    * @generated from field: uint64 acked = 2;
    */
@@ -136,27 +141,27 @@ export const RenewSessionRequestSchema: GenMessage<RenewSessionRequest> = /*@__P
   messageDesc(file_holdfast_v1_session, 2);
 
 /**
- * RenewSessionResponse tells the new deadline.
+ * RenewSessionResponse reports the deadline after a renewal.
  *
  * @generated from message holdfast.v1.RenewSessionResponse
  */
 export type RenewSessionResponse = Message<"holdfast.v1.RenewSessionResponse"> & {
   /**
-   * The session's deadline.
+   * The new session deadline. Only `session_ms` is set.
    *
    * @generated from field: holdfast.v1.Deadlines deadlines = 1;
    */
   deadlines?: Deadlines | undefined;
 
   /**
-   * Where it was applied.
+   * Log position and cluster time at which the command was applied.
    *
    * @generated from field: holdfast.v1.Stamp stamp = 2;
    */
   stamp?: Stamp | undefined;
 
   /**
-   * Which history it belongs to.
+   * Identity and epoch of the cluster that produced this message.
    *
    * @generated from field: holdfast.v1.ClusterRef cluster = 3;
    */
@@ -171,20 +176,21 @@ export const RenewSessionResponseSchema: GenMessage<RenewSessionResponse> = /*@_
   messageDesc(file_holdfast_v1_session, 3);
 
 /**
- * CloseSessionRequest ends a session.
+ * CloseSessionRequest identifies the session to close.
  *
  * @generated from message holdfast.v1.CloseSessionRequest
  */
 export type CloseSessionRequest = Message<"holdfast.v1.CloseSessionRequest"> & {
   /**
-   * Session to end.
+   * ID of the session to close. Required.
    *
    * @generated from field: uint64 session_id = 1;
    */
   sessionId: bigint;
 
   /**
-   * The client gives it up as lost: its grants end uncleanly and leave tombstones if they carry a lock delay.
+   * Set this if the client considers the session lost and work under its locks may still be
+   * running. The grants then end uncleanly, so their lock delays apply (HF-4.11).
    *
    * @generated from field: bool abandon = 2;
    */
@@ -199,20 +205,20 @@ export const CloseSessionRequestSchema: GenMessage<CloseSessionRequest> = /*@__P
   messageDesc(file_holdfast_v1_session, 4);
 
 /**
- * CloseSessionResponse says that the session has ended.
+ * CloseSessionResponse confirms that the session has ended.
  *
  * @generated from message holdfast.v1.CloseSessionResponse
  */
 export type CloseSessionResponse = Message<"holdfast.v1.CloseSessionResponse"> & {
   /**
-   * Where it was applied.
+   * Log position and cluster time at which the command was applied.
    *
    * @generated from field: holdfast.v1.Stamp stamp = 1;
    */
   stamp?: Stamp | undefined;
 
   /**
-   * Which history it belongs to.
+   * Identity and epoch of the cluster that produced this message.
    *
    * @generated from field: holdfast.v1.ClusterRef cluster = 2;
    */
@@ -227,35 +233,35 @@ export const CloseSessionResponseSchema: GenMessage<CloseSessionResponse> = /*@_
   messageDesc(file_holdfast_v1_session, 5);
 
 /**
- * ListSessionsRequest asks for a page of sessions.
+ * ListSessionsRequest selects a page of sessions.
  *
  * @generated from message holdfast.v1.ListSessionsRequest
  */
 export type ListSessionsRequest = Message<"holdfast.v1.ListSessionsRequest"> & {
   /**
-   * Namespace; not given means `default`.
+   * Namespace to read from. Default: `default`.
    *
    * @generated from field: string namespace = 1;
    */
   namespace: string;
 
   /**
-   * Most sessions to return, 1 to 1000; not given means 100.
+   * Maximum number of sessions to return, from 1 to 1,000. Default: 100.
    *
    * @generated from field: uint32 page_size = 2;
    */
   pageSize: number;
 
   /**
-   * `next_page_token` of the page before.
+   * The `next_page_token` of the previous response. Empty for the first page.
    *
    * @generated from field: string page_token = 3;
    */
   pageToken: string;
 
   /**
-   * Answer at once from this node's state, which may lag, instead of waiting for an index
-   * committed after the call arrived.
+   * If true, the node responds immediately from its local state, which may be out of date. This
+   * works without a quorum. By default the read is linearizable (HF-9.1).
    *
    * @generated from field: bool stale = 4;
    */
@@ -276,28 +282,29 @@ export const ListSessionsRequestSchema: GenMessage<ListSessionsRequest> = /*@__P
  */
 export type ListSessionsResponse = Message<"holdfast.v1.ListSessionsResponse"> & {
   /**
-   * Sessions, by id. A page of large ones has fewer than were asked for.
+   * Sessions sorted by ID. A page that reaches the 1 MiB limit has fewer than `page_size` entries
+   * even if more sessions follow (HF-9.1).
    *
    * @generated from field: repeated holdfast.v1.SessionInfo sessions = 1;
    */
   sessions: SessionInfo[];
 
   /**
-   * Give it back for the next page; empty at the end.
+   * Opaque value to pass as `page_token` to get the next page. Empty on the last page.
    *
    * @generated from field: string next_page_token = 2;
    */
   nextPageToken: string;
 
   /**
-   * State from which this was read.
+   * Log position and cluster time of the state that was read.
    *
    * @generated from field: holdfast.v1.Stamp stamp = 3;
    */
   stamp?: Stamp | undefined;
 
   /**
-   * Which history it belongs to.
+   * Identity and epoch of the cluster that produced this message.
    *
    * @generated from field: holdfast.v1.ClusterRef cluster = 4;
    */
@@ -312,69 +319,69 @@ export const ListSessionsResponseSchema: GenMessage<ListSessionsResponse> = /*@_
   messageDesc(file_holdfast_v1_session, 7);
 
 /**
- * SessionInfo shows a session.
+ * SessionInfo describes a live session.
  *
  * @generated from message holdfast.v1.SessionInfo
  */
 export type SessionInfo = Message<"holdfast.v1.SessionInfo"> & {
   /**
-   * Id of the session.
+   * ID of the session.
    *
    * @generated from field: uint64 session_id = 1;
    */
   sessionId: bigint;
 
   /**
-   * Namespace.
+   * Namespace that the session belongs to.
    *
    * @generated from field: string namespace = 2;
    */
   namespace: string;
 
   /**
-   * Its metadata.
+   * Metadata provided when the session was opened.
    *
    * @generated from field: string metadata = 3;
    */
   metadata: string;
 
   /**
-   * Time to live.
+   * Time for which the session stays alive without a renewal.
    *
    * @generated from field: google.protobuf.Duration ttl = 4;
    */
   ttl?: Duration | undefined;
 
   /**
-   * Time left until its deadline.
+   * Time until the session expires unless it is renewed.
    *
    * @generated from field: google.protobuf.Duration expires_in = 5;
    */
   expiresIn?: Duration | undefined;
 
   /**
-   * Time since it was opened.
+   * Cluster time elapsed since the session was opened.
    *
    * @generated from field: google.protobuf.Duration age = 6;
    */
   age?: Duration | undefined;
 
   /**
-   * Number of grants.
+   * Number of grants that the session holds.
    *
    * @generated from field: uint32 grants = 7;
    */
   grants: number;
 
   /**
-   * Number of waiting requests.
+   * Number of the session's queued requests.
    *
    * @generated from field: uint32 waiting = 8;
    */
   waiting: number;
 
   /**
-   * Whether it was opened by an acquire without a session and ends with it.
+   * True if the session was opened implicitly by an acquire (HF-4.12).
    *
    * @generated from field: bool implicit = 9;
    */
@@ -389,21 +396,22 @@ export const SessionInfoSchema: GenMessage<SessionInfo> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_session, 8);
 
 /**
- * EventsRequest asks for the events of a session.
+ * EventsRequest selects the session whose events are streamed.
  *
  * @generated from message holdfast.v1.EventsRequest
  */
 export type EventsRequest = Message<"holdfast.v1.EventsRequest"> & {
   /**
-   * Session whose events are wanted.
+   * ID of the session. Required.
    *
    * @generated from field: uint64 session_id = 1;
    */
   sessionId: bigint;
 
   /**
-   * Cursor of the last message received; empty to begin now. If that place is gone the answer
-   * is COMPACTED: begin anew, and repeat the request ids that still wait.
+   * Cursor of the last message received, or empty to start at the node's current position. If the
+   * call fails with COMPACTED, open a stream without a cursor and resend each queued request with
+   * its original request ID to learn its state (HF-7.5).
    *
    * @generated from field: string cursor = 2;
    */
@@ -418,83 +426,84 @@ export const EventsRequestSchema: GenMessage<EventsRequest> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_session, 9);
 
 /**
- * EventsResponse is one event of a session.
+ * EventsResponse is one session event.
  *
  * @generated from message holdfast.v1.EventsResponse
  */
 export type EventsResponse = Message<"holdfast.v1.EventsResponse"> & {
   /**
-   * What it says.
+   * Type of the event.
    *
    * @generated from field: holdfast.v1.SessionEventKind kind = 1;
    */
   kind: SessionEventKind;
 
   /**
-   * Request id of the wait, with OUTCOME.
+   * For OUTCOME, the ID of the request that completed.
    *
    * @generated from field: uint64 request_id = 2;
    */
   requestId: bigint;
 
   /**
-   * Final outcome, with OUTCOME.
+   * For OUTCOME, the final outcome of the request.
    *
    * @generated from field: holdfast.v1.Outcome outcome = 3;
    */
   outcome: Outcome;
 
   /**
-   * Grant, with OUTCOME (if granted) and LOST.
+   * For OUTCOME, the grant if the request was granted. For LOST, the grant that ended.
    *
    * @generated from field: holdfast.v1.Grant grant = 4;
    */
   grant?: Grant | undefined;
 
   /**
-   * Why the grant or session ended, with LOST and ENDED.
+   * For LOST and ENDED, the reason the grant or session ended.
    *
    * @generated from field: holdfast.v1.EndReason ended = 5;
    */
   ended: EndReason;
 
   /**
-   * The deadlock, if the outcome is DEADLOCK_VICTIM.
+   * The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM.
    *
    * @generated from field: holdfast.v1.Cycle cycle = 6;
    */
   cycle?: Cycle | undefined;
 
   /**
-   * An operator's reason, if one was given.
+   * The operator's explanation for a revocation, if one was provided.
    *
    * @generated from field: string detail = 7;
    */
   detail: string;
 
   /**
-   * Deadlines of the session, with STATE.
+   * For STATE, the session deadline.
    *
    * @generated from field: holdfast.v1.Deadlines deadlines = 8;
    */
   deadlines?: Deadlines | undefined;
 
   /**
-   * Where it happened. A STATE message anchors no deadline.
+   * Log position and cluster time of the event. Events can be delayed, so a client must not use
+   * this time to convert deadlines to its own clock (HF-2.9).
    *
    * @generated from field: holdfast.v1.Stamp stamp = 9;
    */
   stamp?: Stamp | undefined;
 
   /**
-   * Give it back to resume after this message.
+   * Opaque stream position. Pass it in a new request, to any node, to resume after this message.
    *
    * @generated from field: string cursor = 10;
    */
   cursor: string;
 
   /**
-   * Which history it belongs to.
+   * Identity and epoch of the cluster that produced this message.
    *
    * @generated from field: holdfast.v1.ClusterRef cluster = 11;
    */
@@ -509,41 +518,41 @@ export const EventsResponseSchema: GenMessage<EventsResponse> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_session, 10);
 
 /**
- * SessionEventKind tells what a message of `Events` says.
+ * SessionEventKind is the type of an `Events` message.
  *
  * @generated from enum holdfast.v1.SessionEventKind
  */
 export enum SessionEventKind {
   /**
-   * Never sent.
+   * Default value. Never sent.
    *
    * @generated from enum value: SESSION_EVENT_KIND_UNSPECIFIED = 0;
    */
   UNSPECIFIED = 0,
 
   /**
-   * State of the session: first message, and from time to time so that the stream is seen alive.
+   * Current state of the session. Sent as the first message, and periodically as a heartbeat.
    *
    * @generated from enum value: SESSION_EVENT_KIND_STATE = 1;
    */
   STATE = 1,
 
   /**
-   * A waiting request got its final outcome.
+   * A queued request reached its final outcome.
    *
    * @generated from enum value: SESSION_EVENT_KIND_OUTCOME = 2;
    */
   OUTCOME = 2,
 
   /**
-   * A grant ended otherwise than by a release.
+   * A grant ended without being released by its holder.
    *
    * @generated from enum value: SESSION_EVENT_KIND_LOST = 3;
    */
   LOST = 3,
 
   /**
-   * The session ended; the stream ends after it.
+   * The session ended. This is the last message of the stream.
    *
    * @generated from enum value: SESSION_EVENT_KIND_ENDED = 4;
    */
@@ -557,14 +566,16 @@ export const SessionEventKindSchema: GenEnum<SessionEventKind> = /*@__PURE__*/
   enumDesc(file_holdfast_v1_session, 0);
 
 /**
- * SessionService keeps clients alive. A session owns liveness: while it is renewed, everything
- * held under it stays held; when it ends, everything ends.
+ * SessionService manages sessions. A session represents a live client: the client must renew it
+ * within its TTL, and when it ends, so do all of its grants and queued requests (HF-2.3).
  *
  * @generated from service holdfast.v1.SessionService
  */
 export const SessionService: GenService<{
   /**
-   * OpenSession begins a session. It is idempotent by its nonce.
+   * OpenSession creates a session (HF-2.1). It is idempotent if the request has a nonce (HF-7.4).
+   * It fails with INVALID_TTL if the TTL is out of range, and with QUOTA_EXCEEDED if the session
+   * limit is reached.
    *
    * @generated from rpc holdfast.v1.SessionService.OpenSession
    */
@@ -574,7 +585,9 @@ export const SessionService: GenService<{
     output: typeof OpenSessionResponseSchema;
   },
   /**
-   * RenewSession raises the session's deadline. Every other command of the session does that too.
+   * RenewSession extends the session deadline to one TTL from now, as every other command on the
+   * session also does (HF-2.2). It does not renew the leases of individual grants. It fails with
+   * SESSION_EXPIRED or SESSION_NOT_FOUND if the session is not alive.
    *
    * @generated from rpc holdfast.v1.SessionService.RenewSession
    */
@@ -584,7 +597,9 @@ export const SessionService: GenService<{
     output: typeof RenewSessionResponseSchema;
   },
   /**
-   * CloseSession ends a session: its waits end, then its grants, and the next in line are granted.
+   * CloseSession ends a session. The server ends the session's queued requests, releases its
+   * grants, and grants the freed locks to the next waiters (HF-2.3). It fails with SESSION_EXPIRED
+   * or SESSION_NOT_FOUND if the session has already ended.
    *
    * @generated from rpc holdfast.v1.SessionService.CloseSession
    */
@@ -594,7 +609,7 @@ export const SessionService: GenService<{
     output: typeof CloseSessionResponseSchema;
   },
   /**
-   * ListSessions lists sessions in order of their ids.
+   * ListSessions returns a page of the live sessions in a namespace, sorted by ID (HF-9.1).
    *
    * @generated from rpc holdfast.v1.SessionService.ListSessions
    */
@@ -604,8 +619,13 @@ export const SessionService: GenService<{
     output: typeof ListSessionsResponseSchema;
   },
   /**
-   * Events streams what happens to one session: outcomes of its waits, losses, its own end. The
-   * first message tells the state of the session and the cursor from which the stream goes on.
+   * Events streams the outcomes of a session's queued requests, the loss of its grants, and the end
+   * of the session (HF-9.3). The first message contains the session's state and the starting
+   * cursor. An open stream does not renew the session.
+   *
+   * The stream fails with SESSION_EXPIRED or SESSION_NOT_FOUND if the session is not alive, with
+   * COMPACTED if events after the cursor are no longer available, and with NO_QUORUM if the node
+   * has had no leader for 2 s.
    *
    * @generated from rpc holdfast.v1.SessionService.Events
    */

@@ -2,7 +2,9 @@
 // @generated from file holdfast/v1/types.proto (package holdfast.v1, syntax proto3)
 /* eslint-disable */
 
-// Package holdfast.v1 is the public contract of the Holdfast lock service.
+// Package holdfast.v1 is the public API of the Holdfast lock service. References such as HF-4.5 are
+// clauses of docs/reference/semantics.md. Durations in requests are rounded up to whole
+// milliseconds.
 
 import type { GenEnum, GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
@@ -17,27 +19,27 @@ export const file_holdfast_v1_types: GenFile = /*@__PURE__*/
   fileDesc("Chdob2xkZmFzdC92MS90eXBlcy5wcm90bxILaG9sZGZhc3QudjEiRQoFQ2xhaW0SDAoEbmFtZRgBIAEoCRIfCgRtb2RlGAIgASgOMhEuaG9sZGZhc3QudjEuTW9kZRINCgVzbG90cxgDIAEoDSI3CgVTdGFtcBINCgVpbmRleBgBIAEoBBIOCgZvZmZzZXQYAiABKA0SDwoHdGltZV9tcxgDIAEoAyJNCgpDbHVzdGVyUmVmEhIKCmNsdXN0ZXJfaWQYASABKAkSDQoFZXBvY2gYAiABKA0SDgoGbGVhZGVyGAMgASgJEgwKBHRlcm0YBCABKAQiRgoJRGVhZGxpbmVzEhIKCnNlc3Npb25fbXMYASABKAMSEAoIbGVhc2VfbXMYAiABKAMSEwoLbWF4X2hvbGRfbXMYAyABKAMirwEKBUdyYW50EgoKAmlkGAEgASgDEg0KBXRva2VuGAIgASgDEiIKBmNsYWltcxgDIAMoCzISLmhvbGRmYXN0LnYxLkNsYWltEg0KBWRlcHRoGAQgASgNEikKCWRlYWRsaW5lcxgFIAEoCzIWLmhvbGRmYXN0LnYxLkRlYWRsaW5lcxItCgpleHBpcmVzX2luGAYgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uIqkBCgdCbG9ja2VyEgwKBG5hbWUYASABKAkSHwoEbW9kZRgCIAEoDjIRLmhvbGRmYXN0LnYxLk1vZGUSJgoEa2luZBgDIAEoDjIYLmhvbGRmYXN0LnYxLkJsb2NrZXJLaW5kEhIKCnNlc3Npb25faWQYBCABKAQSDQoFb3duZXIYBSABKAkSEAoIZ3JhbnRfaWQYBiABKAMSEgoKcmVxdWVzdF9pZBgHIAEoBCJxCglDeWNsZVN0ZXASEgoKc2Vzc2lvbl9pZBgBIAEoBBINCgVvd25lchgCIAEoCRIMCgRuYW1lGAMgASgJEh8KBG1vZGUYBCABKA4yES5ob2xkZmFzdC52MS5Nb2RlEhIKCnJlcXVlc3RfaWQYBSABKAQiLgoFQ3ljbGUSJQoFc3RlcHMYASADKAsyFi5ob2xkZmFzdC52MS5DeWNsZVN0ZXAqnwEKBE1vZGUSFAoQTU9ERV9VTlNQRUNJRklFRBAAEhkKFU1PREVfSU5URU5USU9OX1NIQVJFRBABEhwKGE1PREVfSU5URU5USU9OX0VYQ0xVU0lWRRACEg8KC01PREVfU0hBUkVEEAMSIwofTU9ERV9TSEFSRURfSU5URU5USU9OX0VYQ0xVU0lWRRAEEhIKDk1PREVfRVhDTFVTSVZFEAUqdAoORGVhZGxvY2tBY3Rpb24SHwobREVBRExPQ0tfQUNUSU9OX1VOU1BFQ0lGSUVEEAASHgoaREVBRExPQ0tfQUNUSU9OX0FCT1JUX1dBSVQQARIhCh1ERUFETE9DS19BQ1RJT05fUkVMRUFTRV9PV05FUhACKuEBCgdPdXRjb21lEhcKE09VVENPTUVfVU5TUEVDSUZJRUQQABITCg9PVVRDT01FX0dSQU5URUQQARISCg5PVVRDT01FX1FVRVVFRBACEhAKDE9VVENPTUVfSEVMRBADEh4KGk9VVENPTUVfV0FJVF9MSU1JVF9SRUFDSEVEEAQSFQoRT1VUQ09NRV9DQU5DRUxMRUQQBRIbChdPVVRDT01FX0RFQURMT0NLX1ZJQ1RJTRAGEhkKFU9VVENPTUVfU0VTU0lPTl9FTkRFRBAHEhMKD09VVENPTUVfUkVWT0tFRBAIKqECCglFbmRSZWFzb24SGgoWRU5EX1JFQVNPTl9VTlNQRUNJRklFRBAAEhcKE0VORF9SRUFTT05fUkVMRUFTRUQQARIVChFFTkRfUkVBU09OX0NMT1NFRBACEhgKFEVORF9SRUFTT05fQUJBTkRPTkVEEAMSHgoaRU5EX1JFQVNPTl9TRVNTSU9OX0VYUElSRUQQBBIcChhFTkRfUkVBU09OX0xFQVNFX0VYUElSRUQQBRIfChtFTkRfUkVBU09OX01BWF9IT0xEX1JFQUNIRUQQBhIWChJFTkRfUkVBU09OX1JFVk9LRUQQBxIeChpFTkRfUkVBU09OX0RFQURMT0NLX1ZJQ1RJTRAIEhcKE0VORF9SRUFTT05fUkVTVE9SRUQQCSp5CgtCbG9ja2VyS2luZBIcChhCTE9DS0VSX0tJTkRfVU5TUEVDSUZJRUQQABIXChNCTE9DS0VSX0tJTkRfSE9MREVSEAESGgoWQkxPQ0tFUl9LSU5EX1RPTUJTVE9ORRACEhcKE0JMT0NLRVJfS0lORF9XQUlURVIQA0JGWkRnaXRodWIuY29tL2hvbGRmYXN0LWRldi9ob2xkZmFzdC9wcm90by9nZW4vZ28vaG9sZGZhc3QvdjE7aG9sZGZhc3R2MWIGcHJvdG8z", [file_google_protobuf_duration]);
 
 /**
- * Claim is one lock name together with the mode in which it is asked for or held.
+ * Claim is a lock name and the mode in which it is requested or held.
  *
  * @generated from message holdfast.v1.Claim
  */
 export type Claim = Message<"holdfast.v1.Claim"> & {
   /**
-   * Lock name: 1 to 32 non-empty segments joined by `/`, at most 512 bytes of UTF-8.
+   * Lock name: 1 to 32 non-empty segments joined by `/`, at most 512 bytes of UTF-8 (HF-1.1).
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * Mode; not given means exclusive.
+   * Lock mode. Default: exclusive.
    *
    * @generated from field: holdfast.v1.Mode mode = 2;
    */
   mode: Mode;
 
   /**
-   * Reserved for counted locks; 0 or 1.
+   * Reserved for semaphores. Must be 0 or 1 (HF-3.5).
    *
    * @generated from field: uint32 slots = 3;
    */
@@ -52,27 +54,28 @@ export const ClaimSchema: GenMessage<Claim> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_types, 0);
 
 /**
- * Stamp is the place in the log, and the cluster time, at which a command was applied.
+ * Stamp is the log position and cluster time at which a command was applied (HF-2.9).
  *
  * @generated from message holdfast.v1.Stamp
  */
 export type Stamp = Message<"holdfast.v1.Stamp"> & {
   /**
-   * Raft index of the entry.
+   * Raft index of the log entry.
    *
    * @generated from field: uint64 index = 1;
    */
   index: bigint;
 
   /**
-   * Place of the command within the entry, starting at 0.
+   * Zero-based position of the command within the entry.
    *
    * @generated from field: uint32 offset = 2;
    */
   offset: number;
 
   /**
-   * Cluster time T of the entry, in milliseconds. It is elapsed time, not a date.
+   * Cluster time of the entry, in milliseconds. Cluster time measures elapsed time and stops while
+   * there is no leader; it is not a wall-clock timestamp.
    *
    * @generated from field: int64 time_ms = 3;
    */
@@ -87,27 +90,29 @@ export const StampSchema: GenMessage<Stamp> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_types, 1);
 
 /**
- * ClusterRef names the history that an answer belongs to.
+ * ClusterRef identifies the cluster incarnation that produced a response, and its leader. Clients
+ * use it to detect a replaced or restored cluster.
  *
  * @generated from message holdfast.v1.ClusterRef
  */
 export type ClusterRef = Message<"holdfast.v1.ClusterRef"> & {
   /**
-   * Id of the cluster, made when it was bootstrapped.
+   * Cluster ID, generated at bootstrap.
    *
    * @generated from field: string cluster_id = 1;
    */
   clusterId: string;
 
   /**
-   * Epoch; it rises when the cluster is restored. It is the upper part of every token.
+   * Epoch of the cluster. It starts at 0, increases on every restore, and forms the upper 15 bits
+   * of each fencing token (HF-6.2, HF-6.3).
    *
    * @generated from field: uint32 epoch = 2;
    */
   epoch: number;
 
   /**
-   * Base URL of the leader, if the answering node knows it and is not the leader itself.
+   * Base URL of the leader. Empty if the responding node is the leader or does not know the URL.
    *
    * @generated from field: string leader = 3;
    */
@@ -129,28 +134,29 @@ export const ClusterRefSchema: GenMessage<ClusterRef> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_types, 2);
 
 /**
- * Deadlines are points in cluster time (milliseconds). A client turns them into its own clock
- * with the time of the answer they came in; 0 means none.
+ * Deadlines contains expiry times in milliseconds of cluster time. 0 means no deadline. A client
+ * converts a deadline D to its own clock as s + 0.99 * (D - T), where s is the local time before it
+ * sent the command and T is `Stamp.time_ms` of the response (HF-2.9).
  *
  * @generated from message holdfast.v1.Deadlines
  */
 export type Deadlines = Message<"holdfast.v1.Deadlines"> & {
   /**
-   * When the session ends unless it is renewed.
+   * Time at which the session expires unless it is renewed.
    *
    * @generated from field: int64 session_ms = 1;
    */
   sessionMs: bigint;
 
   /**
-   * When the grant's lease ends unless it is renewed.
+   * Time at which the grant's lease expires unless it is renewed.
    *
    * @generated from field: int64 lease_ms = 2;
    */
   leaseMs: bigint;
 
   /**
-   * When the grant ends whatever is renewed.
+   * Time at which the grant expires regardless of renewals.
    *
    * @generated from field: int64 max_hold_ms = 3;
    */
@@ -165,49 +171,51 @@ export const DeadlinesSchema: GenMessage<Deadlines> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_types, 3);
 
 /**
- * Grant is what an owner holds.
+ * Grant is a set of locks that an owner acquired with one request (HF-5.1).
  *
  * @generated from message holdfast.v1.Grant
  */
 export type Grant = Message<"holdfast.v1.Grant"> & {
   /**
-   * Id of the grant: its first token. It never changes.
+   * ID of the grant. It comes from the fencing token counter and never changes.
    *
    * @generated from field: int64 id = 1;
    */
   id: bigint;
 
   /**
-   * Current fencing token: hand it to the resource with every access. Positive, and greater
-   * than that of every earlier grant.
+   * Current fencing token, a positive number. Send it with every access to the protected resource
+   * (HF-6.4). A new grant or an upgrade gets a token greater than all earlier ones; re-entry keeps
+   * the existing token (HF-6.1).
    *
    * @generated from field: int64 token = 2;
    */
   token: bigint;
 
   /**
-   * Names and modes that were asked for (those implied on ancestors are not listed).
+   * Requested names and their modes. Implied claims on ancestors are not listed.
    *
    * @generated from field: repeated holdfast.v1.Claim claims = 3;
    */
   claims: Claim[];
 
   /**
-   * How often the owner holds it; a release takes one.
+   * Reentrancy depth: the number of releases needed to end the grant.
    *
    * @generated from field: uint32 depth = 4;
    */
   depth: number;
 
   /**
-   * Deadlines, in cluster time.
+   * Session, lease and max_hold deadlines, in cluster time.
    *
    * @generated from field: holdfast.v1.Deadlines deadlines = 5;
    */
   deadlines?: Deadlines | undefined;
 
   /**
-   * How long it may be relied on from this answer on, unless renewed: the least of its deadlines.
+   * Time from the stamp of this response to the grant's earliest deadline, reduced by 1% for clock
+   * drift. It does not account for network delay (HF-2.9).
    *
    * @generated from field: google.protobuf.Duration expires_in = 6;
    */
@@ -222,27 +230,27 @@ export const GrantSchema: GenMessage<Grant> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_types, 4);
 
 /**
- * Blocker is one holder, tombstone or earlier waiter that stands in the way of a request.
+ * Blocker is a holder, tombstone or waiter that prevents a request from being granted (HF-4.2).
  *
  * @generated from message holdfast.v1.Blocker
  */
 export type Blocker = Message<"holdfast.v1.Blocker"> & {
   /**
-   * Name that is contended.
+   * Lock name on which the conflict occurs.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * Mode that stands against the request.
+   * Mode that the blocker holds or requests.
    *
    * @generated from field: holdfast.v1.Mode mode = 2;
    */
   mode: Mode;
 
   /**
-   * Kind of blocker.
+   * Whether the blocker is a holder, a tombstone or a waiter.
    *
    * @generated from field: holdfast.v1.BlockerKind kind = 3;
    */
@@ -256,21 +264,21 @@ export type Blocker = Message<"holdfast.v1.Blocker"> & {
   sessionId: bigint;
 
   /**
-   * Owner key within that session.
+   * Owner key within the session (HF-2.4).
    *
    * @generated from field: string owner = 5;
    */
   owner: string;
 
   /**
-   * Grant of a holder, or the grant that left the tombstone; 0 for a waiter.
+   * ID of the holder's grant, or of the grant that left the tombstone; 0 for a waiter.
    *
    * @generated from field: int64 grant_id = 6;
    */
   grantId: bigint;
 
   /**
-   * Request id of a waiter; 0 for others.
+   * Request ID of the waiter; 0 for a holder or tombstone.
    *
    * @generated from field: uint64 request_id = 7;
    */
@@ -285,7 +293,7 @@ export const BlockerSchema: GenMessage<Blocker> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_types, 5);
 
 /**
- * CycleStep is one owner of a deadlock and what it waits for.
+ * CycleStep describes one owner in a deadlock cycle and the claim that it is waiting for.
  *
  * @generated from message holdfast.v1.CycleStep
  */
@@ -298,28 +306,28 @@ export type CycleStep = Message<"holdfast.v1.CycleStep"> & {
   sessionId: bigint;
 
   /**
-   * Owner key.
+   * Owner key within the session (HF-2.4).
    *
    * @generated from field: string owner = 2;
    */
   owner: string;
 
   /**
-   * Name for which it waits.
+   * Lock name on which this owner waits for the next owner in the cycle.
    *
    * @generated from field: string name = 3;
    */
   name: string;
 
   /**
-   * Mode for which it waits.
+   * Mode requested on that name.
    *
    * @generated from field: holdfast.v1.Mode mode = 4;
    */
   mode: Mode;
 
   /**
-   * Request id of the waiting request.
+   * Request ID of the waiting request.
    *
    * @generated from field: uint64 request_id = 5;
    */
@@ -334,13 +342,15 @@ export const CycleStepSchema: GenMessage<CycleStep> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_types, 6);
 
 /**
- * Cycle is a deadlock: each step waits for the next one, the last for the first.
+ * Cycle describes a deadlock. Each step waits for the next, and the last waits for the first
+ * (HF-8.4).
  *
  * @generated from message holdfast.v1.Cycle
  */
 export type Cycle = Message<"holdfast.v1.Cycle"> & {
   /**
-   * The steps, from the least owner on; of more than 100 the first.
+   * Steps of the cycle, starting at the owner with the lowest session ID and owner key. Truncated
+   * to 100 entries.
    *
    * @generated from field: repeated holdfast.v1.CycleStep steps = 1;
    */
@@ -355,49 +365,49 @@ export const CycleSchema: GenMessage<Cycle> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_types, 7);
 
 /**
- * Mode says how a lock is held. Two owners may hold one name together only if
- * their modes are compatible.
+ * Mode is the access mode of a lock. Two owners can hold the same name only if their modes are
+ * compatible (HF-3.1).
  *
  * @generated from enum holdfast.v1.Mode
  */
 export enum Mode {
   /**
-   * Not given: exclusive.
+   * Treated as exclusive in an acquire.
    *
    * @generated from enum value: MODE_UNSPECIFIED = 0;
    */
   UNSPECIFIED = 0,
 
   /**
-   * IS: the holder has a shared claim somewhere below this name.
+   * IS: declares shared locks on descendants of this name. Compatible with every mode except X.
    *
    * @generated from enum value: MODE_INTENTION_SHARED = 1;
    */
   INTENTION_SHARED = 1,
 
   /**
-   * IX: the holder has an exclusive claim somewhere below this name.
+   * IX: declares exclusive locks on descendants of this name. Compatible with IS and IX.
    *
    * @generated from enum value: MODE_INTENTION_EXCLUSIVE = 2;
    */
   INTENTION_EXCLUSIVE = 2,
 
   /**
-   * S: many may hold it together, nobody may hold it exclusively meanwhile.
+   * S: a read lock on this name and its descendants. Compatible with IS and S.
    *
    * @generated from enum value: MODE_SHARED = 3;
    */
   SHARED = 3,
 
   /**
-   * SIX: shared here, and exclusive claims below.
+   * SIX: S and IX combined, to read a subtree while writing parts of it. Compatible only with IS.
    *
    * @generated from enum value: MODE_SHARED_INTENTION_EXCLUSIVE = 4;
    */
   SHARED_INTENTION_EXCLUSIVE = 4,
 
   /**
-   * X: nobody else may hold it, nor anything below it.
+   * X: a write lock. No other owner can hold this name or any of its descendants.
    *
    * @generated from enum value: MODE_EXCLUSIVE = 5;
    */
@@ -411,27 +421,29 @@ export const ModeSchema: GenEnum<Mode> = /*@__PURE__*/
   enumDesc(file_holdfast_v1_types, 0);
 
 /**
- * DeadlockAction says what happens to a request that is chosen as the victim of a deadlock.
+ * DeadlockAction selects what the server does when a request is chosen as a deadlock victim
+ * (HF-8.4).
  *
  * @generated from enum holdfast.v1.DeadlockAction
  */
 export enum DeadlockAction {
   /**
-   * Not given: abort the wait alone.
+   * Treated as ABORT_WAIT.
    *
    * @generated from enum value: DEADLOCK_ACTION_UNSPECIFIED = 0;
    */
   UNSPECIFIED = 0,
 
   /**
-   * The wait ends; everything the owner holds stays held.
+   * Aborts only this request. The owner keeps its grants.
    *
    * @generated from enum value: DEADLOCK_ACTION_ABORT_WAIT = 1;
    */
   ABORT_WAIT = 1,
 
   /**
-   * The wait ends, and so do all other waits and all grants of its owner.
+   * Aborts this request, cancels the owner's other queued requests, and ends the owner's grants and
+   * the request's parent grants in the same session.
    *
    * @generated from enum value: DEADLOCK_ACTION_RELEASE_OWNER = 2;
    */
@@ -445,69 +457,72 @@ export const DeadlockActionSchema: GenEnum<DeadlockAction> = /*@__PURE__*/
   enumDesc(file_holdfast_v1_types, 1);
 
 /**
- * Outcome is the answer to an acquire or a conversion. Contention is an outcome, never an error.
+ * Outcome is the result of an acquire or conversion (HF-4.2). Contention is reported as an outcome,
+ * never as an error. Every outcome except QUEUED is final.
  *
  * @generated from enum holdfast.v1.Outcome
  */
 export enum Outcome {
   /**
-   * Never sent.
+   * Default value. Never sent.
    *
    * @generated from enum value: OUTCOME_UNSPECIFIED = 0;
    */
   UNSPECIFIED = 0,
 
   /**
-   * The whole request is held.
+   * All claims of the request were granted.
    *
    * @generated from enum value: OUTCOME_GRANTED = 1;
    */
   GRANTED = 1,
 
   /**
-   * The request waits; the final outcome comes later. Only `Execute` answers this.
+   * The request is in the wait queue, and its final outcome will arrive as a session event. Only
+   * `Execute` returns this outcome.
    *
    * @generated from enum value: OUTCOME_QUEUED = 2;
    */
   QUEUED = 2,
 
   /**
-   * The wait limit was 0 and the request could not be granted at once.
+   * The request had a wait limit of 0 and could not be granted immediately, or it was non-reentrant
+   * and its owner already holds the lock.
    *
    * @generated from enum value: OUTCOME_HELD = 3;
    */
   HELD = 3,
 
   /**
-   * The wait limit passed.
+   * The wait limit expired before the request could be granted.
    *
    * @generated from enum value: OUTCOME_WAIT_LIMIT_REACHED = 4;
    */
   WAIT_LIMIT_REACHED = 4,
 
   /**
-   * The wait was cancelled, or the grant that was being converted ended.
+   * The request was cancelled, or the grant being converted ended.
    *
    * @generated from enum value: OUTCOME_CANCELLED = 5;
    */
   CANCELLED = 5,
 
   /**
-   * The wait closed a cycle of owners and was chosen to end.
+   * The request was aborted to break a deadlock (HF-8.4).
    *
    * @generated from enum value: OUTCOME_DEADLOCK_VICTIM = 6;
    */
   DEADLOCK_VICTIM = 6,
 
   /**
-   * The session ended while the request waited.
+   * The session ended while the request was queued.
    *
    * @generated from enum value: OUTCOME_SESSION_ENDED = 7;
    */
   SESSION_ENDED = 7,
 
   /**
-   * An operator ended the wait.
+   * An operator revoked the session while the request was queued.
    *
    * @generated from enum value: OUTCOME_REVOKED = 8;
    */
@@ -521,76 +536,77 @@ export const OutcomeSchema: GenEnum<Outcome> = /*@__PURE__*/
   enumDesc(file_holdfast_v1_types, 2);
 
 /**
- * EndReason says why a session or a grant ended.
+ * EndReason is the reason a session or grant ended. RELEASED and CLOSED are clean ends; all others
+ * trigger the grant's lock delay (HF-4.11).
  *
  * @generated from enum holdfast.v1.EndReason
  */
 export enum EndReason {
   /**
-   * It has not ended.
+   * The session or grant has not ended.
    *
    * @generated from enum value: END_REASON_UNSPECIFIED = 0;
    */
   UNSPECIFIED = 0,
 
   /**
-   * Its holder released it.
+   * The holder released the grant.
    *
    * @generated from enum value: END_REASON_RELEASED = 1;
    */
   RELEASED = 1,
 
   /**
-   * Its session was closed by its client.
+   * The client closed the session.
    *
    * @generated from enum value: END_REASON_CLOSED = 2;
    */
   CLOSED = 2,
 
   /**
-   * Its client gave the session up as lost.
+   * The client considered the session lost and closed it with `abandon` set.
    *
    * @generated from enum value: END_REASON_ABANDONED = 3;
    */
   ABANDONED = 3,
 
   /**
-   * The session's time to live passed without a renewal.
+   * The session was not renewed within its TTL.
    *
    * @generated from enum value: END_REASON_SESSION_EXPIRED = 4;
    */
   SESSION_EXPIRED = 4,
 
   /**
-   * The grant's lease passed without a renewal.
+   * The grant's lease was not renewed in time.
    *
    * @generated from enum value: END_REASON_LEASE_EXPIRED = 5;
    */
   LEASE_EXPIRED = 5,
 
   /**
-   * The grant reached its longest allowed hold.
+   * The grant reached its maximum hold time.
    *
    * @generated from enum value: END_REASON_MAX_HOLD_REACHED = 6;
    */
   MAX_HOLD_REACHED = 6,
 
   /**
-   * An operator revoked it.
+   * An operator revoked the grant or session.
    *
    * @generated from enum value: END_REASON_REVOKED = 7;
    */
   REVOKED = 7,
 
   /**
-   * Its owner was the victim of a deadlock and had asked to release everything.
+   * A request with the RELEASE_OWNER action was chosen as a deadlock victim (HF-8.4).
    *
    * @generated from enum value: END_REASON_DEADLOCK_VICTIM = 8;
    */
   DEADLOCK_VICTIM = 8,
 
   /**
-   * The cluster was restored from a backup, which ends all sessions.
+   * The cluster was restored from a backup, which ends all sessions (HF-6.2).
    *
    * @generated from enum value: END_REASON_RESTORED = 9;
    */
@@ -604,34 +620,34 @@ export const EndReasonSchema: GenEnum<EndReason> = /*@__PURE__*/
   enumDesc(file_holdfast_v1_types, 3);
 
 /**
- * BlockerKind tells holders, tombstones and waiters apart.
+ * BlockerKind is the type of a `Blocker`.
  *
  * @generated from enum holdfast.v1.BlockerKind
  */
 export enum BlockerKind {
   /**
-   * Never sent.
+   * Default value. Never sent.
    *
    * @generated from enum value: BLOCKER_KIND_UNSPECIFIED = 0;
    */
   UNSPECIFIED = 0,
 
   /**
-   * Holds the name in a mode that is not compatible.
+   * A grant that holds the name in an incompatible mode.
    *
    * @generated from enum value: BLOCKER_KIND_HOLDER = 1;
    */
   HOLDER = 1,
 
   /**
-   * Was left by a grant that ended uncleanly, for its lock delay.
+   * A grant that ended uncleanly and whose lock delay has not expired (HF-4.11).
    *
    * @generated from enum value: BLOCKER_KIND_TOMBSTONE = 2;
    */
   TOMBSTONE = 2,
 
   /**
-   * Waits ahead in the queue with a claim that is not compatible.
+   * A request with an incompatible claim that is ahead in the queue.
    *
    * @generated from enum value: BLOCKER_KIND_WAITER = 3;
    */

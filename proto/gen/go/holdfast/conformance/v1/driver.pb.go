@@ -4,10 +4,10 @@
 // 	protoc        (unknown)
 // source: holdfast/conformance/v1/driver.proto
 
-// Package holdfast.conformance.v1 is how the conformance runner drives an SDK under test: one process
-// for each SDK, the driver, reads `Command` frames on its stdin and writes `Report` frames on its
-// stdout. A frame is the length of the message in four bytes, the highest first, and the message.
-// The rules are told in conformance/PROTOCOL.md.
+// Package holdfast.conformance.v1 is the protocol between the conformance runner and a driver, the
+// process that wraps the SDK under test. The driver reads `Command` frames from stdin and writes
+// `Report` frames to stdout. A frame is a 4-byte big-endian length followed by the encoded message.
+// See conformance/PROTOCOL.md.
 
 package conformancev1
 
@@ -26,23 +26,23 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// LookKind is what to read.
+// LookKind selects the read that a Look command performs.
 type LookKind int32
 
 const (
-	// Never sent.
+	// Default value. Never sent.
 	LookKind_LOOK_KIND_UNSPECIFIED LookKind = 0
-	// One lock.
+	// Reads one lock.
 	LookKind_LOOK_KIND_LOCK LookKind = 1
-	// The locks at and below a prefix.
+	// Lists the locks at and below a prefix.
 	LookKind_LOOK_KIND_LOCKS LookKind = 2
-	// The sessions of the namespace.
+	// Lists the sessions in the namespace.
 	LookKind_LOOK_KIND_SESSIONS LookKind = 3
-	// Why the last waiter of a lock waits. Feature `explain`.
+	// Lists the blockers of a lock's last waiter. Requires the `explain` feature.
 	LookKind_LOOK_KIND_EXPLAIN LookKind = 4
-	// Who leads an election. Feature `election`.
+	// Reads the leader of an election. Requires the `election` feature.
 	LookKind_LOOK_KIND_LEADER LookKind = 5
-	// The client's own session, which is opened if there is none.
+	// Reports the client's own session, opening one if necessary.
 	LookKind_LOOK_KIND_SESSION LookKind = 6
 )
 
@@ -95,15 +95,15 @@ func (LookKind) EnumDescriptor() ([]byte, []int) {
 	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{0}
 }
 
-// WatchKind is what to stream.
+// WatchKind selects the stream that a Watch command opens.
 type WatchKind int32
 
 const (
-	// Never sent.
+	// Default value. Never sent.
 	WatchKind_WATCH_KIND_UNSPECIFIED WatchKind = 0
-	// Events of the locks at and below a prefix.
+	// Events for the locks at and below a prefix.
 	WatchKind_WATCH_KIND_LOCKS WatchKind = 1
-	// The leaders of an election. Feature `election`.
+	// Leader changes of an election. Requires the `election` feature.
 	WatchKind_WATCH_KIND_LEADERS WatchKind = 2
 )
 
@@ -148,21 +148,21 @@ func (WatchKind) EnumDescriptor() ([]byte, []int) {
 	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{1}
 }
 
-// EventKind is what happened.
+// EventKind is the type of an `Event`.
 type EventKind int32
 
 const (
-	// Never sent.
+	// Default value. Never sent.
 	EventKind_EVENT_KIND_UNSPECIFIED EventKind = 0
-	// A handle was lost; pushed by the SDK's signal, not by polling.
+	// A handle was lost. The driver must detect this through the SDK's notification, not by polling.
 	EventKind_EVENT_KIND_LOST EventKind = 1
-	// A handle is at risk; pushed by the SDK's signal.
+	// The SDK signalled that a handle is at risk.
 	EventKind_EVENT_KIND_AT_RISK EventKind = 2
-	// The handle's context, signal or future ended because of a loss.
+	// The handle's context, signal or future ended because the lock was lost.
 	EventKind_EVENT_KIND_ENDED EventKind = 3
-	// A Watch has something: `row`.
+	// A Watch command received an item, which is in `row`.
 	EventKind_EVENT_KIND_ROW EventKind = 4
-	// A Run holds its first lock, and waits for Proceed.
+	// A Run command holds its first lock and is waiting for Proceed.
 	EventKind_EVENT_KIND_STEP EventKind = 5
 )
 
@@ -213,16 +213,16 @@ func (EventKind) EnumDescriptor() ([]byte, []int) {
 	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{2}
 }
 
-// Command tells the driver to call its SDK once. The runner does not wait for one command to be
-// answered before it sends the next.
+// Command instructs the driver to make one SDK call. The runner may send further commands before
+// the result arrives.
 type Command struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Number of the command, from 1 on. Its result carries it.
+	// Sequence number of the command, starting at 1. It is echoed in `Result.command`.
 	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Line of work, the owner on whose behalf the call is made (HF-11.5). Commands of one line run one
-	// after the other; empty: the command is a line of its own, and waits for nobody.
+	// Name of the logical thread that makes the call, which determines the lock owner (HF-11.5).
+	// Commands with the same name run sequentially. If empty, the command runs independently.
 	Line string `protobuf:"bytes,2,opt,name=line,proto3" json:"line,omitempty"`
-	// What to do.
+	// The call to make.
 	//
 	// Types that are valid to be assigned to Action:
 	//
@@ -437,77 +437,77 @@ type isCommand_Action interface {
 }
 
 type Command_Hello struct {
-	// Tell who you are.
+	// Identifies the driver.
 	Hello *Hello `protobuf:"bytes,3,opt,name=hello,proto3,oneof"`
 }
 
 type Command_Open struct {
-	// Make a client.
+	// Creates a client.
 	Open *Open `protobuf:"bytes,4,opt,name=open,proto3,oneof"`
 }
 
 type Command_Close struct {
-	// Close a client.
+	// Closes a client.
 	Close *Close `protobuf:"bytes,5,opt,name=close,proto3,oneof"`
 }
 
 type Command_Acquire struct {
-	// Acquire a lock.
+	// Acquires one or more locks.
 	Acquire *Acquire `protobuf:"bytes,6,opt,name=acquire,proto3,oneof"`
 }
 
 type Command_Release struct {
-	// Release a handle.
+	// Releases a handle.
 	Release *Release `protobuf:"bytes,7,opt,name=release,proto3,oneof"`
 }
 
 type Command_Renew struct {
-	// Renew the lease of a handle.
+	// Renews the lease of a handle.
 	Renew *Renew `protobuf:"bytes,8,opt,name=renew,proto3,oneof"`
 }
 
 type Command_Convert struct {
-	// Convert or drop a claim of a handle.
+	// Converts or drops a claim of a handle.
 	Convert *Convert `protobuf:"bytes,9,opt,name=convert,proto3,oneof"`
 }
 
 type Command_Check struct {
-	// Look at a handle.
+	// Reports the state of a handle.
 	Check *Check `protobuf:"bytes,10,opt,name=check,proto3,oneof"`
 }
 
 type Command_Cancel struct {
-	// Cancel another command, or end a stream.
+	// Cancels another command or ends a stream.
 	Cancel *Cancel `protobuf:"bytes,11,opt,name=cancel,proto3,oneof"`
 }
 
 type Command_Look struct {
-	// Read something of the service.
+	// Reads server state.
 	Look *Look `protobuf:"bytes,12,opt,name=look,proto3,oneof"`
 }
 
 type Command_Watch struct {
-	// Stream events.
+	// Streams events.
 	Watch *Watch `protobuf:"bytes,13,opt,name=watch,proto3,oneof"`
 }
 
 type Command_Run struct {
-	// Run a function as one line of work.
+	// Calls the SDK's `run` helper.
 	Run *Run `protobuf:"bytes,14,opt,name=run,proto3,oneof"`
 }
 
 type Command_Proceed struct {
-	// Let a Run go on.
+	// Resumes a paused Run command.
 	Proceed *Proceed `protobuf:"bytes,15,opt,name=proceed,proto3,oneof"`
 }
 
 type Command_Fence struct {
-	// Ask the SDK's fence helper.
+	// Calls the SDK's fencing helper.
 	Fence *Fence `protobuf:"bytes,16,opt,name=fence,proto3,oneof"`
 }
 
 type Command_Extra struct {
-	// Something that only this language has.
+	// Performs a language-specific action.
 	Extra *Extra `protobuf:"bytes,17,opt,name=extra,proto3,oneof"`
 }
 
@@ -541,7 +541,7 @@ func (*Command_Fence) isCommand_Action() {}
 
 func (*Command_Extra) isCommand_Action() {}
 
-// Hello asks for the result's `driver`. It is always the first command.
+// Hello requests `Result.driver`. It is always the first command.
 type Hello struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -578,30 +578,34 @@ func (*Hello) Descriptor() ([]byte, []int) {
 	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{1}
 }
 
-// Open makes a client of the SDK under a name of the runner's.
+// Open creates an SDK client.
 type Open struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name by which later commands mean this client.
+	// Name that later commands use to refer to this client.
 	Client string `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
-	// One of the driver's flavours.
+	// Client variant to create; one of `Driver.flavors`.
 	Flavor string `protobuf:"bytes,2,opt,name=flavor,proto3" json:"flavor,omitempty"`
 	// Base URLs of the nodes.
 	Endpoints []string `protobuf:"bytes,3,rep,name=endpoints,proto3" json:"endpoints,omitempty"`
-	// Namespace of everything the client does.
+	// Namespace of the client.
 	Namespace string `protobuf:"bytes,4,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Time to live of the session; not given means the SDK's default.
+	// Session TTL in milliseconds. If unset, the SDK's default applies.
 	TtlMs *uint32 `protobuf:"varint,5,opt,name=ttl_ms,json=ttlMs,proto3,oneof" json:"ttl_ms,omitempty"`
-	// Limit of calls that do not wait; not given means the SDK's default.
+	// Timeout in milliseconds for calls that do not wait for a lock. If unset, the SDK's default
+	// applies.
 	CallTimeoutMs *uint32 `protobuf:"varint,6,opt,name=call_timeout_ms,json=callTimeoutMs,proto3,oneof" json:"call_timeout_ms,omitempty"`
-	// Count handles as lost this much earlier; not given means the SDK's default.
+	// How many milliseconds before its deadline a handle counts as lost (HF-11.2). If unset, the
+	// SDK's default applies.
 	SafetyMarginMs *uint32 `protobuf:"varint,7,opt,name=safety_margin_ms,json=safetyMarginMs,proto3,oneof" json:"safety_margin_ms,omitempty"`
-	// Whether to go to the leader's own address; not given means the SDK's default.
+	// Whether the client connects to the leader's advertised address. If unset, the SDK's default
+	// applies.
 	FollowLeader *bool `protobuf:"varint,8,opt,name=follow_leader,json=followLeader,proto3,oneof" json:"follow_leader,omitempty"`
 	// Metadata of the session.
 	Metadata string `protobuf:"bytes,9,opt,name=metadata,proto3" json:"metadata,omitempty"`
-	// With https endpoints: the one certificate that the client shall trust, as PEM.
+	// For https endpoints, the only CA certificate that the client trusts, in PEM format.
 	Authority string `protobuf:"bytes,10,opt,name=authority,proto3" json:"authority,omitempty"`
-	// With https endpoints: the client's own certificate and then its key (PKCS #8, P-256), as PEM; empty means none.
+	// For https endpoints, the client certificate followed by its private key (PKCS #8, P-256), in
+	// PEM format. Empty for no client certificate.
 	Identity      string `protobuf:"bytes,11,opt,name=identity,proto3" json:"identity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -717,7 +721,7 @@ func (x *Open) GetIdentity() string {
 // Close closes a client.
 type Close struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Client to close.
+	// Name of the client to close.
 	Client        string `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -760,12 +764,12 @@ func (x *Close) GetClient() string {
 	return ""
 }
 
-// Claim is a name with a mode.
+// Claim is a lock name and a mode.
 type Claim struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Lock name, as it is: it may be malformed on purpose.
+	// Lock name. The driver must pass it on unchanged, because it may be deliberately malformed.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// `X`, `S`, `IS`, `IX` or `SIX`.
+	// Lock mode: `X`, `S`, `IS`, `IX` or `SIX`.
 	Mode          string `protobuf:"bytes,2,opt,name=mode,proto3" json:"mode,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -815,40 +819,43 @@ func (x *Claim) GetMode() string {
 	return ""
 }
 
-// Acquire acquires one lock or several together. Within a line of work that has a handle, the new
-// acquire is made for the same owner.
+// Acquire acquires one or more locks atomically. If the command's logical thread already has a
+// handle, the acquire uses the same owner.
 type Acquire struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Client to acquire with.
+	// Name of the client to use.
 	Client string `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
-	// Name by which later commands mean the handle, if it is granted.
+	// Name that later commands use to refer to the handle, if the lock is granted.
 	Handle string `protobuf:"bytes,2,opt,name=handle,proto3" json:"handle,omitempty"`
-	// Names to acquire.
+	// Locks to acquire.
 	Claims []*Claim `protobuf:"bytes,3,rep,name=claims,proto3" json:"claims,omitempty"`
-	// Call the SDK's try-acquire, which does not wait.
+	// If true, calls the SDK's non-blocking try-acquire.
 	Try bool `protobuf:"varint,4,opt,name=try,proto3" json:"try,omitempty"`
-	// Wait limit; not given means that none is passed to the SDK.
+	// Wait limit in milliseconds. If unset, the driver passes no wait limit to the SDK.
 	WaitMs *uint32 `protobuf:"varint,5,opt,name=wait_ms,json=waitMs,proto3,oneof" json:"wait_ms,omitempty"`
-	// The caller's own patience, by whatever the language has for it (context, asyncio.timeout,
-	// AbortSignal, ...); not given means none. It is no wait limit. Feature `deadline`.
+	// Caller-side timeout in milliseconds, applied with the language's own mechanism (context,
+	// asyncio.timeout, AbortSignal). It is independent of the wait limit. Default: none. Requires the
+	// `deadline` feature.
 	DeadlineMs *uint32 `protobuf:"varint,6,opt,name=deadline_ms,json=deadlineMs,proto3,oneof" json:"deadline_ms,omitempty"`
-	// Priority; not given means that none is passed.
+	// Queue priority. If unset, the driver passes no priority to the SDK.
 	Priority *int32 `protobuf:"zigzag32,7,opt,name=priority,proto3,oneof" json:"priority,omitempty"`
-	// Lease; not given means none.
+	// Lease duration in milliseconds. Default: no lease.
 	LeaseMs *uint32 `protobuf:"varint,8,opt,name=lease_ms,json=leaseMs,proto3,oneof" json:"lease_ms,omitempty"`
-	// Longest hold; not given means none.
+	// Maximum hold time in milliseconds. Default: unlimited.
 	MaxHoldMs *uint32 `protobuf:"varint,9,opt,name=max_hold_ms,json=maxHoldMs,proto3,oneof" json:"max_hold_ms,omitempty"`
-	// Lock delay; not given means none.
+	// Lock delay in milliseconds. Default: none.
 	LockDelayMs *uint32 `protobuf:"varint,10,opt,name=lock_delay_ms,json=lockDelayMs,proto3,oneof" json:"lock_delay_ms,omitempty"`
-	// As the victim of a deadlock, release all that the owner has.
+	// If true, selects the RELEASE_OWNER deadlock action (HF-8.4).
 	ReleaseOwner bool `protobuf:"varint,11,opt,name=release_owner,json=releaseOwner,proto3" json:"release_owner,omitempty"`
-	// Use the non-reentrant acquire, which waits like an unrelated caller.
+	// If true, uses the non-reentrant acquire, which waits like an unrelated caller (HF-11.5).
 	NoReentry bool `protobuf:"varint,12,opt,name=no_reentry,json=noReentry,proto3" json:"no_reentry,omitempty"`
 	// Metadata of the grant.
 	Metadata string `protobuf:"bytes,13,opt,name=metadata,proto3" json:"metadata,omitempty"`
-	// Campaign in the election of the one name given, with the metadata as value. Feature `election`.
+	// If true, campaigns in the election named by the only claim, with `metadata` as the value.
+	// Requires the `election` feature.
 	Campaign bool `protobuf:"varint,14,opt,name=campaign,proto3" json:"campaign,omitempty"`
-	// Name of a handle. The acquire opens a new child scope of that handle, as a concurrent task would (HF-11.5).
+	// Name of a handle. The acquire opens a new child scope of that handle, as a concurrent task
+	// would (HF-11.5).
 	Parent string `protobuf:"bytes,15,opt,name=parent,proto3" json:"parent,omitempty"`
 	// Name of an explicit owner. The driver creates one owner for each client and name, on first use.
 	Owner         string `protobuf:"bytes,16,opt,name=owner,proto3" json:"owner,omitempty"`
@@ -998,14 +1005,16 @@ func (x *Acquire) GetOwner() string {
 	return ""
 }
 
-// Release gives a handle back.
+// Release releases a handle.
 type Release struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Handle to release.
+	// Name of the handle to release.
 	Handle string `protobuf:"bytes,1,opt,name=handle,proto3" json:"handle,omitempty"`
-	// Resign from the election it was won in, instead of releasing the handle itself.
+	// If true, resigns from the election that produced the handle instead of releasing the handle
+	// directly.
 	Resign bool `protobuf:"varint,2,opt,name=resign,proto3" json:"resign,omitempty"`
-	// The caller's own patience, as in Acquire; 0 means that it has ended already. Feature `deadline`.
+	// Caller-side timeout in milliseconds, as in Acquire. 0 means that it has already expired.
+	// Requires the `deadline` feature.
 	DeadlineMs    *uint32 `protobuf:"varint,3,opt,name=deadline_ms,json=deadlineMs,proto3,oneof" json:"deadline_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1062,10 +1071,10 @@ func (x *Release) GetDeadlineMs() uint32 {
 	return 0
 }
 
-// Renew renews a handle's lease.
+// Renew renews the lease of a handle.
 type Renew struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Handle to renew.
+	// Name of the handle to renew.
 	Handle        string `protobuf:"bytes,1,opt,name=handle,proto3" json:"handle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1108,18 +1117,18 @@ func (x *Renew) GetHandle() string {
 	return ""
 }
 
-// Convert changes the mode of one name of a handle, or drops the name.
+// Convert changes the mode of one claim of a handle, or drops the claim.
 type Convert struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Handle to convert.
+	// Name of the handle to convert.
 	Handle string `protobuf:"bytes,1,opt,name=handle,proto3" json:"handle,omitempty"`
-	// Name of the claim.
+	// Lock name of the claim.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// New mode; empty: drop the name.
+	// New mode, or empty to drop the claim.
 	Mode string `protobuf:"bytes,3,opt,name=mode,proto3" json:"mode,omitempty"`
-	// Wait limit; not given means that none is passed.
+	// Wait limit in milliseconds. If unset, the driver passes no wait limit to the SDK.
 	WaitMs *uint32 `protobuf:"varint,4,opt,name=wait_ms,json=waitMs,proto3,oneof" json:"wait_ms,omitempty"`
-	// Priority; not given means that none is passed.
+	// Queue priority. If unset, the driver passes no priority to the SDK.
 	Priority      *int32 `protobuf:"zigzag32,5,opt,name=priority,proto3,oneof" json:"priority,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1190,11 +1199,11 @@ func (x *Convert) GetPriority() int32 {
 	return 0
 }
 
-// Check asks what the SDK says about a handle at this moment, with its check at use (HF-11.2). It
-// never fails.
+// Check runs the SDK's local validity check on a handle (HF-11.2) and reports the handle's state.
+// It never fails.
 type Check struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Handle to look at.
+	// Name of the handle to check.
 	Handle        string `protobuf:"bytes,1,opt,name=handle,proto3" json:"handle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1237,10 +1246,10 @@ func (x *Check) GetHandle() string {
 	return ""
 }
 
-// Cancel cancels a command that waits, by whatever the language has for it, or ends a Watch.
+// Cancel cancels a blocked command with the language's own mechanism, or ends a Watch.
 type Cancel struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Number of the command.
+	// ID of the command to cancel.
 	Command       uint64 `protobuf:"varint,1,opt,name=command,proto3" json:"command,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1283,18 +1292,18 @@ func (x *Cancel) GetCommand() uint64 {
 	return 0
 }
 
-// Look reads something; the result has it in `rows`.
+// Look reads server state and returns it in `Result.rows`.
 type Look struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Client to read with.
+	// Name of the client to use.
 	Client string `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
-	// What to read.
+	// Type of read.
 	Kind LookKind `protobuf:"varint,2,opt,name=kind,proto3,enum=holdfast.conformance.v1.LookKind" json:"kind,omitempty"`
-	// Name or prefix.
+	// Lock name, prefix or election name, depending on `kind`.
 	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// Read the state of the node asked, which may lag.
+	// If true, performs a stale read instead of a linearizable one.
 	Stale bool `protobuf:"varint,4,opt,name=stale,proto3" json:"stale,omitempty"`
-	// Entries a page; not given means the SDK's default.
+	// Number of entries per page. If unset, the SDK's default applies.
 	PageSize      *uint32 `protobuf:"varint,5,opt,name=page_size,json=pageSize,proto3,oneof" json:"page_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1365,16 +1374,17 @@ func (x *Look) GetPageSize() uint32 {
 	return 0
 }
 
-// Watch streams events, each as an `Event`, until it is cancelled; its result comes at the end.
+// Watch reports each item of a stream as an `Event` until it is cancelled. The driver sends the
+// command's result when the stream ends.
 type Watch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Client to watch with.
+	// Name of the client to use.
 	Client string `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
-	// What to stream.
+	// Type of stream.
 	Kind WatchKind `protobuf:"varint,2,opt,name=kind,proto3,enum=holdfast.conformance.v1.WatchKind" json:"kind,omitempty"`
-	// Name or prefix.
+	// Prefix or election name, depending on `kind`.
 	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// Cursor to resume from; empty: begin now.
+	// Cursor to resume from, or empty to start at the current position.
 	Cursor        string `protobuf:"bytes,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1438,14 +1448,14 @@ func (x *Watch) GetCursor() string {
 	return ""
 }
 
-// Run calls the SDK's `run` helper with a function that acquires the claims one after the other,
-// each by an acquire of its own. In its first attempt it pushes the event STEP after the first
-// grant and waits for Proceed. The result tells the attempts.
+// Run calls the SDK's `run` helper with a function that acquires each claim separately, in order.
+// On its first attempt, the function emits a STEP event after the first grant and waits for
+// Proceed. `Result.attempts` reports the number of attempts.
 type Run struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Client to run with.
+	// Name of the client to use.
 	Client string `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
-	// What to acquire.
+	// Locks to acquire, in order.
 	Claims        []*Claim `protobuf:"bytes,2,rep,name=claims,proto3" json:"claims,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1495,10 +1505,10 @@ func (x *Run) GetClaims() []*Claim {
 	return nil
 }
 
-// Proceed lets a Run that has told STEP go on.
+// Proceed resumes a Run command that has emitted STEP.
 type Proceed struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Number of the Run command.
+	// ID of the Run command.
 	Command       uint64 `protobuf:"varint,1,opt,name=command,proto3" json:"command,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1541,15 +1551,15 @@ func (x *Proceed) GetCommand() uint64 {
 	return 0
 }
 
-// Fence asks the SDK's fence helper that keeps its marks in memory (HF-6.4). A refusal is the
-// reason STALE.
+// Fence checks a token with the SDK's in-memory fencing helper (HF-6.4). A rejected token is
+// reported with the reason STALE.
 type Fence struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Resource; the driver keeps one guard for all.
+	// Name of the protected resource. The driver uses one guard for all resources.
 	Resource string `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
-	// Token of the access.
+	// Fencing token to check.
 	Token int64 `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`
-	// A read instead of a write.
+	// True for a read access, false for a write.
 	Read          bool `protobuf:"varint,3,opt,name=read,proto3" json:"read,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1606,14 +1616,14 @@ func (x *Fence) GetRead() bool {
 	return false
 }
 
-// Extra is something that only this language has, such as a fork. PROTOCOL.md lists what is known.
+// Extra performs a language-specific action, such as a fork. PROTOCOL.md lists the actions.
 type Extra struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What to do; a feature of that name says that the driver can.
+	// Name of the action. A driver that supports it declares a feature with the same name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Client, if it takes one.
+	// Name of a client, if the action needs one.
 	Client string `protobuf:"bytes,2,opt,name=client,proto3" json:"client,omitempty"`
-	// Handle, if it takes one.
+	// Name of a handle, if the action needs one.
 	Handle        string `protobuf:"bytes,3,opt,name=handle,proto3" json:"handle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1670,10 +1680,10 @@ func (x *Extra) GetHandle() string {
 	return ""
 }
 
-// Report is what the driver writes: a result, or something that happened by itself.
+// Report is a message from the driver to the runner.
 type Report struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What it is.
+	// Either a command result or an asynchronous event.
 	//
 	// Types that are valid to be assigned to Report:
 	//
@@ -1744,12 +1754,12 @@ type isReport_Report interface {
 }
 
 type Report_Result struct {
-	// The answer to a command; each command has exactly one.
+	// Result of a command. Every command has exactly one.
 	Result *Result `protobuf:"bytes,1,opt,name=result,proto3,oneof"`
 }
 
 type Report_Event struct {
-	// Something that happened.
+	// An asynchronous event.
 	Event *Event `protobuf:"bytes,2,opt,name=event,proto3,oneof"`
 }
 
@@ -1757,26 +1767,26 @@ func (*Report_Result) isReport_Report() {}
 
 func (*Report_Event) isReport_Report() {}
 
-// Result answers a command.
+// Result reports the completion of a command.
 type Result struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The command.
+	// ID of the command.
 	Command uint64 `protobuf:"varint,1,opt,name=command,proto3" json:"command,omitempty"`
-	// Empty if it went well. Else the SDK's reason in the words of the error catalogue (`HELD`,
-	// `WAIT_LIMIT_REACHED`, `NOT_HOLDER`, ...), `LOST`, `STALE`, or `UNSUPPORTED`. What was cancelled, or
-	// ran out of the caller's own patience, is `CANCELLED`, in whatever form the language tells it.
+	// Empty on success. Otherwise the SDK's error reason: an outcome or server reason (such as
+	// `HELD`, `WAIT_LIMIT_REACHED` or `NOT_HOLDER`), `LOST`, `STALE` or `UNSUPPORTED`. Cancellations
+	// and caller-side timeouts are reported as `CANCELLED`, however the language signals them.
 	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
-	// The SDK's message, for people.
+	// Human-readable error message from the SDK.
 	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
-	// More about a failure, if the SDK tells it.
+	// Structured error details, if the SDK provides them.
 	Failure *Failure `protobuf:"bytes,4,opt,name=failure,proto3" json:"failure,omitempty"`
-	// The handle as it is now, of every command that concerns one.
+	// Current state of the handle. Set for every command that involves a handle.
 	Handle *Handle `protobuf:"bytes,5,opt,name=handle,proto3" json:"handle,omitempty"`
-	// What was read, and results of an Extra.
+	// Results of a Look or Extra command.
 	Rows []*Row `protobuf:"bytes,6,rep,name=rows,proto3" json:"rows,omitempty"`
-	// How often the function of a Run was called.
+	// Number of times a Run command called its function.
 	Attempts uint32 `protobuf:"varint,7,opt,name=attempts,proto3" json:"attempts,omitempty"`
-	// Answer to Hello.
+	// Response to Hello.
 	Driver        *Driver `protobuf:"bytes,8,opt,name=driver,proto3" json:"driver,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1868,22 +1878,22 @@ func (x *Result) GetDriver() *Driver {
 	return nil
 }
 
-// Failure is what an error tells programs beside its reason.
+// Failure contains the structured details of an SDK error.
 type Failure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Field at fault.
+	// Name of the invalid field.
 	Field string `protobuf:"bytes,1,opt,name=field,proto3" json:"field,omitempty"`
-	// Limit that was passed, in words.
+	// Description of the violated limit.
 	Limit string `protobuf:"bytes,2,opt,name=limit,proto3" json:"limit,omitempty"`
-	// Why the lock was lost, with LOST.
+	// For LOST, the reason the lock was lost.
 	Lost string `protobuf:"bytes,3,opt,name=lost,proto3" json:"lost,omitempty"`
-	// Place in the queue when last heard of.
+	// Last known queue position.
 	Position uint32 `protobuf:"varint,4,opt,name=position,proto3" json:"position,omitempty"`
-	// Who was in the way: cells `kind`, `name`, `mode`, `session`, `grant`.
+	// Blockers of the request, with the cells `kind`, `name`, `mode`, `session` and `grant`.
 	Blockers []*Row `protobuf:"bytes,5,rep,name=blockers,proto3" json:"blockers,omitempty"`
-	// The deadlock: cells `session`, `name`, `mode`.
+	// Steps of the deadlock cycle, with the cells `session`, `name` and `mode`.
 	Cycle []*Row `protobuf:"bytes,6,rep,name=cycle,proto3" json:"cycle,omitempty"`
-	// Whether the SDK counts it among the kind "the service is unavailable".
+	// True if the SDK classifies the error as the cluster being unavailable.
 	Unavailable   bool `protobuf:"varint,7,opt,name=unavailable,proto3" json:"unavailable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1968,26 +1978,27 @@ func (x *Failure) GetUnavailable() bool {
 	return false
 }
 
-// Handle is what the SDK says about a handle.
+// Handle is the state of a lock handle as reported by the SDK.
 type Handle struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Whether its check at use says that the lock may be relied on.
+	// True if the handle passes the SDK's local validity check (HF-11.2).
 	Held bool `protobuf:"varint,1,opt,name=held,proto3" json:"held,omitempty"`
-	// Why it was lost: `expired`, `revoked`, `victim`, `closed`, `forked`; empty if it was not.
+	// Loss reason: `expired`, `revoked`, `victim`, `closed` or `forked`. Empty if the handle was not
+	// lost.
 	Lost string `protobuf:"bytes,2,opt,name=lost,proto3" json:"lost,omitempty"`
-	// Its fencing token.
+	// Current fencing token.
 	Token int64 `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
-	// Id of its grant.
+	// ID of the grant.
 	GrantId int64 `protobuf:"varint,4,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
-	// Session that holds it.
+	// ID of the session that holds the grant.
 	SessionId uint64 `protobuf:"varint,5,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// What it holds.
+	// Locks that the handle holds.
 	Claims []*Claim `protobuf:"bytes,6,rep,name=claims,proto3" json:"claims,omitempty"`
-	// How long it may be relied on, if the SDK tells.
+	// Remaining validity in milliseconds, if the SDK exposes it.
 	RemainingMs uint32 `protobuf:"varint,7,opt,name=remaining_ms,json=remainingMs,proto3" json:"remaining_ms,omitempty"`
-	// Whether a renewal is overdue.
+	// True if a session renewal is overdue (HF-11.3).
 	AtRisk bool `protobuf:"varint,8,opt,name=at_risk,json=atRisk,proto3" json:"at_risk,omitempty"`
-	// Whether its context, signal or future has ended.
+	// True if the handle's context, signal or future has been cancelled or completed.
 	Ended         bool `protobuf:"varint,9,opt,name=ended,proto3" json:"ended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2086,10 +2097,10 @@ func (x *Handle) GetEnded() bool {
 	return false
 }
 
-// Row is one thing that was read, as text by cell name. A cell that is empty or 0 may be left out.
+// Row is one record returned by a read or a stream.
 type Row struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Cells.
+	// Values as strings, keyed by cell name. Empty and zero values may be omitted.
 	Cells         map[string]string `protobuf:"bytes,1,rep,name=cells,proto3" json:"cells,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2132,18 +2143,18 @@ func (x *Row) GetCells() map[string]string {
 	return nil
 }
 
-// Event is something that happened by itself.
+// Event is an asynchronous notification from the driver.
 type Event struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What happened.
+	// Type of the event.
 	Kind EventKind `protobuf:"varint,1,opt,name=kind,proto3,enum=holdfast.conformance.v1.EventKind" json:"kind,omitempty"`
-	// Handle concerned.
+	// For LOST, AT_RISK and ENDED, the name of the affected handle.
 	Handle string `protobuf:"bytes,2,opt,name=handle,proto3" json:"handle,omitempty"`
-	// Why it was lost, with LOST and ENDED.
+	// For LOST and ENDED, the loss reason.
 	Lost string `protobuf:"bytes,3,opt,name=lost,proto3" json:"lost,omitempty"`
-	// Command concerned, with ROW and STEP.
+	// For ROW and STEP, the ID of the command that produced the event.
 	Command uint64 `protobuf:"varint,4,opt,name=command,proto3" json:"command,omitempty"`
-	// What a Watch has.
+	// For ROW, the item that the watch received.
 	Row           *Row `protobuf:"bytes,5,opt,name=row,proto3" json:"row,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2214,16 +2225,17 @@ func (x *Event) GetRow() *Row {
 	return nil
 }
 
-// Driver says who answers.
+// Driver describes the driver and the SDK that it wraps.
 type Driver struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name of the SDK: `go`, `python`, `java`, `ts`, or your own.
+	// Name of the SDK: `go`, `python`, `java`, `ts`, or that of a third-party SDK.
 	Sdk string `protobuf:"bytes,1,opt,name=sdk,proto3" json:"sdk,omitempty"`
 	// Version of the SDK.
 	Version string `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
-	// Kinds of client it has, the usual one first: `sync`, `async`, `lock` (a view as the language's own lock type).
+	// Supported client variants, default first: `sync`, `async`, or `lock` (an adapter to the
+	// language's standard lock interface).
 	Flavors []string `protobuf:"bytes,3,rep,name=flavors,proto3" json:"flavors,omitempty"`
-	// What it can do beside the rest; PROTOCOL.md lists the names.
+	// Optional features that the driver supports. PROTOCOL.md lists the names.
 	Features      []string `protobuf:"bytes,4,rep,name=features,proto3" json:"features,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: holdfast/peer/v1/peer.proto
 
-// Package holdfast.peer.v1 is how the nodes of one cluster talk to each other besides Raft.
+// Package holdfast.peer.v1 is the internal API that cluster nodes use alongside the Raft protocol.
 
 package peerv1
 
@@ -24,12 +24,13 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// DescribeRequest asks who a node is.
+// DescribeRequest identifies the calling node.
 type DescribeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Id of the node that asks.
+	// ID of the calling node.
 	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	// Host and port at which other nodes reach that one now, whatever the log says.
+	// Current peer address (`host:port`) of the calling node. It may differ from the address in the
+	// Raft configuration.
 	PeerAddress   string `protobuf:"bytes,2,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -79,37 +80,40 @@ func (x *DescribeRequest) GetPeerAddress() string {
 	return ""
 }
 
-// DescribeResponse tells who a node is.
+// DescribeResponse describes the responding node.
 type DescribeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Id of the cluster; empty if it has joined none.
+	// ID of the node's cluster; empty if it has not joined one.
 	ClusterId string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// Id of the node.
+	// ID of the node.
 	NodeId string `protobuf:"bytes,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	// Base URL for clients.
+	// Base URL of the node's client API.
 	ClientUrl string `protobuf:"bytes,3,opt,name=client_url,json=clientUrl,proto3" json:"client_url,omitempty"`
-	// Index applied.
+	// Last Raft index that the node applied.
 	AppliedIndex uint64 `protobuf:"varint,4,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
-	// Highest semantics version the node can apply.
+	// Highest semantics version that the node supports (HF-10.7).
 	SemanticsVersionMax uint32 `protobuf:"varint,5,opt,name=semantics_version_max,json=semanticsVersionMax,proto3" json:"semantics_version_max,omitempty"`
-	// Version of the server.
+	// Software version of the node.
 	ServerVersion string `protobuf:"bytes,6,opt,name=server_version,json=serverVersion,proto3" json:"server_version,omitempty"`
-	// Id of the leader, as the node knows it.
+	// Node ID of the leader; empty if no leader is known.
 	LeaderId string `protobuf:"bytes,7,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
-	// Host and port at which other nodes reach the leader.
+	// Peer address (`host:port`) of the leader.
 	LeaderAddress string `protobuf:"bytes,8,opt,name=leader_address,json=leaderAddress,proto3" json:"leader_address,omitempty"`
-	// Whether the node leads and does not serve yet: it still applies what came before its reign.
+	// True if the node has been elected leader but is not serving yet, because it is still applying
+	// entries from earlier terms.
 	TakingOver bool `protobuf:"varint,9,opt,name=taking_over,json=takingOver,proto3" json:"taking_over,omitempty"`
-	// Host and port at which other nodes reach this one now, whatever the log says.
+	// Current peer address (`host:port`) of the node. It may differ from the address in the Raft
+	// configuration.
 	PeerAddress string `protobuf:"bytes,10,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
-	// Where it calls the members, and where others that have asked it lately are.
+	// Peer addresses that the node uses for cluster members, plus those of nodes that recently called
+	// Describe on it.
 	MemberAddresses []string `protobuf:"bytes,11,rep,name=member_addresses,json=memberAddresses,proto3" json:"member_addresses,omitempty"`
 	// The node's --bootstrap-expect. Set only while it has no cluster.
 	BootstrapExpect uint32 `protobuf:"varint,12,opt,name=bootstrap_expect,json=bootstrapExpect,proto3" json:"bootstrap_expect,omitempty"`
 	// Sorted IDs of the nodes, including this one, that it found at its --join addresses. Set only
 	// while it has no cluster and all of those addresses respond.
 	CandidateIds []string `protobuf:"bytes,13,rep,name=candidate_ids,json=candidateIds,proto3" json:"candidate_ids,omitempty"`
-	// The initial voters, if this node is one of several that founded the cluster.
+	// The initial members, if this node is one of several that bootstrapped the cluster.
 	Founders      []*Founder `protobuf:"bytes,14,rep,name=founders,proto3" json:"founders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -243,12 +247,12 @@ func (x *DescribeResponse) GetFounders() []*Founder {
 	return nil
 }
 
-// Founder is a voter in the first Raft configuration of a cluster.
+// Founder is an initial member: a voter in the first Raft configuration of a cluster.
 type Founder struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// ID of the node.
 	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	// Its peer address when the cluster was founded.
+	// Peer address of the node when the cluster was bootstrapped.
 	PeerAddress   string `protobuf:"bytes,2,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -298,12 +302,12 @@ func (x *Founder) GetPeerAddress() string {
 	return ""
 }
 
-// Call is one forwarded call with the identity of its caller.
+// Call is one forwarded client call and the identity of its caller.
 type Call struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Who called.
+	// Identity of the client that made the original call.
 	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
-	// The call.
+	// The forwarded request.
 	//
 	// Types that are valid to be assigned to Call:
 	//
@@ -441,42 +445,42 @@ type isCall_Call interface {
 }
 
 type Call_Execute struct {
-	// LockService.Execute.
+	// A LockService.Execute request.
 	Execute *v1.ExecuteRequest `protobuf:"bytes,2,opt,name=execute,proto3,oneof"`
 }
 
 type Call_Operation struct {
-	// One command of LockService, as it was called; its session is named within it.
+	// A single LockService command. Unlike an operation in a batch, it carries its own session ID.
 	Operation *v1.Operation `protobuf:"bytes,3,opt,name=operation,proto3,oneof"`
 }
 
 type Call_OpenSession struct {
-	// SessionService.OpenSession.
+	// A SessionService.OpenSession request.
 	OpenSession *v1.OpenSessionRequest `protobuf:"bytes,4,opt,name=open_session,json=openSession,proto3,oneof"`
 }
 
 type Call_RenewSession struct {
-	// SessionService.RenewSession.
+	// A SessionService.RenewSession request.
 	RenewSession *v1.RenewSessionRequest `protobuf:"bytes,5,opt,name=renew_session,json=renewSession,proto3,oneof"`
 }
 
 type Call_CloseSession struct {
-	// SessionService.CloseSession.
+	// A SessionService.CloseSession request.
 	CloseSession *v1.CloseSessionRequest `protobuf:"bytes,6,opt,name=close_session,json=closeSession,proto3,oneof"`
 }
 
 type Call_RevokeGrant struct {
-	// AdminService.RevokeGrant.
+	// An AdminService.RevokeGrant request.
 	RevokeGrant *v1.RevokeGrantRequest `protobuf:"bytes,7,opt,name=revoke_grant,json=revokeGrant,proto3,oneof"`
 }
 
 type Call_RevokeSession struct {
-	// AdminService.RevokeSession.
+	// An AdminService.RevokeSession request.
 	RevokeSession *v1.RevokeSessionRequest `protobuf:"bytes,8,opt,name=revoke_session,json=revokeSession,proto3,oneof"`
 }
 
 type Call_Abandon struct {
-	// An acquire without a session is cancelled.
+	// Cancels a sessionless acquire.
 	Abandon *Abandon `protobuf:"bytes,9,opt,name=abandon,proto3,oneof"`
 }
 
@@ -496,12 +500,13 @@ func (*Call_RevokeSession) isCall_Call() {}
 
 func (*Call_Abandon) isCall_Call() {}
 
-// Abandon names an acquire without a session whose caller has gone. The answer is that to a cancel.
+// Abandon cancels a sessionless acquire whose client has disconnected (HF-4.12). The reply contains
+// a CancelResponse.
 type Abandon struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Namespace of the acquire.
 	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Its nonce.
+	// Nonce that identifies the acquire.
 	Nonce         string `protobuf:"bytes,2,opt,name=nonce,proto3" json:"nonce,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -551,10 +556,10 @@ func (x *Abandon) GetNonce() string {
 	return ""
 }
 
-// Reply is the answer to one forwarded call.
+// Reply is the response to one forwarded call.
 type Reply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The answer.
+	// Either an error or the response that corresponds to the call.
 	//
 	// Types that are valid to be assigned to Reply:
 	//
@@ -567,7 +572,7 @@ type Reply struct {
 	//	*Reply_RevokeGrant
 	//	*Reply_RevokeSession
 	Reply isReply_Reply `protobuf_oneof:"reply"`
-	// With the answer to abandon: the session that the acquire opened, if any.
+	// In response to `abandon`, the ID of the implicit session that the acquire opened, if any.
 	AbandonedSessionId uint64 `protobuf:"varint,9,opt,name=abandoned_session_id,json=abandonedSessionId,proto3" json:"abandoned_session_id,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -694,42 +699,42 @@ type isReply_Reply interface {
 }
 
 type Reply_Error struct {
-	// It failed.
+	// Set if the call failed.
 	Error *v1.Error `protobuf:"bytes,1,opt,name=error,proto3,oneof"`
 }
 
 type Reply_Execute struct {
-	// Answer to execute.
+	// Response to `execute`.
 	Execute *v1.ExecuteResponse `protobuf:"bytes,2,opt,name=execute,proto3,oneof"`
 }
 
 type Reply_Operation struct {
-	// Answer to operation and abandon.
+	// Response to `operation` or `abandon`.
 	Operation *v1.OperationResult `protobuf:"bytes,3,opt,name=operation,proto3,oneof"`
 }
 
 type Reply_OpenSession struct {
-	// Answer to open_session.
+	// Response to `open_session`.
 	OpenSession *v1.OpenSessionResponse `protobuf:"bytes,4,opt,name=open_session,json=openSession,proto3,oneof"`
 }
 
 type Reply_RenewSession struct {
-	// Answer to renew_session.
+	// Response to `renew_session`.
 	RenewSession *v1.RenewSessionResponse `protobuf:"bytes,5,opt,name=renew_session,json=renewSession,proto3,oneof"`
 }
 
 type Reply_CloseSession struct {
-	// Answer to close_session.
+	// Response to `close_session`.
 	CloseSession *v1.CloseSessionResponse `protobuf:"bytes,6,opt,name=close_session,json=closeSession,proto3,oneof"`
 }
 
 type Reply_RevokeGrant struct {
-	// Answer to revoke_grant.
+	// Response to `revoke_grant`.
 	RevokeGrant *v1.RevokeGrantResponse `protobuf:"bytes,7,opt,name=revoke_grant,json=revokeGrant,proto3,oneof"`
 }
 
 type Reply_RevokeSession struct {
-	// Answer to revoke_session.
+	// Response to `revoke_session`.
 	RevokeSession *v1.RevokeSessionResponse `protobuf:"bytes,8,opt,name=revoke_session,json=revokeSession,proto3,oneof"`
 }
 
@@ -749,10 +754,10 @@ func (*Reply_RevokeGrant) isReply_Reply() {}
 
 func (*Reply_RevokeSession) isReply_Reply() {}
 
-// ForwardRequest carries calls.
+// ForwardRequest is a batch of forwarded calls.
 type ForwardRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The calls.
+	// Calls to execute on the leader. They may come from different clients.
 	Calls         []*Call `protobuf:"bytes,1,rep,name=calls,proto3" json:"calls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -795,10 +800,10 @@ func (x *ForwardRequest) GetCalls() []*Call {
 	return nil
 }
 
-// ForwardResponse carries the answers.
+// ForwardResponse contains the replies to a batch of forwarded calls.
 type ForwardResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One for each call, in the same order.
+	// One reply per call, in request order.
 	Replies       []*Reply `protobuf:"bytes,1,rep,name=replies,proto3" json:"replies,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -841,12 +846,12 @@ func (x *ForwardResponse) GetReplies() []*Reply {
 	return nil
 }
 
-// AwaitRequest is one call that may wait.
+// AwaitRequest is a forwarded call that may wait for a lock.
 type AwaitRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Who called.
+	// Identity of the client that made the original call.
 	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
-	// The call.
+	// The forwarded request.
 	//
 	// Types that are valid to be assigned to Call:
 	//
@@ -924,12 +929,12 @@ type isAwaitRequest_Call interface {
 }
 
 type AwaitRequest_Acquire struct {
-	// LockService.Acquire.
+	// A LockService.Acquire request.
 	Acquire *v1.AcquireRequest `protobuf:"bytes,2,opt,name=acquire,proto3,oneof"`
 }
 
 type AwaitRequest_Convert struct {
-	// LockService.Convert.
+	// A LockService.Convert request.
 	Convert *v1.ConvertRequest `protobuf:"bytes,3,opt,name=convert,proto3,oneof"`
 }
 
@@ -937,10 +942,10 @@ func (*AwaitRequest_Acquire) isAwaitRequest_Call() {}
 
 func (*AwaitRequest_Convert) isAwaitRequest_Call() {}
 
-// AwaitResponse is its final outcome.
+// AwaitResponse contains the final outcome of an Await call.
 type AwaitResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The answer.
+	// Either an error or the response that corresponds to the call.
 	//
 	// Types that are valid to be assigned to Reply:
 	//
@@ -1021,17 +1026,17 @@ type isAwaitResponse_Reply interface {
 }
 
 type AwaitResponse_Error struct {
-	// It failed.
+	// Set if the call failed.
 	Error *v1.Error `protobuf:"bytes,1,opt,name=error,proto3,oneof"`
 }
 
 type AwaitResponse_Acquire struct {
-	// Answer to acquire.
+	// Response to `acquire`.
 	Acquire *v1.AcquireResponse `protobuf:"bytes,2,opt,name=acquire,proto3,oneof"`
 }
 
 type AwaitResponse_Convert struct {
-	// Answer to convert.
+	// Response to `convert`.
 	Convert *v1.ConvertResponse `protobuf:"bytes,3,opt,name=convert,proto3,oneof"`
 }
 
@@ -1041,12 +1046,12 @@ func (*AwaitResponse_Acquire) isAwaitResponse_Reply() {}
 
 func (*AwaitResponse_Convert) isAwaitResponse_Reply() {}
 
-// AdminRequest is one call about membership.
+// AdminRequest is a forwarded membership change or leadership transfer.
 type AdminRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Who called.
+	// Identity of the client that made the original call.
 	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
-	// The call.
+	// The forwarded request.
 	//
 	// Types that are valid to be assigned to Call:
 	//
@@ -1154,27 +1159,28 @@ type isAdminRequest_Call interface {
 }
 
 type AdminRequest_AddMember struct {
-	// ClusterService.AddMember.
+	// A ClusterService.AddMember request.
 	AddMember *v1.AddMemberRequest `protobuf:"bytes,2,opt,name=add_member,json=addMember,proto3,oneof"`
 }
 
 type AdminRequest_PromoteMember struct {
-	// ClusterService.PromoteMember.
+	// A ClusterService.PromoteMember request.
 	PromoteMember *v1.PromoteMemberRequest `protobuf:"bytes,3,opt,name=promote_member,json=promoteMember,proto3,oneof"`
 }
 
 type AdminRequest_RemoveMember struct {
-	// ClusterService.RemoveMember.
+	// A ClusterService.RemoveMember request.
 	RemoveMember *v1.RemoveMemberRequest `protobuf:"bytes,4,opt,name=remove_member,json=removeMember,proto3,oneof"`
 }
 
 type AdminRequest_TransferLeadership struct {
-	// ClusterService.TransferLeadership.
+	// A ClusterService.TransferLeadership request.
 	TransferLeadership *v1.TransferLeadershipRequest `protobuf:"bytes,5,opt,name=transfer_leadership,json=transferLeadership,proto3,oneof"`
 }
 
 type AdminRequest_MoveMember struct {
-	// A member has another address. Who is no member does not become one. The answer is empty.
+	// Updates the peer address of an existing member (HF-10.8). It never adds a member. The
+	// response is empty on success.
 	MoveMember *v1.AddMemberRequest `protobuf:"bytes,6,opt,name=move_member,json=moveMember,proto3,oneof"`
 }
 
@@ -1188,10 +1194,10 @@ func (*AdminRequest_TransferLeadership) isAdminRequest_Call() {}
 
 func (*AdminRequest_MoveMember) isAdminRequest_Call() {}
 
-// AdminResponse is its answer.
+// AdminResponse contains the result of an Admin call.
 type AdminResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The answer.
+	// Either an error or the response that corresponds to the call.
 	//
 	// Types that are valid to be assigned to Reply:
 	//
@@ -1292,27 +1298,27 @@ type isAdminResponse_Reply interface {
 }
 
 type AdminResponse_Error struct {
-	// It failed.
+	// Set if the call failed.
 	Error *v1.Error `protobuf:"bytes,1,opt,name=error,proto3,oneof"`
 }
 
 type AdminResponse_AddMember struct {
-	// Answer to add_member.
+	// Response to `add_member`.
 	AddMember *v1.AddMemberResponse `protobuf:"bytes,2,opt,name=add_member,json=addMember,proto3,oneof"`
 }
 
 type AdminResponse_PromoteMember struct {
-	// Answer to promote_member.
+	// Response to `promote_member`.
 	PromoteMember *v1.PromoteMemberResponse `protobuf:"bytes,3,opt,name=promote_member,json=promoteMember,proto3,oneof"`
 }
 
 type AdminResponse_RemoveMember struct {
-	// Answer to remove_member.
+	// Response to `remove_member`.
 	RemoveMember *v1.RemoveMemberResponse `protobuf:"bytes,4,opt,name=remove_member,json=removeMember,proto3,oneof"`
 }
 
 type AdminResponse_TransferLeadership struct {
-	// Answer to transfer_leadership.
+	// Response to `transfer_leadership`.
 	TransferLeadership *v1.TransferLeadershipResponse `protobuf:"bytes,5,opt,name=transfer_leadership,json=transferLeadership,proto3,oneof"`
 }
 
@@ -1326,7 +1332,7 @@ func (*AdminResponse_RemoveMember) isAdminResponse_Reply() {}
 
 func (*AdminResponse_TransferLeadership) isAdminResponse_Reply() {}
 
-// StateHashRequest asks for recent state hashes.
+// StateHashRequest has no parameters.
 type StateHashRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1363,12 +1369,13 @@ func (*StateHashRequest) Descriptor() ([]byte, []int) {
 	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
-// StateHashResponse tells state hashes at recent checkpoints.
+// StateHashResponse contains a node's recent state hashes.
 type StateHashResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Checkpoints, the oldest first.
+	// Recent checkpoints, oldest first.
 	Checkpoints []*Checkpoint `protobuf:"bytes,1,rep,name=checkpoints,proto3" json:"checkpoints,omitempty"`
-	// Id of the node: another one may be at the address of the one that was meant.
+	// ID of the responding node. The caller must check it, because a different node may have taken
+	// over the address.
 	NodeId        string `protobuf:"bytes,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1418,12 +1425,12 @@ func (x *StateHashResponse) GetNodeId() string {
 	return ""
 }
 
-// Checkpoint is a state hash at an index.
+// Checkpoint is the hash of the replicated state at a Raft index.
 type Checkpoint struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Index.
+	// Raft index of the checkpoint.
 	Index uint64 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
-	// State hash after that index.
+	// State hash after the entry at that index was applied.
 	Hash          uint64 `protobuf:"fixed64,2,opt,name=hash,proto3" json:"hash,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1473,7 +1480,7 @@ func (x *Checkpoint) GetHash() uint64 {
 	return 0
 }
 
-// ReadIndexRequest asks for a current index.
+// ReadIndexRequest has no parameters.
 type ReadIndexRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1510,10 +1517,10 @@ func (*ReadIndexRequest) Descriptor() ([]byte, []int) {
 	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
-// ReadIndexResponse tells it.
+// ReadIndexResponse contains the index that a linearizable read must wait for.
 type ReadIndexResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A state at or after this index is current.
+	// The caller may serve the read once it has applied this Raft index.
 	Index         uint64 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1556,10 +1563,10 @@ func (x *ReadIndexResponse) GetIndex() uint64 {
 	return 0
 }
 
-// RemovedRequest asks whether a node was removed.
+// RemovedRequest identifies the node whose membership is checked.
 type RemovedRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Id of the node.
+	// ID of the node.
 	NodeId        string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1602,10 +1609,11 @@ func (x *RemovedRequest) GetNodeId() string {
 	return ""
 }
 
-// RemovedResponse tells it.
+// RemovedResponse reports whether the node was removed.
 type RemovedResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Whether the node is no member, by a configuration that was committed and current after the call arrived.
+	// True if the node is absent from a Raft configuration that was committed and current after the
+	// call arrived.
 	Removed       bool `protobuf:"varint,1,opt,name=removed,proto3" json:"removed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -46,11 +46,15 @@ const (
 
 // AdminServiceClient is a client for the holdfast.v1.AdminService service.
 type AdminServiceClient interface {
-	// RevokeGrant ends a grant, whoever holds it. Its holder is told.
+	// RevokeGrant forcibly ends a grant and notifies the holder through its session's event stream.
+	// The grant's lock delay applies (HF-4.11). It fails with NOT_HOLDER if the specified session
+	// does not hold the grant (HF-5.3).
 	RevokeGrant(context.Context, *v1.RevokeGrantRequest) (*v1.RevokeGrantResponse, error)
-	// RevokeSession ends a session with all it holds and waits for.
+	// RevokeSession forcibly ends a session together with its grants and queued requests (HF-2.3). It
+	// fails with SESSION_EXPIRED or SESSION_NOT_FOUND if the session is not alive.
 	RevokeSession(context.Context, *v1.RevokeSessionRequest) (*v1.RevokeSessionResponse, error)
-	// ListDeadlocks shows the resolved deadlocks, the newest first; the last 1000 are kept.
+	// ListDeadlocks returns recently resolved deadlocks, newest first. The server retains the last
+	// 1,000 (HF-8.5).
 	ListDeadlocks(context.Context, *v1.ListDeadlocksRequest) (*v1.ListDeadlocksResponse, error)
 }
 
@@ -122,11 +126,15 @@ func (c *adminServiceClient) ListDeadlocks(ctx context.Context, req *v1.ListDead
 
 // AdminServiceHandler is an implementation of the holdfast.v1.AdminService service.
 type AdminServiceHandler interface {
-	// RevokeGrant ends a grant, whoever holds it. Its holder is told.
+	// RevokeGrant forcibly ends a grant and notifies the holder through its session's event stream.
+	// The grant's lock delay applies (HF-4.11). It fails with NOT_HOLDER if the specified session
+	// does not hold the grant (HF-5.3).
 	RevokeGrant(context.Context, *v1.RevokeGrantRequest) (*v1.RevokeGrantResponse, error)
-	// RevokeSession ends a session with all it holds and waits for.
+	// RevokeSession forcibly ends a session together with its grants and queued requests (HF-2.3). It
+	// fails with SESSION_EXPIRED or SESSION_NOT_FOUND if the session is not alive.
 	RevokeSession(context.Context, *v1.RevokeSessionRequest) (*v1.RevokeSessionResponse, error)
-	// ListDeadlocks shows the resolved deadlocks, the newest first; the last 1000 are kept.
+	// ListDeadlocks returns recently resolved deadlocks, newest first. The server retains the last
+	// 1,000 (HF-8.5).
 	ListDeadlocks(context.Context, *v1.ListDeadlocksRequest) (*v1.ListDeadlocksResponse, error)
 }
 

@@ -55,19 +55,21 @@ const (
 
 // ClusterServiceClient is a client for the holdfast.v1.ClusterService service.
 type ClusterServiceClient interface {
-	// GetStatus shows the cluster as the answering node sees it.
+	// GetStatus returns the responding node's view of the cluster. It does not require a quorum.
 	GetStatus(context.Context, *v1.GetStatusRequest) (*v1.GetStatusResponse, error)
 	// AwaitLeader is a long poll for a leader election, served from the node's local Raft state
 	// (HF-10.3). It returns when the node knows the leader of a term above after_term, immediately if
 	// the node is the leader, and otherwise after 10 s, with NO_QUORUM if no leader is known then.
 	AwaitLeader(context.Context, *v1.AwaitLeaderRequest) (*v1.AwaitLeaderResponse, error)
-	// AddMember takes a node in: as a learner first, as a voter once it has caught up.
+	// AddMember adds a node to the cluster. The node starts as a learner and becomes a voter after it
+	// has caught up with the log.
 	AddMember(context.Context, *v1.AddMemberRequest) (*v1.AddMemberResponse, error)
-	// PromoteMember makes a learner a voter.
+	// PromoteMember promotes a learner to a voter.
 	PromoteMember(context.Context, *v1.PromoteMemberRequest) (*v1.PromoteMemberResponse, error)
-	// RemoveMember takes a node out.
+	// RemoveMember removes a node from the cluster.
 	RemoveMember(context.Context, *v1.RemoveMemberRequest) (*v1.RemoveMemberResponse, error)
-	// TransferLeadership hands leadership to another voter.
+	// TransferLeadership transfers leadership to another voter. Sessions, grants and queues are
+	// preserved.
 	TransferLeadership(context.Context, *v1.TransferLeadershipRequest) (*v1.TransferLeadershipResponse, error)
 }
 
@@ -187,19 +189,21 @@ func (c *clusterServiceClient) TransferLeadership(ctx context.Context, req *v1.T
 
 // ClusterServiceHandler is an implementation of the holdfast.v1.ClusterService service.
 type ClusterServiceHandler interface {
-	// GetStatus shows the cluster as the answering node sees it.
+	// GetStatus returns the responding node's view of the cluster. It does not require a quorum.
 	GetStatus(context.Context, *v1.GetStatusRequest) (*v1.GetStatusResponse, error)
 	// AwaitLeader is a long poll for a leader election, served from the node's local Raft state
 	// (HF-10.3). It returns when the node knows the leader of a term above after_term, immediately if
 	// the node is the leader, and otherwise after 10 s, with NO_QUORUM if no leader is known then.
 	AwaitLeader(context.Context, *v1.AwaitLeaderRequest) (*v1.AwaitLeaderResponse, error)
-	// AddMember takes a node in: as a learner first, as a voter once it has caught up.
+	// AddMember adds a node to the cluster. The node starts as a learner and becomes a voter after it
+	// has caught up with the log.
 	AddMember(context.Context, *v1.AddMemberRequest) (*v1.AddMemberResponse, error)
-	// PromoteMember makes a learner a voter.
+	// PromoteMember promotes a learner to a voter.
 	PromoteMember(context.Context, *v1.PromoteMemberRequest) (*v1.PromoteMemberResponse, error)
-	// RemoveMember takes a node out.
+	// RemoveMember removes a node from the cluster.
 	RemoveMember(context.Context, *v1.RemoveMemberRequest) (*v1.RemoveMemberResponse, error)
-	// TransferLeadership hands leadership to another voter.
+	// TransferLeadership transfers leadership to another voter. Sessions, grants and queues are
+	// preserved.
 	TransferLeadership(context.Context, *v1.TransferLeadershipRequest) (*v1.TransferLeadershipResponse, error)
 }
 

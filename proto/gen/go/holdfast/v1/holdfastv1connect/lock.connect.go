@@ -57,28 +57,44 @@ const (
 
 // LockServiceClient is a client for the holdfast.v1.LockService service.
 type LockServiceClient interface {
-	// Execute carries many operations of one session in one call. They are applied in order, each
-	// with its own result; one failure does not stop the next. It never waits: an acquire that
-	// must wait is answered QUEUED, and its outcome comes by `Events`.
+	// Execute applies a batch of operations for one session, in order. The batch is not atomic: each
+	// operation has its own result, and a failure does not stop later operations (HF-7.6). A
+	// malformed operation, however, causes the whole call to be rejected.
+	//
+	// Execute never waits for a lock. An acquire or conversion that has to wait returns QUEUED, and
+	// `SessionService.Events` delivers its final outcome.
 	Execute(context.Context, *v1.ExecuteRequest) (*v1.ExecuteResponse, error)
-	// Acquire asks for a lock and waits on the server up to its wait limit. Without a session it
-	// opens one that lives and dies with the grant.
+	// Acquire requests one or more locks atomically and blocks until the request has a final outcome,
+	// at the latest when its wait limit expires (HF-4.2). Without a session ID it opens an implicit
+	// session that ends with the grant (HF-4.12).
+	//
+	// It fails with QUEUE_FULL or QUOTA_EXCEEDED when a limit is reached (HF-12).
 	Acquire(context.Context, *v1.AcquireRequest) (*v1.AcquireResponse, error)
-	// Release gives back one of a grant's depth; at 0 the grant ends.
+	// Release decrements the reentrancy depth of a grant and ends the grant when the depth reaches 0.
+	// It fails with NOT_HOLDER if the session does not hold the grant (HF-5.3).
 	Release(context.Context, *v1.ReleaseRequest) (*v1.ReleaseResponse, error)
-	// Convert changes the mode of a grant in place, and waits on the server up to its wait limit.
+	// Convert changes the mode of one claim of a grant, or drops the claim (HF-5.2). A downgrade
+	// takes effect immediately. An upgrade blocks up to its wait limit, keeps the old mode while it
+	// waits, and produces a new fencing token.
+	//
+	// It fails with NOT_HOLDER if the session does not hold the grant, and with CONVERSION_WAITING if
+	// another conversion of the grant is queued.
 	Convert(context.Context, *v1.ConvertRequest) (*v1.ConvertResponse, error)
-	// Renew raises the deadline of a grant's lease.
+	// Renew restarts the lease of a grant, if it has one (HF-2.5). Like every command, it also renews
+	// the session. It fails with NOT_HOLDER if the session does not hold the grant.
 	Renew(context.Context, *v1.RenewRequest) (*v1.RenewResponse, error)
-	// Cancel ends a wait. If the grant came first the answer is that grant.
+	// Cancel aborts a queued acquire or conversion and returns its final outcome. If the request was
+	// granted first, the response contains the grant, which the caller must use or release (HF-4.9).
 	Cancel(context.Context, *v1.CancelRequest) (*v1.CancelResponse, error)
-	// GetLock shows one lock: holders, queue, tombstones.
+	// GetLock returns the holders, waiters and lock-delay tombstones of one lock (HF-9.1).
 	GetLock(context.Context, *v1.GetLockRequest) (*v1.GetLockResponse, error)
-	// ListLocks lists the locks at and below a prefix, in order of their names.
+	// ListLocks returns a page of the locks at and below a prefix, sorted by name (HF-9.1).
 	ListLocks(context.Context, *v1.ListLocksRequest) (*v1.ListLocksResponse, error)
-	// WatchLocks streams what happens to the locks at and below a prefix.
+	// WatchLocks streams events for the locks at and below a prefix (HF-9.3). It sends a message at
+	// least every 10 s. The stream fails with COMPACTED if events after the cursor are no longer
+	// available, and with NO_QUORUM if the node has had no leader for 2 s.
 	WatchLocks(context.Context, *v1.WatchLocksRequest) (*connect.ServerStreamForClient[v1.WatchLocksResponse], error)
-	// ExplainWait tells why a request waits: the chain of those in its way.
+	// ExplainWait returns the chain of blockers that a queued request is waiting for (HF-9.2).
 	ExplainWait(context.Context, *v1.ExplainWaitRequest) (*v1.ExplainWaitResponse, error)
 }
 
@@ -258,28 +274,44 @@ func (c *lockServiceClient) ExplainWait(ctx context.Context, req *v1.ExplainWait
 
 // LockServiceHandler is an implementation of the holdfast.v1.LockService service.
 type LockServiceHandler interface {
-	// Execute carries many operations of one session in one call. They are applied in order, each
-	// with its own result; one failure does not stop the next. It never waits: an acquire that
-	// must wait is answered QUEUED, and its outcome comes by `Events`.
+	// Execute applies a batch of operations for one session, in order. The batch is not atomic: each
+	// operation has its own result, and a failure does not stop later operations (HF-7.6). A
+	// malformed operation, however, causes the whole call to be rejected.
+	//
+	// Execute never waits for a lock. An acquire or conversion that has to wait returns QUEUED, and
+	// `SessionService.Events` delivers its final outcome.
 	Execute(context.Context, *v1.ExecuteRequest) (*v1.ExecuteResponse, error)
-	// Acquire asks for a lock and waits on the server up to its wait limit. Without a session it
-	// opens one that lives and dies with the grant.
+	// Acquire requests one or more locks atomically and blocks until the request has a final outcome,
+	// at the latest when its wait limit expires (HF-4.2). Without a session ID it opens an implicit
+	// session that ends with the grant (HF-4.12).
+	//
+	// It fails with QUEUE_FULL or QUOTA_EXCEEDED when a limit is reached (HF-12).
 	Acquire(context.Context, *v1.AcquireRequest) (*v1.AcquireResponse, error)
-	// Release gives back one of a grant's depth; at 0 the grant ends.
+	// Release decrements the reentrancy depth of a grant and ends the grant when the depth reaches 0.
+	// It fails with NOT_HOLDER if the session does not hold the grant (HF-5.3).
 	Release(context.Context, *v1.ReleaseRequest) (*v1.ReleaseResponse, error)
-	// Convert changes the mode of a grant in place, and waits on the server up to its wait limit.
+	// Convert changes the mode of one claim of a grant, or drops the claim (HF-5.2). A downgrade
+	// takes effect immediately. An upgrade blocks up to its wait limit, keeps the old mode while it
+	// waits, and produces a new fencing token.
+	//
+	// It fails with NOT_HOLDER if the session does not hold the grant, and with CONVERSION_WAITING if
+	// another conversion of the grant is queued.
 	Convert(context.Context, *v1.ConvertRequest) (*v1.ConvertResponse, error)
-	// Renew raises the deadline of a grant's lease.
+	// Renew restarts the lease of a grant, if it has one (HF-2.5). Like every command, it also renews
+	// the session. It fails with NOT_HOLDER if the session does not hold the grant.
 	Renew(context.Context, *v1.RenewRequest) (*v1.RenewResponse, error)
-	// Cancel ends a wait. If the grant came first the answer is that grant.
+	// Cancel aborts a queued acquire or conversion and returns its final outcome. If the request was
+	// granted first, the response contains the grant, which the caller must use or release (HF-4.9).
 	Cancel(context.Context, *v1.CancelRequest) (*v1.CancelResponse, error)
-	// GetLock shows one lock: holders, queue, tombstones.
+	// GetLock returns the holders, waiters and lock-delay tombstones of one lock (HF-9.1).
 	GetLock(context.Context, *v1.GetLockRequest) (*v1.GetLockResponse, error)
-	// ListLocks lists the locks at and below a prefix, in order of their names.
+	// ListLocks returns a page of the locks at and below a prefix, sorted by name (HF-9.1).
 	ListLocks(context.Context, *v1.ListLocksRequest) (*v1.ListLocksResponse, error)
-	// WatchLocks streams what happens to the locks at and below a prefix.
+	// WatchLocks streams events for the locks at and below a prefix (HF-9.3). It sends a message at
+	// least every 10 s. The stream fails with COMPACTED if events after the cursor are no longer
+	// available, and with NO_QUORUM if the node has had no leader for 2 s.
 	WatchLocks(context.Context, *v1.WatchLocksRequest, *connect.ServerStream[v1.WatchLocksResponse]) error
-	// ExplainWait tells why a request waits: the chain of those in its way.
+	// ExplainWait returns the chain of blockers that a queued request is waiting for (HF-9.2).
 	ExplainWait(context.Context, *v1.ExplainWaitRequest) (*v1.ExplainWaitResponse, error)
 }
 

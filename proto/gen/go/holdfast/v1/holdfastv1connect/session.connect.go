@@ -51,16 +51,27 @@ const (
 
 // SessionServiceClient is a client for the holdfast.v1.SessionService service.
 type SessionServiceClient interface {
-	// OpenSession begins a session. It is idempotent by its nonce.
+	// OpenSession creates a session (HF-2.1). It is idempotent if the request has a nonce (HF-7.4).
+	// It fails with INVALID_TTL if the TTL is out of range, and with QUOTA_EXCEEDED if the session
+	// limit is reached.
 	OpenSession(context.Context, *v1.OpenSessionRequest) (*v1.OpenSessionResponse, error)
-	// RenewSession raises the session's deadline. Every other command of the session does that too.
+	// RenewSession extends the session deadline to one TTL from now, as every other command on the
+	// session also does (HF-2.2). It does not renew the leases of individual grants. It fails with
+	// SESSION_EXPIRED or SESSION_NOT_FOUND if the session is not alive.
 	RenewSession(context.Context, *v1.RenewSessionRequest) (*v1.RenewSessionResponse, error)
-	// CloseSession ends a session: its waits end, then its grants, and the next in line are granted.
+	// CloseSession ends a session. The server ends the session's queued requests, releases its
+	// grants, and grants the freed locks to the next waiters (HF-2.3). It fails with SESSION_EXPIRED
+	// or SESSION_NOT_FOUND if the session has already ended.
 	CloseSession(context.Context, *v1.CloseSessionRequest) (*v1.CloseSessionResponse, error)
-	// ListSessions lists sessions in order of their ids.
+	// ListSessions returns a page of the live sessions in a namespace, sorted by ID (HF-9.1).
 	ListSessions(context.Context, *v1.ListSessionsRequest) (*v1.ListSessionsResponse, error)
-	// Events streams what happens to one session: outcomes of its waits, losses, its own end. The
-	// first message tells the state of the session and the cursor from which the stream goes on.
+	// Events streams the outcomes of a session's queued requests, the loss of its grants, and the end
+	// of the session (HF-9.3). The first message contains the session's state and the starting
+	// cursor. An open stream does not renew the session.
+	//
+	// The stream fails with SESSION_EXPIRED or SESSION_NOT_FOUND if the session is not alive, with
+	// COMPACTED if events after the cursor are no longer available, and with NO_QUORUM if the node
+	// has had no leader for 2 s.
 	Events(context.Context, *v1.EventsRequest) (*connect.ServerStreamForClient[v1.EventsResponse], error)
 }
 
@@ -160,16 +171,27 @@ func (c *sessionServiceClient) Events(ctx context.Context, req *v1.EventsRequest
 
 // SessionServiceHandler is an implementation of the holdfast.v1.SessionService service.
 type SessionServiceHandler interface {
-	// OpenSession begins a session. It is idempotent by its nonce.
+	// OpenSession creates a session (HF-2.1). It is idempotent if the request has a nonce (HF-7.4).
+	// It fails with INVALID_TTL if the TTL is out of range, and with QUOTA_EXCEEDED if the session
+	// limit is reached.
 	OpenSession(context.Context, *v1.OpenSessionRequest) (*v1.OpenSessionResponse, error)
-	// RenewSession raises the session's deadline. Every other command of the session does that too.
+	// RenewSession extends the session deadline to one TTL from now, as every other command on the
+	// session also does (HF-2.2). It does not renew the leases of individual grants. It fails with
+	// SESSION_EXPIRED or SESSION_NOT_FOUND if the session is not alive.
 	RenewSession(context.Context, *v1.RenewSessionRequest) (*v1.RenewSessionResponse, error)
-	// CloseSession ends a session: its waits end, then its grants, and the next in line are granted.
+	// CloseSession ends a session. The server ends the session's queued requests, releases its
+	// grants, and grants the freed locks to the next waiters (HF-2.3). It fails with SESSION_EXPIRED
+	// or SESSION_NOT_FOUND if the session has already ended.
 	CloseSession(context.Context, *v1.CloseSessionRequest) (*v1.CloseSessionResponse, error)
-	// ListSessions lists sessions in order of their ids.
+	// ListSessions returns a page of the live sessions in a namespace, sorted by ID (HF-9.1).
 	ListSessions(context.Context, *v1.ListSessionsRequest) (*v1.ListSessionsResponse, error)
-	// Events streams what happens to one session: outcomes of its waits, losses, its own end. The
-	// first message tells the state of the session and the cursor from which the stream goes on.
+	// Events streams the outcomes of a session's queued requests, the loss of its grants, and the end
+	// of the session (HF-9.3). The first message contains the session's state and the starting
+	// cursor. An open stream does not renew the session.
+	//
+	// The stream fails with SESSION_EXPIRED or SESSION_NOT_FOUND if the session is not alive, with
+	// COMPACTED if events after the cursor are no longer available, and with NO_QUORUM if the node
+	// has had no leader for 2 s.
 	Events(context.Context, *v1.EventsRequest, *connect.ServerStream[v1.EventsResponse]) error
 }
 

@@ -28,7 +28,7 @@ _RevokeGrantRequestFields: TypeAlias = Literal["grant_id", "reason", "session_id
 
 class RevokeGrantRequest(Message[_RevokeGrantRequestFields]):
     """
-    RevokeGrantRequest names a grant.
+    RevokeGrantRequest identifies the grant to revoke.
 
     ```proto
     message holdfast.v1.RevokeGrantRequest
@@ -36,13 +36,13 @@ class RevokeGrantRequest(Message[_RevokeGrantRequestFields]):
 
     Attributes:
         grant_id:
-            Grant to end.
+            ID of the grant to revoke. Required.
 
             ```proto
             int64 grant_id = 1;
             ```
         reason:
-            Why, for its holder to read; at most 4 KiB.
+            Optional explanation that is delivered to the holder. At most 4 KiB.
 
             ```proto
             string reason = 2;
@@ -85,7 +85,7 @@ _RevokeGrantResponseFields: TypeAlias = Literal["stamp", "cluster"]
 
 class RevokeGrantResponse(Message[_RevokeGrantResponseFields]):
     """
-    RevokeGrantResponse says that the grant has ended.
+    RevokeGrantResponse confirms that the grant has ended.
 
     ```proto
     message holdfast.v1.RevokeGrantResponse
@@ -93,13 +93,13 @@ class RevokeGrantResponse(Message[_RevokeGrantResponseFields]):
 
     Attributes:
         stamp:
-            Where it was applied.
+            Log position and cluster time at which the command was applied.
 
             ```proto
             optional holdfast.v1.Stamp stamp = 1;
             ```
         cluster:
-            Which history it belongs to.
+            Identity and epoch of the cluster that produced this message.
 
             ```proto
             optional holdfast.v1.ClusterRef cluster = 2;
@@ -125,7 +125,7 @@ _RevokeSessionRequestFields: TypeAlias = Literal["session_id", "reason", "namesp
 
 class RevokeSessionRequest(Message[_RevokeSessionRequestFields]):
     """
-    RevokeSessionRequest names a session.
+    RevokeSessionRequest identifies the session to revoke.
 
     ```proto
     message holdfast.v1.RevokeSessionRequest
@@ -133,13 +133,13 @@ class RevokeSessionRequest(Message[_RevokeSessionRequestFields]):
 
     Attributes:
         session_id:
-            Session to end.
+            ID of the session to revoke. Required.
 
             ```proto
             uint64 session_id = 1;
             ```
         reason:
-            Why, for its client to read; at most 4 KiB.
+            Optional explanation that is delivered to the session's client. At most 4 KiB.
 
             ```proto
             string reason = 2;
@@ -173,7 +173,7 @@ _RevokeSessionResponseFields: TypeAlias = Literal["stamp", "cluster"]
 
 class RevokeSessionResponse(Message[_RevokeSessionResponseFields]):
     """
-    RevokeSessionResponse says that the session has ended.
+    RevokeSessionResponse confirms that the session has ended.
 
     ```proto
     message holdfast.v1.RevokeSessionResponse
@@ -181,13 +181,13 @@ class RevokeSessionResponse(Message[_RevokeSessionResponseFields]):
 
     Attributes:
         stamp:
-            Where it was applied.
+            Log position and cluster time at which the command was applied.
 
             ```proto
             optional holdfast.v1.Stamp stamp = 1;
             ```
         cluster:
-            Which history it belongs to.
+            Identity and epoch of the cluster that produced this message.
 
             ```proto
             optional holdfast.v1.ClusterRef cluster = 2;
@@ -213,7 +213,7 @@ _ListDeadlocksRequestFields: TypeAlias = Literal["namespace", "page_size", "stal
 
 class ListDeadlocksRequest(Message[_ListDeadlocksRequestFields]):
     """
-    ListDeadlocksRequest asks for resolved deadlocks.
+    ListDeadlocksRequest selects the resolved deadlocks to return.
 
     ```proto
     message holdfast.v1.ListDeadlocksRequest
@@ -221,19 +221,20 @@ class ListDeadlocksRequest(Message[_ListDeadlocksRequestFields]):
 
     Attributes:
         namespace:
-            Namespace; not given means `default`.
+            Namespace to read from. Default: `default`.
 
             ```proto
             string namespace = 1;
             ```
         page_size:
-            Most deadlocks to return, 1 to 1000; not given means 100.
+            Maximum number of deadlocks to return, from 1 to 1,000. Default: 100.
 
             ```proto
             uint32 page_size = 2;
             ```
         stale:
-            Answer at once from this node's state, which may lag.
+            If true, the node responds immediately from its local state, which may be out of date. This
+            works without a quorum. By default the read is linearizable (HF-9.1).
 
             ```proto
             bool stale = 3;
@@ -261,7 +262,7 @@ _ListDeadlocksResponseFields: TypeAlias = Literal["deadlocks", "stamp", "cluster
 
 class ListDeadlocksResponse(Message[_ListDeadlocksResponseFields]):
     """
-    ListDeadlocksResponse is the report.
+    ListDeadlocksResponse lists resolved deadlocks.
 
     ```proto
     message holdfast.v1.ListDeadlocksResponse
@@ -269,19 +270,19 @@ class ListDeadlocksResponse(Message[_ListDeadlocksResponseFields]):
 
     Attributes:
         deadlocks:
-            Deadlocks, the newest first.
+            Deadlocks, newest first. Truncated to 1 MiB.
 
             ```proto
             repeated holdfast.v1.Deadlock deadlocks = 1;
             ```
         stamp:
-            State from which this was read.
+            Log position and cluster time of the state that was read.
 
             ```proto
             optional holdfast.v1.Stamp stamp = 2;
             ```
         cluster:
-            Which history it belongs to.
+            Identity and epoch of the cluster that produced this message.
 
             ```proto
             optional holdfast.v1.ClusterRef cluster = 3;
@@ -309,7 +310,7 @@ _DeadlockFields: TypeAlias = Literal["cycle", "victim", "stamp", "age"]
 
 class Deadlock(Message[_DeadlockFields]):
     """
-    Deadlock is a cycle that was resolved.
+    Deadlock describes a resolved deadlock.
 
     ```proto
     message holdfast.v1.Deadlock
@@ -317,25 +318,25 @@ class Deadlock(Message[_DeadlockFields]):
 
     Attributes:
         cycle:
-            The cycle.
+            The owners that were waiting for each other.
 
             ```proto
             optional holdfast.v1.Cycle cycle = 1;
             ```
         victim:
-            The request that was ended; unset if the cycle was resolved by turning a queue edge.
+            The aborted request. Unset if the deadlock was resolved by reordering the wait queue (HF-8.3).
 
             ```proto
             optional holdfast.v1.CycleStep victim = 2;
             ```
         stamp:
-            Where it was resolved.
+            Log position and cluster time at which the deadlock was resolved.
 
             ```proto
             optional holdfast.v1.Stamp stamp = 3;
             ```
         age:
-            How long ago, in cluster time.
+            Cluster time elapsed since the deadlock was resolved.
 
             ```proto
             optional google.protobuf.Duration age = 4;

@@ -28,7 +28,7 @@ _GetStatusRequestFields: TypeAlias = NoReturn
 
 class GetStatusRequest(Message[_GetStatusRequestFields]):
     """
-    GetStatusRequest asks for the status.
+    GetStatusRequest has no parameters.
 
     ```proto
     message holdfast.v1.GetStatusRequest
@@ -48,7 +48,7 @@ _GetStatusResponseFields: TypeAlias = Literal["cluster", "node_id", "leader_id",
 
 class GetStatusResponse(Message[_GetStatusResponseFields]):
     """
-    GetStatusResponse is the cluster as one node sees it.
+    GetStatusResponse is one node's view of the cluster.
 
     ```proto
     message holdfast.v1.GetStatusResponse
@@ -56,91 +56,93 @@ class GetStatusResponse(Message[_GetStatusResponseFields]):
 
     Attributes:
         cluster:
-            Which history it belongs to.
+            Identity and epoch of the cluster that produced this message.
 
             ```proto
             optional holdfast.v1.ClusterRef cluster = 1;
             ```
         node_id:
-            Id of the answering node.
+            ID of the responding node.
 
             ```proto
             string node_id = 2;
             ```
         leader_id:
-            Id of the leader; empty if none is known.
+            Node ID of the leader; empty if no leader is known.
 
             ```proto
             string leader_id = 3;
             ```
         term:
-            Raft term.
+            Current Raft term of the responding node.
 
             ```proto
             uint64 term = 4;
             ```
         members:
-            Members, by id.
+            Cluster members, sorted by node ID.
 
             ```proto
             repeated holdfast.v1.Member members = 5;
             ```
         stamp:
-            State of the answering node.
+            Last log position that the responding node applied, and its cluster time.
 
             ```proto
             optional holdfast.v1.Stamp stamp = 6;
             ```
         state_hash:
-            State hash at that index, in hexadecimal.
+            Hexadecimal hash of the replicated state at `stamp`. All replicas have the same hash at the
+            same index (HF-10.5).
 
             ```proto
             string state_hash = 7;
             ```
         semantics_version:
-            Semantics version in force.
+            Semantics version under which new log entries are applied (HF-10.7).
 
             ```proto
             uint32 semantics_version = 8;
             ```
         sessions:
-            Sessions that live.
+            Number of live sessions in all namespaces.
 
             ```proto
             uint64 sessions = 9;
             ```
         grants:
-            Grants that are held.
+            Number of grants in all namespaces.
 
             ```proto
             uint64 grants = 10;
             ```
         waiting:
-            Requests that wait.
+            Number of queued requests in all namespaces.
 
             ```proto
             uint64 waiting = 11;
             ```
         server_version:
-            Version of the answering server.
+            Software version of the responding node.
 
             ```proto
             string server_version = 12;
             ```
         uptime:
-            Time since the answering node started.
+            Time since the responding node started.
 
             ```proto
             optional google.protobuf.Duration uptime = 13;
             ```
         healthy:
-            Whether commands can be committed: there is a leader, and it reaches a majority.
+            True if the cluster can commit commands: it has a leader that can reach a majority of voters.
 
             ```proto
             bool healthy = 14;
             ```
         memory_full:
-            Whether new sessions, grants and waits are refused, since the leader's memory is full.
+            True while new sessions, grants and waits are rejected with QUOTA_EXCEEDED because the leader
+            is low on memory (HF-10.6).
 
             ```proto
             bool memory_full = 15;
@@ -192,7 +194,7 @@ _AwaitLeaderRequestFields: TypeAlias = Literal["after_term"]
 
 class AwaitLeaderRequest(Message[_AwaitLeaderRequestFields]):
     """
-    AwaitLeaderRequest names the last term that the caller knows.
+    AwaitLeaderRequest specifies the latest Raft term that the caller has seen.
 
     ```proto
     message holdfast.v1.AwaitLeaderRequest
@@ -256,7 +258,7 @@ _MemberFields: TypeAlias = Literal["node_id", "peer_address", "client_url", "rol
 
 class Member(Message[_MemberFields]):
     """
-    Member is one node of the cluster.
+    Member describes one node of the cluster.
 
     ```proto
     message holdfast.v1.Member
@@ -264,37 +266,38 @@ class Member(Message[_MemberFields]):
 
     Attributes:
         node_id:
-            Id of the node; it lives in its data directory.
+            ID of the node. It is stored in the node's data directory and is independent of its address
+            (HF-10.8).
 
             ```proto
             string node_id = 1;
             ```
         peer_address:
-            Host and port at which other nodes reach it.
+            Address (`host:port`) at which other nodes reach this member.
 
             ```proto
             string peer_address = 2;
             ```
         client_url:
-            Base URL at which clients reach it; empty if it could not be asked.
+            Base URL of the member's client API; empty if the member could not be reached.
 
             ```proto
             string client_url = 3;
             ```
         role:
-            Its part.
+            Raft role of the member.
 
             ```proto
             holdfast.v1.MemberRole role = 4;
             ```
         reachable:
-            Whether the answering node could reach it.
+            True if the responding node could reach this member.
 
             ```proto
             bool reachable = 5;
             ```
         applied_index:
-            Index it has applied; 0 if it could not be asked.
+            Last Raft index that the member applied; 0 if the member could not be reached.
 
             ```proto
             uint64 applied_index = 6;
@@ -328,7 +331,7 @@ _AddMemberRequestFields: TypeAlias = Literal["node_id", "peer_address"]
 
 class AddMemberRequest(Message[_AddMemberRequestFields]):
     """
-    AddMemberRequest names a node that has been started and waits to join.
+    AddMemberRequest identifies a running node that is waiting to join the cluster.
 
     ```proto
     message holdfast.v1.AddMemberRequest
@@ -336,13 +339,13 @@ class AddMemberRequest(Message[_AddMemberRequestFields]):
 
     Attributes:
         node_id:
-            Id of the node.
+            ID of the node: at most 128 ASCII letters, digits, `-`, `_` and `.`. Required.
 
             ```proto
             string node_id = 1;
             ```
         peer_address:
-            Host and port at which other nodes reach it.
+            Address (`host:port`) at which other nodes reach the node, at most 256 bytes. Required.
 
             ```proto
             string peer_address = 2;
@@ -368,7 +371,7 @@ _AddMemberResponseFields: TypeAlias = Literal["cluster"]
 
 class AddMemberResponse(Message[_AddMemberResponseFields]):
     """
-    AddMemberResponse tells the id of the cluster that was joined.
+    AddMemberResponse confirms that the node was added.
 
     ```proto
     message holdfast.v1.AddMemberResponse
@@ -376,7 +379,7 @@ class AddMemberResponse(Message[_AddMemberResponseFields]):
 
     Attributes:
         cluster:
-            Which history the node joins.
+            Identity and epoch of the cluster that the node joined.
 
             ```proto
             optional holdfast.v1.ClusterRef cluster = 1;
@@ -400,7 +403,7 @@ _PromoteMemberRequestFields: TypeAlias = Literal["node_id"]
 
 class PromoteMemberRequest(Message[_PromoteMemberRequestFields]):
     """
-    PromoteMemberRequest names a learner.
+    PromoteMemberRequest identifies the learner to promote.
 
     ```proto
     message holdfast.v1.PromoteMemberRequest
@@ -408,7 +411,7 @@ class PromoteMemberRequest(Message[_PromoteMemberRequestFields]):
 
     Attributes:
         node_id:
-            Id of the node.
+            Node ID of the learner. Required.
 
             ```proto
             string node_id = 1;
@@ -432,7 +435,7 @@ _PromoteMemberResponseFields: TypeAlias = NoReturn
 
 class PromoteMemberResponse(Message[_PromoteMemberResponseFields]):
     """
-    PromoteMemberResponse says that the node votes now.
+    PromoteMemberResponse confirms that the node is a voter.
 
     ```proto
     message holdfast.v1.PromoteMemberResponse
@@ -452,7 +455,7 @@ _RemoveMemberRequestFields: TypeAlias = Literal["node_id"]
 
 class RemoveMemberRequest(Message[_RemoveMemberRequestFields]):
     """
-    RemoveMemberRequest names a member.
+    RemoveMemberRequest identifies the member to remove.
 
     ```proto
     message holdfast.v1.RemoveMemberRequest
@@ -460,7 +463,7 @@ class RemoveMemberRequest(Message[_RemoveMemberRequestFields]):
 
     Attributes:
         node_id:
-            Id of the node.
+            Node ID of the member. Required.
 
             ```proto
             string node_id = 1;
@@ -484,7 +487,7 @@ _RemoveMemberResponseFields: TypeAlias = NoReturn
 
 class RemoveMemberResponse(Message[_RemoveMemberResponseFields]):
     """
-    RemoveMemberResponse says that the node is no member any more.
+    RemoveMemberResponse confirms that the node is no longer a member.
 
     ```proto
     message holdfast.v1.RemoveMemberResponse
@@ -504,7 +507,7 @@ _TransferLeadershipRequestFields: TypeAlias = Literal["node_id"]
 
 class TransferLeadershipRequest(Message[_TransferLeadershipRequestFields]):
     """
-    TransferLeadershipRequest names the next leader.
+    TransferLeadershipRequest selects the next leader.
 
     ```proto
     message holdfast.v1.TransferLeadershipRequest
@@ -512,7 +515,7 @@ class TransferLeadershipRequest(Message[_TransferLeadershipRequestFields]):
 
     Attributes:
         node_id:
-            Id of the voter that shall lead; empty lets the leader choose.
+            Node ID of the voter that should become leader. If empty, the current leader chooses one.
 
             ```proto
             string node_id = 1;
@@ -536,7 +539,7 @@ _TransferLeadershipResponseFields: TypeAlias = Literal["leader_id"]
 
 class TransferLeadershipResponse(Message[_TransferLeadershipResponseFields]):
     """
-    TransferLeadershipResponse tells who leads.
+    TransferLeadershipResponse identifies the new leader.
 
     ```proto
     message holdfast.v1.TransferLeadershipResponse
@@ -544,7 +547,7 @@ class TransferLeadershipResponse(Message[_TransferLeadershipResponseFields]):
 
     Attributes:
         leader_id:
-            Id of the new leader; empty if it is not known yet.
+            Node ID of the new leader; empty if it is not known yet.
 
             ```proto
             string leader_id = 1;
@@ -566,7 +569,7 @@ class TransferLeadershipResponse(Message[_TransferLeadershipResponseFields]):
 
 class MemberRole(Enum):
     """
-    MemberRole is the part a member plays.
+    MemberRole is the Raft role of a member.
 
     ```proto
     enum holdfast.v1.MemberRole
@@ -574,25 +577,25 @@ class MemberRole(Enum):
 
     Attributes:
         UNSPECIFIED:
-            Never sent.
+            Default value. Never sent.
 
             ```proto
             MEMBER_ROLE_UNSPECIFIED = 0
             ```
         LEADER:
-            Leads.
+            The voter that currently leads the cluster.
 
             ```proto
             MEMBER_ROLE_LEADER = 1
             ```
         FOLLOWER:
-            Votes and follows.
+            A voter that replicates the leader's log.
 
             ```proto
             MEMBER_ROLE_FOLLOWER = 2
             ```
         LEARNER:
-            Follows and does not vote yet.
+            A member that replicates the log but does not vote or count toward the quorum.
 
             ```proto
             MEMBER_ROLE_LEARNER = 3

@@ -29,7 +29,7 @@ _ExecuteRequestFields: TypeAlias = Literal["session_id", "acked", "operations"]
 
 class ExecuteRequest(Message[_ExecuteRequestFields]):
     """
-    ExecuteRequest is a batch of operations of one session.
+    ExecuteRequest is a batch of operations for one session.
 
     ```proto
     message holdfast.v1.ExecuteRequest
@@ -37,20 +37,21 @@ class ExecuteRequest(Message[_ExecuteRequestFields]):
 
     Attributes:
         session_id:
-            Session of all operations. Within an operation, `session_id`, `acked`, `namespace`, `ttl`
-            and `nonce` stay unset.
+            Session that all operations belong to. Required. The operations must leave their own
+            `session_id`, `acked`, `namespace`, `ttl` and `nonce` fields unset.
 
             ```proto
             uint64 session_id = 1;
             ```
         acked:
-            The client has the final answers of all its request ids up to this one.
+            Acknowledges that the client has the final result of every request ID up to and including this
+            one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
 
             ```proto
             uint64 acked = 2;
             ```
         operations:
-            Operations, 1 to 1024, at most 256 KiB together.
+            Operations to apply in order: 1 to 1,024, at most 256 KiB in total.
 
             ```proto
             repeated holdfast.v1.Operation operations = 3;
@@ -78,7 +79,7 @@ _OperationFields: TypeAlias = Literal["acquire", "release", "convert", "renew", 
 
 class Operation(Message[_OperationFields]):
     """
-    Operation is one of the things a batch can carry; the same messages as the single calls.
+    Operation is one element of a batch. It wraps the request message of the corresponding RPC.
 
     ```proto
     message holdfast.v1.Operation
@@ -86,7 +87,7 @@ class Operation(Message[_OperationFields]):
 
     Attributes:
         operation:
-            What to do.
+            Exactly one operation must be set.
 
             ```proto
             oneof operation
@@ -110,7 +111,7 @@ _ExecuteResponseFields: TypeAlias = Literal["results", "deadlines", "cluster"]
 
 class ExecuteResponse(Message[_ExecuteResponseFields]):
     """
-    ExecuteResponse holds the results of a batch.
+    ExecuteResponse contains the results of a batch.
 
     ```proto
     message holdfast.v1.ExecuteResponse
@@ -118,19 +119,19 @@ class ExecuteResponse(Message[_ExecuteResponseFields]):
 
     Attributes:
         results:
-            One for each operation, in the same order.
+            One result per operation, in request order.
 
             ```proto
             repeated holdfast.v1.OperationResult results = 1;
             ```
         deadlines:
-            The session's deadline after the batch.
+            The session deadline after the batch was applied.
 
             ```proto
             optional holdfast.v1.Deadlines deadlines = 2;
             ```
         cluster:
-            Which history the results belong to.
+            Identity and epoch of the cluster that produced this message.
 
             ```proto
             optional holdfast.v1.ClusterRef cluster = 3;
@@ -158,7 +159,7 @@ _OperationResultFields: TypeAlias = Literal["error", "acquire", "release", "conv
 
 class OperationResult(Message[_OperationResultFields]):
     """
-    OperationResult is the result of one operation; the same messages as the single calls.
+    OperationResult is the result of one operation in a batch.
 
     ```proto
     message holdfast.v1.OperationResult
@@ -166,7 +167,7 @@ class OperationResult(Message[_OperationResultFields]):
 
     Attributes:
         result:
-            What came of it.
+            Either an error or the response that corresponds to the operation.
 
             ```proto
             oneof result
@@ -190,7 +191,7 @@ _AcquireRequestFields: TypeAlias = Literal["name", "mode", "claims", "wait", "se
 
 class AcquireRequest(Message[_AcquireRequestFields]):
     """
-    AcquireRequest asks for one or more names, all at once or not at all.
+    AcquireRequest requests one or more locks. Either all are granted together or none is (HF-4.1).
 
     ```proto
     message holdfast.v1.AcquireRequest
@@ -198,117 +199,130 @@ class AcquireRequest(Message[_AcquireRequestFields]):
 
     Attributes:
         name:
-            Name to acquire. Give either this or `claims`.
+            Name of the lock to acquire, such as `orders/42` (HF-1.1). Set either `name` or `claims`.
 
             ```proto
             string name = 1;
             ```
         mode:
-            Mode for `name`; not given means exclusive.
+            Mode for `name`. Default: exclusive. Must be unset when `claims` is used.
 
             ```proto
             holdfast.v1.Mode mode = 2;
             ```
         claims:
-            Names with modes, 1 to 64, each name once. Give either this or `name`.
+            Locks to acquire atomically: 1 to 64 claims with distinct names. Set either `name` or `claims`.
 
             ```proto
             repeated holdfast.v1.Claim claims = 3;
             ```
         wait:
-            How long to wait, 0 to 24 h; not given means 0: try once.
+            Wait limit: the maximum time to spend in the queue, from 0 to 24 h of cluster time (HF-4.8).
+            Default: 0, which returns HELD if the request cannot be granted immediately.
 
             ```proto
             optional google.protobuf.Duration wait = 4;
             ```
         session_id:
-            Session; 0 opens one that lives and dies with the grant.
+            Session that will hold the grant. Outside `Execute`, 0 opens an implicit session that ends with
+            the grant (HF-4.12).
 
             ```proto
             uint64 session_id = 5;
             ```
         owner:
-            Owner key within the session, at most 128 bytes: one line of work.
+            Owner key, at most 128 bytes. It identifies a thread, task or job within the session. Requests
+            with the same session and owner key do not conflict with each other (HF-2.4). Default: empty.
 
             ```proto
             string owner = 6;
             ```
         request_id:
-            Number of this request within its session, from 1 on; 0 means no protection against doubling.
+            Idempotency key, unique within the session and starting at 1. A retry with the same ID is not
+            executed again. 0 disables deduplication (HF-7.1). Without a session, leave this field and
+            `acked` unset and use `nonce`.
 
             ```proto
             uint64 request_id = 7;
             ```
         acked:
-            The client has the final answers of all its request ids up to this one.
+            Acknowledges that the client has the final result of every request ID up to and including this
+            one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
 
             ```proto
             uint64 acked = 8;
             ```
         priority:
-            Priority, -100 to 100; higher goes first. Not given means 0.
+            Queue priority, from -100 to 100. Higher values are served first (HF-4.4), and lower values are
+            preferred as deadlock victims (HF-8.3). Default: 0.
 
             ```proto
             int32 priority = 9;
             ```
         lease:
-            Lease of the grant, 100 ms to 30 d; not given means none.
+            Lease duration, from 100 ms to 30 days. The grant expires after this time unless the holder
+            calls `Renew`, even if the session is alive (HF-2.5). Default: no lease.
 
             ```proto
             optional google.protobuf.Duration lease = 10;
             ```
         max_hold:
-            Longest hold whatever is renewed, 100 ms to 30 d; not given means none.
+            Maximum hold time, from 100 ms to 30 days. The grant expires after this time regardless of
+            renewals (HF-2.5). Default: unlimited.
 
             ```proto
             optional google.protobuf.Duration max_hold = 11;
             ```
         lock_delay:
-            How long the names stay shut after the grant ended uncleanly, 0 to 60 s; not given means 0.
+            Time for which conflicting requests stay blocked after the grant ends uncleanly, for example by
+            expiry or revocation, from 0 to 60 s (HF-4.11). Default: 0.
 
             ```proto
             optional google.protobuf.Duration lock_delay = 12;
             ```
         on_deadlock:
-            What to do if this request is the victim of a deadlock.
+            Action to take if this request is chosen as a deadlock victim (HF-8.4). Default: ABORT_WAIT.
 
             ```proto
             holdfast.v1.DeadlockAction on_deadlock = 13;
             ```
         reentrant:
-            Whether a grant that the owner already has may serve this request; not given means true.
+            Whether the request may re-enter a grant of the same owner that covers all of its claims. If
+            false, such a request returns HELD (HF-5.1). Default: true.
 
             ```proto
             optional bool reentrant = 14;
             ```
         metadata:
-            Shown to those who look, at most 4 KiB.
+            Free-form text that `GetLock` and `ListLocks` return with the holder or waiter. At most 4 KiB.
 
             ```proto
             string metadata = 15;
             ```
         namespace:
-            Namespace, only without a session; not given means `default`.
+            Namespace of the implicit session. Allowed only without a session. Default: `default`.
 
             ```proto
             string namespace = 16;
             ```
         ttl:
-            Time to live of the session that is opened, only without a session; not given means 30 s.
+            TTL of the implicit session, from 1 s to 24 h. Allowed only without a session. Default: 30 s.
 
             ```proto
             optional google.protobuf.Duration ttl = 17;
             ```
         nonce:
-            Made by the client, only without a session, at most 128 bytes: a retry with it is the same request.
+            Client-generated idempotency key, at most 128 bytes. Allowed only without a session. A retry
+            with the same nonce is treated as the same request (HF-4.12).
 
             ```proto
             string nonce = 18;
             ```
         parents:
             Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
-            for them, but still waits for every other holder, including other requests with the same parents.
-            List all enclosing grants, not only the innermost. Grants that are no longer held are ignored.
+            for them, but still waits for every other holder, including other requests with the same
+            parents. List all enclosing grants, not only the innermost. Grants that are no longer held are
+            ignored.
 
             ```proto
             repeated holdfast.v1.GrantRef parents = 19;
@@ -408,7 +422,7 @@ _AcquireResponseFields: TypeAlias = Literal["outcome", "session_id", "grant", "p
 
 class AcquireResponse(Message[_AcquireResponseFields]):
     """
-    AcquireResponse is the outcome of an acquire.
+    AcquireResponse reports the outcome of an acquire.
 
     ```proto
     message holdfast.v1.AcquireResponse
@@ -416,73 +430,76 @@ class AcquireResponse(Message[_AcquireResponseFields]):
 
     Attributes:
         outcome:
-            What came of it.
+            Outcome of the request. The caller holds the lock only if this is GRANTED and `ended` is unset.
 
             ```proto
             holdfast.v1.Outcome outcome = 1;
             ```
         session_id:
-            Session, if the acquire opened one. Release, Renew and Convert require it.
+            ID of the implicit session, if the acquire opened one. Release, Renew and Convert require it.
 
             ```proto
             uint64 session_id = 2;
             ```
         grant:
-            What is held, with GRANTED.
+            The new or re-entered grant. Set when the outcome is GRANTED.
 
             ```proto
             optional holdfast.v1.Grant grant = 3;
             ```
         position:
-            Place in the queue with QUEUED: 1 is next.
+            Queue position, where 1 is next (HF-4.2). Set when the outcome is QUEUED.
 
             ```proto
             uint32 position = 4;
             ```
         blockers:
-            Who is in the way, with QUEUED and HELD: the first 16, holders first.
+            The first 16 blockers of the request: holders and tombstones first, then waiters (HF-4.2). Set
+            when the outcome is QUEUED or HELD. Omitted from replays of HELD.
 
             ```proto
             repeated holdfast.v1.Blocker blockers = 5;
             ```
         blockers_total:
-            How many are in the way.
+            Total number of blockers, including those omitted from `blockers`.
 
             ```proto
             uint32 blockers_total = 6;
             ```
         cycle:
-            The deadlock, with DEADLOCK_VICTIM.
+            The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM, except in a replay (HF-7.2).
 
             ```proto
             optional holdfast.v1.Cycle cycle = 7;
             ```
         ended:
-            Why the session ended with SESSION_ENDED; why the grant has ended since, with a replayed GRANTED.
+            For SESSION_ENDED, the reason the session ended. For a replayed GRANTED whose grant is no
+            longer held, the reason the grant ended (HF-2.9).
 
             ```proto
             holdfast.v1.EndReason ended = 8;
             ```
         detail:
-            An operator's reason, with REVOKED.
+            The operator's explanation for a revocation, if one was provided.
 
             ```proto
             string detail = 9;
             ```
         stamp:
-            Where the command was applied.
+            Log position and cluster time at which the command was applied.
 
             ```proto
             optional holdfast.v1.Stamp stamp = 10;
             ```
         first_index:
-            If this repeats an answer given before: the index of the first.
+            For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
 
             ```proto
             uint64 first_index = 11;
             ```
         cluster:
-            Which history it belongs to; unset within `Execute`, whose response has it.
+            Identity and epoch of the responding cluster. Unset within `Execute`; see
+            `ExecuteResponse.cluster`.
 
             ```proto
             optional holdfast.v1.ClusterRef cluster = 12;
@@ -528,7 +545,7 @@ _ReleaseRequestFields: TypeAlias = Literal["grant_id", "session_id", "request_id
 
 class ReleaseRequest(Message[_ReleaseRequestFields]):
     """
-    ReleaseRequest gives back one of a grant's depth.
+    ReleaseRequest identifies the grant to release.
 
     ```proto
     message holdfast.v1.ReleaseRequest
@@ -536,7 +553,7 @@ class ReleaseRequest(Message[_ReleaseRequestFields]):
 
     Attributes:
         grant_id:
-            Grant to release.
+            ID of the grant to release. Required.
 
             ```proto
             int64 grant_id = 1;
@@ -548,13 +565,16 @@ class ReleaseRequest(Message[_ReleaseRequestFields]):
             uint64 session_id = 2;
             ```
         request_id:
-            Number of this request within its session; 0 means no protection against doubling.
+            Idempotency key, unique within the session. A retry with the same ID returns the original
+            result and is not executed again. 0 disables deduplication (HF-7.1). IDs start at 1, or at 2 in
+            an implicit session (HF-4.12).
 
             ```proto
             uint64 request_id = 3;
             ```
         acked:
-            The client has the final answers of all its request ids up to this one.
+            Acknowledges that the client has the final result of every request ID up to and including this
+            one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
 
             ```proto
             uint64 acked = 4;
@@ -592,7 +612,7 @@ _ReleaseResponseFields: TypeAlias = Literal["depth", "stamp", "first_index", "cl
 
 class ReleaseResponse(Message[_ReleaseResponseFields]):
     """
-    ReleaseResponse is the result of a release.
+    ReleaseResponse reports the result of a release.
 
     ```proto
     message holdfast.v1.ReleaseResponse
@@ -600,25 +620,26 @@ class ReleaseResponse(Message[_ReleaseResponseFields]):
 
     Attributes:
         depth:
-            Depth that is left; at 0 the grant has ended.
+            Remaining reentrancy depth. 0 means that the grant has ended.
 
             ```proto
             uint32 depth = 1;
             ```
         stamp:
-            Where the command was applied.
+            Log position and cluster time at which the command was applied.
 
             ```proto
             optional holdfast.v1.Stamp stamp = 2;
             ```
         first_index:
-            If this repeats an answer given before: the index of the first.
+            For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
 
             ```proto
             uint64 first_index = 3;
             ```
         cluster:
-            Which history it belongs to; unset within `Execute`.
+            Identity and epoch of the responding cluster. Unset within `Execute`; see
+            `ExecuteResponse.cluster`.
 
             ```proto
             optional holdfast.v1.ClusterRef cluster = 4;
@@ -648,7 +669,7 @@ _ConvertRequestFields: TypeAlias = Literal["grant_id", "name", "mode", "drop", "
 
 class ConvertRequest(Message[_ConvertRequestFields]):
     """
-    ConvertRequest changes one claim of a grant.
+    ConvertRequest changes or drops one claim of a grant (HF-5.2).
 
     ```proto
     message holdfast.v1.ConvertRequest
@@ -656,31 +677,33 @@ class ConvertRequest(Message[_ConvertRequestFields]):
 
     Attributes:
         grant_id:
-            Grant to convert.
+            ID of the grant to convert. Required.
 
             ```proto
             int64 grant_id = 1;
             ```
         name:
-            Name of the claim; may be left out if the grant has one claim.
+            Lock name of the claim to change. Optional if the grant has only one claim and `drop` is false.
 
             ```proto
             string name = 2;
             ```
         mode:
-            New mode.
+            New mode of the claim. There is no default: set either `mode` or `drop`.
 
             ```proto
             holdfast.v1.Mode mode = 3;
             ```
         drop:
-            Give the name up instead; it must not be the grant's last.
+            If true, removes the claim from the grant. Dropping the last claim fails with INVALID_ARGUMENT;
+            release the grant instead.
 
             ```proto
             bool drop = 4;
             ```
         wait:
-            How long to wait, 0 to 24 h; not given means 0: try once.
+            Wait limit: the maximum time to spend in the queue, from 0 to 24 h of cluster time (HF-4.8).
+            Default: 0, which returns HELD if the request cannot be granted immediately.
 
             ```proto
             optional google.protobuf.Duration wait = 5;
@@ -692,32 +715,37 @@ class ConvertRequest(Message[_ConvertRequestFields]):
             uint64 session_id = 6;
             ```
         request_id:
-            Number of this request within its session; 0 means no protection against doubling.
+            Idempotency key, unique within the session. A retry with the same ID returns the original
+            result and is not executed again. 0 disables deduplication (HF-7.1). IDs start at 1, or at 2 in
+            an implicit session (HF-4.12).
 
             ```proto
             uint64 request_id = 7;
             ```
         acked:
-            The client has the final answers of all its request ids up to this one.
+            Acknowledges that the client has the final result of every request ID up to and including this
+            one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
 
             ```proto
             uint64 acked = 8;
             ```
         priority:
-            Priority, -100 to 100; not given means 0.
+            Queue priority, from -100 to 100. Higher values are served first (HF-4.4), and lower values are
+            preferred as deadlock victims (HF-8.3). Default: 0.
 
             ```proto
             int32 priority = 9;
             ```
         on_deadlock:
-            What to do if this request is the victim of a deadlock.
+            Action to take if this request is chosen as a deadlock victim (HF-8.4). Default: ABORT_WAIT.
 
             ```proto
             holdfast.v1.DeadlockAction on_deadlock = 10;
             ```
         parents:
-            Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that are
-            nested in the converted grant count as parents of the conversion, in addition to the grant's own.
+            Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that
+            are nested in the converted grant count as parents of the conversion, in addition to the
+            grant's own.
 
             ```proto
             repeated holdfast.v1.GrantRef parents = 11;
@@ -769,7 +797,7 @@ _ConvertResponseFields: TypeAlias = Literal["outcome", "grant", "position", "blo
 
 class ConvertResponse(Message[_ConvertResponseFields]):
     """
-    ConvertResponse is the outcome of a conversion.
+    ConvertResponse reports the outcome of a conversion.
 
     ```proto
     message holdfast.v1.ConvertResponse
@@ -777,68 +805,71 @@ class ConvertResponse(Message[_ConvertResponseFields]):
 
     Attributes:
         outcome:
-            What came of it.
+            Outcome of the conversion. The claim has changed only if this is GRANTED.
 
             ```proto
             holdfast.v1.Outcome outcome = 1;
             ```
         grant:
-            The grant as it is now, with GRANTED. A raised conversion has a new token.
+            The converted grant. Set when the outcome is GRANTED. After an upgrade it has a new fencing
+            token.
 
             ```proto
             optional holdfast.v1.Grant grant = 2;
             ```
         position:
-            Place in the queue with QUEUED: 1 is next.
+            Queue position, where 1 is next (HF-4.2). Set when the outcome is QUEUED.
 
             ```proto
             uint32 position = 3;
             ```
         blockers:
-            Who is in the way, with QUEUED and HELD: the first 16, holders first.
+            The first 16 blockers of the request: holders and tombstones first, then waiters (HF-4.2). Set
+            when the outcome is QUEUED or HELD. Omitted from replays of HELD.
 
             ```proto
             repeated holdfast.v1.Blocker blockers = 4;
             ```
         blockers_total:
-            How many are in the way.
+            Total number of blockers, including those omitted from `blockers`.
 
             ```proto
             uint32 blockers_total = 5;
             ```
         cycle:
-            The deadlock, with DEADLOCK_VICTIM.
+            The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM, except in a replay (HF-7.2).
 
             ```proto
             optional holdfast.v1.Cycle cycle = 6;
             ```
         ended:
-            Why the session or grant ended, with SESSION_ENDED and CANCELLED, or with a replayed GRANTED
-            whose grant has ended since.
+            The reason the session or grant ended, if it did. Applies to SESSION_ENDED, to CANCELLED, and
+            to a replayed GRANTED whose grant is no longer held.
 
             ```proto
             holdfast.v1.EndReason ended = 7;
             ```
         detail:
-            An operator's reason, with REVOKED.
+            The operator's explanation for a revocation, if one was provided.
 
             ```proto
             string detail = 8;
             ```
         stamp:
-            Where the command was applied.
+            Log position and cluster time at which the command was applied.
 
             ```proto
             optional holdfast.v1.Stamp stamp = 9;
             ```
         first_index:
-            If this repeats an answer given before: the index of the first.
+            For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
 
             ```proto
             uint64 first_index = 10;
             ```
         cluster:
-            Which history it belongs to; unset within `Execute`.
+            Identity and epoch of the responding cluster. Unset within `Execute`; see
+            `ExecuteResponse.cluster`.
 
             ```proto
             optional holdfast.v1.ClusterRef cluster = 11;
@@ -882,7 +913,7 @@ _RenewRequestFields: TypeAlias = Literal["grant_id", "session_id", "request_id",
 
 class RenewRequest(Message[_RenewRequestFields]):
     """
-    RenewRequest renews the lease of a grant.
+    RenewRequest identifies the grant whose lease is renewed.
 
     ```proto
     message holdfast.v1.RenewRequest
@@ -890,7 +921,7 @@ class RenewRequest(Message[_RenewRequestFields]):
 
     Attributes:
         grant_id:
-            Grant to renew.
+            ID of the grant to renew. Required.
 
             ```proto
             int64 grant_id = 1;
@@ -902,13 +933,16 @@ class RenewRequest(Message[_RenewRequestFields]):
             uint64 session_id = 2;
             ```
         request_id:
-            Number of this request within its session; 0 means no protection against doubling.
+            Idempotency key, unique within the session. A retry with the same ID returns the original
+            result and is not executed again. 0 disables deduplication (HF-7.1). IDs start at 1, or at 2 in
+            an implicit session (HF-4.12).
 
             ```proto
             uint64 request_id = 3;
             ```
         acked:
-            The client has the final answers of all its request ids up to this one.
+            Acknowledges that the client has the final result of every request ID up to and including this
+            one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
 
             ```proto
             uint64 acked = 4;
@@ -946,7 +980,7 @@ _RenewResponseFields: TypeAlias = Literal["grant", "stamp", "first_index", "clus
 
 class RenewResponse(Message[_RenewResponseFields]):
     """
-    RenewResponse tells the new deadlines.
+    RenewResponse reports the deadlines after a renewal.
 
     ```proto
     message holdfast.v1.RenewResponse
@@ -954,25 +988,26 @@ class RenewResponse(Message[_RenewResponseFields]):
 
     Attributes:
         grant:
-            The grant as it is now.
+            The grant with its updated deadlines.
 
             ```proto
             optional holdfast.v1.Grant grant = 1;
             ```
         stamp:
-            Where the command was applied.
+            Log position and cluster time at which the command was applied.
 
             ```proto
             optional holdfast.v1.Stamp stamp = 2;
             ```
         first_index:
-            If this repeats an answer given before: the index of the first.
+            For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
 
             ```proto
             uint64 first_index = 3;
             ```
         cluster:
-            Which history it belongs to; unset within `Execute`.
+            Identity and epoch of the responding cluster. Unset within `Execute`; see
+            `ExecuteResponse.cluster`.
 
             ```proto
             optional holdfast.v1.ClusterRef cluster = 4;
@@ -1002,7 +1037,8 @@ _CancelRequestFields: TypeAlias = Literal["session_id", "request_id", "acked"]
 
 class CancelRequest(Message[_CancelRequestFields]):
     """
-    CancelRequest ends a wait. It needs no request id of its own: it names the request it cancels.
+    CancelRequest identifies the request to cancel. Cancellation is idempotent and has no request ID
+    of its own.
 
     ```proto
     message holdfast.v1.CancelRequest
@@ -1010,19 +1046,21 @@ class CancelRequest(Message[_CancelRequestFields]):
 
     Attributes:
         session_id:
-            Session of the wait.
+            Session of the request to cancel. Required, except within `Execute`.
 
             ```proto
             uint64 session_id = 1;
             ```
         request_id:
-            Request id of the acquire or conversion that waits (or has not arrived yet).
+            Request ID of the acquire or conversion to cancel. Required. If that request has not arrived
+            yet, it returns CANCELLED when it does (HF-4.9).
 
             ```proto
             uint64 request_id = 2;
             ```
         acked:
-            The client has the final answers of all its request ids up to this one.
+            Acknowledges that the client has the final result of every request ID up to and including this
+            one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
 
             ```proto
             uint64 acked = 3;
@@ -1050,7 +1088,7 @@ _CancelResponseFields: TypeAlias = Literal["outcome", "grant", "cycle", "ended",
 
 class CancelResponse(Message[_CancelResponseFields]):
     """
-    CancelResponse is the final outcome of the request that was cancelled.
+    CancelResponse reports the final outcome of the request that the caller tried to cancel.
 
     ```proto
     message holdfast.v1.CancelResponse
@@ -1058,43 +1096,44 @@ class CancelResponse(Message[_CancelResponseFields]):
 
     Attributes:
         outcome:
-            CANCELLED, or the outcome that came first.
+            CANCELLED, or the final outcome that the request had already reached.
 
             ```proto
             holdfast.v1.Outcome outcome = 1;
             ```
         grant:
-            What is held, if the grant came first.
+            The grant, if the request was granted before the cancellation arrived.
 
             ```proto
             optional holdfast.v1.Grant grant = 2;
             ```
         cycle:
-            The deadlock, if the outcome is DEADLOCK_VICTIM.
+            The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM, except in a replay (HF-7.2).
 
             ```proto
             optional holdfast.v1.Cycle cycle = 3;
             ```
         ended:
-            Why the session or grant ended, if it did.
+            The reason the session or grant ended, if it did.
 
             ```proto
             holdfast.v1.EndReason ended = 4;
             ```
         stamp:
-            Where the command was applied.
+            Log position and cluster time at which the command was applied.
 
             ```proto
             optional holdfast.v1.Stamp stamp = 5;
             ```
         first_index:
-            If the outcome came before: the index of the first.
+            If the request already had a final outcome, the Raft index of that outcome; otherwise 0.
 
             ```proto
             uint64 first_index = 6;
             ```
         cluster:
-            Which history it belongs to; unset within `Execute`.
+            Identity and epoch of the responding cluster. Unset within `Execute`; see
+            `ExecuteResponse.cluster`.
 
             ```proto
             optional holdfast.v1.ClusterRef cluster = 7;
@@ -1130,7 +1169,7 @@ _GetLockRequestFields: TypeAlias = Literal["name", "namespace", "stale"]
 
 class GetLockRequest(Message[_GetLockRequestFields]):
     """
-    GetLockRequest asks for one lock.
+    GetLockRequest identifies the lock to read.
 
     ```proto
     message holdfast.v1.GetLockRequest
@@ -1138,19 +1177,20 @@ class GetLockRequest(Message[_GetLockRequestFields]):
 
     Attributes:
         name:
-            Name of the lock.
+            Name of the lock. Required.
 
             ```proto
             string name = 1;
             ```
         namespace:
-            Namespace; not given means `default`.
+            Namespace to read from. Default: `default`.
 
             ```proto
             string namespace = 2;
             ```
         stale:
-            Answer at once from this node's state, which may lag.
+            If true, the node responds immediately from its local state, which may be out of date. This
+            works without a quorum. By default the read is linearizable (HF-9.1).
 
             ```proto
             bool stale = 3;
@@ -1178,8 +1218,7 @@ _GetLockResponseFields: TypeAlias = Literal["lock", "stamp", "cluster"]
 
 class GetLockResponse(Message[_GetLockResponseFields]):
     """
-    GetLockResponse shows the lock. A lock that nobody holds, waits for or left a tombstone on is
-    shown empty.
+    GetLockResponse contains the state of one lock.
 
     ```proto
     message holdfast.v1.GetLockResponse
@@ -1187,19 +1226,19 @@ class GetLockResponse(Message[_GetLockResponseFields]):
 
     Attributes:
         lock:
-            The lock.
+            The lock. If it has no holders, waiters or tombstones, only its name is set.
 
             ```proto
             optional holdfast.v1.Lock lock = 1;
             ```
         stamp:
-            State from which this was read.
+            Log position and cluster time of the state that was read.
 
             ```proto
             optional holdfast.v1.Stamp stamp = 2;
             ```
         cluster:
-            Which history it belongs to.
+            Identity and epoch of the cluster that produced this message.
 
             ```proto
             optional holdfast.v1.ClusterRef cluster = 3;
@@ -1227,7 +1266,7 @@ _ListLocksRequestFields: TypeAlias = Literal["prefix", "namespace", "page_size",
 
 class ListLocksRequest(Message[_ListLocksRequestFields]):
     """
-    ListLocksRequest asks for a page of locks.
+    ListLocksRequest selects a page of locks.
 
     ```proto
     message holdfast.v1.ListLocksRequest
@@ -1235,31 +1274,33 @@ class ListLocksRequest(Message[_ListLocksRequestFields]):
 
     Attributes:
         prefix:
-            Name at and below which to list; empty lists all.
+            Restricts the list to this name and its descendants. It matches whole segments, so `a/b`
+            matches `a/b/c` but not `a/bc` (HF-1.3). Default: all locks.
 
             ```proto
             string prefix = 1;
             ```
         namespace:
-            Namespace; not given means `default`.
+            Namespace to read from. Default: `default`.
 
             ```proto
             string namespace = 2;
             ```
         page_size:
-            Most locks to return, 1 to 1000; not given means 100.
+            Maximum number of locks to return, from 1 to 1,000. Default: 100.
 
             ```proto
             uint32 page_size = 3;
             ```
         page_token:
-            `next_page_token` of the page before.
+            The `next_page_token` of the previous response. Empty for the first page.
 
             ```proto
             string page_token = 4;
             ```
         stale:
-            Answer at once from this node's state, which may lag.
+            If true, the node responds immediately from its local state, which may be out of date. This
+            works without a quorum. By default the read is linearizable (HF-9.1).
 
             ```proto
             bool stale = 5;
@@ -1299,25 +1340,26 @@ class ListLocksResponse(Message[_ListLocksResponseFields]):
 
     Attributes:
         locks:
-            Locks, by name. A page of large ones has fewer than were asked for.
+            Locks sorted by name. A page that reaches a size limit has fewer than `page_size` entries even
+            if more locks follow (HF-9.1).
 
             ```proto
             repeated holdfast.v1.Lock locks = 1;
             ```
         next_page_token:
-            Give it back for the next page; empty at the end.
+            Opaque value to pass as `page_token` to get the next page. Empty on the last page.
 
             ```proto
             string next_page_token = 2;
             ```
         stamp:
-            State from which this was read.
+            Log position and cluster time of the state that was read.
 
             ```proto
             optional holdfast.v1.Stamp stamp = 3;
             ```
         cluster:
-            Which history it belongs to.
+            Identity and epoch of the cluster that produced this message.
 
             ```proto
             optional holdfast.v1.ClusterRef cluster = 4;
@@ -1347,7 +1389,7 @@ _LockFields: TypeAlias = Literal["name", "holders", "holders_total", "waiters", 
 
 class Lock(Message[_LockFields]):
     """
-    Lock shows one lock.
+    Lock describes the state of one lock name.
 
     ```proto
     message holdfast.v1.Lock
@@ -1355,37 +1397,37 @@ class Lock(Message[_LockFields]):
 
     Attributes:
         name:
-            Its name.
+            Name of the lock.
 
             ```proto
             string name = 1;
             ```
         holders:
-            Those who hold it, by grant id; the first 1000, or as many as fit in 1 MiB.
+            Current holders, sorted by grant ID. Truncated to 1,000 entries or 1 MiB.
 
             ```proto
             repeated holdfast.v1.Holder holders = 2;
             ```
         holders_total:
-            How many hold it.
+            Total number of holders, including those omitted from `holders`.
 
             ```proto
             uint32 holders_total = 3;
             ```
         waiters:
-            Those who wait, in order; the first 1000, or as many as fit in 1 MiB.
+            Waiting requests in queue order. Truncated to 1,000 entries or 1 MiB.
 
             ```proto
             repeated holdfast.v1.Waiter waiters = 4;
             ```
         waiters_total:
-            How many wait.
+            Total number of waiters, including those omitted from `waiters`.
 
             ```proto
             uint32 waiters_total = 5;
             ```
         tombstones:
-            What unclean ends left behind.
+            Lock-delay tombstones left by grants that ended uncleanly (HF-4.11).
 
             ```proto
             repeated holdfast.v1.Tombstone tombstones = 6;
@@ -1419,7 +1461,7 @@ _HolderFields: TypeAlias = Literal["session_id", "owner", "mode", "implied", "gr
 
 class Holder(Message[_HolderFields]):
     """
-    Holder shows a grant on a name.
+    Holder describes one grant on a lock name.
 
     ```proto
     message holdfast.v1.Holder
@@ -1427,49 +1469,49 @@ class Holder(Message[_HolderFields]):
 
     Attributes:
         session_id:
-            Session of the owner.
+            Session that holds the grant.
 
             ```proto
             uint64 session_id = 1;
             ```
         owner:
-            Owner key.
+            Owner key within the session (HF-2.4).
 
             ```proto
             string owner = 2;
             ```
         mode:
-            Mode held on this name.
+            Mode in which the grant holds this name.
 
             ```proto
             holdfast.v1.Mode mode = 3;
             ```
         implied:
-            Whether the claim is implied by claims further down.
+            True if the grant holds this name only as an ancestor of a name that it requested (HF-3.3).
 
             ```proto
             bool implied = 4;
             ```
         grant:
-            The grant.
+            The grant, including its fencing token and deadlines.
 
             ```proto
             optional holdfast.v1.Grant grant = 5;
             ```
         metadata:
-            Its metadata.
+            Metadata from the acquire request.
 
             ```proto
             string metadata = 6;
             ```
         age:
-            Time since it was granted.
+            Cluster time elapsed since the grant was made.
 
             ```proto
             optional google.protobuf.Duration age = 7;
             ```
         session_metadata:
-            Metadata of the session.
+            Metadata of the holder's session.
 
             ```proto
             string session_metadata = 8;
@@ -1515,7 +1557,7 @@ _WaiterFields: TypeAlias = Literal["session_id", "owner", "request_id", "mode", 
 
 class Waiter(Message[_WaiterFields]):
     """
-    Waiter shows a waiting request on a name.
+    Waiter describes one queued request on a lock name.
 
     ```proto
     message holdfast.v1.Waiter
@@ -1523,67 +1565,67 @@ class Waiter(Message[_WaiterFields]):
 
     Attributes:
         session_id:
-            Session of the owner.
+            Session that made the request.
 
             ```proto
             uint64 session_id = 1;
             ```
         owner:
-            Owner key.
+            Owner key within the session (HF-2.4).
 
             ```proto
             string owner = 2;
             ```
         request_id:
-            Request id.
+            Request ID of the acquire or conversion; 0 if it has none.
 
             ```proto
             uint64 request_id = 3;
             ```
         mode:
-            Mode asked for on this name.
+            Mode requested on this name.
 
             ```proto
             holdfast.v1.Mode mode = 4;
             ```
         claims:
-            All names asked for.
+            All claims that the request named.
 
             ```proto
             repeated holdfast.v1.Claim claims = 5;
             ```
         position:
-            Place on this name: 1 is next.
+            Position in the queue of this name, where 1 is next.
 
             ```proto
             uint32 position = 6;
             ```
         priority:
-            Priority.
+            Priority of the request, from -100 to 100.
 
             ```proto
             int32 priority = 7;
             ```
         age:
-            Time since it arrived.
+            Cluster time elapsed since the request arrived.
 
             ```proto
             optional google.protobuf.Duration age = 8;
             ```
         wait_left:
-            Time left until its wait limit.
+            Time remaining until the wait limit expires.
 
             ```proto
             optional google.protobuf.Duration wait_left = 9;
             ```
         metadata:
-            Its metadata.
+            Metadata from the request.
 
             ```proto
             string metadata = 10;
             ```
         converts:
-            Grant that is being converted; 0 for an acquire.
+            ID of the grant being converted; 0 for an acquire.
 
             ```proto
             int64 converts = 11;
@@ -1627,7 +1669,8 @@ _TombstoneFields: TypeAlias = Literal["grant_id", "mode", "expires_in"]
 
 class Tombstone(Message[_TombstoneFields]):
     """
-    Tombstone shows what an unclean end left on a name.
+    Tombstone describes a grant that ended uncleanly and still blocks conflicting requests until its
+    lock delay expires (HF-4.11).
 
     ```proto
     message holdfast.v1.Tombstone
@@ -1635,19 +1678,19 @@ class Tombstone(Message[_TombstoneFields]):
 
     Attributes:
         grant_id:
-            Grant that left it.
+            ID of the grant that ended.
 
             ```proto
             int64 grant_id = 1;
             ```
         mode:
-            Mode it shuts out others with.
+            Mode in which the grant held this name. Requests that conflict with it are blocked.
 
             ```proto
             holdfast.v1.Mode mode = 2;
             ```
         expires_in:
-            Time left.
+            Remaining lock delay.
 
             ```proto
             optional google.protobuf.Duration expires_in = 3;
@@ -1675,7 +1718,7 @@ _WatchLocksRequestFields: TypeAlias = Literal["prefix", "namespace", "cursor"]
 
 class WatchLocksRequest(Message[_WatchLocksRequestFields]):
     """
-    WatchLocksRequest asks for a stream of lock events.
+    WatchLocksRequest selects the lock events to stream.
 
     ```proto
     message holdfast.v1.WatchLocksRequest
@@ -1683,19 +1726,20 @@ class WatchLocksRequest(Message[_WatchLocksRequestFields]):
 
     Attributes:
         prefix:
-            Name at and below which to watch; empty watches all.
+            Restricts the stream to this name and its descendants (HF-1.3). Default: all locks.
 
             ```proto
             string prefix = 1;
             ```
         namespace:
-            Namespace; not given means `default`.
+            Namespace to watch. Default: `default`.
 
             ```proto
             string namespace = 2;
             ```
         cursor:
-            Cursor of the last message received; empty to begin now. If that place is gone the answer is COMPACTED.
+            Cursor of the last message received, or empty to start at the node's current position. The call
+            fails with COMPACTED if the events after the cursor are no longer available.
 
             ```proto
             string cursor = 3;
@@ -1731,91 +1775,91 @@ class WatchLocksResponse(Message[_WatchLocksResponseFields]):
 
     Attributes:
         kind:
-            What happened.
+            Type of the event.
 
             ```proto
             holdfast.v1.LockEventKind kind = 1;
             ```
         claims:
-            Names concerned, with modes.
+            Lock names and modes of the affected grant or request.
 
             ```proto
             repeated holdfast.v1.Claim claims = 2;
             ```
         session_id:
-            Session of the owner.
+            Session of the affected grant or request.
 
             ```proto
             uint64 session_id = 3;
             ```
         owner:
-            Owner key.
+            Owner key within the session (HF-2.4).
 
             ```proto
             string owner = 4;
             ```
         request_id:
-            Request id, if it was given.
+            ID of the affected request; 0 if it has none.
 
             ```proto
             uint64 request_id = 5;
             ```
         grant_id:
-            Grant concerned; 0 for waits.
+            ID of the affected grant; 0 if the event does not concern a grant.
 
             ```proto
             int64 grant_id = 6;
             ```
         token:
-            Token of the grant.
+            Fencing token of the grant.
 
             ```proto
             int64 token = 7;
             ```
         outcome:
-            Outcome of a wait that ended.
+            Final outcome, if the event ends a wait.
 
             ```proto
             holdfast.v1.Outcome outcome = 8;
             ```
         ended:
-            Why a grant ended.
+            End reason, if the event ends a grant.
 
             ```proto
             holdfast.v1.EndReason ended = 9;
             ```
         cycle:
-            The deadlock.
+            The cycle, if the event concerns a deadlock.
 
             ```proto
             optional holdfast.v1.Cycle cycle = 10;
             ```
         detail:
-            An operator's reason.
+            The operator's explanation for a revocation, if one was provided.
 
             ```proto
             string detail = 11;
             ```
         stamp:
-            Where it happened.
+            Log position and cluster time of the event.
 
             ```proto
             optional holdfast.v1.Stamp stamp = 12;
             ```
         cursor:
-            Give it back to resume after this message.
+            Opaque stream position. Pass it in a new request, to any node, to resume after this message.
 
             ```proto
             string cursor = 13;
             ```
         cluster:
-            Which history it belongs to.
+            Identity and epoch of the cluster that produced this message.
 
             ```proto
             optional holdfast.v1.ClusterRef cluster = 14;
             ```
         parent_grant_ids:
-            With GRANTED: IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
+            For GRANTED, the IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
 
             ```proto
             repeated int64 parent_grant_ids = 15 [packed = true];
@@ -1867,7 +1911,8 @@ _ExplainWaitRequestFields: TypeAlias = Literal["session_id", "request_id", "name
 
 class ExplainWaitRequest(Message[_ExplainWaitRequestFields]):
     """
-    ExplainWaitRequest names a waiting request, or a lock.
+    ExplainWaitRequest identifies a queued request, either by `session_id` and `request_id` or by
+    `name`.
 
     ```proto
     message holdfast.v1.ExplainWaitRequest
@@ -1881,25 +1926,26 @@ class ExplainWaitRequest(Message[_ExplainWaitRequestFields]):
             uint64 session_id = 1;
             ```
         request_id:
-            Request id of the waiting request.
+            Request ID of the waiting request.
 
             ```proto
             uint64 request_id = 2;
             ```
         name:
-            Instead of a request: a lock name, to explain what the last waiter in its queue waits for.
+            Name of a lock. Selects the last waiter in that lock's queue.
 
             ```proto
             string name = 3;
             ```
         namespace:
-            Namespace, with `name`; not given means `default`.
+            Namespace of `name`. Default: `default`.
 
             ```proto
             string namespace = 4;
             ```
         stale:
-            Answer at once from this node's state, which may lag.
+            If true, the node responds immediately from its local state, which may be out of date. This
+            works without a quorum. By default the read is linearizable (HF-9.1).
 
             ```proto
             bool stale = 5;
@@ -1931,7 +1977,7 @@ _ExplainWaitResponseFields: TypeAlias = Literal["waiting", "waiter", "steps", "s
 
 class ExplainWaitResponse(Message[_ExplainWaitResponseFields]):
     """
-    ExplainWaitResponse is the chain of blockers.
+    ExplainWaitResponse describes the chain of blockers of a request.
 
     ```proto
     message holdfast.v1.ExplainWaitResponse
@@ -1939,31 +1985,31 @@ class ExplainWaitResponse(Message[_ExplainWaitResponseFields]):
 
     Attributes:
         waiting:
-            Whether the request waits at all.
+            True if the request is queued. If false, `waiter` and `steps` are unset.
 
             ```proto
             bool waiting = 1;
             ```
         waiter:
-            The request that waits.
+            The queued request.
 
             ```proto
             optional holdfast.v1.Waiter waiter = 2;
             ```
         steps:
-            Those in its way, those in their way, and so on, breadth first; the first 64.
+            Direct and transitive blockers in breadth-first order. Truncated to 64 entries.
 
             ```proto
             repeated holdfast.v1.WaitStep steps = 3;
             ```
         stamp:
-            State from which this was read.
+            Log position and cluster time of the state that was read.
 
             ```proto
             optional holdfast.v1.Stamp stamp = 4;
             ```
         cluster:
-            Which history it belongs to.
+            Identity and epoch of the cluster that produced this message.
 
             ```proto
             optional holdfast.v1.ClusterRef cluster = 5;
@@ -1995,7 +2041,7 @@ _WaitStepFields: TypeAlias = Literal["distance", "blocker", "age", "session_meta
 
 class WaitStep(Message[_WaitStepFields]):
     """
-    WaitStep is one blocker of the chain.
+    WaitStep is one blocker in the chain that `ExplainWait` returns.
 
     ```proto
     message holdfast.v1.WaitStep
@@ -2003,38 +2049,38 @@ class WaitStep(Message[_WaitStepFields]):
 
     Attributes:
         distance:
-            How far it is from the request: 1 blocks it directly.
+            Distance from the request in the wait-for graph. 1 is a direct blocker.
 
             ```proto
             uint32 distance = 1;
             ```
         blocker:
-            The blocker.
+            The blocking holder, tombstone or waiter.
 
             ```proto
             optional holdfast.v1.Blocker blocker = 2;
             ```
         age:
-            How long it has held, or waited.
+            Time for which the blocker has held or waited for the lock.
 
             ```proto
             optional google.protobuf.Duration age = 3;
             ```
         session_metadata:
-            Metadata of its session.
+            Metadata of the blocker's session.
 
             ```proto
             string session_metadata = 4;
             ```
         session_expires_in:
-            Time left until its session ends unless renewed.
+            Time until the blocker's session expires unless it is renewed.
 
             ```proto
             optional google.protobuf.Duration session_expires_in = 5;
             ```
         session_at_risk:
-            Whether less than a third of the session's time to live is left, so that it seems to be
-            without renewal.
+            True if less than a third of the session's TTL remains, which suggests that its client has
+            stopped renewing it.
 
             ```proto
             bool session_at_risk = 6;
@@ -2066,7 +2112,7 @@ class WaitStep(Message[_WaitStepFields]):
 
 class LockEventKind(Enum):
     """
-    LockEventKind tells what happened to a lock.
+    LockEventKind is the type of a `WatchLocks` message (HF-9.3).
 
     ```proto
     enum holdfast.v1.LockEventKind
@@ -2074,61 +2120,63 @@ class LockEventKind(Enum):
 
     Attributes:
         UNSPECIFIED:
-            Never sent.
+            Default value. Never sent.
 
             ```proto
             LOCK_EVENT_KIND_UNSPECIFIED = 0
             ```
         PROGRESS:
-            Nothing happened; sent first, and from time to time with a cursor that moves on.
+            No lock changed. Sent as the first message, and periodically as a heartbeat that advances the
+            cursor.
 
             ```proto
             LOCK_EVENT_KIND_PROGRESS = 1
             ```
         GRANTED:
-            A request was granted.
+            A request was granted, or re-entered an existing grant.
 
             ```proto
             LOCK_EVENT_KIND_GRANTED = 2
             ```
         QUEUED:
-            A request began to wait.
+            A request joined the wait queue.
 
             ```proto
             LOCK_EVENT_KIND_QUEUED = 3
             ```
         RELEASED:
-            A grant was released, or ended with its session being closed.
+            A grant was released, or its session was closed.
 
             ```proto
             LOCK_EVENT_KIND_RELEASED = 4
             ```
         EXPIRED:
-            A grant ended by time: session, lease or longest hold.
+            A grant reached its session, lease or max_hold deadline, or its session was abandoned.
 
             ```proto
             LOCK_EVENT_KIND_EXPIRED = 5
             ```
         REVOKED:
-            A grant or wait was ended by an operator.
+            An operator revoked a grant or a waiting request, or a grant was ended by RELEASE_OWNER or a
+            restore.
 
             ```proto
             LOCK_EVENT_KIND_REVOKED = 6
             ```
         CANCELLED:
-            A wait ended without a grant: cancelled, wait limit reached, session ended.
+            A request left the queue without being granted; `outcome` has the cause.
 
             ```proto
             LOCK_EVENT_KIND_CANCELLED = 7
             ```
         CONVERTED:
-            A grant changed its mode.
+            A claim of a grant was changed or dropped.
 
             ```proto
             LOCK_EVENT_KIND_CONVERTED = 8
             ```
         DEADLOCK:
-            A deadlock was resolved; the victim is named.
+            A deadlock was resolved. The event identifies the victim.
 
             ```proto
             LOCK_EVENT_KIND_DEADLOCK = 9

@@ -28,7 +28,7 @@ _OpenSessionRequestFields: TypeAlias = Literal["namespace", "ttl", "metadata", "
 
 class OpenSessionRequest(Message[_OpenSessionRequestFields]):
     """
-    OpenSessionRequest asks for a session.
+    OpenSessionRequest contains the settings of a new session.
 
     ```proto
     message holdfast.v1.OpenSessionRequest
@@ -36,25 +36,29 @@ class OpenSessionRequest(Message[_OpenSessionRequestFields]):
 
     Attributes:
         namespace:
-            Namespace of everything the session will do; not given means `default`.
+            Namespace of the session and all of its locks. It must match `[a-z][a-z0-9-]{0,62}` and must
+            not start with `sys` (HF-1.2). Default: `default`.
 
             ```proto
             string namespace = 1;
             ```
         ttl:
-            Time to live without a renewal, 1 s to 24 h; not given means 30 s.
+            Time for which the session stays alive without a renewal, from 1 s to 24 h. A session with a
+            TTL under 5 s may not survive a failover (HF-2.1). Default: 30 s.
 
             ```proto
             optional google.protobuf.Duration ttl = 2;
             ```
         metadata:
-            Shown to those who look, at most 4 KiB (program, host, process id, ...).
+            Free-form description of the client, such as program, host and process ID, that appears in
+            listings. At most 4 KiB.
 
             ```proto
             string metadata = 3;
             ```
         nonce:
-            Made by the client, unique, at most 128 bytes: a retry with it finds the same session.
+            Client-generated idempotency key, at most 128 bytes. A retry with the same nonce returns the
+            same session (HF-7.4).
 
             ```proto
             string nonce = 4;
@@ -84,7 +88,7 @@ _OpenSessionResponseFields: TypeAlias = Literal["session_id", "ttl", "deadlines"
 
 class OpenSessionResponse(Message[_OpenSessionResponseFields]):
     """
-    OpenSessionResponse is the new session.
+    OpenSessionResponse describes the new session.
 
     ```proto
     message holdfast.v1.OpenSessionResponse
@@ -98,25 +102,25 @@ class OpenSessionResponse(Message[_OpenSessionResponseFields]):
             uint64 session_id = 1;
             ```
         ttl:
-            Its time to live.
+            Effective TTL of the session.
 
             ```proto
             optional google.protobuf.Duration ttl = 2;
             ```
         deadlines:
-            Its deadline.
+            The session deadline. Only `session_ms` is set.
 
             ```proto
             optional holdfast.v1.Deadlines deadlines = 3;
             ```
         stamp:
-            Where it was applied.
+            Log position and cluster time at which the command was applied.
 
             ```proto
             optional holdfast.v1.Stamp stamp = 4;
             ```
         cluster:
-            Which history it belongs to.
+            Identity and epoch of the cluster that produced this message.
 
             ```proto
             optional holdfast.v1.ClusterRef cluster = 5;
@@ -148,7 +152,7 @@ _RenewSessionRequestFields: TypeAlias = Literal["session_id", "acked"]
 
 class RenewSessionRequest(Message[_RenewSessionRequestFields]):
     """
-    RenewSessionRequest renews a session.
+    RenewSessionRequest identifies the session to renew.
 
     ```proto
     message holdfast.v1.RenewSessionRequest
@@ -156,13 +160,14 @@ class RenewSessionRequest(Message[_RenewSessionRequestFields]):
 
     Attributes:
         session_id:
-            Session to renew.
+            ID of the session to renew. Required.
 
             ```proto
             uint64 session_id = 1;
             ```
         acked:
-            The client has the final answers of all its request ids up to this one.
+            Acknowledges that the client has the final result of every request ID up to and including this
+            one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
 
             ```proto
             uint64 acked = 2;
@@ -188,7 +193,7 @@ _RenewSessionResponseFields: TypeAlias = Literal["deadlines", "stamp", "cluster"
 
 class RenewSessionResponse(Message[_RenewSessionResponseFields]):
     """
-    RenewSessionResponse tells the new deadline.
+    RenewSessionResponse reports the deadline after a renewal.
 
     ```proto
     message holdfast.v1.RenewSessionResponse
@@ -196,19 +201,19 @@ class RenewSessionResponse(Message[_RenewSessionResponseFields]):
 
     Attributes:
         deadlines:
-            The session's deadline.
+            The new session deadline. Only `session_ms` is set.
 
             ```proto
             optional holdfast.v1.Deadlines deadlines = 1;
             ```
         stamp:
-            Where it was applied.
+            Log position and cluster time at which the command was applied.
 
             ```proto
             optional holdfast.v1.Stamp stamp = 2;
             ```
         cluster:
-            Which history it belongs to.
+            Identity and epoch of the cluster that produced this message.
 
             ```proto
             optional holdfast.v1.ClusterRef cluster = 3;
@@ -236,7 +241,7 @@ _CloseSessionRequestFields: TypeAlias = Literal["session_id", "abandon"]
 
 class CloseSessionRequest(Message[_CloseSessionRequestFields]):
     """
-    CloseSessionRequest ends a session.
+    CloseSessionRequest identifies the session to close.
 
     ```proto
     message holdfast.v1.CloseSessionRequest
@@ -244,13 +249,14 @@ class CloseSessionRequest(Message[_CloseSessionRequestFields]):
 
     Attributes:
         session_id:
-            Session to end.
+            ID of the session to close. Required.
 
             ```proto
             uint64 session_id = 1;
             ```
         abandon:
-            The client gives it up as lost: its grants end uncleanly and leave tombstones if they carry a lock delay.
+            Set this if the client considers the session lost and work under its locks may still be
+            running. The grants then end uncleanly, so their lock delays apply (HF-4.11).
 
             ```proto
             bool abandon = 2;
@@ -276,7 +282,7 @@ _CloseSessionResponseFields: TypeAlias = Literal["stamp", "cluster"]
 
 class CloseSessionResponse(Message[_CloseSessionResponseFields]):
     """
-    CloseSessionResponse says that the session has ended.
+    CloseSessionResponse confirms that the session has ended.
 
     ```proto
     message holdfast.v1.CloseSessionResponse
@@ -284,13 +290,13 @@ class CloseSessionResponse(Message[_CloseSessionResponseFields]):
 
     Attributes:
         stamp:
-            Where it was applied.
+            Log position and cluster time at which the command was applied.
 
             ```proto
             optional holdfast.v1.Stamp stamp = 1;
             ```
         cluster:
-            Which history it belongs to.
+            Identity and epoch of the cluster that produced this message.
 
             ```proto
             optional holdfast.v1.ClusterRef cluster = 2;
@@ -316,7 +322,7 @@ _ListSessionsRequestFields: TypeAlias = Literal["namespace", "page_size", "page_
 
 class ListSessionsRequest(Message[_ListSessionsRequestFields]):
     """
-    ListSessionsRequest asks for a page of sessions.
+    ListSessionsRequest selects a page of sessions.
 
     ```proto
     message holdfast.v1.ListSessionsRequest
@@ -324,26 +330,26 @@ class ListSessionsRequest(Message[_ListSessionsRequestFields]):
 
     Attributes:
         namespace:
-            Namespace; not given means `default`.
+            Namespace to read from. Default: `default`.
 
             ```proto
             string namespace = 1;
             ```
         page_size:
-            Most sessions to return, 1 to 1000; not given means 100.
+            Maximum number of sessions to return, from 1 to 1,000. Default: 100.
 
             ```proto
             uint32 page_size = 2;
             ```
         page_token:
-            `next_page_token` of the page before.
+            The `next_page_token` of the previous response. Empty for the first page.
 
             ```proto
             string page_token = 3;
             ```
         stale:
-            Answer at once from this node's state, which may lag, instead of waiting for an index
-            committed after the call arrived.
+            If true, the node responds immediately from its local state, which may be out of date. This
+            works without a quorum. By default the read is linearizable (HF-9.1).
 
             ```proto
             bool stale = 4;
@@ -381,25 +387,26 @@ class ListSessionsResponse(Message[_ListSessionsResponseFields]):
 
     Attributes:
         sessions:
-            Sessions, by id. A page of large ones has fewer than were asked for.
+            Sessions sorted by ID. A page that reaches the 1 MiB limit has fewer than `page_size` entries
+            even if more sessions follow (HF-9.1).
 
             ```proto
             repeated holdfast.v1.SessionInfo sessions = 1;
             ```
         next_page_token:
-            Give it back for the next page; empty at the end.
+            Opaque value to pass as `page_token` to get the next page. Empty on the last page.
 
             ```proto
             string next_page_token = 2;
             ```
         stamp:
-            State from which this was read.
+            Log position and cluster time of the state that was read.
 
             ```proto
             optional holdfast.v1.Stamp stamp = 3;
             ```
         cluster:
-            Which history it belongs to.
+            Identity and epoch of the cluster that produced this message.
 
             ```proto
             optional holdfast.v1.ClusterRef cluster = 4;
@@ -429,7 +436,7 @@ _SessionInfoFields: TypeAlias = Literal["session_id", "namespace", "metadata", "
 
 class SessionInfo(Message[_SessionInfoFields]):
     """
-    SessionInfo shows a session.
+    SessionInfo describes a live session.
 
     ```proto
     message holdfast.v1.SessionInfo
@@ -437,55 +444,55 @@ class SessionInfo(Message[_SessionInfoFields]):
 
     Attributes:
         session_id:
-            Id of the session.
+            ID of the session.
 
             ```proto
             uint64 session_id = 1;
             ```
         namespace:
-            Namespace.
+            Namespace that the session belongs to.
 
             ```proto
             string namespace = 2;
             ```
         metadata:
-            Its metadata.
+            Metadata provided when the session was opened.
 
             ```proto
             string metadata = 3;
             ```
         ttl:
-            Time to live.
+            Time for which the session stays alive without a renewal.
 
             ```proto
             optional google.protobuf.Duration ttl = 4;
             ```
         expires_in:
-            Time left until its deadline.
+            Time until the session expires unless it is renewed.
 
             ```proto
             optional google.protobuf.Duration expires_in = 5;
             ```
         age:
-            Time since it was opened.
+            Cluster time elapsed since the session was opened.
 
             ```proto
             optional google.protobuf.Duration age = 6;
             ```
         grants:
-            Number of grants.
+            Number of grants that the session holds.
 
             ```proto
             uint32 grants = 7;
             ```
         waiting:
-            Number of waiting requests.
+            Number of the session's queued requests.
 
             ```proto
             uint32 waiting = 8;
             ```
         implicit:
-            Whether it was opened by an acquire without a session and ends with it.
+            True if the session was opened implicitly by an acquire (HF-4.12).
 
             ```proto
             bool implicit = 9;
@@ -525,7 +532,7 @@ _EventsRequestFields: TypeAlias = Literal["session_id", "cursor"]
 
 class EventsRequest(Message[_EventsRequestFields]):
     """
-    EventsRequest asks for the events of a session.
+    EventsRequest selects the session whose events are streamed.
 
     ```proto
     message holdfast.v1.EventsRequest
@@ -533,14 +540,15 @@ class EventsRequest(Message[_EventsRequestFields]):
 
     Attributes:
         session_id:
-            Session whose events are wanted.
+            ID of the session. Required.
 
             ```proto
             uint64 session_id = 1;
             ```
         cursor:
-            Cursor of the last message received; empty to begin now. If that place is gone the answer
-            is COMPACTED: begin anew, and repeat the request ids that still wait.
+            Cursor of the last message received, or empty to start at the node's current position. If the
+            call fails with COMPACTED, open a stream without a cursor and resend each queued request with
+            its original request ID to learn its state (HF-7.5).
 
             ```proto
             string cursor = 2;
@@ -566,7 +574,7 @@ _EventsResponseFields: TypeAlias = Literal["kind", "request_id", "outcome", "gra
 
 class EventsResponse(Message[_EventsResponseFields]):
     """
-    EventsResponse is one event of a session.
+    EventsResponse is one session event.
 
     ```proto
     message holdfast.v1.EventsResponse
@@ -574,67 +582,68 @@ class EventsResponse(Message[_EventsResponseFields]):
 
     Attributes:
         kind:
-            What it says.
+            Type of the event.
 
             ```proto
             holdfast.v1.SessionEventKind kind = 1;
             ```
         request_id:
-            Request id of the wait, with OUTCOME.
+            For OUTCOME, the ID of the request that completed.
 
             ```proto
             uint64 request_id = 2;
             ```
         outcome:
-            Final outcome, with OUTCOME.
+            For OUTCOME, the final outcome of the request.
 
             ```proto
             holdfast.v1.Outcome outcome = 3;
             ```
         grant:
-            Grant, with OUTCOME (if granted) and LOST.
+            For OUTCOME, the grant if the request was granted. For LOST, the grant that ended.
 
             ```proto
             optional holdfast.v1.Grant grant = 4;
             ```
         ended:
-            Why the grant or session ended, with LOST and ENDED.
+            For LOST and ENDED, the reason the grant or session ended.
 
             ```proto
             holdfast.v1.EndReason ended = 5;
             ```
         cycle:
-            The deadlock, if the outcome is DEADLOCK_VICTIM.
+            The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM.
 
             ```proto
             optional holdfast.v1.Cycle cycle = 6;
             ```
         detail:
-            An operator's reason, if one was given.
+            The operator's explanation for a revocation, if one was provided.
 
             ```proto
             string detail = 7;
             ```
         deadlines:
-            Deadlines of the session, with STATE.
+            For STATE, the session deadline.
 
             ```proto
             optional holdfast.v1.Deadlines deadlines = 8;
             ```
         stamp:
-            Where it happened. A STATE message anchors no deadline.
+            Log position and cluster time of the event. Events can be delayed, so a client must not use
+            this time to convert deadlines to its own clock (HF-2.9).
 
             ```proto
             optional holdfast.v1.Stamp stamp = 9;
             ```
         cursor:
-            Give it back to resume after this message.
+            Opaque stream position. Pass it in a new request, to any node, to resume after this message.
 
             ```proto
             string cursor = 10;
             ```
         cluster:
-            Which history it belongs to.
+            Identity and epoch of the cluster that produced this message.
 
             ```proto
             optional holdfast.v1.ClusterRef cluster = 11;
@@ -676,7 +685,7 @@ class EventsResponse(Message[_EventsResponseFields]):
 
 class SessionEventKind(Enum):
     """
-    SessionEventKind tells what a message of `Events` says.
+    SessionEventKind is the type of an `Events` message.
 
     ```proto
     enum holdfast.v1.SessionEventKind
@@ -684,31 +693,31 @@ class SessionEventKind(Enum):
 
     Attributes:
         UNSPECIFIED:
-            Never sent.
+            Default value. Never sent.
 
             ```proto
             SESSION_EVENT_KIND_UNSPECIFIED = 0
             ```
         STATE:
-            State of the session: first message, and from time to time so that the stream is seen alive.
+            Current state of the session. Sent as the first message, and periodically as a heartbeat.
 
             ```proto
             SESSION_EVENT_KIND_STATE = 1
             ```
         OUTCOME:
-            A waiting request got its final outcome.
+            A queued request reached its final outcome.
 
             ```proto
             SESSION_EVENT_KIND_OUTCOME = 2
             ```
         LOST:
-            A grant ended otherwise than by a release.
+            A grant ended without being released by its holder.
 
             ```proto
             SESSION_EVENT_KIND_LOST = 3
             ```
         ENDED:
-            The session ended; the stream ends after it.
+            The session ended. This is the last message of the stream.
 
             ```proto
             SESSION_EVENT_KIND_ENDED = 4

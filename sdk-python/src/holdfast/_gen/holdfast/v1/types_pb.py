@@ -24,7 +24,7 @@ _ClaimFields: TypeAlias = Literal["name", "mode", "slots"]
 
 class Claim(Message[_ClaimFields]):
     """
-    Claim is one lock name together with the mode in which it is asked for or held.
+    Claim is a lock name and the mode in which it is requested or held.
 
     ```proto
     message holdfast.v1.Claim
@@ -32,19 +32,19 @@ class Claim(Message[_ClaimFields]):
 
     Attributes:
         name:
-            Lock name: 1 to 32 non-empty segments joined by `/`, at most 512 bytes of UTF-8.
+            Lock name: 1 to 32 non-empty segments joined by `/`, at most 512 bytes of UTF-8 (HF-1.1).
 
             ```proto
             string name = 1;
             ```
         mode:
-            Mode; not given means exclusive.
+            Lock mode. Default: exclusive.
 
             ```proto
             holdfast.v1.Mode mode = 2;
             ```
         slots:
-            Reserved for counted locks; 0 or 1.
+            Reserved for semaphores. Must be 0 or 1 (HF-3.5).
 
             ```proto
             uint32 slots = 3;
@@ -72,7 +72,7 @@ _StampFields: TypeAlias = Literal["index", "offset", "time_ms"]
 
 class Stamp(Message[_StampFields]):
     """
-    Stamp is the place in the log, and the cluster time, at which a command was applied.
+    Stamp is the log position and cluster time at which a command was applied (HF-2.9).
 
     ```proto
     message holdfast.v1.Stamp
@@ -80,19 +80,20 @@ class Stamp(Message[_StampFields]):
 
     Attributes:
         index:
-            Raft index of the entry.
+            Raft index of the log entry.
 
             ```proto
             uint64 index = 1;
             ```
         offset:
-            Place of the command within the entry, starting at 0.
+            Zero-based position of the command within the entry.
 
             ```proto
             uint32 offset = 2;
             ```
         time_ms:
-            Cluster time T of the entry, in milliseconds. It is elapsed time, not a date.
+            Cluster time of the entry, in milliseconds. Cluster time measures elapsed time and stops while
+            there is no leader; it is not a wall-clock timestamp.
 
             ```proto
             int64 time_ms = 3;
@@ -120,7 +121,8 @@ _ClusterRefFields: TypeAlias = Literal["cluster_id", "epoch", "leader", "term"]
 
 class ClusterRef(Message[_ClusterRefFields]):
     """
-    ClusterRef names the history that an answer belongs to.
+    ClusterRef identifies the cluster incarnation that produced a response, and its leader. Clients
+    use it to detect a replaced or restored cluster.
 
     ```proto
     message holdfast.v1.ClusterRef
@@ -128,19 +130,20 @@ class ClusterRef(Message[_ClusterRefFields]):
 
     Attributes:
         cluster_id:
-            Id of the cluster, made when it was bootstrapped.
+            Cluster ID, generated at bootstrap.
 
             ```proto
             string cluster_id = 1;
             ```
         epoch:
-            Epoch; it rises when the cluster is restored. It is the upper part of every token.
+            Epoch of the cluster. It starts at 0, increases on every restore, and forms the upper 15 bits
+            of each fencing token (HF-6.2, HF-6.3).
 
             ```proto
             uint32 epoch = 2;
             ```
         leader:
-            Base URL of the leader, if the answering node knows it and is not the leader itself.
+            Base URL of the leader. Empty if the responding node is the leader or does not know the URL.
 
             ```proto
             string leader = 3;
@@ -176,8 +179,9 @@ _DeadlinesFields: TypeAlias = Literal["session_ms", "lease_ms", "max_hold_ms"]
 
 class Deadlines(Message[_DeadlinesFields]):
     """
-    Deadlines are points in cluster time (milliseconds). A client turns them into its own clock
-    with the time of the answer they came in; 0 means none.
+    Deadlines contains expiry times in milliseconds of cluster time. 0 means no deadline. A client
+    converts a deadline D to its own clock as s + 0.99 * (D - T), where s is the local time before it
+    sent the command and T is `Stamp.time_ms` of the response (HF-2.9).
 
     ```proto
     message holdfast.v1.Deadlines
@@ -185,19 +189,19 @@ class Deadlines(Message[_DeadlinesFields]):
 
     Attributes:
         session_ms:
-            When the session ends unless it is renewed.
+            Time at which the session expires unless it is renewed.
 
             ```proto
             int64 session_ms = 1;
             ```
         lease_ms:
-            When the grant's lease ends unless it is renewed.
+            Time at which the grant's lease expires unless it is renewed.
 
             ```proto
             int64 lease_ms = 2;
             ```
         max_hold_ms:
-            When the grant ends whatever is renewed.
+            Time at which the grant expires regardless of renewals.
 
             ```proto
             int64 max_hold_ms = 3;
@@ -225,7 +229,7 @@ _GrantFields: TypeAlias = Literal["id", "token", "claims", "depth", "deadlines",
 
 class Grant(Message[_GrantFields]):
     """
-    Grant is what an owner holds.
+    Grant is a set of locks that an owner acquired with one request (HF-5.1).
 
     ```proto
     message holdfast.v1.Grant
@@ -233,38 +237,40 @@ class Grant(Message[_GrantFields]):
 
     Attributes:
         id:
-            Id of the grant: its first token. It never changes.
+            ID of the grant. It comes from the fencing token counter and never changes.
 
             ```proto
             int64 id = 1;
             ```
         token:
-            Current fencing token: hand it to the resource with every access. Positive, and greater
-            than that of every earlier grant.
+            Current fencing token, a positive number. Send it with every access to the protected resource
+            (HF-6.4). A new grant or an upgrade gets a token greater than all earlier ones; re-entry keeps
+            the existing token (HF-6.1).
 
             ```proto
             int64 token = 2;
             ```
         claims:
-            Names and modes that were asked for (those implied on ancestors are not listed).
+            Requested names and their modes. Implied claims on ancestors are not listed.
 
             ```proto
             repeated holdfast.v1.Claim claims = 3;
             ```
         depth:
-            How often the owner holds it; a release takes one.
+            Reentrancy depth: the number of releases needed to end the grant.
 
             ```proto
             uint32 depth = 4;
             ```
         deadlines:
-            Deadlines, in cluster time.
+            Session, lease and max_hold deadlines, in cluster time.
 
             ```proto
             optional holdfast.v1.Deadlines deadlines = 5;
             ```
         expires_in:
-            How long it may be relied on from this answer on, unless renewed: the least of its deadlines.
+            Time from the stamp of this response to the grant's earliest deadline, reduced by 1% for clock
+            drift. It does not account for network delay (HF-2.9).
 
             ```proto
             optional google.protobuf.Duration expires_in = 6;
@@ -298,7 +304,7 @@ _BlockerFields: TypeAlias = Literal["name", "mode", "kind", "session_id", "owner
 
 class Blocker(Message[_BlockerFields]):
     """
-    Blocker is one holder, tombstone or earlier waiter that stands in the way of a request.
+    Blocker is a holder, tombstone or waiter that prevents a request from being granted (HF-4.2).
 
     ```proto
     message holdfast.v1.Blocker
@@ -306,19 +312,19 @@ class Blocker(Message[_BlockerFields]):
 
     Attributes:
         name:
-            Name that is contended.
+            Lock name on which the conflict occurs.
 
             ```proto
             string name = 1;
             ```
         mode:
-            Mode that stands against the request.
+            Mode that the blocker holds or requests.
 
             ```proto
             holdfast.v1.Mode mode = 2;
             ```
         kind:
-            Kind of blocker.
+            Whether the blocker is a holder, a tombstone or a waiter.
 
             ```proto
             holdfast.v1.BlockerKind kind = 3;
@@ -330,19 +336,19 @@ class Blocker(Message[_BlockerFields]):
             uint64 session_id = 4;
             ```
         owner:
-            Owner key within that session.
+            Owner key within the session (HF-2.4).
 
             ```proto
             string owner = 5;
             ```
         grant_id:
-            Grant of a holder, or the grant that left the tombstone; 0 for a waiter.
+            ID of the holder's grant, or of the grant that left the tombstone; 0 for a waiter.
 
             ```proto
             int64 grant_id = 6;
             ```
         request_id:
-            Request id of a waiter; 0 for others.
+            Request ID of the waiter; 0 for a holder or tombstone.
 
             ```proto
             uint64 request_id = 7;
@@ -378,7 +384,7 @@ _CycleStepFields: TypeAlias = Literal["session_id", "owner", "name", "mode", "re
 
 class CycleStep(Message[_CycleStepFields]):
     """
-    CycleStep is one owner of a deadlock and what it waits for.
+    CycleStep describes one owner in a deadlock cycle and the claim that it is waiting for.
 
     ```proto
     message holdfast.v1.CycleStep
@@ -392,25 +398,25 @@ class CycleStep(Message[_CycleStepFields]):
             uint64 session_id = 1;
             ```
         owner:
-            Owner key.
+            Owner key within the session (HF-2.4).
 
             ```proto
             string owner = 2;
             ```
         name:
-            Name for which it waits.
+            Lock name on which this owner waits for the next owner in the cycle.
 
             ```proto
             string name = 3;
             ```
         mode:
-            Mode for which it waits.
+            Mode requested on that name.
 
             ```proto
             holdfast.v1.Mode mode = 4;
             ```
         request_id:
-            Request id of the waiting request.
+            Request ID of the waiting request.
 
             ```proto
             uint64 request_id = 5;
@@ -442,7 +448,8 @@ _CycleFields: TypeAlias = Literal["steps"]
 
 class Cycle(Message[_CycleFields]):
     """
-    Cycle is a deadlock: each step waits for the next one, the last for the first.
+    Cycle describes a deadlock. Each step waits for the next, and the last waits for the first
+    (HF-8.4).
 
     ```proto
     message holdfast.v1.Cycle
@@ -450,7 +457,8 @@ class Cycle(Message[_CycleFields]):
 
     Attributes:
         steps:
-            The steps, from the least owner on; of more than 100 the first.
+            Steps of the cycle, starting at the owner with the lowest session ID and owner key. Truncated
+            to 100 entries.
 
             ```proto
             repeated holdfast.v1.CycleStep steps = 1;
@@ -472,8 +480,8 @@ class Cycle(Message[_CycleFields]):
 
 class Mode(Enum):
     """
-    Mode says how a lock is held. Two owners may hold one name together only if
-    their modes are compatible.
+    Mode is the access mode of a lock. Two owners can hold the same name only if their modes are
+    compatible (HF-3.1).
 
     ```proto
     enum holdfast.v1.Mode
@@ -481,37 +489,37 @@ class Mode(Enum):
 
     Attributes:
         UNSPECIFIED:
-            Not given: exclusive.
+            Treated as exclusive in an acquire.
 
             ```proto
             MODE_UNSPECIFIED = 0
             ```
         INTENTION_SHARED:
-            IS: the holder has a shared claim somewhere below this name.
+            IS: declares shared locks on descendants of this name. Compatible with every mode except X.
 
             ```proto
             MODE_INTENTION_SHARED = 1
             ```
         INTENTION_EXCLUSIVE:
-            IX: the holder has an exclusive claim somewhere below this name.
+            IX: declares exclusive locks on descendants of this name. Compatible with IS and IX.
 
             ```proto
             MODE_INTENTION_EXCLUSIVE = 2
             ```
         SHARED:
-            S: many may hold it together, nobody may hold it exclusively meanwhile.
+            S: a read lock on this name and its descendants. Compatible with IS and S.
 
             ```proto
             MODE_SHARED = 3
             ```
         SHARED_INTENTION_EXCLUSIVE:
-            SIX: shared here, and exclusive claims below.
+            SIX: S and IX combined, to read a subtree while writing parts of it. Compatible only with IS.
 
             ```proto
             MODE_SHARED_INTENTION_EXCLUSIVE = 4
             ```
         EXCLUSIVE:
-            X: nobody else may hold it, nor anything below it.
+            X: a write lock. No other owner can hold this name or any of its descendants.
 
             ```proto
             MODE_EXCLUSIVE = 5
@@ -527,7 +535,8 @@ class Mode(Enum):
 
 class DeadlockAction(Enum):
     """
-    DeadlockAction says what happens to a request that is chosen as the victim of a deadlock.
+    DeadlockAction selects what the server does when a request is chosen as a deadlock victim
+    (HF-8.4).
 
     ```proto
     enum holdfast.v1.DeadlockAction
@@ -535,19 +544,20 @@ class DeadlockAction(Enum):
 
     Attributes:
         UNSPECIFIED:
-            Not given: abort the wait alone.
+            Treated as ABORT_WAIT.
 
             ```proto
             DEADLOCK_ACTION_UNSPECIFIED = 0
             ```
         ABORT_WAIT:
-            The wait ends; everything the owner holds stays held.
+            Aborts only this request. The owner keeps its grants.
 
             ```proto
             DEADLOCK_ACTION_ABORT_WAIT = 1
             ```
         RELEASE_OWNER:
-            The wait ends, and so do all other waits and all grants of its owner.
+            Aborts this request, cancels the owner's other queued requests, and ends the owner's grants and
+            the request's parent grants in the same session.
 
             ```proto
             DEADLOCK_ACTION_RELEASE_OWNER = 2
@@ -560,7 +570,8 @@ class DeadlockAction(Enum):
 
 class Outcome(Enum):
     """
-    Outcome is the answer to an acquire or a conversion. Contention is an outcome, never an error.
+    Outcome is the result of an acquire or conversion (HF-4.2). Contention is reported as an outcome,
+    never as an error. Every outcome except QUEUED is final.
 
     ```proto
     enum holdfast.v1.Outcome
@@ -568,55 +579,57 @@ class Outcome(Enum):
 
     Attributes:
         UNSPECIFIED:
-            Never sent.
+            Default value. Never sent.
 
             ```proto
             OUTCOME_UNSPECIFIED = 0
             ```
         GRANTED:
-            The whole request is held.
+            All claims of the request were granted.
 
             ```proto
             OUTCOME_GRANTED = 1
             ```
         QUEUED:
-            The request waits; the final outcome comes later. Only `Execute` answers this.
+            The request is in the wait queue, and its final outcome will arrive as a session event. Only
+            `Execute` returns this outcome.
 
             ```proto
             OUTCOME_QUEUED = 2
             ```
         HELD:
-            The wait limit was 0 and the request could not be granted at once.
+            The request had a wait limit of 0 and could not be granted immediately, or it was non-reentrant
+            and its owner already holds the lock.
 
             ```proto
             OUTCOME_HELD = 3
             ```
         WAIT_LIMIT_REACHED:
-            The wait limit passed.
+            The wait limit expired before the request could be granted.
 
             ```proto
             OUTCOME_WAIT_LIMIT_REACHED = 4
             ```
         CANCELLED:
-            The wait was cancelled, or the grant that was being converted ended.
+            The request was cancelled, or the grant being converted ended.
 
             ```proto
             OUTCOME_CANCELLED = 5
             ```
         DEADLOCK_VICTIM:
-            The wait closed a cycle of owners and was chosen to end.
+            The request was aborted to break a deadlock (HF-8.4).
 
             ```proto
             OUTCOME_DEADLOCK_VICTIM = 6
             ```
         SESSION_ENDED:
-            The session ended while the request waited.
+            The session ended while the request was queued.
 
             ```proto
             OUTCOME_SESSION_ENDED = 7
             ```
         REVOKED:
-            An operator ended the wait.
+            An operator revoked the session while the request was queued.
 
             ```proto
             OUTCOME_REVOKED = 8
@@ -635,7 +648,8 @@ class Outcome(Enum):
 
 class EndReason(Enum):
     """
-    EndReason says why a session or a grant ended.
+    EndReason is the reason a session or grant ended. RELEASED and CLOSED are clean ends; all others
+    trigger the grant's lock delay (HF-4.11).
 
     ```proto
     enum holdfast.v1.EndReason
@@ -643,61 +657,61 @@ class EndReason(Enum):
 
     Attributes:
         UNSPECIFIED:
-            It has not ended.
+            The session or grant has not ended.
 
             ```proto
             END_REASON_UNSPECIFIED = 0
             ```
         RELEASED:
-            Its holder released it.
+            The holder released the grant.
 
             ```proto
             END_REASON_RELEASED = 1
             ```
         CLOSED:
-            Its session was closed by its client.
+            The client closed the session.
 
             ```proto
             END_REASON_CLOSED = 2
             ```
         ABANDONED:
-            Its client gave the session up as lost.
+            The client considered the session lost and closed it with `abandon` set.
 
             ```proto
             END_REASON_ABANDONED = 3
             ```
         SESSION_EXPIRED:
-            The session's time to live passed without a renewal.
+            The session was not renewed within its TTL.
 
             ```proto
             END_REASON_SESSION_EXPIRED = 4
             ```
         LEASE_EXPIRED:
-            The grant's lease passed without a renewal.
+            The grant's lease was not renewed in time.
 
             ```proto
             END_REASON_LEASE_EXPIRED = 5
             ```
         MAX_HOLD_REACHED:
-            The grant reached its longest allowed hold.
+            The grant reached its maximum hold time.
 
             ```proto
             END_REASON_MAX_HOLD_REACHED = 6
             ```
         REVOKED:
-            An operator revoked it.
+            An operator revoked the grant or session.
 
             ```proto
             END_REASON_REVOKED = 7
             ```
         DEADLOCK_VICTIM:
-            Its owner was the victim of a deadlock and had asked to release everything.
+            A request with the RELEASE_OWNER action was chosen as a deadlock victim (HF-8.4).
 
             ```proto
             END_REASON_DEADLOCK_VICTIM = 8
             ```
         RESTORED:
-            The cluster was restored from a backup, which ends all sessions.
+            The cluster was restored from a backup, which ends all sessions (HF-6.2).
 
             ```proto
             END_REASON_RESTORED = 9
@@ -717,7 +731,7 @@ class EndReason(Enum):
 
 class BlockerKind(Enum):
     """
-    BlockerKind tells holders, tombstones and waiters apart.
+    BlockerKind is the type of a `Blocker`.
 
     ```proto
     enum holdfast.v1.BlockerKind
@@ -725,25 +739,25 @@ class BlockerKind(Enum):
 
     Attributes:
         UNSPECIFIED:
-            Never sent.
+            Default value. Never sent.
 
             ```proto
             BLOCKER_KIND_UNSPECIFIED = 0
             ```
         HOLDER:
-            Holds the name in a mode that is not compatible.
+            A grant that holds the name in an incompatible mode.
 
             ```proto
             BLOCKER_KIND_HOLDER = 1
             ```
         TOMBSTONE:
-            Was left by a grant that ended uncleanly, for its lock delay.
+            A grant that ended uncleanly and whose lock delay has not expired (HF-4.11).
 
             ```proto
             BLOCKER_KIND_TOMBSTONE = 2
             ```
         WAITER:
-            Waits ahead in the queue with a claim that is not compatible.
+            A request with an incompatible claim that is ahead in the queue.
 
             ```proto
             BLOCKER_KIND_WAITER = 3

@@ -22,8 +22,8 @@ _CommandFields: TypeAlias = Literal["id", "line", "hello", "open", "close", "acq
 
 class Command(Message[_CommandFields]):
     """
-    Command tells the driver to call its SDK once. The runner does not wait for one command to be
-    answered before it sends the next.
+    Command instructs the driver to make one SDK call. The runner may send further commands before
+    the result arrives.
 
     ```proto
     message holdfast.conformance.v1.Command
@@ -31,20 +31,20 @@ class Command(Message[_CommandFields]):
 
     Attributes:
         id:
-            Number of the command, from 1 on. Its result carries it.
+            Sequence number of the command, starting at 1. It is echoed in `Result.command`.
 
             ```proto
             uint64 id = 1;
             ```
         line:
-            Line of work, the owner on whose behalf the call is made (HF-11.5). Commands of one line run one
-            after the other; empty: the command is a line of its own, and waits for nobody.
+            Name of the logical thread that makes the call, which determines the lock owner (HF-11.5).
+            Commands with the same name run sequentially. If empty, the command runs independently.
 
             ```proto
             string line = 2;
             ```
         action:
-            What to do.
+            The call to make.
 
             ```proto
             oneof action
@@ -72,7 +72,7 @@ _HelloFields: TypeAlias = NoReturn
 
 class Hello(Message[_HelloFields]):
     """
-    Hello asks for the result's `driver`. It is always the first command.
+    Hello requests `Result.driver`. It is always the first command.
 
     ```proto
     message holdfast.conformance.v1.Hello
@@ -92,7 +92,7 @@ _OpenFields: TypeAlias = Literal["client", "flavor", "endpoints", "namespace", "
 
 class Open(Message[_OpenFields]):
     """
-    Open makes a client of the SDK under a name of the runner's.
+    Open creates an SDK client.
 
     ```proto
     message holdfast.conformance.v1.Open
@@ -100,13 +100,13 @@ class Open(Message[_OpenFields]):
 
     Attributes:
         client:
-            Name by which later commands mean this client.
+            Name that later commands use to refer to this client.
 
             ```proto
             string client = 1;
             ```
         flavor:
-            One of the driver's flavours.
+            Client variant to create; one of `Driver.flavors`.
 
             ```proto
             string flavor = 2;
@@ -118,31 +118,34 @@ class Open(Message[_OpenFields]):
             repeated string endpoints = 3;
             ```
         namespace:
-            Namespace of everything the client does.
+            Namespace of the client.
 
             ```proto
             string namespace = 4;
             ```
         ttl_ms:
-            Time to live of the session; not given means the SDK's default.
+            Session TTL in milliseconds. If unset, the SDK's default applies.
 
             ```proto
             optional uint32 ttl_ms = 5;
             ```
         call_timeout_ms:
-            Limit of calls that do not wait; not given means the SDK's default.
+            Timeout in milliseconds for calls that do not wait for a lock. If unset, the SDK's default
+            applies.
 
             ```proto
             optional uint32 call_timeout_ms = 6;
             ```
         safety_margin_ms:
-            Count handles as lost this much earlier; not given means the SDK's default.
+            How many milliseconds before its deadline a handle counts as lost (HF-11.2). If unset, the
+            SDK's default applies.
 
             ```proto
             optional uint32 safety_margin_ms = 7;
             ```
         follow_leader:
-            Whether to go to the leader's own address; not given means the SDK's default.
+            Whether the client connects to the leader's advertised address. If unset, the SDK's default
+            applies.
 
             ```proto
             optional bool follow_leader = 8;
@@ -154,13 +157,14 @@ class Open(Message[_OpenFields]):
             string metadata = 9;
             ```
         authority:
-            With https endpoints: the one certificate that the client shall trust, as PEM.
+            For https endpoints, the only CA certificate that the client trusts, in PEM format.
 
             ```proto
             string authority = 10;
             ```
         identity:
-            With https endpoints: the client's own certificate and then its key (PKCS #8, P-256), as PEM; empty means none.
+            For https endpoints, the client certificate followed by its private key (PKCS #8, P-256), in
+            PEM format. Empty for no client certificate.
 
             ```proto
             string identity = 11;
@@ -212,7 +216,7 @@ class Close(Message[_CloseFields]):
 
     Attributes:
         client:
-            Client to close.
+            Name of the client to close.
 
             ```proto
             string client = 1;
@@ -236,7 +240,7 @@ _ClaimFields: TypeAlias = Literal["name", "mode"]
 
 class Claim(Message[_ClaimFields]):
     """
-    Claim is a name with a mode.
+    Claim is a lock name and a mode.
 
     ```proto
     message holdfast.conformance.v1.Claim
@@ -244,13 +248,13 @@ class Claim(Message[_ClaimFields]):
 
     Attributes:
         name:
-            Lock name, as it is: it may be malformed on purpose.
+            Lock name. The driver must pass it on unchanged, because it may be deliberately malformed.
 
             ```proto
             string name = 1;
             ```
         mode:
-            `X`, `S`, `IS`, `IX` or `SIX`.
+            Lock mode: `X`, `S`, `IS`, `IX` or `SIX`.
 
             ```proto
             string mode = 2;
@@ -276,8 +280,8 @@ _AcquireFields: TypeAlias = Literal["client", "handle", "claims", "try", "wait_m
 
 class Acquire(Message[_AcquireFields]):
     """
-    Acquire acquires one lock or several together. Within a line of work that has a handle, the new
-    acquire is made for the same owner.
+    Acquire acquires one or more locks atomically. If the command's logical thread already has a
+    handle, the acquire uses the same owner.
 
     ```proto
     message holdfast.conformance.v1.Acquire
@@ -285,74 +289,75 @@ class Acquire(Message[_AcquireFields]):
 
     Attributes:
         client:
-            Client to acquire with.
+            Name of the client to use.
 
             ```proto
             string client = 1;
             ```
         handle:
-            Name by which later commands mean the handle, if it is granted.
+            Name that later commands use to refer to the handle, if the lock is granted.
 
             ```proto
             string handle = 2;
             ```
         claims:
-            Names to acquire.
+            Locks to acquire.
 
             ```proto
             repeated holdfast.conformance.v1.Claim claims = 3;
             ```
         try_:
-            Call the SDK's try-acquire, which does not wait.
+            If true, calls the SDK's non-blocking try-acquire.
 
             ```proto
             bool try = 4;
             ```
         wait_ms:
-            Wait limit; not given means that none is passed to the SDK.
+            Wait limit in milliseconds. If unset, the driver passes no wait limit to the SDK.
 
             ```proto
             optional uint32 wait_ms = 5;
             ```
         deadline_ms:
-            The caller's own patience, by whatever the language has for it (context, asyncio.timeout,
-            AbortSignal, ...); not given means none. It is no wait limit. Feature `deadline`.
+            Caller-side timeout in milliseconds, applied with the language's own mechanism (context,
+            asyncio.timeout, AbortSignal). It is independent of the wait limit. Default: none. Requires the
+            `deadline` feature.
 
             ```proto
             optional uint32 deadline_ms = 6;
             ```
         priority:
-            Priority; not given means that none is passed.
+            Queue priority. If unset, the driver passes no priority to the SDK.
 
             ```proto
             optional sint32 priority = 7;
             ```
         lease_ms:
-            Lease; not given means none.
+            Lease duration in milliseconds. Default: no lease.
 
             ```proto
             optional uint32 lease_ms = 8;
             ```
         max_hold_ms:
-            Longest hold; not given means none.
+            Maximum hold time in milliseconds. Default: unlimited.
 
             ```proto
             optional uint32 max_hold_ms = 9;
             ```
         lock_delay_ms:
-            Lock delay; not given means none.
+            Lock delay in milliseconds. Default: none.
 
             ```proto
             optional uint32 lock_delay_ms = 10;
             ```
         release_owner:
-            As the victim of a deadlock, release all that the owner has.
+            If true, selects the RELEASE_OWNER deadlock action (HF-8.4).
 
             ```proto
             bool release_owner = 11;
             ```
         no_reentry:
-            Use the non-reentrant acquire, which waits like an unrelated caller.
+            If true, uses the non-reentrant acquire, which waits like an unrelated caller (HF-11.5).
 
             ```proto
             bool no_reentry = 12;
@@ -364,13 +369,15 @@ class Acquire(Message[_AcquireFields]):
             string metadata = 13;
             ```
         campaign:
-            Campaign in the election of the one name given, with the metadata as value. Feature `election`.
+            If true, campaigns in the election named by the only claim, with `metadata` as the value.
+            Requires the `election` feature.
 
             ```proto
             bool campaign = 14;
             ```
         parent:
-            Name of a handle. The acquire opens a new child scope of that handle, as a concurrent task would (HF-11.5).
+            Name of a handle. The acquire opens a new child scope of that handle, as a concurrent task
+            would (HF-11.5).
 
             ```proto
             string parent = 15;
@@ -430,7 +437,7 @@ _ReleaseFields: TypeAlias = Literal["handle", "resign", "deadline_ms"]
 
 class Release(Message[_ReleaseFields]):
     """
-    Release gives a handle back.
+    Release releases a handle.
 
     ```proto
     message holdfast.conformance.v1.Release
@@ -438,19 +445,21 @@ class Release(Message[_ReleaseFields]):
 
     Attributes:
         handle:
-            Handle to release.
+            Name of the handle to release.
 
             ```proto
             string handle = 1;
             ```
         resign:
-            Resign from the election it was won in, instead of releasing the handle itself.
+            If true, resigns from the election that produced the handle instead of releasing the handle
+            directly.
 
             ```proto
             bool resign = 2;
             ```
         deadline_ms:
-            The caller's own patience, as in Acquire; 0 means that it has ended already. Feature `deadline`.
+            Caller-side timeout in milliseconds, as in Acquire. 0 means that it has already expired.
+            Requires the `deadline` feature.
 
             ```proto
             optional uint32 deadline_ms = 3;
@@ -478,7 +487,7 @@ _RenewFields: TypeAlias = Literal["handle"]
 
 class Renew(Message[_RenewFields]):
     """
-    Renew renews a handle's lease.
+    Renew renews the lease of a handle.
 
     ```proto
     message holdfast.conformance.v1.Renew
@@ -486,7 +495,7 @@ class Renew(Message[_RenewFields]):
 
     Attributes:
         handle:
-            Handle to renew.
+            Name of the handle to renew.
 
             ```proto
             string handle = 1;
@@ -510,7 +519,7 @@ _ConvertFields: TypeAlias = Literal["handle", "name", "mode", "wait_ms", "priori
 
 class Convert(Message[_ConvertFields]):
     """
-    Convert changes the mode of one name of a handle, or drops the name.
+    Convert changes the mode of one claim of a handle, or drops the claim.
 
     ```proto
     message holdfast.conformance.v1.Convert
@@ -518,31 +527,31 @@ class Convert(Message[_ConvertFields]):
 
     Attributes:
         handle:
-            Handle to convert.
+            Name of the handle to convert.
 
             ```proto
             string handle = 1;
             ```
         name:
-            Name of the claim.
+            Lock name of the claim.
 
             ```proto
             string name = 2;
             ```
         mode:
-            New mode; empty: drop the name.
+            New mode, or empty to drop the claim.
 
             ```proto
             string mode = 3;
             ```
         wait_ms:
-            Wait limit; not given means that none is passed.
+            Wait limit in milliseconds. If unset, the driver passes no wait limit to the SDK.
 
             ```proto
             optional uint32 wait_ms = 4;
             ```
         priority:
-            Priority; not given means that none is passed.
+            Queue priority. If unset, the driver passes no priority to the SDK.
 
             ```proto
             optional sint32 priority = 5;
@@ -574,8 +583,8 @@ _CheckFields: TypeAlias = Literal["handle"]
 
 class Check(Message[_CheckFields]):
     """
-    Check asks what the SDK says about a handle at this moment, with its check at use (HF-11.2). It
-    never fails.
+    Check runs the SDK's local validity check on a handle (HF-11.2) and reports the handle's state.
+    It never fails.
 
     ```proto
     message holdfast.conformance.v1.Check
@@ -583,7 +592,7 @@ class Check(Message[_CheckFields]):
 
     Attributes:
         handle:
-            Handle to look at.
+            Name of the handle to check.
 
             ```proto
             string handle = 1;
@@ -607,7 +616,7 @@ _CancelFields: TypeAlias = Literal["command"]
 
 class Cancel(Message[_CancelFields]):
     """
-    Cancel cancels a command that waits, by whatever the language has for it, or ends a Watch.
+    Cancel cancels a blocked command with the language's own mechanism, or ends a Watch.
 
     ```proto
     message holdfast.conformance.v1.Cancel
@@ -615,7 +624,7 @@ class Cancel(Message[_CancelFields]):
 
     Attributes:
         command:
-            Number of the command.
+            ID of the command to cancel.
 
             ```proto
             uint64 command = 1;
@@ -639,7 +648,7 @@ _LookFields: TypeAlias = Literal["client", "kind", "name", "stale", "page_size"]
 
 class Look(Message[_LookFields]):
     """
-    Look reads something; the result has it in `rows`.
+    Look reads server state and returns it in `Result.rows`.
 
     ```proto
     message holdfast.conformance.v1.Look
@@ -647,31 +656,31 @@ class Look(Message[_LookFields]):
 
     Attributes:
         client:
-            Client to read with.
+            Name of the client to use.
 
             ```proto
             string client = 1;
             ```
         kind:
-            What to read.
+            Type of read.
 
             ```proto
             holdfast.conformance.v1.LookKind kind = 2;
             ```
         name:
-            Name or prefix.
+            Lock name, prefix or election name, depending on `kind`.
 
             ```proto
             string name = 3;
             ```
         stale:
-            Read the state of the node asked, which may lag.
+            If true, performs a stale read instead of a linearizable one.
 
             ```proto
             bool stale = 4;
             ```
         page_size:
-            Entries a page; not given means the SDK's default.
+            Number of entries per page. If unset, the SDK's default applies.
 
             ```proto
             optional uint32 page_size = 5;
@@ -703,7 +712,8 @@ _WatchFields: TypeAlias = Literal["client", "kind", "name", "cursor"]
 
 class Watch(Message[_WatchFields]):
     """
-    Watch streams events, each as an `Event`, until it is cancelled; its result comes at the end.
+    Watch reports each item of a stream as an `Event` until it is cancelled. The driver sends the
+    command's result when the stream ends.
 
     ```proto
     message holdfast.conformance.v1.Watch
@@ -711,25 +721,25 @@ class Watch(Message[_WatchFields]):
 
     Attributes:
         client:
-            Client to watch with.
+            Name of the client to use.
 
             ```proto
             string client = 1;
             ```
         kind:
-            What to stream.
+            Type of stream.
 
             ```proto
             holdfast.conformance.v1.WatchKind kind = 2;
             ```
         name:
-            Name or prefix.
+            Prefix or election name, depending on `kind`.
 
             ```proto
             string name = 3;
             ```
         cursor:
-            Cursor to resume from; empty: begin now.
+            Cursor to resume from, or empty to start at the current position.
 
             ```proto
             string cursor = 4;
@@ -759,9 +769,9 @@ _RunFields: TypeAlias = Literal["client", "claims"]
 
 class Run(Message[_RunFields]):
     """
-    Run calls the SDK's `run` helper with a function that acquires the claims one after the other,
-    each by an acquire of its own. In its first attempt it pushes the event STEP after the first
-    grant and waits for Proceed. The result tells the attempts.
+    Run calls the SDK's `run` helper with a function that acquires each claim separately, in order.
+    On its first attempt, the function emits a STEP event after the first grant and waits for
+    Proceed. `Result.attempts` reports the number of attempts.
 
     ```proto
     message holdfast.conformance.v1.Run
@@ -769,13 +779,13 @@ class Run(Message[_RunFields]):
 
     Attributes:
         client:
-            Client to run with.
+            Name of the client to use.
 
             ```proto
             string client = 1;
             ```
         claims:
-            What to acquire.
+            Locks to acquire, in order.
 
             ```proto
             repeated holdfast.conformance.v1.Claim claims = 2;
@@ -801,7 +811,7 @@ _ProceedFields: TypeAlias = Literal["command"]
 
 class Proceed(Message[_ProceedFields]):
     """
-    Proceed lets a Run that has told STEP go on.
+    Proceed resumes a Run command that has emitted STEP.
 
     ```proto
     message holdfast.conformance.v1.Proceed
@@ -809,7 +819,7 @@ class Proceed(Message[_ProceedFields]):
 
     Attributes:
         command:
-            Number of the Run command.
+            ID of the Run command.
 
             ```proto
             uint64 command = 1;
@@ -833,8 +843,8 @@ _FenceFields: TypeAlias = Literal["resource", "token", "read"]
 
 class Fence(Message[_FenceFields]):
     """
-    Fence asks the SDK's fence helper that keeps its marks in memory (HF-6.4). A refusal is the
-    reason STALE.
+    Fence checks a token with the SDK's in-memory fencing helper (HF-6.4). A rejected token is
+    reported with the reason STALE.
 
     ```proto
     message holdfast.conformance.v1.Fence
@@ -842,19 +852,19 @@ class Fence(Message[_FenceFields]):
 
     Attributes:
         resource:
-            Resource; the driver keeps one guard for all.
+            Name of the protected resource. The driver uses one guard for all resources.
 
             ```proto
             string resource = 1;
             ```
         token:
-            Token of the access.
+            Fencing token to check.
 
             ```proto
             int64 token = 2;
             ```
         read:
-            A read instead of a write.
+            True for a read access, false for a write.
 
             ```proto
             bool read = 3;
@@ -882,7 +892,7 @@ _ExtraFields: TypeAlias = Literal["name", "client", "handle"]
 
 class Extra(Message[_ExtraFields]):
     """
-    Extra is something that only this language has, such as a fork. PROTOCOL.md lists what is known.
+    Extra performs a language-specific action, such as a fork. PROTOCOL.md lists the actions.
 
     ```proto
     message holdfast.conformance.v1.Extra
@@ -890,19 +900,19 @@ class Extra(Message[_ExtraFields]):
 
     Attributes:
         name:
-            What to do; a feature of that name says that the driver can.
+            Name of the action. A driver that supports it declares a feature with the same name.
 
             ```proto
             string name = 1;
             ```
         client:
-            Client, if it takes one.
+            Name of a client, if the action needs one.
 
             ```proto
             string client = 2;
             ```
         handle:
-            Handle, if it takes one.
+            Name of a handle, if the action needs one.
 
             ```proto
             string handle = 3;
@@ -930,7 +940,7 @@ _ReportFields: TypeAlias = Literal["result", "event"]
 
 class Report(Message[_ReportFields]):
     """
-    Report is what the driver writes: a result, or something that happened by itself.
+    Report is a message from the driver to the runner.
 
     ```proto
     message holdfast.conformance.v1.Report
@@ -938,7 +948,7 @@ class Report(Message[_ReportFields]):
 
     Attributes:
         report:
-            What it is.
+            Either a command result or an asynchronous event.
 
             ```proto
             oneof report
@@ -962,7 +972,7 @@ _ResultFields: TypeAlias = Literal["command", "reason", "message", "failure", "h
 
 class Result(Message[_ResultFields]):
     """
-    Result answers a command.
+    Result reports the completion of a command.
 
     ```proto
     message holdfast.conformance.v1.Result
@@ -970,51 +980,51 @@ class Result(Message[_ResultFields]):
 
     Attributes:
         command:
-            The command.
+            ID of the command.
 
             ```proto
             uint64 command = 1;
             ```
         reason:
-            Empty if it went well. Else the SDK's reason in the words of the error catalogue (`HELD`,
-            `WAIT_LIMIT_REACHED`, `NOT_HOLDER`, ...), `LOST`, `STALE`, or `UNSUPPORTED`. What was cancelled, or
-            ran out of the caller's own patience, is `CANCELLED`, in whatever form the language tells it.
+            Empty on success. Otherwise the SDK's error reason: an outcome or server reason (such as
+            `HELD`, `WAIT_LIMIT_REACHED` or `NOT_HOLDER`), `LOST`, `STALE` or `UNSUPPORTED`. Cancellations
+            and caller-side timeouts are reported as `CANCELLED`, however the language signals them.
 
             ```proto
             string reason = 2;
             ```
         message:
-            The SDK's message, for people.
+            Human-readable error message from the SDK.
 
             ```proto
             string message = 3;
             ```
         failure:
-            More about a failure, if the SDK tells it.
+            Structured error details, if the SDK provides them.
 
             ```proto
             optional holdfast.conformance.v1.Failure failure = 4;
             ```
         handle:
-            The handle as it is now, of every command that concerns one.
+            Current state of the handle. Set for every command that involves a handle.
 
             ```proto
             optional holdfast.conformance.v1.Handle handle = 5;
             ```
         rows:
-            What was read, and results of an Extra.
+            Results of a Look or Extra command.
 
             ```proto
             repeated holdfast.conformance.v1.Row rows = 6;
             ```
         attempts:
-            How often the function of a Run was called.
+            Number of times a Run command called its function.
 
             ```proto
             uint32 attempts = 7;
             ```
         driver:
-            Answer to Hello.
+            Response to Hello.
 
             ```proto
             optional holdfast.conformance.v1.Driver driver = 8;
@@ -1052,7 +1062,7 @@ _FailureFields: TypeAlias = Literal["field", "limit", "lost", "position", "block
 
 class Failure(Message[_FailureFields]):
     """
-    Failure is what an error tells programs beside its reason.
+    Failure contains the structured details of an SDK error.
 
     ```proto
     message holdfast.conformance.v1.Failure
@@ -1060,43 +1070,43 @@ class Failure(Message[_FailureFields]):
 
     Attributes:
         field:
-            Field at fault.
+            Name of the invalid field.
 
             ```proto
             string field = 1;
             ```
         limit:
-            Limit that was passed, in words.
+            Description of the violated limit.
 
             ```proto
             string limit = 2;
             ```
         lost:
-            Why the lock was lost, with LOST.
+            For LOST, the reason the lock was lost.
 
             ```proto
             string lost = 3;
             ```
         position:
-            Place in the queue when last heard of.
+            Last known queue position.
 
             ```proto
             uint32 position = 4;
             ```
         blockers:
-            Who was in the way: cells `kind`, `name`, `mode`, `session`, `grant`.
+            Blockers of the request, with the cells `kind`, `name`, `mode`, `session` and `grant`.
 
             ```proto
             repeated holdfast.conformance.v1.Row blockers = 5;
             ```
         cycle:
-            The deadlock: cells `session`, `name`, `mode`.
+            Steps of the deadlock cycle, with the cells `session`, `name` and `mode`.
 
             ```proto
             repeated holdfast.conformance.v1.Row cycle = 6;
             ```
         unavailable:
-            Whether the SDK counts it among the kind "the service is unavailable".
+            True if the SDK classifies the error as the cluster being unavailable.
 
             ```proto
             bool unavailable = 7;
@@ -1132,7 +1142,7 @@ _HandleFields: TypeAlias = Literal["held", "lost", "token", "grant_id", "session
 
 class Handle(Message[_HandleFields]):
     """
-    Handle is what the SDK says about a handle.
+    Handle is the state of a lock handle as reported by the SDK.
 
     ```proto
     message holdfast.conformance.v1.Handle
@@ -1140,55 +1150,56 @@ class Handle(Message[_HandleFields]):
 
     Attributes:
         held:
-            Whether its check at use says that the lock may be relied on.
+            True if the handle passes the SDK's local validity check (HF-11.2).
 
             ```proto
             bool held = 1;
             ```
         lost:
-            Why it was lost: `expired`, `revoked`, `victim`, `closed`, `forked`; empty if it was not.
+            Loss reason: `expired`, `revoked`, `victim`, `closed` or `forked`. Empty if the handle was not
+            lost.
 
             ```proto
             string lost = 2;
             ```
         token:
-            Its fencing token.
+            Current fencing token.
 
             ```proto
             int64 token = 3;
             ```
         grant_id:
-            Id of its grant.
+            ID of the grant.
 
             ```proto
             int64 grant_id = 4;
             ```
         session_id:
-            Session that holds it.
+            ID of the session that holds the grant.
 
             ```proto
             uint64 session_id = 5;
             ```
         claims:
-            What it holds.
+            Locks that the handle holds.
 
             ```proto
             repeated holdfast.conformance.v1.Claim claims = 6;
             ```
         remaining_ms:
-            How long it may be relied on, if the SDK tells.
+            Remaining validity in milliseconds, if the SDK exposes it.
 
             ```proto
             uint32 remaining_ms = 7;
             ```
         at_risk:
-            Whether a renewal is overdue.
+            True if a session renewal is overdue (HF-11.3).
 
             ```proto
             bool at_risk = 8;
             ```
         ended:
-            Whether its context, signal or future has ended.
+            True if the handle's context, signal or future has been cancelled or completed.
 
             ```proto
             bool ended = 9;
@@ -1228,7 +1239,7 @@ _RowFields: TypeAlias = Literal["cells"]
 
 class Row(Message[_RowFields]):
     """
-    Row is one thing that was read, as text by cell name. A cell that is empty or 0 may be left out.
+    Row is one record returned by a read or a stream.
 
     ```proto
     message holdfast.conformance.v1.Row
@@ -1236,7 +1247,7 @@ class Row(Message[_RowFields]):
 
     Attributes:
         cells:
-            Cells.
+            Values as strings, keyed by cell name. Empty and zero values may be omitted.
 
             ```proto
             map<string, string> cells = 1;
@@ -1260,7 +1271,7 @@ _EventFields: TypeAlias = Literal["kind", "handle", "lost", "command", "row"]
 
 class Event(Message[_EventFields]):
     """
-    Event is something that happened by itself.
+    Event is an asynchronous notification from the driver.
 
     ```proto
     message holdfast.conformance.v1.Event
@@ -1268,31 +1279,31 @@ class Event(Message[_EventFields]):
 
     Attributes:
         kind:
-            What happened.
+            Type of the event.
 
             ```proto
             holdfast.conformance.v1.EventKind kind = 1;
             ```
         handle:
-            Handle concerned.
+            For LOST, AT_RISK and ENDED, the name of the affected handle.
 
             ```proto
             string handle = 2;
             ```
         lost:
-            Why it was lost, with LOST and ENDED.
+            For LOST and ENDED, the loss reason.
 
             ```proto
             string lost = 3;
             ```
         command:
-            Command concerned, with ROW and STEP.
+            For ROW and STEP, the ID of the command that produced the event.
 
             ```proto
             uint64 command = 4;
             ```
         row:
-            What a Watch has.
+            For ROW, the item that the watch received.
 
             ```proto
             optional holdfast.conformance.v1.Row row = 5;
@@ -1324,7 +1335,7 @@ _DriverFields: TypeAlias = Literal["sdk", "version", "flavors", "features"]
 
 class Driver(Message[_DriverFields]):
     """
-    Driver says who answers.
+    Driver describes the driver and the SDK that it wraps.
 
     ```proto
     message holdfast.conformance.v1.Driver
@@ -1332,7 +1343,7 @@ class Driver(Message[_DriverFields]):
 
     Attributes:
         sdk:
-            Name of the SDK: `go`, `python`, `java`, `ts`, or your own.
+            Name of the SDK: `go`, `python`, `java`, `ts`, or that of a third-party SDK.
 
             ```proto
             string sdk = 1;
@@ -1344,13 +1355,14 @@ class Driver(Message[_DriverFields]):
             string version = 2;
             ```
         flavors:
-            Kinds of client it has, the usual one first: `sync`, `async`, `lock` (a view as the language's own lock type).
+            Supported client variants, default first: `sync`, `async`, or `lock` (an adapter to the
+            language's standard lock interface).
 
             ```proto
             repeated string flavors = 3;
             ```
         features:
-            What it can do beside the rest; PROTOCOL.md lists the names.
+            Optional features that the driver supports. PROTOCOL.md lists the names.
 
             ```proto
             repeated string features = 4;
@@ -1378,7 +1390,7 @@ class Driver(Message[_DriverFields]):
 
 class LookKind(Enum):
     """
-    LookKind is what to read.
+    LookKind selects the read that a Look command performs.
 
     ```proto
     enum holdfast.conformance.v1.LookKind
@@ -1386,43 +1398,43 @@ class LookKind(Enum):
 
     Attributes:
         UNSPECIFIED:
-            Never sent.
+            Default value. Never sent.
 
             ```proto
             LOOK_KIND_UNSPECIFIED = 0
             ```
         LOCK:
-            One lock.
+            Reads one lock.
 
             ```proto
             LOOK_KIND_LOCK = 1
             ```
         LOCKS:
-            The locks at and below a prefix.
+            Lists the locks at and below a prefix.
 
             ```proto
             LOOK_KIND_LOCKS = 2
             ```
         SESSIONS:
-            The sessions of the namespace.
+            Lists the sessions in the namespace.
 
             ```proto
             LOOK_KIND_SESSIONS = 3
             ```
         EXPLAIN:
-            Why the last waiter of a lock waits. Feature `explain`.
+            Lists the blockers of a lock's last waiter. Requires the `explain` feature.
 
             ```proto
             LOOK_KIND_EXPLAIN = 4
             ```
         LEADER:
-            Who leads an election. Feature `election`.
+            Reads the leader of an election. Requires the `election` feature.
 
             ```proto
             LOOK_KIND_LEADER = 5
             ```
         SESSION:
-            The client's own session, which is opened if there is none.
+            Reports the client's own session, opening one if necessary.
 
             ```proto
             LOOK_KIND_SESSION = 6
@@ -1439,7 +1451,7 @@ class LookKind(Enum):
 
 class WatchKind(Enum):
     """
-    WatchKind is what to stream.
+    WatchKind selects the stream that a Watch command opens.
 
     ```proto
     enum holdfast.conformance.v1.WatchKind
@@ -1447,19 +1459,19 @@ class WatchKind(Enum):
 
     Attributes:
         UNSPECIFIED:
-            Never sent.
+            Default value. Never sent.
 
             ```proto
             WATCH_KIND_UNSPECIFIED = 0
             ```
         LOCKS:
-            Events of the locks at and below a prefix.
+            Events for the locks at and below a prefix.
 
             ```proto
             WATCH_KIND_LOCKS = 1
             ```
         LEADERS:
-            The leaders of an election. Feature `election`.
+            Leader changes of an election. Requires the `election` feature.
 
             ```proto
             WATCH_KIND_LEADERS = 2
@@ -1472,7 +1484,7 @@ class WatchKind(Enum):
 
 class EventKind(Enum):
     """
-    EventKind is what happened.
+    EventKind is the type of an `Event`.
 
     ```proto
     enum holdfast.conformance.v1.EventKind
@@ -1480,37 +1492,37 @@ class EventKind(Enum):
 
     Attributes:
         UNSPECIFIED:
-            Never sent.
+            Default value. Never sent.
 
             ```proto
             EVENT_KIND_UNSPECIFIED = 0
             ```
         LOST:
-            A handle was lost; pushed by the SDK's signal, not by polling.
+            A handle was lost. The driver must detect this through the SDK's notification, not by polling.
 
             ```proto
             EVENT_KIND_LOST = 1
             ```
         AT_RISK:
-            A handle is at risk; pushed by the SDK's signal.
+            The SDK signalled that a handle is at risk.
 
             ```proto
             EVENT_KIND_AT_RISK = 2
             ```
         ENDED:
-            The handle's context, signal or future ended because of a loss.
+            The handle's context, signal or future ended because the lock was lost.
 
             ```proto
             EVENT_KIND_ENDED = 3
             ```
         ROW:
-            A Watch has something: `row`.
+            A Watch command received an item, which is in `row`.
 
             ```proto
             EVENT_KIND_ROW = 4
             ```
         STEP:
-            A Run holds its first lock, and waits for Proceed.
+            A Run command holds its first lock and is waiting for Proceed.
 
             ```proto
             EVENT_KIND_STEP = 5

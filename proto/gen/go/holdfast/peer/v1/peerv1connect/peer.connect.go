@@ -2,7 +2,7 @@
 //
 // Source: holdfast/peer/v1/peer.proto
 
-// Package holdfast.peer.v1 is how the nodes of one cluster talk to each other besides Raft.
+// Package holdfast.peer.v1 is the internal API that cluster nodes use alongside the Raft protocol.
 package peerv1connect
 
 import (
@@ -52,19 +52,24 @@ const (
 
 // PeerServiceClient is a client for the holdfast.peer.v1.PeerService service.
 type PeerServiceClient interface {
-	// Describe tells who a node is and how far it has come.
+	// Describe returns the node's identity, addresses and replication progress. Nodes use it for
+	// discovery, bootstrap and status reports (HF-10.8, HF-10.9).
 	Describe(context.Context, *v1.DescribeRequest) (*v1.DescribeResponse, error)
-	// Forward carries calls that reached a follower to the leader, many at once. It never waits.
+	// Forward sends a batch of client calls from a follower to the leader. It never waits for a lock.
 	Forward(context.Context, *v1.ForwardRequest) (*v1.ForwardResponse, error)
-	// Await carries one acquire or conversion that may wait, to park at the leader.
+	// Await forwards one acquire or conversion to the leader and blocks until it has a final outcome
+	// (HF-7.5).
 	Await(context.Context, *v1.AwaitRequest) (*v1.AwaitResponse, error)
-	// Admin carries one call about membership to the leader.
+	// Admin forwards one membership change or leadership transfer to the leader.
 	Admin(context.Context, *v1.AdminRequest) (*v1.AdminResponse, error)
-	// StateHash tells the node's state hash at recent indexes.
+	// StateHash returns the node's recent state hashes, which peers compare to detect divergence
+	// (HF-10.5).
 	StateHash(context.Context, *v1.StateHashRequest) (*v1.StateHashResponse, error)
-	// ReadIndex waits for an index committed after the call arrived, and returns it.
+	// ReadIndex returns an index that the leader committed after the call arrived. Followers use it
+	// to serve linearizable reads (HF-9.1).
 	ReadIndex(context.Context, *v1.ReadIndexRequest) (*v1.ReadIndexResponse, error)
-	// Removed tells whether a node that was a member is none any more. Only the leader answers.
+	// Removed reports whether a former member has been removed from the cluster. Only the leader
+	// serves this call.
 	Removed(context.Context, *v1.RemovedRequest) (*v1.RemovedResponse, error)
 }
 
@@ -200,19 +205,24 @@ func (c *peerServiceClient) Removed(ctx context.Context, req *v1.RemovedRequest)
 
 // PeerServiceHandler is an implementation of the holdfast.peer.v1.PeerService service.
 type PeerServiceHandler interface {
-	// Describe tells who a node is and how far it has come.
+	// Describe returns the node's identity, addresses and replication progress. Nodes use it for
+	// discovery, bootstrap and status reports (HF-10.8, HF-10.9).
 	Describe(context.Context, *v1.DescribeRequest) (*v1.DescribeResponse, error)
-	// Forward carries calls that reached a follower to the leader, many at once. It never waits.
+	// Forward sends a batch of client calls from a follower to the leader. It never waits for a lock.
 	Forward(context.Context, *v1.ForwardRequest) (*v1.ForwardResponse, error)
-	// Await carries one acquire or conversion that may wait, to park at the leader.
+	// Await forwards one acquire or conversion to the leader and blocks until it has a final outcome
+	// (HF-7.5).
 	Await(context.Context, *v1.AwaitRequest) (*v1.AwaitResponse, error)
-	// Admin carries one call about membership to the leader.
+	// Admin forwards one membership change or leadership transfer to the leader.
 	Admin(context.Context, *v1.AdminRequest) (*v1.AdminResponse, error)
-	// StateHash tells the node's state hash at recent indexes.
+	// StateHash returns the node's recent state hashes, which peers compare to detect divergence
+	// (HF-10.5).
 	StateHash(context.Context, *v1.StateHashRequest) (*v1.StateHashResponse, error)
-	// ReadIndex waits for an index committed after the call arrived, and returns it.
+	// ReadIndex returns an index that the leader committed after the call arrived. Followers use it
+	// to serve linearizable reads (HF-9.1).
 	ReadIndex(context.Context, *v1.ReadIndexRequest) (*v1.ReadIndexResponse, error)
-	// Removed tells whether a node that was a member is none any more. Only the leader answers.
+	// Removed reports whether a former member has been removed from the cluster. Only the leader
+	// serves this call.
 	Removed(context.Context, *v1.RemovedRequest) (*v1.RemovedResponse, error)
 }
 
