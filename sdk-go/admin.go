@@ -7,6 +7,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
 // Admin is for operators.
@@ -67,9 +68,9 @@ type Deadlock struct {
 // lacks either ID, and ErrNotHolder if the session does not hold the grant (HF-5.3).
 func (a *Admin) RevokeGrant(ctx context.Context, ref GrantRef, reason string) error {
 	req := &v1.RevokeGrantRequest{GrantId: ref.GrantID, SessionId: ref.SessionID, Namespace: a.c.cfg.namespace, Reason: reason}
-	_, err := ending(ctx, a.c, adminCall, "revoke grant "+ref.String(),
-		func(ctx context.Context, n *clients) (*v1.RevokeGrantResponse, error) {
-			return n.admin().RevokeGrant(ctx, req)
+	_, err := callRemoval(ctx, a.c, adminCall, "revoke grant "+ref.String(),
+		func(ctx context.Context, svc *transport.Services) (*v1.RevokeGrantResponse, error) {
+			return svc.Admin().RevokeGrant(ctx, req)
 		})
 	return err
 }
@@ -78,9 +79,9 @@ func (a *Admin) RevokeGrant(ctx context.Context, ref GrantRef, reason string) er
 // If it is gone after an attempt that failed, that counts as success.
 func (a *Admin) RevokeSession(ctx context.Context, sessionID uint64, reason string) error {
 	req := &v1.RevokeSessionRequest{SessionId: sessionID, Namespace: a.c.cfg.namespace, Reason: reason}
-	_, err := ending(ctx, a.c, adminCall, fmt.Sprintf("revoke session %d", sessionID),
-		func(ctx context.Context, n *clients) (*v1.RevokeSessionResponse, error) {
-			return n.admin().RevokeSession(ctx, req)
+	_, err := callRemoval(ctx, a.c, adminCall, fmt.Sprintf("revoke session %d", sessionID),
+		func(ctx context.Context, svc *transport.Services) (*v1.RevokeSessionResponse, error) {
+			return svc.Admin().RevokeSession(ctx, req)
 		})
 	return err
 }
@@ -89,9 +90,9 @@ func (a *Admin) RevokeSession(ctx context.Context, sessionID uint64, reason stri
 func (a *Admin) Deadlocks(ctx context.Context, n int, opts ...ReadOption) ([]Deadlock, error) {
 	req := &v1.ListDeadlocksRequest{Namespace: a.c.cfg.namespace, PageSize: uint32(max(0, n)),
 		Stale: readConfigOf(opts).stale}
-	answer, err := command(ctx, a.c, "list deadlocks",
-		func(ctx context.Context, n *clients) (*v1.ListDeadlocksResponse, error) {
-			return n.admin().ListDeadlocks(ctx, req)
+	answer, err := callSessionless(ctx, a.c, adminCall, "list deadlocks",
+		func(ctx context.Context, svc *transport.Services) (*v1.ListDeadlocksResponse, error) {
+			return svc.Admin().ListDeadlocks(ctx, req)
 		})
 	if err != nil {
 		return nil, err
@@ -109,7 +110,7 @@ func (a *Admin) Deadlocks(ctx context.Context, n int, opts ...ReadOption) ([]Dea
 
 // Status shows the cluster as the node that answers sees it.
 func (a *Admin) Status(ctx context.Context) (*Status, error) {
-	answer, err := command(ctx, a.c, "status", getStatus)
+	answer, err := callSessionless(ctx, a.c, adminCall, "status", getStatus)
 	if err != nil {
 		return nil, err
 	}
@@ -118,27 +119,23 @@ func (a *Admin) Status(ctx context.Context) (*Status, error) {
 
 // StatusOf shows the cluster as the node at one endpoint sees it, and asks nobody else.
 func (a *Admin) StatusOf(ctx context.Context, endpoint string) (*Status, error) {
-	base, err := parseEndpoint(endpoint)
+	ep, err := a.c.transport.Endpoint(endpoint)
 	if err != nil {
-		return nil, err
+		return nil, publicError(err)
 	}
-	t := a.c.transport
-	t.mu.Lock()
-	n := t.nodeLocked(base)
-	t.mu.Unlock()
 	ctx, done := a.c.whileOpen(ctx)
 	defer done()
 	kind := readCall
-	kind.aside = true
-	answer, _, err := attempt(ctx, t, n, kind, getStatus)
+	kind.Diagnostic = true
+	answer, _, err := transport.Attempt(ctx, a.c.transport, ep, kind, getStatus)
 	if err != nil {
-		return nil, a.c.closedOr(err)
+		return nil, a.c.closedOr(publicError(err))
 	}
 	return statusIn(answer), nil
 }
 
-func getStatus(ctx context.Context, n *clients) (*v1.GetStatusResponse, error) {
-	return n.cluster().GetStatus(ctx, &v1.GetStatusRequest{})
+func getStatus(ctx context.Context, svc *transport.Services) (*v1.GetStatusResponse, error) {
+	return svc.Cluster().GetStatus(ctx, &v1.GetStatusRequest{})
 }
 
 func statusIn(s *v1.GetStatusResponse) *Status {
@@ -160,9 +157,9 @@ func memberIn(m *v1.Member) Member {
 // AddMember takes a started node in: as a learner first, as a voter once it has caught up.
 func (a *Admin) AddMember(ctx context.Context, nodeID, peerAddress string) error {
 	req := &v1.AddMemberRequest{NodeId: nodeID, PeerAddress: peerAddress}
-	_, err := command(ctx, a.c, "add member "+nodeID,
-		func(ctx context.Context, n *clients) (*v1.AddMemberResponse, error) {
-			return n.cluster().AddMember(ctx, req)
+	_, err := callSessionless(ctx, a.c, adminCall, "add member "+nodeID,
+		func(ctx context.Context, svc *transport.Services) (*v1.AddMemberResponse, error) {
+			return svc.Cluster().AddMember(ctx, req)
 		})
 	return err
 }
@@ -170,9 +167,9 @@ func (a *Admin) AddMember(ctx context.Context, nodeID, peerAddress string) error
 // PromoteMember makes a learner a voter.
 func (a *Admin) PromoteMember(ctx context.Context, nodeID string) error {
 	req := &v1.PromoteMemberRequest{NodeId: nodeID}
-	_, err := command(ctx, a.c, "promote member "+nodeID,
-		func(ctx context.Context, n *clients) (*v1.PromoteMemberResponse, error) {
-			return n.cluster().PromoteMember(ctx, req)
+	_, err := callSessionless(ctx, a.c, adminCall, "promote member "+nodeID,
+		func(ctx context.Context, svc *transport.Services) (*v1.PromoteMemberResponse, error) {
+			return svc.Cluster().PromoteMember(ctx, req)
 		})
 	return err
 }
@@ -180,9 +177,9 @@ func (a *Admin) PromoteMember(ctx context.Context, nodeID string) error {
 // RemoveMember takes a node out. If an answer is lost the call is repeated, and may then find that it is no member.
 func (a *Admin) RemoveMember(ctx context.Context, nodeID string) error {
 	req := &v1.RemoveMemberRequest{NodeId: nodeID}
-	_, err := command(ctx, a.c, "remove member "+nodeID,
-		func(ctx context.Context, n *clients) (*v1.RemoveMemberResponse, error) {
-			return n.cluster().RemoveMember(ctx, req)
+	_, err := callSessionless(ctx, a.c, adminCall, "remove member "+nodeID,
+		func(ctx context.Context, svc *transport.Services) (*v1.RemoveMemberResponse, error) {
+			return svc.Cluster().RemoveMember(ctx, req)
 		})
 	return err
 }
@@ -192,15 +189,9 @@ func (a *Admin) RemoveMember(ctx context.Context, nodeID string) error {
 // repeated, so without a nodeID leadership may move twice.
 func (a *Admin) TransferLeadership(ctx context.Context, nodeID string) (string, error) {
 	req := &v1.TransferLeadershipRequest{NodeId: nodeID}
-	answer, err := command(ctx, a.c, "transfer leadership",
-		func(ctx context.Context, n *clients) (*v1.TransferLeadershipResponse, error) {
-			return n.cluster().TransferLeadership(ctx, req)
+	answer, err := callSessionless(ctx, a.c, adminCall, "transfer leadership",
+		func(ctx context.Context, svc *transport.Services) (*v1.TransferLeadershipResponse, error) {
+			return svc.Cluster().TransferLeadership(ctx, req)
 		})
 	return answer.GetLeaderId(), err
-}
-
-// command makes a call of an operator, and repeats it until it is answered.
-func command[T any](ctx context.Context, c *Client, what string,
-	f func(context.Context, *clients) (T, error)) (T, error) {
-	return ask(ctx, c, adminCall, what, f)
 }

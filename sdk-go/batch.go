@@ -8,12 +8,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/proto/codec"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
 const (
-	inFlightMost   = 2  // batches of one session at a time
 	besideLeast    = 32 // operations that a second batch is worth its call for
 	lateAtLeast    = time.Millisecond
 	windowIDs      = 512 // no id so far above the oldest one without an answer (HF-7.2)
@@ -115,7 +115,7 @@ func (s *session) enqueueLocked(o *op) {
 func (s *session) pumpLocked() {
 	waiting := len(s.again) + len(s.fresh)
 	switch {
-	case waiting == 0, s.inFlight == inFlightMost, s.gathering, s.paused, s.ended != nil:
+	case waiting == 0, s.inFlight == transport.MaxBatchesInFlight, s.gathering, s.paused, s.ended != nil:
 	case len(s.again) == 0 && !s.mayNumberLocked():
 	case s.inFlight > 0 && waiting < besideLeast:
 		s.hurryLocked()
@@ -168,8 +168,7 @@ func (s *session) untilLateLocked() time.Duration {
 // are ready to: the callers whom the last one has woken, or others who began together with its own. It
 // goes on beside another batch only with enough for one.
 func (s *session) sender() {
-	b := batches.Get().(*batch)
-	defer batches.Put(b)
+	b := new(batch)
 	for first := true; ; first = false {
 		runtime.Gosched()
 		s.lock()
@@ -198,7 +197,6 @@ func (s *session) sender() {
 
 // takeLocked takes the next batch and gives ids to those that have none.
 func (s *session) takeLocked(b *batch) {
-	readAhead(s.fresh[:min(len(s.fresh), windowIDs)])
 	s.again = b.fill(s.again, func(*op) bool { return true })
 	s.fresh = b.fill(s.fresh, s.numberLocked)
 	b.session, b.acked = s.id, s.ackedLocked()
@@ -211,17 +209,10 @@ type batch struct {
 	ops   []*op
 	bytes int
 	full  bool
-
-	answer *codec.Answer // once there is one
 }
-
-var batches = sync.Pool{New: func() any { return new(batch) }}
 
 // reset empties the batch for the next one.
 func (b *batch) reset() {
-	if b.answer != nil {
-		answers.Put(b.answer)
-	}
 	clear(b.ops)
 	*b = batch{ops: b.ops[:0]}
 }
@@ -229,6 +220,7 @@ func (b *batch) reset() {
 // fill takes operations from the front of a queue until the batch is full or one may not go yet, and
 // returns the rest.
 func (b *batch) fill(queue []*op, mayGo func(*op) bool) []*op {
+	b.ops = slices.Grow(b.ops, min(len(queue), batchMost))
 	taken := 0
 	for _, o := range queue {
 		if !o.final {
@@ -278,17 +270,17 @@ func (s *session) ackedLocked() uint64 {
 // send makes one attempt at a batch. What it does not settle goes back to the queue, with the same
 // ids.
 func (s *session) send(b *batch) {
-	batch := b.ops
-	kind := callKind{batch: true, timeout: attemptTimeout}
+	batch, req := b.ops, b.toProto()
+	kind := transport.CallOptions{Pool: transport.BatchPool, Timeout: transport.AttemptTimeout}
 	for _, o := range batch {
-		kind.bypass = kind.bypass || o.kind == opRelease || o.kind == opRenew || o.kind == opCancel
+		kind.BypassBreaker = kind.BypassBreaker || o.kind == opRelease || o.kind == opRenew || o.kind == opCancel
 	}
-	answer, at, err := once(s.ctx, s.t, kind,
-		func(ctx context.Context, n *clients) (*v1.ExecuteResponse, error) {
-			return n.execute(ctx, b)
+	answer, at, err := callOnce(s.ctx, s.t, kind,
+		func(ctx context.Context, svc *transport.Services) (*v1.ExecuteResponse, error) {
+			return svc.Lock().Execute(ctx, req)
 		})
 	if err == nil && len(answer.GetResults()) != len(batch) {
-		err = &Error{Reason: ReasonInternal, final: true, Message: fmt.Sprintf(
+		err = &Error{Reason: ReasonInternal, Message: fmt.Sprintf(
 			"%d operations were answered with %d results", len(batch), len(answer.GetResults()))}
 	}
 	if err != nil {
@@ -319,7 +311,7 @@ func (s *session) send(b *batch) {
 }
 
 // settleLocked takes the results of a batch.
-func (s *session) settleLocked(batch []*op, answer *v1.ExecuteResponse, at timing) {
+func (s *session) settleLocked(batch []*op, answer *v1.ExecuteResponse, at transport.Timing) {
 	var stamp *v1.Stamp
 	for _, r := range answer.GetResults() {
 		if st := stampOf(r); st != nil && (stamp == nil || st.GetTimeMs() < stamp.GetTimeMs()) {
@@ -329,12 +321,11 @@ func (s *session) settleLocked(batch []*op, answer *v1.ExecuteResponse, at timin
 	s.anchorLocked(at, stamp, answer.GetDeadlines())
 	s.failures = 0
 	s.awake = slices.Grow(s.awake, len(batch))
-	readAhead(batch)
 	for i, o := range batch {
 		r := answer.GetResults()[i]
 		o.away--
 		if e := r.GetError(); e != nil {
-			err := errorIn(e)
+			err := fromAPIError(apierror.FromProto(e))
 			if retryable(err) {
 				s.againLocked([]*op{o}, err)
 				continue
@@ -383,7 +374,7 @@ func (s *session) againLocked(ops []*op, err error) {
 	}
 	s.failures++
 	s.paused = true
-	time.AfterFunc(pause(s.failures, err), func() {
+	time.AfterFunc(retryDelay(s.failures, err), func() {
 		s.lock()
 		defer s.unlock()
 		s.paused = false
@@ -396,7 +387,7 @@ func (s *session) againLocked(ops []*op, err error) {
 func (s *session) laterLocked(o *op, err error) {
 	o.failure = err
 	o.refusals++
-	time.AfterFunc(pause(o.refusals, err), func() {
+	time.AfterFunc(retryDelay(o.refusals, err), func() {
 		s.lock()
 		defer s.unlock()
 		s.enqueueLocked(o)

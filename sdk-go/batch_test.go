@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
 func TestConcurrentCallsTravelTogether(t *testing.T) {
@@ -36,7 +38,7 @@ func TestConcurrentCallsTravelTogether(t *testing.T) {
 		if n := f.count("Execute") - before; n > 40 {
 			t.Errorf("4000 operations took %d calls", n)
 		}
-		if most > inFlightMost {
+		if most > transport.MaxBatchesInFlight {
 			t.Errorf("%d batches in flight", most)
 		}
 		f.checkWindow()

@@ -92,9 +92,8 @@ func TestRenewalAfterASuspend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		clk := sleepyClock{fakeClock{f.start}, new(atomic.Int64)}
-		c := f.client(nil)
+		c := f.client(nil, withClock(clk))
 		defer f.stop(c)
-		c.transport.clock, c.cfg.clock = clk, clk
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		synctest.Wait()
 		clk.slept.Store(int64(22 * time.Second))

@@ -5,6 +5,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
 // besideAFrozenNode runs a test with a client of two nodes. The one that it asks first says nothing.
@@ -14,7 +17,7 @@ func besideAFrozenNode(t *testing.T, test func(t *testing.T, c *Client)) {
 		f := newFake(t)
 		c := f.client([]string{"n1", "n2"})
 		defer f.stop(c)
-		first := c.transport.nodes[0].url
+		first := c.transport.Endpoints()[0].URL
 		f.on(func(k call) fault { return fault{hang: "http://"+k.host == first} })
 		test(t, c)
 	})
@@ -27,10 +30,10 @@ func TestDetachedAcquireGetsPastAFrozenNode(t *testing.T) {
 		defer cancel()
 		began := time.Now()
 		_, err := c.AcquireDetached(ctx, c.Lock("a"))
-		if took := time.Since(began); err != nil || took > clusterCheckGrace+doubtEvery+attemptTimeout+backoffFirst {
+		if took := time.Since(began); err != nil || took > clusterCheckGrace+transport.ProbeDelay+transport.AttemptTimeout+transport.InitialBackoff {
 			t.Errorf("after %v: %v", took, err)
 		}
-		if c.transport.slow.level.Load() > 0 {
+		if c.transport.Timeouts.Level.Load() > 0 {
 			t.Error("the service is taken for slow")
 		}
 	})
@@ -39,7 +42,10 @@ func TestDetachedAcquireGetsPastAFrozenNode(t *testing.T) {
 // HF-11.7: the time of an operator's call was over before that of its attempt, and the next call began at the same node.
 func TestOperatorGetsPastAFrozenNode(t *testing.T) {
 	besideAFrozenNode(t, func(t *testing.T, c *Client) {
-		if _, err := command(t.Context(), c, "a call", getAnyLock); err != nil {
+		rpc := func(ctx context.Context, svc *transport.Services) (*v1.GetLockResponse, error) {
+			return svc.Lock().GetLock(ctx, &v1.GetLockRequest{Name: "a"})
+		}
+		if _, err := callSessionless(t.Context(), c, adminCall, "admin call", rpc); err != nil {
 			t.Error(err)
 		}
 	})

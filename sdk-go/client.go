@@ -10,6 +10,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
 const (
@@ -24,7 +27,7 @@ const (
 // renews it until Close. It may be used by many goroutines; a program needs one.
 type Client struct {
 	cfg       config
-	transport *transport
+	transport *transport.Transport
 	telemetry *telemetry
 	log       *slog.Logger
 
@@ -54,8 +57,7 @@ type opening struct {
 
 // New makes a client. It checks the options and connects to nobody yet; ctx is not kept.
 func New(_ context.Context, opts ...Option) (*Client, error) {
-	cfg := config{ttl: ttlDefault, followLeader: true,
-		clock: systemClock, streamSilence: streamSilenceMax}
+	cfg := config{ttl: ttlDefault, followLeader: true, clock: clock.System}
 	for _, o := range opts {
 		o(&cfg)
 	}
@@ -73,9 +75,10 @@ func New(_ context.Context, opts ...Option) (*Client, error) {
 			Limit:   "at least 0 and below half of the ttl",
 			Message: fmt.Sprintf("safety margin: %v with a ttl of %v", cfg.safetyMargin, cfg.ttl)}
 	}
-	t, err := newTransport(&cfg)
+	t, err := transport.New(transport.Config{Endpoints: cfg.endpoints, FollowLeader: cfg.followLeader,
+		TLS: cfg.tls, NewRoundTripper: cfg.transport, Clock: cfg.clock, Logger: cfg.logger})
 	if err != nil {
-		return nil, err
+		return nil, publicError(err)
 	}
 	if cfg.ttl < ttlSurvives {
 		cfg.logger.Warn("a session with so short a ttl does not survive a fail-over of the server",
@@ -114,10 +117,10 @@ func (c *Client) session(ctx context.Context) (*session, error) {
 	select {
 	case <-o.done:
 	case <-ctx.Done():
-		gone = callerGone(ctx, "open session", c.transport.lastError())
+		gone = contextError(ctx, "open session", c.lastError())
 	case <-timeout.C:
 		gone = &Error{Reason: ReasonUnavailable, Message: "no session could be opened",
-			cause: c.transport.lastError()}
+			cause: c.lastError()}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -183,30 +186,6 @@ func (c *Client) whileOpen(ctx context.Context) (_ context.Context, done func())
 	}
 }
 
-// ask makes a call that needs no session, as retrying does, unless the client is closed before or meanwhile.
-func ask[T any](ctx context.Context, c *Client, k callKind, what string,
-	f func(context.Context, *clients) (T, error)) (T, error) {
-	ctx, done := c.whileOpen(ctx)
-	defer done()
-	answer, _, err := retrying(ctx, c.transport, k, what, f)
-	return answer, c.closedOr(err)
-}
-
-// ending is ask for a call that ends a grant or a session. If that is gone after an attempt that failed, the call has succeeded,
-// and its answer is empty.
-func ending[T any](ctx context.Context, c *Client, k callKind, what string,
-	f func(context.Context, *clients) (T, error)) (T, error) {
-	attempts := 0
-	answer, err := ask(ctx, c, k, what, func(ctx context.Context, n *clients) (T, error) {
-		attempts++
-		return f(ctx, n)
-	})
-	if attempts > 1 && (reasonOf(err) == ReasonNotHolder || reasonOf(err) == ReasonSessionExpired) {
-		err = nil
-	}
-	return answer, err
-}
-
 // closedOr is the error of a call without a session: ErrClosed if it failed and the client is closed.
 func (c *Client) closedOr(err error) error {
 	if err != nil && c.ctx.Err() != nil {
@@ -241,7 +220,7 @@ func (c *Client) Close(ctx context.Context) error {
 	}
 	c.cancel()
 	c.wg.Wait()
-	c.transport.close()
+	c.transport.Close()
 	return err
 }
 

@@ -9,11 +9,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
 const (
-	clusterProbeName     = "holdfast/cluster-id"
 	clusterCheckGrace    = 250 * time.Millisecond // how long acquires wait for more responses after the first
 	clusterCheckInterval = time.Second            // min time between checks while the IDs differ
 )
@@ -33,7 +32,7 @@ type clusterCheck struct {
 // a check if one is due, and waits briefly for it.
 func (c *Client) checkCluster(ctx context.Context) error {
 	k := &c.clusterCheck
-	if len(c.transport.nodes) < 2 || k.passed.Load() {
+	if len(c.transport.Endpoints()) < 2 || k.passed.Load() {
 		return nil
 	}
 	ready, err := c.startClusterCheck()
@@ -43,7 +42,7 @@ func (c *Client) checkCluster(ctx context.Context) error {
 	select {
 	case <-ready:
 	case <-ctx.Done():
-		return callerGone(ctx, "check endpoints", nil)
+		return contextError(ctx, "check endpoints", nil)
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -72,20 +71,22 @@ func (c *Client) startClusterCheck() (<-chan struct{}, error) {
 
 func (c *Client) runClusterCheck(unblock func()) {
 	defer unblock()
+	ctx, cancel := context.WithTimeout(c.ctx, min(transport.AttemptTimeout, c.cfg.callTimeout))
+	defer cancel()
 	k := &c.clusterCheck
 	clusters := map[string]bool{}
 	var found []string
 	var probes sync.WaitGroup
-	for _, n := range c.transport.nodes {
+	for _, ep := range c.transport.Endpoints() {
 		probes.Go(func() {
-			id := c.probeClusterID(n.url)
+			id := c.transport.ProbeClusterID(ctx, ep)
 			if id == "" {
 				return
 			}
 			time.AfterFunc(clusterCheckGrace, unblock)
 			k.mu.Lock()
 			defer k.mu.Unlock()
-			clusters[id], found = true, append(found, fmt.Sprintf("%s is in %s", n.url, id))
+			clusters[id], found = true, append(found, fmt.Sprintf("%s is in %s", ep.URL, id))
 			if len(clusters) > 1 {
 				slices.Sort(found)
 				k.mismatch = "endpoints belong to different clusters: " + strings.Join(found, ", ")
@@ -103,15 +104,4 @@ func (c *Client) runClusterCheck(unblock func()) {
 		k.mismatch = ""
 		k.passed.Store(true)
 	}
-}
-
-// probeClusterID returns the cluster ID of an endpoint, or "" if it does not respond. It uses a
-// temporary connection, so it affects neither routing nor circuit breakers.
-func (c *Client) probeClusterID(base string) string {
-	ctx, cancel := context.WithTimeout(c.ctx, min(attemptTimeout, c.cfg.callTimeout))
-	defer cancel()
-	conn := &clients{http: c.transport.newHTTP(strings.HasPrefix(base, "http://")), base: base}
-	defer conn.closeIdle()
-	response, _ := conn.lock().GetLock(ctx, &v1.GetLockRequest{Name: clusterProbeName, Stale: true})
-	return response.GetCluster().GetClusterId()
 }

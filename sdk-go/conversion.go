@@ -35,10 +35,10 @@ func (h *Handle) convert(ctx context.Context, name string, mode Mode, drop bool,
 		return err
 	}
 	if !utf8.ValidString(name) {
-		return notUTF8(ReasonInvalidName, "name")
+		return invalidUTF8Error(ReasonInvalidName, "name")
 	}
 	if ctx.Err() != nil {
-		return callerGone(ctx, "convert "+name, nil)
+		return contextError(ctx, "convert "+name, nil)
 	}
 	var cfg acquireConfig
 	for _, opt := range opts {
@@ -66,7 +66,7 @@ func (h *Handle) convert(ctx context.Context, name string, mode Mode, drop bool,
 	case <-loss.Done():
 		return h.Check()
 	case <-ctx.Done():
-		return callerGone(ctx, "convert "+name, nil)
+		return contextError(ctx, "convert "+name, nil)
 	case <-late:
 		return &Error{Reason: ReasonUnavailable, Message: "convert " + name + ": another conversion is under way"}
 	}

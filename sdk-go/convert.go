@@ -5,6 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
@@ -35,16 +37,52 @@ func modeIn(m v1.Mode) Mode {
 	return Exclusive
 }
 
-// askFor writes what an acquire asks for. Most ask for one name, which needs no message of its own.
-func askFor(m *v1.AcquireRequest, claims []Claim) {
-	if len(claims) == 1 {
-		m.Name, m.Mode, m.Claims = claims[0].Name, modeOut(claims[0].Mode), nil
-		return
+func (b *batch) toProto() *v1.ExecuteRequest {
+	return &v1.ExecuteRequest{SessionId: b.session, Acked: b.acked, Operations: each(b.ops, (*op).toProto)}
+}
+
+// toProto runs without the session's mutex, and o may be in two batches, so it must not modify o.
+func (o *op) toProto() *v1.Operation {
+	switch o.kind {
+	case opAcquire:
+		req := newAcquireRequest(o.claims, o.cfg, o.wait)
+		req.RequestId, req.Owner = o.id, o.owner.key()
+		return &v1.Operation{Operation: &v1.Operation_Acquire{Acquire: req}}
+	case opRelease:
+		req := &v1.ReleaseRequest{GrantId: o.grant, RequestId: o.id}
+		return &v1.Operation{Operation: &v1.Operation_Release{Release: req}}
+	case opConvert:
+		req := proto.CloneOf(o.convert)
+		req.RequestId = o.id
+		return &v1.Operation{Operation: &v1.Operation_Convert{Convert: req}}
+	case opRenew:
+		req := &v1.RenewRequest{GrantId: o.grant, RequestId: o.id}
+		return &v1.Operation{Operation: &v1.Operation_Renew{Renew: req}}
+	case opCancel:
+		req := &v1.CancelRequest{RequestId: o.target.id}
+		return &v1.Operation{Operation: &v1.Operation_Cancel{Cancel: req}}
 	}
-	m.Name, m.Mode, m.Claims = "", v1.Mode_MODE_UNSPECIFIED, make([]*v1.Claim, 0, len(claims))
-	for _, c := range claims {
-		m.Claims = append(m.Claims, &v1.Claim{Name: c.Name, Mode: modeOut(c.Mode)})
+	panic(fmt.Sprintf("holdfast: unknown operation kind %d", o.kind))
+}
+
+// newAcquireRequest sets the fields that batched and detached acquires have in common.
+func newAcquireRequest(claims []Claim, cfg *acquireConfig, wait time.Duration) *v1.AcquireRequest {
+	req := &v1.AcquireRequest{
+		Wait:       durationOut(wait),
+		Priority:   cfg.priority,
+		Lease:      durationOut(cfg.lease),
+		MaxHold:    durationOut(cfg.maxHold),
+		LockDelay:  durationOut(cfg.lockDelay),
+		OnDeadlock: deadlockActionOut(cfg.onDeadlock),
+		Metadata:   cfg.metadata,
+		Parents:    grantRefsOut(cfg.parents),
 	}
+	if len(claims) == 1 { // the common case needs no nested message
+		req.Name, req.Mode = claims[0].Name, modeOut(claims[0].Mode)
+	} else {
+		req.Claims = each(claims, func(c Claim) *v1.Claim { return &v1.Claim{Name: c.Name, Mode: modeOut(c.Mode)} })
+	}
+	return req
 }
 
 // nameField is the path of a name in it.
@@ -59,7 +97,7 @@ func nameField(claims []Claim, i int) string {
 func claimsIn(claims []*v1.Claim) []Claim {
 	in := make([]Claim, 0, len(claims))
 	for _, c := range claims {
-		in = append(in, Claim{Name: strings.Clone(c.GetName()), Mode: modeIn(c.GetMode())})
+		in = append(in, Claim{Name: c.GetName(), Mode: modeIn(c.GetMode())})
 	}
 	return in
 }
@@ -101,10 +139,6 @@ func lostReasonIn(r v1.EndReason) LostReason {
 		return LostForked
 	}
 	return LostExpired
-}
-
-func reasonIn(r v1.ErrorReason) Reason {
-	return Reason(strings.TrimPrefix(r.String(), "ERROR_REASON_"))
 }
 
 func outcomeIn(o v1.Outcome) Reason { return Reason(strings.TrimPrefix(o.String(), "OUTCOME_")) }

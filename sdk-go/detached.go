@@ -7,6 +7,8 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
 // Detached is a grant without a client that keeps it alive: it has a session of its own, which lives
@@ -61,8 +63,8 @@ func (c *Client) AcquireDetached(ctx context.Context, l *Lock, opts ...AcquireOp
 		default:
 			return nil, (&op{label: l.label()}).refusal(out)
 		}
-		if !sleep(ctx, backoff(failures)) {
-			return nil, callerGone(ctx, l.label(), nil)
+		if !clock.Sleep(ctx, transport.Backoff(failures)) {
+			return nil, contextError(ctx, l.label(), nil)
 		}
 		if cfg.waitLimit = time.Until(until); cfg.hasLimit && cfg.waitLimit <= 0 {
 			out.kind = v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED
@@ -73,17 +75,15 @@ func (c *Client) AcquireDetached(ctx context.Context, l *Lock, opts ...AcquireOp
 
 // acquireAlone makes one acquire without a session, repeated under one nonce until it is answered.
 func (c *Client) acquireAlone(ctx context.Context, l *Lock, cfg acquireConfig) (*v1.AcquireResponse, error) {
-	req := &v1.AcquireRequest{Wait: durationOut(wireWait(ctx, &cfg))}
-	askFor(req, l.claims)
-	cfg.out(req)
+	req := newAcquireRequest(l.claims, &cfg, wireWait(ctx, &cfg))
 	req.Namespace, req.Nonce, req.Ttl = c.cfg.namespace, cfg.nonce, durationOut(cfg.detachedTTL)
 	if req.GetNonce() == "" {
 		req.Nonce = newNonce()
 	}
-	kind := callKind{bypass: true, long: true} // a call that waits would keep the breaker from another probe
-	answer, err := ask(ctx, c, kind, l.label(),
-		func(ctx context.Context, n *clients) (*v1.AcquireResponse, error) {
-			return n.lock().Acquire(ctx, req)
+	kind := transport.CallOptions{BypassBreaker: true, LongRunning: true} // a call that waits would keep the breaker from another probe
+	answer, err := callSessionless(ctx, c, kind, l.label(),
+		func(ctx context.Context, svc *transport.Services) (*v1.AcquireResponse, error) {
+			return svc.Lock().Acquire(ctx, req)
 		})
 	return answer, err
 }
@@ -103,10 +103,11 @@ func detachedOf(answer *v1.AcquireResponse, label string) (*Detached, error) {
 // is wrong, has long ended, or is outside the namespace given to WithNamespace (HF-5.3).
 func (c *Client) RenewDetached(ctx context.Context, ref GrantRef) (*Detached, error) {
 	req := &v1.RenewRequest{GrantId: ref.GrantID, SessionId: ref.SessionID, Namespace: c.cfg.namespace}
-	kind := callKind{control: true, bypass: true, bounded: true, lane: detachedLane, timeout: attemptTimeout}
-	answer, err := ask(ctx, c, kind, fmt.Sprintf("renew grant %s", ref),
-		func(ctx context.Context, n *clients) (*v1.RenewResponse, error) {
-			return n.lock().Renew(ctx, req)
+	kind := transport.CallOptions{Pool: transport.ControlPool, BypassBreaker: true,
+		Limiter: transport.DetachedLimiter, Timeout: transport.AttemptTimeout}
+	answer, err := callSessionless(ctx, c, kind, fmt.Sprintf("renew grant %s", ref),
+		func(ctx context.Context, svc *transport.Services) (*v1.RenewResponse, error) {
+			return svc.Lock().Renew(ctx, req)
 		})
 	if err != nil {
 		return nil, err
@@ -121,9 +122,12 @@ func (c *Client) ReleaseDetached(ctx context.Context, ref GrantRef) (depth int, 
 	ctx, cancel := graceful(ctx, c.cfg.callTimeout)
 	defer cancel()
 	req := &v1.ReleaseRequest{GrantId: ref.GrantID, SessionId: ref.SessionID, Namespace: c.cfg.namespace, RequestId: randomID()}
-	kind := callKind{control: true, bypass: true, lane: detachedLane, timeout: attemptTimeout}
-	answer, err := ending(ctx, c, kind, fmt.Sprintf("release grant %s", ref),
-		func(ctx context.Context, n *clients) (*v1.ReleaseResponse, error) { return n.lock().Release(ctx, req) })
+	kind := transport.CallOptions{Pool: transport.ControlPool, BypassBreaker: true,
+		Limiter: transport.DetachedLimiter, Timeout: transport.AttemptTimeout}
+	answer, err := callRemoval(ctx, c, kind, fmt.Sprintf("release grant %s", ref),
+		func(ctx context.Context, svc *transport.Services) (*v1.ReleaseResponse, error) {
+			return svc.Lock().Release(ctx, req)
+		})
 	return int(answer.GetDepth()), err
 }
 

@@ -93,8 +93,5 @@ func TestBatchThatCannotBeSent(t *testing.T) {
 		if good.err != nil {
 			t.Error(good.err)
 		}
-		if v := judge(bad.err, false); v != verdictExcluded {
-			t.Errorf("verdict %v", v)
-		}
 	})
 }

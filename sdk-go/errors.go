@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
 )
 
 // Reason is why a call failed, by the catalogue of docs/reference/errors.md. Programs decide by it, or by
@@ -158,10 +160,8 @@ type Error struct {
 	BlockersTotal int         // how many were in the way
 	Cycle         []CycleStep // the deadlock, with ErrDeadlockVictim
 
-	cause  error
-	leader string // with NOT_LEADER: where to go
-	final  bool   // no other attempt can do better
-	unsent bool   // it never got out of this process
+	cause     error
+	retryable bool // an RPC failed, and the same request may still succeed
 }
 
 // Error is the message, and the hint if there is one.
@@ -192,14 +192,7 @@ func (e *Error) Is(target error) bool {
 func (e *Error) Unwrap() error { return e.cause }
 
 // unavailable says whether the reason is one of those that mean: not now, maybe later or elsewhere.
-func (r Reason) unavailable() bool {
-	switch r {
-	case ReasonUnavailable, ReasonNotLeader, ReasonNoQuorum, ReasonOutcomeUnknown,
-		ReasonShuttingDown, ReasonCircuitOpen:
-		return true
-	}
-	return false
-}
+func (r Reason) unavailable() bool { return apierror.Reason(r).IsUnavailable() }
 
 // LostReason is why a lock was lost.
 type LostReason string
@@ -235,3 +228,26 @@ func (e *LostError) Error() string {
 
 // Is reports whether target is ErrLost.
 func (e *LostError) Is(target error) bool { return target == ErrLost }
+
+// asError returns the first *Error in the chain of err, or nil.
+func asError(err error) *Error {
+	e, _ := errors.AsType[*Error](err)
+	return e
+}
+
+// reasonOf returns the reason of err, or "" if it has none.
+func reasonOf(err error) Reason {
+	if e := asError(err); e != nil {
+		return e.Reason
+	}
+	return ""
+}
+
+// invalidUTF8Error returns the error for a string field that protobuf cannot encode.
+func invalidUTF8Error(reason Reason, field string) error {
+	err := &Error{Reason: reason, Field: field, Message: field + ": not valid UTF-8"}
+	if reason == ReasonInvalidName {
+		err.Hint = "use holdfast.EscapeSegment to put an arbitrary string in a lock name"
+	}
+	return err
+}

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
 )
 
 // HF-11.10: every reason of the catalogue, and every outcome, has a native error.
@@ -135,3 +137,10 @@ func TestModes(t *testing.T) {
 		}
 	}
 }
+
+func reasonIn(r v1.ErrorReason) Reason {
+	return Reason(strings.TrimPrefix(r.String(), "ERROR_REASON_"))
+}
+
+// callError converts the error of a Connect call as the client does.
+func callError(err error) *Error { return fromAPIError(apierror.From(err)) }

@@ -2,22 +2,14 @@ package holdfast
 
 import (
 	"context"
-	"errors"
 	"math"
-	"time"
 
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
-
-// streamSilenceMax is how long a stream may be silent before it is taken for dead; the server sends
-// its state twice as often.
-const streamSilenceMax = 20 * time.Second
-
-// streamFirst is how long the first message may take: a stream that hangs must not keep its node's
-// breaker from another probe. It may take longer while the service is slow, like every attempt.
-const streamFirst = 5 * time.Second
 
 // staleMost is the answer STALE_REQUEST with which a request is not left to the events any more: streams may be
 // refused for ever.
@@ -49,7 +41,7 @@ func (s *session) listen() {
 		if heard {
 			failures = 1
 		}
-		if !sleep(s.ctx, pause(failures, err)) {
+		if !clock.Sleep(s.ctx, retryDelay(failures, err)) {
 			return
 		}
 		if !heard {
@@ -64,9 +56,9 @@ func (s *session) readEvents() (heard bool, err error) {
 	req := &v1.EventsRequest{SessionId: s.id, Cursor: s.cursor}
 	s.unlock()
 	anew := req.GetCursor() == ""
-	err = streaming(s.ctx, s.t, callKind{control: true, awaited: s.hasWaiters}, s.c.cfg.streamSilence,
-		func(ctx context.Context, n *clients) (*connect.ServerStreamForClient[v1.EventsResponse], error) {
-			return n.lockEvents(ctx, req)
+	err = readStream(s.ctx, s.t, transport.CallOptions{Pool: transport.ControlPool, Awaited: s.hasWaiters},
+		func(ctx context.Context, svc *transport.Services) (*connect.ServerStreamForClient[v1.EventsResponse], error) {
+			return svc.Session().Events(ctx, req)
 		},
 		func(e *v1.EventsResponse) bool {
 			heard = true
@@ -76,11 +68,6 @@ func (s *session) readEvents() (heard bool, err error) {
 			return true
 		})
 	return heard, err
-}
-
-func (c *clients) lockEvents(ctx context.Context, req *v1.EventsRequest) (
-	*connect.ServerStreamForClient[v1.EventsResponse], error) {
-	return c.session().Events(ctx, req)
 }
 
 // take does what an event says.
@@ -163,7 +150,7 @@ func (s *session) askAnew() {
 // have no need of it would only add their connections to the work of a new leader.
 func (s *session) followLocked() {
 	if len(s.waits) > 0 {
-		s.t.drawEvents()
+		s.t.MoveEventStream()
 	}
 }
 
@@ -218,7 +205,7 @@ func (s *session) lookAtLeases() {
 			}
 		}
 		s.unlock()
-		if failures > 0 && !sleep(s.ctx, pause(failures, err)) {
+		if failures > 0 && !clock.Sleep(s.ctx, retryDelay(failures, err)) {
 			return
 		}
 	}
@@ -253,92 +240,16 @@ func (s *session) looksHeld(name string, grant int64) (bool, error) {
 // readLock makes one attempt to read a lock.
 func (s *session) readLock(name string) (*v1.Lock, error) {
 	req := &v1.GetLockRequest{Name: name, Namespace: s.c.cfg.namespace}
-	answer, _, err := once(s.ctx, s.t, callKind{timeout: attemptTimeout},
-		func(ctx context.Context, n *clients) (*v1.GetLockResponse, error) {
-			return n.lock().GetLock(ctx, req)
+	answer, _, err := callOnce(s.ctx, s.t, transport.CallOptions{Timeout: transport.AttemptTimeout},
+		func(ctx context.Context, svc *transport.Services) (*v1.GetLockResponse, error) {
+			return svc.Lock().GetLock(ctx, req)
 		})
 	return answer.GetLock(), err
 }
 
-// streaming reads one stream from one node until it breaks, goes silent, is drawn to another, or each returns false.
-func streaming[T any](ctx context.Context, t *transport, k callKind, silence time.Duration,
-	open func(context.Context, *clients) (*connect.ServerStreamForClient[T], error),
-	each func(*T) bool) error {
-	n, report, err := t.pick(false)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	defer n.monitor.Untrack(n.monitor.Track(func() { cancel(errSilence) }, k.awaited))
-	if k.control {
-		r := &reading{node: n, leave: func() { cancel(nil) }}
-		t.events.Store(r)
-		defer t.events.CompareAndSwap(r, nil) // the next session may have begun
-	}
-	patience := callKind{timeout: streamFirst}.attempt(t.slow.level.Load())
-	quiet := time.AfterFunc(min(silence, patience), func() {
-		cancel(errSilence)
-	})
-	defer quiet.Stop()
-
-	str, err := open(ctx, n.clients(k))
-	first := true
-	for err == nil && str.Receive() {
-		quiet.Stop() // the time that each takes is no silence of the node
-		if first {
-			report(verdictSuccess)
-			first = false
-		}
-		msg := str.Msg()
-		if c, ok := any(msg).(interface{ GetCluster() *v1.ClusterRef }); ok {
-			if err = t.accept(n, c.GetCluster()); err != nil {
-				break
-			}
-			t.heard(c.GetCluster().GetLeader(), n)
-			n.monitor.Observe(c.GetCluster().GetTerm())
-		}
-		if !each(msg) {
-			break
-		}
-		quiet.Reset(silence)
-	}
-	if err == nil && str != nil {
-		err = str.Err()
-	}
-	if str != nil {
-		_ = str.Close()
-	}
-	return t.broken(ctx, n, k, err, first, report)
-}
-
-// errSilence ends a stream that says nothing any more.
-var errSilence = errors.New("nothing was heard on the stream for too long")
-
-// broken says what the end of a stream means for its node. report is called if the breaker has not
-// been told yet.
-func (t *transport) broken(ctx context.Context, n *node, k callKind, err error, untold bool,
-	report func(verdict)) error {
-	stalled := errors.Is(context.Cause(ctx), errSilence)
-	gone := ctx.Err() != nil && !stalled
-	var broke error
-	switch {
-	case stalled:
-		broke = &Error{Reason: ReasonUnavailable, Message: "the stream broke", cause: errSilence}
-		n.failed(t.clock.Now(), k)
-	case err != nil:
-		e := callError(err)
-		if !gone && unreached(e) {
-			n.failed(t.clock.Now(), k)
-		}
-		broke = e
-	}
-	if untold {
-		report(judge(broke, gone))
-	}
-	e := asError(broke)
-	if e != nil && !gone && (retryable(e) || turnedAway(e)) && !(e.Reason == ReasonNotLeader && t.sentTo(e.leader, n)) {
-		t.advance(n, e)
-	}
-	return broke
+// hasWaiters reports whether a caller depends on the session's event stream.
+func (s *session) hasWaiters() bool {
+	s.lock()
+	defer s.unlock()
+	return len(s.waits) > 0
 }

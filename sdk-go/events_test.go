@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
 // HF-7.5, HF-11.6: a wait ends by an event.
@@ -85,7 +86,7 @@ func TestSilentStreamIsReplaced(t *testing.T) {
 		if r := <-got; r.err != nil {
 			t.Fatal(r.err)
 		}
-		if took := time.Since(start); took > 2*streamSilenceMax {
+		if took := time.Since(start); took > 2*transport.StreamIdleTimeout {
 			t.Fatalf("took %v", took)
 		}
 	})
@@ -153,7 +154,7 @@ func TestEventsLeaveASilentNode(t *testing.T) {
 		_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		hosts := hostsOfEvents(f, func(k call) fault { return fault{hang: k.host == "n1"} })
 		acquireLater(c, "a")
-		time.Sleep(attemptTimeout + 2*backoffFirst) // one pause before the batch, one before the stream
+		time.Sleep(transport.AttemptTimeout + 2*transport.InitialBackoff) // one pause before the batch, one before the stream
 		synctest.Wait()
 		if got := hosts(); !slices.Equal(got, []string{"n2"}) {
 			t.Errorf("events were asked of %v", got)
@@ -183,17 +184,17 @@ func TestWaitEndsWithoutEvents(t *testing.T) {
 func TestSlowReaderIsNoSilence(t *testing.T) {
 	inBubble(t, func(t *testing.T, _ *fake, c *Client) {
 		read := 0
-		err := streaming(t.Context(), c.transport, callKind{}, streamSilenceMax,
-			func(ctx context.Context, n *clients) (*connect.ServerStreamForClient[v1.EventsResponse], error) {
-				return n.lockEvents(ctx, &v1.EventsRequest{})
+		err := readStream(t.Context(), c.transport, transport.CallOptions{},
+			func(ctx context.Context, svc *transport.Services) (*connect.ServerStreamForClient[v1.EventsResponse], error) {
+				return svc.Session().Events(ctx, &v1.EventsRequest{})
 			},
 			func(*v1.EventsResponse) bool {
-				time.Sleep(2 * streamSilenceMax)
+				time.Sleep(2 * transport.StreamIdleTimeout)
 				read++
 				return read < 2
 			})
-		if trusted := c.transport.nodes[0].trusted(c.transport.clock.Now()); err != nil || !trusted {
-			t.Errorf("after %d messages: %v; the node is trusted: %v", read, err, trusted)
+		if failed := c.transport.Endpoints()[0].RecentlyFailed(c.cfg.clock.Now()); err != nil || failed {
+			t.Errorf("after %d messages: %v; endpoint marked as failed: %v", read, err, failed)
 		}
 	})
 }

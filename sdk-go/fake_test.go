@@ -21,6 +21,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
 )
 
 // fake is a service for tests: one small lock table (names without hierarchy, modes S and X, first
@@ -47,6 +48,7 @@ type fake struct {
 	changed   chan struct{} // closed and replaced at every change
 	stopped   chan struct{} // closed when the test is over
 	breaks    chan struct{} // closed and replaced to break all streams
+	endStream chan struct{} // a send ends one event stream without an error
 	calls     map[string]int
 	executed  []*v1.ExecuteRequest
 	opened    []*v1.OpenSessionRequest
@@ -113,7 +115,7 @@ type fakeWait struct {
 func newFake(t *testing.T) *fake {
 	return &fake{t: t, start: time.Now(), clusterID: "c1", epoch: 1, lastGrant: 1 << 48,
 		sessions: make(map[uint64]*fakeSession), nonces: make(map[string]*v1.OpenSessionResponse),
-		grants: make(map[int64]*fakeGrant), changed: make(chan struct{}),
+		grants: make(map[int64]*fakeGrant), changed: make(chan struct{}), endStream: make(chan struct{}),
 		breaks: make(chan struct{}), stopped: make(chan struct{}), calls: make(map[string]int),
 		alone: make(map[string]uint64), hosts: make(map[string]*pipeListener), down: make(map[string]bool), dials: make(map[string]int)}
 }
@@ -122,6 +124,8 @@ func newFake(t *testing.T) *fake {
 type fakeClock struct{ start time.Time }
 
 func (c fakeClock) Now() time.Duration { return time.Since(c.start) + time.Hour }
+
+func withClock(clk clock.Clock) Option { return func(c *config) { c.clock = clk } }
 
 // client makes a client of the hosts, "n1" unless others are named.
 func (f *fake) client(hosts []string, opts ...Option) *Client {
@@ -133,7 +137,7 @@ func (f *fake) client(hosts []string, opts ...Option) *Client {
 		f.serve(h)
 		opts = append([]Option{Endpoints("http://" + h)}, opts...)
 	}
-	opts = append(opts, WithTransport(f.transport), func(c *config) { c.clock = fakeClock{f.start} })
+	opts = append([]Option{WithTransport(f.transport), withClock(fakeClock{f.start})}, opts...)
 	c, err := New(context.Background(), opts...)
 	if err != nil {
 		f.t.Fatal(err)
@@ -482,6 +486,8 @@ func (f *fake) Events(ctx context.Context, r *v1.EventsRequest, out *connect.Ser
 			if err := out.Send(state); err != nil {
 				return err
 			}
+		case <-f.endStream:
+			return nil
 		case <-breaks:
 			return connect.NewError(connect.CodeUnavailable, errors.New("stream broken"))
 		case <-ctx.Done():

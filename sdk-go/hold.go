@@ -319,7 +319,7 @@ func (h *Handle) release(ctx context.Context) error {
 		return nil
 	}
 	if cause := s.awaitRelease(ctx, o, patience); cause != nil {
-		return givenUp(cause, cause, "release "+o.label, s.t.lastError())
+		return interruptedError(cause, cause, "release "+o.label, s.c.lastError())
 	}
 	_, err := s.c.ops.put(o)
 	switch reasonOf(err) {

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
 )
 
 // listening opens the session and lets its events begin: grants from before that would be asked after.
@@ -64,13 +66,13 @@ func TestReentryAmongManyHolds(t *testing.T) {
 
 // countingClock counts how often it is read.
 type countingClock struct {
-	clock
+	clock.Clock
 	reads atomic.Int64
 }
 
 func (c *countingClock) Now() time.Duration {
 	c.reads.Add(1)
-	return c.clock.Now()
+	return c.Clock.Now()
 }
 
 // HF-11.2: each of many leases is lost at its own time, whatever became of the others, and they are not all looked
@@ -81,8 +83,8 @@ func TestManyLeasesRunOut(t *testing.T) {
 		f := newFake(t)
 		c := f.client(nil)
 		defer f.stop(c)
-		clock := &countingClock{clock: c.cfg.clock}
-		c.cfg.clock = clock
+		clk := &countingClock{Clock: c.cfg.clock}
+		c.cfg.clock = clk
 		listening(t, c)
 		var lost atomic.Int64
 		hold := func(i int, lease time.Duration) *Handle {
@@ -94,7 +96,7 @@ func TestManyLeasesRunOut(t *testing.T) {
 				lost.Add(1)
 				h.hold.s.lock()
 				defer h.hold.s.unlock()
-				if late := clock.Now() - h.hold.usableLocked(); late < 0 || late > time.Millisecond {
+				if late := clk.Now() - h.hold.usableLocked(); late < 0 || late > time.Millisecond {
 					t.Errorf("%s is lost %v after its time", name(i), late)
 				}
 			})
@@ -110,9 +112,9 @@ func TestManyLeasesRunOut(t *testing.T) {
 				t.Fatal("lost too soon")
 			}
 		}
-		before := clock.reads.Load()
+		before := clk.reads.Load()
 		time.Sleep(5 * time.Second)
-		if reads := clock.reads.Load() - before; lost.Load() != leases*2/3 || reads > 10*leases {
+		if reads := clk.reads.Load() - before; lost.Load() != leases*2/3 || reads > 10*leases {
 			t.Errorf("%d were lost, with %d looks at the clock", lost.Load(), reads)
 		}
 	})

@@ -332,21 +332,6 @@ func TestScopesOfTwoClients(t *testing.T) {
 	})
 }
 
-// HF-11.2: corrections of a wall clock add up, and are no suspend.
-func TestLeapClockForgetsDrift(t *testing.T) {
-	mono, wall := time.Hour, time.Unix(1_000_000, 0)
-	c := newLeapClock(func() time.Duration { return mono }, func() time.Time { return wall })
-	start := c.Now()
-	for range 24 * 60 * 30 {
-		mono += time.Minute + time.Second
-		wall = wall.Add(time.Minute + time.Second + 10*time.Millisecond)
-		c.Now()
-	}
-	if got := c.Now() - start; got >= suspendLeap {
-		t.Errorf("the clock has leapt: %v", got)
-	}
-}
-
 // Bind takes the scope of a handle along, and leaves it as it is.
 func TestBindWithinItsOwnContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -82,7 +82,7 @@ func TestLeaderThatCannotBeReachedCostsNoCallAnyTime(t *testing.T) {
 				t.Fatalf("took %v", took)
 			}
 			time.Sleep(time.Second)
-			if synctest.Wait(); c.transport.slow.level.Load() > 0 {
+			if synctest.Wait(); c.transport.Timeouts.Level.Load() > 0 {
 				t.Fatal("the service is taken for slow")
 			}
 		}

@@ -10,6 +10,9 @@ import (
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
 // waitLimitMax is the longest wait the service allows; a longer one is asked for again.
@@ -170,7 +173,7 @@ func (l *Lock) acquire(ctx context.Context, cfg *acquireConfig, block bool) (h *
 		return nil, err
 	}
 	if ctx.Err() != nil {
-		return nil, callerGone(ctx, l.label(), nil)
+		return nil, contextError(ctx, l.label(), nil)
 	}
 	room := &grantRoom{}
 	p, err := l.plan(ctx, cfg, block, room)
@@ -210,7 +213,7 @@ func (l *Lock) request(ctx context.Context, own *owner, cfg *acquireConfig, room
 			since.wait(ctx, l.c.patience(ctx, cfg))
 		case errors.Is(err, errRunningOut):
 			if ranOut++; ranOut > 1 { // it may be a stray, which is released only while its owner is idle
-				sleep(ctx, backoff(ranOut-1))
+				clock.Sleep(ctx, transport.Backoff(ranOut-1))
 			}
 		case reasonOf(err) == ReasonWaitLimitReached && !cfg.hasLimit && ctx.Err() == nil:
 			// the longest wait the service allows has passed, not one of the caller's
@@ -237,11 +240,11 @@ func (l *Lock) check(cfg *acquireConfig) error {
 	for i, c := range l.claims {
 		size += claimRest + len(c.Name)
 		if !utf8.ValidString(c.Name) {
-			return notUTF8(ReasonInvalidName, nameField(l.claims, i))
+			return invalidUTF8Error(ReasonInvalidName, nameField(l.claims, i))
 		}
 	}
 	if !utf8.ValidString(cfg.metadata) {
-		return notUTF8(ReasonInvalidArgument, "metadata")
+		return invalidUTF8Error(ReasonInvalidArgument, "metadata")
 	}
 	if size > requestBytesMost { // a proxy may refuse it like a failure, and it would be tried again before all others
 		return &Error{Reason: ReasonInvalidArgument, Field: "claims and metadata", Limit: "256 KiB",

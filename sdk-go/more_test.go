@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
 // HF-11.7: after a failure the node's connections are made anew, which resolves its name again.
@@ -18,8 +19,8 @@ func TestNamesAreResolvedAgainAfterFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		var made atomic.Int32
-		c := f.client(nil, func(cfg *config) {})
-		c.transport.newHTTP = func(bool) http.RoundTripper { made.Add(1); return f.transport() }
+		c := f.client(nil, WithTransport(func() http.RoundTripper { made.Add(1); return f.transport() }))
+		made.Store(0)
 		defer f.stop(c)
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		synctest.Wait() // for the stream to be open
@@ -73,7 +74,7 @@ func TestForgottenRequestIsLetGo(t *testing.T) {
 				h = must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(other.Owner())))
 			}
 			f.mute(false)
-			time.Sleep(2 * streamSilenceMax)
+			time.Sleep(2 * transport.StreamIdleTimeout)
 			if entered && (f.held() != 2 || h.Check() != nil) {
 				t.Error("what its owner has acquired again was released")
 			}
@@ -100,7 +101,7 @@ func TestForgottenWait(t *testing.T) {
 				_ = h.Release(t.Context())
 				f.forget()
 				calls := f.count("Execute")
-				time.Sleep(2 * streamFirst)
+				time.Sleep(2 * transport.StreamOpenTimeout)
 				if f.count("Execute") == calls {
 					t.Error("the test wants it to be asked for again")
 				}
@@ -158,7 +159,7 @@ func TestForgottenUpgrade(t *testing.T) {
 		f.forget()
 		wantErr(t, <-given, context.DeadlineExceeded)
 		f.mute(false)
-		time.Sleep(2 * streamSilenceMax)
+		time.Sleep(2 * transport.StreamIdleTimeout)
 		if h.Claims()[0].Mode != Exclusive {
 			t.Error("nobody knows what is held")
 		}

@@ -203,7 +203,7 @@ func (s *session) giveUp(ctx context.Context, o *op) error {
 	}
 	var err error
 	if ctx.Err() != nil {
-		err = callerGone(ctx, o.label, o.failure)
+		err = contextError(ctx, o.label, o.failure)
 	} else {
 		err = &Error{Reason: ReasonUnavailable, Message: o.label + ": no answer in time",
 			cause: o.failure}

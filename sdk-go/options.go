@@ -1,15 +1,15 @@
 package holdfast
 
 import (
-	"context"
 	"crypto/tls"
 	"log/slog"
-	"net"
 	"net/http"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/trace"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
 )
 
 // Option configures a Client.
@@ -17,21 +17,19 @@ type Option func(*config)
 
 // config is what the options fill in.
 type config struct {
-	endpoints     []string
-	namespace     string
-	ttl           time.Duration
-	metadata      string
-	callTimeout   time.Duration
-	safetyMargin  time.Duration
-	followLeader  bool
-	tls           *tls.Config
-	transport     func() http.RoundTripper
-	dialBatches   dialer
-	logger        *slog.Logger
-	tracer        trace.TracerProvider
-	meter         metric.MeterProvider
-	clock         clock
-	streamSilence time.Duration
+	endpoints    []string
+	namespace    string
+	ttl          time.Duration
+	metadata     string
+	callTimeout  time.Duration
+	safetyMargin time.Duration
+	followLeader bool
+	tls          *tls.Config
+	transport    func() http.RoundTripper
+	logger       *slog.Logger
+	tracer       trace.TracerProvider
+	meter        metric.MeterProvider
+	clock        clock.Clock
 }
 
 // Endpoints names the nodes: base URLs such as "http://127.0.0.1:7480". A host may be a DNS name
@@ -74,14 +72,6 @@ func WithTLS(conf *tls.Config) Option { return func(c *config) { c.tls = conf } 
 // costs less; https negotiates.
 func WithTransport(newTransport func() http.RoundTripper) Option {
 	return func(c *config) { c.transport = newTransport }
-}
-
-// WithBatchDialer makes the connections for the batches of operations to plain http endpoints, two at most
-// to a node. These then go past the transports of WithTransport: thousands of clients in one process can
-// share those for renewals and events, and keep the cheapest way for their locks. The context ends with the attempt,
-// after 3 to 12 s; a dialer that gives up sooner can keep so many clients from reaching a new leader.
-func WithBatchDialer(dial func(ctx context.Context, network, address string) (net.Conn, error)) Option {
-	return func(c *config) { c.dialBatches = dial }
 }
 
 // WithLogger sets where the client logs what a person may want to know; nowhere unless given. Renewals and

@@ -2,6 +2,7 @@ package holdfast
 
 import (
 	"context"
+	"strconv"
 	"sync/atomic"
 )
 
@@ -69,6 +70,9 @@ type owner struct {
 	// plainClaims counts the reserved claims that do not belong to a Do. It is guarded by s.mu.
 	plainClaims int
 }
+
+// key returns the string that identifies the owner to the server.
+func (o *owner) key() string { return strconv.FormatUint(o.number, 36) }
 
 // begin gives the owner a key that is never reused (HF-11.5).
 func (s *session) begin(o *owner) {

@@ -7,6 +7,8 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
 func readConfigOf(opts []ReadOption) readConfig {
@@ -21,9 +23,9 @@ func readConfigOf(opts []ReadOption) readConfig {
 func (c *Client) GetLock(ctx context.Context, name string, opts ...ReadOption) (*LockInfo, error) {
 	cfg := readConfigOf(opts)
 	req := &v1.GetLockRequest{Name: name, Namespace: c.cfg.namespace, Stale: cfg.stale}
-	answer, err := ask(ctx, c, readCall, "get "+name,
-		func(ctx context.Context, n *clients) (*v1.GetLockResponse, error) {
-			return n.lock().GetLock(ctx, req)
+	answer, err := callSessionless(ctx, c, readCall, "get "+name,
+		func(ctx context.Context, svc *transport.Services) (*v1.GetLockResponse, error) {
+			return svc.Lock().GetLock(ctx, req)
 		})
 	if err != nil {
 		return nil, err
@@ -39,9 +41,9 @@ func (c *Client) ListLocks(ctx context.Context, prefix string, opts ...ReadOptio
 	return pages(func(token string) ([]LockInfo, string, error) {
 		req := &v1.ListLocksRequest{Prefix: prefix, Namespace: c.cfg.namespace, Stale: cfg.stale,
 			PageSize: uint32(max(0, cfg.pageSize)), PageToken: token}
-		answer, err := ask(ctx, c, readCall, "list "+prefix,
-			func(ctx context.Context, n *clients) (*v1.ListLocksResponse, error) {
-				return n.lock().ListLocks(ctx, req)
+		answer, err := callSessionless(ctx, c, readCall, "list "+prefix,
+			func(ctx context.Context, svc *transport.Services) (*v1.ListLocksResponse, error) {
+				return svc.Lock().ListLocks(ctx, req)
 			})
 		if err != nil {
 			return nil, "", err
@@ -56,9 +58,9 @@ func (c *Client) ListSessions(ctx context.Context, opts ...ReadOption) iter.Seq2
 	return pages(func(token string) ([]SessionInfo, string, error) {
 		req := &v1.ListSessionsRequest{Namespace: c.cfg.namespace, Stale: cfg.stale,
 			PageSize: uint32(max(0, cfg.pageSize)), PageToken: token}
-		answer, err := ask(ctx, c, readCall, "list sessions",
-			func(ctx context.Context, n *clients) (*v1.ListSessionsResponse, error) {
-				return n.session().ListSessions(ctx, req)
+		answer, err := callSessionless(ctx, c, readCall, "list sessions",
+			func(ctx context.Context, svc *transport.Services) (*v1.ListSessionsResponse, error) {
+				return svc.Session().ListSessions(ctx, req)
 			})
 		if err != nil {
 			return nil, "", err
@@ -110,9 +112,9 @@ func (c *Client) WatchLocks(ctx context.Context, prefix string, opts ...ReadOpti
 			Cursor: readConfigOf(opts).cursor}
 		more := true
 		for failures := 0; more; {
-			err := streaming(ctx, c.transport, callKind{}, c.cfg.streamSilence,
-				func(ctx context.Context, n *clients) (*connect.ServerStreamForClient[v1.WatchLocksResponse], error) {
-					return n.lock().WatchLocks(ctx, req)
+			err := readStream(ctx, c.transport, transport.CallOptions{},
+				func(ctx context.Context, svc *transport.Services) (*connect.ServerStreamForClient[v1.WatchLocksResponse], error) {
+					return svc.Lock().WatchLocks(ctx, req)
 				},
 				func(e *v1.WatchLocksResponse) bool {
 					failures = 0
@@ -126,7 +128,7 @@ func (c *Client) WatchLocks(ctx context.Context, prefix string, opts ...ReadOpti
 			case !more:
 				return
 			case ctx.Err() != nil:
-				yield(LockEvent{}, callerGone(ctx, "watch "+prefix, nil))
+				yield(LockEvent{}, contextError(ctx, "watch "+prefix, nil))
 				return
 			case reasonOf(err) == ReasonCompacted && req.GetCursor() != "":
 				req.Cursor = ""
@@ -137,7 +139,7 @@ func (c *Client) WatchLocks(ctx context.Context, prefix string, opts ...ReadOpti
 				return
 			}
 			failures++
-			sleep(ctx, pause(failures, err))
+			clock.Sleep(ctx, retryDelay(failures, err))
 		}
 	}
 }
@@ -156,9 +158,9 @@ func (c *Client) ExplainRequest(ctx context.Context, sessionID, requestID uint64
 func (c *Client) explain(ctx context.Context, req *v1.ExplainWaitRequest,
 	opts []ReadOption) (*Explanation, error) {
 	req.Stale = readConfigOf(opts).stale
-	answer, err := ask(ctx, c, readCall, "explain",
-		func(ctx context.Context, n *clients) (*v1.ExplainWaitResponse, error) {
-			return n.lock().ExplainWait(ctx, req)
+	answer, err := callSessionless(ctx, c, readCall, "explain",
+		func(ctx context.Context, svc *transport.Services) (*v1.ExplainWaitResponse, error) {
+			return svc.Lock().ExplainWait(ctx, req)
 		})
 	if err != nil {
 		return nil, err

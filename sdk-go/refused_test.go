@@ -94,7 +94,7 @@ func TestEventsLeaveALeaderThatRefusesThem(t *testing.T) {
 			}
 			return fault{before: 100 * time.Millisecond}
 		})
-		c.transport.events.Load().leave() // unlike a break, this is nothing against n1
+		f.endStream <- struct{}{} // unlike a break, this is nothing against n1
 		time.Sleep(5 * time.Second)
 		if got := hosts(); !slices.Equal(got, []string{"n1", "n2"}) {
 			t.Errorf("events were asked of %v", got)

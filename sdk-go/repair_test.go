@@ -8,6 +8,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
 // HF-7.2: no id 512 or more above the oldest that has had no answer.
@@ -85,7 +86,7 @@ func TestMutedStreamIsReplaced(t *testing.T) {
 		if r := <-got; r.err != nil {
 			t.Fatal(r.err)
 		}
-		if took := time.Since(start); took > streamSilenceMax+backoffMost {
+		if took := time.Since(start); took > transport.StreamIdleTimeout+transport.MaxBackoff {
 			t.Errorf("took %v", took)
 		}
 	})

@@ -7,6 +7,9 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
 // Run runs fn as a transaction: locks acquired with its context are released when fn returns. If fn fails because it was
@@ -35,7 +38,7 @@ func (c *Client) Run(ctx context.Context, fn func(ctx context.Context) error) er
 		if outer.c != nil || !run.wasVictim(err) || ctx.Err() != nil {
 			return err
 		}
-		if !sleep(ctx, backoff(failures)) {
+		if !clock.Sleep(ctx, transport.Backoff(failures)) {
 			return err
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
 const (
@@ -24,8 +26,8 @@ const (
 // be touched by any goroutine; those of its own are keepAlive, listen and sender, and a timer calls inspect.
 type session struct {
 	c     *Client
-	t     *transport
-	clock clock
+	t     *transport.Transport
+	clock clock.Clock
 	id    uint64
 	ttl   time.Duration
 	epoch uint32
@@ -67,10 +69,10 @@ type session struct {
 func openSession(ctx context.Context, c *Client) (*session, error) {
 	req := &v1.OpenSessionRequest{Namespace: c.cfg.namespace, Ttl: durationOut(c.cfg.ttl),
 		Metadata: c.cfg.metadata, Nonce: newNonce()}
-	kind := callKind{control: true, timeout: attemptTimeout}
-	answer, at, err := retrying(ctx, c.transport, kind, "open session",
-		func(ctx context.Context, n *clients) (*v1.OpenSessionResponse, error) {
-			return n.session().OpenSession(ctx, req)
+	kind := transport.CallOptions{Pool: transport.ControlPool, Timeout: transport.AttemptTimeout}
+	answer, at, err := callWithRetry(ctx, c.transport, kind, "open session",
+		func(ctx context.Context, svc *transport.Services) (*v1.OpenSessionResponse, error) {
+			return svc.Session().OpenSession(ctx, req)
 		})
 	if err != nil {
 		return nil, err
@@ -88,7 +90,7 @@ func openSession(ctx context.Context, c *Client) (*session, error) {
 		s.ttl = c.cfg.ttl
 	}
 	s.ctx, s.cancel = context.WithCancel(c.ctx)
-	s.trip = at.took
+	s.trip = at.RTT
 	s.anchorLocked(at, answer.GetStamp(), answer.GetDeadlines())
 	s.lock()
 	s.watcher = time.AfterFunc(0, s.inspect)
@@ -101,18 +103,18 @@ func openSession(ctx context.Context, c *Client) (*session, error) {
 // anchorLocked takes an answer to a command as an anchor: at the instant it was sent, cluster time
 // had not passed its stamp (HF-2.9). Every anchor bounds every deadline from below, so only the
 // greatest is kept.
-func (s *session) anchorLocked(at timing, stamp *v1.Stamp, d *v1.Deadlines) {
+func (s *session) anchorLocked(at transport.Timing, stamp *v1.Stamp, d *v1.Deadlines) {
 	if stamp == nil {
 		return
 	}
-	anchor := at.sent - time.Duration(stamp.GetTimeMs()*ratio)
+	anchor := at.Sent - time.Duration(stamp.GetTimeMs()*ratio)
 	if s.anchor == 0 || anchor > s.anchor {
 		s.anchor = anchor
 	}
-	s.trip += (at.took - s.trip) / 8
+	s.trip += (at.RTT - s.trip) / 8
 	s.raiseLocked(d)
-	if d.GetSessionMs() > 0 && at.sent >= s.renewed {
-		s.renewed = at.sent
+	if d.GetSessionMs() > 0 && at.Sent >= s.renewed {
+		s.renewed = at.Sent
 		s.calmLocked()
 	}
 }
@@ -146,7 +148,8 @@ func (s *session) calmLocked() {
 // 10 % of jitter, and sooner again after a failure (HF-11.1).
 func (s *session) keepAlive() {
 	longest := max(100*time.Millisecond, s.ttl/6)
-	kind := callKind{control: true, bypass: true, timeout: min(attemptTimeout, longest), longest: longest}
+	kind := transport.CallOptions{Pool: transport.ControlPool, BypassBreaker: true,
+		Timeout: min(transport.AttemptTimeout, longest), MaxTimeout: longest}
 	for failures := 0; ; {
 		if !s.rest(failures) {
 			return
@@ -157,9 +160,9 @@ func (s *session) keepAlive() {
 		s.lock()
 		req := &v1.RenewSessionRequest{SessionId: s.id, Acked: s.ackedLocked()}
 		s.unlock()
-		answer, at, err := once(s.ctx, s.t, kind,
-			func(ctx context.Context, n *clients) (*v1.RenewSessionResponse, error) {
-				return n.session().RenewSession(ctx, req)
+		answer, at, err := callOnce(s.ctx, s.t, kind,
+			func(ctx context.Context, svc *transport.Services) (*v1.RenewSessionResponse, error) {
+				return svc.Session().RenewSession(ctx, req)
 			})
 		if s.ctx.Err() != nil {
 			return
@@ -200,7 +203,7 @@ func (s *session) rest(failures int) bool {
 // untilRenewal is how long to wait before the next renewal.
 func (s *session) untilRenewal(failures int) time.Duration {
 	if failures > 0 {
-		return min(backoff(failures), time.Duration(rand.Int64N(int64(s.ttl/10))))
+		return min(transport.Backoff(failures), time.Duration(rand.Int64N(int64(s.ttl/10))))
 	}
 	s.lock()
 	defer s.unlock()
@@ -225,7 +228,7 @@ func (s *session) inspect() {
 	if !s.risky && s.overdueLocked() <= now {
 		s.risky = true
 		close(s.atRisk)
-		s.logLocked(slog.LevelWarn, "renewal is overdue; locks are at risk", "last", now-s.renewed, "err", s.t.lastError())
+		s.logLocked(slog.LevelWarn, "renewal is overdue; locks are at risk", "last", now-s.renewed, "err", s.c.lastError())
 	}
 	next := min(now+watchAtLeast, s.usableLocked(s.expires))
 	if !s.risky {
@@ -333,11 +336,12 @@ func (s *session) close(ctx context.Context) error {
 }
 
 func (s *session) closeAtServer(ctx context.Context, abandon bool) error {
-	kind := callKind{control: true, bypass: true, timeout: attemptTimeout}
+	kind := transport.CallOptions{Pool: transport.ControlPool, BypassBreaker: true,
+		Timeout: transport.AttemptTimeout}
 	req := &v1.CloseSessionRequest{SessionId: s.id, Abandon: abandon}
-	_, _, err := retrying(ctx, s.t, kind, fmt.Sprintf("close session %d", s.id),
-		func(ctx context.Context, n *clients) (*v1.CloseSessionResponse, error) {
-			return n.session().CloseSession(ctx, req)
+	_, _, err := callWithRetry(ctx, s.t, kind, fmt.Sprintf("close session %d", s.id),
+		func(ctx context.Context, svc *transport.Services) (*v1.CloseSessionResponse, error) {
+			return svc.Session().CloseSession(ctx, req)
 		})
 	switch reasonOf(err) {
 	case ReasonSessionExpired, ReasonSessionNotFound:
@@ -352,7 +356,7 @@ func graceful(ctx context.Context, most time.Duration) (context.Context, context
 	grace, expire := context.WithCancelCause(grace)
 	start := time.Now()
 	stop := context.AfterFunc(ctx, func() {
-		if sleep(grace, releaseGrace-time.Since(start)) {
+		if clock.Sleep(grace, releaseGrace-time.Since(start)) {
 			expire(context.DeadlineExceeded)
 		}
 	})

@@ -3,7 +3,6 @@ package holdfast
 import (
 	"context"
 	"errors"
-	"net/http"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
 // HF-11.1: a session is renewed at a third of its ttl, with 10 % jitter, and by nothing else.
@@ -113,14 +113,7 @@ func TestCheckLooksAtTheClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		clk := &jumpClock{fakeClock: fakeClock{f.start}}
-		c := f.client(nil, func(cfg *config) { cfg.transport = nil })
-		c.transport.clock, c.cfg.clock = clk, clk
-		c.transport.newHTTP = func(bool) http.RoundTripper { return f.transport() }
-		for _, n := range c.transport.nodes {
-			for _, w := range n.ways() {
-				w.redial()
-			}
-		}
+		c := f.client(nil, withClock(clk))
 		defer f.stop(c)
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		clk.ahead = time.Minute // the machine slept, and no timer has fired yet
@@ -164,7 +157,7 @@ func TestSlowAnswersAnchorAtTheirSending(t *testing.T) {
 func TestAnchors(t *testing.T) {
 	s := &session{c: &Client{}, clock: fakeClock{}}
 	at := func(sent, took time.Duration, ms int64) {
-		s.anchorLocked(timing{sent, took}, &v1.Stamp{TimeMs: ms}, &v1.Deadlines{})
+		s.anchorLocked(transport.Timing{Sent: sent, RTT: took}, &v1.Stamp{TimeMs: ms}, &v1.Deadlines{})
 	}
 	at(10*time.Second, 0, 5_000)
 	if got := s.usableLocked(35_000); got != 10*time.Second+29_700*time.Millisecond-marginLeast {
@@ -178,7 +171,7 @@ func TestAnchors(t *testing.T) {
 	if got := s.usableLocked(35_000); got != 21*time.Second+19_800*time.Millisecond-marginLeast {
 		t.Fatal(got)
 	}
-	s.anchorLocked(timing{sent: time.Hour}, nil, &v1.Deadlines{SessionMs: 99_000}) // errors alone
+	s.anchorLocked(transport.Timing{Sent: time.Hour}, nil, &v1.Deadlines{SessionMs: 99_000}) // errors alone
 	if got := s.usableLocked(35_000); got != 21*time.Second+19_800*time.Millisecond-marginLeast {
 		t.Fatal("an answer without a stamp anchored", got)
 	}

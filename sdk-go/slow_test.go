@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
 // HF-11.7: a service that is slow is not asked the same again and again. Each attempt that runs out of time
@@ -51,29 +53,12 @@ func TestAttemptsGetLongerWhileTheServiceIsSlow(t *testing.T) {
 	}, WithTTL(10*time.Minute)) // no renewal comes between, whose answer would take one doubling back
 }
 
-// Thousands of clients that run out of time together would ask again together.
-func TestAttemptsGetLongerBeforeTheyRunOutOfTime(t *testing.T) {
-	var slow slowness
-	k := callKind{timeout: 3 * time.Second}
-	for _, c := range []struct{ took, next int64 }{ // in ms
-		{750, 3000}, {751, 6000}, {1500, 6000}, {1501, 12_000}, {750, 12_000}, {749, 6000}, {374, 3000},
-	} {
-		level := slow.level.Load()
-		for range 3 { // beside each other
-			slow.note(level, time.Duration(c.took)*time.Millisecond, k.attempt(level))
-		}
-		if got := k.attempt(slow.level.Load()).Milliseconds(); got != c.next {
-			t.Errorf("after %d ms: %d ms, want %d ms", c.took, got, c.next)
-		}
-	}
-}
-
 // A stream that is cut off while the service is slow is asked for again, and its node not trusted for a while.
 func TestStreamsHaveTimeToBeginWhileTheServiceIsSlow(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fake, c *Client) {
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		synctest.Wait() // until its stream is open
-		c.transport.slow.level.Store(slowest)
+		c.transport.Timeouts.Level.Store(transport.MaxTimeoutLevel)
 		f.on(func(k call) fault {
 			if k.method == "Events" {
 				return fault{before: 8 * time.Second}
@@ -92,27 +77,14 @@ func TestStreamsHaveTimeToBeginWhileTheServiceIsSlow(t *testing.T) {
 // A caller who leaves says nothing about the service.
 func TestCallersWhoLeaveDoNotCountAsQuickAnswers(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		c.transport.slow.level.Store(slowest)
+		c.transport.Timeouts.Level.Store(transport.MaxTimeoutLevel)
 		f.on(func(k call) fault { return fault{hang: k.method == "GetLock"} })
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
-		if _, err := c.GetLock(ctx, "a"); err == nil || c.transport.slow.level.Load() != slowest {
-			t.Error(err, c.transport.slow.level.Load())
+		if _, err := c.GetLock(ctx, "a"); err == nil || c.transport.Timeouts.Level.Load() != transport.MaxTimeoutLevel {
+			t.Error(err, c.transport.Timeouts.Level.Load())
 		}
 	})
-}
-
-// Renewals get no more time than a sixth of the time to live, however slow the service is.
-func TestAttemptsOfRenewalsStayShort(t *testing.T) {
-	k := callKind{timeout: 3 * time.Second, longest: 5 * time.Second}
-	for level, want := range []time.Duration{3 * time.Second, 5 * time.Second, 5 * time.Second} {
-		if got := k.attempt(int32(level)); got != want {
-			t.Errorf("%d: %v, want %v", level, got, want)
-		}
-	}
-	if got := (callKind{}).attempt(2); got != 0 {
-		t.Errorf("a call without a time-out got one: %v", got)
-	}
 }
 
 // A node that stands still after a slow time leaves a read the time to ask another one.
@@ -121,7 +93,7 @@ func TestReadsAskAnotherNodeInTime(t *testing.T) {
 		f := newFake(t)
 		c := f.client([]string{"n1", "n2"})
 		defer f.stop(c)
-		c.transport.slow.level.Store(slowest)
+		c.transport.Timeouts.Level.Store(transport.MaxTimeoutLevel)
 		asked := ""
 		f.on(func(k call) fault {
 			asked = cmp.Or(asked, k.host)

@@ -3,6 +3,8 @@ package holdfast
 import (
 	"slices"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
 )
 
 // A stray is a grant of this session that nobody here knows: the service has forgotten the answer to its acquire, and
@@ -23,7 +25,7 @@ func (s *session) forgottenLocked(o *op) {
 // seekStrays looks at the locks of forgotten acquires until none of them can have left a stray.
 func (s *session) seekStrays() {
 	var sought []*op
-	for more := true; more && sleep(s.ctx, strayPause); {
+	for more := true; more && clock.Sleep(s.ctx, strayPause); {
 		sought = slices.DeleteFunc(append(sought, s.takeUntold()...), s.lookForStrays)
 		s.lock()
 		s.seeking = len(sought) > 0 || s.forgottenAcquireLocked(func(*op) bool { return true })
@@ -50,7 +52,7 @@ func (s *session) takeUntold() (untold []*op) {
 // sure to hold nothing there: a grant that is known may have a use more than is known, which shows when the others have ended.
 func (s *session) lookForStrays(o *op) (none bool) {
 	lock, err := s.readLock(o.claims[0].Name)
-	key := string(o.owner.appendKey(nil))
+	key := o.owner.key()
 	none = err == nil && int(lock.GetHoldersTotal()) <= len(lock.GetHolders())
 	s.lock()
 	defer s.unlock()

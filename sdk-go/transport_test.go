@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -18,33 +17,8 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
-
-// HF-11.8: renewals and releases pass the breakers, and still go where a breaker is closed if they can.
-func TestBypassPrefersAClosedBreaker(t *testing.T) {
-	c, err := New(context.Background(), Endpoints("n1", "n2"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = c.Close(context.Background()) }()
-	open := func(n *node) {
-		for range breakerFailures {
-			report, _ := n.breaker.allow()
-			report(verdictFailure)
-		}
-	}
-	nodes := c.transport.nodes
-	open(nodes[0])
-	if n, _, err := c.transport.pick(true); err != nil || n != nodes[1] {
-		t.Fatal("it went to the sick node")
-	}
-	open(nodes[1])
-	if n, _, err := c.transport.pick(true); err != nil || n == nil {
-		t.Fatal("with all breakers open it must go somewhere", err)
-	}
-	_, _, err = c.transport.pick(false)
-	wantErr(t, err, ErrCircuitOpen)
-}
 
 // With nobody left who wants a session, none is asked for.
 func TestNobodyWantsASession(t *testing.T) {
@@ -131,71 +105,6 @@ func TestRenewalsPassHangingCalls(t *testing.T) {
 	})
 }
 
-// HF-11.7: the connections to a node that does not answer are given up less and less often.
-func TestConnectionsAreGivenUpLessAndLessOften(t *testing.T) {
-	dials := 0
-	w := newWay(func() *clients { dials++; return &clients{} })
-	n := &node{control: w, data: w, batches: w}
-	var given []time.Duration
-	fail := func(from, to time.Duration) {
-		for now := from; now < to; now += 100 * time.Millisecond {
-			before := dials
-			if n.failed(now, readCall); dials > before {
-				given = append(given, now-from)
-			}
-		}
-	}
-	at := func(seconds ...int) (all []time.Duration) {
-		for _, s := range seconds {
-			all = append(all, time.Duration(s)*time.Second)
-		}
-		return all
-	}
-	fail(time.Hour, time.Hour+100*time.Second)
-	if want := at(0, 1, 3, 7, 15, 31, 61, 91); !slices.Equal(given, want) {
-		t.Errorf("given up at %v, want %v", given, want)
-	}
-	given = nil
-	n.answered()
-	fail(time.Hour+100*time.Second, time.Hour+105*time.Second)
-	if want := at(0, 1, 3); !slices.Equal(given, want) {
-		t.Errorf("after an answer: given up at %v, want %v", given, want)
-	}
-}
-
-// The pause of renewals is not made longer by other connections that are given up meanwhile.
-func TestAPauseStaysAsItBegan(t *testing.T) {
-	anew := func() *clients { return &clients{} }
-	n, control := &node{control: newWay(anew), data: newWay(anew), batches: newWay(anew)}, callKind{control: true}
-	for _, k := range []callKind{control, readCall, {batch: true}} {
-		n.failed(time.Hour, k)
-	}
-	before := n.clients(control)
-	if n.failed(time.Hour+redialFirst, control); n.clients(control) == before {
-		t.Error("they were kept")
-	}
-}
-
-// A batch that runs out of time takes no connection from renewals and events: with thousands of clients at a busy
-// service each of them would connect anew for everything, and the service would have that to do as well.
-func TestConnectionsAreGivenUpByKind(t *testing.T) {
-	c, err := New(t.Context(), Endpoints("n1"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = c.Close(context.Background()) }()
-	n, batch, control := c.transport.nodes[0], callKind{batch: true}, callKind{control: true}
-	late, others, reads := n.clients(batch), n.clients(control), n.clients(readCall)
-	n.failed(time.Hour, batch)
-	if n.clients(batch) == late || n.clients(control) != others || n.clients(readCall) != reads {
-		t.Error("the connections of batches are to be given up, and no others")
-	}
-	n.failed(time.Hour, control)
-	if n.clients(control) == others {
-		t.Error("connections that fail later are given up too")
-	}
-}
-
 // A node that fails is skipped, and asked again with one probe after a while.
 func TestBreakerSkipsASickNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -222,18 +131,8 @@ func TestBreakerSkipsASickNode(t *testing.T) {
 }
 
 func TestEndpoints(t *testing.T) {
-	for in, want := range map[string]string{
-		"127.0.0.1:7480":          "http://127.0.0.1:7480",
-		"http://n1:7480/":         "http://n1:7480",
-		"https://locks.example/h": "https://locks.example/h",
-		" n1 ":                    "http://n1",
-	} {
-		if got, err := parseEndpoint(in); err != nil || got != want {
-			t.Errorf("%q: %q, %v", in, got, err)
-		}
-	}
 	for _, bad := range []string{"", "ftp://n1", "http://", "http://n1?x=1", "http://u:p@n1", "http://%zz"} {
-		_, err := parseEndpoint(bad)
+		_, err := New(t.Context(), Endpoints(bad))
 		if !errors.Is(err, ErrInvalidArgument) {
 			t.Errorf("%q: %v", bad, err)
 		}
@@ -243,21 +142,6 @@ func TestEndpoints(t *testing.T) {
 	_, err = New(context.Background(), Endpoints("n1"), WithTTL(10*time.Second),
 		WithSafetyMargin(6*time.Second))
 	wantErr(t, err, ErrInvalidArgument)
-}
-
-// HF-11.11; the handshakes are cases of the conformance suite.
-func TestNoDowngradeFromTLS(t *testing.T) {
-	c, err := New(context.Background(), Endpoints("https://n1"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = c.Close(context.Background()) }()
-	if c.transport.sentTo("http://n2", c.transport.nodes[0]) {
-		t.Fatal("an answer led from https to http")
-	}
-	if !c.transport.sentTo("https://n2", c.transport.nodes[0]) {
-		t.Fatal("an address of the same kind is followed")
-	}
 }
 
 func TestErrorsReadWell(t *testing.T) {
@@ -295,30 +179,6 @@ func TestWhatWentWrongBeforeTheEndIsTold(t *testing.T) {
 		}
 		f.on(nil)
 	})
-}
-
-// Without a quorum the one word about it was lost in the refused connections to the nodes that were down.
-func TestTheWordOfANodeThatAnswersIsKept(t *testing.T) {
-	c, err := New(context.Background(), Endpoints("n1", "n2"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = c.Close(context.Background()) }()
-	tr := c.transport
-	n1, n2 := tr.nodes[0], tr.nodes[1]
-	refused := callError(connect.NewError(connect.CodeUnavailable, errors.New("connection refused")))
-	noQuorum := errorIn(&v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NO_QUORUM})
-	for i, step := range []struct {
-		at        *node
-		err, want error
-	}{
-		{n2, refused, refused}, {n1, noQuorum, noQuorum}, {n2, refused, noQuorum}, {n1, refused, refused},
-	} {
-		tr.advance(step.at, step.err)
-		if got := tr.lastError(); !errors.Is(got, step.want) {
-			t.Errorf("step %d: %v, want %v", i, got, step.want)
-		}
-	}
 }
 
 // Without TLS batches go over HTTP/1.1, on connections that are used again and of which as many stay as there
@@ -384,7 +244,7 @@ func TestBatchesHaveConnectionsOfTheirOwn(t *testing.T) {
 		}
 		return n
 	}
-	for until := time.Now().Add(10 * time.Second); left() > inFlightMost; time.Sleep(5 * time.Millisecond) {
+	for until := time.Now().Add(10 * time.Second); left() > transport.MaxBatchesInFlight; time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(until) {
 			t.Fatalf("batches keep %d connections", left())
 		}

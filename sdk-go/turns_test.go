@@ -7,13 +7,15 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
 // HF-11.12: five turns of a second are more than an attempt may take, and none is repeated.
 func TestCallsTakeTurns(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fake, c *Client) {
 		f.on(func(call) fault { return fault{before: time.Second} })
-		begun, errs := time.Now(), make([]error, 5*turnsAtOnce)
+		begun, errs := time.Now(), make([]error, 5*transport.ConcurrencyLimit)
 		var all sync.WaitGroup
 		for i := range errs {
 			all.Go(func() { _, errs[i] = c.GetLock(t.Context(), "a") })
@@ -31,7 +33,7 @@ func TestFullLanesHoldUpNobodyElseAndAreLeftWithOneReason(t *testing.T) {
 		f.on(func(k call) fault { return fault{hang: k.method == "GetLock" || k.method == "Renew"} })
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		errs := make([]error, 4*turnsAtOnce)
+		errs := make([]error, 4*transport.ConcurrencyLimit)
 		var all sync.WaitGroup
 		for i := range len(errs) / 2 {
 			all.Go(func() { _, errs[2*i] = c.GetLock(ctx, "a") })
@@ -39,7 +41,7 @@ func TestFullLanesHoldUpNobodyElseAndAreLeftWithOneReason(t *testing.T) {
 		}
 		synctest.Wait()
 		must[*Handle](t)(c.Lock("a").Acquire(ctx))
-		if reads, renewals := f.count("GetLock"), f.count("Renew"); reads != turnsAtOnce || renewals != turnsAtOnce {
+		if reads, renewals := f.count("GetLock"), f.count("Renew"); reads != transport.ConcurrencyLimit || renewals != transport.ConcurrencyLimit {
 			t.Errorf("%d reads and %d renewals are under way", reads, renewals)
 		}
 		all.Wait()
@@ -58,7 +60,7 @@ func TestReadsThatAreCancelledBlameNobody(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fake, c *Client) {
 		f.on(func(call) fault { return fault{hang: true} })
 		ctx, cancel := context.WithCancel(t.Context())
-		errs := make([]error, 2*turnsAtOnce)
+		errs := make([]error, 2*transport.ConcurrencyLimit)
 		var all sync.WaitGroup
 		for i := range errs {
 			all.Go(func() { _, errs[i] = c.GetLock(ctx, "a") })
@@ -81,7 +83,7 @@ func TestReleasesWhoseGraceIsOverAreUnavailable(t *testing.T) {
 		f.on(func(call) fault { return fault{hang: true} })
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		errs := make([]error, 3*turnsAtOnce)
+		errs := make([]error, 3*transport.ConcurrencyLimit)
 		var all sync.WaitGroup
 		for i := range errs {
 			all.Go(func() { _, errs[i] = c.ReleaseDetached(ctx, GrantRef{SessionID: 1, GrantID: 1}) })

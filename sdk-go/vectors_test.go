@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
 // The vectors of conformance/vectors are shared by all SDKs; breaker.json is run by TestBreakerVectors.
@@ -56,7 +57,7 @@ func TestBackoffVectors(t *testing.T) {
 	}](t, "backoff.json")
 	for _, c := range all.Cases {
 		err := &Error{RetryAfter: msOf(c.RetryAfterMS)}
-		between(t, func() time.Duration { return pause(c.Failures, err) }, msOf(c.LeastMS), msOf(c.MostMS))
+		between(t, func() time.Duration { return retryDelay(c.Failures, err) }, msOf(c.LeastMS), msOf(c.MostMS))
 	}
 }
 
@@ -108,7 +109,7 @@ func TestUsableVectors(t *testing.T) {
 		t.Run(c.Name, func(t *testing.T) {
 			s := &session{c: &Client{cfg: config{safetyMargin: msOf(c.SafetyMS)}}, trip: msOf(c.TripMS)}
 			for _, a := range c.Anchors {
-				s.anchorLocked(timing{sent: msOf(a.SentMS), took: s.trip}, &v1.Stamp{TimeMs: a.TimeMS},
+				s.anchorLocked(transport.Timing{Sent: msOf(a.SentMS), RTT: s.trip}, &v1.Stamp{TimeMs: a.TimeMS},
 					&v1.Deadlines{SessionMs: c.SessionMS})
 			}
 			h := &hold{s: s, leaseMS: c.LeaseMS, maxHoldMS: c.MaxHoldMS}
@@ -127,7 +128,9 @@ func TestErrorVectors(t *testing.T) {
 			Unavailable, Retry         bool
 		}
 	}](t, "errors.json")
-	verdicts := map[string]verdict{"success": verdictSuccess, "failure": verdictFailure, "excluded": verdictExcluded}
+	verdicts := map[string]transport.Verdict{
+		"success": transport.VerdictSuccess, "failure": transport.VerdictFailure, "excluded": transport.VerdictExcluded,
+	}
 	seen := map[string]bool{}
 	for _, c := range all.Cases {
 		var code connect.Code
@@ -141,9 +144,9 @@ func TestErrorVectors(t *testing.T) {
 		}
 		err := callError(wire)
 		if string(err.Reason) != c.SDK || errors.Is(err, ErrUnavailable) != c.Unavailable ||
-			retryable(err) != c.Retry || judge(err, false) != verdicts[c.Breaker] {
+			retryable(err) != c.Retry || transport.Classify(wire, false) != verdicts[c.Breaker] {
 			t.Errorf("%s %s: %s, unavailable %t, retry %t, verdict %d", c.Code, c.Reason, err.Reason,
-				errors.Is(err, ErrUnavailable), retryable(err), judge(err, false))
+				errors.Is(err, ErrUnavailable), retryable(err), transport.Classify(wire, false))
 		}
 	}
 	for n := range v1.ErrorReason_name {

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-dev/holdfast/proto/dial"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/sdk-go/dial"
 	"github.com/holdfast-dev/holdfast/server/internal/loadgen"
 )
 

@@ -22,9 +22,9 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/holdfast-dev/holdfast/proto/dial"
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/sdk-go/dial"
 )
 
 // retryPause is how long the commands wait when every endpoint has failed, before they go round

@@ -3,8 +3,8 @@ package main
 import (
 	"context"
 
-	"github.com/holdfast-dev/holdfast/proto/failover"
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/failover"
 )
 
 // abortOnFailover calls abort if n misses a leader election before ctx ends (HF-11.7).

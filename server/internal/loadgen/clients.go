@@ -62,9 +62,6 @@ func openClients(ctx context.Context, c Config) (*clients, error) {
 		if len(cs.pools) > 0 {
 			shared := cs.pools[i%len(cs.pools)]
 			opts = append(opts, holdfast.WithTransport(func() http.RoundTripper { return shared }))
-			if c.Scenario != Hold { // there a client that has its locks leaves its connections to the next
-				opts = append(opts, holdfast.WithBatchDialer(shared.batches.DialContext))
-			}
 		}
 		client, err := c.Connect(opts...)
 		if err != nil {
@@ -272,6 +269,8 @@ func newTransport(version int, c Config) *http.Transport {
 		DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
 		TLSClientConfig:     c.TLS.Clone(),
 		Protocols:           protocols,
+		DisableCompression:  true,
+		IdleConnTimeout:     30 * time.Second,
 		MaxIdleConnsPerHost: 1 << 16, // HTTP/1.1: every worker keeps its connection
 	}
 }

@@ -1,12 +1,13 @@
-package holdfast
+package clock
 
 import (
+	"context"
 	"sync"
 	"time"
 )
 
 // clock tells time elapsed since some fixed instant, suspend included. Deadlines are judged by it.
-type clock interface{ Now() time.Duration }
+type Clock interface{ Now() time.Duration }
 
 // suspendLeap is how far leapClock jumps when it suspects a suspend: past every session, lease and
 // longest hold that there can be.
@@ -46,4 +47,17 @@ func (c *leapClock) Now() time.Duration {
 		c.lastMono, c.lastWall = mono, wall
 	}
 	return mono + c.leapt
+}
+
+// Sleep waits for d and returns true, or returns false as soon as ctx is done. It uses a runtime timer,
+// which does not advance during suspend.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }

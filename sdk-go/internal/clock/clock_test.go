@@ -1,4 +1,4 @@
-package holdfast
+package clock
 
 import (
 	"testing"
@@ -6,8 +6,8 @@ import (
 )
 
 func TestSystemClockRuns(t *testing.T) {
-	a := systemClock.Now()
-	b := systemClock.Now()
+	a := System.Now()
+	b := System.Now()
 	if a <= 0 || b < a {
 		t.Fatal(a, b)
 	}
@@ -39,5 +39,20 @@ func TestLeapClock(t *testing.T) {
 		if got := run(s.m, s.w); got != s.want {
 			t.Errorf("%s: %v, want %v", s.what, got, s.want)
 		}
+	}
+}
+
+// HF-11.2: corrections of a wall clock add up, and are no suspend.
+func TestLeapClockForgetsDrift(t *testing.T) {
+	mono, wall := time.Hour, time.Unix(1_000_000, 0)
+	c := newLeapClock(func() time.Duration { return mono }, func() time.Time { return wall })
+	start := c.Now()
+	for range 24 * 60 * 30 {
+		mono += time.Minute + time.Second
+		wall = wall.Add(time.Minute + time.Second + 10*time.Millisecond)
+		c.Now()
+	}
+	if got := c.Now() - start; got >= suspendLeap {
+		t.Errorf("the clock has leapt: %v", got)
 	}
 }

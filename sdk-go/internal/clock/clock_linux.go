@@ -1,4 +1,4 @@
-package holdfast
+package clock
 
 import (
 	"sync/atomic"
@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// systemClock is CLOCK_BOOTTIME, which runs while the machine is suspended.
-var systemClock clock = &bootClock{start: time.Now()}
+// System is CLOCK_BOOTTIME, which runs while the machine is suspended.
+var System Clock = &bootClock{start: time.Now()}
 
 // bootClock asks the kernel for CLOCK_BOOTTIME only when it may have run ahead of the monotonic clock: that is a
 // system call, and Check should cost next to nothing. It does so when the machine was suspended, and the wall clock

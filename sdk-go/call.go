@@ -1,0 +1,141 @@
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
+)
+
+// This file is the boundary to internal/transport. Every error that crosses it is converted to the
+// public *Error.
+
+var (
+	readCall = transport.CallOptions{Limiter: transport.ReadLimiter,
+		Timeout: transport.AttemptTimeout, MaxTimeout: transport.MaxReadTimeout}
+	adminCall = transport.CallOptions{LongRunning: true, Timeout: 30 * time.Second}
+)
+
+// callOnce sends an RPC without retrying it.
+func callOnce[T any](ctx context.Context, t *transport.Transport, opts transport.CallOptions,
+	rpc transport.RPC[T]) (T, transport.Timing, error) {
+	resp, timing, err := transport.Once(ctx, t, opts, rpc)
+	return resp, timing, publicError(err)
+}
+
+// callWithRetry retries an RPC until ctx is done. label names the call in error messages.
+func callWithRetry[T any](ctx context.Context, t *transport.Transport, opts transport.CallOptions, label string,
+	rpc transport.RPC[T]) (T, transport.Timing, error) {
+	resp, timing, err := transport.Retry(ctx, t, opts, rpc)
+	if interrupted, ok := errors.AsType[*transport.InterruptedError](err); ok {
+		return resp, timing, contextError(ctx, label, publicError(interrupted.Last))
+	}
+	return resp, timing, publicError(err)
+}
+
+// callSessionless retries an RPC that needs no session, and fails with ErrClosed if the client closes.
+// The call timeout applies unless ctx has a deadline or the RPC may block forever (opts.Timeout is 0).
+func callSessionless[T any](ctx context.Context, c *Client, opts transport.CallOptions, label string,
+	rpc transport.RPC[T]) (T, error) {
+	ctx, done := c.whileOpen(ctx)
+	defer done()
+	if _, ok := ctx.Deadline(); !ok && opts.Timeout > 0 {
+		timeout := c.cfg.callTimeout
+		if opts.LongRunning {
+			timeout = max(timeout, opts.Timeout)
+		}
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, timeout,
+			&Error{Reason: ReasonUnavailable, Message: "no response within " + timeout.String()})
+		defer cancel()
+	}
+	resp, _, err := callWithRetry(ctx, c.transport, opts, label, rpc)
+	return resp, c.closedOr(err)
+}
+
+// callRemoval is callSessionless for an RPC that ends a grant or a session. If a retry finds the target
+// gone, an earlier attempt probably removed it, so the call succeeds with an empty response.
+func callRemoval[T any](ctx context.Context, c *Client, opts transport.CallOptions, label string,
+	rpc transport.RPC[T]) (T, error) {
+	attempts := 0
+	resp, err := callSessionless(ctx, c, opts, label, func(ctx context.Context, svc *transport.Services) (T, error) {
+		attempts++
+		return rpc(ctx, svc)
+	})
+	if attempts > 1 && (reasonOf(err) == ReasonNotHolder || reasonOf(err) == ReasonSessionExpired) {
+		err = nil
+	}
+	return resp, err
+}
+
+// readStream passes the messages of one stream to handle, until the stream ends or handle returns false.
+func readStream[T any](ctx context.Context, t *transport.Transport, opts transport.CallOptions,
+	open transport.RPC[*connect.ServerStreamForClient[T]], handle func(*T) bool) error {
+	return publicError(transport.Stream(ctx, t, opts, open, handle))
+}
+
+// lastError returns the most informative RPC error since the last success, or nil.
+func (c *Client) lastError() error { return publicError(c.transport.LastError()) }
+
+// publicError converts an error from the transport. Other errors, including nil, are returned as is.
+func publicError(err error) error {
+	if e, ok := errors.AsType[*apierror.Error](err); ok {
+		return fromAPIError(e)
+	}
+	return err
+}
+
+func fromAPIError(e *apierror.Error) *Error {
+	return &Error{Reason: Reason(e.Reason), Message: e.Message, Hint: e.Hint, Field: e.Field, Limit: e.Limit,
+		RetryAfter: e.RetryAfter, Ended: endReasonIn(e.Ended), cause: publicError(e.Cause), retryable: e.Retryable()}
+}
+
+// retryable reports whether err is an RPC error after which the same request may still succeed.
+func retryable(err error) bool {
+	e := asError(err)
+	return e != nil && e.retryable
+}
+
+// retryDelay returns how long to wait after err, the last of a number of consecutive failures.
+func retryDelay(failures int, err error) time.Duration {
+	if e := asError(err); e != nil {
+		return transport.RetryDelay(failures, e.RetryAfter)
+	}
+	return transport.Backoff(failures)
+}
+
+// contextError returns the error of a call whose context is done. It wraps the context's error and
+// last, the call's most recent failure, which may be nil.
+func contextError(ctx context.Context, label string, last error) error {
+	return interruptedError(ctx.Err(), context.Cause(ctx), label, last)
+}
+
+func interruptedError(ctxErr, cause error, label string, last error) error {
+	if last == nil && isClientCause(cause, ctxErr) {
+		return cause
+	}
+	e := &Error{Reason: ReasonCancelled, Message: label, cause: cause}
+	if !errors.Is(cause, ctxErr) {
+		e.cause = fmt.Errorf("%w: %w", ctxErr, cause)
+	}
+	if last != nil {
+		if reason := reasonOf(last); reason.unavailable() {
+			e.Reason = reason
+		}
+		e.cause = fmt.Errorf("%w: %w", e.cause, last)
+	}
+	return e
+}
+
+// isClientCause reports whether cause is one with which the client itself cancels contexts. Any other
+// *Error may belong to a different call, as in an errgroup, and must not be returned as this call's result.
+func isClientCause(cause, ctxErr error) bool {
+	reason := reasonOf(cause)
+	return reason == ReasonClosed || reason == ReasonReleased ||
+		reason == ReasonUnavailable && errors.Is(ctxErr, context.DeadlineExceeded)
+}

@@ -1,0 +1,154 @@
+// Package apierror decodes and classifies the errors of RPCs. The transport decides on retries and
+// failover with these errors; package holdfast converts them to its public Error type.
+package apierror
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+)
+
+// Reason is a reason code from docs/reference/errors.md, such as "NO_QUORUM".
+type Reason string
+
+// The reasons that the transport creates or acts on. All others pass through unchanged.
+const (
+	CircuitOpen      Reason = "CIRCUIT_OPEN"
+	Forked           Reason = "FORKED"
+	Internal         Reason = "INTERNAL"
+	InvalidArgument  Reason = "INVALID_ARGUMENT"
+	NoQuorum         Reason = "NO_QUORUM"
+	NotLeader        Reason = "NOT_LEADER"
+	OutcomeUnknown   Reason = "OUTCOME_UNKNOWN"
+	PermissionDenied Reason = "PERMISSION_DENIED"
+	QueueFull        Reason = "QUEUE_FULL"
+	QuotaExceeded    Reason = "QUOTA_EXCEEDED"
+	RateLimited      Reason = "RATE_LIMITED"
+	ShuttingDown     Reason = "SHUTTING_DOWN"
+	Unauthenticated  Reason = "UNAUTHENTICATED"
+	Unavailable      Reason = "UNAVAILABLE"
+)
+
+// IsUnavailable reports whether r is Unavailable or one of its more specific forms.
+func (r Reason) IsUnavailable() bool {
+	switch r {
+	case Unavailable, NotLeader, NoQuorum, OutcomeUnknown, ShuttingDown, CircuitOpen:
+		return true
+	}
+	return false
+}
+
+// Error describes a failed RPC. The first group of fields mirrors the holdfast.v1.Error message.
+type Error struct {
+	Reason     Reason
+	Message    string
+	Hint       string
+	Field      string
+	Limit      string
+	RetryAfter time.Duration
+	Ended      v1.EndReason
+	Leader     string // with NotLeader: the leader's URL, if known
+
+	Cause     error // nil if the server sent an error detail
+	Permanent bool  // with Internal: a retry cannot succeed
+	NotSent   bool  // the request could not be encoded, so it never left this process
+}
+
+func (e *Error) Error() string {
+	if e.Cause != nil {
+		return fmt.Sprintf("%s: %s: %v", e.Reason, e.Message, e.Cause)
+	}
+	return fmt.Sprintf("%s: %s", e.Reason, e.Message)
+}
+
+func (e *Error) Unwrap() error { return e.Cause }
+
+// Retryable reports whether the same request may succeed later or at another endpoint.
+func (e *Error) Retryable() bool {
+	return e.Reason.IsUnavailable() || e.Reason == Internal && !e.Permanent ||
+		e.Reason == RateLimited || e.Reason == Forked
+}
+
+// EndpointSpecific reports whether another endpoint may respond differently. Besides retryable
+// errors, this covers rejections that a misconfigured proxy in front of one node could send.
+func (e *Error) EndpointSpecific() bool {
+	return e.Retryable() || e.Reason == Internal || e.Reason == PermissionDenied || e.Reason == Unauthenticated
+}
+
+// Unreachable reports whether the error comes from the network or a timeout, not from the node.
+func (e *Error) Unreachable() bool {
+	if e.Cause == nil {
+		return false
+	}
+	ce, ok := errors.AsType[*connect.Error](e.Cause)
+	return !ok || codeOf(ce) == connect.CodeUnavailable || codeOf(ce) == connect.CodeDeadlineExceeded
+}
+
+// FromProto converts an error message from the server.
+func FromProto(e *v1.Error) *Error {
+	return &Error{
+		Reason:     Reason(strings.TrimPrefix(e.GetReason().String(), "ERROR_REASON_")),
+		Message:    e.GetMessage(),
+		Hint:       e.GetHint(),
+		Field:      e.GetField(),
+		Limit:      e.GetLimit(),
+		RetryAfter: e.GetRetryAfter().AsDuration(),
+		Ended:      e.GetEnded(),
+		Leader:     e.GetLeader(),
+	}
+}
+
+// From converts the non-nil error of an RPC. It uses the server's error detail if there is one, and
+// the Connect code otherwise (HF-11.10). If err already wraps an *Error, From returns that.
+func From(err error) *Error {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e
+	}
+	out := &Error{Reason: Unavailable, Message: "request failed", Cause: err}
+	ce, ok := errors.AsType[*connect.Error](err)
+	if !ok {
+		return out
+	}
+	for _, d := range ce.Details() {
+		if m, err := d.Value(); err == nil {
+			if e, ok := m.(*v1.Error); ok && e.GetReason() != v1.ErrorReason_ERROR_REASON_UNSPECIFIED {
+				return FromProto(e)
+			}
+		}
+	}
+	switch codeOf(ce) {
+	case connect.CodeInvalidArgument, connect.CodeOutOfRange:
+		out.Reason = InvalidArgument
+	case connect.CodePermissionDenied:
+		out.Reason = PermissionDenied
+	case connect.CodeUnauthenticated:
+		out.Reason = Unauthenticated
+	case connect.CodeResourceExhausted:
+		out.Reason = RateLimited
+	case connect.CodeUnavailable, connect.CodeDeadlineExceeded, connect.CodeCanceled, connect.CodeAborted:
+		out.Reason = Unavailable
+	case connect.CodeUnimplemented, connect.CodeNotFound:
+		out.Reason, out.Permanent = Internal, true
+		out.Hint = "check that the endpoint runs a compatible version of Holdfast"
+	default:
+		out.Reason = Internal
+	}
+	return out
+}
+
+// codeOf returns the Connect code of err. Connect reports a connection that breaks in the middle of
+// a response body as CodeUnknown, which would pass for a server bug; codeOf corrects that.
+func codeOf(err *connect.Error) connect.Code {
+	_, network := errors.AsType[*net.OpError](err)
+	if err.Code() == connect.CodeUnknown && (network || errors.Is(err, io.ErrUnexpectedEOF)) {
+		return connect.CodeUnavailable
+	}
+	return err.Code()
+}

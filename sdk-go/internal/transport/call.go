@@ -1,0 +1,144 @@
+package transport
+
+import (
+	"context"
+	"time"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/failover"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
+)
+
+const (
+	// AttemptTimeout is the usual timeout of one attempt. It exceeds the 2s that a node takes to
+	// report that it has no quorum.
+	AttemptTimeout = 3 * time.Second
+	// MaxReadTimeout caps one attempt of a read at half the default call timeout, which leaves time
+	// to try another endpoint.
+	MaxReadTimeout = 5 * time.Second
+
+	maxRedirects = 3 // consecutive NOT_LEADER errors that are followed without backoff
+)
+
+// CallOptions controls how an RPC is sent.
+type CallOptions struct {
+	Pool       PoolKind
+	Limiter    LimiterKind   // used only by Retry
+	Timeout    time.Duration // of one attempt, before adaptive scaling; 0 means none
+	MaxTimeout time.Duration // caps adaptive scaling; 0 means no cap
+
+	// BypassBreaker sends the RPC even if all breakers are open, and keeps it out of their counts.
+	BypassBreaker bool
+	// LongRunning marks an RPC whose timeout is too long to detect a frozen node. Its endpoint is
+	// probed while it is in flight.
+	LongRunning bool
+	// Diagnostic marks an RPC that examines one endpoint. It does not affect the adaptive timeout
+	// and is not aborted after an election.
+	Diagnostic bool
+	// Awaited reports whether a caller currently depends on a stream. Nil means always.
+	Awaited func() bool
+}
+
+// RPC sends one request through the given service clients. It is called once per attempt.
+type RPC[T any] func(context.Context, *Services) (T, error)
+
+// Timing records when an attempt was sent and its round-trip time, both on Config.Clock.
+type Timing struct{ Sent, RTT time.Duration }
+
+// clusterResponse is a response that identifies the cluster, its term and its leader.
+type clusterResponse interface{ GetCluster() *v1.ClusterRef }
+
+// Once sends rpc to the preferred endpoint and follows NOT_LEADER redirects. It does not retry other
+// errors, but routes the next call to another endpoint if that may help.
+func Once[T any](ctx context.Context, t *Transport, opts CallOptions, rpc RPC[T]) (T, Timing, error) {
+	for redirects := 0; ; redirects++ {
+		ep, report, err := t.pick(opts.BypassBreaker)
+		if err != nil {
+			var zero T
+			return zero, Timing{}, err
+		}
+		resp, timing, err := Attempt(ctx, t, ep, opts, rpc)
+		report(Classify(err, ctx.Err() != nil))
+		if err == nil {
+			return resp, timing, nil
+		}
+		switch e := apierror.From(err); {
+		case ctx.Err() != nil:
+			t.suspect(ep)
+		case !e.EndpointSpecific():
+		case e.Reason == apierror.RateLimited:
+			t.recordError(ep, e)
+		case e.Reason == apierror.NotLeader && t.followRedirect(e.Leader, ep) && redirects < maxRedirects:
+			continue
+		default:
+			t.rotate(ep, e)
+		}
+		return resp, Timing{}, err
+	}
+}
+
+// Attempt sends rpc to ep, regardless of its breaker, and records what the result reveals about the
+// endpoint and the cluster.
+func Attempt[T any](ctx context.Context, t *Transport, ep *Endpoint, opts CallOptions, rpc RPC[T]) (T, Timing, error) {
+	level := t.Timeouts.Level.Load()
+	timeout := opts.timeoutAt(level)
+	attemptCtx, cancel := withOptionalTimeout(ctx, timeout)
+	defer cancel()
+	var tracked *failover.Call
+	if !opts.Diagnostic {
+		tracked = ep.monitor.Track(cancel, nil)
+		defer ep.monitor.Untrack(tracked)
+	}
+
+	sent := t.cfg.Clock.Now()
+	var resp T
+	var err error
+	if opts.LongRunning {
+		resp, err = callWithProbes(attemptCtx, t, ep, opts, rpc)
+	} else {
+		resp, err = rpc(attemptCtx, ep.services(opts.Pool))
+	}
+	timing := Timing{Sent: sent, RTT: t.cfg.Clock.Now() - sent}
+
+	if opts.Pool == BatchPool {
+		t.trimBatchPools(ep, err)
+	}
+	timedOut := attemptCtx.Err() != nil && ctx.Err() == nil
+	if err != nil && tracked.Aborted() {
+		err = &apierror.Error{Reason: apierror.Unavailable, Message: ep.URL, Cause: errMissedElection}
+	} else if !opts.Diagnostic && (err == nil || timedOut) {
+		t.Timeouts.observe(level, timing.RTT, timeout)
+	}
+	if err == nil {
+		return resp, timing, t.observeResponse(ep, resp)
+	}
+	e := apierror.From(err)
+	if ctx.Err() == nil && e.Unreachable() {
+		ep.recordFailure(t.cfg.Clock.Now(), opts.Pool)
+	}
+	return resp, timing, e
+}
+
+// observeResponse verifies that a unary response comes from the right cluster, and updates routing.
+func (t *Transport) observeResponse(ep *Endpoint, resp any) error {
+	ep.recordSuccess()
+	r, ok := resp.(clusterResponse)
+	if !ok {
+		return nil
+	}
+	if err := t.verifyCluster(ep, r.GetCluster()); err != nil {
+		return err
+	}
+	ep.reachable.Store(true)
+	t.observeLeader(r.GetCluster().GetLeader(), ep)
+	t.lastResponder.Store(ep)
+	ep.monitor.Observe(r.GetCluster().GetTerm())
+	return nil
+}
+
+func withOptionalTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	if timeout > 0 {
+		return context.WithTimeout(ctx, timeout)
+	}
+	return context.WithCancel(ctx)
+}

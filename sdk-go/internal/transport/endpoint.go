@@ -1,0 +1,166 @@
+package transport
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/failover"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
+)
+
+const (
+	failureCooldown = 10 * time.Second // after a network error, an endpoint is not followed as leader
+
+	minResetInterval = time.Second      // between two resets of a connection pool
+	maxResetInterval = 30 * time.Second // the interval doubles up to this while the endpoint is down
+)
+
+// PoolKind selects one of the connection pools of an endpoint.
+type PoolKind int
+
+const (
+	// DataPool carries reads, watches, admin calls and detached acquires.
+	DataPool PoolKind = iota
+	// ControlPool carries renewals and session events, which large or slow RPCs must not delay.
+	ControlPool
+	// BatchPool carries Execute. With Config.NewRoundTripper it is the same pool as DataPool.
+	BatchPool
+	numPools
+)
+
+// Endpoint holds the connections to one URL and tracks its health. It is safe for concurrent use.
+type Endpoint struct {
+	// URL is the normalized base URL.
+	URL string
+
+	breaker   *breaker
+	monitor   *failover.Monitor
+	reachable atomic.Bool // it was configured or has responded, and has not failed since
+
+	// These fields are guarded by Transport.mu.
+	nextStreamMove time.Duration
+	nextProbe      time.Duration
+	unresponsive   chan struct{} // closed when a probe times out; created on demand
+
+	mu            sync.Mutex
+	pools         [numPools]*connPool
+	resetInterval time.Duration // 0 if the endpoint has responded since the last reset
+	cooldownUntil time.Duration
+}
+
+// connPool is a replaceable set of connections to an endpoint.
+type connPool struct {
+	services      *Services
+	newServices   func() *Services
+	resetAt       time.Duration
+	resetInterval time.Duration // the endpoint's interval as of resetAt; 0 if never reset
+}
+
+// parseEndpoint normalizes host:port or an HTTP(S) URL to a base URL without a trailing slash.
+func parseEndpoint(address string) (string, error) {
+	raw := strings.TrimSpace(address)
+	if !strings.Contains(raw, "://") {
+		raw = "http://" + raw
+	}
+	u, err := url.Parse(raw)
+	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" ||
+		u.RawQuery != "" || u.Fragment != "" || u.User != nil {
+		return "", &apierror.Error{Reason: apierror.InvalidArgument, Field: "endpoints",
+			Message: fmt.Sprintf("endpoints: %q is not a base URL", address),
+			Hint:    `use the form "http://127.0.0.1:7480"`, Cause: err}
+	}
+	base := url.URL{Scheme: u.Scheme, Host: u.Host, Path: strings.TrimRight(u.Path, "/")}
+	return base.String(), nil
+}
+
+func usesTLS(baseURL string) bool { return strings.HasPrefix(baseURL, "https://") }
+
+func (t *Transport) newEndpoint(baseURL string) *Endpoint {
+	ep := &Endpoint{URL: baseURL}
+	for kind := range numPools {
+		if kind == BatchPool && t.cfg.NewRoundTripper != nil {
+			ep.pools[kind] = ep.pools[DataPool]
+			continue
+		}
+		newServices := func() *Services { return t.newServices(baseURL, kind) }
+		ep.pools[kind] = &connPool{services: newServices(), newServices: newServices}
+	}
+	ep.monitor = t.newMonitor(ep)
+	ep.breaker = newBreaker(baseURL, func(from, to string) {
+		// The caller holds mutexes that renewals need, and a log handler may block.
+		t.spawn(func(context.Context) {
+			t.cfg.Logger.Info("circuit breaker changed state", "endpoint", baseURL, "from", from, "to", to)
+		})
+	})
+	return ep
+}
+
+func (ep *Endpoint) services(kind PoolKind) *Services {
+	ep.mu.Lock()
+	defer ep.mu.Unlock()
+	return ep.pools[kind].services
+}
+
+// recordFailure handles a network error or timeout. It resets the affected pool, so that the next RPC
+// resolves the host name again and dials; RPCs in flight keep their connections. Other pools are left
+// alone and resets back off exponentially, because a node that is merely overloaded would suffer from
+// thousands of clients reconnecting.
+func (ep *Endpoint) recordFailure(now time.Duration, kind PoolKind) {
+	ep.mu.Lock()
+	defer ep.mu.Unlock()
+	ep.cooldownUntil = now + failureCooldown
+	ep.reachable.Store(false)
+
+	// A success since the pool's last reset shortens its interval. Resets of other pools do not extend it.
+	pool := ep.pools[kind]
+	if now-pool.resetAt < min(pool.resetInterval, max(ep.resetInterval, minResetInterval)) {
+		return
+	}
+	ep.resetInterval = min(max(2*ep.resetInterval, minResetInterval), maxResetInterval)
+	pool.resetAt, pool.resetInterval = now, ep.resetInterval
+	pool.services.closeIdle()
+	pool.services = pool.newServices()
+}
+
+// recordSuccess restarts the backoff of pool resets.
+func (ep *Endpoint) recordSuccess() {
+	ep.mu.Lock()
+	defer ep.mu.Unlock()
+	ep.resetInterval = 0
+}
+
+// RecentlyFailed reports whether the endpoint had a network error or timeout in the last 10s.
+func (ep *Endpoint) RecentlyFailed(now time.Duration) bool {
+	ep.mu.Lock()
+	defer ep.mu.Unlock()
+	return now < ep.cooldownUntil
+}
+
+// trimBatchPools is called after each batch. Once ep has served one, it closes the idle batch
+// connections to all other endpoints. Otherwise a leader change would multiply the connections, and a
+// process with thousands of clients would run out of file descriptors. While batches fail, the
+// connections stay open because every endpoint will be tried again soon.
+func (t *Transport) trimBatchPools(ep *Endpoint, err error) {
+	if err != nil {
+		t.lastBatchEndpoint.Store(nil)
+		return
+	}
+	if t.lastBatchEndpoint.Swap(ep) == ep || t.cfg.NewRoundTripper != nil {
+		return
+	}
+	t.mu.Lock()
+	known := slices.Collect(maps.Values(t.byURL))
+	t.mu.Unlock()
+	for _, other := range known {
+		if other != ep {
+			other.services(BatchPool).closeIdle()
+		}
+	}
+}

@@ -1,0 +1,66 @@
+package transport
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+func TestParseEndpoint(t *testing.T) {
+	for in, want := range map[string]string{
+		"127.0.0.1:7480":          "http://127.0.0.1:7480",
+		"http://n1:7480/":         "http://n1:7480",
+		"https://locks.example/h": "https://locks.example/h",
+		" n1 ":                    "http://n1",
+	} {
+		if got, err := parseEndpoint(in); err != nil || got != want {
+			t.Errorf("parseEndpoint(%q) = %q, %v; want %q", in, got, err, want)
+		}
+	}
+}
+
+// HF-11.7
+func TestPoolResetsBackOff(t *testing.T) {
+	ep := newTestTransport(t, "n1").endpoints[0]
+	// failFor fails every 100ms and returns the seconds after start at which the pool was reset.
+	failFor := func(start, duration time.Duration) (resets []float64) {
+		for elapsed := time.Duration(0); elapsed < duration; elapsed += 100 * time.Millisecond {
+			before := ep.services(DataPool)
+			if ep.recordFailure(start+elapsed, DataPool); ep.services(DataPool) != before {
+				resets = append(resets, elapsed.Seconds())
+			}
+		}
+		return resets
+	}
+	if got, want := failFor(time.Hour, 100*time.Second), []float64{0, 1, 3, 7, 15, 31, 61, 91}; !slices.Equal(got, want) {
+		t.Errorf("resets at %v, want %v", got, want)
+	}
+	ep.recordSuccess()
+	if got, want := failFor(time.Hour+100*time.Second, 5*time.Second), []float64{0, 1, 3}; !slices.Equal(got, want) {
+		t.Errorf("after a success: resets at %v, want %v", got, want)
+	}
+}
+
+func TestOtherPoolsDoNotExtendResetInterval(t *testing.T) {
+	ep := newTestTransport(t, "n1").endpoints[0]
+	for _, kind := range []PoolKind{ControlPool, DataPool, BatchPool} {
+		ep.recordFailure(time.Hour, kind)
+	}
+	before := ep.services(ControlPool)
+	if ep.recordFailure(time.Hour+minResetInterval, ControlPool); ep.services(ControlPool) == before {
+		t.Error("control pool was not reset after its own interval")
+	}
+}
+
+func TestFailureResetsOnlyAffectedPool(t *testing.T) {
+	ep := newTestTransport(t, "n1").endpoints[0]
+	batch, control, data := ep.services(BatchPool), ep.services(ControlPool), ep.services(DataPool)
+	ep.recordFailure(time.Hour, BatchPool)
+	if ep.services(BatchPool) == batch || ep.services(ControlPool) != control || ep.services(DataPool) != data {
+		t.Error("a failed batch must reset the batch pool and no other")
+	}
+	ep.recordFailure(time.Hour, ControlPool)
+	if ep.services(ControlPool) == control {
+		t.Error("control pool was not reset by its own failure")
+	}
+}

@@ -1,0 +1,60 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/failover"
+)
+
+var (
+	errMissedElection = errors.New("no response since a new leader was elected")
+	errForeignWitness = errors.New("the endpoint belongs to another cluster")
+)
+
+// newMonitor returns the monitor that aborts the calls at ep if ep misses an election (HF-11.7).
+func (t *Transport) newMonitor(ep *Endpoint) *failover.Monitor {
+	return &failover.Monitor{
+		URL: ep.URL,
+		AwaitLeader: func(ctx context.Context, afterTerm uint64) (*v1.ClusterRef, error) {
+			return t.awaitLeader(ctx, ep, afterTerm)
+		},
+		Endpoints: t.monitors,
+		Redirect:  t.failOver,
+		Go:        t.spawn,
+	}
+}
+
+func (t *Transport) monitors() []*failover.Monitor {
+	monitors := make([]*failover.Monitor, len(t.endpoints))
+	for i, ep := range t.endpoints {
+		monitors[i] = ep.monitor
+	}
+	return monitors
+}
+
+// awaitLeader bypasses Attempt: a poll must not affect breakers, timeouts or the errors that callers see.
+func (t *Transport) awaitLeader(ctx context.Context, ep *Endpoint, afterTerm uint64) (*v1.ClusterRef, error) {
+	resp, err := ep.services(ControlPool).Cluster().AwaitLeader(ctx, &v1.AwaitLeaderRequest{AfterTerm: afterTerm})
+	if err != nil {
+		return nil, err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.clusterID != "" && t.clusterID != resp.GetCluster().GetClusterId() {
+		return nil, errForeignWitness
+	}
+	return resp.GetCluster(), nil
+}
+
+// failOver routes the next attempts to the leader if it may be followed, and otherwise to the witness,
+// which is the endpoint that reported the election.
+func (t *Transport) failOver(witness, leader string) {
+	i := slices.IndexFunc(t.endpoints, func(ep *Endpoint) bool { return ep.URL == witness })
+	t.mu.Lock()
+	t.leader, t.next = nil, i
+	t.mu.Unlock()
+	t.observeLeader(leader, t.endpoints[i])
+}

@@ -1,0 +1,91 @@
+package transport
+
+import (
+	"fmt"
+	"net/http"
+	"sync"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
+)
+
+const maxResponseBytes = 64 << 20
+
+var connectOptions = connect.WithClientOptions(
+	connect.WithCodec(protoCodec{}),
+	connect.WithReadMaxBytes(maxResponseBytes),
+	connect.WithAcceptCompression("gzip", nil, nil), // disables gzip: messages are small
+)
+
+// Services provides the generated Connect clients for one connection pool. Each is created on first
+// use, which keeps an idle session small. Services is safe for concurrent use.
+type Services struct {
+	client  *http.Client
+	baseURL string
+
+	lock    lazyClient[holdfastv1connect.LockServiceClient]
+	session lazyClient[holdfastv1connect.SessionServiceClient]
+	cluster lazyClient[holdfastv1connect.ClusterServiceClient]
+	admin   lazyClient[holdfastv1connect.AdminServiceClient]
+}
+
+func (t *Transport) newServices(baseURL string, kind PoolKind) *Services {
+	return &Services{client: &http.Client{Transport: t.newRoundTripper(baseURL, kind)}, baseURL: baseURL}
+}
+
+// Lock returns the LockService client.
+func (s *Services) Lock() holdfastv1connect.LockServiceClient {
+	return s.lock.get(s, holdfastv1connect.NewLockServiceClient)
+}
+
+// Session returns the SessionService client.
+func (s *Services) Session() holdfastv1connect.SessionServiceClient {
+	return s.session.get(s, holdfastv1connect.NewSessionServiceClient)
+}
+
+// Cluster returns the ClusterService client.
+func (s *Services) Cluster() holdfastv1connect.ClusterServiceClient {
+	return s.cluster.get(s, holdfastv1connect.NewClusterServiceClient)
+}
+
+// Admin returns the AdminService client.
+func (s *Services) Admin() holdfastv1connect.AdminServiceClient {
+	return s.admin.get(s, holdfastv1connect.NewAdminServiceClient)
+}
+
+func (s *Services) closeIdle() { s.client.CloseIdleConnections() }
+
+type lazyClient[T any] struct {
+	once   sync.Once
+	client T
+}
+
+func (l *lazyClient[T]) get(s *Services, newClient func(connect.HTTPClient, string, ...connect.ClientOption) T) T {
+	l.once.Do(func() { l.client = newClient(s.client, s.baseURL, connectOptions) })
+	return l.client
+}
+
+// protoCodec is the binary protobuf codec. Unlike Connect's default, it reports a request that cannot
+// be encoded, such as one with invalid UTF-8, as the caller's mistake. Connect's CodeInternal would
+// be retried and counted against the endpoint.
+type protoCodec struct{}
+
+func (protoCodec) Name() string { return "proto" }
+
+func (c protoCodec) Marshal(message any) ([]byte, error) { return c.MarshalAppend(nil, message) }
+
+func (protoCodec) MarshalAppend(dst []byte, message any) ([]byte, error) {
+	data, err := proto.MarshalOptions{}.MarshalAppend(dst, message.(proto.Message))
+	if err != nil {
+		return nil, &apierror.Error{Reason: apierror.InvalidArgument, NotSent: true,
+			Message: fmt.Sprintf("cannot encode the request: %v", err)}
+	}
+	return data, nil
+}
+
+func (protoCodec) Unmarshal(data []byte, message any) error {
+	return proto.Unmarshal(data, message.(proto.Message))
+}

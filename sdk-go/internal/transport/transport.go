@@ -1,0 +1,289 @@
+// Package transport sends RPCs to a Holdfast cluster. It chooses an endpoint, follows the leader, and
+// applies timeouts, retries, circuit breakers and concurrency limits (HF-11.7, HF-11.8, HF-11.12).
+//
+// Unary RPCs pass through three layers:
+//
+//	Retry    repeats Once with backoff, under the concurrency limiter
+//	Once     picks an endpoint, updates its breaker and follows NOT_LEADER
+//	Attempt  sends one RPC to one endpoint, with a timeout
+//
+// Stream is the counterpart of Once for server streams. Errors are of type *apierror.Error, except
+// for the *InterruptedError of Retry.
+//
+// Lock order: Transport.mu comes before Endpoint.mu, a breaker's mutex and Transport.spawnMu.
+package transport
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"sync"
+	"sync/atomic"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
+)
+
+// Config configures a Transport. Endpoints, Clock and Logger are required.
+type Config struct {
+	Endpoints    []string
+	FollowLeader bool
+	TLS          *tls.Config
+	Clock        clock.Clock
+	Logger       *slog.Logger
+
+	// NewRoundTripper, if not nil, creates the connection pools in place of the defaults in http.go.
+	NewRoundTripper func() http.RoundTripper
+}
+
+// Transport routes RPCs to the leader if its address is known, and otherwise to the configured
+// endpoints in rotation. It is safe for concurrent use.
+type Transport struct {
+	// Timeouts scales the timeouts of all attempts.
+	Timeouts AdaptiveTimeout
+
+	cfg        Config
+	endpoints  []*Endpoint // the configured endpoints; immutable
+	limiters   limiters
+	dial       dialFunc
+	closeConns func() // closes every connection made by dial, including those in use
+
+	lastResponder     atomic.Pointer[Endpoint]
+	lastBatchEndpoint atomic.Pointer[Endpoint]    // nil if the last batch failed
+	events            atomic.Pointer[eventStream] // nil while no event stream is open
+
+	ctx     context.Context // for background goroutines; cancelled by Close
+	cancel  context.CancelFunc
+	spawnMu sync.Mutex // prevents a goroutine from starting after ctx is cancelled
+	wg      sync.WaitGroup
+
+	mu          sync.Mutex
+	byURL       map[string]*Endpoint // configured endpoints, and leaders learned from responses
+	leader      *Endpoint            // nil if unknown
+	next        int                  // index in endpoints of the first one to try after the leader
+	clusterID   string               // from the first response
+	epoch       uint32               // the highest seen
+	lastErr     error                // the most informative error since the last success
+	lastErrFrom *Endpoint
+}
+
+// New validates the endpoints and returns a Transport. It does not connect.
+func New(cfg Config) (*Transport, error) {
+	if len(cfg.Endpoints) == 0 {
+		return nil, &apierror.Error{Reason: apierror.InvalidArgument, Field: "endpoints",
+			Message: "endpoints: at least one is required", Hint: `pass holdfast.Endpoints("http://127.0.0.1:7480")`}
+	}
+	t := &Transport{cfg: cfg, byURL: make(map[string]*Endpoint), limiters: newLimiters()}
+	t.dial, t.closeConns = newDialer()
+	t.ctx, t.cancel = context.WithCancel(context.Background())
+	for _, address := range cfg.Endpoints {
+		baseURL, err := parseEndpoint(address)
+		if err != nil {
+			return nil, err
+		}
+		if cfg.TLS != nil && !usesTLS(baseURL) {
+			return nil, &apierror.Error{Reason: apierror.InvalidArgument, Field: "endpoints",
+				Message: fmt.Sprintf("endpoints: %q would connect in plaintext although TLS is configured", address),
+				Hint:    `start it with "https://", or remove WithTLS`}
+		}
+		if t.byURL[baseURL] == nil {
+			ep := t.endpointLocked(baseURL)
+			ep.reachable.Store(true)
+			t.endpoints = append(t.endpoints, ep)
+		}
+	}
+	return t, nil
+}
+
+// Endpoints returns the configured endpoints. The caller must not modify the slice.
+func (t *Transport) Endpoints() []*Endpoint { return t.endpoints }
+
+// Endpoint returns the endpoint for an address, which need not be a configured one.
+func (t *Transport) Endpoint(address string) (*Endpoint, error) {
+	baseURL, err := parseEndpoint(address)
+	if err != nil {
+		return nil, err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.endpointLocked(baseURL), nil
+}
+
+func (t *Transport) endpointLocked(baseURL string) *Endpoint {
+	if t.byURL[baseURL] == nil {
+		t.byURL[baseURL] = t.newEndpoint(baseURL)
+	}
+	return t.byURL[baseURL]
+}
+
+// pick chooses the endpoint for the next attempt, skipping those whose breaker is open. The caller
+// must call the returned function once with the attempt's verdict. With bypassBreaker, pick still
+// prefers a closed breaker, but it never fails and the verdict is ignored.
+func (t *Transport) pick(bypassBreaker bool) (*Endpoint, func(Verdict), error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	candidates := make([]*Endpoint, 0, len(t.endpoints)+1)
+	if t.leader != nil && !t.leader.RecentlyFailed(t.cfg.Clock.Now()) {
+		candidates = append(candidates, t.leader)
+	}
+	for i := range t.endpoints {
+		candidates = append(candidates, t.endpoints[(t.next+i)%len(t.endpoints)])
+	}
+	for _, ep := range candidates {
+		if bypassBreaker {
+			if ep.breaker.state() == "closed" {
+				return ep, func(Verdict) {}, nil
+			}
+			continue
+		}
+		if report, ok := ep.breaker.allow(); ok {
+			return ep, report, nil
+		}
+	}
+	if bypassBreaker {
+		return candidates[0], func(Verdict) {}, nil
+	}
+	return nil, nil, &apierror.Error{Reason: apierror.CircuitOpen, Cause: t.lastErr,
+		Message: "the circuit breakers of all endpoints are open"}
+}
+
+// LastError returns the most informative error since the last successful RPC, or nil. Callers that
+// time out report it as the cause.
+func (t *Transport) LastError() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.lastErr
+}
+
+// recordError updates LastError. A network error does not replace an error from another endpoint:
+// NO_QUORUM from the surviving node explains more than "connection refused" from the dead ones.
+func (t *Transport) recordError(ep *Endpoint, err *apierror.Error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.lastErr == nil || t.lastErrFrom == ep || !err.Unreachable() {
+		t.lastErr, t.lastErrFrom = err, ep
+	}
+}
+
+// rotate records a failure at ep and routes the next attempt to another endpoint.
+func (t *Transport) rotate(ep *Endpoint, err *apierror.Error) {
+	t.recordError(ep, err)
+	if !err.Retryable() {
+		// Otherwise the next response that names ep as the leader would route calls back to it.
+		ep.reachable.Store(false)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.skipLocked(ep)
+}
+
+// skipLocked makes pick stop preferring ep.
+func (t *Transport) skipLocked(ep *Endpoint) {
+	if t.leader == ep {
+		t.leader = nil
+	}
+	if t.endpoints[t.next] == ep {
+		t.next = (t.next + 1) % len(t.endpoints)
+	}
+}
+
+// resolveLeader returns the endpoint for a leader URL reported by from, or nil if it must not be
+// followed. In particular, a response cannot downgrade the client from TLS to plaintext (HF-11.11).
+func (t *Transport) resolveLeader(leader string, from *Endpoint) *Endpoint {
+	if leader == "" || !t.cfg.FollowLeader {
+		return nil
+	}
+	baseURL, err := parseEndpoint(leader)
+	if err != nil || usesTLS(from.URL) && !usesTLS(baseURL) {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if ep := t.endpointLocked(baseURL); !ep.RecentlyFailed(t.cfg.Clock.Now()) {
+		return ep
+	}
+	return nil
+}
+
+// followRedirect adopts the leader named by a NOT_LEADER error. It reports whether that is another
+// endpoint, in which case the caller can retry without backoff.
+func (t *Transport) followRedirect(leader string, from *Endpoint) bool {
+	ep := t.resolveLeader(leader, from)
+	if ep == nil {
+		return false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.leader = ep
+	return ep != from
+}
+
+// observeLeader adopts the leader named by a successful response. The current endpoint works, while
+// the leader's own address may be unreachable, for example behind a load balancer. An unverified
+// address is therefore probed first (HF-11.7).
+func (t *Transport) observeLeader(leader string, from *Endpoint) {
+	ep := t.resolveLeader(leader, from)
+	if ep == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if ep.reachable.Load() {
+		t.leader = ep
+	} else {
+		t.startProbeLocked(ep)
+	}
+}
+
+// verifyCluster rejects a response from another cluster or from an older epoch (HF-11.7).
+func (t *Transport) verifyCluster(from *Endpoint, ref *v1.ClusterRef) error {
+	if ref.GetClusterId() == "" {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.clusterID == "" {
+		t.clusterID, t.epoch = ref.GetClusterId(), ref.GetEpoch()
+	}
+	if ref.GetClusterId() != t.clusterID {
+		return &apierror.Error{Reason: apierror.Forked,
+			Message: fmt.Sprintf("%s is in cluster %s, not %s", from.URL, ref.GetClusterId(), t.clusterID),
+			Hint:    "check that all endpoints belong to one cluster"}
+	}
+	if ref.GetEpoch() < t.epoch {
+		return &apierror.Error{Reason: apierror.Forked,
+			Message: fmt.Sprintf("%s is in epoch %d, but the cluster has reached epoch %d", from.URL, ref.GetEpoch(), t.epoch),
+			Hint:    "stop the node: it serves state from before a restore"}
+	}
+	t.epoch, t.lastErr = ref.GetEpoch(), nil
+	return nil
+}
+
+// spawn runs fn in a goroutine that Close cancels and waits for. After Close it does nothing.
+func (t *Transport) spawn(fn func(context.Context)) {
+	t.spawnMu.Lock()
+	defer t.spawnMu.Unlock()
+	if t.ctx.Err() == nil {
+		t.wg.Go(func() { fn(t.ctx) })
+	}
+}
+
+// Close stops the background goroutines and closes the connections.
+func (t *Transport) Close() {
+	defer t.closeConns()
+	t.spawnMu.Lock()
+	t.cancel()
+	t.spawnMu.Unlock()
+	t.wg.Wait()
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, ep := range t.byURL {
+		for kind := range numPools {
+			ep.services(kind).closeIdle()
+		}
+	}
+}
