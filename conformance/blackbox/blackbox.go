@@ -1,11 +1,10 @@
-// Package blackbox judges histories of locks by what callers were told alone, without the log and
-// without the index that an answer carries: Porcupine looks for an order of all operations that a plain
-// lock could have carried out one after the other, at instants between their calls and returns.
+// Package blackbox checks that a history is linearizable using only the calls and responses of
+// clients. Unlike package check, it uses neither the log nor the log positions in responses:
+// Porcupine searches for a valid sequential order.
 //
-// The lock that it has in mind (lock.go) is shared and exclusive, reentrant, fenced and fair at the same
-// time: holders exclude each other by mode, an owner re-enters, tokens rise from grant to grant, and who
-// waits is granted in the order of arrival. A history that breaks any of it is refused; there is a test
-// for each. It knows nothing of package model, so that one misunderstanding does not pass twice.
+// The sequential specification in lock.go is a reentrant FIFO read-write lock with increasing
+// fencing tokens. It shares no logic with package model, so that a misreading of the semantics is
+// unlikely to affect both.
 package blackbox
 
 import (
@@ -22,8 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/check"
 )
 
-// patience for one lock, on a machine that may do much else. A verdict that takes longer is a failure: it
-// proves nothing.
+// checkTimeout bounds the search for one lock. An inconclusive search counts as a failure.
 const patience = 5 * time.Minute
 
 var lockModel = porcupine.Model{
@@ -59,8 +57,8 @@ func describe(in Input, out Output) string {
 	return text
 }
 
-// Check judges a history, lock by lock, and tells how many operations it has judged. A picture of what it
-// refuses is left in dir, if that is not empty.
+// Check verifies each lock in a history and returns the number of operations checked. On failure it
+// writes an HTML visualization to dir, unless dir is empty.
 func Check(h check.History, dir string) (operations int, err error) {
 	locks, err := Operations(h)
 	if err != nil {
@@ -72,26 +70,26 @@ func Check(h check.History, dir string) (operations int, err error) {
 		if verdict == porcupine.Ok {
 			continue
 		}
-		err := fmt.Errorf("lock %s: what callers were told fits no order of its %d operations", lock, len(locks[lock]))
+		err := fmt.Errorf("lock %s: history of %d operations is not linearizable", lock, len(locks[lock]))
 		if verdict == porcupine.Unknown {
-			err = fmt.Errorf("lock %s: no verdict on %d operations within %v", lock, len(locks[lock]), patience)
+			err = fmt.Errorf("lock %s: checking %d operations timed out after %v", lock, len(locks[lock]), patience)
 		}
 		return operations, keep(err, dir, lock, info)
 	}
 	return operations, nil
 }
 
-// keep leaves a picture of a failure.
+// visualize writes Porcupine's visualization to dir and adds its path to failure.
 func keep(failure error, dir, lock string, info porcupine.LinearizationInfo) error {
 	if dir == "" {
 		return failure
 	}
 	path := filepath.Join(dir, "lock-"+lock+".html")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return fmt.Errorf("%w (no picture: %w)", failure, err)
+		return fmt.Errorf("%w (cannot write visualization: %w)", failure, err)
 	}
 	if err := porcupine.VisualizePath(lockModel, info, path); err != nil {
-		return fmt.Errorf("%w (no picture: %w)", failure, err)
+		return fmt.Errorf("%w (cannot write visualization: %w)", failure, err)
 	}
 	return fmt.Errorf("%w: see %s", failure, path)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/model"
 )
 
-// story makes histories: what a session asked for from one second to another, and what it was told.
+// testHistory builds a history. The from and to arguments are call and return times in seconds.
 type story struct{ check.History }
 
 func (h *story) attempt(from, to int, fate check.Fate, c model.Command, r model.Result) {
@@ -39,7 +39,7 @@ func (h *story) release(from, to int, session, request uint64, grant int64, left
 		model.Result{Outcome: "DONE", Grant: model.GrantInfo{ID: grant, Depth: left}})
 }
 
-// renew is answered with a deadline so many seconds after its call.
+// renew adds a session renewal whose deadline is ttl seconds after the call.
 func (h *story) renew(from, to int, session uint64, ttl int) {
 	h.attempt(from, to, check.Answered, model.Command{Kind: "RenewSession", Session: session},
 		model.Result{Outcome: "DONE", SessionDeadline: model.Millis(from+ttl) * 1000})
@@ -58,47 +58,47 @@ var (
 
 func TestWhatALockMayDo(t *testing.T) {
 	for name, tell := range map[string]func(h *story){
-		"one after the other": func(h *story) {
+		"handoff": func(h *story) {
 			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
 			h.acquire(2, 3, 2, 1, model.X, queued)
 			h.release(4, 5, 1, 2, 1, 0)
 			h.acquire(5, 6, 2, 1, model.X, granted(2, 2, 1))
 		},
-		"readers together": func(h *story) {
+		"concurrent readers": func(h *story) {
 			h.acquire(1, 2, 1, 1, model.S, granted(1, 1, 1))
 			h.acquire(2, 3, 2, 1, model.S, granted(2, 2, 1))
 			h.attempt(3, 4, check.Answered, want(3, 1, model.X, 0), held)
 		},
-		"again, deeper": func(h *story) {
+		"re-entry": func(h *story) {
 			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
 			h.acquire(2, 3, 1, 2, model.X, granted(1, 1, 2))
 			h.release(3, 4, 1, 3, 1, 1)
 			h.release(4, 5, 1, 4, 1, 0)
 			h.acquire(5, 6, 2, 1, model.X, granted(2, 2, 1))
 		},
-		"a lost answer": func(h *story) {
+		"lost response": func(h *story) {
 			h.attempt(1, 2, check.Unknown, want(1, 1, model.X, 60_000), model.Result{})
 			h.attempt(3, 4, check.NotDone, want(1, 1, model.X, 60_000), model.Result{})
 			h.acquire(5, 6, 1, 1, model.X, granted(1, 1, 1))
 		},
-		"a request that a node has repeated": func(h *story) {
+		"request retried by a node": func(h *story) {
 			h.renew(1, 2, 1, 60)
 			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
 			replay := granted(2, 2, 1)
 			replay.First = 7
-			h.acquire(3, 9, 2, 1, model.S, replay) // it was queued, and granted with the next, before the node asked again
+			h.acquire(3, 9, 2, 1, model.S, replay) // queued and granted before the node's retry
 			h.acquire(4, 5, 3, 1, model.S, queued)
 			h.release(6, 7, 1, 2, 1, 0)
 			h.acquire(8, 9, 3, 1, model.S, granted(3, 3, 1))
 		},
-		"a session that ends": func(h *story) {
+		"session expiry": func(h *story) {
 			h.renew(1, 2, 1, 3)
 			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
 			h.acquire(2, 3, 2, 1, model.X, queued)
 			h.acquire(8, 9, 2, 1, model.X, granted(2, 2, 1))
 			h.expired(9, 10, 1)
 		},
-		"a release that only the end of the session answers": func(h *story) {
+		"release retried after session expiry": func(h *story) {
 			h.renew(1, 2, 1, 60)
 			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
 			release := model.Command{Kind: "Release", Session: 1, Request: 2, Grant: 1}
@@ -106,7 +106,7 @@ func TestWhatALockMayDo(t *testing.T) {
 			h.acquire(5, 6, 2, 1, model.X, granted(2, 2, 1))
 			h.attempt(70, 71, check.Answered, release, model.Result{Outcome: "REFUSED", Refusal: "SESSION_EXPIRED"})
 		},
-		"a wait limit of which only the end of the session tells": func(h *story) {
+		"wait limit not observed before session expiry": func(h *story) {
 			h.renew(1, 2, 1, 60)
 			h.renew(1, 2, 2, 60)
 			h.renew(1, 2, 3, 60)
@@ -117,19 +117,19 @@ func TestWhatALockMayDo(t *testing.T) {
 			h.acquire(12, 13, 3, 1, model.X, granted(2, 2, 1))
 			h.attempt(70, 71, check.Answered, limited, model.Result{Outcome: "REFUSED", Refusal: "SESSION_EXPIRED"})
 		},
-		"a request and a release of which nobody ever heard": func(h *story) {
+		"acquire and release with unknown outcomes": func(h *story) {
 			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
 			h.attempt(3, 4, check.Unknown, model.Command{Kind: "Release", Session: 1, Request: 2, Grant: 1}, model.Result{})
 			h.attempt(3, 4, check.Unknown, want(3, 1, model.X, 60_000), model.Result{})
 			h.acquire(5, 6, 2, 1, model.X, granted(3, 3, 1))
 			h.release(7, 8, 2, 2, 3, 0)
 		},
-		"a wait limit": func(h *story) {
+		"wait limit": func(h *story) {
 			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
 			h.acquire(3, 4, 2, 1, model.X, queued)
 			h.acquire(62, 63, 2, 1, model.X, tooLate)
 		},
-		"a request that comes after the end of its session": func(h *story) {
+		"request after session expiry": func(h *story) {
 			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
 			h.expired(3, 4, 1)
 			h.attempt(5, 6, check.Unknown, want(1, 2, model.X, 0), model.Result{})
@@ -146,7 +146,7 @@ func TestWhatALockMayDo(t *testing.T) {
 	}
 }
 
-// Each of the five that the lock is at the same time has a history that breaks it.
+// Each name starts with the property of the lock that the history violates.
 func TestWhatALockMustNotDo(t *testing.T) {
 	for name, tell := range map[string]func(h *story){
 		"mutex: two holders": func(h *story) {
@@ -155,7 +155,7 @@ func TestWhatALockMustNotDo(t *testing.T) {
 			h.renew(5, 6, 1, 60)
 			h.release(7, 8, 1, 2, 1, 0)
 		},
-		"fair: granted as it came, and before one who waited": func(h *story) {
+		"fifo: granted on arrival ahead of a waiter": func(h *story) {
 			h.renew(1, 2, 1, 60)
 			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
 			h.acquire(3, 9, 2, 1, model.S, granted(2, 2, 1))
@@ -163,50 +163,50 @@ func TestWhatALockMustNotDo(t *testing.T) {
 			h.release(6, 7, 1, 2, 1, 0)
 			h.acquire(8, 9, 3, 1, model.S, granted(3, 3, 1))
 		},
-		"mutex: held, and nobody holds it": func(h *story) {
+		"mutex: HELD for a free lock": func(h *story) {
 			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
 			h.release(3, 4, 1, 2, 1, 0)
 			h.attempt(5, 6, check.Answered, want(2, 1, model.X, 0), held)
 		},
-		"mutex: a session that ends early": func(h *story) {
+		"mutex: early session expiry": func(h *story) {
 			h.renew(1, 2, 1, 60)
 			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
 			h.acquire(8, 9, 2, 1, model.X, granted(2, 2, 1))
 			h.expired(70, 71, 1)
 		},
-		"mutex: a retry is told that it is held, and nobody holds it": func(h *story) {
+		"mutex: retry gets HELD for a free lock": func(h *story) {
 			h.attempt(1, 2, check.Unknown, want(1, 1, model.X, 0), model.Result{})
 			h.attempt(3, 4, check.Answered, want(1, 1, model.X, 0), held)
 		},
-		"reentrant: free too soon": func(h *story) {
+		"reentrant: freed before the last release": func(h *story) {
 			h.renew(1, 2, 1, 60)
 			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
 			h.acquire(2, 3, 1, 2, model.X, granted(1, 1, 2))
 			h.release(3, 4, 1, 3, 1, 1)
 			h.acquire(5, 6, 2, 1, model.X, granted(2, 2, 1))
 		},
-		"reentrant: another token": func(h *story) {
+		"reentrant: token changes": func(h *story) {
 			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
 			h.acquire(3, 4, 1, 2, model.X, granted(1, 2, 2))
 		},
-		"fenced: a token that falls": func(h *story) {
+		"fenced: token decreases": func(h *story) {
 			h.acquire(1, 2, 1, 1, model.X, granted(7, 7, 1))
 			h.release(3, 4, 1, 2, 7, 0)
 			h.acquire(5, 6, 2, 1, model.X, granted(5, 5, 1))
 		},
-		"shared: a reader beside a writer": func(h *story) {
+		"shared: reader overlaps a writer": func(h *story) {
 			h.renew(1, 2, 1, 60)
 			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
 			h.acquire(3, 4, 2, 1, model.S, granted(2, 2, 1))
 		},
-		"fifo: a reader that passes a waiting writer": func(h *story) {
+		"fifo: reader passes a waiting writer": func(h *story) {
 			h.renew(1, 2, 1, 60)
 			h.renew(1, 2, 2, 60)
 			h.acquire(1, 2, 1, 1, model.S, granted(1, 1, 1))
 			h.acquire(3, 4, 2, 1, model.X, queued)
 			h.acquire(5, 6, 3, 1, model.S, granted(2, 2, 1))
 		},
-		"fifo: the second before the first": func(h *story) {
+		"fifo: waiters granted out of order": func(h *story) {
 			for session := range uint64(3) {
 				h.renew(1, 2, session+1, 60)
 			}
@@ -218,7 +218,7 @@ func TestWhatALockMustNotDo(t *testing.T) {
 			h.release(11, 12, 3, 2, 2, 0)
 			h.acquire(13, 14, 2, 1, model.X, granted(3, 3, 1))
 		},
-		"fifo: a wait limit before its time": func(h *story) {
+		"fifo: waiter dropped early": func(h *story) {
 			h.renew(1, 2, 1, 60)
 			h.renew(1, 2, 2, 60)
 			h.renew(1, 2, 3, 60)
@@ -229,7 +229,7 @@ func TestWhatALockMustNotDo(t *testing.T) {
 			h.release(14, 15, 3, 2, 2, 0)
 			h.expired(70, 71, 2)
 		},
-		"fifo: a wait limit before its time, which is told in time": func(h *story) {
+		"fifo: waiter dropped early but notified on time": func(h *story) {
 			h.renew(1, 2, 2, 600)
 			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
 			h.acquire(3, 4, 2, 1, model.X, queued)
@@ -237,7 +237,7 @@ func TestWhatALockMustNotDo(t *testing.T) {
 			h.acquire(12, 13, 3, 1, model.X, granted(2, 2, 1))
 			h.acquire(70, 71, 2, 1, model.X, tooLate)
 		},
-		"fifo: a grant that is lost": func(h *story) {
+		"fifo: waiter skipped": func(h *story) {
 			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
 			h.acquire(3, 4, 2, 1, model.X, queued)
 			h.release(5, 6, 1, 2, 1, 0)
@@ -250,35 +250,35 @@ func TestWhatALockMustNotDo(t *testing.T) {
 			tell(&h)
 			dir := t.TempDir()
 			_, err := Check(h.History, dir)
-			if err == nil || !strings.Contains(err.Error(), "fits no order") {
-				t.Fatalf("got %v", err)
+			if err == nil || !strings.Contains(err.Error(), "not linearizable") {
+				t.Fatalf("got %v, want a linearizability error", err)
 			}
 			if picture, err := os.ReadFile(dir + "/lock-a.html"); err != nil || len(picture) == 0 {
-				t.Errorf("no picture: %v", err)
+				t.Errorf("missing visualization: %v", err)
 			}
 		})
 	}
 }
 
-// Some answers are wrong in whatever order.
+// These violations do not depend on ordering and are detected before the search.
 func TestWhatNoOrderExcuses(t *testing.T) {
 	for name, test := range map[string]struct {
 		tell func(h *story)
 		want string
 	}{
-		"a session that ends early": {func(h *story) {
+		"early session expiry": {func(h *story) {
 			h.renew(1, 2, 1, 60)
 			h.expired(7, 8, 1)
 			h.acquire(9, 10, 2, 1, model.X, granted(2, 2, 1))
-		}, "was to be relied on"},
-		"a wait limit before its time": {func(h *story) {
+		}, "was guaranteed until"},
+		"early wait limit": {func(h *story) {
 			h.acquire(3, 4, 2, 1, model.X, queued)
 			h.acquire(11, 12, 2, 1, model.X, tooLate)
-		}, "was to wait"},
-		"a retry with another token": {func(h *story) {
+		}, "should have waited"},
+		"retry with a different token": {func(h *story) {
 			h.acquire(3, 4, 1, 1, model.X, granted(1, 2, 1))
 		}, "two outcomes"},
-		"a retry with another outcome": {func(h *story) {
+		"retry with a different outcome": {func(h *story) {
 			h.acquire(70, 71, 1, 1, model.X, tooLate)
 		}, "two outcomes"},
 	} {
@@ -287,7 +287,7 @@ func TestWhatNoOrderExcuses(t *testing.T) {
 			h.acquire(1, 2, 1, 1, model.X, granted(1, 1, 1))
 			test.tell(&h)
 			if _, err := Check(h.History, ""); err == nil || !strings.Contains(err.Error(), test.want) {
-				t.Errorf("got %v", err)
+				t.Errorf("got %v, want an error containing %q", err, test.want)
 			}
 		})
 	}
@@ -297,12 +297,12 @@ func TestWhatCannotBeJudgedIsRefused(t *testing.T) {
 	var h story
 	c := want(1, 1, model.IX, 0)
 	h.attempt(1, 2, check.Answered, c, granted(1, 1, 1))
-	if _, err := Check(h.History, ""); err == nil || !strings.Contains(err.Error(), "is not one") {
-		t.Errorf("a mode that it does not know: %v", err)
+	if _, err := Check(h.History, ""); err == nil || !strings.Contains(err.Error(), "unsupported") {
+		t.Errorf("mode IX: got %v", err)
 	}
 	h = story{}
 	h.release(1, 2, 1, 1, 9, 0)
-	if _, err := Check(h.History, ""); err == nil || !strings.Contains(err.Error(), "nobody was told") {
-		t.Errorf("a grant from nowhere: %v", err)
+	if _, err := Check(h.History, ""); err == nil || !strings.Contains(err.Error(), "unknown grant") {
+		t.Errorf("release of an unknown grant: got %v", err)
 	}
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/model"
 )
 
-// Operations turns a history into operations, lock by lock. All attempts at one request are one
-// operation, from the first call to the first answer: a retry is the same request. It refuses what the
-// model of a lock does not know, so that nothing is judged by half.
+// Operations converts a history to Porcupine operations, keyed by lock name. All attempts with the
+// same request ID are merged into one operation that lasts from the first call to the first
+// response. An acquire that the specification does not cover is an error rather than being skipped.
 func Operations(h check.History) (map[string][]porcupine.Operation, error) {
 	b := builder{
 		history: h, locks: map[string][]porcupine.Operation{}, clients: map[string]int{},
@@ -37,21 +37,21 @@ type builder struct {
 	history  check.History
 	locks    map[string][]porcupine.Operation
 	clients  map[string]int
-	grants   map[int64]string // lock of each grant
+	grants   map[int64]string // lock name by grant ID
 	sessions map[uint64]*session
-	over     time.Duration // when the last answer had come
+	over     time.Duration // latest return time in the history
 }
 
-// session is what callers know of when a session has ended.
+// session holds the bounds that clients observed on the end time of a session.
 type session struct {
 	client      string
-	trusted     time.Duration // it cannot have ended before
-	ended       time.Duration // a caller has heard that it had; 0 if nobody has
+	trusted     time.Duration // the session cannot expire before this time
+	ended       time.Duration // when a client first saw it ended, or 0
 	closeCalled time.Duration
 	locks       map[string]bool
 }
 
-// request is everything with one session and request id, in the order of calls.
+// request groups the attempts with the same session and request ID, sorted by call time.
 type request struct {
 	key      string
 	attempts []check.Attempt
@@ -91,7 +91,7 @@ func (b *builder) session(id uint64, client string) *session {
 	return s
 }
 
-// sees notes what an attempt tells of its session.
+// observeSession updates the bounds on the end time of the attempt's session.
 func (b *builder) sees(a check.Attempt) {
 	id := a.Command.Session
 	if a.Command.Kind == "OpenSession" {
@@ -126,7 +126,8 @@ func (b *builder) client(name string) int {
 	return id
 }
 
-// answers of a request: those that say what came of it, not those that the session has ended.
+// responses returns the attempts that reveal the request's result, sorted by return time. A session
+// error reveals nothing, because an earlier attempt may have executed.
 func (r request) answers() (list []check.Attempt) {
 	for _, a := range r.attempts {
 		if a.Fate == check.Answered && a.Result.Refusal != "SESSION_EXPIRED" && a.Result.Refusal != "SESSION_NOT_FOUND" {
@@ -142,13 +143,13 @@ func (b *builder) add(r request) error {
 	c := r.attempts[0].Command
 	answers := r.answers()
 	if len(answers) == 0 && !r.unknown() {
-		return nil // it surely was not done
+		return nil // no attempt was executed
 	}
 	if c.Kind == "Release" {
 		return b.addRelease(r, answers)
 	}
 	if !plain(c) {
-		return fmt.Errorf("request %s is not one that the model of a lock knows: %+v", r.key, c)
+		return fmt.Errorf("request %s uses unsupported options: %+v", r.key, c)
 	}
 	if err := agree(answers); err != nil {
 		return fmt.Errorf("request %s: %w", r.key, err)
@@ -156,29 +157,29 @@ func (b *builder) add(r request) error {
 	return b.addAcquire(r, answers)
 }
 
-// agree refuses answers to one acquire that tell different outcomes (HF-7.1).
+// checkSameOutcome checks that all responses to one acquire have the same final outcome (HF-7.1).
 func agree(answers []check.Attempt) error {
 	var first Output
 	for _, a := range answers {
 		out := outputOf(a)
-		out.Depth = 0 // a retry is told the present one
+		out.Depth = 0 // a replay reports the current depth
 		switch {
 		case a.Result.Outcome == "QUEUED", a.Result.Outcome == "REFUSED":
 		case first.Outcome == "":
 			first = out
 		case out != first:
-			return fmt.Errorf("it has two outcomes, %+v and %+v", first, out)
+			return fmt.Errorf("received two outcomes: %+v and %+v", first, out)
 		}
 	}
 	return nil
 }
 
-// unknown tells whether it may have been carried out though nobody was told.
+// hasUnknownAttempt reports whether the request may have executed without a response.
 func (r request) unknown() bool {
 	return slices.ContainsFunc(r.attempts, func(a check.Attempt) bool { return a.Fate == check.Unknown })
 }
 
-// plain is an acquire of one lock without ancestors, shared or exclusive, with no more to it.
+// isSupported reports whether c acquires one top-level name in mode S or X with default options.
 func plain(c model.Command) bool {
 	return len(c.Claims) == 1 && !strings.Contains(c.Claims[0].Name, "/") && c.Session != 0 && c.Request != 0 &&
 		(c.Claims[0].Mode == model.X || c.Claims[0].Mode == model.S) &&
@@ -199,11 +200,11 @@ func (b *builder) addAcquire(r request, answers []check.Attempt) error {
 	}
 	first := answers[0]
 	at := slices.IndexFunc(answers, func(a check.Attempt) bool { return a.Result.Outcome != "QUEUED" })
-	// With one call there is no doubt that the answer is what the service said at once. With several the
-	// request may have been queued, or even granted, before the one that was answered. So it may if the
-	// answer is a replay: nodes repeat calls of unknown fate, too (HF-7.3).
+	// The first response describes the request's arrival only if it belongs to the first execution.
+	// After a retry by the client or by a node (HF-7.3), the request may have been queued and then
+	// granted in between.
 	once := first.Result.First == 0 && (len(r.attempts) == 1 || r.attempts[1].Call > first.Return)
-	once = once || first.Result.Outcome == "HELD" // that is said at once or never
+	once = once || first.Result.Outcome == "HELD" // HELD is only decided on arrival
 	out := Output{}
 	if once || at != 0 {
 		out = outputOf(first)
@@ -223,12 +224,12 @@ func (b *builder) addAcquire(r request, answers []check.Attempt) error {
 	return nil
 }
 
-// addAwait adds that a request which may have waited is told its outcome.
+// addAwait adds the operation that delivers the outcome of a request that may have been queued.
 func (b *builder) addAwait(lock string, r request, in Input, told check.Attempt) error {
 	from := r.attempts[0].Call
 	if told.Result.Outcome == "WAIT_LIMIT_REACHED" {
 		if from = b.limitOf(r); told.Return < from {
-			return fmt.Errorf("request %s was to wait until %v, and had reached its limit at %v", r.key, from, told.Return)
+			return fmt.Errorf("request %s should have waited until %v but timed out at %v", r.key, from, told.Return)
 		}
 	}
 	in.Kind = Await
@@ -236,7 +237,7 @@ func (b *builder) addAwait(lock string, r request, in Input, told check.Attempt)
 	return nil
 }
 
-// limitOf is when a request can reach its wait limit at the earliest.
+// earliestTimeout returns the earliest time at which a request can reach its wait limit.
 func (b *builder) limitOf(r request) time.Duration {
 	first := r.attempts[0]
 	if b.history.WildClocks {
@@ -245,8 +246,8 @@ func (b *builder) limitOf(r request) time.Duration {
 	return first.Call + max(0, time.Duration(first.Command.Wait)*time.Millisecond*99/100-b.slack())
 }
 
-// addLimit adds that a request of which nothing final was heard may reach its wait limit: then it leaves
-// the queue before its session ends.
+// addPossibleTimeout allows a request with no observed final outcome to leave the queue at any time
+// between its wait limit and the end of its session.
 func (b *builder) addLimit(lock string, r request, in Input) {
 	if in.Try {
 		return
@@ -259,7 +260,7 @@ func (b *builder) addRelease(r request, answers []check.Attempt) error {
 	c := r.attempts[0].Command
 	lock, ok := b.grants[c.Grant]
 	if !ok {
-		return fmt.Errorf("request %s releases grant %d, of which nobody was told", r.key, c.Grant)
+		return fmt.Errorf("request %s releases unknown grant %d", r.key, c.Grant)
 	}
 	in := Input{Kind: Release, Session: c.Session, Request: c.Request, Grant: c.Grant}
 	out, back := Output{}, b.endOf(b.sessions[c.Session])
@@ -279,8 +280,9 @@ func outputOf(a check.Attempt) Output {
 	return out
 }
 
-// addEnds adds, for each lock that a session has asked for, that the session may end: not before it was
-// closed or before its callers had to expect it, and at the latest when they were told.
+// addSessionEnds adds an End operation to every lock that a session requested. The operation starts
+// at the session's guaranteed deadline or its CloseSession call, whichever is earlier, and returns
+// when a client first saw that the session had ended.
 func (b *builder) addEnds() error {
 	for _, id := range slices.Sorted(maps.Keys(b.sessions)) {
 		s := b.sessions[id]
@@ -295,7 +297,7 @@ func (b *builder) addEnds() error {
 			to = max(from, b.over) + 1
 		}
 		if to < from {
-			return fmt.Errorf("session %d was to be relied on until %v, and had ended at %v", id, from, to)
+			return fmt.Errorf("session %d was guaranteed until %v but had ended by %v", id, from, to)
 		}
 		for _, lock := range slices.Sorted(maps.Keys(s.locks)) {
 			b.put(lock, s.client, Input{Kind: End, Session: id}, Output{}, from, to)
@@ -304,8 +306,8 @@ func (b *builder) addEnds() error {
 	return nil
 }
 
-// endOf is when a session had ended at the latest, as far as anybody can tell: one whose client is gone
-// may end, and its requests may have effect, whenever.
+// latestEnd returns the time by which a session had ended. If no client observed the end, it
+// returns a time after the whole history.
 func (b *builder) endOf(s *session) time.Duration {
 	if s.ended == 0 {
 		return b.over + 1
@@ -313,14 +315,14 @@ func (b *builder) endOf(s *session) time.Duration {
 	return s.ended
 }
 
-// slack is by how much T may have run ahead: it counts whole milliseconds, and each jump of a clock may
-// raise it by 200 ms (HF-2.8).
+// slack returns how far cluster time may be ahead: 1 ms of rounding plus 200 ms per clock jump
+// (HF-2.8).
 func (b *builder) slack() time.Duration {
 	return time.Millisecond + time.Duration(len(b.history.Jumps))*200*time.Millisecond
 }
 
-// put adds an operation, unless it was called when the session was known to have ended: then it had no
-// effect.
+// addOperation appends an operation, unless it started after its session was known to have ended
+// and so had no effect.
 func (b *builder) put(lock, client string, in Input, out Output, call, back time.Duration) {
 	if back < call {
 		return

@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// Kind of an operation as the caller sees it.
+// Kind is the type of an operation.
 type Kind uint8
 
-// The kinds. An acquire that waits is two operations: Enqueue takes its place, Await learns what came of
-// it. End is nobody's call: a session that ends takes its holds and waits along.
+// Operation kinds. A blocking acquire is split in two: Enqueue joins the queue, and Await receives
+// the outcome. End is a synthetic operation that removes the holders and waiters of a session.
 const (
 	Enqueue Kind = iota
 	Await
@@ -20,19 +20,18 @@ const (
 
 var kinds = [...]string{"enqueue", "await", "release", "end"}
 
-// Input of an operation on one lock.
+// Input is the request of an operation on one lock.
 type Input struct {
 	Kind    Kind
 	Session uint64
-	Owner   string // with its session
+	Owner   string // includes the session ID
 	Request uint64
 	Shared  bool
 	Try     bool
-	Grant   int64 // Release
+	Grant   int64 // set for Release
 }
 
-// Output of an operation. Without an outcome it is one of which nobody has heard, if it was carried out at
-// all.
+// Output is the response of an operation. Outcome is empty if the result is unknown.
 type Output struct {
 	Outcome string // GRANTED, QUEUED, HELD, WAIT_LIMIT_REACHED, CANCELLED, SESSION_ENDED, DONE, NOT_HOLDER
 	Grant   int64
@@ -40,15 +39,19 @@ type Output struct {
 	Depth   uint32
 }
 
-// state of one lock: who holds it, who waits, and which grants have not been told yet. States are values:
-// step makes a new one.
+// state is the state of one lock. Porcupine backtracks, so step must modify a copy.
+//
+// A waiter is granted during another client's release, but its token is only revealed by its own
+// Await. Grants therefore get sequence numbers, and each token is checked against its neighbors
+// when it becomes known. For example, if grants 0 and 2 have tokens 5 and 9, grant 1 must have 6, 7
+// or 8.
 type state struct {
 	holds  []hold
 	queue  []wait
-	untold []wait // granted, and nobody has heard of it
+	untold []wait // granted requests whose response is outstanding
 	dead   []uint64
-	places int    // grants so far: the place of the next one
-	told   []told // tokens that are known, by place
+	places int    // sequence number of the next grant
+	told   []told // sorted by sequence number
 }
 
 type hold struct {
@@ -57,7 +60,7 @@ type hold struct {
 	shared  bool
 	depth   uint32
 	place   int
-	grant   int64 // 0 until it is told
+	grant   int64 // 0 until a response reveals it
 }
 
 type wait struct {
@@ -83,7 +86,7 @@ func (s state) clone() state {
 		slices.Clone(s.told)}
 }
 
-// step tells whether an operation can have this output in this state, and what follows.
+// step reports whether the operation can produce out in this state, and returns the next state.
 func (s state) step(in Input, out Output) (bool, state) {
 	next := s.clone()
 	ok := false
@@ -101,7 +104,7 @@ func (s state) step(in Input, out Output) (bool, state) {
 	return ok, next
 }
 
-// grantable tells whether a request conflicts neither with who holds nor with the first so many waiters.
+// grantable reports whether a request is compatible with all holders and with queue[:ahead].
 func (s *state) grantable(owner string, shared bool, ahead int) bool {
 	for _, h := range s.holds {
 		if h.owner != owner && !(h.shared && shared) {
@@ -126,7 +129,7 @@ func (s *state) enqueue(in Input, out Output) bool {
 		if h.owner != in.Owner || h.shared && !in.Shared {
 			continue
 		}
-		// It covers the request: the same grant again, one deeper, with the same token (HF-5.1).
+		// Re-entry increases the depth and keeps the grant and token (HF-5.1).
 		h.depth++
 		w.place = h.place
 		return s.granted(w, i, out)
@@ -142,7 +145,7 @@ func (s *state) enqueue(in Input, out Output) bool {
 	return out.Outcome == "HELD" || out.Outcome == ""
 }
 
-// granted tells whether a request that was granted as it came has the right answer.
+// checkImmediateGrant reports whether out is valid for a request granted on arrival as holds[i].
 func (s *state) granted(w wait, i int, out Output) bool {
 	if out.Outcome == "" {
 		s.untold = append(s.untold, w)
@@ -151,13 +154,13 @@ func (s *state) granted(w wait, i int, out Output) bool {
 	return out.Outcome == "GRANTED" && out.Depth == s.holds[i].depth && s.tells(i, out)
 }
 
-// grant gives a request the lock.
 func (s *state) grant(w wait) {
 	s.holds = append(s.holds, hold{owner: w.owner, session: w.session, shared: w.shared, depth: 1, place: s.places})
 	s.places++
 }
 
-// tells is called when a caller is told grant and token of a hold: tokens rise in the order of grants.
+// observeGrant records the grant ID and token of holds[i], and reports whether they are consistent
+// with earlier responses.
 func (s *state) tells(i int, out Output) bool {
 	h := &s.holds[i]
 	if h.grant != 0 {
@@ -176,6 +179,7 @@ func (s *state) tokenAt(place int) int64 {
 	return 0
 }
 
+// recordToken stores a token and reports whether tokens still increase in grant order.
 func (s *state) learn(place int, token int64) bool {
 	i, _ := slices.BinarySearchFunc(s.told, place, func(t told, place int) int { return t.place - place })
 	if i > 0 && s.told[i-1].token >= token || i < len(s.told) && s.told[i].token <= token {
@@ -186,7 +190,7 @@ func (s *state) learn(place int, token int64) bool {
 	return true
 }
 
-// forget drops tokens that nothing to come will be compared with, save the greatest of them.
+// pruneTokens discards the tokens older than every open grant, except the highest of them.
 func (s *state) forget() {
 	oldest := s.places
 	for _, h := range s.holds {
@@ -200,8 +204,8 @@ func (s *state) forget() {
 	}
 }
 
-// await is answered when the request has left the queue: by a grant, or without one. Without an answer
-// it is the wait limit, which ends the wait if there still is one.
+// await checks the final outcome of a queued request. An empty outcome stands for an unobserved
+// timeout, which removes the request if it is still queued.
 func (s *state) await(in Input, out Output) bool {
 	is := func(w wait) bool { return w.session == in.Session && w.request == in.Request }
 	if out.Outcome == "GRANTED" {
@@ -216,7 +220,7 @@ func (s *state) await(in Input, out Output) bool {
 				return s.tells(j, out)
 			}
 		}
-		return s.learn(place, out.Token) // it has ended since
+		return s.learn(place, out.Token) // the grant has already ended
 	}
 	i := slices.IndexFunc(s.queue, is)
 	if i < 0 {
@@ -227,7 +231,7 @@ func (s *state) await(in Input, out Output) bool {
 	return true
 }
 
-// serve grants, in order, what can be granted.
+// grantWaiters grants all grantable waiters in queue order.
 func (s *state) serve() {
 	for i := 0; i < len(s.queue); i++ {
 		w := s.queue[i]
@@ -256,8 +260,8 @@ func (s *state) release(in Input, out Output) bool {
 	return out.Outcome == "DONE" && out.Depth == left || out.Outcome == ""
 }
 
-// end takes a session's holds and waits away. What it was granted untold may still be told, by an answer
-// that is on its way.
+// end removes the holders and waiters of a session. Its unreported grants remain, because their
+// responses may still be in flight.
 func (s *state) end(session uint64) {
 	s.dead = append(s.dead, session)
 	s.queue = slices.DeleteFunc(s.queue, func(w wait) bool { return w.session == session })
@@ -265,7 +269,7 @@ func (s *state) end(session uint64) {
 	s.serve()
 }
 
-// String tells a state for people.
+// String formats the state for the visualization.
 func (s state) String() string {
 	var parts []string
 	mode := func(shared bool) string {

@@ -1,9 +1,11 @@
-// Package check judges what callers and nodes of a lock service have seen while things broke. A test
-// records a History: every attempt to have a command carried out, with what came of it, and the log
-// that was committed. Witness replays that log in the model and holds every answer against it.
+// Package check verifies the history of a fault-injection test against the reference model.
 //
-// It imports the model and nothing of the service, so whatever speaks to one, and can read a log, can
-// be judged by it.
+// A test records a [History]: every call that clients made, with its result, and the committed log.
+// [Verify] replays the log on the model and checks that it explains every response and that the
+// history is linearizable.
+//
+// The package does not import the server, so it works with any implementation whose log can be
+// read. Package blackbox checks histories without a log.
 package check
 
 import (
@@ -14,34 +16,33 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/model"
 )
 
-// Fate is what a caller was told of an attempt.
+// Status describes what the client knows about the execution of an attempt.
 type Fate uint8
 
-// The fates (HF-7.3).
+// Statuses of an attempt (HF-7.3).
 const (
-	Unknown  Fate = iota // it may have been carried out, or may be still
-	NotDone              // it surely was not, and will not be
-	Answered             // Result says what came of it
+	Unknown  Fate = iota // may have been executed, or may be executed later
+	NotDone              // was not executed and never will be
+	Answered             // was executed; Result is valid
 )
 
 // Attempt is one call with one command. A retry is another attempt with the same command.
 type Attempt struct {
 	Client string
-	// Call and Return are instants of the test's own clock, before the command was sent and after the
-	// answer came.
+	// Call and Return are read from the test's clock before sending and after receiving.
 	Call, Return time.Duration
 	Command      model.Command
 	Fate         Fate
-	// Time is T of the entry in which the command travelled, Result what came of it; Result.At is its
-	// place in the log. Both count if it was answered.
+	// Time is the cluster time of the command's log entry, and Result.At is its log position. Both
+	// are valid only if Status is Completed.
 	Time   model.Millis
 	Result model.Result
-	// Outline says that Result holds what travels over the wire and no more: see outline.
+	// WireOnly indicates that Result has only the fields that the API exposes. See wireFields.
 	Outline bool
 }
 
-// Heard is the final outcome of a request that had to wait, as its session was told by an event. Its
-// Result is an outline.
+// OutcomeEvent is the final outcome of a queued request, as received on the session's event stream.
+// Result has only the fields that the API exposes.
 type Heard struct {
 	Client           string
 	Session, Request uint64
@@ -49,25 +50,26 @@ type Heard struct {
 	Result           model.Result
 }
 
-// Read is a look at the state that had to be current: it has to see all that was answered before.
+// Read is a linearizable read. It must reflect every command that returned before Call.
 type Read struct {
 	Client       string
 	Call, Return time.Duration
-	Index        uint64 // of the last entry in what it saw
+	Index        uint64 // last log entry reflected in the response
 }
 
 // Entry is one committed entry of the log.
 type Entry struct {
 	model.Batch
-	// Applied is when a replica was first seen to have applied it; Never if nobody looked.
+	// Applied is the earliest time at which a replica was seen to have applied the entry, or Never.
 	Applied time.Duration
-	// Effects are what it did on that replica; nil if nobody looked.
+	// Effects are the results and events on that replica, or nil if they were not recorded.
 	Effects *model.Effects
-	// Unheard says that this replica answered nobody, and so did not look who is in the way of a waiter.
+	// SkipBlockers indicates that the replica had no client to respond to, and therefore did not
+	// compute positions and blockers for queued requests.
 	Unheard bool
 }
 
-// Shows gives as much of effects as the replica of the entry must have seen.
+// VisibleEffects returns the part of all that the entry's replica is expected to have computed.
 func (e *Entry) Shows(all model.Effects) model.Effects {
 	if !e.Unheard {
 		return all
@@ -81,37 +83,37 @@ func (e *Entry) Shows(all model.Effects) model.Effects {
 	return all
 }
 
-// History is all that was seen.
+// History is the record of one test run.
 type History struct {
 	Tuning   model.Tuning
-	Log      []Entry // by index
+	Log      []Entry // sorted by index
 	Attempts []Attempt
 	Heard    []Heard
 	Reads    []Read
-	// Repeats says that nodes repeat by themselves what may not have been done (HF-7.3), so that a command
-	// may stand in the log more often than it was asked for.
+	// ServerRetries indicates that nodes retry commands with an unknown outcome (HF-7.3), so a
+	// command may appear in the log more often than clients sent it.
 	Repeats bool
-	// Jumps are the instants at which the clock of a leader jumped ahead: each may cost a lease 200 ms
-	// (HF-2.8).
+	// ClockJumps are the times at which a leader's clock jumped forward. Each jump may shorten a
+	// lease by 200 ms (HF-2.8).
 	Jumps []time.Duration
-	// WildClocks says that clocks ran more than 1 % apart, so that nothing is promised about when
-	// leases end (HF-2.6).
+	// UnboundedDrift indicates that clock rates differed by more than 1%. It disables the check for
+	// early expiry (HF-2.6).
 	WildClocks bool
 }
 
-// Never is an instant that is not known.
+// Never is the time of an event that was not observed.
 const Never = time.Duration(math.MaxInt64)
 
-// Standard is the tuning of a real service.
+// DefaultTuning matches the constants of a production server.
 var Standard = model.Tuning{Work: 1024, Overtaking: 64, Answers: 1024, Deadlocks: 1000, Sessions: 200_000}
 
-// Summary tells how much was judged.
+// Summary counts what Verify checked, so that tests can detect a run that exercised too little.
 type Summary struct {
 	Entries, Commands          int
-	Answered, Unknown, NotDone int // attempts
-	Resolved                   int // unknown ones that stand in the log
+	Answered, Unknown, NotDone int // attempts by status
+	Resolved                   int // logged commands without a response
 	Reads, Heard               int
 	Grants, Expired, Deadlocks int
-	Tokens                     int64         // the greatest
-	SlimmestLease              time.Duration // least time between a promise and the end of what it was about
+	Tokens                     int64         // highest fencing token issued
+	SlimmestLease              time.Duration // smallest gap from a client's deadline to the expiry
 }

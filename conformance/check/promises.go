@@ -7,20 +7,21 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/model"
 )
 
-// tokens sees every grant in the order of the log, and does not ask the model.
+// tokenChecker checks that fencing tokens increase, without using the model's token counter.
 type tokens struct {
 	greatest int64
 	known    map[int64]bool
 }
 
-// saw refuses a token that is new, or ought to be, and is not greater than all before it (HF-6.1).
+// observe returns an error if an event that has or requires a new token does not exceed all earlier
+// tokens (HF-6.1). Events must be passed in log order.
 func (t *tokens) saw(e model.Event) error {
 	g := e.Result.Grant
 	if !takesAToken(e) && (g.Token == 0 || t.known[g.Token]) {
 		return nil
 	}
 	if g.Token <= t.greatest {
-		return fmt.Errorf("token %d is given after token %d", g.Token, t.greatest)
+		return fmt.Errorf("token %d was issued after token %d", g.Token, t.greatest)
 	}
 	if t.known == nil {
 		t.known = map[int64]bool{}
@@ -29,7 +30,8 @@ func (t *tokens) saw(e model.Event) error {
 	return nil
 }
 
-// takesAToken tells a new grant from a re-entry. A conversion that had to wait has made its grant stronger.
+// requiresNewToken reports whether e is a new grant or a queued conversion, which is always an
+// upgrade. Re-entry keeps its token.
 func takesAToken(e model.Event) bool {
 	granted := e.Kind == "granted" || e.Kind == "outcome" && e.Result.Outcome == "GRANTED"
 	g := e.Result.Grant
@@ -37,16 +39,16 @@ func takesAToken(e model.Event) bool {
 	return granted && (g.Depth == 1 && !inherited || e.Converts != 0)
 }
 
-// trust is for how long callers may rely on what they hold (HF-2.6, HF-2.9): each answer that names a
-// deadline D, in an entry of time T, to a call made at s, is a promise until s + (D - T) * 0.99.
+// expiryChecker checks that nothing expires early (HF-2.6, HF-2.9). If a call sent at local time s
+// returns deadline D at cluster time T, the client may rely on it until s + (D - T) * 0.99.
 type trust struct {
 	history  History
 	sessions map[uint64]promise
 	leases   map[int64]promise
 	holds    map[int64]promise
-	anchors  map[uint64]*Attempt // the last answer of each session
+	anchors  map[uint64]*Attempt // latest response for each session
 	expired  int
-	slimmest time.Duration // between a promise and the end of what it was about
+	slimmest time.Duration // see Summary.MinExpiryMargin
 }
 
 type promise struct{ made, until time.Duration }
@@ -65,7 +67,8 @@ func (t *trust) answered(a *Attempt) {
 	t.anchors[a.Result.Session] = a
 }
 
-// granted notes the deadlines that a waiter is told by an event: it counts them from an earlier answer.
+// observeGrant records deadlines delivered by an event. Like a client, it converts them using the
+// session's latest response as the anchor.
 func (t *trust) granted(e model.Event) {
 	if a, g := t.anchors[e.Owner.Session], e.Result.Grant; a != nil {
 		note(t.leases, g.ID, a, g.LeaseAt)
@@ -83,8 +86,8 @@ func note[K comparable](promises map[K]promise, of K, a *Attempt, deadline model
 	}
 }
 
-// ended refuses the end of a lease that came too early. The entry took effect at the latest when a
-// replica had applied it, and T counts whole milliseconds.
+// checkExpiry returns an error if event is an expiry that was applied before the client's deadline.
+// It tolerates 1 ms for the resolution of cluster time and 200 ms per clock jump.
 func (t *trust) ended(event model.Event, e Entry) error {
 	var p promise
 	switch {
@@ -112,7 +115,7 @@ func (t *trust) ended(event model.Event, e Entry) error {
 		t.slimmest = left
 	}
 	if left < -slack {
-		return fmt.Errorf("%s of %+v (grant %d) ended at %v, though by an answer to a call at %v it was to be relied on until %v",
+		return fmt.Errorf("%s of %+v (grant %d) at %v is early: the call at %v guaranteed validity until %v",
 			event.Result.Ended, event.Owner, event.Result.Grant.ID, e.Applied, p.made, p.until)
 	}
 	return nil

@@ -12,15 +12,14 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/model"
 )
 
-// Witness judges a history by its log, in about as many steps as there are commands. It demands that
+// Verify checks a history against its log and returns the first violation. Because the log supplies
+// the order of commands, no search is needed. The checks are:
 //
-//   - every answer is the one that the model gives at the same place, and no place answers twice;
-//   - what returned before something else was called stands before it in the log (linearizability
-//     with the log as its witness);
-//   - nothing stands in the log that nobody has asked for, nor anything whose caller was told that it
-//     surely was not done;
-//   - what replicas say an entry did is what it does in the model;
-//   - tokens rise, and no lease ends before its holder had to expect it (HF-6.1, HF-2.6).
+//   - Each response equals the model's result at its log position, and no two share a position.
+//   - A call that returned before another began precedes it in the log (linearizability).
+//   - Each logged command was sent by a client and was not reported as "not done".
+//   - The effects recorded on replicas equal those of the model.
+//   - Tokens increase (HF-6.1), and nothing expires early (HF-2.6).
 func Witness(h History) (Summary, error) {
 	w := &witness{history: h, model: model.New(h.Tuning), at: map[model.Index]*Attempt{}, trust: newTrust(h)}
 	for _, step := range []func() error{w.places, w.replay, w.fates, w.order, w.heard} {
@@ -34,17 +33,17 @@ func Witness(h History) (Summary, error) {
 type witness struct {
 	history History
 	model   *model.Table
-	at      map[model.Index]*Attempt // answered attempts, by place
-	logged  map[string][]model.Index // places of each command, told by its contents
+	at      map[model.Index]*Attempt // completed attempts by log position
+	logged  map[string][]model.Index // log positions by commandKey
 	asked   map[string]*asked
-	told    map[[2]uint64]model.Result // outcomes of waits, by session and request
+	told    map[[2]uint64]model.Result // waiter outcomes by session and request ID
 	applied map[uint64]time.Duration
 	tokens  tokens
 	trust   *trust
 	summary Summary
 }
 
-// places files the answers by the places that they name.
+// indexResponses fills in responses and rejects duplicate log positions.
 func (w *witness) places() error {
 	for i := range w.history.Attempts {
 		a := &w.history.Attempts[i]
@@ -59,19 +58,19 @@ func (w *witness) places() error {
 		}
 		w.summary.Answered++
 		if other := w.at[a.Result.At]; other != nil {
-			return fmt.Errorf("two answers come from %v of the log:\n%v\n%v", a.Result.At, other, a)
+			return fmt.Errorf("two responses have log position %v:\n%v\n%v", a.Result.At, other, a)
 		}
 		w.at[a.Result.At] = a
 	}
 	return nil
 }
 
-// replay gives the log to the model, and compares what it says with what replicas and callers saw.
+// replay applies the log to the model and compares the effects with those of replicas and clients.
 func (w *witness) replay() error {
 	w.logged, w.applied = map[string][]model.Index{}, map[uint64]time.Duration{}
 	w.told = map[[2]uint64]model.Result{}
 	var last uint64
-	commands := map[uint64]int{} // of each entry
+	commands := map[uint64]int{} // command count by entry index
 	for _, e := range w.history.Log {
 		if e.Index <= last {
 			return fmt.Errorf("entry %d comes after entry %d", e.Index, last)
@@ -83,7 +82,7 @@ func (w *witness) replay() error {
 		fx := w.model.Apply(e.Batch)
 		if e.Effects != nil {
 			if d := Differ(*e.Effects, e.Shows(fx)); d != "" {
-				return fmt.Errorf("entry %d does something else in a replica (-) than in the model (+):\n%s", e.Index, d)
+				return fmt.Errorf("entry %d: effects differ (-replica +model):\n%s", e.Index, d)
 			}
 		}
 		if err := w.entry(e, fx); err != nil {
@@ -92,7 +91,7 @@ func (w *witness) replay() error {
 	}
 	for place, a := range w.at {
 		if int(place.Offset) >= commands[place.Entry] {
-			return fmt.Errorf("an answer comes from %v, which the log has not got:\n%v", place, a)
+			return fmt.Errorf("response position %v is not in the log:\n%v", place, a)
 		}
 	}
 	return nil
@@ -113,14 +112,14 @@ func (w *witness) entry(e Entry, fx model.Effects) error {
 		}
 		switch {
 		case contents(a.Command) != key:
-			return fmt.Errorf("the answer belongs to another command:\n%v\n%+v", a, c)
+			return fmt.Errorf("response belongs to another command:\n%v\n%+v", a, c)
 		case !reflect.DeepEqual(a.Result, says):
-			return fmt.Errorf("the caller was told something else (-) than the model says (+):\n%v\n%s", a,
+			return fmt.Errorf("response differs (-client +model):\n%v\n%s", a,
 				fields(a.Result, says))
 		case a.Time != fx.Time:
-			return fmt.Errorf("the caller was told T %d, it was %d:\n%v", a.Time, fx.Time, a)
+			return fmt.Errorf("response has cluster time %d, want %d:\n%v", a.Time, fx.Time, a)
 		case a.Return < e.Applied:
-			return fmt.Errorf("answered at %v, before any replica applied it at %v:\n%v", a.Return, e.Applied, a)
+			return fmt.Errorf("command returned at %v, before any replica applied it at %v:\n%v", a.Return, e.Applied, a)
 		}
 		w.trust.answered(a)
 	}
@@ -149,14 +148,14 @@ func (w *witness) entry(e Entry, fx model.Effects) error {
 	return nil
 }
 
-// asked is what is known of all attempts with the same command.
+// attemptStats summarizes all attempts with the same command.
 type asked struct {
 	may, notDone, answered int
 	first                  *Attempt
-	mayFrom                time.Duration // the first call that may have been carried out
+	mayFrom                time.Duration // start of the first attempt that may have executed
 }
 
-// fates compares how often a command stands in the log with how often it was asked for.
+// checkExecutionCounts checks that every logged command is explained by an earlier attempt.
 func (w *witness) fates() error {
 	all := map[string]*asked{}
 	w.asked = all
@@ -190,14 +189,14 @@ func (w *witness) fates() error {
 		case k == nil && ofTheService(key):
 			continue
 		case k == nil:
-			return fmt.Errorf("nobody has asked for what stands at %v: %s", places[0], key)
+			return fmt.Errorf("no client sent the command at %v: %s", places[0], key)
 		case applied < k.first.Call:
-			return fmt.Errorf("%v was applied before anybody had asked for it: %v", places[0], k.first)
+			return fmt.Errorf("command at %v was applied before it was sent: %v", places[0], k.first)
 		case w.history.Repeats && k.may > 0 && applied >= k.mayFrom:
 		case applied < k.mayFrom, len(places) > k.may && k.notDone > 0:
-			return fmt.Errorf("a caller was told that it surely was not done, and it stands at %v: %v", places, k.first)
+			return fmt.Errorf("command was reported as not done but is in the log at %v: %v", places, k.first)
 		case len(places) > k.may:
-			return fmt.Errorf("asked for %d times, it stands in the log %d times, at %v: %v", k.may, len(places),
+			return fmt.Errorf("command was sent %d times but logged %d times, at %v: %v", k.may, len(places),
 				places, k.first)
 		}
 		w.summary.Resolved += max(0, len(places)-k.answered)
@@ -205,21 +204,22 @@ func (w *witness) fates() error {
 	return nil
 }
 
-// ofTheService tells the commands that nodes give by themselves.
+// isInternalCommand reports whether key describes a command that nodes propose on their own.
 func ofTheService(key string) bool {
 	return strings.HasPrefix(key, "{Kind:Bootstrap ") || strings.HasPrefix(key, "{Kind:SetSemantics ")
 }
 
-// moment is a call or a return of something that has a place in the log.
+// timelineEvent is the call or return of an operation with a known log position.
 type moment struct {
 	at      time.Duration
 	returns bool
 	place   model.Index
-	read    bool // sees what is at its place, too
+	read    bool // a read may share its position with an earlier read
 	what    fmt.Stringer
 }
 
-// order looks for something that stands in the log before what had returned when it was called.
+// checkRealTimeOrder checks that no operation is ordered before one that had already returned when
+// it was called.
 func (w *witness) order() error {
 	var latest *moment
 	for _, m := range w.moments() {
@@ -230,15 +230,15 @@ func (w *witness) order() error {
 			}
 		case latest == nil || before(latest.place, m.place) || m.read && latest.place == m.place:
 		default:
-			return fmt.Errorf("this had returned, from %v of the log:\n%v\nwhen this was called, which comes from %v:\n%v",
+			return fmt.Errorf("not linearizable: the operation at log position %v:\n%v\nreturned before the start of the one at %v:\n%v",
 				latest.place, latest.what, m.place, m.what)
 		}
 	}
 	return nil
 }
 
-// moments are all calls and returns in the order of time. Equal instants count as concurrent, so that
-// calls come before returns.
+// timeline returns all calls and returns sorted by time. At equal times calls come first, which
+// treats the operations as concurrent.
 func (w *witness) moments() (all []moment) {
 	for i := range w.history.Attempts {
 		a := &w.history.Attempts[i]
@@ -269,8 +269,8 @@ func (w *witness) moments() (all []moment) {
 	return all
 }
 
-// placeOf is the place of an attempt in the log. That of one of unknown fate is known if the same was
-// asked for only once and stands there once.
+// positionOf returns the log position of an attempt. Without a response, the position is known only
+// if the command was sent once and logged once.
 func (w *witness) placeOf(a *Attempt) (model.Index, bool) {
 	switch a.Fate {
 	case Answered:
@@ -286,27 +286,27 @@ func (w *witness) placeOf(a *Attempt) (model.Index, bool) {
 	return model.Index{}, false
 }
 
-// heard holds the outcomes that came by events against those of the model.
+// checkOutcomeEvents compares the outcome events that clients received with those of the model.
 func (w *witness) heard() error {
 	for _, h := range w.history.Heard {
 		w.summary.Heard++
 		says, ok := w.told[[2]uint64{h.Session, h.Request}]
 		if says = outline("Acquire", says); !ok || !reflect.DeepEqual(h.Result, says) {
-			return fmt.Errorf("%s heard something else (-) of request %d of session %d than the model says (+):\n%s", h.Client,
+			return fmt.Errorf("%s: outcome event differs for request %d of session %d (-client +model):\n%s", h.Client,
 				h.Request, h.Session, fields(h.Result, says))
 		}
 	}
 	return nil
 }
 
-// outline is what of a result travels over the wire, as far as it is compared.
+// wireFields reduces a result to the fields that are compared with an API response.
 func outline(kind string, r model.Result) model.Result {
 	o := model.Result{At: r.At, Outcome: r.Outcome, Refusal: r.Refusal, Ended: r.Ended, First: r.First, Session: r.Session,
 		SessionDeadline: r.SessionDeadline, Grant: r.Grant}
 	o.Grant.Parents = nil // responses do not list them
 	switch {
 	case o.Outcome == "REFUSED":
-		o.First = 0 // an error does not tell whether it is told again
+		o.First = 0 // errors are not marked as replays
 	case kind == "Release" && o.Outcome == "DONE":
 		o.Grant, o.Ended = model.GrantInfo{ID: r.Grant.ID, Depth: r.Grant.Depth}, ""
 	case kind == "Renew" && o.Outcome == "DONE":
@@ -321,7 +321,7 @@ func before(a, b model.Index) bool {
 
 func contents(c model.Command) string { return fmt.Sprintf("%+v", c) }
 
-// String tells an attempt on one line.
+// String formats the attempt on one line.
 func (a *Attempt) String() string {
 	switch a.Fate {
 	case Answered:
@@ -333,12 +333,12 @@ func (a *Attempt) String() string {
 	return fmt.Sprintf("  %s %v..%v %s -> unknown", a.Client, a.Call, a.Return, brief(a.Command))
 }
 
-// String tells a read on one line.
+// String formats the read on one line.
 func (r *Read) String() string {
 	return fmt.Sprintf("  %s %v..%v read -> %d", r.Client, r.Call, r.Return, r.Index)
 }
 
-// brief shows the fields of a value that are set.
+// formatNonZero formats the non-zero fields of a struct.
 func brief(value any) string {
 	v := reflect.ValueOf(value)
 	var parts []string
@@ -350,7 +350,7 @@ func brief(value any) string {
 	return "{" + strings.Join(parts, " ") + "}"
 }
 
-// Differ lists how two tellings of what a batch did differ, nothing if they do not.
+// Diff describes the differences between two Effects. It returns "" if they are equal.
 func Differ(got, want model.Effects) string {
 	if reflect.DeepEqual(got, want) {
 		return ""
@@ -382,7 +382,7 @@ func nth[T any](list []T, i int) (none T) {
 	return none
 }
 
-// fields lists the fields in which two values of one type differ.
+// diffFields lists the fields that differ between two structs of the same type.
 func fields(got, want any) string {
 	var b strings.Builder
 	g, w := reflect.ValueOf(got), reflect.ValueOf(want)

@@ -11,8 +11,8 @@ import (
 
 const second = time.Second
 
-// story makes a true history: each command is an entry of its own, applied at the second of its place,
-// by a caller who waited for half a second before and after.
+// newHistory returns a valid history. The n-th command is applied in its own entry at n seconds;
+// its call starts 250 ms earlier and returns 250 ms later.
 func story(commands ...model.Command) History {
 	h := History{Tuning: Standard}
 	table := model.New(Standard)
@@ -38,7 +38,7 @@ func release(session, request uint64, grant int64) model.Command {
 	return model.Command{Kind: "Release", Principal: "p", Session: session, Request: request, Grant: grant}
 }
 
-// usual is a history in which two sessions share a lock and one of them expires.
+// validHistory returns a history in which two sessions contend for a lock and one then expires.
 func usual() History {
 	return story(
 		model.Command{Kind: "Bootstrap", Name: "c"},
@@ -47,7 +47,7 @@ func usual() History {
 		acquire(1, 1, 0, "a"),
 		acquire(2, 1, 60000, "a"),
 		release(1, 2, 1),
-		acquire(2, 1, 60000, "a"), // finds its grant
+		acquire(2, 1, 60000, "a"), // a retry, which returns the grant
 		model.Command{Kind: "RenewSession", Principal: "p", Session: 2},
 		model.Command{Kind: "RenewSession", Principal: "p", Session: 2},
 		model.Command{Kind: "RenewSession", Principal: "p", Session: 2},
@@ -64,23 +64,23 @@ func TestWitnessAcceptsWhatIsTrue(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s.Answered != 11 || s.Grants != 2 || s.Expired != 1 || s.Tokens != 2 || s.Reads != 1 {
-		t.Errorf("%+v", s)
+		t.Errorf("unexpected summary: %+v", s)
 	}
 }
 
-// What a caller was not told is found in the log, or is not there at all: both are fine.
+// An attempt with an unknown outcome may or may not appear in the log.
 func TestWitnessResolvesWhatIsUnknown(t *testing.T) {
 	h := usual()
 	h.Attempts[4].Fate, h.Attempts[4].Result = Unknown, model.Result{}
 	h.Attempts = append(h.Attempts, Attempt{Client: "p", Call: second, Return: 2 * second, Command: acquire(2, 9, 0, "b")})
 	s, err := Witness(h)
 	if err != nil || s.Unknown != 2 || s.Resolved != 1 {
-		t.Errorf("%+v, %v", s, err)
+		t.Errorf("Verify() = %+v, %v; want 2 unknown attempts, 1 resolved", s, err)
 	}
 }
 
-// overTheWire is the usual history as it looks from outside: results in outline, no replicas seen, outcomes
-// of waits by events.
+// wireHistory returns validHistory as an API client records it: with wire fields only, with outcome
+// events, and without the effects on replicas.
 func overTheWire() History {
 	h := usual()
 	for i := range h.Attempts {
@@ -90,14 +90,14 @@ func overTheWire() History {
 	for i := range h.Log {
 		h.Log[i].Effects = nil
 	}
-	told := h.Attempts[5].Result // of the retry that found the grant
+	told := h.Attempts[5].Result // the retry that returned the grant
 	told.At, told.First, told.Session, told.SessionDeadline = model.Index{Entry: 6}, 0, 0, 0
-	told.Grant.SessionAt = 65000 // session 2 was heard of last in entry 5
+	told.Grant.SessionAt = 65000 // session 2 was last renewed in entry 5
 	h.Heard = []Heard{{Client: "p", Session: 2, Request: 1, Return: 7 * second, Result: told}}
 	return h
 }
 
-// The answers of releases and renewals have no room for why a grant has ended since.
+// Release and Renew responses have no field for the end reason of the grant.
 func TestRepeatedAnswersTellNoEndThatIsNotOnTheWire(t *testing.T) {
 	for _, kind := range []string{"Release", "Renew"} {
 		repeated := model.Result{Outcome: "DONE", First: 5, Ended: "REVOKED"}
@@ -107,36 +107,35 @@ func TestRepeatedAnswersTellNoEndThatIsNotOnTheWire(t *testing.T) {
 	}
 }
 
-// Nor does an error say that it was told before.
 func TestRepeatedRefusalsLookLikeNewOnes(t *testing.T) {
 	if o := outline("Convert", model.Result{Outcome: "REFUSED", Refusal: "NOT_HOLDER", First: 5}); o.First != 0 {
-		t.Errorf("%+v", o)
+		t.Errorf("wireFields() = %+v, want First = 0", o)
 	}
 }
 
 func TestWitnessJudgesWhatIsSeenFromOutside(t *testing.T) {
 	s, err := Witness(overTheWire())
 	if err != nil || s.Heard != 1 {
-		t.Fatalf("%+v, %v", s, err)
+		t.Fatalf("Verify() = %+v, %v; want 1 outcome event", s, err)
 	}
 	h := overTheWire()
 	h.Attempts[2].Result.Grant.Depth++
 	if _, err := Witness(h); err == nil || !strings.Contains(err.Error(), "Grant") {
-		t.Errorf("another depth: %v", err)
+		t.Errorf("wrong depth: got %v", err)
 	}
 	h = overTheWire()
 	h.Heard[0].Result.Grant.Token++
-	if _, err := Witness(h); err == nil || !strings.Contains(err.Error(), "heard something else") {
-		t.Errorf("an event with another token: %v", err)
+	if _, err := Witness(h); err == nil || !strings.Contains(err.Error(), "outcome event differs") {
+		t.Errorf("event with a wrong token: got %v", err)
 	}
 	h = overTheWire()
 	h.Heard[0].Request = 99
-	if _, err := Witness(h); err == nil || !strings.Contains(err.Error(), "heard something else") {
-		t.Errorf("an event of what never was: %v", err)
+	if _, err := Witness(h); err == nil || !strings.Contains(err.Error(), "outcome event differs") {
+		t.Errorf("event for an unknown request: got %v", err)
 	}
 }
 
-// A node may repeat what may have been lost. What surely was not done must not stand in the log even so.
+// ServerRetries permits duplicates in the log, but not commands that were reported as not done.
 func TestWitnessLetsNodesRepeat(t *testing.T) {
 	twice := func() History {
 		h := usual()
@@ -150,12 +149,13 @@ func TestWitnessLetsNodesRepeat(t *testing.T) {
 	}
 	h := twice()
 	h.Attempts[4].Fate = NotDone
-	if _, err := Witness(h); err == nil || !strings.Contains(err.Error(), "surely was not done") {
-		t.Errorf("what was not done: %v", err)
+	if _, err := Witness(h); err == nil || !strings.Contains(err.Error(), "reported as not done") {
+		t.Errorf("logged NotDone attempt: got %v", err)
 	}
 }
 
-// Which of two unanswered attempts stands in the log is not known: the later one need not.
+// If two attempts have unknown outcomes, the logged command must not be attributed to the later
+// one.
 func TestWitnessDoesNotPlaceOneOfTwoUnansweredAttempts(t *testing.T) {
 	h := usual()
 	h.Attempts[4].Fate, h.Attempts[4].Result = Unknown, model.Result{}
@@ -172,86 +172,86 @@ func TestWitnessRefuses(t *testing.T) {
 		spoil func(h *History)
 		want  string
 	}{
-		"an answer that is not the model's": {func(h *History) { h.Attempts[2].Result.Grant.Token++ }, "Grant"},
-		"an answer at another T":            {func(h *History) { h.Attempts[2].Time++ }, "was told T"},
-		"an answer to another command": {func(h *History) {
+		"wrong token":        {func(h *History) { h.Attempts[2].Result.Grant.Token++ }, "Grant"},
+		"wrong cluster time": {func(h *History) { h.Attempts[2].Time++ }, "has cluster time"},
+		"response to another command": {func(h *History) {
 			h.Attempts[2].Command = acquire(1, 1, 0, "b")
 		}, "belongs to another command"},
-		"two answers from one place": {func(h *History) {
+		"duplicate log position": {func(h *History) {
 			h.Attempts = append(h.Attempts, h.Attempts[3])
-		}, "two answers come from"},
-		"an answer from nowhere": {func(h *History) {
+		}, "two responses have"},
+		"position beyond the log": {func(h *History) {
 			h.Attempts[3].Result.At.Entry = 99
-		}, "the log has not got"},
-		"an answer from an entry that was lost, in whose place a shorter one stands": {func(h *History) {
+		}, "is not in the log"},
+		"response from an entry overwritten by a shorter one": {func(h *History) {
 			lost := h.Attempts[10]
 			lost.Command, lost.Result.At.Offset = acquire(2, 2, 0, "b"), 1
 			h.Attempts = append(h.Attempts, lost)
-		}, "the log has not got"},
-		"something done of which was said that it was not, before it was asked for again": {func(h *History) {
+		}, "is not in the log"},
+		"not-done command logged before its retry": {func(h *History) {
 			again := h.Attempts[4]
 			again.Call, again.Return, again.Fate = 10*second, 11*second, Unknown
 			h.Attempts[4].Fate = NotDone
 			h.Attempts, h.Repeats = append(h.Attempts, again), true
-		}, "surely was not done"},
-		"an answer that came before its entry was applied": {func(h *History) {
+		}, "reported as not done"},
+		"response before apply": {func(h *History) {
 			h.Attempts[3].Return = h.Log[4].Applied - 1
 		}, "before any replica applied it"},
-		"an order that contradicts real time": {func(h *History) {
-			first := h.Attempts[1] // the answer to a later retry comes from the place of this one
+		"log order contradicts real time": {func(h *History) {
+			first := h.Attempts[1] // a later retry claims this attempt's position
 			first.Fate, first.Result = Unknown, model.Result{}
 			h.Attempts = append(h.Attempts, first)
 			h.Attempts[1].Call, h.Attempts[1].Return = 10*second, 11*second
-		}, "this had returned"},
-		"a stale read": {func(h *History) {
+		}, "not linearizable"},
+		"stale read": {func(h *History) {
 			h.Reads = []Read{{Client: "r", Call: 6 * second, Return: 7 * second, Index: 4}}
-		}, "this had returned"},
-		"reads that go back": {func(h *History) {
+		}, "not linearizable"},
+		"non-monotonic reads": {func(h *History) {
 			h.Reads = []Read{{Client: "r", Call: second, Return: 4 * second, Index: 12},
 				{Client: "r", Call: 5 * second, Return: 6 * second, Index: 11}}
-		}, "this had returned"},
-		"something done of which was said that it was not": {func(h *History) {
+		}, "not linearizable"},
+		"not-done command logged": {func(h *History) {
 			h.Attempts[4].Fate = NotDone
-		}, "surely was not done"},
-		"something that nobody has asked for": {func(h *History) {
+		}, "reported as not done"},
+		"command never sent": {func(h *History) {
 			h.Attempts = slices.Delete(h.Attempts, 4, 5)
-		}, "nobody has asked"},
-		"something that stands there twice": {func(h *History) {
+		}, "no client sent"},
+		"command logged twice": {func(h *History) {
 			h.Log[11].Commands = append(h.Log[11].Commands, h.Log[5].Commands[0])
 			h.Log[11].Effects = nil
-		}, "stands in the log 2 times"},
-		"something that was applied before it was asked for": {func(h *History) {
+		}, "logged 2 times"},
+		"command applied before its call": {func(h *History) {
 			h.Attempts[4].Call = h.Log[5].Applied + 1
-		}, "before anybody had asked"},
-		"a replica that did something else": {func(h *History) {
+		}, "before it was sent"},
+		"diverged replica": {func(h *History) {
 			fx := *h.Log[3].Effects
 			fx.Results = slices.Clone(fx.Results)
 			fx.Results[0].Outcome = "HELD"
 			h.Log[3].Effects = &fx
-		}, "in a replica"},
-		"a log out of order": {func(h *History) { h.Log[3].Index = 2 }, "comes after entry"},
-		"a session that ended early": {func(h *History) {
+		}, "-replica +model"},
+		"log out of order": {func(h *History) { h.Log[3].Index = 2 }, "comes after entry"},
+		"early session expiry": {func(h *History) {
 			h.Log[10].Applied = 10*second - 1
-			h.Attempts[4].Call += second / 2 // the release at 6 s promises 5 s more
+			h.Attempts[4].Call += second / 2 // the release at 6 s renews the session for 5 s
 			h.Attempts[4].Call = 6 * second
-		}, "was to be relied on"},
+		}, "guaranteed validity"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := usual()
 			test.spoil(&h)
 			_, err := Witness(h)
 			if err == nil || !strings.Contains(err.Error(), test.want) {
-				t.Errorf("got %v", err)
+				t.Errorf("got %v, want an error containing %q", err, test.want)
 			}
 		})
 	}
 }
 
-// A clock that jumps ahead costs a lease up to 200 ms (HF-2.8), and nothing is promised of wild ones.
+// A clock jump may shorten a lease by 200 ms (HF-2.8). Unbounded drift voids the guarantee.
 func TestWitnessKnowsWhatClocksMayDo(t *testing.T) {
 	early := func(by time.Duration) History {
 		h := usual()
-		// Session 1 was renewed last by the release, called at 5.75 s, and ends in the entry after 11 s.
+		// The release sent at 5.75 s is the last renewal of session 1, which expires in entry 11.
 		h.Log[10].Applied = 5750*time.Millisecond + 4950*time.Millisecond - by
 		return h
 	}
@@ -260,7 +260,7 @@ func TestWitnessKnowsWhatClocksMayDo(t *testing.T) {
 	}
 	h := early(150 * time.Millisecond)
 	if _, err := Witness(h); err == nil {
-		t.Error("150 ms early, and accepted")
+		t.Error("accepted an expiry that was 150 ms early")
 	}
 	h.Jumps = []time.Duration{7 * second}
 	if _, err := Witness(h); err != nil {
@@ -273,7 +273,6 @@ func TestWitnessKnowsWhatClocksMayDo(t *testing.T) {
 	}
 }
 
-// The rule for tokens does not lean on the model.
 func TestTokensRise(t *testing.T) {
 	event := func(kind string, token int64, depth uint32, converts int64) model.Event {
 		return model.Event{Kind: kind, Converts: converts,
@@ -287,18 +286,18 @@ func TestTokensRise(t *testing.T) {
 		}
 	}
 	for what, e := range map[string]model.Event{
-		"a new one that is less":                   event("converted", 5, 1, 0),
-		"an old one for a new grant":               event("granted", 3, 1, 0),
-		"the last one for a waiter":                event("outcome", 8, 1, 0),
-		"an old one for a conversion after a wait": event("outcome", 3, 2, 3),
+		"lower new token":                      event("converted", 5, 1, 0),
+		"reused token for a new grant":         event("granted", 3, 1, 0),
+		"reused latest token for a waiter":     event("outcome", 8, 1, 0),
+		"reused token for a queued conversion": event("outcome", 3, 2, 3),
 	} {
 		if err := seen.saw(e); err == nil {
-			t.Error(what, "is accepted")
+			t.Error(what, "was accepted")
 		}
 	}
 }
 
-// A waiter hears of its lease by an event, and counts it from an earlier answer (HF-2.9).
+// A waiter receives its lease in an event and anchors it to an earlier response (HF-2.9).
 func TestLeaseOfAWaiterDoesNotEndEarly(t *testing.T) {
 	leased := acquire(2, 1, 60000, "a")
 	leased.Lease = 1500
@@ -313,10 +312,10 @@ func TestLeaseOfAWaiterDoesNotEndEarly(t *testing.T) {
 		model.Command{Kind: "RenewSession", Principal: "p", Session: 1}, // at 8 s: the lease has ended
 	)
 	if s, err := Witness(h); err != nil || s.Expired != 1 {
-		t.Fatalf("%+v, %v", s, err)
+		t.Fatalf("Verify() = %+v, %v; want 1 expiry", s, err)
 	}
 	h.Log[7].Applied = 7*second + 1
-	if _, err := Witness(h); err == nil || !strings.Contains(err.Error(), "was to be relied on") {
-		t.Errorf("got %v", err)
+	if _, err := Witness(h); err == nil || !strings.Contains(err.Error(), "guaranteed validity") {
+		t.Errorf("got %v, want an early expiry error", err)
 	}
 }

@@ -7,10 +7,12 @@ import (
 	"slices"
 )
 
+// heldGrant returns the grant of s with the given ID, or nil if it is missing or ending.
 func (t *Table) held(s *Session, id int64) *Grant {
 	return find(t.Grants, func(g *Grant) bool { return g.ID == id && g.Session == s && g.Ending == "" })
 }
 
+// pendingRequest returns the request of s whose outcome has not been emitted yet, or nil.
 func (t *Table) waiting(s *Session, request uint64) *Request {
 	return find(slices.Concat(t.Order, t.Decided), func(r *Request) bool {
 		return r.Session == s && r.ID == request && request != 0
@@ -24,7 +26,7 @@ func (s *Session) kept(request uint64) *Answer {
 	return nil
 }
 
-// named is the session that a command names: by its id or by a nonce.
+// sessionFor returns the session that a command identifies by ID or nonce, or nil.
 func (t *Table) named(c Command) *Session {
 	return find(t.Sessions, func(s *Session) bool {
 		if c.Session != 0 {
@@ -38,12 +40,13 @@ func (t *Table) named(c Command) *Session {
 	})
 }
 
-// matches reports whether s has the ID and namespace that a command gives, where it gives them (HF-5.3).
+// matches reports whether s has the ID and namespace in c. Unset fields match anything (HF-5.3).
 func (s *Session) matches(c Command) bool {
 	return cmp.Or(c.Session, s.ID) == s.ID && cmp.Or(c.Namespace, s.Namespace) == s.Namespace
 }
 
-// sessionID is the ID of the n-th session (HF-2.1, docs/adr/0040).
+// sessionID derives the ID of the n-th session with a four-round Feistel permutation of 62 bits
+// (HF-2.1, ADR 40).
 func sessionID(key, n uint64) uint64 {
 	if key == 0 {
 		return n
@@ -62,7 +65,7 @@ func (s *Session) expired() Result {
 	return Result{Outcome: "REFUSED", Refusal: "SESSION_EXPIRED", Ended: s.Ended, Detail: s.Detail}
 }
 
-// command carries out a command with all that follows from it, and completes its answer.
+// applyCommand executes a command, grants any waiters that it unblocks, and builds the result.
 func (t *Table) command(c Command) (result Result) {
 	t.changed = false
 	s, result, r := t.carryOut(c)
@@ -91,7 +94,8 @@ func (t *Table) command(c Command) (result Result) {
 	return result
 }
 
-// carryOut returns the session concerned, and the request if it waits or has only now ended.
+// dispatch checks the command's session and executes the command. It returns the session and either
+// a result or, for a request that is queued or has just left the queue, that request.
 func (t *Table) carryOut(c Command) (*Session, Result, *Request) {
 	done, s := Result{Outcome: "DONE"}, t.named(c)
 	byNonce := c.Session == 0 && (c.Kind == "Acquire" || c.Kind == "Cancel")
@@ -153,7 +157,7 @@ func (t *Table) carryOut(c Command) (*Session, Result, *Request) {
 		return s, s.expired(), nil
 	}
 	if s.Ended == "" && c.Kind != "RevokeSession" {
-		s.Deadline = max(s.Deadline, t.T+s.TTL) // it may have been opened in this batch
+		s.Deadline = max(s.Deadline, t.T+s.TTL) // covers sessions opened in this batch
 	}
 	switch c.Kind {
 	case "OpenSession":
@@ -172,7 +176,8 @@ func (t *Table) carryOut(c Command) (*Session, Result, *Request) {
 	return t.request(s, c)
 }
 
-// open opens a session, or notes that a nonce was cancelled before it was seen (HF-4.9).
+// openSession opens a session. For a Cancel, it instead records that the nonce was cancelled before
+// its acquire arrived (HF-4.9).
 func (t *Table) open(c Command, implicit bool) (*Session, Result, *Request) {
 	s := &Session{Namespace: c.Namespace, Principal: c.Principal, TTL: c.TTL, Since: t.T, Deadline: t.T + c.TTL + c.Wait,
 		Nonce: c.Nonce, Metadata: c.Metadata, Implicit: implicit, contents: contents(c)}
@@ -202,7 +207,7 @@ func (t *Table) close(s *Session, reason, detail string) Result {
 	return Result{Outcome: "DONE"}
 }
 
-// release ends a grant as a command's own doing.
+// release ends a grant immediately, without using the work budget.
 func (t *Table) release(g *Grant, reason, detail string) Result {
 	if g.Ending != "" {
 		return Result{Outcome: "REFUSED", Refusal: "NOT_HOLDER", Ended: g.Ending, Detail: g.Detail}
@@ -213,13 +218,13 @@ func (t *Table) release(g *Grant, reason, detail string) Result {
 	return Result{Outcome: "DONE", Grant: g.info()}
 }
 
-// acknowledge forgets the answers up to a request id (HF-7.2).
+// acknowledge evicts the deduplication entries up to and including id (HF-7.2).
 func (s *Session) acknowledge(id uint64) {
 	s.Kept = without(s.Kept, func(a Answer) bool { return a.Request <= id })
 	s.Floor = max(s.Floor, id)
 }
 
-// request carries out a command under its request id, once (HF-7.1, HF-7.2).
+// executeOnce executes a command unless its request ID marks it as a retry (HF-7.1, HF-7.2).
 func (t *Table) request(s *Session, c Command) (*Session, Result, *Request) {
 	s.acknowledge(c.Acked)
 	cancel := c.Kind == "Cancel"
@@ -256,7 +261,7 @@ func (t *Table) request(s *Session, c Command) (*Session, Result, *Request) {
 	return s, result, r
 }
 
-// replay repeats a kept answer, with what is true of its grant now.
+// replay returns a stored result, updated with the current state of its grant.
 func (t *Table) replay(r Result) Result {
 	if g := find(t.Grants, func(g *Grant) bool { return g.ID == r.Grant.ID }); g != nil && g.Ending == "" {
 		token := r.Grant.Token
@@ -270,7 +275,7 @@ func (t *Table) replay(r Result) Result {
 	return r
 }
 
-// execute does what a command says for the first time. It returns the request if it waits.
+// execute runs a command that is not a retry. It returns a request if the command was queued.
 func (t *Table) execute(s *Session, c Command) (Result, *Request) {
 	switch c.Kind {
 	case "Cancel":
@@ -337,7 +342,7 @@ func (t *Table) convert(g *Grant, c Command) (Result, *Request) {
 	return t.arrive(r)
 }
 
-// atOnce grants a request on arrival.
+// grantOnArrival grants a request that was never queued.
 func (t *Table) atOnce(r *Request, kind string) Result {
 	result := t.grant(r)
 	if result.Outcome == "GRANTED" {
@@ -346,7 +351,7 @@ func (t *Table) atOnce(r *Request, kind string) Result {
 	return result
 }
 
-// arrive grants a newcomer, turns it away, or gives it a place in the order (HF-4.3, HF-4.6).
+// admit grants, rejects or queues a new request (HF-4.3, HF-4.6).
 func (t *Table) arrive(r *Request) (Result, *Request) {
 	i := t.nestedPlace(t.Order, r)
 	obstacles := t.obstacles(r, i)

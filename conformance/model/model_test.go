@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// world gives a table batches, one command each, at the time it is set to.
+// fixture applies batches to a table at a cluster time that the test controls. Sessions 1 to 4 are
+// open.
 type world struct {
 	*testing.T
 	table *Table
@@ -45,7 +46,7 @@ func (w *world) want(r Result, outcome string) Result {
 	return r
 }
 
-// outcomes are the outcomes that the last batch gave to waits, by request id.
+// outcomes returns the waiter outcomes that the last batch emitted, in order.
 func (w *world) outcomes() (all []string) {
 	for _, e := range w.last.Events {
 		if e.Kind == "outcome" {
@@ -55,7 +56,8 @@ func (w *world) outcomes() (all []string) {
 	return all
 }
 
-// HF-3.1, HF-3.2: the table is symmetric, a join is compatible with what both its parts are.
+// HF-3.1, HF-3.2: compatibility is symmetric, and a join is compatible with a mode exactly if both
+// of its operands are.
 func TestModes(t *testing.T) {
 	for a := None; a <= X; a++ {
 		for b := None; b <= X; b++ {
@@ -64,17 +66,17 @@ func TestModes(t *testing.T) {
 			}
 			for c := None; c <= X; c++ {
 				if compatible(join(a, b), c) != (compatible(a, c) && compatible(b, c)) {
-					t.Errorf("join(%d, %d) with %d", a, b, c)
+					t.Errorf("join(%d, %d) disagrees with its operands on compatibility with %d", a, b, c)
 				}
 			}
 		}
 	}
 	if join(S, IX) != SIX {
-		t.Error("S and IX join to SIX")
+		t.Error("join(S, IX) != SIX")
 	}
 }
 
-// HF-3.3: claims imply intentions on ancestors, and there is one claim a name.
+// HF-3.3: claims imply intention locks on ancestors and are merged into one claim per name.
 func TestImpliedClaims(t *testing.T) {
 	got := full([]Claim{{"a/b/c", X}, {"a/b", S}, {"a", IS}})
 	want := []Claim{{"a", IX}, {"a/b", SIX}, {"a/b/c", X}}
@@ -83,7 +85,7 @@ func TestImpliedClaims(t *testing.T) {
 	}
 }
 
-// HF-4.3, HF-4.5: a late reader does not pass a waiting writer; both are granted in turn.
+// HF-4.3, HF-4.5: a later reader does not pass a waiting writer.
 func TestReaderBehindWriter(t *testing.T) {
 	w := newWorld(t, standard)
 	first := w.want(w.do(acquire(1, 1, 0, Claim{"a", S})), "GRANTED")
@@ -93,38 +95,38 @@ func TestReaderBehindWriter(t *testing.T) {
 	}
 	w.do(Command{Kind: "Release", Session: 1, Request: 2, Grant: first.Grant.ID})
 	if got := w.outcomes(); !reflect.DeepEqual(got, []string{"GRANTED"}) {
-		t.Errorf("outcomes %v", got)
+		t.Errorf("outcomes = %v, want [GRANTED]", got)
 	}
 	w.now += 1000 // HF-4.8
 	w.do()
 	if got := w.outcomes(); !reflect.DeepEqual(got, []string{"WAIT_LIMIT_REACHED"}) {
-		t.Errorf("outcomes %v", got)
+		t.Errorf("outcomes = %v, want [WAIT_LIMIT_REACHED]", got)
 	}
 }
 
-// HF-8.3, HF-8.4: of two owners that wait for each other the latest arrival is the victim.
+// HF-8.3, HF-8.4: when two owners wait for each other, the later request is the victim.
 func TestVictim(t *testing.T) {
 	w := newWorld(t, standard)
 	w.do(acquire(1, 1, 0, Claim{"a", X}), acquire(2, 1, 0, Claim{"b", X}))
 	w.want(w.do(acquire(1, 2, 1000, Claim{"b", X})), "QUEUED")
 	r := w.want(w.do(acquire(2, 2, 1000, Claim{"a", X})), "DEADLOCK_VICTIM")
 	if len(r.Cycle) != 2 || r.Cycle[0].Owner.Session != 1 || r.Cycle[0].Name != "b" {
-		t.Errorf("cycle %v", r.Cycle)
+		t.Errorf("cycle = %v, want 2 steps starting with session 1 on b", r.Cycle)
 	}
 }
 
-// HF-8.3: a cycle with an edge from the order alone is resolved by a turn, not by a victim.
+// HF-8.3: a cycle with a soft edge is resolved by reordering the queue, without a victim.
 func TestTurn(t *testing.T) {
 	w := newWorld(t, standard)
 	w.do(acquire(1, 1, 0, Claim{"a", IS}), acquire(3, 1, 0, Claim{"b", X}))
 	w.want(w.do(acquire(2, 1, 1000, Claim{"a", X}, Claim{"b", X})), "QUEUED")
-	w.want(w.do(acquire(1, 2, 1000, Claim{"a", S}, Claim{"c", X})), "GRANTED") // turned ahead of session 2
+	w.want(w.do(acquire(1, 2, 1000, Claim{"a", S}, Claim{"c", X})), "GRANTED") // moved ahead of session 2
 	if d := w.table.Deadlocks; len(d) != 1 || d[0].Victim != (Index{}) {
-		t.Errorf("deadlocks %v", d)
+		t.Errorf("deadlocks = %v, want one without a victim", d)
 	}
 }
 
-// HF-4.6: a waiter that has been passed as often as may be goes ahead.
+// HF-4.6: a waiter at the pass limit cannot be passed again.
 func TestOvertaking(t *testing.T) {
 	w := newWorld(t, Tuning{Work: 1024, Overtaking: 2, Answers: 10, Deadlocks: 10, Sessions: 10})
 	w.do(acquire(1, 1, 0, Claim{"a", S}))
@@ -139,7 +141,7 @@ func TestOvertaking(t *testing.T) {
 	w.want(w.do(high), "HELD")
 }
 
-// HF-2.3a: ends that do not fit into a batch come in the next ones; meanwhile grants are ending.
+// HF-2.3a: expiries that exceed the work budget are carried over to the next batch.
 func TestBacklog(t *testing.T) {
 	w := newWorld(t, Tuning{Work: 1, Overtaking: 64, Answers: 10, Deadlocks: 10, Sessions: 10})
 	for _, name := range []string{"a", "b"} {
@@ -155,11 +157,11 @@ func TestBacklog(t *testing.T) {
 	left := w.table.Grants[0]
 	r := w.table.Apply(Batch{Index: 99, Stamp: w.now - 1, Commands: []Command{{Kind: "Renew", Session: 1, Grant: left.ID}}})
 	if r.Results[0].Refusal != "NOT_HOLDER" || r.Backlog {
-		t.Errorf("%+v", r)
+		t.Errorf("effects = %+v, want NOT_HOLDER and no backlog", r)
 	}
 }
 
-// HF-4.9, HF-7.1, HF-7.2: an id has one answer, whatever comes first.
+// HF-4.9, HF-7.1, HF-7.2: the first command with a request ID determines its result.
 func TestRequestIDs(t *testing.T) {
 	w := newWorld(t, standard)
 	w.want(w.do(Command{Kind: "Cancel", Session: 1, Request: 7}), "CANCELLED")
@@ -170,17 +172,17 @@ func TestRequestIDs(t *testing.T) {
 		t.Errorf("replayed %+v", again)
 	}
 	if r := w.do(acquire(1, 8, 0, Claim{"b", X})); r.Refusal != "REQUEST_ID_REUSED" {
-		t.Errorf("%+v", r)
+		t.Errorf("result = %+v, want REQUEST_ID_REUSED", r)
 	}
 	c := acquire(1, 9, 0, Claim{"b", X})
 	c.Acked = 8
 	w.want(w.do(c), "GRANTED")
 	if r := w.do(acquire(1, 8, 0, Claim{"a", X})); r.Refusal != "STALE_REQUEST" {
-		t.Errorf("%+v", r)
+		t.Errorf("result = %+v, want STALE_REQUEST", r)
 	}
 }
 
-// HF-4.11: an unclean end leaves a tombstone, which excludes its former owner too.
+// HF-4.11: an unclean end leaves a tombstone that also blocks the former owner.
 func TestTombstone(t *testing.T) {
 	w := newWorld(t, standard)
 	c := acquire(1, 0, 0, Claim{"a", X})
@@ -188,13 +190,13 @@ func TestTombstone(t *testing.T) {
 	grant := w.do(c).Grant.ID
 	w.do(Command{Kind: "RevokeGrant", Grant: grant})
 	if r := w.want(w.do(acquire(1, 0, 0, Claim{"a", X})), "HELD"); r.Blockers[0].Kind != "tombstone" {
-		t.Errorf("blockers %v", r.Blockers)
+		t.Errorf("blockers = %v, want a tombstone", r.Blockers)
 	}
 	w.now += 50
 	w.want(w.do(acquire(1, 0, 0, Claim{"a", X})), "GRANTED")
 }
 
-// HF-5.2: raising waits and brings a new token, lowering lets others in.
+// HF-5.2: an upgrade waits and issues a new token; a downgrade unblocks waiters.
 func TestConvert(t *testing.T) {
 	w := newWorld(t, standard)
 	g := w.do(acquire(1, 0, 0, Claim{"a", S})).Grant

@@ -47,7 +47,7 @@ func (t *Table) parentBlocks(child, w *Request) bool {
 	}) && slices.ContainsFunc(w.Claims, func(c Claim) bool { return t.conflict(child, w, c.Name) })
 }
 
-// nestedPlace adjusts the place by rank so that children precede the waiters that their parents block.
+// insertionIndex adjusts rankIndex so that children precede the waiters that their parents block.
 func (t *Table) nestedPlace(order []*Request, r *Request) int {
 	at := place(order, r)
 	for i := at; i < len(order); i++ {

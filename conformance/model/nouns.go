@@ -1,6 +1,10 @@
-// Package model is a second, independent telling of docs/reference/semantics.md sections 1 to 8 and 12: a
-// lock service in as few lines as say it, against which the real one is compared. It keeps lists
-// and scans them; whatever can be worked out is worked out anew each time it is asked for.
+// Package model is an executable reference implementation of sections 1 to 8 and 12 of
+// docs/reference/semantics.md. Tests apply the same batches to the model and to the server's lock
+// table and compare the results.
+//
+// The model must not share code with the lock table, or a bug could affect both and go unnoticed.
+// It favors simplicity over speed: state is kept in plain slices, and derived values are recomputed
+// on every use. Start reading at [Table.Apply].
 package model
 
 import (
@@ -9,7 +13,7 @@ import (
 	"strings"
 )
 
-// The nouns of the service. Kinds, outcomes, refusals and reasons are words.
+// Inputs and outputs of the model. Kinds, outcomes, rejections and end reasons are plain strings.
 type (
 	Millis = int64 // cluster time
 	Index  struct {
@@ -30,13 +34,19 @@ type (
 		Mode Mode
 	}
 	Limits struct{ WaitersPerName, GrantsPerSession, SessionsPerPrincipal uint32 } // HF-12
-	Tuning struct{ Work, Overtaking, Answers, Deadlocks, Sessions int }            // HF-2.3a, 4.6, 7.2, 8.5, 2.3
-	Batch  struct {
+	Tuning struct {
+		Work       int // units of backlog work per batch (HF-2.3a)
+		Overtaking int // passes after which a waiter gets the highest rank (HF-4.6)
+		Answers    int // deduplication entries per session (HF-7.2)
+		Deadlocks  int // deadlock reports retained (HF-8.5)
+		Sessions   int // ended sessions retained (HF-2.3)
+	}
+	Batch struct {
 		Index    uint64
 		Stamp    Millis
 		Commands []Command
 	}
-	Command struct { // Kind says which fields count
+	Command struct { // Kind determines which fields are used
 		Kind, Principal, Namespace, Nonce, Owner, Metadata, Name, Reason string
 		Session, Request, Acked, SessionKey                              uint64
 		Claims                                                           []Claim
@@ -57,7 +67,7 @@ type (
 		Parents                   []int64
 	}
 	Blocker struct {
-		Kind, Name string // holder, tombstone, waiter
+		Kind, Name string // Kind is "holder", "tombstone" or "waiter"
 		Mode       Mode
 		Owner      Owner
 		Grant      int64
@@ -107,7 +117,7 @@ func (a Owner) compare(b Owner) int {
 	return cmp.Or(cmp.Compare(a.Session, b.Session), strings.Compare(a.Key, b.Key))
 }
 
-// The modes, in an order that join uses, and the table of HF-3.1.
+// Lock modes (HF-3.1). join relies on each mode being listed after all the modes that it covers.
 const (
 	None Mode = iota
 	IS
@@ -128,6 +138,7 @@ func covers(a, b Mode) bool {
 	return a == b || b == None || a == X || a == SIX && b != X || a > IS && b == IS
 }
 
+// join returns the weakest mode that covers both a and b.
 func join(a, b Mode) Mode {
 	m := None
 	for !covers(m, a) || !covers(m, b) {
@@ -140,13 +151,13 @@ func modeOf(claims []Claim, name string) Mode {
 	return find(claims, func(c Claim) bool { return c.Name == name }).Mode
 }
 
-// with returns the claims, by name, with the mode on one name joined with another.
+// withClaim returns claims, sorted by name, with mode joined into the claim on name.
 func with(claims []Claim, name string, mode Mode) []Claim {
 	c := Claim{name, join(mode, modeOf(claims, name))}
 	return sorted(append(without(claims, func(c Claim) bool { return c.Name == name }), c), byName)
 }
 
-// full adds what claims imply on the ancestors of their names (HF-3.3).
+// withImplied returns the explicit claims plus the claims that they imply on ancestors (HF-3.3).
 func full(named []Claim) (all []Claim) {
 	for _, c := range named {
 		implied := IX
@@ -163,7 +174,8 @@ func full(named []Claim) (all []Claim) {
 	return all
 }
 
-// Helpers that leave the list they are given as it is.
+// find returns the first matching element, or the zero value. Like the helpers below, it does not
+// modify its argument.
 func find[T any](list []T, is func(T) bool) (none T) {
 	if i := slices.IndexFunc(list, is); i >= 0 {
 		return list[i]

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// mode is the owner's mode on a name: the join of its grants there (HF-3.2).
+// effectiveMode returns the join of an owner's grants on a name (HF-3.2).
 func (t *Table) mode(o Owner, name string) Mode {
 	m := None
 	for _, g := range t.Grants {
@@ -17,15 +17,16 @@ func (t *Table) mode(o Owner, name string) Mode {
 	return m
 }
 
-// obstacle is a blocker with what is no part of the answer.
+// blockerInfo extends Blocker with the fields that deadlock detection needs.
 type obstacle struct {
 	Blocker
-	ending bool // grant
-	place  int  // of a waiter
+	ending bool // for a holder: its grant is ending
+	place  int  // for a waiter: its index in Table.Queue
 }
 
-// obstacles are in the way of a request at a place of the order (HF-4.2, HF-4.3). Modes of grants
-// are looked at one by one: a join is compatible with what all its parts are.
+// blockers returns the holders, tombstones and waiters that would block r at the given queue index
+// (HF-4.2, HF-4.3). Checking each grant separately is equivalent to checking the effective mode of
+// each owner.
 func (t *Table) obstacles(r *Request, place int) (holders []obstacle) {
 	var tombstones, waiters []obstacle
 	for _, c := range r.Claims {
@@ -59,14 +60,14 @@ func (t *Table) obstacles(r *Request, place int) (holders []obstacle) {
 	return slices.Concat(holders, tombstones, waiters)
 }
 
-// conflict tells whether two requests are against each other on a name (HF-4.3).
+// conflict reports whether two requests have incompatible, unsatisfied claims on a name (HF-4.3).
 func (t *Table) conflict(a, b *Request, name string) bool {
 	x, y := modeOf(a.Claims, name), modeOf(b.Claims, name)
 	return a.Session.Namespace == b.Session.Namespace && a.Owner != b.Owner && !compatible(x, y) &&
 		!covers(t.mode(a.Owner, name), x) && !covers(t.mode(b.Owner, name), y)
 }
 
-// Position is 1 more than the number of waiters ahead of one that conflict with it on a name (HF-4.2).
+// Position returns 1 plus the number of waiters ahead of r that conflict with it on name (HF-4.2).
 func (t *Table) Position(r *Request, name string) int {
 	ahead := t.Order[:slices.Index(t.Order, r)]
 	return 1 + len(without(ahead, func(w *Request) bool { return !t.conflict(r, w, name) }))
@@ -76,7 +77,7 @@ func (t *Table) grantable(r *Request) bool {
 	return len(t.obstacles(r, slices.Index(t.Order, r))) == 0
 }
 
-// higher compares ranks (HF-4.4).
+// outranks reports whether a has a higher queue rank than b (HF-4.4).
 func higher(a, b *Request) bool {
 	switch {
 	case a.AtLimit != b.AtLimit:
@@ -90,7 +91,7 @@ func higher(a, b *Request) bool {
 	return byArrival(a, b) < 0
 }
 
-// place is where a newcomer stands: after the last waiter whose rank is not lower.
+// rankIndex returns the index after the last waiter that r does not outrank.
 func place(order []*Request, r *Request) int {
 	for i := len(order); i > 0; i-- {
 		if w := order[i-1]; w.Session.Namespace == r.Session.Namespace && !higher(r, w) {
@@ -100,7 +101,8 @@ func place(order []*Request, r *Request) int {
 	return 0
 }
 
-// pass counts that r went ahead of others (HF-4.6).
+// countPasses records that r went ahead of the given waiters. On each name, only the earliest
+// conflicting waiter is counted as passed (HF-4.6).
 func (t *Table) pass(r *Request, passed []*Request) {
 	for _, c := range r.Claims {
 		first := find(sorted(passed, byArrival), func(w *Request) bool { return t.conflict(r, w, c.Name) })
@@ -110,7 +112,7 @@ func (t *Table) pass(r *Request, passed []*Request) {
 	}
 }
 
-// move gives r a place and counts whom it passes there.
+// move inserts or moves r to a queue index and counts the resulting passes.
 func (t *Table) move(r *Request, place int) {
 	before := slices.Index(t.Order, r)
 	t.Order = drop(t.Order, r)
@@ -123,7 +125,8 @@ func (t *Table) move(r *Request, place int) {
 	}
 }
 
-// limit moves those who have reached the limit of HF-4.6, the earliest first.
+// enforcePassLimit requeues the waiters that have reached the pass limit, in arrival order
+// (HF-4.6).
 func (t *Table) limit() {
 	full := func(w *Request) bool { return len(w.Passed) >= t.tuning.Overtaking && !w.AtLimit }
 	for w := find(sorted(t.Order, byArrival), full); w != nil; w = find(sorted(t.Order, byArrival), full) {
@@ -132,7 +135,7 @@ func (t *Table) limit() {
 	}
 }
 
-// covering is the grant that an acquire would re-enter (HF-5.1).
+// coveringGrant returns the grant that an acquire would re-enter, or nil (HF-5.1).
 func (t *Table) covering(o Owner, claims []Claim) *Grant {
 	return find(t.Grants, func(g *Grant) bool {
 		return g.Owner == o && g.Ending == "" && !slices.ContainsFunc(claims, func(c Claim) bool {
@@ -141,7 +144,7 @@ func (t *Table) covering(o Owner, claims []Claim) *Grant {
 	})
 }
 
-// grant makes a grant, re-enters one, or converts one, and returns the outcome.
+// grant creates, re-enters or converts a grant and returns the outcome.
 func (t *Table) grant(r *Request) Result {
 	c, s, g := r.Command, r.Session, r.Converts
 	if g != nil {
@@ -193,7 +196,7 @@ func (r Result) blocked(by []obstacle) Result {
 	return r
 }
 
-// converted are the claims of a grant after a conversion; claim is the name that it changes (HF-5.2).
+// claimsAfter returns the explicit claims and all claims that g has after conversion c (HF-5.2).
 func (g *Grant) converted(c Command) (named, claims []Claim) {
 	named = without(g.Named, func(n Claim) bool { return n.Name == g.claim(c) })
 	if c.Mode != None {
@@ -202,6 +205,7 @@ func (g *Grant) converted(c Command) (named, claims []Claim) {
 	return named, full(named)
 }
 
+// convertedName returns the name that c converts. It is optional for a grant with one claim.
 func (g *Grant) claim(c Command) string {
 	if c.Name == "" && len(g.Named) == 1 {
 		return g.Named[0].Name
@@ -209,7 +213,7 @@ func (g *Grant) claim(c Command) string {
 	return c.Name
 }
 
-// Converted is the name that a waiting conversion changes.
+// ConvertedName returns the lock name that a queued conversion changes.
 func (r *Request) Converted() string { return r.Converts.claim(r.Command) }
 
 func (t *Table) token() int64 {
@@ -225,11 +229,11 @@ func (g *Grant) info() GrantInfo {
 	return GrantInfo{g.ID, g.Token, g.Named, g.Depth, g.Session.Deadline, g.LeaseAt, g.MaxAt, g.Parents}
 }
 
-// edge is one reason for which one owner waits for another (HF-8.1).
+// edge is an edge of the wait-for graph: a request of one owner is blocked by another (HF-8.1).
 type edge struct {
 	from   Owner
 	bearer *Request
-	place  int // of the bearer
+	place  int // queue index of waiter
 	on     obstacle
 }
 
@@ -246,7 +250,7 @@ func (t *Table) edges(namespace string) (all []edge) {
 	return all
 }
 
-// reaches tells whether a path of at least one edge leads from one owner to another.
+// reaches reports whether a path of at least one edge leads from one owner to another.
 func reaches(edges []edge, from, to Owner) bool {
 	reached := []Owner{from}
 	for i := 0; i < len(reached); i++ {
@@ -262,8 +266,8 @@ func reaches(edges []edge, from, to Owner) bool {
 	return false
 }
 
-// entangled leaves out the edges to owners that wait for nobody, again and again: no cycle has such an
-// owner, and mostly nothing is left. The model would be as right without it, and too slow for long queues.
+// pruneAcyclic repeatedly removes owners that have no outgoing edge, since they cannot be on a
+// cycle. This is only an optimization, needed for tests with long queues.
 func entangled(edges []edge) []edge {
 	waits, to := map[Owner]int{}, map[Owner][]Owner{}
 	for _, e := range edges {
@@ -288,10 +292,11 @@ func entangled(edges []edge) []edge {
 	return without(edges, func(e edge) bool { return gone[e.on.Owner] || gone[e.from] })
 }
 
-// cycle is the shortest cycle, and the least of those, written from its least owner (HF-8.2).
+// findCycle returns the shortest cycle, starting at its smallest owner, or nil. Ties are broken
+// lexicographically (HF-8.2).
 func cycle(edges []edge) []Owner {
 	edges = entangled(edges)
-	again := map[Owner]bool{} // owners from whom a path leads back to them
+	again := map[Owner]bool{}
 	for _, e := range edges {
 		if _, ok := again[e.from]; !ok {
 			again[e.from] = reaches(edges, e.from, e.from)
@@ -324,12 +329,17 @@ func cycle(edges []edge) []Owner {
 	return nil
 }
 
-// sooner compares who is to be the victim (HF-8.3).
+// byVictimOrder sorts the preferred victim first: lowest priority, then latest arrival (HF-8.3).
 func sooner(a, b *Request) int {
 	return cmp.Or(cmp.Compare(a.Command.Priority, b.Command.Priority), byArrival(b, a))
 }
 
-// resolve resolves one cycle of the namespace, if there is one (HF-8.3, HF-8.4).
+// resolveDeadlock breaks one cycle and reports whether it found one (HF-8.3, HF-8.4). It first
+// tries to reverse a soft edge by reordering the queue, and otherwise aborts a victim.
+//
+// For example, A holds a, B waits for both a and b, and A then requests b. A waits for B only
+// because B is ahead in the queue, so moving A ahead of B breaks the cycle. If B held b, both edges
+// would be hard and A's request, being the later one, would be aborted.
 func (t *Table) resolve(namespace string) bool {
 	all := t.edges(namespace)
 	owners := cycle(all)
@@ -390,7 +400,9 @@ func (t *Table) report(namespace string, steps []Step, victim Index) {
 	t.event(Event{Kind: "deadlock", Namespace: namespace, Result: Result{Cycle: steps}, Victim: victim})
 }
 
-// turn moves the waiter that bears a soft edge ahead of the one it points at, if it may.
+// tryReorder moves the waiter of soft edge e ahead of its blocker. It returns false and changes
+// nothing if the owner would still wait for the same owner, a new cycle would form, or the move
+// would pass a waiter at the pass limit that is not part of the deadlock.
 func (t *Table) turn(e edge, edges []edge) bool {
 	old := t.Order
 	for _, w := range old[e.on.place:e.place] {

@@ -8,22 +8,24 @@ import (
 )
 
 type (
-	// Session is a session, or what is remembered of one; without ID, a nonce cancelled unseen.
+	// Session is a live session or the retained record of an ended one. A Session with ID 0 records
+	// a nonce that was cancelled before its acquire arrived (HF-4.9).
 	Session struct {
 		ID                                                             uint64
 		Namespace, Principal, Nonce, Metadata, Ended, Detail, contents string
 		TTL, Deadline, Since, EndedAt                                  Millis
 		Implicit                                                       bool   // HF-4.12
-		Floor, ending                                                  uint64 // its place among those that have ended
+		Floor, ending                                                  uint64 // endSeq orders ended sessions
 		Kept                                                           []Answer
 	}
-	// Answer is a kept answer (HF-7.2).
+	// DedupEntry is the stored result of a request (HF-7.2).
 	Answer struct {
 		Request        uint64
 		kind, contents string
 		Result         Result
 	}
-	// Grant is what an owner holds.
+	// Grant is a set of claims held by an owner. Claims includes implied claims. Ending is the end
+	// reason while the grant awaits removal (HF-2.3a), and empty before that.
 	Grant struct {
 		ID, Token                    int64
 		Session                      *Session
@@ -35,7 +37,7 @@ type (
 		Metadata, Ending, Detail     string
 		Parents                      []int64 // HF-5.4
 	}
-	// Tombstone is what an unclean end left.
+	// Tombstone blocks the claims of an uncleanly ended grant during its lock delay (HF-4.11).
 	Tombstone struct {
 		ID        int64
 		Namespace string
@@ -49,15 +51,15 @@ type (
 		ID             uint64
 		Arrival        Index
 		Command        Command
-		Claims         []Claim // for which it waits, implied ones too
+		Claims         []Claim // includes implied claims
 		Pure, AtLimit  bool    // HF-4.4
 		Passed         map[Index]bool
 		LimitAt        Millis
 		Converts       *Grant
 		Parents        []int64 // HF-5.4
-		verdict, Final Result  // decided, and told
+		verdict, Final Result  // the outcome before and after it is emitted
 	}
-	// Deadlock is one of the report (HF-8.5).
+	// Deadlock describes a resolved deadlock (HF-8.5).
 	Deadlock struct {
 		At        Index
 		Time      Millis
@@ -65,7 +67,8 @@ type (
 		Cycle     []Step
 		Victim    Index
 	}
-	// end is one thing of the backlog: an end to carry out, or grants owed in a namespace.
+	// workItem is a deadline or a backlog entry. At most one pointer is set, to the object to end.
+	// If none is set, the item stands for a namespace that still has grantable waiters.
 	end struct {
 		at        Millis
 		kind      int
@@ -74,31 +77,33 @@ type (
 		grant     *Grant
 		tombstone *Tombstone
 		wait      *Request
-		word      string // reason, or namespace
+		word      string // end reason of a grant, or the namespace
 	}
-	// Table is the whole state.
+	// Table is the state of the model. T is the cluster time and Counter the fencing token counter.
+	// A Table is not safe for concurrent use.
 	Table struct {
-		T, Counter     int64
-		Cluster        string
-		Epoch          uint32
-		LastSession    uint64
-		SessionKey     uint64
-		Limits         Limits
-		MemoryFull     bool
-		Sessions       []*Session // by id
-		Grants         []*Grant   // by id
-		Tombstones     []*Tombstone
-		Order, Decided []*Request // that of each namespace, mixed; out of it with an untold outcome
-		Deadlocks      []Deadlock
-		tuning         Tuning
-		backlog        []end
-		gone           map[int64]Result // why grants ended
-		at             Index
-		left           int // work that this batch may still do
-		endings        uint64
-		changed        bool // the command may have let others in
-		busy           bool // the last batch left work over
-		events         []Event
+		T, Counter  int64
+		Cluster     string
+		Epoch       uint32
+		LastSession uint64
+		SessionKey  uint64
+		Limits      Limits
+		MemoryFull  bool
+		Sessions    []*Session // sorted by ID
+		Grants      []*Grant   // sorted by ID
+		Tombstones  []*Tombstone
+		Order       []*Request // wait queues of all namespaces, interleaved
+		Decided     []*Request // removed from Queue, outcome not emitted yet
+		Deadlocks   []Deadlock
+		tuning      Tuning
+		backlog     []end
+		gone        map[int64]Result // end reasons by grant ID
+		at          Index
+		left        int // units of work left in the current batch
+		endings     uint64
+		changed     bool // the current command may have unblocked waiters
+		busy        bool // the previous batch left unfinished work
+		events      []Event
 	}
 )
 
@@ -107,7 +112,7 @@ func New(tuning Tuning) *Table {
 	return &Table{tuning: tuning, gone: map[int64]Result{}, Limits: Limits{100_000, 100_000, 100_000}}
 }
 
-// Apply applies a batch, in the order of HF-2.8.
+// Apply applies a batch in the order defined by HF-2.8 and returns its results and events.
 func (t *Table) Apply(b Batch) (fx Effects) {
 	t.T, t.at, t.left, t.events = max(t.T, b.Stamp), Index{Entry: b.Index}, t.tuning.Work, nil
 	for _, c := range b.Commands {
@@ -133,27 +138,29 @@ func (t *Table) Apply(b Batch) (fx Effects) {
 	return fx
 }
 
-// forgotten tells whether a session ended 10 minutes ago or before too many others, with all that was in it (HF-2.3).
+// canEvict reports whether the record of an ended session can be discarded: its cleanup is
+// complete, and it is 10 minutes old or beyond the retention limit (HF-2.3).
 func (t *Table) forgotten(s *Session) bool {
 	untold := slices.ContainsFunc(t.backlog, func(e end) bool { return e.session == s })
 	return s.Ended != "" && (t.T >= s.EndedAt+600_000 || t.crowdedOut(s)) && t.empty(s) && !untold
 }
 
-// crowdedOut tells whether as many have ended after a session, or a nonce, as are remembered. While there is a backlog
-// nobody is forgotten for that.
+// beyondRetentionLimit reports whether at least Tuning.Sessions sessions ended after s. Cancelled
+// nonces are counted separately. The limit does not apply while there is a backlog.
 func (t *Table) crowdedOut(s *Session) bool {
 	return !t.busy && len(t.Sessions) > t.tuning.Sessions && t.tuning.Sessions <= len(without(t.Sessions, func(o *Session) bool {
 		return o.Ended == "" || (o.ID == 0) != (s.ID == 0) || o.ending <= s.ending
 	}))
 }
 
-// empty tells whether nothing is held or waited for in a session.
+// isEmpty reports whether a session has no grants and no pending requests.
 func (t *Table) empty(s *Session) bool {
 	return !slices.ContainsFunc(t.Grants, func(g *Grant) bool { return g.Session == s }) &&
 		!slices.ContainsFunc(slices.Concat(t.Order, t.Decided), func(r *Request) bool { return r.Session == s })
 }
 
-// passDeadlines lets every deadline that T has reached take hold (HF-2.3a).
+// expireDeadlines applies every deadline that T has reached (HF-2.3a), ordered by time, kind and ID
+// (HF-2.8).
 func (t *Table) passDeadlines() {
 	var due []end
 	for _, s := range t.Sessions {
@@ -190,7 +197,7 @@ func (t *Table) passDeadlines() {
 	}
 }
 
-// work takes ends from the backlog, each followed by the grants it allows.
+// drainBacklog processes backlog items while budget remains, granting waiters after each item.
 func (t *Table) work() {
 	for len(t.backlog) > 0 && t.left > 0 {
 		e := t.backlog[0]
@@ -219,7 +226,8 @@ func (t *Table) work() {
 	}
 }
 
-// resolveRest resolves what cycles the rise has closed where the backlog did not come (HF-8.2).
+// resolveRemainingDeadlocks resolves cycles that expired deadlines created in namespaces that
+// drainBacklog did not reach (HF-8.2).
 func (t *Table) resolveRest() {
 	var namespaces []string
 	for _, r := range t.Order {
@@ -233,20 +241,20 @@ func (t *Table) resolveRest() {
 	}
 }
 
-// serve settles a namespace outside of the backlog; what is owed then is put into it.
+// serve runs grantWaiters and adds the namespace to the backlog if the budget ran out.
 func (t *Table) serve(namespace string) {
 	if owed := (end{word: namespace}); t.settle(namespace) && !slices.Contains(t.backlog, owed) {
 		t.backlog = append(t.backlog, owed)
 	}
 }
 
-// real tells whether an end is still to be carried out.
+// isPending reports whether a backlog item refers to an object that still has to be ended.
 func (t *Table) real(e end) bool {
 	return e.session != nil || e.tombstone != nil || slices.Contains(t.Grants, e.grant) || slices.Contains(t.Decided, e.wait)
 }
 
-// settle grants what can be granted and resolves cycles, until neither is left (HF-8.2). It
-// tells whether grants are owed because the work of this batch is used up.
+// grantWaiters grants waiters and resolves deadlocks until neither is possible (HF-8.2). It reports
+// whether grantable waiters remain because the budget is exhausted.
 func (t *Table) settle(namespace string) bool {
 	for {
 		r := find(t.Order, func(r *Request) bool { return r.Session.Namespace == namespace && t.grantable(r) })
@@ -268,7 +276,7 @@ func (t *Table) expire(s *Session, reason string) {
 	t.endSession(s, reason, "")
 }
 
-// endSession ends a session for all that follows; what it waited for and held goes to the backlog.
+// endSession marks a session as ended and adds its waiters and grants to the backlog.
 func (t *Table) endSession(s *Session, reason, detail string) {
 	t.endings++
 	s.Ended, s.Detail, s.EndedAt, s.ending = reason, detail, t.T, t.endings
@@ -293,8 +301,8 @@ func (t *Table) sessionEnded(s *Session) {
 		Result: Result{Ended: s.Ended, Detail: s.Detail}})
 }
 
-// decide takes a request out of the order; its outcome is told when the backlog comes to it, or
-// to the grant that was to be converted.
+// decide removes a request from the queue and fixes its outcome. The outcome is emitted when the
+// backlog reaches the request or, for a cancelled conversion, its grant.
 func (t *Table) decide(r *Request, verdict Result) {
 	if slices.Contains(t.Order, r) {
 		t.Order, t.Decided, r.verdict = drop(t.Order, r), append(t.Decided, r), verdict
@@ -304,7 +312,7 @@ func (t *Table) decide(r *Request, verdict Result) {
 	}
 }
 
-// endLater makes a grant `ending`.
+// scheduleEnd marks a grant as ending, cancels its queued conversion and adds it to the backlog.
 func (t *Table) endLater(g *Grant, reason, detail string) {
 	if g.Ending != "" {
 		return
@@ -319,7 +327,7 @@ func (t *Table) endLater(g *Grant, reason, detail string) {
 	t.backlog = append(t.backlog, end{grant: g})
 }
 
-// endNow carries out the end of a grant (HF-4.11).
+// removeGrant removes an ending grant and leaves a tombstone if required (HF-4.11).
 func (t *Table) endNow(g *Grant) {
 	if r := find(t.Decided, func(r *Request) bool { return r.Converts == g && r.verdict.Outcome == "CANCELLED" }); r != nil {
 		t.finish(r, r.verdict)
@@ -335,7 +343,7 @@ func (t *Table) endNow(g *Grant) {
 	t.endImplicit(g.Session, g.Ending, g.Detail)
 }
 
-// endImplicit ends an implicit session with its grant, or with another outcome (HF-4.12).
+// endImplicit ends an implicit session that has no grants or requests left (HF-4.12).
 func (t *Table) endImplicit(s *Session, reason, detail string) {
 	if s.Implicit && s.Ended == "" && t.empty(s) {
 		t.endSession(s, reason, detail)
@@ -343,14 +351,14 @@ func (t *Table) endImplicit(s *Session, reason, detail string) {
 	}
 }
 
-// finish gives a waiting request its final outcome.
+// finish emits and stores the final outcome of a waiter.
 func (t *Table) finish(r *Request, outcome Result) {
 	t.Order, t.Decided = drop(t.Order, r), drop(t.Decided, r)
 	t.tell(r, "outcome", outcome)
 	r.Final = t.keep(r.Session, r.ID, r.Command, outcome)
 }
 
-// keep keeps an answer (HF-7.2), and ends an implicit session in which nothing is left.
+// storeResult adds a deduplication entry (HF-7.2) and ends the session if it is implicit and empty.
 func (t *Table) keep(s *Session, request uint64, c Command, r Result) Result {
 	r.At = t.at
 	if request != 0 {
@@ -365,7 +373,7 @@ func (t *Table) keep(s *Session, request uint64, c Command, r Result) Result {
 	return r
 }
 
-// tell makes an event about a request.
+// emitRequestEvent emits an event of the given kind for r.
 func (t *Table) tell(r *Request, kind string, result Result) {
 	e := Event{Kind: kind, Owner: r.Owner, Namespace: r.Session.Namespace, Request: r.ID,
 		Claims: sorted(r.Command.Claims, byName), Result: result}
@@ -375,7 +383,7 @@ func (t *Table) tell(r *Request, kind string, result Result) {
 	if kind == "queued" || kind == "outcome" {
 		e.Arrival = r.Arrival
 	} else {
-		e.Converts, e.Result.Outcome = 0, "" // the command's result tells it
+		e.Converts, e.Result.Outcome = 0, "" // reported in the command's result instead
 	}
 	t.event(e)
 }
@@ -385,9 +393,9 @@ func (t *Table) event(e Event) {
 	t.events = append(t.events, e)
 }
 
-// contents are equal for equal commands (HF-7.1).
+// digest returns a string that is equal for a command and its retries (HF-7.1).
 func contents(c Command) string {
-	c.Namespace = "" // it selects the session
+	c.Namespace = "" // only used to select the session
 	c.Principal, c.Session, c.Request, c.Acked, c.Claims = "", 0, 0, 0, sorted(c.Claims, byName)
 	return fmt.Sprintf("%#v", c)
 }
