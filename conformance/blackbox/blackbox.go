@@ -22,7 +22,7 @@ import (
 )
 
 // checkTimeout bounds the search for one lock. An inconclusive search counts as a failure.
-const patience = 5 * time.Minute
+const checkTimeout = 5 * time.Minute
 
 var lockModel = porcupine.Model{
 	Init: func() any { return state{} },
@@ -35,7 +35,7 @@ var lockModel = porcupine.Model{
 }
 
 func describe(in Input, out Output) string {
-	text := kinds[in.Kind]
+	text := kindNames[in.Kind]
 	switch in.Kind {
 	case Enqueue, Await:
 		text += fmt.Sprintf(" %s/%d", in.Owner, in.Request)
@@ -66,21 +66,21 @@ func Check(h check.History, dir string) (operations int, err error) {
 	}
 	for _, lock := range slices.Sorted(maps.Keys(locks)) {
 		operations += len(locks[lock])
-		verdict, info := porcupine.CheckOperationsVerbose(lockModel, locks[lock], patience)
-		if verdict == porcupine.Ok {
+		result, info := porcupine.CheckOperationsVerbose(lockModel, locks[lock], checkTimeout)
+		if result == porcupine.Ok {
 			continue
 		}
 		err := fmt.Errorf("lock %s: history of %d operations is not linearizable", lock, len(locks[lock]))
-		if verdict == porcupine.Unknown {
-			err = fmt.Errorf("lock %s: checking %d operations timed out after %v", lock, len(locks[lock]), patience)
+		if result == porcupine.Unknown {
+			err = fmt.Errorf("lock %s: checking %d operations timed out after %v", lock, len(locks[lock]), checkTimeout)
 		}
-		return operations, keep(err, dir, lock, info)
+		return operations, visualize(err, dir, lock, info)
 	}
 	return operations, nil
 }
 
 // visualize writes Porcupine's visualization to dir and adds its path to failure.
-func keep(failure error, dir, lock string, info porcupine.LinearizationInfo) error {
+func visualize(failure error, dir, lock string, info porcupine.LinearizationInfo) error {
 	if dir == "" {
 		return failure
 	}

@@ -18,7 +18,7 @@ const (
 	End
 )
 
-var kinds = [...]string{"enqueue", "await", "release", "end"}
+var kindNames = [...]string{"enqueue", "await", "release", "end"}
 
 // Input is the request of an operation on one lock.
 type Input struct {
@@ -46,12 +46,12 @@ type Output struct {
 // when it becomes known. For example, if grants 0 and 2 have tokens 5 and 9, grant 1 must have 6, 7
 // or 8.
 type state struct {
-	holds  []hold
-	queue  []wait
-	untold []wait // granted requests whose response is outstanding
-	dead   []uint64
-	places int    // sequence number of the next grant
-	told   []told // sorted by sequence number
+	holds         []hold
+	queue         []waiter
+	unreported    []waiter // granted requests whose response is outstanding
+	endedSessions []uint64
+	nextSeq       int          // sequence number of the next grant
+	tokens        []knownToken // sorted by sequence number
 }
 
 type hold struct {
@@ -59,31 +59,31 @@ type hold struct {
 	session uint64
 	shared  bool
 	depth   uint32
-	place   int
+	seq     int
 	grant   int64 // 0 until a response reveals it
 }
 
-type wait struct {
+type waiter struct {
 	session uint64
 	request uint64
 	owner   string
 	shared  bool
-	place   int
+	seq     int
 }
 
-type told struct {
-	place int
+type knownToken struct {
+	seq   int
 	token int64
 }
 
 func (s state) equal(o state) bool {
-	return s.places == o.places && slices.Equal(s.holds, o.holds) && slices.Equal(s.queue, o.queue) &&
-		slices.Equal(s.untold, o.untold) && slices.Equal(s.dead, o.dead) && slices.Equal(s.told, o.told)
+	return s.nextSeq == o.nextSeq && slices.Equal(s.holds, o.holds) && slices.Equal(s.queue, o.queue) &&
+		slices.Equal(s.unreported, o.unreported) && slices.Equal(s.endedSessions, o.endedSessions) && slices.Equal(s.tokens, o.tokens)
 }
 
 func (s state) clone() state {
-	return state{slices.Clone(s.holds), slices.Clone(s.queue), slices.Clone(s.untold), slices.Clone(s.dead), s.places,
-		slices.Clone(s.told)}
+	return state{slices.Clone(s.holds), slices.Clone(s.queue), slices.Clone(s.unreported), slices.Clone(s.endedSessions), s.nextSeq,
+		slices.Clone(s.tokens)}
 }
 
 // step reports whether the operation can produce out in this state, and returns the next state.
@@ -120,10 +120,10 @@ func (s *state) grantable(owner string, shared bool, ahead int) bool {
 }
 
 func (s *state) enqueue(in Input, out Output) bool {
-	if slices.Contains(s.dead, in.Session) {
+	if slices.Contains(s.endedSessions, in.Session) {
 		return out.Outcome == ""
 	}
-	w := wait{in.Session, in.Request, in.Owner, in.Shared, s.places}
+	w := waiter{in.Session, in.Request, in.Owner, in.Shared, s.nextSeq}
 	for i := range s.holds {
 		h := &s.holds[i]
 		if h.owner != in.Owner || h.shared && !in.Shared {
@@ -131,12 +131,12 @@ func (s *state) enqueue(in Input, out Output) bool {
 		}
 		// Re-entry increases the depth and keeps the grant and token (HF-5.1).
 		h.depth++
-		w.place = h.place
-		return s.granted(w, i, out)
+		w.seq = h.seq
+		return s.checkImmediateGrant(w, i, out)
 	}
 	if s.grantable(in.Owner, in.Shared, len(s.queue)) {
 		s.grant(w)
-		return s.granted(w, len(s.holds)-1, out)
+		return s.checkImmediateGrant(w, len(s.holds)-1, out)
 	}
 	if !in.Try {
 		s.queue = append(s.queue, w)
@@ -146,33 +146,33 @@ func (s *state) enqueue(in Input, out Output) bool {
 }
 
 // checkImmediateGrant reports whether out is valid for a request granted on arrival as holds[i].
-func (s *state) granted(w wait, i int, out Output) bool {
+func (s *state) checkImmediateGrant(w waiter, i int, out Output) bool {
 	if out.Outcome == "" {
-		s.untold = append(s.untold, w)
+		s.unreported = append(s.unreported, w)
 		return true
 	}
-	return out.Outcome == "GRANTED" && out.Depth == s.holds[i].depth && s.tells(i, out)
+	return out.Outcome == "GRANTED" && out.Depth == s.holds[i].depth && s.observeGrant(i, out)
 }
 
-func (s *state) grant(w wait) {
-	s.holds = append(s.holds, hold{owner: w.owner, session: w.session, shared: w.shared, depth: 1, place: s.places})
-	s.places++
+func (s *state) grant(w waiter) {
+	s.holds = append(s.holds, hold{owner: w.owner, session: w.session, shared: w.shared, depth: 1, seq: s.nextSeq})
+	s.nextSeq++
 }
 
 // observeGrant records the grant ID and token of holds[i], and reports whether they are consistent
 // with earlier responses.
-func (s *state) tells(i int, out Output) bool {
+func (s *state) observeGrant(i int, out Output) bool {
 	h := &s.holds[i]
 	if h.grant != 0 {
-		return h.grant == out.Grant && s.tokenAt(h.place) == out.Token
+		return h.grant == out.Grant && s.tokenAt(h.seq) == out.Token
 	}
 	h.grant = out.Grant
-	return s.learn(h.place, out.Token)
+	return s.recordToken(h.seq, out.Token)
 }
 
-func (s *state) tokenAt(place int) int64 {
-	for _, t := range s.told {
-		if t.place == place {
+func (s *state) tokenAt(seq int) int64 {
+	for _, t := range s.tokens {
+		if t.seq == seq {
 			return t.token
 		}
 	}
@@ -180,67 +180,67 @@ func (s *state) tokenAt(place int) int64 {
 }
 
 // recordToken stores a token and reports whether tokens still increase in grant order.
-func (s *state) learn(place int, token int64) bool {
-	i, _ := slices.BinarySearchFunc(s.told, place, func(t told, place int) int { return t.place - place })
-	if i > 0 && s.told[i-1].token >= token || i < len(s.told) && s.told[i].token <= token {
+func (s *state) recordToken(seq int, token int64) bool {
+	i, _ := slices.BinarySearchFunc(s.tokens, seq, func(t knownToken, seq int) int { return t.seq - seq })
+	if i > 0 && s.tokens[i-1].token >= token || i < len(s.tokens) && s.tokens[i].token <= token {
 		return false
 	}
-	s.told = slices.Insert(s.told, i, told{place, token})
-	s.forget()
+	s.tokens = slices.Insert(s.tokens, i, knownToken{seq, token})
+	s.pruneTokens()
 	return true
 }
 
 // pruneTokens discards the tokens older than every open grant, except the highest of them.
-func (s *state) forget() {
-	oldest := s.places
+func (s *state) pruneTokens() {
+	oldest := s.nextSeq
 	for _, h := range s.holds {
-		oldest = min(oldest, h.place)
+		oldest = min(oldest, h.seq)
 	}
-	for _, w := range s.untold {
-		oldest = min(oldest, w.place)
+	for _, w := range s.unreported {
+		oldest = min(oldest, w.seq)
 	}
-	for len(s.told) > 1 && s.told[1].place < oldest {
-		s.told = s.told[1:]
+	for len(s.tokens) > 1 && s.tokens[1].seq < oldest {
+		s.tokens = s.tokens[1:]
 	}
 }
 
 // await checks the final outcome of a queued request. An empty outcome stands for an unobserved
 // timeout, which removes the request if it is still queued.
 func (s *state) await(in Input, out Output) bool {
-	is := func(w wait) bool { return w.session == in.Session && w.request == in.Request }
+	matches := func(w waiter) bool { return w.session == in.Session && w.request == in.Request }
 	if out.Outcome == "GRANTED" {
-		i := slices.IndexFunc(s.untold, is)
+		i := slices.IndexFunc(s.unreported, matches)
 		if i < 0 {
 			return false
 		}
-		place := s.untold[i].place
-		s.untold = slices.Delete(s.untold, i, i+1)
+		seq := s.unreported[i].seq
+		s.unreported = slices.Delete(s.unreported, i, i+1)
 		for j := range s.holds {
-			if s.holds[j].place == place {
-				return s.tells(j, out)
+			if s.holds[j].seq == seq {
+				return s.observeGrant(j, out)
 			}
 		}
-		return s.learn(place, out.Token) // the grant has already ended
+		return s.recordToken(seq, out.Token) // the grant has already ended
 	}
-	i := slices.IndexFunc(s.queue, is)
+	i := slices.IndexFunc(s.queue, matches)
 	if i < 0 {
 		return out.Outcome == ""
 	}
 	s.queue = slices.Delete(s.queue, i, i+1)
-	s.serve()
+	s.grantWaiters()
 	return true
 }
 
 // grantWaiters grants all grantable waiters in queue order.
-func (s *state) serve() {
+func (s *state) grantWaiters() {
 	for i := 0; i < len(s.queue); i++ {
 		w := s.queue[i]
 		if !s.grantable(w.owner, w.shared, i) {
 			continue
 		}
 		s.queue = slices.Delete(s.queue, i, i+1)
-		w.place = s.places
-		s.untold = append(s.untold, w)
+		w.seq = s.nextSeq
+		s.unreported = append(s.unreported, w)
 		s.grant(w)
 		i = -1
 	}
@@ -252,21 +252,21 @@ func (s *state) release(in Input, out Output) bool {
 		return out.Outcome == "NOT_HOLDER" || out.Outcome == ""
 	}
 	s.holds[i].depth--
-	left := s.holds[i].depth
-	if left == 0 {
+	depth := s.holds[i].depth
+	if depth == 0 {
 		s.holds = slices.Delete(s.holds, i, i+1)
-		s.serve()
+		s.grantWaiters()
 	}
-	return out.Outcome == "DONE" && out.Depth == left || out.Outcome == ""
+	return out.Outcome == "DONE" && out.Depth == depth || out.Outcome == ""
 }
 
 // end removes the holders and waiters of a session. Its unreported grants remain, because their
 // responses may still be in flight.
 func (s *state) end(session uint64) {
-	s.dead = append(s.dead, session)
-	s.queue = slices.DeleteFunc(s.queue, func(w wait) bool { return w.session == session })
+	s.endedSessions = append(s.endedSessions, session)
+	s.queue = slices.DeleteFunc(s.queue, func(w waiter) bool { return w.session == session })
 	s.holds = slices.DeleteFunc(s.holds, func(h hold) bool { return h.session == session })
-	s.serve()
+	s.grantWaiters()
 }
 
 // String formats the state for the visualization.

@@ -17,13 +17,13 @@ import (
 )
 
 // Status describes what the client knows about the execution of an attempt.
-type Fate uint8
+type Status uint8
 
 // Statuses of an attempt (HF-7.3).
 const (
-	Unknown  Fate = iota // may have been executed, or may be executed later
-	NotDone              // was not executed and never will be
-	Answered             // was executed; Result is valid
+	Unknown   Status = iota // may have been executed, or may be executed later
+	NotDone                 // was not executed and never will be
+	Completed               // was executed; Result is valid
 )
 
 // Attempt is one call with one command. A retry is another attempt with the same command.
@@ -32,18 +32,18 @@ type Attempt struct {
 	// Call and Return are read from the test's clock before sending and after receiving.
 	Call, Return time.Duration
 	Command      model.Command
-	Fate         Fate
+	Status       Status
 	// Time is the cluster time of the command's log entry, and Result.At is its log position. Both
 	// are valid only if Status is Completed.
 	Time   model.Millis
 	Result model.Result
 	// WireOnly indicates that Result has only the fields that the API exposes. See wireFields.
-	Outline bool
+	WireOnly bool
 }
 
 // OutcomeEvent is the final outcome of a queued request, as received on the session's event stream.
 // Result has only the fields that the API exposes.
-type Heard struct {
+type OutcomeEvent struct {
 	Client           string
 	Session, Request uint64
 	Return           time.Duration
@@ -66,12 +66,12 @@ type Entry struct {
 	Effects *model.Effects
 	// SkipBlockers indicates that the replica had no client to respond to, and therefore did not
 	// compute positions and blockers for queued requests.
-	Unheard bool
+	SkipBlockers bool
 }
 
 // VisibleEffects returns the part of all that the entry's replica is expected to have computed.
-func (e *Entry) Shows(all model.Effects) model.Effects {
-	if !e.Unheard {
+func (e *Entry) VisibleEffects(all model.Effects) model.Effects {
+	if !e.SkipBlockers {
 		return all
 	}
 	all.Results = slices.Clone(all.Results)
@@ -85,35 +85,35 @@ func (e *Entry) Shows(all model.Effects) model.Effects {
 
 // History is the record of one test run.
 type History struct {
-	Tuning   model.Tuning
-	Log      []Entry // sorted by index
-	Attempts []Attempt
-	Heard    []Heard
-	Reads    []Read
+	Tuning        model.Tuning
+	Log           []Entry // sorted by index
+	Attempts      []Attempt
+	OutcomeEvents []OutcomeEvent
+	Reads         []Read
 	// ServerRetries indicates that nodes retry commands with an unknown outcome (HF-7.3), so a
 	// command may appear in the log more often than clients sent it.
-	Repeats bool
+	ServerRetries bool
 	// ClockJumps are the times at which a leader's clock jumped forward. Each jump may shorten a
 	// lease by 200 ms (HF-2.8).
-	Jumps []time.Duration
+	ClockJumps []time.Duration
 	// UnboundedDrift indicates that clock rates differed by more than 1%. It disables the check for
 	// early expiry (HF-2.6).
-	WildClocks bool
+	UnboundedDrift bool
 }
 
 // Never is the time of an event that was not observed.
 const Never = time.Duration(math.MaxInt64)
 
 // DefaultTuning matches the constants of a production server.
-var Standard = model.Tuning{Work: 1024, Overtaking: 64, Answers: 1024, Deadlocks: 1000, Sessions: 200_000}
+var DefaultTuning = model.Tuning{Work: 1024, PassLimit: 64, DedupEntries: 1024, Deadlocks: 1000, Sessions: 200_000}
 
 // Summary counts what Verify checked, so that tests can detect a run that exercised too little.
 type Summary struct {
-	Entries, Commands          int
-	Answered, Unknown, NotDone int // attempts by status
-	Resolved                   int // logged commands without a response
-	Reads, Heard               int
-	Grants, Expired, Deadlocks int
-	Tokens                     int64         // highest fencing token issued
-	SlimmestLease              time.Duration // smallest gap from a client's deadline to the expiry
+	Entries, Commands           int
+	Completed, Unknown, NotDone int // attempts by status
+	Resolved                    int // logged commands without a response
+	Reads, OutcomeEvents        int
+	Grants, Expired, Deadlocks  int
+	MaxToken                    int64         // highest fencing token issued
+	MinExpiryMargin             time.Duration // smallest gap from a client's deadline to the expiry
 }

@@ -7,7 +7,7 @@ import (
 
 // fixture applies batches to a table at a cluster time that the test controls. Sessions 1 to 4 are
 // open.
-type world struct {
+type fixture struct {
 	*testing.T
 	table *Table
 	index uint64
@@ -15,40 +15,40 @@ type world struct {
 	last  Effects
 }
 
-func newWorld(t *testing.T, tuning Tuning) *world {
-	w := &world{T: t, table: New(tuning), now: 1}
+func newFixture(t *testing.T, tuning Tuning) *fixture {
+	f := &fixture{T: t, table: New(tuning), now: 1}
 	for range 4 {
-		w.do(Command{Kind: "OpenSession", Namespace: "default", TTL: 100_000})
+		f.apply(Command{Kind: "OpenSession", Namespace: "default", TTL: 100_000})
 	}
-	return w
+	return f
 }
 
-var standard = Tuning{Work: 1024, Overtaking: 64, Answers: 1024, Deadlocks: 1000, Sessions: 1000}
+var testTuning = Tuning{Work: 1024, PassLimit: 64, DedupEntries: 1024, Deadlocks: 1000, Sessions: 1000}
 
-func (w *world) do(commands ...Command) Result {
-	w.index++
-	w.last = w.table.Apply(Batch{Index: w.index, Stamp: w.now, Commands: commands})
-	if len(w.last.Results) == 0 {
+func (f *fixture) apply(commands ...Command) Result {
+	f.index++
+	f.last = f.table.Apply(Batch{Index: f.index, Stamp: f.now, Commands: commands})
+	if len(f.last.Results) == 0 {
 		return Result{}
 	}
-	return w.last.Results[len(w.last.Results)-1]
+	return f.last.Results[len(f.last.Results)-1]
 }
 
 func acquire(session, request uint64, wait Millis, claims ...Claim) Command {
 	return Command{Kind: "Acquire", Session: session, Request: request, Wait: wait, Claims: claims}
 }
 
-func (w *world) want(r Result, outcome string) Result {
-	w.Helper()
+func (f *fixture) want(r Result, outcome string) Result {
+	f.Helper()
 	if r.Outcome != outcome {
-		w.Fatalf("outcome %s %s, want %s", r.Outcome, r.Refusal, outcome)
+		f.Fatalf("outcome %s %s, want %s", r.Outcome, r.Rejection, outcome)
 	}
 	return r
 }
 
 // outcomes returns the waiter outcomes that the last batch emitted, in order.
-func (w *world) outcomes() (all []string) {
-	for _, e := range w.last.Events {
+func (f *fixture) outcomes() (all []string) {
+	for _, e := range f.last.Events {
 		if e.Kind == "outcome" {
 			all = append(all, e.Result.Outcome)
 		}
@@ -78,7 +78,7 @@ func TestModes(t *testing.T) {
 
 // HF-3.3: claims imply intention locks on ancestors and are merged into one claim per name.
 func TestImpliedClaims(t *testing.T) {
-	got := full([]Claim{{"a/b/c", X}, {"a/b", S}, {"a", IS}})
+	got := withImplied([]Claim{{"a/b/c", X}, {"a/b", S}, {"a", IS}})
 	want := []Claim{{"a", IX}, {"a/b", SIX}, {"a/b/c", X}}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
@@ -87,128 +87,128 @@ func TestImpliedClaims(t *testing.T) {
 
 // HF-4.3, HF-4.5: a later reader does not pass a waiting writer.
 func TestReaderBehindWriter(t *testing.T) {
-	w := newWorld(t, standard)
-	first := w.want(w.do(acquire(1, 1, 0, Claim{"a", S})), "GRANTED")
-	w.want(w.do(acquire(2, 1, 1000, Claim{"a", X})), "QUEUED")
-	if r := w.want(w.do(acquire(3, 1, 1000, Claim{"a", S})), "QUEUED"); r.Position != 2 {
+	f := newFixture(t, testTuning)
+	first := f.want(f.apply(acquire(1, 1, 0, Claim{"a", S})), "GRANTED")
+	f.want(f.apply(acquire(2, 1, 1000, Claim{"a", X})), "QUEUED")
+	if r := f.want(f.apply(acquire(3, 1, 1000, Claim{"a", S})), "QUEUED"); r.Position != 2 {
 		t.Errorf("position %d, want 2", r.Position)
 	}
-	w.do(Command{Kind: "Release", Session: 1, Request: 2, Grant: first.Grant.ID})
-	if got := w.outcomes(); !reflect.DeepEqual(got, []string{"GRANTED"}) {
+	f.apply(Command{Kind: "Release", Session: 1, Request: 2, Grant: first.Grant.ID})
+	if got := f.outcomes(); !reflect.DeepEqual(got, []string{"GRANTED"}) {
 		t.Errorf("outcomes = %v, want [GRANTED]", got)
 	}
-	w.now += 1000 // HF-4.8
-	w.do()
-	if got := w.outcomes(); !reflect.DeepEqual(got, []string{"WAIT_LIMIT_REACHED"}) {
+	f.now += 1000 // HF-4.8
+	f.apply()
+	if got := f.outcomes(); !reflect.DeepEqual(got, []string{"WAIT_LIMIT_REACHED"}) {
 		t.Errorf("outcomes = %v, want [WAIT_LIMIT_REACHED]", got)
 	}
 }
 
 // HF-8.3, HF-8.4: when two owners wait for each other, the later request is the victim.
-func TestVictim(t *testing.T) {
-	w := newWorld(t, standard)
-	w.do(acquire(1, 1, 0, Claim{"a", X}), acquire(2, 1, 0, Claim{"b", X}))
-	w.want(w.do(acquire(1, 2, 1000, Claim{"b", X})), "QUEUED")
-	r := w.want(w.do(acquire(2, 2, 1000, Claim{"a", X})), "DEADLOCK_VICTIM")
+func TestDeadlockVictimIsLatestArrival(t *testing.T) {
+	f := newFixture(t, testTuning)
+	f.apply(acquire(1, 1, 0, Claim{"a", X}), acquire(2, 1, 0, Claim{"b", X}))
+	f.want(f.apply(acquire(1, 2, 1000, Claim{"b", X})), "QUEUED")
+	r := f.want(f.apply(acquire(2, 2, 1000, Claim{"a", X})), "DEADLOCK_VICTIM")
 	if len(r.Cycle) != 2 || r.Cycle[0].Owner.Session != 1 || r.Cycle[0].Name != "b" {
 		t.Errorf("cycle = %v, want 2 steps starting with session 1 on b", r.Cycle)
 	}
 }
 
 // HF-8.3: a cycle with a soft edge is resolved by reordering the queue, without a victim.
-func TestTurn(t *testing.T) {
-	w := newWorld(t, standard)
-	w.do(acquire(1, 1, 0, Claim{"a", IS}), acquire(3, 1, 0, Claim{"b", X}))
-	w.want(w.do(acquire(2, 1, 1000, Claim{"a", X}, Claim{"b", X})), "QUEUED")
-	w.want(w.do(acquire(1, 2, 1000, Claim{"a", S}, Claim{"c", X})), "GRANTED") // moved ahead of session 2
-	if d := w.table.Deadlocks; len(d) != 1 || d[0].Victim != (Index{}) {
+func TestDeadlockResolvedByReordering(t *testing.T) {
+	f := newFixture(t, testTuning)
+	f.apply(acquire(1, 1, 0, Claim{"a", IS}), acquire(3, 1, 0, Claim{"b", X}))
+	f.want(f.apply(acquire(2, 1, 1000, Claim{"a", X}, Claim{"b", X})), "QUEUED")
+	f.want(f.apply(acquire(1, 2, 1000, Claim{"a", S}, Claim{"c", X})), "GRANTED") // moved ahead of session 2
+	if d := f.table.Deadlocks; len(d) != 1 || d[0].Victim != (Index{}) {
 		t.Errorf("deadlocks = %v, want one without a victim", d)
 	}
 }
 
 // HF-4.6: a waiter at the pass limit cannot be passed again.
-func TestOvertaking(t *testing.T) {
-	w := newWorld(t, Tuning{Work: 1024, Overtaking: 2, Answers: 10, Deadlocks: 10, Sessions: 10})
-	w.do(acquire(1, 1, 0, Claim{"a", S}))
-	w.do(acquire(2, 1, 1000, Claim{"a", X}))
+func TestPassLimit(t *testing.T) {
+	f := newFixture(t, Tuning{Work: 1024, PassLimit: 2, DedupEntries: 10, Deadlocks: 10, Sessions: 10})
+	f.apply(acquire(1, 1, 0, Claim{"a", S}))
+	f.apply(acquire(2, 1, 1000, Claim{"a", X}))
 	high := acquire(3, 0, 0, Claim{"a", S})
 	high.Priority = 1
 	for _, key := range []string{"x", "y"} {
 		high.Owner = key
-		w.want(w.do(high), "GRANTED")
+		f.want(f.apply(high), "GRANTED")
 	}
 	high.Owner = "z"
-	w.want(w.do(high), "HELD")
+	f.want(f.apply(high), "HELD")
 }
 
 // HF-2.3a: expiries that exceed the work budget are carried over to the next batch.
 func TestBacklog(t *testing.T) {
-	w := newWorld(t, Tuning{Work: 1, Overtaking: 64, Answers: 10, Deadlocks: 10, Sessions: 10})
+	f := newFixture(t, Tuning{Work: 1, PassLimit: 64, DedupEntries: 10, Deadlocks: 10, Sessions: 10})
 	for _, name := range []string{"a", "b"} {
 		c := acquire(1, 0, 0, Claim{name, X})
 		c.Lease = 10
-		w.do(c)
+		f.apply(c)
 	}
-	w.now += 10
-	w.do()
-	if !w.last.Backlog || len(w.table.Grants) != 1 {
-		t.Fatalf("backlog %v, %d grants", w.last.Backlog, len(w.table.Grants))
+	f.now += 10
+	f.apply()
+	if !f.last.Backlog || len(f.table.Grants) != 1 {
+		t.Fatalf("backlog %v, %d grants", f.last.Backlog, len(f.table.Grants))
 	}
-	left := w.table.Grants[0]
-	r := w.table.Apply(Batch{Index: 99, Stamp: w.now - 1, Commands: []Command{{Kind: "Renew", Session: 1, Grant: left.ID}}})
-	if r.Results[0].Refusal != "NOT_HOLDER" || r.Backlog {
+	remaining := f.table.Grants[0]
+	r := f.table.Apply(Batch{Index: 99, Stamp: f.now - 1, Commands: []Command{{Kind: "Renew", Session: 1, Grant: remaining.ID}}})
+	if r.Results[0].Rejection != "NOT_HOLDER" || r.Backlog {
 		t.Errorf("effects = %+v, want NOT_HOLDER and no backlog", r)
 	}
 }
 
 // HF-4.9, HF-7.1, HF-7.2: the first command with a request ID determines its result.
 func TestRequestIDs(t *testing.T) {
-	w := newWorld(t, standard)
-	w.want(w.do(Command{Kind: "Cancel", Session: 1, Request: 7}), "CANCELLED")
-	w.want(w.do(acquire(1, 7, 0, Claim{"a", X})), "CANCELLED")
-	first := w.want(w.do(acquire(1, 8, 0, Claim{"a", X})), "GRANTED")
-	again := w.want(w.do(acquire(1, 8, 0, Claim{"a", X})), "GRANTED")
-	if again.First != first.At.Entry || again.Grant.Token != first.Grant.Token {
-		t.Errorf("replayed %+v", again)
+	f := newFixture(t, testTuning)
+	f.want(f.apply(Command{Kind: "Cancel", Session: 1, Request: 7}), "CANCELLED")
+	f.want(f.apply(acquire(1, 7, 0, Claim{"a", X})), "CANCELLED")
+	first := f.want(f.apply(acquire(1, 8, 0, Claim{"a", X})), "GRANTED")
+	retry := f.want(f.apply(acquire(1, 8, 0, Claim{"a", X})), "GRANTED")
+	if retry.First != first.At.Entry || retry.Grant.Token != first.Grant.Token {
+		t.Errorf("replayed %+v", retry)
 	}
-	if r := w.do(acquire(1, 8, 0, Claim{"b", X})); r.Refusal != "REQUEST_ID_REUSED" {
+	if r := f.apply(acquire(1, 8, 0, Claim{"b", X})); r.Rejection != "REQUEST_ID_REUSED" {
 		t.Errorf("result = %+v, want REQUEST_ID_REUSED", r)
 	}
 	c := acquire(1, 9, 0, Claim{"b", X})
 	c.Acked = 8
-	w.want(w.do(c), "GRANTED")
-	if r := w.do(acquire(1, 8, 0, Claim{"a", X})); r.Refusal != "STALE_REQUEST" {
+	f.want(f.apply(c), "GRANTED")
+	if r := f.apply(acquire(1, 8, 0, Claim{"a", X})); r.Rejection != "STALE_REQUEST" {
 		t.Errorf("result = %+v, want STALE_REQUEST", r)
 	}
 }
 
 // HF-4.11: an unclean end leaves a tombstone that also blocks the former owner.
 func TestTombstone(t *testing.T) {
-	w := newWorld(t, standard)
+	f := newFixture(t, testTuning)
 	c := acquire(1, 0, 0, Claim{"a", X})
 	c.LockDelay = 50
-	grant := w.do(c).Grant.ID
-	w.do(Command{Kind: "RevokeGrant", Grant: grant})
-	if r := w.want(w.do(acquire(1, 0, 0, Claim{"a", X})), "HELD"); r.Blockers[0].Kind != "tombstone" {
+	grant := f.apply(c).Grant.ID
+	f.apply(Command{Kind: "RevokeGrant", Grant: grant})
+	if r := f.want(f.apply(acquire(1, 0, 0, Claim{"a", X})), "HELD"); r.Blockers[0].Kind != "tombstone" {
 		t.Errorf("blockers = %v, want a tombstone", r.Blockers)
 	}
-	w.now += 50
-	w.want(w.do(acquire(1, 0, 0, Claim{"a", X})), "GRANTED")
+	f.now += 50
+	f.want(f.apply(acquire(1, 0, 0, Claim{"a", X})), "GRANTED")
 }
 
 // HF-5.2: an upgrade waits and issues a new token; a downgrade unblocks waiters.
 func TestConvert(t *testing.T) {
-	w := newWorld(t, standard)
-	g := w.do(acquire(1, 0, 0, Claim{"a", S})).Grant
-	other := w.do(acquire(2, 0, 0, Claim{"a", S})).Grant
-	w.want(w.do(Command{Kind: "Convert", Session: 1, Grant: g.ID, Mode: X, Wait: 1000}), "QUEUED")
-	w.do(Command{Kind: "Release", Session: 2, Grant: other.ID})
-	if got := w.table.Grants[0]; got.ID != g.ID || got.Token <= other.Token || got.Named[0].Mode != X {
+	f := newFixture(t, testTuning)
+	g := f.apply(acquire(1, 0, 0, Claim{"a", S})).Grant
+	other := f.apply(acquire(2, 0, 0, Claim{"a", S})).Grant
+	f.want(f.apply(Command{Kind: "Convert", Session: 1, Grant: g.ID, Mode: X, Wait: 1000}), "QUEUED")
+	f.apply(Command{Kind: "Release", Session: 2, Grant: other.ID})
+	if got := f.table.Grants[0]; got.ID != g.ID || got.Token <= other.Token || got.Explicit[0].Mode != X {
 		t.Errorf("converted %+v", got)
 	}
-	w.want(w.do(acquire(2, 0, 1000, Claim{"a", S})), "QUEUED")
-	w.want(w.do(Command{Kind: "Convert", Session: 1, Grant: g.ID, Name: "a", Mode: IS}), "GRANTED")
-	if len(w.table.Grants) != 2 {
-		t.Errorf("%d grants, want 2", len(w.table.Grants))
+	f.want(f.apply(acquire(2, 0, 1000, Claim{"a", S})), "QUEUED")
+	f.want(f.apply(Command{Kind: "Convert", Session: 1, Grant: g.ID, Name: "a", Mode: IS}), "GRANTED")
+	if len(f.table.Grants) != 2 {
+		t.Errorf("%d grants, want 2", len(f.table.Grants))
 	}
 }

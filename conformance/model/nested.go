@@ -48,14 +48,14 @@ func (t *Table) parentBlocks(child, w *Request) bool {
 }
 
 // insertionIndex adjusts rankIndex so that children precede the waiters that their parents block.
-func (t *Table) nestedPlace(order []*Request, r *Request) int {
-	at := place(order, r)
-	for i := at; i < len(order); i++ {
-		if t.parentBlocks(order[i], r) {
+func (t *Table) insertionIndex(queue []*Request, r *Request) int {
+	at := rankIndex(queue, r)
+	for i := at; i < len(queue); i++ {
+		if t.parentBlocks(queue[i], r) {
 			at = i + 1
 		}
 	}
-	for i, w := range order[:at] {
+	for i, w := range queue[:at] {
 		if r.Parents != nil && t.parentBlocks(r, w) {
 			return i
 		}
@@ -66,12 +66,12 @@ func (t *Table) nestedPlace(order []*Request, r *Request) int {
 // withChildren returns an edge and, if it leads to a grant, the edges to that grant's waiting children (HF-8.1).
 func (t *Table) withChildren(e edge) []edge {
 	all := []edge{e}
-	if e.on.Kind != "holder" {
+	if e.to.Kind != "holder" {
 		return all
 	}
-	for _, child := range t.Order {
-		if slices.Contains(child.Parents, e.on.Grant) && child.Owner != e.from {
-			e.on.Owner = child.Owner
+	for _, child := range t.Queue {
+		if slices.Contains(child.Parents, e.to.Grant) && child.Owner != e.from {
+			e.to.Owner = child.Owner
 			all = append(all, e)
 		}
 	}

@@ -191,7 +191,7 @@ func TestGrantThatOnlyACancelToldIsNoRiddle(t *testing.T) {
 		c.Session, c.Request = session, request
 		r.SessionDeadline = at.Milliseconds() + 60_000
 		h.Attempts = append(h.Attempts, check.Attempt{Client: "c", Call: at, Return: at + time.Second/2, Command: c,
-			Fate: check.Answered, Time: at.Milliseconds(), Result: r})
+			Status: check.Completed, Time: at.Milliseconds(), Result: r})
 	}
 	want := model.Command{Kind: "Acquire", Wait: 60_000, Claims: []model.Claim{{Name: "p", Mode: model.X}}}
 	granted := func(id int64) model.Result {
@@ -212,9 +212,9 @@ func TestGrantThatOnlyACancelToldIsNoRiddle(t *testing.T) {
 // What was kept of a round that failed is enough to come to its verdict again.
 func TestRefusedHistoryIsKept(t *testing.T) {
 	open := model.Command{Kind: "OpenSession", TTL: 10_000}
-	history := check.History{Tuning: check.Standard,
+	history := check.History{Tuning: check.DefaultTuning,
 		Log: []check.Entry{{Batch: model.Batch{Index: 1, Commands: []model.Command{open}}, Applied: check.Never}},
-		Attempts: []check.Attempt{{Client: "c", Call: 1, Return: 2, Command: open, Fate: check.Answered,
+		Attempts: []check.Attempt{{Client: "c", Call: 1, Return: 2, Command: open, Status: check.Completed,
 			Result: model.Result{Outcome: "GRANTED", At: model.Index{Entry: 1}}}}}
 	config := Config{Dir: t.TempDir()}
 	if _, _, err := examine(history, config); err == nil {
@@ -270,7 +270,7 @@ func TestCommandsAreReadFromTheWire(t *testing.T) {
 			t.Errorf("command %d: %+v, want %+v", i, got[i], want[i])
 		}
 	}
-	for reason, fate := range map[v1.ErrorReason]check.Fate{
+	for reason, fate := range map[v1.ErrorReason]check.Status{
 		v1.ErrorReason_ERROR_REASON_NO_QUORUM:       check.NotDone,
 		v1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN: check.Unknown,
 		v1.ErrorReason_ERROR_REASON_UNSPECIFIED:     check.Unknown,
@@ -280,7 +280,7 @@ func TestCommandsAreReadFromTheWire(t *testing.T) {
 		}
 	}
 	decided := refusedBy(&v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NOT_HOLDER, Stamp: &v1.Stamp{Index: 8, Offset: 1}}, want[1], 0)
-	if decided.fate != check.Answered || decided.result.Refusal != "NOT_HOLDER" || decided.result.At.Entry != 8 {
+	if decided.fate != check.Completed || decided.result.Rejection != "NOT_HOLDER" || decided.result.At.Entry != 8 {
 		t.Errorf("a refusal with a place: %+v", decided)
 	}
 }
@@ -314,7 +314,7 @@ func TestEntriesAreDatedByAnswers(t *testing.T) {
 		h.Log[i].Index = uint64(i + 1)
 	}
 	answer := func(index uint64, back time.Duration) {
-		h.Attempts = append(h.Attempts, check.Attempt{Fate: check.Answered, Return: back,
+		h.Attempts = append(h.Attempts, check.Attempt{Status: check.Completed, Return: back,
 			Result: model.Result{At: model.Index{Entry: index}}})
 	}
 	answer(1, 30)

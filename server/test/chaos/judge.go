@@ -26,8 +26,8 @@ type verdict struct {
 // judge holds what the clients were told against the log that the nodes have on their disks. Its nodes do
 // not run any more.
 func (r *round) judge(committed uint64) (v verdict, err error) {
-	history := check.History{Tuning: check.Standard, Repeats: true}
-	history.Attempts, history.Heard = r.told()
+	history := check.History{Tuning: check.DefaultTuning, ServerRetries: true}
+	history.Attempts, history.OutcomeEvents = r.told()
 	if history.Log, v.leaders, err = r.log(committed); err != nil {
 		return v, err
 	}
@@ -40,7 +40,7 @@ func (r *round) judge(committed uint64) (v verdict, err error) {
 // examine has both checks look at a history. One that is refused is left beside the data of the nodes, as JSON:
 // what clients were told is nowhere else, nor are the entries of disks that were thrown away.
 func examine(history check.History, config Config) (summary check.Summary, plain int, err error) {
-	if summary, err = check.Witness(history); err == nil {
+	if summary, err = check.Verify(history); err == nil {
 		plain, err = blackbox.Check(plainOf(history), config.Pictures)
 	}
 	if err != nil {
@@ -51,7 +51,7 @@ func examine(history check.History, config Config) (summary check.Summary, plain
 }
 
 // told is all that clients have told, those that were killed too.
-func (r *round) told() (attempts []check.Attempt, outcomes []check.Heard) {
+func (r *round) told() (attempts []check.Attempt, outcomes []check.OutcomeEvent) {
 	end := now()
 	for _, c := range r.clients {
 		c.mu.Lock()
@@ -64,7 +64,7 @@ func (r *round) told() (attempts []check.Attempt, outcomes []check.Heard) {
 			}
 		}
 		for _, h := range c.heard {
-			outcomes = append(outcomes, check.Heard{Client: c.name, Session: h.Session, Request: h.Request, Return: h.At,
+			outcomes = append(outcomes, check.OutcomeEvent{Client: c.name, Session: h.Session, Request: h.Request, Return: h.At,
 				Result: h.Seen.Result})
 		}
 		c.mu.Unlock()
@@ -77,7 +77,7 @@ func (r *round) told() (attempts []check.Attempt, outcomes []check.Heard) {
 func date(h check.History) {
 	first := map[uint64]time.Duration{}
 	for _, a := range h.Attempts {
-		if a.Fate == check.Answered {
+		if a.Status == check.Completed {
 			t, ok := first[a.Result.At.Entry]
 			if !ok || a.Return < t {
 				first[a.Result.At.Entry] = a.Return
@@ -108,11 +108,11 @@ func plainOf(h check.History) check.History {
 	tell := func(session, request uint64, told check.Attempt) {
 		if c, ok := commands[[2]uint64{session, request}]; ok {
 			grants[told.Result.Grant.ID] = true
-			told.Command, told.Fate = c, check.Answered
+			told.Command, told.Status = c, check.Completed
 			of.Attempts = append(of.Attempts, told)
 		}
 	}
-	for _, heard := range h.Heard {
+	for _, heard := range h.OutcomeEvents {
 		tell(heard.Session, heard.Request, check.Attempt{Client: heard.Client, Call: heard.Return, Return: heard.Return,
 			Result: heard.Result})
 	}

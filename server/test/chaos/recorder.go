@@ -118,7 +118,7 @@ func (r *recorder) RoundTrip(req *http.Request) (*http.Response, error) {
 	id, rules := r.shared.next()
 	m := message{ID: id, Attempts: make([]check.Attempt, len(commands))}
 	for i, c := range commands {
-		m.Attempts[i] = check.Attempt{Client: r.client, Call: now(), Command: c, Outline: true}
+		m.Attempts[i] = check.Attempt{Client: r.client, Call: now(), Command: c, WireOnly: true}
 	}
 	r.shared.tell(m)
 	if rand.IntN(100) < rules.doubled {
@@ -174,7 +174,7 @@ func (r *recorder) again(req *http.Request, body []byte) {
 	time.Sleep(rand.N(time.Second))
 	m.ID, _ = r.shared.next()
 	for _, c := range kind.commands(asked) {
-		m.Attempts = append(m.Attempts, check.Attempt{Client: r.client, Call: now(), Command: c, Outline: true})
+		m.Attempts = append(m.Attempts, check.Attempt{Client: r.client, Call: now(), Command: c, WireOnly: true})
 	}
 	r.shared.tell(m)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(req.Context()), 5*time.Second)
@@ -206,7 +206,7 @@ func fill(attempts []check.Attempt, kind procedure, status int, answer []byte) {
 		}
 	}
 	for i, s := range all {
-		attempts[i].Fate, attempts[i].Time, attempts[i].Result = s.fate, s.time, s.result
+		attempts[i].Status, attempts[i].Time, attempts[i].Result = s.fate, s.time, s.result
 	}
 }
 
@@ -259,7 +259,7 @@ func (l *listener) note(e *v1.EventsResponse) {
 	if e.GetKind() != v1.SessionEventKind_SESSION_EVENT_KIND_OUTCOME {
 		return
 	}
-	a := check.Attempt{Client: l.recorder.client, Fate: check.Answered, Time: e.GetStamp().GetTimeMs()}
+	a := check.Attempt{Client: l.recorder.client, Status: check.Completed, Time: e.GetStamp().GetTimeMs()}
 	a.Result.At, a.Result.Outcome = at(e.GetStamp()), word(e.GetOutcome(), "OUTCOME_")
 	a.Result.Grant, a.Result.Ended = grantOf(e.GetGrant()), word(e.GetEnded(), "END_REASON_")
 	l.recorder.shared.tell(message{Heard: &heard{Session: l.session, Request: e.GetRequestId(), At: now(), Seen: a}})

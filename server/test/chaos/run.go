@@ -149,7 +149,7 @@ func liveRound(ctx context.Context, config Config, p *places, number uint64, dra
 	if r.store.fenced.lost > 0 || r.store.fenced.late > 0 {
 		r.trouble("the fenced register lost %d writes and took %d late ones", r.store.fenced.lost, r.store.fenced.late)
 	}
-	fmt.Fprintf(config.Out, "round %d: %d nodes, %d faults, %d operations\n", number, nodes, len(r.strikes), t.sum.Answered)
+	fmt.Fprintf(config.Out, "round %d: %d nodes, %d faults, %d operations\n", number, nodes, len(r.strikes), t.sum.Completed)
 	if r.broken() {
 		r.keepData()
 		return fmt.Errorf("%d violations, the first: %s", len(r.troubles), r.troubles[0])
@@ -224,11 +224,11 @@ func (t *totals) add(r *round, v verdict) {
 	s := v.summary
 	t.sum.Entries += s.Entries
 	t.sum.Commands += s.Commands
-	t.sum.Answered += s.Answered
+	t.sum.Completed += s.Completed
 	t.sum.Unknown += s.Unknown
 	t.sum.NotDone += s.NotDone
 	t.sum.Resolved += s.Resolved
-	t.sum.Heard += s.Heard
+	t.sum.OutcomeEvents += s.OutcomeEvents
 	t.sum.Grants += s.Grants
 	t.sum.Expired += s.Expired
 	t.sum.Deadlocks += s.Deadlocks
@@ -244,7 +244,7 @@ func (t *totals) add(r *round, v verdict) {
 		for _, a := range v.attempts {
 			if a.Call >= strike.from && a.Call <= strike.to {
 				f.attempts++
-				if a.Fate == check.Answered && a.Return-a.Call <= time.Second {
+				if a.Status == check.Completed && a.Return-a.Call <= time.Second {
 					f.inASecond++
 				}
 			}
@@ -273,7 +273,7 @@ func (t *totals) print() {
 	out, s := t.config.Out, t.sum
 	fmt.Fprintf(out, "\n%d clusters in %v, %d changes of leader\n", t.rounds, time.Since(t.began).Round(time.Second), t.leaders)
 	fmt.Fprintf(out, "%d entries, %d commands; attempts: %d answered, %d unknown (%d of them found in the log), %d not done; "+
-		"%d outcomes heard\n", s.Entries, s.Commands, s.Answered, s.Unknown, s.Resolved, s.NotDone, s.Heard)
+		"%d outcomes heard\n", s.Entries, s.Commands, s.Completed, s.Unknown, s.Resolved, s.NotDone, s.OutcomeEvents)
 	fmt.Fprintf(out, "%d grants, %d leases ended, %d deadlocks; %d operations judged by Porcupine too\n", s.Grants, s.Expired,
 		s.Deadlocks, t.plain)
 	fmt.Fprintf(out, "storage that checks tokens: %d writes, %d lost, %d taken late, %d accesses refused\n", t.fenced.writes,

@@ -29,7 +29,7 @@ type procedure struct {
 
 // seen is what an answer says of one command.
 type seen struct {
-	fate   check.Fate
+	fate   check.Status
 	time   model.Millis
 	result model.Result
 }
@@ -161,7 +161,7 @@ func word(value fmt.Stringer, prefix string) string {
 func at(s *v1.Stamp) model.Index { return model.Index{Entry: s.GetIndex(), Offset: s.GetOffset()} }
 
 func done(s *v1.Stamp, session uint64, deadline model.Millis) seen {
-	return seen{check.Answered, s.GetTimeMs(), model.Result{At: at(s), Outcome: "DONE", Session: session,
+	return seen{check.Completed, s.GetTimeMs(), model.Result{At: at(s), Outcome: "DONE", Session: session,
 		SessionDeadline: deadline}}
 }
 
@@ -202,7 +202,7 @@ func batchSeen(r *v1.ExecuteResponse, of []model.Command) (all []seen) {
 
 func grantOf(g *v1.Grant) model.GrantInfo {
 	info := model.GrantInfo{ID: g.GetId(), Token: g.GetToken(), Depth: g.GetDepth(),
-		SessionAt: g.GetDeadlines().GetSessionMs(), LeaseAt: g.GetDeadlines().GetLeaseMs(), MaxAt: g.GetDeadlines().GetMaxHoldMs()}
+		SessionDeadline: g.GetDeadlines().GetSessionMs(), LeaseDeadline: g.GetDeadlines().GetLeaseMs(), MaxHoldDeadline: g.GetDeadlines().GetMaxHoldMs()}
 	for _, c := range g.GetClaims() {
 		info.Claims = append(info.Claims, model.Claim{Name: c.GetName(), Mode: modeOf(c.GetMode())})
 	}
@@ -214,7 +214,7 @@ func grantOf(g *v1.Grant) model.GrantInfo {
 func refusedBy(e *v1.Error, of model.Command, deadline model.Millis) seen {
 	if e.GetStamp() != nil {
 		s := done(e.GetStamp(), of.Session, deadline)
-		s.result.Outcome, s.result.Refusal = "REFUSED", word(e.GetReason(), "ERROR_REASON_")
+		s.result.Outcome, s.result.Rejection = "REJECTED", word(e.GetReason(), "ERROR_REASON_")
 		s.result.Ended = word(e.GetEnded(), "END_REASON_")
 		return s
 	}

@@ -25,8 +25,8 @@ func newPair(tuning locktable.Tuning) *pair {
 	return &pair{
 		tuning: tuning,
 		table:  locktable.NewWithTuning(tuning),
-		model: model.New(model.Tuning{Work: tuning.BatchWork, Overtaking: tuning.PassLimit,
-			Answers: tuning.DedupEntries, Deadlocks: 1000, Sessions: tuning.RetainedSessions}),
+		model: model.New(model.Tuning{Work: tuning.BatchWork, PassLimit: tuning.PassLimit,
+			DedupEntries: tuning.DedupEntries, Deadlocks: 1000, Sessions: tuning.RetainedSessions}),
 	}
 }
 

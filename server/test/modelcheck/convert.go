@@ -95,7 +95,7 @@ func claims(all []locktable.Claim) (out []model.Claim) {
 // The words of the model for the values of the table.
 var (
 	outcomes = [...]string{
-		locktable.OutcomeNone: "", locktable.Done: "DONE", locktable.Rejected: "REFUSED",
+		locktable.OutcomeNone: "", locktable.Done: "DONE", locktable.Rejected: "REJECTED",
 		locktable.Granted: "GRANTED", locktable.Queued: "QUEUED", locktable.Held: "HELD",
 		locktable.WaitLimitReached: "WAIT_LIMIT_REACHED", locktable.Cancelled: "CANCELLED",
 		locktable.DeadlockVictim: "DEADLOCK_VICTIM", locktable.SessionEnded: "SESSION_ENDED",
@@ -143,7 +143,7 @@ func FromEffects(fx locktable.Effects) model.Effects {
 func FromResult(r locktable.Result) model.Result {
 	m := model.Result{
 		At: model.Index(r.At), Arrival: model.Index(r.Arrival), First: r.First,
-		Outcome: outcomes[r.Outcome], Refusal: refusals[r.Rejection],
+		Outcome: outcomes[r.Outcome], Rejection: refusals[r.Rejection],
 		Session: uint64(r.Session), TTL: r.TTL, SessionDeadline: r.SessionDeadline,
 		Grant: grantFromTable(r.Grant), Ended: reasons[r.Ended], Detail: r.Detail,
 		Position: r.Position, BlockersTotal: r.BlockersTotal, Cycle: cycleFromTable(r.Cycle),
@@ -165,7 +165,7 @@ func grantFromTable(g locktable.GrantInfo) model.GrantInfo {
 		parents = append(parents, int64(id))
 	}
 	return model.GrantInfo{ID: int64(g.ID), Token: int64(g.Token), Claims: claims(g.Claims), Depth: g.Depth,
-		SessionAt: g.Deadlines.Session, LeaseAt: g.Deadlines.Lease, MaxAt: g.Deadlines.MaxHold, Parents: parents}
+		SessionDeadline: g.Deadlines.Session, LeaseDeadline: g.Deadlines.Lease, MaxHoldDeadline: g.Deadlines.MaxHold, Parents: parents}
 }
 
 func cycleFromTable(cycle []locktable.CycleStep) (out []model.Step) {

@@ -36,21 +36,21 @@ func describe(m *model.Table) string {
 			continue
 		}
 		var kept []string
-		for _, a := range s.Kept {
+		for _, a := range s.Dedup {
 			kept = append(kept, fmt.Sprint(a.Request))
 		}
 		fmt.Fprintf(&b, " floor=%d kept=%s\n", s.Floor, strings.Join(kept, ","))
 	}
 	for _, g := range m.Grants {
 		fmt.Fprintf(&b, "grant #%d token=%d %s depth=%d claims=%v lease=%d,%d max-hold=%d delay=%d ending=%d\n",
-			g.ID, g.Token, who(g.Owner), g.Depth, spelled(g.Named), g.Lease, g.LeaseAt, g.MaxAt, g.Delay,
+			g.ID, g.Token, who(g.Owner), g.Depth, spelled(g.Explicit), g.Lease, g.LeaseDeadline, g.MaxHoldDeadline, g.LockDelay,
 			code(reasons[:], g.Ending))
 	}
 	for _, g := range m.Tombstones {
 		fmt.Fprintf(&b, "tombstone #%d in %s claims=%v until=%d passed=%v\n", g.ID, g.Namespace, spelled(g.Claims),
 			g.Until, m.T >= g.Until)
 	}
-	spaces := slices.Clone(m.Order)
+	spaces := slices.Clone(m.Queue)
 	slices.SortStableFunc(spaces, func(a, b *model.Request) int {
 		return strings.Compare(a.Session.Namespace, b.Session.Namespace)
 	})
@@ -78,7 +78,7 @@ func describe(m *model.Table) string {
 
 func waiter(r *model.Request) string {
 	var passers []locktable.Index
-	for p := range r.Passed {
+	for p := range r.PassedBy {
 		passers = append(passers, locktable.Index(p))
 	}
 	slices.SortFunc(passers, func(a, b locktable.Index) int {
@@ -86,13 +86,13 @@ func waiter(r *model.Request) string {
 	})
 	converts, named := asked(r)
 	return fmt.Sprintf("%s id=%d claims=%v converts=%d until=%d prio=%d conversion=%v limit=%v passers=%v",
-		who(r.Owner), r.ID, named, converts, r.LimitAt, r.Command.Priority, r.Pure, r.AtLimit, passers)
+		who(r.Owner), r.ID, named, converts, r.WaitDeadline, r.Command.Priority, r.PureConversion, r.AtPassLimit, passers)
 }
 
 // asked is the grant that a request converts, if any, and the claims that it names.
 func asked(r *model.Request) (converts int64, named []locktable.Claim) {
 	if r.Converts != nil {
-		return r.Converts.ID, spelled([]model.Claim{{Name: r.Converted(), Mode: r.Command.Mode}})
+		return r.Converts.ID, spelled([]model.Claim{{Name: r.ConvertedName(), Mode: r.Command.Mode}})
 	}
 	return 0, spelled(r.Command.Claims)
 }

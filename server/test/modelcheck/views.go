@@ -38,9 +38,9 @@ func (p *pair) viewsDiffer(index uint64, backlog bool) string {
 			alive++
 		}
 	}
-	if s := p.table.Status(); s.Sessions != alive || s.Grants != len(p.model.Grants) || s.Waiting != len(p.model.Order) {
+	if s := p.table.Status(); s.Sessions != alive || s.Grants != len(p.model.Grants) || s.Waiting != len(p.model.Queue) {
 		return fmt.Sprintf("status: table %+v, model %d sessions, %d grants, %d waiting", s, alive,
-			len(p.model.Grants), len(p.model.Order))
+			len(p.model.Grants), len(p.model.Queue))
 	}
 	if got, want := deadlineInTable(p.table), deadlineInModel(p.model); got != want && !backlog {
 		return fmt.Sprintf("next deadline: table %d, model %d", got, want)
@@ -60,7 +60,7 @@ func locks(m *model.Table, namespace string) (names []string) {
 	for _, g := range m.Grants {
 		add(g.Session.Namespace, g.Claims)
 	}
-	for _, r := range m.Order {
+	for _, r := range m.Queue {
 		add(r.Session.Namespace, r.Claims)
 	}
 	for _, g := range m.Tombstones {
@@ -94,16 +94,16 @@ func lockInModel(m *model.Table, namespace, name string) string {
 	for _, g := range m.Grants {
 		if mode := modeOn(g.Claims, name); g.Session.Namespace == namespace && mode != locktable.None {
 			holders++
-			fmt.Fprintf(&b, heldForm, g.ID, who(g.Owner), mode, modeOn(g.Named, name) == locktable.None,
+			fmt.Fprintf(&b, heldForm, g.ID, who(g.Owner), mode, modeOn(g.Explicit, name) == locktable.None,
 				g.Ending != "", g.Since, g.Metadata, metadataOf(g.Session))
 		}
 	}
-	for _, r := range m.Order {
+	for _, r := range m.Queue {
 		if mode := modeOn(r.Claims, name); r.Session.Namespace == namespace && mode != locktable.None {
 			waiters++
 			converts, named := asked(r)
 			fmt.Fprintf(&b, waitsForm, locktable.Index(r.Arrival), who(r.Owner), r.ID, mode, m.Position(r, name),
-				r.Command.Priority, r.LimitAt-r.Command.Wait, r.LimitAt, r.Command.Metadata, converts, named)
+				r.Command.Priority, r.WaitDeadline-r.Command.Wait, r.WaitDeadline, r.Command.Metadata, converts, named)
 		}
 	}
 	for _, g := range m.Tombstones {
@@ -166,7 +166,7 @@ func sessionsInModel(m *model.Table, namespace string) string {
 				grants++
 			}
 		}
-		for _, r := range slices.Concat(m.Order, m.Decided) { // until they are told, as grants until they end
+		for _, r := range slices.Concat(m.Queue, m.Decided) { // until they are told, as grants until they end
 			if r.Session == s {
 				waiting++
 			}
@@ -197,8 +197,8 @@ func deadlineInModel(m *model.Table) model.Millis {
 	}
 	for _, g := range m.Grants {
 		if g.Ending == "" {
-			add(g.LeaseAt)
-			add(g.MaxAt)
+			add(g.LeaseDeadline)
+			add(g.MaxHoldDeadline)
 		}
 	}
 	for _, g := range m.Tombstones {
@@ -206,8 +206,8 @@ func deadlineInModel(m *model.Table) model.Millis {
 			add(g.Until)
 		}
 	}
-	for _, r := range m.Order {
-		add(r.LimitAt)
+	for _, r := range m.Queue {
+		add(r.WaitDeadline)
 	}
 	switch {
 	case next < math.MaxInt64:

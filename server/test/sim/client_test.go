@@ -325,13 +325,13 @@ func (c *client) attempt(command locktable.Command, h *host) (locktable.Result, 
 	switch {
 	case answer == nil, errors.Is(answer.err, proposer.ErrOutcomeUnknown):
 	case answer.err != nil:
-		a.Fate = check.NotDone
+		a.Status = check.NotDone
 	default:
 		result = answer.answer.Results[0]
-		a.Fate, a.Time, a.Result = check.Answered, answer.answer.Time, modelcheck.FromResult(result)
+		a.Status, a.Time, a.Result = check.Completed, answer.answer.Time, modelcheck.FromResult(result)
 	}
 	c.world.tape.attempted(a)
-	return result, a.Fate == check.Answered
+	return result, a.Status == check.Completed
 }
 
 // send carries a command to a host, and the answer back, if both ways are open. It may arrive after

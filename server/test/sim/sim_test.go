@@ -108,7 +108,7 @@ func (a *totals) add(r result) {
 	s := r.summary
 	a.sum.Entries += s.Entries
 	a.sum.Commands += s.Commands
-	a.sum.Answered += s.Answered
+	a.sum.Completed += s.Completed
 	a.sum.Unknown += s.Unknown
 	a.sum.NotDone += s.NotDone
 	a.sum.Resolved += s.Resolved
@@ -125,7 +125,7 @@ func (a *totals) String() string {
 	text := fmt.Sprintf("%d worlds, %v of cluster time, %d changes of leader, %d snapshots installed or restored\n"+
 		"%d entries, %d commands: %d answered, %d unknown (%d of them found in the log), %d not done, %d reads\n"+
 		"%d grants, %d leases ended, %d deadlocks\n", a.worlds, a.lived.Round(time.Second), a.leaders, a.restores,
-		a.sum.Entries, a.sum.Commands, a.sum.Answered, a.sum.Unknown, a.sum.Resolved, a.sum.NotDone, a.sum.Reads,
+		a.sum.Entries, a.sum.Commands, a.sum.Completed, a.sum.Unknown, a.sum.Resolved, a.sum.NotDone, a.sum.Reads,
 		a.sum.Grants, a.sum.Expired, a.sum.Deadlocks)
 	for _, name := range slices.SortedFunc(maps.Keys(a.faults), cmp.Compare) {
 		text += fmt.Sprintf("%8d %s\n", a.faults[name], name)

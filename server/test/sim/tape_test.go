@@ -32,7 +32,7 @@ type tape struct {
 func newTape() *tape {
 	return &tape{
 		began: time.Now(), failed: make(chan struct{}), log: map[uint64]*check.Entry{},
-		history: check.History{Tuning: check.Standard},
+		history: check.History{Tuning: check.DefaultTuning},
 		reigns:  map[uint64]string{}, hashes: map[uint64]uint64{}, faults: map[string]int{},
 	}
 }
@@ -56,7 +56,7 @@ func (t *tape) failLocked(format string, args ...any) {
 // applied is told what a replica did. At equal index all must do the same with the same commands
 // (HF-10.5).
 func (t *tape) applied(host string, a raftnode.Applied) {
-	e := check.Entry{Applied: t.now(), Unheard: a.SkipBlockers}
+	e := check.Entry{Applied: t.now(), SkipBlockers: a.SkipBlockers}
 	e.Index, e.Stamp = a.Effects.Index, a.Effects.Time
 	for _, c := range a.Commands {
 		e.Commands = append(e.Commands, modelcheck.ToModel(c))
@@ -73,11 +73,11 @@ func (t *tape) applied(host string, a raftnode.Applied) {
 	if !reflect.DeepEqual(before.Commands, e.Commands) {
 		t.failLocked("%s has other commands at %d:\n- %+v\n+ %+v", host, e.Index, e.Commands, before.Commands)
 	}
-	if d := check.Differ(before.Shows(fx), e.Shows(*before.Effects)); d != "" {
+	if d := check.Diff(before.VisibleEffects(fx), e.VisibleEffects(*before.Effects)); d != "" {
 		t.failLocked("%s does something else at %d (-) than another replica (+):\n%s", host, e.Index, d)
 	}
-	if !e.Unheard { // the model is compared with the most that was seen
-		before.Effects, before.Unheard = &fx, false
+	if !e.SkipBlockers { // the model is compared with the most that was seen
+		before.Effects, before.SkipBlockers = &fx, false
 	}
 }
 
@@ -139,7 +139,7 @@ func (t *tape) injected(fault string) {
 func (t *tape) jumped() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.history.Jumps = append(t.history.Jumps, t.now())
+	t.history.ClockJumps = append(t.history.ClockJumps, t.now())
 }
 
 // whole is the history with its log, in order.

@@ -350,7 +350,7 @@ func (w *world) judge() (result, string) {
 	r := result{history: w.tape.whole(), faults: w.tape.faults, lived: w.tape.now(),
 		leaders: len(w.tape.reigns), restores: w.tape.restores}
 	var err error
-	if r.summary, err = check.Witness(r.history); err != nil {
+	if r.summary, err = check.Verify(r.history); err != nil {
 		w.tape.fail("%v", err)
 	}
 	return r, w.tape.trouble()

@@ -35,11 +35,11 @@ type (
 	}
 	Limits struct{ WaitersPerName, GrantsPerSession, SessionsPerPrincipal uint32 } // HF-12
 	Tuning struct {
-		Work       int // units of backlog work per batch (HF-2.3a)
-		Overtaking int // passes after which a waiter gets the highest rank (HF-4.6)
-		Answers    int // deduplication entries per session (HF-7.2)
-		Deadlocks  int // deadlock reports retained (HF-8.5)
-		Sessions   int // ended sessions retained (HF-2.3)
+		Work         int // units of backlog work per batch (HF-2.3a)
+		PassLimit    int // passes after which a waiter gets the highest rank (HF-4.6)
+		DedupEntries int // deduplication entries per session (HF-7.2)
+		Deadlocks    int // deadlock reports retained (HF-8.5)
+		Sessions     int // ended sessions retained (HF-2.3)
 	}
 	Batch struct {
 		Index    uint64
@@ -60,11 +60,11 @@ type (
 		Limits                                                           Limits
 	}
 	GrantInfo struct {
-		ID, Token                 int64
-		Claims                    []Claim
-		Depth                     uint32
-		SessionAt, LeaseAt, MaxAt Millis
-		Parents                   []int64
+		ID, Token                                       int64
+		Claims                                          []Claim
+		Depth                                           uint32
+		SessionDeadline, LeaseDeadline, MaxHoldDeadline Millis
+		Parents                                         []int64
 	}
 	Blocker struct {
 		Kind, Name string // Kind is "holder", "tombstone" or "waiter"
@@ -82,15 +82,15 @@ type (
 		Mode    Mode
 	}
 	Result struct {
-		At, Arrival                           Index
-		Outcome, Refusal, Ended, Detail, Name string
-		First, Session, Floor                 uint64
-		TTL, SessionDeadline                  Millis
-		Grant                                 GrantInfo
-		Position, BlockersTotal               int
-		Blockers                              []Blocker
-		Cycle                                 []Step
-		Limit                                 uint32
+		At, Arrival                             Index
+		Outcome, Rejection, Ended, Detail, Name string
+		First, Session, Floor                   uint64
+		TTL, SessionDeadline                    Millis
+		Grant                                   GrantInfo
+		Position, BlockersTotal                 int
+		Blockers                                []Blocker
+		Cycle                                   []Step
+		Limit                                   uint32
 	}
 	Event struct {
 		Kind, Namespace string
@@ -127,12 +127,12 @@ const (
 	X
 )
 
-var together = map[[2]Mode]bool{
+var compatibility = map[[2]Mode]bool{
 	{IS, IS}: true, {IS, IX}: true, {IS, S}: true, {IS, SIX}: true, {IX, IS}: true, {IX, IX}: true,
 	{S, IS}: true, {S, S}: true, {SIX, IS}: true,
 }
 
-func compatible(a, b Mode) bool { return a == None || b == None || together[[2]Mode{a, b}] }
+func compatible(a, b Mode) bool { return a == None || b == None || compatibility[[2]Mode{a, b}] }
 
 func covers(a, b Mode) bool {
 	return a == b || b == None || a == X || a == SIX && b != X || a > IS && b == IS
@@ -152,38 +152,40 @@ func modeOf(claims []Claim, name string) Mode {
 }
 
 // withClaim returns claims, sorted by name, with mode joined into the claim on name.
-func with(claims []Claim, name string, mode Mode) []Claim {
+func withClaim(claims []Claim, name string, mode Mode) []Claim {
 	c := Claim{name, join(mode, modeOf(claims, name))}
 	return sorted(append(without(claims, func(c Claim) bool { return c.Name == name }), c), byName)
 }
 
 // withImplied returns the explicit claims plus the claims that they imply on ancestors (HF-3.3).
-func full(named []Claim) (all []Claim) {
-	for _, c := range named {
+func withImplied(explicit []Claim) (all []Claim) {
+	for _, c := range explicit {
 		implied := IX
 		if c.Mode == S || c.Mode == IS {
 			implied = IS
 		}
 		for i := range c.Name {
 			if c.Name[i] == '/' {
-				all = with(all, c.Name[:i], implied)
+				all = withClaim(all, c.Name[:i], implied)
 			}
 		}
-		all = with(all, c.Name, c.Mode)
+		all = withClaim(all, c.Name, c.Mode)
 	}
 	return all
 }
 
 // find returns the first matching element, or the zero value. Like the helpers below, it does not
 // modify its argument.
-func find[T any](list []T, is func(T) bool) (none T) {
-	if i := slices.IndexFunc(list, is); i >= 0 {
+func find[T any](list []T, match func(T) bool) (none T) {
+	if i := slices.IndexFunc(list, match); i >= 0 {
 		return list[i]
 	}
 	return none
 }
 
-func without[T any](list []T, is func(T) bool) []T { return slices.DeleteFunc(slices.Clone(list), is) }
+func without[T any](list []T, match func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(list), match)
+}
 
 func drop[T comparable](list []T, x T) []T { return without(list, func(y T) bool { return x == y }) }
 
