@@ -59,7 +59,7 @@ func (p *Proposer) Applied(a Applied) {
 }
 
 // answersAtOnce is how many callers are woken before they have a turn: an entry may have thousands, and
-// whatever else wants to run would stand behind all of them. See rpc.GivingWay.
+// whatever else wants to run would stand behind all of them. See admission.ThrottledListener.
 const answersAtOnce = 64
 
 // answer wakes the caller of a call that has all its results. The lock is not held: with thousands

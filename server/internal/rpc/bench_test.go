@@ -20,23 +20,24 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/metrics"
 	"github.com/holdfast-dev/holdfast/server/internal/proposer"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
 	"github.com/holdfast-dev/holdfast/server/internal/watch"
 )
 
-// prompt is a leader whose log is applied by whoever proposes.
-type prompt struct {
-	follower
+// instantLeader is a leader that grants every command immediately, without a log.
+type instantLeader struct {
+	rpctest.Node
 	results []locktable.Result
 }
 
-func (*prompt) Leads() bool { return true }
+func (*instantLeader) Leads() bool { return true }
 
-func (p *prompt) Submit(_ context.Context, b proposer.Batch) (proposer.Answer, error) {
+func (p *instantLeader) Submit(_ context.Context, b proposer.Batch) (proposer.Answer, error) {
 	return proposer.Answer{Results: p.results[:len(b.Commands)], Index: 7, Time: 1000}, nil
 }
 
-func newPrompt(session locktable.SessionID) *prompt {
-	p := &prompt{results: make([]locktable.Result, 1024)}
+func newInstantLeader(session locktable.SessionID) *instantLeader {
+	p := &instantLeader{results: make([]locktable.Result, 1024)}
 	for i := range p.results {
 		p.results[i] = locktable.Result{
 			At: locktable.Index{Entry: 7, Offset: uint32(i)}, Outcome: locktable.Granted,
@@ -50,18 +51,18 @@ func newPrompt(session locktable.SessionID) *prompt {
 	return p
 }
 
-// response takes an answer and forgets it.
-type response struct{ header http.Header }
+// discardWriter is a ResponseWriter that discards the response.
+type discardWriter struct{ header http.Header }
 
-func (r *response) Header() http.Header         { return r.header }
-func (r *response) Write(p []byte) (int, error) { return len(p), nil }
-func (r *response) WriteHeader(int)             {}
-func (r *response) Flush()                      {}
+func (r *discardWriter) Header() http.Header         { return r.header }
+func (r *discardWriter) Write(p []byte) (int, error) { return len(p), nil }
+func (r *discardWriter) WriteHeader(int)             {}
+func (r *discardWriter) Flush()                      {}
 
-// BenchmarkCall is what a call costs between the HTTP server and the proposer and back, per call,
-// beside an echo that does nothing.
+// BenchmarkCall measures a request from the HTTP handler to the proposer and back, without sockets.
+// An empty Connect handler serves as the baseline.
 func BenchmarkCall(b *testing.B) {
-	p := newPrompt(3)
+	p := newInstantLeader(3)
 	m := metrics.New("n1", "bench", func() metrics.State { return metrics.State{} })
 	s := New(Config{
 		NodeID: "n1", Node: p, Proposer: p, Peers: p, Watch: watch.New(watch.Config{}), Observer: m,
@@ -95,24 +96,24 @@ func BenchmarkCall(b *testing.B) {
 		{"execute=1", s.Handler(), holdfastv1connect.LockServiceExecuteProcedure, batch(1)},
 		{"execute=64", s.Handler(), holdfastv1connect.LockServiceExecuteProcedure, batch(64)},
 	} {
-		for _, form := range []string{"application/json", "application/proto", "application/grpc"} {
-			b.Run(c.name+"/"+strings.TrimPrefix(form, "application/"), func(b *testing.B) {
-				benchmarkCall(b, c.handler, c.path, form, c.message)
+		for _, contentType := range []string{"application/json", "application/proto", "application/grpc"} {
+			b.Run(c.name+"/"+strings.TrimPrefix(contentType, "application/"), func(b *testing.B) {
+				benchmarkCall(b, c.handler, c.path, contentType, c.message)
 			})
 		}
 	}
 }
 
-func benchmarkCall(b *testing.B, handler http.Handler, path, form string, message proto.Message) {
+func benchmarkCall(b *testing.B, handler http.Handler, path, contentType string, message proto.Message) {
 	data, err := proto.Marshal(message)
-	if form == "application/json" {
+	if contentType == "application/json" {
 		data, err = protojson.Marshal(message)
 	}
 	if err != nil {
 		b.Fatal(err)
 	}
-	if form == "application/grpc" {
-		data = append([]byte{0, byte(len(data) >> 24), byte(len(data) >> 16), byte(len(data) >> 8), byte(len(data))}, data...)
+	if contentType == "application/grpc" {
+		data = envelope(message)
 	}
 	body := bytes.NewReader(data)
 	call := func(w http.ResponseWriter) {
@@ -122,17 +123,40 @@ func benchmarkCall(b *testing.B, handler http.Handler, path, form string, messag
 			b.Fatal(err)
 		}
 		r.Proto, r.ProtoMajor, r.ProtoMinor, r.ContentLength = "HTTP/2.0", 2, 0, int64(len(data))
-		r.Header.Set("Content-Type", form)
-		r.Header.Set("Accept-Encoding", "identity") // as connect does
+		r.Header.Set("Content-Type", contentType)
+		r.Header.Set("Accept-Encoding", "identity") // as a Connect client would
 		handler.ServeHTTP(w, r)
 	}
 	first := httptest.NewRecorder()
 	call(first)
-	if status := first.Result().Trailer.Get("Grpc-Status"); first.Code != http.StatusOK || form == "application/grpc" && status != "0" {
-		b.Fatalf("the call is refused: %d %v %q", first.Code, first.Header(), first.Body)
+	if status := first.Result().Trailer.Get("Grpc-Status"); first.Code != http.StatusOK || contentType == "application/grpc" && status != "0" {
+		b.Fatalf("request failed: %d %v %q", first.Code, first.Header(), first.Body)
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		call(&response{header: http.Header{}})
+		call(&discardWriter{header: http.Header{}})
 	}
+}
+
+// BenchmarkPages measures listing 1,000 of 100,000 items, which is an upper bound on how long a page
+// blocks the state machine.
+func BenchmarkPages(b *testing.B) {
+	b.Run("locks", func(b *testing.B) {
+		s, _ := newTableServices(100_000, acquireScattered)
+		for b.Loop() {
+			page, err := lockService{s}.ListLocks(b.Context(), &v1.ListLocksRequest{PageSize: 1000, Stale: true})
+			if len(page.GetLocks()) != 1000 {
+				b.Fatalf("%d locks, %v", len(page.GetLocks()), err)
+			}
+		}
+	})
+	b.Run("sessions", func(b *testing.B) {
+		s, _ := newTableServices(100_000, func(int) locktable.Command { return openSessionCommand("") })
+		for b.Loop() {
+			page, err := sessionService{s}.ListSessions(b.Context(), &v1.ListSessionsRequest{PageSize: 1000, Stale: true})
+			if len(page.GetSessions()) != 1000 {
+				b.Fatalf("%d sessions, %v", len(page.GetSessions()), err)
+			}
+		}
+	})
 }

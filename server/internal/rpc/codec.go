@@ -5,178 +5,135 @@ import (
 	"fmt"
 
 	"connectrpc.com/connect"
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/jsoncodec"
 )
 
-// A request that cannot be decoded shall get an error of the catalogue like every other, with the
-// field at fault. connect would wrap what Unmarshal returns in words of its own and drop the
-// detail, so our codecs do not fail: they leave the error in the message as an unknown field with
-// a number that no message has, and an interceptor turns it into the answer before any handler
-// sees the message. Unknown fields of callers are dropped, so none can put such an error there.
-const undecodable protowire.Number = 1<<29 - 1
+// Requests above these sizes are decoded under a limiter, because a hostile message can expand to
+// 50 times its encoded size (HF-10.6). SDK batches are almost always smaller.
+const (
+	largeJSONBytes  = 16 << 10
+	largeProtoBytes = 64 << 10
+)
 
-func leaveError(message proto.Message, detail *v1.Error) error {
-	if detail == nil {
+// codec is a connect.Codec that adds admission control and API errors to the standard protobuf
+// encodings.
+type codec struct {
+	name          string
+	marshalAppend func([]byte, proto.Message) ([]byte, error)
+	unmarshal     func([]byte, proto.Message) *v1.Error
+	largeBytes    int // size above which decoding needs a permit from limiter
+	limiter       *admission.Limiter
+}
+
+func codecOptions(limiter *admission.Limiter) connect.HandlerOption {
+	return connect.WithHandlerOptions(
+		connect.WithCodec(newProtoCodec(limiter)),
+		connect.WithCodec(newJSONCodec("json", limiter)),
+		connect.WithCodec(newJSONCodec("json; charset=utf-8", limiter)),
+	)
+}
+
+func newProtoCodec(limiter *admission.Limiter) *codec {
+	return &codec{
+		name:          "proto",
+		marshalAppend: proto.MarshalOptions{}.MarshalAppend,
+		unmarshal:     unmarshalProto,
+		largeBytes:    largeProtoBytes,
+		limiter:       limiter,
+	}
+}
+
+func newJSONCodec(name string, limiter *admission.Limiter) *codec {
+	return &codec{
+		name:          name,
+		marshalAppend: jsoncodec.MarshalAppend,
+		unmarshal:     jsoncodec.Unmarshal,
+		largeBytes:    largeJSONBytes,
+		limiter:       limiter,
+	}
+}
+
+// unmarshalProto decodes binary protobuf. Unknown fields are accepted, so clients may be newer than
+// the server, but they are discarded, so a blocking call cannot pin memory with padding.
+func unmarshalProto(data []byte, m proto.Message) *v1.Error {
+	if (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(data, m) == nil {
 		return nil
 	}
+	err := apierror.Invalid("body", "not a valid "+string(proto.MessageName(m)), "")
+	err.Hint = "check the message type, and that all strings are valid UTF-8"
+	return err
+}
+
+func (c *codec) Name() string { return c.name }
+
+func (c *codec) Marshal(message any) ([]byte, error) { return c.MarshalAppend(nil, message) }
+
+// MarshalAppend lets Connect encode into its pooled buffers.
+func (c *codec) MarshalAppend(dst []byte, message any) ([]byte, error) {
+	m, ok := message.(proto.Message)
+	if !ok {
+		return nil, fmt.Errorf("%T is not a protobuf message", message)
+	}
+	return c.marshalAppend(dst, m)
+}
+
+// Unmarshal decodes a request. It reports failures through decodeErrorField.
+func (c *codec) Unmarshal(data []byte, message any) error {
+	m, ok := message.(proto.Message)
+	if !ok {
+		return fmt.Errorf("%T is not a protobuf message", message)
+	}
+	if len(data) > c.largeBytes {
+		if err := c.limiter.Acquire(context.Background(), len(data)); err != nil {
+			return storeDecodeError(m, err)
+		}
+		defer c.limiter.Release()
+	}
+	if err := c.unmarshal(data, m); err != nil {
+		return storeDecodeError(m, err)
+	}
+	return nil
+}
+
+// decodeErrorField is the unknown field in which the codec passes an error to
+// decodeErrorInterceptor. Returning the error from Unmarshal does not work, because Connect would
+// replace its code and drop its details. Clients cannot forge the field, since neither encoding
+// retains unknown fields.
+const decodeErrorField = protowire.MaxValidNumber
+
+// storeDecodeError clears message and stores detail in its decodeErrorField.
+func storeDecodeError(message proto.Message, detail *v1.Error) error {
 	data, err := proto.Marshal(detail)
 	if err != nil {
 		return err
 	}
 	proto.Reset(message)
-	field := protowire.AppendTag(nil, undecodable, protowire.BytesType)
+	field := protowire.AppendTag(nil, decodeErrorField, protowire.BytesType)
 	message.ProtoReflect().SetUnknown(protowire.AppendBytes(field, data))
 	return nil
 }
 
-// decodeError finds the error that a codec left in a message.
-func decodeError(message any) error {
+// loadDecodeError returns the error that storeDecodeError stored in message, or nil.
+func loadDecodeError(message any) error {
 	m, ok := message.(proto.Message)
 	if !ok {
 		return nil
 	}
 	unknown := m.ProtoReflect().GetUnknown()
 	number, _, n := protowire.ConsumeTag(unknown)
-	if n < 0 || number != undecodable {
+	if n < 0 || number != decodeErrorField {
 		return nil
 	}
 	data, n := protowire.ConsumeBytes(unknown[n:])
 	detail := &v1.Error{}
 	if n < 0 || proto.Unmarshal(data, detail) != nil {
-		return connectError(fail(v1.ErrorReason_ERROR_REASON_INTERNAL))
+		return apierror.ToConnect(apierror.New(apierror.Internal))
 	}
-	return connectError(detail)
-}
-
-// jsonCodec reads JSON strictly: unknown fields are refused by name.
-type jsonCodec struct {
-	name    string
-	decodes *turns
-}
-
-func (c jsonCodec) Name() string { return c.name }
-
-func (c jsonCodec) Marshal(message any) ([]byte, error) { return c.MarshalAppend(nil, message) }
-
-// MarshalAppend writes one line of JSON. protojson varies its spacing on purpose; it is taken out.
-func (c jsonCodec) MarshalAppend(dst []byte, message any) ([]byte, error) {
-	m, ok := message.(proto.Message)
-	if !ok {
-		return nil, fmt.Errorf("%T is no message", message)
-	}
-	start := len(dst)
-	dst, err := protojson.MarshalOptions{}.MarshalAppend(dst, m)
-	if err != nil {
-		return nil, err
-	}
-	return append(dst[:start+compact(dst[start:])], '\n'), nil
-}
-
-// compact takes the spaces outside of strings out of valid JSON, in place, and returns its length.
-func compact(data []byte) int {
-	n, text, escaped := 0, false, false
-	for _, c := range data {
-		switch {
-		case escaped:
-			escaped = false
-		case c == '"':
-			text = !text
-		case c == '\\':
-			escaped = true
-		case c == ' ' && !text:
-			continue
-		}
-		data[n] = c
-		n++
-	}
-	return n
-}
-
-func (c jsonCodec) Unmarshal(data []byte, message any) error {
-	m, ok := message.(proto.Message)
-	if !ok {
-		return fmt.Errorf("%T is no message", message)
-	}
-	return leaveError(m, c.decodes.decode(data, shortJSON, func() *v1.Error {
-		if (protojson.UnmarshalOptions{RecursionLimit: jsonDepthMax}).Unmarshal(data, m) == nil {
-			return nil
-		}
-		proto.Reset(m) // it may be large
-		return explainJSON(data, m.ProtoReflect().Descriptor())
-	}))
-}
-
-// protoCodec reads the binary form. Fields that this server does not know are left out, so that
-// clients may be newer than it.
-type protoCodec struct {
-	decodes *turns
-}
-
-func (c protoCodec) Unmarshal(data []byte, message any) error {
-	m, ok := message.(proto.Message)
-	if !ok {
-		return fmt.Errorf("%T is no message", message)
-	}
-	return leaveError(m, c.decodes.decode(data, shortBinary, func() *v1.Error {
-		return noMessage(m, proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(data, m))
-	}))
-}
-
-func (protoCodec) Name() string { return "proto" }
-
-func (protoCodec) Marshal(message any) ([]byte, error) { return proto.Marshal(message.(proto.Message)) }
-
-// noMessage is the error for bytes that should have been a message like m; nil if they were.
-func noMessage(m proto.Message, err error) *v1.Error {
-	if err == nil {
-		return nil
-	}
-	detail := notA(m.ProtoReflect().Descriptor())
-	detail.Hint = "the bytes are not a protobuf message of this type, or a text is not UTF-8"
-	return detail
-}
-
-func codecOptions(decodes *turns) connect.HandlerOption {
-	return connect.WithHandlerOptions(
-		connect.WithCodec(jsonCodec{"json", decodes}),
-		connect.WithCodec(jsonCodec{"json; charset=utf-8", decodes}),
-		connect.WithCodec(protoCodec{decodes: decodes}),
-		connect.WithInterceptors(decodeGuard{}),
-	)
-}
-
-// decodeGuard answers requests that a codec could not decode.
-type decodeGuard struct{}
-
-func (decodeGuard) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
-	return func(ctx context.Context, request connect.AnyRequest) (connect.AnyResponse, error) {
-		if err := decodeError(request.Any()); err != nil {
-			return nil, err
-		}
-		return next(ctx, request)
-	}
-}
-
-func (decodeGuard) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
-	return next
-}
-
-// WrapStreamingHandler guards the first message of a stream, which connect receives for us.
-func (decodeGuard) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
-	return func(ctx context.Context, stream connect.StreamingHandlerConn) error {
-		return next(ctx, guardedStream{stream})
-	}
-}
-
-type guardedStream struct{ connect.StreamingHandlerConn }
-
-func (s guardedStream) Receive(message any) error {
-	if err := s.StreamingHandlerConn.Receive(message); err != nil {
-		return err
-	}
-	return decodeError(message)
+	return apierror.ToConnect(detail)
 }

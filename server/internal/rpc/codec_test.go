@@ -8,11 +8,16 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
-// HF-10.6 A call that waits is counted as 24 KiB, and its name kept all of a request that was filled up to a megabyte.
-func TestARequestThatMayWaitKeepsNoPadding(t *testing.T) {
-	s, _ := showing(0, nil)
+func newTestProtoCodec() *codec {
+	return newProtoCodec(admission.NewLimiter(admission.NewBudget(0), "large requests"))
+}
+
+// HF-10.6: a blocking call is budgeted at 24 KiB, so it must not retain a request padded to 1 MiB.
+func TestCodecDoesNotRetainUnknownFields(t *testing.T) {
 	data, err := proto.Marshal(&v1.AcquireRequest{Name: "a/b"})
 	if err != nil {
 		t.Fatal(err)
@@ -24,14 +29,32 @@ func TestARequestThatMayWaitKeepsNoPadding(t *testing.T) {
 		runtime.ReadMemStats(&stats)
 		return int64(stats.HeapAlloc)
 	}
-	before, waiting := heap(), make([]v1.AcquireRequest, 100)
-	for i := range waiting {
-		if err := (protoCodec{decodes: s.decodes}).Unmarshal(data, &waiting[i]); err != nil || waiting[i].GetName() != "a/b" {
+	before, requests := heap(), make([]v1.AcquireRequest, 100)
+	for i := range requests {
+		if err := newTestProtoCodec().Unmarshal(data, &requests[i]); err != nil || requests[i].GetName() != "a/b" {
 			t.Fatal(err)
 		}
 	}
-	if kept := heap() - before; kept > 50<<20 {
-		t.Errorf("%d requests keep %d MiB", len(waiting), kept>>20)
+	if retained := heap() - before; retained > 50<<20 {
+		t.Errorf("%d requests retain %d MiB", len(requests), retained>>20)
 	}
-	runtime.KeepAlive(waiting)
+	runtime.KeepAlive(requests)
+}
+
+func TestClientCannotForgeDecodeError(t *testing.T) {
+	forged := &v1.AcquireRequest{}
+	if err := storeDecodeError(forged, apierror.New(apierror.Internal)); err != nil {
+		t.Fatal(err)
+	}
+	data, err := newTestProtoCodec().Marshal(forged)
+	if err != nil {
+		t.Fatal(err)
+	}
+	received := &v1.AcquireRequest{}
+	if err := newTestProtoCodec().Unmarshal(data, received); err != nil {
+		t.Fatal(err)
+	}
+	if err := loadDecodeError(received); err != nil {
+		t.Errorf("the forged error survived decoding: %v", err)
+	}
 }

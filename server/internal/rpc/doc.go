@@ -1,8 +1,6 @@
-// Package rpc is the face of a node: it checks what callers send, brings commands to the leader's
-// log, answers reads from the node's own table, and speaks Connect, gRPC and gRPC-Web.
+// Package rpc serves the Holdfast API over Connect, gRPC and gRPC-Web.
 //
-// A request takes one road. A handler turns it into a peer call (the same message a follower would
-// forward), the road brings the call to the leader, and the leader turns it into commands of the
-// lock table. Whoever receives a call first has checked every field of it: nothing malformed
-// reaches the log.
+// Every request follows one path: request_filter.go, codec.go, interceptors.go, and then a method in
+// one of the *_service.go files. Writes continue to package router, which executes them on the
+// leader. Reads are served from the local lock table. See DESIGN.md for details.
 package rpc

@@ -1,77 +1,80 @@
 package rpc
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
-	"net/http"
 	"sync"
 	"time"
 
 	"connectrpc.com/connect"
 
-	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
 	"github.com/holdfast-dev/holdfast/server/internal/watch"
 )
 
-const (
-	// aliveEvery is how often a stream says that it lives, with a cursor that has moved on.
-	aliveEvery = 10 * time.Second
-	// sendTimeout is how long a reader may keep a message from being sent, and extendEvery how much
-	// less it may be: to set a deadline takes a word with the goroutine of the connection.
-	sendTimeout = 30 * time.Second
-	extendEvery = 5 * time.Second
+// heartbeatInterval is how often a stream sends a heartbeat with an up-to-date cursor (HF-9.3).
+const heartbeatInterval = 10 * time.Second
+
+var (
+	// errEndOfStream ends a stream successfully.
+	errEndOfStream = errors.New("end of stream")
+	// errNoLeader ends the streams of a node that has had no leader for router.RequestTimeout.
+	errNoLeader = errors.New("no leader is known")
 )
 
-// streamOf is how one stream sends.
-type streamOf interface {
-	open(context.Context) error // the first message
-	alive() error               // a message that says that nothing happened
-	item(*watch.Item) error     // errLast if nothing is to follow
-	turns() *turns              // in which items are read and encoded; nil: at once
+// eventSender sends the messages of one streaming method.
+type eventSender interface {
+	sendInitial(context.Context) error
+	sendHeartbeat() error
+	// sendEvent returns errEndOfStream after sending the final event.
+	sendEvent(*watch.Item) error
 }
 
-var errLast = errors.New("the last message of the stream")
-
-// stream sends events until the caller goes, the subscription ends, or the node shuts down or is cut off from
-// the others: whoever reads then goes on at a node that hears what happens. It takes so many bytes of the budget.
-func (s *Services) stream(ctx context.Context, from *watch.Subscription, to streamOf, bytes int64) error {
-	if s.Node.Leaderless() >= patience {
-		return s.streamError(ctx, errCutOff)
+// runStream sends events and heartbeats until the client disconnects, the subscription ends, or the
+// node shuts down or loses its leader.
+//
+// If limiter is not nil, events are encoded under one of its permits. They are buffered and written
+// after the permit is released, so a slow client cannot hold up other streams.
+func (s *Services) runStream(ctx context.Context, sub *watch.Subscription, sender eventSender, limiter *admission.Limiter) error {
+	if s.Node.Leaderless() >= router.RequestTimeout {
+		return s.streamError(ctx, errNoLeader)
 	}
-	if refusal := s.Budget.stay(bytes); refusal != nil {
-		return connectError(refusal)
+	if err := s.Budget.Reserve(); err != nil {
+		return apierror.ToConnect(err)
 	}
-	defer s.Budget.leave(bytes)
+	defer s.Budget.Release()
 	s.Observer.Streams(1)
 	defer s.Observer.Streams(-1)
-	w := writerOf(ctx)
+	w := streamWriterFrom(ctx)
 	defer w.reset()
-	end := s.streamsEnd()
-	w.extendDeadline(time.Now())
-	if err := to.open(ctx); err != nil {
+	stop := s.streams.current()
+	w.extendDeadline()
+	if err := sender.sendInitial(ctx); err != nil {
 		return s.streamError(ctx, err)
 	}
-	tick := time.NewTicker(aliveEvery)
-	defer tick.Stop()
-	for more, turns := true, to.turns(); ; {
-		var ticked bool
+	heartbeat := time.NewTicker(heartbeatInterval)
+	defer heartbeat.Stop()
+	pending := true // whether sub may have unread events
+	for {
+		var heartbeatDue bool
 		var err error
-		if !more {
-			ticked, err = from.Wait(ctx, end, tick.C)
-			more = err == nil && !ticked
+		if !pending {
+			heartbeatDue, err = sub.Wait(ctx, stop, heartbeat.C)
+			pending = err == nil && !heartbeatDue
 		}
-		if more && turns != nil {
-			ticked, err = turns.await(ctx, end, tick.C)
+		if pending && limiter != nil {
+			heartbeatDue, err = limiter.AcquireOrTick(ctx, stop, heartbeat.C)
 		}
-		if ticked {
-			w.extendDeadline(time.Now())
-			err = to.alive()
+		if heartbeatDue {
+			w.extendDeadline()
+			err = sender.sendHeartbeat()
 		} else if err == nil {
-			w.gather()
-			more, err = encodeSome(from, to)
-			err = cmp.Or(w.sendGathered(), err)
+			w.startBatch()
+			pending, err = encodeEvents(sub, sender, limiter)
+			err = cmp.Or(w.flushBatch(), err)
 		}
 		if err != nil {
 			return s.streamError(ctx, err)
@@ -79,156 +82,72 @@ func (s *Services) stream(ctx context.Context, from *watch.Subscription, to stre
 	}
 }
 
-// encodeSome makes messages of some of the events that there are, and ends the turn.
-func encodeSome(from *watch.Subscription, to streamOf) (more bool, err error) {
-	if turns := to.turns(); turns != nil {
-		defer turns.giveBack()
+// encodeEvents encodes a bounded number of pending events and releases the caller's permit, if any.
+func encodeEvents(sub *watch.Subscription, sender eventSender, limiter *admission.Limiter) (more bool, err error) {
+	if limiter != nil {
+		defer limiter.Release()
 	}
-	return from.Read(to.item)
+	return sub.Read(sender.sendEvent)
 }
 
-// errCutOff ends the streams of a node that has known no leader for as long as calls are held (HF-10.2).
-var errCutOff = errors.New("no leader is known")
-
-// streamsEnd gives a context that all streams share. It ends when the node shuts down or is cut off.
-func (s *Services) streamsEnd() context.Context {
-	s.streams.Lock()
-	defer s.streams.Unlock()
-	return s.streams.end
+// streamError converts the cause of a stream's end to the handler's return value.
+func (s *Services) streamError(ctx context.Context, err error) error {
+	switch {
+	case errors.Is(err, errEndOfStream):
+		return nil
+	case errors.Is(err, watch.ErrCursor):
+		return apierror.ToConnect(apierror.Invalid("cursor", "invalid cursor", "use a cursor returned by this cluster"))
+	case errors.Is(err, watch.ErrCompacted):
+		return apierror.ToConnect(apierror.New(apierror.Compacted))
+	case errors.Is(err, errNoLeader):
+		return apierror.ToConnect(router.NoQuorumError())
+	case errors.Is(err, watch.ErrClosed), errors.Is(err, router.ErrStopping):
+		return apierror.ToConnect(apierror.New(apierror.ShuttingDown, s.NodeID))
+	case ctx.Err() != nil:
+		return ctx.Err()
+	}
+	var connectErr *connect.Error
+	if errors.As(err, &connectErr) {
+		return connectErr
+	}
+	return apierror.ToConnect(apierror.FromError(err))
 }
 
-// WatchQuorum ends all streams whenever the node is cut off from the others, until ctx ends.
+// WatchQuorum ends all open streams whenever the node has had no leader for 2s (HF-9.3). A
+// partitioned node would otherwise keep sending heartbeats, and its clients would never learn that
+// a lock was granted or lost. WatchQuorum returns when ctx is done.
 func (s *Services) WatchQuorum(ctx context.Context) {
 	for {
-		left := patience - s.Node.Leaderless()
-		if left <= 0 {
-			s.endStreams()
-			left = patience
+		remaining := router.RequestTimeout - s.Node.Leaderless()
+		if remaining <= 0 {
+			s.streams.cancelAll(s.router.Stopping(), errNoLeader)
+			remaining = router.RequestTimeout
 		}
 		select {
-		case <-time.After(left):
+		case <-time.After(remaining):
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// endStreams ends those that there are.
-func (s *Services) endStreams() {
-	s.streams.Lock()
-	defer s.streams.Unlock()
-	s.streams.cutOff(errCutOff)
-	s.streams.end, s.streams.cutOff = context.WithCancelCause(s.stopping) //nolint:fatcontext // none is made of the one before
+// streamGroup holds the context that all currently open streams share.
+type streamGroup struct {
+	mu     sync.Mutex
+	ctx    context.Context
+	cancel context.CancelCauseFunc
 }
 
-// streamError gives the error by which a stream ends; none if its caller has gone.
-func (s *Services) streamError(ctx context.Context, err error) error {
-	switch {
-	case errors.Is(err, errLast):
-		return nil
-	case errors.Is(err, watch.ErrCursor):
-		return connectError(place{}.invalid("cursor", "not a cursor", "give back one that this cluster gave"))
-	case errors.Is(err, watch.ErrCompacted):
-		return connectError(fail(v1.ErrorReason_ERROR_REASON_COMPACTED))
-	case errors.Is(err, errCutOff):
-		return connectError(noQuorum())
-	case errors.Is(err, watch.ErrClosed), errors.Is(err, errStopping):
-		return connectError(fail(v1.ErrorReason_ERROR_REASON_SHUTTING_DOWN, s.NodeID))
-	case ctx.Err() != nil:
-		return ctx.Err()
-	}
-	var failed *connect.Error
-	if errors.As(err, &failed) {
-		return failed // from sending
-	}
-	return toConnect(err)
+func (g *streamGroup) current() context.Context {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.ctx
 }
 
-// writerKey is the key of a stream's writer in its context.
-type writerKey struct{}
-
-// withWriter keeps the writer of a stream in the context of its call.
-func withWriter(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		unbuffered(w.Header())
-		writer := &streamWriter{ResponseWriter: w}
-		next.ServeHTTP(writer, r.WithContext(context.WithValue(r.Context(), writerKey{}, writer)))
-	})
-}
-
-// unbuffered asks nginx and its like to pass a stream on as it comes, instead of collecting it.
-func unbuffered(h http.Header) { h.Set("X-Accel-Buffering", "no") }
-
-// writerOf gives the writer of a stream; where there is no connection below, as in tests, one that
-// writes nothing.
-func writerOf(ctx context.Context) *streamWriter {
-	if w, ok := ctx.Value(writerKey{}).(*streamWriter); ok {
-		return w
-	}
-	return &streamWriter{}
-}
-
-// streamWriter writes a stream. connect flushes after each message; messages that come together are gathered, which
-// waits for no reader, and written together. Each message has its time to be sent: a deadline for all of a response would end
-// streams that are healthy.
-type streamWriter struct {
-	http.ResponseWriter
-	gathered *bytes.Buffer // nil: messages go at once
-	deadline time.Time
-}
-
-var gatherings = sync.Pool{New: func() any { return new(bytes.Buffer) }}
-
-// gather keeps what is written until sendGathered.
-func (w *streamWriter) gather() { w.gathered = gatherings.Get().(*bytes.Buffer) }
-
-func (w *streamWriter) sendGathered() error {
-	gathered := w.gathered
-	w.gathered = nil
-	if gathered.Len() > 0 {
-		w.extendDeadline(time.Now())
-		if _, err := gathered.WriteTo(w.ResponseWriter); err != nil {
-			return connect.NewError(connect.CodeCanceled, err) // its reader has gone, or does not read
-		}
-		w.Flush()
-	}
-	gatherings.Put(gathered)
-	return nil
-}
-
-func (w *streamWriter) Write(p []byte) (int, error) {
-	if w.gathered != nil {
-		return w.gathered.Write(p)
-	}
-	return w.ResponseWriter.Write(p)
-}
-
-// Flush implements http.Flusher.
-func (w *streamWriter) Flush() {
-	if w.gathered == nil {
-		_ = http.NewResponseController(w.ResponseWriter).Flush() // an error shows at the next write
-	}
-}
-
-// Unwrap is for http.ResponseController.
-func (w *streamWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
-
-// extendDeadline gives the next messages their time.
-func (w *streamWriter) extendDeadline(now time.Time) {
-	if at := now.Add(sendTimeout); at.Sub(w.deadline) >= extendEvery {
-		w.setDeadline(at)
-	}
-}
-
-// reset leaves the connection as it was, for the last words of a stream, even after a panic, and for the calls that come after it.
-func (w *streamWriter) reset() {
-	w.gathered = nil
-	w.setDeadline(time.Time{})
-}
-
-func (w *streamWriter) setDeadline(at time.Time) {
-	w.deadline = at
-	if w.ResponseWriter != nil {
-		_ = http.NewResponseController(w.ResponseWriter).SetWriteDeadline(at) // the connection has gone
-	}
+// cancelAll ends the open streams. Later streams share a new child of parent.
+func (g *streamGroup) cancelAll(parent context.Context, cause error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.cancel(cause)
+	g.ctx, g.cancel = context.WithCancelCause(parent) //nolint:fatcontext // derived from parent, not from g.ctx
 }

@@ -16,73 +16,75 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/proposer"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
 	"github.com/holdfast-dev/holdfast/server/internal/watch"
 )
 
-// line is a connection that counts.
-type line struct {
+// recordingWriter records flushes and write deadlines, and discards the data.
+type recordingWriter struct {
 	http.ResponseWriter
-	mu        sync.Mutex // of everything that the test counts
+	mu        sync.Mutex // guards the fields below
 	flushes   int
-	deadlines []time.Duration // from now, as they were set; 0 for none
+	deadlines []time.Duration // relative to the time of the call; 0 for a cleared deadline
 }
 
-func (w *line) Write(p []byte) (int, error) { return len(p), nil }
+func (w *recordingWriter) Write(p []byte) (int, error) { return len(p), nil }
 
-func (w *line) Flush() {
+func (w *recordingWriter) Flush() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.flushes++
 }
 
-func (w *line) SetWriteDeadline(at time.Time) error {
-	left := time.Duration(0)
-	if !at.IsZero() {
-		left = time.Until(at)
+func (w *recordingWriter) SetWriteDeadline(deadline time.Time) error {
+	remaining := time.Duration(0)
+	if !deadline.IsZero() {
+		remaining = time.Until(deadline)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.deadlines = append(w.deadlines, left)
+	w.deadlines = append(w.deadlines, remaining)
 	return nil
 }
 
-// sends is a stream made of functions.
-type sends struct {
-	first   func(context.Context) error
-	nothing func() error
-	event   func(*watch.Item) error
+// fakeSender implements eventSender with functions.
+type fakeSender struct {
+	initial   func(context.Context) error
+	heartbeat func() error
+	event     func(*watch.Item) error
 }
 
-func (s sends) open(ctx context.Context) error { return s.first(ctx) }
-func (s sends) alive() error                   { return s.nothing() }
-func (s sends) item(item *watch.Item) error    { return s.event(item) }
-func (s sends) turns() *turns                  { return nil }
+func (s fakeSender) sendInitial(ctx context.Context) error { return s.initial(ctx) }
+func (s fakeSender) sendHeartbeat() error                  { return s.heartbeat() }
+func (s fakeSender) sendEvent(item *watch.Item) error      { return s.event(item) }
 
-// What comes together is flushed together, no message has less than 25 s to be sent, and 10 s of
-// silence are broken.
-func TestStream(t *testing.T) {
+// Events from one log entry share a flush, every write has at least 25s, and an idle stream sends a
+// heartbeat every 10s.
+func TestStreamBatchingDeadlinesAndHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hub := watch.New(watch.Config{})
-		from, err := hub.Session(7, "")
+		sub, err := hub.Session(7, "")
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer from.Close()
-		f := &follower{}
-		f.leaderIs("n2")
-		s := f.services()
-		out := &line{}
+		defer sub.Close()
+		node := &rpctest.Node{}
+		node.SetLeader("n2")
+		s := newTestServices(node)
+		out := &recordingWriter{}
 		w := &streamWriter{ResponseWriter: out}
-		ctx, cancel := context.WithCancelCause(context.WithValue(t.Context(), writerKey{}, w))
-		gone := errors.New("gone")
+		ctx, cancel := context.WithCancelCause(context.WithValue(t.Context(), streamWriterKey{}, w))
+		disconnected := errors.New("client disconnected")
 		ended := make(chan error)
-		var alive, items atomic.Int64
+		var heartbeats, items atomic.Int64
 		go func() {
-			ended <- s.stream(ctx, from, sends{
-				first:   func(context.Context) error { return nil },
-				nothing: func() error { alive.Add(1); return nil },
-				event:   func(*watch.Item) error { items.Add(1); _, err := w.Write([]byte("event")); w.Flush(); return err },
-			}, callBytes)
+			ended <- s.runStream(ctx, sub, fakeSender{
+				initial:   func(context.Context) error { return nil },
+				heartbeat: func() error { heartbeats.Add(1); return nil },
+				event:     func(*watch.Item) error { items.Add(1); _, err := w.Write([]byte("event")); w.Flush(); return err },
+			}, nil)
 		}()
 		index := uint64(0)
 		batch := func(events int) {
@@ -102,21 +104,21 @@ func TestStream(t *testing.T) {
 			t.Errorf("%d events in %d flushes, want 4 in 2", items.Load(), out.flushes)
 		}
 		if len(out.deadlines) != 1 {
-			t.Errorf("deadlines were set within a moment: %v", out.deadlines)
+			t.Errorf("got deadlines %v, want only one", out.deadlines)
 		}
 		out.mu.Unlock()
-		time.Sleep(3*aliveEvery + time.Second)
+		time.Sleep(3*heartbeatInterval + time.Second)
 		batch(1)
-		if alive.Load() != 3 {
-			t.Errorf("%d signs of life in 31 s", alive.Load())
+		if heartbeats.Load() != 3 {
+			t.Errorf("got %d heartbeats in 31s, want 3", heartbeats.Load())
 		}
-		cancel(gone)
+		cancel(disconnected)
 		if err := <-ended; !errors.Is(err, context.Canceled) {
-			t.Errorf("%v", err)
+			t.Errorf("got %v, want context.Canceled", err)
 		}
-		for _, left := range out.deadlines[:len(out.deadlines)-1] {
-			if left < sendTimeout-extendEvery {
-				t.Errorf("deadlines %v", out.deadlines)
+		for _, remaining := range out.deadlines[:len(out.deadlines)-1] {
+			if remaining < sendTimeout-deadlineGranularity {
+				t.Errorf("got deadlines %v, want at least 25s each", out.deadlines)
 			}
 		}
 		if last := out.deadlines[len(out.deadlines)-1]; last != 0 {
@@ -126,112 +128,110 @@ func TestStream(t *testing.T) {
 	})
 }
 
-// HF-9.3: a node that hears of nothing lets its streams go, so that their readers go on at another one. An
-// election does not end them.
-func TestStreamsEndWithoutAQuorum(t *testing.T) {
+// HF-9.3: a partitioned node ends its streams so that clients resume elsewhere. An election that takes
+// less than 2s does not end them.
+func TestStreamsEndWithoutQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hub := watch.New(watch.Config{})
-		from, err := hub.Session(7, "")
+		sub, err := hub.Session(7, "")
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer from.Close()
-		f := &follower{}
-		s := f.services()
+		defer sub.Close()
+		node := &rpctest.Node{}
+		s := newTestServices(node)
 		defer s.Stop()
-		f.leaderIs("n2")
+		node.SetLeader("n2")
 		go s.WatchQuorum(t.Context())
-		stream := func() (begun bool, err error) {
+		stream := func() (started bool, err error) {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
 			defer cancel()
-			err = s.stream(ctx, from, sends{
-				first:   func(context.Context) error { begun = true; return nil },
-				nothing: func() error { return nil },
-			}, callBytes)
-			return begun, err
+			ctx = context.WithValue(ctx, streamWriterKey{}, &streamWriter{ResponseWriter: &recordingWriter{}})
+			err = s.runStream(ctx, sub, fakeSender{
+				initial:   func(context.Context) error { started = true; return nil },
+				heartbeat: func() error { return nil },
+			}, nil)
+			return started, err
 		}
-		for range 2 { // the second time after the node has found the others again
-			time.AfterFunc(time.Minute, func() { f.leaderIs("") })
-			time.AfterFunc(time.Minute+patience-time.Millisecond, func() { f.leaderIs("n3") })
-			time.AfterFunc(time.Hour, func() { f.leaderIs("") })
+		for range 2 { // The second round checks that streams work again after recovery.
+			time.AfterFunc(time.Minute, func() { node.SetLeader("") })
+			time.AfterFunc(time.Minute+router.RequestTimeout-time.Millisecond, func() { node.SetLeader("n3") })
+			time.AfterFunc(time.Hour, func() { node.SetLeader("") })
 			start := time.Now()
-			begun, err := stream()
-			took := time.Since(start)
-			if detailOf(t, err).GetReason() != v1.ErrorReason_ERROR_REASON_NO_QUORUM || !begun || took != time.Hour+patience {
-				t.Errorf("it ended after %v with %v", took, err)
+			started, err := stream()
+			elapsed := time.Since(start)
+			if errorDetail(t, err).GetReason() != apierror.NoQuorum || !started || elapsed != time.Hour+router.RequestTimeout {
+				t.Errorf("stream ended after %v with %v, want NO_QUORUM after 1h0m2s", elapsed, err)
 			}
-			begun, err = stream()
-			if detailOf(t, err).GetReason() != v1.ErrorReason_ERROR_REASON_NO_QUORUM || begun {
-				t.Errorf("without a quorum a stream began, and ended with %v", err)
+			started, err = stream()
+			if errorDetail(t, err).GetReason() != apierror.NoQuorum || started {
+				t.Errorf("new stream: got %v, want NO_QUORUM before the first message", err)
 			}
-			f.leaderIs("n2")
+			node.SetLeader("n2")
 		}
 	})
 }
 
-// HF-10.6 Two hundred watchers of a busy prefix kept calls waiting for a second. They take turns now, and who does not
-// read keeps none.
-func TestWatchersTakeTurns(t *testing.T) {
+// HF-10.6: watchers need a permit to encode events but not heartbeats, and a stalled watcher holds no
+// permit.
+func TestWatchEncodingIsLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := showing(0, scattered)
-		s.Watch = watch.New(watch.Config{})
-		handler, watchers := s.Handler(), cap(s.watchers.busy)+3
-		var told, heard atomic.Int64
+		s, _ := newTableServices(0, acquireScattered)
+		handler, watchers := s.Handler(), s.watchLimiter.Capacity()+3
+		var eventWrites, otherWrites atomic.Int64
 		for range watchers {
 			r := httptest.NewRequestWithContext(t.Context(), http.MethodPost,
-				holdfastv1connect.LockServiceWatchLocksProcedure, bytes.NewReader(framed(&v1.WatchLocksRequest{})))
+				holdfastv1connect.LockServiceWatchLocksProcedure, bytes.NewReader(envelope(&v1.WatchLocksRequest{})))
 			r.Header.Set("Content-Type", connectStreamType)
-			go handler.ServeHTTP(deafAt{deaf{httptest.NewRecorder(), t.Context()}, "busy", &told, &heard}, r)
+			go handler.ServeHTTP(stallOnMatchWriter{stalledWriter{httptest.NewRecorder(), t.Context()}, "busy", &eventWrites, &otherWrites}, r)
 		}
 		synctest.Wait()
-		for range cap(s.watchers.busy) {
-			s.watchers.busy <- struct{}{}
-		}
+		exhaust(t, s.watchLimiter)
 		s.Watch.Applied(proposer.Applied{Effects: locktable.Effects{Index: 1, Events: []locktable.Event{
 			{Kind: locktable.EventGranted, Namespace: "default", Claims: []locktable.Claim{{Name: "busy"}}},
 		}}})
-		opened := heard.Load()
-		<-time.After(aliveEvery + time.Second)
-		if told.Load() != 0 || heard.Load() != 2*opened { // HF-9.3
-			t.Errorf("%d were told without a turn; %d writes to open, %d after a sign of life", told.Load(), opened, heard.Load())
+		initialWrites := otherWrites.Load()
+		<-time.After(heartbeatInterval + time.Second)
+		if eventWrites.Load() != 0 || otherWrites.Load() != 2*initialWrites { // HF-9.3
+			t.Errorf("without a permit: %d events, want 0; other writes rose from %d to %d, want double", eventWrites.Load(), initialWrites, otherWrites.Load())
 		}
-		s.watchers.giveBack()
-		if synctest.Wait(); told.Load() != int64(watchers) {
-			t.Errorf("%d of %d were told", told.Load(), watchers)
+		s.watchLimiter.Release()
+		if synctest.Wait(); eventWrites.Load() != int64(watchers) {
+			t.Errorf("%d of %d watchers received the event", eventWrites.Load(), watchers)
 		}
 	})
 }
 
-// deafAt is a caller who stops reading at a word.
-type deafAt struct {
-	deaf
-	word  string
-	count *atomic.Int64 // of writes with it
-	other *atomic.Int64
+// stallOnMatchWriter simulates a client that stops reading at the first write containing substring.
+type stallOnMatchWriter struct {
+	stalledWriter
+	substring      string
+	matchingWrites *atomic.Int64
+	otherWrites    *atomic.Int64
 }
 
-func (d deafAt) Write(p []byte) (int, error) {
-	if !bytes.Contains(p, []byte(d.word)) {
-		d.other.Add(1)
+func (w stallOnMatchWriter) Write(p []byte) (int, error) {
+	if !bytes.Contains(p, []byte(w.substring)) {
+		w.otherWrites.Add(1)
 		return len(p), nil
 	}
-	d.count.Add(1)
-	return d.deaf.Write(p)
+	w.matchingWrites.Add(1)
+	return w.stalledWriter.Write(p)
 }
 
-// connect tells the caller of a panic by the same writer.
-func TestAPanicEndsAGathering(t *testing.T) {
-	s, _ := showing(0, scattered)
-	hub, w := watch.New(watch.Config{}), &streamWriter{ResponseWriter: &line{}}
-	from, _ := hub.Session(7, "")
+// Connect reports a panic through the same writer, so the writer must stop buffering.
+func TestPanicResetsStreamWriter(t *testing.T) {
+	s, _ := newTableServices(0, acquireScattered)
+	hub, w := watch.New(watch.Config{}), &streamWriter{ResponseWriter: &recordingWriter{}}
+	sub, _ := hub.Session(7, "")
 	hub.Applied(proposer.Applied{Effects: locktable.Effects{Index: 1, Events: []locktable.Event{{Kind: locktable.EventOutcome, Session: 7}}}})
 	defer func() {
-		if cause := recover(); cause != "planted" || w.gathered != nil {
-			t.Errorf("after %v what is written is kept: %v", cause, w.gathered != nil)
+		if cause := recover(); cause != "injected" || w.batch != nil {
+			t.Errorf("recovered %v; still buffering = %v, want false", cause, w.batch != nil)
 		}
 	}()
-	_ = s.stream(context.WithValue(t.Context(), writerKey{}, w), from, sends{
-		first: func(context.Context) error { return nil },
-		event: func(*watch.Item) error { panic("planted") },
-	}, callBytes)
+	_ = s.runStream(context.WithValue(t.Context(), streamWriterKey{}, w), sub, fakeSender{
+		initial: func(context.Context) error { return nil },
+		event:   func(*watch.Item) error { panic("injected") },
+	}, nil)
 }

@@ -36,7 +36,7 @@ func (m members) place(ctx context.Context, nodeID, peerAddr string, put func(co
 		return nil
 	}
 	if err := m.reach(ctx, nodeID, peerAddr); err != nil {
-		return rpc.Invalid("peer_address", fmt.Sprintf("the leader does not reach %s at %s: %v", nodeID, peerAddr, err),
+		return rpc.InvalidFieldError("peer_address", fmt.Sprintf("the leader does not reach %s at %s: %v", nodeID, peerAddr, err),
 			"check its --listen and --advertise, and that its peer port is open")
 	}
 	for _, member := range m.node.Members() {
@@ -44,7 +44,7 @@ func (m members) place(ctx context.Context, nodeID, peerAddr string, put func(co
 			continue
 		}
 		if m.port.Where(member.ID, member.Address) == peerAddr {
-			return rpc.Invalid("peer_address", fmt.Sprintf("%s is that of member %s", peerAddr, member.ID),
+			return rpc.InvalidFieldError("peer_address", fmt.Sprintf("%s is that of member %s", peerAddr, member.ID),
 				"if that member has lost its data, run: holdfast cluster remove "+member.ID)
 		}
 		// That one has moved too, perhaps to where this one was, and no two may have the same. It will ask for its new one.
@@ -83,7 +83,7 @@ func (m members) Remove(ctx context.Context, node string) error {
 	if m.isVoter(nodeID) && m.voters() > 1 {
 		m.poll(ctx)
 		if reachable, voters := m.reachable(nodeID); 2*reachable <= voters {
-			return rpc.Invalid("node_id",
+			return rpc.InvalidFieldError("node_id",
 				fmt.Sprintf("without %s only %d of %d voters would be reachable: no majority", nodeID, reachable, voters),
 				"bring the others back first, or remove those that are gone")
 		}
@@ -102,13 +102,13 @@ func (m members) Transfer(ctx context.Context, node string) (leaderID string, er
 		return nodeID, nil
 	}
 	if nodeID != "" && !m.isVoter(nodeID) {
-		return "", rpc.Invalid("node_id", nodeID+" is no voter of this cluster", "`holdfast cluster status` lists the members")
+		return "", rpc.InvalidFieldError("node_id", nodeID+" is no voter of this cluster", "`holdfast cluster status` lists the members")
 	}
 	if nodeID != "" && !m.answers(ctx, nodeID) { // each try would hold up all commands for a moment
-		return "", rpc.Invalid("node_id", nodeID+" cannot be reached", "name another voter, or none")
+		return "", rpc.InvalidFieldError("node_id", nodeID+" cannot be reached", "name another voter, or none")
 	}
 	if m.voters() < 2 {
-		return "", rpc.Invalid("node_id", "there is no other voter", "add a node first")
+		return "", rpc.InvalidFieldError("node_id", "there is no other voter", "add a node first")
 	}
 	if err := m.node.TransferLeadership(ctx, nodeID); err != nil {
 		return "", m.failure(err, nodeID)
@@ -126,22 +126,22 @@ func (m members) failure(err error, nodeID string) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, raftnode.ErrNotMember):
-		return rpc.Invalid("node_id", nodeID+" is no member of this cluster", "`holdfast cluster status` lists the members")
+		return rpc.InvalidFieldError("node_id", nodeID+" is no member of this cluster", "`holdfast cluster status` lists the members")
 	case errors.Is(err, raftnode.ErrLastVoter):
-		return rpc.Invalid("node_id", nodeID+" is the last voter", "a cluster needs at least one")
+		return rpc.InvalidFieldError("node_id", nodeID+" is the last voter", "a cluster needs at least one")
 	case errors.Is(err, raftnode.ErrStillLeads):
-		return rpc.Invalid("node_id", fmt.Sprintf("%s was not removed: %v", nodeID, err), "try again when the other voters have caught up")
+		return rpc.InvalidFieldError("node_id", fmt.Sprintf("%s was not removed: %v", nodeID, err), "try again when the other voters have caught up")
 	case errors.Is(err, raftnode.ErrNoAnswer):
-		return rpc.Invalid("node_id", nodeID+" does not answer the leader", "start it, or remove it if it is gone")
+		return rpc.InvalidFieldError("node_id", nodeID+" does not answer the leader", "start it, or remove it if it is gone")
 	case errors.As(err, &behind):
-		return rpc.Invalid("node_id", fmt.Sprintf("%s is %d entries behind", nodeID, behind.Behind),
+		return rpc.InvalidFieldError("node_id", fmt.Sprintf("%s is %d entries behind", nodeID, behind.Behind),
 			"it must have caught up; try again")
 	case errors.Is(err, raftnode.ErrNotLeader):
-		return rpc.NotLeader(m.node.ID())
+		return rpc.NotLeaderError(m.node.ID())
 	case errors.Is(err, raftnode.ErrNotDone):
-		return rpc.NotDone()
+		return rpc.ChangeNotStartedError()
 	}
-	return rpc.Unknown(err)
+	return rpc.OutcomeUnknownError(err)
 }
 
 func (m members) voters() int {

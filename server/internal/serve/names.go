@@ -26,6 +26,6 @@ func resolveNode(members []raftnode.Member, node string) (string, error) {
 	case 1:
 		return named[0], nil
 	}
-	return "", rpc.Invalid("node_id", fmt.Sprintf("%d members are named %s", len(named), node),
+	return "", rpc.InvalidFieldError("node_id", fmt.Sprintf("%d members are named %s", len(named), node),
 		"use one of their IDs: "+strings.Join(named, ", "))
 }

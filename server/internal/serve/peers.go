@@ -14,7 +14,7 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/peerport"
-	"github.com/holdfast-dev/holdfast/server/internal/rpc"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
 )
 
 // peers are the other nodes: how to call them, and what they last said of themselves.
@@ -57,7 +57,7 @@ func newPeers(port *peerport.Port) *peers {
 			conn, err := port.DialContext(ctx, network, address)
 			if err != nil {
 				// What was never sent was surely not done.
-				return nil, fmt.Errorf("%w to %s: %w", rpc.ErrNotSent, address, err)
+				return nil, fmt.Errorf("%w to %s: %w", router.ErrNotSent, address, err)
 			}
 			return conn, nil
 		},

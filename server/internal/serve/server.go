@@ -18,9 +18,13 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/waiters"
 	"github.com/holdfast-dev/holdfast/server/internal/watch"
 )
+
+// maxAdminConnections bounds the file descriptors that the admin port can use (HF-10.6).
+const maxAdminConnections = 128
 
 // Server is one running node.
 type Server struct {
@@ -38,7 +42,7 @@ type Server struct {
 	metrics        *metrics.Metrics
 	observers      *observers
 	peers          *peers
-	budget         *rpc.Budget
+	budget         *admission.Budget
 	services       *rpc.Services
 
 	clientHTTP, peerHTTP, adminHTTP *http.Server
@@ -71,7 +75,7 @@ func Start(ctx context.Context, config Config) (*Server, error) {
 		config:  config,
 		log:     config.Logger,
 		started: time.Now(),
-		budget:  rpc.NewBudget(config.Memory),
+		budget:  admission.NewBudget(config.Memory),
 		pollNow: make(chan struct{}, 1),
 		ended:   make(chan struct{}),
 		failed:  make(chan error, 1),
@@ -99,7 +103,7 @@ func (s *Server) open(ctx context.Context) error {
 			return err
 		}
 		s.adminHTTP = s.run(s.adminHandler(), s.admin,
-			newConnectionLimit("admin", func() int64 { return adminConnections }, rpc.NewBudget(0), s.log))
+			admission.NewConnectionLimit("admin", func() int64 { return maxAdminConnections }, admission.NewBudget(0), s.log))
 	}
 	if s.clientURL, err = advertisedURL(s.config.AdvertiseClient, s.clients.Addr()); err != nil {
 		return err
@@ -180,7 +184,6 @@ func (s *Server) openNode(dir *raftnode.Dir) error {
 		Budget:   s.budget,
 		Cluster:  func() (string, uint32) { return node.ClusterID(), s.observers.epoch.Load() },
 		Ready:    s.Ready,
-		Version:  s.config.Version,
 	})
 	return nil
 }
@@ -227,15 +230,15 @@ func (s *Server) serve() {
 }
 
 func (s *Server) serveHTTP(clients, peers http.Handler) {
-	s.clientHTTP = s.run(allowOrigins(s.config.AllowOrigins, clients), rpc.GivingWay(s.clients),
-		newConnectionLimit("client", clientConnections, s.budget, s.log))
+	s.clientHTTP = s.run(allowOrigins(s.config.AllowOrigins, clients), admission.ThrottledListener(s.clients),
+		admission.NewConnectionLimit("client", admission.MaxClientConnections, s.budget, s.log))
 	s.peerHTTP = s.run(peers, s.peerListener(), nil)
 }
 
-func (s *Server) run(handler http.Handler, on net.Listener, limit *connectionLimit) *http.Server {
+func (s *Server) run(handler http.Handler, on net.Listener, limit *admission.ConnectionLimit) *http.Server {
 	server := rpc.NewHTTPServer(handler)
 	if limit != nil {
-		server.ConnState, server.HTTP2.MaxConcurrentStreams = limit.count, limit.budget.CallsOfAConnection()
+		limit.Install(server)
 	}
 	server.ErrorLog = slog.NewLogLogger(s.log.Handler(), slog.LevelDebug) // broken connections and the like
 	s.serving.Go(func() {
@@ -353,7 +356,7 @@ func (s *Server) state() metrics.State {
 		ProposerEntriesOfTime: p.Ticks,
 		ProposerStalls:        p.Stalls,
 		ProposerRateLimited:   p.RateLimited,
-		CallsShed:             s.budget.Shed(),
+		CallsShed:             s.budget.Stats().Shed,
 	}
 	s.node.View(func(t *locktable.Table) {
 		status := t.Status()

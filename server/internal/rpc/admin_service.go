@@ -1,0 +1,45 @@
+package rpc
+
+import (
+	"cmp"
+	"context"
+
+	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
+)
+
+// adminService implements holdfast.v1.AdminService. The methods are documented in admin.proto.
+type adminService struct{ *Services }
+
+func (s adminService) RevokeGrant(ctx context.Context, req *v1.RevokeGrantRequest) (*v1.RevokeGrantResponse, error) {
+	reply, err := s.route(ctx, &peerv1.Call{Call: &peerv1.Call_RevokeGrant{RevokeGrant: req}})
+	return respond(s.Services, reply.GetRevokeGrant(), err)
+}
+
+func (s adminService) RevokeSession(ctx context.Context, req *v1.RevokeSessionRequest) (*v1.RevokeSessionResponse, error) {
+	reply, err := s.route(ctx, &peerv1.Call{Call: &peerv1.Call_RevokeSession{RevokeSession: req}})
+	return respond(s.Services, reply.GetRevokeSession(), err)
+}
+
+func (s adminService) ListDeadlocks(ctx context.Context, req *v1.ListDeadlocksRequest) (*v1.ListDeadlocksResponse, error) {
+	namespace, namespaceErr := protoconv.ParseNamespace(req.GetNamespace())
+	size, sizeErr := protoconv.ParsePageSize(req.GetPageSize())
+	if err := cmp.Or(namespaceErr, sizeErr); err != nil {
+		return nil, apierror.ToConnect(err)
+	}
+	resp := &v1.ListDeadlocksResponse{}
+	err := s.readTable(ctx, req.GetStale(), func(t *locktable.Table) {
+		for _, d := range t.Deadlocks(namespace, size) {
+			resp.Deadlocks = append(resp.Deadlocks, protoconv.Deadlock(&d, t.Time()))
+		}
+		resp.Stamp = protoconv.TableStamp(t)
+	})
+	if err != nil {
+		return nil, err
+	}
+	resp.Deadlocks, resp.Cluster = protoconv.TruncatePage(resp.Deadlocks), s.router.ClusterRef()
+	return resp, nil
+}

@@ -1,0 +1,136 @@
+package admission
+
+import (
+	"log/slog"
+	"math"
+	"net"
+	"net/http"
+	"sync"
+	"syscall"
+	"time"
+)
+
+const (
+	// reservedFiles is the number of file descriptors set aside for storage, the peer port and the
+	// admin port. Without them a node could neither write a snapshot nor dial its peers (HF-10.6).
+	reservedFiles = 512
+	// minIdleTime protects connections that are merely between two requests from being closed.
+	minIdleTime = time.Second
+	// idleSampleSize is the number of connections examined to find the one idle for longest.
+	idleSampleSize = 100
+	warnInterval   = 10 * time.Second
+)
+
+// MaxClientConnections returns the number of client connections that the current RLIMIT_NOFILE
+// allows. An operator can raise that limit while the node is running.
+func MaxClientConnections() int64 {
+	var limit syscall.Rlimit
+	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) != nil {
+		return math.MaxInt32
+	}
+	files := int64(min(limit.Cur, math.MaxInt32))
+	return max(files-reservedFiles, files/2)
+}
+
+// ConnectionLimit bounds the connections of one port by count and by memory.
+//
+// At the limit, a new connection replaces an idle one, so a client that leaks connections cannot
+// lock others out. If none is idle, the new connection is closed. Its client can then fail over
+// immediately instead of timing out in the listen backlog.
+type ConnectionLimit struct {
+	port        string
+	maxConns    func() int64
+	budget      *Budget
+	logger      *slog.Logger
+	lastWarning time.Time // used only by the accepting goroutine
+
+	mu        sync.Mutex
+	idleSince map[net.Conn]time.Time // all open connections; the zero time means active
+}
+
+// NewConnectionLimit returns a limit of maxConns() connections, which are also charged to budget.
+// port names the port in log messages. A budget can have only one ConnectionLimit.
+func NewConnectionLimit(port string, maxConns func() int64, budget *Budget, logger *slog.Logger) *ConnectionLimit {
+	l := &ConnectionLimit{port: port, maxConns: maxConns, budget: budget, logger: logger, idleSince: map[net.Conn]time.Time{}}
+	budget.closeIdle = l.closeIdle
+	return l
+}
+
+// Install applies the limit to a server that has not started yet. server.HTTP2 must not be nil.
+func (l *ConnectionLimit) Install(server *http.Server) {
+	server.ConnState = l.onConnState
+	server.HTTP2.MaxConcurrentStreams = l.budget.maxStreamsPerConnection()
+}
+
+func (l *ConnectionLimit) onConnState(conn net.Conn, state http.ConnState) {
+	if state != http.StateNew {
+		l.setState(conn, state)
+		return
+	}
+	open, withinLimit := l.add(conn)
+	if withinLimit {
+		return
+	}
+	if !l.closeIdle() {
+		l.setState(conn, http.StateClosed)
+		_ = conn.Close()
+	}
+	if time.Since(l.lastWarning) >= warnInterval {
+		l.lastWarning = time.Now()
+		l.logger.Warn("connection limit reached; closing connections",
+			"port", l.port, "open", open, "max_connections", l.maxConns(),
+			"hint", "for the client port, raise the open file limit (ulimit -n, LimitNOFILE) "+
+				"if max_connections is reached, and the memory limit otherwise")
+	}
+}
+
+// add registers a new connection, even if it exceeds the limit.
+func (l *ConnectionLimit) add(conn net.Conn) (open int, withinLimit bool) {
+	maxConns := l.maxConns()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.idleSince[conn] = time.Time{}
+	return len(l.idleSince), l.budget.addConnections(+1) && int64(len(l.idleSince)) <= maxConns
+}
+
+// closeIdle closes the longest-idle connection in a random sample and reports whether it found one.
+func (l *ConnectionLimit) closeIdle() bool {
+	var idle net.Conn
+	oldest, sampled := time.Now().Add(-minIdleTime), 0
+	l.mu.Lock()
+	for conn, since := range l.idleSince {
+		if !since.IsZero() && since.Before(oldest) {
+			idle, oldest = conn, since
+		}
+		if sampled++; sampled == idleSampleSize {
+			break
+		}
+	}
+	if idle == nil {
+		l.mu.Unlock()
+		return false
+	}
+	l.removeLocked(idle)
+	l.mu.Unlock()
+	_ = idle.Close()
+	return true
+}
+
+func (l *ConnectionLimit) setState(conn net.Conn, state http.ConnState) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch _, open := l.idleSince[conn]; {
+	case !open: // The limit has already closed and removed this connection.
+	case state == http.StateClosed:
+		l.removeLocked(conn)
+	case state == http.StateIdle:
+		l.idleSince[conn] = time.Now()
+	default:
+		l.idleSince[conn] = time.Time{}
+	}
+}
+
+func (l *ConnectionLimit) removeLocked(conn net.Conn) {
+	delete(l.idleSince, conn)
+	l.budget.addConnections(-1)
+}

@@ -1,0 +1,119 @@
+package rpc
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"connectrpc.com/connect"
+	"connectrpc.com/grpchealth"
+	"connectrpc.com/grpcreflect"
+
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+)
+
+const (
+	// maxBodyBytes bounds a client request before it is decoded. It is four times the limit on an
+	// Execute batch because JSON is several times larger than binary protobuf.
+	maxBodyBytes = 1 << 20
+	// maxPeerBodyBytes bounds a request from another node. It fits a full Forward batch.
+	maxPeerBodyBytes = 8 << 20
+)
+
+// serviceNames lists the Holdfast services on the client port.
+var serviceNames = []string{
+	holdfastv1connect.AdminServiceName,
+	holdfastv1connect.ClusterServiceName,
+	holdfastv1connect.LockServiceName,
+	holdfastv1connect.SessionServiceName,
+}
+
+// Handler returns the handler for the client port. It serves the Holdfast API, gRPC health checks
+// and gRPC reflection.
+func (s *Services) Handler() http.Handler {
+	common, codecs := s.commonOptions(maxBodyBytes), codecOptions(s.decodeLimiter)
+	configured := connect.WithInterceptors(s.Interceptors...)
+	filter := &requestFilter{
+		methods:     map[string]http.Handler{},
+		auxiliary:   http.NewServeMux(),
+		errorWriter: connect.NewErrorWriter(codecs),
+		node:        s.Node,
+		budget:      s.Budget,
+	}
+
+	// Interceptors run in the order listed, after the panic recovery in common.
+	options := connect.WithHandlerOptions(
+		codecs,
+		common,
+		connect.WithInterceptors(metricsInterceptor{s.Observer, s.Logger}),
+		configured,
+		connect.WithInterceptors(decodeErrorInterceptor{}),
+	)
+	filter.register(holdfastv1connect.NewLockServiceHandler(lockService{s}, options))
+	filter.register(holdfastv1connect.NewSessionServiceHandler(sessionService{s}, options))
+	filter.register(holdfastv1connect.NewAdminServiceHandler(adminService{s}, options))
+	filter.register(holdfastv1connect.NewClusterServiceHandler(clusterService{s}, options))
+
+	// Separate limiters keep reads of a single lock from queueing behind listings.
+	filter.limitReads(admission.NewLimiter(s.Budget, "lock reads"),
+		holdfastv1connect.LockServiceGetLockProcedure,
+		holdfastv1connect.LockServiceExplainWaitProcedure)
+	filter.limitReads(admission.NewLimiter(s.Budget, "list requests"),
+		holdfastv1connect.LockServiceListLocksProcedure,
+		holdfastv1connect.SessionServiceListSessionsProcedure,
+		holdfastv1connect.AdminServiceListDeadlocksProcedure)
+
+	reflector := grpcreflect.NewStaticReflector(append(slices.Clone(serviceNames), grpchealth.HealthV1ServiceName)...)
+	filter.auxiliary.Handle(grpchealth.NewHandler(healthService{s}, common, configured))
+	filter.auxiliary.Handle(grpcreflect.NewHandlerV1(reflector, common, configured))
+	filter.auxiliary.Handle(grpcreflect.NewHandlerV1Alpha(reflector, common, configured))
+	return filter
+}
+
+// PeerHandler returns the handler for requests from other nodes.
+func (s *Services) PeerHandler() http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle(peerv1connect.NewPeerServiceHandler(peerService{s}, s.commonOptions(maxPeerBodyBytes)))
+	return http.MaxBytesHandler(mux, 2*maxPeerBodyBytes)
+}
+
+// commonOptions limits the message size, converts panics to INTERNAL errors, and disables
+// compression. Messages are too small to benefit from compression, and disabling it rules out
+// decompression bombs.
+func (s *Services) commonOptions(maxBytes int) connect.HandlerOption {
+	return connect.WithHandlerOptions(
+		connect.WithReadMaxBytes(maxBytes),
+		connect.WithCompression("gzip", nil, nil),
+		connect.WithRecover(func(_ context.Context, spec connect.Spec, _ http.Header, cause any) error {
+			return apierror.ToConnect(apierror.FromPanic(s.Logger, spec.Procedure, cause))
+		}),
+	)
+}
+
+// NewHTTPServer returns a server for HTTP/1.1 and cleartext HTTP/2. It has no write timeout, because
+// blocking calls and streams can last for hours. Dead connections are detected by the read, idle
+// and ping timeouts instead.
+func NewHTTPServer(handler http.Handler) *http.Server {
+	protocols := &http.Protocols{}
+	protocols.SetHTTP1(true)
+	protocols.SetUnencryptedHTTP2(true)
+	return &http.Server{
+		Handler:           handler,
+		Protocols:         protocols,
+		ConnContext:       admission.ConnContext,
+		ReadHeaderTimeout: 5 * time.Second,
+		ReadTimeout:       30 * time.Second, // applies only until the request body has been read
+		IdleTimeout:       2 * time.Minute,
+		MaxHeaderBytes:    16 << 10,
+		HTTP2: &http.HTTP2Config{
+			MaxConcurrentStreams: admission.MaxStreams,
+			SendPingTimeout:      30 * time.Second,
+			PingTimeout:          10 * time.Second,
+			WriteByteTimeout:     sendTimeout,
+		},
+	}
+}

@@ -1,0 +1,129 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
+)
+
+// denyAll rejects every RPC, as an authentication interceptor would without credentials.
+type denyAll struct{}
+
+func denied(spec connect.Spec) error {
+	return connect.NewError(connect.CodeUnauthenticated, errors.New("denied:"+spec.Procedure))
+}
+
+func (denyAll) WrapUnary(connect.UnaryFunc) connect.UnaryFunc {
+	return func(_ context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
+		return nil, denied(req.Spec())
+	}
+}
+
+func (denyAll) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
+	return next
+}
+
+func (denyAll) WrapStreamingHandler(connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
+	return func(_ context.Context, conn connect.StreamingHandlerConn) error { return denied(conn.Spec()) }
+}
+
+func startDenyingServer(t *testing.T, version int) (url string, client *http.Client) {
+	t.Helper()
+	config := testConfig(panickingNode{})
+	config.Interceptors = []connect.Interceptor{denyAll{}}
+	return startServer(t, NewHTTPServer(New(config).Handler()), version)
+}
+
+// No combination of method, protocol, encoding and HTTP version may bypass Config.Interceptors.
+func TestInterceptorsSeeEveryMethod(t *testing.T) {
+	t.Parallel()
+	protocols := map[string][]connect.ClientOption{
+		"Connect proto":  nil,
+		"Connect JSON":   {connect.WithProtoJSON()},
+		"gRPC proto":     {connect.WithGRPC()},
+		"gRPC JSON":      {connect.WithGRPC(), connect.WithProtoJSON()},
+		"gRPC-Web proto": {connect.WithGRPCWeb()},
+		"gRPC-Web JSON":  {connect.WithGRPCWeb(), connect.WithProtoJSON()},
+	}
+	isStreaming := map[string]bool{"/grpc.health.v1.Health/Check": false, "/grpc.health.v1.Health/Watch": true}
+	for name, method := range apiMethods() {
+		isStreaming["/holdfast.v1."+name] = method.IsStreamingServer()
+	}
+	for _, version := range []int{1, 2} {
+		if version == 2 { // Reflection is a bidirectional stream, which needs HTTP/2.
+			isStreaming["/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"] = true
+			isStreaming["/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo"] = true
+		}
+		url, httpClient := startDenyingServer(t, version)
+		for procedure, streaming := range isStreaming {
+			for protocol, options := range protocols {
+				client := connect.NewClient[emptypb.Empty, emptypb.Empty](httpClient, url+procedure, options...)
+				err := callEmpty(t.Context(), client, streaming)
+				if connect.CodeOf(err) != connect.CodeUnauthenticated || !strings.Contains(err.Error(), "denied:"+procedure) {
+					t.Errorf("%s, %s, HTTP/%d: got %v, want the interceptor's error", procedure, protocol, version, err)
+				}
+			}
+		}
+	}
+}
+
+// callEmpty sends an empty message, which decodes as any request type, and returns the RPC's error.
+func callEmpty(ctx context.Context, client *connect.Client[emptypb.Empty, emptypb.Empty], streaming bool) error {
+	req := connect.NewRequest(&emptypb.Empty{})
+	if !streaming {
+		_, err := client.CallUnary(ctx, req)
+		return err
+	}
+	stream, err := client.CallServerStream(ctx, req)
+	if err != nil {
+		return err
+	}
+	defer stream.Close()
+	stream.Receive()
+	return stream.Err()
+}
+
+func TestInterceptorErrorPrecedesDecodeError(t *testing.T) {
+	url, client := startDenyingServer(t, 1)
+	r, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, url+acquirePath, strings.NewReader("{"))
+	r.Header.Set("Content-Type", "application/json")
+	if got := roundTripText(client, r); !strings.Contains(got, "denied:") {
+		t.Errorf("got %s, want the interceptor's error", got)
+	}
+}
+
+// In particular, a client that closes its stream counts as "canceled", not "unknown".
+func TestMetricsInterceptorRecordsStatusCodes(t *testing.T) {
+	counter := codeCounter{counts: map[string]int{}}
+	interceptor := metricsInterceptor{counter, slog.New(slog.DiscardHandler)}
+	for _, err := range []error{
+		nil, context.Canceled, context.DeadlineExceeded, connect.NewError(connect.CodeCanceled, context.Canceled),
+		apierror.ToConnect(router.NoQuorumError()), errors.New("unclassified"),
+	} {
+		interceptor.record(t.Context(), "/holdfast.v1.SessionService/Events", time.Second, err)
+	}
+	want := map[string]int{"ok": 1, "canceled": 2, "deadline_exceeded": 1, "unavailable": 1, "unknown": 1}
+	if !maps.Equal(counter.counts, want) {
+		t.Errorf("got %v, want %v", counter.counts, want)
+	}
+}
+
+// codeCounter counts RPCs by status code.
+type codeCounter struct {
+	rpctest.NopObserver
+	counts map[string]int
+}
+
+func (c codeCounter) Called(_, code string, _ time.Duration) { c.counts[code]++ }

@@ -1,0 +1,174 @@
+package rpc
+
+import (
+	"cmp"
+	"context"
+
+	"connectrpc.com/connect"
+
+	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
+	"github.com/holdfast-dev/holdfast/server/internal/watch"
+)
+
+// maxExplainSteps bounds the number of blockers that ExplainWait returns.
+const maxExplainSteps = 64
+
+// lockService implements holdfast.v1.LockService. The methods are documented in lock.proto.
+type lockService struct{ *Services }
+
+// Execute applies a batch of operations. The SDKs send their lock operations through this method.
+func (s lockService) Execute(ctx context.Context, req *v1.ExecuteRequest) (*v1.ExecuteResponse, error) {
+	reply, err := s.route(ctx, &peerv1.Call{Call: &peerv1.Call_Execute{Execute: req}})
+	return respond(s.Services, reply.GetExecute(), err)
+}
+
+func (s lockService) Acquire(ctx context.Context, req *v1.AcquireRequest) (*v1.AcquireResponse, error) {
+	result, err := s.routeOperation(ctx, &v1.Operation{Operation: &v1.Operation_Acquire{Acquire: req}})
+	return respond(s.Services, result.GetAcquire(), err)
+}
+
+func (s lockService) Release(ctx context.Context, req *v1.ReleaseRequest) (*v1.ReleaseResponse, error) {
+	result, err := s.routeOperation(ctx, &v1.Operation{Operation: &v1.Operation_Release{Release: req}})
+	return respond(s.Services, result.GetRelease(), err)
+}
+
+func (s lockService) Convert(ctx context.Context, req *v1.ConvertRequest) (*v1.ConvertResponse, error) {
+	result, err := s.routeOperation(ctx, &v1.Operation{Operation: &v1.Operation_Convert{Convert: req}})
+	return respond(s.Services, result.GetConvert(), err)
+}
+
+func (s lockService) Renew(ctx context.Context, req *v1.RenewRequest) (*v1.RenewResponse, error) {
+	result, err := s.routeOperation(ctx, &v1.Operation{Operation: &v1.Operation_Renew{Renew: req}})
+	return respond(s.Services, result.GetRenew(), err)
+}
+
+func (s lockService) Cancel(ctx context.Context, req *v1.CancelRequest) (*v1.CancelResponse, error) {
+	result, err := s.routeOperation(ctx, &v1.Operation{Operation: &v1.Operation_Cancel{Cancel: req}})
+	return respond(s.Services, result.GetCancel(), err)
+}
+
+func (s lockService) routeOperation(ctx context.Context, op *v1.Operation) (*v1.OperationResult, *v1.Error) {
+	return s.router.RouteOperation(ctx, principal(ctx), op)
+}
+
+func (s lockService) GetLock(ctx context.Context, req *v1.GetLockRequest) (*v1.GetLockResponse, error) {
+	namespace, namespaceErr := protoconv.ParseNamespace(req.GetNamespace())
+	if err := cmp.Or(protoconv.CheckName(req.GetName()), namespaceErr); err != nil {
+		return nil, apierror.ToConnect(err)
+	}
+	resp := &v1.GetLockResponse{}
+	err := s.readTable(ctx, req.GetStale(), func(t *locktable.Table) {
+		lock := t.Lock(namespace, req.GetName())
+		resp.Lock = protoconv.Lock(&lock, t.Time())
+		resp.Stamp = protoconv.TableStamp(t)
+	})
+	if err != nil {
+		return nil, err
+	}
+	protoconv.TruncateLock(resp.Lock)
+	resp.Cluster = s.router.ClusterRef()
+	return resp, nil
+}
+
+func (s lockService) ListLocks(ctx context.Context, req *v1.ListLocksRequest) (*v1.ListLocksResponse, error) {
+	namespace, namespaceErr := protoconv.ParseNamespace(req.GetNamespace())
+	size, sizeErr := protoconv.ParsePageSize(req.GetPageSize())
+	after, tokenErr := protoconv.ParseLockPageToken(req.GetPageToken())
+	if err := cmp.Or(protoconv.CheckPrefix(req.GetPrefix()), namespaceErr, sizeErr, tokenErr); err != nil {
+		return nil, apierror.ToConnect(err)
+	}
+	resp, more := &v1.ListLocksResponse{}, false
+	err := s.readTable(ctx, req.GetStale(), func(t *locktable.Table) {
+		var locks []locktable.LockView
+		locks, more = t.Locks(namespace, req.GetPrefix(), after, size)
+		for i := range locks {
+			resp.Locks = append(resp.Locks, protoconv.Lock(&locks[i], t.Time()))
+		}
+		resp.Stamp = protoconv.TableStamp(t)
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, lock := range resp.Locks {
+		protoconv.TruncateLock(lock)
+	}
+	if page := protoconv.TruncatePage(resp.Locks); more || len(page) < len(resp.Locks) {
+		resp.Locks, resp.NextPageToken = page, protoconv.LockPageToken(page[len(page)-1].GetName())
+	}
+	resp.Cluster = s.router.ClusterRef()
+	return resp, nil
+}
+
+func (s lockService) ExplainWait(
+	ctx context.Context, req *v1.ExplainWaitRequest,
+) (*v1.ExplainWaitResponse, error) {
+	namespace, invalid := protoconv.ParseExplainWait(req)
+	if invalid != nil {
+		return nil, apierror.ToConnect(invalid)
+	}
+	resp := &v1.ExplainWaitResponse{}
+	err := s.readTable(ctx, req.GetStale(), func(t *locktable.Table) {
+		var explanation locktable.Explanation
+		if req.GetName() != "" {
+			explanation = t.ExplainLock(namespace, req.GetName(), maxExplainSteps)
+		} else {
+			explanation = t.ExplainRequest(locktable.SessionID(req.GetSessionId()), req.GetRequestId(), maxExplainSteps)
+		}
+		resp.Stamp = protoconv.TableStamp(t)
+		if resp.Waiting = explanation.Waiting; !explanation.Waiting {
+			return
+		}
+		resp.Waiter = protoconv.Waiter(&explanation.Waiter, t.Time())
+		for i := range explanation.Steps {
+			resp.Steps = append(resp.Steps, protoconv.WaitStep(&explanation.Steps[i], t.Time()))
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	resp.Cluster = s.router.ClusterRef()
+	return resp, nil
+}
+
+func (s lockService) WatchLocks(
+	ctx context.Context, req *v1.WatchLocksRequest, stream *connect.ServerStream[v1.WatchLocksResponse],
+) error {
+	namespace, namespaceErr := protoconv.ParseNamespace(req.GetNamespace())
+	if err := cmp.Or(protoconv.CheckPrefix(req.GetPrefix()), namespaceErr, protoconv.CheckCursor(req.GetCursor())); err != nil {
+		return apierror.ToConnect(err)
+	}
+	sub, err := s.Watch.Prefix(namespace, req.GetPrefix(), req.GetCursor())
+	if err != nil {
+		return s.streamError(ctx, err)
+	}
+	defer sub.Close()
+	return s.runStream(ctx, sub, lockEventSender{s.Services, sub, stream}, s.watchLimiter)
+}
+
+// lockEventSender is the eventSender of a WatchLocks stream.
+type lockEventSender struct {
+	*Services
+	sub    *watch.Subscription
+	stream *connect.ServerStream[v1.WatchLocksResponse]
+}
+
+func (s lockEventSender) sendInitial(context.Context) error { return s.sendHeartbeat() }
+
+func (s lockEventSender) sendHeartbeat() error {
+	progress := &v1.WatchLocksResponse{Kind: v1.LockEventKind_LOCK_EVENT_KIND_PROGRESS, Cursor: s.sub.Cursor()}
+	s.Node.View(func(t *locktable.Table) { progress.Stamp = protoconv.TableStamp(t) })
+	progress.Stamp.Index = s.sub.Index() // The subscription may lag far behind the table.
+	progress.Cluster = s.router.ClusterRef()
+	return s.stream.Send(progress)
+}
+
+func (s lockEventSender) sendEvent(item *watch.Item) error {
+	if event := protoconv.LockEvent(item); event != nil {
+		return s.stream.Send(event)
+	}
+	return nil
+}

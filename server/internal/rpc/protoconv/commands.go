@@ -1,0 +1,110 @@
+package protoconv
+
+import (
+	"cmp"
+
+	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+)
+
+// Commands validates a call and returns its lock table commands: one per operation for Execute, and
+// exactly one for any other call. One invalid operation fails the whole call.
+func Commands(call *peerv1.Call) ([]locktable.Command, *v1.Error) {
+	var command locktable.Command
+	var err *v1.Error
+	principal := call.GetPrincipal()
+	switch c := call.GetCall().(type) {
+	case *peerv1.Call_Execute:
+		return batchCommands(c.Execute, principal)
+	case *peerv1.Call_Operation:
+		command, err = OperationCommand(c.Operation, principal)
+	case *peerv1.Call_Abandon:
+		command = &locktable.Cancel{
+			Caller:    locktable.Caller{Principal: principal},
+			Namespace: c.Abandon.GetNamespace(),
+			Nonce:     c.Abandon.GetNonce(),
+		}
+	case *peerv1.Call_OpenSession:
+		command, err = openSessionCommand(c.OpenSession, principal)
+	case *peerv1.Call_RenewSession:
+		command, err = renewSessionCommand(c.RenewSession, principal)
+	case *peerv1.Call_CloseSession:
+		command, err = closeSessionCommand(c.CloseSession, principal)
+	case *peerv1.Call_RevokeGrant:
+		command, err = revokeGrantCommand(c.RevokeGrant)
+	case *peerv1.Call_RevokeSession:
+		command, err = revokeSessionCommand(c.RevokeSession)
+	default:
+		err = apierror.Invalid("call", "missing or unsupported", "")
+	}
+	if err != nil {
+		return nil, err
+	}
+	return []locktable.Command{command}, nil
+}
+
+func openSessionCommand(req *v1.OpenSessionRequest, principal string) (locktable.Command, *v1.Error) {
+	var root fieldPath
+	namespace, namespaceErr := ParseNamespace(req.GetNamespace())
+	ttl, ttlErr := root.parseDuration("ttl", req.GetTtl(), defaultTTL)
+	command := &locktable.OpenSession{
+		Principal: principal,
+		Namespace: namespace,
+		TTL:       ttl,
+		Metadata:  req.GetMetadata(),
+		Nonce:     req.GetNonce(),
+	}
+	return command, cmp.Or(
+		namespaceErr,
+		ttlErr,
+		root.checkString("metadata", req.GetMetadata(), maxMetadataBytes),
+		root.checkString("nonce", req.GetNonce(), maxNonceBytes),
+	)
+}
+
+func renewSessionCommand(req *v1.RenewSessionRequest, principal string) (locktable.Command, *v1.Error) {
+	return &locktable.RenewSession{
+		Principal: principal,
+		Session:   locktable.SessionID(req.GetSessionId()),
+		Acked:     req.GetAcked(),
+	}, CheckSessionID(req.GetSessionId())
+}
+
+func closeSessionCommand(req *v1.CloseSessionRequest, principal string) (locktable.Command, *v1.Error) {
+	return &locktable.CloseSession{
+		Principal: principal,
+		Session:   locktable.SessionID(req.GetSessionId()),
+		Abandon:   req.GetAbandon(),
+	}, CheckSessionID(req.GetSessionId())
+}
+
+func revokeGrantCommand(req *v1.RevokeGrantRequest) (locktable.Command, *v1.Error) {
+	var root fieldPath
+	command := &locktable.RevokeGrant{
+		Grant:     locktable.GrantID(req.GetGrantId()),
+		Session:   locktable.SessionID(req.GetSessionId()),
+		Namespace: req.GetNamespace(),
+		Reason:    req.GetReason(),
+	}
+	return command, cmp.Or(
+		root.checkGrantID(req.GetGrantId()),
+		CheckSessionID(req.GetSessionId()),
+		checkNamespace(req.GetNamespace()),
+		root.checkString("reason", req.GetReason(), maxMetadataBytes),
+	)
+}
+
+func revokeSessionCommand(req *v1.RevokeSessionRequest) (locktable.Command, *v1.Error) {
+	command := &locktable.RevokeSession{
+		Session:   locktable.SessionID(req.GetSessionId()),
+		Namespace: req.GetNamespace(),
+		Reason:    req.GetReason(),
+	}
+	return command, cmp.Or(
+		CheckSessionID(req.GetSessionId()),
+		checkNamespace(req.GetNamespace()),
+		fieldPath{}.checkString("reason", req.GetReason(), maxMetadataBytes),
+	)
+}

@@ -1,0 +1,121 @@
+package protoconv
+
+import (
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/watch"
+)
+
+// SessionState returns the STATE message of a session's event stream, or nil if the session is not
+// open.
+func SessionState(t *locktable.Table, id locktable.SessionID) *v1.EventsResponse {
+	session, found := t.Session(id)
+	if !found {
+		return nil
+	}
+	return &v1.EventsResponse{
+		Kind:      v1.SessionEventKind_SESSION_EVENT_KIND_STATE,
+		Deadlines: toDeadlines(locktable.Deadlines{Session: session.Deadline}),
+		Stamp:     TableStamp(t),
+	}
+}
+
+// SessionEvent converts an event from a session subscription.
+func SessionEvent(item *watch.Item) *v1.EventsResponse {
+	e := &item.Event
+	return &v1.EventsResponse{
+		Kind:      sessionEventKind(e),
+		RequestId: e.Request,
+		Outcome:   outcomes[e.Outcome],
+		Grant:     toGrant(&e.Grant),
+		Ended:     endReasons[e.Ended],
+		Cycle:     toCycle(e.Cycle),
+		Detail:    e.Detail,
+		Stamp:     toStamp(e.At, item.Time),
+		Cursor:    item.Cursor(),
+		Cluster:   toClusterRef(item.History),
+	}
+}
+
+func sessionEventKind(e *locktable.Event) v1.SessionEventKind {
+	switch e.Kind {
+	case locktable.EventOutcome:
+		return v1.SessionEventKind_SESSION_EVENT_KIND_OUTCOME
+	case locktable.EventSessionEnded:
+		return v1.SessionEventKind_SESSION_EVENT_KIND_ENDED
+	case locktable.EventGrantEnded:
+		return v1.SessionEventKind_SESSION_EVENT_KIND_LOST
+	}
+	return v1.SessionEventKind_SESSION_EVENT_KIND_UNSPECIFIED
+}
+
+func toClusterRef(h watch.History) *v1.ClusterRef {
+	return &v1.ClusterRef{ClusterId: h.ClusterID, Epoch: h.Epoch}
+}
+
+// LockEvent converts an event for WatchLocks. It returns nil if the event does not concern a lock.
+func LockEvent(item *watch.Item) *v1.WatchLocksResponse {
+	e := &item.Event
+	kind := lockEventKind(e)
+	if kind == v1.LockEventKind_LOCK_EVENT_KIND_UNSPECIFIED {
+		return nil
+	}
+	claims := e.Claims
+	if len(claims) == 0 {
+		claims = e.Grant.Claims
+	}
+	return &v1.WatchLocksResponse{
+		Kind:           kind,
+		Claims:         toClaims(claims),
+		SessionId:      uint64(e.Session),
+		Owner:          e.Owner,
+		RequestId:      e.Request,
+		GrantId:        int64(e.Grant.ID),
+		Token:          int64(e.Grant.Token),
+		ParentGrantIds: toGrantIDs(e.Grant.Parents),
+		Outcome:        outcomes[e.Outcome],
+		Ended:          endReasons[e.Ended],
+		Cycle:          toCycle(e.Cycle),
+		Detail:         e.Detail,
+		Stamp:          toStamp(e.At, item.Time),
+		Cursor:         item.Cursor(),
+		Cluster:        toClusterRef(item.History),
+	}
+}
+
+func lockEventKind(e *locktable.Event) v1.LockEventKind {
+	switch e.Kind {
+	case locktable.EventQueued:
+		return v1.LockEventKind_LOCK_EVENT_KIND_QUEUED
+	case locktable.EventGranted:
+		return v1.LockEventKind_LOCK_EVENT_KIND_GRANTED
+	case locktable.EventConverted:
+		return v1.LockEventKind_LOCK_EVENT_KIND_CONVERTED
+	case locktable.EventDeadlock:
+		return v1.LockEventKind_LOCK_EVENT_KIND_DEADLOCK
+	case locktable.EventOutcome:
+		switch {
+		case e.Outcome == locktable.Revoked:
+			return v1.LockEventKind_LOCK_EVENT_KIND_REVOKED
+		case e.Outcome != locktable.Granted:
+			return v1.LockEventKind_LOCK_EVENT_KIND_CANCELLED
+		case e.Converts != 0:
+			return v1.LockEventKind_LOCK_EVENT_KIND_CONVERTED
+		}
+		return v1.LockEventKind_LOCK_EVENT_KIND_GRANTED
+	case locktable.EventGrantEnded:
+		return grantEndKind(e.Ended)
+	}
+	return v1.LockEventKind_LOCK_EVENT_KIND_UNSPECIFIED
+}
+
+// grantEndKind classifies the end of a grant as a release, a revocation or an expiry.
+func grantEndKind(reason locktable.EndReason) v1.LockEventKind {
+	switch reason {
+	case locktable.Released, locktable.Closed:
+		return v1.LockEventKind_LOCK_EVENT_KIND_RELEASED
+	case locktable.RevokedByOperator, locktable.VictimReleased, locktable.Restored:
+		return v1.LockEventKind_LOCK_EVENT_KIND_REVOKED
+	}
+	return v1.LockEventKind_LOCK_EVENT_KIND_EXPIRED
+}

@@ -1,0 +1,102 @@
+package protoconv
+
+import (
+	"encoding/base64"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+)
+
+// MaxPageBytes bounds the encoded size of a page, and of the holder and waiter lists of one lock.
+// gRPC clients reject responses larger than 4 MiB by default.
+const MaxPageBytes = 1 << 20
+
+// A page token is opaque to clients. It is the base64 encoding of one of these prefixes followed by
+// the key of the last item on the previous page.
+const (
+	lockTokenPrefix    = "l:"
+	sessionTokenPrefix = "s:"
+)
+
+// ParsePageSize validates a request's page_size field. 0 means the default of 100.
+func ParsePageSize(size uint32) (int, *v1.Error) {
+	switch {
+	case size == 0:
+		return defaultPageSize, nil
+	case size > maxPageSize:
+		return 0, apierror.Invalid("page_size", strconv.FormatUint(uint64(size), 10), PageSizeLimit)
+	}
+	return int(size), nil
+}
+
+// TruncatePage returns the longest prefix of items that fits in MaxPageBytes. It always keeps the
+// first item, so that paging makes progress.
+func TruncatePage[M proto.Message](items []M) []M {
+	size := 0
+	for i, item := range items {
+		if size += proto.Size(item); size > MaxPageBytes && i > 0 {
+			return items[:i]
+		}
+	}
+	return items
+}
+
+// TruncateLock drops the holders and waiters that exceed MaxPageBytes. The totals are unchanged.
+func TruncateLock(lock *v1.Lock) {
+	lock.Holders, lock.Waiters = TruncatePage(lock.Holders), TruncatePage(lock.Waiters)
+}
+
+// LockPageToken returns the token for the page that follows the named lock.
+func LockPageToken(last string) string { return encodePageToken(lockTokenPrefix, last) }
+
+// SessionPageToken returns the token for the page that follows the given session.
+func SessionPageToken(last uint64) string {
+	return encodePageToken(sessionTokenPrefix, strconv.FormatUint(last, 10))
+}
+
+// ParseLockPageToken returns the lock name after which a page starts, or "" for the first page.
+func ParseLockPageToken(token string) (string, *v1.Error) {
+	last, err := decodePageToken(lockTokenPrefix, token)
+	if last != "" && locktable.ValidateName(last) != nil {
+		return "", invalidPageToken()
+	}
+	return last, err
+}
+
+// ParseSessionPageToken returns the session ID after which a page starts, or 0 for the first page.
+func ParseSessionPageToken(token string) (locktable.SessionID, *v1.Error) {
+	last, err := decodePageToken(sessionTokenPrefix, token)
+	if err != nil || last == "" {
+		return 0, err
+	}
+	id, parseErr := strconv.ParseUint(last, 10, 64)
+	if parseErr != nil {
+		return 0, invalidPageToken()
+	}
+	return locktable.SessionID(id), nil
+}
+
+func encodePageToken(prefix, last string) string {
+	return base64.RawURLEncoding.EncodeToString([]byte(prefix + last))
+}
+
+func decodePageToken(prefix, token string) (string, *v1.Error) {
+	if err := (fieldPath{}).checkString("page_token", token, maxPageTokenBytes); err != nil || token == "" {
+		return "", err
+	}
+	data, err := base64.RawURLEncoding.DecodeString(token)
+	last, ok := strings.CutPrefix(string(data), prefix)
+	if err != nil || !ok || last == "" {
+		return "", invalidPageToken()
+	}
+	return last, nil
+}
+
+func invalidPageToken() *v1.Error {
+	return apierror.Invalid("page_token", "invalid token for this method", "use next_page_token from the previous page")
+}

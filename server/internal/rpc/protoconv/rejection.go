@@ -1,0 +1,175 @@
+package protoconv
+
+import (
+	"cmp"
+	"fmt"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+)
+
+// newNonceHint is the hint for a nonce that an earlier request has used.
+const newNonceHint = "use a new nonce for each request, and reuse one only to retry"
+
+// rejectionError returns the API error for a command that the lock table rejected.
+func rejectionError(a Applied) *v1.Error {
+	subject := a.Command.Subject()
+	if subject.Session == 0 {
+		subject.Session = a.Session
+	}
+	detail := describeRejection(subject, a)
+	detail.Hint = cmp.Or(revokeHint(a), detail.Hint)
+	detail.Ended = endReasons[a.Ended]
+	detail.Stamp = a.stamp()
+	return detail
+}
+
+// revokeHint returns the hint for a revocation whose target does not exist, or "". The usual hints
+// for these errors address the holder.
+func revokeHint(a Applied) string {
+	if a.Rejection != locktable.NotHolder && a.Rejection != locktable.SessionExpired && a.Rejection != locktable.SessionNotFound {
+		return ""
+	}
+	switch a.Command.(type) {
+	case *locktable.RevokeGrant:
+		return "nothing was revoked; check the ID and the namespace: `holdfast get NAME` lists the current grants"
+	case *locktable.RevokeSession:
+		return "nothing was revoked; check the ID and the namespace: `holdfast sessions` lists the open sessions"
+	}
+	return ""
+}
+
+func describeRejection(subject locktable.Subject, a Applied) *v1.Error {
+	switch a.Rejection {
+	case locktable.SessionExpired:
+		detail := apierror.New(apierror.SessionExpired, subject.Session, describeEnd(a.Ended, a.Detail))
+		if subject.Grant != 0 {
+			detail.Hint = "the grant ended with its session; acquire the lock again"
+		}
+		if subject.Nonce != "" {
+			detail.Hint = newNonceHint
+		}
+		return detail
+	case locktable.SessionNotFound:
+		detail := apierror.New(apierror.SessionNotFound, subject.Session)
+		if subject.Grant != 0 {
+			detail.Hint = "check the session ID and the namespace; if they are correct, the grant has ended"
+		}
+		return withNamespace(subject, detail)
+	case locktable.NotHolder:
+		return withNamespace(subject, notHolderError(subject))
+	case locktable.StaleRequest:
+		return apierror.New(apierror.StaleRequest, subject.Request, a.Floor)
+	case locktable.RequestIDReused:
+		detail := apierror.New(apierror.RequestIDReused, subject.Request, subject.Session)
+		if subject.Nonce != "" {
+			detail.Message = fmt.Sprintf("nonce %q was used before for a different request", subject.Nonce)
+			detail.Hint = newNonceHint
+		}
+		if subject.Grant != 0 && subject.Request == 1 {
+			detail.Hint = "use a new request ID; if an acquire opened this session, that was request 1, so count from 2"
+		}
+		return detail
+	case locktable.ConversionWaiting:
+		return apierror.New(apierror.ConversionWaiting, subject.Grant)
+	case locktable.LastClaim:
+		return apierror.Invalid("name", fmt.Sprintf("%s is the only claim of grant %d", subject.Name, subject.Grant),
+			"release the grant instead")
+	case locktable.NoSuchClaim:
+		if subject.Name == "" {
+			return apierror.Invalid("name", fmt.Sprintf("grant %d has several claims", subject.Grant), "set name to select one")
+		}
+		return apierror.Invalid("name", fmt.Sprintf("%s is not claimed by grant %d", subject.Name, subject.Grant), "")
+	case locktable.QueueFull:
+		detail := apierror.New(apierror.QueueFull, a.Name, a.Limit)
+		return withLimit(detail, a, "a requested lock", "waiters")
+	case locktable.QuotaExceeded:
+		return quotaError(a)
+	case locktable.PermissionDenied:
+		return apierror.New(apierror.PermissionDenied, subject.Session)
+	case locktable.InvalidEpoch:
+		return apierror.Invalid("epoch", "must be greater than the current epoch", "from 1 to 32767")
+	case locktable.InvalidVersion:
+		return apierror.Invalid("version", "unsupported semantics version", "")
+	}
+	return apierror.Unsupported("rejection", a.Rejection)
+}
+
+// notHolderError reports a grant that is not held. The session is 0 only for a revocation.
+func notHolderError(subject locktable.Subject) *v1.Error {
+	holder := "any session"
+	if subject.Session != 0 {
+		holder = fmt.Sprintf("session %d", subject.Session)
+	}
+	return apierror.New(apierror.NotHolder, subject.Grant, holder)
+}
+
+// withNamespace appends the namespace that the command expected, if any, to the error message.
+func withNamespace(subject locktable.Subject, detail *v1.Error) *v1.Error {
+	if subject.Namespace != "" {
+		detail.Message += " in namespace " + subject.Namespace
+	}
+	return detail
+}
+
+// withLimit adds the exceeded limit to an error. A deduplicated rejection no longer has the limit's
+// value (HF-7.2), so its message refers to the original attempt instead.
+func withLimit(detail *v1.Error, a Applied, scope, resource string) *v1.Error {
+	if a.First != 0 {
+		detail.Message = fmt.Sprintf("%s had reached its limit of %s when this request was first applied, at index %d",
+			scope, resource, a.First)
+		return detail
+	}
+	detail.Limit = fmt.Sprintf("at most %d %s", a.Limit, resource)
+	return detail
+}
+
+func quotaError(a Applied) *v1.Error {
+	scope, resource := "the principal", "sessions" // A command without a session was opening one.
+	if session := a.Command.Subject().Session; session != 0 {
+		scope, resource = fmt.Sprintf("session %d", session), "grants"
+	}
+	detail := withLimit(apierror.New(apierror.QuotaExceeded, scope, a.Limit, resource), a, scope, resource)
+	switch {
+	case a.First != 0:
+		detail.Hint += "; the cluster's memory may also have been full"
+	case a.Limit == 0: // See locktable.SetMemoryFull.
+		detail.Message = "cluster memory is full: not accepting new " + resource
+		detail.Limit = "the leader's memory limit"
+		detail.Hint = "release or revoke locks (`holdfast sessions` shows the grants per session), or give the nodes more memory"
+	}
+	return detail
+}
+
+// MissingSessionError returns the error for a session that is not open: SESSION_EXPIRED if the table
+// still records why it ended, and SESSION_NOT_FOUND otherwise.
+func MissingSessionError(t *locktable.Table, id locktable.SessionID) *v1.Error {
+	reason, detail, known := t.SessionEnd(id)
+	if !known || reason == locktable.NotEnded {
+		return apierror.New(apierror.SessionNotFound, id)
+	}
+	err := apierror.New(apierror.SessionExpired, id, describeEnd(reason, detail))
+	err.Ended = endReasons[reason]
+	return err
+}
+
+var endDescriptions = map[locktable.EndReason]string{
+	locktable.NotEnded:          "not ended",
+	locktable.Released:          "released",
+	locktable.Closed:            "closed",
+	locktable.Abandoned:         "abandoned by its client",
+	locktable.SessionTTLExpired: "session expired",
+	locktable.LeaseExpired:      "lease expired",
+	locktable.MaxHoldExpired:    "max hold time reached",
+	locktable.RevokedByOperator: "revoked",
+	locktable.VictimReleased:    "deadlock victim",
+	locktable.Restored:          "the cluster was restored",
+}
+
+func describeEnd(reason locktable.EndReason, detail string) string {
+	if detail == "" {
+		return endDescriptions[reason]
+	}
+	return endDescriptions[reason] + ": " + detail
+}

@@ -1,0 +1,183 @@
+package protoconv
+
+import (
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+)
+
+// API enum values, indexed by the corresponding lock table enum.
+var (
+	modes = [...]v1.Mode{
+		locktable.None: v1.Mode_MODE_UNSPECIFIED,
+		locktable.IS:   v1.Mode_MODE_INTENTION_SHARED,
+		locktable.IX:   v1.Mode_MODE_INTENTION_EXCLUSIVE,
+		locktable.S:    v1.Mode_MODE_SHARED,
+		locktable.SIX:  v1.Mode_MODE_SHARED_INTENTION_EXCLUSIVE,
+		locktable.X:    v1.Mode_MODE_EXCLUSIVE,
+	}
+	outcomes = [...]v1.Outcome{
+		locktable.OutcomeNone:      v1.Outcome_OUTCOME_UNSPECIFIED,
+		locktable.Done:             v1.Outcome_OUTCOME_UNSPECIFIED,
+		locktable.Rejected:         v1.Outcome_OUTCOME_UNSPECIFIED,
+		locktable.Granted:          v1.Outcome_OUTCOME_GRANTED,
+		locktable.Queued:           v1.Outcome_OUTCOME_QUEUED,
+		locktable.Held:             v1.Outcome_OUTCOME_HELD,
+		locktable.WaitLimitReached: v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED,
+		locktable.Cancelled:        v1.Outcome_OUTCOME_CANCELLED,
+		locktable.DeadlockVictim:   v1.Outcome_OUTCOME_DEADLOCK_VICTIM,
+		locktable.SessionEnded:     v1.Outcome_OUTCOME_SESSION_ENDED,
+		locktable.Revoked:          v1.Outcome_OUTCOME_REVOKED,
+	}
+	endReasons = [...]v1.EndReason{
+		locktable.NotEnded:          v1.EndReason_END_REASON_UNSPECIFIED,
+		locktable.Released:          v1.EndReason_END_REASON_RELEASED,
+		locktable.Closed:            v1.EndReason_END_REASON_CLOSED,
+		locktable.Abandoned:         v1.EndReason_END_REASON_ABANDONED,
+		locktable.SessionTTLExpired: v1.EndReason_END_REASON_SESSION_EXPIRED,
+		locktable.LeaseExpired:      v1.EndReason_END_REASON_LEASE_EXPIRED,
+		locktable.MaxHoldExpired:    v1.EndReason_END_REASON_MAX_HOLD_REACHED,
+		locktable.RevokedByOperator: v1.EndReason_END_REASON_REVOKED,
+		locktable.VictimReleased:    v1.EndReason_END_REASON_DEADLOCK_VICTIM,
+		locktable.Restored:          v1.EndReason_END_REASON_RESTORED,
+	}
+	blockerKinds = [...]v1.BlockerKind{
+		locktable.Holder:      v1.BlockerKind_BLOCKER_KIND_HOLDER,
+		locktable.Tombstone:   v1.BlockerKind_BLOCKER_KIND_TOMBSTONE,
+		locktable.WaiterAhead: v1.BlockerKind_BLOCKER_KIND_WAITER,
+	}
+)
+
+func toDuration(ms locktable.Millis) *durationpb.Duration {
+	return durationpb.New(time.Duration(ms) * time.Millisecond)
+}
+
+func toStamp(index locktable.Index, now locktable.Millis) *v1.Stamp {
+	return &v1.Stamp{Index: index.Entry, Offset: index.Offset, TimeMs: now}
+}
+
+func toDeadlines(d locktable.Deadlines) *v1.Deadlines {
+	if d == (locktable.Deadlines{}) {
+		return nil
+	}
+	return &v1.Deadlines{SessionMs: d.Session, LeaseMs: d.Lease, MaxHoldMs: d.MaxHold}
+}
+
+// SetExpiresIn sets grant.ExpiresIn to the time from cluster time now until the grant's earliest
+// deadline, less 1% to allow for clock drift between leader and client (HF-2.6). It does nothing if
+// grant is nil or has no deadline.
+func SetExpiresIn(grant *v1.Grant, now locktable.Millis) {
+	d := grant.GetDeadlines()
+	var earliest locktable.Millis
+	for _, deadline := range [...]locktable.Millis{d.GetSessionMs(), d.GetLeaseMs(), d.GetMaxHoldMs()} {
+		if deadline != 0 && (earliest == 0 || deadline < earliest) {
+			earliest = deadline
+		}
+	}
+	if earliest != 0 {
+		grant.ExpiresIn = toDuration(max(earliest-now, 0) * 99 / 100)
+	}
+}
+
+func toClaims(claims []locktable.Claim) []*v1.Claim {
+	if len(claims) == 0 {
+		return nil
+	}
+	backing := make([]v1.Claim, len(claims))
+	out := make([]*v1.Claim, len(claims))
+	for i, c := range claims {
+		out[i] = &backing[i]
+		out[i].Name, out[i].Mode = c.Name, modes[c.Mode]
+	}
+	return out
+}
+
+// grantStorage holds a single-claim Grant and its submessages in one allocation.
+type grantStorage struct {
+	grant     v1.Grant
+	deadlines v1.Deadlines
+	claim     v1.Claim
+	claims    [1]*v1.Claim
+}
+
+// toGrant converts a grant. It returns nil for the zero GrantInfo.
+func toGrant(g *locktable.GrantInfo) *v1.Grant {
+	if g.ID == 0 {
+		return nil
+	}
+	return new(grantStorage).fill(g)
+}
+
+// fill is like toGrant, but builds the message in s.
+func (s *grantStorage) fill(g *locktable.GrantInfo) *v1.Grant {
+	if g.ID == 0 {
+		return nil
+	}
+	out := &s.grant
+	out.Id, out.Token, out.Depth = int64(g.ID), int64(g.Token), g.Depth
+	if g.Deadlines != (locktable.Deadlines{}) {
+		out.Deadlines = &s.deadlines
+		s.deadlines.SessionMs, s.deadlines.LeaseMs = g.Deadlines.Session, g.Deadlines.Lease
+		s.deadlines.MaxHoldMs = g.Deadlines.MaxHold
+	}
+	if len(g.Claims) == 1 {
+		s.claim.Name, s.claim.Mode = g.Claims[0].Name, modes[g.Claims[0].Mode]
+		s.claims[0] = &s.claim
+		out.Claims = s.claims[:]
+	} else {
+		out.Claims = toClaims(g.Claims)
+	}
+	return out
+}
+
+func toBlockers(blockers ...locktable.Blocker) []*v1.Blocker {
+	if len(blockers) == 0 {
+		return nil
+	}
+	backing := make([]v1.Blocker, len(blockers))
+	out := make([]*v1.Blocker, len(blockers))
+	for i, b := range blockers {
+		backing[i] = v1.Blocker{
+			Name:      b.Name,
+			Mode:      modes[b.Mode],
+			Kind:      blockerKinds[b.Kind],
+			SessionId: uint64(b.Session),
+			Owner:     b.Owner,
+			GrantId:   int64(b.Grant),
+			RequestId: b.Request,
+		}
+		out[i] = &backing[i]
+	}
+	return out
+}
+
+func toCycleStep(s locktable.CycleStep) *v1.CycleStep {
+	return &v1.CycleStep{
+		SessionId: uint64(s.Session),
+		Owner:     s.Owner,
+		Name:      s.Name,
+		Mode:      modes[s.Mode],
+		RequestId: s.Request,
+	}
+}
+
+func toCycle(steps []locktable.CycleStep) *v1.Cycle {
+	if len(steps) == 0 {
+		return nil
+	}
+	out := &v1.Cycle{Steps: make([]*v1.CycleStep, len(steps))}
+	for i, s := range steps {
+		out.Steps[i] = toCycleStep(s)
+	}
+	return out
+}
+
+func toGrantIDs(ids []locktable.GrantID) (out []int64) {
+	for _, id := range ids {
+		out = append(out, int64(id))
+	}
+	return out
+}

@@ -1,0 +1,111 @@
+package protoconv
+
+import (
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+)
+
+// TableStamp returns the log position and cluster time of the table's current state.
+func TableStamp(t *locktable.Table) *v1.Stamp {
+	return &v1.Stamp{Index: t.Index(), TimeMs: t.Time()}
+}
+
+// Lock converts a lock that was read at cluster time now.
+func Lock(l *locktable.LockView, now locktable.Millis) *v1.Lock {
+	out := &v1.Lock{
+		Name:         l.Name,
+		HoldersTotal: uint32(l.HoldersTotal),
+		WaitersTotal: uint32(l.WaitersTotal),
+	}
+	for i := range l.Holders {
+		h := &l.Holders[i]
+		grant := toGrant(&h.Grant)
+		SetExpiresIn(grant, now)
+		if h.Ending { // The grant is about to be removed, regardless of its deadlines.
+			grant.ExpiresIn = toDuration(0)
+		}
+		out.Holders = append(out.Holders, &v1.Holder{
+			SessionId:       uint64(h.Session),
+			Owner:           h.Owner,
+			Mode:            modes[h.Mode],
+			Implied:         h.Implied,
+			Grant:           grant,
+			Metadata:        h.Metadata,
+			Age:             toDuration(now - h.GrantedAt),
+			SessionMetadata: h.SessionMetadata,
+			ParentGrantIds:  toGrantIDs(h.Grant.Parents),
+		})
+	}
+	for i := range l.Waiters {
+		out.Waiters = append(out.Waiters, Waiter(&l.Waiters[i], now))
+	}
+	for _, tombstone := range l.Tombstones {
+		out.Tombstones = append(out.Tombstones, &v1.Tombstone{
+			GrantId: int64(tombstone.Grant), Mode: modes[tombstone.Mode], ExpiresIn: toDuration(max(tombstone.Until-now, 0)),
+		})
+	}
+	return out
+}
+
+// Waiter converts a waiting request that was read at cluster time now.
+func Waiter(w *locktable.WaiterView, now locktable.Millis) *v1.Waiter {
+	return &v1.Waiter{
+		SessionId: uint64(w.Session),
+		Owner:     w.Owner,
+		RequestId: w.Request,
+		Mode:      modes[w.Mode],
+		Claims:    toClaims(w.Claims),
+		Position:  uint32(w.Position),
+		Priority:  w.Priority,
+		Age:       toDuration(now - w.ArrivedAt),
+		WaitLeft:  toDuration(max(w.Until-now, 0)),
+		Metadata:  w.Metadata,
+		Converts:  int64(w.Converts),
+	}
+}
+
+// WaitStep converts one blocker in the response of ExplainWait.
+func WaitStep(step *locktable.WaitStep, now locktable.Millis) *v1.WaitStep {
+	out := &v1.WaitStep{
+		Distance:        uint32(step.Distance),
+		Blocker:         toBlockers(step.Blocker)[0],
+		SessionMetadata: step.SessionMetadata,
+	}
+	if step.Blocker.Kind == locktable.Tombstone {
+		return out // A tombstone has no session and no age.
+	}
+	out.Age = toDuration(now - step.Since)
+	remaining := max(step.SessionDeadline-now, 0)
+	if step.SessionEnded {
+		remaining = 0
+	}
+	out.SessionExpiresIn = toDuration(remaining)
+	out.SessionAtRisk = 3*remaining < step.SessionTTL
+	return out
+}
+
+// Session converts a session that was read at cluster time now.
+func Session(s *locktable.SessionView, now locktable.Millis) *v1.SessionInfo {
+	return &v1.SessionInfo{
+		SessionId: uint64(s.ID),
+		Namespace: s.Namespace,
+		Metadata:  s.Metadata,
+		Ttl:       toDuration(s.TTL),
+		ExpiresIn: toDuration(max(s.Deadline-now, 0)),
+		Age:       toDuration(now - s.OpenedAt),
+		Grants:    uint32(s.Grants),
+		Waiting:   uint32(s.Waiting),
+		Implicit:  s.Implicit,
+	}
+}
+
+// Deadlock converts a resolved deadlock that was read at cluster time now.
+func Deadlock(d *locktable.DeadlockView, now locktable.Millis) *v1.Deadlock {
+	out := &v1.Deadlock{Cycle: toCycle(d.Cycle), Stamp: toStamp(d.At, d.Time), Age: toDuration(now - d.Time)}
+	for _, step := range d.Cycle {
+		if d.Victim != (locktable.Index{}) && step.Arrival == d.Victim {
+			out.Victim = toCycleStep(step)
+		}
+	}
+	return out
+}

@@ -1,0 +1,66 @@
+package router
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/proposer"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
+)
+
+// executeLocal proposes the commands of a call on this node, waits until they are applied, and
+// builds the reply. It makes one attempt.
+func (r *Router) executeLocal(ctx context.Context, call *peerv1.Call, commands []locktable.Command) *peerv1.Reply {
+	start := time.Now()
+	committed, err := r.Proposer.Submit(ctx, proposer.Batch{Session: proposalQueue(commands[0]), Commands: commands})
+	if err != nil {
+		return protoconv.ErrorReply(r.submitError(err))
+	}
+	r.Observer.Committed(time.Since(start))
+	applied := make([]protoconv.Applied, len(commands))
+	for i, command := range commands {
+		applied[i] = protoconv.Applied{Command: command, Result: &committed.Results[i], Time: committed.TimeOf(i)}
+	}
+	r.recordOperations(applied...)
+	return protoconv.Reply(call, applied, r.localCluster())
+}
+
+// proposalQueue returns the session that sent a command, which selects its queue in the proposer.
+// It is 0 for operator commands: a revocation must not wait in the queue of its target.
+func proposalQueue(command locktable.Command) locktable.SessionID {
+	if _, ok := command.(*locktable.RevokeSession); ok {
+		return 0
+	}
+	return command.Subject().Session
+}
+
+// validateAndExecuteLocal is executeLocal for a call that this node has not validated yet.
+func (r *Router) validateAndExecuteLocal(ctx context.Context, call *peerv1.Call) *peerv1.Reply {
+	commands, err := protoconv.Commands(call)
+	if err != nil {
+		return protoconv.ErrorReply(err)
+	}
+	return r.executeLocal(ctx, call, commands)
+}
+
+// ServeForward concurrently executes the calls that a follower forwarded. It returns one reply per
+// call, in the same order.
+func (r *Router) ServeForward(ctx context.Context, calls []*peerv1.Call) []*peerv1.Reply {
+	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
+	defer cancel()
+	replies := make([]*peerv1.Reply, len(calls))
+	var wg sync.WaitGroup
+	for i, call := range calls {
+		wg.Go(func() {
+			err := r.recoverPanic("forwarded call", func() { replies[i] = r.validateAndExecuteLocal(ctx, call) })
+			if err != nil {
+				replies[i] = protoconv.ErrorReply(err)
+			}
+		})
+	}
+	wg.Wait()
+	return replies
+}

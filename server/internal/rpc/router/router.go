@@ -1,0 +1,130 @@
+// Package router executes requests on the Raft leader, whichever node received them.
+//
+// On the leader a request goes straight to the proposer (local.go). On a follower it is forwarded
+// (forward.go). The choice is made again for every attempt (retry.go), so clients see an election
+// as a delay instead of an error (HF-10.2).
+//
+// The Route methods serve clients and retry. The Serve methods serve other nodes and make a single
+// attempt, leaving retries to the node that the client called.
+package router
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
+)
+
+// RequestTimeout bounds a non-blocking request, including retries. A node that has had no leader
+// for this long rejects requests immediately (HF-10.2).
+const RequestTimeout = 2 * time.Second
+
+// ErrStopping is the cause of the context returned by Router.Stopping.
+var ErrStopping = errors.New("the node is shutting down")
+
+// Router routes the requests of one Raft group. It is safe for concurrent use.
+type Router struct {
+	Config
+	// Session renewals are forwarded separately because the leader delays them by up to 50ms to
+	// fill a log entry, and other calls must not share that delay.
+	commands, renewals forwardBatcher
+	reads              readBatcher
+	stopping           context.Context
+	stop               context.CancelCauseFunc
+}
+
+// New returns a Router. It runs goroutines only on behalf of requests.
+func New(config Config) *Router {
+	r := &Router{Config: config}
+	r.commands.router, r.renewals.router, r.reads.router = r, r, r
+	r.stopping, r.stop = context.WithCancelCause(context.Background())
+	return r
+}
+
+// Stop fails the blocking calls that this node has forwarded and ends background retries.
+func (r *Router) Stop() { r.stop(ErrStopping) }
+
+// Stopping returns a context that Stop cancels.
+func (r *Router) Stopping() context.Context { return r.stopping }
+
+// WithStop returns a child of ctx that Stop also cancels.
+func (r *Router) WithStop(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	unregister := context.AfterFunc(r.stopping, func() { cancel(ErrStopping) })
+	return ctx, func() {
+		unregister()
+		cancel(nil)
+	}
+}
+
+// RouteToLeader validates a call and executes it on the leader. For up to RequestTimeout it retries
+// attempts that had no effect and, if the call is idempotent, attempts with an unknown outcome.
+func (r *Router) RouteToLeader(ctx context.Context, call *peerv1.Call) (*peerv1.Reply, *v1.Error) {
+	commands, err := protoconv.Commands(call)
+	if err != nil {
+		return nil, err
+	}
+	if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > RequestTimeout {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, RequestTimeout)
+		defer cancel()
+	}
+	retry := r.newRetrier(commands...)
+	for {
+		reply := r.attemptCall(ctx, call, commands)
+		err := reply.GetError()
+		if err == nil {
+			return reply, nil
+		}
+		if !retry.next(ctx, err) {
+			return nil, retry.finalError(err)
+		}
+	}
+}
+
+// RouteOperation executes an operation that was sent outside a batch. If the operation has a wait
+// limit, RouteOperation blocks until the wait ends. A rejection is returned as the error.
+func (r *Router) RouteOperation(ctx context.Context, principal string, op *v1.Operation) (*v1.OperationResult, *v1.Error) {
+	// A sessionless acquire takes the blocking path even without a wait limit, because that path
+	// cleans up if the client disconnects.
+	if hasWaitLimit(op) || isSessionless(op) {
+		return r.await(ctx, principal, op)
+	}
+	reply, err := r.RouteToLeader(ctx, &peerv1.Call{Principal: principal, Call: &peerv1.Call_Operation{Operation: op}})
+	if err := cmp.Or(err, reply.GetOperation().GetError()); err != nil {
+		return nil, err
+	}
+	return reply.GetOperation(), nil
+}
+
+// attemptCall sends a call to the current leader once.
+func (r *Router) attemptCall(ctx context.Context, call *peerv1.Call, commands []locktable.Command) *peerv1.Reply {
+	switch {
+	case r.Proposer.Leads():
+		return r.executeLocal(ctx, call, commands)
+	case r.remoteLeaderAddr() == "":
+		return protoconv.ErrorReply(NoQuorumError())
+	case call.GetRenewSession() != nil:
+		return r.renewals.forward(ctx, call)
+	default:
+		return r.commands.forward(ctx, call)
+	}
+}
+
+// recoverPanic runs work and returns INTERNAL if it panics. connect.WithRecover covers only the
+// handler's goroutine, so every other goroutine that works on a request must use recoverPanic.
+func (r *Router) recoverPanic(name string, work func()) (err *v1.Error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = apierror.FromPanic(r.Logger, name, cause)
+		}
+	}()
+	work()
+	return nil
+}

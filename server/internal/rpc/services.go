@@ -1,0 +1,159 @@
+package rpc
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"connectrpc.com/connect"
+
+	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
+	"github.com/holdfast-dev/holdfast/server/internal/watch"
+)
+
+// Node is the local Raft node.
+type Node interface {
+	router.Node
+	// View calls read with the local lock table. No log entry is applied until read returns.
+	View(read func(*locktable.Table))
+}
+
+// Members reports and changes the cluster's membership.
+type Members interface {
+	router.Members
+	// Has reports whether a node is in the configuration that this node has applied.
+	Has(nodeID string) bool
+	// Status fills in the fields of resp that do not come from the lock table.
+	Status(ctx context.Context, resp *v1.GetStatusResponse)
+	// Describe records the calling node's address and returns this node's description.
+	Describe(*peerv1.DescribeRequest) *peerv1.DescribeResponse
+	// StateHashes returns the state hashes at recent checkpoints, oldest first.
+	StateHashes() []*peerv1.Checkpoint
+}
+
+// Observer receives metrics. It must be safe for concurrent use.
+type Observer interface {
+	router.Observer
+	// Called reports a finished client RPC with its Connect status code, or "ok".
+	Called(method, code string, latency time.Duration)
+	// Streams reports the start (+1) or end (-1) of an event stream.
+	Streams(delta int)
+}
+
+// Config holds the dependencies of Services. Only Budget and Interceptors are optional.
+type Config struct {
+	NodeID   string
+	Node     Node
+	Proposer router.Proposer
+	Waiters  router.Waiters
+	Watch    *watch.Hub
+	Peers    router.Peers
+	Members  Members
+	Observer Observer
+	Logger   *slog.Logger
+	// Budget bounds the memory spent on clients. The default is unlimited.
+	Budget *admission.Budget
+	// Interceptors wrap every RPC on the client port, including health checks and reflection. The
+	// first is outermost. They do not apply to the peer port.
+	//
+	// A request that could not be decoded reaches them as an empty message and is rejected
+	// afterwards, so an authentication error takes precedence over a decoding error.
+	Interceptors []connect.Interceptor
+	// Cluster returns the cluster ID and epoch of the local lock table.
+	Cluster func() (id string, epoch uint32)
+	// Ready reports whether the node knows a leader and has caught up with it.
+	Ready func() bool
+}
+
+// Services implements the client and peer APIs of one node. It is safe for concurrent use.
+type Services struct {
+	Config
+	router        *router.Router
+	decodeLimiter *admission.Limiter // decoding of large requests
+	watchLimiter  *admission.Limiter // encoding of WatchLocks events
+	streams       streamGroup
+}
+
+// New returns the services of a node. The caller must also run WatchQuorum.
+func New(config Config) *Services {
+	if config.Budget == nil {
+		config.Budget = admission.NewBudget(0)
+	}
+	s := &Services{
+		Config: config,
+		router: router.New(router.Config{
+			NodeID:   config.NodeID,
+			Node:     config.Node,
+			Proposer: config.Proposer,
+			Waiters:  config.Waiters,
+			Peers:    config.Peers,
+			Members:  config.Members,
+			Observer: config.Observer,
+			Logger:   config.Logger,
+			Budget:   config.Budget,
+			Cluster:  config.Cluster,
+		}),
+		decodeLimiter: admission.NewLimiter(config.Budget, "large requests"),
+		watchLimiter:  admission.NewLimiter(config.Budget, "watch events"),
+	}
+	s.streams.ctx, s.streams.cancel = context.WithCancelCause(s.router.Stopping())
+	return s
+}
+
+// Stop ends all streams and forwarded blocking calls with an error that reports the shutdown.
+func (s *Services) Stop() { s.router.Stop() }
+
+// principal returns the identity of the caller. Authentication is not implemented, so every caller
+// is anonymous.
+func principal(context.Context) string { return "" }
+
+// route executes a call on the leader on behalf of the caller.
+func (s *Services) route(ctx context.Context, call *peerv1.Call) (*peerv1.Reply, *v1.Error) {
+	call.Principal = principal(ctx)
+	return s.router.RouteToLeader(ctx, call)
+}
+
+// response is implemented by the response of every call that goes through the Raft log.
+type response interface {
+	GetCluster() *v1.ClusterRef
+}
+
+// grantResponse is implemented by the responses that contain a grant.
+type grantResponse interface {
+	GetGrant() *v1.Grant
+	GetStamp() *v1.Stamp
+}
+
+// respond turns the router's result into the return values of a handler. It adds the leader hint
+// and, if the response contains a grant, the grant's remaining time.
+func respond[R response](s *Services, resp R, err *v1.Error) (R, error) {
+	if err != nil {
+		return resp, apierror.ToConnect(err)
+	}
+	s.router.SetLeaderHint(resp.GetCluster())
+	if granted, ok := any(resp).(grantResponse); ok {
+		protoconv.SetExpiresIn(granted.GetGrant(), granted.GetStamp().GetTimeMs())
+	}
+	return resp, nil
+}
+
+// readTable calls read with the local lock table. The read is linearizable unless stale is true
+// (HF-9.1). read blocks the state machine, so it should do no more than copy data out.
+func (s *Services) readTable(ctx context.Context, stale bool, read func(*locktable.Table)) error {
+	if !stale {
+		if err := s.router.WaitLinearizable(ctx); err != nil {
+			return apierror.ToConnect(err)
+		}
+	}
+	if err := admission.AcquireReadPermit(ctx); err != nil {
+		return apierror.ToConnect(err)
+	}
+	s.Node.View(read)
+	return nil
+}

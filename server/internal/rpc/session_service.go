@@ -1,0 +1,140 @@
+package rpc
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
+	"github.com/holdfast-dev/holdfast/server/internal/watch"
+)
+
+// sessionService implements holdfast.v1.SessionService. The methods are documented in session.proto.
+type sessionService struct{ *Services }
+
+func (s sessionService) OpenSession(ctx context.Context, req *v1.OpenSessionRequest) (*v1.OpenSessionResponse, error) {
+	if req.GetNonce() == "" {
+		// A nonce makes the request idempotent, so that the router can retry it (HF-7.4).
+		req = proto.CloneOf(req)
+		req.Nonce = rand.Text()
+	}
+	reply, err := s.route(ctx, &peerv1.Call{Call: &peerv1.Call_OpenSession{OpenSession: req}})
+	return respond(s.Services, reply.GetOpenSession(), err)
+}
+
+func (s sessionService) RenewSession(ctx context.Context, req *v1.RenewSessionRequest) (*v1.RenewSessionResponse, error) {
+	reply, err := s.route(ctx, &peerv1.Call{Call: &peerv1.Call_RenewSession{RenewSession: req}})
+	return respond(s.Services, reply.GetRenewSession(), err)
+}
+
+func (s sessionService) CloseSession(ctx context.Context, req *v1.CloseSessionRequest) (*v1.CloseSessionResponse, error) {
+	reply, err := s.route(ctx, &peerv1.Call{Call: &peerv1.Call_CloseSession{CloseSession: req}})
+	return respond(s.Services, reply.GetCloseSession(), err)
+}
+
+func (s sessionService) ListSessions(ctx context.Context, req *v1.ListSessionsRequest) (*v1.ListSessionsResponse, error) {
+	namespace, namespaceErr := protoconv.ParseNamespace(req.GetNamespace())
+	size, sizeErr := protoconv.ParsePageSize(req.GetPageSize())
+	after, tokenErr := protoconv.ParseSessionPageToken(req.GetPageToken())
+	if err := cmp.Or(namespaceErr, sizeErr, tokenErr); err != nil {
+		return nil, apierror.ToConnect(err)
+	}
+	resp, more := &v1.ListSessionsResponse{}, false
+	err := s.readTable(ctx, req.GetStale(), func(t *locktable.Table) {
+		var sessions []locktable.SessionView
+		sessions, more = t.Sessions(namespace, after, size)
+		for i := range sessions {
+			resp.Sessions = append(resp.Sessions, protoconv.Session(&sessions[i], t.Time()))
+		}
+		resp.Stamp = protoconv.TableStamp(t)
+	})
+	if err != nil {
+		return nil, err
+	}
+	if page := protoconv.TruncatePage(resp.Sessions); more || len(page) < len(resp.Sessions) {
+		last := page[len(page)-1].GetSessionId()
+		resp.Sessions, resp.NextPageToken = page, protoconv.SessionPageToken(last)
+	}
+	resp.Cluster = s.router.ClusterRef()
+	return resp, nil
+}
+
+// Events streams the events of one session. All nodes produce the same events, so a client can
+// resume a broken stream on any node.
+func (s sessionService) Events(
+	ctx context.Context, req *v1.EventsRequest, stream *connect.ServerStream[v1.EventsResponse],
+) error {
+	if err := cmp.Or(protoconv.CheckSessionID(req.GetSessionId()), protoconv.CheckCursor(req.GetCursor())); err != nil {
+		return apierror.ToConnect(err)
+	}
+	id := locktable.SessionID(req.GetSessionId())
+	sub, err := s.Watch.Session(id, req.GetCursor())
+	if err != nil {
+		return s.streamError(ctx, err)
+	}
+	defer sub.Close()
+	// Session events need no limiter: they have no fan-out, and blocked acquires depend on them.
+	return s.runStream(ctx, sub, sessionEventSender{s.Services, id, sub, stream}, nil)
+}
+
+// sessionEventSender is the eventSender of an Events stream.
+type sessionEventSender struct {
+	*Services
+	id     locktable.SessionID
+	sub    *watch.Subscription
+	stream *connect.ServerStream[v1.EventsResponse]
+}
+
+// sendInitial sends the session's state, or fails if the session is not open.
+func (s sessionEventSender) sendInitial(ctx context.Context) error {
+	if state := s.readState(); state != nil {
+		return s.sendState(state)
+	}
+	// The session may be so new that this node has not applied it yet.
+	ctx, cancel := s.router.WithStop(ctx)
+	defer cancel()
+	if err := s.router.WaitLinearizable(ctx); err != nil {
+		return apierror.ToConnect(err)
+	}
+	if state := s.readState(); state != nil {
+		return s.sendState(state)
+	}
+	var err *v1.Error
+	s.Node.View(func(t *locktable.Table) { err = protoconv.MissingSessionError(t, s.id) })
+	return apierror.ToConnect(err)
+}
+
+func (s sessionEventSender) sendHeartbeat() error {
+	if state := s.readState(); state != nil {
+		return s.sendState(state)
+	}
+	return nil // The session has ended, and the subscription is about to deliver that event.
+}
+
+func (s sessionEventSender) sendEvent(item *watch.Item) error {
+	if err := s.stream.Send(protoconv.SessionEvent(item)); err != nil {
+		return err
+	}
+	if item.Event.Kind == locktable.EventSessionEnded {
+		return errEndOfStream
+	}
+	return nil
+}
+
+// readState returns the session's state, or nil if it is not open in the local table.
+func (s sessionEventSender) readState() (state *v1.EventsResponse) {
+	s.Node.View(func(t *locktable.Table) { state = protoconv.SessionState(t, s.id) })
+	return state
+}
+
+func (s sessionEventSender) sendState(state *v1.EventsResponse) error {
+	state.Cursor, state.Cluster = s.sub.Cursor(), s.router.ClusterRef()
+	return s.stream.Send(state)
+}

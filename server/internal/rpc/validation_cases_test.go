@@ -1,0 +1,312 @@
+package rpc
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// methodCases holds the valid and invalid requests of one method.
+type methodCases struct {
+	valid []string // JSON
+	bad   []badRequest
+}
+
+// badRequest is an invalid request in JSON and its expected error.
+type badRequest struct {
+	body   string
+	reason string // without the ERROR_REASON_ prefix
+	field  string
+	limit  string
+}
+
+func manyClaims(n int) string {
+	var claims []string
+	for i := range n {
+		claims = append(claims, fmt.Sprintf(`{"name":"a/%d"}`, i))
+	}
+	return strings.Join(claims, ",")
+}
+
+const (
+	invalidArgument = "INVALID_ARGUMENT"
+	invalidName     = "INVALID_NAME"
+	invalidMode     = "INVALID_MODE"
+	invalidTTL      = "INVALID_TTL"
+)
+
+// badNames returns one request for each kind of invalid name, substituted for %s in format.
+func badNames(format, field string) []badRequest {
+	return []badRequest{
+		{fmt.Sprintf(format, filler(513)), invalidName, field, "at most 512 bytes"},
+		{fmt.Sprintf(format, strings.Repeat("a/", 32)+"a"), invalidName, field, "at most 32 segments"},
+		{fmt.Sprintf(format, "/a"), invalidName, field, ""},
+		{fmt.Sprintf(format, "a//b"), invalidName, field, ""},
+		{fmt.Sprintf(format, "a/../b"), invalidName, field, ""},
+		{fmt.Sprintf(format, "a/ b"), invalidName, field, ""},
+		{fmt.Sprintf(format, "$sys/a"), invalidName, field, ""},
+		{fmt.Sprintf(format, `a\u0000b`), invalidName, field, ""},
+		{fmt.Sprintf(format, `a\ufffd`), invalidName, field, ""},
+	}
+}
+
+func badNamespaces(format string) []badRequest {
+	return []badRequest{
+		{fmt.Sprintf(format, "Big"), invalidArgument, "namespace", ""},
+		{fmt.Sprintf(format, "a/b"), invalidArgument, "namespace", "a to z, 0 to 9 and -"},
+		{fmt.Sprintf(format, "system"), invalidArgument, "namespace", ""},
+		{fmt.Sprintf(format, filler(64)), invalidArgument, "namespace", "at most 63 bytes"},
+	}
+}
+
+// validationCases must have an entry for every API method.
+var validationCases = map[string]methodCases{
+	"LockService/Execute": {
+		valid: []string{
+			`{"sessionId":1,"operations":[{"acquire":{"name":"a"}}]}`,
+			`{"sessionId":1,"operations":[{"acquire":{"claims":[{"name":"a"}]}}]}`,
+			`{"sessionId":1,"operations":[{"release":{"grantId":1}}]}`,
+			`{"sessionId":1,"operations":[{"convert":{"grantId":1,"name":"a","mode":"MODE_SHARED"}}]}`,
+			`{"sessionId":1,"operations":[{"renew":{"grantId":1}}]}`,
+			`{"sessionId":1,"operations":[{"cancel":{"requestId":1}}]}`,
+		},
+		bad: slices.Concat([]badRequest{
+			{`{}`, invalidArgument, "session_id", "at least 1"},
+			{`{"sessionId":1}`, invalidArgument, "operations", "1 to 1024 operations"},
+			{`{"sessionId":1,"operations":[{}]}`, invalidArgument, "operations[0]",
+				"one of acquire, release, convert, renew, cancel"},
+			{`{"sessionId":1,"operations":[` + strings.Repeat(`{"renew":{"grantId":1}},`, 1024) +
+				`{"renew":{"grantId":1}}]}`, invalidArgument, "operations", "at most 1024"},
+			{`{"sessionId":1,"operations":[` + strings.TrimSuffix(strings.Repeat(
+				`{"acquire":{"name":"a","metadata":"`+filler(4096)+`"}},`, 64), ",") + `]}`,
+				invalidArgument, "operations", "at most 262144 bytes (256 KiB)"},
+			{`{"sessionId":1,"operations":[{"renew":{"grantId":1}},{"acquire":{"claims":[{"name":"a"},{"name":"/"}]}}]}`,
+				invalidName, "operations[1].acquire.claims[1].name", ""},
+			{`{"sessionId":1,"operations":[{"acquire":{"name":"a","sessionId":2}}]}`,
+				invalidArgument, "operations[0].acquire.session_id", ""},
+			{`{"sessionId":1,"operations":[{"acquire":{"name":"a","acked":2}}]}`,
+				invalidArgument, "operations[0].acquire.acked", ""},
+			{`{"sessionId":1,"operations":[{"acquire":{"name":"a","namespace":"x"}}]}`,
+				invalidArgument, "operations[0].acquire.namespace", ""},
+			{`{"sessionId":1,"operations":[{"acquire":{"name":"a","ttl":"9s"}}]}`,
+				invalidArgument, "operations[0].acquire.ttl", ""},
+			{`{"sessionId":1,"operations":[{"acquire":{"name":"a","nonce":"x"}}]}`,
+				invalidArgument, "operations[0].acquire.nonce", ""},
+			{`{"sessionId":1,"operations":[{"release":{"grantId":1,"sessionId":1}}]}`,
+				invalidArgument, "operations[0].release.session_id", ""},
+			{`{"sessionId":1,"operations":[{"convert":{"grantId":1,"mode":"MODE_SHARED","sessionId":1}}]}`,
+				invalidArgument, "operations[0].convert.session_id", ""},
+			{`{"sessionId":1,"operations":[{"renew":{"grantId":1,"acked":1}}]}`,
+				invalidArgument, "operations[0].renew.acked", ""},
+			{`{"sessionId":1,"operations":[{"cancel":{"requestId":1,"sessionId":1}}]}`,
+				invalidArgument, "operations[0].cancel.session_id", ""},
+			{`{"sessionId":1,"operations":[{"cancel":{}}]}`,
+				invalidArgument, "operations[0].cancel.request_id", "at least 1"},
+			{`{"sessionId":1,"operations":[{"release":{}}]}`,
+				invalidArgument, "operations[0].release.grant_id", "at least 1"},
+			{`{"sessionId":1,"operations":[{"acquire":{"name":"a","wait":"86401s"}}]}`,
+				invalidArgument, "operations[0].acquire.wait", "at most 24h"},
+		}, badNames(`{"sessionId":1,"operations":[{"acquire":{"name":"%s"}}]}`, "operations[0].acquire.name")),
+	},
+	"LockService/Acquire": {
+		valid: []string{
+			`{"name":"a","nonce":"n","namespace":"x","ttl":"30s"}`,
+			`{"claims":[{"name":"a"},{"name":"b"}]}`,
+			`{"name":"a","sessionId":1,"requestId":1,"acked":1}`,
+		},
+		bad: slices.Concat([]badRequest{
+			{`{}`, invalidName, "name", "set name or claims"},
+			{`{"name":"a","claims":[{"name":"b"}]}`, invalidArgument, "name", ""},
+			{`{"mode":"MODE_SHARED","claims":[{"name":"b"}]}`, invalidArgument, "mode", ""},
+			{`{"mode":6,"name":"b"}`, invalidMode, "mode", ""},
+			{`{"mode":-1,"name":"b"}`, invalidMode, "mode", ""},
+			{`{"claims":[` + manyClaims(65) + `]}`, invalidArgument, "claims", "at most 64"},
+			{`{"claims":[{"name":"a"},{"name":"b"},{"name":"a"}]}`, invalidArgument, "claims[2].name", "names must be unique"},
+			{`{"claims":[{"name":"a"},{}]}`, invalidName, "claims[1].name", "1 to 32 segments"},
+			{`{"claims":[{"name":"a","mode":7}]}`, invalidMode, "claims[0].mode", ""},
+			{`{"claims":[{"name":"a","slots":2}]}`, invalidArgument, "claims[0].slots", "0 or 1; semaphores are not supported"}, // HF-3.5
+			{`{"name":"a","wait":"-1s"}`, invalidArgument, "wait", "at least 0s"},
+			{`{"name":"a","wait":"86400.001s"}`, invalidArgument, "wait", "at most 24h"},
+			{`{"name":"a","wait":"315576000000s"}`, invalidArgument, "wait", "at most 24h"},
+			{`{"name":"a","lease":"0s"}`, invalidArgument, "lease", "at least 100ms"},
+			{`{"name":"a","lease":"0.099999999s"}`, invalidArgument, "lease", "at least 100ms"},
+			{`{"name":"a","lease":"2592000.000000001s"}`, invalidArgument, "lease", "at most 30d"},
+			{`{"name":"a","maxHold":"0.05s"}`, invalidArgument, "max_hold", "at least 100ms"},
+			{`{"name":"a","maxHold":"2592001s"}`, invalidArgument, "max_hold", "at most 30d"},
+			{`{"name":"a","lockDelay":"61s"}`, invalidArgument, "lock_delay", "at most 1m"},
+			{`{"name":"a","parents":[{}]}`, invalidArgument, "parents[0].grant_id", "at least 1"},
+			{`{"name":"a","parents":[` + strings.Repeat(`{"grantId":1},`, 256) + `{"grantId":1}]}`, invalidArgument, "parents", "at most 256"},
+			{`{"name":"a","ttl":"0.5s"}`, invalidTTL, "ttl", "at least 1s"},
+			{`{"name":"a","ttl":"0s"}`, invalidTTL, "ttl", "at least 1s"},
+			{`{"name":"a","ttl":"86401s"}`, invalidTTL, "ttl", "at most 24h"},
+			{`{"name":"a","priority":101}`, invalidArgument, "priority", "from -100 to 100"},
+			{`{"name":"a","priority":-2147483648}`, invalidArgument, "priority", "from -100 to 100"},
+			{`{"name":"a","onDeadlock":3}`, invalidArgument, "on_deadlock", ""},
+			{`{"name":"a","owner":"` + filler(129) + `"}`, invalidArgument, "owner", "at most 128 bytes"},
+			{`{"name":"a","nonce":"` + filler(129) + `"}`, invalidArgument, "nonce", "at most 128 bytes"},
+			{`{"name":"a","metadata":"` + filler(4097) + `"}`, invalidArgument, "metadata", "at most 4096 bytes"},
+			{`{"name":"a","requestId":1}`, invalidArgument, "request_id", ""},
+			{`{"name":"a","acked":1}`, invalidArgument, "acked", ""},
+			{`{"name":"a","sessionId":1,"nonce":"x"}`, invalidArgument, "nonce", ""},
+			{`{"name":"a","sessionId":1,"ttl":"30s"}`, invalidArgument, "ttl", ""},
+			{`{"name":"a","sessionId":1,"namespace":"x"}`, invalidArgument, "namespace", ""},
+		}, badNames(`{"name":"%s"}`, "name"), badNamespaces(`{"name":"a","namespace":"%s"}`)),
+	},
+	"LockService/Release": {
+		valid: []string{`{"sessionId":1,"grantId":1}`},
+		bad: []badRequest{
+			{`{}`, invalidArgument, "grant_id", "at least 1"},
+			{`{"grantId":1}`, invalidArgument, "session_id", "at least 1"},
+			{`{"grantId":-1}`, invalidArgument, "grant_id", "at least 1"},
+			{`{"grantId":"-9223372036854775808","sessionId":1,"requestId":1}`, invalidArgument, "grant_id", "at least 1"},
+		},
+	},
+	"LockService/Convert": {
+		valid: []string{`{"sessionId":1,"grantId":1,"name":"a","mode":"MODE_SHARED"}`, `{"sessionId":1,"grantId":1,"name":"a","drop":true}`},
+		bad: slices.Concat([]badRequest{
+			{`{}`, invalidArgument, "grant_id", "at least 1"},
+			{`{"grantId":1}`, invalidArgument, "session_id", "at least 1"},
+			{`{"grantId":-5,"mode":3}`, invalidArgument, "grant_id", "at least 1"},
+			{`{"sessionId":1,"grantId":1}`, invalidMode, "mode", "set mode or drop"},
+			{`{"sessionId":1,"grantId":1,"mode":9}`, invalidMode, "mode", ""},
+			{`{"sessionId":1,"grantId":1,"mode":3,"name":"a","drop":true}`, invalidArgument, "mode", ""},
+			{`{"sessionId":1,"grantId":1,"drop":true}`, invalidName, "name", "1 to 32 segments"},
+			{`{"sessionId":1,"grantId":1,"mode":3,"wait":"-0.000000001s"}`, invalidArgument, "wait", "at least 0s"},
+			{`{"sessionId":1,"grantId":1,"mode":3,"wait":"90000s"}`, invalidArgument, "wait", "at most 24h"},
+			{`{"sessionId":1,"grantId":1,"mode":3,"priority":-101}`, invalidArgument, "priority", "from -100 to 100"},
+			{`{"sessionId":1,"grantId":1,"mode":3,"onDeadlock":-1}`, invalidArgument, "on_deadlock", ""},
+		}, badNames(`{"sessionId":1,"grantId":1,"mode":3,"name":"%s"}`, "name")),
+	},
+	"LockService/Renew": {
+		valid: []string{`{"sessionId":1,"grantId":1}`},
+		bad: []badRequest{
+			{`{}`, invalidArgument, "grant_id", "at least 1"},
+			{`{"grantId":1}`, invalidArgument, "session_id", "at least 1"},
+			{`{"grantId":-1}`, invalidArgument, "grant_id", "at least 1"},
+		},
+	},
+	"LockService/Cancel": {
+		valid: []string{`{"sessionId":1,"requestId":1}`},
+		bad: []badRequest{
+			{`{}`, invalidArgument, "session_id", "at least 1"},
+			{`{"sessionId":1}`, invalidArgument, "request_id", "at least 1"},
+			{`{"requestId":1}`, invalidArgument, "session_id", "at least 1"},
+		},
+	},
+	"LockService/GetLock": {
+		valid: []string{`{"name":"a"}`},
+		bad: slices.Concat([]badRequest{
+			{`{}`, invalidName, "name", "1 to 32 segments"},
+		}, badNames(`{"name":"%s"}`, "name"), badNamespaces(`{"name":"a","namespace":"%s"}`)),
+	},
+	"LockService/ListLocks": {
+		valid: []string{`{}`},
+		bad: slices.Concat([]badRequest{
+			{`{"pageSize":1001}`, invalidArgument, "page_size", "at most 1000"},
+			{`{"pageSize":4294967295}`, invalidArgument, "page_size", "at most 1000"},
+			{`{"pageToken":"x"}`, invalidArgument, "page_token", "use next_page_token from the previous page"},
+			{`{"pageToken":"` + filler(5000) + `"}`, invalidArgument, "page_token", "at most 1024 bytes"},
+			{`{"pageToken":"bDphLy9i"}`, invalidArgument, "page_token", "use next_page_token from the previous page"},
+			{`{"pageToken":"czox"}`, invalidArgument, "page_token", "use next_page_token from the previous page"},
+		}, badNames(`{"prefix":"%s"}`, "prefix"), badNamespaces(`{"namespace":"%s"}`)),
+	},
+	"LockService/WatchLocks": {
+		valid: []string{`{}`},
+		bad: slices.Concat([]badRequest{
+			{`{"cursor":"!"}`, invalidArgument, "cursor", "use a cursor returned by this cluster"},
+			{`{"cursor":"AAAA"}`, invalidArgument, "cursor", "use a cursor returned by this cluster"},
+			{`{"cursor":"` + filler(257) + `"}`, invalidArgument, "cursor", "at most 256 bytes"},
+		}, badNames(`{"prefix":"%s"}`, "prefix"), badNamespaces(`{"namespace":"%s"}`)),
+	},
+	"LockService/ExplainWait": {
+		valid: []string{`{"name":"a"}`, `{"sessionId":1,"requestId":1}`},
+		bad: slices.Concat([]badRequest{
+			{`{}`, invalidArgument, "session_id", "set session_id and request_id, or name"},
+			{`{"sessionId":1}`, invalidArgument, "request_id", "at least 1"},
+			{`{"requestId":1}`, invalidArgument, "session_id", "at least 1"},
+			{`{"sessionId":1,"requestId":1,"name":"a"}`, invalidArgument, "name", ""},
+			{`{"sessionId":1,"requestId":1,"namespace":"a"}`, invalidArgument, "namespace", ""},
+		}, badNames(`{"name":"%s"}`, "name"), badNamespaces(`{"name":"a","namespace":"%s"}`)),
+	},
+	"SessionService/OpenSession": {
+		valid: []string{`{}`},
+		bad: slices.Concat([]badRequest{
+			{`{"ttl":"0.999s"}`, invalidTTL, "ttl", "at least 1s"},
+			{`{"ttl":"-30s"}`, invalidTTL, "ttl", "at least 1s"},
+			{`{"ttl":"86400.000000001s"}`, invalidTTL, "ttl", "at most 24h"},
+			{`{"metadata":"` + filler(4097) + `"}`, invalidArgument, "metadata", "at most 4096 bytes"},
+			{`{"nonce":"` + filler(129) + `"}`, invalidArgument, "nonce", "at most 128 bytes"},
+		}, badNamespaces(`{"namespace":"%s"}`)),
+	},
+	"SessionService/RenewSession": {
+		valid: []string{`{"sessionId":1}`},
+		bad:   []badRequest{{`{}`, invalidArgument, "session_id", "at least 1"}},
+	},
+	"SessionService/CloseSession": {
+		valid: []string{`{"sessionId":1}`},
+		bad:   []badRequest{{`{"abandon":true}`, invalidArgument, "session_id", "at least 1"}},
+	},
+	"SessionService/ListSessions": {
+		valid: []string{`{}`},
+		bad: slices.Concat([]badRequest{
+			{`{"pageSize":1001}`, invalidArgument, "page_size", "at most 1000"},
+			{`{"pageToken":"#"}`, invalidArgument, "page_token", "use next_page_token from the previous page"},
+			{`{"pageToken":"bDph"}`, invalidArgument, "page_token", "use next_page_token from the previous page"},
+		}, badNamespaces(`{"namespace":"%s"}`)),
+	},
+	"SessionService/Events": {
+		valid: []string{`{"sessionId":1}`},
+		bad: []badRequest{
+			{`{}`, invalidArgument, "session_id", "at least 1"},
+			{`{"sessionId":1,"cursor":"x"}`, invalidArgument, "cursor", "use a cursor returned by this cluster"},
+		},
+	},
+	"AdminService/RevokeGrant": {
+		valid: []string{`{"grantId":1,"sessionId":1}`},
+		bad: []badRequest{
+			{`{}`, invalidArgument, "grant_id", "at least 1"},
+			{`{"grantId":-1}`, invalidArgument, "grant_id", "at least 1"},
+			{`{"grantId":1}`, invalidArgument, "session_id", "at least 1"},
+			{`{"grantId":1,"namespace":"a"}`, invalidArgument, "session_id", "at least 1"},
+			{`{"grantId":1,"sessionId":1,"reason":"` + filler(4097) + `"}`, invalidArgument, "reason", "at most 4096 bytes"},
+		},
+	},
+	"AdminService/RevokeSession": {
+		valid: []string{`{"sessionId":1}`},
+		bad: []badRequest{
+			{`{}`, invalidArgument, "session_id", "at least 1"},
+			{`{"sessionId":1,"reason":"` + filler(4097) + `"}`, invalidArgument, "reason", "at most 4096 bytes"},
+		},
+	},
+	"AdminService/ListDeadlocks": {
+		valid: []string{`{}`},
+		bad: slices.Concat([]badRequest{
+			{`{"pageSize":1001}`, invalidArgument, "page_size", "at most 1000"},
+		}, badNamespaces(`{"namespace":"%s"}`)),
+	},
+	"ClusterService/AwaitLeader": {valid: []string{`{"afterTerm":"3"}`}},
+	"ClusterService/GetStatus":   {valid: []string{`{}`}},
+	"ClusterService/AddMember": {
+		valid: []string{`{"nodeId":"n2","peerAddress":"10.0.0.2:7481"}`},
+		bad: []badRequest{
+			{`{}`, invalidArgument, "node_id", ""},
+			{`{"nodeId":"n 2","peerAddress":"h:1"}`, invalidArgument, "node_id", "letters, digits, - _ and ."},
+			{`{"nodeId":"` + filler(129) + `","peerAddress":"h:1"}`, invalidArgument, "node_id", "at most 128 bytes"},
+			{`{"nodeId":"n2"}`, invalidArgument, "peer_address", "host:port"},
+			{`{"nodeId":"n2","peerAddress":"h"}`, invalidArgument, "peer_address", "host:port"},
+			{`{"nodeId":"n2","peerAddress":":1"}`, invalidArgument, "peer_address", "host:port"},
+			{`{"nodeId":"n2","peerAddress":"h:0"}`, invalidArgument, "peer_address", "from 1 to 65535"},
+			{`{"nodeId":"n2","peerAddress":"h:65536"}`, invalidArgument, "peer_address", "from 1 to 65535"},
+			{`{"nodeId":"n2","peerAddress":"http://h:1"}`, invalidArgument, "peer_address", "host:port"},
+		},
+	},
+	"ClusterService/PromoteMember": {
+		valid: []string{`{"nodeId":"n2"}`}, bad: []badRequest{{`{}`, invalidArgument, "node_id", ""}},
+	},
+	"ClusterService/RemoveMember": {
+		valid: []string{`{"nodeId":"n2"}`}, bad: []badRequest{{`{}`, invalidArgument, "node_id", ""}},
+	},
+	"ClusterService/TransferLeadership": {
+		valid: []string{`{"nodeId":"n2"}`}, bad: []badRequest{{`{"nodeId":"/"}`, invalidArgument, "node_id", "letters, digits, - _ and ."}},
+	},
+}
