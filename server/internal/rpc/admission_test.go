@@ -204,8 +204,8 @@ func TestLargeRequestsNeedDecodePermit(t *testing.T) {
 	}
 }
 
-// HF-10.6: listings have bounded concurrency and do not delay GetLock. A client that does not read its
-// response holds no permit.
+// HF-10.6: listings have bounded concurrency and do not delay GetLock. A client that does not read
+// its response holds no permit.
 func TestReadConcurrencyIsLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, node := newTableServices(1, acquireScattered)
@@ -248,7 +248,8 @@ func (c stallableConn) Read(p []byte) (int, error) {
 	return c.Conn.Read(p)
 }
 
-// On HTTP/2, an evicted write stays blocked while the socket is full, so the connection must be closed.
+// On HTTP/2, an evicted write stays blocked while the socket is full, so the connection must be
+// closed.
 func TestEvictionClosesStalledHTTP2Connection(t *testing.T) {
 	payload, stop := bytes.Repeat([]byte("x"), 32<<20), new(atomic.Bool)
 	budget, written := budgetForTransfers(2), make(chan error, 2)

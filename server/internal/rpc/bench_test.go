@@ -138,8 +138,8 @@ func benchmarkCall(b *testing.B, handler http.Handler, path, contentType string,
 	}
 }
 
-// BenchmarkPages measures listing 1,000 of 100,000 items, which is an upper bound on how long a page
-// blocks the state machine.
+// BenchmarkPages measures listing 1,000 of 100,000 items, which is an upper bound on how long a
+// page blocks the state machine.
 func BenchmarkPages(b *testing.B) {
 	b.Run("locks", func(b *testing.B) {
 		s, _ := newTableServices(100_000, acquireScattered)

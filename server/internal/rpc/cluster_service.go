@@ -17,7 +17,8 @@ import (
 // proxies.
 const awaitLeaderTimeout = 10 * time.Second
 
-// clusterService implements holdfast.v1.ClusterService. The methods are documented in cluster.proto.
+// clusterService implements holdfast.v1.ClusterService. The methods are documented in
+// cluster.proto.
 type clusterService struct{ *Services }
 
 // GetStatus returns this node's view of the cluster. It does not need a quorum.

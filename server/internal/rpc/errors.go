@@ -31,7 +31,8 @@ func NotLeaderError(nodeID string) error {
 // OutcomeUnknownError returns the error for a membership change that may have committed.
 func OutcomeUnknownError(cause error) error { return apierror.Wrap(router.OutcomeUnknownError(cause)) }
 
-// WriteNoCluster rejects a client request, in the protocol it uses, on a node that has no cluster yet.
+// WriteNoCluster rejects a client request, in the protocol it uses, on a node that has no cluster
+// yet.
 func WriteNoCluster(w http.ResponseWriter, r *http.Request, reason string) {
 	detail := router.NoQuorumError()
 	detail.Message = "this node has no cluster yet: " + reason

@@ -94,9 +94,9 @@ func (s *Services) commonOptions(maxBytes int) connect.HandlerOption {
 	)
 }
 
-// NewHTTPServer returns a server for HTTP/1.1 and cleartext HTTP/2. It has no write timeout, because
-// blocking calls and streams can last for hours. Dead connections are detected by the read, idle
-// and ping timeouts instead.
+// NewHTTPServer returns a server for HTTP/1.1 and cleartext HTTP/2. It has no write timeout,
+// because blocking calls and streams can last for hours. Dead connections are detected by the read,
+// idle and ping timeouts instead.
 func NewHTTPServer(handler http.Handler) *http.Server {
 	protocols := &http.Protocols{}
 	protocols.SetHTTP1(true)

@@ -59,7 +59,8 @@ func TestListLocksSearchesIndexOnce(t *testing.T) {
 	}
 }
 
-// HF-10.6: claims count toward the page size, which bounds the data copied while commands are blocked.
+// HF-10.6: claims count toward the page size, which bounds the data copied while commands are
+// blocked.
 func TestListLocksBoundsCopiedClaims(t *testing.T) {
 	_, n := newTableServices(100, func(i int) locktable.Command {
 		acquire := acquireCommand("0", i, locktable.S, "").(*locktable.Acquire)

@@ -108,8 +108,8 @@ func (f *requestFilter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// admit checks a request, replaces its body with meteredBody and returns its handler. If the request
-// is rejected, admit writes the error response and returns nil.
+// admit checks a request, replaces its body with meteredBody and returns its handler. If the
+// request is rejected, admit writes the error response and returns nil.
 func (f *requestFilter) admit(w http.ResponseWriter, r *http.Request, meteredBody io.ReadCloser) http.Handler {
 	handler := f.lookup(r)
 	if handler == nil {

@@ -186,8 +186,8 @@ func TestFilterRejectsCompression(t *testing.T) {
 	}
 }
 
-// HF-10.2: behind a TCP load balancer, clients would otherwise stay on a partitioned node until their
-// sessions expire.
+// HF-10.2: behind a TCP load balancer, clients would otherwise stay on a partitioned node until
+// their sessions expire.
 func TestLeaderlessNodeClosesConnections(t *testing.T) {
 	t.Parallel()
 	for _, version := range []int{1, 2} {
@@ -248,7 +248,8 @@ func TestFilterWaitsForEndOfBody(t *testing.T) {
 	}
 }
 
-// The metered body must not hide unread data from net/http, which would parse it as the next request.
+// The metered body must not hide unread data from net/http, which would parse it as the next
+// request.
 func TestUnreadBodyCannotSmuggleRequest(t *testing.T) {
 	t.Parallel()
 	address := newValidationServer(t).Listener.Addr().String()

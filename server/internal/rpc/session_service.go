@@ -16,7 +16,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/watch"
 )
 
-// sessionService implements holdfast.v1.SessionService. The methods are documented in session.proto.
+// sessionService implements holdfast.v1.SessionService. The methods are documented in
+// session.proto.
 type sessionService struct{ *Services }
 
 func (s sessionService) OpenSession(ctx context.Context, req *v1.OpenSessionRequest) (*v1.OpenSessionResponse, error) {

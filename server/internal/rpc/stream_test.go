@@ -128,8 +128,8 @@ func TestStreamBatchingDeadlinesAndHeartbeats(t *testing.T) {
 	})
 }
 
-// HF-9.3: a partitioned node ends its streams so that clients resume elsewhere. An election that takes
-// less than 2s does not end them.
+// HF-9.3: a partitioned node ends its streams so that clients resume elsewhere. An election that
+// takes less than 2s does not end them.
 func TestStreamsEndWithoutQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hub := watch.New(watch.Config{})
@@ -172,8 +172,8 @@ func TestStreamsEndWithoutQuorum(t *testing.T) {
 	})
 }
 
-// HF-10.6: watchers need a permit to encode events but not heartbeats, and a stalled watcher holds no
-// permit.
+// HF-10.6: watchers need a permit to encode events but not heartbeats, and a stalled watcher holds
+// no permit.
 func TestWatchEncodingIsLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := newTableServices(0, acquireScattered)

@@ -23,8 +23,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
-// HF-10.6: every malformed request to every method gets an error that names the field and its limit,
-// and never reaches the node.
+// HF-10.6: every malformed request to every method gets an error that names the field and its
+// limit, and never reaches the node.
 func TestInvalidRequestsAreRejected(t *testing.T) {
 	t.Parallel()
 	server := newValidationServer(t)
@@ -151,8 +151,8 @@ func parseConnectError(t *testing.T, data []byte) *v1.Error {
 	return detail
 }
 
-// checkGenericCases tests the errors that apply to every method: malformed bodies, and invalid values
-// in each field of the valid requests.
+// checkGenericCases tests the errors that apply to every method: malformed bodies, and invalid
+// values in each field of the valid requests.
 func (c rawClient) checkGenericCases(t *testing.T, valid []string) {
 	t.Helper()
 	fields := []badRequest{
@@ -184,8 +184,8 @@ func (c rawClient) checkGenericCases(t *testing.T, valid []string) {
 	}
 }
 
-// checkInvalidJSONValues sends values that protojson rejects. The error must name the field and must
-// not expose protojson's own message.
+// checkInvalidJSONValues sends values that protojson rejects. The error must name the field and
+// must not expose protojson's own message.
 func (c rawClient) checkInvalidJSONValues(t *testing.T, field protoreflect.FieldDescriptor) {
 	t.Helper()
 	for _, value := range []string{

@@ -33,9 +33,9 @@ const (
 	burstPercent      = 20 // concurrent calls on one HTTP/2 connection
 )
 
-// MaxStreams is the upper bound on concurrent calls per HTTP/2 connection. It is far above the usual
-// few hundred because a blocked acquire keeps its stream open, and a proxy may multiplex all the
-// clients of a site onto one connection.
+// MaxStreams is the upper bound on concurrent calls per HTTP/2 connection. It is far above the
+// usual few hundred because a blocked acquire keeps its stream open, and a proxy may multiplex all
+// the clients of a site onto one connection.
 const MaxStreams = 10_000
 
 // Budget bounds the memory that a node spends on clients. It has two policies.

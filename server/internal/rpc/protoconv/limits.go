@@ -63,11 +63,11 @@ func (r DurationRange) NegativeError(path string) *v1.Error {
 
 // TooLongError returns the error for a value above r.Max.
 func (r DurationRange) TooLongError(path, value string) *v1.Error {
-	return apierror.ForField(r.Reason, path, value+" is too long", "at most "+formatLimit(r.Max))
+	return apierror.ForField(r.Reason, path, value+" is above the maximum", "at most "+formatLimit(r.Max))
 }
 
 func (r DurationRange) tooShortError(path, value string) *v1.Error {
-	return apierror.ForField(r.Reason, path, value+" is too short", "at least "+formatLimit(r.Min))
+	return apierror.ForField(r.Reason, path, value+" is below the minimum", "at least "+formatLimit(r.Min))
 }
 
 // formatLimit formats a duration in a single unit, such as 30d, 24h, 1m or 100ms.

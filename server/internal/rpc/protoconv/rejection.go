@@ -142,8 +142,8 @@ func quotaError(a Applied) *v1.Error {
 	return detail
 }
 
-// MissingSessionError returns the error for a session that is not open: SESSION_EXPIRED if the table
-// still records why it ended, and SESSION_NOT_FOUND otherwise.
+// MissingSessionError returns the error for a session that is not open: SESSION_EXPIRED if the
+// table still records why it ended, and SESSION_NOT_FOUND otherwise.
 func MissingSessionError(t *locktable.Table, id locktable.SessionID) *v1.Error {
 	reason, detail, known := t.SessionEnd(id)
 	if !known || reason == locktable.NotEnded {

@@ -7,8 +7,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// A rejection names the exceeded limit. A deduplicated one no longer has the value (HF-7.2) and must
-// not report a wrong one.
+// A rejection names the exceeded limit. A deduplicated one no longer has the value (HF-7.2) and
+// must not report a wrong one.
 func TestRejectionNamesLimit(t *testing.T) {
 	command := &locktable.Acquire{Caller: locktable.Caller{Session: 7, Request: 3}}
 	for _, test := range []struct {

@@ -109,7 +109,7 @@ func (p fieldPath) parseMode(mode v1.Mode) (locktable.Mode, *v1.Error) {
 		return locktable.SIX, nil
 	}
 	return locktable.None, apierror.ForField(apierror.InvalidMode, p.join("mode"),
-		fmt.Sprintf("%d is not a mode", mode), "")
+		fmt.Sprintf("unknown mode %d", mode), "")
 }
 
 func (p fieldPath) parseDeadlockAction(action v1.DeadlockAction) (locktable.DeadlockAction, *v1.Error) {
@@ -119,7 +119,7 @@ func (p fieldPath) parseDeadlockAction(action v1.DeadlockAction) (locktable.Dead
 	case v1.DeadlockAction_DEADLOCK_ACTION_RELEASE_OWNER:
 		return locktable.ReleaseOwner, nil
 	}
-	return 0, p.invalid("on_deadlock", fmt.Sprintf("%d is not a deadlock action", action), "")
+	return 0, p.invalid("on_deadlock", fmt.Sprintf("unknown deadlock action %d", action), "")
 }
 
 // parseDuration checks d against the field's range and converts it to milliseconds, rounding up. It

@@ -10,8 +10,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
-// abandonIfUndelivered cleans up after a sessionless acquire whose outcome does not reach the client
-// (HF-4.12). err is the error of the acquire, or nil if it has a result.
+// abandonIfUndelivered cleans up after a sessionless acquire whose outcome does not reach the
+// client (HF-4.12). err is the error of the acquire, or nil if it has a result.
 //
 // A client that chose the nonce can retry to recover a grant. If this node generated the nonce, a
 // grant would be orphaned until its TTL expires:
@@ -68,9 +68,9 @@ func (r *Router) tryAbandon(ctx context.Context, acquire *locktable.Acquire, rel
 	return err == nil
 }
 
-// cancelOrphanedWait cancels a forwarded sessionless acquire whose follower disconnected and did not
-// reattach. The cancellation is deliberately not forwarded: if this node has lost leadership, the
-// follower may have reattached on the new leader.
+// cancelOrphanedWait cancels a forwarded sessionless acquire whose follower disconnected and did
+// not reattach. The cancellation is deliberately not forwarded: if this node has lost leadership,
+// the follower may have reattached on the new leader.
 func (r *Router) cancelOrphanedWait(ctx context.Context, acquire *locktable.Acquire) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), RequestTimeout)
 	defer cancel()

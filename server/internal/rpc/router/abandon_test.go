@@ -73,8 +73,8 @@ func TestAcquireIsAbandonedOnDisconnect(t *testing.T) {
 	}
 }
 
-// HF-4.12: a client that receives OUTCOME_UNKNOWN and has no nonce leaves no lock behind, even if the
-// leader stays unavailable for a while.
+// HF-4.12: a client that receives OUTCOME_UNKNOWN and has no nonce leaves no lock behind, even if
+// the leader stays unavailable for a while.
 func TestAcquireIsAbandonedOnUnknownOutcome(t *testing.T) {
 	for _, nonce := range []string{"", "mine"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -113,7 +113,8 @@ func TestAcquireIsAbandonedOnUnknownOutcome(t *testing.T) {
 	}
 }
 
-// HF-4.12: the reply to an abandon call includes the session ID that is needed to release the grant.
+// HF-4.12: the reply to an abandon call includes the session ID that is needed to release the
+// grant.
 func TestAbandonedGrantIsReleased(t *testing.T) {
 	table := locktable.New()
 	apply := func(commands ...locktable.Command) []locktable.Result {

@@ -16,7 +16,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
 )
 
-// If the connection to the leader breaks, the follower retries with the same nonce and cancels nothing.
+// If the connection to the leader breaks, the follower retries with the same nonce and cancels
+// nothing.
 func TestAwaitRetriesAfterBrokenConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := &rpctest.Node{}
@@ -93,7 +94,8 @@ func TestAwaitExtendsDeadlineOnlyWithWaitLimit(t *testing.T) {
 	})
 }
 
-// HF-10.6: all followers forward their blocking calls to the leader, so it must apply its own budget.
+// HF-10.6: all followers forward their blocking calls to the leader, so it must apply its own
+// budget.
 func TestServeAwaitReservesBudget(t *testing.T) {
 	router := New(Config{Budget: admission.NewBudget(admission.CallBytes)})
 	got := router.ServeAwait(t.Context(), &peerv1.AwaitRequest{Call: &peerv1.AwaitRequest_Acquire{

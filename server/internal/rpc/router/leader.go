@@ -69,8 +69,8 @@ func (r *Router) waitUntilLeaderReady(ctx context.Context) {
 }
 
 // cancelOnLeaderChange returns a context for an RPC to the leader at addr. The context is canceled
-// shortly after another node becomes leader, so that an unresponsive leader does not delay the retry
-// (HF-10.3). The caller must cancel ctx eventually.
+// shortly after another node becomes leader, so that an unresponsive leader does not delay the
+// retry (HF-10.3). The caller must cancel ctx eventually.
 func (r *Router) cancelOnLeaderChange(ctx context.Context, addr string) context.Context {
 	ctx, cancel := context.WithCancel(ctx)
 	// Start watching after a delay, by which time most RPCs have finished.

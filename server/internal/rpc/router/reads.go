@@ -65,8 +65,8 @@ func (r *Router) readBarrier(ctx context.Context) (uint64, *v1.Error) {
 // readBatcher lets concurrent reads share a read barrier. One barrier is in flight at a time.
 //
 // For example, read A starts barrier 1, and reads B and C arrive while it is in flight. They cannot
-// use barrier 1, because a later write may have completed before they arrived. They share barrier 2,
-// which starts when barrier 1 finishes.
+// use barrier 1, because a later write may have completed before they arrived. They share barrier
+// 2, which starts when barrier 1 finishes.
 type readBatcher struct {
 	router *Router
 

@@ -43,7 +43,7 @@ const (
 	// stored (HF-7.2).
 	// Code: failed_precondition.
 	// Retry: no; an earlier attempt may have taken effect, so read the lock to find out.
-	// Example: request 3 is at or below the floor 9 and its answer is not kept.
+	// Example: request 3 is at or below the deduplication floor 9 and its result was discarded.
 	ErrorReason_ERROR_REASON_STALE_REQUEST ErrorReason = 3
 	// The request ID or nonce was already used for a different command (HF-7.1).
 	// Code: failed_precondition.
@@ -64,13 +64,13 @@ const (
 	// The node does not have the events that follow the cursor (HF-9.3).
 	// Code: out_of_range.
 	// Retry: open a new stream without a cursor, then read the current state.
-	// Example: events after this cursor are gone.
+	// Example: events after this cursor have been compacted.
 	ErrorReason_ERROR_REASON_COMPACTED ErrorReason = 10
 	// The session never existed, is in another namespace, or ended so long ago (normally 10 minutes)
 	// that the server has discarded its record (HF-2.3).
 	// Code: not_found.
 	// Retry: no; open a new session.
-	// Example: session 99 is not known.
+	// Example: session 99 not found.
 	ErrorReason_ERROR_REASON_SESSION_NOT_FOUND ErrorReason = 11
 	// The node is not the leader and could not forward the request, or catch up with the leader, in
 	// time. The request had no effect (HF-10.2).
@@ -97,13 +97,13 @@ const (
 	// A requested name, or one of its ancestors, has the maximum number of waiters (HF-4.3).
 	// Code: resource_exhausted.
 	// Retry: after `retry_after`, with a new request ID.
-	// Example: orders/42 has 100000 waiters, the most allowed.
+	// Example: orders/42 has reached the limit of 100000 waiters.
 	ErrorReason_ERROR_REASON_QUEUE_FULL ErrorReason = 30
 	// The session has reached its grant limit, the principal has reached its session limit, or the
 	// leader is low on memory (HF-12, HF-10.6).
 	// Code: resource_exhausted.
 	// Retry: after releasing grants or closing sessions, with a new request ID.
-	// Example: session 7 has 100000 grants, the most allowed.
+	// Example: session 7 has reached the limit of 100000 grants.
 	ErrorReason_ERROR_REASON_QUOTA_EXCEEDED ErrorReason = 31
 	// The node is overloaded: too many commands are waiting to be proposed, or admission control has
 	// reached a memory or CPU limit. The request had no effect (HF-10.6).

@@ -161,7 +161,7 @@ class ErrorReason(Enum):
             stored (HF-7.2).
             Code: failed_precondition.
             Retry: no; an earlier attempt may have taken effect, so read the lock to find out.
-            Example: request 3 is at or below the floor 9 and its answer is not kept.
+            Example: request 3 is at or below the deduplication floor 9 and its result was discarded.
 
             ```proto
             ERROR_REASON_STALE_REQUEST = 3
@@ -198,7 +198,7 @@ class ErrorReason(Enum):
             The node does not have the events that follow the cursor (HF-9.3).
             Code: out_of_range.
             Retry: open a new stream without a cursor, then read the current state.
-            Example: events after this cursor are gone.
+            Example: events after this cursor have been compacted.
 
             ```proto
             ERROR_REASON_COMPACTED = 10
@@ -208,7 +208,7 @@ class ErrorReason(Enum):
             that the server has discarded its record (HF-2.3).
             Code: not_found.
             Retry: no; open a new session.
-            Example: session 99 is not known.
+            Example: session 99 not found.
 
             ```proto
             ERROR_REASON_SESSION_NOT_FOUND = 11
@@ -255,7 +255,7 @@ class ErrorReason(Enum):
             A requested name, or one of its ancestors, has the maximum number of waiters (HF-4.3).
             Code: resource_exhausted.
             Retry: after `retry_after`, with a new request ID.
-            Example: orders/42 has 100000 waiters, the most allowed.
+            Example: orders/42 has reached the limit of 100000 waiters.
 
             ```proto
             ERROR_REASON_QUEUE_FULL = 30
@@ -265,7 +265,7 @@ class ErrorReason(Enum):
             leader is low on memory (HF-12, HF-10.6).
             Code: resource_exhausted.
             Retry: after releasing grants or closing sessions, with a new request ID.
-            Example: session 7 has 100000 grants, the most allowed.
+            Example: session 7 has reached the limit of 100000 grants.
 
             ```proto
             ERROR_REASON_QUOTA_EXCEEDED = 31
