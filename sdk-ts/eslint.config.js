@@ -13,19 +13,19 @@ export default defineConfig(
       },
     },
     rules: {
-      // Numbers and bigints are written as they are.
+      // Numbers, bigints and booleans have unambiguous string forms.
       "@typescript-eslint/restrict-template-expressions": [
         "error",
         { allowNumber: true, allowBoolean: true },
       ],
       // `() => controller.abort()` reads better without braces.
       "@typescript-eslint/no-confusing-void-expression": ["error", { ignoreArrowShorthand: true }],
-      // An index that was just looked at; the alternative is a branch that cannot be tested.
+      // After a bounds check, the alternative to `!` is an unreachable branch.
       "@typescript-eslint/no-non-null-assertion": "off",
-      // Whatever was thrown is thrown on.
+      // Caught values and abort reasons have type `unknown` and are rethrown unchanged.
       "@typescript-eslint/only-throw-error": "off",
       "@typescript-eslint/prefer-promise-reject-errors": "off",
-      // It does not see what changes while something is awaited or called.
+      // Type narrowing ignores state that changes during a call or an `await`.
       "@typescript-eslint/no-unnecessary-condition": "off",
       "max-lines": ["error", 500],
       "max-lines-per-function": ["error", { max: 75, skipComments: true }],
@@ -46,7 +46,7 @@ export default defineConfig(
   {
     files: ["**/test/**"],
     rules: {
-      // node:test takes the promises of its tests.
+      // node:test awaits these promises itself.
       "@typescript-eslint/no-floating-promises": ["error", {
         allowForKnownSafeCalls: [
           { from: "package", name: ["test", "describe", "before", "after", "beforeEach", "afterEach"], package: "node:test" },

@@ -1,7 +1,9 @@
-// What batching brings: operations a second of one loop, and of 64 through one client. And what is left of the
-// first when its owner holds many leases.
+// Measures the speedup from batching (64 concurrent loops against one) and the slowdown of an owner
+// that holds 5,000 leases.
 //
-//     npm run bench [seconds]      against a server of its own, or those of $HOLDFAST_ENDPOINTS
+// Usage: npm run bench [seconds]
+//
+// Starts a temporary server unless $HOLDFAST_ENDPOINTS is set.
 import { createClient } from "@holdfast/client";
 import { Server } from "@holdfast/client/testing";
 
@@ -9,7 +11,7 @@ const seconds = Number(process.argv[2] ?? 5);
 const HELD = 5000;
 const ROUNDS = 5;
 
-/** Acquire and release count one each. */
+/** Returns operations per second. An acquire and a release count as one operation each. */
 async function measure(client, loops) {
   let operations = 0;
   const begun = performance.now();
@@ -24,7 +26,10 @@ async function measure(client, loops) {
   return (operations * 1000) / (performance.now() - begun);
 }
 
-/** Locks a second of one owner, each with a deadline that comes before all others. */
+/**
+ * Returns locks per second for one owner. Each lock expires first, the worst case for the expiry
+ * heap.
+ */
 async function alone(owner) {
   let locks = 0;
   const begun = performance.now();
@@ -34,7 +39,7 @@ async function alone(owner) {
   return (locks * 1000) / (performance.now() - begun);
 }
 
-/** Measure in turns through two clients, of which one has many leases. */
+/** Returns the median throughput of an owner with many leases, relative to an owner with none. */
 async function growth(endpoints) {
   const clients = [createClient({ endpoints }), createClient({ endpoints })];
   const [bare, full] = clients.map((each) => each.owner());
@@ -48,7 +53,7 @@ async function growth(endpoints) {
 const running = process.env.HOLDFAST_ENDPOINTS?.split(",");
 const own = running === undefined ? await Server.start() : undefined;
 const client = createClient({ endpoints: running ?? own.urls });
-await measure(client, 64); // warm
+await measure(client, 64); // warm-up
 const one = await measure(client, 1);
 const many = await measure(client, 64);
 await client.close();
@@ -58,15 +63,15 @@ for (const [loops, rate] of [
   [1, one],
   [64, many],
 ]) {
-  console.log(`${String(loops).padStart(3)} loops: ${rate.toFixed(0).padStart(8)} operations a second`);
+  console.log(`${String(loops).padStart(3)} loops: ${rate.toFixed(0).padStart(8)} ops/s`);
 }
-console.log(`${(many / one).toFixed(1)} times as many`);
+console.log(`batching speedup: ${(many / one).toFixed(1)}x`);
 if (many < 5 * one) {
-  console.error("batching should bring at least 5 times as many");
+  console.error("expected a batching speedup of at least 5x");
   process.exitCode = 1;
 }
-console.log(`holding ${HELD} leases: ${left.toFixed(2)} of it`);
+console.log(`relative throughput while holding ${HELD} leases: ${left.toFixed(2)}`);
 if (left < 0.5) {
-  console.error("at least half should be left");
+  console.error("expected a relative throughput of at least 0.5");
   process.exitCode = 1;
 }

@@ -1,4 +1,4 @@
-/** What operators do, repeated until it is answered. */
+/** Administrative calls: revocation, deadlock history and cluster membership. */
 import { create } from "@bufbuild/protobuf";
 
 import { deadlockIn, statusIn } from "./convert.js";
@@ -22,7 +22,12 @@ import { ADMIN, ADMIN_TIMEOUT, type Call, READ } from "./transport.js";
 import type { Deadlock, Status } from "./types.js";
 import { BOOLEAN, checkOptions, checkValue, INTEGER, STRING } from "./validate.js";
 
-/** What operators do. */
+/**
+ * Administrative operations, available as `client.admin`.
+ *
+ * Calls are retried for up to 30 s, or `callTimeoutMs` if that is longer, and then reject with
+ * `UNAVAILABLE`.
+ */
 export class Admin {
   /** @internal */
   constructor(private readonly core: Core) {}
@@ -32,7 +37,10 @@ export class Admin {
     return await this.core.call(what, ADMIN, call, undefined, timeoutMs);
   }
 
-  /** End a grant or a session. If it is gone after an attempt that failed, that is success. */
+  /**
+   * Sends a revocation. If a retry finds that the target has already ended, an earlier attempt may
+   * have revoked it, so the call succeeds.
+   */
   async #end<T extends object>(what: string, call: Call<T>): Promise<void> {
     let attempts = 0;
     try {
@@ -45,10 +53,15 @@ export class Admin {
     }
   }
 
-  /** End a grant in the client's namespace, whoever holds it. Its holder is told the reason.
-   * If it is gone after an attempt that failed, that counts as success.
-   * `ref` is `GRANT-SESSION`, such as a handle's `ref`. Rejects with `INVALID_ARGUMENT` for any other form,
-   * and with `NOT_HOLDER` if the session does not hold the grant (HF-5.3). */
+  /**
+   * Revokes any client's grant in this client's namespace. The call also succeeds if a retry finds
+   * that the grant has already ended.
+   *
+   * @param ref A `GRANT-SESSION` reference, such as `handle.ref` (HF-5.3).
+   * @param reason Delivered to the holder as `LostError.detail`.
+   * @throws `INVALID_ARGUMENT` if `ref` is malformed.
+   * @throws `NOT_HOLDER` if the session does not hold the grant.
+   */
   async revokeGrant(ref: string, reason = ""): Promise<void> {
     const { namespace } = this.core.config;
     const request = create(RevokeGrantRequestSchema, { ...parseRef(ref), namespace, reason });
@@ -57,8 +70,10 @@ export class Admin {
     );
   }
 
-  /** End a session with all it holds and waits for.
-   * If it is gone after an attempt that failed, that counts as success. */
+  /**
+   * Revokes a session, ending all of its grants and waits. The call also succeeds if a retry finds
+   * that the session has already ended.
+   */
   async revokeSession(sessionId: bigint, reason = ""): Promise<void> {
     const { namespace } = this.core.config;
     const request = create(RevokeSessionRequestSchema, { sessionId, namespace, reason });
@@ -67,7 +82,7 @@ export class Admin {
     );
   }
 
-  /** Resolved deadlocks, the newest first; the server keeps the last 1000. */
+  /** Returns up to `limit` resolved deadlocks, newest first. The server retains the last 1,000. */
   async deadlocks(most = 100, options: Omit<ReadOptions, "signal"> = {}): Promise<Deadlock[]> {
     checkValue("most", most, INTEGER);
     checkOptions(options, { stale: BOOLEAN });
@@ -82,7 +97,10 @@ export class Admin {
     return answer.deadlocks.map(deadlockIn);
   }
 
-  /** The cluster as a node sees it: the one at an endpoint, or whichever answers. */
+  /**
+   * Returns the cluster status from any available node. If `address` is set, the call makes a
+   * single attempt at that node, limited by `callTimeoutMs`.
+   */
   async status(endpoint?: string): Promise<Status> {
     const request = create(GetStatusRequestSchema);
     const { core } = this;
@@ -102,13 +120,16 @@ export class Admin {
     });
   }
 
-  /** Take a started node in: as a learner first, as a voter once it has caught up. */
+  /**
+   * Adds a running node to the cluster. It joins as a learner and becomes a voter once it has
+   * caught up.
+   */
   async addMember(nodeId: string, peerAddress: string): Promise<void> {
     const request = create(AddMemberRequestSchema, { nodeId, peerAddress });
     await this.#do(`add member ${nodeId}`, (s, signal) => s.cluster.addMember(request, { signal }));
   }
 
-  /** Make a learner a voter. */
+  /** Promotes a learner to a voter. */
   async promoteMember(nodeId: string): Promise<void> {
     const request = create(PromoteMemberRequestSchema, { nodeId });
     await this.#do(`promote member ${nodeId}`, (s, signal) =>
@@ -116,7 +137,10 @@ export class Admin {
     );
   }
 
-  /** Take a node out. If an answer is lost the call is repeated, and may then find that it is no member. */
+  /**
+   * Removes a node from the cluster. If a response is lost, the retry may fail because the node has
+   * already been removed.
+   */
   async removeMember(nodeId: string): Promise<void> {
     const request = create(RemoveMemberRequestSchema, { nodeId });
     await this.#do(`remove member ${nodeId}`, (s, signal) =>
@@ -124,9 +148,12 @@ export class Admin {
     );
   }
 
-  /** Hand leadership to a voter, or to one of the leader's choice. Returns the id of the new leader,
-   * empty if it is not known yet. If an answer is lost the call is repeated, so without a `nodeId`
-   * leadership may move twice. */
+  /**
+   * Transfers leadership to the voter `nodeId`, or to one that the leader chooses. Without a
+   * `nodeId`, a retry after a lost response may transfer leadership a second time.
+   *
+   * @returns The ID of the new leader, or an empty string if it is not known yet.
+   */
   async transferLeadership(nodeId = ""): Promise<string> {
     const request = create(TransferLeadershipRequestSchema, { nodeId });
     const answer = await this.#do("transfer leadership", (s, signal) =>

@@ -1,8 +1,13 @@
 /**
- * Operations on their way to the server, many in one `Execute` (HF-11.6).
+ * Combines a session's operations into `Execute` calls and retries them (HF-11.6).
  *
- * While nothing is in flight an operation goes at once. A second batch goes beside the first if there
- * is enough for it or the first is late; otherwise what comes meanwhile goes when the first comes back.
+ * When no batch is in flight, queued operations are sent at the end of the current event loop
+ * iteration. Otherwise they accumulate until the response arrives. A second concurrent batch is
+ * sent only if 32 operations are queued or the first batch has taken two round-trip times.
+ *
+ * For example, if A is submitted alone and B and C are submitted while it is in flight, the server
+ * receives [A] and then [B, C]. If the second call times out, B and C are resent with the same
+ * request IDs, which lets the server deduplicate them.
  */
 import { create } from "@bufbuild/protobuf";
 
@@ -22,43 +27,44 @@ import type { Session } from "./session.js";
 import { startTimer, type Timer } from "./timers.js";
 import { BATCH, type Timing } from "./transport.js";
 
-/** Batches of one session at a time. */
 const IN_FLIGHT_MOST = 2;
-/** Operations that a second batch is worth its call for. */
+/** Queue length at which a second batch is sent without waiting for the first to be overdue. */
 const BESIDE_LEAST = 32;
 const LATE_AT_LEAST = 1;
-/** No id so far above the oldest one without an answer (HF-7.2). */
+/** A new request ID must be less than this far above the oldest ID without a response (HF-7.2). */
 const WINDOW = 512;
 const BATCH_MOST = 1024;
-/** Below the 256 KiB that the server takes. */
+/** Leaves headroom below the server's request limit of 256 KiB. */
 const BATCH_BYTES_MOST = 200 << 10;
 
-/** The operations of one session. */
+/** Queues, numbers, sends and retries the operations of one session. */
 export class Batcher {
-  /** Until the final answer, by id, in order. */
+  /** Operations that have a request ID but no final result. Iteration order is ascending by ID. */
   readonly unfinished = new Map<number, Op>();
-  /** Acquires and waits that the service has forgotten, by id: an event may still tell their outcome. */
+  /**
+   * Acquires and waiting conversions that failed with `STALE_REQUEST`, by request ID. The server
+   * has evicted their deduplication entries, but an event may still report a grant.
+   */
   readonly forgotten = new Map<number, Op>();
-  /** Batches whose answers are under way. */
+  /** Number of batches in flight. */
   inFlight = 0;
-  /** What was sent before, and cancels: these go first. */
+  /** Retries and cancels. They are sent before the operations in `#newQueue`. */
   #again: Op[] = [];
-  /** What has no id yet. */
+  /** Operations that have not been assigned a request ID yet. */
   #fresh: Op[] = [];
-  /** Until the first answer, by id, in order. */
+  /** The subset of `unfinished` that has had no response, not even `QUEUED`. Ascending by ID. */
   readonly #unanswered = new Map<number, Op>();
   lastId = 0;
   #paused = false;
   #failures = 0;
   #scheduled = false;
-  /** When the last batch went. */
   #sent = 0;
   readonly #timers = new Set<Timer>();
   #hurrying = false;
 
   constructor(private readonly session: Session) {}
 
-  /** Put an operation on its way; its outcome is known when it is final. */
+  /** Queues an operation for sending. Throws if the session has ended. */
   submit(op: Op): void {
     if (this.session.ended !== undefined) throw this.session.ended;
     this.enqueue(op);
@@ -71,7 +77,7 @@ export class Batcher {
     this.pump();
   }
 
-  /** Send what there is, when everybody who is ready now has asked for what they want. */
+  /** Defers a flush so that all operations submitted in this event loop iteration share a batch. */
   pump(): void {
     if (this.#scheduled) return;
     this.#scheduled = true;
@@ -97,7 +103,7 @@ export class Batcher {
     }
   }
 
-  /** Whether a second batch may go beside the one in flight. */
+  /** Reports whether to send a second batch now. If it is too early, sets a timer to check again. */
   #worthAnother(): boolean {
     const waiting = this.#again.length + this.#fresh.length;
     if (waiting === 0 || waiting >= BESIDE_LEAST) return waiting > 0;
@@ -122,7 +128,7 @@ export class Batcher {
     this.#timers.add(timer);
   }
 
-  /** Take the next batch, and give ids to those that have none. */
+  /** Removes the next batch from the queues and assigns request IDs to new operations. */
   #take(): Op[] {
     const ops: Op[] = [];
     let size = 0;
@@ -149,7 +155,7 @@ export class Batcher {
     return ops;
   }
 
-  /** Give an operation its request id, if the window allows another one. */
+  /** Assigns the next request ID. Returns false if the request ID window is full. */
   #number(op: Op): boolean {
     for (const oldest of this.#unanswered.keys()) {
       if (this.lastId + 1 >= oldest + WINDOW) return false;
@@ -161,13 +167,13 @@ export class Batcher {
     return true;
   }
 
-  /** The id up to which every request has its final answer. */
+  /** The highest request ID up to which every operation has a final result. */
   get acked(): number {
     for (const oldest of this.unfinished.keys()) return oldest - 1;
     return this.lastId;
   }
 
-  /** Make one attempt at a batch. What it does not settle goes back, with the same ids. */
+  /** Sends a batch once. Operations that need a retry are requeued with their original request IDs. */
   async #send(ops: Op[], request: ExecuteRequest): Promise<void> {
     const { session } = this;
     let failure: HoldfastError | undefined;
@@ -182,7 +188,7 @@ export class Batcher {
       if (answer.results.length !== ops.length) {
         failure = new HoldfastError(
           "INTERNAL",
-          `${ops.length} operations were answered with ${answer.results.length} results`,
+          `server returned ${answer.results.length} results for ${ops.length} operations`,
         );
         failure.final = true;
       }
@@ -193,7 +199,7 @@ export class Batcher {
       session.refused(failure);
     }
     this.inFlight--;
-    if (session.ended !== undefined) return; // everything has failed already
+    if (session.ended !== undefined) return; // failAll has already finished the operations
     if (failure === undefined && answer !== undefined) this.#settle(ops, answer, at);
     else this.#failed(ops, failure);
     if (failure === undefined) session.listener.follow();
@@ -221,7 +227,7 @@ export class Batcher {
     for (const [i, op] of ops.entries()) {
       const result = answer.results[i]?.result;
       if (result?.case === undefined) {
-        this.finish(op, new HoldfastError("INTERNAL", `${op.label}: an answer that is not known`));
+        this.finish(op, new HoldfastError("INTERNAL", `${op.label}: unknown result type`));
       } else if (result.case === "error") {
         const e = errorIn(result.value);
         if (e.reason === "SESSION_EXPIRED") {
@@ -235,14 +241,14 @@ export class Batcher {
       } else {
         this.answered(op);
         op.failure = undefined;
-        // Otherwise an event was faster.
+        // The event stream may have delivered the outcome before this response.
         if (!op.final) this.session.outcomes.answer(op, result);
         if (this.session.ended !== undefined) return;
       }
     }
   }
 
-  /** Try operations again after a pause, in their old places. */
+  /** Requeues operations at the front and suspends all sending for the backoff period. */
   #tryAgain(ops: Op[], e: HoldfastError): void {
     for (const op of ops) op.failure = e;
     this.#requeue(ops);
@@ -256,8 +262,8 @@ export class Batcher {
   }
 
   /**
-   * Try what has to be done again after a pause of its own: whoever stands in between may refuse it for a
-   * while, and nobody else would do it.
+   * Retries a rejected release, cancel or internal operation without delaying other operations. A
+   * proxy may reject requests temporarily, and giving up would leak a grant or a queue entry.
    */
   #onceMore(op: Op, e: HoldfastError | undefined): void {
     op.failure = e;
@@ -266,8 +272,8 @@ export class Batcher {
   }
 
   /**
-   * Take the refusal of an operation that was refused with its whole call. It may wait at the service,
-   * or an earlier attempt may have been carried out: that is cancelled, for which its caller does not wait.
+   * Fails an operation whose whole call was rejected. If the operation is waiting on the server, or
+   * an earlier attempt may have been applied, it is also cancelled in the background.
    */
   #reject(op: Op, e: HoldfastError | undefined): void {
     if ((op.failure === undefined && !op.waiting) || op.request.case === "renew") {
@@ -285,21 +291,21 @@ export class Batcher {
     this.#again.unshift(...back);
   }
 
-  /** What has no final answer, be it sent or not. */
+  /** Returns all operations without a final result, sent or not. Cancels are not included. */
   underWay(): Op[] {
     return [...this.unfinished.values(), ...this.#fresh];
   }
 
-  /** Note that a request id has had an answer, which may move the window. */
+  /** Records the first response to an operation, which may advance the request ID window. */
   answered(op: Op): void {
     this.#unanswered.delete(op.id);
   }
 
-  /** Give an operation its final answer. */
+  /** Records the final result of an operation and wakes its caller. Later calls have no effect. */
   finish(op: Op, e: HoldfastError | undefined): void {
     if (op.final) return;
     op.final = true;
-    op.error ??= e; // its caller may have had an error
+    op.error ??= e; // keep an error that the caller has already seen
     this.answered(op);
     this.unfinished.delete(op.id);
     if (e?.reason === "STALE_REQUEST" && (op.waiting || op.request.case === "acquire")) {
@@ -310,7 +316,7 @@ export class Batcher {
     if (op.request.case === "renew" && e?.reason === "NOT_HOLDER") {
       hold?.hasEnded(e.ended);
     }
-    // Nobody can say any more what became of what it was to cancel.
+    // After a failed cancel, the outcome of its target cannot be determined.
     if (target !== undefined && e !== undefined) this.finish(target, e);
     if (op.request.case === "convert" && hold !== undefined) {
       this.session.lowerings.end(op, hold.id);
@@ -319,7 +325,7 @@ export class Batcher {
     op.onDone?.();
   }
 
-  /** Give everything that is on its way the same final error, and stop. */
+  /** Fails every pending operation with `e` and stops the timers. */
   failAll(e: HoldfastError): void {
     for (const timer of this.#timers) clearTimeout(timer);
     this.#timers.clear();
@@ -329,13 +335,13 @@ export class Batcher {
     for (const op of [...queued, ...this.unfinished.values()]) this.finish(op, e);
   }
 
-  /** Cancel an operation whose caller has gone. */
+  /** Cancels an operation whose caller has stopped waiting (HF-7.5). */
   abandon(op: Op): void {
     op.abandoned = true;
     if (op.id === 0) {
-      this.finish(op, new HoldfastError("CANCELLED", op.label)); // it was never sent
+      this.finish(op, new HoldfastError("CANCELLED", op.label)); // never sent, so there is nothing to undo
     } else if (op.request.case === "acquire" || op.request.case === "convert") {
-      // It will be known soon whether it lowered.
+      // The downgrade may already have been applied. Assume so until the cancel's result arrives.
       if (op.hold !== undefined && lowers(op)) this.session.lowerings.begin(op.hold.id);
       this.enqueue(Op.cancel(op));
     }
@@ -352,7 +358,7 @@ function earliest(results: readonly OperationResult[]): Stamp | undefined {
   return found;
 }
 
-/** Drop the place in the batch from the field of a refusal: the caller sees no batch. */
+/** Removes a prefix such as `operations[3].acquire.` from an error, since callers never see batches. */
 function withoutPath(e: HoldfastError | undefined): HoldfastError | undefined {
   if (e === undefined || !e.field.startsWith("operations[")) return e;
   const clean = e.field.replace(/^operations\[\d+\]\.?/, "").replace(/^[a-z_]+\./, "");

@@ -1,24 +1,26 @@
 /**
- * A circuit breaker for one endpoint (HF-11.8).
+ * A per-endpoint circuit breaker (HF-11.8).
  *
- * States and counting are cockatiel's. Added here are what a call in two steps needs: one probe at a
- * time, attempts that say nothing, attempts from before the last change of state, which say nothing
- * any more, and a clock that cannot be set.
+ * Cockatiel provides the state machine and the failure count. This wrapper adds a two-step
+ * `allow`/`report` API, admits one probe at a time while half-open, ignores attempts that started
+ * before the last state change, and uses a monotonic clock.
  */
 import { type CircuitBreakerPolicy, circuitBreaker, CircuitState, ConsecutiveBreaker, handleWhen } from "cockatiel";
 
 import { HoldfastError } from "./errors.js";
 import type { Clock } from "./clock.js";
 
-/** So many failures in a row open it. */
+/** Number of consecutive failures that open the breaker. */
 export const FAILURES = 5;
-/** After so many milliseconds it lets one probe through. */
+/** How long the breaker stays open before it admits a probe. */
 export const OPEN_FOR = 2000;
 
 /**
- * What an attempt says about the endpoint it was made at. `success`: it answered; contention and
- * refusals are answers. `failure`: it is not well. `excluded`: nothing, because the caller went away
- * or asked too much.
+ * How an attempt counts towards its endpoint's breaker.
+ *
+ * - `success`: the endpoint responded, even if it reported contention or rejected the request.
+ * - `failure`: the endpoint is unreachable or unhealthy.
+ * - `excluded`: not counted, because the caller cancelled or exceeded a limit.
  */
 export type Verdict = "success" | "failure" | "excluded";
 
@@ -34,7 +36,7 @@ const STATES: Record<CircuitState, BreakerState> = {
 class Failure extends Error {}
 class Excluded extends Error {}
 
-/** An attempt that was allowed. It must be reported once. */
+/** An admitted attempt. It must be passed to `Breaker.report` exactly once. */
 export interface Attempt {
   readonly generation: number;
   readonly settle: (verdict: Verdict) => void;
@@ -45,7 +47,7 @@ export class Breaker {
   readonly #clock: Clock;
   #generation = 0;
   #openedAt = 0;
-  /** Of the probe that cockatiel waits for. It outlives one whose caller went away. */
+  /** Completes cockatiel's half-open call. If a probe is excluded, the next probe reuses that call. */
   #probe: ((verdict: Verdict) => void) | undefined;
   #probing = false;
 
@@ -54,7 +56,8 @@ export class Breaker {
     this.#policy = circuitBreaker(
       handleWhen((e) => e instanceof Failure),
       {
-        // Its own time is the wall clock's, which a correction makes jump: ours decides.
+        // Cockatiel uses the wall clock, which can jump, so `allow` enforces the open duration
+        // instead.
         halfOpenAfter: Number.NEGATIVE_INFINITY,
         breaker: new ConsecutiveBreaker(FAILURES),
       },
@@ -75,7 +78,7 @@ export class Breaker {
     return STATES[this.#policy.state];
   }
 
-  /** Ask to make an attempt. */
+  /** Admits an attempt. Returns undefined if the breaker is open or a probe is already in flight. */
   allow(): Attempt | undefined {
     const state = this.state;
     if (state === "open" && this.#clock() - this.#openedAt < OPEN_FOR) return undefined;
@@ -87,17 +90,17 @@ export class Breaker {
     return { generation: this.#generation, settle };
   }
 
-  /** Tell how an attempt ended. It is counted a few microtasks later. */
+  /** Records the result of an attempt. The state changes a few microtasks later. */
   report(attempt: Attempt, verdict: Verdict): void {
     const stale = attempt.generation !== this.#generation;
     if (!stale && attempt.settle === this.#probe) {
       this.#probing = false;
-      if (verdict === "excluded") return; // the next probe takes its place
+      if (verdict === "excluded") return; // stay half-open for the next probe
     }
     attempt.settle(stale ? "excluded" : verdict);
   }
 
-  /** Begin a call of the policy; the function returned ends it. */
+  /** Starts a call through the cockatiel policy and returns a function that completes it. */
   #begin(): (verdict: Verdict) => void {
     let settle: (verdict: Verdict) => void = () => undefined;
     const verdict = new Promise<Verdict>((resolve) => (settle = resolve));
@@ -112,7 +115,7 @@ export class Breaker {
   }
 }
 
-/** What the outcome of an attempt says about the endpoint. */
+/** Classifies the error of an attempt for the breaker. `undefined` means that the attempt succeeded. */
 export function judge(e: unknown): Verdict {
   if (e === undefined) return "success";
   if (!(e instanceof HoldfastError)) return "failure";

@@ -1,4 +1,4 @@
-/** What went wrong with a call, in our words. */
+/** Maps Connect and network errors to `HoldfastError` (HF-11.10). */
 import { Code, ConnectError } from "@connectrpc/connect";
 
 import { errorIn } from "./convert.js";
@@ -17,7 +17,7 @@ const BY_CODE: Partial<Record<Code, Reason>> = {
   [Code.Aborted]: "UNAVAILABLE",
 };
 
-/** Codes without our detail that still are the word of whoever answered, also in a stream. */
+/** Codes that indicate a response from a server or proxy, as opposed to a broken stream. */
 const SPOKEN: ReadonlySet<Code> = new Set([
   Code.PermissionDenied,
   Code.Unauthenticated,
@@ -26,17 +26,19 @@ const SPOKEN: ReadonlySet<Code> = new Set([
   Code.NotFound,
 ]);
 
-/** The words at the bottom of an error, where the system says what happened. */
+/** Returns the message of the innermost cause, which is usually the operating system's error. */
 function rootOf(e: unknown): string {
-  if (e instanceof AggregateError && e.errors.length > 0) return rootOf(e.errors[0]); // one for each address
+  if (e instanceof AggregateError && e.errors.length > 0) return rootOf(e.errors[0]); // one error per address
   if (!(e instanceof Error)) return String(e);
   return e.cause === undefined ? e.message : rootOf(e.cause);
 }
 
 /**
- * Turn the failure of a call to a base URL into an error of ours: by the detail that the server sends; else by
- * what lies beneath, since a call that could not be made has the system's error as its cause; else by
- * the code. A stream that breaks in the middle of a message looks like a message that is malformed.
+ * Converts the failure of a call into a `HoldfastError`.
+ *
+ * The server's error detail takes precedence. Without one, an error that has a cause is a network
+ * failure, and any other error is mapped by its Connect code. Most codes also count as network
+ * failures on a stream, because Connect reports a truncated message as a malformed one.
  */
 export function callError(e: unknown, base: string, stream = false): HoldfastError {
   if (e instanceof HoldfastError) return e;
@@ -45,9 +47,9 @@ export function callError(e: unknown, base: string, stream = false): HoldfastErr
   for (const detail of e.findDetails(ErrorSchema)) {
     if (detail.reason !== ErrorReason.UNSPECIFIED) return errorIn(detail);
   }
-  // The library tells by nothing else that it could not write the request, such as a number that does not fit.
+  // Only the message identifies a serialization failure, such as an out-of-range integer.
   if (e.rawMessage.startsWith("serialize binary: ")) {
-    return new HoldfastError("INVALID_ARGUMENT", `an argument cannot be sent: ${e.rawMessage}`, { cause: e });
+    return new HoldfastError("INVALID_ARGUMENT", `cannot encode request: ${e.rawMessage}`, { cause: e });
   }
   if (e.cause !== undefined || (stream && !SPOKEN.has(e.code))) {
     return onTheWay(message, e.cause ?? e);
@@ -55,18 +57,21 @@ export function callError(e: unknown, base: string, stream = false): HoldfastErr
   const made = new HoldfastError(BY_CODE[e.code] ?? "INTERNAL", message, { cause: e });
   if (e.code === Code.Unimplemented || e.code === Code.NotFound) {
     made.final = true;
-    made.hint = "does the endpoint serve Holdfast, of this version?";
+    made.hint = "check that the endpoint is a Holdfast server of a compatible version";
   }
   made.unreached = made.reason === "UNAVAILABLE";
   return made;
 }
 
-/** Whether a final error may be the word of whoever stands before one node: the next call goes to another. */
+/**
+ * Reports whether an error may come from a proxy in front of one node, in which case the next call
+ * should try another endpoint.
+ */
 export function turnedAway(e: unknown): e is HoldfastError {
   return HoldfastError.is(e, "INTERNAL", "PERMISSION_DENIED", "UNAUTHENTICATED");
 }
 
-/** The server could not be asked, or its answer did not arrive. */
+/** Returns the error for a request or response that was lost in transit. */
 export function onTheWay(message: string, cause: unknown): HoldfastError {
   const made = new HoldfastError("UNAVAILABLE", message, { cause });
   made.unreached = true;

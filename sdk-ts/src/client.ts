@@ -1,4 +1,4 @@
-/** The client as the user sees it. */
+/** The public client. */
 import { create } from "@bufbuild/protobuf";
 
 import { Admin } from "./admin.js";
@@ -33,14 +33,15 @@ import type {
 import { ARRAY, checkOptions, checkValue, FUNCTION, OBJECT, STRING } from "./validate.js";
 
 /**
- * Talks to one cluster in one namespace. A program needs one.
+ * A client for one namespace of one cluster. Create it with `createClient` and share it between
+ * concurrent tasks. Each worker thread needs its own client.
  *
- * It connects with its first use, opens its session with the first acquire, and renews it until
- * `close`. In Node, only a pending call or a running `using` or `run` keeps the process alive. Locks that are
- * still held when the process runs out of work are released (HF-11.9).
+ * The client connects on first use, opens a session on the first acquire, and renews the session
+ * until `close`. In Node, only a pending call or a running `using` or `run` keeps the process
+ * alive. Locks that are still held when the process runs out of work are released (HF-11.9).
  */
 export class Client implements AsyncDisposable {
-  /** The calls of operators. */
+  /** Administrative operations. */
   readonly admin: Admin;
 
   /** @internal */
@@ -48,14 +49,18 @@ export class Client implements AsyncDisposable {
     this.admin = new Admin(core);
   }
 
-  /** Name a lock, exclusive unless `shared` or `mode` say otherwise. */
+  /**
+   * Returns an exclusive `Lock` for `name` without contacting the server. `defaults` apply to each
+   * of its acquires.
+   */
   lock(name: string, defaults: AcquireOptions = {}): Lock {
     return new Lock(this.core, [{ name, mode: "exclusive" }], checkOptions(defaults, schemas.ACQUIRE));
   }
 
   /**
-   * Several locks, granted all at once or not at all, so that no order can deadlock. Their defaults are
-   * joined in order, and those given here come last.
+   * Combines several locks into one that is granted atomically, which avoids lock-ordering
+   * deadlocks. Strings are exclusive claims. The locks' defaults are merged in order, and
+   * `defaults` overrides them.
    */
   lockAll(locks: readonly (string | Claim | Lock)[], defaults: AcquireOptions = {}): Lock {
     checkValue("locks", locks, ARRAY);
@@ -76,20 +81,19 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Runs a function and then releases the locks that it still holds. In Node this covers the acquires inside
-   * the function; in browsers, those that name the owner passed to it.
+   * Runs a function and then releases the locks that it still holds. In Node this covers the
+   * acquires inside the function; in browsers, those that name the owner passed to it.
    *
-   * Acquires of overlapping names exclude each other, even consecutive ones, unless they are nested or name
-   * that owner explicitly (HF-11.5). Concurrent tasks must use `using`: plain handles are released when the
-   * function ends, even if a task still uses them.
+   * Acquires of overlapping names exclude each other, even consecutive ones, unless they are nested
+   * or name that owner explicitly (HF-11.5). Concurrent tasks must use `using`: plain handles are
+   * released when the function ends, even if a task still uses them.
    *
-   * When one of the locks is lost, or the function has ended,
-   * what is still being acquired for it is cancelled. A `using` that outlasts it keeps its lock
-   * until its own function ends.
+   * Pending acquires are cancelled when the function ends or loses a lock. A `using` that outlasts
+   * the run keeps its lock until its own function ends.
    *
-   * If it fails because it was the victim of a deadlock, it is run again after a pause, so it must be
-   * able to begin anew. Within the scope of a handle or of another `run` that is left to the caller,
-   * since only there everything can be released.
+   * If the function fails as a deadlock victim, it is retried with backoff, so it must be safe to
+   * repeat. Inside another scope or `run` the error is thrown instead, because the outer scope may
+   * hold a lock of the cycle.
    */
   async run<T>(fn: (owner: Owner) => Promise<T>): Promise<T> {
     checkValue("fn", fn, FUNCTION);
@@ -97,9 +101,9 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Acquire for nobody that keeps it alive: the grant ends `ttlMs` after it was given or last renewed,
-   * and it outlives this process. A grant that comes at the moment when the caller gives up waiting ends
-   * with its ttl.
+   * Acquires a grant that is independent of this client and can outlive the process. It is not
+   * renewed automatically, and expires `ttlMs` (default: 30 s) after it was granted or last
+   * renewed. If the grant races with a cancellation, it remains held until it expires.
    */
   async acquireDetached(lock: Lock | string, options: DetachedOptions = {}): Promise<DetachedGrant> {
     const { claims, defaults } = lock instanceof Lock ? lock : this.lock(lock);
@@ -108,57 +112,64 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Let a detached grant live for its ttl from now on. `ref` is its {@link DetachedGrant.ref}.
+   * Restarts the TTL of a detached grant. `ref` is its {@link DetachedGrant.ref}.
    *
-   * Rejects with `SESSION_EXPIRED` if the grant has ended, and with `SESSION_NOT_FOUND` or `NOT_HOLDER` if
-   * `ref` is wrong, has long ended, or is outside the namespace that the client was given (HF-5.3).
+   * @throws `SESSION_EXPIRED` if the grant has ended.
+   * @throws `SESSION_NOT_FOUND` or `NOT_HOLDER` if `ref` is wrong, ended long ago, or is outside
+   * the client's configured namespace (HF-5.3).
    */
   async renewDetached(ref: string): Promise<DetachedGrant> {
     return await detached.renew(this.core, ref);
   }
 
-  /** Release a detached grant and return the remaining depth. Rejects as `renewDetached` does. */
+  /**
+   * Releases a detached grant and returns its remaining reentrancy depth. Fails with the same
+   * errors as `renewDetached`.
+   */
   async releaseDetached(ref: string): Promise<number> {
     return await detached.release(this.core, ref);
   }
 
-  /** Name an election. */
+  /** Returns the election that uses the lock `name`, without contacting the server. */
   election(name: string, defaults: CampaignOptions = {}): Election {
     checkValue("name", name, STRING);
     return new Election(this.core, name, checkOptions(defaults, schemas.CAMPAIGN));
   }
 
-  /** The id of the client's session, which is opened if there is none. */
+  /** Returns the ID of the client's session, opening one if necessary. */
   async sessionId(): Promise<bigint> {
     return (await this.core.session()).id;
   }
 
-  /** One lock: who holds it, who waits, what unclean ends left behind. */
+  /** Returns the holders, waiters and lock-delay tombstones of a lock. */
   async getLock(name: string, options: ReadOptions = {}): Promise<LockInfo> {
     return await reads.getLock(this.core, name, options);
   }
 
-  /** The locks at and below a prefix by name; pages are fetched as they are read. */
+  /** Lists the locks at and below `prefix` in name order, fetching pages on demand. */
   listLocks(prefix = "", options: ListOptions = {}): AsyncGenerator<LockInfo, void, undefined> {
     return reads.listLocks(this.core, prefix, options);
   }
 
-  /** The sessions of the namespace by id. */
+  /** Lists the sessions of the namespace in ID order, fetching pages on demand. */
   listSessions(options: ListOptions = {}): AsyncGenerator<SessionInfo, void, undefined> {
     return reads.listSessions(this.core, options);
   }
 
   /**
-   * What happens to the locks at and below a prefix, until the loop is left.
+   * Streams events for the locks at and below `prefix` until the caller stops iterating.
    *
-   * It reconnects and resumes by itself. The first event is `PROGRESS`, after which nothing is missed.
-   * If events were missed after all, it ends with `COMPACTED`; watch anew then.
+   * The first event is `PROGRESS`, and every later change is delivered. The watch reconnects and
+   * resumes automatically.
+   *
+   * @throws `COMPACTED` if the server no longer has the events needed to resume. Start a new watch
+   * and reread the state.
    */
   watch(prefix = "", options: WatchOptions = {}): AsyncGenerator<LockEvent, void, undefined> {
     return this.core.keepAlive.whileReading(reads.watch(this.core, prefix, options));
   }
 
-  /** What the last waiter in the lock's queue waits for. */
+  /** Explains what blocks the last waiter in a lock's queue. */
   async explainLock(name: string, options: ReadOptions = {}): Promise<Explanation> {
     checkValue("name", name, STRING);
     const { namespace } = this.core.config;
@@ -169,7 +180,7 @@ export class Client implements AsyncDisposable {
     );
   }
 
-  /** What one waiting request waits for. */
+  /** Explains what blocks a waiting request. */
   async explainRequest(
     sessionId: bigint,
     requestId: bigint,
@@ -180,19 +191,21 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Release everything, and end every connection and timer. May be called again. Handles that were
-   * still held are lost.
+   * Closes the session, which releases its locks, and stops all connections and timers. Handles
+   * that are still held become lost with the reason `closed`. Idempotent.
+   *
+   * @throws `UNAVAILABLE` if the cluster is unreachable. The locks then expire with the session.
    */
   async close(): Promise<void> {
     await this.core.close();
   }
 
-  /** `close`, at the end of an `await using` block. It never throws: a failure is told to the logger. */
+  /** Closes the client at the end of an `await using` block. Errors are logged instead of thrown. */
   async [asyncDispose](): Promise<void> {
     try {
       await this.core.close();
     } catch (e) {
-      this.core.log.warn?.(`close: ${String(e)}`);
+      this.core.log.warn?.(`failed to close client: ${String(e)}`);
     }
   }
 }

@@ -1,18 +1,19 @@
-/** A clock that runs while the machine sleeps. Deadlines are judged by it (HF-11.2). */
+/** Monotonic clocks that account for system suspend, used to check lease deadlines (HF-11.2). */
 
-/** Milliseconds since some fixed instant, suspend included. */
+/** Returns milliseconds since an arbitrary origin, including time spent suspended. */
 export type Clock = () => number;
 
-/** How long a wall clock is measured from one instant: drift must not add up to a sleep. */
+/** The baseline is reset this often so that accumulated drift is not mistaken for a suspend. */
 const MEASURED_MOST = 60_000;
 
-/** How far a clock leaps that suspects a suspend: past every deadline there can be. */
+/** Added to the clock after a suspected suspend. It exceeds every possible lease duration. */
 export const SUSPEND_LEAP = 31 * 24 * 3_600_000;
 
 /**
- * For places without a clock that runs during suspend: it follows the monotonic clock, and if the
- * wall clock has run more than a second ahead of that, the machine may have slept for any length of
- * time: it leaps, and whatever was held counts as lost.
+ * Returns a clock for platforms that cannot measure suspended time.
+ *
+ * It follows the monotonic clock. If the wall clock gains more than 1 s on it, the machine may have
+ * been suspended for an unknown time, so the clock jumps forward and every held lock expires.
  */
 export function leapClock(
   monotonic: Clock = () => performance.now(),
@@ -26,7 +27,7 @@ export function leapClock(
     const now = wall();
     const ahead = now - lastWall - (mono - lastMono);
     if (ahead > 1000) leapt += SUSPEND_LEAP;
-    // If it was set back or leapt, or some time has passed, measure from here.
+    // Reset the baseline after a jump in either direction, and periodically.
     if (ahead > 1000 || ahead < 0 || mono - lastMono > MEASURED_MOST) {
       [lastMono, lastWall] = [mono, now];
     }
@@ -35,10 +36,11 @@ export function leapClock(
 }
 
 /**
- * For systems that tell how long they have been up, sleep included: the monotonic clock, and what it
- * missed. `uptime` may be coarse; a difference within `coarse` milliseconds is no sleep. It reads a file, so it is
- * not asked again within a millisecond by both other clocks: any sleep moves the wall clock, and falling asleep
- * and waking up move the monotonic one.
+ * Returns the monotonic clock plus the time spent suspended, which it derives from the system
+ * uptime. Uptime is coarse, so differences of up to `toleranceMs` are ignored.
+ *
+ * Reading the uptime costs a file read, so it is skipped until the wall clock or the monotonic
+ * clock has moved by 1 ms. A suspend always moves at least one of them.
  */
 export function bootClock(
   uptime: Clock,

@@ -11,7 +11,7 @@ const PROBE_NAME = "holdfast/cluster-id";
 const PROBE_TIMEOUT_MS = 3000;
 /** How long acquires wait for more responses after the first. */
 const GRACE_MS = 250;
-/** Min time between checks while the IDs differ. */
+/** Minimum time between checks while the cluster IDs differ. */
 const INTERVAL_MS = 1000;
 
 export class ClusterCheck {

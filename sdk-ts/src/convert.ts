@@ -1,4 +1,4 @@
-/** The only place where messages of the contract become types of the package. */
+/** Conversions between protobuf messages and the package's public types. */
 import { create } from "@bufbuild/protobuf";
 import { type Duration, DurationSchema } from "@bufbuild/protobuf/wkt";
 
@@ -47,7 +47,10 @@ const LOST: Partial<Record<types.EndReason, LostReason>> = {
   [types.EndReason.RESTORED]: "forked",
 };
 
-/** The name of an enum's value, empty if it is not given; unknown ones are their number. */
+/**
+ * Returns the name of an enum value: "" for the unspecified value, and the number for an unknown
+ * one.
+ */
 function nameIn(names: Record<number, string>, value: number): string {
   return value === 0 ? "" : (names[value] ?? String(value));
 }
@@ -78,7 +81,7 @@ export function claimsIn(claims: readonly types.Claim[]): Claim[] {
   return claims.map((c) => ({ name: c.name, mode: modeIn(c.mode) }));
 }
 
-/** Rounded up to whole milliseconds, so that a short one does not turn into none. */
+/** Rounds up to whole milliseconds so that a very short duration does not become zero. */
 export function durationOut(ms: number): Duration {
   const whole = Math.ceil(ms);
   const seconds = Math.trunc(whole / 1000);
@@ -95,12 +98,12 @@ export function deadlockActionOut(action: DeadlockAction): types.DeadlockAction 
     : types.DeadlockAction.ABORT_WAIT;
 }
 
-/** What the end of a grant or session means to the one who held it. */
+/** Maps the server's reason for ending a grant or session to the reason reported on handles. */
 export function lostIn(ended: types.EndReason): LostReason {
   return LOST[ended] ?? "expired";
 }
 
-/** The same for the name of an end. */
+/** Like `lostReasonFromProto`, but takes the enum name that `HoldfastError.ended` stores. */
 export function lostByName(ended: string): LostReason {
   const value = types.EndReason[ended as keyof typeof types.EndReason] as
     | types.EndReason
@@ -110,7 +113,7 @@ export function lostByName(ended: string): LostReason {
 
 const KNOWN: ReadonlySet<string> = new Set(SERVER_REASONS);
 
-/** An error of the contract as one of ours. A reason that is not known counts as internal. */
+/** Converts a server error. An unknown reason becomes a non-retryable `INTERNAL` error. */
 export function errorIn(e: errors.Error): HoldfastError {
   const name = nameIn(errors.ErrorReason, e.reason);
   const known = KNOWN.has(name);

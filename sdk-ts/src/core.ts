@@ -1,4 +1,7 @@
-/** What a client does, once: sessions, acquiring, releasing, converting. */
+/**
+ * The implementation behind the public classes. It owns the transport and the current session, and
+ * turns acquires, conversions and releases into session operations.
+ */
 import { create } from "@bufbuild/protobuf";
 
 import { ClusterCheck } from "./cluster_check.js";
@@ -30,7 +33,7 @@ import { KeepAlive } from "./timers.js";
 import { type Call, type Kind, OPEN, parseEndpoint, Transport } from "./transport.js";
 import { type Claim, label, type Mode } from "./types.js";
 
-/** How long a release is tried at least. */
+/** A caller waits at least this long for a release, even with a shorter `callTimeoutMs`. */
 const RELEASE_GRACE = 5000;
 /** How long an unreachable cluster may delay the exit of the process. */
 const EXIT_TIMEOUT = 2000;
@@ -68,12 +71,11 @@ export class Core {
     throw invalid("endpoints", `${JSON.stringify(endpoint)} must start with https:// because the tls option is set`);
   }
 
-  /** How long a release is tried. */
   get releaseTimeoutMs(): number {
     return Math.max(RELEASE_GRACE, this.config.callTimeoutMs);
   }
 
-  /** Begun with the first use. */
+  /** The transport, created on first use. Throws `CLOSED` after the client is closed. */
   get transport(): Transport {
     if (this.life.signal.aborted) throw this.life.signal.reason;
     this.#transport ??= new Transport(
@@ -85,9 +87,8 @@ export class Core {
     return this.#transport;
   }
 
-  // Calls.
 
-  /** Make a call, repeated until it is answered. */
+  /** Makes a unary call with retries. `description` names the call in error messages. */
   async call<T extends object>(
     what: string,
     kind: Kind,
@@ -101,7 +102,7 @@ export class Core {
     });
   }
 
-  /** Do something within a time, unless it is cancelled or the client closed. */
+  /** Runs `fn` with a signal that is aborted on timeout, on cancellation, or when the client closes. */
   async limited<T>(
     what: string,
     timeoutMs: number,
@@ -119,11 +120,10 @@ export class Core {
     }
   }
 
-  // The session.
 
   /**
-   * The live session. It is opened if there is none; one that took so long to open that nothing can be
-   * held with it is followed by another.
+   * Returns the live session, opening one if necessary. If opening took so long that the session
+   * has already expired locally, another one is opened.
    */
   async session(signal?: AbortSignal): Promise<Session> {
     const { transport } = this;
@@ -139,8 +139,8 @@ export class Core {
   }
 
   /**
-   * The session that is being opened: callers who come meanwhile wait for the same, and when the last of
-   * them has gone the attempt ends.
+   * Waits for a session to open. Concurrent callers share one attempt, which is aborted when the
+   * last of them stops waiting.
    */
   async #opened(transport: Transport, cut: AbortSignal): Promise<Session> {
     if (!this.#opening?.live) this.#opening = new Opening((end) => this.#open(transport, end));
@@ -157,7 +157,7 @@ export class Core {
     }
   }
 
-  /** Open a session, repeated with one nonce, so that a lost answer leaves no second one behind. */
+  /** Opens a session. Retries reuse the nonce, so a lost response does not leak a second session. */
   async #open(transport: Transport, signal: AbortSignal): Promise<Session> {
     const { config } = this;
     const request = create(OpenSessionRequestSchema, {
@@ -209,7 +209,7 @@ export class Core {
     }
   }
 
-  /** Release everything, and end every connection. */
+  /** Closes the session and all connections. Repeated calls return the same promise. */
   close(): Promise<void> {
     this.#closing ??= this.keepAlive.until(this.#close()).finally(() => this.keepAlive.stop());
     return this.#closing;
@@ -224,11 +224,11 @@ export class Core {
     transport.endChecks();
     const limit = new Limit(this.releaseTimeoutMs, []);
     try {
-      await opening?.promise.catch(() => undefined); // it may have been answered just now
+      await opening?.promise.catch(() => undefined); // the open may have succeeded just before the abort
       await opening?.session?.close(limit.signal);
       for (const session of this.#sessions) await session.telling;
     } catch (e) {
-      const what = "close; what is held is released when the session expires";
+      const what = "close session (locks remain until it expires)";
       throw limit.blame(e, what, transport.last);
     } finally {
       limit.done();
@@ -237,7 +237,6 @@ export class Core {
     }
   }
 
-  // Acquiring.
 
   async acquire(claims: readonly Claim[], o: AcquireOptions, form: AcquireForm = "plain"): Promise<Handle> {
     if (claims.length === 0) throw invalid("claims", "a lock needs at least one name");
@@ -260,7 +259,7 @@ export class Core {
     const handle = new Handle(this, hold, owner, { claims, form }, enclosing);
     if (attempt === undefined) return handle;
     if (attempt.signal.aborted) {
-      await this.leave(handle); // `run` has ended since it was granted
+      await this.leave(handle); // the `run` ended after the lock was granted
       cancelled([attempt.signal], label(claims));
     }
     handle.addEventListener("lost", (e) => attempt.onLost(e.error));
@@ -292,7 +291,7 @@ export class Core {
       if (op.anewAfter !== undefined) {
         const limit = new Limit(patienceOf(wait, this.config), signals);
         await unless(limit.signal, op.anewAfter).catch(() => undefined);
-        // It may be a stray, which is released only while its owner is idle.
+        // The grant may be an orphan, which is released only while its owner is idle, so back off.
         if (givenBack > 0) await sleep(backoff(givenBack), limit.signal);
         givenBack++;
         limit.done();
@@ -301,16 +300,15 @@ export class Core {
       if (op.error?.reason === "WAIT_LIMIT_REACHED" && !wait.limited) continue;
       if (op.error !== undefined) throw op.error;
       const { hold } = op;
-      if (hold === undefined) throw new HoldfastError("INTERNAL", `${op.label}: granted without a grant`);
+      if (hold === undefined) throw new HoldfastError("INTERNAL", `${op.label}: GRANTED response has no grant`);
       hold.inheritFrom(parents.filter((parent, i) => hold.token === parent.token || hold.token === tokens[i]));
       return hold;
     }
   }
 
   /**
-   * Wait for the outcome of an operation. If the caller goes first it is abandoned: the wait is
-   * cancelled, and a grant that came first is given back (HF-7.5). A request with a wait limit must
-   * not hang because no node can be reached.
+   * Waits for the outcome of an operation. On cancellation or timeout it abandons the operation,
+   * which cancels the wait and releases a grant that raced with the cancel (HF-7.5).
    */
   async #outcome(
     session: Session,
@@ -328,16 +326,15 @@ export class Core {
     throw e;
   }
 
-  // Handles.
 
-  /** Give up a handle's use of its hold, and with the last use the grant. */
+  /** Releases a handle. The grant is released with the last handle that shares it. */
   async release(handle: Handle): Promise<void> {
     if (!handle.leave()) return;
     const { hold, owner } = handle;
     this.config.telemetry?.released((this.platform.clock() - handle.acquiredAt) / 1000);
     owner.attempt?.handles.delete(handle);
     await this.#release(hold);
-    // Not earlier: another task of the `run` could overtake the release and re-enter the grant.
+    // This must follow the release, or another task of the `run` could re-enter the grant first.
     owner.identity.reserved?.delete(handle.requested.claims, handle.requested.form);
   }
 
@@ -351,21 +348,21 @@ export class Core {
     limit.done();
     const last = op.failure ?? session.context.transport.last;
     if (!op.final) throw limit.blame(undefined, `release ${op.label}`, last);
-    // A session that is over holds nothing, which is what was wanted.
+    // A session that has ended holds no locks, so the release counts as successful.
     if (HoldfastError.is(op.error, "SESSION_EXPIRED", "SESSION_NOT_FOUND", "CLOSED")) return;
     if (op.error !== undefined) throw op.error;
   }
 
-  /** The end of a block: release, and tell a failure to people. */
+  /** Releases a handle and logs any error instead of throwing it. */
   async leave(handle: Handle): Promise<void> {
     try {
       await this.release(handle);
     } catch (e) {
-      this.log.warn?.(`release of ${handle.hold.name}: ${String(e)}`);
+      this.log.warn?.(`failed to release ${handle.hold.name}: ${String(e)}`);
     }
   }
 
-  /** Tell listeners something: in no scope, as they do not belong to the work that is being done. */
+  /** Runs `fn` outside any scope, so that event listeners do not inherit the current task's locks. */
   outside(tell: () => void): void {
     this.scope.run(undefined, tell);
   }
@@ -385,8 +382,8 @@ export class Core {
   }
 
   /**
-   * Change one claim. Conversions of one hold go one after the other: the next begins when the outcome
-   * of the one before is known, even if its caller has gone.
+   * Changes the mode of one claim. Conversions of a hold are serialized: each waits for the outcome
+   * of the previous one, even if that one was cancelled.
    */
   async convert(handle: Handle, name: string, mode: Mode | "drop", o: ConvertOptions): Promise<void> {
     handle.check();
@@ -416,7 +413,8 @@ export class Core {
       }
       await this.#outcome(session, op, wait, [wait.signal]);
       if (op.lowering !== undefined) {
-        // SIX covers the requested mode, so the call has succeeded even if the lowering finishes in the background.
+        // SIX covers the requested mode, so the call has succeeded even if the downgrade finishes
+        // in the background.
         const limit = new Limit(this.config.callTimeoutMs, [wait.signal]);
         await this.keepAlive.until(finality(op.lowering, limit));
         limit.done();
@@ -429,7 +427,7 @@ export class Core {
     }
   }
 
-  /** Wait for one's turn to convert. */
+  /** Takes the hold's conversion lock, or throws on cancellation or timeout. */
   async #turn(hold: Hold, name: string, wait: Wait): Promise<void> {
     const limit = new Limit(patienceOf(wait, this.config), [wait.signal]);
     let mine = false;
@@ -444,10 +442,13 @@ export class Core {
     limit.done();
     if (mine) return;
     leave();
-    throw limit.blame(undefined, `convert ${name}, after another conversion`, undefined);
+    throw limit.blame(undefined, `convert ${name} (queued behind another conversion)`, undefined);
   }
 
-  /** Convert every name whose mode is another, or may soon be: an upgrade whose caller has gone is undone. */
+  /**
+   * Converts every claim to `mode`. A claim that is already exclusive is still converted while
+   * another conversion is pending, because that one may downgrade it.
+   */
   async convertAll(handle: Handle, mode: Mode, o: ConvertOptions): Promise<void> {
     for (const c of handle.claims) {
       const undone = mode === "exclusive" && handle.hold.busy;
@@ -457,13 +458,12 @@ export class Core {
   }
 }
 
-/** Throw if one of the signals is aborted. */
 function cancelled(signals: readonly (AbortSignal | undefined)[], what: string): void {
   const aborted = signals.find((signal) => signal?.aborted);
   if (aborted !== undefined) throw cancellation(aborted, what);
 }
 
-/** Wait until the caller of an operation need not wait any more, or is cut off. */
+/** Resolves when the operation wakes its caller or the deadline aborts, whichever comes first. */
 function finality(op: Op, limit: Limit): Promise<void> {
   if (op.final) return Promise.resolve();
   return new Promise((resolve) => {

@@ -1,4 +1,4 @@
-/** Grants without a client that keeps them alive. */
+/** Detached grants, which have an implicit session and are not renewed automatically. */
 import { create } from "@bufbuild/protobuf";
 
 import { durationOut, endedName, grantIn } from "./convert.js";
@@ -20,9 +20,11 @@ import { DETACHED, WAIT } from "./transport.js";
 import type { Claim, DetachedGrant, GrantInfo } from "./types.js";
 
 /**
- * Acquire without the client's session. The service cancels a wait whose connection breaks. Then it is
- * asked for again, at the end of the queue; but not with a nonce of the caller, whose request has its
- * outcome.
+ * Acquires a detached grant.
+ *
+ * The server cancels the wait if its connection breaks (HF-4.12). The acquire then rejoins the back
+ * of the queue with a new nonce. With a caller-supplied nonce it fails instead, because the server
+ * would keep returning the same outcome.
  */
 export async function acquire(
   core: Core,
@@ -51,7 +53,7 @@ export async function acquire(
   });
 }
 
-/** Ask once, repeated under one nonce until it is answered. */
+/** Sends one logical acquire. Transport retries reuse its nonce. */
 async function ask(
   core: Core,
   op: Op,
@@ -74,8 +76,8 @@ async function ask(
 
 function granted(op: Op, answer: AcquireResponse): DetachedGrant {
   if (answer.ended !== EndReason.UNSPECIFIED) {
-    const message = `${op.label} was granted to this nonce before and has ended`;
-    const e = new HoldfastError("NOT_HOLDER", message, { hint: "acquire with another nonce" });
+    const message = `${op.label}: the grant for this nonce has already ended`;
+    const e = new HoldfastError("NOT_HOLDER", message, { hint: "acquire with a new nonce" });
     e.ended = endedName(answer.ended);
     throw e;
   }
@@ -97,7 +99,7 @@ export function parseRef(ref: string): { grantId: bigint; sessionId: bigint } {
   });
 }
 
-/** Let a detached grant live for its ttl from now on. */
+/** Restarts the TTL of a detached grant. */
 export async function renew(core: Core, ref: string): Promise<DetachedGrant> {
   const { namespace } = core.config;
   const request = create(RenewRequestSchema, { ...parseRef(ref), namespace });
@@ -108,11 +110,11 @@ export async function renew(core: Core, ref: string): Promise<DetachedGrant> {
 }
 
 /**
- * Release a detached grant; the depth that is left. It counts once however often it is sent. A grant
- * found to have ended after a failed attempt counts as released.
+ * Releases a detached grant and returns its remaining depth. Retries are deduplicated, and a retry
+ * that finds the grant already ended succeeds.
  */
 export async function release(core: Core, ref: string): Promise<number> {
-  // An id for a session in which no client numbers requests: its acquire has id 1.
+  // No client numbers the requests of an implicit session, so a large random ID avoids collisions.
   const request = create(ReleaseRequestSchema, {
     ...parseRef(ref),
     namespace: core.config.namespace,
@@ -139,5 +141,5 @@ export async function release(core: Core, ref: string): Promise<number> {
 
 function largeId(): bigint {
   const [random] = crypto.getRandomValues(new BigUint64Array(1));
-  return 2n ** 61n + (random! >> 3n); // below 2^62
+  return 2n ** 61n + (random! >> 3n); // in [2^61, 2^62)
 }

@@ -1,12 +1,12 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /**
- * `await using` looks for a method under `Symbol.asyncDispose`. Node has the symbol since 20.5; where it
- * is missing, as in older browsers, it is made here, and compiled `await using` finds it.
+ * Polyfills `Symbol.asyncDispose` so that transpiled `await using` works in older browsers. Node
+ * has had the symbol since 20.5.
  */
 const symbols = Symbol as { asyncDispose?: symbol };
 if (symbols.asyncDispose === undefined) {
   Object.defineProperty(Symbol, "asyncDispose", { value: Symbol.for("Symbol.asyncDispose") });
 }
 
-/** The method that `await using` calls. */
+/** The key of the method that `await using` calls. */
 export const asyncDispose: typeof Symbol.asyncDispose = Symbol.asyncDispose;

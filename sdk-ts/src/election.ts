@@ -1,4 +1,4 @@
-/** Elections: one leader among those who campaign. */
+/** Leader election on top of an exclusive lock. */
 import type { Core } from "./core.js";
 import type { Handle } from "./handle.js";
 import { type CampaignOptions, joined, type ReadOptions } from "./options.js";
@@ -8,8 +8,8 @@ import type { Leader } from "./types.js";
 import { checkOptions, checkValue, STRING } from "./validate.js";
 
 /**
- * Elects one leader among those who campaign under a name: the holder of the lock of that name. What
- * it announces is the metadata of its grant.
+ * Elects one leader among the candidates that campaign under the same name. The leader is the
+ * holder of the lock with that name, and its announced value is the grant's metadata.
  */
 export class Election {
   #lead: Handle | undefined;
@@ -35,19 +35,19 @@ export class Election {
     return this.#lead;
   }
 
-  /** Give leadership up, if this client has it through this election; the next one leads. */
+  /** Releases the leadership won by this object's last campaign. Does nothing if there is none. */
   async resign(): Promise<void> {
     const lead = this.#lead;
     this.#lead = undefined;
     await lead?.release();
   }
 
-  /** Who leads; undefined if nobody does. */
+  /** Returns the current leader, or undefined if there is none. */
   async leader(options: ReadOptions = {}): Promise<Leader | undefined> {
     return await reads.leader(this.core, this.name, options);
   }
 
-  /** The present leader and then each new one. It may skip those that led for a moment. */
+  /** Yields the current leader and then each new one. Short-lived leaders may be skipped. */
   observe(
     options: { signal?: AbortSignal | undefined } = {},
   ): AsyncGenerator<Leader, void, undefined> {

@@ -1,4 +1,4 @@
-/** What the client has and knows of one node. */
+/** The connections and health of one server address. */
 import { type Client, createClient } from "@connectrpc/connect";
 
 import type { Breaker } from "./breaker.js";
@@ -8,11 +8,13 @@ import { LockService } from "./gen/holdfast/v1/lock_pb.js";
 import { SessionService } from "./gen/holdfast/v1/session_pb.js";
 import type { Platform, Via, Wire } from "./platform.js";
 
-const DISTRUST = 10_000; // how long the address of a leader that failed is not followed
-const REDIAL_FIRST = 1000; // how often an endpoint's connections are given up, while it answers nothing
-const REDIAL_MOST = 30_000; // doubling up to this
+/** How long an endpoint is not followed as the leader after a network failure. */
+const DISTRUST = 10_000;
+/** Minimum time between redials. It doubles while the endpoint keeps failing. */
+const REDIAL_FIRST = 1000;
+const REDIAL_MOST = 30_000;
 
-/** The services of one node over one kind of connection. */
+/** RPC clients for one channel of one endpoint. */
 export interface Services {
   readonly lock: Client<typeof LockService>;
   readonly session: Client<typeof SessionService>;
@@ -20,17 +22,17 @@ export interface Services {
   readonly admin: Client<typeof AdminService>;
 }
 
-/** One endpoint: its breaker and its connections. */
+/** A configured or discovered server address, with its circuit breaker and connections. */
 export class Node {
-  /** When it may draw the events again. */
+  /** Earliest time at which the event stream may be moved to this endpoint again. */
   drawsAt = Number.NEGATIVE_INFINITY;
-  /** It was given or has answered, and has not failed since. */
+  /** True if the endpoint was configured or has responded, and has not failed since. */
   reachable = false;
-  /** The highest Raft term that it is known to have reached. */
+  /** The highest Raft term that the node is known to have reached. */
   term = 0n;
-  /** When it may be checked again. */
+  /** Earliest time of the next liveness probe. */
   checkAt = Number.NEGATIVE_INFINITY;
-  /** What cuts the long attempts that wait for it. */
+  /** The long-running calls in flight. They are aborted if a probe times out. */
   readonly long = new Set<AbortController>();
   readonly #wire: Wire;
   readonly #services = new Map<Via, Services>();
@@ -65,12 +67,11 @@ export class Node {
     return this.#wire.connected(via);
   }
 
-  /** Note that it answers. */
   answered(): void {
     this.#redialPause = REDIAL_FIRST;
   }
 
-  /** Note a failure on the way: the name is resolved again before the next call. */
+  /** Starts the cooldown and, unless it did so recently, redials the channel with a new DNS lookup. */
   failed(via: Via, now: number): void {
     this.#distrusted = now + DISTRUST;
     this.reachable = false;

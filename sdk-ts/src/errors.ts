@@ -1,7 +1,7 @@
-/** Everything that can go wrong. Programs decide by `reason`, never by message text. */
+/** Error types. Programs should branch on `reason`, because message texts may change. */
 import type { Blocker, CycleStep } from "./types.js";
 
-/** The reasons of the server's catalogue, by the names of the contract. */
+/** Errors returned by the server, named as in the `ErrorReason` protobuf enum. */
 export const SERVER_REASONS = [
   "SESSION_EXPIRED",
   "NOT_HOLDER",
@@ -27,7 +27,7 @@ export const SERVER_REASONS = [
   "INTERNAL",
 ] as const;
 
-/** Outcomes of an acquire or a conversion that brought no grant. */
+/** Outcomes of an acquire or conversion that was not granted. */
 export const OUTCOME_REASONS = [
   "HELD",
   "WAIT_LIMIT_REACHED",
@@ -36,7 +36,7 @@ export const OUTCOME_REASONS = [
   "REVOKED",
 ] as const;
 
-/** What the client finds itself. */
+/** Errors that originate in the client. */
 export const CLIENT_REASONS = [
   "UNAVAILABLE",
   "CIRCUIT_OPEN",
@@ -47,13 +47,17 @@ export const CLIENT_REASONS = [
 ] as const;
 
 /**
- * Why a call failed.
+ * The machine-readable cause of a failed call.
  *
- * Those of the [catalogue](../../docs/reference/errors.md) come from the server. `HELD`, `WAIT_LIMIT_REACHED`,
- * `CANCELLED`, `DEADLOCK_VICTIM` and `REVOKED` are outcomes of a wait. The client finds itself that no
- * endpoint could serve (`UNAVAILABLE`), that all circuit breakers are open (`CIRCUIT_OPEN`), that an
- * answer came from another cluster or an older epoch (`FORKED`), that a lock is `LOST` or `RELEASED`,
- * that the client is `CLOSED`.
+ * Server errors are listed in the [error reference](../../docs/reference/errors.md). `HELD`,
+ * `WAIT_LIMIT_REACHED`, `CANCELLED`, `DEADLOCK_VICTIM` and `REVOKED` are outcomes of a request that
+ * was not granted. The remaining reasons originate in the client:
+ *
+ * - `UNAVAILABLE`: no endpoint served the call before it timed out.
+ * - `CIRCUIT_OPEN`: the circuit breakers of all endpoints are open.
+ * - `FORKED`: a response came from a different cluster or an older epoch.
+ * - `LOST`, `RELEASED`: the handle no longer holds its lock.
+ * - `CLOSED`: the client is closed.
  */
 export type Reason =
   | (typeof SERVER_REASONS)[number]
@@ -61,13 +65,13 @@ export type Reason =
   | (typeof CLIENT_REASONS)[number];
 
 /**
- * Why a lock was lost.
+ * The reason that a lock was lost.
  *
- * - `expired`: the session, the lease or the longest hold ran out, as far as the client knows
- * - `revoked`: an operator ended it
- * - `victim`: its owner was the victim of a deadlock and had asked to release everything
- * - `closed`: the client, or its session, was closed while the lock was held
- * - `forked`: the cluster was replaced or restored
+ * - `expired`: the session TTL, the lease or the maximum hold time expired.
+ * - `revoked`: an operator revoked the grant or its session.
+ * - `victim`: the owner was chosen as a deadlock victim with `onDeadlock: "release-owner"`.
+ * - `closed`: the client or its session was closed while the lock was held.
+ * - `forked`: the cluster was replaced or restored.
  */
 export type LostReason = "expired" | "revoked" | "victim" | "closed" | "forked";
 
@@ -80,7 +84,7 @@ const UNAVAILABLE: ReadonlySet<Reason> = new Set<Reason>([
   "SHUTTING_DOWN",
 ]);
 
-/** What else an error tells. */
+/** Optional fields of a `HoldfastError`. */
 export interface Details {
   hint?: string;
   field?: string;
@@ -88,34 +92,34 @@ export interface Details {
   cause?: unknown;
 }
 
-/** A failed call. */
+/** The error that client calls throw. Use {@link HoldfastError.is} to test for specific reasons. */
 export class HoldfastError extends Error {
-  /** Why; decide by it. */
+  /** The machine-readable cause. */
   readonly reason: Reason;
-  /** What to try, for people; may be empty. */
+  /** A human-readable suggestion for fixing the problem. May be empty. */
   hint = "";
-  /** The argument at fault, if one is. */
+  /** The name of the invalid argument, or empty. */
   field = "";
-  /** The limit that was passed, in words. */
+  /** A description of the limit that was exceeded, or empty. */
   limit = "";
-  /** How long to wait before trying again; 0 if the server did not say. */
+  /** The retry delay that the server recommends, or 0 if it sent none. */
   retryAfterMs = 0;
-  /** Why the session or grant ended, in the words of the contract; empty if it did not. */
+  /** If the session or grant has ended, the name of its `EndReason`, such as `REVOKED`. */
   ended = "";
-  /** Place in the queue when last heard of; 0 if it did not wait. */
+  /** The request's last known queue position, or 0 if it did not wait. */
   position = 0;
-  /** Who was in the way when last heard: the first 16. */
+  /** The last known blockers of the request, up to 16. */
   blockers: readonly Blocker[] = [];
-  /** How many were in the way. */
+  /** The total number of blockers, which may exceed `blockers.length`. */
   blockersTotal = 0;
-  /** The deadlock, with `DEADLOCK_VICTIM`. */
+  /** The wait cycle, if `reason` is `DEADLOCK_VICTIM`. */
   cycle: readonly CycleStep[] = [];
 
-  /** @internal Where to go, with NOT_LEADER. */
+  /** @internal The leader's address, if `reason` is `NOT_LEADER`. */
   leader = "";
-  /** @internal No other attempt can do better. */
+  /** @internal Marks an `INTERNAL` error as not retryable. */
   final = false;
-  /** @internal Not the server's word, but that of the way to it. */
+  /** @internal True if the error came from the network or a proxy instead of the server. */
   unreached = false;
 
   constructor(reason: Reason, message = "", details: Details = {}) {
@@ -130,28 +134,34 @@ export class HoldfastError extends Error {
     this.limit = details.limit ?? "";
   }
 
-  /** Whether no node could serve: not now, maybe later or elsewhere. */
+  /** Whether the cluster was unable to serve the call. A later retry may succeed. */
   get unavailable(): boolean {
     return UNAVAILABLE.has(this.reason);
   }
 
-  /** Whether something that was thrown is an error of Holdfast, and has one of the reasons if some are given. */
+  /**
+   * Reports whether `e` is a `HoldfastError` with one of `reasons`. An empty list matches any
+   * reason.
+   */
   static is(e: unknown, ...reasons: Reason[]): e is HoldfastError {
     if (!(e instanceof HoldfastError)) return false;
     return reasons.length === 0 || reasons.includes(e.reason);
   }
 }
 
-/** A lock was lost. It is final: nothing is acquired again behind one's back. */
+/**
+ * Reports that a lock was lost. Loss is permanent: the client never reacquires a lock
+ * automatically.
+ */
 export class LostError extends HoldfastError {
   constructor(
-    /** The names of the handle. */
+    /** The lock names of the handle, formatted for display. */
     readonly names: string,
-    /** Its token. */
+    /** The fencing token of the lost grant. */
     readonly token: bigint,
-    /** Why. */
+    /** The cause of the loss. */
     readonly lostReason: LostReason,
-    /** An operator's reason, or what the client saw. */
+    /** The operator's reason for a revocation, or diagnostic text. May be empty. */
     readonly detail: string,
   ) {
     super(
@@ -162,14 +172,14 @@ export class LostError extends HoldfastError {
   }
 }
 
-/** Whether the same call may do better later or elsewhere. */
+/** Reports whether the call may succeed later or on another endpoint. */
 export function retryable(e: unknown): e is HoldfastError {
   if (!(e instanceof HoldfastError)) return false;
   if (e.reason === "INTERNAL") return !e.final;
   return e.unavailable || e.reason === "RATE_LIMITED" || e.reason === "FORKED";
 }
 
-/** An argument that is refused here, before anybody is asked. */
+/** Returns the error for an argument that fails client-side validation. */
 export function invalid(
   field: string,
   message: string,

@@ -1,10 +1,15 @@
 /**
- * The events of a session: outcomes of waits, losses, its end; and how a broken stream is repaired.
+ * The session's event stream, which delivers wait outcomes, lost grants and the end of the session.
  *
- * A stream goes on from its cursor, at any node. One that begins anew tells its index: what was queued
- * at or before that index is asked for again by its id, and grants from before it are looked at. So a
- * stream may be lost at any time and the answer is still true. While none can begin, what is queued is
- * asked for again after each attempt.
+ * A broken stream resumes from its cursor on any node. If there is no cursor or it was compacted,
+ * the stream restarts at the current log index and the client must recover the events it missed.
+ *
+ * For example, suppose that a request was queued at index 20, a lock was granted at index 10, and
+ * the stream restarts at index 30. The request may have been granted and the lock revoked in the
+ * gap. The client resends the request with its original ID, which returns its current outcome, and
+ * verifies that the lock is still held (HF-11.6).
+ *
+ * While no stream can be opened, the client polls by resending its waiting requests.
  */
 import { create } from "@bufbuild/protobuf";
 
@@ -22,22 +27,22 @@ import { pause, sleep } from "./retry.js";
 import type { Session } from "./session.js";
 import { READ } from "./transport.js";
 
-/** So many answers STALE_REQUEST end the trust in events: streams may be refused for ever. */
+/** After this many `STALE_REQUEST` responses, a request stops waiting for the stream to recover. */
 const STALE_MOST = 10;
 
-/** Reads the events of one session. */
+/** Reads and dispatches the events of one session. */
 export class Listener {
-  /** A stream was begun, and what happened after `beganAt` will be told. */
+  /** Whether any stream has delivered an event, which makes `startIndex` valid. */
   begun = false;
-  /** Index from which the present chain of cursors goes on. */
+  /** The log index of the last restart. Events after it are delivered without gaps. */
   beganAt = 0n;
   #cursor = "";
-  /** To be looked at, the last one first; somebody does so unless it is empty. */
+  /** A stack of leased holds to verify. `#verifyLeases` is running whenever it is not empty. */
   readonly #doubted: Hold[] = [];
 
   constructor(private readonly session: Session) {}
 
-  /** Read one stream after the other, each from where the last one broke off. */
+  /** Reads events until the session ends, reconnecting with backoff. */
   async run(): Promise<void> {
     const { session } = this;
     const { signal } = session.life;
@@ -67,17 +72,18 @@ export class Listener {
       }
       failures = heard ? 1 : failures + 1;
       await sleep(pause(failures, failure), signal);
-      if (!heard) this.#askAnew(); // there may be a proxy that lets only short answers through
+      if (!heard) this.#askAnew(); // a proxy may allow unary calls but block streams
     } while (!signal.aborted);
   }
 
-  /** Ask again for all that waits: nobody has told what became of it. */
+  /** Polls for the outcomes of waiting requests after a stream failed to open. */
   #askAnew(): void {
-    for (const op of this.session.batcher.forgotten.values()) op.stale++; // as it would be answered
+    // These are not resent, because the response would be STALE_REQUEST again.
+    for (const op of this.session.batcher.forgotten.values()) op.stale++;
     this.#repeatWaits();
   }
 
-  /** Take one event; `anew` if it is the first of a stream that begins anew. */
+  /** Applies an event. `restarted` marks the first event of a stream opened without a cursor. */
   take(e: EventsResponse, anew: boolean): void {
     const { session } = this;
     if (session.ended !== undefined) return;
@@ -102,7 +108,7 @@ export class Listener {
         if (e.grant === undefined) break;
         session.holds.get(e.grant.id)?.lose(lostIn(e.ended), e.detail);
         session.forsaken.delete(e.grant.id);
-        // Its grant may be in answers under way, also if it is known: it may have been entered again.
+        // A response in flight may still report this grant as acquired or re-entered.
         if (batcher.inFlight > 0) session.early.set(e.grant.id, e);
         break;
       case SessionEventKind.ENDED:
@@ -112,13 +118,7 @@ export class Listener {
     }
   }
 
-  /**
-   * Events begin anew at an index: whatever happened up to there was not told.
-   *
-   * Requests that wait are repeated, which tells their outcome. Grants are looked at with a renewal,
-   * which an ended one refuses; but a lease is for its holder alone to renew, so those that have one
-   * are looked at with a read.
-   */
+  /** Recovers the events that may have been missed up to `index`. */
   #begin(index: bigint): void {
     this.begun = true;
     this.beganAt = index;
@@ -126,7 +126,10 @@ export class Listener {
     for (const hold of this.session.holds.values()) this.doubt(hold);
   }
 
-  /** Repeat the requests that were queued, up to an index if one is given, which tells their outcome. */
+  /**
+   * Resends waiting requests to learn their outcomes: all of them, or those queued up to
+   * `maxIndex`.
+   */
   #repeatWaits(until?: bigint): void {
     const { batcher } = this.session;
     for (const op of batcher.unfinished.values()) {
@@ -134,8 +137,10 @@ export class Listener {
     }
   }
 
-  /** After an answer, take the events there if something waits. Thousands of sessions that have no need
-   * of it would only add their connections to the work of a new leader. */
+  /**
+   * Lets the transport move the stream to a better endpoint, but only while a request is waiting.
+   * Otherwise thousands of idle sessions would reconnect to each new leader.
+   */
   follow(): void {
     if (this.#hasWaiters()) this.session.context.transport.drawEvents();
   }
@@ -145,13 +150,17 @@ export class Listener {
     return false;
   }
 
-  /** Whether an event is sure to tell the outcome of a request, should the service forget it. */
+  /** Reports whether the stream can be relied on to deliver the outcome of `op`. */
   willTell(op: Op): boolean {
     if (op.stale >= STALE_MOST) return false;
     return op.waiting && this.#cursor !== "" && op.queuedAt > this.beganAt;
   }
 
-  /** Have a hold looked at if it may have ended before the place where the events begin. */
+  /**
+   * Verifies a hold that predates the stream, since its loss may have been missed. The check is
+   * normally a renewal, which fails if the grant has ended. A leased grant is read instead, because
+   * only the application may extend its lease.
+   */
   doubt(hold: Hold): void {
     if (hold.grantedAt >= this.beganAt) return;
     if (hold.leaseMs === 0) {
@@ -164,7 +173,6 @@ export class Listener {
     if (!looking) void this.#lookAtLeases();
   }
 
-  /** Renew a grant to hear whether it is still held. */
   #askAfter(hold: Hold): void {
     const op = renewOp(hold);
     op.own = true;
@@ -172,8 +180,8 @@ export class Listener {
   }
 
   /**
-   * Look, one by one, whether grants with a lease whose end may not have been told are held. One that
-   * is not is renewed: that cannot succeed any more, and tells why it ended.
+   * Reads the lock of each unverified lease, one at a time. A grant that is missing is then
+   * renewed, which fails and returns the reason that it ended.
    */
   async #lookAtLeases(): Promise<void> {
     const { session } = this;
@@ -188,7 +196,7 @@ export class Listener {
       } catch (e) {
         failure = e;
       }
-      // No answer; or the name was dropped, and not the grant.
+      // A concurrent conversion may have dropped this name while the grant is still held.
       const unsure = !held && (hold.converting || hold.mode(name) === undefined);
       if (failure !== undefined || unsure) {
         failures++;
@@ -206,13 +214,13 @@ export class Listener {
     return this.#doubted.at(-1);
   }
 
-  /** Whether a grant holds a name. Where more hold it than are shown it may. */
+  /** Returns true if the grant is among the lock's holders or the list of holders is truncated. */
   async #looksHeld(name: string, grantId: bigint): Promise<boolean> {
     const { holders, holdersTotal } = await this.readLock(name);
     return holders.some((h) => h.grant?.id === grantId) || holdersTotal > holders.length;
   }
 
-  /** Make one attempt to read a lock. */
+  /** Reads a lock without retrying. */
   async readLock(name: string): Promise<Lock> {
     const { namespace, transport } = this.session.context;
     const request = create(GetLockRequestSchema, { name, namespace });

@@ -1,34 +1,33 @@
 /**
- * Fencing tokens, checked at the resource that a lock protects.
+ * Helpers that check fencing tokens at the protected resource.
  *
- * No lock service can keep a program that was paused from waking up and writing after its lock was
- * given to somebody else. The resource can: every grant has a token greater than that of every earlier
- * grant, the client sends it along, and the resource refuses what is too old. The rule is always the
- * same (HF-6.4): a resource keeps the greatest token it has seen, and the greatest it has seen with a
- * write; it refuses a write below the first and a read below the second.
+ * A paused process can resume and write after its lock has been granted to another client. Only the
+ * resource can prevent that. Tokens increase with each grant, so the resource stores the highest
+ * token of any access and the highest token of a write. It rejects a write below the first value
+ * and a read below the second (HF-6.4).
  *
- * `Guard` keeps the two numbers in memory, `Sql` in a table beside the data, and `compareAndSet` in any
- * store that can replace a value only if nobody else did. The check and the access must be one step: in
- * one transaction, without an `await` between them, or in one value. Else a later holder may come between.
+ * `Guard` stores these values in memory, `Sql` in a database table, and `compareAndSet` in a
+ * key-value store. The check must be atomic with the access, or a newer holder can run between
+ * them. Use one transaction, one stored value, or code with no `await` in between.
  *
  * @module
  */
 import { checkOptions, checkValue, oneOf, STRING } from "./validate.js";
 
-/** Carries the token of the lock under which a request is made, in decimal. */
+/** The HTTP header that carries a fencing token, in decimal. */
 export const HEADER = "Holdfast-Token";
 
-/** What is done to the resource. */
+/** The kind of access to a resource. */
 export type Access = "write" | "read";
 
 const ACCESS = oneOf("write", "read");
 
-/** The token is too old: the lock has been granted again since. */
+/** Thrown when a token is rejected because the resource has seen a newer one. */
 export class StaleError extends Error {
   constructor(
     readonly resource: string,
     readonly token: bigint,
-    /** The greater token that was seen; 0 if that is not known. */
+    /** The highest token that the resource has seen, or 0 if unknown. */
     readonly newer = 0n,
   ) {
     super(`${resource}: token ${token} is stale${newer > 0n ? `, ${newer} was seen` : ""}`);
@@ -36,14 +35,17 @@ export class StaleError extends Error {
   }
 }
 
-/** What a resource keeps: the greatest token seen, and the greatest seen with a write. */
+/**
+ * The immutable high-water mark of a resource. `seen` is the highest token of any access, and
+ * `written` is the highest token of a write.
+ */
 export class Mark {
   constructor(
     readonly seen = 0n,
     readonly written = 0n,
   ) {}
 
-  /** The mark after an access, or undefined if it is refused. A token that is not positive is none. */
+  /** Returns the mark after an access, or undefined if the token is stale or not positive. */
   admit(token: bigint, access: Access = "write"): Mark | undefined {
     checkValue("access", access, ACCESS);
     if (token <= 0n) return undefined;
@@ -56,7 +58,11 @@ export class Mark {
     return `${this.seen} ${this.written}`;
   }
 
-  /** Read what `toString` wrote; an empty text is the mark of a resource that nobody has used. */
+  /**
+   * Parses the output of `toString`. An empty string is the mark of an unused resource.
+   *
+   * @throws `TypeError` if the text is malformed.
+   */
   static parse(text: string): Mark {
     if (text === "") return new Mark();
     const found = /^(\d+) (\d+)$/.exec(text);
@@ -65,16 +71,16 @@ export class Mark {
   }
 }
 
-/** Admits an access, or throws a `StaleError`. */
+/** A token check, as used by the HTTP helpers. `check` throws `StaleError` to reject an access. */
 export interface Checker {
   check(resource: string, token: bigint, access: Access): void | Promise<void>;
 }
 
-/** Keeps marks in memory, for a resource that lives in this process and no longer than it. */
+/** Stores marks in memory. Use it only for a resource that does not outlive this process. */
 export class Guard implements Checker {
   readonly #marks = new Map<string, Mark>();
 
-  /** Admit an access, or throw a `StaleError`. */
+  /** Records an access, or throws `StaleError` if the token is stale. */
   check(resource: string, token: bigint, access: Access = "write"): void {
     const old = this.#marks.get(resource) ?? new Mark();
     const now = old.admit(token, access);
@@ -83,20 +89,19 @@ export class Guard implements Checker {
   }
 }
 
-/** A key-value store that replaces a value only if it is still the one that was read. */
+/** A key-value store that supports compare-and-set. */
 export interface Store<Version> {
-  /** The value of a key and its version; a key that is not there has the value "". */
+  /** Returns the value and version of a key. A missing key has the value "". */
   get(key: string): Promise<{ value: string; version: Version }>;
-  /** Replace the value if the version is still the present one, and say whether it was. */
+  /** Writes the value if the key still has `version`, and returns whether it did. */
   put(key: string, value: string, version: Version): Promise<boolean>;
 }
 
 /**
- * Admit an access by a mark that is kept under a key of a store, or throw a `StaleError`.
+ * Records an access in the mark stored under `key`, or throws `StaleError`.
  *
- * It changes only the mark, so whoever pauses between it and a write elsewhere can still be overtaken. To
- * fence a write in that store, keep the mark inside the value that is written and apply `Mark.admit`
- * yourself, so that the check and the write are one.
+ * This updates only the mark, so it is not atomic with a separate write. To fence a write to the
+ * same store, embed the mark in the written value and call `Mark.admit` yourself.
  */
 export async function compareAndSet<Version>(
   store: Store<Version>,
@@ -113,29 +118,30 @@ export async function compareAndSet<Version>(
   }
 }
 
-/** Runs a statement and returns how many rows it changed. */
+/** Executes a SQL statement and returns the number of affected rows. */
 export type Execute<Changed> = (statement: string, parameters: [string, bigint, bigint]) => Changed;
 
-/** Whether the upsert has changed its row. What is no count, such as a driver's whole result, admits nobody. */
+/**
+ * Interprets the upsert's row count. Any other value, such as a driver's result object, is an
+ * error.
+ */
 function admitted(resource: string, changed: unknown): boolean {
   if (changed === 1 || changed === 1n) return true;
   if (changed === 0 || changed === 0n) return false;
-  throw new TypeError(`fence ${resource}: execute must return how many rows it changed, not ${String(changed)}`);
+  throw new TypeError(`fence ${resource}: execute must return the number of affected rows, got ${String(changed)}`);
 }
 
-/** How a table of marks is called. */
+/** Options for {@link Sql}. */
 export interface SqlOptions {
-  /** A name from your code, never from a user. Default: `holdfast_fence`. */
+  /** The table name. It is not escaped, so never use untrusted input. Default: `holdfast_fence`. */
   table?: string;
-  /** `?` (SQLite), or `$` for `$1, $2, $3` (PostgreSQL). Default: `?`. */
+  /** The parameter style: `?` for SQLite or `$` for PostgreSQL. Default: `?`. */
   placeholder?: "?" | "$";
 }
 
 /**
- * Keeps marks in a table of the database that holds the data, so that the check and the write are one
- * transaction: check first, with the transaction that then writes, and commit both.
- *
- * The statements are for SQLite and PostgreSQL.
+ * Stores marks in a SQLite or PostgreSQL table next to the protected data. Call `check` at the
+ * start of the transaction that accesses the data, so that both commit atomically.
  */
 export class Sql {
   readonly #table: string;
@@ -147,7 +153,7 @@ export class Sql {
     this.#values = options.placeholder === "$" ? "$1, $2, $3" : "?, ?, ?";
   }
 
-  /** The statement that makes the table if it is not there. */
+  /** The statement that creates the table if it does not exist. */
   get schema(): string {
     return (
       `CREATE TABLE IF NOT EXISTS ${this.#table} (` +
@@ -155,7 +161,7 @@ export class Sql {
     );
   }
 
-  /** Admit an access, or throw a `StaleError`: roll back then. */
+  /** Records an access. If it rejects with `StaleError`, roll back the transaction. */
   async check(
     execute: Execute<number | Promise<number>>,
     resource: string,
@@ -169,7 +175,7 @@ export class Sql {
     throw new StaleError(resource, token);
   }
 
-  /** The same for drivers that do not wait. */
+  /** Like `check`, for synchronous database drivers. */
   checkSync(
     execute: Execute<number>,
     resource: string,
@@ -184,8 +190,8 @@ export class Sql {
   }
 
   /**
-   * The upsert that applies the rule, for drivers of another kind. It changes no row if the access is
-   * refused. A token that is not positive must not get this far.
+   * Returns the upsert that `check` executes, for use with other drivers. It affects no row if the
+   * token is stale. The caller must reject tokens that are not positive.
    */
   statement(access: Access = "write"): string {
     checkValue("access", access, ACCESS);
@@ -205,18 +211,18 @@ export class Sql {
     );
   }
 
-  /** The parameters of `statement`. */
+  /** Returns the parameters to bind to `statement`. */
   parameters(resource: string, token: bigint, access: Access = "write"): [string, bigint, bigint] {
     return [resource, token, access === "write" ? token : 0n];
   }
 }
 
-/** Put a token into the headers of a request. */
+/** Sets the `Holdfast-Token` header of an outgoing request. */
 export function setToken(headers: { set(name: string, value: string): unknown }, token: bigint): void {
   headers.set(HEADER, String(token));
 }
 
-/** Read the token of a request; throws a `TypeError` if there is none. */
+/** Parses a `Holdfast-Token` header. Throws `TypeError` if it is missing or malformed. */
 export function parseToken(text: string | null | undefined): bigint {
   if (text === null || text === undefined || !/^\d{1,19}$/.test(text) || BigInt(text) <= 0n) {
     throw new TypeError(`header ${HEADER}: ${JSON.stringify(text ?? null)} is not a token`);
@@ -224,12 +230,11 @@ export function parseToken(text: string | null | undefined): bigint {
   return BigInt(text);
 }
 
-/** Whether a method reads or writes. */
 function accessOf(method: string | undefined): Access {
   return ["GET", "HEAD", "OPTIONS"].includes(method ?? "GET") ? "read" : "write";
 }
 
-/** The refusal of a request: 428 without a token, 412 with a stale one; undefined if it may pass. */
+/** Returns the error response for a missing or stale token, or undefined if the request may proceed. */
 async function refused(
   guard: Checker,
   resource: string,
@@ -252,12 +257,14 @@ async function refused(
 }
 
 /**
- * Let requests through to a handler of fetch's kind whose token is not stale. GET, HEAD and OPTIONS are
- * reads, everything else writes. It answers 428 Precondition Required without a token and 412
- * Precondition Failed with a stale one. `resource` names what a request is about.
+ * Wraps a Fetch API handler with a token check. `resource` maps a request to the name of the
+ * protected resource. GET, HEAD and OPTIONS are reads, and all other methods are writes.
  *
- * It checks when a request begins. One whose sender pauses amid its body may be overtaken by the next
- * holder's: so the handler must check once more, in one step with its write.
+ * The wrapper responds with 428 Precondition Required if the token is missing, and with 412
+ * Precondition Failed if it is stale.
+ *
+ * The check runs when the request arrives. A sender can pause in the middle of the body, so the
+ * handler must check again, atomically with its write.
  */
 export function guardFetch(
   guard: Checker,
@@ -272,19 +279,19 @@ export function guardFetch(
   };
 }
 
-/** What `guardNode` needs of a request of `node:http`. */
+/** The part of `http.IncomingMessage` that `guardNode` uses. */
 export interface NodeRequest {
   readonly method?: string | undefined;
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
 }
 
-/** What `guardNode` needs of a response of `node:http`. */
+/** The part of `http.ServerResponse` that `guardNode` uses. */
 export interface NodeResponse {
   statusCode: number;
   end(text: string): unknown;
 }
 
-/** The same as middleware of `node:http`, Express and their like. */
+/** Like {@link guardFetch}, as middleware for `node:http`, Express and compatible frameworks. */
 export function guardNode<Req extends NodeRequest>(
   guard: Checker,
   resource: (request: Req) => string,

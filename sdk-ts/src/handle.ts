@@ -1,4 +1,4 @@
-/** A lock that is held, as the user sees it. */
+/** The public handle of an acquired lock. */
 import type { Core } from "./core.js";
 import { asyncDispose } from "./dispose.js";
 import { HoldfastError, type LostError, type LostReason } from "./errors.js";
@@ -11,10 +11,10 @@ import { type AcquireForm, within } from "./scope.js";
 import { type Claim, label, type Mode } from "./types.js";
 import { checkOptions } from "./validate.js";
 
-/** Tells that a lock was lost, and why. */
+/** The event that a handle dispatches when its lock is lost. */
 export class LostEvent extends Event {
   constructor(
-    /** What `check` throws from now on. */
+    /** The error that `check` throws after the loss. */
     readonly error: LostError,
   ) {
     super("lost");
@@ -25,17 +25,17 @@ export class LostEvent extends Event {
   }
 }
 
-/** The events of a handle. */
+/** The events that a handle dispatches, by name (HF-11.3). */
 export interface HandleEvents {
-  /** The lock was lost. A release is no loss. */
+  /** The lock was lost. Releasing a lock does not dispatch this event. */
   lost: LostEvent;
-  /** A renewal is overdue: half of the ttl has passed since the last one. */
+  /** The session has not been renewed for half of its TTL. The lock is still held. */
   atrisk: Event;
 }
 
 type Listener<E> = ((event: E) => unknown) | { handleEvent(event: E): unknown };
 
-// Gives the events of EventTarget their types.
+// Declaration merging adds typed signatures to the inherited EventTarget methods.
 // eslint-disable-next-line @typescript-eslint/no-unsafe-declaration-merging -- it declares nothing new
 export interface Handle {
   addEventListener<K extends keyof HandleEvents>(
@@ -51,8 +51,11 @@ export interface Handle {
 }
 
 /**
- * A lock that is held. It says when the lock is at risk (`atrisk`) and when it is lost (`lost`,
- * `signal`), and it is how the lock is given back.
+ * An acquired lock. Use it to read the fencing token, change modes and release the lock.
+ *
+ * A lock can be lost at any time. Call `check` before each write, pass `signal` to long-running
+ * work, or listen for the `atrisk` and `lost` events (HF-11.3). Concurrent tasks may share a
+ * handle, but it cannot be sent to a worker thread.
  */
 // eslint-disable-next-line @typescript-eslint/no-unsafe-declaration-merging -- see the interface
 export class Handle extends EventTarget implements AsyncDisposable {
@@ -60,15 +63,15 @@ export class Handle extends EventTarget implements AsyncDisposable {
   readonly hold: Hold;
   /** The owner of the lock. Acquires that name it share its locks and do not exclude each other (HF-11.5). */
   readonly owner: Owner;
-  /** @internal What the acquire asked for. */
+  /** @internal The claims and form of the original acquire. */
   readonly requested: { readonly claims: readonly Claim[]; readonly form: AcquireForm };
-  /** @internal 0 if nobody wants to know. */
+  /** @internal Local time of the acquire, or 0 if telemetry is disabled. */
   readonly acquiredAt: number;
   readonly #core: Core;
-  /** Its own hold, and those of the handles within whose scopes it was acquired. */
+  /** This handle's hold and the holds of its enclosing scopes. */
   readonly #holds: ReadonlySet<Hold>;
   readonly #watcher: HoldWatcher;
-  /** Watches all of them for the signal. */
+  /** Aborts `signal` when any of `#holds` is lost. */
   readonly #ending: HoldWatcher = { lost: () => this.#look(), atRisk: () => undefined };
   #controller: AbortController | undefined;
   #released = false;
@@ -92,34 +95,35 @@ export class Handle extends EventTarget implements AsyncDisposable {
       released: () => void this.leave(),
     };
     hold.watchers.add(this.#watcher);
-    if (hold.lost !== undefined) core.platform.soon(() => hold.tell("lost")); // once its caller can listen
+    // Defer the event so that the caller can add a listener first.
+    if (hold.lost !== undefined) core.platform.soon(() => hold.tell("lost"));
   }
 
-  /** The first name that is held. */
+  /** The lock name. For a handle with several claims, this is the first name. */
   get name(): string {
     return this.hold.claims[0]?.name ?? this.hold.name;
   }
 
-  /** The names and modes that are held. */
+  /** The names currently held, with their modes. */
   get claims(): readonly Claim[] {
     return this.hold.claims;
   }
 
   /**
-   * The fencing token: hand it to the resource with every access (`@holdfast/client/fence`). It is
-   * greater than that of every earlier grant, except that re-entering a lock keeps its token (HF-5.4).
-   * A raised conversion brings a new one.
+   * The fencing token. Send it with every access to the protected resource (see
+   * `@holdfast/client/fence`). It is greater than that of every earlier grant, except that
+   * re-entering a lock keeps its token (HF-5.4). An upgrade issues a new token.
    */
   get token(): bigint {
     return this.hold.token;
   }
 
-  /** The id of the grant, which never changes. */
+  /** The grant ID. Unlike the token, it never changes. */
   get grantId(): bigint {
     return this.hold.id;
   }
 
-  /** The id of the session that holds the lock. */
+  /** The ID of the session that holds the lock. */
   get sessionId(): bigint {
     return this.hold.session.id;
   }
@@ -130,9 +134,9 @@ export class Handle extends EventTarget implements AsyncDisposable {
   }
 
   /**
-   * Aborted when the lock is lost (its reason is then a `LostError`), when a lock within whose scope
-   * this one was acquired is lost, and when the lock is released. That of a `using` also when the `run`
-   * around it ends, or loses a lock.
+   * A signal that is aborted when the handle is released, or when this lock or the lock of an
+   * enclosing scope is lost. After a loss, its reason is a `LostError`. Inside `using`, it is also
+   * aborted when the enclosing `run` ends or loses a lock.
    */
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
@@ -144,13 +148,13 @@ export class Handle extends EventTarget implements AsyncDisposable {
     return this.#controller.signal;
   }
 
-  /** @internal Have the signal aborted when another is. Returns how to stop that. */
+  /** @internal Aborts `signal` when `other` is aborted. Returns a function that unlinks them. */
   endWith(other: AbortSignal | undefined): () => void {
     if (other === undefined || this.signal.aborted) return () => undefined;
-    return onAbort(other, () => this.#abort(cancellation(other, `the work under ${this.name}`)));
+    return onAbort(other, () => this.#abort(cancellation(other, `the scope of ${this.name}`)));
   }
 
-  /** Abort the signal if one of the locks is lost, which the clock may tell first. */
+  /** Checks the deadlines of all holds against the clock, since timers may fire late. */
   #look(): void {
     for (const hold of this.#holds) {
       const lost = hold.check();
@@ -166,17 +170,17 @@ export class Handle extends EventTarget implements AsyncDisposable {
     this.#core.outside(() => this.dispatchEvent(event));
   }
 
-  /** Why the lock was lost, as far as is known already; undefined if it was not. `check` looks closer. */
+  /** The loss detected so far, or undefined. Unlike `check`, this does not read the clock. */
   get lost(): LostError | undefined {
     return this.hold.lost;
   }
 
-  /** Why the lock was lost; undefined if it was not. */
+  /** The reason of the loss detected so far, or undefined. */
   get lostReason(): LostReason | undefined {
     return this.hold.lost?.lostReason;
   }
 
-  /** Whether a renewal is overdue. */
+  /** Whether the session has not been renewed for half of its TTL. */
   get atRisk(): boolean {
     return this.hold.session.atRisk;
   }
@@ -186,42 +190,45 @@ export class Handle extends EventTarget implements AsyncDisposable {
     return this.#released;
   }
 
-  /** Whether the lock may be relied on now; `check` tells why if not. */
+  /** Whether the lock is still valid. This is the non-throwing form of `check`. */
   get held(): boolean {
     return this.why() === undefined;
   }
 
-  /** For how many milliseconds the lock may be relied on without another renewal; 0 if it is lost. */
+  /** How long the lock stays valid without another renewal, or 0 if it is lost or released. */
   get remainingMs(): number {
     if (this.why() !== undefined) return 0;
     return Math.max(0, this.hold.usable() - this.#core.platform.clock());
   }
 
   /**
-   * Return while the lock may be relied on; throw a `LostError`, or `RELEASED`, if not. It looks at the
-   * clock at the time of the call, so that a program that was stopped for a while finds out before
-   * its next write.
+   * Verifies that the lock is still valid, without contacting the server. It reads the clock, so a
+   * process that was paused detects the expiry before its next write (HF-11.2).
+   *
+   * @throws `LostError` if the lock was lost, or `RELEASED` if the handle was released.
    */
   check(): void {
     const e = this.why();
     if (e !== undefined) throw e;
   }
 
-  /** @internal Why the handle may not be relied on; undefined if it may. */
+  /** @internal Returns the error that `check` would throw, if any. */
   why(): HoldfastError | undefined {
     if (this.#released) return releasedError(this.hold);
     return this.hold.check();
   }
 
   /**
-   * Give the lock back. It may be called again, and on a lock that is lost: both do nothing. If it
-   * throws, the release goes on in the background until it succeeds or the session ends.
+   * Releases the lock. It has no effect on a handle that is already released or lost.
+   *
+   * @throws `UNAVAILABLE` on timeout. The release then continues in the background until it
+   * succeeds or the session ends.
    */
   async release(): Promise<void> {
     await this.#core.release(this);
   }
 
-  /** @internal Note that it is released; false if it was before. */
+  /** @internal Marks the handle as released. Returns false if it already was. */
   leave(): boolean {
     if (this.#released) return false;
     this.#released = true;
@@ -229,7 +236,8 @@ export class Handle extends EventTarget implements AsyncDisposable {
     this.owner.parents = this.owner.parents.filter((parent) => !parent.released);
     this.hold.watchers.delete(this.#watcher);
     for (const hold of this.#holds) hold.watchers.delete(this.#ending);
-    if (this.#controller !== undefined) this.#abort(releasedError(this.hold)); // an error is dear, for its stack
+    // Capturing a stack trace is expensive, so create the error only if the signal is in use.
+    if (this.#controller !== undefined) this.#abort(releasedError(this.hold));
     return true;
   }
 
@@ -242,33 +250,35 @@ export class Handle extends EventTarget implements AsyncDisposable {
   }
 
   /**
-   * Make every name exclusive, waiting for the others to leave. Two holders of a shared lock who both
-   * upgrade are a deadlock; one gets `DEADLOCK_VICTIM` and stays shared.
+   * Converts every claim to exclusive, waiting for other holders to release. If two shared holders
+   * both upgrade, they deadlock: one fails with `DEADLOCK_VICTIM` and keeps its shared lock.
    */
   async upgrade(options: ConvertOptions = {}): Promise<void> {
     await this.#core.convertAll(this, "exclusive", checkOptions(options, schemas.CONVERT));
   }
 
   /**
-   * Make every name shared, at once, and let other readers in. While other handles of the owner share the
-   * lock, nothing is lowered: they rely on it. From the call on rely on the shared mode alone, as after every
-   * lowering: one that throws may have happened all the same.
+   * Converts every claim to shared, which admits other readers. The mode is not weakened while
+   * other handles of the same owner share the grant.
+   *
+   * Stop relying on exclusive access before you call this method: a downgrade that throws may still
+   * have been applied.
    */
   async downgrade(): Promise<void> {
     await this.#core.convertAll(this, "shared", {});
   }
 
   /**
-   * Change the mode of one name. It waits if others are in the way, keeping the old mode. While other
-   * handles of the owner share the lock, nothing is lowered: they rely on it.
+   * Changes the mode of one claim. The old mode stays held while the call waits for conflicting
+   * holders. The mode is not weakened while other handles of the same owner share the grant.
    */
   async convert(name: string, mode: Mode, options: ConvertOptions = {}): Promise<void> {
     await this.#core.convert(this, name, checked(mode), checkOptions(options, schemas.CONVERT));
   }
 
   /**
-   * Give up one of several names and keep the others. While other handles of the owner share the lock,
-   * nothing is lowered: they rely on it.
+   * Releases one name and keeps the handle's other claims. It has no effect while other handles of
+   * the same owner share the grant.
    */
   async drop(name: string): Promise<void> {
     await this.#core.convert(this, name, "drop", {});
@@ -286,9 +296,9 @@ export class Handle extends EventTarget implements AsyncDisposable {
   }
 
   /**
-   * Release at the end of an `await using` block. It never throws, so that it cannot hide the error
-   * with which the block ends: a release that fails is told to the logger and goes on. Whether the lock
-   * was lost meanwhile is for `check` to say.
+   * Releases the lock at the end of an `await using` block. It never throws, because that would
+   * hide an error from the block. A failed release is logged and continues in the background. To
+   * detect a loss, call `check` before the block ends.
    */
   async [asyncDispose](): Promise<void> {
     await this.#core.leave(this);

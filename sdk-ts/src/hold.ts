@@ -23,10 +23,10 @@ import { Holdings } from "./holdings.js";
 import type { Session } from "./session.js";
 import { type Claim, covers, type DeadlockAction, label, type Mode } from "./types.js";
 
-/** The most that a node takes in one call. */
+/** The server's request size limit. */
 const REQUEST_BYTES_MOST = 256 << 10;
 
-/** One line of work within a session. It never waits for itself. */
+/** The holds of one owner within one session. `key` identifies the owner to the server. */
 export class Line {
   readonly holds = new Holdings();
 
@@ -36,8 +36,8 @@ export class Line {
   ) {}
 
   /**
-   * Count one more use of a grant that covers the claims, if there is one to be relied on. A grant
-   * that is being converted is left to the server to judge.
+   * Re-enters the oldest valid grant that covers `claims`, without contacting the server. Grants
+   * that are being converted are skipped, because their current mode is unknown.
    */
   reenter(claims: readonly Claim[]): Hold | undefined {
     let best: Hold | undefined;
@@ -50,7 +50,7 @@ export class Line {
   }
 }
 
-/** What a hold tells those who use it. */
+/** Callbacks through which a hold notifies its handles. */
 export interface HoldWatcher {
   lost(): void;
   atRisk(): void;
@@ -58,41 +58,41 @@ export interface HoldWatcher {
   released?(): void;
 }
 
-/**
- * One grant of the session. Several handles may share it: an owner that acquires what it holds gets
- * another handle of the same hold.
- */
+/** The client-side state of one grant. Reentrant acquires create more handles for the same hold. */
 export class Hold {
   readonly id: bigint;
-  /** Of its claims when it was granted, for messages. */
+  /** The originally claimed names, formatted for messages. */
   readonly name: string;
   readonly watchers = new Set<HoldWatcher>();
   token = 0n;
   claims: readonly Claim[];
-  /** Handles that are not released. */
+  /** Number of unreleased handles. */
   uses = 1;
-  /** How many releases the server expects; never more than uses. */
+  /** Number of releases that the server expects. At most `refCount` while the grant is held. */
   depth = 1;
-  /** A conversion is under way. */
+  /** Whether a conversion has been submitted and has no outcome yet. Implies `conversionLocked`. */
   converting = false;
-  /** A conversion has the turn, whether it is under way yet or not. */
+  /** Whether the conversion lock, which serializes this hold's conversions, is taken. */
   busy = false;
-  /** By an answer, since the conversion began: somebody may rely on the new mode. */
+  /**
+   * Whether the server granted a reentrant acquire since the last conversion started. That acquire
+   * may rely on the new mode, so the conversion must not be rolled back.
+   */
   reentered = false;
-  /** Deadlines in cluster time; 0 means none. */
+  /** Deadlines in milliseconds of cluster time, or 0 for none. They never decrease. */
   leaseMs = 0;
   maxHoldMs = 0;
-  /** Index up to which its end may not have been told; 0 if there is none. */
+  /** The log index up to which a loss event may have been missed, or 0 if none was. */
   untold = 0n;
-  /** Given back, as far as this process is concerned. */
+  /** Whether all handles are released. The release request may still be in flight. */
   gone = false;
   lost: LostError | undefined;
-  /** The parents whose token it inherited. */
+  /** The parent grants whose token this grant inherited. */
   readonly tokenSources: Hold[] = [];
-  /** The nested grants that inherited its token. */
+  /** The nested grants that inherited this grant's token. */
   #heirs: Set<Hold> | undefined;
   #loss: AbortController | undefined;
-  /** Of the answer that told the claims. */
+  /** The log position of the response that set `claims`. */
   #claimsAt = stampIn(undefined);
   #converters: (() => void)[] = [];
 
@@ -104,7 +104,8 @@ export class Hold {
   ) {
     this.id = grant.id;
     this.name = op.label;
-    // A grant that has ended comes without claims.
+    // Start from the request, because the server omits the claims of a grant that has already
+    // ended.
     this.claims = op.request.case === "acquire" ? claimsIn(op.request.value.claims) : [];
   }
 
@@ -113,8 +114,8 @@ export class Hold {
   }
 
   /**
-   * Take what an answer says about the grant as it was then. Answers of two batches may come the other
-   * way round.
+   * Merges the grant state from a response. Responses to concurrent batches can arrive out of
+   * order, so older values never overwrite newer ones.
    */
   update(grant: Grant | undefined, at: Stamp | undefined): void {
     if (grant === undefined) return;
@@ -139,35 +140,39 @@ export class Hold {
     }
   }
 
-  /** Whether the hold makes every one of the claims superfluous. */
+  /** Reports whether every claim is already held in the same or a stronger mode. */
   covers(claims: readonly Claim[]): boolean {
     return claims.every((want) =>
       this.claims.some((have) => have.name === want.name && covers(have.mode, want.mode)),
     );
   }
 
-  /** How it holds a name; undefined if it does not. */
+  /** Returns the mode in which `name` is held, if any. */
   mode(name: string): Mode | undefined {
     return this.claims.find((c) => c.name === name)?.mode;
   }
 
   /**
-   * What a conversion has to ask for; undefined if it would only take from the other handles what they
-   * rely on.
+   * Returns the mode that a conversion must request from the server, or undefined if the conversion
+   * is a downgrade of a grant that other handles still rely on.
    */
   wanted(name: string, mode: Mode | "drop"): Mode | "drop" | undefined {
     const before = this.mode(name);
     if (before === undefined) return mode;
     if (mode === "drop" || covers(before, mode)) return this.uses === 1 ? mode : undefined;
-    return covers(mode, before) ? mode : "shared-intention-exclusive"; // they are shared and intention-exclusive
+    // S and IX do not cover each other, so a conversion between them goes through SIX.
+    return covers(mode, before) ? mode : "shared-intention-exclusive";
   }
 
-  /** The earlier of its own deadlines in cluster time; 0 if it has none. */
+  /** Returns the earlier of the lease and maximum hold deadlines in cluster time, or 0 for none. */
   runsOut(): number {
     return Math.min(this.leaseMs, this.maxHoldMs) || Math.max(this.leaseMs, this.maxHoldMs);
   }
 
-  /** Until when it may be relied on: the earliest of session, lease and longest hold, including inherited ones. */
+  /**
+   * Returns the local time at which the hold expires: the earliest of the session, lease and
+   * maximum hold deadlines, including inherited ones.
+   */
   usable(): number {
     let until = this.#ownDeadline();
     for (const parent of this.tokenSources) if (!parent.gone) until = Math.min(until, parent.#ownDeadline());
@@ -205,10 +210,7 @@ export class Hold {
     }
   }
 
-  /**
-   * Undefined while it may be relied on. It looks at the clock: a hold that has passed its deadline
-   * is lost from that moment (HF-11.2).
-   */
+  /** Expires the hold if its deadline has passed (HF-11.2), and returns its loss, if any. */
   check(): LostError | undefined {
     for (const parent of this.tokenSources) parent.#expireIfDue();
     this.#expireIfDue();
@@ -219,12 +221,12 @@ export class Hold {
     if (this.lost === undefined && !this.gone && this.session.alive()) {
       if (this.#ownDeadline() <= this.session.context.platform.clock()) {
         this.session.forsaken.set(this.id, this);
-        this.lose("expired", "its lease or longest hold ran out");
+        this.lose("expired", "lease or maximum hold time expired");
       }
     }
   }
 
-  /** Make it lost, for good. */
+  /** Permanently marks the hold and its dependents as lost, and notifies their handles. */
   lose(reason: LostReason, detail: string): void {
     if (this.lost !== undefined || this.gone) return;
     this.lost = new LostError(this.name, this.token, reason, detail);
@@ -236,15 +238,15 @@ export class Hold {
   }
 
   /**
-   * Make it lost since the service does not know it any more. Why it ended is mostly forgotten there
-   * too; but what may still be relied on has not run out (HF-2.6): somebody took it away.
+   * Handles a `NOT_HOLDER` response, which often has no end reason. A grant that is still valid
+   * locally cannot have expired on the server (HF-2.6), so it must have been revoked.
    */
   hasEnded(ended: string): void {
     const taken = ended === "" && this.check() === undefined;
     this.lose(taken ? "revoked" : lostByName(ended), "");
   }
 
-  /** Tell those who use it; not in the middle of whatever is going on. */
+  /** Notifies the watchers in a microtask, so that user code never runs during a state update. */
   tell(what: "lost" | "atrisk"): void {
     queueMicrotask(() => {
       for (const watcher of [...this.watchers]) {
@@ -261,7 +263,7 @@ export class Hold {
     for (const watcher of [...this.watchers]) watcher.released?.();
   }
 
-  /** Take it out of the session. */
+  /** Removes the hold from all indexes and wakes the conversions that wait for it. */
   forget(): void {
     this.session.holds.delete(this.id);
     this.session.timed.delete(this);
@@ -272,8 +274,8 @@ export class Hold {
   }
 
   /**
-   * Take one use. Returns the release to send; undefined if none is due, because the grant is lost or
-   * because another handle of the same grant was counted here alone.
+   * Drops one handle's reference and returns the release to send. Returns undefined if the grant is
+   * lost, or if the reference came from a local re-entry that the server never counted.
    */
   dropUse(): Op | undefined {
     this.uses--;
@@ -287,8 +289,8 @@ export class Hold {
   }
 
   /**
-   * Queue for converting: conversions of one hold go one after the other. Calls back when it is the
-   * caller's turn, or when the hold is no more. Returns how to leave the queue.
+   * Calls `onLocked` when the caller has the conversion lock or the hold has ended. Waiters are
+   * served in FIFO order. Returns a function that cancels the wait.
    */
   queue(begin: () => void): () => void {
     if (!this.busy || this.lost !== undefined || this.gone) {
@@ -303,7 +305,7 @@ export class Hold {
     };
   }
 
-  /** The outcome of a conversion is known, or it never began: the next may. */
+  /** Releases the conversion lock and passes it to the next waiter, if any. */
   nextConversion(): void {
     this.converting = false;
     const begin = this.#converters.shift();
@@ -312,7 +314,7 @@ export class Hold {
   }
 }
 
-/** What an acquire asks for. */
+/** The acquire options that are sent to the server, with defaults applied. */
 export interface Asked {
   readonly waitMs: number;
   readonly priority: number;
@@ -337,9 +339,10 @@ export function acquireOp(line: Line | undefined, claims: readonly Claim[], a: A
   if (a.maxHoldMs !== undefined) value.maxHold = durationOut(a.maxHoldMs);
   if (a.lockDelayMs !== 0) value.lockDelay = durationOut(a.lockDelayMs);
   const op = new Op({ case: "acquire", value }, label(claims), line);
-  // A proxy may refuse it like a failure, and it would be tried again before all others.
+  // Reject an oversized request locally. A proxy's rejection could look retryable, and the retries
+  // would block every operation queued behind it.
   if (bytesMost(op) <= REQUEST_BYTES_MOST) return op;
-  throw invalid("claims and metadata", "so much cannot be sent", { limit: "256 KiB" });
+  throw invalid("claims and metadata", "request is too large", { limit: "256 KiB" });
 }
 
 export function releaseOp(line: Line | undefined, grantId: bigint, name: string): Op {
@@ -352,7 +355,7 @@ export function renewOp(hold: Hold): Op {
   return new Op({ case: "renew", value }, hold.name, hold.line, hold);
 }
 
-/** A conversion to a mode, or with `drop` to nothing. */
+/** Builds a conversion of one claim. The mode `drop` removes the claim. */
 export function convertOp(
   hold: Hold,
   name: string,

@@ -1,13 +1,16 @@
 /**
- * Finding holds. A session may have 100,000, and one owner all of them: so an acquire looks only at those
- * with one of its names, and a timer at the one that runs out first.
+ * Indexes over holds. One owner may have 100,000 holds, so neither an acquire nor a deadline check
+ * can afford to scan them all.
  */
 import type { Hold } from "./hold.js";
 import type { Claim } from "./types.js";
 
-/** The holds of one owner. */
+/** The holds of one owner, indexed by lock name. */
 export class Holdings {
-  /** What each began with: a grant may drop names, but gets no others (HF-5.2). */
+  /**
+   * The claims under which each hold was indexed. A grant can drop names but never gain any
+   * (HF-5.2).
+   */
   readonly #claims = new Map<Hold, readonly Claim[]>();
   readonly #byName = new Map<string, Set<Hold>>();
 
@@ -26,7 +29,7 @@ export class Holdings {
     this.#claims.delete(hold);
   }
 
-  /** The holds that may cover the claims: those with the rarest of their names. */
+  /** Returns a superset of the holds that cover `claims`, using the name with the fewest holds. */
   candidates(claims: readonly Claim[]): Hold[] {
     let rarest: Set<Hold> | undefined;
     for (const { name } of claims) {
@@ -38,7 +41,7 @@ export class Holdings {
   }
 }
 
-/** The holds that have deadlines of their own, in a binary heap: the first runs out first. */
+/** A binary min-heap of the holds that have a lease or a maximum hold time, ordered by expiry. */
 export class TimedHolds {
   readonly #heap: Hold[] = [];
   readonly #places = new Map<Hold, number>();
@@ -51,7 +54,7 @@ export class TimedHolds {
     return this.#heap[0];
   }
 
-  /** Add a hold, or move one whose deadlines have changed. */
+  /** Inserts a hold, or repositions it after its expiry has changed. */
   put(hold: Hold): void {
     this.#sift(hold, this.#places.get(hold) ?? this.#heap.length);
   }
@@ -64,7 +67,7 @@ export class TimedHolds {
     if (last !== undefined && last !== hold) this.#sift(last, place);
   }
 
-  /** Put a hold where it belongs, up or down from a place that is free for it. */
+  /** Sifts the hole at index `from` up or down until `hold` fits, and stores the hold there. */
   #sift(hold: Hold, from: number): void {
     const own = hold.runsOut();
     let free = from;
@@ -78,12 +81,12 @@ export class TimedHolds {
     this.#set(free, hold);
   }
 
-  /** When the hold at a place runs out; never if there is none. */
+  /** Returns the expiry at an index, or Infinity past the end of the heap. */
   #at(place: number): number {
     return this.#heap[place]?.runsOut() ?? Infinity;
   }
 
-  /** Move a hold, and return the place that it leaves free. */
+  /** Moves an entry and returns the vacated index. */
   #move(from: number, to: number): number {
     this.#set(to, this.#heap[from] as Hold);
     return from;

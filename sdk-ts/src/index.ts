@@ -1,7 +1,8 @@
 /**
- * The client of Holdfast, a distributed lock service, for Node. `@holdfast/client/web` is the one for
- * browsers, `@holdfast/client/fence` checks tokens at the resource, `@holdfast/client/otel` tells
- * OpenTelemetry.
+ * The Node client for Holdfast, a distributed lock service. Start with {@link createClient}.
+ *
+ * See also `@holdfast/client/web` for browsers, `@holdfast/client/fence` for fencing token checks,
+ * and `@holdfast/client/otel` for OpenTelemetry.
  *
  * @module
  */
@@ -15,7 +16,7 @@ import { BOOLEAN, checkOptions, OBJECT, oneOf, type Rule, type Schema, STRING } 
 export * from "./public.js";
 export type { TlsOptions } from "./node.js";
 
-/** The options of a client in Node. */
+/** Client options, including those that only Node supports. */
 export interface NodeClientOptions extends ClientOptions {
   /**
    * The CA bundle and client certificate. If it is set, every endpoint must start with `https://` (HF-11.11).

@@ -1,4 +1,4 @@
-/** Locks as the user names them. */
+/** The public `Lock` class, where every session acquire starts. */
 import type { Core } from "./core.js";
 import { HoldfastError, invalid } from "./errors.js";
 import type { Handle } from "./handle.js";
@@ -8,12 +8,15 @@ import { holding } from "./scope.js";
 import type { Claim, Mode } from "./types.js";
 import { checkOptions, checkValue, FUNCTION, STRING } from "./validate.js";
 
-/** One or more names to acquire together, each in a mode. Making one asks nobody. */
+/**
+ * An immutable description of one or more claims to acquire atomically. Creating a `Lock` does not
+ * contact the server, and the same `Lock` can be acquired repeatedly and concurrently.
+ */
 export class Lock {
   /** @internal */
   constructor(
     private readonly core: Core,
-    /** The names and modes. */
+    /** The names to acquire, with their modes. */
     readonly claims: readonly Claim[],
     /** @internal */
     readonly defaults: AcquireOptions,
@@ -21,32 +24,37 @@ export class Lock {
     for (const { name } of claims) checkValue("name", name, STRING);
   }
 
-  /** The same lock together with other readers. */
+  /** Returns a copy whose claims are all shared (a read lock). */
   shared(): Lock {
     return this.mode("shared");
   }
 
-  /** The same lock for oneself alone. */
+  /** Returns a copy whose claims are all exclusive (a write lock). */
   exclusive(): Lock {
     return this.mode("exclusive");
   }
 
-  /** The same lock in another mode. */
+  /** Returns a copy whose claims all have `mode`. Throws `INVALID_MODE` for an unknown mode. */
   mode(mode: Mode): Lock {
     const claims = this.claims.map(({ name }) => ({ name, mode: checked(mode) }));
     return new Lock(this.core, claims, this.defaults);
   }
 
   /**
-   * Wait until the lock is held, its wait limit passes (`WAIT_LIMIT_REACHED`) or its signal is aborted
-   * (`CANCELLED`).
+   * Waits until the lock is granted and returns a handle, which the caller must release. Network
+   * failures are retried while the session is alive.
    *
-   * While nobody can be reached it goes on trying; but if no session can be opened within the call
-   * timeout, it fails (`UNAVAILABLE`).
+   * @throws `WAIT_LIMIT_REACHED` if `waitMs` elapses, or `HELD` if `waitMs` is 0 and the lock is
+   * taken.
+   * @throws `CANCELLED` if `signal` is aborted.
+   * @throws `DEADLOCK_VICTIM` if the wait is aborted to break a deadlock (HF-8.4).
+   * @throws `UNAVAILABLE` if no session can be opened within `callTimeoutMs`, or no outcome arrives
+   * within `waitMs` plus `callTimeoutMs`.
    */
   acquire(options: AcquireOptions = {}): Promise<Handle> {
     const held = this.#acquire(options);
-    held.catch(() => undefined); // `run` may end it before anybody waits for it
+    // Avoid an unhandled rejection if `run` cancels the acquire before the caller awaits it.
+    held.catch(() => undefined);
     return held;
   }
 
@@ -58,7 +66,7 @@ export class Lock {
     return joined(this.defaults, checkOptions(options, schemas.ACQUIRE));
   }
 
-  /** Take the lock if it is free; undefined if it is held. */
+  /** Acquires the lock without waiting. Returns undefined if it is not available. */
   async tryAcquire(options: Omit<AcquireOptions, "waitMs"> = {}): Promise<Handle | undefined> {
     try {
       return await this.acquire({ ...checkOptions(options, schemas.TRY_ACQUIRE), waitMs: 0 });
@@ -69,11 +77,12 @@ export class Lock {
   }
 
   /**
-   * Hold the lock while a function runs, within the scope of the handle. If the lock was lost
-   * meanwhile and the function threw nothing, it throws a `LostError`; if it is lost already when the
-   * grant arrives, the function does not run.
+   * Acquires the lock, runs a function in its scope, and releases the lock. A nested `using` does
+   * not wait for the locks of the scopes around it, but concurrent ones exclude each other
+   * (HF-11.5).
    *
-   * A nested `using` does not wait for the locks of the scopes around it, but concurrent ones exclude each other (HF-11.5).
+   * @throws `LostError` if the lock was lost and the function did not throw. If the lock is already
+   * lost when the grant arrives, the function is not called.
    */
   using<T>(fn: (handle: Handle) => T | Promise<T>): Promise<T>;
   using<T>(options: AcquireOptions, fn: (handle: Handle) => T | Promise<T>): Promise<T>;
@@ -82,7 +91,7 @@ export class Lock {
     second?: (handle: Handle) => T | Promise<T>,
   ): Promise<T> {
     if (typeof first === "function" && second !== undefined) {
-      throw invalid("options", "they must come before the function: using(options, fn)");
+      throw invalid("options", "must precede the function: using(options, fn)");
     }
     const [options, fn] = typeof first === "function" ? [{}, first] : [first, second!];
     checkValue("fn", fn, FUNCTION);

@@ -1,17 +1,17 @@
-/** Where people are told what the client does; `console` is one. Nothing is told without one. */
+/** Receives the client's log messages. `console` satisfies this interface. */
 export interface Logger {
   info?(message: string): void;
   warn?(message: string): void;
   error?(message: string): void;
 }
 
-/** A logger that cannot throw into the client. */
+/** Wraps an optional logger to prefix its messages and swallow its exceptions. */
 export function safely(logger: Logger | undefined): Logger {
   const tell = (level: "info" | "warn" | "error") => (message: string) => {
     try {
       logger?.[level]?.(`holdfast: ${message}`);
     } catch {
-      // A logger that fails must not lose a lock.
+      // A logging failure must not interrupt lease renewal.
     }
   };
   return { info: tell("info"), warn: tell("warn"), error: tell("error") };

@@ -1,14 +1,19 @@
 /**
- * Conversions that take a mode from a grant: by their caller's wish, or to undo one whose caller has gone.
- * The service may have let an acquire of the same owner re-enter the grant as it was before. So one whose
- * request may be older is given back and asked anew.
+ * Detects reentrant acquires that race with a downgrade of the same grant.
+ *
+ * For example, an owner holds X and sends acquire 5 for X, followed by downgrade 6 to S. The server
+ * lets request 5 re-enter the grant and then downgrades it. If the client handled the result of 5
+ * after starting the downgrade, it would return an exclusive handle for a shared grant.
+ *
+ * An acquire that was numbered before the downgrade finished therefore releases its re-entry and is
+ * retried. The rollback of a cancelled upgrade is tracked in the same way.
  */
 import type { Batcher } from "./batch.js";
 import { modeIn } from "./convert.js";
 import type { Op } from "./op.js";
 import { covers } from "./types.js";
 
-/** Whether a conversion weakens a claim, or drops it. */
+/** Reports whether `op` is a conversion that weakens or drops a claim. */
 export function lowers(op: Op): boolean {
   if (op.request.case !== "convert") return false;
   const { drop, mode } = op.request.value;
@@ -16,29 +21,32 @@ export function lowers(op: Op): boolean {
 }
 
 export class Lowering {
-  /** The latest request that may be older than its outcome. */
+  /** The highest request ID that may have raced with the downgrade. Infinity while it is pending. */
   last = Number.POSITIVE_INFINITY;
   end: () => void = () => undefined;
-  /** Resolved when its outcome is known. */
+  /** Resolves when the outcome of the downgrade is known. */
   readonly over = new Promise<void>((resolve) => (this.end = resolve));
 }
 
-/** Those of a session, by grant. */
+/** The pending and recent downgrades of a session, by grant ID. */
 export class Lowerings {
   readonly #byGrant = new Map<bigint, Lowering>();
 
   constructor(private readonly batcher: Batcher) {}
 
-  /** Note that a grant is being lowered. */
+  /** Records that a downgrade of the grant has started. */
   begin(grantId: bigint): void {
-    if (this.#byGrant.get(grantId)?.last === Number.POSITIVE_INFINITY) return; // it is already
+    if (this.#byGrant.get(grantId)?.last === Number.POSITIVE_INFINITY) return; // already pending
     this.#byGrant.set(grantId, new Lowering());
   }
 
-  /** Note that the outcome of a conversion is known, and forget what no answer can be about any more. */
+  /**
+   * Records that a conversion has finished, and prunes downgrades that affect no unfinished
+   * request.
+   */
   end(op: Op, grantId: bigint): void {
     const { acked, lastId } = this.batcher;
-    // One that had to wait lowers only now.
+    // A conversion that had to wait was not recorded when it was submitted.
     const last = this.#byGrant.get(grantId)?.last ?? 0;
     if (lowers(op) && last !== Number.POSITIVE_INFINITY) this.begin(grantId);
     const ended = this.#byGrant.get(grantId);
@@ -52,7 +60,7 @@ export class Lowerings {
     }
   }
 
-  /** The lowering of a grant by which the answer to an acquire is outdated, if there is one. */
+  /** Returns the downgrade that may have invalidated the grant returned to `op`, if any. */
   outdated(op: Op, grantId: bigint): Lowering | undefined {
     const lowering = this.#byGrant.get(grantId);
     return lowering !== undefined && op.id <= lowering.last ? lowering : undefined;

@@ -1,4 +1,4 @@
-/** The client in Node. */
+/** The Node platform: HTTP connections, async context and the system clock. */
 import { AsyncLocalStorage } from "node:async_hooks";
 import * as dns from "node:dns";
 import * as http from "node:http";
@@ -16,33 +16,35 @@ import { onExit } from "./exit.js";
 import type { Ambient, Platform, Via, Wire } from "./platform.js";
 import { startTimer } from "./timers.js";
 
-/** How servers with TLS are trusted, and how the client shows who it is. */
+/** TLS settings for server verification and client certificates, as in Node's `tls.connect`. */
 export type TlsOptions = Pick<
   ConnectionOptions,
   "ca" | "cert" | "key" | "passphrase" | "servername" | "minVersion" | "rejectUnauthorized"
 >;
 
-/** Beside streams, so that a peer that went silent is noticed. */
+/** HTTP/2 pings detect an unresponsive peer while a stream is open. */
 const PING_INTERVAL = 10_000;
 const PING_TIMEOUT = 5000;
-/** Long before the server would close a connection that idles. */
+/** Applies to HTTP/1.1 connections. It is well below the server's idle timeout. */
 const IDLE = 30_000;
-/** As long as the most patient attempt. */
+/** Matches the longest adaptive timeout of a batch. */
 const CONNECT_TIMEOUT = 12_000;
 const ANSWER_BYTES_MOST = 64 << 20;
 
 interface Connection {
   readonly transport: ConnectTransport;
   connected(): Promise<unknown>;
-  /** Whether no call is under way. */
+  /** Reports whether no call is in flight. */
   idle(): boolean;
   close(): void;
 }
 
 const ignore = (): void => undefined;
 
-/** In an order of chance, so that a node that is cut off does not hide the others (HF-11.7). The family that
- * the system prefers stays in front. */
+/**
+ * Shuffles DNS results so that one unreachable node does not hide the others (HF-11.7). Addresses
+ * of the system's preferred family stay first.
+ */
 export function shuffled(addresses: readonly dns.LookupAddress[]): dns.LookupAddress[] {
   return addresses
     .map((address) => ({ address, rank: Math.random() + (address.family === addresses[0]!.family ? 0 : 1) }))
@@ -56,15 +58,15 @@ const lookup: LookupFunction = (host, options, found) => {
   });
 };
 
-/** Gives a socket up that is not `made` in time: all calls would wait for it, and nothing else would close it. */
+/** Destroys a socket that does not emit `readyEvent` in time. It would otherwise block every call. */
 function impatient(socket: Socket, made: "connect" | "secureConnect"): Socket {
-  const late = (): unknown => socket.destroy(new Error(`no connection within ${CONNECT_TIMEOUT / 1000} s`));
+  const late = (): unknown => socket.destroy(new Error(`connect timed out after ${CONNECT_TIMEOUT / 1000} s`));
   const timer = startTimer(late, CONNECT_TIMEOUT);
   const stop = (): void => clearTimeout(timer);
   return socket.once(made, stop).once("close", stop);
 }
 
-/** Begins a connection for HTTP/2. */
+/** Opens the TCP or TLS socket of an HTTP/2 connection. */
 function dial(to: URL, tls: TlsOptions): Socket {
   const host = to.hostname.replace(/^\[(.*)\]$/, "$1");
   if (to.protocol === "http:") return impatient(connect({ host, port: Number(to.port || 80), lookup }), "connect");
@@ -86,7 +88,7 @@ class PlainAgent extends http.Agent {
   }
 }
 
-/** Node 20 forgets `noDelay` where there is TLS, and the body of each call would wait 40 ms behind its head. */
+/** Node 20 ignores `noDelay` for TLS, so Nagle's algorithm would delay each request body by 40 ms. */
 class PromptAgent extends https.Agent {
   override createConnection(...asked: Parameters<https.Agent["createConnection"]>): Socket {
     return background(super.createConnection(...asked) as Socket).setNoDelay();
@@ -94,8 +96,8 @@ class PromptAgent extends https.Agent {
 }
 
 /**
- * Listens to every connection to its end. The library stops when it gives up a connection that has failed,
- * which may be before the error is told, and an error that nobody listens to ends the process.
+ * Keeps an error listener on every HTTP/2 session. Connect removes its own listener when it
+ * discards a failed session, and an error emitted after that would crash the process.
  */
 class Http2Connections extends Http2SessionManager {
   override async request(
@@ -109,13 +111,13 @@ class Http2Connections extends Http2SessionManager {
 }
 
 /**
- * The connections to one node. Renewals have an HTTP/2 connection that nothing else can block;
- * streams and reads share another. Batches go over HTTP/1.1, one connection for each in flight, which
- * costs both ends less than HTTP/2.
+ * The connections to one endpoint. The `control` and `data` channels each have an HTTP/2
+ * connection. The `batch` channel uses one HTTP/1.1 connection per batch in flight, which costs
+ * less CPU on both sides.
  */
 class NodeWire implements Wire {
   readonly #open = new Map<Via, Connection>();
-  /** Given up, with calls under way. */
+  /** Connections that were replaced by `redial` while they had calls in flight. */
   readonly #old = new Set<Connection>();
 
   constructor(
@@ -141,24 +143,25 @@ class NodeWire implements Wire {
   }
 
   #http2(): Connection {
-    // The library leaves a socket that is still connecting, and the process would wait minutes for it.
-    // An AbortSignal would end it too, but Node 20 lets that keep every socket for good.
+    // Track sockets so that `close` can destroy them. Connect does not close a socket that is still
+    // connecting, which delays process exit by minutes. An AbortSignal would leak the sockets on
+    // Node 20.
     const sockets = new Set<Socket>();
     let closed = false;
     const createConnection = (to: URL): Socket => {
-      if (closed) throw new Error("closed"); // the library dials anew if it was closed during a ping
+      if (closed) throw new Error("closed"); // Connect redials if it is closed during a ping
       const socket = background(dial(to, this.tls));
       sockets.add(socket);
       socket.once("end", () => {
-        // Only an answer or an error ends the wait for a ping.
-        if (manager.state() === "verifying") socket.destroy(new Error("the connection was ended"));
+        // Connect waits for a ping response or an error, and does not notice a clean close.
+        if (manager.state() === "verifying") socket.destroy(new Error("connection closed by peer"));
       });
       return socket.once("close", () => sockets.delete(socket));
     };
     const manager = new Http2Connections(
       this.base,
-      // Ending one that idles is left to the server. The library would do it during the ping that precedes a call,
-      // which then waits for good.
+      // Let the server close idle connections. Connect's idle timer can fire during the ping that
+      // precedes a call, and that call then hangs forever.
       { pingIntervalMs: PING_INTERVAL, pingTimeoutMs: PING_TIMEOUT, idleConnectionTimeoutMs: Infinity },
       { createConnection },
     );
@@ -215,7 +218,7 @@ class NodeWire implements Wire {
   }
 }
 
-/** One for all clients: in Node 20 every promise of the process pays for each storage that was ever used. */
+/** Shared by all clients, because on Node 20 each `AsyncLocalStorage` slows down every promise. */
 const ambients = new AsyncLocalStorage<ReadonlyMap<object, unknown> | undefined>();
 
 class NodeAmbient<T> implements Ambient<T> {
@@ -232,7 +235,7 @@ class NodeAmbient<T> implements Ambient<T> {
   }
 }
 
-/** On Linux the time since boot counts sleep. */
+/** Returns the best clock for the operating system. On Linux, uptime includes suspended time. */
 export function systemClock(platform: NodeJS.Platform = process.platform): Clock {
   return platform === "linux" ? bootClock(() => os.uptime() * 1000) : leapClock();
 }

@@ -11,59 +11,65 @@ import type { Blocker } from "./gen/holdfast/v1/types_pb.js";
 import type { Hold, Line } from "./hold.js";
 import type { Mode } from "./types.js";
 
-/** What is asked for: one of the messages that a batch can carry. */
+/** A request that can be sent in a batch. */
 export type Request = Exclude<Operation["operation"], { case: undefined }>;
 
-/** Its request is not changed after it has an id. */
+/**
+ * One operation and its progress. The request must not change once it has an ID, because retries
+ * are deduplicated by that ID.
+ */
 export class Op {
-  /** Of a cancel: what it cancels. */
+  /** For a cancel, the operation to cancel. */
   target: Op | undefined;
-  /** Of a conversion: the mode to go back to. */
+  /** For a conversion, the mode to restore on rollback. */
   before: Mode = "exclusive";
-  /** Of a conversion between S and IX, which first raises to SIX: the requested mode (HF-11.5). */
+  /** For a conversion between S and IX, which first upgrades to SIX, the requested mode (HF-11.5). */
   lowerTo: Mode | undefined;
-  /** The conversion from SIX to `lowerTo`, once it has started. */
+  /** The conversion from SIX to `downgradeTo`, once it has started. */
   lowering: Op | undefined;
 
-  /** 0 until it is put into a batch for the first time; a cancel has none of its own. */
+  /** The request ID, or 0 until the first send. Always 0 for a cancel, which uses its target's ID. */
   id = 0;
-  /** Goes in a batch of its own, to find out whose fault a refusal is. */
+  /** Set after a whole batch is rejected, to isolate the operation that caused the rejection. */
   solo = false;
-  /** Is in the queue. */
+  /** Whether the operation is in one of the batcher's send queues. */
   pending = false;
-  /** Was answered QUEUED. */
+  /** Whether the server has responded with `QUEUED`. */
   waiting = false;
-  /** Index of that answer. */
+  /** The log index of the last `QUEUED` response. */
   queuedAt = 0n;
-  /** Its caller has gone. */
+  /** Whether the caller has stopped waiting for the result. */
   abandoned = false;
-  /** Nobody but the session itself has asked for it, and it has to be done. */
+  /**
+   * Whether the session issued the operation itself. It is then retried even if its call is
+   * rejected.
+   */
   own = false;
-  /** The lowering that follows this conversion runs before any other conversion of the grant. */
+  /** Whether this conversion passes the conversion lock to a follow-up downgrade. */
   handsOver = false;
-  /** Of an acquire that is to be asked anew: what is to be over first. */
+  /** Set if an acquire's grant was unusable. The caller retries when this promise resolves. */
   anewAfter: Promise<void> | undefined;
   final = false;
   error: HoldfastError | undefined;
-  /** Of the last attempt to send it. */
+  /** The error of the last attempt to send the operation. */
   failure: HoldfastError | undefined;
-  /** How often it was refused alone, with all of its call. */
+  /** Number of rejected calls that contained only this operation. */
   refusals = 0;
-  /** How often it was answered STALE_REQUEST. */
+  /** Number of `STALE_REQUEST` responses. */
   stale = 0;
-  /** As last heard. */
+  /** The last reported queue position and blockers. */
   position = 0;
   blockers: readonly Blocker[] = [];
   blocking = 0;
-  /** Called when its caller need not wait any more. */
+  /** Wakes the caller when a result or an error is available. */
   onDone: (() => void) | undefined;
 
   constructor(
     readonly request: Request,
-    /** Names it in messages. */
+    /** Describes the operation in error messages. */
     readonly label: string,
     readonly line: Line | undefined,
-    /** Of a grant; of the handle that is converted or renewed. */
+    /** The hold to convert or renew. For an acquire, it is set when the lock is granted. */
     public hold?: Hold,
   ) {}
 
@@ -77,22 +83,20 @@ export class Op {
     return op;
   }
 
-  /** Whether it can give something back or keep something, which no breaker may hinder. */
+  /** An open circuit breaker must not block releases, cancels or renewals (HF-11.8). */
   get pastBreakers(): boolean {
     return this.request.case !== "acquire" && this.request.case !== "convert";
   }
 
-  /** Whether it gives something back, which nobody else would do. */
+  /** Whether the operation frees server state, which would leak if the operation were dropped. */
   get givesBack(): boolean {
     return this.request.case === "release" || this.request.case === "cancel";
   }
 
-  /** Whether it needs an id before it can be sent. */
   get fresh(): boolean {
     return this.id === 0 && this.request.case !== "cancel";
   }
 
-  /** Give it its id. */
   number(id: number): void {
     this.id = id;
     this.request.value.requestId = BigInt(id);
@@ -107,7 +111,7 @@ export class Op {
 /** Upper bound for one encoded `GrantRef`. */
 const PARENT_BYTES = 25;
 
-/** At least as many bytes as an operation has on the wire within a batch. */
+/** Returns an upper bound on the encoded size of an operation, in bytes. */
 export function bytesMost(op: Op): number {
   const { request } = op;
   if (request.case === "convert") return 128 + utf8Most(request.value.name) + PARENT_BYTES * request.value.parents.length;

@@ -1,6 +1,6 @@
 import type { Session } from "./session.js";
 
-/** A session that is being opened, or is open. */
+/** One attempt to open a session, shared by concurrent callers. */
 export class Opening {
   waiters = 0;
   session: Session | undefined;
@@ -16,7 +16,7 @@ export class Opening {
     );
   }
 
-  /** Whether it may still serve. */
+  /** Whether the attempt is still running or has produced a session that is alive. */
   get live(): boolean {
     return !this.over && (this.session === undefined || this.session.alive());
   }

@@ -1,4 +1,4 @@
-/** What may be asked for, and what happens if it is not. */
+/** Option types, their defaults and their validation. */
 import { HoldfastError, invalid } from "./errors.js";
 import type { Handle } from "./handle.js";
 import type { Asked } from "./hold.js";
@@ -8,49 +8,69 @@ import type { Telemetry } from "./telemetry.js";
 import { MODES, type DeadlockAction, type Mode } from "./types.js";
 
 const TTL = 30_000;
-/** Below it a fail-over may end the session. */
+/** A session with a shorter TTL may expire during a leader failover. */
 const TTL_SURVIVES = 5000;
 const CALL_TIMEOUT = 10_000;
-/** The longest wait the service allows; a wait without a limit is asked for again after it. */
+/** The server's maximum wait limit. An unlimited wait is resubmitted each time this elapses. */
 const WAIT_MOST = 24 * 3_600_000;
 
-/** The options of a client. Times are in milliseconds. */
+/** Options for `createClient`. Durations are in milliseconds. */
 export interface ClientOptions {
-  /** Base URLs of the nodes, such as `http://127.0.0.1:7480`. Names are resolved again after failures. */
+  /**
+   * Base URLs of the nodes, such as `http://127.0.0.1:7480`. Host names are resolved again after a
+   * connection failure.
+   */
   endpoints: string | readonly string[];
-  /** Names in different namespaces have nothing to do with each other. Default: `default`. */
+  /**
+   * The namespace of all lock names. Locks in different namespaces never conflict. Default:
+   * `default`.
+   */
   namespace?: string | undefined;
-  /** How long the session outlives its last renewal, 1 s to 24 h. Default: 30 s. */
+  /** How long the session survives without a renewal, from 1 s to 24 h. Default: 30 s. */
   ttlMs?: number | undefined;
-  /** Shown to those who list sessions, at most 4 KiB. */
+  /** Text attached to the session and returned by `listSessions`, up to 4 KiB. Default: empty. */
   metadata?: string | undefined;
-  /** For calls that do not wait for a lock, and for opening the session. Default: 10 s. Operators have 30 s at least. */
+  /**
+   * The timeout, including retries, for opening a session and for calls that do not wait for a
+   * lock. Admin calls use at least 30 s. Default: 10 s.
+   */
   callTimeoutMs?: number | undefined;
-  /** Count locks as lost this much earlier than the rules demand. Default: 0. */
+  /**
+   * Treats locks as lost this much earlier than HF-11.2 requires. It must be less than half of
+   * `ttlMs`. Default: 0.
+   */
   safetyMarginMs?: number | undefined;
-  /** Go to the leader's own address; to one that is not among the endpoints once it has answered a check.
-   * Turn it off if all calls have to pass a proxy. Default: true. */
+  /**
+   * Whether to send calls directly to the leader's advertised address. An address that is not in
+   * `endpoints` is probed first. Disable this if all calls must go through a proxy. Default: true.
+   */
   followLeader?: boolean | undefined;
-  /** Where people are told; `console` is one. Default: nowhere. */
+  /** The destination of log messages, such as `console`. Default: no logging. */
   logger?: Logger | undefined;
-  /** What is told to OpenTelemetry: `openTelemetry()` of `@holdfast/client/otel`. Default: nothing. */
+  /**
+   * Tracing and metrics hooks, such as `openTelemetry()` from `@holdfast/client/otel`. Default:
+   * none.
+   */
   telemetry?: Telemetry | undefined;
 }
 
-/** How long to wait for a lock, for whom, and what to hold it with. Times are in milliseconds. */
+/** Options for acquiring a lock. Durations are in milliseconds. */
 export interface AcquireOptions extends ConvertOptions {
-  /** The grant ends unless `handle.renew()` is called: a timed lock. Default: none. */
+  /** Makes the grant expire after this time unless `handle.renew()` is called. Default: no lease. */
   leaseMs?: number | undefined;
-  /** The grant ends then, whatever is renewed. Default: none. */
+  /** Makes the grant expire after this time regardless of renewals. Default: no limit. */
   maxHoldMs?: number | undefined;
-  /** Keep the names shut for so long if the grant ends uncleanly, up to 60 s. Default: 0. */
+  /**
+   * How long the names stay unavailable if the grant ends without a clean release, up to 60 s.
+   * Default: 0.
+   */
   lockDelayMs?: number | undefined;
   /**
    * If false, the acquire waits like an unrelated caller, even for the locks of its own scope. It overrides
    * `owner` and `parent` (HF-11.5). Default: true.
    */
   reentrant?: boolean | undefined;
-  /** Shown to those who look, at most 4 KiB. */
+  /** Text attached to the grant and returned by `getLock`, up to 4 KiB. Default: empty. */
   metadata?: string | undefined;
   /** Acquires with the same owner share its locks and do not exclude each other (HF-11.5). Default: none. */
   owner?: Owner | undefined;
@@ -65,52 +85,58 @@ export interface AcquireOptions extends ConvertOptions {
 /** The options of a campaign, which is never reentrant. */
 export type CampaignOptions = Omit<AcquireOptions, "owner" | "parent" | "reentrant" | "metadata">;
 
-/** How long to wait for a lock, and what to hold it with, when no client keeps it. */
+/** Options for `acquireDetached`. */
 export interface DetachedOptions extends Omit<AcquireOptions, "owner" | "parent" | "reentrant"> {
-  /** How long the grant lives, from when it was given or last renewed. Default: 30 s. */
+  /** How long the grant lasts after it is granted or renewed. Default: 30 s. */
   ttlMs?: number | undefined;
-  /** With it a retry is the same request, even from another process. Default: one for each request. */
+  /**
+   * An idempotency key. Calls with the same nonce are one request, even across processes. Default:
+   * a random nonce per request.
+   */
   nonce?: string | undefined;
 }
 
-/** How long to wait for another mode. */
+/** Options for a mode conversion. They also apply to acquires. */
 export interface ConvertOptions {
-  /** How long to wait in the queue; without it, until it is cancelled. */
+  /** The maximum time to wait in the queue, up to 24 h. 0 means no waiting. Default: no limit. */
   waitMs?: number | undefined;
-  /** -100 to 100, higher goes first. Default: 0. */
+  /** The queue priority, from -100 to 100. Higher values are served first. Default: 0. */
   priority?: number | undefined;
-  /** What happens if this is the victim of a deadlock. Default: `abort-wait`. */
+  /** The action to take if this request is chosen as a deadlock victim. Default: `abort-wait`. */
   onDeadlock?: DeadlockAction | undefined;
   /**
    * The handle of the inner scope that converts an outer lock. The conversion does not wait for it (HF-5.4).
    * Default: the enclosing `using` or `within` in Node, none in browsers.
    */
   parent?: Handle | undefined;
-  /** Ends the wait when it is aborted: `CANCELLED`, with the signal's reason as the cause. */
+  /** Cancels the wait. The call rejects with `CANCELLED`, whose `cause` is the signal's reason. */
   signal?: AbortSignal | undefined;
 }
 
-/** Options of calls that only look. */
+/** Options for read-only calls. */
 export interface ReadOptions {
-  /** Answer at once from the state of the node that is asked, which may lag; also without a quorum. */
+  /**
+   * Reads the local state of one node, which works without a quorum but may be out of date.
+   * Default: false (a linearizable read).
+   */
   stale?: boolean | undefined;
   signal?: AbortSignal | undefined;
 }
 
-/** Options of lists. */
+/** Options for paginated reads. */
 export interface ListOptions extends ReadOptions {
-  /** How many are fetched at a time, 1 to 1000. Default: 100. */
+  /** The number of items per request, from 1 to 1,000. Default: 100. */
   pageSize?: number | undefined;
 }
 
-/** Options of a watch. */
+/** Options for `watch`. */
 export interface WatchOptions {
-  /** Of the last event that was seen: go on after it. */
+  /** Resumes after the event that carried this cursor. Default: only new events are delivered. */
   cursor?: string | undefined;
   signal?: AbortSignal | undefined;
 }
 
-/** The options of a client with nothing left open. */
+/** Client options with defaults applied. */
 export interface Config {
   readonly endpoints: readonly string[];
   readonly requireTls: boolean;
@@ -125,16 +151,16 @@ export interface Config {
 }
 
 export function configOf(o: ClientOptions, requireTls = false): Config {
-  const given: ClientOptions["endpoints"] | undefined = o.endpoints; // JavaScript may lack them
+  const given: ClientOptions["endpoints"] | undefined = o.endpoints; // JavaScript callers may omit it
   const endpoints = typeof given === "string" ? [given] : (given ?? []);
   if (endpoints.length === 0) {
-    throw invalid("endpoints", "none given", { hint: 'endpoints: "http://127.0.0.1:7480"' });
+    throw invalid("endpoints", "at least one is required", { hint: 'endpoints: "http://127.0.0.1:7480"' });
   }
   const ttlMs = time("ttlMs", o.ttlMs) ?? TTL;
   const margin = time("safetyMarginMs", o.safetyMarginMs) ?? 0;
   if (margin < 0 || (margin > 0 && margin >= ttlMs / 2)) {
-    throw invalid("safetyMarginMs", `${margin} with a ttl of ${ttlMs}`, {
-      limit: "at least 0 and below half of the ttl",
+    throw invalid("safetyMarginMs", `${margin} is out of range for a TTL of ${ttlMs} ms`, {
+      limit: "at least 0 and less than half of the TTL",
     });
   }
   return {
@@ -151,22 +177,22 @@ export function configOf(o: ClientOptions, requireTls = false): Config {
   };
 }
 
-/** What to say about a ttl that is short; undefined if it is not. */
+/** Returns a warning if the TTL is too short to survive a leader failover. */
 export function shortTtl(ttlMs: number): string | undefined {
   if (ttlMs >= TTL_SURVIVES) return undefined;
-  return `a session with a ttl of ${ttlMs} ms does not survive a fail-over of the server; at least ${TTL_SURVIVES} ms are advised`;
+  return `a session with a TTL of ${ttlMs} ms may expire during a leader failover; use at least ${TTL_SURVIVES} ms`;
 }
 
-/** A time that was given must be a number; whether it is in range is for the server to say. */
+/** Checks that a duration can be encoded. The server checks its range. */
 export function time(field: string, ms: number | undefined): number | undefined {
   if (ms === undefined) return undefined;
   if (typeof ms !== "number" || !Number.isFinite(ms) || Math.abs(ms) > 1e12) {
-    throw invalid(field, `${String(ms)} is not a time in milliseconds`);
+    throw invalid(field, `expected a duration in milliseconds, got ${String(ms)}`);
   }
   return ms;
 }
 
-/** A wait limit; none if it is infinite. */
+/** Like `checkDuration`, but accepts Infinity as "no limit". */
 export function waitLimit(ms: number | undefined): number | undefined {
   return ms === Number.POSITIVE_INFINITY ? undefined : time("waitMs", ms);
 }
@@ -174,14 +200,14 @@ export function waitLimit(ms: number | undefined): number | undefined {
 export function priority(p: number | undefined): number {
   if (p === undefined) return 0;
   if (!Number.isInteger(p) || Math.abs(p) > 2 ** 31 - 1) {
-    throw invalid("priority", `${p} is not a priority`, { limit: "a whole number, -100 to 100" });
+    throw invalid("priority", `invalid value ${p}`, { limit: "an integer from -100 to 100" });
   }
   return p;
 }
 
 export function mode(m: Mode): Mode {
   if (!MODES.includes(m)) {
-    throw new HoldfastError("INVALID_MODE", `mode: ${JSON.stringify(m)} is not a mode`, {
+    throw new HoldfastError("INVALID_MODE", `mode: unknown mode ${JSON.stringify(m)}`, {
       field: "mode",
       hint: `one of ${MODES.join(", ")}`,
     });
@@ -189,13 +215,13 @@ export function mode(m: Mode): Mode {
   return m;
 }
 
-/** What an acquire asks for, and when its caller goes. */
+/** The parameters of an acquire or conversion, including its client-side cancellation settings. */
 export type Wait = Asked & {
   readonly limited: boolean;
   readonly signal: AbortSignal | undefined;
 };
 
-/** The options of a wait with nothing left open. */
+/** Validates acquire options and applies their defaults. */
 export function waitOf(o: AcquireOptions): Wait {
   const waitMs = waitLimit(o.waitMs);
   return {
@@ -211,12 +237,15 @@ export function waitOf(o: AcquireOptions): Wait {
   };
 }
 
-/** Options over their defaults, the last ones first. What is `undefined` was not given. */
+/** Merges option objects. Later values override earlier ones unless they are `undefined`. */
 export function joined<T extends object = AcquireOptions>(...options: T[]): T {
   return Object.fromEntries(options.flatMap(Object.entries).filter(([, value]) => value !== undefined)) as T;
 }
 
-/** How long the outcome of a wait is awaited; one with a limit must not hang because no node answers. */
+/**
+ * Returns the client-side timeout of a wait. A request with a wait limit must fail even if the
+ * server, which enforces that limit, is unreachable.
+ */
 export function patienceOf(wait: Pick<Wait, "limited" | "waitMs">, config: Config): number {
   return wait.limited ? Math.max(0, wait.waitMs) + config.callTimeoutMs : Infinity;
 }

@@ -1,6 +1,6 @@
 /**
- * Spans and metrics of the client for OpenTelemetry. It needs the package `@opentelemetry/api`, which
- * the rest of the client does without.
+ * OpenTelemetry tracing and metrics. Only this entry point requires the optional peer dependency
+ * `@opentelemetry/api`.
  *
  * @module
  */
@@ -21,8 +21,10 @@ export type { Acquiring, Telemetry } from "./telemetry.js";
 
 const INSTRUMENTATION = "holdfast";
 
-/** Hooks that tell OpenTelemetry; without providers of your own, the global ones. Names are the same
- * in every SDK. */
+/**
+ * Returns hooks for the client's `telemetry` option. The providers default to the global ones. Span
+ * and metric names are the same in every Holdfast SDK.
+ */
 export function openTelemetry(
   providers: { tracerProvider?: TracerProvider; meterProvider?: MeterProvider } = {},
 ): Telemetry {

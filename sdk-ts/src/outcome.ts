@@ -1,4 +1,4 @@
-/** What answers and events mean for the operations they are about. */
+/** Applies responses and events to the operations and holds that they refer to. */
 import { blockersIn, cycleIn, endedName, lostIn, modeIn, outcomeName } from "./convert.js";
 import { HoldfastError, OUTCOME_REASONS, type Reason } from "./errors.js";
 import type { OperationResult } from "./gen/holdfast/v1/lock_pb.js";
@@ -15,7 +15,7 @@ import type { Op } from "./op.js";
 import type { Session } from "./session.js";
 import { covers, type CycleStep, type Mode } from "./types.js";
 
-/** What tells an outcome: an answer to an acquire, convert or cancel, or an event. */
+/** The fields common to acquire, convert and cancel responses and to outcome events. */
 export interface Told {
   outcome: Outcome;
   grant?: Grant | undefined;
@@ -32,11 +32,11 @@ type Result = Exclude<OperationResult["result"], { case: undefined } | { case: "
 
 const KNOWN: ReadonlySet<string> = new Set(OUTCOME_REASONS);
 
-/** Takes outcomes for a session. */
+/** Handles the operation outcomes of one session. */
 export class Outcomes {
   constructor(private readonly session: Session) {}
 
-  /** Take the result of one operation of a batch. */
+  /** Applies one successful result of a batch. */
   answer(op: Op, result: Result): void {
     const { batcher, forsaken } = this.session;
     switch (result.case) {
@@ -61,7 +61,7 @@ export class Outcomes {
     }
   }
 
-  /** Take an outcome of an acquire or a conversion, final or not. */
+  /** Applies the outcome of an acquire or conversion. Every outcome except `QUEUED` is final. */
   outcome(op: Op, out: Told): void {
     const { batcher, listener } = this.session;
     switch (out.outcome) {
@@ -69,7 +69,7 @@ export class Outcomes {
         op.waiting = true;
         op.queuedAt = out.stamp?.index ?? 0n;
         noteBlockers(op, out);
-        // Its outcome may lie before the place where the events begin.
+        // The final outcome may predate the event stream, so resend the request to learn it.
         if (listener.begun && op.queuedAt <= listener.beganAt) batcher.enqueue(op);
         break;
       case Outcome.GRANTED:
@@ -77,23 +77,27 @@ export class Outcomes {
         else this.#granted(op, out);
         break;
       case Outcome.SESSION_ENDED:
-        this.session.lose(lostIn(out.ended), `the session ended while ${op.label} waited`, false);
+        this.session.lose(lostIn(out.ended), `the session ended while waiting for ${op.label}`, false);
         break;
       default:
         if (op.request.case === "convert" && out.ended !== EndReason.UNSPECIFIED) {
-          op.hold?.lose(lostIn(out.ended), out.detail ?? ""); // the event that tells so comes later
+          // Mark the loss before waking the caller, because the LOST event arrives later.
+          op.hold?.lose(lostIn(out.ended), out.detail ?? "");
         }
         batcher.finish(op, refusal(op, out));
     }
   }
 
-  /** Take a grant; one whose caller has gone, or is to ask anew, is given back. */
+  /**
+   * Records a granted acquire, or releases the grant if the acquire was abandoned or must be
+   * retried.
+   */
   #granted(op: Op, out: Told): void {
     const { session } = this;
     const { grant } = out;
     const ended = out.ended !== EndReason.UNSPECIFIED;
     if (grant === undefined || op.line === undefined) {
-      session.batcher.finish(op, new HoldfastError("INTERNAL", `${op.label}: a grant is missing`));
+      session.batcher.finish(op, new HoldfastError("INTERNAL", `${op.label}: GRANTED response has no grant`));
       return;
     }
     if (!ended) this.#returnForsaken(op, grant.id);
@@ -123,16 +127,16 @@ export class Outcomes {
     session.batcher.finish(op, undefined);
   }
 
-  /** When to ask an acquire anew that was answered with a grant; undefined if the answer is good. */
+  /** Returns undefined if the grant is usable, and otherwise a promise to await before retrying. */
   #anewAfter(op: Op, grant: Grant): Promise<void> | undefined {
-    // At once: in the queue it comes after the releases.
+    // Retry immediately: the new acquire is queued behind the releases of the old grant.
     if (this.#runningOut(op, grant)) return Promise.resolve();
     return this.session.lowerings.outdated(op, grant.id)?.over;
   }
 
   /**
-   * Whether an acquire has re-entered a grant that was given up here, lost or abandoned, and would end with
-   * a deadline that it has not asked for.
+   * Reports whether an acquire re-entered a grant that the client has already lost or abandoned,
+   * and would inherit a deadline that it did not request.
    */
   #runningOut({ request }: Op, { id, depth, deadlines: d }: Grant): boolean {
     if (d === undefined || depth < 2 || this.session.holds.has(id)) return false;
@@ -141,8 +145,8 @@ export class Outcomes {
   }
 
   /**
-   * Release the uses of a grant that were given up as lost, and that the service still counts: it was
-   * renewed after all, or its owner has acquired the same again.
+   * Releases a grant that expired locally but turns out to be alive on the server, because a late
+   * renewal succeeded or the owner re-entered it.
    */
   #returnForsaken(op: Op, grantId: bigint): void {
     const lost = this.session.forsaken.get(grantId);
@@ -152,8 +156,8 @@ export class Outcomes {
   }
 
   /**
-   * Take a conversion; a raised one whose caller has gone is undone, unless somebody may rely on it or its
-   * turn is over.
+   * Records a granted conversion. An abandoned upgrade is rolled back, unless another acquire may
+   * rely on the new mode or the operation has already given up the conversion lock.
    */
   #converted(op: Op, out: Told): void {
     const { batcher } = this.session;
@@ -175,7 +179,10 @@ export class Outcomes {
     }
   }
 
-  /** Lowers the claim that a conversion has raised, before the next conversion may begin. */
+  /**
+   * Downgrades the claim that `op` upgraded. The downgrade takes over the conversion lock from
+   * `op`.
+   */
   #lower(op: Op, mode: Mode): Op | undefined {
     if (op.hold === undefined || op.request.case !== "convert") return undefined;
     this.session.lowerings.begin(op.hold.id);
@@ -187,7 +194,7 @@ export class Outcomes {
   }
 }
 
-/** Whether a conversion asked for more than was held. */
+/** Reports whether `op` is a conversion to a mode that the previous mode does not cover. */
 export function raised(op: Op): boolean {
   if (op.request.case !== "convert" || op.request.value.drop) return false;
   return !covers(op.before, modeIn(op.request.value.mode));
@@ -200,7 +207,7 @@ function noteBlockers(op: Op, out: Told): void {
   op.blocking = out.blockersTotal ?? out.blockers.length;
 }
 
-/** The error of an outcome that brought no grant. */
+/** Builds the error for an acquire or conversion that was not granted. */
 export function refusal(op: Op, out: Told): HoldfastError {
   noteBlockers(op, out);
   const name = outcomeName(out.outcome);
@@ -208,13 +215,13 @@ export function refusal(op: Op, out: Told): HoldfastError {
   let message = op.label;
   let hint = "";
   if (reason === "HELD") message = inTheWay(op);
-  else if (reason === "WAIT_LIMIT_REACHED") message = `${inTheWay(op)}, and the wait limit has passed`;
+  else if (reason === "WAIT_LIMIT_REACHED") message = `wait limit reached: ${inTheWay(op)}`;
   else if (reason === "CANCELLED") message += ": the wait was cancelled";
   else if (reason === "REVOKED") {
-    message += `: the wait was ended by an operator${out.detail ? `: ${out.detail}` : ""}`;
+    message += `: the wait was revoked by an operator${out.detail ? `: ${out.detail}` : ""}`;
   } else if (reason === "DEADLOCK_VICTIM") {
-    message += ` was given up to resolve a deadlock: ${cycleText(cycleIn(out.cycle))}`;
-    hint = "release what you hold, and begin anew";
+    message += `: the wait was aborted to break a deadlock: ${cycleText(cycleIn(out.cycle))}`;
+    hint = "release the locks you hold and retry";
   }
   const e = new HoldfastError(reason, message, { hint });
   e.ended = endedName(out.ended);
@@ -223,7 +230,7 @@ export function refusal(op: Op, out: Told): HoldfastError {
   return e;
 }
 
-/** Say who is in the way, as far as the last answer told. */
+/** Copies the operation's last known queue position and blockers to an error. */
 export function describe(op: Op, e: HoldfastError): void {
   e.position = op.position;
   e.blockers = blockersIn(op.blockers);
@@ -235,8 +242,8 @@ function inTheWay(op: Op): string {
   if (b === undefined) return `${op.label} is held`;
   const first = {
     holder: `${b.name} is held by session ${b.sessionId} (${b.mode})`,
-    tombstone: `${b.name} is shut for its lock delay`,
-    waiter: `${b.name}: session ${b.sessionId} waits ahead (${b.mode})`,
+    tombstone: `${b.name} is blocked by a lock delay`,
+    waiter: `${b.name}: session ${b.sessionId} is ahead in the queue (${b.mode})`,
   }[b.kind];
   return op.blocking > 1 ? `${first} and ${op.blocking - 1} more` : first;
 }

@@ -42,19 +42,19 @@ export class Owner {
     this.attempt = attempt;
   }
 
-  /** Name a lock that is acquired for this owner. */
+  /** Returns an exclusive `Lock` whose acquires use this owner. */
   lock(name: string, defaults: Omit<AcquireOptions, "owner" | "parent"> = {}): Lock {
     checkOptions(defaults, schemas.OWNER_LOCK);
     return new Lock(this.core, [{ name, mode: "exclusive" }], { ...defaults, owner: this });
   }
 
-  /** @internal Its line in the session that lives; undefined if it has none. */
+  /** @internal The owner's state, or undefined if it has none in a live session. */
   get line(): Line | undefined {
     const { line } = this.identity;
     return line?.session.alive() ? line : undefined;
   }
 
-  /** @internal Its line in a session, made if it is new there. */
+  /** @internal Returns the owner's state in `session`, creating it on first use. */
   lineIn(session: Session): Line {
     if (this.identity.line?.session !== session) this.identity.line = session.newLine();
     return this.identity.line;

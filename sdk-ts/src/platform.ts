@@ -1,28 +1,31 @@
-/** What the client needs of the place it runs in. */
+/** The interface that hides the differences between Node and browsers. */
 import type { Transport as ConnectTransport } from "@connectrpc/connect";
 
 import type { Clock } from "./clock.js";
 
 /**
- * The kinds of connections to a node. Renewals and the events of the session, which are small and read at
- * once, have one that nothing else can block; reads and watches share another; batches have a third.
+ * A class of traffic with its own connections, so that one class cannot block another.
+ *
+ * - `control`: session calls, the event stream and probes, all of which are small.
+ * - `data`: reads, watches, admin calls and detached acquires.
+ * - `batch`: `Execute` calls.
  */
 export type Via = "control" | "data" | "batch";
 
-/** The connections to one node. */
+/** The connections to one endpoint. */
 export interface Wire {
   transport(via: Via): ConnectTransport;
-  /** Connect, as far as that can be done ahead of a call; if it fails the call will tell. */
+  /** Connects ahead of a call if the platform can. A failure is reported by the call that follows. */
   connected(via: Via): Promise<unknown>;
   /**
-   * Give up the connections of a kind; the next call makes new ones, and resolves the name again. Calls
-   * under way go on over the old ones.
+   * Makes the next call on the channel resolve the host name and open a new connection. Calls in
+   * flight finish on the old one.
    */
   redial(via: Via): void;
   close(): void;
 }
 
-/** Carries a value along with a line of work, if the platform can. */
+/** Propagates a value through async calls. In browsers, `get` always returns undefined. */
 export interface Ambient<T> {
   get(): T | undefined;
   run<R>(value: T | undefined, fn: () => R): R;
@@ -30,7 +33,7 @@ export interface Ambient<T> {
 
 export interface Platform {
   readonly clock: Clock;
-  /** Run a function when everything that is ready now has had its turn. */
+  /** Runs `fn` in a macrotask, after all pending promise callbacks. */
   soon(fn: () => void): void;
   connect(base: string): Wire;
   ambient<T>(): Ambient<T>;
@@ -38,7 +41,7 @@ export interface Platform {
   onExit?(hook: () => void): () => void;
 }
 
-/** A random name that is never made twice. */
+/** Returns a random 128-bit idempotency key in hexadecimal. */
 export function nonce(): string {
   const bytes = crypto.getRandomValues(new Uint8Array(16));
   return Array.from(bytes, (b) => b.toString(16).padStart(2, "0")).join("");

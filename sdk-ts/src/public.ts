@@ -1,4 +1,4 @@
-/** What every entry point exports. */
+/** The exports shared by the Node and browser entry points. */
 export type { Admin } from "./admin.js";
 export type { Client } from "./client.js";
 export type { Election } from "./election.js";

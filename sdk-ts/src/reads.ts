@@ -1,4 +1,4 @@
-/** Reads: one lock, pages of locks and sessions, events, explanations. */
+/** Read-only calls: lock state, paginated lists, watches and election leaders. */
 import { create } from "@bufbuild/protobuf";
 
 import { eventIn, explanationIn, lockIn, sessionIn } from "./convert.js";
@@ -48,7 +48,6 @@ export async function explain(
   return explanationIn(answer);
 }
 
-/** The locks at and below a prefix by name; pages are fetched as they are read. */
 export async function* listLocks(
   core: Core,
   prefix: string,
@@ -96,7 +95,7 @@ export async function* listSessions(
   } while (request.pageToken !== "");
 }
 
-/** Lock events, from node to node, until it is left, cancelled or the client closed. */
+/** Streams lock events, resuming from the last cursor after each retryable failure. */
 export async function* watch(
   core: Core,
   prefix: string,
@@ -139,7 +138,7 @@ export async function* watch(
   }
 }
 
-/** Who leads an election: the outermost exclusive holder of its lock. */
+/** Returns the leader of an election, which is the outermost exclusive holder of its lock. */
 export async function leader(core: Core, name: string, o: ReadOptions): Promise<Leader | undefined> {
   const info = await getLock(core, name, o);
   const holders = info.holders.filter((holder) => holder.mode === "exclusive" && !holder.implied);
@@ -147,7 +146,7 @@ export async function leader(core: Core, name: string, o: ReadOptions): Promise<
   return h && { value: h.metadata, token: h.grant.token, sessionId: h.sessionId };
 }
 
-/** The present leader and then each new one. It may skip those that led for a moment. */
+/** Watches an election's lock and rereads the leader whenever it may have changed. */
 export async function* observe(
   core: Core,
   name: string,
@@ -166,8 +165,8 @@ export async function* observe(
         yield found;
       }
     } catch (e) {
-      if (o.signal?.aborted) throw e; // whatever its reason is
-      // Events were missed, or nobody said in time who leads: look anew once a watch begins.
+      if (o.signal?.aborted) throw e;
+      // After missed events or an outage, restart the watch. Its first event triggers a new read.
       if (!HoldfastError.is(e, "COMPACTED") && !(e instanceof HoldfastError && e.unavailable)) throw e;
     }
   }

@@ -1,27 +1,27 @@
-/** When to try again: full jitter over 50 ms, doubling to 2 s (HF-11.7). */
+/** Exponential backoff with full jitter, from 50 ms up to 2 s (HF-11.7). */
 import { HoldfastError } from "./errors.js";
 import { MAX_TIMER_MS, startTimer, type Timer } from "./timers.js";
 
 const FIRST = 50;
 const MOST = 2000;
 
-/** The longest wait after so many failures in a row, from 1 on. */
+/** Returns the upper bound of the backoff after `failures` consecutive failures, counting from 1. */
 export function ceiling(failures: number): number {
   return Math.min(MOST, FIRST * 2 ** Math.min(Math.max(0, failures - 1), 16));
 }
 
-/** How long to wait before the next attempt, in milliseconds. */
+/** Returns a random backoff in milliseconds. */
 export function backoff(failures: number): number {
   return Math.random() * ceiling(failures);
 }
 
-/** The wait before the next attempt after an error: the server's advice if that is longer. */
+/** Returns the backoff, or the retry delay that the server recommended if that is longer. */
 export function pause(failures: number, e: unknown): number {
   const wait = backoff(failures);
   return e instanceof HoldfastError ? Math.max(wait, e.retryAfterMs) : wait;
 }
 
-/** All who wait for one signal, as one listener of it. */
+/** The callbacks registered for one signal. */
 class Followers extends Set<() => void> {
   readonly tell = (): void => {
     for (const aborted of this) aborted();
@@ -33,10 +33,11 @@ const followers = new WeakMap<AbortSignal, Followers>();
 const nothing = (): void => undefined;
 
 /**
- * Call back when a signal is aborted, at once if it is. Returns how to stop that.
+ * Calls `callback` when the signal is aborted, or immediately if it already is. Returns a function
+ * that unsubscribes.
  *
- * Thousands may wait for one signal. It has one listener for them all: to add or remove one it goes through
- * those that it has, and Node takes more than ten for a leak.
+ * Thousands of calls may share a signal, so all callbacks share one event listener. Adding or
+ * removing a listener takes linear time, and Node warns about a leak above 10 listeners.
  */
 export function onAbort(signal: AbortSignal | undefined, aborted: () => void): () => void {
   if (signal?.aborted) aborted();
@@ -52,7 +53,7 @@ export function onAbort(signal: AbortSignal | undefined, aborted: () => void): (
   };
 }
 
-/** Wait, unless and until the signal is aborted; false if it was. */
+/** Resolves to true after `ms`, or to false as soon as the signal is aborted. */
 export function sleep(ms: number, signal?: AbortSignal): Promise<boolean> {
   if (signal?.aborted) return Promise.resolve(false);
   return new Promise((resolve) => {
@@ -66,7 +67,7 @@ export function sleep(ms: number, signal?: AbortSignal): Promise<boolean> {
   });
 }
 
-/** A promise, unless the signal is aborted first. */
+/** Settles like `promise`, or rejects with `CANCELLED` if the signal is aborted first. */
 export function unless<T>(signal: AbortSignal, promise: Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     const stop = onAbort(signal, () => reject(new HoldfastError("CANCELLED", "", { cause: signal.reason })));
@@ -74,14 +75,15 @@ export function unless<T>(signal: AbortSignal, promise: Promise<T>): Promise<T> 
   });
 }
 
-/** Abort a controller when a signal is aborted. Returns how to stop that. */
+/** Aborts `controller` when `signal` is aborted. Returns a function that unlinks them. */
 export function follow(signal: AbortSignal | undefined, controller: AbortController): () => void {
   return onAbort(signal, () => controller.abort(signal?.reason));
 }
 
 /**
- * The error of something whose signal was aborted. Its reason is passed on if the client itself aborts with it; any other
- * may be the outcome of another call, and must not pass for that of this one.
+ * Returns the error for a call whose signal was aborted. Reasons that the client itself aborts with
+ * are returned unchanged. Any other reason is wrapped in `CANCELLED`, so that the error of an
+ * unrelated call is not mistaken for this call's outcome.
  */
 export function cancellation(aborted: AbortSignal, what: string): HoldfastError {
   const reason: unknown = aborted.reason;
@@ -89,15 +91,14 @@ export function cancellation(aborted: AbortSignal, what: string): HoldfastError 
   return new HoldfastError("CANCELLED", `${what} was cancelled`, { cause: reason });
 }
 
-/** A limit in time, none if it is infinite, for something that may also be cancelled. */
+/** Combines a timeout, which may be Infinity, with abort signals. The caller must call `dispose`. */
 export class Limit {
-  /** Made when it is asked for: it is dear, and most operations do without. */
+  /** Created lazily, because an `AbortController` is expensive and most operations need none. */
   #controller: AbortController | undefined;
   #cut: { reason: unknown } | undefined;
   #onCut = nothing;
   readonly #timer: Timer | undefined;
   readonly #unfollow: (() => void)[];
-  /** Whether the time is over. */
   late = false;
 
   constructor(
@@ -118,7 +119,7 @@ export class Limit {
     return this.#controller.signal;
   }
 
-  /** Call one back when the time is over or a signal is aborted, at once if that has happened. */
+  /** Sets the single callback for timeout or abort. It runs immediately if either has happened. */
   whenCut(told: () => void): void {
     this.#onCut = told;
     if (this.#cut !== undefined) told();
@@ -131,15 +132,15 @@ export class Limit {
   }
 
   /**
-   * The error of something that was done within the limit: why it was cut off, if it was. `last` is what went
-   * wrong before.
+   * Returns the error to report: a cancellation if a signal was aborted, `UNAVAILABLE` caused by
+   * `lastError` after a timeout, and otherwise `e`.
    */
   blame(e: unknown, what: string, last: unknown): unknown {
     const aborted = this.signals.find((signal) => signal?.aborted);
     if (aborted !== undefined) return cancellation(aborted, what);
     if (!this.late) return e;
     const why = last instanceof Error ? `: ${last.message}` : "";
-    return new HoldfastError("UNAVAILABLE", `${what}: no answer in time${why}`, { cause: last });
+    return new HoldfastError("UNAVAILABLE", `${what}: timed out${why}`, { cause: last });
   }
 
   done(): void {

@@ -8,7 +8,7 @@ import { backoff, follow, sleep } from "./retry.js";
 import { type AcquireForm, activeScope, enclosingHandles, enter, type Scope } from "./scope.js";
 import type { Claim } from "./types.js";
 
-/** What the owner of a `run` holds or is acquiring. */
+/** The names that the owner of a `run` holds or is acquiring. */
 export class Reservations {
   readonly #names = new NameSet();
   #plainAcquires = 0;

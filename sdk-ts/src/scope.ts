@@ -1,4 +1,4 @@
-/** Scopes, which decide the owner and the parents of each acquire (HF-11.5, ADR 37). */
+/** Tracks the scopes that `using`, `within` and `run` open (HF-11.5, ADR 37). */
 import type { Core } from "./core.js";
 import { invalid } from "./errors.js";
 import type { Handle } from "./handle.js";
@@ -10,7 +10,7 @@ import type { RunAttempt } from "./run.js";
 import type { Claim } from "./types.js";
 import { hasMethod } from "./validate.js";
 
-/** HF-5.4. */
+/** The server's limit on parent grants per request (HF-5.4). */
 const MAX_PARENTS = 256;
 
 /** One call of a function passed to `using`, `within` or `run`. In Node it follows the async context. */
@@ -65,7 +65,7 @@ export function resolveOwner(
   o: AcquireOptions,
   form: AcquireForm,
 ): { owner: Owner; enclosing: readonly Handle[] } {
-  if (o.owner?.belongsTo(core) === false) throw invalid("owner", "it belongs to another client");
+  if (o.owner?.belongsTo(core) === false) throw invalid("owner", "belongs to another client");
   checkParent(core, o.parent);
   const active = activeScope(core);
   if (o.reentrant === false) {
@@ -74,7 +74,7 @@ export function resolveOwner(
     return { owner: new Owner(core, {}, [], attempt), enclosing: [] };
   }
   if (o.owner !== undefined) {
-    if (o.parent !== undefined) throw invalid("parent", "it cannot be combined with owner");
+    if (o.parent !== undefined) throw invalid("parent", "cannot be combined with owner");
     const { identity, parents, attempt } = o.owner;
     const handles = enclosingHandles(active);
     const own = handles.filter((handle) => handle.owner.identity === identity);
@@ -112,7 +112,7 @@ export function conversionParents(core: Core, handle: Handle, parent: Handle | u
 }
 
 function checkParent(core: Core, parent: Handle | undefined): void {
-  if (parent?.owner.belongsTo(core) === false) throw invalid("parent", "it belongs to another client");
+  if (parent?.owner.belongsTo(core) === false) throw invalid("parent", "belongs to another client");
 }
 
 /** Runs a function in a scope, which ends when the function returns or the promise that it returns settles. */
@@ -143,7 +143,8 @@ export async function holding<T>(
   fn: (handle: Handle) => T | Promise<T>,
 ): Promise<T> {
   const handle = await core.acquire(claims, o, "block");
-  // A `run` that ends first tells the function so, and does not take the lock from under it.
+  // If the enclosing `run` ends first, it aborts the signal but leaves the lock held until `fn`
+  // ends.
   const unfollow = handle.endWith(handle.owner.attempt?.signal);
   const scope = scopeOf(handle, o.reentrant === false ? undefined : activeScope(core));
   let result: T;

@@ -1,4 +1,12 @@
-/** One session: its life, what it holds and what it asks for. */
+/**
+ * The lifecycle of a session and the calculation of its local deadlines.
+ *
+ * The server reports deadlines in cluster time, and the client converts them conservatively to its
+ * own clock (HF-2.9, HF-11.2). For example, a request is sent at local time 500, and its response
+ * has cluster time 1,000 and a deadline of 31,000. Cluster time was at most 1,000 when the request
+ * was sent, so at least 30,000 ms remained. Allowing for 1% clock drift and a 50 ms margin, the
+ * session is valid until local time 500 + 29,700 - 50 = 30,150.
+ */
 import { create } from "@bufbuild/protobuf";
 
 import { Batcher } from "./batch.js";
@@ -24,11 +32,14 @@ import { startTimer, type Timer } from "./timers.js";
 import { CONTROL, type Timing, type Transport } from "./transport.js";
 
 const MARGIN_LEAST = 50;
-/** A millisecond of cluster time lasts at least so long here: clocks may differ by 1 % (HF-2.9). */
+/**
+ * Minimum local milliseconds per millisecond of cluster time. Clock rates may differ by 1%
+ * (HF-2.9).
+ */
 const RATIO = 0.99;
-/** How often deadlines are looked at, in case the machine slept. */
+/** Deadlines are checked at least this often, because timers do not advance during a suspend. */
 const LOOK_AT_LEAST = 1000;
-/** How long a lost session is told to the server. */
+/** How long the client tries to close a locally expired session on the server. */
 const TELL_TIMEOUT = 5000;
 
 export interface SessionContext {
@@ -41,7 +52,7 @@ export interface SessionContext {
   onLoss(hold: Hold): void;
 }
 
-/** A session that is open. */
+/** An open session and its components. A session that has ended is never reused. */
 export class Session {
   readonly id: bigint;
   readonly ttl: number;
@@ -49,34 +60,37 @@ export class Session {
   readonly timed = new TimedHolds();
   /** Ends the pause before the next renewal. */
   #wake: AbortController | undefined;
-  /** Losses that were told while answers were under way, which may still tell of the grants. */
+  /**
+   * Loss events that may have overtaken the response that carries their grant, by grant ID. Cleared
+   * when no batch is in flight.
+   */
   readonly early = new Map<bigint, EventsResponse>();
-  /** Grants that are lost by our clock, until the service says that it has ended them. */
+  /** Holds that expired locally, by grant ID, until the server confirms that they have ended. */
   readonly forsaken = new Map<bigint, Hold>();
   readonly batcher: Batcher;
   readonly lowerings: Lowerings;
   readonly outcomes: Outcomes;
   readonly listener: Listener;
   readonly strays = new Strays(this);
-  /** Aborted at its end; everything that runs for the session ends with it. */
+  /** Aborted when the session ends, which stops its background tasks. */
   readonly life = new AbortController();
-  /** Why it is over; undefined while it lives. */
+  /** The error that ended the session, or undefined while it is alive. */
   ended: HoldfastError | undefined;
-  /** That it is given up as lost. */
+  /** Resolves when the attempt to close a lost session on the server has finished. */
   telling: Promise<void> = Promise.resolve();
-  /** Smoothed round trip. */
+  /** The exponentially smoothed round-trip time. */
   trip: number;
   /** Whether a renewal is overdue. */
   atRisk = false;
-  /** When the deadlines are looked at next. */
+  /** Local time of the next deadline check. */
   look = 0;
 
   readonly #epoch: number;
-  /** The greatest of sent - T x 0.99 over all anchors. */
+  /** The maximum of `sentAt - clusterTime * MIN_CLOCK_RATE` over all responses. */
   #anchor = Number.NEGATIVE_INFINITY;
-  /** Deadline in cluster time. */
+  /** The session deadline in cluster time. It never decreases. */
   #expires = 0;
-  /** When the last command was sent that is known to have renewed it. */
+  /** Local send time of the latest request that is known to have renewed the session. */
   #renewed = Number.NEGATIVE_INFINITY;
   #lines = 0;
   #timer: Timer | undefined;
@@ -97,25 +111,23 @@ export class Session {
     this.anchor(at, answer.stamp, answer.deadlines);
   }
 
-  /** Begin to live. */
+  /** Starts renewal, the event stream and deadline checks. */
   begin(): void {
     void this.#keepAlive();
     void this.listener.run();
     this.inspect();
   }
 
-  /** Make a line of work with a key from a counter, which is never given twice (HF-11.5). */
+  /** Creates an owner whose key is unique within the session (HF-11.5). */
   newLine(): Line {
     this.#lines++;
     return new Line(this, String(this.#lines));
   }
 
-  // Deadlines.
 
   /**
-   * Take an answer to a command as an anchor: at the instant it was sent, cluster time had not
-   * passed its stamp (HF-2.9). Every anchor bounds every deadline from below, so only the greatest is
-   * kept.
+   * Updates the mapping from cluster time to local time with a command's response. Every response
+   * yields a valid lower bound for all deadlines (HF-2.9), so only the highest is kept.
    */
   anchor(at: Timing, stamp: Stamp | undefined, deadlines: Deadlines | undefined): void {
     if (stamp === undefined) return;
@@ -129,36 +141,36 @@ export class Session {
     }
   }
 
-  /** Note a deadline of the session; deadlines only rise. */
+  /** Records a session deadline unless a later one is already known. */
   raiseDeadline(deadlines: Deadlines): void {
     this.#expires = Math.max(this.#expires, Number(deadlines.sessionMs));
   }
 
-  /** Until when a deadline in cluster time may be relied on; without one, until the session's own. */
+  /** Converts a cluster-time deadline, by default the session's, to local time minus the margin. */
   usable(deadlineMs = this.#expires): number {
     const margin = Math.max(MARGIN_LEAST, 2 * this.trip) + this.context.marginMs;
     return this.#anchor + deadlineMs * RATIO - margin;
   }
 
-  /** End the session if its deadline has passed, whatever a timer says (HF-11.2). */
+  /** Reports whether the session is alive, first expiring it if its deadline has passed (HF-11.2). */
   alive(): boolean {
     if (this.ended === undefined && this.usable() <= this.context.platform.clock()) {
-      this.lose("expired", "no renewal got through in time", true);
+      this.lose("expired", "not renewed before its deadline", true);
     }
     return this.ended === undefined;
   }
 
-  /**
-   * Raise the alarm when a renewal is overdue, and end what has passed its deadline; look again in
-   * time, and at least every second, because timers stand still while the machine sleeps.
-   */
+  /** Checks the deadlines now and schedules the next check. */
   inspect(): void {
     clearTimeout(this.#timer);
     const wait = this.inspectOnce();
     if (wait !== undefined) this.#timer = startTimer(() => this.inspect(), wait);
   }
 
-  /** Look once, and say after how long to look again; undefined after the end. */
+  /**
+   * Flags an overdue renewal and expires the session or holds whose deadlines have passed. Returns
+   * the delay until the next check, or undefined if the session has ended.
+   */
   inspectOnce(): number | undefined {
     if (!this.alive()) return undefined;
     const now = this.context.platform.clock();
@@ -166,7 +178,7 @@ export class Session {
     if (overdue <= now) this.#risk(true);
     let look = Math.min(now + LOOK_AT_LEAST, this.usable());
     if (!this.atRisk) look = Math.min(look, overdue);
-    while (this.timed.first()?.check() !== undefined); // one that is lost has left
+    while (this.timed.first()?.check() !== undefined); // an expired hold removes itself from the heap
     look = Math.min(look, this.timed.first()?.usable() ?? look);
     this.look = Math.max(look, now + 1);
     return this.look - now;
@@ -176,10 +188,10 @@ export class Session {
     if (this.atRisk === atRisk) return;
     this.atRisk = atRisk;
     if (!atRisk) return;
-    this.#wake?.abort(); // the timer of the renewal stands still while the machine sleeps
+    this.#wake?.abort(); // the renewal timer may be late after a suspend
     const since = Math.round(this.context.platform.clock() - this.#renewed);
     this.context.log.warn?.(
-      `renewal is overdue; locks are at risk: session ${this.id}, last ${since} ms ago: ${this.context.transport.last?.message ?? "no answer"}`,
+      `renewal is overdue; locks are at risk: session ${this.id}, last renewed ${since} ms ago: ${this.context.transport.last?.message ?? "no response"}`,
     );
     for (const hold of this.holds.values()) hold.tell("atrisk");
   }
@@ -237,23 +249,24 @@ export class Session {
 
   // The end.
 
-  /** Look at the error of any call of the session: some say that it is over. */
+  /** Ends the session if a call's error shows that the server no longer has it. */
   refused(e: unknown): void {
     if (!(e instanceof HoldfastError)) return;
     if (e.reason === "SESSION_EXPIRED") this.lose(lostByName(e.ended), e.message, false);
     if (e.reason === "SESSION_NOT_FOUND") this.lose("forked", e.message, false);
   }
 
-  /** End the session if the cluster was restored since it was opened (HF-6.2). */
+  /** Ends the session if the cluster was restored after the session was opened (HF-6.2). */
   sameHistory(ref: ClusterRef | undefined): void {
     if (ref !== undefined && ref.clusterId !== "" && ref.epoch > this.#epoch) {
-      this.lose("forked", `epoch ${ref.epoch} began`, false);
+      this.lose("forked", `the cluster moved to epoch ${ref.epoch}`, false);
     }
   }
 
   /**
-   * End the session for good: what it held is lost, what it asked for fails. If the server may not
-   * know yet it is told, so that the next in line need not wait for the deadline.
+   * Ends the session, marks its holds as lost and fails its pending operations. With
+   * `notifyServer`, it also closes the session on the server so that waiters need not wait for the
+   * TTL.
    */
   lose(reason: LostReason, detail: string, tell: boolean): void {
     if (this.ended !== undefined) return;
@@ -268,12 +281,12 @@ export class Session {
     try {
       await this.closeAtServer(true, patience);
     } catch (e) {
-      // It ends by its deadline then.
-      this.context.log.info?.(`session ${this.id} could not be given up: ${String(e)}`);
+      // The server will expire the session at its deadline.
+      this.context.log.info?.(`failed to abandon session ${this.id}: ${String(e)}`);
     }
   }
 
-  /** Stop everything of the session in this process. */
+  /** Ends the session locally. */
   #end(why: HoldfastError, reason: LostReason, detail: string): void {
     this.ended = why;
     clearTimeout(this.#timer);
@@ -282,7 +295,7 @@ export class Session {
     this.life.abort(why);
   }
 
-  /** End the session and give everything back. */
+  /** Ends the session locally and on the server, which releases its locks. */
   async close(signal: AbortSignal): Promise<void> {
     if (this.ended !== undefined) return;
     const why = new HoldfastError("CLOSED", "the client is closed");
@@ -299,7 +312,7 @@ export class Session {
         signal,
       );
     } catch (e) {
-      // If it is over, that is what was wanted.
+      // A session that has already ended counts as closed.
       if (!HoldfastError.is(e, "SESSION_EXPIRED", "SESSION_NOT_FOUND")) throw e;
     }
   }

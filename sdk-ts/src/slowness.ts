@@ -1,15 +1,16 @@
-/** How long an attempt may take while the service is slow (HF-11.7). */
+/** Per-attempt timeouts that grow while the server is slow (HF-11.7). */
 import type { Kind } from "./transport.js";
 
 const SLOWEST = 2;
 
 /**
- * How often the time of an attempt is doubled. A service that is only slow is not helped by clients that
- * give up and ask the same again: each such question costs it as much as the first. So an attempt gets more time
- * before others run out of theirs, once answers take long.
+ * Multiplies attempt timeouts by 2^level, because timing out and retrying only adds load to a slow
+ * server. The level rises when an attempt uses more than 1/4 of its timeout, and falls when it uses
+ * less than 1/16. For example, an 800 ms response raises a 3 s timeout to 6 s, and a later 300 ms
+ * response restores it.
  *
- * An attempt counts against the level at which it began: those that were under way beside it say the same, and
- * count once.
+ * An attempt is ignored if the level differs from the one at which it started, so a burst of slow
+ * attempts counts once.
  */
 export class Slowness {
   #level = 0;
@@ -18,17 +19,17 @@ export class Slowness {
     return this.#level;
   }
 
-  /** How long an attempt may take that begins now. */
+  /** Returns the timeout in milliseconds for an attempt that starts now. */
   patience(kind: Kind): number {
     return Math.min(kind.timeoutMs * 2 ** this.#level, kind.longestMs ?? Infinity);
   }
 
-  /** Note an attempt that began at a level and ran out of time. */
+  /** Records the timeout of an attempt that started at `level`. */
   late(level: number): void {
     if (level === this.#level) this.#level = Math.min(SLOWEST, level + 1);
   }
 
-  /** Note the answer to an attempt that began at a level, and how long it took. */
+  /** Records the round-trip time of an attempt that started at `level`. */
   answered(level: number, kind: Kind, took: number): void {
     if (level !== this.#level) return;
     const limit = this.patience(kind);

@@ -1,24 +1,25 @@
 /**
- * Strays: grants of a session that nobody here knows.
+ * Finds and releases orphaned grants: grants of this session that have no handle (HF-11.6).
  *
- * The service has forgotten the answer to their acquire, and no event has told it. They would be held as
- * long as the session lives, so they are looked for, and released (HF-11.6).
+ * For example, the server grants an acquire, but the response is lost. By the time the client
+ * retries, the deduplication entry has been evicted and the acquire fails with `STALE_REQUEST`. The
+ * grant would stay held for the life of the session, so the collector reads the lock and releases
+ * any unknown grant of that owner.
  */
 import { type Line, releaseOp } from "./hold.js";
 import type { Op } from "./op.js";
 import { sleep } from "./retry.js";
 import type { Session } from "./session.js";
 
-/** Milliseconds between two looks. */
 const PAUSE = 1000;
 
-/** Looks for the strays of one session. */
+/** Collects the orphaned grants of one session. */
 export class Strays {
   #seeking = false;
 
   constructor(private readonly session: Session) {}
 
-  /** Look at the locks of forgotten acquires until none of them can have left a stray. */
+  /** Polls the locks of stale acquires until none can have an orphan. Only one loop runs at a time. */
   async seek(): Promise<void> {
     if (this.#seeking) return;
     this.#seeking = true;
@@ -30,14 +31,14 @@ export class Strays {
     }
   }
 
-  /** The acquires that are forgotten, and left to the events. */
+  /** Returns the stale acquires that are still waiting for an outcome event. */
   #forgotten(): Op[] {
     return [...this.session.batcher.forgotten.values()].filter((op) => op.request.case === "acquire");
   }
 
   /**
-   * Take those whose outcome no event is sure to tell. One that does is not heeded any more, or a grant
-   * could be released twice.
+   * Takes over the stale acquires whose outcome event may never arrive. Removing them from
+   * `staleRequests` prevents a late event from releasing the same grant again.
    */
   #takeUntold(): Op[] {
     const untold = this.#forgotten().filter((op) => !this.session.listener.willTell(op));
@@ -46,9 +47,9 @@ export class Strays {
   }
 
   /**
-   * Release one use of each stray that the owner of an acquire has on its lock. Returns whether the owner
-   * is sure to hold nothing there: a grant that is known may have a use more than is known, which shows
-   * when the others have ended.
+   * Sends one release for each orphan that the acquire's owner has on its lock. Returns true only
+   * when the owner holds nothing there, because a known grant may hide an orphaned re-entry until
+   * its handles are released.
    */
   async #look(op: Op): Promise<boolean> {
     const { session } = this;
@@ -66,8 +67,9 @@ export class Strays {
   }
 
   /**
-   * Whether nothing of an owner is under way. Only then is a grant that is not known surely nobody's: it
-   * is a stray, or it has ended since it was read, and then its release changes nothing.
+   * Reports whether the owner has no pending operation that could account for an unknown grant.
+   * Such a grant is then either an orphan or has just ended, and releasing it is safe in both
+   * cases.
    */
   #idle(line: Line | undefined): boolean {
     return [...this.session.batcher.underWay(), ...this.#forgotten()].every((op) => op.line !== line);

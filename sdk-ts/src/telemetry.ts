@@ -1,19 +1,19 @@
-/** What the client tells of what it does. `@holdfast/client/otel` makes one of these. */
+/** The instrumentation interface, which `@holdfast/client/otel` implements. */
 import type { HoldfastError, LostReason } from "./errors.js";
 import type { Claim } from "./types.js";
 
-/** Hooks; none of them may throw. */
+/** Hooks for tracing and metrics. They are called synchronously and must not throw. */
 export interface Telemetry {
-  /** An acquire begins. What is returned is told its end. */
+  /** Called when an acquire starts. The client ends the returned span when the acquire finishes. */
   acquire(claims: readonly Claim[]): Acquiring;
-  /** A lock was lost while it was held. */
+  /** Called when a held lock is lost. */
   lost(reason: LostReason): void;
-  /** A handle was released, after so many seconds. */
+  /** Called when a handle is released, with the time for which it was held. */
   released(heldSeconds: number): void;
 }
 
-/** One acquire under way. */
+/** Tracks one acquire in progress. */
 export interface Acquiring {
-  /** It ended: with the token of its grant, or with an error. */
+  /** Called once, with the fencing token on success or the error on failure. */
   end(result: { token: bigint } | { error: HoldfastError | undefined }): void;
 }

@@ -1,5 +1,5 @@
 /**
- * A real server for the tests of your code, ready in a fraction of a second. In Node only.
+ * Runs a real Holdfast server for your tests. It requires Node and the `holdfast` executable.
  *
  * ```ts
  * let server: Server;
@@ -7,8 +7,7 @@
  * after(() => server.stop());
  * ```
  *
- * It needs the `holdfast` executable. Give every test names or a namespace of its own, and one server
- * serves them all.
+ * Tests can share one server if each uses its own lock names or namespace.
  *
  * @module
  */
@@ -19,26 +18,29 @@ import { createInterface } from "node:readline";
 import { asyncDispose } from "./dispose.js";
 import { checkOptions, checkValue, INTEGER, STRING } from "./validate.js";
 
-/** How long a server may take to stop before it is killed: longer than it waits for its nodes. */
+/**
+ * Time between SIGTERM and SIGKILL. It exceeds the time that `holdfast dev` allows its nodes to
+ * stop.
+ */
 const STOP_MOST = 20_000;
 
-/** How a server is started. */
+/** Options for `Server.start`. */
 export interface ServerOptions {
-  /** The executable. Default: that named by `HOLDFAST_BIN`, or `holdfast` on the `PATH`. */
+  /** The path of the executable. Default: `$HOLDFAST_BIN`, or `holdfast` on the `PATH`. */
   readonly binary?: string;
-  /** Origin of web pages that may call it, like `http://localhost:3000`; `*` for all. Default: none. */
+  /** The allowed CORS origin, such as `http://localhost:3000`, or `*` for any. Default: none. */
   readonly allowOrigin?: string;
 }
 
 /**
- * `holdfast dev`: one node or several on 127.0.0.1, with data that goes away at the end.
+ * A `holdfast dev` cluster on 127.0.0.1 with a temporary data directory.
  *
- * It keeps the program alive until `stop`. If the program is killed, the nodes end too.
+ * It keeps the process alive until `stop` is called. If the process is killed, the nodes exit too.
  */
 export class Server implements AsyncDisposable {
   /** Base URLs of all nodes. */
   readonly urls: string[] = [];
-  /** Process ids of the nodes. One that is killed is started again after a second, as another. */
+  /** The initial process IDs of the nodes. A killed node restarts after 1 s with a different ID. */
   readonly pids: number[] = [];
   readonly #ended: Promise<unknown>;
 
@@ -46,19 +48,19 @@ export class Server implements AsyncDisposable {
     this.#ended = new Promise((resolve) => process.once("close", resolve));
   }
 
-  /** Start 1, 3 or 5 nodes, and wait until they serve. */
+  /** Starts 1, 3 or 5 nodes and waits until they are ready. */
   static async start(nodes = 1, options: ServerOptions = {}): Promise<Server> {
     checkValue("nodes", nodes, INTEGER);
     checkOptions(options, { binary: STRING, allowOrigin: STRING });
     const binary = options.binary ?? (process.env["HOLDFAST_BIN"] || "holdfast");
     const own = ["--temporary", "--client-port", "0", "--until-stdin-ends", "--nodes", `${nodes}`];
     const origin = options.allowOrigin === undefined ? [] : ["--allow-origin", options.allowOrigin];
-    // In a session of its own: Ctrl-C is for the tests, with which it ends.
+    // Detach so that Ctrl-C reaches only the tests. The server exits when its stdin closes.
     const child = spawn(binary, ["dev", ...own, ...origin], { detached: true });
     const server = new Server(child);
     try {
       await once(child, "spawn").catch((cause: unknown) => {
-        throw new Error(`${binary}: cannot be run; set HOLDFAST_BIN to where holdfast is`, { cause });
+        throw new Error(`cannot run ${binary}; set HOLDFAST_BIN to the path of the holdfast executable`, { cause });
       });
       await server.#ready(nodes);
     } catch (e) {
@@ -79,7 +81,7 @@ export class Server implements AsyncDisposable {
       this.pids.push(Number(row[1]));
       this.urls.push(row[2]!);
       if (this.urls.length < nodes) continue;
-      stdout!.resume(); // what else it says is read, or it would wait
+      stdout!.resume(); // keep draining the pipe so that the server never blocks on it
       return;
     }
     await this.#ended;
@@ -91,7 +93,7 @@ export class Server implements AsyncDisposable {
     return this.urls[0]!;
   }
 
-  /** Stop it, and remove its data. May be called again. */
+  /** Stops the server and deletes its data. Idempotent. */
   async stop(): Promise<void> {
     this.process.kill("SIGTERM");
     const patience = setTimeout(() => this.process.kill("SIGKILL"), STOP_MOST);
@@ -99,7 +101,7 @@ export class Server implements AsyncDisposable {
     clearTimeout(patience);
   }
 
-  /** `stop`, at the end of an `await using` block. */
+  /** Stops the server at the end of an `await using` block. */
   async [asyncDispose](): Promise<void> {
     await this.stop();
   }

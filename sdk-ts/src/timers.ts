@@ -1,8 +1,8 @@
 /**
  * Timers and process lifetime.
  *
- * No timer or socket of the client keeps a Node process alive, so background work needs no special care.
- * Instead, everything that the application waits for runs under {@link KeepAlive}.
+ * No timer or socket of the client keeps a Node process alive, so background work needs no special
+ * care. Instead, everything that the application waits for runs under {@link ProcessRef}.
  */
 
 /** The longest delay that `setTimeout` accepts. */

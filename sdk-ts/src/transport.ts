@@ -1,4 +1,4 @@
-/** Which node is asked, when, and how its answer is taken. */
+/** Endpoint selection, leader tracking, timeouts and retries (HF-11.7). */
 import { type Attempt, Breaker, judge } from "./breaker.js";
 import { callError, onTheWay, turnedAway } from "./call_error.js";
 import { Node, type Services } from "./endpoint.js";
@@ -12,34 +12,44 @@ import { Slowness } from "./slowness.js";
 import { startInterval, startTimer } from "./timers.js";
 import { type Lane, STARTS, TURNS, Turns } from "./turns.js";
 
-const ATTEMPT_TIMEOUT = 3000; // a node without a quorum says so within 2 s
+/** Longer than the 2 s that a node takes to report a missing quorum. */
+const ATTEMPT_TIMEOUT = 3000;
 export const ADMIN_TIMEOUT = 30_000;
-const LEADER_HOPS = 3; // how often in a row NOT_LEADER is followed at once
-const DRAW_EVERY = 10_000; // at most, since a node that answers calls may refuse streams
+/** Maximum number of consecutive `NOT_LEADER` redirects to follow without backoff. */
+const LEADER_HOPS = 3;
+/** Limits moves of the event stream, because an endpoint may serve unary calls but reject streams. */
+const DRAW_EVERY = 10_000;
 const CHECK_EVERY = 10_000; // at most, for one address
 const LOOK_EVERY = 1000; // whether the node of a long attempt is due for a check
 const CHECK_NAME = "holdfast"; // any name would do
-const STREAM_SILENCE = 20_000; // the server is never silent for longer than 10 s
+/** The server sends a message on every stream at least every 10 s. */
+const STREAM_SILENCE = 20_000;
 
-/** How a call is made. */
+/** The channel, timeout and concurrency settings for one class of calls. */
 export interface Kind {
   readonly via: Via;
-  /** Past the circuit breakers, and not counted by them. */
+  /** Whether calls ignore the circuit breakers and are not counted by them. */
   readonly bypass: boolean;
-  /** Of one attempt, the first. */
+  /** The timeout of one attempt, before adaptive scaling. */
   readonly timeoutMs: number;
-  /** Of any attempt. Default: four times the first. */
+  /** The cap on the scaled timeout. Default: four times `timeoutMs`. */
   readonly longestMs?: number;
-  /** Its limit is too far away to tell of a silent node, so its node is checked while it waits. */
+  /** Whether to probe the endpoint during the call, whose timeout is too long to detect a hung node. */
   readonly long?: boolean;
-  /** In which its attempts take turns, if it is retried. */
+  /** The concurrency limiter that `callWithRetry` applies to each attempt. */
   readonly lane?: Lane;
 }
 
-/** An attempt has half of the call timeout at most: the other half is for another node. */
+/**
+ * An attempt takes at most half of the default call timeout, which leaves time for another
+ * endpoint.
+ */
 export const READ: Kind = { via: "data", bypass: false, timeoutMs: ATTEMPT_TIMEOUT, longestMs: 5000, lane: "reads" };
 export const ADMIN: Kind = { via: "data", bypass: false, timeoutMs: ADMIN_TIMEOUT, long: true };
-/** A call that waits would keep a breaker from another probe. No wait takes longer than a day. */
+/**
+ * Detached acquires, which may wait for up to 24 h. They bypass the breakers, because a waiting
+ * call would occupy the only half-open slot.
+ */
 export const WAIT: Kind = { via: "data", bypass: true, timeoutMs: 25 * 3_600_000, long: true };
 export const CONTROL: Kind = { via: "control", bypass: true, timeoutMs: ATTEMPT_TIMEOUT };
 export const DETACHED: Kind = { ...CONTROL, lane: "detached" };
@@ -47,10 +57,10 @@ export const OPEN: Kind = { via: "control", bypass: false, timeoutMs: ATTEMPT_TI
 const CHECK: Kind = { ...READ, via: "control" };
 export const BATCH: Kind = { via: "batch", bypass: false, timeoutMs: ATTEMPT_TIMEOUT };
 
-/** The first message of a stream: one that hangs must not keep its breaker from another probe. */
+/** Limits the wait for a stream's first message, so that a hung stream frees the half-open slot. */
 export const STREAM: Kind = { via: "data", bypass: false, timeoutMs: 5000 };
 
-/** When an attempt that was answered began, and how long it took. */
+/** The local send time and round-trip time of a successful attempt. */
 export interface Timing {
   readonly sent: number;
   readonly took: number;
@@ -58,12 +68,12 @@ export interface Timing {
 
 export type Call<T> = (services: Services, signal: AbortSignal) => Promise<T>;
 
-/** The history an answer belongs to. Some answers to operators do not tell. */
+/** Returns the cluster identity of a response. Some admin responses have none. */
 function clusterOf(answer: object): ClusterRef | undefined {
   return (answer as { cluster?: ClusterRef }).cluster;
 }
 
-/** Make a base URL of what a person may write: host:port, or a URL without a query. */
+/** Normalizes `host:port` or an HTTP(S) URL to a base URL. Throws `INVALID_ARGUMENT` otherwise. */
 export function parseEndpoint(text: string): string {
   const full = text.trim();
   const bad = (): HoldfastError =>
@@ -81,10 +91,12 @@ export function parseEndpoint(text: string): string {
   return `${url.protocol}//${url.host}${url.pathname.replace(/\/+$/, "")}`;
 }
 
-/** Finds a node to ask: the leader if its address is known, else the endpoints in turn, past those
- * whose circuit breaker is open. */
+/**
+ * Routes calls to the leader if its address is known. Otherwise it uses one configured endpoint
+ * until that fails and then moves to the next, skipping endpoints whose circuit breaker is open.
+ */
 export class Transport {
-  /** Of the last attempt; undefined if it was answered. */
+  /** The most recent attempt failure, reported as the cause of timeouts. A success clears it. */
   last: HoldfastError | undefined;
   readonly #slowness = new Slowness();
   readonly #turns = { reads: new Turns(TURNS), detached: new Turns(TURNS) };
@@ -96,7 +108,6 @@ export class Transport {
   readonly #checks = new AbortController();
   readonly #failover: Failover;
   #leader: Node | undefined;
-  /** Who has answered last. */
   #answering: Node | undefined;
   #events: { node: Node; cut: AbortController } | undefined;
   #next = 0;
@@ -115,17 +126,17 @@ export class Transport {
     this.#failover = new Failover(this.#nodes, () => this.#clusterId, this.#redirect.bind(this));
   }
 
-  /** Where the leader is, as far as it is known. */
+  /** The base URL of the leader, or "" if it is unknown. */
   get leader(): string {
     return this.#leader?.base ?? "";
   }
 
-  /** The node of a base URL, made if it is new. */
+  /** Returns the endpoint for a base URL, creating it on first use. */
   node(base: string): Node {
     let node = this.#known.get(base);
     if (node === undefined) {
       const breaker = new Breaker(this.platform.clock, (from, to) => {
-        this.log.info?.(`circuit breaker of ${base}: ${to}, was ${from}`);
+        this.log.info?.(`circuit breaker for ${base} changed from ${from} to ${to}`);
       });
       node = new Node(base, breaker, this.platform);
       this.#known.set(base, node);
@@ -151,10 +162,11 @@ export class Transport {
     });
   }
 
-  /** Make the next attempt go elsewhere after a failure. */
+  /** Records a failure and routes the next attempt to another endpoint. */
   #advance(node: Node, e: HoldfastError): void {
     this.last = e;
-    if (!retryable(e)) node.reachable = false; // or an answer that names it as the leader would lead back there
+    // Without this, the next leader hint would route calls straight back to the rejecting endpoint.
+    if (!retryable(e)) node.reachable = false;
     this.#avoid(node);
   }
 
@@ -163,14 +175,14 @@ export class Transport {
     if (this.#nodes[this.#next % this.#nodes.length] === node) this.#next++;
   }
 
-  /** Send the next attempts to the leader if it may be followed, and otherwise to the witness. */
+  /** Routes the next attempts to the leader if it may be followed, and otherwise to the witness. */
   #redirect(witness: Node, leader: string): void {
     this.#leader = undefined;
     this.#next = this.#nodes.indexOf(witness);
     this.#heard(leader, witness);
   }
 
-  /** The node that another one calls the leader; undefined if it is not to be followed. */
+  /** Returns the endpoint for a leader hint from `source`, or undefined if the hint must be ignored. */
   #named(leader: string, source: Node): Node | undefined {
     if (leader === "" || !this.followLeader) return undefined;
     let base: string;
@@ -179,13 +191,13 @@ export class Transport {
     } catch {
       return undefined;
     }
-    // An answer does not talk us out of encryption.
+    // Never follow a hint from HTTPS to plaintext.
     if (source.base.startsWith("https:") && !base.startsWith("https:")) return undefined;
     const node = this.node(base);
     return node.trusted(this.platform.clock()) ? node : undefined;
   }
 
-  /** Note the leader that a refusal names, and say whether that is news worth following at once. */
+  /** Adopts the leader named by a `NOT_LEADER` error. Returns whether to retry there immediately. */
   #sentTo(leader: string, source: Node): boolean {
     const node = this.#named(leader, source);
     if (node === undefined) return false;
@@ -193,8 +205,10 @@ export class Transport {
     return node !== source;
   }
 
-  /** Note the leader that an answer names. No call is risked on an address that may lead nowhere, as those
-   * behind a load balancer do: it is checked first, by a call that nobody waits for (HF-11.7). */
+  /**
+   * Handles the leader hint of a successful response. An unverified address is first probed in the
+   * background, because it may be unreachable, for example behind a load balancer (HF-11.7).
+   */
   #heard(leader: string, source: Node): void {
     const node = this.#named(leader, source);
     if (node === undefined) return;
@@ -227,15 +241,20 @@ export class Transport {
     };
   }
 
-  /** Leave a node that a check did not reach. Only silence cuts the long attempts there: a node that
-   * refuses connections may be shutting down, and still answers what it has taken. */
+  /**
+   * Routes calls away from an endpoint that failed a probe. Its long-running calls are aborted only
+   * after a timeout: a node that refuses new connections may be draining and still complete them.
+   */
   #leave(node: Node, silent: boolean): void {
     this.#avoid(node);
     if (silent) for (const cut of node.long) cut.abort();
   }
 
-  /** End their stream if another node has answered last, and that leads or the stream's has failed. A
-   * follower tells of grants later than the leader, and a node that stands still tells of none (HF-11.7). */
+  /**
+   * Makes the event stream reconnect if another endpoint responded last, and either that endpoint
+   * is the leader or the stream's endpoint has failed. A follower delivers grants later than the
+   * leader, and a hung node never delivers them (HF-11.7).
+   */
   drawEvents(): void {
     if (this.#events !== undefined) this.#failover.wake(this.#events.node);
     const node = this.#answering;
@@ -246,7 +265,10 @@ export class Transport {
     this.#events.cut.abort();
   }
 
-  /** Refuse an answer of another cluster or of an older epoch (HF-11.7); note the leader it tells. */
+  /**
+   * Rejects a response from another cluster or an older epoch (HF-11.7), and records its leader
+   * hint.
+   */
   #take(answer: object, node: Node): void {
     const ref = clusterOf(answer);
     if (ref === undefined || ref.clusterId === "") return;
@@ -255,14 +277,14 @@ export class Transport {
       throw new HoldfastError(
         "FORKED",
         `${node.base} is in cluster ${ref.clusterId}, not ${this.#clusterId}`,
-        { hint: "do all endpoints belong to one cluster?" },
+        { hint: "check that all endpoints belong to the same cluster" },
       );
     }
     if (ref.epoch < this.#epoch) {
       throw new HoldfastError(
         "FORKED",
-        `the answer is from epoch ${ref.epoch}, after one from epoch ${this.#epoch}`,
-        { hint: "a node serves a history that was replaced" },
+        `response is from epoch ${ref.epoch}, but the client has already seen epoch ${this.#epoch}`,
+        { hint: "a node is still serving state from before the cluster was restored" },
       );
     }
     this.#epoch = ref.epoch;
@@ -271,9 +293,13 @@ export class Transport {
     node.observe(ref.term);
   }
 
-  /** Make one attempt at the best node, and follow NOT_LEADER to the address it names. */
+  /**
+   * Calls the preferred endpoint and follows `NOT_LEADER` redirects. Other failures are not
+   * retried.
+   */
   async once<T extends object>(kind: Kind, call: Call<T>, signal?: AbortSignal): Promise<[T, Timing]> {
-    if (signal?.aborted) throw gone(signal); // a client that was closed during its turn would connect again
+    // Do not reconnect if the client was closed while the call waited for a permit.
+    if (signal?.aborted) throw gone(signal);
     for (let hop = 0; ; hop++) {
       const { node, attempt } = this.#pick(kind.bypass);
       let failure: unknown;
@@ -285,7 +311,8 @@ export class Transport {
         failure = e;
         if (!retryable(e) && !turnedAway(e)) throw e;
         if (e.reason === "RATE_LIMITED") {
-          this.last = e; // for those who give up; it is no reason to go elsewhere
+          // Keep the cause for timeout errors, but stay on this endpoint.
+          this.last = e;
           throw e;
         }
         if (e.reason === "NOT_LEADER" && this.#sentTo(e.leader, node) && hop < LEADER_HOPS) continue;
@@ -298,7 +325,7 @@ export class Transport {
     }
   }
 
-  /** Make one call to one node. Aborting `cut` fails it as unreachable. */
+  /** Makes one attempt at one endpoint. Aborting `controller` fails it with a network error. */
   async attempt<T extends object>(
     node: Node,
     kind: Kind,
@@ -317,7 +344,8 @@ export class Transport {
     let sent: number;
     let answer: T;
     try {
-      await unless(cut.signal, node.connected(kind.via)); // which is no part of the round trip
+      // Connect first so that connection setup is excluded from the round-trip time.
+      await unless(cut.signal, node.connected(kind.via));
       sent = this.platform.clock();
       answer = await call(node.services(kind.via), cut.signal);
     } catch (e) {
@@ -327,7 +355,7 @@ export class Transport {
       }
       if (late && kind !== CHECK) this.#slowness.late(level);
       const failure = cut.signal.aborted
-        ? onTheWay(`${node.base}: no answer in time`, undefined)
+        ? onTheWay(`${node.base}: attempt timed out`, undefined)
         : callError(e, node.base);
       if (failure.unreached) node.failed(kind.via, this.platform.clock());
       if (failure.unreached && kind === CHECK) this.#leave(node, late);
@@ -339,7 +367,7 @@ export class Transport {
     }
     const timing = { sent, took: this.platform.clock() - sent };
     node.answered();
-    // Locks may be held for long, and a check says nothing about the node that serves.
+    // Neither lock wait times nor probe latencies reflect the load of the serving node.
     if (kind !== WAIT && kind !== CHECK) this.#slowness.answered(level, kind, timing.took);
     this.#take(answer, node);
     node.reachable = true;
@@ -347,7 +375,7 @@ export class Transport {
     return [answer, timing];
   }
 
-  /** Make a call until it is answered or its error is final. */
+  /** Retries a call with backoff until it succeeds, fails with a non-retryable error or is aborted. */
   async retrying<T extends object>(
     kind: Kind,
     call: Call<T>,
@@ -366,21 +394,27 @@ export class Transport {
     }
   }
 
-  /** Wait until something may begin that takes too long to keep a turn. Renewals get in between. */
+  /**
+   * Limits how many long-running calls start per event loop iteration, so that renewals can
+   * interleave.
+   */
   async #stagger(signal: AbortSignal | undefined): Promise<void> {
     if (!(await this.#starts.take(signal))) throw gone(signal);
     this.platform.soon(() => this.#starts.leave());
   }
 
-  /** End a watch in its turn: thousands that end together would keep renewals waiting for seconds. */
+  /** Aborts a watch at a limited rate. Aborting thousands together would delay renewals by seconds. */
   async #endInTurn(watch: AbortController): Promise<void> {
     await this.#ends.take();
     this.platform.soon(() => this.#ends.leave());
     watch.abort();
   }
 
-  /** Read one stream from one node until it breaks, goes silent, or is not read any more. That of
-   * the events, which goes by "control", ends too when another node draws it. */
+  /**
+   * Reads a stream from one endpoint until it ends, fails, idles for too long or the consumer
+   * stops. A stream on the `control` channel is the session's event stream, which `moveEventStream`
+   * can also end.
+   */
   async *stream<T extends object>(
     via: Via,
     begin: (services: Services, signal: AbortSignal) => AsyncIterable<T>,
@@ -402,10 +436,10 @@ export class Transport {
     };
     const untrack = this.#failover.track(node, expire, awaited);
     let timer = startTimer(expire, Math.min(this.silence, this.#slowness.patience(STREAM)));
-    let failure: unknown = new HoldfastError("CANCELLED"); // unless something else happens
+    let failure: unknown = new HoldfastError("CANCELLED"); // applies if the consumer stops reading
     try {
       for await (const message of begin(node.services(via), cut.signal)) {
-        signal.throwIfAborted(); // while it waits for its turn to end
+        signal.throwIfAborted(); // a cancelled watch stays open until #stopWatch aborts it
         clearTimeout(timer);
         if (attempt !== undefined) node.breaker.report(attempt, "success");
         attempt = undefined;
@@ -418,7 +452,7 @@ export class Transport {
       if (signal.aborted) throw gone(signal);
       if (cut.signal.aborted && !late) return;
       failure = late
-        ? onTheWay(`${node.base}: the stream is silent`, undefined)
+        ? onTheWay(`${node.base}: stream timed out`, undefined)
         : callError(e, node.base, true);
       this.#broken(node, via, failure as HoldfastError);
       throw failure;
@@ -438,12 +472,12 @@ export class Transport {
     if (!(e.reason === "NOT_LEADER" && this.#sentTo(e.leader, node))) this.#advance(node, e);
   }
 
-  /** End the checks under way, and make no more. */
+  /** Aborts running probes and prevents new ones. */
   endChecks(): void {
     this.#checks.abort();
   }
 
-  /** Close every connection. */
+  /** Stops all background work and closes every connection. */
   close(): void {
     this.endChecks();
     this.#failover.close();
@@ -451,7 +485,6 @@ export class Transport {
   }
 }
 
-/** The caller went away. */
 export function gone(signal: AbortSignal | undefined, what = "the call"): HoldfastError {
   return new HoldfastError("CANCELLED", `${what} was cancelled`, { cause: signal?.reason });
 }

@@ -1,15 +1,24 @@
-/** Thousands of attempts that begin together would run out of time together, so they take turns (HF-11.12). */
+/**
+ * Client-side concurrency limits. Without them, a burst of thousands of calls would all time out
+ * together (HF-11.12).
+ */
 import { onAbort } from "./retry.js";
 
-/** How many attempts of a lane are under way at most. */
+/** Maximum number of attempts in flight for each named limiter. */
 export const TURNS = 100;
-/** How many long attempts and watches begin in one round of the event loop, and how many watches end. */
+/**
+ * Maximum number of long-running calls and watches started, or watches stopped, per event loop
+ * iteration.
+ */
 export const STARTS = 16;
 
-/** Calls that take turns with each other; "detached" are renewals and releases of grants without a session. */
+/**
+ * A group of calls that share a limiter. `detached` covers renewals and releases of detached
+ * grants.
+ */
 export type Lane = "reads" | "detached";
 
-/** So many turns at a time, given in the order in which they are asked for. */
+/** A FIFO counting semaphore. */
 export class Turns {
   #free: number;
   readonly #waiting = new Set<() => void>();
@@ -18,7 +27,7 @@ export class Turns {
     this.#free = atOnce;
   }
 
-  /** Wait for a turn; false if the signal is aborted while none is free. */
+  /** Waits for a permit. Resolves to false if the signal is aborted while no permit is available. */
   take(signal?: AbortSignal): Promise<boolean> {
     if (this.#free > 0) {
       this.#free--;
@@ -37,7 +46,7 @@ export class Turns {
     });
   }
 
-  /** Give a turn to the next. */
+  /** Returns a permit, passing it to the oldest waiter if there is one. */
   leave(): void {
     const [next] = this.#waiting;
     if (next === undefined) {

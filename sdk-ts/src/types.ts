@@ -1,13 +1,13 @@
-/** The nouns of the service as TypeScript sees them. No generated type leaves the package. */
+/** Public data types. Generated protobuf types are never exposed. */
 
 /**
- * How a lock is held. Two owners may hold a name together only in compatible modes.
+ * A lock mode. Two owners can hold the same name only if their modes are compatible.
  *
- * - `exclusive`: nobody else may hold the name, nor anything below it
- * - `shared`: many may hold it together, nobody exclusively meanwhile
- * - `intention-shared`: a shared claim somewhere below
- * - `intention-exclusive`: an exclusive claim somewhere below
- * - `shared-intention-exclusive`: shared here, exclusive claims below
+ * - `exclusive` (X): no other owner may hold the name or any name below it.
+ * - `shared` (S): allows other readers and excludes writers.
+ * - `intention-shared` (IS): announces shared claims below the name.
+ * - `intention-exclusive` (IX): announces exclusive claims below the name.
+ * - `shared-intention-exclusive` (SIX): combines S and IX.
  */
 export type Mode = (typeof MODES)[number];
 
@@ -28,32 +28,32 @@ const COVERED: Record<Mode, readonly Mode[]> = {
   "intention-shared": ["intention-shared"],
 };
 
-/** Whether holding a mode makes a claim of another superfluous. */
+/** Reports whether `mode` is at least as strong as `other`. */
 export function covers(mode: Mode, other: Mode): boolean {
   return COVERED[mode].includes(other);
 }
 
 /**
- * What happens to a request that is chosen as the victim of a deadlock: with `abort-wait` the wait
- * ends and what the owner holds stays held; with `release-owner` all its waits and grants end.
+ * The action to take on a deadlock victim. `abort-wait` fails the waiting request and keeps the
+ * owner's locks. `release-owner` ends all of the owner's waits and grants.
  */
 export type DeadlockAction = "abort-wait" | "release-owner";
 
-/** One lock name with the mode in which it is asked for or held. */
+/** A lock name and the mode in which it is requested or held. */
 export interface Claim {
   readonly name: string;
   readonly mode: Mode;
 }
 
-/** The place in the log at which something happened, and the cluster time then. */
+/** A position in the replicated log and the cluster time at that position. */
 export interface Stamp {
   readonly index: bigint;
   readonly offset: number;
-  /** Elapsed time of the cluster in milliseconds; it is no date. */
+  /** Cluster time in milliseconds. It measures elapsed time and is not a Unix timestamp. */
   readonly timeMs: number;
 }
 
-/** One holder, tombstone (left behind by an unclean end) or earlier waiter in the way of a request. */
+/** A holder, lock-delay tombstone or earlier waiter that blocks a request. */
 export interface Blocker {
   readonly kind: "holder" | "tombstone" | "waiter";
   readonly name: string;
@@ -64,7 +64,7 @@ export interface Blocker {
   readonly requestId: bigint;
 }
 
-/** One owner of a deadlock and what it waits for; the last waits for the first. */
+/** One waiting owner in a deadlock cycle. Each waits for the next, and the last waits for the first. */
 export interface CycleStep {
   readonly sessionId: bigint;
   readonly owner: string;
@@ -72,20 +72,19 @@ export interface CycleStep {
   readonly claim: Claim;
 }
 
-/** A grant as the server has it. */
+/** The server's view of a grant. */
 export interface GrantInfo {
   readonly id: bigint;
   readonly token: bigint;
   readonly claims: readonly Claim[];
   readonly depth: number;
-  /** Left on its nearest deadline unless renewed; 0 if not known. */
+  /** Time until the grant expires unless it is renewed, or 0 if unknown. */
   readonly expiresInMs: number;
 }
 
 /**
- * A grant without a client that keeps it alive. It has a session of its own, which lives for its ttl and
- * is renewed only by `renewDetached`. It outlives the process: a script can acquire in one command and
- * release in another.
+ * A grant that is not tied to a client. It has an implicit session, which expires after its TTL
+ * unless `renewDetached` is called. One process can acquire it and another can release it.
  */
 export interface DetachedGrant extends GrantInfo {
   readonly sessionId: bigint;
@@ -96,12 +95,12 @@ export interface DetachedGrant extends GrantInfo {
   readonly ref: string;
 }
 
-/** A grant on one name. */
+/** A holder of a lock name. */
 export interface HolderInfo {
   readonly sessionId: bigint;
   readonly owner: string;
   readonly mode: Mode;
-  /** Whether the claim is implied by claims further down. */
+  /** Whether this is an intention claim implied by a claim on a descendant. */
   readonly implied: boolean;
   readonly grant: GrantInfo;
   /** The grants in which this one is nested (HF-5.4). */
@@ -111,31 +110,31 @@ export interface HolderInfo {
   readonly ageMs: number;
 }
 
-/** A waiting request on one name. */
+/** A request in a lock's wait queue. */
 export interface WaiterInfo {
   readonly sessionId: bigint;
   readonly owner: string;
   readonly requestId: bigint;
   readonly mode: Mode;
   readonly claims: readonly Claim[];
-  /** 1 is next. */
+  /** The position in the queue, starting at 1. */
   readonly position: number;
   readonly priority: number;
   readonly ageMs: number;
   readonly waitLeftMs: number;
   readonly metadata: string;
-  /** The grant that is being converted; 0 for an acquire. */
+  /** The ID of the grant being converted, or 0 for an acquire. */
   readonly converts: bigint;
 }
 
-/** What an unclean end left on a name. */
+/** A lock-delay tombstone, which blocks a name after its grant ended without a clean release. */
 export interface TombstoneInfo {
   readonly grantId: bigint;
   readonly mode: Mode;
   readonly expiresInMs: number;
 }
 
-/** One lock: who holds it, who waits (up to 1000 of each), what unclean ends left. */
+/** The state of a lock. `holders` and `waiters` are truncated to 1,000 entries each. */
 export interface LockInfo {
   readonly name: string;
   readonly holders: readonly HolderInfo[];
@@ -145,7 +144,7 @@ export interface LockInfo {
   readonly tombstones: readonly TombstoneInfo[];
 }
 
-/** One session. */
+/** The server's view of a session. */
 export interface SessionInfo {
   readonly id: bigint;
   readonly namespace: string;
@@ -155,13 +154,13 @@ export interface SessionInfo {
   readonly ageMs: number;
   readonly grants: number;
   readonly waiting: number;
-  /** Whether it lives and dies with one grant. */
+  /** Whether the session was created for a single detached grant and ends with it. */
   readonly implicit: boolean;
 }
 
 /**
- * What happened to a lock. `PROGRESS`: nothing, the cursor moves on. Kinds that a newer server
- * knows are their number.
+ * The type of a lock event. `PROGRESS` only advances the cursor. A type that this client does not
+ * know is reported as its enum number in decimal.
  */
 export type LockEventKind =
   | "PROGRESS"
@@ -175,7 +174,7 @@ export type LockEventKind =
   | "DEADLOCK"
   | (string & {});
 
-/** Something that happened to a lock. */
+/** A change to a lock, delivered by `watch`. */
 export interface LockEvent {
   readonly kind: LockEventKind;
   readonly claims: readonly Claim[];
@@ -186,30 +185,30 @@ export interface LockEvent {
   readonly token: bigint;
   /** With `GRANTED`: the grants in which this one is nested (HF-5.4). */
   readonly parentGrantIds: readonly bigint[];
-  /** Of a wait that ended without a grant; empty otherwise. */
+  /** The outcome of a wait that ended without a grant. Empty for other events. */
   readonly outcome: string;
-  /** Why a grant ended; empty otherwise. */
+  /** The reason that a grant ended. Empty for other events. */
   readonly ended: string;
   readonly cycle: readonly CycleStep[];
   readonly detail: string;
   readonly stamp: Stamp;
-  /** Give it to `watch` to resume after this event. */
+  /** Pass this to `watch` to resume after this event. */
   readonly cursor: string;
 }
 
-/** One blocker in the chain of those in the way. */
+/** A direct or transitive blocker of a waiting request. */
 export interface WaitStep {
-  /** 1 blocks the request directly. */
+  /** The distance in the wait-for graph. 1 means that it blocks the request directly. */
   readonly distance: number;
   readonly blocker: Blocker;
   readonly ageMs: number;
   readonly sessionMetadata: string;
   readonly sessionExpiresInMs: number;
-  /** Its session seems to be without renewal. */
+  /** Whether the blocker's session appears to have stopped renewing. */
   readonly sessionAtRisk: boolean;
 }
 
-/** Why a request waits. The steps are breadth first, the first 64. */
+/** Explains why a request is waiting. `steps` lists up to 64 blockers in breadth-first order. */
 export interface Explanation {
   readonly waiting: boolean;
   readonly waiter: WaiterInfo | undefined;
@@ -217,11 +216,11 @@ export interface Explanation {
   readonly stamp: Stamp;
 }
 
-/** Who leads an election. */
+/** The leader of an election. */
 export interface Leader {
-  /** What the leader announced. */
+  /** The value that the leader passed to `campaign`. */
   readonly value: string;
-  /** Its fencing token; a later leader has a greater one. */
+  /** The leader's fencing token, which increases with each new leader. */
   readonly token: bigint;
   readonly sessionId: bigint;
 }
@@ -230,19 +229,19 @@ export interface Leader {
 export interface Member {
   readonly nodeId: string;
   readonly peerAddress: string;
-  /** Empty if it could not be asked. */
+  /** The node's client address, or empty if the node was unreachable. */
   readonly clientUrl: string;
   readonly role: "leader" | "follower" | "learner";
   readonly reachable: boolean;
   readonly appliedIndex: bigint;
 }
 
-/** The cluster as one node sees it. */
+/** The cluster status as reported by one node. */
 export interface Status {
   readonly clusterId: string;
   readonly epoch: number;
   readonly nodeId: string;
-  /** Empty if none is known. */
+  /** The leader's node ID, or empty if no leader is known. */
   readonly leaderId: string;
   readonly term: bigint;
   readonly members: readonly Member[];
@@ -254,20 +253,20 @@ export interface Status {
   readonly waiting: bigint;
   readonly serverVersion: string;
   readonly uptimeMs: number;
-  /** There is a leader, and it reaches a majority. */
+  /** Whether the cluster has a leader that can reach a majority. */
   readonly healthy: boolean;
 }
 
-/** A cycle that was resolved. */
+/** A deadlock that the server resolved. */
 export interface Deadlock {
   readonly cycle: readonly CycleStep[];
-  /** None if it was resolved by turning an edge of the queue. */
+  /** The aborted request, or undefined if reordering a wait queue resolved the deadlock. */
   readonly victim: CycleStep | undefined;
   readonly stamp: Stamp;
   readonly ageMs: number;
 }
 
-/** Name claims in messages. */
+/** Formats lock names for messages, abbreviating after the first three. */
 export function label(claims: readonly Claim[]): string {
   const names = claims.map((c) => c.name);
   if (names.length <= 3) return names.join(", ");

@@ -1,7 +1,7 @@
 /** Run-time checks of arguments, for callers that the type checker does not see. */
 import { invalid } from "./errors.js";
 
-/** What a value must be. */
+/** A constraint on one value. */
 export interface Rule {
   /** Completes the sentence "expected ...". */
   readonly expected: string;

@@ -1,9 +1,9 @@
 /**
- * The client of Holdfast for browsers, over fetch.
+ * The Holdfast client for browsers, built on `fetch`.
  *
- * Browsers have no async context, so a nested acquire needs `{ parent: handle }` (HF-11.5).
- * A hidden page is slowed down by browsers, to a turn a minute; hold locks in a worker, or
- * with a ttl of some minutes.
+ * Browsers have no async context, so a nested acquire needs `{ parent: handle }` (HF-11.5). They
+ * also throttle timers in hidden tabs to as little as once a minute, which delays renewals. Hold
+ * locks in a worker, or use a TTL of several minutes.
  *
  * @module
  */
@@ -24,7 +24,10 @@ export function createClient(options: ClientOptions): Client {
   return new Client(new Core(configOf(checkOptions(options, schemas.CLIENT)), webPlatform()));
 }
 
-/** Connections are the browser's own: with HTTP/2 all calls share one, and none blocks another. */
+/**
+ * Returns the browser platform. The browser manages connections, so all channels share one
+ * transport.
+ */
 function webPlatform(): Platform {
   return {
     clock: leapClock(),
@@ -42,11 +45,13 @@ function webPlatform(): Platform {
   };
 }
 
-/** Follows no redirect. Connect would ask for `redirect: "error"`, and with that the fetch of Node 20
- * no longer hears an abort once garbage was collected. */
+/**
+ * A `fetch` that does not follow redirects. Connect would set `redirect: "error"`, which makes Node
+ * 20's `fetch` ignore aborts after a garbage collection.
+ */
 const abortable: typeof fetch = (url, init) => fetch(url, { ...init, redirect: "manual" });
 
-/** A turn of the event loop for each function; timers would be slowed down. */
+/** Returns a `setImmediate` substitute. It uses a `MessageChannel` because browsers throttle timers. */
 function turns(): (fn: () => void) => void {
   const ready: (() => void)[] = [];
   const channel = new MessageChannel();

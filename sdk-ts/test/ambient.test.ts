@@ -1,10 +1,10 @@
-/** What a client knows of the flow in which it is called, in Node. */
+/** Async context propagation in Node. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { nodePlatform } from "../src/node.js";
 
-test("each client has its own value", async () => {
+test("each client has an independent async context", async () => {
   const [a, b] = [nodePlatform().ambient<string>(), nodePlatform().ambient<string>()];
   await a.run("a", () =>
     b.run("b", async () => {
@@ -16,8 +16,9 @@ test("each client has its own value", async () => {
   assert.deepEqual([a.get(), b.get()], [undefined, undefined]);
 });
 
-// Node puts the value of each storage on every promise. After a thousand clients an await took over a hundred times as long.
-test("promises do not grow with the clients that there have been", () => {
+// Node attaches every AsyncLocalStorage to every promise, so one storage per client would slow down
+// the whole process.
+test("promise overhead does not grow with the number of clients", () => {
   const marks = (): number => Object.getOwnPropertySymbols(Promise.resolve()).length;
   const use = (): void => nodePlatform().ambient<number>().run(1, () => undefined);
   use();

@@ -1,4 +1,4 @@
-/** The breaker behaves as in every other language: conformance/vectors/breaker.json. */
+/** Checks the circuit breaker against conformance/vectors/breaker.json, which all SDKs share. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 
@@ -28,7 +28,7 @@ interface Vectors {
 
 const vectors = read("breaker.json") as Vectors;
 
-/** The error that the SDK makes of an outcome. */
+/** Returns the SDK error for an outcome named in the vectors. */
 function failureOf(outcome: string): unknown {
   switch (outcome) {
     case "granted":
@@ -38,7 +38,7 @@ function failureOf(outcome: string): unknown {
     case "transport_error":
       return callError(ConnectError.from(new Error("refused"), Code.Unavailable), "http://one:1");
     case "attempt_timeout":
-      return onTheWay("no answer in time", undefined);
+      return onTheWay("attempt timed out", undefined);
     case "unknown":
       return callError(new ConnectError("?", Code.Unknown), "http://one:1");
     case "unavailable":
@@ -58,7 +58,7 @@ function failureOf(outcome: string): unknown {
   }
 }
 
-test("settings of the breaker", () => {
+test("breaker settings match the vectors", () => {
   assert.deepEqual(vectors.settings, {
     consecutive_failures: FAILURES,
     open_ms: OPEN_FOR,
@@ -66,13 +66,13 @@ test("settings of the breaker", () => {
   });
 });
 
-describe("what an outcome says", () => {
+describe("classify", () => {
   for (const [outcome, verdict] of Object.entries(vectors.outcomes)) {
     test(outcome, () => assert.equal(judge(failureOf(outcome)), verdict));
   }
 });
 
-/** A report is counted within the turn. */
+/** Waits until the breaker has processed its reports. */
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 describe("breaker", () => {
@@ -104,7 +104,7 @@ describe("breaker", () => {
   }
 });
 
-test("a wall clock that is set back does not keep it open", async (t) => {
+test("the breaker recovers after the wall clock is set back", async (t) => {
   t.mock.timers.enable({ apis: ["Date"], now: 1e12 });
   let now = 0;
   const breaker = new Breaker(() => now);

@@ -1,4 +1,4 @@
-/** The client against a real server. */
+/** Basic client behaviour against a real server. */
 import assert from "node:assert/strict";
 import * as net from "node:net";
 import { pipeline } from "node:stream";
@@ -31,13 +31,12 @@ function refuses(reason: string): (e: unknown) => boolean {
   };
 }
 
-/** Wait until so many wait for a lock. */
 async function waiting(lock: string, n: number): Promise<void> {
   await eventually(async () => (await client.getLock(lock)).waitersTotal === n);
 }
 
 describe("holding", () => {
-  test("a lock is held, shown, and given back", async () => {
+  test("a lock can be acquired, inspected and released", async () => {
     const n = name();
     const h = await client.lock(n, { metadata: "me" }).acquire();
     assert.equal(typeof h.token, "bigint");
@@ -61,7 +60,7 @@ describe("holding", () => {
     await next.release();
   });
 
-  test("await using releases", async () => {
+  test("await using releases the lock", async () => {
     const n = name();
     {
       await using h = await client.lock(n).acquire();
@@ -72,7 +71,7 @@ describe("holding", () => {
     assert.ok(again !== undefined);
   });
 
-  test("using releases and passes on what the function returns or throws", async () => {
+  test("using releases the lock and propagates the function's result or error", async () => {
     const n = name();
     assert.equal(await client.lock(n).using((h) => h.name), n);
     const boom = new Error("boom");
@@ -84,7 +83,7 @@ describe("holding", () => {
     assert.ok(h !== undefined);
   });
 
-  test("the signal of a handle ends with its release", async () => {
+  test("release aborts the handle's signal", async () => {
     const h = await client.lock(name()).acquire();
     const { signal } = h;
     assert.ok(!signal.aborted);
@@ -95,7 +94,7 @@ describe("holding", () => {
 });
 
 describe("waiting", () => {
-  test("in turn, woken by the grant, with rising tokens", async () => {
+  test("waiters are granted the lock with increasing tokens", async () => {
     const n = name();
     const first = await client.lock(n).acquire();
     const tokens: bigint[] = [];
@@ -110,7 +109,7 @@ describe("waiting", () => {
     assert.equal(new Set(tokens).size, 5);
   });
 
-  test("a wait limit passes, and tells who is in the way", async () => {
+  test("a wait that reaches its limit reports its blockers", async () => {
     const n = name();
     await using h = await client.lock(n).acquire();
     const begun = performance.now();
@@ -123,7 +122,7 @@ describe("waiting", () => {
     assert.ok(performance.now() - begun >= 300);
   });
 
-  test("a signal ends a wait, and nothing is left behind", async () => {
+  test("aborting the signal cancels the wait and removes it from the queue", async () => {
     const n = name();
     await using h = await client.lock(n).acquire();
     const cut = new AbortController();
@@ -140,7 +139,7 @@ describe("waiting", () => {
     assert.ok(h.held);
   });
 
-  test("a grant whose caller has gone is given back", async () => {
+  test("a grant that races with a cancellation is released", async () => {
     const n = name();
     for (let i = 0; i < 20; i++) {
       const cut = new AbortController();
@@ -155,7 +154,7 @@ describe("waiting", () => {
     assert.ok(h.held);
   });
 
-  test("priority goes first", async () => {
+  test("a waiter with higher priority is served first", async () => {
     const n = name();
     const first = await client.lock(n).acquire();
     const order: string[] = [];
@@ -170,7 +169,7 @@ describe("waiting", () => {
 });
 
 describe("modes", () => {
-  test("readers together, writers alone", async () => {
+  test("readers share a lock and writers exclude them, across upgrade and downgrade", async () => {
     const n = name();
     const a = await client.lock(n).shared().acquire();
     const b = await other.lock(n).shared().acquire();
@@ -186,7 +185,7 @@ describe("modes", () => {
     await b.release();
   });
 
-  test("several at once, and one of them dropped", async () => {
+  test("drop releases one name of a lockAll and keeps the other", async () => {
     const [n, m] = [name(), name()];
     const h = await client.lockAll([n, client.lock(m).shared()]).acquire();
     assert.deepEqual(h.claims.map((c) => c.mode).sort(), ["exclusive", "shared"]);
@@ -198,7 +197,7 @@ describe("modes", () => {
     await h.release();
   });
 
-  test("a lock covers what is below it", async () => {
+  test("a lock covers its descendants", async () => {
     const n = name();
     await using h = await client.lock(n).acquire();
     assert.equal(await other.lock(`${n}/below`).tryAcquire(), undefined);
@@ -208,7 +207,7 @@ describe("modes", () => {
 });
 
 describe("owners", () => {
-  test("inside a handle's scope a lock is entered again, without a call", async () => {
+  test("an acquire inside a handle's scope re-enters the lock locally", async () => {
     const n = name();
     const handle = await client.lock(n).acquire();
     await handle.within(async () => {
@@ -221,7 +220,7 @@ describe("owners", () => {
     await handle.release();
   });
 
-  test("outside of it everybody is somebody else", async () => {
+  test("an acquire outside the scope re-enters only with the handle's owner", async () => {
     const n = name();
     await using h = await client.lock(n).acquire();
     assert.equal(await client.lock(n).tryAcquire(), undefined);
@@ -229,7 +228,7 @@ describe("owners", () => {
     assert.equal(again.token, h.token);
   });
 
-  test("an owner of one's own", async () => {
+  test("an explicit owner is reentrant and belongs to one client", async () => {
     const n = name();
     const owner = client.owner();
     await using first = await owner.lock(n).acquire();
@@ -240,7 +239,7 @@ describe("owners", () => {
 });
 
 describe("leases", () => {
-  test("a lease runs out, and the loss is told", async () => {
+  test("an expired lease is reported as lost", async () => {
     const n = name();
     const h = await client.lock(n).acquire({ leaseMs: 300 });
     const { signal } = h;
@@ -256,7 +255,7 @@ describe("leases", () => {
     assert.ok(next.token > h.token);
   });
 
-  test("a lease that is renewed goes on", async () => {
+  test("renew extends a lease", async () => {
     const h = await client.lock(name()).acquire({ leaseMs: 2000 });
     const end = performance.now() + 4000;
     while (performance.now() < end) {
@@ -267,7 +266,7 @@ describe("leases", () => {
     await h.release();
   });
 
-  test("an operator revokes, and says why", async () => {
+  test("a revocation delivers the operator's reason", async () => {
     const h = await client.lock(name()).acquire();
     const told = new Promise<LostError>((resolve) => {
       h.addEventListener("lost", (e) => resolve(e.error));
@@ -280,7 +279,7 @@ describe("leases", () => {
     await h.release();
   });
 
-  test("a session is renewed for as long as the client lives", async () => {
+  test("the session is renewed automatically beyond its TTL", async () => {
     await using short = createClient({ endpoints: server.url, ttlMs: 2000 });
     const h = await short.lock(name()).acquire();
     await new Promise((resolve) => setTimeout(resolve, 7000));
@@ -290,7 +289,7 @@ describe("leases", () => {
 });
 
 describe("refusals", () => {
-  test("a bad name, with its field and limit", async () => {
+  test("invalid names and options are rejected", async () => {
     await assert.rejects(client.lock("a//b").acquire(), (e) => {
       assert.ok(HoldfastError.is(e, "INVALID_NAME"));
       assert.match(e.message, /escapeSegment/);
@@ -303,14 +302,14 @@ describe("refusals", () => {
     await assert.rejects(client.lockAll([]).acquire(), refuses("INVALID_ARGUMENT"));
   });
 
-  test("a wait limit is passed on as it is", async () => {
+  test("a wait limit above 24 h is rejected instead of clamped", async () => {
     const day = 24 * 3_600_000;
     await (await client.lock(name()).acquire({ waitMs: day })).release();
     const longer = client.lock(name()).acquire({ waitMs: day + 1 });
     await assert.rejects(longer, (e) => HoldfastError.is(e, "INVALID_ARGUMENT") && e.field !== "");
   });
 
-  test("one that is malformed does not spoil the others", async () => {
+  test("an invalid operation does not fail the rest of its batch", async () => {
     const results = await Promise.allSettled([
       client.lock(name()).acquire(),
       client.lock("bad//name").acquire(),
@@ -323,7 +322,7 @@ describe("refusals", () => {
     for (const r of results) if (r.status === "fulfilled") await r.value.release();
   });
 
-  test("nobody there", async () => {
+  test("calls to an unreachable server fail with UNAVAILABLE", async () => {
     await using nobody = createClient({ endpoints: "127.0.0.1:9", callTimeoutMs: 500 });
     await assert.rejects(nobody.lock("x").acquire(), (e) => {
       assert.ok(HoldfastError.is(e, "UNAVAILABLE", "CIRCUIT_OPEN") && e.unavailable);
@@ -333,7 +332,7 @@ describe("refusals", () => {
     await assert.rejects(nobody.getLock("x"), refuses("UNAVAILABLE"));
   });
 
-  test("a closed client", async () => {
+  test("close releases locks and fails pending and later acquires", async () => {
     const closed = createClient({ endpoints: server.url });
     const n = name();
     const h = await closed.lock(n).acquire();
@@ -350,7 +349,7 @@ describe("refusals", () => {
     assert.ok(next !== undefined);
   });
 
-  test("endpoints that are none", () => {
+  test("invalid endpoints are rejected", () => {
     for (const bad of ["", "ftp://x", "http://u:p@x", "http://x?y"]) {
       assert.throws(() => createClient({ endpoints: bad }), refuses("INVALID_ARGUMENT"));
     }
@@ -358,8 +357,8 @@ describe("refusals", () => {
   });
 });
 
-test("an idle client has one connection; batches and reads have others", async (t) => {
-  const opened: string[] = []; // with what each connection began
+test("an idle client has one connection, and batches and reads open their own", async (t) => {
+  const opened: string[] = []; // the first three bytes of each connection
   const proxy = net.createServer((from) => {
     from.once("data", (first) => opened.push(first.toString("latin1", 0, 3)));
     pipeline(from, net.connect(Number(new URL(server.url).port), "127.0.0.1"), from, () => undefined);
@@ -376,7 +375,7 @@ test("an idle client has one connection; batches and reads have others", async (
   const wait = counted.lock(n).acquire();
   await waiting(n, 1);
   await held.release();
-  await wait; // the grant was an event, and came over the first connection
+  await wait; // the grant arrives as an event on the first connection
   assert.deepEqual(opened, ["PRI", "POS"]);
 
   await Promise.all(Array.from({ length: 100 }, () => counted.lock(name()).using(() => undefined)));

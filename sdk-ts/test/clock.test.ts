@@ -1,10 +1,10 @@
-/** Clocks that stand in for one that runs while the machine sleeps. */
+/** Suspend detection, with fake time sources. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { bootClock, leapClock, SUSPEND_LEAP } from "../src/clock.js";
 
-test("HF-11.2: a wall clock that ran ahead is a sleep, and one that drifts is none", () => {
+test("HF-11.2: a forward jump of the wall clock counts as a suspend, but drift does not", () => {
   let mono = 0;
   let wall = 0;
   const clock = leapClock(
@@ -23,7 +23,7 @@ test("HF-11.2: a wall clock that ran ahead is a sleep, and one that drifts is no
   assert.equal(clock(), mono + SUSPEND_LEAP);
 });
 
-test("HF-11.2: the uptime is asked once in a millisecond, and as soon as either clock tells of more", () => {
+test("HF-11.2: uptime is reread only after either clock advances by 1 ms", () => {
   const at = { up: 5000, mono: 0, wall: 0 };
   let asked = 0;
   const uptime = (): number => {
@@ -36,10 +36,10 @@ test("HF-11.2: the uptime is asked once in a millisecond, and as soon as either 
     () => at.wall,
   );
   for (; at.mono < 1; at.mono += 0.125) assert.equal(clock(), at.mono);
-  assert.equal(asked, 2); // and once at the beginning
+  assert.equal(asked, 2); // includes the read at construction
 
-  Object.assign(at, { mono: 0.875, up: 6000.875, wall: 1000 }); // a sleep
+  Object.assign(at, { mono: 0.875, up: 6000.875, wall: 1000 }); // suspend for 1 s
   assert.equal(clock(), 0.875 + 1020);
-  Object.assign(at, { mono: 2, up: 7002 }); // another, and somebody has set the wall clock back
+  Object.assign(at, { mono: 2, up: 7002 }); // suspend again, with the wall clock set back
   assert.equal(clock(), 2 + 2020);
 });

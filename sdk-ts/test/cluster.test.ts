@@ -1,4 +1,4 @@
-/** Three real nodes, and what happens when the leader is killed. */
+/** Leader discovery and failover against a real three-node cluster. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, test } from "node:test";
 
@@ -27,7 +27,7 @@ async function killLeader(): Promise<void> {
   process.kill(cluster.pids[cluster.urls.indexOf(await leader())]!, "SIGKILL");
 }
 
-test("the leader is killed: locks, queues and tokens survive, a wait goes on where it stood", async () => {
+test("locks, tokens and waiters survive a leader crash", async () => {
   await using other = createClient({ endpoints: cluster.urls });
   const h = await client.lock("a").acquire();
   const wait = other.lock("a").acquire();
@@ -45,7 +45,7 @@ test("the leader is killed: locks, queues and tokens survive, a wait goes on whe
   await next.release();
 });
 
-test("HF-11.7: a client that knows one follower finds the leader, and goes there", async () => {
+test("HF-11.7: a client configured with one follower works across a leadership transfer", async () => {
   const lead = await leader();
   const follower = cluster.urls.find((url) => url !== lead)!;
   await using one = createClient({ endpoints: follower });
@@ -55,7 +55,7 @@ test("HF-11.7: a client that knows one follower finds the leader, and goes there
   await one.lock("x").using((h) => h.check());
 });
 
-test("exactly once: after a fail-over nothing is held that nobody has a handle of", async () => {
+test("retries during a failover neither duplicate nor leak grants", async () => {
   const tokens = new Set<bigint>();
   const loops = Array.from({ length: 32 }, async (_, i) => {
     for (let round = 0; round < 10; round++) {
@@ -68,5 +68,5 @@ test("exactly once: after a fail-over nothing is held that nobody has a handle o
   await killLeader();
   await Promise.all(loops);
   assert.equal(tokens.size, 320);
-  for await (const lock of client.listLocks("n")) assert.fail(`${lock.name} is still there`);
+  for await (const lock of client.listLocks("n")) assert.fail(`${lock.name} is still held`);
 });

@@ -1,4 +1,4 @@
-/** What a client does with its session, on a virtual clock and with a service of the test's own. */
+/** Client logic on a virtual clock, against a fake server. */
 import assert from "node:assert/strict";
 import { EventEmitter } from "node:events";
 import { AsyncResource } from "node:async_hooks";
@@ -29,7 +29,7 @@ let world: World;
 beforeEach(() => (world = new World()));
 afterEach(() => world.core.close());
 
-test("HF-11.2: a session that took too long to open is followed by another", async () => {
+test("HF-11.2: a session that expires while opening is replaced", async () => {
   world.took.push(2500, 10);
   assert.equal((await world.core.session()).id, 2n);
   await world.core.close();
@@ -37,14 +37,14 @@ test("HF-11.2: a session that took too long to open is followed by another", asy
 });
 
 for (const what of ["acquire", "convert"]) {
-  test(`${what}: what may have been carried out before it was refused is cancelled`, async (t) => {
+  test(`${what} is cancelled if its retry is rejected after a lost response`, async (t) => {
     t.mock.method(Math, "random", () => 0);
     const h = await world.client.lock("b").shared().acquire();
     const asked = what === "acquire" ? "acquire a" : what;
     world.answers.set(asked, () => {
-      world.slow.set(what, Promise.reject(new ConnectError("the answer is lost", Code.Unavailable)));
+      world.slow.set(what, Promise.reject(new ConnectError("response lost", Code.Unavailable)));
       world.answers.set(asked, () => {
-        throw new ConnectError("not this way", Code.PermissionDenied);
+        throw new ConnectError("rejected by proxy", Code.PermissionDenied);
       });
     });
     const grant = { id: what === "acquire" ? 2n : h.grantId };
@@ -63,7 +63,7 @@ for (const what of ["acquire", "convert"]) {
 }
 
 describe("run", () => {
-  test("a release that fails keeps no other lock", async () => {
+  test("releases the remaining locks when one release fails", async () => {
     const refusal = create(ErrorSchema, { reason: ErrorReason.NOT_HOLDER });
     world.answers.set("release b", ["error", refusal]);
     const both = world.client.run(async () => {
@@ -74,7 +74,7 @@ describe("run", () => {
     assert.deepEqual([...world.held.values()], ["b"]);
   });
 
-  test("what still waits at its end is cancelled", async () => {
+  test("cancels pending acquires when it ends", async () => {
     world.answers.set("acquire a", ["acquire", queued()]);
     let wait: Promise<unknown> = Promise.resolve();
     await world.client.run(async () => {
@@ -86,7 +86,7 @@ describe("run", () => {
     await wait;
   });
 
-  test("whenever it ends, what is granted meanwhile is given back", async () => {
+  test("releases a grant that races with its end", async () => {
     for (let turns = 0; turns < 100; turns++) {
       const name = `${turns}`;
       const asked = new Promise<void>((resolve) => world.answers.set(`acquire ${name}`, resolve));
@@ -102,18 +102,18 @@ describe("run", () => {
     }
   });
 
-  test("nobody need have waited for it", async () => {
+  test("causes no unhandled rejection for an acquire that was not awaited", async () => {
     world.answers.set("acquire b", ["acquire", queued()]);
     const failed = world.client.run(async () => {
       void world.client.lock("b").acquire();
       await settle();
-      throw new Error("of its own");
+      throw new Error("application error");
     });
-    await assert.rejects(failed, /of its own/);
-    await settle(); // a rejection that nobody handles fails the test
+    await assert.rejects(failed, /application error/);
+    await settle(); // an unhandled rejection would fail the test here
   });
 
-  test("what it leaves behind begins anew", async () => {
+  test("lets a callback that outlives it call using", async () => {
     let later = (): Promise<string> => Promise.reject(new Error("never set"));
     await world.client.run(async () => {
       later = AsyncResource.bind(() => world.client.lock("a").using(() => "done"));
@@ -123,7 +123,7 @@ describe("run", () => {
     assert.deepEqual([...world.held.values()], []);
   });
 
-  test("HF-11.7: the victim of a deadlock is run again, without what it still waited for", async () => {
+  test("HF-11.7: cancels pending acquires before retrying a deadlock victim", async () => {
     world.answers.set("acquire a", victim);
     world.answers.set("acquire b", ["acquire", queued()]);
     let attempts = 0;
@@ -138,7 +138,7 @@ describe("run", () => {
     assert.equal(attempts, 2);
   });
 
-  test("HF-11.7: within the scope of a handle it is not run again, which could not help", async () => {
+  test("HF-11.7: does not retry a deadlock victim inside a handle's scope", async () => {
     world.answers.set("acquire b", victim);
     const a = await world.acquire("a");
     let attempts = 0;
@@ -151,7 +151,7 @@ describe("run", () => {
     await assert.rejects(run, is("DEADLOCK_VICTIM"));
   });
 
-  test("HF-11.3: a loss ends what is acquired within it, and nothing more is", async () => {
+  test("HF-11.3: fails pending and later acquires after losing a lock", async () => {
     world.answers.set("acquire b", ["acquire", queued()]);
     const run = world.client.run(async () => {
       const a = await world.acquire("a");
@@ -168,7 +168,7 @@ describe("run", () => {
     assert.ok(!world.asked.includes("acquire c"));
   });
 
-  test("HF-11.3: when its session has run out it does not go on with another", async () => {
+  test("HF-11.3: does not continue in a new session after its session expires", async () => {
     const run = world.client.run(async () => {
       await world.acquire("a");
       world.now += 31_000;
@@ -178,7 +178,7 @@ describe("run", () => {
     assert.deepEqual(world.asked, ["acquire a"]);
   });
 
-  test("HF-11.7: it is run again if its locks went to resolve a deadlock", async () => {
+  test("HF-11.7: retries after its locks are released to break a deadlock", async () => {
     let attempts = 0;
     await world.client.run(async () => {
       const a = await world.acquire("a");
@@ -189,13 +189,13 @@ describe("run", () => {
   });
 });
 
-describe("an upgrade that is granted after its caller has gone", () => {
+describe("an upgrade that is granted after cancellation", () => {
   let h: Handle;
   let leave: () => Promise<void>;
 
   beforeEach(async () => {
     h = await world.client.lock("a").shared().acquire();
-    h.hold.reentered = true; // before the upgrade
+    h.hold.reentered = true; // an earlier re-entry must not prevent the rollback
     const cut = new AbortController();
     world.answers.set("convert", ["convert", queued()]);
     const upgrade = assert.rejects(h.upgrade({ signal: cut.signal }), is("CANCELLED"));
@@ -210,7 +210,7 @@ describe("an upgrade that is granted after its caller has gone", () => {
     world.answers.set("convert", ["convert", granted(1n, { index: 13n, mode: "shared" })]);
   });
 
-  /** Have the caller go, and the undoing be late. Returns how to let it be answered. */
+  /** Cancels the upgrade and delays the rollback's response until the returned function is called. */
   async function undoing(): Promise<() => void> {
     let answer: () => void = () => undefined;
     world.slow.set("convert", new Promise((resolve) => (answer = resolve)));
@@ -222,13 +222,13 @@ describe("an upgrade that is granted after its caller has gone", () => {
   }
 
   for (const released of [false, true]) {
-    const what = released ? ", also if its lock was released" : "";
-    test(`is undone: an acquire that re-enters it meanwhile is asked anew${what}`, async () => {
+    const what = released ? " after the handle is released" : "";
+    test(`is rolled back, and a racing reentrant acquire is retried${what}`, async () => {
       const answer = await undoing();
       if (released) void h.release();
       const inner = world.acquire("a", { owner: h.owner });
       await settle();
-      world.now += 10; // the undoing is still late
+      world.now += 10; // make the rollback's batch overdue
       h.hold.session.batcher.pump();
       await settle();
       const asked = released ? ["release a", "acquire a", "release nothing"] : ["acquire a", "release a"];
@@ -240,7 +240,7 @@ describe("an upgrade that is granted after its caller has gone", () => {
     });
   }
 
-  test("is undone before the next upgrade", async () => {
+  test("is rolled back before the next upgrade starts", async () => {
     const answer = await undoing();
     const upgrade = h.upgrade();
     await settle();
@@ -251,7 +251,7 @@ describe("an upgrade that is granted after its caller has gone", () => {
     assert.equal(h.claims[0]?.mode, "exclusive");
   });
 
-  test("is kept if an acquire relies on it by now", async () => {
+  test("is kept if another acquire has re-entered the grant", async () => {
     const inner = await world.acquire("a", { owner: h.owner });
     await leave();
     await settle();
@@ -260,11 +260,11 @@ describe("an upgrade that is granted after its caller has gone", () => {
   });
 });
 
-test("an acquire that may be older than a downgrade is asked anew", async () => {
+test("an acquire that races with a downgrade is retried", async () => {
   const session = await world.core.session();
   const h = await world.acquire("a");
   world.answers.set("acquire a", ["acquire", queued()]);
-  const inner = world.acquire("a", { owner: h.owner, leaseMs: 1000 }); // which is request 2
+  const inner = world.acquire("a", { owner: h.owner, leaseMs: 1000 }); // request ID 2
   await settle();
   world.answers.delete("acquire a");
   world.answers.set("convert", ["convert", granted(1n, { index: 12n, mode: "shared" })]);
@@ -276,7 +276,7 @@ test("an acquire that may be older than a downgrade is asked anew", async () => 
   assert.deepEqual(world.asked.slice(-2), ["release a", "acquire a"]);
 });
 
-test("nothing is lowered while another handle of the owner relies on it", async () => {
+test("a grant is not downgraded while another handle shares it", async () => {
   const both = world.client.lockAll(["a", "b"]);
   const outer = await both.acquire();
   const { claims } = outer;
@@ -293,7 +293,7 @@ test("nothing is lowered while another handle of the owner relies on it", async 
   assert.deepEqual(outer.claims, [{ name: "a", mode: "exclusive" }]);
 });
 
-test("HF-11.5: an owner that acquires again right after a loss gets a lock that lasts", async () => {
+test("HF-11.5: reacquiring after a local expiry does not inherit the old lease", async () => {
   const owner = world.client.owner();
   world.answers.set("acquire a", ["acquire", granted(9n, { leaseMs: 2000n })]);
   const lost = await world.acquire("a", { owner, leaseMs: 1000 });
@@ -305,11 +305,11 @@ test("HF-11.5: an owner that acquires again right after a loss gets a lock that 
   const again = await Promise.all([1, 2].map(() => world.acquire("a", { owner })));
   const back = ["release nothing", "release nothing", "release nothing"];
   assert.deepEqual(world.asked, ["acquire a", "acquire a", ...back, "acquire a", "acquire a"]);
-  world.now += 1000; // by the anchor of that answer the lease would have lasted for a while
+  world.now += 1000; // past the old lease, even with the updated anchor
   assert.deepEqual(again.map((h) => h.held), [true, true]);
 });
 
-test("a wait is granted though no stream of events can begin", { timeout: 10_000 }, async (t) => {
+test("a wait is granted by polling when the event stream cannot be opened", { timeout: 10_000 }, async (t) => {
   t.mock.method(Math, "random", () => 0);
   world.mute = true;
   world.answers.set("acquire a", ["acquire", queued()]);
@@ -319,8 +319,8 @@ test("a wait is granted though no stream of events can begin", { timeout: 10_000
   assert.ok((await wait).held);
 });
 
-describe("the signal of a handle", () => {
-  test("HF-11.2: looks at the clock, also for the locks around it", async () => {
+describe("Handle.signal", () => {
+  test("HF-11.2: checks its own and enclosing deadlines when it is read", async () => {
     const a = await world.acquire("a");
     const { signal } = await a.within(() => world.acquire("b"));
     const b = await a.within(() => world.acquire("c"));
@@ -330,7 +330,7 @@ describe("the signal of a handle", () => {
     assert.equal(a.signal.reason, a.lost);
   });
 
-  test("HF-11.2: ends with an outer lock, though one between them was released", async () => {
+  test("HF-11.2: is aborted by the loss of an outer lock after an intermediate lock is released", async () => {
     const a = await world.acquire("a");
     const b = await a.within(() => world.acquire("b"));
     const c = await b.within(() => world.acquire("c"));
@@ -342,11 +342,11 @@ describe("the signal of a handle", () => {
   });
 });
 
-test("listeners are in nobody's scope", async () => {
+test("event listeners run outside any scope", async () => {
   const tokens: Promise<bigint>[] = [];
   const again = (): void => void tokens.push(world.acquire("a").then((h) => h.token));
   await world.client.run(async () => {
-    const a = await world.acquire("a"); // which opens the session
+    const a = await world.acquire("a"); // opens the session inside the run's scope
     const [b, c] = await Promise.all([world.acquire("b"), world.acquire("c")]);
     b.addEventListener("lost", again);
     b.signal.addEventListener("abort", again);
@@ -357,8 +357,8 @@ test("listeners are in nobody's scope", async () => {
   });
 });
 
-test("a signal that is not Node's own ends a wait like any other", async () => {
-  const emitter = new EventEmitter(); // as polyfills have it: it takes no listener but a function
+test("a polyfilled AbortSignal cancels a wait", async () => {
+  const emitter = new EventEmitter(); // like many polyfills, it accepts only function listeners
   const foreign = {
     aborted: false,
     addEventListener: (type: string, f: () => void) => void emitter.on(type, f),
@@ -374,7 +374,7 @@ test("a signal that is not Node's own ends a wait like any other", async () => {
   await wait;
 });
 
-test("locks that are acquired together bring their defaults along", () => {
+test("lockAll merges the defaults of its locks", () => {
   const { client } = world;
   const owner = client.owner();
   const a = owner.lock("a", { leaseMs: 1000, priority: 1 });
@@ -382,7 +382,7 @@ test("locks that are acquired together bring their defaults along", () => {
   assert.deepEqual(all.defaults, { owner, leaseMs: 1000, priority: 2, waitMs: 7 });
 });
 
-test("HF-11.3: a loss that came with the grant is told to whoever listens at once", async () => {
+test("HF-11.3: a grant that arrives already lost still dispatches the lost event", async () => {
   world.answers.set("acquire a", ["acquire", { ...granted(1n), ended: EndReason.REVOKED }]);
   const h = await world.client.election("a").campaign();
   let told = 0;
@@ -391,7 +391,7 @@ test("HF-11.3: a loss that came with the grant is told to whoever listens at onc
   assert.equal(told, 1);
 });
 
-test("HF-11.1: after a suspend the renewal does not wait for its timer, which has stood still", async () => {
+test("HF-11.1: the session is renewed immediately after a suspend", async () => {
   const { session } = (await world.acquire("a")).hold;
   world.now += 2000;
   session.inspectOnce();
@@ -414,7 +414,7 @@ test("HF-11.5: a handle that inherited its token expires with its parent, before
   assert.equal(world.asked.at(-1), "release child");
 });
 
-test("HF-11.5: a conversion from S to IX that is cancelled while it lowers from SIX succeeds", async () => {
+test("HF-11.5: a conversion from S to IX succeeds if it is cancelled during the downgrade from SIX", async () => {
   const h = await world.client.lock("a").shared().acquire();
   const cancel = new AbortController();
   const response = (index: bigint, mode: Mode): Results[number] => ["convert", granted(1n, { index, mode })];

@@ -1,4 +1,4 @@
-/** Grants that outlive their client. */
+/** Detached grants, against a real server and a scripted one. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 
@@ -25,7 +25,7 @@ function refuses(reason: string): (e: unknown) => boolean {
   return (e) => HoldfastError.is(e) && e.reason === reason;
 }
 
-describe("against a server", () => {
+describe("detached grants", () => {
   let server: Server;
   let client: Client;
 
@@ -84,15 +84,15 @@ describe("against a server", () => {
     assert.equal(await a.releaseDetached(mine.ref), 0);
   });
 
-  test("it takes the modes and options of its lock", async () => {
+  test("a grant uses the modes and defaults of its Lock", async () => {
     const n = name();
-    const d = await client.acquireDetached(client.lock(n, { metadata: "of the lock" }).shared());
+    const d = await client.acquireDetached(client.lock(n, { metadata: "lock default" }).shared());
     assert.deepEqual(d.claims, [{ name: n, mode: "shared" }]);
-    assert.equal((await client.getLock(n)).holders[0]?.metadata, "of the lock");
+    assert.equal((await client.getLock(n)).holders[0]?.metadata, "lock default");
     await client.releaseDetached(d.ref);
   });
 
-  test("with a nonce a retry is the same request", async () => {
+  test("acquires with the same nonce are deduplicated", async () => {
     const n = name();
     const nonce = `n/${n}`;
     const d = await client.acquireDetached(n, { nonce });
@@ -105,7 +105,7 @@ describe("against a server", () => {
     });
   });
 
-  test("it waits, gives up, and is cancelled", async () => {
+  test("an acquire honours its wait limit and its signal", async () => {
     const n = name();
     const h = await client.lock(n).acquire();
     await assert.rejects(client.acquireDetached(n, { waitMs: 0 }), (e) => {
@@ -132,12 +132,12 @@ describe("against a server", () => {
     await client.releaseDetached((await granted).ref);
   });
 
-  test("a bad time is refused before anything is sent", async () => {
+  test("an invalid TTL is rejected", async () => {
     await assert.rejects(client.acquireDetached("a", { ttlMs: NaN }), refuses("INVALID_ARGUMENT"));
   });
 });
 
-/** A client of one node that answers what it is told to. */
+/** A fake node that returns scripted responses, and a client connected to it. */
 class Scripted {
   readonly acquires: AcquireRequest[] = [];
   readonly releases: ReleaseRequest[] = [];
@@ -187,8 +187,8 @@ const drop = (): AcquireResponse => {
   throw new ConnectError("reset", Code.Unavailable);
 };
 
-describe("over a connection that breaks", () => {
-  test("HF-4.12: the wait goes on, for what is left of its limit", async () => {
+describe("detached grants after a connection failure", () => {
+  test("HF-4.12: a cancelled wait is resubmitted with its remaining wait limit", async () => {
     const node = new Scripted([drop, outcome(Outcome.CANCELLED), outcome(Outcome.GRANTED)]);
     const d = await node.client.acquireDetached("a", { waitMs: 60_000 });
     assert.deepEqual([d.id, d.sessionId], [5n, 9n]);
@@ -202,7 +202,7 @@ describe("over a connection that breaks", () => {
     await node.client.close();
   });
 
-  test("a wait without a limit is asked for again when the service's own is over", async () => {
+  test("an unlimited wait is resubmitted after the server's maximum wait", async () => {
     const over = outcome(Outcome.WAIT_LIMIT_REACHED);
     const node = new Scripted([over, outcome(Outcome.GRANTED)]);
     await node.client.acquireDetached("a");
@@ -210,14 +210,14 @@ describe("over a connection that breaks", () => {
     await node.client.close();
   });
 
-  test("a wait whose limit has passed meanwhile says so", async () => {
+  test("a wait with no time left fails with WAIT_LIMIT_REACHED", async () => {
     const node = new Scripted([outcome(Outcome.CANCELLED)]);
     const waits = node.client.acquireDetached("a", { waitMs: 0 });
     await assert.rejects(waits, refuses("WAIT_LIMIT_REACHED"));
     await node.client.close();
   });
 
-  test("the nonce of a caller is one request", async () => {
+  test("a wait with a caller-supplied nonce is not resubmitted", async () => {
     const node = new Scripted([outcome(Outcome.CANCELLED)]);
     await assert.rejects(node.client.acquireDetached("a", { nonce: "n-1" }), refuses("CANCELLED"));
     assert.equal(node.acquires.length, 1);
@@ -225,7 +225,7 @@ describe("over a connection that breaks", () => {
     await node.client.close();
   });
 
-  test("HF-7.1: a release counts once, whichever of its answers is lost", async () => {
+  test("HF-7.1: a retried release reuses its request ID and succeeds if the grant has ended", async () => {
     const node = new Scripted();
     assert.equal(await node.client.releaseDetached("5-9"), 0);
     const [first, retry] = node.releases;

@@ -1,4 +1,4 @@
-/** What answers at an endpoint need not be Holdfast. */
+/** Node connection handling against unreachable and misbehaving peers. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import * as http from "node:http";
@@ -17,22 +17,22 @@ import { nodePlatform } from "../src/node.js";
 import type { Wire } from "../src/platform.js";
 import { settle } from "./fakes.js";
 
-test("a client without endpoints is refused, also where no compiler asks for them", () => {
-  const none = { reason: "INVALID_ARGUMENT", message: "endpoints: none given" };
+test("createClient rejects empty or missing endpoints", () => {
+  const none = { reason: "INVALID_ARGUMENT", message: "endpoints: at least one is required" };
   assert.throws(() => createClient({ endpoints: [] }), none);
   assert.throws(() => createClient({} as { endpoints: string }), none);
 });
 
-test("an endpoint where nobody listens is told, and that it refused", async () => {
+test("a refused connection is reported with its endpoint and cause", async () => {
   const client = createClient({ endpoints: "127.0.0.1:9", callTimeoutMs: 2000 });
   await assert.rejects(client.lock("a").acquire(), {
     reason: "UNAVAILABLE",
-    message: "open session: no answer in time: http://127.0.0.1:9: connect ECONNREFUSED 127.0.0.1:9",
+    message: "open session: timed out: http://127.0.0.1:9: connect ECONNREFUSED 127.0.0.1:9",
   });
   await client.close();
 });
 
-test("a server that speaks only HTTP/1.1 fails the call, and does not end the process", async () => {
+test("an HTTP/1.1-only server fails the call without crashing the process", async () => {
   const server = http.createServer((_, answer) => void answer.writeHead(404).end());
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -43,7 +43,7 @@ test("a server that speaks only HTTP/1.1 fails the call, and does not end the pr
   server.close();
 });
 
-test("connections that have ended leave nothing behind that Node would warn of", async (t) => {
+test("closed connections do not trigger leak warnings", async (t) => {
   const warned = t.mock.method(process, "emitWarning", () => undefined);
   const server = createServer((socket) => socket.destroy()).listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -57,7 +57,7 @@ test("connections that have ended leave nothing behind that Node would warn of",
 });
 
 for (const via of ["batch", "data"] as const) {
-  test(`a connection with TLS tells whom it wants, and holds nothing back: ${via}`, async (t) => {
+  test(`a TLS connection on the ${via} channel sends SNI and sets TCP_NODELAY`, async (t) => {
     const prompt = t.mock.method(tls.TLSSocket.prototype, "setNoDelay");
     const names: string[] = [];
     const server = tls.createServer({
@@ -76,8 +76,8 @@ for (const via of ["batch", "data"] as const) {
   });
 }
 
-describe("a connection with HTTP/2", { timeout: 10_000 }, () => {
-  /** A wire to a server, with timers that are in the test's hand. */
+describe("an HTTP/2 connection", { timeout: 10_000 }, () => {
+  /** Starts the server, enables mock timers and returns a pool for the server's address. */
   async function wired(t: TestContext, server: Server, scheme = "http"): Promise<Wire> {
     await once(server.listen(0, "127.0.0.1"), "listening");
     t.mock.timers.enable({ apis: ["setTimeout", "Date"] });
@@ -94,7 +94,7 @@ describe("a connection with HTTP/2", { timeout: 10_000 }, () => {
   const routes = (router: ConnectRouter): unknown => router.service(LockService, { getLock: () => ({}) });
   const node = (): Server => http2.createServer(connectNodeAdapter({ routes }));
 
-  /** A wire that has been used, and then not for so long. */
+  /** Returns a pool that has made one call and then been idle for `ms`. */
   async function idled(t: TestContext, ms: number, server = node()): Promise<Wire> {
     const wire = await wired(t, server);
     await read(wire);
@@ -103,15 +103,15 @@ describe("a connection with HTTP/2", { timeout: 10_000 }, () => {
     return wire;
   }
 
-  // The library pings a connection that has idled before it uses it.
-  test("serves who calls every 30 s", async (t) => {
+  // Connect pings an idle connection before reusing it.
+  test("stays usable with 30 s between calls", async (t) => {
     const wire = await idled(t, 29_999);
     const connected = wire.connected("data");
     t.mock.timers.tick(1);
     assert.equal(await connected, "idle");
   });
 
-  test("HF-11.9: that is closed during that ping is not made anew", async (t) => {
+  test("HF-11.9: is not redialled if the pool closes during a ping", async (t) => {
     const wire = await idled(t, 20_000);
     const dials = t.mock.method(Socket.prototype, "connect");
     const connected = wire.connected("data");
@@ -119,7 +119,7 @@ describe("a connection with HTTP/2", { timeout: 10_000 }, () => {
     assert.deepEqual([await connected, dials.mock.callCount()], ["error", 0]);
   });
 
-  test("that a proxy ends during that ping, without a word, is made anew", async (t) => {
+  test("is redialled if a proxy closes it during a ping", async (t) => {
     const sockets: Socket[] = [];
     const server = node();
     const proxy = createServer((socket) => {
@@ -135,10 +135,10 @@ describe("a connection with HTTP/2", { timeout: 10_000 }, () => {
     assert.equal(sockets.length, 2);
   });
 
-  test("is given up if its handshake stalls", async (t) => {
+  test("times out if the TLS handshake stalls", async (t) => {
     const server = createServer();
     const wire = await wired(t, server, "https");
-    const refused = assert.rejects(read(wire), /no connection within 12 s/);
+    const refused = assert.rejects(read(wire), /connect timed out after 12 s/);
     const [socket] = (await once(server, "connection")) as [Socket];
     t.mock.timers.tick(12_000);
     await Promise.all([refused, once(socket.resume(), "close")]);

@@ -1,4 +1,4 @@
-/** A session on a virtual clock, over a transport that a test scripts. */
+/** A session on a virtual clock with a scripted server, and builders for responses. */
 import { clone, create } from "@bufbuild/protobuf";
 
 import { durationOut, modeOut } from "../src/convert.js";
@@ -33,18 +33,18 @@ export const CLUSTER = create(ClusterRefSchema, { clusterId: "c", epoch: 1 });
 
 type Answer = (request: ExecuteRequest) => ExecuteResponse | HoldfastError;
 
-/** Answers the calls of a session. */
+/** Records a session's calls and responds as the test directs. */
 class Script {
   last: HoldfastError | undefined;
   readonly batches: ExecuteRequest[] = [];
   readonly closed: boolean[] = [];
   readonly looked: string[] = [];
-  /** What renewals have acknowledged. */
+  /** The `acked` field of each session renewal. */
   readonly acked: bigint[] = [];
   readonly #answers: Answer[] = [];
   readonly #asked: (() => void)[] = [];
 
-  /** Answer the next batch that has no answer yet. */
+  /** Supplies the response to the oldest pending batch, or to the next batch if none is pending. */
   answer(f: Answer): void {
     this.#answers.push(f);
     this.#asked.shift()?.();
@@ -60,7 +60,7 @@ class Script {
     return made;
   }
 
-  /** Everything that is looked at is held by the grants 1 to 9. */
+  /** Reports every lock as held by grants 1 to 9. */
   getLock(request: { name: string }): Promise<unknown> {
     this.looked.push(request.name);
     const holders = Array.from({ length: 9 }, (_, i) => ({ grant: { id: BigInt(i + 1) } }));
@@ -80,33 +80,33 @@ class Script {
 
 const worlds = new Set<World>();
 
-/** End what is still under way: the clock of a test that is over stands still. */
+/** Ends the sessions of all fixtures. Their virtual clocks have stopped, so they would never expire. */
 export function endWorlds(): void {
-  for (const world of worlds) world.session.lose("closed", "the test is over", false);
+  for (const world of worlds) world.session.lose("closed", "test finished", false);
   worlds.clear();
 }
 
-/** How the session of a world was opened. */
+/** Describes the `OpenSession` exchange that created the session. */
 interface Opened {
-  /** The instant before it was asked for. */
+  /** Local time at which the request was sent. */
   start?: number;
   tripMs?: number;
   marginMs?: number;
-  /** T in the answer. */
+  /** Cluster time in the response. */
   timeMs?: number;
   ttlMs?: number;
-  /** Its deadline. */
+  /** The session deadline in cluster time. */
   sessionMs?: number;
 }
 
-/** One session, opened at T = 1000 ms with a ttl of 30 s unless something else is asked for. */
+/** A session under test. By default it opens at cluster time 1,000 ms with a TTL of 30 s. */
 export class World {
   readonly start: number;
   now: number;
   readonly script = new Script();
   readonly lost: Hold[] = [];
   readonly told: string[] = [];
-  /** How the calls were made. */
+  /** The policy of each call, in order. */
   readonly kinds: Kind[] = [];
   readonly session: Session;
 
@@ -136,10 +136,10 @@ export class World {
           clock: () => this.now,
           soon: (fn) => void setImmediate(fn),
           connect: () => {
-            throw new Error("nobody is asked");
+            throw new Error("unexpected call to connect");
           },
           ambient: () => {
-            throw new Error("nobody carries anything along");
+            throw new Error("unexpected call to createContext");
           },
         },
         transport: transport as never,
@@ -152,7 +152,7 @@ export class World {
     );
   }
 
-  /** Let so many seconds have passed since the beginning. */
+  /** Sets the clock to `seconds` after the session was opened. */
   at(seconds: number): void {
     this.now = this.start + seconds * 1000;
   }
@@ -172,7 +172,7 @@ export class World {
     return op;
   }
 
-  /** Hold a lock that is granted at once. */
+  /** Acquires the lock "a" and grants it immediately. */
   async hold(grantId = 1n, more: Parameters<typeof granted>[1] = {}): Promise<Hold> {
     const op = this.submit();
     this.script.answer(() => results(["acquire", granted(grantId, more)]));
@@ -180,21 +180,21 @@ export class World {
     return op.hold!;
   }
 
-  /** Have an event tell the outcome of a request. */
+  /** Delivers the outcome of a request as an event. */
   tell(op: Op, { outcome, grant, stamp }: AcquireResponse): void {
     const event = create(EventsResponseSchema, { requestId: BigInt(op.id), outcome });
     Object.assign(event, { kind: SessionEventKind.OUTCOME, grant, stamp });
     this.session.listener.take(event, false);
   }
 
-  /** Have the events begin anew at an index. */
+  /** Simulates an event stream that restarts without a cursor at `index`. */
   beginStream(index: bigint): void {
     const state = { kind: SessionEventKind.STATE, stamp: { index }, cursor: "c" };
     this.session.listener.take(create(EventsResponseSchema, state), true);
   }
 }
 
-/** Let everything that is ready have its turn. */
+/** Runs the event loop for several iterations so that pending work completes. */
 export async function settle(turns = 8): Promise<void> {
   for (let i = 0; i < turns; i++) await new Promise((resolve) => setImmediate(resolve));
 }
@@ -204,7 +204,7 @@ interface Granted {
   leaseMs?: bigint;
   maxHoldMs?: bigint;
   depth?: number;
-  /** In which `a` is held; without it no claims are told. */
+  /** The mode of the claim on "a". If it is unset, the grant has no claims. */
   mode?: Mode;
 }
 

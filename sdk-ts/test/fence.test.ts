@@ -1,4 +1,4 @@
-/** Tokens are checked at the resource: the rule, and every place to keep it in. */
+/** The fencing rule, for each kind of storage and for the HTTP helpers. */
 import assert from "node:assert/strict";
 import { createServer, type IncomingMessage } from "node:http";
 import { describe, test } from "node:test";
@@ -19,14 +19,14 @@ import {
   StaleError,
 } from "../src/fence.js";
 
-/** HF-6.4: what is done in turn, and whether it is admitted. Tokens are far above 2^53. */
+/** Far above 2^53, to catch any conversion of a token to `number`. */
 const BASE = 5n << 58n;
 const STORY: [bigint, Access, boolean][] = [
   [BASE + 1n, "write", true],
   [BASE + 1n, "write", true],
   [BASE + 3n, "read", true],
-  [BASE + 2n, "write", false], // below one that was seen
-  [BASE + 2n, "read", true], // not below one that wrote
+  [BASE + 2n, "write", false], // older than the latest read
+  [BASE + 2n, "read", true], // not older than the latest write
   [BASE + 3n, "write", true],
   [BASE + 2n, "read", false],
   [BASE + 4n, "write", true],
@@ -45,13 +45,13 @@ async function tell(check: Check): Promise<void> {
 }
 
 describe("HF-6.4", () => {
-  test("in memory", async () => {
+  test("Guard rejects stale tokens", async () => {
     const guard = new Guard();
     await tell((token, access) => guard.check("r", token, access));
     guard.check("another", 1n);
   });
 
-  test("in a store with compare-and-set, also one that loses races", async () => {
+  test("compareAndSet rejects stale tokens and retries conflicts", async () => {
     const values = new Map<string, { value: string; version: number }>();
     let races = 0;
     const store = {
@@ -65,7 +65,7 @@ describe("HF-6.4", () => {
     await tell((token, access) => compareAndSet(store, "r", token, access));
   });
 
-  test("in a SQL database", async () => {
+  test("Sql rejects stale tokens", async () => {
     const SQL = await initSqlJs();
     for (const sync of [true, false]) {
       const db = new SQL.Database();
@@ -73,7 +73,7 @@ describe("HF-6.4", () => {
       db.run(guard.schema);
       db.run(guard.schema);
       const execute = (statement: string, parameters: [string, bigint, bigint]): number => {
-        db.run(statement, parameters as never); // its types do not know bigint yet, it does
+        db.run(statement, parameters as never); // sql.js accepts bigint, but its typings do not
         return db.getRowsModified();
       };
       await tell((token, access) =>
@@ -87,13 +87,13 @@ describe("HF-6.4", () => {
     assert.match(new Sql({ placeholder: "$" }).statement("read"), /VALUES \(\$1, \$2, \$3\)/);
   });
 
-  test("what is no count of rows admits nobody", async () => {
+  test("Sql rejects a result that is not a row count", async () => {
     await assert.rejects(new Sql().check(() => ({ rowCount: 0 }) as never, "r", 1n), TypeError);
     assert.throws(() => new Sql().checkSync(() => Promise.resolve(0) as never, "r", 1n), TypeError);
     assert.throws(() => new Sql().checkSync(() => 0n as never, "r", 1n), StaleError);
   });
 
-  test("a mark as text", () => {
+  test("Mark round-trips through a string", () => {
     assert.equal(Mark.parse(new Mark(7n, 5n).toString()).seen, 7n);
     assert.throws(() => Mark.parse("7"), TypeError);
   });
@@ -106,7 +106,7 @@ describe("HTTP", () => {
     return new Request("http://resource/x", { method, headers });
   };
 
-  test("handlers of fetch's kind", async () => {
+  test("guardFetch rejects missing and stale tokens", async () => {
     const handler = guardFetch(
       new Guard(),
       (r) => new URL(r.url).pathname,
@@ -118,7 +118,7 @@ describe("HTTP", () => {
     assert.equal((await handler(request("GET", 5n))).status, 200);
   });
 
-  test("middleware of node:http", async () => {
+  test("guardNode rejects malformed and stale tokens", async () => {
     const middleware = guardNode(new Guard(), (r: IncomingMessage) => r.url ?? "");
     const server = createServer((req, res) => {
       middleware(req, res, (e) => res.end(e === undefined ? "in" : "broken"));
@@ -136,7 +136,7 @@ describe("HTTP", () => {
     server.closeAllConnections();
   });
 
-  test("tokens in text", () => {
+  test("parseToken accepts only positive decimal integers", () => {
     assert.equal(parseToken("9007199254740993"), 9007199254740993n);
     for (const bad of [null, undefined, "", "0", "-1", "1.5", "1e3", " 1", "0x10"]) {
       assert.throws(() => parseToken(bad), TypeError);

@@ -1,4 +1,4 @@
-/** What is given back, or looked at, though an answer or an event was late, or refused on its way. */
+/** Late, lost and rejected responses must not leak grants. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, test } from "node:test";
 
@@ -18,7 +18,7 @@ import { configOf } from "../src/options.js";
 import { endWorlds, granted, queued, results, settle, World } from "./fakes.js";
 
 const cases = (batch: ExecuteRequest) => batch.operations.map((o) => o.operation.case);
-/** The grants that releases were sent for, in order. */
+/** Returns the grant IDs of all releases sent, in order. */
 const released = (w: World) =>
   w.script.batches
     .flatMap((batch) => batch.operations)
@@ -26,7 +26,7 @@ const released = (w: World) =>
 
 afterEach(endWorlds);
 
-test("a proxy that refuses everything for a while costs no release and no cancel", async (t) => {
+test("releases and cancels are retried while a proxy rejects every request", async (t) => {
   t.mock.method(Math, "random", () => 0);
   const w = new World();
   const h = await w.hold();
@@ -59,8 +59,8 @@ test("a proxy that refuses everything for a while costs no release and no cancel
   assert.equal(waiting.error?.reason, "CANCELLED");
 });
 
-// While cluster time stands still the service ends nothing (HF-2.6), and counts every use of it.
-describe("a lease that has run out here alone", () => {
+// While cluster time is stalled, the server expires nothing (HF-2.6) and keeps the grant's depth.
+describe("a lease that has expired only on the client", () => {
   let w: World;
   let h: Hold;
 
@@ -74,7 +74,7 @@ describe("a lease that has run out here alone", () => {
     assert.equal(h.check()?.lostReason, "expired");
   };
 
-  test("and is acquired again: what was given up is released there", async () => {
+  test("has its old depth released when it is reacquired", async () => {
     w.submit("a", h.line);
     w.script.answer(() => results(["acquire", granted(1n, { leaseMs: 2000n, depth: 2 })]));
     await settle();
@@ -91,7 +91,7 @@ describe("a lease that has run out here alone", () => {
     assert.deepEqual(released(w), [1n, 1n, 1n]);
   });
 
-  test("and is acquired again by a caller who has gone", async () => {
+  test("is fully released when an abandoned acquire re-enters it", async () => {
     runOut();
     const again = w.submit("a", h.line);
     await settle();
@@ -101,7 +101,7 @@ describe("a lease that has run out here alone", () => {
     assert.deepEqual(released(w), [1n, 1n]);
   });
 
-  test("and was renewed after all", async () => {
+  test("is released when a late renewal succeeds", async () => {
     w.session.batcher.submit(renewOp(h));
     await settle();
     runOut();
@@ -109,10 +109,10 @@ describe("a lease that has run out here alone", () => {
     w.script.answer(() => results(["renew", { grant, stamp: at }]));
     await settle();
     assert.deepEqual(released(w), [1n]);
-    assert.equal(w.session.timed.size, 0); // it stays lost
+    assert.equal(w.session.timed.size, 0); // the hold stays lost
   });
 
-  test("and has ended there too", () => {
+  test("is no longer tracked once the server ends it", () => {
     runOut();
     const lost = { kind: SessionEventKind.LOST, grant: { id: 1n }, ended: EndReason.LEASE_EXPIRED };
     w.session.listener.take(create(EventsResponseSchema, lost), false);
@@ -121,7 +121,7 @@ describe("a lease that has run out here alone", () => {
 });
 
 for (const deadline of ["leaseMs", "maxHoldMs"]) {
-  test(`HF-11.5: ${deadline} of a grant whose caller has gone is not inherited`, async () => {
+  test(`HF-11.5: an acquire does not inherit the ${deadline} of an abandoned grant`, async () => {
     const w = new World();
     const gone = w.submit();
     await settle();
@@ -137,7 +137,7 @@ for (const deadline of ["leaseMs", "maxHoldMs"]) {
   });
 }
 
-test("a stray that runs out is not asked for without a pause, in which it can be released", async (t) => {
+test("an acquire that re-enters an expiring orphan backs off so that the orphan can be released", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const w = new World();
   const core = new Core(configOf({ endpoints: "one:1" }), nodePlatform());
@@ -161,7 +161,7 @@ test("a stray that runs out is not asked for without a pause, in which it can be
 
 for (const leaseMs of [0n, 20_000n]) {
   const what = leaseMs === 0n ? "a grant" : "a lease";
-  test(`HF-11.6: ${what} that is older than the stream, and answered later, is looked at`, async () => {
+  test(`HF-11.6: ${what} that predates the event stream is verified when its response arrives`, async () => {
     const w = new World();
     const op = w.submit();
     await settle();
@@ -174,12 +174,12 @@ for (const leaseMs of [0n, 20_000n]) {
   });
 }
 
-describe("when the service has forgotten a request that waited", () => {
+describe("after STALE_REQUEST for a waiting request", () => {
   const stale = () => results(["error", create(ErrorSchema, { reason: ErrorReason.STALE_REQUEST })]);
 
   for (const entered of [false, true]) {
-    const what = entered ? ", and is one use more if its owner has acquired the same again" : "";
-    test(`a grant that only a late event tells is given back${what}`, async () => {
+    const what = entered ? " once, even if its owner has re-entered it" : "";
+    test(`a grant delivered by a late event is released${what}`, async () => {
       const w = new World();
       const op = w.submit();
       w.script.answer(() => results(["acquire", queued()]));
@@ -187,7 +187,7 @@ describe("when the service has forgotten a request that waited", () => {
       w.session.batcher.abandon(op);
       w.script.answer(stale);
       await settle();
-      assert.equal(w.session.batcher.acked, op.id); // it holds up nothing
+      assert.equal(w.session.batcher.acked, op.id); // the request does not block acknowledgements
       if (entered) {
         w.submit("a", op.line);
         w.script.answer(() => results(["acquire", granted(1n, { index: 12n, depth: 2 })]));
@@ -201,7 +201,7 @@ describe("when the service has forgotten a request that waited", () => {
     });
   }
 
-  test("its wait goes on if the events do, since they tell its outcome", async () => {
+  test("the wait continues if the event stream has no gap", async () => {
     const w = new World();
     w.beginStream(5n);
     const op = w.submit();
@@ -217,8 +217,8 @@ describe("when the service has forgotten a request that waited", () => {
   });
 
   for (const gone of [false, true]) {
-    const what = gone ? ", also if its caller has gone" : "";
-    test(`its grant is a stray after ten tries at a stream${what}`, async (t) => {
+    const what = gone ? " when the acquire was abandoned" : "";
+    test(`the grant is released as an orphan after 10 failed streams${what}`, async (t) => {
       t.mock.timers.enable({ apis: ["setTimeout"] });
       const w = new World();
       const { listener, context } = w.session;
@@ -232,7 +232,7 @@ describe("when the service has forgotten a request that waited", () => {
         throw new HoldfastError("RATE_LIMITED");
       });
       const pause = async (): Promise<void> => {
-        t.mock.timers.tick(2000); // the longest between two streams
+        t.mock.timers.tick(2000); // the maximum backoff
         await settle();
       };
       if (gone) {
@@ -252,7 +252,7 @@ describe("when the service has forgotten a request that waited", () => {
     });
   }
 
-  test("its wait fails if the events begin anew; a grant that they tell after all is given back", async () => {
+  test("the wait fails if the stream has restarted, and a late grant is released", async () => {
     const w = new World();
     w.beginStream(5n);
     const op = w.submit();
@@ -268,7 +268,7 @@ describe("when the service has forgotten a request that waited", () => {
     assert.equal(op.hold, undefined);
   });
 
-  test("an upgrade whose turn is over is not undone", async () => {
+  test("a late upgrade is not rolled back, because it no longer has the conversion lock", async () => {
     const w = new World();
     const hold = await w.hold(1n, { mode: "shared" });
     const now = { waitMs: 1000, priority: 0, onDeadlock: "abort-wait" } as const;

@@ -1,4 +1,4 @@
-/** Many holds and waits of one client: what happens for each does not go through all. */
+/** The cost of an operation must not grow with the number of holds or waits. */
 import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { afterEach, test } from "node:test";
@@ -23,7 +23,7 @@ function giveBack(hold: Hold): void {
   while (!hold.gone) hold.dropUse();
 }
 
-test("HF-11.5: an owner re-enters any of many grants, without a look at the others", async (t) => {
+test("HF-11.5: re-entry examines only the grants with a matching name", async (t) => {
   const w = new World();
   const line = w.session.newLine();
   const ops = Array.from({ length: 100 }, (_, i) => w.submit(row(i).name, line));
@@ -38,15 +38,15 @@ test("HF-11.5: an owner re-enters any of many grants, without a look at the othe
   assert.equal(covers.mock.callCount(), 100);
 
   holds[99]!.update(create(GrantSchema, { claims: claimsOut([SCHEMA]) }), create(StampSchema, { index: 11n }));
-  assert.equal(line.reenter([row(99)]), undefined); // it was dropped
+  assert.equal(line.reenter([row(99)]), undefined); // the name was dropped
   for (const hold of holds) {
-    assert.equal(line.reenter([SCHEMA])?.id, hold.id); // the lowest id that is left
+    assert.equal(line.reenter([SCHEMA])?.id, hold.id); // the lowest remaining grant ID
     giveBack(hold);
   }
   for (const claim of [SCHEMA, row(0), row(99)]) assert.deepEqual(line.holds.candidates([claim]), []);
 });
 
-test("HF-11.2: each of many leases is lost at its own time, whatever became of the others", async (t) => {
+test("HF-11.2: each lease expires on time while others are renewed or released", async (t) => {
   const w = new World();
   const holds: Hold[] = [];
   for (let i = 0; i < 300; i++) {
@@ -67,11 +67,11 @@ test("HF-11.2: each of many leases is lost at its own time, whatever became of t
     assert.ok(late >= 0 && late <= 1, `${late} ms late`);
   }
   assert.equal(left.length, 200);
-  assert.ok(check.mock.callCount() < 10 * 200, `${check.mock.callCount()} looks`);
+  assert.ok(check.mock.callCount() < 10 * 200, `${check.mock.callCount()} deadline checks`);
   assert.equal(w.session.timed.size, 0);
 });
 
-test("each lease is looked at once whenever the events begin anew, unless it is released before", async () => {
+test("each unreleased lease is verified once per stream restart", async () => {
   const w = new World();
   const holds: Hold[] = [];
   for (let i = 1n; i <= 9n; i++) holds.push(await w.hold(i, { leaseMs: 9000n }));
@@ -84,7 +84,7 @@ test("each lease is looked at once whenever the events begin anew, unless it is 
   assert.equal(w.script.looked.length, 16);
 });
 
-test("a signal has one listener for all who wait, and none after them", async (t) => {
+test("waits share one abort listener and remove it when they finish", async (t) => {
   const w = new ClientWorld();
   t.after(() => w.client.close());
   w.answers.set("acquire held", ["acquire", queued()]);
@@ -103,7 +103,7 @@ test("a signal has one listener for all who wait, and none after them", async (t
   assert.equal(listeners(stop.signal), 0);
 });
 
-test("a limit that is asked late tells what has cut it first", () => {
+test("a Deadline reports the first abort reason to late subscribers", () => {
   const second = new AbortController();
   const limit = new Limit(Infinity, [AbortSignal.abort("first"), second.signal]);
   second.abort("second");

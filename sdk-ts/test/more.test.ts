@@ -1,4 +1,4 @@
-/** Lines of work, elections, reads, watches and what operators do, against a real server. */
+/** Deadlocks, conversions, elections, reads and admin calls against a real server. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 
@@ -15,7 +15,7 @@ let other: Client;
 
 before(async () => {
   server = await Server.start();
-  client = createClient({ endpoints: server.url, metadata: "the first" });
+  client = createClient({ endpoints: server.url, metadata: "first client" });
   other = createClient({ endpoints: server.url });
 });
 
@@ -30,7 +30,7 @@ async function waiting(lock: string, n: number): Promise<void> {
 }
 
 describe("run", () => {
-  test("what is acquired within it is released at its end, also after an error", async () => {
+  test("releases its locks when the function returns or throws", async () => {
     const [n, m] = [name(), name()];
     await client.run(async (owner) => {
       const first = await client.lock(n).acquire();
@@ -50,7 +50,7 @@ describe("run", () => {
     assert.equal((await client.getLock(n)).holdersTotal, 0);
   });
 
-  test("HF-11.7: the victim of a deadlock releases, and is run again", async () => {
+  test("HF-11.7: releases the locks of a deadlock victim and retries it", async () => {
     const [n, m] = [name(), name()];
     let attempts = 0;
     const both = (a: string, b: string) => async (): Promise<void> => {
@@ -65,7 +65,7 @@ describe("run", () => {
     assert.ok(deadlock?.victim !== undefined && deadlock.cycle.length === 2);
   });
 
-  test("a victim outside of it is told the cycle", async () => {
+  test("a deadlock victim outside run receives the cycle", async () => {
     const n = name();
     const [a, b] = [await client.lock(n).shared().acquire(), await other.lock(n).shared().acquire()];
     const first = a.upgrade().then(
@@ -80,13 +80,13 @@ describe("run", () => {
     assert.ok(HoldfastError.is(second, "DEADLOCK_VICTIM"));
     assert.equal(second.cycle.length, 2);
     assert.match(second.message, /waits for/);
-    b.check(); // it stays shared
+    b.check(); // the victim keeps its shared lock
     await b.release();
     assert.equal(await first, "upgraded");
     await a.release();
   });
 
-  test("release-owner gives up everything", async () => {
+  test("release-owner ends the victim's other grants", async () => {
     const [n, m] = [name(), name()];
     const mine = client.owner();
     const h = await mine.lock(n).acquire();
@@ -103,7 +103,7 @@ describe("run", () => {
     assert.equal(h.lostReason, "victim");
   });
 
-  test("HF-11.2: the loss of an enclosing lock ends what was acquired within it", async () => {
+  test("HF-11.2: losing an enclosing lock aborts inner signals and fails inner acquires", async () => {
     const [n, m] = [name(), name()];
     const outer = await client.lock(n).acquire();
     await outer.within(async () => {
@@ -112,7 +112,7 @@ describe("run", () => {
       await other.admin.revokeGrant(outer.ref);
       await ended;
       assert.equal(inner.signal.reason, outer.lost);
-      inner.check(); // it is held all the same
+      inner.check(); // the inner lock is still held
       await assert.rejects(client.lock(name()).acquire(), (e) => e === outer.lost);
       await inner.release();
     });
@@ -127,7 +127,7 @@ describe("run", () => {
 });
 
 describe("conversions", () => {
-  test("one after the other, and one whose caller has gone is undone", async () => {
+  test("a queued upgrade proceeds after the previous one is cancelled", async () => {
     const n = name();
     const h = await client.lock(n).shared().acquire();
     const reader = await other.lock(n).shared().acquire();
@@ -144,7 +144,7 @@ describe("conversions", () => {
     await h.release();
   });
 
-  test("a limit for the wait", async () => {
+  test("an upgrade that reaches its wait limit keeps the old mode", async () => {
     const n = name();
     await using h = await client.lock(n).shared().acquire();
     await using reader = await other.lock(n).shared().acquire();
@@ -157,7 +157,7 @@ describe("conversions", () => {
 });
 
 describe("elections", () => {
-  test("one leads after the other, and an observer sees them", async () => {
+  test("an observer sees successive leaders", async () => {
     const n = name();
     const election = client.election(n);
     assert.equal(await election.leader(), undefined);
@@ -182,21 +182,21 @@ describe("elections", () => {
 });
 
 describe("looking", () => {
-  test("lists, page by page", async () => {
+  test("listLocks and listSessions return all pages", async () => {
     const n = name();
     const handles = await Promise.all(
       Array.from({ length: 7 }, (_, i) => client.lock(`${n}/${i}`).acquire()),
     );
     const listed: string[] = [];
     for await (const lock of client.listLocks(n, { pageSize: 3 })) listed.push(lock.name);
-    assert.deepEqual(listed, [n, ...handles.map((h) => h.name)]); // the parent is held by intention
+    assert.deepEqual(listed, [n, ...handles.map((h) => h.name)]); // the parent has an intention lock
     const sessions: string[] = [];
     for await (const s of client.listSessions({ stale: true })) sessions.push(s.metadata);
-    assert.ok(sessions.includes("the first"));
+    assert.ok(sessions.includes("first client"));
     await Promise.all(handles.map((h) => h.release()));
   });
 
-  test("why somebody waits", async () => {
+  test("explainLock and explainRequest report the blocker", async () => {
     const n = name();
     await using h = await client.lock(n).acquire();
     const wait = other.lock(n).acquire();
@@ -204,7 +204,7 @@ describe("looking", () => {
     const why = await client.explainLock(n);
     assert.ok(why.waiting);
     assert.equal(why.steps[0]?.blocker.grantId, h.grantId);
-    assert.equal(why.steps[0].sessionMetadata, "the first");
+    assert.equal(why.steps[0].sessionMetadata, "first client");
     const { requestId, sessionId } = why.waiter!;
     const same = await client.explainRequest(sessionId, requestId, { stale: true });
     assert.equal(same.steps[0]?.blocker.kind, "holder");
@@ -212,7 +212,7 @@ describe("looking", () => {
     await (await wait).release();
   });
 
-  test("a watch tells everything, and resumes", async () => {
+  test("a watch delivers every event and resumes from a cursor", async () => {
     const n = name();
     const events: LockEvent[] = [];
     const watched = (async () => {
@@ -237,7 +237,7 @@ describe("looking", () => {
     }
   });
 
-  test("a watch ends with its signal, and with the client", async () => {
+  test("a watch ends when its signal is aborted or the client closes", async () => {
     const cut = new AbortController();
     const first = client.watch(name(), { signal: cut.signal });
     await first.next();
@@ -253,12 +253,12 @@ describe("looking", () => {
   });
 });
 
-test("connections that are given up carry what is under way to its end", async () => {
+test("redial does not interrupt a stream in flight", async () => {
   const wire = nodePlatform().connect(server.url);
   const prefix = name();
   const watch = createRpcClient(LockService, wire.transport("data")).watchLocks({ prefix });
   const events = watch[Symbol.asyncIterator]();
-  assert.equal((await events.next()).done, false); // it has begun
+  assert.equal((await events.next()).done, false); // the stream is open
   wire.redial("data");
   await (await client.lock(prefix).acquire()).release();
   for (const kind of [LockEventKind.GRANTED, LockEventKind.RELEASED]) {
@@ -270,14 +270,14 @@ test("connections that are given up carry what is under way to its end", async (
 });
 
 describe("operators", () => {
-  test("status of the cluster, and of a node", async () => {
+  test("status reports the cluster from any node or a specific one", async () => {
     const status = await client.admin.status();
     assert.ok(status.healthy);
     assert.equal(status.members[0]?.role, "leader");
     assert.equal((await client.admin.status(server.url)).nodeId, status.nodeId);
   });
 
-  test("a session that is revoked loses everything, and the next acquire has a new one", async () => {
+  test("revokeSession ends grants and waits, and the next acquire opens a new session", async () => {
     const victim = createClient({ endpoints: server.url });
     const n = name();
     const h = await victim.lock(n).acquire();
@@ -285,7 +285,7 @@ describe("operators", () => {
     const refused = assert.rejects(wait, (e) => HoldfastError.is(e, "SESSION_EXPIRED", "REVOKED"));
     await waiting(n, 1);
     const before = await victim.sessionId();
-    await client.admin.revokeSession(before, "go away");
+    await client.admin.revokeSession(before, "maintenance");
     await refused;
     await eventually(() => h.lost !== undefined);
     assert.equal(h.lost?.lostReason, "revoked");
@@ -295,10 +295,10 @@ describe("operators", () => {
   });
 });
 
-test("HF-11.6: 500 waits are no calls, and do not hold up renewals", async () => {
+test("HF-11.6: 500 pending waits do not delay renewals", async () => {
   const n = name();
   await using holder = await client.lock(n).acquire();
-  const waiter = createClient({ endpoints: server.url, ttlMs: 6000 }); // a renewal may take an eighth of that
+  const waiter = createClient({ endpoints: server.url, ttlMs: 6000 }); // leaves each renewal about 800 ms
   const cut = new AbortController();
   const waits = Array.from({ length: 500 }, () => waiter.lock(n).acquire({ signal: cut.signal }));
   const ends = Promise.allSettled(waits);

@@ -1,4 +1,4 @@
-/** Observers and operators when things go wrong, with a service of the test's own. */
+/** Election observers and admin calls against a fake server that injects failures. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test, type TestContext } from "node:test";
@@ -35,7 +35,7 @@ function refusal(reason: ErrorReason): ConnectError {
   ]);
 }
 
-test("an observer outlasts an outage", async (t) => {
+test("an observer recovers from an outage", async (t) => {
   let watches = 0;
   const client = clientOf(
     t,
@@ -58,14 +58,14 @@ test("an observer outlasts an outage", async (t) => {
   await seen.return();
 });
 
-test("an observer that has fallen behind does not look for earlier leaders", async (t) => {
+test("a lagging observer skips reads for earlier leaders", async (t) => {
   let reads = 0;
   const client = clientOf(t, ({ service }) =>
     service(LockService, {
       async *watchLocks() {
         await Promise.resolve();
         for (const token of [1n, 2n, 3n, 4n]) yield { kind: LockEventKind.GRANTED, claims: [{ name: "boss" }], token };
-        throw new ConnectError("that is all", Code.PermissionDenied);
+        throw new ConnectError("end of script", Code.PermissionDenied);
       },
       getLock() {
         reads++;
@@ -75,17 +75,17 @@ test("an observer that has fallen behind does not look for earlier leaders", asy
   );
   const seen = client.election("boss").observe();
   assert.equal((await seen.next()).value?.token, 3n);
-  await assert.rejects(seen.next(), /that is all/);
-  assert.equal(reads, 2); // for the first event and the last
+  await assert.rejects(seen.next(), /end of script/);
+  assert.equal(reads, 2); // one each for the first and last events
 });
 
-test("an observer ends with its signal, even if the reason is an outage", async (t) => {
-  const signal = AbortSignal.abort(new HoldfastError("NO_QUORUM", "of another call"));
+test("an observer stops on abort even if the abort reason is a retryable error", async (t) => {
+  const signal = AbortSignal.abort(new HoldfastError("NO_QUORUM", "unrelated call failed"));
   const client = clientOf(t, () => undefined);
   await assert.rejects(client.election("boss").observe({ signal }).next(), { reason: "CANCELLED", cause: signal.reason });
 });
 
-test("what is gone after a lost answer was revoked", async (t) => {
+test("revokeGrant succeeds if its retry finds the grant already ended", async (t) => {
   let calls = 0;
   const client = clientOf(t, ({ service }) =>
     service(AdminService, {
@@ -98,7 +98,7 @@ test("what is gone after a lost answer was revoked", async (t) => {
   await assert.rejects(client.admin.revokeGrant("7-1"), { reason: "NOT_HOLDER" });
 });
 
-test("an operator's call has the call timeout, and 30 s at least", async (t) => {
+test("admin calls use the longer of callTimeoutMs and 30 s", async (t) => {
   const limited = t.mock.method(Core.prototype, "limited");
   for (const callTimeoutMs of [1000, 60_000]) {
     const client = clientOf(t, ({ service }) => service(AdminService, { revokeGrant: () => ({}) }), callTimeoutMs);

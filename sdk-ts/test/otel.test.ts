@@ -1,4 +1,4 @@
-/** Spans and metrics, as OpenTelemetry's own SDK sees them. */
+/** Checks the exported spans and metrics with the OpenTelemetry SDK. */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 
@@ -22,7 +22,7 @@ let server: Server;
 before(async () => (server = await Server.start()));
 after(() => server.stop());
 
-test("what is told to OpenTelemetry", async () => {
+test("acquires, losses and releases produce spans and metrics", async () => {
   const spans = new InMemorySpanExporter();
   const tracerProvider = new BasicTracerProvider({
     spanProcessors: [new SimpleSpanProcessor(spans)],
@@ -67,7 +67,7 @@ test("what is told to OpenTelemetry", async () => {
   await meterProvider.shutdown();
 });
 
-test("hooks that are not there", async () => {
+test("openTelemetry works without registered providers", async () => {
   await using client = createClient({ endpoints: server.url, telemetry: openTelemetry() });
   await client.lock(name()).using((h) => h.check());
 });

@@ -1,6 +1,6 @@
 /**
- * The package as it is published: installed in an empty directory by the README's steps, and used as ESM, as CommonJS
- * and from TypeScript; the examples and the snippets of the README run against it.
+ * Installs the packed package in an empty project by following the README. Then uses it from ESM,
+ * CommonJS and TypeScript, and runs the examples and the README's snippets.
  */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -28,7 +28,7 @@ before(async () => {
   writeFileSync(path.join(dir, "package.json"), JSON.stringify({ type: "module" }));
   const env = { ...process.env, HOLDFAST: ROOT, npm_config_audit: "false", npm_config_prefer_offline: "true" };
   await run("sh", ["-ec", INSTALL], { cwd: dir, env });
-  // What the programs need beside it comes from the tools that are installed already.
+  // Link the examples' other dependencies instead of downloading them.
   for (const beside of ["sql.js", "@types"]) {
     symlinkSync(path.join(PACKAGE, "node_modules", beside), path.join(dir, "node_modules", beside));
   }
@@ -53,7 +53,6 @@ after(async () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-/** Fail with what the compiler said. */
 function told(e: unknown): never {
   assert.fail((e as { stdout: string }).stdout);
 }
@@ -74,7 +73,7 @@ const USE = `
   console.log(typeof handle.token, typeof Guard, HoldfastError.is(handle.signal.reason, "RELEASED"));
 `;
 
-test("as ESM", async () => {
+test("the package works as ESM", async () => {
   const code = `
     import { createClient, HoldfastError } from "@holdfast/client";
     import { Guard } from "@holdfast/client/fence";
@@ -84,7 +83,7 @@ test("as ESM", async () => {
   assert.equal(await node("--input-type=module", "--eval", code), "bigint function true\n");
 });
 
-test("as CommonJS", async () => {
+test("the package works as CommonJS", async () => {
   const code = `
     const { createClient, HoldfastError } = require("@holdfast/client");
     const { Guard } = require("@holdfast/client/fence");
@@ -94,7 +93,7 @@ test("as CommonJS", async () => {
   assert.equal(await node("--input-type=commonjs", "--eval", code), "bigint function true\n");
 });
 
-test("CommonJS programs get its types", async () => {
+test("the type declarations resolve from CommonJS", async () => {
   const file = path.join(dir, "program.cts");
   writeFileSync(
     file,
@@ -123,7 +122,7 @@ test("every subpath resolves with the default of TypeScript 5 for --module commo
   await node("subpaths.cjs");
 });
 
-test("programs for browsers get its types without those of Node, and without a lib for disposal", async () => {
+test("the web entry point type-checks without Node types or the disposable lib", async () => {
   const file = path.join(dir, "program.mts");
   writeFileSync(file, `export { createClient } from "@holdfast/client/web";`);
   const compilerOptions = { strict: true, noEmit: true, module: "nodenext", lib: ["es2022", "dom"], types: [] };
@@ -131,12 +130,12 @@ test("programs for browsers get its types without those of Node, and without a l
   await run(process.execPath, [TSC, "-p", "web.json"], { cwd: dir }).catch(told);
 });
 
-test("it has the licence", () => {
+test("the package includes the license", () => {
   const packed = readFileSync(path.join(dir, "node_modules/@holdfast/client/LICENSE"));
   assert.deepEqual(packed, readFileSync(path.join(ROOT, "LICENSE")));
 });
 
-test("nothing that was generated, and nothing of the inside, can be imported", async () => {
+test("generated and internal modules cannot be imported", async () => {
   for (const inside of ["gen/holdfast/v1/lock_pb.js", "core.js", "dist/esm/core.js"]) {
     const code = `import("@holdfast/client/${inside}").catch((e) => console.log(e.code))`;
     assert.equal(await node("--eval", code), "ERR_PACKAGE_PATH_NOT_EXPORTED\n");
@@ -152,10 +151,10 @@ describe("examples", () => {
   }
 });
 
-describe("snippets of the README", () => {
-  test("there are some", () => assert.ok(SNIPPETS.length >= 6));
+describe("README snippets", () => {
+  test("at least six snippets are found", () => assert.ok(SNIPPETS.length >= 6));
   for (const i of SNIPPETS.keys()) {
-    test(`number ${i + 1}`, async () => {
+    test(`snippet ${i + 1} runs`, async () => {
       const output = await node(`snippet${i}.mjs`);
       if (i === 0) assert.match(output, /^held with token \d+\n$/);
     });

@@ -1,5 +1,4 @@
-/** Whole programs: they end by themselves, worker threads exclude each other, a program that was
- * stopped notices. */
+/** Tests that need separate processes or threads: clean exit, worker threads and SIGSTOP. */
 import assert from "node:assert/strict";
 import { execFile, fork } from "node:child_process";
 import { once } from "node:events";
@@ -21,18 +20,18 @@ let server: Server;
 before(async () => (server = await Server.start()));
 after(() => server.stop());
 
-test("HF-11.9: a program with closed clients ends by itself", async () => {
+test("HF-11.9: a process exits after closing its clients", async () => {
   const { stdout, stderr } = await run(process.execPath, [program("leaves.js"), server.url], {
     timeout: 60_000,
   });
   assert.equal(stdout, "done\n");
-  assert.equal(stderr, ""); // no warning of a leak either
+  assert.equal(stderr, ""); // no leak warnings
   await using client = createClient({ endpoints: server.url });
   assert.equal((await client.getLock("leaves/a")).holdersTotal, 0);
 });
 
-test("HF-11.9: so does one whose client was connecting to an address that swallows packets", async (t) => {
-  // A listener whose thread stands still, and whose queue is full.
+test("HF-11.9: a process exits after closing a client that is still connecting", async (t) => {
+  // Simulate a black hole: block the listener's thread and fill its accept queue.
   const listener = new Worker(
     `const server = require("net").createServer().listen({ host: "127.0.0.1", port: 0, backlog: 1 }, () => {
       require("worker_threads").parentPort.postMessage(server.address().port);
@@ -51,16 +50,16 @@ test("HF-11.9: so does one whose client was connecting to an address that swallo
   assert.deepEqual([stdout, stderr], ["UNAVAILABLE\n", ""]);
 });
 
-test("HF-11.7: a check of a silent node keeps no program alive", async (t) => {
+test("HF-11.7: a probe of an unresponsive node does not keep the process alive", async (t) => {
   const silent = createServer((socket) => void socket.on("error", () => undefined).resume());
   await once(silent.listen(0, "127.0.0.1"), "listening");
   t.after(() => silent.close());
   const args = [program("checks.js"), `127.0.0.1:${(silent.address() as AddressInfo).port}`, server.url];
   const { stdout } = await run(process.execPath, args, { timeout: 30_000 });
-  assert.ok(Number.parseInt(stdout) < 2000, `it stayed for ${stdout} ms`); // a check has 3 s
+  assert.ok(Number.parseInt(stdout) < 2000, `exit took ${stdout} ms`); // the probe timeout is 3 s
 });
 
-test("HF-11.9: the entry for browsers ends its streams in Node too, whenever garbage is collected", async () => {
+test("HF-11.9: the web client aborts its streams in Node after a garbage collection", async () => {
   const args = ["--expose-gc", program("collected.js"), server.url];
   assert.equal((await run(process.execPath, args, { timeout: 60_000 })).stdout, "CLOSED\n");
 });
@@ -75,7 +74,7 @@ test("worker threads exclude each other", async () => {
         worker.once("error", reject);
         worker.once("exit", (code) => {
           if (code === 0) resolve();
-          else reject(new Error(`the worker ended with ${code}`));
+          else reject(new Error(`worker exited with code ${code}`));
         });
       });
     }),
@@ -83,7 +82,7 @@ test("worker threads exclude each other", async () => {
   assert.equal(new Int32Array(memory)[0], 40);
 });
 
-test("HF-11.2: a program that was stopped past its deadline sees it at its next use", async () => {
+test("HF-11.2: a process paused past its deadline detects the loss on its next check", async () => {
   const lock = name();
   const child = fork(program("stopped.js"), [server.url, lock]);
   const said: string[] = [];
@@ -99,7 +98,7 @@ test("HF-11.2: a program that was stopped past its deadline sees it at its next 
   await eventually(() => child.exitCode !== null);
 });
 
-test("a test run that is killed leaves no server behind, and no data", async () => {
+test("a test server exits and deletes its data when its parent is killed", async () => {
   const dir = mkdtempSync(path.join(tmpdir(), "holdfast-none-"));
   const tests = fork(program("serves.js"), { env: { ...process.env, TMPDIR: dir } });
   const [pid] = (await once(tests, "message")) as [number];
@@ -117,11 +116,11 @@ test("a test run that is killed leaves no server behind, and no data", async () 
   rmdirSync(dir);
 });
 
-test("a server that cannot start says why, and leaves no data behind", async () => {
+test("a test server that cannot start reports the cause and leaves no data", async () => {
   const dir = mkdtempSync(path.join(tmpdir(), "holdfast-none-"));
   process.env["TMPDIR"] = dir;
   await assert.rejects(Server.start(2), /has 1, 3 or 5/);
   await assert.rejects(Server.start(1, { binary: "/nowhere/holdfast" }), /set HOLDFAST_BIN/);
   delete process.env["TMPDIR"];
-  rmdirSync(dir); // it is empty
+  rmdirSync(dir); // fails unless the directory is empty
 });

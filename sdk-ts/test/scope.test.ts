@@ -1,4 +1,4 @@
-/** Where `using` and `run` begin and end, and options as programs give them, against a real server. */
+/** Edge cases of `using`, `run` and their options, against a real server. */
 import assert from "node:assert/strict";
 import { AsyncResource } from "node:async_hooks";
 import { after, before, describe, test } from "node:test";
@@ -28,7 +28,7 @@ async function holders(lock: string): Promise<number> {
   return (await other.getLock(lock)).holdersTotal;
 }
 
-/** Something to wait for, and how to let it happen. */
+/** Returns a promise and the function that resolves it. */
 function gate(): [Promise<void>, () => void] {
   let open = (): void => undefined;
   return [new Promise((resolve) => (open = resolve)), open];
@@ -43,19 +43,19 @@ describe("a lock that is lost when its grant arrives", () => {
   });
   after(() => hasty.close());
 
-  test("HF-11.3: the function of `using` does not run", async () => {
+  test("HF-11.3: does not run the function passed to using", async () => {
     let began = false;
     await assert.rejects(hasty.lock(name()).using(short, () => (began = true)), is("LOST"));
     assert.equal(began, false);
   });
 
-  test("HF-11.2: it cannot be upgraded, even if it is exclusive", async () => {
+  test("HF-11.2: fails to upgrade even if it is already exclusive", async () => {
     await assert.rejects((await hasty.lock(name()).acquire(short)).upgrade(), is("LOST"));
   });
 });
 
 describe("using", () => {
-  test("keeps its lock when the run around it ends first, is told so, and acquires nothing more", async () => {
+  test("keeps its lock but is cancelled when the enclosing run ends first", async () => {
     const n = name();
     const [inside, enter] = gate();
     const [later, goOn] = gate();
@@ -75,7 +75,7 @@ describe("using", () => {
     assert.equal(await holders(n), 0);
   });
 
-  test("what it leaves behind begins in the scope around it", async () => {
+  test("runs a callback that outlives it in the enclosing scope", async () => {
     const n = name();
     let later = (): Promise<Handle> => Promise.reject(new Error("never set"));
     await client.lock(n).using(async (outer) => {
@@ -89,7 +89,7 @@ describe("using", () => {
 });
 
 describe("run", () => {
-  test("HF-11.7: is not run again for a victim that is none of its own", async () => {
+  test("HF-11.7: does not retry when an unrelated lock was the deadlock victim", async () => {
     let attempts = 0;
     const run = client.run(async () => {
       await client.lock(name()).acquire();
@@ -98,7 +98,7 @@ describe("run", () => {
     await assert.rejects(run, is("LOST"));
   });
 
-  test("is not run again by a client that is closed", async () => {
+  test("does not retry after the client is closed", async () => {
     const closed = createClient({ endpoints: server.url });
     let attempts = 0;
     const run = closed.run(async () => {
@@ -116,7 +116,7 @@ test("an upgrade right after a downgrade leaves the lock exclusive", async () =>
   });
 });
 
-test("an option that is undefined leaves its default", async () => {
+test("an undefined option does not override its default", async () => {
   const n = name();
   const lock = client.lock(n, { waitMs: 0 });
   await other.lock(n).using(async () => {
@@ -127,22 +127,22 @@ test("an option that is undefined leaves its default", async () => {
   });
 });
 
-test("what is no signal leaves no lock behind", async () => {
+test("a null or invalid signal does not leak a lock", async () => {
   const n = name();
   await client.lock(n).using({ signal: null as never }, () => undefined);
   await assert.rejects(client.lock(n).acquire({ signal: new AbortController() as never }), is("INVALID_ARGUMENT"));
   assert.equal(await holders(n), 0);
 });
 
-test("the reason of a signal is not the outcome of an acquire", async () => {
-  const signal = AbortSignal.abort(new HoldfastError("HELD", "another is held"));
+test("an abort reason is not mistaken for the outcome of the acquire", async () => {
+  const signal = AbortSignal.abort(new HoldfastError("HELD", "an unrelated lock is held"));
   await assert.rejects(client.lock(name()).tryAcquire({ signal }), is("CANCELLED"));
 });
 
-test("what cannot be sent is the mistake of its caller, and of no node", async () => {
+test("unencodable and oversized requests are rejected locally", async () => {
   await assert.rejects(client.listLocks("", { pageSize: Infinity }).next(), is("INVALID_ARGUMENT"));
-  // A proxy would refuse it in words that sound like a failure, and it would be tried again before all others.
-  await assert.rejects(client.lock(name()).acquire({ metadata: "x".repeat(2 ** 20) }), /cannot be sent/);
+  // A proxy's rejection could look retryable and block the operations queued behind this one.
+  await assert.rejects(client.lock(name()).acquire({ metadata: "x".repeat(2 ** 20) }), /request is too large/);
 });
 
 test("nesting beyond the limit is rejected", async () => {

@@ -1,4 +1,4 @@
-/** Real servers for the tests. The binary is bin/holdfast of the repository, or HOLDFAST_BIN. */
+/** Helpers for tests that use a real server: `$HOLDFAST_BIN`, or the repository's bin/holdfast. */
 import * as path from "node:path";
 
 export { Server } from "../src/testing.js";
@@ -9,19 +9,19 @@ process.env["HOLDFAST_BIN"] ??= path.join(ROOT, "bin/holdfast");
 
 let count = 0;
 
-/** A lock name that no other test uses. */
+/** Returns a lock name that no other test uses. */
 export function name(): string {
   return `test/${process.pid}/${++count}`;
 }
 
-/** Wait until something is so. The time is a bound on a failure, and nothing waits for it. */
+/** Polls every 5 ms until the condition is true, and throws after `timeoutMs`. */
 export async function eventually(
   what: () => boolean | Promise<boolean>,
   withinMs = 20_000,
 ): Promise<void> {
   const deadline = performance.now() + withinMs;
   while (!(await what())) {
-    if (performance.now() > deadline) throw new Error("it did not happen");
+    if (performance.now() > deadline) throw new Error("timed out waiting for condition");
     await new Promise((resolve) => setTimeout(resolve, 5));
   }
 }

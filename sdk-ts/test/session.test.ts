@@ -1,4 +1,4 @@
-/** A session on a virtual clock: deadlines, risk, loss, renewal, batches, ids, repairs. */
+/** Session deadlines, renewal, batching and event handling on a virtual clock. */
 import assert from "node:assert/strict";
 import { afterEach, describe, test } from "node:test";
 
@@ -21,15 +21,15 @@ import { CLUSTER, endWorlds, granted, queued, results, settle, World } from "./f
 
 const stamp = (index: bigint, timeMs: bigint) => create(StampSchema, { index, timeMs });
 const deadline = (sessionMs: bigint) => create(DeadlinesSchema, { sessionMs });
-const close = (a: number, b: number) => assert.ok(Math.abs(a - b) < 1e-3, `${a} is not ${b}`);
-/** The cases and request ids of what was sent in a batch. */
+const close = (a: number, b: number) => assert.ok(Math.abs(a - b) < 1e-3, `got ${a}, want ${b}`);
+/** Returns the kind and request ID of each operation in a batch. */
 const sent = (batch: ExecuteRequest | undefined) =>
   (batch?.operations ?? []).map((o) => [o.operation.case, Number(o.operation.value?.requestId)]);
 
 afterEach(endWorlds);
 
 describe("deadlines", () => {
-  test("HF-2.9, HF-11.2: usable until 0.99 of the ttl less the margin, at every use", async () => {
+  test("HF-2.9, HF-11.2: a hold expires at 99% of the TTL minus the margin", async () => {
     const w = new World();
     const h = await w.hold();
     w.at(29.649);
@@ -39,30 +39,30 @@ describe("deadlines", () => {
     assert.deepEqual(w.lost, [h]);
     assert.ok(w.session.ended !== undefined);
     await settle();
-    assert.deepEqual(w.script.closed, [true]); // given up, so that the next need not wait
+    assert.deepEqual(w.script.closed, [true]); // the session was abandoned on the server
   });
 
-  test("HF-11.2: the margin is two round trips, and what the user adds", () => {
+  test("HF-11.2: the margin is two round trips plus safetyMarginMs", () => {
     const w = new World({ tripMs: 100 });
     close(w.session.usable() - w.start, 29_700 - 200);
     const v = new World({ marginMs: 1000 });
     close(v.session.usable() - v.start, 29_700 - 1050);
   });
 
-  test("HF-2.9: the anchor is the instant before sending, and the best one counts", () => {
+  test("HF-2.9: the anchor uses the send time and never decreases", () => {
     const w = new World();
     const s = w.session;
     const at = { sent: w.start + 5000, took: 0 };
     s.anchor(at, stamp(9n, 6000n), deadline(36_000n));
     close(s.usable() - w.start, 5000 + 29_700 - 50);
     const best = s.usable();
-    s.anchor(at, stamp(10n, 9000n), deadline(36_000n)); // T stood still: it says less
+    s.anchor(at, stamp(10n, 9000n), deadline(36_000n)); // a weaker bound is ignored
     assert.equal(s.usable(), best);
-    s.anchor(at, undefined, deadline(99_000n)); // errors anchor nothing
+    s.anchor(at, undefined, deadline(99_000n)); // so is a response without a stamp
     assert.equal(s.usable(), best);
   });
 
-  test("HF-11.3: at risk when half the ttl has passed, and calm again", () => {
+  test("HF-11.3: the session is at risk after half the TTL, until it is renewed", () => {
     const w = new World();
     const s = w.session;
     w.at(14.9);
@@ -79,7 +79,7 @@ describe("deadlines", () => {
     assert.equal(s.ended?.reason, "SESSION_EXPIRED");
   });
 
-  test("HF-11.2: looked at every second and at every deadline; one lease is no session", async () => {
+  test("HF-11.2: checks run every second and at each deadline, and a lease expires alone", async () => {
     const w = new World();
     assert.equal(w.session.inspectOnce(), 1000);
     const h = await w.hold(1n, { leaseMs: 1500n });
@@ -90,20 +90,20 @@ describe("deadlines", () => {
     assert.equal(w.session.ended, undefined);
   });
 
-  test("HF-11.1: renewed at a third with 10 % of jitter, after the last command that renewed", async () => {
+  test("HF-11.1: renewal is due a third of the TTL after the last command, with 10% jitter", async () => {
     const w = new World();
     const s = w.session;
     const drawn = Array.from({ length: 500 }, () => s.untilRenewal(0));
     assert.ok(Math.min(...drawn) >= 9000 && Math.min(...drawn) < 9200);
     assert.ok(Math.max(...drawn) <= 11_000 && Math.max(...drawn) > 10_800);
     w.at(4);
-    await w.hold(); // any command renews
+    await w.hold(); // every command renews the session
     assert.ok(s.untilRenewal(0) >= 9000);
     const after = Array.from({ length: 500 }, () => s.untilRenewal(9));
     assert.ok(Math.max(...after) <= 3000);
   });
 
-  test("HF-11.7: an attempt to renew has 3 s, and never more than a sixth of the ttl", async (t) => {
+  test("HF-11.7: a renewal attempt times out after 3 s or a sixth of the TTL", async (t) => {
     t.mock.timers.enable({ apis: ["setTimeout"] });
     for (const [ttlMs, timeoutMs, longestMs] of [
       [30_000, 3000, 5000],
@@ -111,25 +111,25 @@ describe("deadlines", () => {
     ] as const) {
       const w = new World({ ttlMs });
       await w.hold();
-      w.submit("b"); // which is not answered
+      w.submit("b"); // never receives a response
       await settle();
       w.session.begin();
       w.now += 0.4 * ttlMs;
       t.mock.timers.tick(0.4 * ttlMs);
       await settle();
       assert.deepEqual(w.kinds.at(-1), { ...CONTROL, timeoutMs, longestMs });
-      assert.deepEqual(w.script.acked, [1n]); // as batches do
+      assert.deepEqual(w.script.acked, [1n]); // renewals acknowledge finished requests too
     }
   });
 });
 
-describe("the end", () => {
+describe("session loss", () => {
   for (const [ended, reason] of [
     [EndReason.REVOKED, "revoked"],
     [EndReason.RESTORED, "forked"],
     [EndReason.SESSION_EXPIRED, "expired"],
   ] as const) {
-    test(`HF-11.3: the service ended the session: ${reason}`, async () => {
+    test(`HF-11.3: an ENDED event marks holds as ${reason} and fails waits`, async () => {
       const w = new World();
       const h = await w.hold();
       const waiting = w.submit("b");
@@ -141,11 +141,11 @@ describe("the end", () => {
       assert.equal(h.lost.detail, "why");
       assert.equal(waiting.error?.reason, "SESSION_EXPIRED");
       await settle();
-      assert.deepEqual(w.script.closed, []); // the service knows
+      assert.deepEqual(w.script.closed, []); // the server needs no notification
     });
   }
 
-  test("HF-11.3: a session that is not known, and a new epoch, are forks", async () => {
+  test("HF-11.3: an unknown session or a new epoch is treated as a fork", async () => {
     const w = new World();
     const h = await w.hold();
     w.session.refused(new HoldfastError("SESSION_NOT_FOUND"));
@@ -159,7 +159,7 @@ describe("the end", () => {
 });
 
 describe("batches", () => {
-  test("HF-11.7: a retry has the same id", async (t) => {
+  test("HF-11.7: a retry reuses its request ID", async (t) => {
     t.mock.method(Math, "random", () => 0);
     const w = new World();
     const op = w.submit();
@@ -176,7 +176,7 @@ describe("batches", () => {
     );
   });
 
-  test("HF-11.6: what comes while a batch is away goes together when it comes back", async () => {
+  test("HF-11.6: operations submitted while a batch is in flight share the next batch", async () => {
     const w = new World({ tripMs: 10_000 });
     const first = w.submit("a");
     await settle();
@@ -202,7 +202,7 @@ describe("batches", () => {
     );
   });
 
-  test("HF-11.6: a second batch goes for 32, and never a third", async () => {
+  test("HF-11.6: 32 queued operations start a second batch, but never a third", async () => {
     const w = new World({ tripMs: 10_000 });
     w.submit();
     await settle();
@@ -217,7 +217,7 @@ describe("batches", () => {
     );
   });
 
-  test("HF-11.6: a second batch goes beside one that is late", async () => {
+  test("HF-11.6: a second batch starts when the first is overdue", async () => {
     const w = new World({ tripMs: 10 });
     w.submit("a");
     await settle();
@@ -232,7 +232,7 @@ describe("batches", () => {
     assert.equal(w.script.batches.length, 2);
   });
 
-  test("HF-7.2: no id 512 above the oldest that has had no answer; QUEUED is an answer", async () => {
+  test("HF-7.2: the request ID window is 512, and QUEUED responses advance it", async () => {
     const w = new World();
     for (let i = 0; i < 522; i++) w.submit(`n${i}`);
     await settle();
@@ -248,7 +248,7 @@ describe("batches", () => {
     );
   });
 
-  test("HF-11.6: when a whole batch is refused its operations go one by one", async () => {
+  test("HF-11.6: the operations of a rejected batch are resent individually", async () => {
     const w = new World();
     const [good, bad] = [w.submit("a"), w.submit("b//c")];
     const refusal = (i: number) => () =>
@@ -264,7 +264,7 @@ describe("batches", () => {
     assert.equal(bad.error.message, "claims[0].name: empty segment");
   });
 
-  test("a rate limit is waited for as long as is told", async (t) => {
+  test("a rate-limited operation waits for the server's retry delay", async (t) => {
     const w = new World();
     w.submit();
     await settle();
@@ -283,7 +283,7 @@ describe("batches", () => {
   });
 });
 
-test("a conversion takes nothing that other handles rely on", async () => {
+test("conversionTarget never weakens a grant that other handles share", async () => {
   const h = await new World().hold(1n, { mode: "shared" });
   assert.equal(h.wanted("a", "intention-shared"), "intention-shared");
   h.uses++;
@@ -291,10 +291,10 @@ test("a conversion takes nothing that other handles rely on", async () => {
   assert.equal(h.wanted("a", "drop"), undefined);
   assert.equal(h.wanted("a", "intention-exclusive"), "shared-intention-exclusive");
   assert.equal(h.wanted("a", "exclusive"), "exclusive");
-  assert.equal(h.wanted("b", "drop"), "drop"); // which is refused
+  assert.equal(h.wanted("b", "drop"), "drop"); // left for the server to reject
 });
 
-test("an answer that is older than what is known of a grant tells no claims", async () => {
+test("an out-of-order response does not overwrite newer claims", async () => {
   const w = new World();
   const h = await w.hold(1n, { index: 20n, mode: "shared" });
   const { grant, stamp: at } = granted(1n, { index: 19n, mode: "exclusive" });
@@ -302,8 +302,8 @@ test("an answer that is older than what is known of a grant tells no claims", as
   assert.equal(h.claims[0]?.mode, "shared");
 });
 
-describe("callers that go", () => {
-  test("before it was sent: nothing is", async () => {
+describe("abandoned operations", () => {
+  test("an unsent operation is dropped", async () => {
     const w = new World();
     const op = w.submit();
     w.session.batcher.abandon(op);
@@ -312,15 +312,15 @@ describe("callers that go", () => {
     assert.equal(op.error?.reason, "CANCELLED");
   });
 
-  test("HF-7.5: a cancel follows, and a grant that came first is given back", async () => {
+  test("HF-7.5: a sent acquire is cancelled, and a racing grant is released", async () => {
     const w = new World();
     const op = w.submit();
     await settle();
-    w.at(1); // the first batch is late
+    w.at(1); // make the first batch overdue
     w.session.batcher.abandon(op);
     await settle();
     assert.deepEqual(sent(w.script.batches[1]), [["cancel", 1]]);
-    w.at(2); // and so is the second
+    w.at(2); // make the second batch overdue
     w.script.answer(() => results(["acquire", granted(4n)]));
     await settle();
     const [release] = w.script.batches[2]!.operations;
@@ -331,7 +331,7 @@ describe("callers that go", () => {
 });
 
 describe("events", () => {
-  test("an event that is faster than its answer", async () => {
+  test("an outcome event may arrive before the QUEUED response", async () => {
     const w = new World();
     const op = w.submit();
     await settle();
@@ -343,7 +343,7 @@ describe("events", () => {
     assert.equal(op.hold.depth, 1);
   });
 
-  test("a loss that is told before its grant", async () => {
+  test("a loss event that overtakes its grant is applied", async () => {
     const w = new World();
     const op = w.submit();
     await settle();
@@ -354,7 +354,7 @@ describe("events", () => {
     assert.equal(op.hold?.lost?.lostReason, "revoked");
   });
 
-  test("a loss that is told before the answers to those who enter the grant again", async () => {
+  test("a loss event that overtakes reentrant grants is applied to all of them", async () => {
     const w = new World();
     const h = await w.hold(8n);
     const again = [w.submit(), w.submit()];
@@ -368,10 +368,10 @@ describe("events", () => {
     for (const hold of [h, ...again.map((op) => op.hold)]) {
       assert.equal(hold?.lost?.lostReason, "revoked");
     }
-    assert.equal(w.session.early.size, 0); // no other answer can tell of it
+    assert.equal(w.session.early.size, 0); // cleared once no batch is in flight
   });
 
-  test("HF-11.3: a conversion that ends with its grant is a loss, though that is told after it", async () => {
+  test("HF-11.3: a conversion that ends with its grant marks the loss before waking its caller", async () => {
     const w = new World();
     const hold = await w.hold(5n);
     const now = { waitMs: 1000, priority: 0, onDeadlock: "abort-wait" } as const;
@@ -388,7 +388,7 @@ describe("events", () => {
     assert.equal(known.detail, "maintenance");
   });
 
-  test("HF-11.6: a stream that begins anew: waits are repeated, grants looked at", async () => {
+  test("HF-11.6: a stream restart resends waits and verifies grants", async () => {
     const w = new World();
     const h = await w.hold(1n);
     const timed = await w.hold(2n, { leaseMs: 20_000n });
@@ -402,14 +402,15 @@ describe("events", () => {
       ["acquire", op.id],
       ["renew", op.id + 1],
     ]);
-    assert.deepEqual(w.script.looked, ["a"]); // a lease is not renewed behind its holder's back
+    assert.deepEqual(w.script.looked, ["a"]); // a leased grant is read instead of renewed
     assert.equal(timed.check(), undefined);
 
     const answer = (r: ExecuteRequest): ExecuteResponse =>
       results(
         ...r.operations.map((o): [never, unknown] => {
           if (o.operation.case === "acquire") return ["acquire" as never, granted(9n)];
-          // Why it ended is forgotten; it has not run out, so it was taken away.
+          // The error has no end reason. The grant has not expired, so the client infers a
+          // revocation.
           return ["error" as never, create(ErrorSchema, { reason: ErrorReason.NOT_HOLDER })];
         }),
       );

@@ -1,4 +1,4 @@
-/** A node that takes calls and says nothing, on a virtual clock. */
+/** Detection of a node that accepts calls but never responds, on a virtual clock. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, mock, test } from "node:test";
 
@@ -18,7 +18,7 @@ import { settle } from "./fakes.js";
 
 const [ONE, TWO] = ["http://one:1", "http://two:2"];
 
-/** What the first node does. Unless it is frozen it lets an acquire wait; the second answers everything. */
+/** The behaviour of node ONE, where acquires always block. Node TWO responds to every call. */
 let first: "frozen" | "healthy" | "draining";
 let now: number;
 let calls: { base: string; what: string; at: number; signal: AbortSignal }[];
@@ -59,7 +59,7 @@ const platform: Platform = {
 
 function connect(endpoints = [ONE, TWO]): Client {
   core = new Core(configOf({ endpoints, followLeader: false }), platform);
-  core.clusterCheck.passed = true; // its initial probe (HF-11.13) would be counted as a liveness check
+  core.clusterCheck.passed = true; // the cluster check (HF-11.13) would be counted as a probe
   return new Client(core);
 }
 
@@ -72,7 +72,7 @@ async function pass(ms: number): Promise<void> {
   }
 }
 
-/** What has come of a call so far. */
+/** Returns an object that reflects the current state of a call. */
 function begin(call: Promise<unknown>): { state: string } {
   const seen = { state: "waits" };
   call.then(
@@ -82,11 +82,11 @@ function begin(call: Promise<unknown>): { state: string } {
   return seen;
 }
 
-/** When a node was asked something. */
+/** Returns the times at which a node received a method. */
 const asked = (base: string, what: string): number[] =>
   calls.filter((call) => call.base === base && call.what === what).map((call) => call.at);
 
-/** Make a call, and go after half a second. */
+/** Starts a call, cancels it after 500 ms, and returns its final state. */
 async function impatient(call: (signal: AbortSignal) => Promise<unknown>): Promise<string> {
   const cut = new AbortController();
   const seen = begin(call(cut.signal));
@@ -101,7 +101,7 @@ function attempt(): Promise<unknown> {
   return transport.attempt(transport.node(ONE), BATCH, (s, signal) => s.lock.getLock({}, { signal }));
 }
 
-/** How long an attempt that begins now may take at the frozen node. */
+/** Measures how long a new attempt at the frozen node takes to time out. */
 async function patience(): Promise<number> {
   const begun = now;
   const seen = begin(attempt());
@@ -109,7 +109,7 @@ async function patience(): Promise<number> {
   return now - begun;
 }
 
-describe("HF-11.7: a silent node", () => {
+describe("HF-11.7: unresponsive nodes", () => {
   beforeEach(() => {
     [first, now, calls, nonces] = ["frozen", 0, [], []];
     mock.timers.enable({ apis: ["setTimeout", "setInterval"] });
@@ -121,7 +121,7 @@ describe("HF-11.7: a silent node", () => {
     mock.timers.reset();
   });
 
-  test("is left by a detached acquire, which keeps its nonce and makes nothing slower", async () => {
+  test("a detached acquire fails over with the same nonce and does not raise timeouts", async () => {
     const seen = begin(connect().acquireDetached("a"));
     await pass(4100);
     assert.equal(seen.state, "answered");
@@ -130,13 +130,13 @@ describe("HF-11.7: a silent node", () => {
     assert.equal(await patience(), 3000);
   });
 
-  test("is left by an operator's call", async () => {
+  test("an admin call fails over", async () => {
     const seen = begin(connect().admin.status());
     await pass(4100);
     assert.equal(seen.state, "answered");
   });
 
-  test("is left by callers with little patience", async () => {
+  test("calls that are cancelled before the attempt timeout eventually fail over", async () => {
     const client = connect();
     const seen: string[] = [];
     for (let i = 0; i < 8; i++) seen.push(await impatient((signal) => client.getLock("a", { signal })));
@@ -144,13 +144,13 @@ describe("HF-11.7: a silent node", () => {
     assert.deepEqual(asked(ONE, "check"), [500]);
   });
 
-  test("is checked when the last who waits for a session has gone", async () => {
+  test("cancelling the last caller of a session open triggers a probe", async () => {
     const client = connect();
     await impatient((signal) => client.lock("a").acquire({ signal }));
     assert.deepEqual(asked(ONE, "check"), [500]);
   });
 
-  test("is not checked if there is no other", async () => {
+  test("a single endpoint is never probed", async () => {
     const client = connect([ONE]);
     const seen = begin(client.acquireDetached("a"));
     await impatient((signal) => client.getLock("a", { signal }));
@@ -158,7 +158,7 @@ describe("HF-11.7: a silent node", () => {
     assert.deepEqual([seen.state, asked(ONE, "check"), asked(ONE, "acquire")], ["waits", [], [0]]);
   });
 
-  test("is not checked for the calls that a close ends", async () => {
+  test("calls aborted by close do not trigger a probe", async () => {
     const client = connect();
     begin(client.getLock("a"));
     begin(client.lock("a").acquire());
@@ -169,7 +169,7 @@ describe("HF-11.7: a silent node", () => {
     assert.deepEqual(asked(ONE, "check"), []);
   });
 
-  test("is not one that lets many wait for long: that is checked every 10 s", async () => {
+  test("a healthy node with long waits is probed every 10 s and keeps its waits", async () => {
     first = "healthy";
     const client = connect();
     const waits = ["a", "b", "c"].map((name) => begin(client.acquireDetached(name)));
@@ -179,7 +179,7 @@ describe("HF-11.7: a silent node", () => {
     assert.equal(nonces.length, 3);
   });
 
-  test("is not one that refuses connections: calls go elsewhere, and waits stay", async () => {
+  test("a draining node keeps its waits while new calls use another endpoint", async () => {
     first = "draining";
     const client = connect();
     const seen = begin(client.acquireDetached("a"));
@@ -188,14 +188,14 @@ describe("HF-11.7: a silent node", () => {
     assert.deepEqual([seen.state, nonces.length, asked(ONE, "read")], ["waits", 1, []]);
   });
 
-  test("doubles the time once for attempts that run out of it together", async () => {
+  test("concurrent timeouts double the attempt timeout only once", async () => {
     connect();
     for (let i = 0; i < 3; i++) begin(attempt());
     await pass(3000);
     assert.equal(await patience(), 6000);
   });
 
-  test("loses a stream after 20 s", async () => {
+  test("an idle stream times out after 20 s", async () => {
     connect();
     async function* one(_: unknown, signal: AbortSignal): AsyncGenerator<object> {
       yield {};
@@ -211,7 +211,7 @@ describe("HF-11.7: a silent node", () => {
   });
 });
 
-test("HF-11.7: the timer of a check keeps no process alive", async () => {
+test("HF-11.7: a probe's timer does not keep the process alive", async () => {
   [first, now, calls, nonces] = ["frozen", 0, [], []];
   const timers = (): number => process.getActiveResourcesInfo().filter((r) => r === "Timeout").length;
   const before = timers();

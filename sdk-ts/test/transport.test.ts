@@ -1,4 +1,4 @@
-/** Which node is asked, and what failures on the way are, over nodes of the test's own. */
+/** Endpoint selection and failure handling against fake nodes. */
 import assert from "node:assert/strict";
 import { beforeEach, describe, test } from "node:test";
 
@@ -53,7 +53,7 @@ const drop: Answer = () => {
 const hang: Answer = ({ signal }) =>
   new Promise((_, reject) => signal.addEventListener("abort", () => reject(new Error("aborted"))));
 
-/** Two nodes, and a client that knows both. */
+/** A transport configured with two fake nodes. */
 class World {
   now = 1e6;
   readonly urls = ["http://one:1", "http://two:2"] as const;
@@ -92,7 +92,7 @@ class World {
     return (await this.t.once(kind, call, signal))[1];
   }
 
-  /** How often each node was asked. */
+  /** The number of calls that each node has received. */
   get asked(): number[] {
     return this.urls.map((url) => this.calls.filter((call) => call.startsWith(url)).length);
   }
@@ -106,37 +106,38 @@ const reason =
   (e: unknown) =>
     HoldfastError.is(e, ...reasons);
 
-/** A report to a breaker is counted within the turn. */
+/** Waits until breakers and background probes have processed their results. */
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-describe("one attempt", () => {
+describe("an attempt", () => {
   for (const code of [Code.NotFound, Code.PermissionDenied, Code.Unauthenticated]) {
-    test(`HF-11.7: that a proxy refuses with ${Code[code]} has the next go elsewhere`, async () => {
-      w.answers.set(w.urls[0], () => Promise.reject(new ConnectError("not this way", code)));
-      w.answers.set(w.urls[1], ok({ leader: w.urls[0] })); // which leads back there
+    test(`HF-11.7: switches endpoints after a proxy rejects it with ${Code[code]}`, async () => {
+      w.answers.set(w.urls[0], () => Promise.reject(new ConnectError("rejected by proxy", code)));
+      // The leader hint points back to the rejecting endpoint.
+      w.answers.set(w.urls[1], ok({ leader: w.urls[0] }));
       await assert.rejects(w.get(CONTROL));
       await w.get(CONTROL);
       await w.get(CONTROL);
     });
   }
 
-  test("HF-11.7: at a stream that its endpoint does not know has the next call go elsewhere", async () => {
+  test("HF-11.7: switches endpoints after an unimplemented stream", async () => {
     const watch = w.t.stream("data", (s, signal) => s.lock.watchLocks({}, { signal }), new AbortController().signal);
     await assert.rejects(watch.next(), reason("INTERNAL"));
     await w.get(CONTROL);
     assert.deepEqual(w.asked, [0, 1]);
   });
 
-  test("ends in time", async () => {
+  test("times out and redials", async () => {
     w.answers.set(w.urls[0], hang);
     await assert.rejects(w.get({ ...READ, timeoutMs: 30 }), (e) => {
       assert.ok(HoldfastError.is(e, "UNAVAILABLE"));
-      return /no answer in time/.test(e.message);
+      return /attempt timed out/.test(e.message);
     });
     assert.deepEqual(w.redialled, ["http://one:1 data"]);
   });
 
-  test("ends when its caller goes, which is nobody's fault", async () => {
+  test("does not count against the endpoint when it is cancelled", async () => {
     for (let i = 0; i < 10; i++) {
       const cut = new AbortController();
       w.answers.set(w.urls[0], hang);
@@ -147,11 +148,11 @@ describe("one attempt", () => {
     w.answers.set(w.urls[0], ok());
     await w.get();
     assert.deepEqual(w.asked, [12, 0]);
-    assert.equal(w.calls.filter((call) => call.endsWith("control")).length, 1); // the check
+    assert.equal(w.calls.filter((call) => call.endsWith("control")).length, 1); // the probe
     w.t.close();
   });
 
-  test("HF-11.2: what it takes to connect is no part of the round trip", async () => {
+  test("HF-11.2: excludes connection setup from the round-trip time", async () => {
     let connected: () => void = () => undefined;
     w.connecting = new Promise((resolve) => (connected = resolve));
     const call = w.get();
@@ -165,13 +166,13 @@ describe("one attempt", () => {
     await assert.rejects(w.get({ ...READ, timeoutMs: 30 }), reason("UNAVAILABLE"));
   });
 
-  test("goes over the connections of its kind", async () => {
+  test("uses the channel of its policy", async () => {
     await w.get(READ);
     await w.get(CONTROL);
     assert.deepEqual(w.calls, ["http://one:1 data", "http://one:1 control"]);
   });
 
-  test("is judged by its detail and never by its text", async () => {
+  test("takes its error reason from the error detail", async () => {
     for (const name of SERVER_REASONS) {
       if (name === "NOT_LEADER") continue;
       w.t = w.transport([w.urls[0]]);
@@ -181,21 +182,22 @@ describe("one attempt", () => {
   });
 });
 
-describe("a node that is overloaded", () => {
+describe("an overloaded node", () => {
   const late = async (kind: Kind): Promise<number> => {
     const begun = performance.now();
     await assert.rejects(w.get(kind), reason("UNAVAILABLE"));
     return performance.now() - begun;
   };
 
-  test("gets longer for an attempt where others ran out of time, up to a bound", async () => {
+  test("timeouts double the attempt timeout up to a cap", async () => {
     w.answers.set(w.urls[0], hang);
     w.answers.set(w.urls[1], hang);
     const kind = { ...READ, timeoutMs: 20 };
-    for (const least of [20, 40, 80, 80]) assert.ok((await late(kind)) >= least - 1); // whichever node it asks
+    // The timeout is shared by all endpoints.
+    for (const least of [20, 40, 80, 80]) assert.ok((await late(kind)) >= least - 1);
   });
 
-  test("has as much time for each answer as the last ones suggest", () => {
+  test("the attempt timeout adapts to response times", () => {
     const slowness = new Slowness();
     for (const [took, next] of [
       [750, 3000],
@@ -212,7 +214,7 @@ describe("a node that is overloaded", () => {
     }
   });
 
-  test("gets no quicker by calls that wait for a lock", async () => {
+  test("lock waits do not lower the attempt timeout", async () => {
     const kind = { ...READ, timeoutMs: 20 };
     w.answers.set(w.urls[0], hang);
     w.answers.set(w.urls[1], hang);
@@ -223,16 +225,16 @@ describe("a node that is overloaded", () => {
     assert.ok((await late(kind)) >= 39);
   });
 
-  test("leaves a renewal and a read time for another node", () => {
+  test("renewal and read timeouts are capped to leave time for another endpoint", () => {
     const slowness = new Slowness();
     for (let i = 0; i < 3; i++) slowness.late(slowness.level);
     assert.equal(slowness.patience(BATCH), 12_000);
-    assert.equal(slowness.patience(READ), 5000); // of 10 s
+    assert.equal(slowness.patience(READ), 5000); // half of the default call timeout
     assert.equal(slowness.patience(STREAM), 20_000);
     assert.equal(slowness.patience({ ...CONTROL, longestMs: 4000 }), 4000);
   });
 
-  test("keeps its connections ever longer, until it answers", async () => {
+  test("redials back off exponentially until the node responds", async () => {
     w.t = w.transport([w.urls[0]]);
     w.answers.set(w.urls[0], drop);
     const redials = async (afterMs: number): Promise<number> => {
@@ -250,8 +252,8 @@ describe("a node that is overloaded", () => {
   });
 });
 
-describe("which node", () => {
-  test("after a failure the next one", async () => {
+describe("endpoint selection", () => {
+  test("a failure moves to the next endpoint", async () => {
     w.answers.set(w.urls[0], drop);
     await assert.rejects(w.get(), (e) => {
       assert.ok(HoldfastError.is(e, "UNAVAILABLE"));
@@ -261,7 +263,7 @@ describe("which node", () => {
     assert.deepEqual(w.asked, [1, 1]);
   });
 
-  test("HF-11.7: NOT_LEADER with an address is followed at once, and remembered", async () => {
+  test("HF-11.7: a NOT_LEADER redirect is followed immediately and remembered", async () => {
     w.answers.set(w.urls[0], refused(ErrorReason.NOT_LEADER, w.urls[1]));
     await w.get();
     assert.deepEqual(w.asked, [1, 1]);
@@ -269,7 +271,7 @@ describe("which node", () => {
     assert.deepEqual(w.asked, [1, 2]);
   });
 
-  test("a leader that cannot be reached is not followed for a while", async () => {
+  test("an unreachable leader is not followed during its cooldown", async () => {
     w.answers.set(w.urls[0], refused(ErrorReason.NOT_LEADER, w.urls[1]));
     w.answers.set(w.urls[1], drop);
     await assert.rejects(w.get(), reason("UNAVAILABLE"));
@@ -282,14 +284,14 @@ describe("which node", () => {
     assert.ok(w.asked[1]! >= 2);
   });
 
-  test("answers tell the leader", async () => {
+  test("the leader hint of a successful response is followed", async () => {
     w.answers.set(w.urls[0], ok({ leader: w.urls[1] }));
     await w.get();
     await w.get();
     assert.deepEqual(w.asked, [1, 1]);
   });
 
-  test("HF-11.7: the address of a leader is checked before calls go there", async () => {
+  test("HF-11.7: an unknown leader address is probed before use", async () => {
     w.t = w.transport([w.urls[0]]);
     w.answers.set(w.urls[0], ok({ leader: w.urls[1] }));
     const askedAfterTwoCalls = async (): Promise<number[]> => {
@@ -308,7 +310,7 @@ describe("which node", () => {
     assert.deepEqual(await askedAfterTwoCalls(), [6, 5]);
   });
 
-  test("a check ends with the client", async () => {
+  test("close aborts a running probe", async () => {
     let check: AbortSignal | undefined;
     w.t = w.transport([w.urls[0]]);
     w.answers.set(w.urls[0], ok({ leader: w.urls[1] }));
@@ -319,7 +321,7 @@ describe("which node", () => {
     assert.equal(check.aborted, true);
   });
 
-  test("an answer does not talk us out of encryption", async () => {
+  test("a leader hint from HTTPS to HTTP is ignored", async () => {
     w.answers.set("https://a:1", ok({ leader: "http://one:1" }));
     w.t = w.transport(["https://a:1", "http://one:1", "https://b:1"]);
     await w.get();
@@ -329,7 +331,7 @@ describe("which node", () => {
     assert.equal(w.t.leader, "https://b:1");
   });
 
-  test("HF-11.7: an older epoch and another cluster are refused", async () => {
+  test("HF-11.7: responses from an older epoch or another cluster are rejected", async () => {
     w.answers.set(w.urls[0], ok({ epoch: 2 }));
     await w.get();
     for (const other of [ok({ epoch: 1 }), ok({ epoch: 2, clusterId: "d" })]) {
@@ -339,8 +341,8 @@ describe("which node", () => {
   });
 });
 
-describe("HF-11.7: the stream of events", () => {
-  /** Read one that tells nothing at the first node. */
+describe("HF-11.7: the event stream", () => {
+  /** Opens an event stream on the first node that never delivers a message. */
   function listen(): { over: Promise<unknown>; left: () => boolean } {
     let cut: AbortSignal | undefined;
     const silent = (_: unknown, signal: AbortSignal): AsyncIterable<object> => {
@@ -359,9 +361,9 @@ describe("HF-11.7: the stream of events", () => {
     w.t.drawEvents();
   }
 
-  test("follows a leader that answers, but not again and again: it may refuse it", async () => {
+  test("moves to a responding leader at most once every 10 s", async () => {
     let stream = listen();
-    await answer(0, 1); // it may not be reached from here
+    await answer(0, 1); // a hint alone does not prove that the leader is reachable
     await answer(1, 0);
     assert.equal(stream.left(), false);
     await answer(1, 1);
@@ -379,7 +381,7 @@ describe("HF-11.7: the stream of events", () => {
     await stream.over;
   });
 
-  test("leaves a node that has failed for one that answers", async () => {
+  test("moves from a failed node to a responding one", async () => {
     const stream = listen();
     w.answers.set(w.urls[0], drop);
     await assert.rejects(w.get(), reason("UNAVAILABLE"));
@@ -391,7 +393,7 @@ describe("HF-11.7: the stream of events", () => {
 });
 
 describe("breakers", () => {
-  test("HF-11.8: all open; renewals and releases go past them, and are not counted", async () => {
+  test("HF-11.8: control calls bypass open breakers and are not counted", async () => {
     for (const url of w.urls) w.answers.set(url, drop);
     for (let i = 0; i < 20; i++) await assert.rejects(w.get(CONTROL), reason("UNAVAILABLE"));
     for (let i = 0; i < 10; i++) {
@@ -408,7 +410,7 @@ describe("breakers", () => {
   });
 });
 
-test("HF-11.7: any address of the preferred family may come first", () => {
+test("HF-11.7: shuffleAddresses randomizes the order within the preferred family", () => {
   const found = ["a4", "b6", "c4"].map((address) => ({ address, family: Number(address[1]) }));
   const order = (): string => shuffled(found).reduce((text, { address }) => text + address, "");
   assert.deepEqual(new Set(Array.from({ length: 100 }, order)), new Set(["a4c4b6", "c4a4b6"]));
@@ -420,7 +422,7 @@ test("endpoints", () => {
   assert.equal(parseEndpoint("[::1]:7480"), "http://[::1]:7480");
 });
 
-test("a rate limit is kept for those who give up, and is no reason to ask another node", async () => {
+test("RATE_LIMITED is recorded as the last error without switching endpoints", async () => {
   w.answers.set(w.urls[0], refused(ErrorReason.RATE_LIMITED));
   for (let i = 0; i < 2; i++) await assert.rejects(w.get(), reason("RATE_LIMITED"));
   assert.equal(w.t.last?.reason, "RATE_LIMITED");

@@ -1,4 +1,4 @@
-/** How many calls begin or end together. They go nowhere, and are never answered. */
+/** Concurrency limits, tested with calls that never complete. */
 import assert from "node:assert/strict";
 import { beforeEach, describe, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
@@ -21,7 +21,7 @@ const nowhere: Wire = {
   close: () => undefined,
 };
 
-describe("HF-11.12: a burst", () => {
+describe("HF-11.12: concurrency limits", () => {
   let begun: number;
   let transport: Transport;
   beforeEach(() => {
@@ -39,7 +39,7 @@ describe("HF-11.12: a burst", () => {
   const call = (kind: Kind) => (signal: AbortSignal) => transport.retrying(kind, never, signal);
   const watch = (signal: AbortSignal): Promise<unknown> => transport.stream("data", silent, signal).next();
 
-  /** Returns how to cancel them all. */
+  /** Starts `length` calls and returns a function that cancels them. */
   function burst(length: number, one: (signal: AbortSignal) => Promise<unknown>): () => Promise<unknown> {
     const cut = new AbortController();
     const all = Array.from({ length }, () => assert.rejects(one(cut.signal), CANCELLED));
@@ -50,24 +50,24 @@ describe("HF-11.12: a burst", () => {
   }
 
   for (const [kind, other] of [[READ, DETACHED], [DETACHED, READ]] as const) {
-    test(`of ${kind.lane} takes turns, for which nothing else waits`, async (t) => {
+    test(`the ${kind.lane} limiter caps its own calls and does not block others`, async (t) => {
       const ends = [1, 2, 3].map(() => burst(TURNS, call(kind)));
       ends.push(burst(1, call(other)), burst(1, call(CONTROL)));
       t.after(() => Promise.all(ends.map((end) => end())));
       for (const [i, want] of [[1, TURNS], [0, 2 * TURNS], [2, 2 * TURNS]] as const) {
         await turn();
-        await ends[i]!(); // first those without a turn
+        await ends[i]!(); // the first group to be cancelled has no permits
         await turn();
         assert.equal(begun, want + 2);
       }
       ends.push(burst(2 * TURNS, call(kind)));
       await turn();
-      assert.equal(begun, 3 * TURNS + 2, "no turn was lost, and none made");
+      assert.equal(begun, 3 * TURNS + 2, "the number of permits changed");
     });
   }
 
   for (const [what, one] of Object.entries({ waits: call(WAIT), watches: watch })) {
-    test(`of ${what} begins a few at a time`, async (t) => {
+    test(`${what} start at a limited rate`, async (t) => {
       t.after(burst(10 * STARTS, one));
       for (let round = 1; round <= 10; round++) {
         await turn();
@@ -77,7 +77,7 @@ describe("HF-11.12: a burst", () => {
     });
   }
 
-  test("of watches ends a few at a time", async () => {
+  test("watches stop at a limited rate", async () => {
     let ended = 0;
     const end = burst(10 * STARTS, (signal) => watch(signal).finally(() => ended++));
     while (begun < 10 * STARTS) await turn();
@@ -90,7 +90,7 @@ describe("HF-11.12: a burst", () => {
     await all;
   });
 
-  test("of watches that were cancelled tells nothing more", async () => {
+  test("a cancelled watch delivers no more messages", async () => {
     const cut = new AbortController();
     const late = async function* (): AsyncGenerator<object> {
       cut.abort();
@@ -99,7 +99,7 @@ describe("HF-11.12: a burst", () => {
     await assert.rejects(transport.stream("data", late, cut.signal).next(), CANCELLED);
   });
 
-  test("whose callers leave as they get their turns connects to nobody", async (t) => {
+  test("a call that is cancelled as it receives its permit does not connect", async (t) => {
     const node = transport.node(ENDPOINT);
     const [connected, services] = [t.mock.method(node, "connected"), t.mock.method(node, "services")];
     for (const one of [call(READ), call(WAIT), watch]) await burst(1, one)();

@@ -1,4 +1,4 @@
-/** Pure logic is as in every other language; breaker.test.ts has the breaker. */
+/** Checks the test vectors that all SDKs share. See also breaker.test.ts and names.test.ts. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 
@@ -19,14 +19,14 @@ import { read } from "./vectors.js";
 
 after(endWorlds);
 
-/** Draw often, and see that what comes lies within the bounds and nearly fills them. */
+/** Asserts that 2,000 samples stay within [min, max] and come within 5% of both bounds. */
 function between(draw: () => number, least: number, most: number): void {
   const drawn = Array.from({ length: 2000 }, draw);
   const [low, high] = [Math.min(...drawn), Math.max(...drawn)];
   const slack = (most - least) / 20;
   const said = `${low} to ${high}`;
   assert.ok(low >= least && low <= least + slack, said);
-  // Bounds of a whole millisecond are rounded up.
+  // The vectors round their bounds up to whole milliseconds.
   assert.ok(high <= most && high >= most - slack - 1, said);
 }
 
@@ -37,7 +37,7 @@ interface Backoff {
   most_ms: number;
 }
 
-describe("HF-11.7: the pause before the next attempt", () => {
+describe("HF-11.7: retry backoff", () => {
   for (const c of (read("backoff.json") as { cases: Backoff[] }).cases) {
     test(JSON.stringify(c), () => {
       const e = new HoldfastError("RATE_LIMITED");
@@ -55,7 +55,7 @@ interface Renewal {
   risk_ms: number;
 }
 
-describe("HF-11.1, HF-11.3: when a renewal is due, and when it is overdue", () => {
+describe("HF-11.1, HF-11.3: renewal schedule and at-risk threshold", () => {
   for (const c of (read("renewal.json") as { cases: Renewal[] }).cases) {
     test(JSON.stringify(c), () => {
       const w = new World({ ttlMs: c.ttl_ms });
@@ -86,7 +86,7 @@ interface Anchor {
   time_ms: number;
 }
 
-describe("HF-2.9, HF-11.2: until when a handle may be relied on", () => {
+describe("HF-2.9, HF-11.2: local deadline of a handle", () => {
   for (const c of (read("usable.json") as { cases: Usable[] }).cases) {
     test(c.name, () => {
       const [first, ...others] = c.anchors;
@@ -106,7 +106,7 @@ describe("HF-2.9, HF-11.2: until when a handle may be relied on", () => {
       const hold = new Hold(w.submit(), w.session.newLine(), granted(1n).grant!, 0n);
       hold.leaseMs = c.lease_ms ?? 0;
       hold.maxHoldMs = c.max_hold_ms ?? 0;
-      assert.ok(Math.abs(hold.usable() - c.usable_ms) <= 1, `usable until ${hold.usable()}`);
+      assert.ok(Math.abs(hold.usable() - c.usable_ms) <= 1, `valid until ${hold.usable()}`);
     });
   }
 });
@@ -120,7 +120,7 @@ interface Failure {
   breaker: string;
 }
 
-describe("HF-11.10: what is made of the error of a call", () => {
+describe("HF-11.10: error classification", () => {
   const { cases } = read("errors.json") as { cases: Failure[] };
   const codes = Object.entries(Code).map(([name, code]) => [name.toLowerCase(), code] as const);
 
@@ -137,7 +137,7 @@ describe("HF-11.10: what is made of the error of a call", () => {
     });
   }
 
-  test("every reason of the contract has its own", () => {
+  test("the SDK and the vectors cover every ErrorReason", () => {
     const contract = Object.keys(ErrorReason).filter((name) => !/^\d+$|^UNSPECIFIED$/.test(name));
     assert.deepEqual([...SERVER_REASONS].sort(), contract.sort());
     const told = new Set(cases.flatMap((c) => c.reason ?? []));
@@ -152,14 +152,14 @@ interface Text {
   valid: boolean;
 }
 
-describe("HF-1.1, HF-1.2: names, which the server judges", () => {
+describe("HF-1.1, HF-1.2: name validation by the server", () => {
   const { names, namespaces } = read("names.json") as { names: Text[]; namespaces: Text[] };
   const whole = (c: Text): string => c.text.repeat(c.repeat ?? 1) + (c.tail ?? "");
   let server: Server;
   before(async () => void (server = await Server.start()));
   after(() => server.stop());
 
-  /** Acquire a lock, and tell what is said about it. */
+  /** Returns the granted name, or the error reason if the acquire fails. */
   async function acquire(namespace: string, name: string): Promise<string> {
     const client = createClient({ endpoints: server.url, namespace });
     try {

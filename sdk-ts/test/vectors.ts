@@ -1,4 +1,4 @@
-/** Tables that the SDKs of all languages share: conformance/vectors. */
+/** Loads the test vectors in conformance/vectors, which all SDKs share. */
 import { readFileSync } from "node:fs";
 import * as path from "node:path";
 

@@ -1,7 +1,6 @@
 /**
- * The entry for browsers, in headless Chromium against a real server, which allows calls from the page's
- * origin. The modules are those of the package, by an import map: nothing is bundled, so nothing of
- * Node can hide in them.
+ * Runs the web entry point in headless Chromium against a real server, across origins. The modules
+ * are loaded through an import map, so no bundler can hide a dependency on Node.
  */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
@@ -23,7 +22,7 @@ interface PromiseWithResolvers {
   reject(e: Error): void;
 }
 
-/** Speaks the DevTools protocol with a browser, over pipes. */
+/** A minimal DevTools protocol client that controls a browser over pipes. */
 class Browser {
   readonly #dir = mkdtempSync(path.join(tmpdir(), "holdfast-chromium-"));
   readonly #process: ChildProcess;
@@ -60,7 +59,7 @@ class Browser {
       }
     });
     this.#process.once("error", (e) => this.#fail(e));
-    this.#process.once("exit", () => this.#fail(new Error("the browser ended")));
+    this.#process.once("exit", () => this.#fail(new Error("the browser exited")));
   }
 
   #fail(e: Error): void {
@@ -85,30 +84,30 @@ class Browser {
     );
   }
 
-  /** Run code in the page. */
+  /** Evaluates an expression in the page and awaits its result. */
   async eval(expression: string): Promise<unknown> {
     const answer = await this.#call<{
       result: { value?: unknown };
       exceptionDetails?: { exception?: { description?: string } };
     }>("Runtime.evaluate", { expression, awaitPromise: true, returnByValue: true });
     const thrown = answer.exceptionDetails;
-    if (thrown !== undefined) throw new Error(thrown.exception?.description ?? "it threw");
+    if (thrown !== undefined) throw new Error(thrown.exception?.description ?? "evaluation failed");
     return answer.result.value;
   }
 
-  /** End the browser by its own hand: helpers of one that is killed write to its directory for a while. */
+  /** Shuts down gracefully, because the helpers of a killed browser keep writing to its profile. */
   async close(): Promise<void> {
     const ended = new Promise((resolve) => this.#process.once("exit", resolve));
     const patience = setTimeout(() => this.#process.kill("SIGKILL"), 10_000);
     this.#session = undefined;
-    await this.#call("Browser.close", {}).catch(() => undefined); // it may end before it answers
+    await this.#call("Browser.close", {}).catch(() => undefined); // the browser may exit before responding
     if (this.#process.exitCode === null && this.#process.signalCode === null) await ended;
     clearTimeout(patience);
     rmSync(this.#dir, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 });
   }
 }
 
-/** Where the browser finds the modules that the package imports. */
+/** Returns the import map for the package and its dependencies. */
 function importMap(): string {
   const require = createRequire(path.join(PACKAGE, "package.json"));
   const imports: Record<string, string> = { "@holdfast/client/web": "/dist/esm/web.js" };
@@ -137,14 +136,14 @@ const page = (url: string): string => `<!doctype html>
   globalThis.ready = true;
 </script>`;
 
-/** The page and the modules. */
+/** Serves the test page and the JavaScript modules. */
 const pages = http.createServer((req, res) => {
   const url = req.url ?? "/";
   if (url === "/") {
     res.setHeader("Content-Type", "text/html").end(page(server.url));
     return;
   }
-  // cockatiel's modules name each other without an extension
+  // Cockatiel's imports omit the file extension.
   const file = [url, `${url}.js`, `${url}/index.js`]
     .map((name) => path.join(PACKAGE, name))
     .find((name) => name.endsWith(".js") && existsSync(name));
@@ -171,7 +170,7 @@ after(async () => {
   await browser.close();
 });
 
-test("a page holds a lock, keeps it, waits for one, and sees a loss", async () => {
+test("a page can acquire, renew, wait for and lose a lock", async () => {
   await using node = createClient({ endpoints: server.url });
   assert.equal(
     await browser.eval(`(async () => {
@@ -182,13 +181,13 @@ test("a page holds a lock, keeps it, waits for one, and sees a loss", async () =
   );
   assert.equal(await node.lock("web/a").tryAcquire(), undefined);
 
-  // The session is renewed: it outlives its ttl.
+  // Renewals keep the lock beyond the 4 s TTL.
   await browser.eval("new Promise((resolve) => setTimeout(resolve, 6000))");
   assert.equal(await browser.eval("handle.check(), handle.held"), true);
   const [holder] = (await node.getLock("web/a")).holders;
   assert.equal(holder?.metadata, "page");
 
-  // A wait is woken by the grant.
+  // A waiting acquire resolves when the lock is granted.
   const theirs = await node.lock("web/b").acquire();
   await browser.eval(`void (globalThis.wait = client.lock("web/b").acquire())`);
   await eventually(async () => (await node.getLock("web/b")).waitersTotal === 1);
@@ -203,7 +202,7 @@ test("a page holds a lock, keeps it, waits for one, and sees a loss", async () =
   assert.equal(await browser.eval("lost"), "revoked");
 });
 
-test("owners go by hand, and batches go together", async () => {
+test("explicit owners are reentrant, and concurrent operations are batched", async () => {
   const depth = await browser.eval(`(async () => {
     const owner = client.owner();
     const first = await owner.lock("web/c").acquire();
@@ -236,7 +235,7 @@ test("HF-1.5: a page escapes and hashes a name synchronously", async () => {
   assert.equal(await browser.eval(`holdfast.escapeSegment("/".repeat(100)) + ""`), escapeSegment("/".repeat(100)));
 });
 
-test("a page that closes its client leaves nothing", async () => {
+test("closing the client releases the page's locks", async () => {
   await using node = createClient({ endpoints: server.url });
   await browser.eval(`(async () => {
     await client.lock("web/d").acquire();

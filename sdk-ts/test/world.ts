@@ -1,4 +1,4 @@
-/** A client on a virtual clock, with a service of the test's own. */
+/** A complete client on a virtual clock, connected to an in-memory server. */
 import { once } from "node:events";
 
 import { createRouterTransport } from "@connectrpc/connect";
@@ -16,22 +16,22 @@ import { CLUSTER, granted, results, settle } from "./fakes.js";
 
 export type Results = Parameters<typeof results>;
 
-/** A client, and a service that grants everything at once unless a test says otherwise. */
+/** A client under test. Its server grants every acquire immediately unless the test overrides it. */
 export class World {
   now = 0;
-  /** How long each session takes to open. */
+  /** The duration of each successive `OpenSession` call, in milliseconds. */
   readonly took: number[] = [];
   /** Sessions that were closed, and whether they were abandoned. */
   readonly closed: [bigint, boolean][] = [];
-  /** Operations in order, with a name or the grant. */
+  /** The operations received, in order, as keys such as "acquire a" or "cancel". */
   readonly asked: string[] = [];
-  /** Names of grants that were not released. */
+  /** The lock names of unreleased grants, by grant ID. */
   readonly held = new Map<bigint, string>();
-  /** What is answered instead, or done as it is asked, by operation. */
+  /** For an operation key, a replacement result or a callback to run before the default behaviour. */
   readonly answers = new Map<string, Results[number] | (() => void)>();
-  /** What the answer to an operation waits for. */
+  /** For an operation kind, a promise that delays the response. */
   readonly slow = new Map<string, Promise<void>>();
-  /** Streams of events end before they have brought anything. */
+  /** Makes event streams end before their first message. */
   mute = false;
   sessions = 0;
   renewals = 0;
@@ -117,7 +117,7 @@ export class World {
     return this.client.lock(name).acquire(options);
   }
 
-  /** Tell that a grant has ended. */
+  /** Ends a handle's grant and delivers the LOST event. */
   async end(handle: Handle, ended = EndReason.REVOKED): Promise<void> {
     this.held.delete(handle.grantId);
     this.#events.push({ kind: SessionEventKind.LOST, grant: { id: handle.grantId }, ended });

@@ -1,4 +1,4 @@
-/** Commands of the runner as calls of the SDK. */
+/** Translates the conformance runner's commands into SDK calls. */
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 
@@ -30,7 +30,7 @@ const UNSUPPORTED = "UNSUPPORTED";
 const EXTRAS = ["context", "context-cause", "worker", "unhandled"];
 const FEATURES = ["deadline", "election", "explain", "run", "fence", "tls", ...EXTRAS];
 
-/** What the runner has made so far, by its names. */
+/** The objects created by earlier commands, keyed by the names that the runner assigned. */
 const clients = new Map<string, { it: node.Client; open: Open; owners: Map<string, node.Owner> }>();
 const handles = new Map<string, { it: node.Handle; election: node.Election | undefined }>();
 const lines = new Map<string, node.Handle[]>();
@@ -44,7 +44,10 @@ for (const kind of ["unhandledRejection", "uncaughtException"]) {
   });
 }
 
-/** One command on its way. It may be cancelled before it begins. */
+/**
+ * A queued or running command. It is registered on creation so that it can be cancelled before it
+ * starts.
+ */
 export class Job {
   readonly stop = new AbortController();
   proceed: () => void = () => undefined;
@@ -59,7 +62,10 @@ export class Job {
   }
 }
 
-/** Carry out one command, and tell the handle that it concerns as it is then. */
+/**
+ * Executes a command. If the command names a handle, the result includes that handle's current
+ * state.
+ */
 export async function answer({ action }: Command, job: Job): Promise<Result> {
   if (action.case === undefined) return { reason: UNSUPPORTED };
   const name = "handle" in action.value ? action.value.handle : "";
@@ -76,14 +82,15 @@ export async function answer({ action }: Command, job: Job): Promise<Result> {
   return { ...result, ...(handle === undefined ? {} : { handle: show(handle) }) };
 }
 
-/** What is called for each command. The result is empty unless there is something to tell. */
+/** The handler for each command. Returning undefined reports success with an empty result. */
 const calls: { [A in Action as A["case"]]: Call<A["value"]> } = {
   hello: () => ({
     driver: { sdk: "ts", version: "dev", flavors: ["async", "web"], features: FEATURES },
   }),
   open: (o) => {
     const { endpoints, namespace, metadata, authority, identity } = o;
-    if (authority !== "" && o.flavor === "web") return { reason: "UNSUPPORTED" }; // whom to trust is the browser's business
+    // Browsers do not accept a custom CA.
+    if (authority !== "" && o.flavor === "web") return { reason: "UNSUPPORTED" };
     const tls = authority === "" ? {} : { tls: { ca: authority, cert: identity, key: identity } };
     const more = given(o, "ttlMs", "callTimeoutMs", "safetyMarginMs", "followLeader");
     const { createClient } = o.flavor === "web" ? web : node;
@@ -204,7 +211,7 @@ async function acquire(a: Acquire, job: Job): Promise<Result | undefined> {
   return undefined;
 }
 
-/** Push what happens to a handle. A release aborts its signal, but is no loss. */
+/** Forwards a handle's events to the runner. An abort caused by a release is not reported. */
 function follow(handle: string, h: node.Handle, { push }: Job): void {
   h.addEventListener("lost", (e) => push({ kind: EventKind.LOST, handle, lost: e.reason }));
   h.addEventListener("atrisk", () => push({ kind: EventKind.AT_RISK, handle }));
@@ -220,7 +227,7 @@ function lockOf(client: node.Client, claims: readonly Claim[]): node.Lock {
   return client.lockAll(claims.map(({ name, mode }) => ({ name, mode: modeIn(mode) })));
 }
 
-/** The options that a command gives, and no others. */
+/** Returns the named fields that are set, so that the SDK's defaults apply to the rest. */
 function given<T, K extends keyof T>(message: T, ...names: K[]): { [N in K]?: Exclude<T[N], undefined> } {
   const found = names.filter((name) => message[name] !== undefined);
   return Object.fromEntries(found.map((name) => [name, message[name]])) as never;
@@ -241,7 +248,7 @@ function show(h: node.Handle): Init<typeof HandleSchema> {
   };
 }
 
-/** How a call failed. */
+/** Converts an exception into a command result. */
 function failed(e: unknown): Result {
   if (e instanceof StaleError) return { reason: "STALE", message: e.message };
   if (!(e instanceof node.HoldfastError)) return { reason: "not a HoldfastError", message: String(e) };
@@ -254,7 +261,7 @@ function failed(e: unknown): Result {
   return { reason, message, failure: { field, limit, lost, position, unavailable, blockers, cycle } };
 }
 
-/** The clean end. What cannot be reached within 4 s ends by its ttl. */
+/** Cancels all commands and closes all clients. Sessions not closed within 4 s are left to expire. */
 export async function closeAll(): Promise<void> {
   for (const job of jobs.values()) job.stop.abort();
   const closed = Promise.allSettled([...clients.values()].map(({ it }) => it.close()));

@@ -1,16 +1,16 @@
 /**
- * The driver of the TypeScript SDK: it carries out what the conformance runner says, by the public API of
- * the SDK only. See conformance/PROTOCOL.md.
+ * The conformance driver for the TypeScript SDK. It reads commands from stdin, executes them
+ * through the SDK's public API, and writes reports to stdout. See conformance/PROTOCOL.md.
  */
 import { create, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 
 import { answer, closeAll, Job } from "./calls.js";
 import { CommandSchema, ReportSchema } from "./gen/holdfast/conformance/v1/driver_pb.js";
 
-/** The end of the last command of each line of work. */
+/** The completion of each task's last command. Commands of the same task run sequentially. */
 const lines = new Map<string, Promise<void>>();
 
-/** Write a frame: the length of the message in four bytes, and the message. */
+/** Writes a report, prefixed with its length as a big-endian 32-bit integer. */
 function say(report: MessageInitShape<typeof ReportSchema>["report"] & object): void {
   const body = toBinary(ReportSchema, create(ReportSchema, { report }));
   const length = Buffer.alloc(4);
@@ -40,4 +40,4 @@ for await (const data of process.stdin) {
   }
 }
 await closeAll();
-process.exit(0); // streams that nobody reads any more must not keep it
+process.exit(0); // do not wait for streams that are still open

@@ -1,4 +1,4 @@
-/** What the SDK shows, as rows of text. */
+/** Formats SDK results as the rows of strings that the conformance runner compares. */
 import type { Claim, Client, Explanation, Leader, LockEvent, LockInfo, Mode, SessionInfo } from "@holdfast/client";
 
 import { type Look, LookKind } from "./gen/holdfast/conformance/v1/driver_pb.js";
@@ -13,7 +13,7 @@ const MODES: Record<Mode, string> = {
 
 export const modeOut = (mode: Mode): string => MODES[mode];
 
-/** A mode that is none goes to the SDK as it is. */
+/** Expands a mode abbreviation. Unknown text is passed through to test the SDK's validation. */
 export function modeIn(text: string): Mode {
   const found = Object.entries(MODES).find(([, short]) => short === text);
   return (found?.[0] ?? text) as Mode;
@@ -23,13 +23,13 @@ export interface Row {
   cells: Record<string, string>;
 }
 
-/** A row of cells; empty ones are left out. */
+/** Builds a row, omitting cells that are empty, zero or false. */
 export function row(cells: Record<string, string | number | bigint | boolean>): Row {
   const full = Object.entries(cells).filter(([, value]) => Boolean(value));
   return { cells: Object.fromEntries(full.map(([name, value]) => [name, String(value)])) };
 }
 
-/** Read something of the service. */
+/** Executes a read-only command. */
 export async function look(client: Client, l: Look, signal: AbortSignal): Promise<Row[]> {
   const { name, stale, pageSize } = l;
   const paging = pageSize === undefined ? {} : { pageSize };

@@ -1,4 +1,4 @@
-/** A worker thread with a client of its own, for the extra `worker`. */
+/** Acquires and releases a lock in a worker thread, for the SDK-specific `worker` command. */
 import { workerData } from "node:worker_threads";
 
 import { createClient } from "@holdfast/client";

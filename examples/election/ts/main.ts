@@ -1,13 +1,13 @@
-// Election lets three candidates lead one after the other, while an observer watches.
+// Leader election: three candidates lead one after another while an observer reports each leader.
 //
-//     npm run --prefix sdk-ts example election      against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
+// Run with `npm run --prefix sdk-ts example election`.
 import { createClient } from "@holdfast/client";
 
 const endpoints = (process.env["HOLDFAST_ENDPOINTS"] ?? "http://127.0.0.1:7480").split(",");
 const election = "jobs/scheduler";
 const candidates = ["candidate-1", "candidate-2", "candidate-3"];
 
-// Each leader goes on leading until the observer has seen it.
+// Each leader resigns once the observer has seen it.
 const seen = new Map(candidates.map((name) => [name, new AbortController()]));
 const campaigns = [...seen].map(([name, { signal }]) => campaign(name, signal));
 
@@ -21,11 +21,11 @@ for await (const leader of client.election(election).observe()) {
 await Promise.all(campaigns);
 console.log("every candidate has led");
 
-/** Wait until it leads, do the leader's work while it does, and resign. */
+/** Waits to become the leader, leads until `done` is aborted, and then resigns. */
 async function campaign(name: string, done: AbortSignal): Promise<void> {
   await using client = createClient({ endpoints });
   await using lead = await client.election(election).campaign(name);
-  const over = AbortSignal.any([done, lead.signal]); // the work ends when leadership is lost
+  const over = AbortSignal.any([done, lead.signal]); // also stop if leadership is lost
   if (!over.aborted) await new Promise((resolve) => over.addEventListener("abort", resolve));
   lead.check();
 }

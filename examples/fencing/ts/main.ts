@@ -1,8 +1,7 @@
-// Fencing writes to a SQL database under a lock, and shows what the token is for: a worker that was
-// paused while it held the lock wakes up after somebody else got it, and its write is refused by the
-// database.
+// Fencing tokens: a worker pauses while it holds a lock, and the lock passes to another worker.
+// When the first worker resumes, the database rejects its write because its token is stale.
 //
-//     npm run --prefix sdk-ts example fencing       against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
+// Run with `npm run --prefix sdk-ts example fencing`.
 import { createClient } from "@holdfast/client";
 import { Sql, StaleError } from "@holdfast/client/fence";
 import initSqlJs, { type Database } from "sql.js";
@@ -15,7 +14,7 @@ const db = await openDatabase();
 await using sleepy = createClient({ endpoints });
 await using brisk = createClient({ endpoints });
 
-// A short lease stands for a pause that outlasts a session: the lock ends while its holder sleeps.
+// A short lease simulates a pause that lasts longer than the session TTL.
 const paused = await sleepy.lock(resource).acquire({ leaseMs: 300 });
 console.log("sleepy holds the lock, and pauses");
 
@@ -23,8 +22,8 @@ await using handle = await brisk.lock(resource).acquire();
 deposit(db, handle.token, 100);
 console.log("brisk got the lock, and deposits 100");
 
-// Sleepy wakes up. It does not call paused.check(), as a program that is in the middle of a write
-// cannot; the database looks at the token.
+// The first worker resumes in the middle of its write, too late for paused.check() to help. Only
+// the token check in the database can stop it.
 try {
   deposit(db, paused.token, 999);
 } catch (e) {
@@ -35,13 +34,13 @@ try {
 const [row] = db.exec("SELECT balance FROM accounts WHERE id = 7");
 console.log(`balance: ${row?.values[0]?.[0]}`);
 
-/** Check the token and write in one transaction. */
+/** Checks the token and updates the balance in one transaction. */
 function deposit(db: Database, token: bigint, amount: number): void {
   db.run("BEGIN");
   try {
     guard.checkSync(
       (statement, [name, seen, written]) => {
-        db.run(statement, [name, String(seen), String(written)]); // bigints go as text
+        db.run(statement, [name, String(seen), String(written)]); // bind bigints as strings
         return db.getRowsModified();
       },
       resource,
@@ -55,7 +54,7 @@ function deposit(db: Database, token: bigint, amount: number): void {
   }
 }
 
-/** SQLite, compiled to WebAssembly. */
+/** Creates an in-memory SQLite database with one account. */
 async function openDatabase(): Promise<Database> {
   const SQL = await initSqlJs();
   const db = new SQL.Database();

@@ -1,6 +1,6 @@
-// Hierarchy locks parts of a tree: a lock on a name covers everything below it.
+// Hierarchical locks: a lock on a name also covers every name below it.
 //
-//     npm run --prefix sdk-ts example hierarchy     against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
+// Run with `npm run --prefix sdk-ts example hierarchy`.
 import { createClient, type Lock } from "@holdfast/client";
 
 const endpoints = (process.env["HOLDFAST_ENDPOINTS"] ?? "http://127.0.0.1:7480").split(",");
@@ -8,7 +8,7 @@ const endpoints = (process.env["HOLDFAST_ENDPOINTS"] ?? "http://127.0.0.1:7480")
 await using client = createClient({ endpoints });
 
 {
-  // Two files of one project do not disturb each other: all at once or not at all.
+  // Sibling names do not conflict. lockAll acquires both atomically.
   await using files = await client.lockAll(["projects/7/a.txt", "projects/7/b.txt"]).acquire();
   files.check();
   console.log("two files of project 7 are locked");
@@ -29,5 +29,5 @@ if (project.held && file.held) {
 }
 
 async function expectHeld(lock: Lock): Promise<void> {
-  if ((await lock.tryAcquire()) !== undefined) throw new Error("it should be held");
+  if ((await lock.tryAcquire()) !== undefined) throw new Error("expected the lock to be held");
 }

@@ -1,6 +1,6 @@
-// Quickstart holds a lock while it works, and gives it back.
+// Quick start: acquire a lock, do some work, and release the lock.
 //
-//     npm run --prefix sdk-ts example quickstart    against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
+// Run with `npm run --prefix sdk-ts example quickstart`.
 import { createClient, type Handle } from "@holdfast/client";
 
 const endpoints = (process.env["HOLDFAST_ENDPOINTS"] ?? "http://127.0.0.1:7480").split(",");
@@ -8,8 +8,7 @@ const endpoints = (process.env["HOLDFAST_ENDPOINTS"] ?? "http://127.0.0.1:7480")
 const client = createClient({ endpoints });
 await client.lock("orders/42").using(work);
 
-/** Look before each step whether the lock is still held, and hand the token to whatever is written to:
- * see the fencing example. */
+/** Check the handle before each step, and send its token with every write (see the fencing example). */
 function work(handle: Handle): void {
   handle.check();
   console.log(`holding ${handle.name}`);

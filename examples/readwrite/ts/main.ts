@@ -1,6 +1,6 @@
-// Readwrite shares a lock between readers and keeps writers alone.
+// Read-write locks: readers share a lock, and one of them upgrades it for exclusive access.
 //
-//     npm run --prefix sdk-ts example readwrite     against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
+// Run with `npm run --prefix sdk-ts example readwrite`.
 import { createClient } from "@holdfast/client";
 
 const endpoints = (process.env["HOLDFAST_ENDPOINTS"] ?? "http://127.0.0.1:7480").split(",");

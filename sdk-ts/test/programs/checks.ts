@@ -1,4 +1,7 @@
-/** Leaves a call, does not close its client, and says how many milliseconds it lived on. */
+/**
+ * Triggers a probe by cancelling a call, and prints how many milliseconds the process takes to
+ * exit.
+ */
 import { createClient } from "../../src/index.js";
 
 const client = createClient({ endpoints: process.argv.slice(2) });

@@ -1,4 +1,4 @@
-/** Closes a client for browsers that watches, after garbage was collected. Needs --expose-gc. */
+/** Closes a web client with an open watch after a garbage collection. Requires --expose-gc. */
 import { setTimeout } from "node:timers/promises";
 
 import { createClient, type HoldfastError } from "../../src/web.js";
@@ -7,7 +7,7 @@ const client = createClient({ endpoints: process.argv[2]! });
 const events = client.watch("collected");
 await events.next();
 const next = events.next().then(
-  () => "it went on", // with the next sign of life
+  () => "watch is still open", // resolved by the next heartbeat
   (e: unknown) => (e as HoldfastError).reason,
 );
 for (let i = 0; i < 3; i++) {

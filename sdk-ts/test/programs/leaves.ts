@@ -1,4 +1,7 @@
-/** Uses a client in many ways, closes it, and says what is left. It must end by itself. */
+/**
+ * Closes clients that have held locks, cancelled waits and open watches. The process must then
+ * exit.
+ */
 import { createClient } from "../../src/index.js";
 
 const endpoints = process.argv[2]!;
@@ -17,6 +20,6 @@ async function useAndClose(): Promise<void> {
   await client.close();
 }
 
-createClient({ endpoints }); // one that is never used keeps nothing alive
+createClient({ endpoints }); // an unused client must not keep the process alive
 for (let i = 0; i < 3; i++) await useAndClose();
 console.log("done");

@@ -1,4 +1,4 @@
-/** Starts a server, as tests do, tells its process, and waits to be killed. */
+/** Starts a test server, sends its process ID to the parent, and waits to be killed. */
 import { Server } from "../server.js";
 
 const server = await Server.start();

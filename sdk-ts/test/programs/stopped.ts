@@ -1,15 +1,18 @@
-/** Holds a lock, is stopped by its parent for longer than its session lives, and looks. */
+/**
+ * Holds a lock and checks it in a loop, while the parent pauses this process for longer than the
+ * TTL.
+ */
 import { createClient, LostError } from "../../src/index.js";
 
 const [endpoints, name] = process.argv.slice(2);
-// The ttl is enough to begin with on a busy machine.
+// The TTL must be long enough to acquire the lock on a busy machine.
 await using client = createClient({ endpoints: endpoints!, ttlMs: 5000 });
 const handle = await client.lock(name!).acquire();
 process.send!("holding");
 
 let lost: LostError | undefined;
 while (lost === undefined) {
-  // Busy most of the time, so that it is most likely stopped here, and looks before any timer runs.
+  // Spin so that SIGSTOP most likely arrives here, and the check runs before any timer.
   const begun = performance.now();
   while (performance.now() - begun < 20);
   try {

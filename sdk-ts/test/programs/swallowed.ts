@@ -1,4 +1,4 @@
-/** Closes a client while it connects to an address that swallows packets, and must end by itself. */
+/** Closes a client that is connecting to an address that drops packets. The process must then exit. */
 import { createClient, type HoldfastError } from "../../src/index.js";
 
 const client = createClient({ endpoints: process.argv[2]!, callTimeoutMs: 200 });

@@ -1,4 +1,4 @@
-/** A worker thread with a client of its own: adds to a shared number under a lock, without an atomic add. */
+/** A worker thread that increments a shared counter non-atomically under a lock. */
 import { parentPort, workerData } from "node:worker_threads";
 
 import { createClient } from "../../src/index.js";
