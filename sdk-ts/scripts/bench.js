@@ -8,70 +8,70 @@ import { createClient } from "@holdfast/client";
 import { Server } from "@holdfast/client/testing";
 
 const seconds = Number(process.argv[2] ?? 5);
-const HELD = 5000;
+const HELD_LEASES = 5000;
 const ROUNDS = 5;
 
 /** Returns operations per second. An acquire and a release count as one operation each. */
 async function measure(client, loops) {
   let operations = 0;
-  const begun = performance.now();
+  const startedAt = performance.now();
   const loop = async (i) => {
-    while (performance.now() - begun < seconds * 1000) {
+    while (performance.now() - startedAt < seconds * 1000) {
       const handle = await client.lock(`bench/${i}`).acquire();
       await handle.release();
       operations += 2;
     }
   };
   await Promise.all(Array.from({ length: loops }, (_, i) => loop(i)));
-  return (operations * 1000) / (performance.now() - begun);
+  return (operations * 1000) / (performance.now() - startedAt);
 }
 
 /**
  * Returns locks per second for one owner. Each lock expires first, the worst case for the expiry
  * heap.
  */
-async function alone(owner) {
+async function measureOwner(owner) {
   let locks = 0;
-  const begun = performance.now();
-  for (; performance.now() - begun < (seconds * 1000) / ROUNDS; locks++) {
+  const startedAt = performance.now();
+  for (; performance.now() - startedAt < (seconds * 1000) / ROUNDS; locks++) {
     await (await owner.lock("bench/alone").acquire({ maxHoldMs: 900 })).release();
   }
-  return (locks * 1000) / (performance.now() - begun);
+  return (locks * 1000) / (performance.now() - startedAt);
 }
 
 /** Returns the median throughput of an owner with many leases, relative to an owner with none. */
-async function growth(endpoints) {
+async function measureHeldLeaseRatio(endpoints) {
   const clients = [createClient({ endpoints }), createClient({ endpoints })];
-  const [bare, full] = clients.map((each) => each.owner());
-  await Promise.all(Array.from({ length: HELD }, (_, i) => full.lock(`bench/held/${i}`).acquire({ leaseMs: 3_600_000 })));
+  const [emptyOwner, loadedOwner] = clients.map((each) => each.owner());
+  await Promise.all(Array.from({ length: HELD_LEASES }, (_, i) => loadedOwner.lock(`bench/held/${i}`).acquire({ leaseMs: 3_600_000 })));
   const ratios = [];
-  for (let round = 0; round < ROUNDS; round++) ratios.push((await alone(full)) / (await alone(bare)));
+  for (let round = 0; round < ROUNDS; round++) ratios.push((await measureOwner(loadedOwner)) / (await measureOwner(emptyOwner)));
   await Promise.all(clients.map((each) => each.close()));
   return ratios.sort((a, b) => a - b)[ROUNDS >> 1];
 }
 
-const running = process.env.HOLDFAST_ENDPOINTS?.split(",");
-const own = running === undefined ? await Server.start() : undefined;
-const client = createClient({ endpoints: running ?? own.urls });
+const externalEndpoints = process.env.HOLDFAST_ENDPOINTS?.split(",");
+const server = externalEndpoints === undefined ? await Server.start() : undefined;
+const client = createClient({ endpoints: externalEndpoints ?? server.urls });
 await measure(client, 64); // warm-up
-const one = await measure(client, 1);
-const many = await measure(client, 64);
+const serialRate = await measure(client, 1);
+const concurrentRate = await measure(client, 64);
 await client.close();
-const left = await growth(running ?? own.urls);
-await own?.stop();
+const ratio = await measureHeldLeaseRatio(externalEndpoints ?? server.urls);
+await server?.stop();
 for (const [loops, rate] of [
-  [1, one],
-  [64, many],
+  [1, serialRate],
+  [64, concurrentRate],
 ]) {
   console.log(`${String(loops).padStart(3)} loops: ${rate.toFixed(0).padStart(8)} ops/s`);
 }
-console.log(`batching speedup: ${(many / one).toFixed(1)}x`);
-if (many < 5 * one) {
+console.log(`batching speedup: ${(concurrentRate / serialRate).toFixed(1)}x`);
+if (concurrentRate < 5 * serialRate) {
   console.error("expected a batching speedup of at least 5x");
   process.exitCode = 1;
 }
-console.log(`relative throughput while holding ${HELD} leases: ${left.toFixed(2)}`);
-if (left < 0.5) {
+console.log(`relative throughput while holding ${HELD_LEASES} leases: ${ratio.toFixed(2)}`);
+if (ratio < 0.5) {
   console.error("expected a relative throughput of at least 0.5");
   process.exitCode = 1;
 }

@@ -1,7 +1,7 @@
 /** Administrative calls: revocation, deadlock history and cluster membership. */
 import { create } from "@bufbuild/protobuf";
 
-import { deadlockIn, statusIn } from "./convert.js";
+import { deadlockFromProto, statusFromProto } from "./convert.js";
 import type { Core } from "./core.js";
 import { parseRef } from "./detached.js";
 import { HoldfastError } from "./errors.js";
@@ -18,7 +18,7 @@ import {
   TransferLeadershipRequestSchema,
 } from "./gen/holdfast/v1/cluster_pb.js";
 import type { ReadOptions } from "./options.js";
-import { ADMIN, ADMIN_TIMEOUT, type Call, READ } from "./transport.js";
+import { ADMIN, ADMIN_TIMEOUT_MS, type Call, READ } from "./transport.js";
 import type { Deadlock, Status } from "./types.js";
 import { BOOLEAN, checkOptions, checkValue, INTEGER, STRING } from "./validate.js";
 
@@ -32,19 +32,19 @@ export class Admin {
   /** @internal */
   constructor(private readonly core: Core) {}
 
-  async #do<T extends object>(what: string, call: Call<T>): Promise<T> {
-    const timeoutMs = Math.max(ADMIN_TIMEOUT, this.core.config.callTimeoutMs);
-    return await this.core.call(what, ADMIN, call, undefined, timeoutMs);
+  async #call<T extends object>(description: string, call: Call<T>): Promise<T> {
+    const timeoutMs = Math.max(ADMIN_TIMEOUT_MS, this.core.config.callTimeoutMs);
+    return await this.core.call(description, ADMIN, call, undefined, timeoutMs);
   }
 
   /**
    * Sends a revocation. If a retry finds that the target has already ended, an earlier attempt may
    * have revoked it, so the call succeeds.
    */
-  async #end<T extends object>(what: string, call: Call<T>): Promise<void> {
+  async #revoke<T extends object>(description: string, call: Call<T>): Promise<void> {
     let attempts = 0;
     try {
-      await this.#do(what, (s, signal) => {
+      await this.#call(description, (s, signal) => {
         attempts++;
         return call(s, signal);
       });
@@ -65,7 +65,7 @@ export class Admin {
   async revokeGrant(ref: string, reason = ""): Promise<void> {
     const { namespace } = this.core.config;
     const request = create(RevokeGrantRequestSchema, { ...parseRef(ref), namespace, reason });
-    await this.#end(`revoke grant ${ref}`, (s, signal) =>
+    await this.#revoke(`revoke grant ${ref}`, (s, signal) =>
       s.admin.revokeGrant(request, { signal }),
     );
   }
@@ -77,46 +77,46 @@ export class Admin {
   async revokeSession(sessionId: bigint, reason = ""): Promise<void> {
     const { namespace } = this.core.config;
     const request = create(RevokeSessionRequestSchema, { sessionId, namespace, reason });
-    await this.#end(`revoke session ${sessionId}`, (s, signal) =>
+    await this.#revoke(`revoke session ${sessionId}`, (s, signal) =>
       s.admin.revokeSession(request, { signal }),
     );
   }
 
   /** Returns up to `limit` resolved deadlocks, newest first. The server retains the last 1,000. */
-  async deadlocks(most = 100, options: Omit<ReadOptions, "signal"> = {}): Promise<Deadlock[]> {
-    checkValue("most", most, INTEGER);
+  async deadlocks(limit = 100, options: Omit<ReadOptions, "signal"> = {}): Promise<Deadlock[]> {
+    checkValue("most", limit, INTEGER);
     checkOptions(options, { stale: BOOLEAN });
     const request = create(ListDeadlocksRequestSchema, {
       namespace: this.core.config.namespace,
-      pageSize: most,
+      pageSize: limit,
       stale: options.stale ?? false,
     });
-    const answer = await this.#do("list deadlocks", (s, signal) =>
+    const response = await this.#call("list deadlocks", (s, signal) =>
       s.admin.listDeadlocks(request, { signal }),
     );
-    return answer.deadlocks.map(deadlockIn);
+    return response.deadlocks.map(deadlockFromProto);
   }
 
   /**
    * Returns the cluster status from any available node. If `address` is set, the call makes a
    * single attempt at that node, limited by `callTimeoutMs`.
    */
-  async status(endpoint?: string): Promise<Status> {
+  async status(address?: string): Promise<Status> {
     const request = create(GetStatusRequestSchema);
     const { core } = this;
-    if (endpoint === undefined) {
-      return statusIn(await this.#do("status", (s, signal) => s.cluster.getStatus(request, { signal })));
+    if (address === undefined) {
+      return statusFromProto(await this.#call("status", (s, signal) => s.cluster.getStatus(request, { signal })));
     }
-    checkValue("endpoint", endpoint, STRING);
-    const node = core.transport.node(core.baseUrl(endpoint));
-    return await core.limited("status", core.config.callTimeoutMs, undefined, async (cut) => {
-      const [answer] = await core.transport.attempt(
-        node,
+    checkValue("endpoint", address, STRING);
+    const endpoint = core.transport.endpoint(core.baseUrl(address));
+    return await core.withTimeout("status", core.config.callTimeoutMs, undefined, async (callSignal) => {
+      const [response] = await core.transport.attempt(
+        endpoint,
         READ,
         (s, signal) => s.cluster.getStatus(request, { signal }),
-        cut,
+        callSignal,
       );
-      return statusIn(answer);
+      return statusFromProto(response);
     });
   }
 
@@ -126,13 +126,13 @@ export class Admin {
    */
   async addMember(nodeId: string, peerAddress: string): Promise<void> {
     const request = create(AddMemberRequestSchema, { nodeId, peerAddress });
-    await this.#do(`add member ${nodeId}`, (s, signal) => s.cluster.addMember(request, { signal }));
+    await this.#call(`add member ${nodeId}`, (s, signal) => s.cluster.addMember(request, { signal }));
   }
 
   /** Promotes a learner to a voter. */
   async promoteMember(nodeId: string): Promise<void> {
     const request = create(PromoteMemberRequestSchema, { nodeId });
-    await this.#do(`promote member ${nodeId}`, (s, signal) =>
+    await this.#call(`promote member ${nodeId}`, (s, signal) =>
       s.cluster.promoteMember(request, { signal }),
     );
   }
@@ -143,7 +143,7 @@ export class Admin {
    */
   async removeMember(nodeId: string): Promise<void> {
     const request = create(RemoveMemberRequestSchema, { nodeId });
-    await this.#do(`remove member ${nodeId}`, (s, signal) =>
+    await this.#call(`remove member ${nodeId}`, (s, signal) =>
       s.cluster.removeMember(request, { signal }),
     );
   }
@@ -156,9 +156,9 @@ export class Admin {
    */
   async transferLeadership(nodeId = ""): Promise<string> {
     const request = create(TransferLeadershipRequestSchema, { nodeId });
-    const answer = await this.#do("transfer leadership", (s, signal) =>
+    const response = await this.#call("transfer leadership", (s, signal) =>
       s.cluster.transferLeadership(request, { signal }),
     );
-    return answer.leaderId;
+    return response.leaderId;
   }
 }

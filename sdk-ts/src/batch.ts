@@ -11,8 +11,8 @@
  */
 import { create } from "@bufbuild/protobuf";
 
-import { errorIn, lostByName } from "./convert.js";
-import { HoldfastError, retryable } from "./errors.js";
+import { errorFromProto, lostReasonFromName } from "./convert.js";
+import { HoldfastError, isRetryable } from "./errors.js";
 import {
   type ExecuteRequest,
   ExecuteRequestSchema,
@@ -20,22 +20,22 @@ import {
   type OperationResult,
 } from "./gen/holdfast/v1/lock_pb.js";
 import type { Stamp } from "./gen/holdfast/v1/types_pb.js";
-import { lowers } from "./lowering.js";
-import { bytesMost, Op } from "./op.js";
-import { pause } from "./retry.js";
+import { isDowngrade } from "./lowering.js";
+import { maxEncodedSize, Op } from "./op.js";
+import { retryDelay } from "./retry.js";
 import type { Session } from "./session.js";
 import { startTimer, type Timer } from "./timers.js";
 import { BATCH, type Timing } from "./transport.js";
 
-const IN_FLIGHT_MOST = 2;
+const MAX_BATCHES_IN_FLIGHT = 2;
 /** Queue length at which a second batch is sent without waiting for the first to be overdue. */
-const BESIDE_LEAST = 32;
-const LATE_AT_LEAST = 1;
+const MIN_SECOND_BATCH_OPS = 32;
+const MIN_OVERDUE_MS = 1;
 /** A new request ID must be less than this far above the oldest ID without a response (HF-7.2). */
-const WINDOW = 512;
-const BATCH_MOST = 1024;
+const REQUEST_ID_WINDOW = 512;
+const MAX_BATCH_OPS = 1024;
 /** Leaves headroom below the server's request limit of 256 KiB. */
-const BATCH_BYTES_MOST = 200 << 10;
+const MAX_BATCH_BYTES = 200 << 10;
 
 /** Queues, numbers, sends and retries the operations of one session. */
 export class Batcher {
@@ -45,22 +45,22 @@ export class Batcher {
    * Acquires and waiting conversions that failed with `STALE_REQUEST`, by request ID. The server
    * has evicted their deduplication entries, but an event may still report a grant.
    */
-  readonly forgotten = new Map<number, Op>();
+  readonly staleRequests = new Map<number, Op>();
   /** Number of batches in flight. */
   inFlight = 0;
   /** Retries and cancels. They are sent before the operations in `#newQueue`. */
-  #again: Op[] = [];
+  #retryQueue: Op[] = [];
   /** Operations that have not been assigned a request ID yet. */
-  #fresh: Op[] = [];
+  #newQueue: Op[] = [];
   /** The subset of `unfinished` that has had no response, not even `QUEUED`. Ascending by ID. */
-  readonly #unanswered = new Map<number, Op>();
+  readonly #awaitingResponse = new Map<number, Op>();
   lastId = 0;
-  #paused = false;
+  #backingOff = false;
   #failures = 0;
-  #scheduled = false;
-  #sent = 0;
+  #flushScheduled = false;
+  #lastSentAt = 0;
   readonly #timers = new Set<Timer>();
-  #hurrying = false;
+  #overdueTimerSet = false;
 
   constructor(private readonly session: Session) {}
 
@@ -71,56 +71,56 @@ export class Batcher {
   }
 
   enqueue(op: Op): void {
-    if (op.pending || op.final) return;
-    (op.fresh ? this.#fresh : this.#again).push(op);
-    op.pending = true;
-    this.pump();
+    if (op.enqueued || op.done) return;
+    (op.needsId ? this.#newQueue : this.#retryQueue).push(op);
+    op.enqueued = true;
+    this.scheduleFlush();
   }
 
   /** Defers a flush so that all operations submitted in this event loop iteration share a batch. */
-  pump(): void {
-    if (this.#scheduled) return;
-    this.#scheduled = true;
-    this.session.context.platform.soon(() => {
-      this.#scheduled = false;
-      this.#pump();
+  scheduleFlush(): void {
+    if (this.#flushScheduled) return;
+    this.#flushScheduled = true;
+    this.session.context.platform.defer(() => {
+      this.#flushScheduled = false;
+      this.#flush();
     });
   }
 
-  #pump(): void {
-    while (this.inFlight < IN_FLIGHT_MOST && !this.#paused && this.session.ended === undefined) {
-      if (this.inFlight > 0 && !this.#worthAnother()) return;
-      const ops = this.#take();
+  #flush(): void {
+    while (this.inFlight < MAX_BATCHES_IN_FLIGHT && !this.#backingOff && this.session.ended === undefined) {
+      if (this.inFlight > 0 && !this.#shouldSendSecondBatch()) return;
+      const ops = this.#nextBatch();
       if (ops.length === 0) return;
       this.inFlight++;
-      this.#sent = this.session.context.platform.clock();
+      this.#lastSentAt = this.session.context.platform.clock();
       const request = create(ExecuteRequestSchema, {
         sessionId: this.session.id,
         acked: BigInt(this.acked),
-        operations: ops.map((op) => op.message()),
+        operations: ops.map((op) => op.toProto()),
       });
       void this.#send(ops, request);
     }
   }
 
   /** Reports whether to send a second batch now. If it is too early, sets a timer to check again. */
-  #worthAnother(): boolean {
-    const waiting = this.#again.length + this.#fresh.length;
-    if (waiting === 0 || waiting >= BESIDE_LEAST) return waiting > 0;
-    const { trip, context } = this.session;
-    const late = this.#sent + Math.max(LATE_AT_LEAST, 2 * trip) - context.platform.clock();
-    if (late <= 0) return true;
-    if (!this.#hurrying) {
-      this.#hurrying = true;
-      this.#later(late, () => {
-        this.#hurrying = false;
-        this.#pump();
+  #shouldSendSecondBatch(): boolean {
+    const queued = this.#retryQueue.length + this.#newQueue.length;
+    if (queued === 0 || queued >= MIN_SECOND_BATCH_OPS) return queued > 0;
+    const { rttMs, context } = this.session;
+    const untilOverdueMs = this.#lastSentAt + Math.max(MIN_OVERDUE_MS, 2 * rttMs) - context.platform.clock();
+    if (untilOverdueMs <= 0) return true;
+    if (!this.#overdueTimerSet) {
+      this.#overdueTimerSet = true;
+      this.#schedule(untilOverdueMs, () => {
+        this.#overdueTimerSet = false;
+        this.#flush();
       });
     }
     return false;
   }
 
-  #later(ms: number, fn: () => void): void {
+  #schedule(ms: number, fn: () => void): void {
     const timer = startTimer(() => {
       this.#timers.delete(timer);
       fn();
@@ -129,26 +129,26 @@ export class Batcher {
   }
 
   /** Removes the next batch from the queues and assigns request IDs to new operations. */
-  #take(): Op[] {
+  #nextBatch(): Op[] {
     const ops: Op[] = [];
     let size = 0;
     let full = false;
-    for (const queue of [this.#again, this.#fresh]) {
+    for (const queue of [this.#retryQueue, this.#newQueue]) {
       let taken = 0;
       for (const op of queue) {
-        if (op.final) {
-          op.pending = false;
+        if (op.done) {
+          op.enqueued = false;
           taken++;
           continue;
         }
-        if (full || ops.length === BATCH_MOST || (ops.length > 0 && op.solo)) break;
-        size += bytesMost(op);
-        if (ops.length > 0 && size > BATCH_BYTES_MOST) break;
-        if (op.fresh && !this.#number(op)) break;
-        op.pending = false;
+        if (full || ops.length === MAX_BATCH_OPS || (ops.length > 0 && op.sendAlone)) break;
+        size += maxEncodedSize(op);
+        if (ops.length > 0 && size > MAX_BATCH_BYTES) break;
+        if (op.needsId && !this.#assignId(op)) break;
+        op.enqueued = false;
         ops.push(op);
         taken++;
-        full = op.solo;
+        full = op.sendAlone;
       }
       queue.splice(0, taken);
     }
@@ -156,13 +156,13 @@ export class Batcher {
   }
 
   /** Assigns the next request ID. Returns false if the request ID window is full. */
-  #number(op: Op): boolean {
-    for (const oldest of this.#unanswered.keys()) {
-      if (this.lastId + 1 >= oldest + WINDOW) return false;
+  #assignId(op: Op): boolean {
+    for (const oldest of this.#awaitingResponse.keys()) {
+      if (this.lastId + 1 >= oldest + REQUEST_ID_WINDOW) return false;
       break;
     }
-    op.number(++this.lastId);
-    this.#unanswered.set(op.id, op);
+    op.assignId(++this.lastId);
+    this.#awaitingResponse.set(op.id, op);
     this.unfinished.set(op.id, op);
     return true;
   }
@@ -177,87 +177,87 @@ export class Batcher {
   async #send(ops: Op[], request: ExecuteRequest): Promise<void> {
     const { session } = this;
     let failure: HoldfastError | undefined;
-    let answer: ExecuteResponse | undefined;
-    let at: Timing = { sent: 0, took: 0 };
+    let response: ExecuteResponse | undefined;
+    let timing: Timing = { sentAt: 0, rttMs: 0 };
     try {
-      [answer, at] = await session.context.transport.once(
-        { ...BATCH, bypass: ops.some((op) => op.pastBreakers) },
+      [response, timing] = await session.context.transport.callOnce(
+        { ...BATCH, bypassBreaker: ops.some((op) => op.bypassesBreaker) },
         (s, signal) => s.lock.execute(request, { signal }),
-        session.life.signal,
+        session.lifetime.signal,
       );
-      if (answer.results.length !== ops.length) {
+      if (response.results.length !== ops.length) {
         failure = new HoldfastError(
           "INTERNAL",
-          `server returned ${answer.results.length} results for ${ops.length} operations`,
+          `server returned ${response.results.length} results for ${ops.length} operations`,
         );
-        failure.final = true;
+        failure.permanent = true;
       }
-      session.sameHistory(answer.cluster);
+      session.checkEpoch(response.cluster);
     } catch (e) {
       failure = e instanceof HoldfastError ? e : new HoldfastError("INTERNAL", "", { cause: e });
-      failure.final ||= !(e instanceof HoldfastError);
-      session.refused(failure);
+      failure.permanent ||= !(e instanceof HoldfastError);
+      session.handleError(failure);
     }
     this.inFlight--;
     if (session.ended !== undefined) return; // failAll has already finished the operations
-    if (failure === undefined && answer !== undefined) this.#settle(ops, answer, at);
-    else this.#failed(ops, failure);
-    if (failure === undefined) session.listener.follow();
-    if (this.inFlight === 0) session.early.clear();
-    this.pump();
+    if (failure === undefined && response !== undefined) this.#handleResponse(ops, response, timing);
+    else this.#handleFailure(ops, failure);
+    if (failure === undefined) session.events.moveIfWaiting();
+    if (this.inFlight === 0) session.earlyLosses.clear();
+    this.scheduleFlush();
   }
 
-  #failed(ops: Op[], failure: HoldfastError | undefined): void {
-    if (retryable(failure)) {
-      this.#tryAgain(ops, failure);
+  #handleFailure(ops: Op[], failure: HoldfastError | undefined): void {
+    if (isRetryable(failure)) {
+      this.#retryWithBackoff(ops, failure);
     } else if (ops.length > 1) {
-      for (const op of ops) op.solo = true;
+      for (const op of ops) op.sendAlone = true;
       this.#requeue(ops);
     } else {
       for (const op of ops) {
-        if (op.givesBack || op.own) this.#onceMore(op, failure);
-        else this.#reject(op, withoutPath(failure));
+        if (op.isCleanup || op.internal) this.#retryRejected(op, failure);
+        else this.#reject(op, stripBatchPath(failure));
       }
     }
   }
 
-  #settle(ops: Op[], answer: ExecuteResponse, at: Timing): void {
-    this.session.anchor(at, earliest(answer.results), answer.deadlines);
+  #handleResponse(ops: Op[], response: ExecuteResponse, timing: Timing): void {
+    this.session.updateAnchor(timing, earliestStamp(response.results), response.deadlines);
     this.#failures = 0;
     for (const [i, op] of ops.entries()) {
-      const result = answer.results[i]?.result;
+      const result = response.results[i]?.result;
       if (result?.case === undefined) {
         this.finish(op, new HoldfastError("INTERNAL", `${op.label}: unknown result type`));
       } else if (result.case === "error") {
-        const e = errorIn(result.value);
+        const e = errorFromProto(result.value);
         if (e.reason === "SESSION_EXPIRED") {
-          this.session.lose(lostByName(e.ended), e.message, false);
+          this.session.markLost(lostReasonFromName(e.ended), e.message, false);
           return;
         }
-        if (e.reason === "STALE_REQUEST") op.stale++;
-        if (e.reason === "STALE_REQUEST" && this.session.listener.willTell(op)) continue;
-        if (retryable(e)) this.#tryAgain([op], e);
-        else this.finish(op, withoutPath(e));
+        if (e.reason === "STALE_REQUEST") op.staleResponses++;
+        if (e.reason === "STALE_REQUEST" && this.session.events.willDeliver(op)) continue;
+        if (isRetryable(e)) this.#retryWithBackoff([op], e);
+        else this.finish(op, stripBatchPath(e));
       } else {
-        this.answered(op);
-        op.failure = undefined;
+        this.markResponded(op);
+        op.lastFailure = undefined;
         // The event stream may have delivered the outcome before this response.
-        if (!op.final) this.session.outcomes.answer(op, result);
+        if (!op.done) this.session.outcomes.handleResult(op, result);
         if (this.session.ended !== undefined) return;
       }
     }
   }
 
   /** Requeues operations at the front and suspends all sending for the backoff period. */
-  #tryAgain(ops: Op[], e: HoldfastError): void {
-    for (const op of ops) op.failure = e;
+  #retryWithBackoff(ops: Op[], e: HoldfastError): void {
+    for (const op of ops) op.lastFailure = e;
     this.#requeue(ops);
-    if (this.#paused) return;
+    if (this.#backingOff) return;
     this.#failures++;
-    this.#paused = true;
-    this.#later(pause(this.#failures, e), () => {
-      this.#paused = false;
-      this.#pump();
+    this.#backingOff = true;
+    this.#schedule(retryDelay(this.#failures, e), () => {
+      this.#backingOff = false;
+      this.#flush();
     });
   }
 
@@ -265,10 +265,10 @@ export class Batcher {
    * Retries a rejected release, cancel or internal operation without delaying other operations. A
    * proxy may reject requests temporarily, and giving up would leak a grant or a queue entry.
    */
-  #onceMore(op: Op, e: HoldfastError | undefined): void {
-    op.failure = e;
-    op.refusals++;
-    this.#later(pause(op.refusals, e), () => this.enqueue(op));
+  #retryRejected(op: Op, e: HoldfastError | undefined): void {
+    op.lastFailure = e;
+    op.rejections++;
+    this.#schedule(retryDelay(op.rejections, e), () => this.enqueue(op));
   }
 
   /**
@@ -276,7 +276,7 @@ export class Batcher {
    * an earlier attempt may have been applied, it is also cancelled in the background.
    */
   #reject(op: Op, e: HoldfastError | undefined): void {
-    if ((op.failure === undefined && !op.waiting) || op.request.case === "renew") {
+    if ((op.lastFailure === undefined && !op.waiting) || op.request.case === "renew") {
       this.finish(op, e);
       return;
     }
@@ -286,41 +286,41 @@ export class Batcher {
   }
 
   #requeue(ops: readonly Op[]): void {
-    const back = ops.filter((op) => !op.final && !op.pending);
-    for (const op of back) op.pending = true;
-    this.#again.unshift(...back);
+    const retries = ops.filter((op) => !op.done && !op.enqueued);
+    for (const op of retries) op.enqueued = true;
+    this.#retryQueue.unshift(...retries);
   }
 
   /** Returns all operations without a final result, sent or not. Cancels are not included. */
-  underWay(): Op[] {
-    return [...this.unfinished.values(), ...this.#fresh];
+  pendingOps(): Op[] {
+    return [...this.unfinished.values(), ...this.#newQueue];
   }
 
   /** Records the first response to an operation, which may advance the request ID window. */
-  answered(op: Op): void {
-    this.#unanswered.delete(op.id);
+  markResponded(op: Op): void {
+    this.#awaitingResponse.delete(op.id);
   }
 
   /** Records the final result of an operation and wakes its caller. Later calls have no effect. */
   finish(op: Op, e: HoldfastError | undefined): void {
-    if (op.final) return;
-    op.final = true;
+    if (op.done) return;
+    op.done = true;
     op.error ??= e; // keep an error that the caller has already seen
-    this.answered(op);
+    this.markResponded(op);
     this.unfinished.delete(op.id);
     if (e?.reason === "STALE_REQUEST" && (op.waiting || op.request.case === "acquire")) {
-      this.forgotten.set(op.id, op);
-      void this.session.strays.seek();
+      this.staleRequests.set(op.id, op);
+      void this.session.orphans.collect();
     }
     const { hold, target } = op;
     if (op.request.case === "renew" && e?.reason === "NOT_HOLDER") {
-      hold?.hasEnded(e.ended);
+      hold?.markEndedByServer(e.ended);
     }
     // After a failed cancel, the outcome of its target cannot be determined.
     if (target !== undefined && e !== undefined) this.finish(target, e);
     if (op.request.case === "convert" && hold !== undefined) {
-      this.session.lowerings.end(op, hold.id);
-      if (!op.handsOver) hold.nextConversion();
+      this.session.downgrades.end(op, hold.id);
+      if (!op.keepsConversionLock) hold.unlockConversion();
     }
     op.onDone?.();
   }
@@ -329,9 +329,9 @@ export class Batcher {
   failAll(e: HoldfastError): void {
     for (const timer of this.#timers) clearTimeout(timer);
     this.#timers.clear();
-    const queued = [...this.#again, ...this.#fresh];
-    this.#again = [];
-    this.#fresh = [];
+    const queued = [...this.#retryQueue, ...this.#newQueue];
+    this.#retryQueue = [];
+    this.#newQueue = [];
     for (const op of [...queued, ...this.unfinished.values()]) this.finish(op, e);
   }
 
@@ -342,29 +342,29 @@ export class Batcher {
       this.finish(op, new HoldfastError("CANCELLED", op.label)); // never sent, so there is nothing to undo
     } else if (op.request.case === "acquire" || op.request.case === "convert") {
       // The downgrade may already have been applied. Assume so until the cancel's result arrives.
-      if (op.hold !== undefined && lowers(op)) this.session.lowerings.begin(op.hold.id);
+      if (op.hold !== undefined && isDowngrade(op)) this.session.downgrades.begin(op.hold.id);
       this.enqueue(Op.cancel(op));
     }
   }
 }
 
-function earliest(results: readonly OperationResult[]): Stamp | undefined {
-  let found: Stamp | undefined;
+function earliestStamp(results: readonly OperationResult[]): Stamp | undefined {
+  let earliest: Stamp | undefined;
   for (const { result } of results) {
     if (result.case === undefined || result.case === "error") continue;
     const { stamp } = result.value;
-    if (stamp !== undefined && (found === undefined || stamp.timeMs < found.timeMs)) found = stamp;
+    if (stamp !== undefined && (earliest === undefined || stamp.timeMs < earliest.timeMs)) earliest = stamp;
   }
-  return found;
+  return earliest;
 }
 
 /** Removes a prefix such as `operations[3].acquire.` from an error, since callers never see batches. */
-function withoutPath(e: HoldfastError | undefined): HoldfastError | undefined {
+function stripBatchPath(e: HoldfastError | undefined): HoldfastError | undefined {
   if (e === undefined || !e.field.startsWith("operations[")) return e;
-  const clean = e.field.replace(/^operations\[\d+\]\.?/, "").replace(/^[a-z_]+\./, "");
-  if (clean !== "") {
-    e.message = e.message.replace(e.field, clean);
-    e.field = clean;
+  const field = e.field.replace(/^operations\[\d+\]\.?/, "").replace(/^[a-z_]+\./, "");
+  if (field !== "") {
+    e.message = e.message.replace(e.field, field);
+    e.field = field;
   }
   return e;
 }

@@ -11,9 +11,9 @@ import { HoldfastError } from "./errors.js";
 import type { Clock } from "./clock.js";
 
 /** Number of consecutive failures that open the breaker. */
-export const FAILURES = 5;
+export const FAILURE_THRESHOLD = 5;
 /** How long the breaker stays open before it admits a probe. */
-export const OPEN_FOR = 2000;
+export const OPEN_DURATION_MS = 2000;
 
 /**
  * How an attempt counts towards its endpoint's breaker.
@@ -48,10 +48,10 @@ export class Breaker {
   #generation = 0;
   #openedAt = 0;
   /** Completes cockatiel's half-open call. If a probe is excluded, the next probe reuses that call. */
-  #probe: ((verdict: Verdict) => void) | undefined;
+  #settleProbe: ((verdict: Verdict) => void) | undefined;
   #probing = false;
 
-  constructor(clock: Clock, changed?: (from: BreakerState, to: BreakerState) => void) {
+  constructor(clock: Clock, onStateChange?: (from: BreakerState, to: BreakerState) => void) {
     this.#clock = clock;
     this.#policy = circuitBreaker(
       handleWhen((e) => e instanceof Failure),
@@ -59,18 +59,18 @@ export class Breaker {
         // Cockatiel uses the wall clock, which can jump, so `allow` enforces the open duration
         // instead.
         halfOpenAfter: Number.NEGATIVE_INFINITY,
-        breaker: new ConsecutiveBreaker(FAILURES),
+        breaker: new ConsecutiveBreaker(FAILURE_THRESHOLD),
       },
     );
     let state: BreakerState = "closed";
-    this.#policy.onStateChange((now) => {
-      const before = state;
-      state = STATES[now];
+    this.#policy.onStateChange((next) => {
+      const previous = state;
+      state = STATES[next];
       this.#generation++;
       if (state === "open") this.#openedAt = clock();
-      if (state !== "half-open") this.#probe = undefined;
+      if (state !== "half-open") this.#settleProbe = undefined;
       this.#probing = false;
-      changed?.(before, state);
+      onStateChange?.(previous, state);
     });
   }
 
@@ -81,11 +81,11 @@ export class Breaker {
   /** Admits an attempt. Returns undefined if the breaker is open or a probe is already in flight. */
   allow(): Attempt | undefined {
     const state = this.state;
-    if (state === "open" && this.#clock() - this.#openedAt < OPEN_FOR) return undefined;
-    if (state === "closed") return { generation: this.#generation, settle: this.#begin() };
+    if (state === "open" && this.#clock() - this.#openedAt < OPEN_DURATION_MS) return undefined;
+    if (state === "closed") return { generation: this.#generation, settle: this.#startCall() };
     if (this.#probing) return undefined;
-    const settle = this.#probe ?? this.#begin();
-    this.#probe = settle;
+    const settle = this.#settleProbe ?? this.#startCall();
+    this.#settleProbe = settle;
     this.#probing = true;
     return { generation: this.#generation, settle };
   }
@@ -93,7 +93,7 @@ export class Breaker {
   /** Records the result of an attempt. The state changes a few microtasks later. */
   report(attempt: Attempt, verdict: Verdict): void {
     const stale = attempt.generation !== this.#generation;
-    if (!stale && attempt.settle === this.#probe) {
+    if (!stale && attempt.settle === this.#settleProbe) {
       this.#probing = false;
       if (verdict === "excluded") return; // stay half-open for the next probe
     }
@@ -101,14 +101,14 @@ export class Breaker {
   }
 
   /** Starts a call through the cockatiel policy and returns a function that completes it. */
-  #begin(): (verdict: Verdict) => void {
+  #startCall(): (verdict: Verdict) => void {
     let settle: (verdict: Verdict) => void = () => undefined;
     const verdict = new Promise<Verdict>((resolve) => (settle = resolve));
     this.#policy
       .execute(async () => {
-        const said = await verdict;
-        if (said === "failure") throw new Failure();
-        if (said === "excluded") throw new Excluded();
+        const result = await verdict;
+        if (result === "failure") throw new Failure();
+        if (result === "excluded") throw new Excluded();
       })
       .catch(() => undefined);
     return settle;
@@ -116,7 +116,7 @@ export class Breaker {
 }
 
 /** Classifies the error of an attempt for the breaker. `undefined` means that the attempt succeeded. */
-export function judge(e: unknown): Verdict {
+export function classify(e: unknown): Verdict {
   if (e === undefined) return "success";
   if (!(e instanceof HoldfastError)) return "failure";
   switch (e.reason) {

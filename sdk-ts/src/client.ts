@@ -12,9 +12,9 @@ import {
   type AcquireOptions,
   type CampaignOptions,
   type DetachedOptions,
-  joined,
+  mergeOptions,
   type ListOptions,
-  mode,
+  checkMode,
   type ReadOptions,
   type WatchOptions,
 } from "./options.js";
@@ -69,10 +69,10 @@ export class Client implements AsyncDisposable {
       if (lock instanceof Lock) return lock.claims;
       checkValue("locks", lock, { ...OBJECT, expected: "a name, a claim or a Lock" });
       checkOptions(lock, schemas.CLAIM);
-      return [{ name: lock.name, mode: mode(lock.mode) }];
+      return [{ name: lock.name, mode: checkMode(lock.mode) }];
     });
-    const theirs = locks.map((lock) => (lock instanceof Lock ? lock.defaults : {}));
-    return new Lock(this.core, claims, joined(...theirs, checkOptions(defaults, schemas.ACQUIRE)));
+    const lockDefaults = locks.map((lock) => (lock instanceof Lock ? lock.defaults : {}));
+    return new Lock(this.core, claims, mergeOptions(...lockDefaults, checkOptions(defaults, schemas.ACQUIRE)));
   }
 
   /** Returns a new explicit owner without parents. Acquires that name it share its locks (HF-11.5). */
@@ -97,7 +97,7 @@ export class Client implements AsyncDisposable {
    */
   async run<T>(fn: (owner: Owner) => Promise<T>): Promise<T> {
     checkValue("fn", fn, FUNCTION);
-    return await this.core.keepAlive.until(run(this.core, fn));
+    return await this.core.processRef.until(run(this.core, fn));
   }
 
   /**
@@ -107,8 +107,8 @@ export class Client implements AsyncDisposable {
    */
   async acquireDetached(lock: Lock | string, options: DetachedOptions = {}): Promise<DetachedGrant> {
     const { claims, defaults } = lock instanceof Lock ? lock : this.lock(lock);
-    for (const given of [defaults, options]) checkOptions<DetachedOptions>(given, schemas.DETACHED);
-    return await detached.acquire(this.core, claims, joined<DetachedOptions>(defaults, options));
+    for (const source of [defaults, options]) checkOptions<DetachedOptions>(source, schemas.DETACHED);
+    return await detached.acquire(this.core, claims, mergeOptions<DetachedOptions>(defaults, options));
   }
 
   /**
@@ -166,7 +166,7 @@ export class Client implements AsyncDisposable {
    * and reread the state.
    */
   watch(prefix = "", options: WatchOptions = {}): AsyncGenerator<LockEvent, void, undefined> {
-    return this.core.keepAlive.whileReading(reads.watch(this.core, prefix, options));
+    return this.core.processRef.whileReading(reads.watch(this.core, prefix, options));
   }
 
   /** Explains what blocks the last waiter in a lock's queue. */

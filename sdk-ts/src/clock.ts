@@ -4,10 +4,10 @@
 export type Clock = () => number;
 
 /** The baseline is reset this often so that accumulated drift is not mistaken for a suspend. */
-const MEASURED_MOST = 60_000;
+const MAX_BASELINE_AGE_MS = 60_000;
 
 /** Added to the clock after a suspected suspend. It exceeds every possible lease duration. */
-export const SUSPEND_LEAP = 31 * 24 * 3_600_000;
+export const SUSPEND_JUMP_MS = 31 * 24 * 3_600_000;
 
 /**
  * Returns a clock for platforms that cannot measure suspended time.
@@ -15,23 +15,23 @@ export const SUSPEND_LEAP = 31 * 24 * 3_600_000;
  * It follows the monotonic clock. If the wall clock gains more than 1 s on it, the machine may have
  * been suspended for an unknown time, so the clock jumps forward and every held lock expires.
  */
-export function leapClock(
+export function suspendDetectingClock(
   monotonic: Clock = () => performance.now(),
   wall: Clock = () => Date.now(),
 ): Clock {
-  let leapt = 0;
+  let offset = 0;
   let lastMono = monotonic();
   let lastWall = wall();
   return () => {
     const mono = monotonic();
     const now = wall();
     const ahead = now - lastWall - (mono - lastMono);
-    if (ahead > 1000) leapt += SUSPEND_LEAP;
+    if (ahead > 1000) offset += SUSPEND_JUMP_MS;
     // Reset the baseline after a jump in either direction, and periodically.
-    if (ahead > 1000 || ahead < 0 || mono - lastMono > MEASURED_MOST) {
+    if (ahead > 1000 || ahead < 0 || mono - lastMono > MAX_BASELINE_AGE_MS) {
       [lastMono, lastWall] = [mono, now];
     }
-    return mono + leapt;
+    return mono + offset;
   };
 }
 
@@ -46,18 +46,18 @@ export function bootClock(
   uptime: Clock,
   monotonic: Clock = () => performance.now(),
   wall: Clock = () => Date.now(),
-  coarse = 20,
+  toleranceMs = 20,
 ): Clock {
-  const begun = uptime() - monotonic();
-  let slept = 0;
-  let asked = { mono: -Infinity, wall: NaN };
+  const bootOffset = uptime() - monotonic();
+  let suspendedMs = 0;
+  let lastRead = { mono: -Infinity, wall: NaN };
   return () => {
     const mono = monotonic();
     const now = wall();
-    if (now === asked.wall && mono - asked.mono < 1) return mono + slept;
-    asked = { mono, wall: now };
-    const missed = uptime() - mono - begun;
-    if (missed > coarse) slept = Math.max(slept, missed + coarse);
-    return mono + slept;
+    if (now === lastRead.wall && mono - lastRead.mono < 1) return mono + suspendedMs;
+    lastRead = { mono, wall: now };
+    const missed = uptime() - mono - bootOffset;
+    if (missed > toleranceMs) suspendedMs = Math.max(suspendedMs, missed + toleranceMs);
+    return mono + suspendedMs;
   };
 }

@@ -5,7 +5,7 @@ import { HoldfastError } from "./errors.js";
 import { LockService } from "./gen/holdfast/v1/lock_pb.js";
 import type { Logger } from "./logger.js";
 import type { Platform } from "./platform.js";
-import { Limit, sleep, unless } from "./retry.js";
+import { Deadline, sleep, raceAbort } from "./retry.js";
 
 const PROBE_NAME = "holdfast/cluster-id";
 const PROBE_TIMEOUT_MS = 3000;
@@ -22,12 +22,12 @@ export class ClusterCheck {
   #mismatch: string | undefined;
 
   constructor(
-    private readonly bases: ReadonlySet<string>,
+    private readonly baseUrls: ReadonlySet<string>,
     private readonly platform: Platform,
     private readonly log: Logger,
     private readonly closed: AbortSignal,
   ) {
-    this.passed = bases.size < 2;
+    this.passed = baseUrls.size < 2;
   }
 
   /** Rejects with `FORKED` if the endpoints are known to differ. Starts a check if one is due, and waits briefly for it. */
@@ -36,7 +36,7 @@ export class ClusterCheck {
       this.#nextAt = Number.POSITIVE_INFINITY;
       this.#ready = new Promise((resolve, reject) => void this.#run(resolve).then(resolve, reject));
     }
-    await unless(signal, this.#ready);
+    await raceAbort(signal, this.#ready);
     if (this.#mismatch !== undefined) {
       throw new HoldfastError("FORKED", this.#mismatch, { hint: "correct the endpoints or stop the foreign node" });
     }
@@ -44,14 +44,14 @@ export class ClusterCheck {
 
   async #run(unblock: () => void): Promise<void> {
     const clusters = new Set<string>();
-    const found: string[] = [];
-    const probes = [...this.bases].map(async (base) => {
-      const id = await this.#probe(base);
+    const memberships: string[] = [];
+    const probes = [...this.baseUrls].map(async (baseUrl) => {
+      const id = await this.#probe(baseUrl);
       if (id === "") return;
       void sleep(GRACE_MS, this.closed).then(unblock);
       clusters.add(id);
-      found.push(`${base} is in ${id}`);
-      if (clusters.size > 1) this.#mismatch = `endpoints belong to different clusters: ${found.sort().join(", ")}`;
+      memberships.push(`${baseUrl} is in ${id}`);
+      if (clusters.size > 1) this.#mismatch = `endpoints belong to different clusters: ${memberships.sort().join(", ")}`;
     });
     await Promise.all(probes);
     this.#nextAt = this.platform.clock() + INTERVAL_MS;
@@ -61,19 +61,19 @@ export class ClusterCheck {
   }
 
   /** The cluster ID of an endpoint, or "". A temporary connection keeps routing and breakers unaffected. */
-  async #probe(base: string): Promise<string> {
-    const wire = this.platform.connect(base);
-    const limit = new Limit(PROBE_TIMEOUT_MS, [this.closed]);
+  async #probe(baseUrl: string): Promise<string> {
+    const pool = this.platform.connect(baseUrl);
+    const deadline = new Deadline(PROBE_TIMEOUT_MS, [this.closed]);
     try {
-      await unless(limit.signal, wire.connected("control"));
-      const locks = createClient(LockService, wire.transport("control"));
-      const response = await locks.getLock({ name: PROBE_NAME, stale: true }, { signal: limit.signal });
+      await raceAbort(deadline.signal, pool.connected("control"));
+      const locks = createClient(LockService, pool.transport("control"));
+      const response = await locks.getLock({ name: PROBE_NAME, stale: true }, { signal: deadline.signal });
       return response.cluster?.clusterId ?? "";
     } catch {
       return "";
     } finally {
-      limit.done();
-      wire.close();
+      deadline.dispose();
+      pool.close();
     }
   }
 }

@@ -28,18 +28,18 @@ import type {
   WaiterInfo,
 } from "./types.js";
 
-const MODES_OUT: Record<Mode, types.Mode> = {
+const MODES_TO_PROTO: Record<Mode, types.Mode> = {
   exclusive: types.Mode.EXCLUSIVE,
   shared: types.Mode.SHARED,
   "intention-shared": types.Mode.INTENTION_SHARED,
   "intention-exclusive": types.Mode.INTENTION_EXCLUSIVE,
   "shared-intention-exclusive": types.Mode.SHARED_INTENTION_EXCLUSIVE,
 };
-const MODES_IN = new Map(
-  Object.entries(MODES_OUT).map(([mode, out]) => [out, mode as Mode] as const),
+const MODES_FROM_PROTO = new Map(
+  Object.entries(MODES_TO_PROTO).map(([mode, proto]) => [proto, mode as Mode] as const),
 );
 
-const LOST: Partial<Record<types.EndReason, LostReason>> = {
+const LOST_REASONS: Partial<Record<types.EndReason, LostReason>> = {
   [types.EndReason.REVOKED]: "revoked",
   [types.EndReason.DEADLOCK_VICTIM]: "victim",
   [types.EndReason.CLOSED]: "closed",
@@ -51,86 +51,86 @@ const LOST: Partial<Record<types.EndReason, LostReason>> = {
  * Returns the name of an enum value: "" for the unspecified value, and the number for an unknown
  * one.
  */
-function nameIn(names: Record<number, string>, value: number): string {
+function enumName(names: Record<number, string>, value: number): string {
   return value === 0 ? "" : (names[value] ?? String(value));
 }
 
 export function outcomeName(outcome: types.Outcome): string {
-  return nameIn(types.Outcome, outcome);
+  return enumName(types.Outcome, outcome);
 }
 
-export function endedName(ended: types.EndReason): string {
-  return nameIn(types.EndReason, ended);
+export function endReasonName(ended: types.EndReason): string {
+  return enumName(types.EndReason, ended);
 }
 
-export function modeOut(mode: Mode): types.Mode {
-  return MODES_OUT[mode];
+export function modeToProto(mode: Mode): types.Mode {
+  return MODES_TO_PROTO[mode];
 }
 
-export function modeIn(mode: types.Mode): Mode {
-  return MODES_IN.get(mode) ?? "exclusive";
+export function modeFromProto(mode: types.Mode): Mode {
+  return MODES_FROM_PROTO.get(mode) ?? "exclusive";
 }
 
-export function claimsOut(claims: readonly Claim[]): types.Claim[] {
+export function claimsToProto(claims: readonly Claim[]): types.Claim[] {
   return claims.map((c) =>
-    create(types.ClaimSchema, { name: c.name, mode: MODES_OUT[c.mode] }),
+    create(types.ClaimSchema, { name: c.name, mode: MODES_TO_PROTO[c.mode] }),
   );
 }
 
-export function claimsIn(claims: readonly types.Claim[]): Claim[] {
-  return claims.map((c) => ({ name: c.name, mode: modeIn(c.mode) }));
+export function claimsFromProto(claims: readonly types.Claim[]): Claim[] {
+  return claims.map((c) => ({ name: c.name, mode: modeFromProto(c.mode) }));
 }
 
 /** Rounds up to whole milliseconds so that a very short duration does not become zero. */
-export function durationOut(ms: number): Duration {
-  const whole = Math.ceil(ms);
-  const seconds = Math.trunc(whole / 1000);
-  return create(DurationSchema, { seconds: BigInt(seconds), nanos: (whole - seconds * 1000) * 1e6 });
+export function durationToProto(ms: number): Duration {
+  const wholeMs = Math.ceil(ms);
+  const seconds = Math.trunc(wholeMs / 1000);
+  return create(DurationSchema, { seconds: BigInt(seconds), nanos: (wholeMs - seconds * 1000) * 1e6 });
 }
 
-export function msIn(d: Duration | undefined): number {
+export function durationFromProto(d: Duration | undefined): number {
   return d === undefined ? 0 : Number(d.seconds) * 1000 + d.nanos / 1e6;
 }
 
-export function deadlockActionOut(action: DeadlockAction): types.DeadlockAction {
+export function deadlockActionToProto(action: DeadlockAction): types.DeadlockAction {
   return action === "release-owner"
     ? types.DeadlockAction.RELEASE_OWNER
     : types.DeadlockAction.ABORT_WAIT;
 }
 
 /** Maps the server's reason for ending a grant or session to the reason reported on handles. */
-export function lostIn(ended: types.EndReason): LostReason {
-  return LOST[ended] ?? "expired";
+export function lostReasonFromProto(ended: types.EndReason): LostReason {
+  return LOST_REASONS[ended] ?? "expired";
 }
 
 /** Like `lostReasonFromProto`, but takes the enum name that `HoldfastError.ended` stores. */
-export function lostByName(ended: string): LostReason {
+export function lostReasonFromName(ended: string): LostReason {
   const value = types.EndReason[ended as keyof typeof types.EndReason] as
     | types.EndReason
     | undefined;
-  return lostIn(value ?? types.EndReason.UNSPECIFIED);
+  return lostReasonFromProto(value ?? types.EndReason.UNSPECIFIED);
 }
 
-const KNOWN: ReadonlySet<string> = new Set(SERVER_REASONS);
+const KNOWN_REASONS: ReadonlySet<string> = new Set(SERVER_REASONS);
 
 /** Converts a server error. An unknown reason becomes a non-retryable `INTERNAL` error. */
-export function errorIn(e: errors.Error): HoldfastError {
-  const name = nameIn(errors.ErrorReason, e.reason);
-  const known = KNOWN.has(name);
+export function errorFromProto(e: errors.Error): HoldfastError {
+  const name = enumName(errors.ErrorReason, e.reason);
+  const known = KNOWN_REASONS.has(name);
   const message = name === "INVALID_NAME" && e.hint !== "" ? `${e.message} (hint: ${e.hint})` : e.message;
-  const made = new HoldfastError(known ? (name as Reason) : "INTERNAL", message, {
+  const error = new HoldfastError(known ? (name as Reason) : "INTERNAL", message, {
     hint: e.hint,
     field: e.field,
     limit: e.limit,
   });
-  made.retryAfterMs = msIn(e.retryAfter);
-  made.ended = endedName(e.ended);
-  made.leader = e.leader;
-  made.final = !known;
-  return made;
+  error.retryAfterMs = durationFromProto(e.retryAfter);
+  error.ended = endReasonName(e.ended);
+  error.leader = e.leader;
+  error.permanent = !known;
+  return error;
 }
 
-export function stampIn(s: types.Stamp | undefined): Stamp {
+export function stampFromProto(s: types.Stamp | undefined): Stamp {
   if (s === undefined) return { index: 0n, offset: 0, timeMs: 0 };
   return { index: s.index, offset: s.offset, timeMs: Number(s.timeMs) };
 }
@@ -142,11 +142,11 @@ const BLOCKER_KINDS: Record<types.BlockerKind, Blocker["kind"]> = {
   [types.BlockerKind.WAITER]: "waiter",
 };
 
-export function blockersIn(blockers: readonly types.Blocker[]): Blocker[] {
+export function blockersFromProto(blockers: readonly types.Blocker[]): Blocker[] {
   return blockers.map((b) => ({
     kind: BLOCKER_KINDS[b.kind],
     name: b.name,
-    mode: modeIn(b.mode),
+    mode: modeFromProto(b.mode),
     sessionId: b.sessionId,
     owner: b.owner,
     grantId: b.grantId,
@@ -154,92 +154,92 @@ export function blockersIn(blockers: readonly types.Blocker[]): Blocker[] {
   }));
 }
 
-function stepIn(s: types.CycleStep): CycleStep {
+function stepFromProto(s: types.CycleStep): CycleStep {
   return {
     sessionId: s.sessionId,
     owner: s.owner,
     requestId: s.requestId,
-    claim: { name: s.name, mode: modeIn(s.mode) },
+    claim: { name: s.name, mode: modeFromProto(s.mode) },
   };
 }
 
-export function cycleIn(c: types.Cycle | undefined): CycleStep[] {
-  return c === undefined ? [] : c.steps.map(stepIn);
+export function cycleFromProto(c: types.Cycle | undefined): CycleStep[] {
+  return c === undefined ? [] : c.steps.map(stepFromProto);
 }
 
-export function grantIn(g: types.Grant | undefined): GrantInfo {
+export function grantFromProto(g: types.Grant | undefined): GrantInfo {
   return {
     id: g?.id ?? 0n,
     token: g?.token ?? 0n,
-    claims: claimsIn(g?.claims ?? []),
+    claims: claimsFromProto(g?.claims ?? []),
     depth: g?.depth ?? 0,
-    expiresInMs: msIn(g?.expiresIn),
+    expiresInMs: durationFromProto(g?.expiresIn),
   };
 }
 
-function holderIn(h: lock.Holder): HolderInfo {
+function holderFromProto(h: lock.Holder): HolderInfo {
   return {
     sessionId: h.sessionId,
     owner: h.owner,
-    mode: modeIn(h.mode),
+    mode: modeFromProto(h.mode),
     implied: h.implied,
-    grant: grantIn(h.grant),
+    grant: grantFromProto(h.grant),
     parentGrantIds: h.parentGrantIds,
     metadata: h.metadata,
     sessionMetadata: h.sessionMetadata,
-    ageMs: msIn(h.age),
+    ageMs: durationFromProto(h.age),
   };
 }
 
-function waiterIn(w: lock.Waiter): WaiterInfo {
+function waiterFromProto(f: lock.Waiter): WaiterInfo {
   return {
-    sessionId: w.sessionId,
-    owner: w.owner,
-    requestId: w.requestId,
-    mode: modeIn(w.mode),
-    claims: claimsIn(w.claims),
-    position: w.position,
-    priority: w.priority,
-    ageMs: msIn(w.age),
-    waitLeftMs: msIn(w.waitLeft),
-    metadata: w.metadata,
-    converts: w.converts,
+    sessionId: f.sessionId,
+    owner: f.owner,
+    requestId: f.requestId,
+    mode: modeFromProto(f.mode),
+    claims: claimsFromProto(f.claims),
+    position: f.position,
+    priority: f.priority,
+    ageMs: durationFromProto(f.age),
+    waitLeftMs: durationFromProto(f.waitLeft),
+    metadata: f.metadata,
+    converts: f.converts,
   };
 }
 
-export function lockIn(l: lock.Lock | undefined): LockInfo {
+export function lockFromProto(l: lock.Lock | undefined): LockInfo {
   return {
     name: l?.name ?? "",
-    holders: (l?.holders ?? []).map(holderIn),
+    holders: (l?.holders ?? []).map(holderFromProto),
     holdersTotal: l?.holdersTotal ?? 0,
-    waiters: (l?.waiters ?? []).map(waiterIn),
+    waiters: (l?.waiters ?? []).map(waiterFromProto),
     waitersTotal: l?.waitersTotal ?? 0,
     tombstones: (l?.tombstones ?? []).map((g) => ({
       grantId: g.grantId,
-      mode: modeIn(g.mode),
-      expiresInMs: msIn(g.expiresIn),
+      mode: modeFromProto(g.mode),
+      expiresInMs: durationFromProto(g.expiresIn),
     })),
   };
 }
 
-export function sessionIn(s: session.SessionInfo): SessionInfo {
+export function sessionFromProto(s: session.SessionInfo): SessionInfo {
   return {
     id: s.sessionId,
     namespace: s.namespace,
     metadata: s.metadata,
-    ttlMs: msIn(s.ttl),
-    expiresInMs: msIn(s.expiresIn),
-    ageMs: msIn(s.age),
+    ttlMs: durationFromProto(s.ttl),
+    expiresInMs: durationFromProto(s.expiresIn),
+    ageMs: durationFromProto(s.age),
     grants: s.grants,
     waiting: s.waiting,
     implicit: s.implicit,
   };
 }
 
-export function eventIn(e: lock.WatchLocksResponse): LockEvent {
+export function eventFromProto(e: lock.WatchLocksResponse): LockEvent {
   return {
-    kind: nameIn(lock.LockEventKind, e.kind),
-    claims: claimsIn(e.claims),
+    kind: enumName(lock.LockEventKind, e.kind),
+    claims: claimsFromProto(e.claims),
     sessionId: e.sessionId,
     owner: e.owner,
     requestId: e.requestId,
@@ -247,27 +247,27 @@ export function eventIn(e: lock.WatchLocksResponse): LockEvent {
     token: e.token,
     parentGrantIds: e.parentGrantIds,
     outcome: outcomeName(e.outcome),
-    ended: endedName(e.ended),
-    cycle: cycleIn(e.cycle),
+    ended: endReasonName(e.ended),
+    cycle: cycleFromProto(e.cycle),
     detail: e.detail,
-    stamp: stampIn(e.stamp),
+    stamp: stampFromProto(e.stamp),
     cursor: e.cursor,
   };
 }
 
-export function explanationIn(r: lock.ExplainWaitResponse): Explanation {
+export function explanationFromProto(r: lock.ExplainWaitResponse): Explanation {
   return {
     waiting: r.waiting,
-    waiter: r.waiter && waiterIn(r.waiter),
+    waiter: r.waiter && waiterFromProto(r.waiter),
     steps: r.steps.map((s) => ({
       distance: s.distance,
-      blocker: blockersIn([s.blocker ?? create(types.BlockerSchema)])[0]!,
-      ageMs: msIn(s.age),
+      blocker: blockersFromProto([s.blocker ?? create(types.BlockerSchema)])[0]!,
+      ageMs: durationFromProto(s.age),
       sessionMetadata: s.sessionMetadata,
-      sessionExpiresInMs: msIn(s.sessionExpiresIn),
+      sessionExpiresInMs: durationFromProto(s.sessionExpiresIn),
       sessionAtRisk: s.sessionAtRisk,
     })),
-    stamp: stampIn(r.stamp),
+    stamp: stampFromProto(r.stamp),
   };
 }
 
@@ -278,7 +278,7 @@ const ROLES: Record<cluster.MemberRole, Member["role"]> = {
   [cluster.MemberRole.LEARNER]: "learner",
 };
 
-export function statusIn(s: cluster.GetStatusResponse): Status {
+export function statusFromProto(s: cluster.GetStatusResponse): Status {
   return {
     clusterId: s.cluster?.clusterId ?? "",
     epoch: s.cluster?.epoch ?? 0,
@@ -293,23 +293,23 @@ export function statusIn(s: cluster.GetStatusResponse): Status {
       reachable: m.reachable,
       appliedIndex: m.appliedIndex,
     })),
-    stamp: stampIn(s.stamp),
+    stamp: stampFromProto(s.stamp),
     stateHash: s.stateHash,
     semanticsVersion: s.semanticsVersion,
     sessions: s.sessions,
     grants: s.grants,
     waiting: s.waiting,
     serverVersion: s.serverVersion,
-    uptimeMs: msIn(s.uptime),
+    uptimeMs: durationFromProto(s.uptime),
     healthy: s.healthy,
   };
 }
 
-export function deadlockIn(d: admin.Deadlock): Deadlock {
+export function deadlockFromProto(d: admin.Deadlock): Deadlock {
   return {
-    cycle: cycleIn(d.cycle),
-    victim: d.victim && stepIn(d.victim),
-    stamp: stampIn(d.stamp),
-    ageMs: msIn(d.age),
+    cycle: cycleFromProto(d.cycle),
+    victim: d.victim && stepFromProto(d.victim),
+    stamp: stampFromProto(d.stamp),
+    ageMs: durationFromProto(d.age),
   };
 }

@@ -1,7 +1,7 @@
 /** Detached grants, which have an implicit session and are not renewed automatically. */
 import { create } from "@bufbuild/protobuf";
 
-import { durationOut, endedName, grantIn } from "./convert.js";
+import { durationToProto, endReasonName, grantFromProto } from "./convert.js";
 import type { Core } from "./core.js";
 import { HoldfastError } from "./errors.js";
 import {
@@ -12,9 +12,9 @@ import {
 import { EndReason, Outcome } from "./gen/holdfast/v1/types_pb.js";
 import { acquireOp } from "./hold.js";
 import type { Op } from "./op.js";
-import { type DetachedOptions, patienceOf, time, waitOf } from "./options.js";
-import { refusal } from "./outcome.js";
-import { nonce } from "./platform.js";
+import { type DetachedOptions, requestTimeout, checkDuration, resolveWait } from "./options.js";
+import { outcomeError } from "./outcome.js";
+import { newNonce } from "./platform.js";
 import { backoff, sleep } from "./retry.js";
 import { DETACHED, WAIT } from "./transport.js";
 import type { Claim, DetachedGrant, GrantInfo } from "./types.js";
@@ -29,59 +29,59 @@ import type { Claim, DetachedGrant, GrantInfo } from "./types.js";
 export async function acquire(
   core: Core,
   claims: readonly Claim[],
-  o: DetachedOptions,
+  options: DetachedOptions,
 ): Promise<DetachedGrant> {
-  const wait = waitOf(o);
+  const wait = resolveWait(options);
   const { clock } = core.platform;
-  const until = clock() + wait.waitMs;
+  const waitDeadline = clock() + wait.waitMs;
   let op = acquireOp(undefined, claims, wait);
-  return await core.limited(op.label, patienceOf(wait, core.config), o.signal, async (cut) => {
-    if (!core.clusterCheck.passed) await core.clusterCheck.verify(cut);
+  return await core.withTimeout(op.label, requestTimeout(wait, core.config), options.signal, async (callSignal) => {
+    if (!core.clusterCheck.passed) await core.clusterCheck.verify(callSignal);
     for (let failures = 1; ; failures++) {
-      const answer = await ask(core, op, o, cut);
-      if (answer.outcome === Outcome.GRANTED) return granted(op, answer);
-      const broken =
-        answer.outcome === Outcome.CANCELLED ||
-        (answer.outcome === Outcome.WAIT_LIMIT_REACHED && !wait.limited);
-      if (!broken || o.nonce) throw refusal(op, answer);
-      await sleep(backoff(failures), cut);
-      if (!wait.limited) continue;
-      const waitMs = until - clock();
-      if (waitMs <= 0) throw refusal(op, { ...answer, outcome: Outcome.WAIT_LIMIT_REACHED });
+      const response = await sendAcquire(core, op, options, callSignal);
+      if (response.outcome === Outcome.GRANTED) return grantFromResponse(op, response);
+      const interrupted =
+        response.outcome === Outcome.CANCELLED ||
+        (response.outcome === Outcome.WAIT_LIMIT_REACHED && !wait.hasWaitLimit);
+      if (!interrupted || options.nonce) throw outcomeError(op, response);
+      await sleep(backoff(failures), callSignal);
+      if (!wait.hasWaitLimit) continue;
+      const waitMs = waitDeadline - clock();
+      if (waitMs <= 0) throw outcomeError(op, { ...response, outcome: Outcome.WAIT_LIMIT_REACHED });
       op = acquireOp(undefined, claims, { ...wait, waitMs });
     }
   });
 }
 
 /** Sends one logical acquire. Transport retries reuse its nonce. */
-async function ask(
+async function sendAcquire(
   core: Core,
   op: Op,
-  o: DetachedOptions,
-  cut: AbortSignal,
+  options: DetachedOptions,
+  callSignal: AbortSignal,
 ): Promise<AcquireResponse> {
   if (op.request.case !== "acquire") throw new TypeError(op.label);
   const request = op.request.value;
   request.namespace = core.config.namespace;
-  request.nonce = o.nonce || nonce();
-  const ttlMs = time("ttlMs", o.ttlMs);
-  if (ttlMs !== undefined) request.ttl = durationOut(ttlMs);
-  const [answer] = await core.transport.retrying(
+  request.nonce = options.nonce || newNonce();
+  const ttlMs = checkDuration("ttlMs", options.ttlMs);
+  if (ttlMs !== undefined) request.ttl = durationToProto(ttlMs);
+  const [response] = await core.transport.callWithRetry(
     WAIT,
     (s, signal) => s.lock.acquire(request, { signal }),
-    cut,
+    callSignal,
   );
-  return answer;
+  return response;
 }
 
-function granted(op: Op, answer: AcquireResponse): DetachedGrant {
-  if (answer.ended !== EndReason.UNSPECIFIED) {
+function grantFromResponse(op: Op, response: AcquireResponse): DetachedGrant {
+  if (response.ended !== EndReason.UNSPECIFIED) {
     const message = `${op.label}: the grant for this nonce has already ended`;
     const e = new HoldfastError("NOT_HOLDER", message, { hint: "acquire with a new nonce" });
-    e.ended = endedName(answer.ended);
+    e.ended = endReasonName(response.ended);
     throw e;
   }
-  return withSession(grantIn(answer.grant), answer.sessionId);
+  return withSession(grantFromProto(response.grant), response.sessionId);
 }
 
 function withSession(grant: GrantInfo, sessionId: bigint): DetachedGrant {
@@ -103,10 +103,10 @@ export function parseRef(ref: string): { grantId: bigint; sessionId: bigint } {
 export async function renew(core: Core, ref: string): Promise<DetachedGrant> {
   const { namespace } = core.config;
   const request = create(RenewRequestSchema, { ...parseRef(ref), namespace });
-  const answer = await core.call(`renew grant ${ref}`, DETACHED, (s, signal) =>
+  const response = await core.call(`renew grant ${ref}`, DETACHED, (s, signal) =>
     s.lock.renew(request, { signal }),
   );
-  return withSession(grantIn(answer.grant), request.sessionId);
+  return withSession(grantFromProto(response.grant), request.sessionId);
 }
 
 /**
@@ -118,11 +118,11 @@ export async function release(core: Core, ref: string): Promise<number> {
   const request = create(ReleaseRequestSchema, {
     ...parseRef(ref),
     namespace: core.config.namespace,
-    requestId: largeId(),
+    requestId: randomRequestId(),
   });
   let attempts = 0;
   try {
-    const answer = await core.call(
+    const response = await core.call(
       `release grant ${ref}`,
       DETACHED,
       (s, signal) => {
@@ -132,14 +132,14 @@ export async function release(core: Core, ref: string): Promise<number> {
       undefined,
       core.releaseTimeoutMs,
     );
-    return answer.depth;
+    return response.depth;
   } catch (e) {
     if (attempts > 1 && HoldfastError.is(e, "NOT_HOLDER", "SESSION_EXPIRED")) return 0;
     throw e;
   }
 }
 
-function largeId(): bigint {
+function randomRequestId(): bigint {
   const [random] = crypto.getRandomValues(new BigUint64Array(1));
   return 2n ** 61n + (random! >> 3n); // in [2^61, 2^62)
 }

@@ -1,7 +1,7 @@
 /** Leader election on top of an exclusive lock. */
 import type { Core } from "./core.js";
 import type { Handle } from "./handle.js";
-import { type CampaignOptions, joined, type ReadOptions } from "./options.js";
+import { type CampaignOptions, mergeOptions, type ReadOptions } from "./options.js";
 import * as reads from "./reads.js";
 import * as schemas from "./schemas.js";
 import type { Leader } from "./types.js";
@@ -12,7 +12,7 @@ import { checkOptions, checkValue, STRING } from "./validate.js";
  * holder of the lock with that name, and its announced value is the grant's metadata.
  */
 export class Election {
-  #lead: Handle | undefined;
+  #handle: Handle | undefined;
 
   /** @internal */
   constructor(
@@ -27,19 +27,19 @@ export class Election {
    */
   async campaign(value = "", options: CampaignOptions = {}): Promise<Handle> {
     checkValue("value", value, STRING);
-    this.#lead = await this.core.acquire([{ name: this.name, mode: "exclusive" }], {
-      ...joined(this.defaults, checkOptions(options, schemas.CAMPAIGN)),
+    this.#handle = await this.core.acquire([{ name: this.name, mode: "exclusive" }], {
+      ...mergeOptions(this.defaults, checkOptions(options, schemas.CAMPAIGN)),
       metadata: value,
       reentrant: false,
     });
-    return this.#lead;
+    return this.#handle;
   }
 
   /** Releases the leadership won by this object's last campaign. Does nothing if there is none. */
   async resign(): Promise<void> {
-    const lead = this.#lead;
-    this.#lead = undefined;
-    await lead?.release();
+    const handle = this.#handle;
+    this.#handle = undefined;
+    await handle?.release();
   }
 
   /** Returns the current leader, or undefined if there is none. */
@@ -51,6 +51,6 @@ export class Election {
   observe(
     options: { signal?: AbortSignal | undefined } = {},
   ): AsyncGenerator<Leader, void, undefined> {
-    return this.core.keepAlive.whileReading(reads.observe(this.core, this.name, options));
+    return this.core.processRef.whileReading(reads.observe(this.core, this.name, options));
   }
 }

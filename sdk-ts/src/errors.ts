@@ -75,7 +75,7 @@ export type Reason =
  */
 export type LostReason = "expired" | "revoked" | "victim" | "closed" | "forked";
 
-const UNAVAILABLE: ReadonlySet<Reason> = new Set<Reason>([
+const UNAVAILABLE_REASONS: ReadonlySet<Reason> = new Set<Reason>([
   "UNAVAILABLE",
   "CIRCUIT_OPEN",
   "NOT_LEADER",
@@ -85,7 +85,7 @@ const UNAVAILABLE: ReadonlySet<Reason> = new Set<Reason>([
 ]);
 
 /** Optional fields of a `HoldfastError`. */
-export interface Details {
+export interface ErrorDetails {
   hint?: string;
   field?: string;
   limit?: string;
@@ -118,11 +118,11 @@ export class HoldfastError extends Error {
   /** @internal The leader's address, if `reason` is `NOT_LEADER`. */
   leader = "";
   /** @internal Marks an `INTERNAL` error as not retryable. */
-  final = false;
+  permanent = false;
   /** @internal True if the error came from the network or a proxy instead of the server. */
-  unreached = false;
+  networkFailure = false;
 
-  constructor(reason: Reason, message = "", details: Details = {}) {
+  constructor(reason: Reason, message = "", details: ErrorDetails = {}) {
     super(
       message || reason.toLowerCase().replaceAll("_", " "),
       details.cause === undefined ? undefined : { cause: details.cause },
@@ -136,7 +136,7 @@ export class HoldfastError extends Error {
 
   /** Whether the cluster was unable to serve the call. A later retry may succeed. */
   get unavailable(): boolean {
-    return UNAVAILABLE.has(this.reason);
+    return UNAVAILABLE_REASONS.has(this.reason);
   }
 
   /**
@@ -173,17 +173,17 @@ export class LostError extends HoldfastError {
 }
 
 /** Reports whether the call may succeed later or on another endpoint. */
-export function retryable(e: unknown): e is HoldfastError {
+export function isRetryable(e: unknown): e is HoldfastError {
   if (!(e instanceof HoldfastError)) return false;
-  if (e.reason === "INTERNAL") return !e.final;
+  if (e.reason === "INTERNAL") return !e.permanent;
   return e.unavailable || e.reason === "RATE_LIMITED" || e.reason === "FORKED";
 }
 
 /** Returns the error for an argument that fails client-side validation. */
-export function invalid(
+export function invalidArgument(
   field: string,
   message: string,
-  details: Omit<Details, "field"> = {},
+  details: Omit<ErrorDetails, "field"> = {},
 ): HoldfastError {
   return new HoldfastError("INVALID_ARGUMENT", `${field}: ${message}`, { ...details, field });
 }

@@ -5,9 +5,9 @@
  * later Raft term than the node has reported. If there is one and the node does not confirm that term, the node's
  * calls are aborted. Nothing here keeps a process alive.
  */
-import type { Node } from "./endpoint.js";
+import type { Endpoint } from "./endpoint.js";
 import type { ClusterRef } from "./gen/holdfast/v1/types_pb.js";
-import { follow, sleep, unless } from "./retry.js";
+import { linkAbort, sleep, raceAbort } from "./retry.js";
 import { startTimer } from "./timers.js";
 
 const STALL_THRESHOLD_MS = 250; // age of a call at which polling starts
@@ -15,7 +15,7 @@ const CONFIRM_TIMEOUT_MS = 500; // for the node to report a new term
 const POLL_TIMEOUT_MS = 15_000; // the server responds within 10 s
 const WITNESS_BACKOFF_MS = 5000; // after every witness has failed in turn
 
-interface Call {
+interface TrackedCall {
   readonly started: number;
   readonly abort: () => void;
   readonly awaited: (() => boolean) | undefined;
@@ -23,78 +23,78 @@ interface Call {
 
 /** Tracks the calls in flight, and runs one monitor for each node that has any. */
 export class Failover {
-  readonly #calls = new Map<Node, Set<Call>>();
-  readonly #monitored = new Set<Node>();
+  readonly #calls = new Map<Endpoint, Set<TrackedCall>>();
+  readonly #monitored = new Set<Endpoint>();
   readonly #closed = new AbortController();
 
   constructor(
-    private readonly endpoints: readonly Node[],
+    private readonly endpoints: readonly Endpoint[],
     private readonly clusterId: () => string,
-    private readonly redirect: (witness: Node, leader: string) => void,
+    private readonly redirect: (witness: Endpoint, leader: string) => void,
   ) {}
 
   /**
    * Registers a call until the returned function is called. With `awaited`, the call causes polling only while
    * that is true; call `wake` when it becomes so.
    */
-  track(node: Node, abort: () => void, awaited?: () => boolean): () => void {
+  track(endpoint: Endpoint, abort: () => void, awaited?: () => boolean): () => void {
     const call = { started: performance.now(), abort, awaited };
-    const calls = this.#callsAt(node).add(call);
-    this.wake(node);
+    const calls = this.#callsAt(endpoint).add(call);
+    this.wake(endpoint);
     return () => void calls.delete(call);
   }
 
   /** Starts the node's monitor unless it is running. It stops when no call is awaited. */
-  wake(node: Node): void {
-    if (this.#monitored.has(node)) return;
-    const witnesses = this.endpoints.filter((endpoint) => endpoint !== node);
-    if (witnesses.length > 0) void this.#monitor(node, witnesses);
+  wake(endpoint: Endpoint): void {
+    if (this.#monitored.has(endpoint)) return;
+    const witnesses = this.endpoints.filter((other) => other !== endpoint);
+    if (witnesses.length > 0) void this.#monitor(endpoint, witnesses);
   }
 
   close(): void {
     this.#closed.abort();
   }
 
-  #callsAt(node: Node): Set<Call> {
-    const calls = this.#calls.get(node) ?? new Set();
-    this.#calls.set(node, calls);
+  #callsAt(endpoint: Endpoint): Set<TrackedCall> {
+    const calls = this.#calls.get(endpoint) ?? new Set();
+    this.#calls.set(endpoint, calls);
     return calls;
   }
 
-  async #monitor(node: Node, witnesses: readonly Node[]): Promise<void> {
-    this.#monitored.add(node);
+  async #monitor(endpoint: Endpoint, witnesses: readonly Endpoint[]): Promise<void> {
+    this.#monitored.add(endpoint);
     let index = Math.floor(Math.random() * witnesses.length);
     let failures = 0;
     while (await sleep(STALL_THRESHOLD_MS, this.#closed.signal)) {
-      const oldest = [...this.#callsAt(node)].find((call) => call.awaited?.() ?? true);
+      const oldest = [...this.#callsAt(endpoint)].find((call) => call.awaited?.() ?? true);
       if (oldest === undefined) break;
       // A timer may fire a millisecond early.
       if (performance.now() - oldest.started < STALL_THRESHOLD_MS - 1) continue;
-      if (await this.#consult(node, witnesses[index]!)) {
+      if (await this.#consultWitness(endpoint, witnesses[index]!)) {
         failures = 0;
         continue;
       }
       index = (index + 1) % witnesses.length;
       if (++failures % witnesses.length === 0) await sleep(WITNESS_BACKOFF_MS, this.#closed.signal);
     }
-    this.#monitored.delete(node);
+    this.#monitored.delete(endpoint);
   }
 
   /** Polls a witness once and acts on the response. Returns whether to keep that witness. */
-  async #consult(node: Node, witness: Node): Promise<boolean> {
-    const after = node.term;
+  async #consultWitness(endpoint: Endpoint, witness: Endpoint): Promise<boolean> {
+    const after = endpoint.term;
     const ref = await this.#poll(witness, after, POLL_TIMEOUT_MS);
     if (ref === undefined) return false;
-    if (ref.leader === node.base) node.observe(ref.term);
-    if (node.term < ref.term) {
-      void this.#poll(node, ref.term - 1n, CONFIRM_TIMEOUT_MS);
+    if (ref.leader === endpoint.baseUrl) endpoint.observeTerm(ref.term);
+    if (endpoint.term < ref.term) {
+      void this.#poll(endpoint, ref.term - 1n, CONFIRM_TIMEOUT_MS);
       // The full time: a node that refuses new calls may still complete those in flight.
       if (!(await sleep(CONFIRM_TIMEOUT_MS, this.#closed.signal))) return false;
     }
-    if (node.term < ref.term) {
+    if (endpoint.term < ref.term) {
       this.redirect(witness, ref.leader);
-      const calls = this.#callsAt(node);
-      this.#calls.delete(node);
+      const calls = this.#callsAt(endpoint);
+      this.#calls.delete(endpoint);
       for (const call of calls) call.abort();
     }
     // A leader responds immediately: it may be this very node under another name.
@@ -102,22 +102,22 @@ export class Failover {
   }
 
   /** Calls AwaitLeader without affecting breakers, timeouts or the errors that callers see. */
-  async #poll(node: Node, afterTerm: bigint, timeoutMs: number): Promise<ClusterRef | undefined> {
+  async #poll(endpoint: Endpoint, afterTerm: bigint, timeoutMs: number): Promise<ClusterRef | undefined> {
     if (this.#closed.signal.aborted) return undefined;
     const controller = new AbortController();
     const { signal } = controller;
-    const unfollow = follow(this.#closed.signal, controller);
+    const unlink = linkAbort(this.#closed.signal, controller);
     const timer = startTimer(() => controller.abort(), timeoutMs);
     try {
-      const { cluster } = await unless(signal, node.services("control").cluster.awaitLeader({ afterTerm }, { signal }));
+      const { cluster } = await raceAbort(signal, endpoint.services("control").cluster.awaitLeader({ afterTerm }, { signal }));
       if (cluster === undefined || !["", cluster.clusterId].includes(this.clusterId())) return undefined;
-      node.observe(cluster.term);
+      endpoint.observeTerm(cluster.term);
       return cluster;
     } catch {
       return undefined;
     } finally {
       clearTimeout(timer);
-      unfollow();
+      unlink();
     }
   }
 }

@@ -65,9 +65,9 @@ export class Mark {
    */
   static parse(text: string): Mark {
     if (text === "") return new Mark();
-    const found = /^(\d+) (\d+)$/.exec(text);
-    if (found === null) throw new TypeError(`${JSON.stringify(text)} is not a fence mark`);
-    return new Mark(BigInt(found[1]!), BigInt(found[2]!));
+    const match = /^(\d+) (\d+)$/.exec(text);
+    if (match === null) throw new TypeError(`${JSON.stringify(text)} is not a fence mark`);
+    return new Mark(BigInt(match[1]!), BigInt(match[2]!));
   }
 }
 
@@ -83,9 +83,9 @@ export class Guard implements Checker {
   /** Records an access, or throws `StaleError` if the token is stale. */
   check(resource: string, token: bigint, access: Access = "write"): void {
     const old = this.#marks.get(resource) ?? new Mark();
-    const now = old.admit(token, access);
-    if (now === undefined) throw new StaleError(resource, token, old.seen);
-    this.#marks.set(resource, now);
+    const updated = old.admit(token, access);
+    if (updated === undefined) throw new StaleError(resource, token, old.seen);
+    this.#marks.set(resource, updated);
   }
 }
 
@@ -112,9 +112,9 @@ export async function compareAndSet<Version>(
   for (;;) {
     const { value, version } = await store.get(key);
     const old = Mark.parse(value);
-    const now = old.admit(token, access);
-    if (now === undefined) throw new StaleError(key, token, old.seen);
-    if (now.toString() === value || (await store.put(key, now.toString(), version))) return;
+    const updated = old.admit(token, access);
+    if (updated === undefined) throw new StaleError(key, token, old.seen);
+    if (updated.toString() === value || (await store.put(key, updated.toString(), version))) return;
   }
 }
 
@@ -235,7 +235,7 @@ function accessOf(method: string | undefined): Access {
 }
 
 /** Returns the error response for a missing or stale token, or undefined if the request may proceed. */
-async function refused(
+async function checkRequest(
   guard: Checker,
   resource: string,
   token: string | null | undefined,
@@ -273,8 +273,8 @@ export function guardFetch(
 ): (request: Request) => Promise<Response> {
   return async (request) => {
     const token = request.headers.get(HEADER);
-    const no = await refused(guard, resource(request), token, request.method);
-    if (no !== undefined) return new Response(`${no.text}\n`, { status: no.status });
+    const rejection = await checkRequest(guard, resource(request), token, request.method);
+    if (rejection !== undefined) return new Response(`${rejection.text}\n`, { status: rejection.status });
     return await handler(request);
   };
 }
@@ -299,13 +299,13 @@ export function guardNode<Req extends NodeRequest>(
   return (request, response, next) => {
     const header = request.headers[HEADER.toLowerCase()];
     const token = typeof header === "string" ? header : undefined;
-    refused(guard, resource(request), token, request.method).then((no) => {
-      if (no === undefined) {
+    checkRequest(guard, resource(request), token, request.method).then((rejection) => {
+      if (rejection === undefined) {
         next();
         return;
       }
-      response.statusCode = no.status;
-      response.end(`${no.text}\n`);
+      response.statusCode = rejection.status;
+      response.end(`${rejection.text}\n`);
     }, next);
   };
 }

@@ -3,12 +3,12 @@ import type { Core } from "./core.js";
 import { asyncDispose } from "./dispose.js";
 import { HoldfastError, type LostError, type LostReason } from "./errors.js";
 import type { Hold, HoldWatcher } from "./hold.js";
-import { type ConvertOptions, mode as checked } from "./options.js";
+import { type ConvertOptions, checkMode } from "./options.js";
 import type { Owner } from "./owner.js";
-import { cancellation, onAbort } from "./retry.js";
+import { cancellationError, onAbort } from "./retry.js";
 import * as schemas from "./schemas.js";
 import { type AcquireForm, within } from "./scope.js";
-import { type Claim, label, type Mode } from "./types.js";
+import { type Claim, formatClaims, type Mode } from "./types.js";
 import { checkOptions } from "./validate.js";
 
 /** The event that a handle dispatches when its lock is lost. */
@@ -72,7 +72,7 @@ export class Handle extends EventTarget implements AsyncDisposable {
   readonly #holds: ReadonlySet<Hold>;
   readonly #watcher: HoldWatcher;
   /** Aborts `signal` when any of `#holds` is lost. */
-  readonly #ending: HoldWatcher = { lost: () => this.#look(), atRisk: () => undefined };
+  readonly #signalWatcher: HoldWatcher = { lost: () => this.#abortIfLost(), atRisk: () => undefined };
   #controller: AbortController | undefined;
   #released = false;
 
@@ -92,11 +92,11 @@ export class Handle extends EventTarget implements AsyncDisposable {
         this.#dispatch(new LostEvent(hold.lost));
       },
       atRisk: () => this.#dispatch(new Event("atrisk")),
-      released: () => void this.leave(),
+      released: () => void this.markReleased(),
     };
     hold.watchers.add(this.#watcher);
     // Defer the event so that the caller can add a listener first.
-    if (hold.lost !== undefined) core.platform.soon(() => hold.tell("lost"));
+    if (hold.lost !== undefined) core.platform.defer(() => hold.notify("lost"));
   }
 
   /** The lock name. For a handle with several claims, this is the first name. */
@@ -142,32 +142,32 @@ export class Handle extends EventTarget implements AsyncDisposable {
     if (this.#controller === undefined) {
       this.#controller = new AbortController();
       if (this.#released) this.#abort(releasedError(this.hold));
-      else for (const hold of this.#holds) hold.watchers.add(this.#ending);
+      else for (const hold of this.#holds) hold.watchers.add(this.#signalWatcher);
     }
-    this.#look();
+    this.#abortIfLost();
     return this.#controller.signal;
   }
 
   /** @internal Aborts `signal` when `other` is aborted. Returns a function that unlinks them. */
-  endWith(other: AbortSignal | undefined): () => void {
+  abortWith(other: AbortSignal | undefined): () => void {
     if (other === undefined || this.signal.aborted) return () => undefined;
-    return onAbort(other, () => this.#abort(cancellation(other, `the scope of ${this.name}`)));
+    return onAbort(other, () => this.#abort(cancellationError(other, `the scope of ${this.name}`)));
   }
 
   /** Checks the deadlines of all holds against the clock, since timers may fire late. */
-  #look(): void {
+  #abortIfLost(): void {
     for (const hold of this.#holds) {
       const lost = hold.check();
       if (lost !== undefined) this.#abort(lost);
     }
   }
 
-  #abort(why: HoldfastError): void {
-    this.#core.outside(() => this.#controller?.abort(why));
+  #abort(reason: HoldfastError): void {
+    this.#core.runOutsideScope(() => this.#controller?.abort(reason));
   }
 
   #dispatch(event: Event): void {
-    this.#core.outside(() => this.dispatchEvent(event));
+    this.#core.runOutsideScope(() => this.dispatchEvent(event));
   }
 
   /** The loss detected so far, or undefined. Unlike `check`, this does not read the clock. */
@@ -192,13 +192,13 @@ export class Handle extends EventTarget implements AsyncDisposable {
 
   /** Whether the lock is still valid. This is the non-throwing form of `check`. */
   get held(): boolean {
-    return this.why() === undefined;
+    return this.validityError() === undefined;
   }
 
   /** How long the lock stays valid without another renewal, or 0 if it is lost or released. */
   get remainingMs(): number {
-    if (this.why() !== undefined) return 0;
-    return Math.max(0, this.hold.usable() - this.#core.platform.clock());
+    if (this.validityError() !== undefined) return 0;
+    return Math.max(0, this.hold.validUntil() - this.#core.platform.clock());
   }
 
   /**
@@ -208,12 +208,12 @@ export class Handle extends EventTarget implements AsyncDisposable {
    * @throws `LostError` if the lock was lost, or `RELEASED` if the handle was released.
    */
   check(): void {
-    const e = this.why();
+    const e = this.validityError();
     if (e !== undefined) throw e;
   }
 
   /** @internal Returns the error that `check` would throw, if any. */
-  why(): HoldfastError | undefined {
+  validityError(): HoldfastError | undefined {
     if (this.#released) return releasedError(this.hold);
     return this.hold.check();
   }
@@ -229,13 +229,13 @@ export class Handle extends EventTarget implements AsyncDisposable {
   }
 
   /** @internal Marks the handle as released. Returns false if it already was. */
-  leave(): boolean {
+  markReleased(): boolean {
     if (this.#released) return false;
     this.#released = true;
     // Hand-over-hand locking would otherwise retain every handle of the chain.
     this.owner.parents = this.owner.parents.filter((parent) => !parent.released);
     this.hold.watchers.delete(this.#watcher);
-    for (const hold of this.#holds) hold.watchers.delete(this.#ending);
+    for (const hold of this.#holds) hold.watchers.delete(this.#signalWatcher);
     // Capturing a stack trace is expensive, so create the error only if the signal is in use.
     if (this.#controller !== undefined) this.#abort(releasedError(this.hold));
     return true;
@@ -273,7 +273,7 @@ export class Handle extends EventTarget implements AsyncDisposable {
    * holders. The mode is not weakened while other handles of the same owner share the grant.
    */
   async convert(name: string, mode: Mode, options: ConvertOptions = {}): Promise<void> {
-    await this.#core.convert(this, name, checked(mode), checkOptions(options, schemas.CONVERT));
+    await this.#core.convert(this, name, checkMode(mode), checkOptions(options, schemas.CONVERT));
   }
 
   /**
@@ -301,12 +301,12 @@ export class Handle extends EventTarget implements AsyncDisposable {
    * detect a loss, call `check` before the block ends.
    */
   async [asyncDispose](): Promise<void> {
-    await this.#core.leave(this);
+    await this.#core.releaseQuietly(this);
   }
 
   override toString(): string {
     const state = this.hold.lost !== undefined ? "lost" : this.#released ? "released" : "held";
-    return `Handle ${label(this.claims)} #${this.token} ${state}`;
+    return `Handle ${formatClaims(this.claims)} #${this.token} ${state}`;
   }
 }
 

@@ -1,17 +1,17 @@
 /** What the session holds, and the lines of work that hold it. */
 import { create } from "@bufbuild/protobuf";
 
-import { bytesMost, Op } from "./op.js";
+import { maxEncodedSize, Op } from "./op.js";
 import {
-  claimsIn,
-  claimsOut,
-  deadlockActionOut,
-  durationOut,
-  lostByName,
-  modeOut,
-  stampIn,
+  claimsFromProto,
+  claimsToProto,
+  deadlockActionToProto,
+  durationToProto,
+  lostReasonFromName,
+  modeToProto,
+  stampFromProto,
 } from "./convert.js";
-import { invalid, LostError, type LostReason } from "./errors.js";
+import { invalidArgument, LostError, type LostReason } from "./errors.js";
 import {
   AcquireRequestSchema,
   ConvertRequestSchema,
@@ -19,16 +19,16 @@ import {
   RenewRequestSchema,
 } from "./gen/holdfast/v1/lock_pb.js";
 import type { Grant, Stamp } from "./gen/holdfast/v1/types_pb.js";
-import { Holdings } from "./holdings.js";
+import { NameIndex } from "./holdings.js";
 import type { Session } from "./session.js";
-import { type Claim, covers, type DeadlockAction, label, type Mode } from "./types.js";
+import { type Claim, covers, type DeadlockAction, formatClaims, type Mode } from "./types.js";
 
 /** The server's request size limit. */
-const REQUEST_BYTES_MOST = 256 << 10;
+const MAX_REQUEST_BYTES = 256 << 10;
 
 /** The holds of one owner within one session. `key` identifies the owner to the server. */
-export class Line {
-  readonly holds = new Holdings();
+export class OwnerState {
+  readonly holds = new NameIndex();
 
   constructor(
     readonly session: Session,
@@ -45,7 +45,7 @@ export class Line {
       if (hold.converting || !hold.covers(claims) || hold.check() !== undefined) continue;
       if (best === undefined || hold.id < best.id) best = hold;
     }
-    if (best !== undefined) best.uses++;
+    if (best !== undefined) best.refCount++;
     return best;
   }
 }
@@ -67,76 +67,76 @@ export class Hold {
   token = 0n;
   claims: readonly Claim[];
   /** Number of unreleased handles. */
-  uses = 1;
+  refCount = 1;
   /** Number of releases that the server expects. At most `refCount` while the grant is held. */
   depth = 1;
   /** Whether a conversion has been submitted and has no outcome yet. Implies `conversionLocked`. */
   converting = false;
   /** Whether the conversion lock, which serializes this hold's conversions, is taken. */
-  busy = false;
+  conversionLocked = false;
   /**
    * Whether the server granted a reentrant acquire since the last conversion started. That acquire
    * may rely on the new mode, so the conversion must not be rolled back.
    */
   reentered = false;
   /** Deadlines in milliseconds of cluster time, or 0 for none. They never decrease. */
-  leaseMs = 0;
-  maxHoldMs = 0;
+  leaseDeadline = 0;
+  maxHoldDeadline = 0;
   /** The log index up to which a loss event may have been missed, or 0 if none was. */
-  untold = 0n;
+  unverifiedIndex = 0n;
   /** Whether all handles are released. The release request may still be in flight. */
-  gone = false;
+  released = false;
   lost: LostError | undefined;
   /** The parent grants whose token this grant inherited. */
   readonly tokenSources: Hold[] = [];
   /** The nested grants that inherited this grant's token. */
-  #heirs: Set<Hold> | undefined;
-  #loss: AbortController | undefined;
+  #dependents: Set<Hold> | undefined;
+  #lossController: AbortController | undefined;
   /** The log position of the response that set `claims`. */
-  #claimsAt = stampIn(undefined);
-  #converters: (() => void)[] = [];
+  #claimsStamp = stampFromProto(undefined);
+  #conversionWaiters: (() => void)[] = [];
 
   constructor(
     op: Op,
-    readonly line: Line,
+    readonly owner: OwnerState,
     grant: Grant,
-    readonly grantedAt: bigint,
+    readonly grantIndex: bigint,
   ) {
     this.id = grant.id;
     this.name = op.label;
     // Start from the request, because the server omits the claims of a grant that has already
     // ended.
-    this.claims = op.request.case === "acquire" ? claimsIn(op.request.value.claims) : [];
+    this.claims = op.request.case === "acquire" ? claimsFromProto(op.request.value.claims) : [];
   }
 
   get session(): Session {
-    return this.line.session;
+    return this.owner.session;
   }
 
   /**
    * Merges the grant state from a response. Responses to concurrent batches can arrive out of
    * order, so older values never overwrite newer ones.
    */
-  update(grant: Grant | undefined, at: Stamp | undefined): void {
+  update(grant: Grant | undefined, stamp: Stamp | undefined): void {
     if (grant === undefined) return;
     if (grant.token > this.token) this.token = grant.token;
-    const told = stampIn(at);
-    const { index, offset } = this.#claimsAt;
-    const older = told.index < index || (told.index === index && told.offset < offset);
+    const position = stampFromProto(stamp);
+    const { index, offset } = this.#claimsStamp;
+    const older = position.index < index || (position.index === index && position.offset < offset);
     if (grant.claims.length > 0 && !older) {
-      this.claims = claimsIn(grant.claims);
-      this.#claimsAt = told;
+      this.claims = claimsFromProto(grant.claims);
+      this.#claimsStamp = position;
     }
-    const d = grant.deadlines;
-    if (d !== undefined) {
-      this.leaseMs = Math.max(this.leaseMs, Number(d.leaseMs));
-      this.maxHoldMs = Math.max(this.maxHoldMs, Number(d.maxHoldMs));
-      this.session.raiseDeadline(d);
+    const deadlines = grant.deadlines;
+    if (deadlines !== undefined) {
+      this.leaseDeadline = Math.max(this.leaseDeadline, Number(deadlines.leaseMs));
+      this.maxHoldDeadline = Math.max(this.maxHoldDeadline, Number(deadlines.maxHoldMs));
+      this.session.extendDeadline(deadlines);
     }
-    if (this.runsOut() > 0 && this.lost === undefined && !this.gone) {
-      this.session.timed.put(this);
+    if (this.expiresAt() > 0 && this.lost === undefined && !this.released) {
+      this.session.expiries.upsert(this);
       const { session } = this;
-      if (this.usable() < session.look) session.context.platform.soon(() => session.inspect());
+      if (this.validUntil() < session.nextCheckAt) session.context.platform.defer(() => session.monitorDeadlines());
     }
   }
 
@@ -156,40 +156,40 @@ export class Hold {
    * Returns the mode that a conversion must request from the server, or undefined if the conversion
    * is a downgrade of a grant that other handles still rely on.
    */
-  wanted(name: string, mode: Mode | "drop"): Mode | "drop" | undefined {
-    const before = this.mode(name);
-    if (before === undefined) return mode;
-    if (mode === "drop" || covers(before, mode)) return this.uses === 1 ? mode : undefined;
+  conversionTarget(name: string, mode: Mode | "drop"): Mode | "drop" | undefined {
+    const current = this.mode(name);
+    if (current === undefined) return mode;
+    if (mode === "drop" || covers(current, mode)) return this.refCount === 1 ? mode : undefined;
     // S and IX do not cover each other, so a conversion between them goes through SIX.
-    return covers(mode, before) ? mode : "shared-intention-exclusive";
+    return covers(mode, current) ? mode : "shared-intention-exclusive";
   }
 
   /** Returns the earlier of the lease and maximum hold deadlines in cluster time, or 0 for none. */
-  runsOut(): number {
-    return Math.min(this.leaseMs, this.maxHoldMs) || Math.max(this.leaseMs, this.maxHoldMs);
+  expiresAt(): number {
+    return Math.min(this.leaseDeadline, this.maxHoldDeadline) || Math.max(this.leaseDeadline, this.maxHoldDeadline);
   }
 
   /**
    * Returns the local time at which the hold expires: the earliest of the session, lease and
    * maximum hold deadlines, including inherited ones.
    */
-  usable(): number {
+  validUntil(): number {
     let until = this.#ownDeadline();
-    for (const parent of this.tokenSources) if (!parent.gone) until = Math.min(until, parent.#ownDeadline());
+    for (const parent of this.tokenSources) if (!parent.released) until = Math.min(until, parent.#ownDeadline());
     return until;
   }
 
   #ownDeadline(): number {
-    const until = this.session.usable();
-    const own = this.runsOut();
-    return own > 0 ? Math.min(until, this.session.usable(own)) : until;
+    const until = this.session.validUntil();
+    const expiresAt = this.expiresAt();
+    return expiresAt > 0 ? Math.min(until, this.session.validUntil(expiresAt)) : until;
   }
 
   /** Aborted when the grant is lost, but not when it is released. */
   get lossSignal(): AbortSignal {
-    this.#loss ??= new AbortController();
-    if (this.lost !== undefined) this.#loss.abort(this.lost);
-    return this.#loss.signal;
+    this.#lossController ??= new AbortController();
+    if (this.lost !== undefined) this.#lossController.abort(this.lost);
+    return this.#lossController.signal;
   }
 
   /** Makes the grant depend on the parents whose token it inherited: it is lost when they are (HF-11.5). */
@@ -197,16 +197,16 @@ export class Hold {
     for (const parent of parents) {
       if (this.lost !== undefined || this.tokenSources.includes(parent)) continue;
       this.tokenSources.push(parent);
-      (parent.#heirs ??= new Set()).add(this);
+      (parent.#dependents ??= new Set()).add(this);
       if (parent.lost !== undefined) this.#loseWithParent(parent.lost);
     }
   }
 
   /** The server keeps a nested grant after its parent has ended (HF-5.4), so the client releases it. */
   #loseWithParent({ lostReason, detail }: LostError): void {
-    this.lose(lostReason, detail);
+    this.markLost(lostReason, detail);
     for (; this.depth > 0 && this.session.ended === undefined; this.depth--) {
-      this.session.batcher.enqueue(releaseOp(this.line, this.id, this.name));
+      this.session.batcher.enqueue(releaseOp(this.owner, this.id, this.name));
     }
   }
 
@@ -218,39 +218,39 @@ export class Hold {
   }
 
   #expireIfDue(): void {
-    if (this.lost === undefined && !this.gone && this.session.alive()) {
+    if (this.lost === undefined && !this.released && this.session.alive()) {
       if (this.#ownDeadline() <= this.session.context.platform.clock()) {
-        this.session.forsaken.set(this.id, this);
-        this.lose("expired", "lease or maximum hold time expired");
+        this.session.pendingReleases.set(this.id, this);
+        this.markLost("expired", "lease or maximum hold time expired");
       }
     }
   }
 
   /** Permanently marks the hold and its dependents as lost, and notifies their handles. */
-  lose(reason: LostReason, detail: string): void {
-    if (this.lost !== undefined || this.gone) return;
+  markLost(reason: LostReason, detail: string): void {
+    if (this.lost !== undefined || this.released) return;
     this.lost = new LostError(this.name, this.token, reason, detail);
-    this.forget();
+    this.unregister();
     this.session.context.onLoss(this);
-    this.tell("lost");
-    this.#loss?.abort(this.lost);
-    for (const heir of this.#heirs ?? []) heir.#loseWithParent(this.lost);
+    this.notify("lost");
+    this.#lossController?.abort(this.lost);
+    for (const dependent of this.#dependents ?? []) dependent.#loseWithParent(this.lost);
   }
 
   /**
    * Handles a `NOT_HOLDER` response, which often has no end reason. A grant that is still valid
    * locally cannot have expired on the server (HF-2.6), so it must have been revoked.
    */
-  hasEnded(ended: string): void {
-    const taken = ended === "" && this.check() === undefined;
-    this.lose(taken ? "revoked" : lostByName(ended), "");
+  markEndedByServer(ended: string): void {
+    const revoked = ended === "" && this.check() === undefined;
+    this.markLost(revoked ? "revoked" : lostReasonFromName(ended), "");
   }
 
   /** Notifies the watchers in a microtask, so that user code never runs during a state update. */
-  tell(what: "lost" | "atrisk"): void {
+  notify(event: "lost" | "atrisk"): void {
     queueMicrotask(() => {
       for (const watcher of [...this.watchers]) {
-        if (what === "lost") watcher.lost();
+        if (event === "lost") watcher.lost();
         else if (this.lost === undefined && this.session.atRisk) watcher.atRisk();
       }
     });
@@ -258,64 +258,64 @@ export class Hold {
 
   /** Marks every handle as released without calling the server. The caller closes the session. */
   markReleased(): void {
-    this.gone = true;
-    this.forget();
+    this.released = true;
+    this.unregister();
     for (const watcher of [...this.watchers]) watcher.released?.();
   }
 
   /** Removes the hold from all indexes and wakes the conversions that wait for it. */
-  forget(): void {
+  unregister(): void {
     this.session.holds.delete(this.id);
-    this.session.timed.delete(this);
-    this.line.holds.delete(this);
-    for (const parent of this.tokenSources.splice(0)) parent.#heirs?.delete(this);
-    this.untold = 0n;
-    for (const begin of this.#converters.splice(0)) begin();
+    this.session.expiries.delete(this);
+    this.owner.holds.delete(this);
+    for (const parent of this.tokenSources.splice(0)) parent.#dependents?.delete(this);
+    this.unverifiedIndex = 0n;
+    for (const onLocked of this.#conversionWaiters.splice(0)) onLocked();
   }
 
   /**
    * Drops one handle's reference and returns the release to send. Returns undefined if the grant is
    * lost, or if the reference came from a local re-entry that the server never counted.
    */
-  dropUse(): Op | undefined {
-    this.uses--;
-    if (this.uses >= this.depth || this.lost !== undefined) return undefined;
+  releaseRef(): Op | undefined {
+    this.refCount--;
+    if (this.refCount >= this.depth || this.lost !== undefined) return undefined;
     this.depth--;
-    if (this.uses === 0) {
-      this.gone = true;
-      this.forget();
+    if (this.refCount === 0) {
+      this.released = true;
+      this.unregister();
     }
-    return releaseOp(this.line, this.id, this.name);
+    return releaseOp(this.owner, this.id, this.name);
   }
 
   /**
    * Calls `onLocked` when the caller has the conversion lock or the hold has ended. Waiters are
    * served in FIFO order. Returns a function that cancels the wait.
    */
-  queue(begin: () => void): () => void {
-    if (!this.busy || this.lost !== undefined || this.gone) {
-      this.busy = true;
-      begin();
+  lockConversion(onLocked: () => void): () => void {
+    if (!this.conversionLocked || this.lost !== undefined || this.released) {
+      this.conversionLocked = true;
+      onLocked();
       return () => undefined;
     }
-    this.#converters.push(begin);
+    this.#conversionWaiters.push(onLocked);
     return () => {
-      const i = this.#converters.indexOf(begin);
-      if (i >= 0) this.#converters.splice(i, 1);
+      const i = this.#conversionWaiters.indexOf(onLocked);
+      if (i >= 0) this.#conversionWaiters.splice(i, 1);
     };
   }
 
   /** Releases the conversion lock and passes it to the next waiter, if any. */
-  nextConversion(): void {
+  unlockConversion(): void {
     this.converting = false;
-    const begin = this.#converters.shift();
-    this.busy = begin !== undefined;
-    begin?.();
+    const onLocked = this.#conversionWaiters.shift();
+    this.conversionLocked = onLocked !== undefined;
+    onLocked?.();
   }
 }
 
 /** The acquire options that are sent to the server, with defaults applied. */
-export interface Asked {
+export interface AcquireParams {
   readonly waitMs: number;
   readonly priority: number;
   readonly leaseMs: number | undefined;
@@ -325,34 +325,34 @@ export interface Asked {
   readonly metadata: string;
 }
 
-export function acquireOp(line: Line | undefined, claims: readonly Claim[], a: Asked, parents: readonly Hold[] = []): Op {
+export function acquireOp(owner: OwnerState | undefined, claims: readonly Claim[], params: AcquireParams, parents: readonly Hold[] = []): Op {
   const value = create(AcquireRequestSchema, {
-    claims: claimsOut(claims),
-    wait: durationOut(a.waitMs),
-    owner: line?.key ?? "",
-    priority: a.priority,
-    onDeadlock: deadlockActionOut(a.onDeadlock),
-    metadata: a.metadata,
+    claims: claimsToProto(claims),
+    wait: durationToProto(params.waitMs),
+    owner: owner?.key ?? "",
+    priority: params.priority,
+    onDeadlock: deadlockActionToProto(params.onDeadlock),
+    metadata: params.metadata,
     parents: parents.map(({ id }) => ({ grantId: id })),
   });
-  if (a.leaseMs !== undefined) value.lease = durationOut(a.leaseMs);
-  if (a.maxHoldMs !== undefined) value.maxHold = durationOut(a.maxHoldMs);
-  if (a.lockDelayMs !== 0) value.lockDelay = durationOut(a.lockDelayMs);
-  const op = new Op({ case: "acquire", value }, label(claims), line);
+  if (params.leaseMs !== undefined) value.lease = durationToProto(params.leaseMs);
+  if (params.maxHoldMs !== undefined) value.maxHold = durationToProto(params.maxHoldMs);
+  if (params.lockDelayMs !== 0) value.lockDelay = durationToProto(params.lockDelayMs);
+  const op = new Op({ case: "acquire", value }, formatClaims(claims), owner);
   // Reject an oversized request locally. A proxy's rejection could look retryable, and the retries
   // would block every operation queued behind it.
-  if (bytesMost(op) <= REQUEST_BYTES_MOST) return op;
-  throw invalid("claims and metadata", "request is too large", { limit: "256 KiB" });
+  if (maxEncodedSize(op) <= MAX_REQUEST_BYTES) return op;
+  throw invalidArgument("claims and metadata", "request is too large", { limit: "256 KiB" });
 }
 
-export function releaseOp(line: Line | undefined, grantId: bigint, name: string): Op {
+export function releaseOp(owner: OwnerState | undefined, grantId: bigint, name: string): Op {
   const value = create(ReleaseRequestSchema, { grantId });
-  return new Op({ case: "release", value }, name, line);
+  return new Op({ case: "release", value }, name, owner);
 }
 
 export function renewOp(hold: Hold): Op {
   const value = create(RenewRequestSchema, { grantId: hold.id });
-  return new Op({ case: "renew", value }, hold.name, hold.line, hold);
+  return new Op({ case: "renew", value }, hold.name, hold.owner, hold);
 }
 
 /** Builds a conversion of one claim. The mode `drop` removes the claim. */
@@ -360,7 +360,7 @@ export function convertOp(
   hold: Hold,
   name: string,
   mode: Mode | "drop",
-  a: Pick<Asked, "waitMs" | "priority" | "onDeadlock">,
+  params: Pick<AcquireParams, "waitMs" | "priority" | "onDeadlock">,
   parents: readonly Hold[] = [],
 ): Op {
   const value = create(ConvertRequestSchema, {
@@ -368,10 +368,10 @@ export function convertOp(
     name,
     drop: mode === "drop",
     parents: parents.map(({ id }) => ({ grantId: id })),
-    wait: durationOut(a.waitMs),
-    priority: a.priority,
-    onDeadlock: deadlockActionOut(a.onDeadlock),
+    wait: durationToProto(params.waitMs),
+    priority: params.priority,
+    onDeadlock: deadlockActionToProto(params.onDeadlock),
   });
-  if (mode !== "drop") value.mode = modeOut(mode);
-  return new Op({ case: "convert", value }, `${name} to ${mode}`, hold.line, hold);
+  if (mode !== "drop") value.mode = modeToProto(mode);
+  return new Op({ case: "convert", value }, `${name} to ${mode}`, hold.owner, hold);
 }

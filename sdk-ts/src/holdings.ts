@@ -6,7 +6,7 @@ import type { Hold } from "./hold.js";
 import type { Claim } from "./types.js";
 
 /** The holds of one owner, indexed by lock name. */
-export class Holdings {
+export class NameIndex {
   /**
    * The claims under which each hold was indexed. A grant can drop names but never gain any
    * (HF-5.2).
@@ -23,67 +23,67 @@ export class Holdings {
 
   delete(hold: Hold): void {
     for (const { name } of this.#claims.get(hold) ?? []) {
-      const those = this.#byName.get(name);
-      if (those?.delete(hold) && those.size === 0) this.#byName.delete(name);
+      const holds = this.#byName.get(name);
+      if (holds?.delete(hold) && holds.size === 0) this.#byName.delete(name);
     }
     this.#claims.delete(hold);
   }
 
   /** Returns a superset of the holds that cover `claims`, using the name with the fewest holds. */
   candidates(claims: readonly Claim[]): Hold[] {
-    let rarest: Set<Hold> | undefined;
+    let smallest: Set<Hold> | undefined;
     for (const { name } of claims) {
-      const those = this.#byName.get(name);
-      if (those === undefined) return [];
-      if (rarest === undefined || those.size < rarest.size) rarest = those;
+      const holds = this.#byName.get(name);
+      if (holds === undefined) return [];
+      if (smallest === undefined || holds.size < smallest.size) smallest = holds;
     }
-    return [...(rarest ?? [])];
+    return [...(smallest ?? [])];
   }
 }
 
 /** A binary min-heap of the holds that have a lease or a maximum hold time, ordered by expiry. */
-export class TimedHolds {
+export class ExpiryHeap {
   readonly #heap: Hold[] = [];
-  readonly #places = new Map<Hold, number>();
+  readonly #indexes = new Map<Hold, number>();
 
   get size(): number {
     return this.#heap.length;
   }
 
-  first(): Hold | undefined {
+  peek(): Hold | undefined {
     return this.#heap[0];
   }
 
   /** Inserts a hold, or repositions it after its expiry has changed. */
-  put(hold: Hold): void {
-    this.#sift(hold, this.#places.get(hold) ?? this.#heap.length);
+  upsert(hold: Hold): void {
+    this.#sift(hold, this.#indexes.get(hold) ?? this.#heap.length);
   }
 
   delete(hold: Hold): void {
-    const place = this.#places.get(hold);
-    if (place === undefined) return;
-    this.#places.delete(hold);
+    const index = this.#indexes.get(hold);
+    if (index === undefined) return;
+    this.#indexes.delete(hold);
     const last = this.#heap.pop();
-    if (last !== undefined && last !== hold) this.#sift(last, place);
+    if (last !== undefined && last !== hold) this.#sift(last, index);
   }
 
   /** Sifts the hole at index `from` up or down until `hold` fits, and stores the hold there. */
   #sift(hold: Hold, from: number): void {
-    const own = hold.runsOut();
-    let free = from;
-    while (free > 0 && own < this.#at((free - 1) >> 1)) free = this.#move((free - 1) >> 1, free);
+    const expiry = hold.expiresAt();
+    let hole = from;
+    while (hole > 0 && expiry < this.#expiryAt((hole - 1) >> 1)) hole = this.#move((hole - 1) >> 1, hole);
     for (;;) {
-      const left = 2 * free + 1;
-      const child = this.#at(left + 1) < this.#at(left) ? left + 1 : left;
-      if (own <= this.#at(child)) break;
-      free = this.#move(child, free);
+      const left = 2 * hole + 1;
+      const child = this.#expiryAt(left + 1) < this.#expiryAt(left) ? left + 1 : left;
+      if (expiry <= this.#expiryAt(child)) break;
+      hole = this.#move(child, hole);
     }
-    this.#set(free, hold);
+    this.#set(hole, hold);
   }
 
   /** Returns the expiry at an index, or Infinity past the end of the heap. */
-  #at(place: number): number {
-    return this.#heap[place]?.runsOut() ?? Infinity;
+  #expiryAt(index: number): number {
+    return this.#heap[index]?.expiresAt() ?? Infinity;
   }
 
   /** Moves an entry and returns the vacated index. */
@@ -92,8 +92,8 @@ export class TimedHolds {
     return from;
   }
 
-  #set(place: number, hold: Hold): void {
-    this.#heap[place] = hold;
-    this.#places.set(hold, place);
+  #set(index: number, hold: Hold): void {
+    this.#heap[index] = hold;
+    this.#indexes.set(hold, index);
   }
 }

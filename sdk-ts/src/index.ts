@@ -9,7 +9,7 @@
 import { Client } from "./client.js";
 import { Core } from "./core.js";
 import { nodePlatform, type TlsOptions } from "./node.js";
-import { type ClientOptions, configOf } from "./options.js";
+import { type ClientOptions, resolveConfig } from "./options.js";
 import * as schemas from "./schemas.js";
 import { BOOLEAN, checkOptions, OBJECT, oneOf, type Rule, type Schema, STRING } from "./validate.js";
 
@@ -44,5 +44,5 @@ const TLS: Schema<TlsOptions> = {
 export function createClient(options: NodeClientOptions): Client {
   const { tls } = checkOptions(options, { ...schemas.CLIENT, tls: OBJECT });
   if (tls !== undefined) checkOptions(tls, TLS, "tls.");
-  return new Client(new Core(configOf(options, tls !== undefined), nodePlatform(tls)));
+  return new Client(new Core(resolveConfig(options, tls !== undefined), nodePlatform(tls)));
 }

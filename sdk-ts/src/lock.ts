@@ -1,10 +1,10 @@
 /** The public `Lock` class, where every session acquire starts. */
 import type { Core } from "./core.js";
-import { HoldfastError, invalid } from "./errors.js";
+import { HoldfastError, invalidArgument } from "./errors.js";
 import type { Handle } from "./handle.js";
-import { type AcquireOptions, joined, mode as checked } from "./options.js";
+import { type AcquireOptions, mergeOptions, checkMode } from "./options.js";
 import * as schemas from "./schemas.js";
-import { holding } from "./scope.js";
+import { withLock } from "./scope.js";
 import type { Claim, Mode } from "./types.js";
 import { checkOptions, checkValue, FUNCTION, STRING } from "./validate.js";
 
@@ -36,7 +36,7 @@ export class Lock {
 
   /** Returns a copy whose claims all have `mode`. Throws `INVALID_MODE` for an unknown mode. */
   mode(mode: Mode): Lock {
-    const claims = this.claims.map(({ name }) => ({ name, mode: checked(mode) }));
+    const claims = this.claims.map(({ name }) => ({ name, mode: checkMode(mode) }));
     return new Lock(this.core, claims, this.defaults);
   }
 
@@ -52,10 +52,10 @@ export class Lock {
    * within `waitMs` plus `callTimeoutMs`.
    */
   acquire(options: AcquireOptions = {}): Promise<Handle> {
-    const held = this.#acquire(options);
+    const pending = this.#acquire(options);
     // Avoid an unhandled rejection if `run` cancels the acquire before the caller awaits it.
-    held.catch(() => undefined);
-    return held;
+    pending.catch(() => undefined);
+    return pending;
   }
 
   async #acquire(options: AcquireOptions): Promise<Handle> {
@@ -63,7 +63,7 @@ export class Lock {
   }
 
   #withDefaults(options: AcquireOptions): AcquireOptions {
-    return joined(this.defaults, checkOptions(options, schemas.ACQUIRE));
+    return mergeOptions(this.defaults, checkOptions(options, schemas.ACQUIRE));
   }
 
   /** Acquires the lock without waiting. Returns undefined if it is not available. */
@@ -91,11 +91,11 @@ export class Lock {
     second?: (handle: Handle) => T | Promise<T>,
   ): Promise<T> {
     if (typeof first === "function" && second !== undefined) {
-      throw invalid("options", "must precede the function: using(options, fn)");
+      throw invalidArgument("options", "must precede the function: using(options, fn)");
     }
     const [options, fn] = typeof first === "function" ? [{}, first] : [first, second!];
     checkValue("fn", fn, FUNCTION);
-    return await holding(this.core, this.claims, this.#withDefaults(options), fn);
+    return await withLock(this.core, this.claims, this.#withDefaults(options), fn);
   }
 
   toString(): string {

@@ -6,13 +6,13 @@ export interface Logger {
 }
 
 /** Wraps an optional logger to prefix its messages and swallow its exceptions. */
-export function safely(logger: Logger | undefined): Logger {
-  const tell = (level: "info" | "warn" | "error") => (message: string) => {
+export function safeLogger(logger: Logger | undefined): Logger {
+  const logAt = (level: "info" | "warn" | "error") => (message: string) => {
     try {
       logger?.[level]?.(`holdfast: ${message}`);
     } catch {
       // A logging failure must not interrupt lease renewal.
     }
   };
-  return { info: tell("info"), warn: tell("warn"), error: tell("error") };
+  return { info: logAt("info"), warn: logAt("warn"), error: logAt("error") };
 }

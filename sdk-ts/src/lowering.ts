@@ -9,35 +9,35 @@
  * retried. The rollback of a cancelled upgrade is tracked in the same way.
  */
 import type { Batcher } from "./batch.js";
-import { modeIn } from "./convert.js";
+import { modeFromProto } from "./convert.js";
 import type { Op } from "./op.js";
 import { covers } from "./types.js";
 
 /** Reports whether `op` is a conversion that weakens or drops a claim. */
-export function lowers(op: Op): boolean {
+export function isDowngrade(op: Op): boolean {
   if (op.request.case !== "convert") return false;
   const { drop, mode } = op.request.value;
-  return drop || !covers(modeIn(mode), op.before);
+  return drop || !covers(modeFromProto(mode), op.previousMode);
 }
 
-export class Lowering {
+export class Downgrade {
   /** The highest request ID that may have raced with the downgrade. Infinity while it is pending. */
-  last = Number.POSITIVE_INFINITY;
-  end: () => void = () => undefined;
+  lastAffectedId = Number.POSITIVE_INFINITY;
+  resolve: () => void = () => undefined;
   /** Resolves when the outcome of the downgrade is known. */
-  readonly over = new Promise<void>((resolve) => (this.end = resolve));
+  readonly done = new Promise<void>((resolve) => (this.resolve = resolve));
 }
 
 /** The pending and recent downgrades of a session, by grant ID. */
-export class Lowerings {
-  readonly #byGrant = new Map<bigint, Lowering>();
+export class DowngradeTracker {
+  readonly #byGrant = new Map<bigint, Downgrade>();
 
   constructor(private readonly batcher: Batcher) {}
 
   /** Records that a downgrade of the grant has started. */
   begin(grantId: bigint): void {
-    if (this.#byGrant.get(grantId)?.last === Number.POSITIVE_INFINITY) return; // already pending
-    this.#byGrant.set(grantId, new Lowering());
+    if (this.#byGrant.get(grantId)?.lastAffectedId === Number.POSITIVE_INFINITY) return; // already pending
+    this.#byGrant.set(grantId, new Downgrade());
   }
 
   /**
@@ -47,22 +47,22 @@ export class Lowerings {
   end(op: Op, grantId: bigint): void {
     const { acked, lastId } = this.batcher;
     // A conversion that had to wait was not recorded when it was submitted.
-    const last = this.#byGrant.get(grantId)?.last ?? 0;
-    if (lowers(op) && last !== Number.POSITIVE_INFINITY) this.begin(grantId);
-    const ended = this.#byGrant.get(grantId);
-    if (ended !== undefined) {
-      ended.last = Math.min(ended.last, lastId);
-      ended.end();
+    const lastAffectedId = this.#byGrant.get(grantId)?.lastAffectedId ?? 0;
+    if (isDowngrade(op) && lastAffectedId !== Number.POSITIVE_INFINITY) this.begin(grantId);
+    const downgrade = this.#byGrant.get(grantId);
+    if (downgrade !== undefined) {
+      downgrade.lastAffectedId = Math.min(downgrade.lastAffectedId, lastId);
+      downgrade.resolve();
     }
-    for (const [id, { last }] of this.#byGrant) {
-      if (last > acked) return;
+    for (const [id, { lastAffectedId }] of this.#byGrant) {
+      if (lastAffectedId > acked) return;
       this.#byGrant.delete(id);
     }
   }
 
   /** Returns the downgrade that may have invalidated the grant returned to `op`, if any. */
-  outdated(op: Op, grantId: bigint): Lowering | undefined {
-    const lowering = this.#byGrant.get(grantId);
-    return lowering !== undefined && op.id <= lowering.last ? lowering : undefined;
+  findRacing(op: Op, grantId: bigint): Downgrade | undefined {
+    const downgrade = this.#byGrant.get(grantId);
+    return downgrade !== undefined && op.id <= downgrade.lastAffectedId ? downgrade : undefined;
   }
 }

@@ -1,23 +1,23 @@
 import type { Session } from "./session.js";
 
 /** One attempt to open a session, shared by concurrent callers. */
-export class Opening {
+export class SessionOpener {
   waiters = 0;
   session: Session | undefined;
-  over = false;
-  readonly cut = new AbortController();
+  failed = false;
+  readonly controller = new AbortController();
   readonly promise: Promise<Session>;
 
   constructor(open: (signal: AbortSignal) => Promise<Session>) {
-    this.promise = open(this.cut.signal);
+    this.promise = open(this.controller.signal);
     this.promise.then(
       (session) => (this.session = session),
-      () => (this.over = true),
+      () => (this.failed = true),
     );
   }
 
   /** Whether the attempt is still running or has produced a session that is alive. */
-  get live(): boolean {
-    return !this.over && (this.session === undefined || this.session.alive());
+  get usable(): boolean {
+    return !this.failed && (this.session === undefined || this.session.alive());
   }
 }

@@ -1,18 +1,18 @@
 /** Option types, their defaults and their validation. */
-import { HoldfastError, invalid } from "./errors.js";
+import { HoldfastError, invalidArgument } from "./errors.js";
 import type { Handle } from "./handle.js";
-import type { Asked } from "./hold.js";
+import type { AcquireParams } from "./hold.js";
 import type { Logger } from "./logger.js";
 import type { Owner } from "./owner.js";
 import type { Telemetry } from "./telemetry.js";
 import { MODES, type DeadlockAction, type Mode } from "./types.js";
 
-const TTL = 30_000;
+const DEFAULT_TTL_MS = 30_000;
 /** A session with a shorter TTL may expire during a leader failover. */
-const TTL_SURVIVES = 5000;
-const CALL_TIMEOUT = 10_000;
+const MIN_RECOMMENDED_TTL_MS = 5000;
+const DEFAULT_CALL_TIMEOUT_MS = 10_000;
 /** The server's maximum wait limit. An unlimited wait is resubmitted each time this elapses. */
-const WAIT_MOST = 24 * 3_600_000;
+const MAX_WAIT_MS = 24 * 3_600_000;
 
 /** Options for `createClient`. Durations are in milliseconds. */
 export interface ClientOptions {
@@ -150,95 +150,95 @@ export interface Config {
   readonly telemetry: Telemetry | undefined;
 }
 
-export function configOf(o: ClientOptions, requireTls = false): Config {
-  const given: ClientOptions["endpoints"] | undefined = o.endpoints; // JavaScript callers may omit it
-  const endpoints = typeof given === "string" ? [given] : (given ?? []);
+export function resolveConfig(options: ClientOptions, requireTls = false): Config {
+  const configured: ClientOptions["endpoints"] | undefined = options.endpoints; // JavaScript callers may omit it
+  const endpoints = typeof configured === "string" ? [configured] : (configured ?? []);
   if (endpoints.length === 0) {
-    throw invalid("endpoints", "at least one is required", { hint: 'endpoints: "http://127.0.0.1:7480"' });
+    throw invalidArgument("endpoints", "at least one is required", { hint: 'endpoints: "http://127.0.0.1:7480"' });
   }
-  const ttlMs = time("ttlMs", o.ttlMs) ?? TTL;
-  const margin = time("safetyMarginMs", o.safetyMarginMs) ?? 0;
+  const ttlMs = checkDuration("ttlMs", options.ttlMs) ?? DEFAULT_TTL_MS;
+  const margin = checkDuration("safetyMarginMs", options.safetyMarginMs) ?? 0;
   if (margin < 0 || (margin > 0 && margin >= ttlMs / 2)) {
-    throw invalid("safetyMarginMs", `${margin} is out of range for a TTL of ${ttlMs} ms`, {
+    throw invalidArgument("safetyMarginMs", `${margin} is out of range for a TTL of ${ttlMs} ms`, {
       limit: "at least 0 and less than half of the TTL",
     });
   }
   return {
     endpoints,
     requireTls,
-    namespace: o.namespace ?? "",
+    namespace: options.namespace ?? "",
     ttlMs,
-    metadata: o.metadata ?? "",
-    callTimeoutMs: time("callTimeoutMs", o.callTimeoutMs) ?? CALL_TIMEOUT,
+    metadata: options.metadata ?? "",
+    callTimeoutMs: checkDuration("callTimeoutMs", options.callTimeoutMs) ?? DEFAULT_CALL_TIMEOUT_MS,
     safetyMarginMs: margin,
-    followLeader: o.followLeader ?? true,
-    logger: o.logger,
-    telemetry: o.telemetry,
+    followLeader: options.followLeader ?? true,
+    logger: options.logger,
+    telemetry: options.telemetry,
   };
 }
 
 /** Returns a warning if the TTL is too short to survive a leader failover. */
-export function shortTtl(ttlMs: number): string | undefined {
-  if (ttlMs >= TTL_SURVIVES) return undefined;
-  return `a session with a TTL of ${ttlMs} ms may expire during a leader failover; use at least ${TTL_SURVIVES} ms`;
+export function shortTtlWarning(ttlMs: number): string | undefined {
+  if (ttlMs >= MIN_RECOMMENDED_TTL_MS) return undefined;
+  return `a session with a TTL of ${ttlMs} ms may expire during a leader failover; use at least ${MIN_RECOMMENDED_TTL_MS} ms`;
 }
 
 /** Checks that a duration can be encoded. The server checks its range. */
-export function time(field: string, ms: number | undefined): number | undefined {
+export function checkDuration(field: string, ms: number | undefined): number | undefined {
   if (ms === undefined) return undefined;
   if (typeof ms !== "number" || !Number.isFinite(ms) || Math.abs(ms) > 1e12) {
-    throw invalid(field, `expected a duration in milliseconds, got ${String(ms)}`);
+    throw invalidArgument(field, `expected a duration in milliseconds, got ${String(ms)}`);
   }
   return ms;
 }
 
 /** Like `checkDuration`, but accepts Infinity as "no limit". */
-export function waitLimit(ms: number | undefined): number | undefined {
-  return ms === Number.POSITIVE_INFINITY ? undefined : time("waitMs", ms);
+export function checkWaitLimit(ms: number | undefined): number | undefined {
+  return ms === Number.POSITIVE_INFINITY ? undefined : checkDuration("waitMs", ms);
 }
 
-export function priority(p: number | undefined): number {
-  if (p === undefined) return 0;
-  if (!Number.isInteger(p) || Math.abs(p) > 2 ** 31 - 1) {
-    throw invalid("priority", `invalid value ${p}`, { limit: "an integer from -100 to 100" });
+export function checkPriority(priority: number | undefined): number {
+  if (priority === undefined) return 0;
+  if (!Number.isInteger(priority) || Math.abs(priority) > 2 ** 31 - 1) {
+    throw invalidArgument("priority", `invalid value ${priority}`, { limit: "an integer from -100 to 100" });
   }
-  return p;
+  return priority;
 }
 
-export function mode(m: Mode): Mode {
-  if (!MODES.includes(m)) {
-    throw new HoldfastError("INVALID_MODE", `mode: unknown mode ${JSON.stringify(m)}`, {
+export function checkMode(mode: Mode): Mode {
+  if (!MODES.includes(mode)) {
+    throw new HoldfastError("INVALID_MODE", `mode: unknown mode ${JSON.stringify(mode)}`, {
       field: "mode",
       hint: `one of ${MODES.join(", ")}`,
     });
   }
-  return m;
+  return mode;
 }
 
 /** The parameters of an acquire or conversion, including its client-side cancellation settings. */
-export type Wait = Asked & {
-  readonly limited: boolean;
+export type WaitParams = AcquireParams & {
+  readonly hasWaitLimit: boolean;
   readonly signal: AbortSignal | undefined;
 };
 
 /** Validates acquire options and applies their defaults. */
-export function waitOf(o: AcquireOptions): Wait {
-  const waitMs = waitLimit(o.waitMs);
+export function resolveWait(options: AcquireOptions): WaitParams {
+  const waitMs = checkWaitLimit(options.waitMs);
   return {
-    waitMs: waitMs ?? WAIT_MOST,
-    limited: waitMs !== undefined,
-    priority: priority(o.priority),
-    leaseMs: time("leaseMs", o.leaseMs),
-    maxHoldMs: time("maxHoldMs", o.maxHoldMs),
-    lockDelayMs: time("lockDelayMs", o.lockDelayMs) ?? 0,
-    onDeadlock: o.onDeadlock ?? "abort-wait",
-    metadata: o.metadata ?? "",
-    signal: o.signal,
+    waitMs: waitMs ?? MAX_WAIT_MS,
+    hasWaitLimit: waitMs !== undefined,
+    priority: checkPriority(options.priority),
+    leaseMs: checkDuration("leaseMs", options.leaseMs),
+    maxHoldMs: checkDuration("maxHoldMs", options.maxHoldMs),
+    lockDelayMs: checkDuration("lockDelayMs", options.lockDelayMs) ?? 0,
+    onDeadlock: options.onDeadlock ?? "abort-wait",
+    metadata: options.metadata ?? "",
+    signal: options.signal,
   };
 }
 
 /** Merges option objects. Later values override earlier ones unless they are `undefined`. */
-export function joined<T extends object = AcquireOptions>(...options: T[]): T {
+export function mergeOptions<T extends object = AcquireOptions>(...options: T[]): T {
   return Object.fromEntries(options.flatMap(Object.entries).filter(([, value]) => value !== undefined)) as T;
 }
 
@@ -246,6 +246,6 @@ export function joined<T extends object = AcquireOptions>(...options: T[]): T {
  * Returns the client-side timeout of a wait. A request with a wait limit must fail even if the
  * server, which enforces that limit, is unreachable.
  */
-export function patienceOf(wait: Pick<Wait, "limited" | "waitMs">, config: Config): number {
-  return wait.limited ? Math.max(0, wait.waitMs) + config.callTimeoutMs : Infinity;
+export function requestTimeout(wait: Pick<WaitParams, "hasWaitLimit" | "waitMs">, config: Config): number {
+  return wait.hasWaitLimit ? Math.max(0, wait.waitMs) + config.callTimeoutMs : Infinity;
 }

@@ -14,10 +14,10 @@ import {
 } from "@opentelemetry/api";
 
 import type { Telemetry } from "./telemetry.js";
-import { label } from "./types.js";
+import { formatClaims } from "./types.js";
 import { checkOptions, withMethods } from "./validate.js";
 
-export type { Acquiring, Telemetry } from "./telemetry.js";
+export type { AcquireSpan, Telemetry } from "./telemetry.js";
 
 const INSTRUMENTATION = "holdfast";
 
@@ -53,7 +53,7 @@ export function openTelemetry(
       const start = performance.now();
       const span = tracer.startSpan("holdfast acquire", {
         kind: SpanKind.CLIENT,
-        attributes: { "holdfast.lock": label(claims), "holdfast.mode": claims[0]?.mode ?? "" },
+        attributes: { "holdfast.lock": formatClaims(claims), "holdfast.mode": claims[0]?.mode ?? "" },
       });
       return {
         end(result) {

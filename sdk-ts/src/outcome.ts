@@ -1,5 +1,5 @@
 /** Applies responses and events to the operations and holds that they refer to. */
-import { blockersIn, cycleIn, endedName, lostIn, modeIn, outcomeName } from "./convert.js";
+import { blockersFromProto, cycleFromProto, endReasonName, lostReasonFromProto, modeFromProto, outcomeName } from "./convert.js";
 import { HoldfastError, OUTCOME_REASONS, type Reason } from "./errors.js";
 import type { OperationResult } from "./gen/holdfast/v1/lock_pb.js";
 import {
@@ -16,7 +16,7 @@ import type { Session } from "./session.js";
 import { covers, type CycleStep, type Mode } from "./types.js";
 
 /** The fields common to acquire, convert and cancel responses and to outcome events. */
-export interface Told {
+export interface OutcomeReport {
   outcome: Outcome;
   grant?: Grant | undefined;
   ended: EndReason;
@@ -30,61 +30,61 @@ export interface Told {
 
 type Result = Exclude<OperationResult["result"], { case: undefined } | { case: "error" }>;
 
-const KNOWN: ReadonlySet<string> = new Set(OUTCOME_REASONS);
+const KNOWN_OUTCOMES: ReadonlySet<string> = new Set(OUTCOME_REASONS);
 
 /** Handles the operation outcomes of one session. */
-export class Outcomes {
+export class OutcomeHandler {
   constructor(private readonly session: Session) {}
 
   /** Applies one successful result of a batch. */
-  answer(op: Op, result: Result): void {
-    const { batcher, forsaken } = this.session;
+  handleResult(op: Op, result: Result): void {
+    const { batcher, pendingReleases } = this.session;
     switch (result.case) {
       case "acquire":
       case "convert":
-        this.outcome(op, result.value);
+        this.handleOutcome(op, result.value);
         break;
       case "cancel":
         batcher.finish(op, undefined);
-        if (op.target !== undefined && !op.target.final) this.outcome(op.target, result.value);
+        if (op.target !== undefined && !op.target.done) this.handleOutcome(op.target, result.value);
         break;
       case "renew":
         op.hold?.update(result.value.grant, result.value.stamp);
-        if (op.hold?.lost !== undefined) this.#returnForsaken(op, op.hold.id);
+        if (op.hold?.lost !== undefined) this.#sendPendingReleases(op, op.hold.id);
         batcher.finish(op, undefined);
         break;
       case "release":
         if (op.request.case === "release" && result.value.depth === 0) {
-          forsaken.delete(op.request.value.grantId);
+          pendingReleases.delete(op.request.value.grantId);
         }
         batcher.finish(op, undefined);
     }
   }
 
   /** Applies the outcome of an acquire or conversion. Every outcome except `QUEUED` is final. */
-  outcome(op: Op, out: Told): void {
-    const { batcher, listener } = this.session;
-    switch (out.outcome) {
+  handleOutcome(op: Op, report: OutcomeReport): void {
+    const { batcher, events } = this.session;
+    switch (report.outcome) {
       case Outcome.QUEUED:
         op.waiting = true;
-        op.queuedAt = out.stamp?.index ?? 0n;
-        noteBlockers(op, out);
+        op.queuedIndex = report.stamp?.index ?? 0n;
+        recordBlockers(op, report);
         // The final outcome may predate the event stream, so resend the request to learn it.
-        if (listener.begun && op.queuedAt <= listener.beganAt) batcher.enqueue(op);
+        if (events.started && op.queuedIndex <= events.startIndex) batcher.enqueue(op);
         break;
       case Outcome.GRANTED:
-        if (op.request.case === "convert") this.#converted(op, out);
-        else this.#granted(op, out);
+        if (op.request.case === "convert") this.#handleConversion(op, report);
+        else this.#handleGrant(op, report);
         break;
       case Outcome.SESSION_ENDED:
-        this.session.lose(lostIn(out.ended), `the session ended while waiting for ${op.label}`, false);
+        this.session.markLost(lostReasonFromProto(report.ended), `the session ended while waiting for ${op.label}`, false);
         break;
       default:
-        if (op.request.case === "convert" && out.ended !== EndReason.UNSPECIFIED) {
+        if (op.request.case === "convert" && report.ended !== EndReason.UNSPECIFIED) {
           // Mark the loss before waking the caller, because the LOST event arrives later.
-          op.hold?.lose(lostIn(out.ended), out.detail ?? "");
+          op.hold?.markLost(lostReasonFromProto(report.ended), report.detail ?? "");
         }
-        batcher.finish(op, refusal(op, out));
+        batcher.finish(op, outcomeError(op, report));
     }
   }
 
@@ -92,66 +92,66 @@ export class Outcomes {
    * Records a granted acquire, or releases the grant if the acquire was abandoned or must be
    * retried.
    */
-  #granted(op: Op, out: Told): void {
+  #handleGrant(op: Op, report: OutcomeReport): void {
     const { session } = this;
-    const { grant } = out;
-    const ended = out.ended !== EndReason.UNSPECIFIED;
-    if (grant === undefined || op.line === undefined) {
+    const { grant } = report;
+    const ended = report.ended !== EndReason.UNSPECIFIED;
+    if (grant === undefined || op.owner === undefined) {
       session.batcher.finish(op, new HoldfastError("INTERNAL", `${op.label}: GRANTED response has no grant`));
       return;
     }
-    if (!ended) this.#returnForsaken(op, grant.id);
-    op.anewAfter = this.#anewAfter(op, grant);
-    if (op.final || op.abandoned || op.anewAfter !== undefined) {
+    if (!ended) this.#sendPendingReleases(op, grant.id);
+    op.retryAfter = this.#retryAfter(op, grant);
+    if (op.done || op.abandoned || op.retryAfter !== undefined) {
       session.batcher.finish(op, new HoldfastError("CANCELLED", op.label));
-      if (!ended) session.batcher.enqueue(releaseOp(op.line, grant.id, op.label));
+      if (!ended) session.batcher.enqueue(releaseOp(op.owner, grant.id, op.label));
       return;
     }
     let hold = session.holds.get(grant.id);
     if (hold !== undefined) {
-      hold.uses++;
+      hold.refCount++;
       hold.depth++;
       hold.reentered = true;
-      hold.update(grant, out.stamp);
+      hold.update(grant, report.stamp);
     } else {
-      hold = new Hold(op, op.line, grant, out.stamp?.index ?? 0n);
-      hold.update(grant, out.stamp);
+      hold = new Hold(op, op.owner, grant, report.stamp?.index ?? 0n);
+      hold.update(grant, report.stamp);
       session.holds.set(hold.id, hold);
-      op.line.holds.add(hold);
-      const early = session.early.get(hold.id);
-      if (early !== undefined) hold.lose(lostIn(early.ended), early.detail);
-      else if (!ended) session.listener.doubt(hold);
+      op.owner.holds.add(hold);
+      const earlyLoss = session.earlyLosses.get(hold.id);
+      if (earlyLoss !== undefined) hold.markLost(lostReasonFromProto(earlyLoss.ended), earlyLoss.detail);
+      else if (!ended) session.events.verifyHold(hold);
     }
     op.hold = hold;
-    if (ended) hold.lose(lostIn(out.ended), out.detail ?? "");
+    if (ended) hold.markLost(lostReasonFromProto(report.ended), report.detail ?? "");
     session.batcher.finish(op, undefined);
   }
 
   /** Returns undefined if the grant is usable, and otherwise a promise to await before retrying. */
-  #anewAfter(op: Op, grant: Grant): Promise<void> | undefined {
+  #retryAfter(op: Op, grant: Grant): Promise<void> | undefined {
     // Retry immediately: the new acquire is queued behind the releases of the old grant.
-    if (this.#runningOut(op, grant)) return Promise.resolve();
-    return this.session.lowerings.outdated(op, grant.id)?.over;
+    if (this.#reenteredExpiringGrant(op, grant)) return Promise.resolve();
+    return this.session.downgrades.findRacing(op, grant.id)?.done;
   }
 
   /**
    * Reports whether an acquire re-entered a grant that the client has already lost or abandoned,
    * and would inherit a deadline that it did not request.
    */
-  #runningOut({ request }: Op, { id, depth, deadlines: d }: Grant): boolean {
-    if (d === undefined || depth < 2 || this.session.holds.has(id)) return false;
+  #reenteredExpiringGrant({ request }: Op, { id, depth, deadlines }: Grant): boolean {
+    if (deadlines === undefined || depth < 2 || this.session.holds.has(id)) return false;
     const leased = request.case === "acquire" && request.value.lease !== undefined;
-    return d.maxHoldMs > 0n || (d.leaseMs > 0n && !leased);
+    return deadlines.maxHoldMs > 0n || (deadlines.leaseMs > 0n && !leased);
   }
 
   /**
    * Releases a grant that expired locally but turns out to be alive on the server, because a late
    * renewal succeeded or the owner re-entered it.
    */
-  #returnForsaken(op: Op, grantId: bigint): void {
-    const lost = this.session.forsaken.get(grantId);
+  #sendPendingReleases(op: Op, grantId: bigint): void {
+    const lost = this.session.pendingReleases.get(grantId);
     for (; lost !== undefined && lost.depth > 0; lost.depth--) {
-      this.session.batcher.enqueue(releaseOp(op.line, grantId, op.label));
+      this.session.batcher.enqueue(releaseOp(op.owner, grantId, op.label));
     }
   }
 
@@ -159,21 +159,21 @@ export class Outcomes {
    * Records a granted conversion. An abandoned upgrade is rolled back, unless another acquire may
    * rely on the new mode or the operation has already given up the conversion lock.
    */
-  #converted(op: Op, out: Told): void {
+  #handleConversion(op: Op, report: OutcomeReport): void {
     const { batcher } = this.session;
     const { hold } = op;
-    hold?.update(out.grant, out.stamp);
-    if (out.ended !== EndReason.UNSPECIFIED) hold?.lose(lostIn(out.ended), out.detail ?? "");
-    const settled = op.final || hold?.lost !== undefined || hold?.gone;
-    if (!settled && op.abandoned && raised(op) && !hold?.reentered) {
-      op.handsOver = true;
+    hold?.update(report.grant, report.stamp);
+    if (report.ended !== EndReason.UNSPECIFIED) hold?.markLost(lostReasonFromProto(report.ended), report.detail ?? "");
+    const settled = op.done || hold?.lost !== undefined || hold?.released;
+    if (!settled && op.abandoned && isUpgrade(op) && !hold?.reentered) {
+      op.keepsConversionLock = true;
       batcher.finish(op, new HoldfastError("CANCELLED", op.label));
-      this.#lower(op, op.before);
-    } else if (!settled && !op.abandoned && op.lowerTo !== undefined && hold?.uses === 1) {
+      this.#downgrade(op, op.previousMode);
+    } else if (!settled && !op.abandoned && op.downgradeTo !== undefined && hold?.refCount === 1) {
       // The caller is now certain to see success, so it no longer relies on the old mode.
-      op.handsOver = true;
+      op.keepsConversionLock = true;
       batcher.finish(op, undefined);
-      op.lowering = this.#lower(op, op.lowerTo);
+      op.downgrade = this.#downgrade(op, op.downgradeTo);
     } else {
       batcher.finish(op, undefined);
     }
@@ -183,72 +183,72 @@ export class Outcomes {
    * Downgrades the claim that `op` upgraded. The downgrade takes over the conversion lock from
    * `op`.
    */
-  #lower(op: Op, mode: Mode): Op | undefined {
+  #downgrade(op: Op, mode: Mode): Op | undefined {
     if (op.hold === undefined || op.request.case !== "convert") return undefined;
-    this.session.lowerings.begin(op.hold.id);
-    const now = { waitMs: 0, priority: 0, onDeadlock: "abort-wait" } as const;
-    const lowering = convertOp(op.hold, op.request.value.name, mode, now);
-    lowering.own = true;
-    this.session.batcher.enqueue(lowering);
-    return lowering;
+    this.session.downgrades.begin(op.hold.id);
+    const noWait = { waitMs: 0, priority: 0, onDeadlock: "abort-wait" } as const;
+    const downgrade = convertOp(op.hold, op.request.value.name, mode, noWait);
+    downgrade.internal = true;
+    this.session.batcher.enqueue(downgrade);
+    return downgrade;
   }
 }
 
 /** Reports whether `op` is a conversion to a mode that the previous mode does not cover. */
-export function raised(op: Op): boolean {
+export function isUpgrade(op: Op): boolean {
   if (op.request.case !== "convert" || op.request.value.drop) return false;
-  return !covers(op.before, modeIn(op.request.value.mode));
+  return !covers(op.previousMode, modeFromProto(op.request.value.mode));
 }
 
-function noteBlockers(op: Op, out: Told): void {
-  if (out.blockers === undefined || out.blockers.length === 0) return;
-  op.position = out.position ?? 0;
-  op.blockers = out.blockers;
-  op.blocking = out.blockersTotal ?? out.blockers.length;
+function recordBlockers(op: Op, report: OutcomeReport): void {
+  if (report.blockers === undefined || report.blockers.length === 0) return;
+  op.position = report.position ?? 0;
+  op.blockers = report.blockers;
+  op.blockersTotal = report.blockersTotal ?? report.blockers.length;
 }
 
 /** Builds the error for an acquire or conversion that was not granted. */
-export function refusal(op: Op, out: Told): HoldfastError {
-  noteBlockers(op, out);
-  const name = outcomeName(out.outcome);
-  const reason = KNOWN.has(name) ? (name as Reason) : "INTERNAL";
+export function outcomeError(op: Op, report: OutcomeReport): HoldfastError {
+  recordBlockers(op, report);
+  const name = outcomeName(report.outcome);
+  const reason = KNOWN_OUTCOMES.has(name) ? (name as Reason) : "INTERNAL";
   let message = op.label;
   let hint = "";
-  if (reason === "HELD") message = inTheWay(op);
-  else if (reason === "WAIT_LIMIT_REACHED") message = `wait limit reached: ${inTheWay(op)}`;
+  if (reason === "HELD") message = formatBlockers(op);
+  else if (reason === "WAIT_LIMIT_REACHED") message = `wait limit reached: ${formatBlockers(op)}`;
   else if (reason === "CANCELLED") message += ": the wait was cancelled";
   else if (reason === "REVOKED") {
-    message += `: the wait was revoked by an operator${out.detail ? `: ${out.detail}` : ""}`;
+    message += `: the wait was revoked by an operator${report.detail ? `: ${report.detail}` : ""}`;
   } else if (reason === "DEADLOCK_VICTIM") {
-    message += `: the wait was aborted to break a deadlock: ${cycleText(cycleIn(out.cycle))}`;
+    message += `: the wait was aborted to break a deadlock: ${formatCycle(cycleFromProto(report.cycle))}`;
     hint = "release the locks you hold and retry";
   }
   const e = new HoldfastError(reason, message, { hint });
-  e.ended = endedName(out.ended);
-  e.cycle = cycleIn(out.cycle);
-  describe(op, e);
+  e.ended = endReasonName(report.ended);
+  e.cycle = cycleFromProto(report.cycle);
+  attachBlockers(op, e);
   return e;
 }
 
 /** Copies the operation's last known queue position and blockers to an error. */
-export function describe(op: Op, e: HoldfastError): void {
+export function attachBlockers(op: Op, e: HoldfastError): void {
   e.position = op.position;
-  e.blockers = blockersIn(op.blockers);
-  e.blockersTotal = op.blocking;
+  e.blockers = blockersFromProto(op.blockers);
+  e.blockersTotal = op.blockersTotal;
 }
 
-function inTheWay(op: Op): string {
-  const [b] = blockersIn(op.blockers);
+function formatBlockers(op: Op): string {
+  const [b] = blockersFromProto(op.blockers);
   if (b === undefined) return `${op.label} is held`;
   const first = {
     holder: `${b.name} is held by session ${b.sessionId} (${b.mode})`,
     tombstone: `${b.name} is blocked by a lock delay`,
     waiter: `${b.name}: session ${b.sessionId} is ahead in the queue (${b.mode})`,
   }[b.kind];
-  return op.blocking > 1 ? `${first} and ${op.blocking - 1} more` : first;
+  return op.blockersTotal > 1 ? `${first} and ${op.blockersTotal - 1} more` : first;
 }
 
-function cycleText(cycle: readonly CycleStep[]): string {
+function formatCycle(cycle: readonly CycleStep[]): string {
   return cycle
     .map(
       (s) =>

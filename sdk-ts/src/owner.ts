@@ -1,7 +1,7 @@
 /** Owners: the parties that hold locks and wait for them. */
 import type { Core } from "./core.js";
 import type { Handle } from "./handle.js";
-import type { Line } from "./hold.js";
+import type { OwnerState } from "./hold.js";
 import { Lock } from "./lock.js";
 import type { AcquireOptions } from "./options.js";
 import type { Reservations, RunAttempt } from "./run.js";
@@ -11,7 +11,7 @@ import { checkOptions } from "./validate.js";
 
 /** Shared by all `Owner` objects that the server sees as one owner. It outlives a session. */
 export interface Identity {
-  line?: Line;
+  state?: OwnerState;
   /** The names that it holds or is acquiring. Tracked only for the owner of a `run`. */
   readonly reserved?: Reservations;
 }
@@ -49,15 +49,15 @@ export class Owner {
   }
 
   /** @internal The owner's state, or undefined if it has none in a live session. */
-  get line(): Line | undefined {
-    const { line } = this.identity;
-    return line?.session.alive() ? line : undefined;
+  get state(): OwnerState | undefined {
+    const { state } = this.identity;
+    return state?.session.alive() ? state : undefined;
   }
 
   /** @internal Returns the owner's state in `session`, creating it on first use. */
-  lineIn(session: Session): Line {
-    if (this.identity.line?.session !== session) this.identity.line = session.newLine();
-    return this.identity.line;
+  stateIn(session: Session): OwnerState {
+    if (this.identity.state?.session !== session) this.identity.state = session.newOwner();
+    return this.identity.state;
   }
 
   /** @internal */

@@ -10,23 +10,23 @@ import type { Clock } from "./clock.js";
  * - `data`: reads, watches, admin calls and detached acquires.
  * - `batch`: `Execute` calls.
  */
-export type Via = "control" | "data" | "batch";
+export type Channel = "control" | "data" | "batch";
 
 /** The connections to one endpoint. */
-export interface Wire {
-  transport(via: Via): ConnectTransport;
+export interface ConnectionPool {
+  transport(channel: Channel): ConnectTransport;
   /** Connects ahead of a call if the platform can. A failure is reported by the call that follows. */
-  connected(via: Via): Promise<unknown>;
+  connected(channel: Channel): Promise<unknown>;
   /**
    * Makes the next call on the channel resolve the host name and open a new connection. Calls in
    * flight finish on the old one.
    */
-  redial(via: Via): void;
+  redial(channel: Channel): void;
   close(): void;
 }
 
 /** Propagates a value through async calls. In browsers, `get` always returns undefined. */
-export interface Ambient<T> {
+export interface AsyncContext<T> {
   get(): T | undefined;
   run<R>(value: T | undefined, fn: () => R): R;
 }
@@ -34,15 +34,15 @@ export interface Ambient<T> {
 export interface Platform {
   readonly clock: Clock;
   /** Runs `fn` in a macrotask, after all pending promise callbacks. */
-  soon(fn: () => void): void;
-  connect(base: string): Wire;
-  ambient<T>(): Ambient<T>;
+  defer(fn: () => void): void;
+  connect(baseUrl: string): ConnectionPool;
+  createContext<T>(): AsyncContext<T>;
   /** Registers a hook for the natural exit of the process, and returns a function that removes it. Absent in browsers. */
   onExit?(hook: () => void): () => void;
 }
 
 /** Returns a random 128-bit idempotency key in hexadecimal. */
-export function nonce(): string {
+export function newNonce(): string {
   const bytes = crypto.getRandomValues(new Uint8Array(16));
   return Array.from(bytes, (b) => b.toString(16).padStart(2, "0")).join("");
 }

@@ -20,7 +20,7 @@ export type {
   WatchOptions,
 } from "./options.js";
 export type { Owner } from "./owner.js";
-export type { Acquiring, Telemetry } from "./telemetry.js";
+export type { AcquireSpan, Telemetry } from "./telemetry.js";
 export type {
   Blocker,
   Claim,

@@ -1,9 +1,9 @@
 /** Read-only calls: lock state, paginated lists, watches and election leaders. */
 import { create } from "@bufbuild/protobuf";
 
-import { eventIn, explanationIn, lockIn, sessionIn } from "./convert.js";
+import { eventFromProto, explanationFromProto, lockFromProto, sessionFromProto } from "./convert.js";
 import type { Core } from "./core.js";
-import { HoldfastError, retryable } from "./errors.js";
+import { HoldfastError, isRetryable } from "./errors.js";
 import {
   type ExplainWaitRequest,
   GetLockRequestSchema,
@@ -12,86 +12,86 @@ import {
 } from "./gen/holdfast/v1/lock_pb.js";
 import { ListSessionsRequestSchema } from "./gen/holdfast/v1/session_pb.js";
 import type { ListOptions, ReadOptions, WatchOptions } from "./options.js";
-import { Limit, pause, sleep } from "./retry.js";
+import { Deadline, retryDelay, sleep } from "./retry.js";
 import * as schemas from "./schemas.js";
 import { READ } from "./transport.js";
 import type { Explanation, Leader, LockEvent, LockInfo, SessionInfo } from "./types.js";
 import { checkOptions, checkValue, STRING } from "./validate.js";
 
-export async function getLock(core: Core, name: string, o: ReadOptions): Promise<LockInfo> {
+export async function getLock(core: Core, name: string, options: ReadOptions): Promise<LockInfo> {
   checkValue("name", name, STRING);
-  checkOptions(o, schemas.READ);
+  checkOptions(options, schemas.READ);
   const { namespace } = core.config;
-  const request = create(GetLockRequestSchema, { name, namespace, stale: o.stale ?? false });
-  const answer = await core.call(
+  const request = create(GetLockRequestSchema, { name, namespace, stale: options.stale ?? false });
+  const response = await core.call(
     `get ${name}`,
     READ,
     (s, signal) => s.lock.getLock(request, { signal }),
-    o.signal,
+    options.signal,
   );
-  return lockIn(answer.lock);
+  return lockFromProto(response.lock);
 }
 
 export async function explain(
   core: Core,
   request: ExplainWaitRequest,
-  o: ReadOptions,
+  options: ReadOptions,
 ): Promise<Explanation> {
-  checkOptions(o, schemas.READ);
-  request.stale = o.stale ?? false;
-  const answer = await core.call(
+  checkOptions(options, schemas.READ);
+  request.stale = options.stale ?? false;
+  const response = await core.call(
     "explain",
     READ,
     (s, signal) => s.lock.explainWait(request, { signal }),
-    o.signal,
+    options.signal,
   );
-  return explanationIn(answer);
+  return explanationFromProto(response);
 }
 
 export async function* listLocks(
   core: Core,
   prefix: string,
-  o: ListOptions,
+  options: ListOptions,
 ): AsyncGenerator<LockInfo, void, undefined> {
   checkValue("prefix", prefix, STRING);
-  checkOptions(o, schemas.LIST);
+  checkOptions(options, schemas.LIST);
   const request = create(ListLocksRequestSchema, {
     prefix,
     namespace: core.config.namespace,
-    pageSize: o.pageSize ?? 0,
-    stale: o.stale ?? false,
+    pageSize: options.pageSize ?? 0,
+    stale: options.stale ?? false,
   });
   do {
-    const answer = await core.call(
+    const response = await core.call(
       `list ${prefix}`,
       READ,
       (s, signal) => s.lock.listLocks(request, { signal }),
-      o.signal,
+      options.signal,
     );
-    for (const lock of answer.locks) yield lockIn(lock);
-    request.pageToken = answer.nextPageToken;
+    for (const lock of response.locks) yield lockFromProto(lock);
+    request.pageToken = response.nextPageToken;
   } while (request.pageToken !== "");
 }
 
 export async function* listSessions(
   core: Core,
-  o: ListOptions,
+  options: ListOptions,
 ): AsyncGenerator<SessionInfo, void, undefined> {
-  checkOptions(o, schemas.LIST);
+  checkOptions(options, schemas.LIST);
   const request = create(ListSessionsRequestSchema, {
     namespace: core.config.namespace,
-    pageSize: o.pageSize ?? 0,
-    stale: o.stale ?? false,
+    pageSize: options.pageSize ?? 0,
+    stale: options.stale ?? false,
   });
   do {
-    const answer = await core.call(
+    const response = await core.call(
       "list sessions",
       READ,
       (s, signal) => s.session.listSessions(request, { signal }),
-      o.signal,
+      options.signal,
     );
-    for (const session of answer.sessions) yield sessionIn(session);
-    request.pageToken = answer.nextPageToken;
+    for (const session of response.sessions) yield sessionFromProto(session);
+    request.pageToken = response.nextPageToken;
   } while (request.pageToken !== "");
 }
 
@@ -99,17 +99,17 @@ export async function* listSessions(
 export async function* watch(
   core: Core,
   prefix: string,
-  o: WatchOptions,
+  options: WatchOptions,
 ): AsyncGenerator<LockEvent, void, undefined> {
   checkValue("prefix", prefix, STRING);
-  checkOptions(o, schemas.WATCH);
+  checkOptions(options, schemas.WATCH);
   const { transport } = core;
   const request = create(WatchLocksRequestSchema, {
     prefix,
     namespace: core.config.namespace,
-    cursor: o.cursor ?? "",
+    cursor: options.cursor ?? "",
   });
-  const limit = new Limit(Infinity, [o.signal, core.life.signal]);
+  const deadline = new Deadline(Infinity, [options.signal, core.lifetime.signal]);
   let failures = 0;
   try {
     for (;;) {
@@ -118,29 +118,29 @@ export async function* watch(
         const stream = transport.stream(
           "data",
           (s, signal) => s.lock.watchLocks(request, { signal }),
-          limit.signal,
+          deadline.signal,
         );
         for await (const event of stream) {
           failures = 0;
           if (event.cursor !== "") request.cursor = event.cursor;
-          yield eventIn(event);
+          yield eventFromProto(event);
         }
       } catch (e) {
         failure = e;
-        if (limit.signal.aborted || !retryable(e)) throw e;
+        if (deadline.signal.aborted || !isRetryable(e)) throw e;
       }
-      await sleep(pause(++failures, failure), limit.signal);
+      await sleep(retryDelay(++failures, failure), deadline.signal);
     }
   } catch (e) {
-    throw limit.blame(e, `watch ${prefix}`, undefined);
+    throw deadline.toError(e, `watch ${prefix}`, undefined);
   } finally {
-    limit.done();
+    deadline.dispose();
   }
 }
 
 /** Returns the leader of an election, which is the outermost exclusive holder of its lock. */
-export async function leader(core: Core, name: string, o: ReadOptions): Promise<Leader | undefined> {
-  const info = await getLock(core, name, o);
+export async function leader(core: Core, name: string, options: ReadOptions): Promise<Leader | undefined> {
+  const info = await getLock(core, name, options);
   const holders = info.holders.filter((holder) => holder.mode === "exclusive" && !holder.implied);
   const h = holders.find((holder) => !holders.some((other) => holder.parentGrantIds.includes(other.grant.id)));
   return h && { value: h.metadata, token: h.grant.token, sessionId: h.sessionId };
@@ -150,22 +150,22 @@ export async function leader(core: Core, name: string, o: ReadOptions): Promise<
 export async function* observe(
   core: Core,
   name: string,
-  o: { signal?: AbortSignal | undefined },
+  options: { signal?: AbortSignal | undefined },
 ): AsyncGenerator<Leader, void, undefined> {
-  checkOptions(o, schemas.CANCELLABLE);
-  let last = 0n;
+  checkOptions(options, schemas.CANCELLABLE);
+  let lastToken = 0n;
   for (;;) {
     try {
-      for await (const e of watch(core, name, o)) {
-        const later = (e.kind === "GRANTED" || e.kind === "CONVERTED") && e.token > last;
-        if (e.kind !== "PROGRESS" && !(later && e.claims.some((c) => c.name === name))) continue;
-        const found = await leader(core, name, o);
-        if (found === undefined || found.token <= last) continue;
-        last = found.token;
-        yield found;
+      for await (const e of watch(core, name, options)) {
+        const newer = (e.kind === "GRANTED" || e.kind === "CONVERTED") && e.token > lastToken;
+        if (e.kind !== "PROGRESS" && !(newer && e.claims.some((c) => c.name === name))) continue;
+        const current = await leader(core, name, options);
+        if (current === undefined || current.token <= lastToken) continue;
+        lastToken = current.token;
+        yield current;
       }
     } catch (e) {
-      if (o.signal?.aborted) throw e;
+      if (options.signal?.aborted) throw e;
       // After missed events or an outage, restart the watch. Its first event triggers a new read.
       if (!HoldfastError.is(e, "COMPACTED") && !(e instanceof HoldfastError && e.unavailable)) throw e;
     }

@@ -4,7 +4,7 @@ import { HoldfastError, type LostError } from "./errors.js";
 import type { Handle } from "./handle.js";
 import { NameSet } from "./names.js";
 import { type Identity, Owner } from "./owner.js";
-import { backoff, follow, sleep } from "./retry.js";
+import { backoff, linkAbort, sleep } from "./retry.js";
 import { type AcquireForm, activeScope, enclosingHandles, enter, type Scope } from "./scope.js";
 import type { Claim } from "./types.js";
 
@@ -41,11 +41,11 @@ export class RunAttempt {
   /** Whether the server released one of its locks to break a deadlock. */
   victim = false;
   readonly #controller = new AbortController();
-  readonly #unfollow: () => void;
+  readonly #unlink: () => void;
 
   constructor(private readonly outer: RunAttempt | undefined) {
     this.identity = outer?.identity ?? { reserved: new Reservations() };
-    this.#unfollow = follow(outer?.signal, this.#controller);
+    this.#unlink = linkAbort(outer?.signal, this.#controller);
   }
 
   /** Aborted when the attempt ends or loses a lock. */
@@ -70,7 +70,7 @@ export class RunAttempt {
 
   /** Cancels pending acquires and returns the handles to release, newest first. */
   end(): Handle[] {
-    this.#unfollow();
+    this.#unlink();
     this.#controller.abort(new Error("the function given to run has ended"));
     return [...this.handles].reverse();
   }
@@ -86,7 +86,7 @@ export async function run<T>(core: Core, fn: (owner: Owner) => Promise<T>): Prom
     } catch (e) {
       const victim = HoldfastError.is(e, "DEADLOCK_VICTIM") || (attempt.victim && HoldfastError.is(e, "LOST"));
       if (outer !== undefined || !victim) throw e;
-      if (!(await sleep(backoff(failures), core.life.signal))) throw e;
+      if (!(await sleep(backoff(failures), core.lifetime.signal))) throw e;
     }
   }
 }
@@ -102,7 +102,7 @@ async function runOnce<T>(
   try {
     result = await enter(core, { handle: undefined, attempt, outer, ended: false }, () => fn(owner));
   } catch (e) {
-    await Promise.all(attempt.end().map((handle) => core.leave(handle)));
+    await Promise.all(attempt.end().map((handle) => core.releaseQuietly(handle)));
     throw e;
   }
   const released = await Promise.allSettled(attempt.end().map((handle) => core.release(handle)));

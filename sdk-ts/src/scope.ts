@@ -1,6 +1,6 @@
 /** Tracks the scopes that `using`, `within` and `run` open (HF-11.5, ADR 37). */
 import type { Core } from "./core.js";
-import { invalid } from "./errors.js";
+import { invalidArgument } from "./errors.js";
 import type { Handle } from "./handle.js";
 import type { Hold } from "./hold.js";
 import { NameSet } from "./names.js";
@@ -62,32 +62,32 @@ function innermostHandle(innermost: Scope | undefined): Handle | undefined {
 export function resolveOwner(
   core: Core,
   claims: readonly Claim[],
-  o: AcquireOptions,
+  options: AcquireOptions,
   form: AcquireForm,
 ): { owner: Owner; enclosing: readonly Handle[] } {
-  if (o.owner?.belongsTo(core) === false) throw invalid("owner", "belongs to another client");
-  checkParent(core, o.parent);
+  if (options.owner?.belongsTo(core) === false) throw invalidArgument("owner", "belongs to another client");
+  checkParent(core, options.parent);
   const active = activeScope(core);
-  if (o.reentrant === false) {
+  if (options.reentrant === false) {
     // `run` still releases a plain handle. Otherwise its next attempt would wait for that handle forever.
-    const attempt = form === "plain" ? (o.owner?.attempt ?? active?.attempt) : undefined;
+    const attempt = form === "plain" ? (options.owner?.attempt ?? active?.attempt) : undefined;
     return { owner: new Owner(core, {}, [], attempt), enclosing: [] };
   }
-  if (o.owner !== undefined) {
-    if (o.parent !== undefined) throw invalid("parent", "cannot be combined with owner");
-    const { identity, parents, attempt } = o.owner;
+  if (options.owner !== undefined) {
+    if (options.parent !== undefined) throw invalidArgument("parent", "cannot be combined with owner");
+    const { identity, parents, attempt } = options.owner;
     const handles = enclosingHandles(active);
     const own = handles.filter((handle) => handle.owner.identity === identity);
     // The owner of a `run` is also nested in the enclosing blocks of that run, which may have owners of their own.
     const blocks = handles.filter(({ owner }) => owner.identity !== identity && owner.attempt?.identity === identity);
-    const owner = blocks.length === 0 ? o.owner : new Owner(core, identity, [...blocks, ...parents], attempt);
+    const owner = blocks.length === 0 ? options.owner : new Owner(core, identity, [...blocks, ...parents], attempt);
     return { owner, enclosing: [...own, ...blocks, ...parents.filter((handle) => handle.held)] };
   }
   // A plain acquire stays in a `run` that has ended, which cancels it: nothing would release its lock.
-  const ambient = form === "plain" ? core.scope.get() : active;
-  const scope = o.parent === undefined ? ambient : { ...scopeOf(o.parent, ambient), outer: undefined };
+  const current = form === "plain" ? core.scope.get() : active;
+  const scope = options.parent === undefined ? current : { ...scopeOf(options.parent, current), outer: undefined };
   const enclosing = enclosingHandles(scope);
-  const innermost = form === "plain" && o.parent === undefined ? innermostHandle(scope) : undefined;
+  const innermost = form === "plain" && options.parent === undefined ? innermostHandle(scope) : undefined;
   const identity = innermost?.hold.covers(claims) ? innermost.owner.identity : scope?.attempt?.identityFor(claims, form);
   return { owner: new Owner(core, identity, enclosing, scope?.attempt), enclosing };
 }
@@ -112,7 +112,7 @@ export function conversionParents(core: Core, handle: Handle, parent: Handle | u
 }
 
 function checkParent(core: Core, parent: Handle | undefined): void {
-  if (parent?.owner.belongsTo(core) === false) throw invalid("parent", "belongs to another client");
+  if (parent?.owner.belongsTo(core) === false) throw invalidArgument("parent", "belongs to another client");
 }
 
 /** Runs a function in a scope, which ends when the function returns or the promise that it returns settles. */
@@ -123,7 +123,7 @@ export function enter<T>(core: Core, scope: Scope, fn: () => T | PromiseLike<T>)
       const result = fn();
       pending = hasMethod(result, "then");
       if (!pending) return result as T;
-      return core.keepAlive.until(Promise.resolve(result).finally(() => (scope.ended = true)));
+      return core.processRef.until(Promise.resolve(result).finally(() => (scope.ended = true)));
     } finally {
       scope.ended = !pending;
     }
@@ -136,28 +136,28 @@ export function within<T>(core: Core, handle: Handle, fn: () => T | PromiseLike<
 }
 
 /** Holds a lock while a function runs in its scope. */
-export async function holding<T>(
+export async function withLock<T>(
   core: Core,
   claims: readonly Claim[],
-  o: AcquireOptions,
+  options: AcquireOptions,
   fn: (handle: Handle) => T | Promise<T>,
 ): Promise<T> {
-  const handle = await core.acquire(claims, o, "block");
+  const handle = await core.acquire(claims, options, "block");
   // If the enclosing `run` ends first, it aborts the signal but leaves the lock held until `fn`
   // ends.
-  const unfollow = handle.endWith(handle.owner.attempt?.signal);
-  const scope = scopeOf(handle, o.reentrant === false ? undefined : activeScope(core));
+  const unlink = handle.abortWith(handle.owner.attempt?.signal);
+  const scope = scopeOf(handle, options.reentrant === false ? undefined : activeScope(core));
   let result: T;
   try {
     handle.check();
     result = await enter(core, scope, () => fn(handle));
   } catch (e) {
-    await core.leave(handle);
+    await core.releaseQuietly(handle);
     throw e;
   } finally {
-    unfollow();
+    unlink();
   }
-  const lost = handle.released ? undefined : handle.why();
+  const lost = handle.released ? undefined : handle.validityError();
   await handle.release();
   if (lost !== undefined) throw lost;
   return result;

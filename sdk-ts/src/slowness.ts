@@ -1,7 +1,7 @@
 /** Per-attempt timeouts that grow while the server is slow (HF-11.7). */
-import type { Kind } from "./transport.js";
+import type { CallPolicy } from "./transport.js";
 
-const SLOWEST = 2;
+const MAX_LEVEL = 2;
 
 /**
  * Multiplies attempt timeouts by 2^level, because timing out and retrying only adds load to a slow
@@ -12,7 +12,7 @@ const SLOWEST = 2;
  * An attempt is ignored if the level differs from the one at which it started, so a burst of slow
  * attempts counts once.
  */
-export class Slowness {
+export class AdaptiveTimeout {
   #level = 0;
 
   get level(): number {
@@ -20,20 +20,20 @@ export class Slowness {
   }
 
   /** Returns the timeout in milliseconds for an attempt that starts now. */
-  patience(kind: Kind): number {
-    return Math.min(kind.timeoutMs * 2 ** this.#level, kind.longestMs ?? Infinity);
+  timeoutFor(policy: CallPolicy): number {
+    return Math.min(policy.timeoutMs * 2 ** this.#level, policy.maxTimeoutMs ?? Infinity);
   }
 
   /** Records the timeout of an attempt that started at `level`. */
-  late(level: number): void {
-    if (level === this.#level) this.#level = Math.min(SLOWEST, level + 1);
+  recordTimeout(level: number): void {
+    if (level === this.#level) this.#level = Math.min(MAX_LEVEL, level + 1);
   }
 
   /** Records the round-trip time of an attempt that started at `level`. */
-  answered(level: number, kind: Kind, took: number): void {
+  recordResponse(level: number, policy: CallPolicy, rttMs: number): void {
     if (level !== this.#level) return;
-    const limit = this.patience(kind);
-    if (took > limit / 4) this.late(level);
-    else if (took < limit / 16) this.#level = Math.max(0, level - 1);
+    const timeoutMs = this.timeoutFor(policy);
+    if (rttMs > timeoutMs / 4) this.recordTimeout(level);
+    else if (rttMs < timeoutMs / 16) this.#level = Math.max(0, level - 1);
   }
 }

@@ -6,44 +6,44 @@
  * grant would stay held for the life of the session, so the collector reads the lock and releases
  * any unknown grant of that owner.
  */
-import { type Line, releaseOp } from "./hold.js";
+import { type OwnerState, releaseOp } from "./hold.js";
 import type { Op } from "./op.js";
 import { sleep } from "./retry.js";
 import type { Session } from "./session.js";
 
-const PAUSE = 1000;
+const SCAN_INTERVAL_MS = 1000;
 
 /** Collects the orphaned grants of one session. */
-export class Strays {
-  #seeking = false;
+export class OrphanCollector {
+  #running = false;
 
   constructor(private readonly session: Session) {}
 
   /** Polls the locks of stale acquires until none can have an orphan. Only one loop runs at a time. */
-  async seek(): Promise<void> {
-    if (this.#seeking) return;
-    this.#seeking = true;
-    const sought = new Set<Op>();
-    while (this.#seeking && (await sleep(PAUSE, this.session.life.signal))) {
-      for (const op of this.#takeUntold()) sought.add(op);
-      for (const op of sought) if (await this.#look(op)) sought.delete(op);
-      this.#seeking = sought.size > 0 || this.#forgotten().length > 0;
+  async collect(): Promise<void> {
+    if (this.#running) return;
+    this.#running = true;
+    const candidates = new Set<Op>();
+    while (this.#running && (await sleep(SCAN_INTERVAL_MS, this.session.lifetime.signal))) {
+      for (const op of this.#takeUndeliverable()) candidates.add(op);
+      for (const op of candidates) if (await this.#releaseOrphans(op)) candidates.delete(op);
+      this.#running = candidates.size > 0 || this.#staleAcquires().length > 0;
     }
   }
 
   /** Returns the stale acquires that are still waiting for an outcome event. */
-  #forgotten(): Op[] {
-    return [...this.session.batcher.forgotten.values()].filter((op) => op.request.case === "acquire");
+  #staleAcquires(): Op[] {
+    return [...this.session.batcher.staleRequests.values()].filter((op) => op.request.case === "acquire");
   }
 
   /**
    * Takes over the stale acquires whose outcome event may never arrive. Removing them from
    * `staleRequests` prevents a late event from releasing the same grant again.
    */
-  #takeUntold(): Op[] {
-    const untold = this.#forgotten().filter((op) => !this.session.listener.willTell(op));
-    for (const op of untold) this.session.batcher.forgotten.delete(op.id);
-    return untold;
+  #takeUndeliverable(): Op[] {
+    const ops = this.#staleAcquires().filter((op) => !this.session.events.willDeliver(op));
+    for (const op of ops) this.session.batcher.staleRequests.delete(op.id);
+    return ops;
   }
 
   /**
@@ -51,19 +51,19 @@ export class Strays {
    * when the owner holds nothing there, because a known grant may hide an orphaned re-entry until
    * its handles are released.
    */
-  async #look(op: Op): Promise<boolean> {
+  async #releaseOrphans(op: Op): Promise<boolean> {
     const { session } = this;
     if (op.request.case !== "acquire") return true;
     const { claims, owner } = op.request.value;
-    const lock = await session.listener.readLock(claims[0]?.name ?? "").catch(() => undefined);
+    const lock = await session.events.readLock(claims[0]?.name ?? "").catch(() => undefined);
     if (lock === undefined) return false;
-    const its = lock.holders.filter((h) => h.sessionId === session.id && h.owner === owner);
-    for (const { grant } of this.#idle(op.line) ? its : []) {
-      if (grant !== undefined && !session.holds.has(grant.id) && !session.forsaken.has(grant.id)) {
-        session.batcher.enqueue(releaseOp(op.line, grant.id, op.label));
+    const owned = lock.holders.filter((h) => h.sessionId === session.id && h.owner === owner);
+    for (const { grant } of this.#isIdle(op.owner) ? owned : []) {
+      if (grant !== undefined && !session.holds.has(grant.id) && !session.pendingReleases.has(grant.id)) {
+        session.batcher.enqueue(releaseOp(op.owner, grant.id, op.label));
       }
     }
-    return its.length === 0 && lock.holdersTotal <= lock.holders.length;
+    return owned.length === 0 && lock.holdersTotal <= lock.holders.length;
   }
 
   /**
@@ -71,7 +71,7 @@ export class Strays {
    * Such a grant is then either an orphan or has just ended, and releasing it is safe in both
    * cases.
    */
-  #idle(line: Line | undefined): boolean {
-    return [...this.session.batcher.underWay(), ...this.#forgotten()].every((op) => op.line !== line);
+  #isIdle(owner: OwnerState | undefined): boolean {
+    return [...this.session.batcher.pendingOps(), ...this.#staleAcquires()].every((op) => op.owner !== owner);
   }
 }

@@ -5,7 +5,7 @@ import type { Claim } from "./types.js";
 /** Hooks for tracing and metrics. They are called synchronously and must not throw. */
 export interface Telemetry {
   /** Called when an acquire starts. The client ends the returned span when the acquire finishes. */
-  acquire(claims: readonly Claim[]): Acquiring;
+  acquire(claims: readonly Claim[]): AcquireSpan;
   /** Called when a held lock is lost. */
   lost(reason: LostReason): void;
   /** Called when a handle is released, with the time for which it was held. */
@@ -13,7 +13,7 @@ export interface Telemetry {
 }
 
 /** Tracks one acquire in progress. */
-export interface Acquiring {
+export interface AcquireSpan {
   /** Called once, with the fencing token on success or the error on failure. */
   end(result: { token: bigint } | { error: HoldfastError | undefined }): void;
 }

@@ -22,7 +22,7 @@ import { checkOptions, checkValue, INTEGER, STRING } from "./validate.js";
  * Time between SIGTERM and SIGKILL. It exceeds the time that `holdfast dev` allows its nodes to
  * stop.
  */
-const STOP_MOST = 20_000;
+const STOP_TIMEOUT_MS = 20_000;
 
 /** Options for `Server.start`. */
 export interface ServerOptions {
@@ -42,10 +42,10 @@ export class Server implements AsyncDisposable {
   readonly urls: string[] = [];
   /** The initial process IDs of the nodes. A killed node restarts after 1 s with a different ID. */
   readonly pids: number[] = [];
-  readonly #ended: Promise<unknown>;
+  readonly #exited: Promise<unknown>;
 
   private constructor(private readonly process: ChildProcess) {
-    this.#ended = new Promise((resolve) => process.once("close", resolve));
+    this.#exited = new Promise((resolve) => process.once("close", resolve));
   }
 
   /** Starts 1, 3 or 5 nodes and waits until they are ready. */
@@ -53,16 +53,16 @@ export class Server implements AsyncDisposable {
     checkValue("nodes", nodes, INTEGER);
     checkOptions(options, { binary: STRING, allowOrigin: STRING });
     const binary = options.binary ?? (process.env["HOLDFAST_BIN"] || "holdfast");
-    const own = ["--temporary", "--client-port", "0", "--until-stdin-ends", "--nodes", `${nodes}`];
+    const flags = ["--temporary", "--client-port", "0", "--until-stdin-ends", "--nodes", `${nodes}`];
     const origin = options.allowOrigin === undefined ? [] : ["--allow-origin", options.allowOrigin];
     // Detach so that Ctrl-C reaches only the tests. The server exits when its stdin closes.
-    const child = spawn(binary, ["dev", ...own, ...origin], { detached: true });
+    const child = spawn(binary, ["dev", ...flags, ...origin], { detached: true });
     const server = new Server(child);
     try {
       await once(child, "spawn").catch((cause: unknown) => {
         throw new Error(`cannot run ${binary}; set HOLDFAST_BIN to the path of the holdfast executable`, { cause });
       });
-      await server.#ready(nodes);
+      await server.#waitUntilReady(nodes);
     } catch (e) {
       await server.stop();
       throw e;
@@ -70,12 +70,12 @@ export class Server implements AsyncDisposable {
     return server;
   }
 
-  async #ready(nodes: number): Promise<void> {
+  async #waitUntilReady(nodes: number): Promise<void> {
     const { stdout, stderr } = this.process;
-    let said = "";
-    stderr!.on("data", (text: Buffer) => (said += text.toString()));
+    let output = "";
+    stderr!.on("data", (text: Buffer) => (output += text.toString()));
     for await (const line of createInterface({ input: stdout! })) {
-      said += `${line}\n`;
+      output += `${line}\n`;
       const row = /^n\d+\s+(\d+)\s+(http:\/\/\S+)/.exec(line);
       if (row === null) continue;
       this.pids.push(Number(row[1]));
@@ -84,8 +84,8 @@ export class Server implements AsyncDisposable {
       stdout!.resume(); // keep draining the pipe so that the server never blocks on it
       return;
     }
-    await this.#ended;
-    throw new Error(`holdfast dev did not start:\n${said}`);
+    await this.#exited;
+    throw new Error(`holdfast dev did not start:\n${output}`);
   }
 
   /** Base URL of the first node, for `createClient`. */
@@ -96,9 +96,9 @@ export class Server implements AsyncDisposable {
   /** Stops the server and deletes its data. Idempotent. */
   async stop(): Promise<void> {
     this.process.kill("SIGTERM");
-    const patience = setTimeout(() => this.process.kill("SIGKILL"), STOP_MOST);
-    await this.#ended;
-    clearTimeout(patience);
+    const killTimer = setTimeout(() => this.process.kill("SIGKILL"), STOP_TIMEOUT_MS);
+    await this.#exited;
+    clearTimeout(killTimer);
   }
 
   /** Stops the server at the end of an `await using` block. */

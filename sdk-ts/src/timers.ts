@@ -25,7 +25,7 @@ function unref(timer: Timer): Timer {
 }
 
 /** Keeps the process alive while the application waits for a client. */
-export class KeepAlive {
+export class ProcessRef {
   #pending = 0;
   #timer: Timer | undefined;
 

@@ -1,93 +1,93 @@
 /** Endpoint selection, leader tracking, timeouts and retries (HF-11.7). */
-import { type Attempt, Breaker, judge } from "./breaker.js";
-import { callError, onTheWay, turnedAway } from "./call_error.js";
-import { Node, type Services } from "./endpoint.js";
-import { HoldfastError, invalid, retryable } from "./errors.js";
+import { type Attempt, Breaker, classify } from "./breaker.js";
+import { callError, networkError, mayBeProxyRejection } from "./call_error.js";
+import { Endpoint, type Services } from "./endpoint.js";
+import { HoldfastError, invalidArgument, isRetryable } from "./errors.js";
 import { Failover } from "./failover.js";
 import type { ClusterRef } from "./gen/holdfast/v1/types_pb.js";
 import type { Logger } from "./logger.js";
-import type { Platform, Via } from "./platform.js";
-import { follow, onAbort, pause, sleep, unless } from "./retry.js";
-import { Slowness } from "./slowness.js";
+import type { Platform, Channel } from "./platform.js";
+import { linkAbort, onAbort, retryDelay, sleep, raceAbort } from "./retry.js";
+import { AdaptiveTimeout } from "./slowness.js";
 import { startInterval, startTimer } from "./timers.js";
-import { type Lane, STARTS, TURNS, Turns } from "./turns.js";
+import { type LimiterName, MAX_STARTS_PER_TICK, MAX_CONCURRENT_CALLS, Limiter } from "./turns.js";
 
 /** Longer than the 2 s that a node takes to report a missing quorum. */
-const ATTEMPT_TIMEOUT = 3000;
-export const ADMIN_TIMEOUT = 30_000;
+const ATTEMPT_TIMEOUT_MS = 3000;
+export const ADMIN_TIMEOUT_MS = 30_000;
 /** Maximum number of consecutive `NOT_LEADER` redirects to follow without backoff. */
-const LEADER_HOPS = 3;
+const MAX_REDIRECTS = 3;
 /** Limits moves of the event stream, because an endpoint may serve unary calls but reject streams. */
-const DRAW_EVERY = 10_000;
+const MIN_STREAM_MOVE_INTERVAL_MS = 10_000;
 const CHECK_EVERY = 10_000; // at most, for one address
 const LOOK_EVERY = 1000; // whether the node of a long attempt is due for a check
 const CHECK_NAME = "holdfast"; // any name would do
 /** The server sends a message on every stream at least every 10 s. */
-const STREAM_SILENCE = 20_000;
+const STREAM_IDLE_TIMEOUT_MS = 20_000;
 
 /** The channel, timeout and concurrency settings for one class of calls. */
-export interface Kind {
-  readonly via: Via;
+export interface CallPolicy {
+  readonly channel: Channel;
   /** Whether calls ignore the circuit breakers and are not counted by them. */
-  readonly bypass: boolean;
+  readonly bypassBreaker: boolean;
   /** The timeout of one attempt, before adaptive scaling. */
   readonly timeoutMs: number;
   /** The cap on the scaled timeout. Default: four times `timeoutMs`. */
-  readonly longestMs?: number;
+  readonly maxTimeoutMs?: number;
   /** Whether to probe the endpoint during the call, whose timeout is too long to detect a hung node. */
-  readonly long?: boolean;
+  readonly longRunning?: boolean;
   /** The concurrency limiter that `callWithRetry` applies to each attempt. */
-  readonly lane?: Lane;
+  readonly limiter?: LimiterName;
 }
 
 /**
  * An attempt takes at most half of the default call timeout, which leaves time for another
  * endpoint.
  */
-export const READ: Kind = { via: "data", bypass: false, timeoutMs: ATTEMPT_TIMEOUT, longestMs: 5000, lane: "reads" };
-export const ADMIN: Kind = { via: "data", bypass: false, timeoutMs: ADMIN_TIMEOUT, long: true };
+export const READ: CallPolicy = { channel: "data", bypassBreaker: false, timeoutMs: ATTEMPT_TIMEOUT_MS, maxTimeoutMs: 5000, limiter: "reads" };
+export const ADMIN: CallPolicy = { channel: "data", bypassBreaker: false, timeoutMs: ADMIN_TIMEOUT_MS, longRunning: true };
 /**
  * Detached acquires, which may wait for up to 24 h. They bypass the breakers, because a waiting
  * call would occupy the only half-open slot.
  */
-export const WAIT: Kind = { via: "data", bypass: true, timeoutMs: 25 * 3_600_000, long: true };
-export const CONTROL: Kind = { via: "control", bypass: true, timeoutMs: ATTEMPT_TIMEOUT };
-export const DETACHED: Kind = { ...CONTROL, lane: "detached" };
-export const OPEN: Kind = { via: "control", bypass: false, timeoutMs: ATTEMPT_TIMEOUT };
-const CHECK: Kind = { ...READ, via: "control" };
-export const BATCH: Kind = { via: "batch", bypass: false, timeoutMs: ATTEMPT_TIMEOUT };
+export const WAIT: CallPolicy = { channel: "data", bypassBreaker: true, timeoutMs: 25 * 3_600_000, longRunning: true };
+export const CONTROL: CallPolicy = { channel: "control", bypassBreaker: true, timeoutMs: ATTEMPT_TIMEOUT_MS };
+export const DETACHED: CallPolicy = { ...CONTROL, limiter: "detached" };
+export const OPEN: CallPolicy = { channel: "control", bypassBreaker: false, timeoutMs: ATTEMPT_TIMEOUT_MS };
+const PROBE: CallPolicy = { ...READ, channel: "control" };
+export const BATCH: CallPolicy = { channel: "batch", bypassBreaker: false, timeoutMs: ATTEMPT_TIMEOUT_MS };
 
 /** Limits the wait for a stream's first message, so that a hung stream frees the half-open slot. */
-export const STREAM: Kind = { via: "data", bypass: false, timeoutMs: 5000 };
+export const STREAM: CallPolicy = { channel: "data", bypassBreaker: false, timeoutMs: 5000 };
 
 /** The local send time and round-trip time of a successful attempt. */
 export interface Timing {
-  readonly sent: number;
-  readonly took: number;
+  readonly sentAt: number;
+  readonly rttMs: number;
 }
 
 export type Call<T> = (services: Services, signal: AbortSignal) => Promise<T>;
 
 /** Returns the cluster identity of a response. Some admin responses have none. */
-function clusterOf(answer: object): ClusterRef | undefined {
-  return (answer as { cluster?: ClusterRef }).cluster;
+function clusterOf(response: object): ClusterRef | undefined {
+  return (response as { cluster?: ClusterRef }).cluster;
 }
 
 /** Normalizes `host:port` or an HTTP(S) URL to a base URL. Throws `INVALID_ARGUMENT` otherwise. */
 export function parseEndpoint(text: string): string {
-  const full = text.trim();
-  const bad = (): HoldfastError =>
-    invalid("endpoints", `${JSON.stringify(text)} is not a base URL`, {
+  const trimmed = text.trim();
+  const invalidUrl = (): HoldfastError =>
+    invalidArgument("endpoints", `${JSON.stringify(text)} is not a base URL`, {
       hint: 'such as "http://127.0.0.1:7480"',
     });
   let url: URL;
   try {
-    url = new URL(full.includes("://") ? full : `http://${full}`);
+    url = new URL(trimmed.includes("://") ? trimmed : `http://${trimmed}`);
   } catch {
-    throw bad();
+    throw invalidUrl();
   }
   const plain = url.search === "" && url.hash === "" && url.username === "" && url.password === "";
-  if (!["http:", "https:"].includes(url.protocol) || url.hostname === "" || !plain) throw bad();
+  if (!["http:", "https:"].includes(url.protocol) || url.hostname === "" || !plain) throw invalidUrl();
   return `${url.protocol}//${url.host}${url.pathname.replace(/\/+$/, "")}`;
 }
 
@@ -97,147 +97,147 @@ export function parseEndpoint(text: string): string {
  */
 export class Transport {
   /** The most recent attempt failure, reported as the cause of timeouts. A success clears it. */
-  last: HoldfastError | undefined;
-  readonly #slowness = new Slowness();
-  readonly #turns = { reads: new Turns(TURNS), detached: new Turns(TURNS) };
-  readonly #starts = new Turns(STARTS);
-  readonly #ends = new Turns(STARTS);
-  readonly #known = new Map<string, Node>();
-  readonly #nodes: readonly Node[];
+  lastError: HoldfastError | undefined;
+  readonly #timeouts = new AdaptiveTimeout();
+  readonly #limiters = { reads: new Limiter(MAX_CONCURRENT_CALLS), detached: new Limiter(MAX_CONCURRENT_CALLS) };
+  readonly #startLimiter = new Limiter(MAX_STARTS_PER_TICK);
+  readonly #stopLimiter = new Limiter(MAX_STARTS_PER_TICK);
+  readonly #byUrl = new Map<string, Endpoint>();
+  readonly #endpoints: readonly Endpoint[];
   /** Aborted once the client begins to close. */
   readonly #checks = new AbortController();
   readonly #failover: Failover;
-  #leader: Node | undefined;
-  #answering: Node | undefined;
-  #events: { node: Node; cut: AbortController } | undefined;
+  #leader: Endpoint | undefined;
+  #lastResponder: Endpoint | undefined;
+  #eventStream: { endpoint: Endpoint; controller: AbortController } | undefined;
   #next = 0;
   #clusterId = "";
   #epoch = 0;
 
   constructor(
-    bases: readonly string[],
+    baseUrls: readonly string[],
     private readonly platform: Platform,
     private readonly log: Logger,
     private readonly followLeader: boolean,
-    private readonly silence = STREAM_SILENCE,
+    private readonly streamIdleTimeoutMs = STREAM_IDLE_TIMEOUT_MS,
   ) {
-    this.#nodes = [...new Set(bases)].map((base) => this.node(base));
-    for (const node of this.#nodes) node.reachable = true;
-    this.#failover = new Failover(this.#nodes, () => this.#clusterId, this.#redirect.bind(this));
+    this.#endpoints = [...new Set(baseUrls)].map((baseUrl) => this.endpoint(baseUrl));
+    for (const endpoint of this.#endpoints) endpoint.reachable = true;
+    this.#failover = new Failover(this.#endpoints, () => this.#clusterId, this.#redirect.bind(this));
   }
 
   /** The base URL of the leader, or "" if it is unknown. */
   get leader(): string {
-    return this.#leader?.base ?? "";
+    return this.#leader?.baseUrl ?? "";
   }
 
   /** Returns the endpoint for a base URL, creating it on first use. */
-  node(base: string): Node {
-    let node = this.#known.get(base);
-    if (node === undefined) {
+  endpoint(baseUrl: string): Endpoint {
+    let endpoint = this.#byUrl.get(baseUrl);
+    if (endpoint === undefined) {
       const breaker = new Breaker(this.platform.clock, (from, to) => {
-        this.log.info?.(`circuit breaker for ${base} changed from ${from} to ${to}`);
+        this.log.info?.(`circuit breaker for ${baseUrl} changed from ${from} to ${to}`);
       });
-      node = new Node(base, breaker, this.platform);
-      this.#known.set(base, node);
+      endpoint = new Endpoint(baseUrl, breaker, this.platform);
+      this.#byUrl.set(baseUrl, endpoint);
     }
-    return node;
+    return endpoint;
   }
 
-  #pick(bypass: boolean): { node: Node; attempt: Attempt | undefined } {
-    const n = this.#nodes.length;
-    const candidates = this.#nodes.map((_, i) => this.#nodes[(this.#next + i) % n]!);
-    if (this.#leader?.trusted(this.platform.clock())) candidates.unshift(this.#leader);
-    for (const node of candidates) {
-      if (bypass) {
-        if (node.breaker.state === "closed") return { node, attempt: undefined };
+  #pick(bypassBreaker: boolean): { endpoint: Endpoint; attempt: Attempt | undefined } {
+    const n = this.#endpoints.length;
+    const candidates = this.#endpoints.map((_, i) => this.#endpoints[(this.#next + i) % n]!);
+    if (this.#leader?.healthy(this.platform.clock())) candidates.unshift(this.#leader);
+    for (const endpoint of candidates) {
+      if (bypassBreaker) {
+        if (endpoint.breaker.state === "closed") return { endpoint, attempt: undefined };
         continue;
       }
-      const attempt = node.breaker.allow();
-      if (attempt !== undefined) return { node, attempt };
+      const attempt = endpoint.breaker.allow();
+      if (attempt !== undefined) return { endpoint, attempt };
     }
-    if (bypass) return { node: candidates[0]!, attempt: undefined };
+    if (bypassBreaker) return { endpoint: candidates[0]!, attempt: undefined };
     throw new HoldfastError("CIRCUIT_OPEN", "the circuit breakers of all endpoints are open", {
-      cause: this.last,
+      cause: this.lastError,
     });
   }
 
   /** Records a failure and routes the next attempt to another endpoint. */
-  #advance(node: Node, e: HoldfastError): void {
-    this.last = e;
+  #recordFailure(endpoint: Endpoint, e: HoldfastError): void {
+    this.lastError = e;
     // Without this, the next leader hint would route calls straight back to the rejecting endpoint.
-    if (!retryable(e)) node.reachable = false;
-    this.#avoid(node);
+    if (!isRetryable(e)) endpoint.reachable = false;
+    this.#avoid(endpoint);
   }
 
-  #avoid(node: Node): void {
-    if (this.#leader === node) this.#leader = undefined;
-    if (this.#nodes[this.#next % this.#nodes.length] === node) this.#next++;
+  #avoid(endpoint: Endpoint): void {
+    if (this.#leader === endpoint) this.#leader = undefined;
+    if (this.#endpoints[this.#next % this.#endpoints.length] === endpoint) this.#next++;
   }
 
   /** Routes the next attempts to the leader if it may be followed, and otherwise to the witness. */
-  #redirect(witness: Node, leader: string): void {
+  #redirect(witness: Endpoint, leader: string): void {
     this.#leader = undefined;
-    this.#next = this.#nodes.indexOf(witness);
-    this.#heard(leader, witness);
+    this.#next = this.#endpoints.indexOf(witness);
+    this.#observeLeader(leader, witness);
   }
 
   /** Returns the endpoint for a leader hint from `source`, or undefined if the hint must be ignored. */
-  #named(leader: string, source: Node): Node | undefined {
+  #resolveLeader(leader: string, source: Endpoint): Endpoint | undefined {
     if (leader === "" || !this.followLeader) return undefined;
-    let base: string;
+    let baseUrl: string;
     try {
-      base = parseEndpoint(leader);
+      baseUrl = parseEndpoint(leader);
     } catch {
       return undefined;
     }
     // Never follow a hint from HTTPS to plaintext.
-    if (source.base.startsWith("https:") && !base.startsWith("https:")) return undefined;
-    const node = this.node(base);
-    return node.trusted(this.platform.clock()) ? node : undefined;
+    if (source.baseUrl.startsWith("https:") && !baseUrl.startsWith("https:")) return undefined;
+    const endpoint = this.endpoint(baseUrl);
+    return endpoint.healthy(this.platform.clock()) ? endpoint : undefined;
   }
 
   /** Adopts the leader named by a `NOT_LEADER` error. Returns whether to retry there immediately. */
-  #sentTo(leader: string, source: Node): boolean {
-    const node = this.#named(leader, source);
-    if (node === undefined) return false;
-    this.#leader = node;
-    return node !== source;
+  #followRedirect(leader: string, source: Endpoint): boolean {
+    const endpoint = this.#resolveLeader(leader, source);
+    if (endpoint === undefined) return false;
+    this.#leader = endpoint;
+    return endpoint !== source;
   }
 
   /**
    * Handles the leader hint of a successful response. An unverified address is first probed in the
    * background, because it may be unreachable, for example behind a load balancer (HF-11.7).
    */
-  #heard(leader: string, source: Node): void {
-    const node = this.#named(leader, source);
-    if (node === undefined) return;
-    if (node.reachable) this.#leader = node;
-    else this.#check(node);
+  #observeLeader(leader: string, source: Endpoint): void {
+    const endpoint = this.#resolveLeader(leader, source);
+    if (endpoint === undefined) return;
+    if (endpoint.reachable) this.#leader = endpoint;
+    else this.#check(endpoint);
   }
 
   /** Make the cheapest of calls, if one is due. The attempt notes what comes of it. */
-  #check(node: Node): void {
+  #check(endpoint: Endpoint): void {
     const now = this.platform.clock();
-    if (now < node.checkAt || this.#checks.signal.aborted) return;
-    node.checkAt = now + CHECK_EVERY;
+    if (now < endpoint.nextProbeAt || this.#checks.signal.aborted) return;
+    endpoint.nextProbeAt = now + CHECK_EVERY;
     const cheapest: Call<object> = (s, signal) =>
       s.lock.getLock({ name: CHECK_NAME, stale: true }, { signal });
-    this.attempt(node, CHECK, cheapest, this.#checks.signal).catch(() => undefined);
+    this.attempt(endpoint, PROBE, cheapest, this.#checks.signal).catch(() => undefined);
   }
 
   /** Check a node that has not answered, if calls could go elsewhere (HF-11.7). */
-  #suspect(node: Node): void {
-    if (this.#nodes.some((other) => other !== node)) this.#check(node);
+  #suspect(endpoint: Endpoint): void {
+    if (this.#endpoints.some((other) => other !== endpoint)) this.#check(endpoint);
   }
 
   /** Have the node of a long attempt checked while that waits. Returns how to stop that. */
-  #attend(node: Node, cut: AbortController): () => void {
-    const timer = startInterval(() => this.#suspect(node), LOOK_EVERY);
-    node.long.add(cut);
+  #attend(endpoint: Endpoint, controller: AbortController): () => void {
+    const timer = startInterval(() => this.#suspect(endpoint), LOOK_EVERY);
+    endpoint.longCalls.add(controller);
     return () => {
       clearInterval(timer);
-      node.long.delete(cut);
+      endpoint.longCalls.delete(controller);
     };
   }
 
@@ -245,9 +245,9 @@ export class Transport {
    * Routes calls away from an endpoint that failed a probe. Its long-running calls are aborted only
    * after a timeout: a node that refuses new connections may be draining and still complete them.
    */
-  #leave(node: Node, silent: boolean): void {
-    this.#avoid(node);
-    if (silent) for (const cut of node.long) cut.abort();
+  #handleProbeFailure(endpoint: Endpoint, timedOut: boolean): void {
+    this.#avoid(endpoint);
+    if (timedOut) for (const controller of endpoint.longCalls) controller.abort();
   }
 
   /**
@@ -255,28 +255,28 @@ export class Transport {
    * is the leader or the stream's endpoint has failed. A follower delivers grants later than the
    * leader, and a hung node never delivers them (HF-11.7).
    */
-  drawEvents(): void {
-    if (this.#events !== undefined) this.#failover.wake(this.#events.node);
-    const node = this.#answering;
-    if (node === undefined || this.#events === undefined || this.#events.node === node) return;
+  moveEventStream(): void {
+    if (this.#eventStream !== undefined) this.#failover.wake(this.#eventStream.endpoint);
+    const endpoint = this.#lastResponder;
+    if (endpoint === undefined || this.#eventStream === undefined || this.#eventStream.endpoint === endpoint) return;
     const now = this.platform.clock();
-    if (now < node.drawsAt || (this.#leader !== node && this.#events.node.trusted(now))) return;
-    node.drawsAt = now + DRAW_EVERY;
-    this.#events.cut.abort();
+    if (now < endpoint.nextStreamMoveAt || (this.#leader !== endpoint && this.#eventStream.endpoint.healthy(now))) return;
+    endpoint.nextStreamMoveAt = now + MIN_STREAM_MOVE_INTERVAL_MS;
+    this.#eventStream.controller.abort();
   }
 
   /**
    * Rejects a response from another cluster or an older epoch (HF-11.7), and records its leader
    * hint.
    */
-  #take(answer: object, node: Node): void {
-    const ref = clusterOf(answer);
+  #checkCluster(response: object, endpoint: Endpoint): void {
+    const ref = clusterOf(response);
     if (ref === undefined || ref.clusterId === "") return;
     if (this.#clusterId === "") [this.#clusterId, this.#epoch] = [ref.clusterId, ref.epoch];
     if (ref.clusterId !== this.#clusterId) {
       throw new HoldfastError(
         "FORKED",
-        `${node.base} is in cluster ${ref.clusterId}, not ${this.#clusterId}`,
+        `${endpoint.baseUrl} is in cluster ${ref.clusterId}, not ${this.#clusterId}`,
         { hint: "check that all endpoints belong to the same cluster" },
       );
     }
@@ -288,108 +288,108 @@ export class Transport {
       );
     }
     this.#epoch = ref.epoch;
-    this.last = undefined;
-    this.#heard(ref.leader, node);
-    node.observe(ref.term);
+    this.lastError = undefined;
+    this.#observeLeader(ref.leader, endpoint);
+    endpoint.observeTerm(ref.term);
   }
 
   /**
    * Calls the preferred endpoint and follows `NOT_LEADER` redirects. Other failures are not
    * retried.
    */
-  async once<T extends object>(kind: Kind, call: Call<T>, signal?: AbortSignal): Promise<[T, Timing]> {
+  async callOnce<T extends object>(policy: CallPolicy, call: Call<T>, signal?: AbortSignal): Promise<[T, Timing]> {
     // Do not reconnect if the client was closed while the call waited for a permit.
-    if (signal?.aborted) throw gone(signal);
-    for (let hop = 0; ; hop++) {
-      const { node, attempt } = this.#pick(kind.bypass);
+    if (signal?.aborted) throw cancelledError(signal);
+    for (let redirects = 0; ; redirects++) {
+      const { endpoint, attempt } = this.#pick(policy.bypassBreaker);
       let failure: unknown;
-      const cut = new AbortController();
-      const untrack = this.#failover.track(node, () => cut.abort());
+      const controller = new AbortController();
+      const untrack = this.#failover.track(endpoint, () => controller.abort());
       try {
-        return await this.attempt(node, kind, call, signal, cut);
+        return await this.attempt(endpoint, policy, call, signal, controller);
       } catch (e) {
         failure = e;
-        if (!retryable(e) && !turnedAway(e)) throw e;
+        if (!isRetryable(e) && !mayBeProxyRejection(e)) throw e;
         if (e.reason === "RATE_LIMITED") {
           // Keep the cause for timeout errors, but stay on this endpoint.
-          this.last = e;
+          this.lastError = e;
           throw e;
         }
-        if (e.reason === "NOT_LEADER" && this.#sentTo(e.leader, node) && hop < LEADER_HOPS) continue;
-        this.#advance(node, e);
+        if (e.reason === "NOT_LEADER" && this.#followRedirect(e.leader, endpoint) && redirects < MAX_REDIRECTS) continue;
+        this.#recordFailure(endpoint, e);
         throw e;
       } finally {
         untrack();
-        if (attempt !== undefined) node.breaker.report(attempt, judge(failure));
+        if (attempt !== undefined) endpoint.breaker.report(attempt, classify(failure));
       }
     }
   }
 
   /** Makes one attempt at one endpoint. Aborting `controller` fails it with a network error. */
   async attempt<T extends object>(
-    node: Node,
-    kind: Kind,
+    endpoint: Endpoint,
+    policy: CallPolicy,
     call: Call<T>,
     signal?: AbortSignal,
-    cut = new AbortController(),
+    controller = new AbortController(),
   ): Promise<[T, Timing]> {
-    const unfollow = follow(signal, cut);
-    const unattend = kind.long ? this.#attend(node, cut) : undefined;
-    const { level } = this.#slowness;
-    let late = false;
+    const unlink = linkAbort(signal, controller);
+    const stopProbing = policy.longRunning ? this.#attend(endpoint, controller) : undefined;
+    const { level } = this.#timeouts;
+    let timedOut = false;
     const timer = startTimer(() => {
-      late = true;
-      cut.abort();
-    }, this.#slowness.patience(kind));
-    let sent: number;
-    let answer: T;
+      timedOut = true;
+      controller.abort();
+    }, this.#timeouts.timeoutFor(policy));
+    let sentAt: number;
+    let response: T;
     try {
       // Connect first so that connection setup is excluded from the round-trip time.
-      await unless(cut.signal, node.connected(kind.via));
-      sent = this.platform.clock();
-      answer = await call(node.services(kind.via), cut.signal);
+      await raceAbort(controller.signal, endpoint.connected(policy.channel));
+      sentAt = this.platform.clock();
+      response = await call(endpoint.services(policy.channel), controller.signal);
     } catch (e) {
       if (signal?.aborted) {
-        this.#suspect(node);
-        throw gone(signal);
+        this.#suspect(endpoint);
+        throw cancelledError(signal);
       }
-      if (late && kind !== CHECK) this.#slowness.late(level);
-      const failure = cut.signal.aborted
-        ? onTheWay(`${node.base}: attempt timed out`, undefined)
-        : callError(e, node.base);
-      if (failure.unreached) node.failed(kind.via, this.platform.clock());
-      if (failure.unreached && kind === CHECK) this.#leave(node, late);
+      if (timedOut && policy !== PROBE) this.#timeouts.recordTimeout(level);
+      const failure = controller.signal.aborted
+        ? networkError(`${endpoint.baseUrl}: attempt timed out`, undefined)
+        : callError(e, endpoint.baseUrl);
+      if (failure.networkFailure) endpoint.recordNetworkFailure(policy.channel, this.platform.clock());
+      if (failure.networkFailure && policy === PROBE) this.#handleProbeFailure(endpoint, timedOut);
       throw failure;
     } finally {
       clearTimeout(timer);
-      unattend?.();
-      unfollow();
+      stopProbing?.();
+      unlink();
     }
-    const timing = { sent, took: this.platform.clock() - sent };
-    node.answered();
+    const timing = { sentAt, rttMs: this.platform.clock() - sentAt };
+    endpoint.recordResponse();
     // Neither lock wait times nor probe latencies reflect the load of the serving node.
-    if (kind !== WAIT && kind !== CHECK) this.#slowness.answered(level, kind, timing.took);
-    this.#take(answer, node);
-    node.reachable = true;
-    this.#answering = node;
-    return [answer, timing];
+    if (policy !== WAIT && policy !== PROBE) this.#timeouts.recordResponse(level, policy, timing.rttMs);
+    this.#checkCluster(response, endpoint);
+    endpoint.reachable = true;
+    this.#lastResponder = endpoint;
+    return [response, timing];
   }
 
   /** Retries a call with backoff until it succeeds, fails with a non-retryable error or is aborted. */
-  async retrying<T extends object>(
-    kind: Kind,
+  async callWithRetry<T extends object>(
+    policy: CallPolicy,
     call: Call<T>,
     signal?: AbortSignal,
   ): Promise<[T, Timing]> {
-    const turns = kind.lane && this.#turns[kind.lane];
+    const limiter = policy.limiter && this.#limiters[policy.limiter];
     for (let failures = 1; ; failures++) {
-      if (kind.long) await this.#stagger(signal);
-      if (turns !== undefined && !(await turns.take(signal))) throw gone(signal);
+      if (policy.longRunning) await this.#throttleStart(signal);
+      if (limiter !== undefined && !(await limiter.acquire(signal))) throw cancelledError(signal);
       try {
-        return await this.once(kind, call, signal).finally(() => turns?.leave());
+        return await this.callOnce(policy, call, signal).finally(() => limiter?.release());
       } catch (e) {
-        if (!retryable(e)) throw e;
-        if (!(await sleep(pause(failures, e), signal))) throw gone(signal);
+        if (!isRetryable(e)) throw e;
+        if (!(await sleep(retryDelay(failures, e), signal))) throw cancelledError(signal);
       }
     }
   }
@@ -398,15 +398,15 @@ export class Transport {
    * Limits how many long-running calls start per event loop iteration, so that renewals can
    * interleave.
    */
-  async #stagger(signal: AbortSignal | undefined): Promise<void> {
-    if (!(await this.#starts.take(signal))) throw gone(signal);
-    this.platform.soon(() => this.#starts.leave());
+  async #throttleStart(signal: AbortSignal | undefined): Promise<void> {
+    if (!(await this.#startLimiter.acquire(signal))) throw cancelledError(signal);
+    this.platform.defer(() => this.#startLimiter.release());
   }
 
   /** Aborts a watch at a limited rate. Aborting thousands together would delay renewals by seconds. */
-  async #endInTurn(watch: AbortController): Promise<void> {
-    await this.#ends.take();
-    this.platform.soon(() => this.#ends.leave());
+  async #stopWatch(watch: AbortController): Promise<void> {
+    await this.#stopLimiter.acquire();
+    this.platform.defer(() => this.#stopLimiter.release());
     watch.abort();
   }
 
@@ -416,75 +416,75 @@ export class Transport {
    * can also end.
    */
   async *stream<T extends object>(
-    via: Via,
-    begin: (services: Services, signal: AbortSignal) => AsyncIterable<T>,
+    channel: Channel,
+    open: (services: Services, signal: AbortSignal) => AsyncIterable<T>,
     signal: AbortSignal,
     awaited?: () => boolean,
   ): AsyncGenerator<T, void, undefined> {
-    if (via !== "control") await this.#stagger(signal);
-    if (signal.aborted) throw gone(signal);
+    if (channel !== "control") await this.#throttleStart(signal);
+    if (signal.aborted) throw cancelledError(signal);
     const picked = this.#pick(false);
-    const { node } = picked;
+    const { endpoint } = picked;
     let { attempt } = picked;
-    const cut = new AbortController();
-    const unfollow = via === "control" ? follow(signal, cut) : onAbort(signal, () => void this.#endInTurn(cut));
-    if (via === "control") this.#events = { node, cut };
-    let late = false;
+    const controller = new AbortController();
+    const unlink = channel === "control" ? linkAbort(signal, controller) : onAbort(signal, () => void this.#stopWatch(controller));
+    if (channel === "control") this.#eventStream = { endpoint, controller };
+    let timedOut = false;
     const expire = (): void => {
-      late = true;
-      cut.abort();
+      timedOut = true;
+      controller.abort();
     };
-    const untrack = this.#failover.track(node, expire, awaited);
-    let timer = startTimer(expire, Math.min(this.silence, this.#slowness.patience(STREAM)));
+    const untrack = this.#failover.track(endpoint, expire, awaited);
+    let timer = startTimer(expire, Math.min(this.streamIdleTimeoutMs, this.#timeouts.timeoutFor(STREAM)));
     let failure: unknown = new HoldfastError("CANCELLED"); // applies if the consumer stops reading
     try {
-      for await (const message of begin(node.services(via), cut.signal)) {
+      for await (const message of open(endpoint.services(channel), controller.signal)) {
         signal.throwIfAborted(); // a cancelled watch stays open until #stopWatch aborts it
         clearTimeout(timer);
-        if (attempt !== undefined) node.breaker.report(attempt, "success");
+        if (attempt !== undefined) endpoint.breaker.report(attempt, "success");
         attempt = undefined;
-        this.#take(message, node);
+        this.#checkCluster(message, endpoint);
         yield message;
-        timer = startTimer(expire, this.silence);
+        timer = startTimer(expire, this.streamIdleTimeoutMs);
       }
       failure = undefined;
     } catch (e) {
-      if (signal.aborted) throw gone(signal);
-      if (cut.signal.aborted && !late) return;
-      failure = late
-        ? onTheWay(`${node.base}: stream timed out`, undefined)
-        : callError(e, node.base, true);
-      this.#broken(node, via, failure as HoldfastError);
+      if (signal.aborted) throw cancelledError(signal);
+      if (controller.signal.aborted && !timedOut) return;
+      failure = timedOut
+        ? networkError(`${endpoint.baseUrl}: stream timed out`, undefined)
+        : callError(e, endpoint.baseUrl, true);
+      this.#handleStreamFailure(endpoint, channel, failure as HoldfastError);
       throw failure;
     } finally {
       clearTimeout(timer);
       untrack();
-      unfollow();
-      cut.abort();
-      if (this.#events?.cut === cut) this.#events = undefined;
-      if (attempt !== undefined) node.breaker.report(attempt, judge(failure));
+      unlink();
+      controller.abort();
+      if (this.#eventStream?.controller === controller) this.#eventStream = undefined;
+      if (attempt !== undefined) endpoint.breaker.report(attempt, classify(failure));
     }
   }
 
-  #broken(node: Node, via: Via, e: HoldfastError): void {
-    if (e.unreached) node.failed(via, this.platform.clock());
-    if (!retryable(e) && !turnedAway(e)) return;
-    if (!(e.reason === "NOT_LEADER" && this.#sentTo(e.leader, node))) this.#advance(node, e);
+  #handleStreamFailure(endpoint: Endpoint, channel: Channel, e: HoldfastError): void {
+    if (e.networkFailure) endpoint.recordNetworkFailure(channel, this.platform.clock());
+    if (!isRetryable(e) && !mayBeProxyRejection(e)) return;
+    if (!(e.reason === "NOT_LEADER" && this.#followRedirect(e.leader, endpoint))) this.#recordFailure(endpoint, e);
   }
 
   /** Aborts running probes and prevents new ones. */
-  endChecks(): void {
+  stopProbes(): void {
     this.#checks.abort();
   }
 
   /** Stops all background work and closes every connection. */
   close(): void {
-    this.endChecks();
+    this.stopProbes();
     this.#failover.close();
-    for (const node of this.#known.values()) node.close();
+    for (const endpoint of this.#byUrl.values()) endpoint.close();
   }
 }
 
-export function gone(signal: AbortSignal | undefined, what = "the call"): HoldfastError {
-  return new HoldfastError("CANCELLED", `${what} was cancelled`, { cause: signal?.reason });
+export function cancelledError(signal: AbortSignal | undefined, description = "the call"): HoldfastError {
+  return new HoldfastError("CANCELLED", `${description} was cancelled`, { cause: signal?.reason });
 }

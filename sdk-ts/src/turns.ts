@@ -5,55 +5,55 @@
 import { onAbort } from "./retry.js";
 
 /** Maximum number of attempts in flight for each named limiter. */
-export const TURNS = 100;
+export const MAX_CONCURRENT_CALLS = 100;
 /**
  * Maximum number of long-running calls and watches started, or watches stopped, per event loop
  * iteration.
  */
-export const STARTS = 16;
+export const MAX_STARTS_PER_TICK = 16;
 
 /**
  * A group of calls that share a limiter. `detached` covers renewals and releases of detached
  * grants.
  */
-export type Lane = "reads" | "detached";
+export type LimiterName = "reads" | "detached";
 
 /** A FIFO counting semaphore. */
-export class Turns {
-  #free: number;
-  readonly #waiting = new Set<() => void>();
+export class Limiter {
+  #available: number;
+  readonly #waiters = new Set<() => void>();
 
-  constructor(atOnce: number) {
-    this.#free = atOnce;
+  constructor(permits: number) {
+    this.#available = permits;
   }
 
   /** Waits for a permit. Resolves to false if the signal is aborted while no permit is available. */
-  take(signal?: AbortSignal): Promise<boolean> {
-    if (this.#free > 0) {
-      this.#free--;
+  acquire(signal?: AbortSignal): Promise<boolean> {
+    if (this.#available > 0) {
+      this.#available--;
       return Promise.resolve(true);
     }
     return new Promise((resolve) => {
-      const given = (): void => {
-        stop();
+      const grant = (): void => {
+        unsubscribe();
         resolve(true);
       };
-      this.#waiting.add(given);
-      const stop = onAbort(signal, () => {
-        this.#waiting.delete(given);
+      this.#waiters.add(grant);
+      const unsubscribe = onAbort(signal, () => {
+        this.#waiters.delete(grant);
         resolve(false);
       });
     });
   }
 
   /** Returns a permit, passing it to the oldest waiter if there is one. */
-  leave(): void {
-    const [next] = this.#waiting;
+  release(): void {
+    const [next] = this.#waiters;
     if (next === undefined) {
-      this.#free++;
+      this.#available++;
       return;
     }
-    this.#waiting.delete(next);
+    this.#waiters.delete(next);
     next();
   }
 }

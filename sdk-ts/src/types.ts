@@ -20,7 +20,7 @@ export const MODES = [
   "shared-intention-exclusive",
 ] as const;
 
-const COVERED: Record<Mode, readonly Mode[]> = {
+const COVERED_MODES: Record<Mode, readonly Mode[]> = {
   exclusive: MODES,
   "shared-intention-exclusive": MODES.filter((m) => m !== "exclusive"),
   shared: ["shared", "intention-shared"],
@@ -30,7 +30,7 @@ const COVERED: Record<Mode, readonly Mode[]> = {
 
 /** Reports whether `mode` is at least as strong as `other`. */
 export function covers(mode: Mode, other: Mode): boolean {
-  return COVERED[mode].includes(other);
+  return COVERED_MODES[mode].includes(other);
 }
 
 /**
@@ -267,7 +267,7 @@ export interface Deadlock {
 }
 
 /** Formats lock names for messages, abbreviating after the first three. */
-export function label(claims: readonly Claim[]): string {
+export function formatClaims(claims: readonly Claim[]): string {
   const names = claims.map((c) => c.name);
   if (names.length <= 3) return names.join(", ");
   return `${names.slice(0, 3).join(", ")} and ${names.length - 3} more`;

@@ -1,5 +1,5 @@
 /** Run-time checks of arguments, for callers that the type checker does not see. */
-import { invalid } from "./errors.js";
+import { invalidArgument } from "./errors.js";
 
 /** A constraint on one value. */
 export interface Rule {
@@ -41,7 +41,7 @@ export function omit<S extends object, K extends keyof S & string>(schema: S, ..
 
 /** Throws `INVALID_ARGUMENT` unless the rule accepts the value. */
 export function checkValue(field: string, value: unknown, rule: Rule): void {
-  if (!rule.accepts(value)) throw invalid(field, `expected ${rule.expected}, got ${describe(value)}`);
+  if (!rule.accepts(value)) throw invalidArgument(field, `expected ${rule.expected}, got ${describe(value)}`);
 }
 
 /** Returns the options, or throws `INVALID_ARGUMENT` for one that is unknown or has the wrong type. */
@@ -50,7 +50,7 @@ export function checkOptions<T extends object>(options: T, schema: Schema<T>, pr
   for (const [name, value] of Object.entries(options)) {
     if (!Object.hasOwn(schema, name)) {
       const hint = suggest(name, Object.keys(schema));
-      throw invalid(prefix + name, `unknown option; ${hint}`, { hint });
+      throw invalidArgument(prefix + name, `unknown option; ${hint}`, { hint });
     }
     if (value !== undefined) checkValue(prefix + name, value, schema[name as keyof T]);
   }

@@ -10,9 +10,9 @@
 import { createConnectTransport } from "@connectrpc/connect-web";
 
 import { Client } from "./client.js";
-import { leapClock } from "./clock.js";
+import { suspendDetectingClock } from "./clock.js";
 import { Core } from "./core.js";
-import { type ClientOptions, configOf } from "./options.js";
+import { type ClientOptions, resolveConfig } from "./options.js";
 import type { Platform } from "./platform.js";
 import * as schemas from "./schemas.js";
 import { checkOptions } from "./validate.js";
@@ -21,7 +21,7 @@ export * from "./public.js";
 
 /** Creates a client, which connects on first use. Throws `INVALID_ARGUMENT` for an unknown or invalid option. */
 export function createClient(options: ClientOptions): Client {
-  return new Client(new Core(configOf(checkOptions(options, schemas.CLIENT)), webPlatform()));
+  return new Client(new Core(resolveConfig(checkOptions(options, schemas.CLIENT)), webPlatform()));
 }
 
 /**
@@ -30,10 +30,10 @@ export function createClient(options: ClientOptions): Client {
  */
 function webPlatform(): Platform {
   return {
-    clock: leapClock(),
-    soon: turns(),
-    connect: (base) => {
-      const transport = createConnectTransport({ baseUrl: base, useBinaryFormat: true, fetch: abortable });
+    clock: suspendDetectingClock(),
+    defer: macrotaskScheduler(),
+    connect: (baseUrl) => {
+      const transport = createConnectTransport({ baseUrl, useBinaryFormat: true, fetch: abortableFetch });
       return {
         transport: () => transport,
         connected: () => Promise.resolve(),
@@ -41,7 +41,7 @@ function webPlatform(): Platform {
         close: () => undefined,
       };
     },
-    ambient: () => ({ get: () => undefined, run: (_, fn) => fn() }),
+    createContext: () => ({ get: () => undefined, run: (_, fn) => fn() }),
   };
 }
 
@@ -49,10 +49,10 @@ function webPlatform(): Platform {
  * A `fetch` that does not follow redirects. Connect would set `redirect: "error"`, which makes Node
  * 20's `fetch` ignore aborts after a garbage collection.
  */
-const abortable: typeof fetch = (url, init) => fetch(url, { ...init, redirect: "manual" });
+const abortableFetch: typeof fetch = (url, init) => fetch(url, { ...init, redirect: "manual" });
 
 /** Returns a `setImmediate` substitute. It uses a `MessageChannel` because browsers throttle timers. */
-function turns(): (fn: () => void) => void {
+function macrotaskScheduler(): (fn: () => void) => void {
   const ready: (() => void)[] = [];
   const channel = new MessageChannel();
   const next = (): void => {

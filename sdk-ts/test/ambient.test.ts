@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { nodePlatform } from "../src/node.js";
 
 test("each client has an independent async context", async () => {
-  const [a, b] = [nodePlatform().ambient<string>(), nodePlatform().ambient<string>()];
+  const [a, b] = [nodePlatform().createContext<string>(), nodePlatform().createContext<string>()];
   await a.run("a", () =>
     b.run("b", async () => {
       await Promise.resolve();
@@ -19,10 +19,10 @@ test("each client has an independent async context", async () => {
 // Node attaches every AsyncLocalStorage to every promise, so one storage per client would slow down
 // the whole process.
 test("promise overhead does not grow with the number of clients", () => {
-  const marks = (): number => Object.getOwnPropertySymbols(Promise.resolve()).length;
-  const use = (): void => nodePlatform().ambient<number>().run(1, () => undefined);
-  use();
-  const before = marks();
-  for (let i = 0; i < 10; i++) use();
-  assert.equal(marks(), before);
+  const symbolCount = (): number => Object.getOwnPropertySymbols(Promise.resolve()).length;
+  const useNewContext = (): void => nodePlatform().createContext<number>().run(1, () => undefined);
+  useNewContext();
+  const before = symbolCount();
+  for (let i = 0; i < 10; i++) useNewContext();
+  assert.equal(symbolCount(), before);
 });

@@ -4,10 +4,10 @@ import { describe, test } from "node:test";
 
 import { Code, ConnectError } from "@connectrpc/connect";
 
-import { type Attempt, Breaker, FAILURES, judge, OPEN_FOR } from "../src/breaker.js";
-import { callError, onTheWay } from "../src/call_error.js";
+import { type Attempt, Breaker, FAILURE_THRESHOLD, classify, OPEN_DURATION_MS } from "../src/breaker.js";
+import { callError, networkError } from "../src/call_error.js";
 import { HoldfastError, type Reason } from "../src/errors.js";
-import { read } from "./vectors.js";
+import { readVectors } from "./vectors.js";
 
 interface Step {
   at_ms: number;
@@ -26,7 +26,7 @@ interface Vectors {
   cases: { name: string; steps: Step[] }[];
 }
 
-const vectors = read("breaker.json") as Vectors;
+const vectors = readVectors("breaker.json") as Vectors;
 
 /** Returns the SDK error for an outcome named in the vectors. */
 function failureOf(outcome: string): unknown {
@@ -38,7 +38,7 @@ function failureOf(outcome: string): unknown {
     case "transport_error":
       return callError(ConnectError.from(new Error("refused"), Code.Unavailable), "http://one:1");
     case "attempt_timeout":
-      return onTheWay("attempt timed out", undefined);
+      return networkError("attempt timed out", undefined);
     case "unknown":
       return callError(new ConnectError("?", Code.Unknown), "http://one:1");
     case "unavailable":
@@ -60,20 +60,20 @@ function failureOf(outcome: string): unknown {
 
 test("breaker settings match the vectors", () => {
   assert.deepEqual(vectors.settings, {
-    consecutive_failures: FAILURES,
-    open_ms: OPEN_FOR,
+    consecutive_failures: FAILURE_THRESHOLD,
+    open_ms: OPEN_DURATION_MS,
     half_open_attempts: 1,
   });
 });
 
 describe("classify", () => {
   for (const [outcome, verdict] of Object.entries(vectors.outcomes)) {
-    test(outcome, () => assert.equal(judge(failureOf(outcome)), verdict));
+    test(outcome, () => assert.equal(classify(failureOf(outcome)), verdict));
   }
 });
 
 /** Waits until the breaker has processed its reports. */
-const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+const nextTick = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 describe("breaker", () => {
   for (const { name, steps } of vectors.cases) {
@@ -83,22 +83,22 @@ describe("breaker", () => {
       const attempts = new Map<string, Attempt>();
       for (const step of steps) {
         now = 1000 + step.at_ms;
-        for (let i = 0; i < (step.times ?? 1); i++) await take(step);
+        for (let i = 0; i < (step.times ?? 1); i++) await runStep(step);
         assert.equal(breaker.state, step.state, JSON.stringify(step));
       }
 
-      async function take(step: Step): Promise<void> {
+      async function runStep(step: Step): Promise<void> {
         if (step.done !== undefined) {
-          breaker.report(attempts.get(step.done)!, judge(failureOf(step.outcome!)));
-          await turn();
+          breaker.report(attempts.get(step.done)!, classify(failureOf(step.outcome!)));
+          await nextTick();
           return;
         }
         const attempt = breaker.allow();
         assert.equal(attempt !== undefined, step.allowed, JSON.stringify(step));
         if (attempt === undefined) return;
         if (step.allow !== undefined) attempts.set(step.allow, attempt);
-        else breaker.report(attempt, judge(failureOf(step.call!)));
-        await turn();
+        else breaker.report(attempt, classify(failureOf(step.call!)));
+        await nextTick();
       }
     });
   }
@@ -108,14 +108,14 @@ test("the breaker recovers after the wall clock is set back", async (t) => {
   t.mock.timers.enable({ apis: ["Date"], now: 1e12 });
   let now = 0;
   const breaker = new Breaker(() => now);
-  for (let i = 0; i < FAILURES; i++) {
+  for (let i = 0; i < FAILURE_THRESHOLD; i++) {
     breaker.report(breaker.allow()!, "failure");
-    await turn();
+    await nextTick();
   }
   assert.equal(breaker.state, "open");
   t.mock.timers.setTime(1e12 - 3_600_000);
-  now = OPEN_FOR + 1;
+  now = OPEN_DURATION_MS + 1;
   breaker.report(breaker.allow()!, "success");
-  await turn();
+  await nextTick();
   assert.equal(breaker.state, "closed");
 });

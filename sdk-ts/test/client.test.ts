@@ -5,7 +5,7 @@ import { pipeline } from "node:stream";
 import { after, before, describe, test } from "node:test";
 
 import { type Client, createClient, HoldfastError, LostError } from "../src/index.js";
-import { eventually, name, Server } from "./server.js";
+import { eventually, uniqueName, Server } from "./server.js";
 
 let server: Server;
 let client: Client;
@@ -23,7 +23,7 @@ after(async () => {
   await server.stop();
 });
 
-function refuses(reason: string): (e: unknown) => boolean {
+function hasReason(reason: string): (e: unknown) => boolean {
   return (e) => {
     assert.ok(HoldfastError.is(e), String(e));
     assert.equal(e.reason, reason);
@@ -31,13 +31,13 @@ function refuses(reason: string): (e: unknown) => boolean {
   };
 }
 
-async function waiting(lock: string, n: number): Promise<void> {
+async function waitForWaiters(lock: string, n: number): Promise<void> {
   await eventually(async () => (await client.getLock(lock)).waitersTotal === n);
 }
 
 describe("holding", () => {
   test("a lock can be acquired, inspected and released", async () => {
-    const n = name();
+    const n = uniqueName();
     const h = await client.lock(n, { metadata: "me" }).acquire();
     assert.equal(typeof h.token, "bigint");
     assert.ok(h.token > 0n);
@@ -54,14 +54,14 @@ describe("holding", () => {
     await h.release();
     await h.release();
     assert.ok(!h.held);
-    assert.throws(() => h.check(), refuses("RELEASED"));
+    assert.throws(() => h.check(), hasReason("RELEASED"));
     const next = await other.lock(n).tryAcquire();
     assert.ok(next !== undefined && next.token > h.token);
     await next.release();
   });
 
   test("await using releases the lock", async () => {
-    const n = name();
+    const n = uniqueName();
     {
       await using h = await client.lock(n).acquire();
       assert.equal(await other.lock(n).tryAcquire(), undefined);
@@ -72,7 +72,7 @@ describe("holding", () => {
   });
 
   test("using releases the lock and propagates the function's result or error", async () => {
-    const n = name();
+    const n = uniqueName();
     assert.equal(await client.lock(n).using((h) => h.name), n);
     const boom = new Error("boom");
     await assert.rejects(
@@ -84,7 +84,7 @@ describe("holding", () => {
   });
 
   test("release aborts the handle's signal", async () => {
-    const h = await client.lock(name()).acquire();
+    const h = await client.lock(uniqueName()).acquire();
     const { signal } = h;
     assert.ok(!signal.aborted);
     await h.release();
@@ -95,13 +95,13 @@ describe("holding", () => {
 
 describe("waiting", () => {
   test("waiters are granted the lock with increasing tokens", async () => {
-    const n = name();
+    const n = uniqueName();
     const first = await client.lock(n).acquire();
     const tokens: bigint[] = [];
     const waits: Promise<void>[] = [];
     for (let i = 0; i < 5; i++) {
       waits.push(other.lock(n).using((h) => void tokens.push(h.token)));
-      await waiting(n, i + 1);
+      await waitForWaiters(n, i + 1);
     }
     await first.release();
     await Promise.all(waits);
@@ -110,41 +110,41 @@ describe("waiting", () => {
   });
 
   test("a wait that reaches its limit reports its blockers", async () => {
-    const n = name();
+    const n = uniqueName();
     await using h = await client.lock(n).acquire();
-    const begun = performance.now();
+    const startedAt = performance.now();
     await assert.rejects(other.lock(n).acquire({ waitMs: 300 }), (e) => {
       assert.ok(HoldfastError.is(e, "WAIT_LIMIT_REACHED"));
       assert.equal(e.blockers[0]?.grantId, h.grantId);
       assert.match(e.message, /is held by session \d+ \(exclusive\)/);
       return true;
     });
-    assert.ok(performance.now() - begun >= 300);
+    assert.ok(performance.now() - startedAt >= 300);
   });
 
   test("aborting the signal cancels the wait and removes it from the queue", async () => {
-    const n = name();
+    const n = uniqueName();
     await using h = await client.lock(n).acquire();
-    const cut = new AbortController();
-    const wait = other.lock(n).acquire({ signal: cut.signal });
-    await waiting(n, 1);
-    const why = new Error("enough");
-    cut.abort(why);
+    const controller = new AbortController();
+    const wait = other.lock(n).acquire({ signal: controller.signal });
+    await waitForWaiters(n, 1);
+    const cause = new Error("enough");
+    controller.abort(cause);
     await assert.rejects(wait, (e) => {
       assert.ok(HoldfastError.is(e, "CANCELLED"));
-      return e.cause === why;
+      return e.cause === cause;
     });
-    await waiting(n, 0);
-    await assert.rejects(other.lock(n).acquire({ signal: cut.signal }), refuses("CANCELLED"));
+    await waitForWaiters(n, 0);
+    await assert.rejects(other.lock(n).acquire({ signal: controller.signal }), hasReason("CANCELLED"));
     assert.ok(h.held);
   });
 
   test("a grant that races with a cancellation is released", async () => {
-    const n = name();
+    const n = uniqueName();
     for (let i = 0; i < 20; i++) {
-      const cut = new AbortController();
-      const wait = other.lock(n).acquire({ signal: cut.signal });
-      setTimeout(() => cut.abort(), i / 4);
+      const controller = new AbortController();
+      const wait = other.lock(n).acquire({ signal: controller.signal });
+      setTimeout(() => controller.abort(), i / 4);
       await wait.then(
         (h) => h.release(),
         (e: unknown) => assert.ok(HoldfastError.is(e, "CANCELLED")),
@@ -155,13 +155,13 @@ describe("waiting", () => {
   });
 
   test("a waiter with higher priority is served first", async () => {
-    const n = name();
+    const n = uniqueName();
     const first = await client.lock(n).acquire();
     const order: string[] = [];
     const low = other.lock(n).using(() => void order.push("low"));
-    await waiting(n, 1);
+    await waitForWaiters(n, 1);
     const high = other.lock(n).using({ priority: 5 }, () => void order.push("high"));
-    await waiting(n, 2);
+    await waitForWaiters(n, 2);
     await first.release();
     await Promise.all([low, high]);
     assert.deepEqual(order, ["high", "low"]);
@@ -170,7 +170,7 @@ describe("waiting", () => {
 
 describe("modes", () => {
   test("readers share a lock and writers exclude them, across upgrade and downgrade", async () => {
-    const n = name();
+    const n = uniqueName();
     const a = await client.lock(n).shared().acquire();
     const b = await other.lock(n).shared().acquire();
     assert.equal(await client.lock(n).tryAcquire(), undefined);
@@ -186,7 +186,7 @@ describe("modes", () => {
   });
 
   test("drop releases one name of a lockAll and keeps the other", async () => {
-    const [n, m] = [name(), name()];
+    const [n, m] = [uniqueName(), uniqueName()];
     const h = await client.lockAll([n, client.lock(m).shared()]).acquire();
     assert.deepEqual(h.claims.map((c) => c.mode).sort(), ["exclusive", "shared"]);
     assert.equal(await other.lock(n).tryAcquire(), undefined);
@@ -198,17 +198,17 @@ describe("modes", () => {
   });
 
   test("a lock covers its descendants", async () => {
-    const n = name();
+    const n = uniqueName();
     await using h = await client.lock(n).acquire();
     assert.equal(await other.lock(`${n}/below`).tryAcquire(), undefined);
-    await using beside = await other.lock(`${n}x`).tryAcquire();
-    assert.ok(beside !== undefined && h.held);
+    await using sibling = await other.lock(`${n}x`).tryAcquire();
+    assert.ok(sibling !== undefined && h.held);
   });
 });
 
 describe("owners", () => {
   test("an acquire inside a handle's scope re-enters the lock locally", async () => {
-    const n = name();
+    const n = uniqueName();
     const handle = await client.lock(n).acquire();
     await handle.within(async () => {
       const again = await client.lock(n).acquire({ waitMs: 0 });
@@ -221,7 +221,7 @@ describe("owners", () => {
   });
 
   test("an acquire outside the scope re-enters only with the handle's owner", async () => {
-    const n = name();
+    const n = uniqueName();
     await using h = await client.lock(n).acquire();
     assert.equal(await client.lock(n).tryAcquire(), undefined);
     await using again = await client.lock(n).acquire({ owner: h.owner });
@@ -229,24 +229,24 @@ describe("owners", () => {
   });
 
   test("an explicit owner is reentrant and belongs to one client", async () => {
-    const n = name();
+    const n = uniqueName();
     const owner = client.owner();
     await using first = await owner.lock(n).acquire();
     await using second = await owner.lock(n).acquire();
     assert.equal(first.token, second.token);
-    await assert.rejects(other.lock(n).acquire({ owner }), refuses("INVALID_ARGUMENT"));
+    await assert.rejects(other.lock(n).acquire({ owner }), hasReason("INVALID_ARGUMENT"));
   });
 });
 
 describe("leases", () => {
   test("an expired lease is reported as lost", async () => {
-    const n = name();
+    const n = uniqueName();
     const h = await client.lock(n).acquire({ leaseMs: 300 });
     const { signal } = h;
-    const told = new Promise<string>((resolve) => {
+    const lost = new Promise<string>((resolve) => {
       h.addEventListener("lost", (e) => resolve(e.reason));
     });
-    assert.equal(await told, "expired");
+    assert.equal(await lost, "expired");
     assert.ok(signal.aborted && signal.reason instanceof LostError);
     assert.throws(() => h.check(), LostError);
     assert.equal(h.remainingMs, 0);
@@ -256,7 +256,7 @@ describe("leases", () => {
   });
 
   test("renew extends a lease", async () => {
-    const h = await client.lock(name()).acquire({ leaseMs: 2000 });
+    const h = await client.lock(uniqueName()).acquire({ leaseMs: 2000 });
     const end = performance.now() + 4000;
     while (performance.now() < end) {
       await h.renew();
@@ -267,12 +267,12 @@ describe("leases", () => {
   });
 
   test("a revocation delivers the operator's reason", async () => {
-    const h = await client.lock(name()).acquire();
-    const told = new Promise<LostError>((resolve) => {
+    const h = await client.lock(uniqueName()).acquire();
+    const lost = new Promise<LostError>((resolve) => {
       h.addEventListener("lost", (e) => resolve(e.error));
     });
     await other.admin.revokeGrant(h.ref, "maintenance");
-    const e = await told;
+    const e = await lost;
     assert.equal(e.lostReason, "revoked");
     assert.equal(e.detail, "maintenance");
     assert.equal(h.lost, e);
@@ -280,8 +280,8 @@ describe("leases", () => {
   });
 
   test("the session is renewed automatically beyond its TTL", async () => {
-    await using short = createClient({ endpoints: server.url, ttlMs: 2000 });
-    const h = await short.lock(name()).acquire();
+    await using shortTtlClient = createClient({ endpoints: server.url, ttlMs: 2000 });
+    const h = await shortTtlClient.lock(uniqueName()).acquire();
     await new Promise((resolve) => setTimeout(resolve, 7000));
     h.check();
     assert.equal((await client.getLock(h.name)).holders[0]?.grant.token, h.token);
@@ -296,24 +296,24 @@ describe("refusals", () => {
       assert.ok(!e.field.includes("operations"), e.field);
       return true;
     });
-    await assert.rejects(client.lock(name()).acquire({ priority: 200 }), refuses("INVALID_ARGUMENT"));
-    await assert.rejects(client.lock(name()).acquire({ priority: 0.5 }), refuses("INVALID_ARGUMENT"));
-    await assert.rejects(client.lock(name()).acquire({ waitMs: NaN }), refuses("INVALID_ARGUMENT"));
-    await assert.rejects(client.lockAll([]).acquire(), refuses("INVALID_ARGUMENT"));
+    await assert.rejects(client.lock(uniqueName()).acquire({ priority: 200 }), hasReason("INVALID_ARGUMENT"));
+    await assert.rejects(client.lock(uniqueName()).acquire({ priority: 0.5 }), hasReason("INVALID_ARGUMENT"));
+    await assert.rejects(client.lock(uniqueName()).acquire({ waitMs: NaN }), hasReason("INVALID_ARGUMENT"));
+    await assert.rejects(client.lockAll([]).acquire(), hasReason("INVALID_ARGUMENT"));
   });
 
   test("a wait limit above 24 h is rejected instead of clamped", async () => {
     const day = 24 * 3_600_000;
-    await (await client.lock(name()).acquire({ waitMs: day })).release();
-    const longer = client.lock(name()).acquire({ waitMs: day + 1 });
+    await (await client.lock(uniqueName()).acquire({ waitMs: day })).release();
+    const longer = client.lock(uniqueName()).acquire({ waitMs: day + 1 });
     await assert.rejects(longer, (e) => HoldfastError.is(e, "INVALID_ARGUMENT") && e.field !== "");
   });
 
   test("an invalid operation does not fail the rest of its batch", async () => {
     const results = await Promise.allSettled([
-      client.lock(name()).acquire(),
+      client.lock(uniqueName()).acquire(),
       client.lock("bad//name").acquire(),
-      client.lock(name()).acquire(),
+      client.lock(uniqueName()).acquire(),
     ]);
     assert.deepEqual(
       results.map((r) => r.status),
@@ -323,27 +323,27 @@ describe("refusals", () => {
   });
 
   test("calls to an unreachable server fail with UNAVAILABLE", async () => {
-    await using nobody = createClient({ endpoints: "127.0.0.1:9", callTimeoutMs: 500 });
-    await assert.rejects(nobody.lock("x").acquire(), (e) => {
+    await using unreachable = createClient({ endpoints: "127.0.0.1:9", callTimeoutMs: 500 });
+    await assert.rejects(unreachable.lock("x").acquire(), (e) => {
       assert.ok(HoldfastError.is(e, "UNAVAILABLE", "CIRCUIT_OPEN") && e.unavailable);
       assert.ok(e.cause !== undefined);
       return true;
     });
-    await assert.rejects(nobody.getLock("x"), refuses("UNAVAILABLE"));
+    await assert.rejects(unreachable.getLock("x"), hasReason("UNAVAILABLE"));
   });
 
   test("close releases locks and fails pending and later acquires", async () => {
     const closed = createClient({ endpoints: server.url });
-    const n = name();
+    const n = uniqueName();
     const h = await closed.lock(n).acquire();
     const wait = closed.lock(n).acquire();
-    const refused = assert.rejects(wait, refuses("CLOSED"));
-    await waiting(n, 1);
+    const rejected = assert.rejects(wait, hasReason("CLOSED"));
+    await waitForWaiters(n, 1);
     await closed.close();
-    await refused;
+    await rejected;
     assert.equal(h.lostReason, "closed");
     await h.release();
-    await assert.rejects(closed.lock(n).acquire(), refuses("CLOSED"));
+    await assert.rejects(closed.lock(n).acquire(), hasReason("CLOSED"));
     await closed.close();
     await using next = await client.lock(n).tryAcquire();
     assert.ok(next !== undefined);
@@ -351,36 +351,36 @@ describe("refusals", () => {
 
   test("invalid endpoints are rejected", () => {
     for (const bad of ["", "ftp://x", "http://u:p@x", "http://x?y"]) {
-      assert.throws(() => createClient({ endpoints: bad }), refuses("INVALID_ARGUMENT"));
+      assert.throws(() => createClient({ endpoints: bad }), hasReason("INVALID_ARGUMENT"));
     }
-    assert.throws(() => createClient({ endpoints: [] }), refuses("INVALID_ARGUMENT"));
+    assert.throws(() => createClient({ endpoints: [] }), hasReason("INVALID_ARGUMENT"));
   });
 });
 
 test("an idle client has one connection, and batches and reads open their own", async (t) => {
-  const opened: string[] = []; // the first three bytes of each connection
+  const prefaces: string[] = []; // the first three bytes of each connection
   const proxy = net.createServer((from) => {
-    from.once("data", (first) => opened.push(first.toString("latin1", 0, 3)));
+    from.once("data", (first) => prefaces.push(first.toString("latin1", 0, 3)));
     pipeline(from, net.connect(Number(new URL(server.url).port), "127.0.0.1"), from, () => undefined);
   });
   await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
   t.after(() => proxy.close());
   const { port } = proxy.address() as net.AddressInfo;
-  await using counted = createClient({ endpoints: `127.0.0.1:${port}`, followLeader: false });
-  await counted.sessionId();
-  assert.deepEqual(opened, ["PRI"]); // HTTP/2
+  await using proxied = createClient({ endpoints: `127.0.0.1:${port}`, followLeader: false });
+  await proxied.sessionId();
+  assert.deepEqual(prefaces, ["PRI"]); // HTTP/2
 
-  const n = name();
+  const n = uniqueName();
   const held = await client.lock(n).acquire();
-  const wait = counted.lock(n).acquire();
-  await waiting(n, 1);
+  const wait = proxied.lock(n).acquire();
+  await waitForWaiters(n, 1);
   await held.release();
   await wait; // the grant arrives as an event on the first connection
-  assert.deepEqual(opened, ["PRI", "POS"]);
+  assert.deepEqual(prefaces, ["PRI", "POS"]);
 
-  await Promise.all(Array.from({ length: 100 }, () => counted.lock(name()).using(() => undefined)));
-  const batches = opened.slice(1);
-  assert.ok(batches.length <= 2 && batches.every((began) => began === "POS"), opened.join());
-  await counted.getLock(n);
-  assert.deepEqual(opened.slice(1 + batches.length), ["PRI"]);
+  await Promise.all(Array.from({ length: 100 }, () => proxied.lock(uniqueName()).using(() => undefined)));
+  const batches = prefaces.slice(1);
+  assert.ok(batches.length <= 2 && batches.every((preface) => preface === "POS"), prefaces.join());
+  await proxied.getLock(n);
+  assert.deepEqual(prefaces.slice(1 + batches.length), ["PRI"]);
 });

@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { bootClock, leapClock, SUSPEND_LEAP } from "../src/clock.js";
+import { bootClock, suspendDetectingClock, SUSPEND_JUMP_MS } from "../src/clock.js";
 
 test("HF-11.2: a forward jump of the wall clock counts as a suspend, but drift does not", () => {
   let mono = 0;
   let wall = 0;
-  const clock = leapClock(
+  const clock = suspendDetectingClock(
     () => mono,
     () => wall,
   );
@@ -18,28 +18,28 @@ test("HF-11.2: a forward jump of the wall clock counts as a suspend, but drift d
   }
   assert.equal(clock(), mono);
   wall += 1002;
-  assert.equal(clock(), mono + SUSPEND_LEAP);
+  assert.equal(clock(), mono + SUSPEND_JUMP_MS);
   wall -= 5000;
-  assert.equal(clock(), mono + SUSPEND_LEAP);
+  assert.equal(clock(), mono + SUSPEND_JUMP_MS);
 });
 
 test("HF-11.2: uptime is reread only after either clock advances by 1 ms", () => {
-  const at = { up: 5000, mono: 0, wall: 0 };
-  let asked = 0;
+  const time = { up: 5000, mono: 0, wall: 0 };
+  let uptimeReads = 0;
   const uptime = (): number => {
-    asked++;
-    return at.up;
+    uptimeReads++;
+    return time.up;
   };
   const clock = bootClock(
     uptime,
-    () => at.mono,
-    () => at.wall,
+    () => time.mono,
+    () => time.wall,
   );
-  for (; at.mono < 1; at.mono += 0.125) assert.equal(clock(), at.mono);
-  assert.equal(asked, 2); // includes the read at construction
+  for (; time.mono < 1; time.mono += 0.125) assert.equal(clock(), time.mono);
+  assert.equal(uptimeReads, 2); // includes the read at construction
 
-  Object.assign(at, { mono: 0.875, up: 6000.875, wall: 1000 }); // suspend for 1 s
+  Object.assign(time, { mono: 0.875, up: 6000.875, wall: 1000 }); // suspend for 1 s
   assert.equal(clock(), 0.875 + 1020);
-  Object.assign(at, { mono: 2, up: 7002 }); // suspend again, with the wall clock set back
+  Object.assign(time, { mono: 2, up: 7002 }); // suspend again, with the wall clock set back
   assert.equal(clock(), 2 + 2020);
 });

@@ -46,13 +46,13 @@ test("locks, tokens and waiters survive a leader crash", async () => {
 });
 
 test("HF-11.7: a client configured with one follower works across a leadership transfer", async () => {
-  const lead = await leader();
-  const follower = cluster.urls.find((url) => url !== lead)!;
-  await using one = createClient({ endpoints: follower });
-  await one.lock("x").using((h) => h.check());
-  assert.equal((await one.admin.status(lead)).members.length, 3);
+  const leaderUrl = await leader();
+  const follower = cluster.urls.find((url) => url !== leaderUrl)!;
+  await using followerClient = createClient({ endpoints: follower });
+  await followerClient.lock("x").using((h) => h.check());
+  assert.equal((await followerClient.admin.status(leaderUrl)).members.length, 3);
   await client.admin.transferLeadership();
-  await one.lock("x").using((h) => h.check());
+  await followerClient.lock("x").using((h) => h.check());
 });
 
 test("retries during a failover neither duplicate nor leak grants", async () => {

@@ -14,13 +14,13 @@ import { connectNodeAdapter } from "@connectrpc/connect-node";
 import { LockService } from "../src/gen/holdfast/v1/lock_pb.js";
 import { createClient, HoldfastError } from "../src/index.js";
 import { nodePlatform } from "../src/node.js";
-import type { Wire } from "../src/platform.js";
+import type { ConnectionPool } from "../src/platform.js";
 import { settle } from "./fakes.js";
 
 test("createClient rejects empty or missing endpoints", () => {
-  const none = { reason: "INVALID_ARGUMENT", message: "endpoints: at least one is required" };
-  assert.throws(() => createClient({ endpoints: [] }), none);
-  assert.throws(() => createClient({} as { endpoints: string }), none);
+  const expected = { reason: "INVALID_ARGUMENT", message: "endpoints: at least one is required" };
+  assert.throws(() => createClient({ endpoints: [] }), expected);
+  assert.throws(() => createClient({} as { endpoints: string }), expected);
 });
 
 test("a refused connection is reported with its endpoint and cause", async () => {
@@ -33,7 +33,7 @@ test("a refused connection is reported with its endpoint and cause", async () =>
 });
 
 test("an HTTP/1.1-only server fails the call without crashing the process", async () => {
-  const server = http.createServer((_, answer) => void answer.writeHead(404).end());
+  const server = http.createServer((_, response) => void response.writeHead(404).end());
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
@@ -47,100 +47,100 @@ test("closed connections do not trigger leak warnings", async (t) => {
   const warned = t.mock.method(process, "emitWarning", () => undefined);
   const server = createServer((socket) => socket.destroy()).listen(0, "127.0.0.1");
   await once(server, "listening");
-  const wire = nodePlatform().connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  const pool = nodePlatform().connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
   for (let i = 0; i < 30; i++) {
-    await assert.rejects(connectClient(LockService, wire.transport("data")).getLock({}));
+    await assert.rejects(connectClient(LockService, pool.transport("data")).getLock({}));
   }
-  wire.close();
+  pool.close();
   server.close();
   assert.equal(warned.mock.callCount(), 0);
 });
 
-for (const via of ["batch", "data"] as const) {
-  test(`a TLS connection on the ${via} channel sends SNI and sets TCP_NODELAY`, async (t) => {
-    const prompt = t.mock.method(tls.TLSSocket.prototype, "setNoDelay");
+for (const channel of ["batch", "data"] as const) {
+  test(`a TLS connection on the ${channel} channel sends SNI and sets TCP_NODELAY`, async (t) => {
+    const setNoDelay = t.mock.method(tls.TLSSocket.prototype, "setNoDelay");
     const names: string[] = [];
     const server = tls.createServer({
-      SNICallback: (name, answer) => {
+      SNICallback: (name, callback) => {
         names.push(name);
-        answer(new Error("no certificate"));
+        callback(new Error("no certificate"));
       },
     });
     await once(server.listen(0, "127.0.0.1"), "listening");
-    const wire = nodePlatform().connect(`https://localhost:${(server.address() as AddressInfo).port}`);
-    await assert.rejects(connectClient(LockService, wire.transport(via)).execute({}));
-    wire.close();
+    const pool = nodePlatform().connect(`https://localhost:${(server.address() as AddressInfo).port}`);
+    await assert.rejects(connectClient(LockService, pool.transport(channel)).execute({}));
+    pool.close();
     server.close();
     assert.deepEqual(names, ["localhost"]);
-    assert.equal(prompt.mock.callCount(), 1);
+    assert.equal(setNoDelay.mock.callCount(), 1);
   });
 }
 
 describe("an HTTP/2 connection", { timeout: 10_000 }, () => {
   /** Starts the server, enables mock timers and returns a pool for the server's address. */
-  async function wired(t: TestContext, server: Server, scheme = "http"): Promise<Wire> {
+  async function connectPool(t: TestContext, server: Server, scheme = "http"): Promise<ConnectionPool> {
     await once(server.listen(0, "127.0.0.1"), "listening");
     t.mock.timers.enable({ apis: ["setTimeout", "Date"] });
-    const wire = nodePlatform().connect(`${scheme}://127.0.0.1:${(server.address() as AddressInfo).port}`);
+    const pool = nodePlatform().connect(`${scheme}://127.0.0.1:${(server.address() as AddressInfo).port}`);
     t.after(() => {
-      wire.close();
+      pool.close();
       server.close();
     });
-    return wire;
+    return pool;
   }
 
-  const read = (wire: Wire): Promise<unknown> => connectClient(LockService, wire.transport("data")).getLock({});
+  const read = (pool: ConnectionPool): Promise<unknown> => connectClient(LockService, pool.transport("data")).getLock({});
 
   const routes = (router: ConnectRouter): unknown => router.service(LockService, { getLock: () => ({}) });
-  const node = (): Server => http2.createServer(connectNodeAdapter({ routes }));
+  const createNode = (): Server => http2.createServer(connectNodeAdapter({ routes }));
 
   /** Returns a pool that has made one call and then been idle for `ms`. */
-  async function idled(t: TestContext, ms: number, server = node()): Promise<Wire> {
-    const wire = await wired(t, server);
-    await read(wire);
+  async function idlePool(t: TestContext, ms: number, server = createNode()): Promise<ConnectionPool> {
+    const pool = await connectPool(t, server);
+    await read(pool);
     await settle();
     t.mock.timers.tick(ms);
-    return wire;
+    return pool;
   }
 
   // Connect pings an idle connection before reusing it.
   test("stays usable with 30 s between calls", async (t) => {
-    const wire = await idled(t, 29_999);
-    const connected = wire.connected("data");
+    const pool = await idlePool(t, 29_999);
+    const connected = pool.connected("data");
     t.mock.timers.tick(1);
     assert.equal(await connected, "idle");
   });
 
   test("HF-11.9: is not redialled if the pool closes during a ping", async (t) => {
-    const wire = await idled(t, 20_000);
+    const pool = await idlePool(t, 20_000);
     const dials = t.mock.method(Socket.prototype, "connect");
-    const connected = wire.connected("data");
-    wire.close();
+    const connected = pool.connected("data");
+    pool.close();
     assert.deepEqual([await connected, dials.mock.callCount()], ["error", 0]);
   });
 
   test("is redialled if a proxy closes it during a ping", async (t) => {
     const sockets: Socket[] = [];
-    const server = node();
+    const server = createNode();
     const proxy = createServer((socket) => {
       sockets.push(socket);
-      const behind = connect((server.address() as AddressInfo).port, "127.0.0.1");
-      pipeline(socket, behind, socket, () => undefined);
+      const upstream = connect((server.address() as AddressInfo).port, "127.0.0.1");
+      pipeline(socket, upstream, socket, () => undefined);
     });
     await once(server.listen(0, "127.0.0.1"), "listening");
     t.after(() => server.close());
-    const wire = await idled(t, 20_000, proxy);
+    const pool = await idlePool(t, 20_000, proxy);
     sockets[0]!.unpipe().end().resume();
-    await read(wire);
+    await read(pool);
     assert.equal(sockets.length, 2);
   });
 
   test("times out if the TLS handshake stalls", async (t) => {
     const server = createServer();
-    const wire = await wired(t, server, "https");
-    const refused = assert.rejects(read(wire), /connect timed out after 12 s/);
+    const pool = await connectPool(t, server, "https");
+    const rejected = assert.rejects(read(pool), /connect timed out after 12 s/);
     const [socket] = (await once(server, "connection")) as [Socket];
     t.mock.timers.tick(12_000);
-    await Promise.all([refused, once(socket.resume(), "close")]);
+    await Promise.all([rejected, once(socket.resume(), "close")]);
   });
 });

@@ -5,7 +5,7 @@ import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 
 import { type Client, createClient } from "../src/index.js";
-import { eventually, name, Server } from "./server.js";
+import { eventually, uniqueName, Server } from "./server.js";
 
 let server: Server;
 let client: Client;
@@ -39,7 +39,7 @@ async function program(lock: string, body: string, endpoints = server.urls): Pro
 const holders = async (lock: string): Promise<number> => (await client.getLock(lock)).holdersTotal;
 
 test("a finished program exits and releases its locks, except detached ones", async () => {
-  const [n, detached] = [name(), name()];
+  const [n, detached] = [uniqueName(), uniqueName()];
   const output = await program(n, `
     for (let i = 0; i < 12; i++) await createClient(options).lock(name).shared().acquire();
     const handle = await lock.shared().acquire();
@@ -51,7 +51,7 @@ test("a finished program exits and releases its locks, except detached ones", as
 });
 
 test("pending calls and running scopes keep the process alive", async () => {
-  const n = name();
+  const n = uniqueName();
   await using blocker = await client.lock(n).shared().acquire();
   // These timers are unreferenced, so only the client can keep the process alive until they fire.
   const output = program(n, `
@@ -72,14 +72,14 @@ test("pending calls and running scopes keep the process alive", async () => {
     await reader.renew();
     await reader.release();
     await lock.using({ metadata: "last" }, () => console.log("granted"));`);
-  const queued = eventually(async () => (await client.getLock(n)).waiters.some((w) => w.metadata === "last"));
+  const queued = eventually(async () => (await client.getLock(n)).waiters.some((f) => f.metadata === "last"));
   await Promise.race([output, queued]);
   await blocker.release();
   assert.equal(await output, `${"CANCELLED\n".repeat(5)}granted`);
 });
 
 test("the application's beforeExit work finishes under its lock", async () => {
-  const n = name();
+  const n = uniqueName();
   const output = await program(n, `
     const handle = await lock.acquire();
     process.once("beforeExit", () => sleep(50).then(() => console.log(handle.held)));`);
@@ -87,7 +87,7 @@ test("the application's beforeExit work finishes under its lock", async () => {
 });
 
 test("a crash leaves its locks to expire", async () => {
-  const n = name();
+  const n = uniqueName();
   await assert.rejects(program(n, `await lock.acquire(); throw new Error("crash");`), { code: 1 });
   assert.equal(await holders(n), 1);
 });
@@ -97,7 +97,7 @@ test("a finished program exits although the server does not respond", async () =
   const pid = frozen.pids[0]!;
   try {
     const body = `await lock.acquire(); process.kill(${pid}, "SIGSTOP"); console.log("done");`;
-    assert.equal(await program(name(), body, frozen.urls), "done");
+    assert.equal(await program(uniqueName(), body, frozen.urls), "done");
   } finally {
     process.kill(pid, "SIGCONT");
   }
@@ -105,5 +105,5 @@ test("a finished program exits although the server does not respond", async () =
 
 test("polling for a new leader does not keep the process alive", async () => {
   // The watch stays open, so the client would poll forever (HF-11.7).
-  assert.equal(await program(name(), `await client.watch(name).next(); await sleep(1000);`), "");
+  assert.equal(await program(uniqueName(), `await client.watch(name).next(); await sleep(1000);`), "");
 });

@@ -1,7 +1,7 @@
 /** A session on a virtual clock with a scripted server, and builders for responses. */
 import { clone, create } from "@bufbuild/protobuf";
 
-import { durationOut, modeOut } from "../src/convert.js";
+import { durationToProto, modeToProto } from "../src/convert.js";
 import type { HoldfastError } from "../src/errors.js";
 import {
   type AcquireResponse,
@@ -22,47 +22,47 @@ import {
   SessionEventKind,
 } from "../src/gen/holdfast/v1/session_pb.js";
 import { ClusterRefSchema, Outcome } from "../src/gen/holdfast/v1/types_pb.js";
-import { acquireOp, type Asked, type Hold } from "../src/hold.js";
+import { acquireOp, type AcquireParams, type Hold } from "../src/hold.js";
 import type { Op } from "../src/op.js";
 import { Session } from "../src/session.js";
-import type { Kind, Timing } from "../src/transport.js";
+import type { CallPolicy, Timing } from "../src/transport.js";
 import type { Mode } from "../src/types.js";
 import "./keepalive.js";
 
 export const CLUSTER = create(ClusterRefSchema, { clusterId: "c", epoch: 1 });
 
-type Answer = (request: ExecuteRequest) => ExecuteResponse | HoldfastError;
+type Responder = (request: ExecuteRequest) => ExecuteResponse | HoldfastError;
 
 /** Records a session's calls and responds as the test directs. */
-class Script {
-  last: HoldfastError | undefined;
+class ScriptedServer {
+  lastError: HoldfastError | undefined;
   readonly batches: ExecuteRequest[] = [];
   readonly closed: boolean[] = [];
-  readonly looked: string[] = [];
+  readonly reads: string[] = [];
   /** The `acked` field of each session renewal. */
   readonly acked: bigint[] = [];
-  readonly #answers: Answer[] = [];
-  readonly #asked: (() => void)[] = [];
+  readonly #responders: Responder[] = [];
+  readonly #pendingCalls: (() => void)[] = [];
 
   /** Supplies the response to the oldest pending batch, or to the next batch if none is pending. */
-  answer(f: Answer): void {
-    this.#answers.push(f);
-    this.#asked.shift()?.();
+  respond(responder: Responder): void {
+    this.#responders.push(responder);
+    this.#pendingCalls.shift()?.();
   }
 
   async execute(request: ExecuteRequest): Promise<ExecuteResponse> {
     this.batches.push(clone(ExecuteRequestSchema, request));
-    if (this.#answers.length === 0) {
-      await new Promise<void>((resolve) => this.#asked.push(resolve));
+    if (this.#responders.length === 0) {
+      await new Promise<void>((resolve) => this.#pendingCalls.push(resolve));
     }
-    const made = this.#answers.shift()!(request);
-    if (made instanceof Error) throw made;
-    return made;
+    const response = this.#responders.shift()!(request);
+    if (response instanceof Error) throw response;
+    return response;
   }
 
   /** Reports every lock as held by grants 1 to 9. */
   getLock(request: { name: string }): Promise<unknown> {
-    this.looked.push(request.name);
+    this.reads.push(request.name);
     const holders = Array.from({ length: 9 }, (_, i) => ({ grant: { id: BigInt(i + 1) } }));
     return Promise.resolve(create(GetLockResponseSchema, { lock: { holders, holdersTotal: 9 } }));
   }
@@ -78,19 +78,19 @@ class Script {
   }
 }
 
-const worlds = new Set<World>();
+const fixtures = new Set<SessionFixture>();
 
 /** Ends the sessions of all fixtures. Their virtual clocks have stopped, so they would never expire. */
-export function endWorlds(): void {
-  for (const world of worlds) world.session.lose("closed", "test finished", false);
-  worlds.clear();
+export function closeFixtures(): void {
+  for (const fixture of fixtures) fixture.session.markLost("closed", "test finished", false);
+  fixtures.clear();
 }
 
 /** Describes the `OpenSession` exchange that created the session. */
-interface Opened {
+interface FixtureOptions {
   /** Local time at which the request was sent. */
   start?: number;
-  tripMs?: number;
+  rttMs?: number;
   marginMs?: number;
   /** Cluster time in the response. */
   timeMs?: number;
@@ -100,65 +100,65 @@ interface Opened {
 }
 
 /** A session under test. By default it opens at cluster time 1,000 ms with a TTL of 30 s. */
-export class World {
+export class SessionFixture {
   readonly start: number;
   now: number;
-  readonly script = new Script();
+  readonly server = new ScriptedServer();
   readonly lost: Hold[] = [];
-  readonly told: string[] = [];
+  readonly warnings: string[] = [];
   /** The policy of each call, in order. */
-  readonly kinds: Kind[] = [];
+  readonly policies: CallPolicy[] = [];
   readonly session: Session;
 
-  constructor(o: Opened = {}) {
-    worlds.add(this);
-    this.now = this.start = o.start ?? 1e6;
-    const { timeMs = 1000, ttlMs = 30_000 } = o;
-    const took = o.tripMs ?? 0;
-    const once = async (kind: Kind, call: (s: unknown) => Promise<unknown>): Promise<unknown> => {
-      this.kinds.push(kind);
-      const sent = this.now;
-      const answer = await call({ lock: this.script, session: this.script });
-      return [answer, { sent, took } satisfies Timing];
+  constructor(options: FixtureOptions = {}) {
+    fixtures.add(this);
+    this.now = this.start = options.start ?? 1e6;
+    const { timeMs = 1000, ttlMs = 30_000 } = options;
+    const rttMs = options.rttMs ?? 0;
+    const callOnce = async (policy: CallPolicy, call: (s: unknown) => Promise<unknown>): Promise<unknown> => {
+      this.policies.push(policy);
+      const sentAt = this.now;
+      const response = await call({ lock: this.server, session: this.server });
+      return [response, { sentAt, rttMs } satisfies Timing];
     };
-    const transport = { once, retrying: once, stream: () => undefined, drawEvents: () => undefined, last: undefined };
+    const transport = { callOnce, callWithRetry: callOnce, stream: () => undefined, moveEventStream: () => undefined, lastError: undefined };
     this.session = new Session(
       create(OpenSessionResponseSchema, {
         sessionId: 7n,
-        ttl: durationOut(ttlMs),
-        deadlines: { sessionMs: BigInt(o.sessionMs ?? timeMs + ttlMs) },
+        ttl: durationToProto(ttlMs),
+        deadlines: { sessionMs: BigInt(options.sessionMs ?? timeMs + ttlMs) },
         stamp: { index: 1n, timeMs: BigInt(timeMs) },
         cluster: CLUSTER,
       }),
-      { sent: this.now, took },
+      { sentAt: this.now, rttMs },
       {
         platform: {
           clock: () => this.now,
-          soon: (fn) => void setImmediate(fn),
+          defer: (fn) => void setImmediate(fn),
           connect: () => {
             throw new Error("unexpected call to connect");
           },
-          ambient: () => {
+          createContext: () => {
             throw new Error("unexpected call to createContext");
           },
         },
         transport: transport as never,
-        log: { warn: (m) => void this.told.push(m) },
+        log: { warn: (m) => void this.warnings.push(m) },
         namespace: "",
         ttlMs,
-        marginMs: o.marginMs ?? 0,
+        marginMs: options.marginMs ?? 0,
         onLoss: (hold) => void this.lost.push(hold),
       },
     );
   }
 
   /** Sets the clock to `seconds` after the session was opened. */
-  at(seconds: number): void {
+  advanceTo(seconds: number): void {
     this.now = this.start + seconds * 1000;
   }
 
-  submit(name = "a", line = this.session.newLine(), leaseMs?: number): Op {
-    const asked: Asked = {
+  submit(name = "a", owner = this.session.newOwner(), leaseMs?: number): Op {
+    const params: AcquireParams = {
       waitMs: 1000,
       priority: 0,
       leaseMs,
@@ -167,39 +167,39 @@ export class World {
       onDeadlock: "abort-wait",
       metadata: "",
     };
-    const op = acquireOp(line, [{ name, mode: "exclusive" }], asked);
+    const op = acquireOp(owner, [{ name, mode: "exclusive" }], params);
     this.session.batcher.submit(op);
     return op;
   }
 
   /** Acquires the lock "a" and grants it immediately. */
-  async hold(grantId = 1n, more: Parameters<typeof granted>[1] = {}): Promise<Hold> {
+  async hold(grantId = 1n, options: Parameters<typeof granted>[1] = {}): Promise<Hold> {
     const op = this.submit();
-    this.script.answer(() => results(["acquire", granted(grantId, more)]));
+    this.server.respond(() => results(["acquire", granted(grantId, options)]));
     await settle();
     return op.hold!;
   }
 
   /** Delivers the outcome of a request as an event. */
-  tell(op: Op, { outcome, grant, stamp }: AcquireResponse): void {
+  emitOutcome(op: Op, { outcome, grant, stamp }: AcquireResponse): void {
     const event = create(EventsResponseSchema, { requestId: BigInt(op.id), outcome });
     Object.assign(event, { kind: SessionEventKind.OUTCOME, grant, stamp });
-    this.session.listener.take(event, false);
+    this.session.events.handleEvent(event, false);
   }
 
   /** Simulates an event stream that restarts without a cursor at `index`. */
-  beginStream(index: bigint): void {
+  restartStream(index: bigint): void {
     const state = { kind: SessionEventKind.STATE, stamp: { index }, cursor: "c" };
-    this.session.listener.take(create(EventsResponseSchema, state), true);
+    this.session.events.handleEvent(create(EventsResponseSchema, state), true);
   }
 }
 
 /** Runs the event loop for several iterations so that pending work completes. */
-export async function settle(turns = 8): Promise<void> {
-  for (let i = 0; i < turns; i++) await new Promise((resolve) => setImmediate(resolve));
+export async function settle(ticks = 8): Promise<void> {
+  for (let i = 0; i < ticks; i++) await new Promise((resolve) => setImmediate(resolve));
 }
 
-interface Granted {
+interface GrantOptions {
   index?: bigint;
   leaseMs?: bigint;
   maxHoldMs?: bigint;
@@ -208,17 +208,17 @@ interface Granted {
   mode?: Mode;
 }
 
-export function granted(id: bigint, o: Granted = {}): AcquireResponse {
+export function granted(id: bigint, options: GrantOptions = {}): AcquireResponse {
   return create(AcquireResponseSchema, {
     outcome: Outcome.GRANTED,
     grant: {
       id,
       token: id,
-      claims: o.mode === undefined ? [] : [{ name: "a", mode: modeOut(o.mode) }],
-      depth: o.depth ?? 1,
-      deadlines: { sessionMs: 31_000n, leaseMs: o.leaseMs ?? 0n, maxHoldMs: o.maxHoldMs ?? 0n },
+      claims: options.mode === undefined ? [] : [{ name: "a", mode: modeToProto(options.mode) }],
+      depth: options.depth ?? 1,
+      deadlines: { sessionMs: 31_000n, leaseMs: options.leaseMs ?? 0n, maxHoldMs: options.maxHoldMs ?? 0n },
     },
-    stamp: { index: o.index ?? 10n, timeMs: 1000n },
+    stamp: { index: options.index ?? 10n, timeMs: 1000n },
   });
 }
 
@@ -232,9 +232,9 @@ export function queued(index = 10n): AcquireResponse {
 
 type Result = OperationResult["result"];
 
-export function results(...made: [Result["case"], unknown][]): ExecuteResponse {
+export function results(...entries: [Result["case"], unknown][]): ExecuteResponse {
   return create(ExecuteResponseSchema, {
-    results: made.map(([name, value]) =>
+    results: entries.map(([name, value]) =>
       create(OperationResultSchema, { result: { case: name, value } as never }),
     ),
     deadlines: { sessionMs: 31_000n },

@@ -21,7 +21,7 @@ import {
 
 /** Far above 2^53, to catch any conversion of a token to `number`. */
 const BASE = 5n << 58n;
-const STORY: [bigint, Access, boolean][] = [
+const SCENARIO: [bigint, Access, boolean][] = [
   [BASE + 1n, "write", true],
   [BASE + 1n, "write", true],
   [BASE + 3n, "read", true],
@@ -36,18 +36,18 @@ const STORY: [bigint, Access, boolean][] = [
 
 type Check = (token: bigint, access: Access) => void | Promise<void>;
 
-async function tell(check: Check): Promise<void> {
-  for (const [token, access, admitted] of STORY) {
-    const what = `${access} with ${token - BASE}`;
+async function runScenario(check: Check): Promise<void> {
+  for (const [token, access, admitted] of SCENARIO) {
+    const description = `${access} with ${token - BASE}`;
     if (admitted) await check(token, access);
-    else await assert.rejects(async () => check(token, access), StaleError, what);
+    else await assert.rejects(async () => check(token, access), StaleError, description);
   }
 }
 
 describe("HF-6.4", () => {
   test("Guard rejects stale tokens", async () => {
     const guard = new Guard();
-    await tell((token, access) => guard.check("r", token, access));
+    await runScenario((token, access) => guard.check("r", token, access));
     guard.check("another", 1n);
   });
 
@@ -62,7 +62,7 @@ describe("HF-6.4", () => {
         return Promise.resolve(true);
       },
     };
-    await tell((token, access) => compareAndSet(store, "r", token, access));
+    await runScenario((token, access) => compareAndSet(store, "r", token, access));
   });
 
   test("Sql rejects stale tokens", async () => {
@@ -76,7 +76,7 @@ describe("HF-6.4", () => {
         db.run(statement, parameters as never); // sql.js accepts bigint, but its typings do not
         return db.getRowsModified();
       };
-      await tell((token, access) =>
+      await runScenario((token, access) =>
         sync
           ? guard.checkSync(execute, "r", token, access)
           : guard.check((s, p) => Promise.resolve(execute(s, p)), "r", token, access),

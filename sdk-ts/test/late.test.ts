@@ -14,276 +14,276 @@ import { EventsResponseSchema, SessionEventKind } from "../src/gen/holdfast/v1/s
 import { EndReason, Outcome } from "../src/gen/holdfast/v1/types_pb.js";
 import { convertOp, type Hold, renewOp } from "../src/hold.js";
 import { nodePlatform } from "../src/node.js";
-import { configOf } from "../src/options.js";
-import { endWorlds, granted, queued, results, settle, World } from "./fakes.js";
+import { resolveConfig } from "../src/options.js";
+import { closeFixtures, granted, queued, results, settle, SessionFixture } from "./fakes.js";
 
-const cases = (batch: ExecuteRequest) => batch.operations.map((o) => o.operation.case);
+const operationKinds = (batch: ExecuteRequest) => batch.operations.map((options) => options.operation.case);
 /** Returns the grant IDs of all releases sent, in order. */
-const released = (w: World) =>
-  w.script.batches
+const released = (f: SessionFixture) =>
+  f.server.batches
     .flatMap((batch) => batch.operations)
-    .flatMap(({ operation: o }) => (o.case === "release" ? [o.value.grantId] : []));
+    .flatMap(({ operation: options }) => (options.case === "release" ? [options.value.grantId] : []));
 
-afterEach(endWorlds);
+afterEach(closeFixtures);
 
 test("releases and cancels are retried while a proxy rejects every request", async (t) => {
   t.mock.method(Math, "random", () => 0);
-  const w = new World();
-  const h = await w.hold();
-  const waiting = w.submit("b");
-  w.script.answer(() => results(["acquire", queued()]));
+  const f = new SessionFixture();
+  const h = await f.hold();
+  const waiting = f.submit("b");
+  f.server.respond(() => results(["acquire", queued()]));
   await settle();
-  const before = w.script.batches.length;
-  const release = h.dropUse()!;
-  w.session.batcher.submit(release);
-  w.session.batcher.abandon(waiting);
-  const other = w.submit("c");
+  const before = f.server.batches.length;
+  const release = h.releaseRef()!;
+  f.session.batcher.submit(release);
+  f.session.batcher.abandon(waiting);
+  const other = f.submit("c");
   for (let i = 0; i < 10; i++) {
-    w.script.answer(() => callError(new ConnectError("no route", Code.NotFound), "http://one:1"));
+    f.server.respond(() => callError(new ConnectError("no route", Code.NotFound), "http://one:1"));
   }
-  const refused = (): boolean => release.final || w.script.batches.length > before + 10;
-  while (!refused()) await new Promise((done) => setTimeout(done, 1));
+  const rejected = (): boolean => release.done || f.server.batches.length > before + 10;
+  while (!rejected()) await new Promise((done) => setTimeout(done, 1));
   assert.equal(other.error?.reason, "INTERNAL");
-  assert.ok(!release.final && !waiting.final);
-  const answer = (r: ExecuteRequest): ExecuteResponse =>
+  assert.ok(!release.done && !waiting.done);
+  const responder = (r: ExecuteRequest): ExecuteResponse =>
     results(
-      ...r.operations.map(({ operation: o }): [never, unknown] => [
-        o.case as never,
-        o.case === "cancel" ? { outcome: Outcome.CANCELLED } : {},
+      ...r.operations.map(({ operation: options }): [never, unknown] => [
+        options.case as never,
+        options.case === "cancel" ? { outcome: Outcome.CANCELLED } : {},
       ]),
     );
-  w.script.answer(answer);
-  w.script.answer(answer);
-  while (!release.final || !waiting.final) await new Promise((done) => setTimeout(done, 1));
+  f.server.respond(responder);
+  f.server.respond(responder);
+  while (!release.done || !waiting.done) await new Promise((done) => setTimeout(done, 1));
   assert.equal(release.error, undefined);
   assert.equal(waiting.error?.reason, "CANCELLED");
 });
 
 // While cluster time is stalled, the server expires nothing (HF-2.6) and keeps the grant's depth.
 describe("a lease that has expired only on the client", () => {
-  let w: World;
+  let f: SessionFixture;
   let h: Hold;
 
   beforeEach(async () => {
-    w = new World();
-    h = await w.hold(1n, { leaseMs: 2000n });
+    f = new SessionFixture();
+    h = await f.hold(1n, { leaseMs: 2000n });
   });
 
-  const runOut = (): void => {
-    w.at(1);
+  const expireLease = (): void => {
+    f.advanceTo(1);
     assert.equal(h.check()?.lostReason, "expired");
   };
 
   test("has its old depth released when it is reacquired", async () => {
-    w.submit("a", h.line);
-    w.script.answer(() => results(["acquire", granted(1n, { leaseMs: 2000n, depth: 2 })]));
+    f.submit("a", h.owner);
+    f.server.respond(() => results(["acquire", granted(1n, { leaseMs: 2000n, depth: 2 })]));
     await settle();
-    runOut();
-    const again = w.submit("a", h.line, 8000);
-    w.script.answer(() => results(["acquire", granted(1n, { leaseMs: 9000n, depth: 3 })]));
-    w.script.answer(() => results(["release", {}], ["release", {}]));
+    expireLease();
+    const again = f.submit("a", h.owner, 8000);
+    f.server.respond(() => results(["acquire", granted(1n, { leaseMs: 9000n, depth: 3 })]));
+    f.server.respond(() => results(["release", {}], ["release", {}]));
     await settle();
-    assert.deepEqual(released(w), [1n, 1n]);
+    assert.deepEqual(released(f), [1n, 1n]);
     assert.notEqual(again.hold, h);
     assert.equal(again.hold?.check(), undefined);
-    w.session.batcher.submit(again.hold!.dropUse()!);
+    f.session.batcher.submit(again.hold!.releaseRef()!);
     await settle();
-    assert.deepEqual(released(w), [1n, 1n, 1n]);
+    assert.deepEqual(released(f), [1n, 1n, 1n]);
   });
 
   test("is fully released when an abandoned acquire re-enters it", async () => {
-    runOut();
-    const again = w.submit("a", h.line);
+    expireLease();
+    const again = f.submit("a", h.owner);
     await settle();
-    w.session.batcher.abandon(again);
-    w.script.answer(() => results(["acquire", granted(1n, { leaseMs: 9000n, depth: 2 })]));
+    f.session.batcher.abandon(again);
+    f.server.respond(() => results(["acquire", granted(1n, { leaseMs: 9000n, depth: 2 })]));
     await settle();
-    assert.deepEqual(released(w), [1n, 1n]);
+    assert.deepEqual(released(f), [1n, 1n]);
   });
 
   test("is released when a late renewal succeeds", async () => {
-    w.session.batcher.submit(renewOp(h));
+    f.session.batcher.submit(renewOp(h));
     await settle();
-    runOut();
-    const { grant, stamp: at } = granted(1n, { leaseMs: 9000n });
-    w.script.answer(() => results(["renew", { grant, stamp: at }]));
+    expireLease();
+    const { grant, stamp } = granted(1n, { leaseMs: 9000n });
+    f.server.respond(() => results(["renew", { grant, stamp }]));
     await settle();
-    assert.deepEqual(released(w), [1n]);
-    assert.equal(w.session.timed.size, 0); // the hold stays lost
+    assert.deepEqual(released(f), [1n]);
+    assert.equal(f.session.expiries.size, 0); // the hold stays lost
   });
 
   test("is no longer tracked once the server ends it", () => {
-    runOut();
+    expireLease();
     const lost = { kind: SessionEventKind.LOST, grant: { id: 1n }, ended: EndReason.LEASE_EXPIRED };
-    w.session.listener.take(create(EventsResponseSchema, lost), false);
-    assert.equal(w.session.forsaken.size, 0);
+    f.session.events.handleEvent(create(EventsResponseSchema, lost), false);
+    assert.equal(f.session.pendingReleases.size, 0);
   });
 });
 
 for (const deadline of ["leaseMs", "maxHoldMs"]) {
   test(`HF-11.5: an acquire does not inherit the ${deadline} of an abandoned grant`, async () => {
-    const w = new World();
-    const gone = w.submit();
+    const f = new SessionFixture();
+    const abandoned = f.submit();
     await settle();
-    w.session.batcher.abandon(gone);
-    const next = w.submit("a", gone.line);
+    f.session.batcher.abandon(abandoned);
+    const next = f.submit("a", abandoned.owner);
     const timed = (depth: number) => granted(1n, { [deadline]: 2000n, depth });
-    w.script.answer(() => results(["acquire", timed(1)]));
-    w.script.answer(() => results(["cancel", {}], ["acquire", timed(2)], ["release", {}]));
+    f.server.respond(() => results(["acquire", timed(1)]));
+    f.server.respond(() => results(["cancel", {}], ["acquire", timed(2)], ["release", {}]));
     await settle();
-    assert.deepEqual(cases(w.script.batches[1]!), ["cancel", "acquire", "release"]);
-    assert.deepEqual(released(w), [1n, 1n]);
-    assert.ok(next.hold === undefined && next.anewAfter !== undefined);
+    assert.deepEqual(operationKinds(f.server.batches[1]!), ["cancel", "acquire", "release"]);
+    assert.deepEqual(released(f), [1n, 1n]);
+    assert.ok(next.hold === undefined && next.retryAfter !== undefined);
   });
 }
 
 test("an acquire that re-enters an expiring orphan backs off so that the orphan can be released", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
-  const w = new World();
-  const core = new Core(configOf({ endpoints: "one:1" }), nodePlatform());
-  t.mock.method(core, "session", () => Promise.resolve(w.session));
+  const f = new SessionFixture();
+  const core = new Core(resolveConfig({ endpoints: "one:1" }), nodePlatform());
+  t.mock.method(core, "session", () => Promise.resolve(f.session));
   const acquired = core.acquire([{ name: "a", mode: "exclusive" }], {});
-  const answer = ({ operations }: ExecuteRequest): ExecuteResponse =>
+  const responder = ({ operations }: ExecuteRequest): ExecuteResponse =>
     results(
-      ...operations.map(({ operation: o }): [typeof o.case, unknown] => [
-        o.case,
-        o.case === "acquire" ? granted(1n, { maxHoldMs: 20_000n, depth: 2 }) : {},
+      ...operations.map(({ operation: options }): [typeof options.case, unknown] => [
+        options.case,
+        options.case === "acquire" ? granted(1n, { maxHoldMs: 20_000n, depth: 2 }) : {},
       ]),
     );
-  for (let i = 0; i < 3; i++) w.script.answer(answer);
+  for (let i = 0; i < 3; i++) f.server.respond(responder);
   await settle();
-  assert.deepEqual(w.script.batches.flatMap(cases), ["acquire", "release", "acquire", "release"]);
-  assert.deepEqual(w.session.batcher.underWay(), []);
-  w.script.answer(() => results(["acquire", granted(2n)]));
+  assert.deepEqual(f.server.batches.flatMap(operationKinds), ["acquire", "release", "acquire", "release"]);
+  assert.deepEqual(f.session.batcher.pendingOps(), []);
+  f.server.respond(() => results(["acquire", granted(2n)]));
   t.mock.timers.tick(50);
   assert.equal((await acquired).grantId, 2n);
 });
 
 for (const leaseMs of [0n, 20_000n]) {
-  const what = leaseMs === 0n ? "a grant" : "a lease";
-  test(`HF-11.6: ${what} that predates the event stream is verified when its response arrives`, async () => {
-    const w = new World();
-    const op = w.submit();
+  const variant = leaseMs === 0n ? "a grant" : "a lease";
+  test(`HF-11.6: ${variant} that predates the event stream is verified when its response arrives`, async () => {
+    const f = new SessionFixture();
+    const op = f.submit();
     await settle();
-    w.beginStream(30n);
-    w.script.answer(() => results(["acquire", granted(1n, { leaseMs })]));
+    f.restartStream(30n);
+    f.server.respond(() => results(["acquire", granted(1n, { leaseMs })]));
     await settle();
     assert.equal(op.hold?.lost, undefined);
-    assert.deepEqual(w.script.looked, leaseMs === 0n ? [] : ["a"]);
-    assert.deepEqual(w.script.batches.slice(1).flatMap(cases), leaseMs === 0n ? ["renew"] : []);
+    assert.deepEqual(f.server.reads, leaseMs === 0n ? [] : ["a"]);
+    assert.deepEqual(f.server.batches.slice(1).flatMap(operationKinds), leaseMs === 0n ? ["renew"] : []);
   });
 }
 
 describe("after STALE_REQUEST for a waiting request", () => {
   const stale = () => results(["error", create(ErrorSchema, { reason: ErrorReason.STALE_REQUEST })]);
 
-  for (const entered of [false, true]) {
-    const what = entered ? " once, even if its owner has re-entered it" : "";
-    test(`a grant delivered by a late event is released${what}`, async () => {
-      const w = new World();
-      const op = w.submit();
-      w.script.answer(() => results(["acquire", queued()]));
+  for (const reentered of [false, true]) {
+    const variant = reentered ? " once, even if its owner has re-entered it" : "";
+    test(`a grant delivered by a late event is released${variant}`, async () => {
+      const f = new SessionFixture();
+      const op = f.submit();
+      f.server.respond(() => results(["acquire", queued()]));
       await settle();
-      w.session.batcher.abandon(op);
-      w.script.answer(stale);
+      f.session.batcher.abandon(op);
+      f.server.respond(stale);
       await settle();
-      assert.equal(w.session.batcher.acked, op.id); // the request does not block acknowledgements
-      if (entered) {
-        w.submit("a", op.line);
-        w.script.answer(() => results(["acquire", granted(1n, { index: 12n, depth: 2 })]));
+      assert.equal(f.session.batcher.acked, op.id); // the request does not block acknowledgements
+      if (reentered) {
+        f.submit("a", op.owner);
+        f.server.respond(() => results(["acquire", granted(1n, { index: 12n, depth: 2 })]));
         await settle();
       }
-      w.tell(op, granted(1n, { index: 11n }));
-      w.tell(op, granted(1n, { index: 11n }));
+      f.emitOutcome(op, granted(1n, { index: 11n }));
+      f.emitOutcome(op, granted(1n, { index: 11n }));
       await settle();
-      assert.deepEqual(released(w), [1n]);
-      assert.equal(w.session.holds.size, entered ? 1 : 0);
+      assert.deepEqual(released(f), [1n]);
+      assert.equal(f.session.holds.size, reentered ? 1 : 0);
     });
   }
 
   test("the wait continues if the event stream has no gap", async () => {
-    const w = new World();
-    w.beginStream(5n);
-    const op = w.submit();
-    w.script.answer(() => results(["acquire", queued()]));
+    const f = new SessionFixture();
+    f.restartStream(5n);
+    const op = f.submit();
+    f.server.respond(() => results(["acquire", queued()]));
     await settle();
-    w.session.batcher.enqueue(op);
-    w.script.answer(stale);
+    f.session.batcher.enqueue(op);
+    f.server.respond(stale);
     await settle();
-    assert.equal(w.script.batches.length, 2);
-    assert.equal(op.final, false);
-    w.tell(op, granted(1n, { index: 21n }));
+    assert.equal(f.server.batches.length, 2);
+    assert.equal(op.done, false);
+    f.emitOutcome(op, granted(1n, { index: 21n }));
     assert.equal(op.hold?.id, 1n);
   });
 
-  for (const gone of [false, true]) {
-    const what = gone ? " when the acquire was abandoned" : "";
-    test(`the grant is released as an orphan after 10 failed streams${what}`, async (t) => {
+  for (const abandoned of [false, true]) {
+    const variant = abandoned ? " when the acquire was abandoned" : "";
+    test(`the grant is released as an orphan after 10 failed streams${variant}`, async (t) => {
       t.mock.timers.enable({ apis: ["setTimeout"] });
-      const w = new World();
-      const { listener, context } = w.session;
-      w.beginStream(5n);
-      const op = w.submit();
-      w.script.answer(() => results(["acquire", queued()]));
+      const f = new SessionFixture();
+      const { events, context } = f.session;
+      f.restartStream(5n);
+      const op = f.submit();
+      f.server.respond(() => results(["acquire", queued()]));
       await settle();
-      const stray = { sessionId: 7n, owner: op.line!.key, grant: { id: 1n } };
-      t.mock.method(listener, "readLock", () => Promise.resolve(create(LockSchema, { holders: [stray] })));
+      const orphan = { sessionId: 7n, owner: op.owner!.key, grant: { id: 1n } };
+      t.mock.method(events, "readLock", () => Promise.resolve(create(LockSchema, { holders: [orphan] })));
       t.mock.method(context.transport, "stream", () => {
         throw new HoldfastError("RATE_LIMITED");
       });
-      const pause = async (): Promise<void> => {
+      const skipBackoff = async (): Promise<void> => {
         t.mock.timers.tick(2000); // the maximum backoff
         await settle();
       };
-      if (gone) {
-        w.session.batcher.abandon(op);
-        w.script.answer(stale);
+      if (abandoned) {
+        f.session.batcher.abandon(op);
+        f.server.respond(stale);
         await settle();
       }
-      void listener.run();
+      void events.run();
       for (let i = 0; i < 10; i++) {
-        assert.deepEqual([op.final, released(w)], [gone, []]);
-        if (!gone) w.script.answer(stale);
-        await pause();
+        assert.deepEqual([op.done, released(f)], [abandoned, []]);
+        if (!abandoned) f.server.respond(stale);
+        await skipBackoff();
       }
       assert.equal(op.error?.reason, "STALE_REQUEST");
-      await pause();
-      assert.deepEqual(released(w), [1n]);
+      await skipBackoff();
+      assert.deepEqual(released(f), [1n]);
     });
   }
 
   test("the wait fails if the stream has restarted, and a late grant is released", async () => {
-    const w = new World();
-    w.beginStream(5n);
-    const op = w.submit();
-    w.script.answer(() => results(["acquire", queued()]));
+    const f = new SessionFixture();
+    f.restartStream(5n);
+    const op = f.submit();
+    f.server.respond(() => results(["acquire", queued()]));
     await settle();
-    w.beginStream(20n);
-    w.script.answer(stale);
+    f.restartStream(20n);
+    f.server.respond(stale);
     await settle();
     assert.equal(op.error?.reason, "STALE_REQUEST");
-    w.tell(op, granted(1n, { index: 21n }));
+    f.emitOutcome(op, granted(1n, { index: 21n }));
     await settle();
-    assert.deepEqual(released(w), [1n]);
+    assert.deepEqual(released(f), [1n]);
     assert.equal(op.hold, undefined);
   });
 
   test("a late upgrade is not rolled back, because it no longer has the conversion lock", async () => {
-    const w = new World();
-    const hold = await w.hold(1n, { mode: "shared" });
-    const now = { waitMs: 1000, priority: 0, onDeadlock: "abort-wait" } as const;
-    const op = convertOp(hold, "a", "exclusive", now);
-    op.before = "shared";
-    w.session.batcher.submit(op);
-    w.script.answer(() => results(["convert", queued()]));
+    const f = new SessionFixture();
+    const hold = await f.hold(1n, { mode: "shared" });
+    const params = { waitMs: 1000, priority: 0, onDeadlock: "abort-wait" } as const;
+    const op = convertOp(hold, "a", "exclusive", params);
+    op.previousMode = "shared";
+    f.session.batcher.submit(op);
+    f.server.respond(() => results(["convert", queued()]));
     await settle();
-    w.session.batcher.abandon(op);
-    w.script.answer(stale);
+    f.session.batcher.abandon(op);
+    f.server.respond(stale);
     await settle();
-    const before = w.script.batches.length;
-    w.tell(op, granted(1n, { index: 11n, mode: "exclusive" }));
+    const before = f.server.batches.length;
+    f.emitOutcome(op, granted(1n, { index: 11n, mode: "exclusive" }));
     await settle();
-    assert.equal(w.script.batches.length, before);
+    assert.equal(f.server.batches.length, before);
     assert.equal(hold.mode("a"), "exclusive");
   });
 });

@@ -7,7 +7,7 @@ import { createClient as createRpcClient } from "@connectrpc/connect";
 import { LockEventKind, LockService } from "../src/gen/holdfast/v1/lock_pb.js";
 import { type Client, createClient, HoldfastError, type LockEvent } from "../src/index.js";
 import { nodePlatform } from "../src/node.js";
-import { eventually, name, Server } from "./server.js";
+import { eventually, uniqueName, Server } from "./server.js";
 
 let server: Server;
 let client: Client;
@@ -25,13 +25,13 @@ after(async () => {
   await server.stop();
 });
 
-async function waiting(lock: string, n: number): Promise<void> {
+async function waitForWaiters(lock: string, n: number): Promise<void> {
   await eventually(async () => (await client.getLock(lock)).waitersTotal === n);
 }
 
 describe("run", () => {
   test("releases its locks when the function returns or throws", async () => {
-    const [n, m] = [name(), name()];
+    const [n, m] = [uniqueName(), uniqueName()];
     await client.run(async (owner) => {
       const first = await client.lock(n).acquire();
       const second = await owner.lock(n).acquire();
@@ -51,28 +51,28 @@ describe("run", () => {
   });
 
   test("HF-11.7: releases the locks of a deadlock victim and retries it", async () => {
-    const [n, m] = [name(), name()];
+    const [n, m] = [uniqueName(), uniqueName()];
     let attempts = 0;
-    const both = (a: string, b: string) => async (): Promise<void> => {
+    const lockInOrder = (a: string, b: string) => async (): Promise<void> => {
       attempts++;
       await client.lock(a).acquire();
       if (attempts <= 2) await eventually(() => attempts === 2);
       await client.lock(b).acquire();
     };
-    await Promise.all([client.run(both(n, m)), client.run(both(m, n))]);
+    await Promise.all([client.run(lockInOrder(n, m)), client.run(lockInOrder(m, n))]);
     assert.ok(attempts >= 3);
     const [deadlock] = await client.admin.deadlocks(1);
     assert.ok(deadlock?.victim !== undefined && deadlock.cycle.length === 2);
   });
 
   test("a deadlock victim outside run receives the cycle", async () => {
-    const n = name();
+    const n = uniqueName();
     const [a, b] = [await client.lock(n).shared().acquire(), await other.lock(n).shared().acquire()];
     const first = a.upgrade().then(
       () => "upgraded",
       (e: unknown) => e,
     );
-    await waiting(n, 1);
+    await waitForWaiters(n, 1);
     const second = await b.upgrade().then(
       () => undefined,
       (e: unknown) => e,
@@ -87,14 +87,14 @@ describe("run", () => {
   });
 
   test("release-owner ends the victim's other grants", async () => {
-    const [n, m] = [name(), name()];
-    const mine = client.owner();
-    const h = await mine.lock(n).acquire();
-    const theirs = other.owner();
-    const held = await theirs.lock(m).acquire();
-    const wait = theirs.lock(n).acquire();
-    await waiting(n, 1);
-    await assert.rejects(mine.lock(m).acquire({ onDeadlock: "release-owner" }), (e) =>
+    const [n, m] = [uniqueName(), uniqueName()];
+    const victim = client.owner();
+    const h = await victim.lock(n).acquire();
+    const rival = other.owner();
+    const held = await rival.lock(m).acquire();
+    const wait = rival.lock(n).acquire();
+    await waitForWaiters(n, 1);
+    await assert.rejects(victim.lock(m).acquire({ onDeadlock: "release-owner" }), (e) =>
       HoldfastError.is(e, "DEADLOCK_VICTIM"),
     );
     await (await wait).release();
@@ -104,7 +104,7 @@ describe("run", () => {
   });
 
   test("HF-11.2: losing an enclosing lock aborts inner signals and fails inner acquires", async () => {
-    const [n, m] = [name(), name()];
+    const [n, m] = [uniqueName(), uniqueName()];
     const outer = await client.lock(n).acquire();
     await outer.within(async () => {
       const inner = await client.lock(m).acquire();
@@ -113,7 +113,7 @@ describe("run", () => {
       await ended;
       assert.equal(inner.signal.reason, outer.lost);
       inner.check(); // the inner lock is still held
-      await assert.rejects(client.lock(name()).acquire(), (e) => e === outer.lost);
+      await assert.rejects(client.lock(uniqueName()).acquire(), (e) => e === outer.lost);
       await inner.release();
     });
     await assert.rejects(
@@ -128,16 +128,16 @@ describe("run", () => {
 
 describe("conversions", () => {
   test("a queued upgrade proceeds after the previous one is cancelled", async () => {
-    const n = name();
+    const n = uniqueName();
     const h = await client.lock(n).shared().acquire();
     const reader = await other.lock(n).shared().acquire();
-    const cut = new AbortController();
-    const first = h.upgrade({ signal: cut.signal });
-    await waiting(n, 1);
+    const controller = new AbortController();
+    const first = h.upgrade({ signal: controller.signal });
+    await waitForWaiters(n, 1);
     const second = h.upgrade({ waitMs: 20_000 });
-    cut.abort();
+    controller.abort();
     await assert.rejects(first, (e) => HoldfastError.is(e, "CANCELLED"));
-    await waiting(n, 1);
+    await waitForWaiters(n, 1);
     await reader.release();
     await second;
     assert.equal(h.claims[0]?.mode, "exclusive");
@@ -145,7 +145,7 @@ describe("conversions", () => {
   });
 
   test("an upgrade that reaches its wait limit keeps the old mode", async () => {
-    const n = name();
+    const n = uniqueName();
     await using h = await client.lock(n).shared().acquire();
     await using reader = await other.lock(n).shared().acquire();
     await assert.rejects(h.upgrade({ waitMs: 100 }), (e) =>
@@ -158,7 +158,7 @@ describe("conversions", () => {
 
 describe("elections", () => {
   test("an observer sees successive leaders", async () => {
-    const n = name();
+    const n = uniqueName();
     const election = client.election(n);
     assert.equal(await election.leader(), undefined);
     const seen: string[] = [];
@@ -173,7 +173,7 @@ describe("elections", () => {
     await eventually(() => seen.includes("a"));
     assert.equal((await other.election(n).leader())?.token, a.token);
     const next = other.election(n).campaign("b");
-    await waiting(n, 1);
+    await waitForWaiters(n, 1);
     await election.resign();
     const b = await next;
     assert.equal((await observed)?.token, b.token);
@@ -183,7 +183,7 @@ describe("elections", () => {
 
 describe("looking", () => {
   test("listLocks and listSessions return all pages", async () => {
-    const n = name();
+    const n = uniqueName();
     const handles = await Promise.all(
       Array.from({ length: 7 }, (_, i) => client.lock(`${n}/${i}`).acquire()),
     );
@@ -197,15 +197,15 @@ describe("looking", () => {
   });
 
   test("explainLock and explainRequest report the blocker", async () => {
-    const n = name();
+    const n = uniqueName();
     await using h = await client.lock(n).acquire();
     const wait = other.lock(n).acquire();
-    await waiting(n, 1);
-    const why = await client.explainLock(n);
-    assert.ok(why.waiting);
-    assert.equal(why.steps[0]?.blocker.grantId, h.grantId);
-    assert.equal(why.steps[0].sessionMetadata, "first client");
-    const { requestId, sessionId } = why.waiter!;
+    await waitForWaiters(n, 1);
+    const cause = await client.explainLock(n);
+    assert.ok(cause.waiting);
+    assert.equal(cause.steps[0]?.blocker.grantId, h.grantId);
+    assert.equal(cause.steps[0].sessionMetadata, "first client");
+    const { requestId, sessionId } = cause.waiter!;
     const same = await client.explainRequest(sessionId, requestId, { stale: true });
     assert.equal(same.steps[0]?.blocker.kind, "holder");
     await h.release();
@@ -213,7 +213,7 @@ describe("looking", () => {
   });
 
   test("a watch delivers every event and resumes from a cursor", async () => {
-    const n = name();
+    const n = uniqueName();
     const events: LockEvent[] = [];
     const watched = (async () => {
       for await (const e of client.watch(n)) {
@@ -238,14 +238,14 @@ describe("looking", () => {
   });
 
   test("a watch ends when its signal is aborted or the client closes", async () => {
-    const cut = new AbortController();
-    const first = client.watch(name(), { signal: cut.signal });
+    const controller = new AbortController();
+    const first = client.watch(uniqueName(), { signal: controller.signal });
     await first.next();
     const next = first.next();
-    cut.abort();
+    controller.abort();
     await assert.rejects(next, (e) => HoldfastError.is(e, "CANCELLED"));
     const closing = createClient({ endpoints: server.url });
-    const second = closing.watch(name());
+    const second = closing.watch(uniqueName());
     await second.next();
     const last = second.next();
     await closing.close();
@@ -254,18 +254,18 @@ describe("looking", () => {
 });
 
 test("redial does not interrupt a stream in flight", async () => {
-  const wire = nodePlatform().connect(server.url);
-  const prefix = name();
-  const watch = createRpcClient(LockService, wire.transport("data")).watchLocks({ prefix });
+  const pool = nodePlatform().connect(server.url);
+  const prefix = uniqueName();
+  const watch = createRpcClient(LockService, pool.transport("data")).watchLocks({ prefix });
   const events = watch[Symbol.asyncIterator]();
   assert.equal((await events.next()).done, false); // the stream is open
-  wire.redial("data");
+  pool.redial("data");
   await (await client.lock(prefix).acquire()).release();
   for (const kind of [LockEventKind.GRANTED, LockEventKind.RELEASED]) {
     const { value } = (await events.next()) as IteratorResult<{ kind: LockEventKind }, undefined>;
     assert.equal(value?.kind, kind);
   }
-  wire.close();
+  pool.close();
   await assert.rejects(events.next());
 });
 
@@ -279,14 +279,14 @@ describe("operators", () => {
 
   test("revokeSession ends grants and waits, and the next acquire opens a new session", async () => {
     const victim = createClient({ endpoints: server.url });
-    const n = name();
+    const n = uniqueName();
     const h = await victim.lock(n).acquire();
     const wait = victim.lock(n).acquire();
-    const refused = assert.rejects(wait, (e) => HoldfastError.is(e, "SESSION_EXPIRED", "REVOKED"));
-    await waiting(n, 1);
+    const rejected = assert.rejects(wait, (e) => HoldfastError.is(e, "SESSION_EXPIRED", "REVOKED"));
+    await waitForWaiters(n, 1);
     const before = await victim.sessionId();
     await client.admin.revokeSession(before, "maintenance");
-    await refused;
+    await rejected;
     await eventually(() => h.lost !== undefined);
     assert.equal(h.lost?.lostReason, "revoked");
     await using again = await victim.lock(n).acquire({ waitMs: 10_000 });
@@ -296,22 +296,22 @@ describe("operators", () => {
 });
 
 test("HF-11.6: 500 pending waits do not delay renewals", async () => {
-  const n = name();
+  const n = uniqueName();
   await using holder = await client.lock(n).acquire();
   const waiter = createClient({ endpoints: server.url, ttlMs: 6000 }); // leaves each renewal about 800 ms
-  const cut = new AbortController();
-  const waits = Array.from({ length: 500 }, () => waiter.lock(n).acquire({ signal: cut.signal }));
-  const ends = Promise.allSettled(waits);
-  await waiting(n, 500);
-  await using h = await waiter.lock(name()).acquire();
-  let risky = 0;
-  h.addEventListener("atrisk", () => risky++);
+  const controller = new AbortController();
+  const waits = Array.from({ length: 500 }, () => waiter.lock(n).acquire({ signal: controller.signal }));
+  const settled = Promise.allSettled(waits);
+  await waitForWaiters(n, 500);
+  await using h = await waiter.lock(uniqueName()).acquire();
+  let atRiskEvents = 0;
+  h.addEventListener("atrisk", () => atRiskEvents++);
   await new Promise((resolve) => setTimeout(resolve, 12_000));
   h.check();
-  assert.equal(risky, 0);
-  cut.abort();
-  assert.ok((await ends).every((end) => end.status === "rejected"));
-  await waiting(n, 0);
+  assert.equal(atRiskEvents, 0);
+  controller.abort();
+  assert.ok((await settled).every((result) => result.status === "rejected"));
+  await waitForWaiters(n, 0);
   assert.ok(holder.held);
   await waiter.close();
 });

@@ -5,10 +5,10 @@ import { test } from "node:test";
 
 import { escapeSegment, NameSet } from "../src/names.js";
 import type { Claim } from "../src/types.js";
-import { read } from "./vectors.js";
+import { readVectors } from "./vectors.js";
 
 test("HF-1.5: escapeSegment matches the shared vectors", () => {
-  const { cases } = read("escape.json") as { cases: { text: string; segment: string }[] };
+  const { cases } = readVectors("escape.json") as { cases: { text: string; segment: string }[] };
   assert.ok(cases.length > 0);
   for (const { text, segment } of cases) assert.equal(escapeSegment(text), segment);
 });

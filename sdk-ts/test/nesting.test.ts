@@ -5,7 +5,7 @@ import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { type Client, createClient, type Handle, type Lock, type Owner } from "../src/index.js";
-import { eventually, name, Server } from "./server.js";
+import { eventually, uniqueName, Server } from "./server.js";
 
 let server: Server;
 let client: Client;
@@ -52,7 +52,7 @@ describe("ten concurrent increments give 10", () => {
   for (const [outer, scope] of Object.entries(scopes)) {
     for (const [inner, task] of Object.entries(tasks)) {
       test(`under ${outer}, ${inner}`, async () => {
-        const job = name();
+        const job = uniqueName();
         let n = 0;
         const increment = async (): Promise<void> => {
           n = (await sleep(2, n)) + 1;
@@ -65,7 +65,7 @@ describe("ten concurrent increments give 10", () => {
 });
 
 test("a plain acquire re-enters the innermost grant, and a block nests in it", async () => {
-  const n = name();
+  const n = uniqueName();
   await lock(n).using(async (outer) => {
     await using again = await lock(n).acquire();
     assert.equal(again.grantId, outer.grantId);
@@ -78,7 +78,7 @@ test("a plain acquire re-enters the innermost grant, and a block nests in it", a
 });
 
 test("HF-5.4: an inner scope upgrades an outer lock without waiting for itself", async () => {
-  const reader = lock(name()).shared();
+  const reader = lock(uniqueName()).shared();
   await reader.using(async (outer) => {
     await reader.using(() => outer.upgrade({ waitMs: 0 }));
     await outer.downgrade();
@@ -92,13 +92,13 @@ describe("code that outlives its scope", () => {
   const probe = (n: string) => AsyncResource.bind(() => lock(n).tryAcquire());
 
   test("does not enter the lock of a finished within", async () => {
-    await using handle = await lock(name()).acquire();
+    await using handle = await lock(uniqueName()).acquire();
     const leftovers = [handle.within(() => probe(handle.name)), await handle.within(() => sleep(0, probe(handle.name)))];
     for (const leftover of leftovers) assert.equal(await leftover(), undefined);
   });
 
   test("waits for a later sibling on the parent's name", async () => {
-    const n = name();
+    const n = uniqueName();
     await lock(n).using(async () => {
       const leftover = await lock(n).using(() => probe(n));
       assert.equal(await lock(n).using(leftover), undefined);
@@ -106,19 +106,19 @@ describe("code that outlives its scope", () => {
   });
 
   test("keeps waiting when its parent is released", async () => {
-    const blocker = await lock(name()).acquire();
-    const [child] = await lock(name()).using(() => [lock(blocker.name).using(() => "granted")]);
+    const blocker = await lock(uniqueName()).acquire();
+    const [child] = await lock(uniqueName()).using(() => [lock(blocker.name).using(() => "granted")]);
     await blocker.release();
     assert.equal(await child, "granted");
   });
 });
 
 test("a non-reentrant block waits for its parent, and survives the end of the run", async () => {
-  const n = name();
+  const n = uniqueName();
   let background: Promise<bigint> | undefined;
   const first = await client.run(() =>
     lock(n).using(async ({ token, owner }) => {
-      assert.equal(await lock(name()).using({ reentrant: false }, () => lock(n).tryAcquire()), undefined);
+      assert.equal(await lock(uniqueName()).using({ reentrant: false }, () => lock(n).tryAcquire()), undefined);
       background = lock(n).using({ reentrant: false, owner }, (h) => h.token);
       await queued(n);
       return token;
@@ -128,7 +128,7 @@ test("a non-reentrant block waits for its parent, and survives the end of the ru
 });
 
 test("the owner of a handle keeps its parents, and a new owner has none", async () => {
-  const n = name();
+  const n = uniqueName();
   await using parent = await lock(n).acquire();
   await using child = await lock(`${n}/1`).acquire({ parent });
   assert.ok(await child.owner.lock(`${n}/2`).tryAcquire());
@@ -136,7 +136,7 @@ test("the owner of a handle keeps its parents, and a new owner has none", async 
 });
 
 test("a campaign waits for a leader in its own scope, and nested holders do not lead", async () => {
-  const election = client.election(name());
+  const election = client.election(uniqueName());
   await using lead = await election.campaign("first");
   await lead.within(async () => {
     await assert.rejects(election.campaign("second", { waitMs: 1 }), { reason: "WAIT_LIMIT_REACHED" });
@@ -145,7 +145,7 @@ test("a campaign waits for a leader in its own scope, and nested holders do not 
 });
 
 test("with more than 256 enclosing scopes, the overlapping parent is still sent", async () => {
-  const handles = await Promise.all(Array.from({ length: 300 }, () => lock(name()).acquire()));
+  const handles = await Promise.all(Array.from({ length: 300 }, () => lock(uniqueName()).acquire()));
   const descend = (i: number): Promise<Handle | undefined> =>
     handles[i]?.within(() => descend(i + 1)) ?? lock(`${handles[0]!.name}/leaf`).tryAcquire();
   assert.ok(await descend(0));
@@ -153,7 +153,7 @@ test("with more than 256 enclosing scopes, the overlapping parent is still sent"
 
 describe("run", () => {
   test("shares its owner between unrelated names only, and releases every lock", async () => {
-    const n = name();
+    const n = uniqueName();
     await client.run(async (owner) => {
       await (await lock(n).acquire()).release();
       await Promise.all([lock(`${n}/1`).acquire(), lock(`${n}/2`).acquire()]);
@@ -167,7 +167,7 @@ describe("run", () => {
   });
 
   test("reports no deadlock when one block holds a lock and a concurrent one waits", async () => {
-    const [a, b] = [name(), name()];
+    const [a, b] = [uniqueName(), uniqueName()];
     const rival = await lock(b).acquire();
     await client.run(async () => {
       // Plain acquires that were released or failed have no effect on later blocks.
@@ -192,7 +192,7 @@ describe("run", () => {
   };
   for (const [title, [first, second]] of Object.entries(deadlocks)) {
     test(`retries a deadlock of ${title}`, async () => {
-      const [a, b] = [name(), name()];
+      const [a, b] = [uniqueName(), uniqueName()];
       const rival = await lock(b).acquire();
       let attempts = 0;
       const contend = async (owner: Owner): Promise<void> => {
@@ -209,7 +209,7 @@ describe("run", () => {
 
   for (const onDeadlock of ["abort-wait", "release-owner"] as const) {
     test(`retries when a scope with its own owner is the victim, with ${onDeadlock}`, async () => {
-      const [a, b] = [name(), name()];
+      const [a, b] = [uniqueName(), uniqueName()];
       const rival = await lock(`${b}/1`).acquire();
       let attempts = 0;
       await client.run(async () => {

@@ -14,22 +14,22 @@ import { ErrorReason, ErrorSchema } from "../src/gen/holdfast/v1/errors_pb.js";
 import { LockEventKind, LockService } from "../src/gen/holdfast/v1/lock_pb.js";
 import { Mode } from "../src/gen/holdfast/v1/types_pb.js";
 import { nodePlatform } from "../src/node.js";
-import { configOf } from "../src/options.js";
+import { resolveConfig } from "../src/options.js";
 
-function clientOf(t: TestContext, routes: (router: ConnectRouter) => void, callTimeoutMs = 10_000): Client {
-  const wire = createRouterTransport(routes);
+function fakeClient(t: TestContext, routes: (router: ConnectRouter) => void, callTimeoutMs = 10_000): Client {
+  const transport = createRouterTransport(routes);
   const connect = () => ({
-    transport: () => wire,
+    transport: () => transport,
     connected: () => Promise.resolve(),
     redial: () => undefined,
     close: () => undefined,
   });
-  const client = new Client(new Core(configOf({ endpoints: "one:1", callTimeoutMs }), { ...nodePlatform(), connect }));
+  const client = new Client(new Core(resolveConfig({ endpoints: "one:1", callTimeoutMs }), { ...nodePlatform(), connect }));
   t.after(() => client.close());
   return client;
 }
 
-function refusal(reason: ErrorReason): ConnectError {
+function rejection(reason: ErrorReason): ConnectError {
   return new ConnectError("no", Code.Unavailable, undefined, [
     { desc: ErrorSchema, value: create(ErrorSchema, { reason, message: "no" }) },
   ]);
@@ -37,7 +37,7 @@ function refusal(reason: ErrorReason): ConnectError {
 
 test("an observer recovers from an outage", async (t) => {
   let watches = 0;
-  const client = clientOf(
+  const client = fakeClient(
     t,
     ({ service }) =>
       service(LockService, {
@@ -47,20 +47,20 @@ test("an observer recovers from an outage", async (t) => {
           await once(signal, "abort");
         },
         getLock() {
-          if (watches === 1) throw refusal(ErrorReason.NO_QUORUM);
+          if (watches === 1) throw rejection(ErrorReason.NO_QUORUM);
           return { lock: { holders: [{ mode: Mode.EXCLUSIVE, metadata: "one", grant: { token: 1n } }] } };
         },
       }),
     100,
   );
-  const seen = client.election("boss").observe();
-  assert.equal((await seen.next()).value?.value, "one");
-  await seen.return();
+  const leaders = client.election("boss").observe();
+  assert.equal((await leaders.next()).value?.value, "one");
+  await leaders.return();
 });
 
 test("a lagging observer skips reads for earlier leaders", async (t) => {
   let reads = 0;
-  const client = clientOf(t, ({ service }) =>
+  const client = fakeClient(t, ({ service }) =>
     service(LockService, {
       async *watchLocks() {
         await Promise.resolve();
@@ -73,24 +73,24 @@ test("a lagging observer skips reads for earlier leaders", async (t) => {
       },
     }),
   );
-  const seen = client.election("boss").observe();
-  assert.equal((await seen.next()).value?.token, 3n);
-  await assert.rejects(seen.next(), /end of script/);
+  const leaders = client.election("boss").observe();
+  assert.equal((await leaders.next()).value?.token, 3n);
+  await assert.rejects(leaders.next(), /end of script/);
   assert.equal(reads, 2); // one each for the first and last events
 });
 
 test("an observer stops on abort even if the abort reason is a retryable error", async (t) => {
   const signal = AbortSignal.abort(new HoldfastError("NO_QUORUM", "unrelated call failed"));
-  const client = clientOf(t, () => undefined);
+  const client = fakeClient(t, () => undefined);
   await assert.rejects(client.election("boss").observe({ signal }).next(), { reason: "CANCELLED", cause: signal.reason });
 });
 
 test("revokeGrant succeeds if its retry finds the grant already ended", async (t) => {
   let calls = 0;
-  const client = clientOf(t, ({ service }) =>
+  const client = fakeClient(t, ({ service }) =>
     service(AdminService, {
       revokeGrant() {
-        throw refusal(++calls === 1 ? ErrorReason.OUTCOME_UNKNOWN : ErrorReason.NOT_HOLDER);
+        throw rejection(++calls === 1 ? ErrorReason.OUTCOME_UNKNOWN : ErrorReason.NOT_HOLDER);
       },
     }),
   );
@@ -99,13 +99,13 @@ test("revokeGrant succeeds if its retry finds the grant already ended", async (t
 });
 
 test("admin calls use the longer of callTimeoutMs and 30 s", async (t) => {
-  const limited = t.mock.method(Core.prototype, "limited");
+  const withTimeout = t.mock.method(Core.prototype, "withTimeout");
   for (const callTimeoutMs of [1000, 60_000]) {
-    const client = clientOf(t, ({ service }) => service(AdminService, { revokeGrant: () => ({}) }), callTimeoutMs);
+    const client = fakeClient(t, ({ service }) => service(AdminService, { revokeGrant: () => ({}) }), callTimeoutMs);
     await client.admin.revokeGrant("7-1");
   }
   assert.deepEqual(
-    limited.mock.calls.map((call) => call.arguments[1]),
+    withTimeout.mock.calls.map((call) => call.arguments[1]),
     [30_000, 60_000],
   );
 });

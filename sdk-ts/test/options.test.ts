@@ -6,7 +6,7 @@ import { Guard, Sql } from "../src/fence.js";
 import { type Client, createClient, type Handle } from "../src/index.js";
 import { openTelemetry } from "../src/otel.js";
 import * as web from "../src/web.js";
-import { name, Server } from "./server.js";
+import { uniqueName, Server } from "./server.js";
 
 let server: Server;
 let client: Client;
@@ -15,7 +15,7 @@ let handle: Handle;
 before(async () => {
   server = await Server.start();
   client = createClient({ endpoints: server.url });
-  handle = await client.lock(name()).acquire();
+  handle = await client.lock(uniqueName()).acquire();
 });
 
 after(async () => {
@@ -24,37 +24,37 @@ after(async () => {
 });
 
 const endpoints = "https://127.0.0.1:1";
-const nothing = (): void => undefined;
+const noop = (): void => undefined;
 
 /** Every public call that takes options. */
 const CALLS = {
-  createClient: (o) => createClient({ endpoints, ...(o as object) }),
-  webClient: (o) => web.createClient({ endpoints, ...(o as object) }),
-  lock: (o) => client.lock(name(), o),
-  lockAll: (o) => client.lockAll([name()], o),
-  claim: (o) => client.lockAll([o]),
-  ownerLock: (o) => client.owner().lock(name(), o),
-  acquire: (o) => client.lock(name()).acquire(o),
-  tryAcquire: (o) => client.lock(name()).tryAcquire(o),
-  using: (o) => client.lock(name()).using(o, nothing),
-  acquireDetached: (o) => client.acquireDetached(name(), o),
-  renew: (o) => handle.renew(o),
-  upgrade: (o) => handle.upgrade(o),
-  convert: (o) => handle.convert(handle.name, "exclusive", o),
-  election: (o) => client.election(name(), o),
-  campaign: (o) => client.election(name()).campaign("", o),
-  leader: (o) => client.election(name()).leader(o),
-  observe: (o) => client.election(handle.name).observe(o).next(),
-  getLock: (o) => client.getLock(name(), o),
-  listLocks: (o) => client.listLocks("", o).next(),
-  listSessions: (o) => client.listSessions(o).next(),
-  watch: (o) => client.watch("", o).next(),
-  explainLock: (o) => client.explainLock(name(), o),
-  explainRequest: (o) => client.explainRequest(handle.sessionId, 1n, o),
-  deadlocks: (o) => client.admin.deadlocks(1, o),
-  sql: (o) => new Sql(o),
-  openTelemetry: (o) => openTelemetry(o),
-  server: (o) => Server.start(1, o).then((started) => started.stop()),
+  createClient: (options) => createClient({ endpoints, ...(options as object) }),
+  webClient: (options) => web.createClient({ endpoints, ...(options as object) }),
+  lock: (options) => client.lock(uniqueName(), options),
+  lockAll: (options) => client.lockAll([uniqueName()], options),
+  claim: (options) => client.lockAll([options]),
+  ownerLock: (options) => client.owner().lock(uniqueName(), options),
+  acquire: (options) => client.lock(uniqueName()).acquire(options),
+  tryAcquire: (options) => client.lock(uniqueName()).tryAcquire(options),
+  using: (options) => client.lock(uniqueName()).using(options, noop),
+  acquireDetached: (options) => client.acquireDetached(uniqueName(), options),
+  renew: (options) => handle.renew(options),
+  upgrade: (options) => handle.upgrade(options),
+  convert: (options) => handle.convert(handle.name, "exclusive", options),
+  election: (options) => client.election(uniqueName(), options),
+  campaign: (options) => client.election(uniqueName()).campaign("", options),
+  leader: (options) => client.election(uniqueName()).leader(options),
+  observe: (options) => client.election(handle.name).observe(options).next(),
+  getLock: (options) => client.getLock(uniqueName(), options),
+  listLocks: (options) => client.listLocks("", options).next(),
+  listSessions: (options) => client.listSessions(options).next(),
+  watch: (options) => client.watch("", options).next(),
+  explainLock: (options) => client.explainLock(uniqueName(), options),
+  explainRequest: (options) => client.explainRequest(handle.sessionId, 1n, options),
+  deadlocks: (options) => client.admin.deadlocks(1, options),
+  sql: (options) => new Sql(options),
+  openTelemetry: (options) => openTelemetry(options),
+  server: (options) => Server.start(1, options).then((started) => started.stop()),
 } satisfies Record<string, (options: never) => unknown>;
 
 async function rejects(call: () => unknown, field: string, message = /./): Promise<void> {
@@ -83,7 +83,7 @@ const MISTAKES: [keyof typeof CALLS, unknown, string, RegExp][] = [
   ["getLock", { signal: new AbortController() }, "signal", /an AbortSignal/],
   ["createClient", { endpoint: "a:1" }, "endpoint", /did you mean endpoints\?/],
   ["createClient", { endpoints: [7480] }, "endpoints", /URL/],
-  ["createClient", { logger: nothing }, "logger", /warn/],
+  ["createClient", { logger: noop }, "logger", /warn/],
   ["createClient", { tls: true }, "tls", /an object/],
   ["createClient", { tls: { serverName: "a" } }, "tls.serverName", /did you mean servername\?/],
   ["webClient", { tls: {} }, "tls", /unknown/],
@@ -95,9 +95,9 @@ for (const [call, options, field, message] of MISTAKES) {
 }
 
 test("misplaced and ill-typed arguments are rejected", async () => {
-  await rejects(() => client.lock(name()).using(nothing as never, { waitMs: 1 } as never), "options");
-  await rejects(() => client.lock(name()).using({} as never), "fn");
-  await rejects(() => client.election(name()).campaign({ waitMs: 1 } as never), "value");
+  await rejects(() => client.lock(uniqueName()).using(noop as never, { waitMs: 1 } as never), "options");
+  await rejects(() => client.lock(uniqueName()).using({} as never), "fn");
+  await rejects(() => client.election(uniqueName()).campaign({ waitMs: 1 } as never), "value");
   await rejects(() => client.listLocks({ stale: true } as never).next(), "prefix");
   await rejects(() => client.lock(undefined as never), "name");
   await rejects(() => new Guard().check("r", 1n, "WRITE" as never), "access");
@@ -106,8 +106,8 @@ test("misplaced and ill-typed arguments are rejected", async () => {
 });
 
 test("a parent must belong to the client, and excludes an owner", async () => {
-  await rejects(() => client.owner().lock(name()).acquire({ parent: handle }), "parent");
-  await rejects(() => createClient({ endpoints }).lock(name()).acquire({ parent: handle }), "parent");
+  await rejects(() => client.owner().lock(uniqueName()).acquire({ parent: handle }), "parent");
+  await rejects(() => createClient({ endpoints }).lock(uniqueName()).acquire({ parent: handle }), "parent");
 });
 
 test("HF-11.11: TLS options with a plaintext endpoint are rejected", async () => {

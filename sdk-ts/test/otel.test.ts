@@ -16,7 +16,7 @@ import {
 
 import { createClient } from "../src/index.js";
 import { openTelemetry } from "../src/otel.js";
-import { eventually, name, Server } from "./server.js";
+import { eventually, uniqueName, Server } from "./server.js";
 
 let server: Server;
 before(async () => (server = await Server.start()));
@@ -31,7 +31,7 @@ test("acquires, losses and releases produce spans and metrics", async () => {
   const reader = new PeriodicExportingMetricReader({ exporter: metrics });
   const meterProvider = new MeterProvider({ readers: [reader] });
   const telemetry = openTelemetry({ tracerProvider, meterProvider });
-  const n = name();
+  const n = uniqueName();
   {
     await using client = createClient({ endpoints: server.url, telemetry });
     const h = await client.lock(n).shared().acquire();
@@ -69,5 +69,5 @@ test("acquires, losses and releases produce spans and metrics", async () => {
 
 test("openTelemetry works without registered providers", async () => {
   await using client = createClient({ endpoints: server.url, telemetry: openTelemetry() });
-  await client.lock(name()).using((h) => h.check());
+  await client.lock(uniqueName()).using((h) => h.check());
 });

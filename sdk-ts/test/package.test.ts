@@ -29,8 +29,8 @@ before(async () => {
   const env = { ...process.env, HOLDFAST: ROOT, npm_config_audit: "false", npm_config_prefer_offline: "true" };
   await run("sh", ["-ec", INSTALL], { cwd: dir, env });
   // Link the examples' other dependencies instead of downloading them.
-  for (const beside of ["sql.js", "@types"]) {
-    symlinkSync(path.join(PACKAGE, "node_modules", beside), path.join(dir, "node_modules", beside));
+  for (const dependency of ["sql.js", "@types"]) {
+    symlinkSync(path.join(PACKAGE, "node_modules", dependency), path.join(dir, "node_modules", dependency));
   }
   for (const example of EXAMPLES) {
     cpSync(path.join(ROOT, "examples", example, "ts/main.ts"), path.join(dir, `${example}.ts`));
@@ -44,7 +44,7 @@ before(async () => {
   const modules = ["--module", "nodenext", "--lib", "es2023,esnext.disposable,dom", "--types", "node"];
   const files = readdirSync(dir).filter((file) => file.endsWith(".ts"));
   await run(process.execPath, [TSC, ...options, ...modules, ...files], { cwd: dir }).catch(
-    told,
+    failWithCompilerOutput,
   );
 });
 
@@ -53,7 +53,7 @@ after(async () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-function told(e: unknown): never {
+function failWithCompilerOutput(e: unknown): never {
   assert.fail((e as { stdout: string }).stdout);
 }
 
@@ -63,7 +63,7 @@ async function node(...args: string[]): Promise<string> {
   return stdout;
 }
 
-const USE = `
+const SMOKE_TEST = `
   const server = await Server.start();
   const client = createClient({ endpoints: server.url });
   const handle = await client.lock("package").acquire();
@@ -79,7 +79,7 @@ test("the package works as ESM", async () => {
     import { Guard } from "@holdfast/client/fence";
     import { Server } from "@holdfast/client/testing";
     import "@holdfast/client/web";
-    ${USE}`;
+    ${SMOKE_TEST}`;
   assert.equal(await node("--input-type=module", "--eval", code), "bigint function true\n");
 });
 
@@ -89,7 +89,7 @@ test("the package works as CommonJS", async () => {
     const { Guard } = require("@holdfast/client/fence");
     const { Server } = require("@holdfast/client/testing");
     require("@holdfast/client/web");
-    (async () => {${USE}})();`;
+    (async () => {${SMOKE_TEST}})();`;
   assert.equal(await node("--input-type=commonjs", "--eval", code), "bigint function true\n");
 });
 
@@ -105,7 +105,7 @@ test("the type declarations resolve from CommonJS", async () => {
   const options = ["--strict", "--noEmit", "--module", "nodenext", "--types", "node"];
   await run(process.execPath, [TSC, ...options, "--lib", "es2023,esnext.disposable,dom", file], {
     cwd: dir,
-  }).catch(told);
+  }).catch(failWithCompilerOutput);
 });
 
 test("every subpath resolves with the default of TypeScript 5 for --module commonjs, which ignores exports", async (t) => {
@@ -118,7 +118,7 @@ test("every subpath resolves with the default of TypeScript 5 for --module commo
     .map((subpath, i) => `export * as m${i} from "@holdfast/client${subpath.slice(1)}";`);
   writeFileSync(path.join(dir, "subpaths.cts"), lines.join("\n"));
   const options = ["--module", "commonjs", "--moduleResolution", "node10", "--ignoreDeprecations", "6.0"];
-  await run(process.execPath, [TSC, ...options, "--strict", "--types", "node", "subpaths.cts"], { cwd: dir }).catch(told);
+  await run(process.execPath, [TSC, ...options, "--strict", "--types", "node", "subpaths.cts"], { cwd: dir }).catch(failWithCompilerOutput);
   await node("subpaths.cjs");
 });
 
@@ -127,7 +127,7 @@ test("the web entry point type-checks without Node types or the disposable lib",
   writeFileSync(file, `export { createClient } from "@holdfast/client/web";`);
   const compilerOptions = { strict: true, noEmit: true, module: "nodenext", lib: ["es2022", "dom"], types: [] };
   writeFileSync(path.join(dir, "web.json"), JSON.stringify({ compilerOptions, files: [file] }));
-  await run(process.execPath, [TSC, "-p", "web.json"], { cwd: dir }).catch(told);
+  await run(process.execPath, [TSC, "-p", "web.json"], { cwd: dir }).catch(failWithCompilerOutput);
 });
 
 test("the package includes the license", () => {
@@ -136,8 +136,8 @@ test("the package includes the license", () => {
 });
 
 test("generated and internal modules cannot be imported", async () => {
-  for (const inside of ["gen/holdfast/v1/lock_pb.js", "core.js", "dist/esm/core.js"]) {
-    const code = `import("@holdfast/client/${inside}").catch((e) => console.log(e.code))`;
+  for (const internal of ["gen/holdfast/v1/lock_pb.js", "core.js", "dist/esm/core.js"]) {
+    const code = `import("@holdfast/client/${internal}").catch((e) => console.log(e.code))`;
     assert.equal(await node("--eval", code), "ERR_PACKAGE_PATH_NOT_EXPORTED\n");
   }
 });

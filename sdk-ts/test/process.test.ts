@@ -11,7 +11,7 @@ import { promisify } from "node:util";
 import { Worker } from "node:worker_threads";
 
 import { createClient } from "../src/index.js";
-import { eventually, name, Server } from "./server.js";
+import { eventually, uniqueName, Server } from "./server.js";
 
 const run = promisify(execFile);
 const program = (file: string): string => path.join(import.meta.dirname, "programs", file);
@@ -51,10 +51,10 @@ test("HF-11.9: a process exits after closing a client that is still connecting",
 });
 
 test("HF-11.7: a probe of an unresponsive node does not keep the process alive", async (t) => {
-  const silent = createServer((socket) => void socket.on("error", () => undefined).resume());
-  await once(silent.listen(0, "127.0.0.1"), "listening");
-  t.after(() => silent.close());
-  const args = [program("checks.js"), `127.0.0.1:${(silent.address() as AddressInfo).port}`, server.url];
+  const unresponsive = createServer((socket) => void socket.on("error", () => undefined).resume());
+  await once(unresponsive.listen(0, "127.0.0.1"), "listening");
+  t.after(() => unresponsive.close());
+  const args = [program("checks.js"), `127.0.0.1:${(unresponsive.address() as AddressInfo).port}`, server.url];
   const { stdout } = await run(process.execPath, args, { timeout: 30_000 });
   assert.ok(Number.parseInt(stdout) < 2000, `exit took ${stdout} ms`); // the probe timeout is 3 s
 });
@@ -83,36 +83,36 @@ test("worker threads exclude each other", async () => {
 });
 
 test("HF-11.2: a process paused past its deadline detects the loss on its next check", async () => {
-  const lock = name();
+  const lock = uniqueName();
   const child = fork(program("stopped.js"), [server.url, lock]);
-  const said: string[] = [];
-  child.on("message", (m) => void said.push(m as string));
-  await eventually(() => said.includes("holding"));
+  const messages: string[] = [];
+  child.on("message", (m) => void messages.push(m as string));
+  await eventually(() => messages.includes("holding"));
   process.kill(child.pid!, "SIGSTOP");
   await using client = createClient({ endpoints: server.url });
   await using next = await client.lock(lock).acquire({ waitMs: 30_000 });
   process.kill(child.pid!, "SIGCONT");
-  await eventually(() => said.length >= 2);
-  assert.equal(said[1], "LOST expired");
+  await eventually(() => messages.length >= 2);
+  assert.equal(messages[1], "LOST expired");
   assert.ok(next.held);
   await eventually(() => child.exitCode !== null);
 });
 
 test("a test server exits and deletes its data when its parent is killed", async () => {
   const dir = mkdtempSync(path.join(tmpdir(), "holdfast-none-"));
-  const tests = fork(program("serves.js"), { env: { ...process.env, TMPDIR: dir } });
-  const [pid] = (await once(tests, "message")) as [number];
-  const runs = (): boolean => {
+  const child = fork(program("serves.js"), { env: { ...process.env, TMPDIR: dir } });
+  const [pid] = (await once(child, "message")) as [number];
+  const isRunning = (): boolean => {
     try {
       return process.kill(pid, 0);
     } catch {
       return false;
     }
   };
-  assert.ok(runs());
+  assert.ok(isRunning());
   assert.equal(readdirSync(dir).length, 1);
-  tests.kill("SIGKILL");
-  await eventually(() => !runs() && readdirSync(dir).length === 0);
+  child.kill("SIGKILL");
+  await eventually(() => !isRunning() && readdirSync(dir).length === 0);
   rmdirSync(dir);
 });
 

@@ -4,7 +4,7 @@ import { AsyncResource } from "node:async_hooks";
 import { after, before, describe, test } from "node:test";
 
 import { type Client, createClient, type Handle, HoldfastError, LostError, type Reason } from "../src/index.js";
-import { name, Server } from "./server.js";
+import { uniqueName, Server } from "./server.js";
 
 let server: Server;
 let client: Client;
@@ -22,7 +22,7 @@ after(async () => {
   await server.stop();
 });
 
-const is = (reason: Reason) => (e: unknown) => HoldfastError.is(e, reason);
+const hasReason = (reason: Reason) => (e: unknown) => HoldfastError.is(e, reason);
 
 async function holders(lock: string): Promise<number> {
   return (await other.getLock(lock)).holdersTotal;
@@ -35,51 +35,51 @@ function gate(): [Promise<void>, () => void] {
 }
 
 describe("a lock that is lost when its grant arrives", () => {
-  const short = { leaseMs: 100 };
-  let hasty: Client;
+  const shortLease = { leaseMs: 100 };
+  let wideMarginClient: Client;
 
   before(() => {
-    hasty = createClient({ endpoints: server.url, safetyMarginMs: 1000 });
+    wideMarginClient = createClient({ endpoints: server.url, safetyMarginMs: 1000 });
   });
-  after(() => hasty.close());
+  after(() => wideMarginClient.close());
 
   test("HF-11.3: does not run the function passed to using", async () => {
-    let began = false;
-    await assert.rejects(hasty.lock(name()).using(short, () => (began = true)), is("LOST"));
-    assert.equal(began, false);
+    let ran = false;
+    await assert.rejects(wideMarginClient.lock(uniqueName()).using(shortLease, () => (ran = true)), hasReason("LOST"));
+    assert.equal(ran, false);
   });
 
   test("HF-11.2: fails to upgrade even if it is already exclusive", async () => {
-    await assert.rejects((await hasty.lock(name()).acquire(short)).upgrade(), is("LOST"));
+    await assert.rejects((await wideMarginClient.lock(uniqueName()).acquire(shortLease)).upgrade(), hasReason("LOST"));
   });
 });
 
 describe("using", () => {
   test("keeps its lock but is cancelled when the enclosing run ends first", async () => {
-    const n = name();
+    const n = uniqueName();
     const [inside, enter] = gate();
-    const [later, goOn] = gate();
+    const [later, resume] = gate();
     let branch: Promise<unknown> = Promise.resolve();
     await client.run(async () => {
       branch = client.lock(n).using(async (h) => {
         enter();
         await later;
-        assert.ok(is("CANCELLED")(h.signal.reason));
-        await assert.rejects(client.lock(n).using(() => undefined), is("CANCELLED"));
+        assert.ok(hasReason("CANCELLED")(h.signal.reason));
+        await assert.rejects(client.lock(n).using(() => undefined), hasReason("CANCELLED"));
       });
       await inside;
     });
     assert.equal(await holders(n), 1);
-    goOn();
+    resume();
     await branch;
     assert.equal(await holders(n), 0);
   });
 
   test("runs a callback that outlives it in the enclosing scope", async () => {
-    const n = name();
+    const n = uniqueName();
     let later = (): Promise<Handle> => Promise.reject(new Error("never set"));
     await client.lock(n).using(async (outer) => {
-      await client.lock(name()).using(() => {
+      await client.lock(uniqueName()).using(() => {
         later = AsyncResource.bind(() => client.lock(n).using({ waitMs: 0 }, (h) => h));
       });
       assert.equal((await later()).token, outer.token);
@@ -92,10 +92,10 @@ describe("run", () => {
   test("HF-11.7: does not retry when an unrelated lock was the deadlock victim", async () => {
     let attempts = 0;
     const run = client.run(async () => {
-      await client.lock(name()).acquire();
+      await client.lock(uniqueName()).acquire();
       if (++attempts === 1) throw new LostError("another", 1n, "victim", "");
     });
-    await assert.rejects(run, is("LOST"));
+    await assert.rejects(run, hasReason("LOST"));
   });
 
   test("does not retry after the client is closed", async () => {
@@ -105,48 +105,48 @@ describe("run", () => {
       await closed.close();
       if (++attempts === 1) throw new HoldfastError("DEADLOCK_VICTIM", "");
     });
-    await assert.rejects(run, is("DEADLOCK_VICTIM"));
+    await assert.rejects(run, hasReason("DEADLOCK_VICTIM"));
   });
 });
 
 test("an upgrade right after a downgrade leaves the lock exclusive", async () => {
-  await client.lock(name()).using(async (h) => {
+  await client.lock(uniqueName()).using(async (h) => {
     await Promise.all([h.downgrade(), h.upgrade()]);
     assert.equal(h.claims[0]?.mode, "exclusive");
   });
 });
 
 test("an undefined option does not override its default", async () => {
-  const n = name();
+  const n = uniqueName();
   const lock = client.lock(n, { waitMs: 0 });
   await other.lock(n).using(async () => {
     const signal = AbortSignal.timeout(20_000);
-    await assert.rejects(lock.acquire({ waitMs: undefined, signal }), is("HELD"));
-    await assert.rejects(client.lockAll([lock], { waitMs: undefined }).acquire({ signal }), is("HELD"));
-    await assert.rejects(client.election(n, { waitMs: 0 }).campaign("", { waitMs: undefined, signal }), is("HELD"));
+    await assert.rejects(lock.acquire({ waitMs: undefined, signal }), hasReason("HELD"));
+    await assert.rejects(client.lockAll([lock], { waitMs: undefined }).acquire({ signal }), hasReason("HELD"));
+    await assert.rejects(client.election(n, { waitMs: 0 }).campaign("", { waitMs: undefined, signal }), hasReason("HELD"));
   });
 });
 
 test("a null or invalid signal does not leak a lock", async () => {
-  const n = name();
+  const n = uniqueName();
   await client.lock(n).using({ signal: null as never }, () => undefined);
-  await assert.rejects(client.lock(n).acquire({ signal: new AbortController() as never }), is("INVALID_ARGUMENT"));
+  await assert.rejects(client.lock(n).acquire({ signal: new AbortController() as never }), hasReason("INVALID_ARGUMENT"));
   assert.equal(await holders(n), 0);
 });
 
 test("an abort reason is not mistaken for the outcome of the acquire", async () => {
   const signal = AbortSignal.abort(new HoldfastError("HELD", "an unrelated lock is held"));
-  await assert.rejects(client.lock(name()).tryAcquire({ signal }), is("CANCELLED"));
+  await assert.rejects(client.lock(uniqueName()).tryAcquire({ signal }), hasReason("CANCELLED"));
 });
 
 test("unencodable and oversized requests are rejected locally", async () => {
-  await assert.rejects(client.listLocks("", { pageSize: Infinity }).next(), is("INVALID_ARGUMENT"));
+  await assert.rejects(client.listLocks("", { pageSize: Infinity }).next(), hasReason("INVALID_ARGUMENT"));
   // A proxy's rejection could look retryable and block the operations queued behind this one.
-  await assert.rejects(client.lock(name()).acquire({ metadata: "x".repeat(2 ** 20) }), /request is too large/);
+  await assert.rejects(client.lock(uniqueName()).acquire({ metadata: "x".repeat(2 ** 20) }), /request is too large/);
 });
 
 test("nesting beyond the limit is rejected", async () => {
-  const lock = client.lock(name(), { waitMs: 0 });
+  const lock = client.lock(uniqueName(), { waitMs: 0 });
   const recurse = (): Promise<void> => lock.using(recurse);
-  await assert.rejects(recurse(), is("INVALID_ARGUMENT"));
+  await assert.rejects(recurse(), hasReason("INVALID_ARGUMENT"));
 });

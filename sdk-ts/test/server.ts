@@ -10,17 +10,17 @@ process.env["HOLDFAST_BIN"] ??= path.join(ROOT, "bin/holdfast");
 let count = 0;
 
 /** Returns a lock name that no other test uses. */
-export function name(): string {
+export function uniqueName(): string {
   return `test/${process.pid}/${++count}`;
 }
 
 /** Polls every 5 ms until the condition is true, and throws after `timeoutMs`. */
 export async function eventually(
-  what: () => boolean | Promise<boolean>,
-  withinMs = 20_000,
+  condition: () => boolean | Promise<boolean>,
+  timeoutMs = 20_000,
 ): Promise<void> {
-  const deadline = performance.now() + withinMs;
-  while (!(await what())) {
+  const deadline = performance.now() + timeoutMs;
+  while (!(await condition())) {
     if (performance.now() > deadline) throw new Error("timed out waiting for condition");
     await new Promise((resolve) => setTimeout(resolve, 5));
   }

@@ -13,14 +13,14 @@ import {
   GetLockResponseSchema,
   LockService,
 } from "../src/gen/holdfast/v1/lock_pb.js";
-import { shuffled } from "../src/node.js";
-import type { Platform, Via } from "../src/platform.js";
-import { Slowness } from "../src/slowness.js";
+import { shuffleAddresses } from "../src/node.js";
+import type { Platform, Channel } from "../src/platform.js";
+import { AdaptiveTimeout } from "../src/slowness.js";
 import {
   BATCH,
   type Call,
   CONTROL,
-  type Kind,
+  type CallPolicy,
   parseEndpoint,
   READ,
   STREAM,
@@ -30,176 +30,176 @@ import {
 } from "../src/transport.js";
 import "./keepalive.js";
 
-type Answer = (context: HandlerContext) => GetLockResponse | Promise<GetLockResponse>;
+type Handler = (context: HandlerContext) => GetLockResponse | Promise<GetLockResponse>;
 
 const ok =
-  (o: { epoch?: number; leader?: string; clusterId?: string } = {}): Answer =>
+  (options: { epoch?: number; leader?: string; clusterId?: string } = {}): Handler =>
   () => {
-    const { epoch = 1, leader = "", clusterId = "c" } = o;
+    const { epoch = 1, leader = "", clusterId = "c" } = options;
     return create(GetLockResponseSchema, { cluster: { clusterId, epoch, leader } });
   };
 
-const refused =
-  (reason: ErrorReason, leader = ""): Answer =>
+const rejectWith =
+  (reason: ErrorReason, leader = ""): Handler =>
   () => {
     const value = create(ErrorSchema, { reason, leader, message: "no" });
     throw new ConnectError("no", Code.Unavailable, undefined, [{ desc: ErrorSchema, value }]);
   };
 
-const drop: Answer = () => {
+const refuseConnection: Handler = () => {
   throw new ConnectError("refused", Code.Unavailable);
 };
 
-const hang: Answer = ({ signal }) =>
+const hang: Handler = ({ signal }) =>
   new Promise((_, reject) => signal.addEventListener("abort", () => reject(new Error("aborted"))));
 
 /** A transport configured with two fake nodes. */
-class World {
+class TransportFixture {
   now = 1e6;
   readonly urls = ["http://one:1", "http://two:2"] as const;
-  readonly answers = new Map<string, Answer>(this.urls.map((url) => [url, ok()]));
+  readonly handlers = new Map<string, Handler>(this.urls.map((url) => [url, ok()]));
   readonly calls: string[] = [];
   readonly redialled: string[] = [];
   connecting = Promise.resolve();
   readonly platform: Platform = {
     clock: () => this.now,
-    soon: (fn) => void setImmediate(fn),
-    connect: (base) => ({
-      transport: (via: Via) =>
+    defer: (fn) => void setImmediate(fn),
+    connect: (baseUrl) => ({
+      transport: (channel: Channel) =>
         createRouterTransport(({ service }) => {
           service(LockService, {
             getLock: (_, context) => {
-              this.calls.push(`${base} ${via}`);
-              return this.answers.get(base)!(context);
+              this.calls.push(`${baseUrl} ${channel}`);
+              return this.handlers.get(baseUrl)!(context);
             },
           });
         }),
       connected: () => this.connecting,
-      redial: (via) => void this.redialled.push(`${base} ${via}`),
+      redial: (channel) => void this.redialled.push(`${baseUrl} ${channel}`),
       close: () => undefined,
     }),
-    ambient: () => ({ get: () => undefined, run: (_, fn) => fn() }),
+    createContext: () => ({ get: () => undefined, run: (_, fn) => fn() }),
   };
-  t = this.transport(this.urls);
+  transport = this.newTransport(this.urls);
 
-  transport(urls: readonly string[]): Transport {
+  newTransport(urls: readonly string[]): Transport {
     return new Transport(urls, this.platform, {}, true);
   }
 
-  async get(kind: Kind = READ, signal?: AbortSignal): Promise<Timing> {
+  async get(policy: CallPolicy = READ, signal?: AbortSignal): Promise<Timing> {
     const request = create(GetLockRequestSchema, { name: "a" });
-    const call: Call<object> = (s, cut) => s.lock.getLock(request, { signal: cut });
-    return (await this.t.once(kind, call, signal))[1];
+    const call: Call<object> = (s, callSignal) => s.lock.getLock(request, { signal: callSignal });
+    return (await this.transport.callOnce(policy, call, signal))[1];
   }
 
   /** The number of calls that each node has received. */
-  get asked(): number[] {
+  get callCounts(): number[] {
     return this.urls.map((url) => this.calls.filter((call) => call.startsWith(url)).length);
   }
 }
 
-let w: World;
-beforeEach(() => (w = new World()));
+let f: TransportFixture;
+beforeEach(() => (f = new TransportFixture()));
 
-const reason =
+const hasReason =
   (...reasons: Reason[]) =>
   (e: unknown) =>
     HoldfastError.is(e, ...reasons);
 
 /** Waits until breakers and background probes have processed their results. */
-const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+const nextTick = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 describe("an attempt", () => {
   for (const code of [Code.NotFound, Code.PermissionDenied, Code.Unauthenticated]) {
     test(`HF-11.7: switches endpoints after a proxy rejects it with ${Code[code]}`, async () => {
-      w.answers.set(w.urls[0], () => Promise.reject(new ConnectError("rejected by proxy", code)));
+      f.handlers.set(f.urls[0], () => Promise.reject(new ConnectError("rejected by proxy", code)));
       // The leader hint points back to the rejecting endpoint.
-      w.answers.set(w.urls[1], ok({ leader: w.urls[0] }));
-      await assert.rejects(w.get(CONTROL));
-      await w.get(CONTROL);
-      await w.get(CONTROL);
+      f.handlers.set(f.urls[1], ok({ leader: f.urls[0] }));
+      await assert.rejects(f.get(CONTROL));
+      await f.get(CONTROL);
+      await f.get(CONTROL);
     });
   }
 
   test("HF-11.7: switches endpoints after an unimplemented stream", async () => {
-    const watch = w.t.stream("data", (s, signal) => s.lock.watchLocks({}, { signal }), new AbortController().signal);
-    await assert.rejects(watch.next(), reason("INTERNAL"));
-    await w.get(CONTROL);
-    assert.deepEqual(w.asked, [0, 1]);
+    const watch = f.transport.stream("data", (s, signal) => s.lock.watchLocks({}, { signal }), new AbortController().signal);
+    await assert.rejects(watch.next(), hasReason("INTERNAL"));
+    await f.get(CONTROL);
+    assert.deepEqual(f.callCounts, [0, 1]);
   });
 
   test("times out and redials", async () => {
-    w.answers.set(w.urls[0], hang);
-    await assert.rejects(w.get({ ...READ, timeoutMs: 30 }), (e) => {
+    f.handlers.set(f.urls[0], hang);
+    await assert.rejects(f.get({ ...READ, timeoutMs: 30 }), (e) => {
       assert.ok(HoldfastError.is(e, "UNAVAILABLE"));
       return /attempt timed out/.test(e.message);
     });
-    assert.deepEqual(w.redialled, ["http://one:1 data"]);
+    assert.deepEqual(f.redialled, ["http://one:1 data"]);
   });
 
   test("does not count against the endpoint when it is cancelled", async () => {
     for (let i = 0; i < 10; i++) {
-      const cut = new AbortController();
-      w.answers.set(w.urls[0], hang);
-      const call = w.get(READ, cut.signal);
-      setImmediate(() => cut.abort());
-      await assert.rejects(call, reason("CANCELLED"));
+      const controller = new AbortController();
+      f.handlers.set(f.urls[0], hang);
+      const call = f.get(READ, controller.signal);
+      setImmediate(() => controller.abort());
+      await assert.rejects(call, hasReason("CANCELLED"));
     }
-    w.answers.set(w.urls[0], ok());
-    await w.get();
-    assert.deepEqual(w.asked, [12, 0]);
-    assert.equal(w.calls.filter((call) => call.endsWith("control")).length, 1); // the probe
-    w.t.close();
+    f.handlers.set(f.urls[0], ok());
+    await f.get();
+    assert.deepEqual(f.callCounts, [12, 0]);
+    assert.equal(f.calls.filter((call) => call.endsWith("control")).length, 1); // the probe
+    f.transport.close();
   });
 
   test("HF-11.2: excludes connection setup from the round-trip time", async () => {
     let connected: () => void = () => undefined;
-    w.connecting = new Promise((resolve) => (connected = resolve));
-    const call = w.get();
-    await turn();
-    assert.deepEqual(w.calls, []);
-    w.now += 700;
+    f.connecting = new Promise((resolve) => (connected = resolve));
+    const call = f.get();
+    await nextTick();
+    assert.deepEqual(f.calls, []);
+    f.now += 700;
     connected();
-    const { sent, took } = await call;
-    assert.deepEqual([sent, took], [w.now, 0]);
-    w.connecting = new Promise(() => undefined);
-    await assert.rejects(w.get({ ...READ, timeoutMs: 30 }), reason("UNAVAILABLE"));
+    const { sentAt, rttMs } = await call;
+    assert.deepEqual([sentAt, rttMs], [f.now, 0]);
+    f.connecting = new Promise(() => undefined);
+    await assert.rejects(f.get({ ...READ, timeoutMs: 30 }), hasReason("UNAVAILABLE"));
   });
 
   test("uses the channel of its policy", async () => {
-    await w.get(READ);
-    await w.get(CONTROL);
-    assert.deepEqual(w.calls, ["http://one:1 data", "http://one:1 control"]);
+    await f.get(READ);
+    await f.get(CONTROL);
+    assert.deepEqual(f.calls, ["http://one:1 data", "http://one:1 control"]);
   });
 
   test("takes its error reason from the error detail", async () => {
     for (const name of SERVER_REASONS) {
       if (name === "NOT_LEADER") continue;
-      w.t = w.transport([w.urls[0]]);
-      w.answers.set(w.urls[0], refused(ErrorReason[name]));
-      await assert.rejects(w.get(), reason(name));
+      f.transport = f.newTransport([f.urls[0]]);
+      f.handlers.set(f.urls[0], rejectWith(ErrorReason[name]));
+      await assert.rejects(f.get(), hasReason(name));
     }
   });
 });
 
 describe("an overloaded node", () => {
-  const late = async (kind: Kind): Promise<number> => {
-    const begun = performance.now();
-    await assert.rejects(w.get(kind), reason("UNAVAILABLE"));
-    return performance.now() - begun;
+  const measureTimeout = async (policy: CallPolicy): Promise<number> => {
+    const startedAt = performance.now();
+    await assert.rejects(f.get(policy), hasReason("UNAVAILABLE"));
+    return performance.now() - startedAt;
   };
 
   test("timeouts double the attempt timeout up to a cap", async () => {
-    w.answers.set(w.urls[0], hang);
-    w.answers.set(w.urls[1], hang);
-    const kind = { ...READ, timeoutMs: 20 };
+    f.handlers.set(f.urls[0], hang);
+    f.handlers.set(f.urls[1], hang);
+    const policy = { ...READ, timeoutMs: 20 };
     // The timeout is shared by all endpoints.
-    for (const least of [20, 40, 80, 80]) assert.ok((await late(kind)) >= least - 1);
+    for (const min of [20, 40, 80, 80]) assert.ok((await measureTimeout(policy)) >= min - 1);
   });
 
   test("the attempt timeout adapts to response times", () => {
-    const slowness = new Slowness();
-    for (const [took, next] of [
+    const timeouts = new AdaptiveTimeout();
+    for (const [rttMs, next] of [
       [750, 3000],
       [751, 6000],
       [1500, 6000],
@@ -209,210 +209,210 @@ describe("an overloaded node", () => {
       [749, 6000],
       [374, 3000],
     ]) {
-      slowness.answered(slowness.level, BATCH, took!);
-      assert.equal(slowness.patience(BATCH), next, `after ${took} ms`);
+      timeouts.recordResponse(timeouts.level, BATCH, rttMs!);
+      assert.equal(timeouts.timeoutFor(BATCH), next, `after ${rttMs} ms`);
     }
   });
 
   test("lock waits do not lower the attempt timeout", async () => {
-    const kind = { ...READ, timeoutMs: 20 };
-    w.answers.set(w.urls[0], hang);
-    w.answers.set(w.urls[1], hang);
-    await late(kind);
-    for (const url of w.urls) w.answers.set(url, ok());
-    await w.get(WAIT);
-    for (const url of w.urls) w.answers.set(url, hang);
-    assert.ok((await late(kind)) >= 39);
+    const policy = { ...READ, timeoutMs: 20 };
+    f.handlers.set(f.urls[0], hang);
+    f.handlers.set(f.urls[1], hang);
+    await measureTimeout(policy);
+    for (const url of f.urls) f.handlers.set(url, ok());
+    await f.get(WAIT);
+    for (const url of f.urls) f.handlers.set(url, hang);
+    assert.ok((await measureTimeout(policy)) >= 39);
   });
 
   test("renewal and read timeouts are capped to leave time for another endpoint", () => {
-    const slowness = new Slowness();
-    for (let i = 0; i < 3; i++) slowness.late(slowness.level);
-    assert.equal(slowness.patience(BATCH), 12_000);
-    assert.equal(slowness.patience(READ), 5000); // half of the default call timeout
-    assert.equal(slowness.patience(STREAM), 20_000);
-    assert.equal(slowness.patience({ ...CONTROL, longestMs: 4000 }), 4000);
+    const timeouts = new AdaptiveTimeout();
+    for (let i = 0; i < 3; i++) timeouts.recordTimeout(timeouts.level);
+    assert.equal(timeouts.timeoutFor(BATCH), 12_000);
+    assert.equal(timeouts.timeoutFor(READ), 5000); // half of the default call timeout
+    assert.equal(timeouts.timeoutFor(STREAM), 20_000);
+    assert.equal(timeouts.timeoutFor({ ...CONTROL, maxTimeoutMs: 4000 }), 4000);
   });
 
   test("redials back off exponentially until the node responds", async () => {
-    w.t = w.transport([w.urls[0]]);
-    w.answers.set(w.urls[0], drop);
+    f.transport = f.newTransport([f.urls[0]]);
+    f.handlers.set(f.urls[0], refuseConnection);
     const redials = async (afterMs: number): Promise<number> => {
-      w.now += afterMs;
-      await assert.rejects(w.get({ ...READ, bypass: true }), reason("UNAVAILABLE"));
-      return w.redialled.length;
+      f.now += afterMs;
+      await assert.rejects(f.get({ ...READ, bypassBreaker: true }), hasReason("UNAVAILABLE"));
+      return f.redialled.length;
     };
     const seen: number[] = [];
     for (const after of [0, 999, 1, 1999, 1, 3999, 1]) seen.push(await redials(after));
     assert.deepEqual(seen, [1, 1, 2, 2, 3, 3, 4]);
-    w.answers.set(w.urls[0], ok());
-    await w.get({ ...READ, bypass: true });
-    w.answers.set(w.urls[0], drop);
+    f.handlers.set(f.urls[0], ok());
+    await f.get({ ...READ, bypassBreaker: true });
+    f.handlers.set(f.urls[0], refuseConnection);
     assert.equal(await redials(1000), 5);
   });
 });
 
 describe("endpoint selection", () => {
   test("a failure moves to the next endpoint", async () => {
-    w.answers.set(w.urls[0], drop);
-    await assert.rejects(w.get(), (e) => {
+    f.handlers.set(f.urls[0], refuseConnection);
+    await assert.rejects(f.get(), (e) => {
       assert.ok(HoldfastError.is(e, "UNAVAILABLE"));
       return e.cause instanceof ConnectError;
     });
-    await w.get();
-    assert.deepEqual(w.asked, [1, 1]);
+    await f.get();
+    assert.deepEqual(f.callCounts, [1, 1]);
   });
 
   test("HF-11.7: a NOT_LEADER redirect is followed immediately and remembered", async () => {
-    w.answers.set(w.urls[0], refused(ErrorReason.NOT_LEADER, w.urls[1]));
-    await w.get();
-    assert.deepEqual(w.asked, [1, 1]);
-    await w.get();
-    assert.deepEqual(w.asked, [1, 2]);
+    f.handlers.set(f.urls[0], rejectWith(ErrorReason.NOT_LEADER, f.urls[1]));
+    await f.get();
+    assert.deepEqual(f.callCounts, [1, 1]);
+    await f.get();
+    assert.deepEqual(f.callCounts, [1, 2]);
   });
 
   test("an unreachable leader is not followed during its cooldown", async () => {
-    w.answers.set(w.urls[0], refused(ErrorReason.NOT_LEADER, w.urls[1]));
-    w.answers.set(w.urls[1], drop);
-    await assert.rejects(w.get(), reason("UNAVAILABLE"));
-    await assert.rejects(w.get(), reason("NOT_LEADER"));
-    assert.deepEqual(w.asked, [2, 1]);
-    w.now += 11_000;
-    w.answers.set(w.urls[1], ok());
-    await w.get();
-    await w.get();
-    assert.ok(w.asked[1]! >= 2);
+    f.handlers.set(f.urls[0], rejectWith(ErrorReason.NOT_LEADER, f.urls[1]));
+    f.handlers.set(f.urls[1], refuseConnection);
+    await assert.rejects(f.get(), hasReason("UNAVAILABLE"));
+    await assert.rejects(f.get(), hasReason("NOT_LEADER"));
+    assert.deepEqual(f.callCounts, [2, 1]);
+    f.now += 11_000;
+    f.handlers.set(f.urls[1], ok());
+    await f.get();
+    await f.get();
+    assert.ok(f.callCounts[1]! >= 2);
   });
 
   test("the leader hint of a successful response is followed", async () => {
-    w.answers.set(w.urls[0], ok({ leader: w.urls[1] }));
-    await w.get();
-    await w.get();
-    assert.deepEqual(w.asked, [1, 1]);
+    f.handlers.set(f.urls[0], ok({ leader: f.urls[1] }));
+    await f.get();
+    await f.get();
+    assert.deepEqual(f.callCounts, [1, 1]);
   });
 
   test("HF-11.7: an unknown leader address is probed before use", async () => {
-    w.t = w.transport([w.urls[0]]);
-    w.answers.set(w.urls[0], ok({ leader: w.urls[1] }));
-    const askedAfterTwoCalls = async (): Promise<number[]> => {
-      await w.get().then(turn);
-      await w.get().then(turn);
-      return w.asked;
+    f.transport = f.newTransport([f.urls[0]]);
+    f.handlers.set(f.urls[0], ok({ leader: f.urls[1] }));
+    const countsAfterTwoCalls = async (): Promise<number[]> => {
+      await f.get().then(nextTick);
+      await f.get().then(nextTick);
+      return f.callCounts;
     };
-    w.answers.set(w.urls[1], drop);
-    assert.deepEqual(await askedAfterTwoCalls(), [2, 1]);
-    w.now += 10_000;
-    w.answers.set(w.urls[1], ok({ clusterId: "another" }));
-    assert.deepEqual(await askedAfterTwoCalls(), [4, 2]);
-    w.now += 10_000;
-    w.answers.set(w.urls[1], ok());
-    assert.deepEqual(await askedAfterTwoCalls(), [6, 3]);
-    assert.deepEqual(await askedAfterTwoCalls(), [6, 5]);
+    f.handlers.set(f.urls[1], refuseConnection);
+    assert.deepEqual(await countsAfterTwoCalls(), [2, 1]);
+    f.now += 10_000;
+    f.handlers.set(f.urls[1], ok({ clusterId: "another" }));
+    assert.deepEqual(await countsAfterTwoCalls(), [4, 2]);
+    f.now += 10_000;
+    f.handlers.set(f.urls[1], ok());
+    assert.deepEqual(await countsAfterTwoCalls(), [6, 3]);
+    assert.deepEqual(await countsAfterTwoCalls(), [6, 5]);
   });
 
   test("close aborts a running probe", async () => {
-    let check: AbortSignal | undefined;
-    w.t = w.transport([w.urls[0]]);
-    w.answers.set(w.urls[0], ok({ leader: w.urls[1] }));
-    w.answers.set(w.urls[1], (context) => ((check = context.signal), hang(context)));
-    await w.get().then(turn);
-    assert.equal(check?.aborted, false);
-    w.t.close();
-    assert.equal(check.aborted, true);
+    let probeSignal: AbortSignal | undefined;
+    f.transport = f.newTransport([f.urls[0]]);
+    f.handlers.set(f.urls[0], ok({ leader: f.urls[1] }));
+    f.handlers.set(f.urls[1], (context) => ((probeSignal = context.signal), hang(context)));
+    await f.get().then(nextTick);
+    assert.equal(probeSignal?.aborted, false);
+    f.transport.close();
+    assert.equal(probeSignal.aborted, true);
   });
 
   test("a leader hint from HTTPS to HTTP is ignored", async () => {
-    w.answers.set("https://a:1", ok({ leader: "http://one:1" }));
-    w.t = w.transport(["https://a:1", "http://one:1", "https://b:1"]);
-    await w.get();
-    assert.equal(w.t.leader, "");
-    w.answers.set("https://a:1", ok({ leader: "https://b:1" }));
-    await w.get();
-    assert.equal(w.t.leader, "https://b:1");
+    f.handlers.set("https://a:1", ok({ leader: "http://one:1" }));
+    f.transport = f.newTransport(["https://a:1", "http://one:1", "https://b:1"]);
+    await f.get();
+    assert.equal(f.transport.leader, "");
+    f.handlers.set("https://a:1", ok({ leader: "https://b:1" }));
+    await f.get();
+    assert.equal(f.transport.leader, "https://b:1");
   });
 
   test("HF-11.7: responses from an older epoch or another cluster are rejected", async () => {
-    w.answers.set(w.urls[0], ok({ epoch: 2 }));
-    await w.get();
+    f.handlers.set(f.urls[0], ok({ epoch: 2 }));
+    await f.get();
     for (const other of [ok({ epoch: 1 }), ok({ epoch: 2, clusterId: "d" })]) {
-      for (const url of w.urls) w.answers.set(url, other);
-      await assert.rejects(w.get(), reason("FORKED"));
+      for (const url of f.urls) f.handlers.set(url, other);
+      await assert.rejects(f.get(), hasReason("FORKED"));
     }
   });
 });
 
 describe("HF-11.7: the event stream", () => {
   /** Opens an event stream on the first node that never delivers a message. */
-  function listen(): { over: Promise<unknown>; left: () => boolean } {
-    let cut: AbortSignal | undefined;
-    const silent = (_: unknown, signal: AbortSignal): AsyncIterable<object> => {
-      cut = signal;
+  function openIdleStream(): { done: Promise<unknown>; aborted: () => boolean } {
+    let streamSignal: AbortSignal | undefined;
+    const idleStream = (_: unknown, signal: AbortSignal): AsyncIterable<object> => {
+      streamSignal = signal;
       const next = (): Promise<never> =>
         new Promise((_, reject) => signal.addEventListener("abort", () => reject(new Error("aborted"))));
       return { [Symbol.asyncIterator]: () => ({ next }) };
     };
-    const over = w.t.stream("control", silent, new AbortController().signal).next();
-    return { over, left: () => cut!.aborted };
+    const done = f.transport.stream("control", idleStream, new AbortController().signal).next();
+    return { done, aborted: () => streamSignal!.aborted };
   }
 
-  async function answer(by: 0 | 1, leader: 0 | 1): Promise<void> {
-    w.answers.set(w.urls[by], ok({ leader: w.urls[leader] }));
-    await w.t.attempt(w.t.node(w.urls[by]), READ, (s) => s.lock.getLock({ name: "a" }));
-    w.t.drawEvents();
+  async function respondFrom(responder: 0 | 1, leader: 0 | 1): Promise<void> {
+    f.handlers.set(f.urls[responder], ok({ leader: f.urls[leader] }));
+    await f.transport.attempt(f.transport.endpoint(f.urls[responder]), READ, (s) => s.lock.getLock({ name: "a" }));
+    f.transport.moveEventStream();
   }
 
   test("moves to a responding leader at most once every 10 s", async () => {
-    let stream = listen();
-    await answer(0, 1); // a hint alone does not prove that the leader is reachable
-    await answer(1, 0);
-    assert.equal(stream.left(), false);
-    await answer(1, 1);
-    assert.equal(stream.left(), true);
-    await stream.over;
-    assert.ok(w.t.node(w.urls[0]).trusted(w.now));
+    let stream = openIdleStream();
+    await respondFrom(0, 1); // a hint alone does not prove that the leader is reachable
+    await respondFrom(1, 0);
+    assert.equal(stream.aborted(), false);
+    await respondFrom(1, 1);
+    assert.equal(stream.aborted(), true);
+    await stream.done;
+    assert.ok(f.transport.endpoint(f.urls[0]).healthy(f.now));
 
-    await answer(0, 0);
-    stream = listen();
-    await answer(1, 1);
-    assert.equal(stream.left(), false);
-    w.now += 10_000;
-    await answer(1, 1);
-    assert.equal(stream.left(), true);
-    await stream.over;
+    await respondFrom(0, 0);
+    stream = openIdleStream();
+    await respondFrom(1, 1);
+    assert.equal(stream.aborted(), false);
+    f.now += 10_000;
+    await respondFrom(1, 1);
+    assert.equal(stream.aborted(), true);
+    await stream.done;
   });
 
   test("moves from a failed node to a responding one", async () => {
-    const stream = listen();
-    w.answers.set(w.urls[0], drop);
-    await assert.rejects(w.get(), reason("UNAVAILABLE"));
-    assert.equal(stream.left(), false);
-    await answer(1, 0);
-    assert.equal(stream.left(), true);
-    await stream.over;
+    const stream = openIdleStream();
+    f.handlers.set(f.urls[0], refuseConnection);
+    await assert.rejects(f.get(), hasReason("UNAVAILABLE"));
+    assert.equal(stream.aborted(), false);
+    await respondFrom(1, 0);
+    assert.equal(stream.aborted(), true);
+    await stream.done;
   });
 });
 
 describe("breakers", () => {
   test("HF-11.8: control calls bypass open breakers and are not counted", async () => {
-    for (const url of w.urls) w.answers.set(url, drop);
-    for (let i = 0; i < 20; i++) await assert.rejects(w.get(CONTROL), reason("UNAVAILABLE"));
+    for (const url of f.urls) f.handlers.set(url, refuseConnection);
+    for (let i = 0; i < 20; i++) await assert.rejects(f.get(CONTROL), hasReason("UNAVAILABLE"));
     for (let i = 0; i < 10; i++) {
-      await assert.rejects(w.get(), reason("UNAVAILABLE"));
-      await turn();
+      await assert.rejects(f.get(), hasReason("UNAVAILABLE"));
+      await nextTick();
     }
-    await assert.rejects(w.get(), reason("CIRCUIT_OPEN"));
-    const before = w.calls.length;
-    for (const url of w.urls) w.answers.set(url, ok());
-    await w.get(CONTROL);
-    assert.equal(w.calls.length, before + 1);
-    w.now += 2001;
-    await w.get();
+    await assert.rejects(f.get(), hasReason("CIRCUIT_OPEN"));
+    const before = f.calls.length;
+    for (const url of f.urls) f.handlers.set(url, ok());
+    await f.get(CONTROL);
+    assert.equal(f.calls.length, before + 1);
+    f.now += 2001;
+    await f.get();
   });
 });
 
 test("HF-11.7: shuffleAddresses randomizes the order within the preferred family", () => {
   const found = ["a4", "b6", "c4"].map((address) => ({ address, family: Number(address[1]) }));
-  const order = (): string => shuffled(found).reduce((text, { address }) => text + address, "");
+  const order = (): string => shuffleAddresses(found).reduce((text, { address }) => text + address, "");
   assert.deepEqual(new Set(Array.from({ length: 100 }, order)), new Set(["a4c4b6", "c4a4b6"]));
 });
 
@@ -423,8 +423,8 @@ test("endpoints", () => {
 });
 
 test("RATE_LIMITED is recorded as the last error without switching endpoints", async () => {
-  w.answers.set(w.urls[0], refused(ErrorReason.RATE_LIMITED));
-  for (let i = 0; i < 2; i++) await assert.rejects(w.get(), reason("RATE_LIMITED"));
-  assert.equal(w.t.last?.reason, "RATE_LIMITED");
-  assert.deepEqual(w.asked, [2, 0]);
+  f.handlers.set(f.urls[0], rejectWith(ErrorReason.RATE_LIMITED));
+  for (let i = 0; i < 2; i++) await assert.rejects(f.get(), hasReason("RATE_LIMITED"));
+  assert.equal(f.transport.lastError?.reason, "RATE_LIMITED");
+  assert.deepEqual(f.callCounts, [2, 0]);
 });

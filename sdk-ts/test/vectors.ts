@@ -4,6 +4,6 @@ import * as path from "node:path";
 
 import { ROOT } from "./server.js";
 
-export function read(name: string): unknown {
+export function readVectors(name: string): unknown {
   return JSON.parse(readFileSync(path.join(ROOT, "conformance/vectors", name), "utf8"));
 }

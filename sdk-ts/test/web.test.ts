@@ -27,7 +27,7 @@ class Browser {
   readonly #dir = mkdtempSync(path.join(tmpdir(), "holdfast-chromium-"));
   readonly #process: ChildProcess;
   readonly #calls = new Map<number, PromiseWithResolvers>();
-  #last = 0;
+  #lastId = 0;
   #session: string | undefined;
 
   constructor() {
@@ -45,11 +45,11 @@ class Browser {
       ],
       { stdio: ["ignore", "ignore", "ignore", "pipe", "pipe"] },
     );
-    let rest = "";
+    let buffered = "";
     const out = this.#process.stdio[4] as Readable;
     out.setEncoding("utf8").on("data", (data: string) => {
-      const messages = (rest + data).split("\0");
-      rest = messages.pop()!;
+      const messages = (buffered + data).split("\0");
+      buffered = messages.pop()!;
       for (const text of messages) {
         const m = JSON.parse(text) as { id?: number; result?: unknown; error?: unknown };
         const call = this.#calls.get(m.id ?? 0);
@@ -68,7 +68,7 @@ class Browser {
   }
 
   async #call<T>(method: string, params: object): Promise<T> {
-    const id = ++this.#last;
+    const id = ++this.#lastId;
     const message = { id, method, params, sessionId: this.#session };
     (this.#process.stdio[3] as Writable).write(`${JSON.stringify(message)}\0`);
     return (await new Promise((resolve, reject) => this.#calls.set(id, { resolve, reject })));
@@ -77,8 +77,8 @@ class Browser {
   async open(url: string): Promise<void> {
     const { targetId } = await this.#call<{ targetId: string }>("Target.createTarget", { url });
     const attach = { targetId, flatten: true };
-    const made = await this.#call<{ sessionId: string }>("Target.attachToTarget", attach);
-    this.#session = made.sessionId;
+    const attached = await this.#call<{ sessionId: string }>("Target.attachToTarget", attach);
+    this.#session = attached.sessionId;
     await eventually(async () => (await this.eval("globalThis.ready === true")) === true).catch(
       async () => assert.fail(String(await this.eval(`import("@holdfast/client/web")`))),
     );
@@ -86,23 +86,23 @@ class Browser {
 
   /** Evaluates an expression in the page and awaits its result. */
   async eval(expression: string): Promise<unknown> {
-    const answer = await this.#call<{
+    const response = await this.#call<{
       result: { value?: unknown };
       exceptionDetails?: { exception?: { description?: string } };
     }>("Runtime.evaluate", { expression, awaitPromise: true, returnByValue: true });
-    const thrown = answer.exceptionDetails;
+    const thrown = response.exceptionDetails;
     if (thrown !== undefined) throw new Error(thrown.exception?.description ?? "evaluation failed");
-    return answer.result.value;
+    return response.result.value;
   }
 
   /** Shuts down gracefully, because the helpers of a killed browser keep writing to its profile. */
   async close(): Promise<void> {
     const ended = new Promise((resolve) => this.#process.once("exit", resolve));
-    const patience = setTimeout(() => this.#process.kill("SIGKILL"), 10_000);
+    const killTimer = setTimeout(() => this.#process.kill("SIGKILL"), 10_000);
     this.#session = undefined;
     await this.#call("Browser.close", {}).catch(() => undefined); // the browser may exit before responding
     if (this.#process.exitCode === null && this.#process.signalCode === null) await ended;
-    clearTimeout(patience);
+    clearTimeout(killTimer);
     rmSync(this.#dir, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 });
   }
 }
@@ -112,8 +112,8 @@ function importMap(): string {
   const require = createRequire(path.join(PACKAGE, "package.json"));
   const imports: Record<string, string> = { "@holdfast/client/web": "/dist/esm/web.js" };
   for (const name of ["@bufbuild/protobuf", "@connectrpc/connect", "@connectrpc/connect-web"]) {
-    const home = path.join(PACKAGE, "node_modules", name);
-    const { exports } = require(path.join(home, "package.json")) as {
+    const packageDir = path.join(PACKAGE, "node_modules", name);
+    const { exports } = require(path.join(packageDir, "package.json")) as {
       exports: Record<string, { import?: string | { default: string } } | string>;
     };
     for (const [entry, target] of Object.entries(exports)) {
@@ -137,7 +137,7 @@ const page = (url: string): string => `<!doctype html>
 </script>`;
 
 /** Serves the test page and the JavaScript modules. */
-const pages = http.createServer((req, res) => {
+const staticServer = http.createServer((req, res) => {
   const url = req.url ?? "/";
   if (url === "/") {
     res.setHeader("Content-Type", "text/html").end(page(server.url));
@@ -156,16 +156,16 @@ let browser: Browser;
 
 before(async () => {
   assert.ok(existsSync(CHROMIUM), `there is no ${CHROMIUM}: run make ts-test, or set CHROMIUM`);
-  await new Promise<void>((resolve) => pages.listen(0, "127.0.0.1", resolve));
-  const origin = `http://127.0.0.1:${(pages.address() as { port: number }).port}`;
+  await new Promise<void>((resolve) => staticServer.listen(0, "127.0.0.1", resolve));
+  const origin = `http://127.0.0.1:${(staticServer.address() as { port: number }).port}`;
   server = await Server.start(1, { allowOrigin: origin });
   browser = new Browser();
   await browser.open(`${origin}/`);
 });
 
 after(async () => {
-  pages.closeAllConnections();
-  pages.close();
+  staticServer.closeAllConnections();
+  staticServer.close();
   await server.stop();
   await browser.close();
 });
@@ -188,10 +188,10 @@ test("a page can acquire, renew, wait for and lose a lock", async () => {
   assert.equal(holder?.metadata, "page");
 
   // A waiting acquire resolves when the lock is granted.
-  const theirs = await node.lock("web/b").acquire();
+  const blocker = await node.lock("web/b").acquire();
   await browser.eval(`void (globalThis.wait = client.lock("web/b").acquire())`);
   await eventually(async () => (await node.getLock("web/b")).waitersTotal === 1);
-  await theirs.release();
+  await blocker.release();
   assert.equal(await browser.eval("wait.then((h) => h.release()).then(() => 'woken')"), "woken");
 
   // A loss aborts the signal.
@@ -203,7 +203,7 @@ test("a page can acquire, renew, wait for and lose a lock", async () => {
 });
 
 test("explicit owners are reentrant, and concurrent operations are batched", async () => {
-  const depth = await browser.eval(`(async () => {
+  const reenteredAndBatched = await browser.eval(`(async () => {
     const owner = client.owner();
     const first = await owner.lock("web/c").acquire();
     const again = await client.lock("web/c").acquire({ owner });
@@ -215,7 +215,7 @@ test("explicit owners are reentrant, and concurrent operations are batched", asy
     const calls = performance.getEntriesByType("resource").length - before;
     return same && calls < 32;
   })()`);
-  assert.equal(depth, true);
+  assert.equal(reenteredAndBatched, true);
 });
 
 test("HF-11.5: children of an explicit parent exclude each other", async () => {

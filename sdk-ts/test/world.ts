@@ -10,39 +10,39 @@ import { SessionEventKind, SessionService } from "../src/gen/holdfast/v1/session
 import { EndReason, Outcome } from "../src/gen/holdfast/v1/types_pb.js";
 import type { AcquireOptions, Handle } from "../src/index.js";
 import { nodePlatform } from "../src/node.js";
-import { configOf } from "../src/options.js";
+import { resolveConfig } from "../src/options.js";
 import type { Platform } from "../src/platform.js";
 import { CLUSTER, granted, results, settle } from "./fakes.js";
 
 export type Results = Parameters<typeof results>;
 
 /** A client under test. Its server grants every acquire immediately unless the test overrides it. */
-export class World {
+export class ClientFixture {
   now = 0;
   /** The duration of each successive `OpenSession` call, in milliseconds. */
-  readonly took: number[] = [];
+  readonly openDelays: number[] = [];
   /** Sessions that were closed, and whether they were abandoned. */
   readonly closed: [bigint, boolean][] = [];
   /** The operations received, in order, as keys such as "acquire a" or "cancel". */
-  readonly asked: string[] = [];
+  readonly requests: string[] = [];
   /** The lock names of unreleased grants, by grant ID. */
   readonly held = new Map<bigint, string>();
   /** For an operation key, a replacement result or a callback to run before the default behaviour. */
-  readonly answers = new Map<string, Results[number] | (() => void)>();
+  readonly overrides = new Map<string, Results[number] | (() => void)>();
   /** For an operation kind, a promise that delays the response. */
-  readonly slow = new Map<string, Promise<void>>();
+  readonly responseGates = new Map<string, Promise<void>>();
   /** Makes event streams end before their first message. */
-  mute = false;
+  streamsFail = false;
   sessions = 0;
   renewals = 0;
-  #grants = 0n;
+  #lastGrantId = 0n;
   readonly #events: object[] = [];
-  #told: () => void = () => undefined;
+  #wakeStream: () => void = () => undefined;
 
-  readonly #wire = createRouterTransport(({ service }) => {
+  readonly #transport = createRouterTransport(({ service }) => {
     service(SessionService, {
       openSession: () => {
-        this.now += this.took.shift() ?? 0;
+        this.now += this.openDelays.shift() ?? 0;
         return {
           sessionId: BigInt(++this.sessions),
           ttl: { seconds: 3n },
@@ -64,9 +64,9 @@ export class World {
     });
     service(LockService, {
       execute: async (request) => {
-        const answer = this.#execute(request);
-        for (const { operation } of request.operations) await this.slow.get(String(operation.case));
-        return answer;
+        const response = this.#execute(request);
+        for (const { operation } of request.operations) await this.responseGates.get(String(operation.case));
+        return response;
       },
     });
   });
@@ -74,41 +74,41 @@ export class World {
     ...nodePlatform(),
     clock: () => this.now,
     connect: () => ({
-      transport: () => this.#wire,
+      transport: () => this.#transport,
       connected: () => Promise.resolve(),
       redial: () => undefined,
       close: () => undefined,
     }),
   };
-  readonly core = new Core(configOf({ endpoints: "one:1", ttlMs: 3000 }), this.#platform);
+  readonly core = new Core(resolveConfig({ endpoints: "one:1", ttlMs: 3000 }), this.#platform);
   readonly client = new Client(this.core);
 
   async *#stream(signal: AbortSignal): AsyncGenerator<object> {
-    if (this.mute) return;
+    if (this.streamsFail) return;
     yield { cluster: CLUSTER };
     while (!signal.aborted) {
       yield* this.#events.splice(0);
-      await Promise.race([once(signal, "abort"), new Promise<void>((told) => (this.#told = told))]);
+      await Promise.race([once(signal, "abort"), new Promise<void>((resolve) => (this.#wakeStream = resolve))]);
     }
   }
 
   #execute({ operations }: ExecuteRequest): ExecuteResponse {
     return results(
       ...operations.map(({ operation }): Results[number] => {
-        const { case: what, value } = operation;
-        let about = "";
-        if (what === "acquire") about = value.claims[0]!.name;
-        else if (what === "release") about = this.held.get(value.grantId) ?? "nothing";
-        const asked = about === "" ? String(what) : `${what} ${about}`;
-        this.asked.push(asked);
-        const answer = this.answers.get(asked);
-        if (typeof answer === "function") answer();
-        else if (answer !== undefined) return answer;
-        if (what === "release") this.held.delete(value.grantId);
-        if (what === "cancel") return [what, { outcome: Outcome.CANCELLED }];
-        if (what !== "acquire") return [what, {}];
-        this.held.set(++this.#grants, about);
-        return [what, granted(this.#grants)];
+        const { case: kind, value } = operation;
+        let subject = "";
+        if (kind === "acquire") subject = value.claims[0]!.name;
+        else if (kind === "release") subject = this.held.get(value.grantId) ?? "nothing";
+        const key = subject === "" ? String(kind) : `${kind} ${subject}`;
+        this.requests.push(key);
+        const response = this.overrides.get(key);
+        if (typeof response === "function") response();
+        else if (response !== undefined) return response;
+        if (kind === "release") this.held.delete(value.grantId);
+        if (kind === "cancel") return [kind, { outcome: Outcome.CANCELLED }];
+        if (kind !== "acquire") return [kind, {}];
+        this.held.set(++this.#lastGrantId, subject);
+        return [kind, granted(this.#lastGrantId)];
       }),
     );
   }
@@ -118,10 +118,10 @@ export class World {
   }
 
   /** Ends a handle's grant and delivers the LOST event. */
-  async end(handle: Handle, ended = EndReason.REVOKED): Promise<void> {
+  async emitLoss(handle: Handle, ended = EndReason.REVOKED): Promise<void> {
     this.held.delete(handle.grantId);
     this.#events.push({ kind: SessionEventKind.LOST, grant: { id: handle.grantId }, ended });
-    this.#told();
+    this.#wakeStream();
     await settle();
   }
 }

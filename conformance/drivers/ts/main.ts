@@ -4,39 +4,39 @@
  */
 import { create, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 
-import { answer, closeAll, Job } from "./calls.js";
+import { execute, closeAll, Job } from "./calls.js";
 import { CommandSchema, ReportSchema } from "./gen/holdfast/conformance/v1/driver_pb.js";
 
 /** The completion of each task's last command. Commands of the same task run sequentially. */
-const lines = new Map<string, Promise<void>>();
+const taskQueues = new Map<string, Promise<void>>();
 
 /** Writes a report, prefixed with its length as a big-endian 32-bit integer. */
-function say(report: MessageInitShape<typeof ReportSchema>["report"] & object): void {
+function writeReport(report: MessageInitShape<typeof ReportSchema>["report"] & object): void {
   const body = toBinary(ReportSchema, create(ReportSchema, { report }));
   const length = Buffer.alloc(4);
   length.writeUInt32BE(body.length);
   process.stdout.write(Buffer.concat([length, body]));
 }
 
-function take(frame: Uint8Array): void {
+function handleFrame(frame: Uint8Array): void {
   const command = fromBinary(CommandSchema, frame);
   const { id, line } = command;
-  const job = new Job(id, line, (event) => say({ case: "event", value: event }));
-  const carryOut = async (): Promise<void> => {
-    const result = await answer(command, job);
-    say({ case: "result", value: { ...result, command: id } });
+  const job = new Job(id, line, (event) => writeReport({ case: "event", value: event }));
+  const run = async (): Promise<void> => {
+    const result = await execute(command, job);
+    writeReport({ case: "result", value: { ...result, command: id } });
   };
-  if (line === "") void carryOut();
-  else lines.set(line, (lines.get(line) ?? Promise.resolve()).then(carryOut));
+  if (line === "") void run();
+  else taskQueues.set(line, (taskQueues.get(line) ?? Promise.resolve()).then(run));
 }
 
-let rest: Buffer = Buffer.alloc(0);
+let buffered: Buffer = Buffer.alloc(0);
 for await (const data of process.stdin) {
-  rest = Buffer.concat([rest, data as Buffer]);
-  while (rest.length >= 4 && rest.length >= 4 + rest.readUInt32BE()) {
-    const end = 4 + rest.readUInt32BE();
-    take(rest.subarray(4, end));
-    rest = rest.subarray(end);
+  buffered = Buffer.concat([buffered, data as Buffer]);
+  while (buffered.length >= 4 && buffered.length >= 4 + buffered.readUInt32BE()) {
+    const end = 4 + buffered.readUInt32BE();
+    handleFrame(buffered.subarray(4, end));
+    buffered = buffered.subarray(end);
   }
 }
 await closeAll();

@@ -11,10 +11,10 @@ const MODES: Record<Mode, string> = {
   "shared-intention-exclusive": "SIX",
 };
 
-export const modeOut = (mode: Mode): string => MODES[mode];
+export const formatMode = (mode: Mode): string => MODES[mode];
 
 /** Expands a mode abbreviation. Unknown text is passed through to test the SDK's validation. */
-export function modeIn(text: string): Mode {
+export function parseMode(text: string): Mode {
   const found = Object.entries(MODES).find(([, short]) => short === text);
   return (found?.[0] ?? text) as Mode;
 }
@@ -25,21 +25,21 @@ export interface Row {
 
 /** Builds a row, omitting cells that are empty, zero or false. */
 export function row(cells: Record<string, string | number | bigint | boolean>): Row {
-  const full = Object.entries(cells).filter(([, value]) => Boolean(value));
-  return { cells: Object.fromEntries(full.map(([name, value]) => [name, String(value)])) };
+  const nonEmpty = Object.entries(cells).filter(([, value]) => Boolean(value));
+  return { cells: Object.fromEntries(nonEmpty.map(([name, value]) => [name, String(value)])) };
 }
 
 /** Executes a read-only command. */
-export async function look(client: Client, l: Look, signal: AbortSignal): Promise<Row[]> {
+export async function read(client: Client, l: Look, signal: AbortSignal): Promise<Row[]> {
   const { name, stale, pageSize } = l;
   const paging = pageSize === undefined ? {} : { pageSize };
   switch (l.kind) {
     case LookKind.LOCK:
       return lockRows(await client.getLock(name, { stale, signal }));
     case LookKind.LOCKS:
-      return await all(client.listLocks(name, { stale, signal, ...paging }), lockRows);
+      return await collectRows(client.listLocks(name, { stale, signal, ...paging }), lockRows);
     case LookKind.SESSIONS:
-      return await all(client.listSessions({ stale, signal, ...paging }), sessionRows);
+      return await collectRows(client.listSessions({ stale, signal, ...paging }), sessionRows);
     case LookKind.EXPLAIN:
       return explanationRows(await client.explainLock(name, { stale, signal }));
     case LookKind.LEADER: {
@@ -51,7 +51,7 @@ export async function look(client: Client, l: Look, signal: AbortSignal): Promis
   }
 }
 
-async function all<T>(items: AsyncIterable<T>, rows: (item: T) => Row[]): Promise<Row[]> {
+async function collectRows<T>(items: AsyncIterable<T>, rows: (item: T) => Row[]): Promise<Row[]> {
   const found: Row[] = [];
   for await (const item of items) found.push(...rows(item));
   return found;
@@ -62,15 +62,15 @@ function lockRows(l: LockInfo): Row[] {
   const rows = [row({ what: "lock", name, holders, waiters, tombstones: l.tombstones.length })];
   for (const { sessionId: session, owner, mode, metadata, implied, grant } of l.holders) {
     const { id, token, depth } = grant;
-    const cells = { name, session, owner, mode: modeOut(mode), token, grant: id, depth };
+    const cells = { name, session, owner, mode: formatMode(mode), token, grant: id, depth };
     rows.push(row({ what: "holder", ...cells, metadata, implied }));
   }
   for (const { sessionId: session, owner, mode, metadata, position, priority, converts } of l.waiters) {
-    const cells = { name, session, owner, mode: modeOut(mode), position, priority };
+    const cells = { name, session, owner, mode: formatMode(mode), position, priority };
     rows.push(row({ what: "waiter", ...cells, metadata, converts }));
   }
   for (const { mode, grantId: grant } of l.tombstones) {
-    rows.push(row({ what: "tombstone", name, mode: modeOut(mode), grant }));
+    rows.push(row({ what: "tombstone", name, mode: formatMode(mode), grant }));
   }
   return rows;
 }
@@ -84,7 +84,7 @@ function explanationRows({ waiting, waiter, steps }: Explanation): Row[] {
   const rows: Row[] = [];
   if (waiting && waiter !== undefined) {
     const { sessionId: session, mode, position } = waiter;
-    rows.push(row({ what: "waiter", session, mode: modeOut(mode), position }));
+    rows.push(row({ what: "waiter", session, mode: formatMode(mode), position }));
   }
   for (const { distance, blocker, sessionAtRisk: at_risk } of steps) {
     rows.push(row({ what: "step", distance, ...blockerCells(blocker), at_risk }));
@@ -95,7 +95,7 @@ function explanationRows({ waiting, waiter, steps }: Explanation): Row[] {
 type Blocker = Explanation["steps"][number]["blocker"];
 
 export function blockerCells({ kind, name, mode, sessionId, grantId }: Blocker): Parameters<typeof row>[0] {
-  return { kind, name, mode: modeOut(mode), session: sessionId, grant: grantId };
+  return { kind, name, mode: formatMode(mode), session: sessionId, grant: grantId };
 }
 
 export function leaderRow({ value, token, sessionId: session }: Leader): Row {
@@ -104,6 +104,6 @@ export function leaderRow({ value, token, sessionId: session }: Leader): Row {
 
 export function eventRow(e: LockEvent): Row {
   const { kind, sessionId: session, grantId: grant, token, outcome, ended, cursor } = e;
-  const claims = e.claims.map((c: Claim) => `${c.name}:${modeOut(c.mode)}`).join(",");
+  const claims = e.claims.map((c: Claim) => `${c.name}:${formatMode(c.mode)}`).join(",");
   return row({ what: "event", kind, claims, session, grant, token, outcome, ended, cursor });
 }

@@ -12,11 +12,11 @@ const seen = new Map(candidates.map((name) => [name, new AbortController()]));
 const campaigns = [...seen].map(([name, { signal }]) => campaign(name, signal));
 
 await using client = createClient({ endpoints });
-let led = 0;
+let leaders = 0;
 for await (const leader of client.election(election).observe()) {
-  console.log(`leader ${++led} of ${candidates.length}`);
+  console.log(`leader ${++leaders} of ${candidates.length}`);
   seen.get(leader.value)?.abort();
-  if (led === candidates.length) break;
+  if (leaders === candidates.length) break;
 }
 await Promise.all(campaigns);
 console.log("every candidate has led");
@@ -24,8 +24,8 @@ console.log("every candidate has led");
 /** Waits to become the leader, leads until `done` is aborted, and then resigns. */
 async function campaign(name: string, done: AbortSignal): Promise<void> {
   await using client = createClient({ endpoints });
-  await using lead = await client.election(election).campaign(name);
-  const over = AbortSignal.any([done, lead.signal]); // also stop if leadership is lost
-  if (!over.aborted) await new Promise((resolve) => over.addEventListener("abort", resolve));
-  lead.check();
+  await using leadership = await client.election(election).campaign(name);
+  const stop = AbortSignal.any([done, leadership.signal]); // also stop if leadership is lost
+  if (!stop.aborted) await new Promise((resolve) => stop.addEventListener("abort", resolve));
+  leadership.check();
 }

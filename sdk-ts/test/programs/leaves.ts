@@ -13,9 +13,9 @@ async function useAndClose(): Promise<void> {
   await Promise.all(all);
   const events = client.watch("leaves");
   await events.next();
-  const cut = new AbortController();
-  const waits = Array.from({ length: 50 }, () => client.lock("leaves/a").acquire({ signal: cut.signal }));
-  setImmediate(() => cut.abort());
+  const controller = new AbortController();
+  const waits = Array.from({ length: 50 }, () => client.lock("leaves/a").acquire({ signal: controller.signal }));
+  setImmediate(() => controller.abort());
   await Promise.allSettled(waits);
   await client.close();
 }

@@ -13,8 +13,8 @@ process.send!("holding");
 let lost: LostError | undefined;
 while (lost === undefined) {
   // Spin so that SIGSTOP most likely arrives here, and the check runs before any timer.
-  const begun = performance.now();
-  while (performance.now() - begun < 20);
+  const startedAt = performance.now();
+  while (performance.now() - startedAt < 20);
   try {
     handle.check();
   } catch (e) {
