@@ -33,7 +33,7 @@ export default defineConfig(
   },
   {
     files: ["**/src/**"],
-    ignores: ["**/src/timers.ts", "**/src/testing.ts"],
+    ignores: ["**/src/platform/timers.ts", "**/src/testing.ts"],
     rules: {
       "no-restricted-globals": [
         "error",

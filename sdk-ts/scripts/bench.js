@@ -43,9 +43,12 @@ async function measureOwner(owner) {
 async function measureHeldLeaseRatio(endpoints) {
   const clients = [createClient({ endpoints }), createClient({ endpoints })];
   const [emptyOwner, loadedOwner] = clients.map((each) => each.owner());
-  await Promise.all(Array.from({ length: HELD_LEASES }, (_, i) => loadedOwner.lock(`bench/held/${i}`).acquire({ leaseMs: 3_600_000 })));
+  await Promise.all(
+    Array.from({ length: HELD_LEASES }, (_, i) => loadedOwner.lock(`bench/held/${i}`).acquire({ leaseMs: 3_600_000 })),
+  );
   const ratios = [];
-  for (let round = 0; round < ROUNDS; round++) ratios.push((await measureOwner(loadedOwner)) / (await measureOwner(emptyOwner)));
+  for (let round = 0; round < ROUNDS; round++)
+    ratios.push((await measureOwner(loadedOwner)) / (await measureOwner(emptyOwner)));
   await Promise.all(clients.map((each) => each.close()));
   return ratios.sort((a, b) => a - b)[ROUNDS >> 1];
 }

@@ -28,23 +28,10 @@ export const SERVER_REASONS = [
 ] as const;
 
 /** Outcomes of an acquire or conversion that was not granted. */
-export const OUTCOME_REASONS = [
-  "HELD",
-  "WAIT_LIMIT_REACHED",
-  "CANCELLED",
-  "DEADLOCK_VICTIM",
-  "REVOKED",
-] as const;
+export const OUTCOME_REASONS = ["HELD", "WAIT_LIMIT_REACHED", "CANCELLED", "DEADLOCK_VICTIM", "REVOKED"] as const;
 
 /** Errors that originate in the client. */
-export const CLIENT_REASONS = [
-  "UNAVAILABLE",
-  "CIRCUIT_OPEN",
-  "FORKED",
-  "LOST",
-  "RELEASED",
-  "CLOSED",
-] as const;
+export const CLIENT_REASONS = ["UNAVAILABLE", "CIRCUIT_OPEN", "FORKED", "LOST", "RELEASED", "CLOSED"] as const;
 
 /**
  * The machine-readable cause of a failed call.
@@ -164,10 +151,7 @@ export class LostError extends HoldfastError {
     /** The operator's reason for a revocation, or diagnostic text. May be empty. */
     readonly detail: string,
   ) {
-    super(
-      "LOST",
-      `${names} (token ${token}) was lost: ${lostReason}${detail ? `: ${detail}` : ""}`,
-    );
+    super("LOST", `${names} (token ${token}) was lost: ${lostReason}${detail ? `: ${detail}` : ""}`);
     this.name = "LostError";
   }
 }

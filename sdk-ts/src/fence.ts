@@ -176,12 +176,7 @@ export class Sql {
   }
 
   /** Like `check`, for synchronous database drivers. */
-  checkSync(
-    execute: Execute<number>,
-    resource: string,
-    token: bigint,
-    access: Access = "write",
-  ): void {
+  checkSync(execute: Execute<number>, resource: string, token: bigint, access: Access = "write"): void {
     if (token > 0n) {
       const changed = execute(this.statement(access), this.parameters(resource, token, access));
       if (admitted(resource, changed)) return;
@@ -197,13 +192,9 @@ export class Sql {
     checkValue("access", access, ACCESS);
     const t = this.#table;
     const insert =
-      `INSERT INTO ${t} (resource, seen, written) VALUES (${this.#values}) ` +
-      "ON CONFLICT (resource) DO UPDATE SET ";
+      `INSERT INTO ${t} (resource, seen, written) VALUES (${this.#values}) ` + "ON CONFLICT (resource) DO UPDATE SET ";
     if (access === "write") {
-      return (
-        `${insert}seen = excluded.seen, written = excluded.written ` +
-        `WHERE ${t}.seen <= excluded.seen`
-      );
+      return `${insert}seen = excluded.seen, written = excluded.written ` + `WHERE ${t}.seen <= excluded.seen`;
     }
     return (
       `${insert}seen = CASE WHEN ${t}.seen < excluded.seen THEN excluded.seen ` +

@@ -6,15 +6,15 @@
  *
  * @module
  */
-import { Client } from "./client.js";
-import { Core } from "./core.js";
-import { nodePlatform, type TlsOptions } from "./node.js";
-import { type ClientOptions, resolveConfig } from "./options.js";
-import * as schemas from "./schemas.js";
+import { Client } from "./api/client.js";
+import { Core } from "./api/core.js";
+import { type ClientOptions, resolveConfig } from "./api/options.js";
+import * as schemas from "./api/schemas.js";
+import { nodePlatform, type TlsOptions } from "./platform/node.js";
 import { BOOLEAN, checkOptions, OBJECT, oneOf, type Rule, type Schema, STRING } from "./validate.js";
 
 export * from "./public.js";
-export type { TlsOptions } from "./node.js";
+export type { TlsOptions } from "./platform/node.js";
 
 /** Client options, including those that only Node supports. */
 export interface NodeClientOptions extends ClientOptions {

@@ -4,14 +4,7 @@
  *
  * @module
  */
-import {
-  type MeterProvider,
-  metrics,
-  SpanKind,
-  SpanStatusCode,
-  trace,
-  type TracerProvider,
-} from "@opentelemetry/api";
+import { type MeterProvider, metrics, SpanKind, SpanStatusCode, trace, type TracerProvider } from "@opentelemetry/api";
 
 import type { Telemetry } from "./telemetry.js";
 import { formatClaims } from "./types.js";

@@ -1,12 +1,12 @@
 /** The exports shared by the Node and browser entry points. */
-export type { Admin } from "./admin.js";
-export type { Client } from "./client.js";
-export type { Election } from "./election.js";
+export type { Admin } from "./api/admin.js";
+export type { Client } from "./api/client.js";
+export type { Election } from "./api/election.js";
 export { HoldfastError, LostError } from "./errors.js";
 export type { LostReason, Reason } from "./errors.js";
-export { LostEvent } from "./handle.js";
-export type { Handle, HandleEvents } from "./handle.js";
-export type { Lock } from "./lock.js";
+export { LostEvent } from "./api/handle.js";
+export type { Handle, HandleEvents } from "./api/handle.js";
+export type { Lock } from "./api/lock.js";
 export type { Logger } from "./logger.js";
 export { escapeSegment } from "./names.js";
 export type {
@@ -18,8 +18,8 @@ export type {
   ListOptions,
   ReadOptions,
   WatchOptions,
-} from "./options.js";
-export type { Owner } from "./owner.js";
+} from "./api/options.js";
+export type { Owner } from "./api/owner.js";
 export type { AcquireSpan, Telemetry } from "./telemetry.js";
 export type {
   Blocker,

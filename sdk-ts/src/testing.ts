@@ -15,7 +15,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 
-import { asyncDispose } from "./dispose.js";
+import { asyncDispose } from "./platform/dispose.js";
 import { checkOptions, checkValue, INTEGER, STRING } from "./validate.js";
 
 /**

@@ -68,7 +68,10 @@ const SYNONYMS = new Map([
 
 /** Drops case, separators, a unit and a plural. */
 function stem(name: string): string {
-  return name.toLowerCase().replace(/[_-]/g, "").replace(/(ms|millis|seconds|secs?|s)$/, "");
+  return name
+    .toLowerCase()
+    .replace(/[_-]/g, "")
+    .replace(/(ms|millis|seconds|secs?|s)$/, "");
 }
 
 function suggest(name: string, known: string[]): string {
@@ -80,6 +83,7 @@ function suggest(name: string, known: string[]): string {
 /** Describes a value without printing objects or long strings, which may be key material. */
 function describe(value: unknown): string {
   if (typeof value === "string" && value.length <= 40) return JSON.stringify(value);
-  if (value === null || value === undefined || typeof value === "number" || typeof value === "boolean") return String(value);
+  if (value === null || value === undefined || typeof value === "number" || typeof value === "boolean")
+    return String(value);
   return `a value of type ${Object.prototype.toString.call(value).slice("[object ".length, -1)}`;
 }

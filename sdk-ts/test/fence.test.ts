@@ -88,7 +88,10 @@ describe("HF-6.4", () => {
   });
 
   test("Sql rejects a result that is not a row count", async () => {
-    await assert.rejects(new Sql().check(() => ({ rowCount: 0 }) as never, "r", 1n), TypeError);
+    await assert.rejects(
+      new Sql().check(() => ({ rowCount: 0 }) as never, "r", 1n),
+      TypeError,
+    );
     assert.throws(() => new Sql().checkSync(() => Promise.resolve(0) as never, "r", 1n), TypeError);
     assert.throws(() => new Sql().checkSync(() => 0n as never, "r", 1n), StaleError);
   });

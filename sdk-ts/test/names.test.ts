@@ -5,7 +5,7 @@ import { test } from "node:test";
 
 import { escapeSegment, NameSet } from "../src/names.js";
 import type { Claim } from "../src/types.js";
-import { readVectors } from "./vectors.js";
+import { readVectors } from "./support/vectors.js";
 
 test("HF-1.5: escapeSegment matches the shared vectors", () => {
   const { cases } = readVectors("escape.json") as { cases: { text: string; segment: string }[] };
@@ -15,7 +15,10 @@ test("HF-1.5: escapeSegment matches the shared vectors", () => {
 
 test("HF-1.5: unpaired surrogates stay distinct, also in the hash", () => {
   assert.equal(escapeSegment("\udfffa\ud800"), "%ED%BF%BFa%ED%A0%80");
-  const hash = createHash("sha256").update("a".repeat(200)).update(Uint8Array.of(0xed, 0xa0, 0x80)).digest("hex");
+  const hash = createHash("sha256")
+    .update("a".repeat(200))
+    .update(Uint8Array.of(0xed, 0xa0, 0x80))
+    .digest("hex");
   assert.equal(escapeSegment(`${"a".repeat(200)}\ud800`), `${"a".repeat(134)}%%${hash}`);
 });
 

@@ -8,15 +8,11 @@ import {
   MeterProvider,
   PeriodicExportingMetricReader,
 } from "@opentelemetry/sdk-metrics";
-import {
-  BasicTracerProvider,
-  InMemorySpanExporter,
-  SimpleSpanProcessor,
-} from "@opentelemetry/sdk-trace-base";
+import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-base";
 
 import { createClient } from "../src/index.js";
 import { openTelemetry } from "../src/otel.js";
-import { eventually, uniqueName, Server } from "./server.js";
+import { eventually, Server, uniqueName } from "./support/server.js";
 
 let server: Server;
 before(async () => (server = await Server.start()));
@@ -56,10 +52,7 @@ test("acquires, losses and releases produce spans and metrics", async () => {
       .map((m) => [m.descriptor.name, m.dataPoints]),
   );
   const outcomes = points.get("holdfast.client.acquires")!;
-  assert.deepEqual(outcomes.map((p) => p.attributes["holdfast.outcome"]).sort(), [
-    "GRANTED",
-    "HELD",
-  ]);
+  assert.deepEqual(outcomes.map((p) => p.attributes["holdfast.outcome"]).sort(), ["GRANTED", "HELD"]);
   assert.equal(points.get("holdfast.client.losses")?.[0]?.attributes["holdfast.reason"], "revoked");
   for (const kind of ["acquire", "hold"]) {
     assert.ok(points.has(`holdfast.client.${kind}.duration`), kind);

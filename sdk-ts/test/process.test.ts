@@ -11,7 +11,7 @@ import { promisify } from "node:util";
 import { Worker } from "node:worker_threads";
 
 import { createClient } from "../src/index.js";
-import { eventually, uniqueName, Server } from "./server.js";
+import { eventually, Server, uniqueName } from "./support/server.js";
 
 const run = promisify(execFile);
 const program = (file: string): string => path.join(import.meta.dirname, "programs", file);
@@ -21,13 +21,13 @@ before(async () => (server = await Server.start()));
 after(() => server.stop());
 
 test("HF-11.9: a process exits after closing its clients", async () => {
-  const { stdout, stderr } = await run(process.execPath, [program("leaves.js"), server.url], {
+  const { stdout, stderr } = await run(process.execPath, [program("close_clients.js"), server.url], {
     timeout: 60_000,
   });
   assert.equal(stdout, "done\n");
   assert.equal(stderr, ""); // no leak warnings
   await using client = createClient({ endpoints: server.url });
-  assert.equal((await client.getLock("leaves/a")).holdersTotal, 0);
+  assert.equal((await client.getLock("close/a")).holdersTotal, 0);
 });
 
 test("HF-11.9: a process exits after closing a client that is still connecting", async (t) => {
@@ -45,7 +45,7 @@ test("HF-11.9: a process exits after closing a client that is still connecting",
     for (const socket of queued) socket.destroy();
     return listener.terminate();
   });
-  const args = [program("swallowed.js"), `http://127.0.0.1:${port}`];
+  const args = [program("close_while_connecting.js"), `http://127.0.0.1:${port}`];
   const { stdout, stderr } = await run(process.execPath, args, { timeout: 30_000 });
   assert.deepEqual([stdout, stderr], ["UNAVAILABLE\n", ""]);
 });
@@ -54,13 +54,17 @@ test("HF-11.7: a probe of an unresponsive node does not keep the process alive",
   const unresponsive = createServer((socket) => void socket.on("error", () => undefined).resume());
   await once(unresponsive.listen(0, "127.0.0.1"), "listening");
   t.after(() => unresponsive.close());
-  const args = [program("checks.js"), `127.0.0.1:${(unresponsive.address() as AddressInfo).port}`, server.url];
+  const args = [
+    program("exit_during_probe.js"),
+    `127.0.0.1:${(unresponsive.address() as AddressInfo).port}`,
+    server.url,
+  ];
   const { stdout } = await run(process.execPath, args, { timeout: 30_000 });
   assert.ok(Number.parseInt(stdout) < 2000, `exit took ${stdout} ms`); // the probe timeout is 3 s
 });
 
 test("HF-11.9: the web client aborts its streams in Node after a garbage collection", async () => {
-  const args = ["--expose-gc", program("collected.js"), server.url];
+  const args = ["--expose-gc", program("close_after_gc.js"), server.url];
   assert.equal((await run(process.execPath, args, { timeout: 60_000 })).stdout, "CLOSED\n");
 });
 
@@ -84,7 +88,7 @@ test("worker threads exclude each other", async () => {
 
 test("HF-11.2: a process paused past its deadline detects the loss on its next check", async () => {
   const lock = uniqueName();
-  const child = fork(program("stopped.js"), [server.url, lock]);
+  const child = fork(program("paused_holder.js"), [server.url, lock]);
   const messages: string[] = [];
   child.on("message", (m) => void messages.push(m as string));
   await eventually(() => messages.includes("holding"));
@@ -100,7 +104,7 @@ test("HF-11.2: a process paused past its deadline detects the loss on its next c
 
 test("a test server exits and deletes its data when its parent is killed", async () => {
   const dir = mkdtempSync(path.join(tmpdir(), "holdfast-none-"));
-  const child = fork(program("serves.js"), { env: { ...process.env, TMPDIR: dir } });
+  const child = fork(program("start_server.js"), { env: { ...process.env, TMPDIR: dir } });
   const [pid] = (await once(child, "message")) as [number];
   const isRunning = (): boolean => {
     try {

@@ -5,17 +5,17 @@ import { after, before, describe, test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
 
-import { classify } from "../src/breaker.js";
-import { callError } from "../src/call_error.js";
 import { HoldfastError, isRetryable, SERVER_REASONS } from "../src/errors.js";
 import { ErrorReason, ErrorSchema } from "../src/gen/holdfast/v1/errors_pb.js";
 import { DeadlinesSchema, StampSchema } from "../src/gen/holdfast/v1/types_pb.js";
-import { Hold } from "../src/hold.js";
 import { createClient } from "../src/index.js";
-import { retryDelay } from "../src/retry.js";
-import { closeFixtures, granted, SessionFixture } from "./fakes.js";
-import { Server } from "./server.js";
-import { readVectors } from "./vectors.js";
+import { Hold } from "../src/session/state.js";
+import { classify } from "../src/transport/breaker.js";
+import { callError } from "../src/transport/call_error.js";
+import { retryDelay } from "../src/transport/retry.js";
+import { Server } from "./support/server.js";
+import { closeFixtures, granted, SessionFixture } from "./support/session_fixture.js";
+import { readVectors } from "./support/vectors.js";
 
 after(closeFixtures);
 
@@ -59,7 +59,7 @@ describe("HF-11.1, HF-11.3: renewal schedule and at-risk threshold", () => {
   for (const c of (readVectors("renewal.json") as { cases: Renewal[] }).cases) {
     test(JSON.stringify(c), () => {
       const f = new SessionFixture({ ttlMs: c.ttl_ms });
-      assertFillsRange(() => f.session.untilRenewal(c.failures), c.least_ms, c.most_ms);
+      assertFillsRange(() => f.session.keepalive.nextDelay(c.failures), c.least_ms, c.most_ms);
       f.now = f.start + c.risk_ms - 1;
       f.session.checkDeadlines();
       assert.equal(f.session.atRisk, false);

@@ -1,5 +1,4 @@
-# The messages between runner and driver. They are made by `make ts-driver` and not committed: nobody but the
-# driver sees them.
+# Generates the driver protocol messages for `make ts-driver`. The output is not committed.
 version: v2
 clean: true
 plugins:

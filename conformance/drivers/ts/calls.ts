@@ -94,7 +94,11 @@ const calls: { [A in Action as A["case"]]: Call<A["value"]> } = {
     const tls = authority === "" ? {} : { tls: { ca: authority, cert: identity, key: identity } };
     const options = definedFields(request, "ttlMs", "callTimeoutMs", "safetyMarginMs", "followLeader");
     const { createClient } = request.flavor === "web" ? web : node;
-    clients.set(request.client, { client: createClient({ endpoints, namespace, metadata, ...options, ...tls }), open: request, owners: new Map() });
+    clients.set(request.client, {
+      client: createClient({ endpoints, namespace, metadata, ...options, ...tls }),
+      open: request,
+      owners: new Map(),
+    });
     return undefined;
   },
   close: async (c) => {

@@ -1,0 +1,155 @@
+/** Administrative calls: revocation, deadlock history and cluster membership. */
+import { create } from "@bufbuild/protobuf";
+
+import { HoldfastError } from "../errors.js";
+import {
+  ListDeadlocksRequestSchema,
+  RevokeGrantRequestSchema,
+  RevokeSessionRequestSchema,
+} from "../gen/holdfast/v1/admin_pb.js";
+import {
+  AddMemberRequestSchema,
+  GetStatusRequestSchema,
+  PromoteMemberRequestSchema,
+  RemoveMemberRequestSchema,
+  TransferLeadershipRequestSchema,
+} from "../gen/holdfast/v1/cluster_pb.js";
+import { deadlockFromProto, statusFromProto } from "../protoconv.js";
+import type { Call } from "../transport/endpoint.js";
+import { ADMIN, ADMIN_TIMEOUT_MS, READ } from "../transport/policy.js";
+import type { Deadlock, Status } from "../types.js";
+import { BOOLEAN, checkOptions, checkValue, INTEGER, STRING } from "../validate.js";
+import type { Core } from "./core.js";
+import { parseRef } from "./detached.js";
+import type { ReadOptions } from "./options.js";
+
+/**
+ * Administrative operations, available as `client.admin`.
+ *
+ * Calls are retried for up to 30 s, or `callTimeoutMs` if that is longer, and then reject with
+ * `UNAVAILABLE`.
+ */
+export class Admin {
+  /** @internal */
+  constructor(private readonly core: Core) {}
+
+  async #call<T extends object>(description: string, call: Call<T>): Promise<T> {
+    const timeoutMs = Math.max(ADMIN_TIMEOUT_MS, this.core.config.callTimeoutMs);
+    return await this.core.call(description, ADMIN, call, undefined, timeoutMs);
+  }
+
+  /**
+   * Sends a revocation. If a retry finds that the target has already ended, an earlier attempt may
+   * have revoked it, so the call succeeds.
+   */
+  async #revoke<T extends object>(description: string, call: Call<T>): Promise<void> {
+    let attempts = 0;
+    try {
+      await this.#call(description, (s, signal) => {
+        attempts++;
+        return call(s, signal);
+      });
+    } catch (e) {
+      if (attempts === 1 || !HoldfastError.is(e, "NOT_HOLDER", "SESSION_EXPIRED")) throw e;
+    }
+  }
+
+  /**
+   * Revokes any client's grant in this client's namespace. The call also succeeds if a retry finds
+   * that the grant has already ended.
+   *
+   * @param ref A `GRANT-SESSION` reference, such as `handle.ref` (HF-5.3).
+   * @param reason Delivered to the holder as `LostError.detail`.
+   * @throws `INVALID_ARGUMENT` if `ref` is malformed.
+   * @throws `NOT_HOLDER` if the session does not hold the grant.
+   */
+  async revokeGrant(ref: string, reason = ""): Promise<void> {
+    const { namespace } = this.core.config;
+    const request = create(RevokeGrantRequestSchema, { ...parseRef(ref), namespace, reason });
+    await this.#revoke(`revoke grant ${ref}`, (s, signal) => s.admin.revokeGrant(request, { signal }));
+  }
+
+  /**
+   * Revokes a session, ending all of its grants and waits. The call also succeeds if a retry finds
+   * that the session has already ended.
+   */
+  async revokeSession(sessionId: bigint, reason = ""): Promise<void> {
+    const { namespace } = this.core.config;
+    const request = create(RevokeSessionRequestSchema, { sessionId, namespace, reason });
+    await this.#revoke(`revoke session ${sessionId}`, (s, signal) => s.admin.revokeSession(request, { signal }));
+  }
+
+  /** Returns up to `limit` resolved deadlocks, newest first. The server retains the last 1,000. */
+  async deadlocks(limit = 100, options: Omit<ReadOptions, "signal"> = {}): Promise<Deadlock[]> {
+    checkValue("most", limit, INTEGER);
+    checkOptions(options, { stale: BOOLEAN });
+    const request = create(ListDeadlocksRequestSchema, {
+      namespace: this.core.config.namespace,
+      pageSize: limit,
+      stale: options.stale ?? false,
+    });
+    const response = await this.#call("list deadlocks", (s, signal) => s.admin.listDeadlocks(request, { signal }));
+    return response.deadlocks.map(deadlockFromProto);
+  }
+
+  /**
+   * Returns the cluster status from any available node. If `address` is set, the call makes a
+   * single attempt at that node, limited by `callTimeoutMs`.
+   */
+  async status(address?: string): Promise<Status> {
+    const request = create(GetStatusRequestSchema);
+    const { core } = this;
+    if (address === undefined) {
+      return statusFromProto(await this.#call("status", (s, signal) => s.cluster.getStatus(request, { signal })));
+    }
+    checkValue("endpoint", address, STRING);
+    const endpoint = core.transport.endpoint(core.baseUrl(address));
+    return await core.withTimeout("status", core.config.callTimeoutMs, undefined, async (callSignal) => {
+      const [response] = await core.transport.attempt(
+        endpoint,
+        READ,
+        (s, signal) => s.cluster.getStatus(request, { signal }),
+        callSignal,
+      );
+      return statusFromProto(response);
+    });
+  }
+
+  /**
+   * Adds a running node to the cluster. It joins as a learner and becomes a voter once it has
+   * caught up.
+   */
+  async addMember(nodeId: string, peerAddress: string): Promise<void> {
+    const request = create(AddMemberRequestSchema, { nodeId, peerAddress });
+    await this.#call(`add member ${nodeId}`, (s, signal) => s.cluster.addMember(request, { signal }));
+  }
+
+  /** Promotes a learner to a voter. */
+  async promoteMember(nodeId: string): Promise<void> {
+    const request = create(PromoteMemberRequestSchema, { nodeId });
+    await this.#call(`promote member ${nodeId}`, (s, signal) => s.cluster.promoteMember(request, { signal }));
+  }
+
+  /**
+   * Removes a node from the cluster. If a response is lost, the retry may fail because the node has
+   * already been removed.
+   */
+  async removeMember(nodeId: string): Promise<void> {
+    const request = create(RemoveMemberRequestSchema, { nodeId });
+    await this.#call(`remove member ${nodeId}`, (s, signal) => s.cluster.removeMember(request, { signal }));
+  }
+
+  /**
+   * Transfers leadership to the voter `nodeId`, or to one that the leader chooses. Without a
+   * `nodeId`, a retry after a lost response may transfer leadership a second time.
+   *
+   * @returns The ID of the new leader, or an empty string if it is not known yet.
+   */
+  async transferLeadership(nodeId = ""): Promise<string> {
+    const request = create(TransferLeadershipRequestSchema, { nodeId });
+    const response = await this.#call("transfer leadership", (s, signal) =>
+      s.cluster.transferLeadership(request, { signal }),
+    );
+    return response.leaderId;
+  }
+}

@@ -1,0 +1,471 @@
+/**
+ * The implementation behind the public classes. It owns the transport and the current session, and
+ * turns acquires, conversions and releases into session operations.
+ */
+import { create } from "@bufbuild/protobuf";
+
+import { HoldfastError, invalidArgument } from "../errors.js";
+import { OpenSessionRequestSchema } from "../gen/holdfast/v1/session_pb.js";
+import { type Logger, safeLogger } from "../logger.js";
+import { cancellationError, Deadline, raceAbort, sleep } from "../platform/abort.js";
+import { type AsyncContext, newNonce, type Platform } from "../platform/platform.js";
+import { ProcessRef } from "../platform/timers.js";
+import { durationToProto } from "../protoconv.js";
+import { isDowngrade } from "../session/downgrade.js";
+import { SessionOpener } from "../session/opener.js";
+import { attachBlockers, isUpgrade } from "../session/outcome.js";
+import { acquireOp, convertOp, renewOp } from "../session/requests.js";
+import { Session } from "../session/session.js";
+import type { Hold, Op, SessionView } from "../session/state.js";
+import { ClusterCheck } from "../transport/cluster_check.js";
+import { type Call, parseEndpoint } from "../transport/endpoint.js";
+import { type CallPolicy, OPEN } from "../transport/policy.js";
+import { backoff } from "../transport/retry.js";
+import { Transport } from "../transport/transport.js";
+import { type Claim, formatClaims, type Mode } from "../types.js";
+import { Handle } from "./handle.js";
+import {
+  type AcquireOptions,
+  type Config,
+  type ConvertOptions,
+  requestTimeout,
+  resolveWait,
+  shortTtlWarning,
+  type WaitParams,
+} from "./options.js";
+import type { Owner } from "./owner.js";
+import { conversionParents, parentGrants, resolveOwner } from "./ownership.js";
+import type { AcquireForm, Scope } from "./scope.js";
+
+/** A caller waits at least this long for a release, even with a shorter `callTimeoutMs`. */
+const MIN_RELEASE_TIMEOUT_MS = 5000;
+/** How long an unreachable cluster may delay the exit of the process. */
+const EXIT_TIMEOUT_MS = 2000;
+
+export class Core {
+  readonly log: Logger;
+  /** Aborted when the client is closed. */
+  readonly lifetime = new AbortController();
+  readonly scope: AsyncContext<Scope>;
+  readonly processRef = new ProcessRef();
+  readonly clusterCheck: ClusterCheck;
+  readonly #baseUrls: readonly string[];
+  readonly #sessions = new Set<Session>();
+  #transport: Transport | undefined;
+  #opening: SessionOpener | undefined;
+  #closing: Promise<void> | undefined;
+  #removeExitHook: (() => void) | undefined;
+
+  constructor(
+    readonly config: Config,
+    readonly platform: Platform,
+  ) {
+    this.#baseUrls = config.endpoints.map((endpoint) => this.baseUrl(endpoint));
+    this.scope = platform.createContext<Scope>();
+    this.log = safeLogger(config.logger);
+    this.clusterCheck = new ClusterCheck(new Set(this.#baseUrls), platform, this.log, this.lifetime.signal);
+    const warning = shortTtlWarning(config.ttlMs);
+    if (warning !== undefined) this.log.warn?.(warning);
+  }
+
+  /** Parses an endpoint, and rejects a plaintext one if the client has TLS options (HF-11.11). */
+  baseUrl(endpoint: string): string {
+    const url = parseEndpoint(endpoint);
+    if (!this.config.requireTls || url.startsWith("https://")) return url;
+    throw invalidArgument(
+      "endpoints",
+      `${JSON.stringify(endpoint)} must start with https:// because the tls option is set`,
+    );
+  }
+
+  get releaseTimeoutMs(): number {
+    return Math.max(MIN_RELEASE_TIMEOUT_MS, this.config.callTimeoutMs);
+  }
+
+  /** The transport, created on first use. Throws `CLOSED` after the client is closed. */
+  get transport(): Transport {
+    if (this.lifetime.signal.aborted) throw this.lifetime.signal.reason;
+    this.#transport ??= new Transport(this.#baseUrls, this.platform, this.log, this.config.followLeader);
+    return this.#transport;
+  }
+
+  /** Makes a unary call with retries. `description` names the call in error messages. */
+  async call<T extends object>(
+    description: string,
+    policy: CallPolicy,
+    call: Call<T>,
+    signal?: AbortSignal,
+    timeoutMs = this.config.callTimeoutMs,
+  ): Promise<T> {
+    return await this.withTimeout(description, timeoutMs, signal, async (callSignal) => {
+      const [response] = await this.transport.callWithRetry(policy, call, callSignal);
+      return response;
+    });
+  }
+
+  /** Runs `fn` with a signal that is aborted on timeout, on cancellation, or when the client closes. */
+  async withTimeout<T>(
+    description: string,
+    timeoutMs: number,
+    signal: AbortSignal | undefined,
+    fn: (signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    const { transport } = this;
+    const deadline = new Deadline(timeoutMs, [signal, this.lifetime.signal]);
+    try {
+      return await this.processRef.until(fn(deadline.signal));
+    } catch (e) {
+      throw deadline.toError(e, description, transport.lastError);
+    } finally {
+      deadline.dispose();
+    }
+  }
+
+  /**
+   * Returns the live session, opening one if necessary. If opening took so long that the session
+   * has already expired locally, another one is opened.
+   */
+  async session(signal?: AbortSignal): Promise<Session> {
+    const { transport } = this;
+    const { passed } = this.clusterCheck;
+    if (passed && this.#opening?.usable && this.#opening.session !== undefined) return this.#opening.session;
+    return await this.withTimeout("open session", this.config.callTimeoutMs, signal, async (callSignal) => {
+      if (!passed) await this.clusterCheck.verify(callSignal);
+      for (;;) {
+        const session = await this.#joinOpen(transport, callSignal);
+        if (session.alive()) return session;
+      }
+    });
+  }
+
+  /**
+   * Waits for a session to open. Concurrent callers share one attempt, which is aborted when the
+   * last of them stops waiting.
+   */
+  async #joinOpen(transport: Transport, callSignal: AbortSignal): Promise<Session> {
+    if (!this.#opening?.usable) this.#opening = new SessionOpener((openSignal) => this.#open(transport, openSignal));
+    const opening = this.#opening;
+    opening.waiters++;
+    try {
+      return await raceAbort(callSignal, opening.promise);
+    } finally {
+      opening.waiters--;
+      if (opening.waiters === 0 && opening.session === undefined) {
+        opening.failed = true;
+        opening.controller.abort();
+      }
+    }
+  }
+
+  /** Opens a session. Retries reuse the nonce, so a lost response does not leak a second session. */
+  async #open(transport: Transport, signal: AbortSignal): Promise<Session> {
+    const { config } = this;
+    const request = create(OpenSessionRequestSchema, {
+      namespace: config.namespace,
+      ttl: durationToProto(config.ttlMs),
+      metadata: config.metadata,
+      nonce: newNonce(),
+    });
+    const [response, timing] = await transport.callWithRetry(
+      OPEN,
+      (s, callSignal) => s.session.openSession(request, { signal: callSignal }),
+      signal,
+    );
+    const session = new Session(response, timing, {
+      platform: this.platform,
+      transport,
+      log: this.log,
+      namespace: config.namespace,
+      ttlMs: config.ttlMs,
+      marginMs: config.safetyMarginMs,
+      onLoss: (hold) => hold.lost && config.telemetry?.lost(hold.lost.lostReason),
+    });
+    for (const old of this.#sessions) {
+      if (old.ended !== undefined) void old.abandoning.then(() => this.#sessions.delete(old));
+    }
+    this.#sessions.add(session);
+    this.#removeExitHook ??= this.platform.onExit?.(() => void this.processRef.until(this.#releaseAtExit()));
+    session.start();
+    return session;
+  }
+
+  /**
+   * Releases what a finished program still holds (HF-11.9). The client stays usable, because some hosts resume
+   * after the event loop has drained. This runs only once, so a listener that acquires again cannot loop forever.
+   */
+  async #releaseAtExit(): Promise<void> {
+    const deadline = new Deadline(EXIT_TIMEOUT_MS, []);
+    try {
+      for (const session of [...this.#sessions].reverse()) {
+        for (const hold of session.holds.values()) hold.markReleased();
+        await session.close(deadline.signal);
+        await raceAbort(deadline.signal, session.abandoning);
+      }
+    } catch (e) {
+      const cause = deadline.toError(e, "close session", this.#transport?.lastError);
+      this.log.warn?.(`locks held at exit remain until the session expires: ${String(cause)}`);
+    } finally {
+      deadline.dispose();
+    }
+  }
+
+  /** Closes the session and all connections. Repeated calls return the same promise. */
+  close(): Promise<void> {
+    this.#closing ??= this.processRef.until(this.#close()).finally(() => this.processRef.stop());
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    const opening = this.#opening;
+    const transport = this.#transport;
+    this.lifetime.abort(new HoldfastError("CLOSED", "the client is closed"));
+    opening?.controller.abort();
+    if (transport === undefined) return;
+    transport.stopProbes();
+    const deadline = new Deadline(this.releaseTimeoutMs, []);
+    try {
+      await opening?.promise.catch(() => undefined); // the open may have succeeded just before the abort
+      await opening?.session?.close(deadline.signal);
+      for (const session of this.#sessions) await session.abandoning;
+    } catch (e) {
+      const description = "close session (locks remain until it expires)";
+      throw deadline.toError(e, description, transport.lastError);
+    } finally {
+      deadline.dispose();
+      this.#removeExitHook?.();
+      transport.close();
+    }
+  }
+
+  async acquire(claims: readonly Claim[], options: AcquireOptions, form: AcquireForm = "plain"): Promise<Handle> {
+    if (claims.length === 0) throw invalidArgument("claims", "a lock needs at least one name");
+    const wait = resolveWait(options);
+    const { owner, enclosing } = resolveOwner(this, claims, options, form);
+    for (const outer of enclosing) outer.check();
+    const { attempt, identity } = owner;
+    const span = this.config.telemetry?.acquire(claims);
+    identity.reserved?.add(claims, form);
+    let hold: Hold;
+    try {
+      const signals = [wait.signal, ...enclosing.map((outer) => outer.hold.lossSignal), attempt?.signal];
+      hold = await this.processRef.until(this.#acquire(owner, claims, wait, signals));
+    } catch (e) {
+      identity.reserved?.delete(claims, form);
+      span?.end({ error: e instanceof HoldfastError ? e : undefined });
+      throw e;
+    }
+    span?.end({ token: hold.token });
+    const handle = new Handle(this, hold, owner, { claims, form }, enclosing);
+    if (attempt === undefined) return handle;
+    if (attempt.signal.aborted) {
+      await this.releaseQuietly(handle); // the `run` ended after the lock was granted
+      throwIfCancelled([attempt.signal], formatClaims(claims));
+    }
+    handle.addEventListener("lost", (e) => attempt.onLost(e.error));
+    if (hold.lost !== undefined) attempt.onLost(hold.lost);
+    if (form === "plain") attempt.handles.add(handle);
+    return handle;
+  }
+
+  async #acquire(
+    owner: Owner,
+    claims: readonly Claim[],
+    wait: WaitParams,
+    signals: readonly (AbortSignal | undefined)[],
+  ): Promise<Hold> {
+    throwIfCancelled(signals, formatClaims(claims));
+    if (wait.leaseMs === undefined) {
+      const reentered = owner.state?.reenter(claims);
+      if (reentered !== undefined) return reentered;
+    }
+    const session = await this.session(wait.signal);
+    throwIfCancelled(signals, formatClaims(claims));
+    const ownerState = owner.stateIn(session);
+    for (let retries = 0; ; ) {
+      const parents = parentGrants(owner, claims);
+      const tokens = parents.map((parent) => parent.token); // an upgrade may change them during the wait
+      const op = acquireOp(ownerState, claims, wait, parents);
+      session.batcher.submit(op);
+      await this.#awaitOutcome(session, op, wait, signals);
+      if (op.retryAfter !== undefined) {
+        const deadline = new Deadline(requestTimeout(wait, this.config), signals);
+        await raceAbort(deadline.signal, op.retryAfter).catch(() => undefined);
+        // The grant may be an orphan, which is released only while its owner is idle, so back off.
+        if (retries > 0) await sleep(backoff(retries), deadline.signal);
+        retries++;
+        deadline.dispose();
+        continue;
+      }
+      if (op.error?.reason === "WAIT_LIMIT_REACHED" && !wait.hasWaitLimit) continue;
+      if (op.error !== undefined) throw op.error;
+      const { hold } = op;
+      if (hold === undefined) throw new HoldfastError("INTERNAL", `${op.label}: GRANTED response has no grant`);
+      hold.inheritFrom(parents.filter((parent, i) => hold.token === parent.token || hold.token === tokens[i]));
+      return hold;
+    }
+  }
+
+  /**
+   * Waits for the outcome of an operation. On cancellation or timeout it abandons the operation,
+   * which cancels the wait and releases a grant that raced with the cancel (HF-7.5).
+   */
+  async #awaitOutcome(
+    session: SessionView,
+    op: Op,
+    wait: Pick<WaitParams, "hasWaitLimit" | "waitMs">,
+    signals: readonly (AbortSignal | undefined)[],
+  ): Promise<void> {
+    const deadline = new Deadline(requestTimeout(wait, this.config), signals);
+    await this.processRef.until(waitForCompletion(op, deadline));
+    deadline.dispose();
+    if (op.done || op.error !== undefined) return;
+    const e = deadline.toError(undefined, op.label, op.lastFailure) as HoldfastError;
+    if (op.waiting && e.reason === "CANCELLED") attachBlockers(op, e);
+    session.batcher.abandon(op);
+    throw e;
+  }
+
+  /** Releases a handle. The grant is released with the last handle that shares it. */
+  async release(handle: Handle): Promise<void> {
+    if (!handle.markReleased()) return;
+    const { hold, owner } = handle;
+    this.config.telemetry?.released((this.platform.clock() - handle.acquiredAt) / 1000);
+    owner.attempt?.handles.delete(handle);
+    await this.#release(hold);
+    // This must follow the release, or another task of the `run` could re-enter the grant first.
+    owner.identity.reserved?.delete(handle.requested.claims, handle.requested.form);
+  }
+
+  async #release(hold: Hold): Promise<void> {
+    const { session } = hold;
+    const op = hold.releaseRef();
+    if (op === undefined || session.ended !== undefined) return;
+    session.batcher.submit(op);
+    const deadline = new Deadline(this.releaseTimeoutMs, []);
+    await this.processRef.until(waitForCompletion(op, deadline));
+    deadline.dispose();
+    const lastError = op.lastFailure ?? session.context.transport.lastError;
+    if (!op.done) throw deadline.toError(undefined, `release ${op.label}`, lastError);
+    // A session that has ended holds no locks, so the release counts as successful.
+    if (HoldfastError.is(op.error, "SESSION_EXPIRED", "SESSION_NOT_FOUND", "CLOSED")) return;
+    if (op.error !== undefined) throw op.error;
+  }
+
+  /** Releases a handle and logs any error instead of throwing it. */
+  async releaseQuietly(handle: Handle): Promise<void> {
+    try {
+      await this.release(handle);
+    } catch (e) {
+      this.log.warn?.(`failed to release ${handle.hold.name}: ${String(e)}`);
+    }
+  }
+
+  /** Runs `fn` outside any scope, so that event listeners do not inherit the current task's locks. */
+  runOutsideScope(fn: () => void): void {
+    this.scope.run(undefined, fn);
+  }
+
+  async renew(handle: Handle, signal: AbortSignal | undefined): Promise<void> {
+    handle.check();
+    const { session, tokenSources } = handle.hold;
+    const leased = tokenSources.filter((parent) => parent.leaseDeadline > 0 && !parent.released);
+    const renewals = [handle.hold, ...leased].map(async (hold) => {
+      const op = renewOp(hold);
+      session.batcher.submit(op);
+      await this.#awaitOutcome(session, op, { hasWaitLimit: true, waitMs: 0 }, [signal]);
+      if (op.error !== undefined && handle.lost === undefined && !hold.released) throw op.error;
+    });
+    await Promise.all(renewals);
+    handle.check();
+  }
+
+  /**
+   * Changes the mode of one claim. Conversions of a hold are serialized: each waits for the outcome
+   * of the previous one, even if that one was cancelled.
+   */
+  async convert(handle: Handle, name: string, mode: Mode | "drop", options: ConvertOptions): Promise<void> {
+    handle.check();
+    const wait = resolveWait(options);
+    const { hold } = handle;
+    const { session } = hold;
+    for (;;) {
+      await this.processRef.until(this.#lockConversion(hold, name, wait));
+      let op: Op;
+      try {
+        handle.check();
+        const target = hold.conversionTarget(name, mode);
+        if (target === undefined) {
+          hold.unlockConversion();
+          return;
+        }
+        op = convertOp(hold, name, target, wait, conversionParents(this, handle, options.parent));
+        op.previousMode = hold.mode(name) ?? op.previousMode;
+        if (mode !== "drop" && mode !== target) op.downgradeTo = mode;
+        hold.converting = true;
+        hold.reentered = false;
+        session.batcher.submit(op);
+        if (isDowngrade(op) && !isUpgrade(op)) session.downgrades.begin(hold.id);
+      } catch (e) {
+        hold.unlockConversion();
+        throw e;
+      }
+      await this.#awaitOutcome(session, op, wait, [wait.signal]);
+      if (op.downgrade !== undefined) {
+        // SIX covers the requested mode, so the call has succeeded even if the downgrade finishes
+        // in the background.
+        const deadline = new Deadline(this.config.callTimeoutMs, [wait.signal]);
+        await this.processRef.until(waitForCompletion(op.downgrade, deadline));
+        deadline.dispose();
+      }
+      if (op.error === undefined || hold.lost !== undefined) {
+        handle.check();
+        return;
+      }
+      if (op.error.reason !== "WAIT_LIMIT_REACHED" || wait.hasWaitLimit) throw op.error;
+    }
+  }
+
+  /** Takes the hold's conversion lock, or throws on cancellation or timeout. */
+  async #lockConversion(hold: Hold, name: string, wait: WaitParams): Promise<void> {
+    const deadline = new Deadline(requestTimeout(wait, this.config), [wait.signal]);
+    let locked = false;
+    let dequeue: () => void = () => undefined;
+    await new Promise<void>((resolve) => {
+      dequeue = hold.lockConversion(() => {
+        locked = true;
+        resolve();
+      });
+      deadline.whenAborted(resolve);
+    });
+    deadline.dispose();
+    if (locked) return;
+    dequeue();
+    throw deadline.toError(undefined, `convert ${name} (queued behind another conversion)`, undefined);
+  }
+
+  /**
+   * Converts every claim to `mode`. A claim that is already exclusive is still converted while
+   * another conversion is pending, because that one may downgrade it.
+   */
+  async convertAll(handle: Handle, mode: Mode, options: ConvertOptions): Promise<void> {
+    for (const c of handle.claims) {
+      const mayRollBack = mode === "exclusive" && handle.hold.conversionLocked;
+      if (c.mode !== mode || mayRollBack) await this.convert(handle, c.name, mode, options);
+    }
+    handle.check();
+  }
+}
+
+function throwIfCancelled(signals: readonly (AbortSignal | undefined)[], description: string): void {
+  const aborted = signals.find((signal) => signal?.aborted);
+  if (aborted !== undefined) throw cancellationError(aborted, description);
+}
+
+/** Resolves when the operation wakes its caller or the deadline aborts, whichever comes first. */
+function waitForCompletion(op: Op, deadline: Deadline): Promise<void> {
+  if (op.done) return Promise.resolve();
+  return new Promise((resolve) => {
+    op.onDone = resolve;
+    deadline.whenAborted(resolve);
+  });
+}

@@ -1,0 +1,136 @@
+/** Detached grants, which have an implicit session and are not renewed automatically. */
+import { create } from "@bufbuild/protobuf";
+
+import { HoldfastError } from "../errors.js";
+import { type AcquireResponse, ReleaseRequestSchema, RenewRequestSchema } from "../gen/holdfast/v1/lock_pb.js";
+import { EndReason, Outcome } from "../gen/holdfast/v1/types_pb.js";
+import { sleep } from "../platform/abort.js";
+import { newNonce } from "../platform/platform.js";
+import { durationToProto, endReasonName, grantFromProto } from "../protoconv.js";
+import { outcomeError } from "../session/outcome.js";
+import { acquireOp } from "../session/requests.js";
+import type { Op } from "../session/state.js";
+import { DETACHED, WAIT } from "../transport/policy.js";
+import { backoff } from "../transport/retry.js";
+import type { Claim, DetachedGrant, GrantInfo } from "../types.js";
+import type { Core } from "./core.js";
+import { checkDuration, type DetachedOptions, requestTimeout, resolveWait } from "./options.js";
+
+/**
+ * Acquires a detached grant.
+ *
+ * The server cancels the wait if its connection breaks (HF-4.12). The acquire then rejoins the back
+ * of the queue with a new nonce. With a caller-supplied nonce it fails instead, because the server
+ * would keep returning the same outcome.
+ */
+export async function acquire(core: Core, claims: readonly Claim[], options: DetachedOptions): Promise<DetachedGrant> {
+  const wait = resolveWait(options);
+  const { clock } = core.platform;
+  const waitDeadline = clock() + wait.waitMs;
+  let op = acquireOp(undefined, claims, wait);
+  return await core.withTimeout(op.label, requestTimeout(wait, core.config), options.signal, async (callSignal) => {
+    if (!core.clusterCheck.passed) await core.clusterCheck.verify(callSignal);
+    for (let failures = 1; ; failures++) {
+      const response = await sendAcquire(core, op, options, callSignal);
+      if (response.outcome === Outcome.GRANTED) return grantFromResponse(op, response);
+      const interrupted =
+        response.outcome === Outcome.CANCELLED ||
+        (response.outcome === Outcome.WAIT_LIMIT_REACHED && !wait.hasWaitLimit);
+      if (!interrupted || options.nonce) throw outcomeError(op, response);
+      await sleep(backoff(failures), callSignal);
+      if (!wait.hasWaitLimit) continue;
+      const waitMs = waitDeadline - clock();
+      if (waitMs <= 0) throw outcomeError(op, { ...response, outcome: Outcome.WAIT_LIMIT_REACHED });
+      op = acquireOp(undefined, claims, { ...wait, waitMs });
+    }
+  });
+}
+
+/** Sends one logical acquire. Transport retries reuse its nonce. */
+async function sendAcquire(
+  core: Core,
+  op: Op,
+  options: DetachedOptions,
+  callSignal: AbortSignal,
+): Promise<AcquireResponse> {
+  if (op.request.case !== "acquire") throw new TypeError(op.label);
+  const request = op.request.value;
+  request.namespace = core.config.namespace;
+  request.nonce = options.nonce || newNonce();
+  const ttlMs = checkDuration("ttlMs", options.ttlMs);
+  if (ttlMs !== undefined) request.ttl = durationToProto(ttlMs);
+  const [response] = await core.transport.callWithRetry(
+    WAIT,
+    (s, signal) => s.lock.acquire(request, { signal }),
+    callSignal,
+  );
+  return response;
+}
+
+function grantFromResponse(op: Op, response: AcquireResponse): DetachedGrant {
+  if (response.ended !== EndReason.UNSPECIFIED) {
+    const message = `${op.label}: the grant for this nonce has already ended`;
+    const e = new HoldfastError("NOT_HOLDER", message, { hint: "acquire with a new nonce" });
+    e.ended = endReasonName(response.ended);
+    throw e;
+  }
+  return withSession(grantFromProto(response.grant), response.sessionId);
+}
+
+function withSession(grant: GrantInfo, sessionId: bigint): DetachedGrant {
+  return { ...grant, sessionId, ref: `${grant.id}-${sessionId}` };
+}
+
+/** Splits a grant reference into its grant ID and session ID. */
+export function parseRef(ref: string): { grantId: bigint; sessionId: bigint } {
+  const [grantId, sessionId] = /^[1-9]\d*-[1-9]\d*$/.test(ref) ? ref.split("-").map(BigInt) : [];
+  if (grantId && sessionId && (grantId | sessionId) < 2n ** 63n) return { grantId, sessionId };
+  throw new HoldfastError("INVALID_ARGUMENT", `ref: "${ref}" is not of the form GRANT-SESSION`, {
+    field: "ref",
+    limit: "GRANT-SESSION",
+    hint: "a grant ID alone is not enough; use the reference of the handle or detached grant",
+  });
+}
+
+/** Restarts the TTL of a detached grant. */
+export async function renew(core: Core, ref: string): Promise<DetachedGrant> {
+  const { namespace } = core.config;
+  const request = create(RenewRequestSchema, { ...parseRef(ref), namespace });
+  const response = await core.call(`renew grant ${ref}`, DETACHED, (s, signal) => s.lock.renew(request, { signal }));
+  return withSession(grantFromProto(response.grant), request.sessionId);
+}
+
+/**
+ * Releases a detached grant and returns its remaining depth. Retries are deduplicated, and a retry
+ * that finds the grant already ended succeeds.
+ */
+export async function release(core: Core, ref: string): Promise<number> {
+  // No client numbers the requests of an implicit session, so a large random ID avoids collisions.
+  const request = create(ReleaseRequestSchema, {
+    ...parseRef(ref),
+    namespace: core.config.namespace,
+    requestId: randomRequestId(),
+  });
+  let attempts = 0;
+  try {
+    const response = await core.call(
+      `release grant ${ref}`,
+      DETACHED,
+      (s, signal) => {
+        attempts++;
+        return s.lock.release(request, { signal });
+      },
+      undefined,
+      core.releaseTimeoutMs,
+    );
+    return response.depth;
+  } catch (e) {
+    if (attempts > 1 && HoldfastError.is(e, "NOT_HOLDER", "SESSION_EXPIRED")) return 0;
+    throw e;
+  }
+}
+
+function randomRequestId(): bigint {
+  const [random] = crypto.getRandomValues(new BigUint64Array(1));
+  return 2n ** 61n + (random! >> 3n); // in [2^61, 2^62)
+}

@@ -1,0 +1,54 @@
+/** Leader election on top of an exclusive lock. */
+import type { Leader } from "../types.js";
+import { checkOptions, checkValue, STRING } from "../validate.js";
+import type { Core } from "./core.js";
+import type { Handle } from "./handle.js";
+import { type CampaignOptions, mergeOptions, type ReadOptions } from "./options.js";
+import * as reads from "./reads.js";
+import * as schemas from "./schemas.js";
+
+/**
+ * Elects one leader among the candidates that campaign under the same name. The leader is the
+ * holder of the lock with that name, and its announced value is the grant's metadata.
+ */
+export class Election {
+  #handle: Handle | undefined;
+
+  /** @internal */
+  constructor(
+    private readonly core: Core,
+    readonly name: string,
+    private readonly defaults: CampaignOptions,
+  ) {}
+
+  /**
+   * Waits until this candidate leads, and announces a value. It leads while the handle is held. A campaign
+   * is never reentrant: it also waits for a leader in the same client or scope (HF-11.5).
+   */
+  async campaign(value = "", options: CampaignOptions = {}): Promise<Handle> {
+    checkValue("value", value, STRING);
+    this.#handle = await this.core.acquire([{ name: this.name, mode: "exclusive" }], {
+      ...mergeOptions(this.defaults, checkOptions(options, schemas.CAMPAIGN)),
+      metadata: value,
+      reentrant: false,
+    });
+    return this.#handle;
+  }
+
+  /** Releases the leadership won by this object's last campaign. Does nothing if there is none. */
+  async resign(): Promise<void> {
+    const handle = this.#handle;
+    this.#handle = undefined;
+    await handle?.release();
+  }
+
+  /** Returns the current leader, or undefined if there is none. */
+  async leader(options: ReadOptions = {}): Promise<Leader | undefined> {
+    return await reads.leader(this.core, this.name, options);
+  }
+
+  /** Yields the current leader and then each new one. Short-lived leaders may be skipped. */
+  observe(options: { signal?: AbortSignal | undefined } = {}): AsyncGenerator<Leader, void, undefined> {
+    return this.core.processRef.whileReading(reads.observe(this.core, this.name, options));
+  }
+}

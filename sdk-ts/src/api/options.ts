@@ -1,0 +1,251 @@
+/** Option types, their defaults and their validation. */
+import { HoldfastError, invalidArgument } from "../errors.js";
+import type { Logger } from "../logger.js";
+import type { AcquireParams } from "../session/requests.js";
+import type { Telemetry } from "../telemetry.js";
+import { type DeadlockAction, type Mode, MODES } from "../types.js";
+import type { Handle } from "./handle.js";
+import type { Owner } from "./owner.js";
+
+const DEFAULT_TTL_MS = 30_000;
+/** A session with a shorter TTL may expire during a leader failover. */
+const MIN_RECOMMENDED_TTL_MS = 5000;
+const DEFAULT_CALL_TIMEOUT_MS = 10_000;
+/** The server's maximum wait limit. An unlimited wait is resubmitted each time this elapses. */
+const MAX_WAIT_MS = 24 * 3_600_000;
+
+/** Options for `createClient`. Durations are in milliseconds. */
+export interface ClientOptions {
+  /**
+   * Base URLs of the nodes, such as `http://127.0.0.1:7480`. Host names are resolved again after a
+   * connection failure.
+   */
+  endpoints: string | readonly string[];
+  /**
+   * The namespace of all lock names. Locks in different namespaces never conflict. Default:
+   * `default`.
+   */
+  namespace?: string | undefined;
+  /** How long the session survives without a renewal, from 1 s to 24 h. Default: 30 s. */
+  ttlMs?: number | undefined;
+  /** Text attached to the session and returned by `listSessions`, up to 4 KiB. Default: empty. */
+  metadata?: string | undefined;
+  /**
+   * The timeout, including retries, for opening a session and for calls that do not wait for a
+   * lock. Admin calls use at least 30 s. Default: 10 s.
+   */
+  callTimeoutMs?: number | undefined;
+  /**
+   * Treats locks as lost this much earlier than HF-11.2 requires. It must be less than half of
+   * `ttlMs`. Default: 0.
+   */
+  safetyMarginMs?: number | undefined;
+  /**
+   * Whether to send calls directly to the leader's advertised address. An address that is not in
+   * `endpoints` is probed first. Disable this if all calls must go through a proxy. Default: true.
+   */
+  followLeader?: boolean | undefined;
+  /** The destination of log messages, such as `console`. Default: no logging. */
+  logger?: Logger | undefined;
+  /**
+   * Tracing and metrics hooks, such as `openTelemetry()` from `@holdfast/client/otel`. Default:
+   * none.
+   */
+  telemetry?: Telemetry | undefined;
+}
+
+/** Options for acquiring a lock. Durations are in milliseconds. */
+export interface AcquireOptions extends ConvertOptions {
+  /** Makes the grant expire after this time unless `handle.renew()` is called. Default: no lease. */
+  leaseMs?: number | undefined;
+  /** Makes the grant expire after this time regardless of renewals. Default: no limit. */
+  maxHoldMs?: number | undefined;
+  /**
+   * How long the names stay unavailable if the grant ends without a clean release, up to 60 s.
+   * Default: 0.
+   */
+  lockDelayMs?: number | undefined;
+  /**
+   * If false, the acquire waits like an unrelated caller, even for the locks of its own scope. It overrides
+   * `owner` and `parent` (HF-11.5). Default: true.
+   */
+  reentrant?: boolean | undefined;
+  /** Text attached to the grant and returned by `getLock`, up to 4 KiB. Default: empty. */
+  metadata?: string | undefined;
+  /** Acquires with the same owner share its locks and do not exclude each other (HF-11.5). Default: none. */
+  owner?: Owner | undefined;
+  /**
+   * Acquires in a new child scope of this handle: the request does not wait for the handle or its parents, but
+   * does wait for its other children (HF-11.5). It cannot be combined with `owner`. Default: the enclosing
+   * `using` or `within` in Node, none in browsers.
+   */
+  parent?: Handle | undefined;
+}
+
+/** The options of a campaign, which is never reentrant. */
+export type CampaignOptions = Omit<AcquireOptions, "owner" | "parent" | "reentrant" | "metadata">;
+
+/** Options for `acquireDetached`. */
+export interface DetachedOptions extends Omit<AcquireOptions, "owner" | "parent" | "reentrant"> {
+  /** How long the grant lasts after it is granted or renewed. Default: 30 s. */
+  ttlMs?: number | undefined;
+  /**
+   * An idempotency key. Calls with the same nonce are one request, even across processes. Default:
+   * a random nonce per request.
+   */
+  nonce?: string | undefined;
+}
+
+/** Options for a mode conversion. They also apply to acquires. */
+export interface ConvertOptions {
+  /** The maximum time to wait in the queue, up to 24 h. 0 means no waiting. Default: no limit. */
+  waitMs?: number | undefined;
+  /** The queue priority, from -100 to 100. Higher values are served first. Default: 0. */
+  priority?: number | undefined;
+  /** The action to take if this request is chosen as a deadlock victim. Default: `abort-wait`. */
+  onDeadlock?: DeadlockAction | undefined;
+  /**
+   * The handle of the inner scope that converts an outer lock. The conversion does not wait for it (HF-5.4).
+   * Default: the enclosing `using` or `within` in Node, none in browsers.
+   */
+  parent?: Handle | undefined;
+  /** Cancels the wait. The call rejects with `CANCELLED`, whose `cause` is the signal's reason. */
+  signal?: AbortSignal | undefined;
+}
+
+/** Options for read-only calls. */
+export interface ReadOptions {
+  /**
+   * Reads the local state of one node, which works without a quorum but may be out of date.
+   * Default: false (a linearizable read).
+   */
+  stale?: boolean | undefined;
+  signal?: AbortSignal | undefined;
+}
+
+/** Options for paginated reads. */
+export interface ListOptions extends ReadOptions {
+  /** The number of items per request, from 1 to 1,000. Default: 100. */
+  pageSize?: number | undefined;
+}
+
+/** Options for `watch`. */
+export interface WatchOptions {
+  /** Resumes after the event that carried this cursor. Default: only new events are delivered. */
+  cursor?: string | undefined;
+  signal?: AbortSignal | undefined;
+}
+
+/** Client options with defaults applied. */
+export interface Config {
+  readonly endpoints: readonly string[];
+  readonly requireTls: boolean;
+  readonly namespace: string;
+  readonly ttlMs: number;
+  readonly metadata: string;
+  readonly callTimeoutMs: number;
+  readonly safetyMarginMs: number;
+  readonly followLeader: boolean;
+  readonly logger: Logger | undefined;
+  readonly telemetry: Telemetry | undefined;
+}
+
+export function resolveConfig(options: ClientOptions, requireTls = false): Config {
+  const configured: ClientOptions["endpoints"] | undefined = options.endpoints; // JavaScript callers may omit it
+  const endpoints = typeof configured === "string" ? [configured] : (configured ?? []);
+  if (endpoints.length === 0) {
+    throw invalidArgument("endpoints", "at least one is required", { hint: 'endpoints: "http://127.0.0.1:7480"' });
+  }
+  const ttlMs = checkDuration("ttlMs", options.ttlMs) ?? DEFAULT_TTL_MS;
+  const margin = checkDuration("safetyMarginMs", options.safetyMarginMs) ?? 0;
+  if (margin < 0 || (margin > 0 && margin >= ttlMs / 2)) {
+    throw invalidArgument("safetyMarginMs", `${margin} is out of range for a TTL of ${ttlMs} ms`, {
+      limit: "at least 0 and less than half of the TTL",
+    });
+  }
+  return {
+    endpoints,
+    requireTls,
+    namespace: options.namespace ?? "",
+    ttlMs,
+    metadata: options.metadata ?? "",
+    callTimeoutMs: checkDuration("callTimeoutMs", options.callTimeoutMs) ?? DEFAULT_CALL_TIMEOUT_MS,
+    safetyMarginMs: margin,
+    followLeader: options.followLeader ?? true,
+    logger: options.logger,
+    telemetry: options.telemetry,
+  };
+}
+
+/** Returns a warning if the TTL is too short to survive a leader failover. */
+export function shortTtlWarning(ttlMs: number): string | undefined {
+  if (ttlMs >= MIN_RECOMMENDED_TTL_MS) return undefined;
+  return `a session with a TTL of ${ttlMs} ms may expire during a leader failover; use at least ${MIN_RECOMMENDED_TTL_MS} ms`;
+}
+
+/** Checks that a duration can be encoded. The server checks its range. */
+export function checkDuration(field: string, ms: number | undefined): number | undefined {
+  if (ms === undefined) return undefined;
+  if (typeof ms !== "number" || !Number.isFinite(ms) || Math.abs(ms) > 1e12) {
+    throw invalidArgument(field, `expected a duration in milliseconds, got ${String(ms)}`);
+  }
+  return ms;
+}
+
+/** Like `checkDuration`, but accepts Infinity as "no limit". */
+export function checkWaitLimit(ms: number | undefined): number | undefined {
+  return ms === Number.POSITIVE_INFINITY ? undefined : checkDuration("waitMs", ms);
+}
+
+export function checkPriority(priority: number | undefined): number {
+  if (priority === undefined) return 0;
+  if (!Number.isInteger(priority) || Math.abs(priority) > 2 ** 31 - 1) {
+    throw invalidArgument("priority", `invalid value ${priority}`, { limit: "an integer from -100 to 100" });
+  }
+  return priority;
+}
+
+export function checkMode(mode: Mode): Mode {
+  if (!MODES.includes(mode)) {
+    throw new HoldfastError("INVALID_MODE", `mode: unknown mode ${JSON.stringify(mode)}`, {
+      field: "mode",
+      hint: `one of ${MODES.join(", ")}`,
+    });
+  }
+  return mode;
+}
+
+/** The parameters of an acquire or conversion, including its client-side cancellation settings. */
+export type WaitParams = AcquireParams & {
+  readonly hasWaitLimit: boolean;
+  readonly signal: AbortSignal | undefined;
+};
+
+/** Validates acquire options and applies their defaults. */
+export function resolveWait(options: AcquireOptions): WaitParams {
+  const waitMs = checkWaitLimit(options.waitMs);
+  return {
+    waitMs: waitMs ?? MAX_WAIT_MS,
+    hasWaitLimit: waitMs !== undefined,
+    priority: checkPriority(options.priority),
+    leaseMs: checkDuration("leaseMs", options.leaseMs),
+    maxHoldMs: checkDuration("maxHoldMs", options.maxHoldMs),
+    lockDelayMs: checkDuration("lockDelayMs", options.lockDelayMs) ?? 0,
+    onDeadlock: options.onDeadlock ?? "abort-wait",
+    metadata: options.metadata ?? "",
+    signal: options.signal,
+  };
+}
+
+/** Merges option objects. Later values override earlier ones unless they are `undefined`. */
+export function mergeOptions<T extends object = AcquireOptions>(...options: T[]): T {
+  return Object.fromEntries(options.flatMap(Object.entries).filter(([, value]) => value !== undefined)) as T;
+}
+
+/**
+ * Returns the client-side timeout of a wait. A request with a wait limit must fail even if the
+ * server, which enforces that limit, is unreachable.
+ */
+export function requestTimeout(wait: Pick<WaitParams, "hasWaitLimit" | "waitMs">, config: Config): number {
+  return wait.hasWaitLimit ? Math.max(0, wait.waitMs) + config.callTimeoutMs : Infinity;
+}

@@ -1,0 +1,64 @@
+/** The options that each call accepts. Ranges are checked by the server. */
+import type { Claim } from "../types.js";
+import { BOOLEAN, hasMethod, INTEGER, omit, oneOf, type Rule, type Schema, STRING, withMethods } from "../validate.js";
+import type {
+  AcquireOptions,
+  ClientOptions,
+  ConvertOptions,
+  DetachedOptions,
+  ListOptions,
+  ReadOptions,
+  WatchOptions,
+} from "./options.js";
+
+const MILLISECONDS: Rule = { expected: "a number of milliseconds", accepts: (v) => typeof v === "number" };
+
+export const CLIENT: Schema<ClientOptions> = {
+  endpoints: {
+    expected: "a URL string or an array of them",
+    accepts: (v) => [v].flat().every((e) => STRING.accepts(e)),
+  },
+  namespace: STRING,
+  ttlMs: MILLISECONDS,
+  metadata: STRING,
+  callTimeoutMs: MILLISECONDS,
+  safetyMarginMs: MILLISECONDS,
+  followLeader: BOOLEAN,
+  logger: {
+    expected: "an object with an info, warn or error method",
+    accepts: (v) => ["info", "warn", "error"].some((level) => hasMethod(v, level)),
+  },
+  telemetry: withMethods("the result of openTelemetry()", "acquire", "lost", "released"),
+};
+
+export const CANCELLABLE: Schema<{ signal: unknown }> = {
+  // As for `fetch`, null means no signal.
+  signal: { expected: "an AbortSignal", accepts: (v) => v === null || hasMethod(v, "addEventListener") },
+};
+
+export const CONVERT: Schema<ConvertOptions> = {
+  waitMs: MILLISECONDS,
+  priority: INTEGER,
+  onDeadlock: oneOf("abort-wait", "release-owner"),
+  parent: withMethods("a Handle", "within", "release"),
+  ...CANCELLABLE,
+};
+
+export const ACQUIRE: Schema<AcquireOptions> = {
+  ...CONVERT,
+  leaseMs: MILLISECONDS,
+  maxHoldMs: MILLISECONDS,
+  lockDelayMs: MILLISECONDS,
+  reentrant: BOOLEAN,
+  metadata: STRING,
+  owner: withMethods("an Owner, such as client.owner()", "lock", "belongsTo"),
+};
+
+export const TRY_ACQUIRE = omit(ACQUIRE, "waitMs");
+export const OWNER_LOCK = omit(ACQUIRE, "owner", "parent");
+export const CAMPAIGN = omit(ACQUIRE, "owner", "parent", "reentrant", "metadata");
+export const DETACHED: Schema<DetachedOptions> = { ...CAMPAIGN, metadata: STRING, ttlMs: MILLISECONDS, nonce: STRING };
+export const CLAIM: Schema<Claim> = { name: STRING, mode: STRING };
+export const READ: Schema<ReadOptions> = { stale: BOOLEAN, ...CANCELLABLE };
+export const LIST: Schema<ListOptions> = { ...READ, pageSize: INTEGER };
+export const WATCH: Schema<WatchOptions> = { cursor: STRING, ...CANCELLABLE };

@@ -1,0 +1,91 @@
+/** Builds operations and estimates their encoded size. */
+import { create } from "@bufbuild/protobuf";
+
+import { invalidArgument } from "../errors.js";
+import { AcquireRequestSchema, ConvertRequestSchema, RenewRequestSchema } from "../gen/holdfast/v1/lock_pb.js";
+import { claimsToProto, deadlockActionToProto, durationToProto, modeToProto } from "../protoconv.js";
+import { type Claim, type DeadlockAction, formatClaims, type Mode } from "../types.js";
+import { type Hold, Op, type OwnerState } from "./state.js";
+
+/** The server's request size limit. */
+const MAX_REQUEST_BYTES = 256 << 10;
+
+/** The acquire options that are sent to the server, with defaults applied. */
+export interface AcquireParams {
+  readonly waitMs: number;
+  readonly priority: number;
+  readonly leaseMs: number | undefined;
+  readonly maxHoldMs: number | undefined;
+  readonly lockDelayMs: number;
+  readonly onDeadlock: DeadlockAction;
+  readonly metadata: string;
+}
+
+export function acquireOp(
+  owner: OwnerState | undefined,
+  claims: readonly Claim[],
+  params: AcquireParams,
+  parents: readonly Hold[] = [],
+): Op {
+  const value = create(AcquireRequestSchema, {
+    claims: claimsToProto(claims),
+    wait: durationToProto(params.waitMs),
+    owner: owner?.key ?? "",
+    priority: params.priority,
+    onDeadlock: deadlockActionToProto(params.onDeadlock),
+    metadata: params.metadata,
+    parents: parents.map(({ id }) => ({ grantId: id })),
+  });
+  if (params.leaseMs !== undefined) value.lease = durationToProto(params.leaseMs);
+  if (params.maxHoldMs !== undefined) value.maxHold = durationToProto(params.maxHoldMs);
+  if (params.lockDelayMs !== 0) value.lockDelay = durationToProto(params.lockDelayMs);
+  const op = new Op({ case: "acquire", value }, formatClaims(claims), owner);
+  // Reject an oversized request locally. A proxy's rejection could look retryable, and the retries
+  // would block every operation queued behind it.
+  if (maxEncodedSize(op) <= MAX_REQUEST_BYTES) return op;
+  throw invalidArgument("claims and metadata", "request is too large", { limit: "256 KiB" });
+}
+
+export function renewOp(hold: Hold): Op {
+  const value = create(RenewRequestSchema, { grantId: hold.id });
+  return new Op({ case: "renew", value }, hold.name, hold.owner, hold);
+}
+
+/** Builds a conversion of one claim. The mode `drop` removes the claim. */
+export function convertOp(
+  hold: Hold,
+  name: string,
+  mode: Mode | "drop",
+  params: Pick<AcquireParams, "waitMs" | "priority" | "onDeadlock">,
+  parents: readonly Hold[] = [],
+): Op {
+  const value = create(ConvertRequestSchema, {
+    grantId: hold.id,
+    name,
+    drop: mode === "drop",
+    parents: parents.map(({ id }) => ({ grantId: id })),
+    wait: durationToProto(params.waitMs),
+    priority: params.priority,
+    onDeadlock: deadlockActionToProto(params.onDeadlock),
+  });
+  if (mode !== "drop") value.mode = modeToProto(mode);
+  return new Op({ case: "convert", value }, `${name} to ${mode}`, hold.owner, hold);
+}
+
+/** Upper bound for one encoded `GrantRef`. */
+const PARENT_BYTES = 25;
+
+/** Returns an upper bound on the encoded size of an operation, in bytes. */
+export function maxEncodedSize(op: Op): number {
+  const { request } = op;
+  if (request.case === "convert")
+    return 128 + maxUtf8Size(request.value.name) + PARENT_BYTES * request.value.parents.length;
+  if (request.case !== "acquire") return 64;
+  const { claims, metadata, owner, parents } = request.value;
+  const names = claims.reduce((sum, claim) => sum + 16 + maxUtf8Size(claim.name), 0);
+  return 128 + names + PARENT_BYTES * parents.length + maxUtf8Size(metadata) + maxUtf8Size(owner);
+}
+
+function maxUtf8Size(text: string): number {
+  return 3 * text.length;
+}

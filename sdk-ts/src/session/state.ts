@@ -1,0 +1,434 @@
+/**
+ * The data structures that the session's components share: operations, holds and owners.
+ *
+ * This module imports none of those components. A hold reaches its session through `SessionView`.
+ */
+import { create } from "@bufbuild/protobuf";
+
+import { type HoldfastError, LostError, type LostReason } from "../errors.js";
+import {
+  CancelRequestSchema,
+  type Operation,
+  OperationSchema,
+  ReleaseRequestSchema,
+} from "../gen/holdfast/v1/lock_pb.js";
+import type { Blocker, Deadlines, Grant, Stamp } from "../gen/holdfast/v1/types_pb.js";
+import type { Logger } from "../logger.js";
+import type { Platform } from "../platform/platform.js";
+import { claimsFromProto, lostReasonFromName, stampFromProto } from "../protoconv.js";
+import type { Transport } from "../transport/transport.js";
+import { type Claim, covers, type Mode } from "../types.js";
+import { type ExpiryHeap, NameIndex } from "./hold_index.js";
+
+/** The dependencies and settings that the client passes to a session. */
+export interface SessionContext {
+  readonly platform: Platform;
+  readonly transport: Pick<Transport, "callOnce" | "callWithRetry" | "stream" | "moveEventStream" | "lastError">;
+  readonly log: Logger;
+  readonly namespace: string;
+  readonly ttlMs: number;
+  readonly marginMs: number;
+  onLoss(hold: Hold): void;
+}
+
+/** The part of a session that holds and their handles use. `Session` documents the members. */
+export interface SessionView {
+  readonly id: bigint;
+  readonly context: SessionContext;
+  readonly ended: HoldfastError | undefined;
+  readonly atRisk: boolean;
+  readonly nextCheckAt: number;
+  readonly holds: Map<bigint, Hold>;
+  readonly pendingReleases: Map<bigint, Hold>;
+  readonly expiries: ExpiryHeap<Hold>;
+  readonly batcher: { submit(op: Op): void; enqueue(op: Op): void; abandon(op: Op): void };
+  readonly downgrades: { begin(grantId: bigint): void };
+  alive(): boolean;
+  validUntil(deadlineMs?: number): number;
+  extendDeadline(deadlines: Deadlines): void;
+  monitorDeadlines(): void;
+}
+
+/** A request that can be sent in a batch. */
+export type OpRequest = Exclude<Operation["operation"], { case: undefined }>;
+
+/**
+ * One operation and its progress. The request must not change once it has an ID, because retries
+ * are deduplicated by that ID.
+ */
+export class Op {
+  /** For a cancel, the operation to cancel. */
+  target: Op | undefined;
+  /** For a conversion, the mode to restore on rollback. */
+  previousMode: Mode = "exclusive";
+  /** For a conversion between S and IX, which first upgrades to SIX, the requested mode (HF-11.5). */
+  downgradeTo: Mode | undefined;
+  /** The conversion from SIX to `downgradeTo`, once it has started. */
+  downgrade: Op | undefined;
+
+  /** The request ID, or 0 until the first send. Always 0 for a cancel, which uses its target's ID. */
+  id = 0;
+  /** Set after a whole batch is rejected, to isolate the operation that caused the rejection. */
+  sendAlone = false;
+  /** Whether the operation is in one of the batcher's send queues. */
+  enqueued = false;
+  /** Whether the server has responded with `QUEUED`. */
+  waiting = false;
+  /** The log index of the last `QUEUED` response. */
+  queuedIndex = 0n;
+  /** Whether the caller has stopped waiting for the result. */
+  abandoned = false;
+  /**
+   * Whether the session issued the operation itself. It is then retried even if its call is
+   * rejected.
+   */
+  internal = false;
+  /** Whether this conversion passes the conversion lock to a follow-up downgrade. */
+  keepsConversionLock = false;
+  /** Set if an acquire's grant was unusable. The caller retries when this promise resolves. */
+  retryAfter: Promise<void> | undefined;
+  done = false;
+  error: HoldfastError | undefined;
+  /** The error of the last attempt to send the operation. */
+  lastFailure: HoldfastError | undefined;
+  /** Number of rejected calls that contained only this operation. */
+  rejections = 0;
+  /** Number of `STALE_REQUEST` responses. */
+  staleResponses = 0;
+  /** The last reported queue position and blockers. */
+  position = 0;
+  blockers: readonly Blocker[] = [];
+  blockersTotal = 0;
+  /** Wakes the caller when a result or an error is available. */
+  onDone: (() => void) | undefined;
+
+  constructor(
+    readonly request: OpRequest,
+    /** Describes the operation in error messages. */
+    readonly label: string,
+    readonly owner: OwnerState | undefined,
+    /** The hold to convert or renew. For an acquire, it is set when the lock is granted. */
+    public hold?: Hold,
+  ) {}
+
+  static cancel(target: Op): Op {
+    const op = new Op({ case: "cancel", value: create(CancelRequestSchema) }, target.label, target.owner);
+    op.target = target;
+    return op;
+  }
+
+  /** An open circuit breaker must not block releases, cancels or renewals (HF-11.8). */
+  get bypassesBreaker(): boolean {
+    return this.request.case !== "acquire" && this.request.case !== "convert";
+  }
+
+  /** Whether the operation frees server state, which would leak if the operation were dropped. */
+  get isCleanup(): boolean {
+    return this.request.case === "release" || this.request.case === "cancel";
+  }
+
+  get needsId(): boolean {
+    return this.id === 0 && this.request.case !== "cancel";
+  }
+
+  assignId(id: number): void {
+    this.id = id;
+    this.request.value.requestId = BigInt(id);
+  }
+
+  toProto(): Operation {
+    if (this.target !== undefined) this.request.value.requestId = BigInt(this.target.id);
+    return create(OperationSchema, { operation: this.request });
+  }
+}
+
+export function releaseOp(owner: OwnerState | undefined, grantId: bigint, name: string): Op {
+  const value = create(ReleaseRequestSchema, { grantId });
+  return new Op({ case: "release", value }, name, owner);
+}
+
+/** The holds of one owner within one session. `key` identifies the owner to the server. */
+export class OwnerState {
+  readonly holds = new NameIndex<Hold>();
+
+  constructor(
+    readonly session: SessionView,
+    readonly key: string,
+  ) {}
+
+  /**
+   * Re-enters the oldest valid grant that covers `claims`, without contacting the server. Grants
+   * that are being converted are skipped, because their current mode is unknown.
+   */
+  reenter(claims: readonly Claim[]): Hold | undefined {
+    let best: Hold | undefined;
+    for (const hold of this.holds.candidates(claims)) {
+      if (hold.converting || !hold.covers(claims) || hold.check() !== undefined) continue;
+      if (best === undefined || hold.id < best.id) best = hold;
+    }
+    if (best !== undefined) best.refCount++;
+    return best;
+  }
+}
+
+/** Callbacks through which a hold notifies its handles. */
+export interface HoldWatcher {
+  lost(): void;
+  atRisk(): void;
+  /** The client released the grant on behalf of its handles. */
+  released?(): void;
+}
+
+/** The client-side state of one grant. Reentrant acquires create more handles for the same hold. */
+export class Hold {
+  readonly id: bigint;
+  /** The originally claimed names, formatted for messages. */
+  readonly name: string;
+  readonly watchers = new Set<HoldWatcher>();
+  token = 0n;
+  claims: readonly Claim[];
+  /** Number of unreleased handles. */
+  refCount = 1;
+  /** Number of releases that the server expects. At most `refCount` while the grant is held. */
+  depth = 1;
+  /** Whether a conversion has been submitted and has no outcome yet. Implies `conversionLocked`. */
+  converting = false;
+  /** Whether the conversion lock, which serializes this hold's conversions, is taken. */
+  conversionLocked = false;
+  /**
+   * Whether the server granted a reentrant acquire since the last conversion started. That acquire
+   * may rely on the new mode, so the conversion must not be rolled back.
+   */
+  reentered = false;
+  /** Deadlines in milliseconds of cluster time, or 0 for none. They never decrease. */
+  leaseDeadline = 0;
+  maxHoldDeadline = 0;
+  /** The log index up to which a loss event may have been missed, or 0 if none was. */
+  unverifiedIndex = 0n;
+  /** Whether all handles are released. The release request may still be in flight. */
+  released = false;
+  lost: LostError | undefined;
+  /** The parent grants whose token this grant inherited. */
+  readonly tokenSources: Hold[] = [];
+  /** The nested grants that inherited this grant's token. */
+  #dependents: Set<Hold> | undefined;
+  #lossController: AbortController | undefined;
+  /** The log position of the response that set `claims`. */
+  #claimsStamp = stampFromProto(undefined);
+  #conversionWaiters: (() => void)[] = [];
+
+  constructor(
+    op: Op,
+    readonly owner: OwnerState,
+    grant: Grant,
+    readonly grantIndex: bigint,
+  ) {
+    this.id = grant.id;
+    this.name = op.label;
+    // Start from the request, because the server omits the claims of a grant that has already
+    // ended.
+    this.claims = op.request.case === "acquire" ? claimsFromProto(op.request.value.claims) : [];
+  }
+
+  get session(): SessionView {
+    return this.owner.session;
+  }
+
+  /**
+   * Merges the grant state from a response. Responses to concurrent batches can arrive out of
+   * order, so older values never overwrite newer ones.
+   */
+  update(grant: Grant | undefined, stamp: Stamp | undefined): void {
+    if (grant === undefined) return;
+    if (grant.token > this.token) this.token = grant.token;
+    const position = stampFromProto(stamp);
+    const { index, offset } = this.#claimsStamp;
+    const older = position.index < index || (position.index === index && position.offset < offset);
+    if (grant.claims.length > 0 && !older) {
+      this.claims = claimsFromProto(grant.claims);
+      this.#claimsStamp = position;
+    }
+    const deadlines = grant.deadlines;
+    if (deadlines !== undefined) {
+      this.leaseDeadline = Math.max(this.leaseDeadline, Number(deadlines.leaseMs));
+      this.maxHoldDeadline = Math.max(this.maxHoldDeadline, Number(deadlines.maxHoldMs));
+      this.session.extendDeadline(deadlines);
+    }
+    if (this.expiresAt() > 0 && this.lost === undefined && !this.released) {
+      this.session.expiries.upsert(this);
+      const { session } = this;
+      if (this.validUntil() < session.nextCheckAt) session.context.platform.defer(() => session.monitorDeadlines());
+    }
+  }
+
+  /** Reports whether every claim is already held in the same or a stronger mode. */
+  covers(claims: readonly Claim[]): boolean {
+    return claims.every((want) => this.claims.some((have) => have.name === want.name && covers(have.mode, want.mode)));
+  }
+
+  /** Returns the mode in which `name` is held, if any. */
+  mode(name: string): Mode | undefined {
+    return this.claims.find((c) => c.name === name)?.mode;
+  }
+
+  /**
+   * Returns the mode that a conversion must request from the server, or undefined if the conversion
+   * is a downgrade of a grant that other handles still rely on.
+   */
+  conversionTarget(name: string, mode: Mode | "drop"): Mode | "drop" | undefined {
+    const current = this.mode(name);
+    if (current === undefined) return mode;
+    if (mode === "drop" || covers(current, mode)) return this.refCount === 1 ? mode : undefined;
+    // S and IX do not cover each other, so a conversion between them goes through SIX.
+    return covers(mode, current) ? mode : "shared-intention-exclusive";
+  }
+
+  /** Returns the earlier of the lease and maximum hold deadlines in cluster time, or 0 for none. */
+  expiresAt(): number {
+    return Math.min(this.leaseDeadline, this.maxHoldDeadline) || Math.max(this.leaseDeadline, this.maxHoldDeadline);
+  }
+
+  /**
+   * Returns the local time at which the hold expires: the earliest of the session, lease and
+   * maximum hold deadlines, including inherited ones.
+   */
+  validUntil(): number {
+    let until = this.#ownDeadline();
+    for (const parent of this.tokenSources) if (!parent.released) until = Math.min(until, parent.#ownDeadline());
+    return until;
+  }
+
+  #ownDeadline(): number {
+    const until = this.session.validUntil();
+    const expiresAt = this.expiresAt();
+    return expiresAt > 0 ? Math.min(until, this.session.validUntil(expiresAt)) : until;
+  }
+
+  /** Aborted when the grant is lost, but not when it is released. */
+  get lossSignal(): AbortSignal {
+    this.#lossController ??= new AbortController();
+    if (this.lost !== undefined) this.#lossController.abort(this.lost);
+    return this.#lossController.signal;
+  }
+
+  /** Makes the grant depend on the parents whose token it inherited: it is lost when they are (HF-11.5). */
+  inheritFrom(parents: readonly Hold[]): void {
+    for (const parent of parents) {
+      if (this.lost !== undefined || this.tokenSources.includes(parent)) continue;
+      this.tokenSources.push(parent);
+      (parent.#dependents ??= new Set()).add(this);
+      if (parent.lost !== undefined) this.#loseWithParent(parent.lost);
+    }
+  }
+
+  /** The server keeps a nested grant after its parent has ended (HF-5.4), so the client releases it. */
+  #loseWithParent({ lostReason, detail }: LostError): void {
+    this.markLost(lostReason, detail);
+    for (; this.depth > 0 && this.session.ended === undefined; this.depth--) {
+      this.session.batcher.enqueue(releaseOp(this.owner, this.id, this.name));
+    }
+  }
+
+  /** Expires the hold if its deadline has passed (HF-11.2), and returns its loss, if any. */
+  check(): LostError | undefined {
+    for (const parent of this.tokenSources) parent.#expireIfDue();
+    this.#expireIfDue();
+    return this.lost;
+  }
+
+  #expireIfDue(): void {
+    if (this.lost === undefined && !this.released && this.session.alive()) {
+      if (this.#ownDeadline() <= this.session.context.platform.clock()) {
+        this.session.pendingReleases.set(this.id, this);
+        this.markLost("expired", "lease or maximum hold time expired");
+      }
+    }
+  }
+
+  /** Permanently marks the hold and its dependents as lost, and notifies their handles. */
+  markLost(reason: LostReason, detail: string): void {
+    if (this.lost !== undefined || this.released) return;
+    this.lost = new LostError(this.name, this.token, reason, detail);
+    this.unregister();
+    this.session.context.onLoss(this);
+    this.notify("lost");
+    this.#lossController?.abort(this.lost);
+    for (const dependent of this.#dependents ?? []) dependent.#loseWithParent(this.lost);
+  }
+
+  /**
+   * Handles a `NOT_HOLDER` response, which often has no end reason. A grant that is still valid
+   * locally cannot have expired on the server (HF-2.6), so it must have been revoked.
+   */
+  markEndedByServer(ended: string): void {
+    const revoked = ended === "" && this.check() === undefined;
+    this.markLost(revoked ? "revoked" : lostReasonFromName(ended), "");
+  }
+
+  /** Notifies the watchers in a microtask, so that user code never runs during a state update. */
+  notify(event: "lost" | "atrisk"): void {
+    queueMicrotask(() => {
+      for (const watcher of [...this.watchers]) {
+        if (event === "lost") watcher.lost();
+        else if (this.lost === undefined && this.session.atRisk) watcher.atRisk();
+      }
+    });
+  }
+
+  /** Marks every handle as released without calling the server. The caller closes the session. */
+  markReleased(): void {
+    this.released = true;
+    this.unregister();
+    for (const watcher of [...this.watchers]) watcher.released?.();
+  }
+
+  /** Removes the hold from all indexes and wakes the conversions that wait for it. */
+  unregister(): void {
+    this.session.holds.delete(this.id);
+    this.session.expiries.delete(this);
+    this.owner.holds.delete(this);
+    for (const parent of this.tokenSources.splice(0)) parent.#dependents?.delete(this);
+    this.unverifiedIndex = 0n;
+    for (const onLocked of this.#conversionWaiters.splice(0)) onLocked();
+  }
+
+  /**
+   * Drops one handle's reference and returns the release to send. Returns undefined if the grant is
+   * lost, or if the reference came from a local re-entry that the server never counted.
+   */
+  releaseRef(): Op | undefined {
+    this.refCount--;
+    if (this.refCount >= this.depth || this.lost !== undefined) return undefined;
+    this.depth--;
+    if (this.refCount === 0) {
+      this.released = true;
+      this.unregister();
+    }
+    return releaseOp(this.owner, this.id, this.name);
+  }
+
+  /**
+   * Calls `onLocked` when the caller has the conversion lock or the hold has ended. Waiters are
+   * served in FIFO order. Returns a function that cancels the wait.
+   */
+  lockConversion(onLocked: () => void): () => void {
+    if (!this.conversionLocked || this.lost !== undefined || this.released) {
+      this.conversionLocked = true;
+      onLocked();
+      return () => undefined;
+    }
+    this.#conversionWaiters.push(onLocked);
+    return () => {
+      const i = this.#conversionWaiters.indexOf(onLocked);
+      if (i >= 0) this.#conversionWaiters.splice(i, 1);
+    };
+  }
+
+  /** Releases the conversion lock and passes it to the next waiter, if any. */
+  unlockConversion(): void {
+    this.converting = false;
+    const onLocked = this.#conversionWaiters.shift();
+    this.conversionLocked = onLocked !== undefined;
+    onLocked?.();
+  }
+}

@@ -1,0 +1,80 @@
+/** Checks that all endpoints belong to one cluster (HF-11.13). */
+import { createClient } from "@connectrpc/connect";
+
+import { HoldfastError } from "../errors.js";
+import { LockService } from "../gen/holdfast/v1/lock_pb.js";
+import type { Logger } from "../logger.js";
+import { Deadline, raceAbort, sleep } from "../platform/abort.js";
+import type { Platform } from "../platform/platform.js";
+
+const PROBE_NAME = "holdfast/cluster-id";
+const PROBE_TIMEOUT_MS = 3000;
+/** How long acquires wait for more responses after the first. */
+const GRACE_MS = 250;
+/** Minimum time between checks while the cluster IDs differ. */
+const INTERVAL_MS = 1000;
+
+export class ClusterCheck {
+  /** Whether `verify` may be skipped from now on. */
+  passed: boolean;
+  #ready = Promise.resolve();
+  #nextAt = Number.NEGATIVE_INFINITY;
+  #mismatch: string | undefined;
+
+  constructor(
+    private readonly baseUrls: ReadonlySet<string>,
+    private readonly platform: Platform,
+    private readonly log: Logger,
+    private readonly closed: AbortSignal,
+  ) {
+    this.passed = baseUrls.size < 2;
+  }
+
+  /** Rejects with `FORKED` if the endpoints are known to differ. Starts a check if one is due, and waits briefly for it. */
+  async verify(signal: AbortSignal): Promise<void> {
+    if (!this.passed && this.platform.clock() >= this.#nextAt) {
+      this.#nextAt = Number.POSITIVE_INFINITY;
+      this.#ready = new Promise((resolve, reject) => void this.#run(resolve).then(resolve, reject));
+    }
+    await raceAbort(signal, this.#ready);
+    if (this.#mismatch !== undefined) {
+      throw new HoldfastError("FORKED", this.#mismatch, { hint: "correct the endpoints or stop the foreign node" });
+    }
+  }
+
+  async #run(unblock: () => void): Promise<void> {
+    const clusters = new Set<string>();
+    const memberships: string[] = [];
+    const probes = [...this.baseUrls].map(async (baseUrl) => {
+      const id = await this.#probe(baseUrl);
+      if (id === "") return;
+      void sleep(GRACE_MS, this.closed).then(unblock);
+      clusters.add(id);
+      memberships.push(`${baseUrl} is in ${id}`);
+      if (clusters.size > 1)
+        this.#mismatch = `endpoints belong to different clusters: ${memberships.sort().join(", ")}`;
+    });
+    await Promise.all(probes);
+    this.#nextAt = this.platform.clock() + INTERVAL_MS;
+    this.passed = clusters.size < 2;
+    if (this.passed) this.#mismatch = undefined;
+    if (this.#mismatch !== undefined) this.log.error?.(this.#mismatch);
+  }
+
+  /** The cluster ID of an endpoint, or "". A temporary connection keeps routing and breakers unaffected. */
+  async #probe(baseUrl: string): Promise<string> {
+    const pool = this.platform.connect(baseUrl);
+    const deadline = new Deadline(PROBE_TIMEOUT_MS, [this.closed]);
+    try {
+      await raceAbort(deadline.signal, pool.connected("control"));
+      const locks = createClient(LockService, pool.transport("control"));
+      const response = await locks.getLock({ name: PROBE_NAME, stale: true }, { signal: deadline.signal });
+      return response.cluster?.clusterId ?? "";
+    } catch {
+      return "";
+    } finally {
+      deadline.dispose();
+      pool.close();
+    }
+  }
+}

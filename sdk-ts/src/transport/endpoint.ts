@@ -1,0 +1,118 @@
+/** The connections and health of one server address. */
+import { type Client, createClient } from "@connectrpc/connect";
+
+import { type HoldfastError, invalidArgument } from "../errors.js";
+import { AdminService } from "../gen/holdfast/v1/admin_pb.js";
+import { ClusterService } from "../gen/holdfast/v1/cluster_pb.js";
+import { LockService } from "../gen/holdfast/v1/lock_pb.js";
+import { SessionService } from "../gen/holdfast/v1/session_pb.js";
+import type { Channel, ConnectionPool, Platform } from "../platform/platform.js";
+import type { Breaker } from "./breaker.js";
+
+/** How long an endpoint is not followed as the leader after a network failure. */
+const COOLDOWN_MS = 10_000;
+/** Minimum time between redials. It doubles while the endpoint keeps failing. */
+const INITIAL_REDIAL_BACKOFF_MS = 1000;
+const MAX_REDIAL_BACKOFF_MS = 30_000;
+
+/** RPC clients for one channel of one endpoint. */
+export interface Services {
+  readonly lock: Client<typeof LockService>;
+  readonly session: Client<typeof SessionService>;
+  readonly cluster: Client<typeof ClusterService>;
+  readonly admin: Client<typeof AdminService>;
+}
+
+/** A configured or discovered server address, with its circuit breaker and connections. */
+export class Endpoint {
+  /** Earliest time at which the event stream may be moved to this endpoint again. */
+  nextStreamMoveAt = Number.NEGATIVE_INFINITY;
+  /** True if the endpoint was configured or has responded, and has not failed since. */
+  reachable = false;
+  /** The highest Raft term that the node is known to have reached. */
+  term = 0n;
+  /** Earliest time of the next liveness probe. */
+  nextProbeAt = Number.NEGATIVE_INFINITY;
+  /** The long-running calls in flight. They are aborted if a probe times out. */
+  readonly longCalls = new Set<AbortController>();
+  readonly #pool: ConnectionPool;
+  readonly #services = new Map<Channel, Services>();
+  readonly #lastRedialAt = new Map<Channel, number>();
+  #redialBackoffMs = INITIAL_REDIAL_BACKOFF_MS;
+  #cooldownUntil = Number.NEGATIVE_INFINITY;
+
+  constructor(
+    readonly baseUrl: string,
+    readonly breaker: Breaker,
+    platform: Platform,
+  ) {
+    this.#pool = platform.connect(baseUrl);
+  }
+
+  services(channel: Channel): Services {
+    let services = this.#services.get(channel);
+    if (services === undefined) {
+      const transport = this.#pool.transport(channel);
+      services = {
+        lock: createClient(LockService, transport),
+        session: createClient(SessionService, transport),
+        cluster: createClient(ClusterService, transport),
+        admin: createClient(AdminService, transport),
+      };
+      this.#services.set(channel, services);
+    }
+    return services;
+  }
+
+  connected(channel: Channel): Promise<unknown> {
+    return this.#pool.connected(channel);
+  }
+
+  recordResponse(): void {
+    this.#redialBackoffMs = INITIAL_REDIAL_BACKOFF_MS;
+  }
+
+  /** Starts the cooldown and, unless it did so recently, redials the channel with a new DNS lookup. */
+  recordNetworkFailure(channel: Channel, now: number): void {
+    this.#cooldownUntil = now + COOLDOWN_MS;
+    this.reachable = false;
+    const last = this.#lastRedialAt.get(channel);
+    if (last !== undefined && now - last < this.#redialBackoffMs) return;
+    if (last !== undefined) this.#redialBackoffMs = Math.min(MAX_REDIAL_BACKOFF_MS, 2 * this.#redialBackoffMs);
+    this.#lastRedialAt.set(channel, now);
+    this.#services.delete(channel);
+    this.#pool.redial(channel);
+  }
+
+  observeTerm(term: bigint): void {
+    if (term > this.term) this.term = term;
+  }
+
+  healthy(now: number): boolean {
+    return now >= this.#cooldownUntil;
+  }
+
+  close(): void {
+    this.#pool.close();
+  }
+}
+
+export type Call<T> = (services: Services, signal: AbortSignal) => Promise<T>;
+
+/** Normalizes `host:port` or an HTTP(S) URL to a base URL. Throws `INVALID_ARGUMENT` otherwise. */
+export function parseEndpoint(text: string): string {
+  const trimmed = text.trim();
+  const invalidUrl = (): HoldfastError =>
+    invalidArgument("endpoints", `${JSON.stringify(text)} is not a base URL`, {
+      hint: 'such as "http://127.0.0.1:7480"',
+    });
+  let url: URL;
+  try {
+    url = new URL(trimmed.includes("://") ? trimmed : `http://${trimmed}`);
+  } catch {
+    throw invalidUrl();
+  }
+  const plain = url.search === "" && url.hash === "" && url.username === "" && url.password === "";
+  if (!["http:", "https:"].includes(url.protocol) || url.hostname === "" || !plain) throw invalidUrl();
+  return `${url.protocol}//${url.host}${url.pathname.replace(/\/+$/, "")}`;
+}

@@ -1,0 +1,126 @@
+/**
+ * Detects that a node has missed a leader election (HF-11.7, ADR 39).
+ *
+ * While a call is outstanding at a node, its monitor long-polls another endpoint, the witness, for a leader in a
+ * later Raft term than the node has reported. If there is one and the node does not confirm that term, the node's
+ * calls are aborted. Nothing here keeps a process alive.
+ */
+import type { ClusterRef } from "../gen/holdfast/v1/types_pb.js";
+import { linkAbort, raceAbort, sleep } from "../platform/abort.js";
+import { startTimer } from "../platform/timers.js";
+import type { Endpoint } from "./endpoint.js";
+
+const STALL_THRESHOLD_MS = 250; // age of a call at which polling starts
+const CONFIRM_TIMEOUT_MS = 500; // for the node to report a new term
+const POLL_TIMEOUT_MS = 15_000; // the server responds within 10 s
+const WITNESS_BACKOFF_MS = 5000; // after every witness has failed in turn
+
+interface TrackedCall {
+  readonly started: number;
+  readonly abort: () => void;
+  readonly awaited: (() => boolean) | undefined;
+}
+
+/** Tracks the calls in flight, and runs one monitor for each node that has any. */
+export class Failover {
+  readonly #calls = new Map<Endpoint, Set<TrackedCall>>();
+  readonly #monitored = new Set<Endpoint>();
+  readonly #closed = new AbortController();
+
+  constructor(
+    private readonly endpoints: readonly Endpoint[],
+    private readonly clusterId: () => string,
+    private readonly redirect: (witness: Endpoint, leader: string) => void,
+  ) {}
+
+  /**
+   * Registers a call until the returned function is called. With `awaited`, the call causes polling only while
+   * that is true; call `wake` when it becomes so.
+   */
+  track(endpoint: Endpoint, abort: () => void, awaited?: () => boolean): () => void {
+    const call = { started: performance.now(), abort, awaited };
+    const calls = this.#callsAt(endpoint).add(call);
+    this.wake(endpoint);
+    return () => void calls.delete(call);
+  }
+
+  /** Starts the node's monitor unless it is running. It stops when no call is awaited. */
+  wake(endpoint: Endpoint): void {
+    if (this.#monitored.has(endpoint)) return;
+    const witnesses = this.endpoints.filter((other) => other !== endpoint);
+    if (witnesses.length > 0) void this.#monitor(endpoint, witnesses);
+  }
+
+  close(): void {
+    this.#closed.abort();
+  }
+
+  #callsAt(endpoint: Endpoint): Set<TrackedCall> {
+    const calls = this.#calls.get(endpoint) ?? new Set();
+    this.#calls.set(endpoint, calls);
+    return calls;
+  }
+
+  async #monitor(endpoint: Endpoint, witnesses: readonly Endpoint[]): Promise<void> {
+    this.#monitored.add(endpoint);
+    let index = Math.floor(Math.random() * witnesses.length);
+    let failures = 0;
+    while (await sleep(STALL_THRESHOLD_MS, this.#closed.signal)) {
+      const oldest = [...this.#callsAt(endpoint)].find((call) => call.awaited?.() ?? true);
+      if (oldest === undefined) break;
+      // A timer may fire a millisecond early.
+      if (performance.now() - oldest.started < STALL_THRESHOLD_MS - 1) continue;
+      if (await this.#consultWitness(endpoint, witnesses[index]!)) {
+        failures = 0;
+        continue;
+      }
+      index = (index + 1) % witnesses.length;
+      if (++failures % witnesses.length === 0) await sleep(WITNESS_BACKOFF_MS, this.#closed.signal);
+    }
+    this.#monitored.delete(endpoint);
+  }
+
+  /** Polls a witness once and acts on the response. Returns whether to keep that witness. */
+  async #consultWitness(endpoint: Endpoint, witness: Endpoint): Promise<boolean> {
+    const after = endpoint.term;
+    const ref = await this.#poll(witness, after, POLL_TIMEOUT_MS);
+    if (ref === undefined) return false;
+    if (ref.leader === endpoint.baseUrl) endpoint.observeTerm(ref.term);
+    if (endpoint.term < ref.term) {
+      void this.#poll(endpoint, ref.term - 1n, CONFIRM_TIMEOUT_MS);
+      // The full time: a node that refuses new calls may still complete those in flight.
+      if (!(await sleep(CONFIRM_TIMEOUT_MS, this.#closed.signal))) return false;
+    }
+    if (endpoint.term < ref.term) {
+      this.redirect(witness, ref.leader);
+      const calls = this.#callsAt(endpoint);
+      this.#calls.delete(endpoint);
+      for (const call of calls) call.abort();
+    }
+    // A leader responds immediately: it may be this very node under another name.
+    return ref.term > after || ref.leader !== "";
+  }
+
+  /** Calls AwaitLeader without affecting breakers, timeouts or the errors that callers see. */
+  async #poll(endpoint: Endpoint, afterTerm: bigint, timeoutMs: number): Promise<ClusterRef | undefined> {
+    if (this.#closed.signal.aborted) return undefined;
+    const controller = new AbortController();
+    const { signal } = controller;
+    const unlink = linkAbort(this.#closed.signal, controller);
+    const timer = startTimer(() => controller.abort(), timeoutMs);
+    try {
+      const { cluster } = await raceAbort(
+        signal,
+        endpoint.services("control").cluster.awaitLeader({ afterTerm }, { signal }),
+      );
+      if (cluster === undefined || !["", cluster.clusterId].includes(this.clusterId())) return undefined;
+      endpoint.observeTerm(cluster.term);
+      return cluster;
+    } catch {
+      return undefined;
+    } finally {
+      clearTimeout(timer);
+      unlink();
+    }
+  }
+}

@@ -1,0 +1,406 @@
+/** Endpoint selection, leader tracking, timeouts and retries (HF-11.7). */
+import { HoldfastError, isRetryable } from "../errors.js";
+import type { ClusterRef } from "../gen/holdfast/v1/types_pb.js";
+import type { Logger } from "../logger.js";
+import { linkAbort, onAbort, raceAbort, sleep } from "../platform/abort.js";
+import type { Channel, Platform } from "../platform/platform.js";
+import { startTimer } from "../platform/timers.js";
+import { AdaptiveTimeout } from "./adaptive_timeout.js";
+import { type Attempt, Breaker, classify } from "./breaker.js";
+import { callError, mayBeProxyRejection, networkError } from "./call_error.js";
+import { type Call, Endpoint, parseEndpoint, type Services } from "./endpoint.js";
+import { Failover } from "./failover.js";
+import { Limiter, MAX_CONCURRENT_CALLS, MAX_STARTS_PER_TICK } from "./limiter.js";
+import { type CallPolicy, PROBE, STREAM, WAIT } from "./policy.js";
+import { Prober } from "./probe.js";
+import { retryDelay } from "./retry.js";
+
+/** Maximum number of consecutive `NOT_LEADER` redirects to follow without backoff. */
+const MAX_REDIRECTS = 3;
+/** Limits moves of the event stream, because an endpoint may serve unary calls but reject streams. */
+const MIN_STREAM_MOVE_INTERVAL_MS = 10_000;
+/** The server sends a message on every stream at least every 10 s. */
+const STREAM_IDLE_TIMEOUT_MS = 20_000;
+
+/** The local send time and round-trip time of a successful attempt. */
+export interface Timing {
+  readonly sentAt: number;
+  readonly rttMs: number;
+}
+
+/** Returns the cluster identity of a response. Some admin responses have none. */
+function clusterOf(response: object): ClusterRef | undefined {
+  return (response as { cluster?: ClusterRef }).cluster;
+}
+
+/**
+ * Routes calls to the leader if its address is known. Otherwise it uses one configured endpoint
+ * until that fails and then moves to the next, skipping endpoints whose circuit breaker is open.
+ */
+export class Transport {
+  /** The most recent attempt failure, reported as the cause of timeouts. A success clears it. */
+  lastError: HoldfastError | undefined;
+  readonly #timeouts = new AdaptiveTimeout();
+  readonly #limiters = { reads: new Limiter(MAX_CONCURRENT_CALLS), detached: new Limiter(MAX_CONCURRENT_CALLS) };
+  readonly #startLimiter = new Limiter(MAX_STARTS_PER_TICK);
+  readonly #stopLimiter = new Limiter(MAX_STARTS_PER_TICK);
+  readonly #byUrl = new Map<string, Endpoint>();
+  readonly #endpoints: readonly Endpoint[];
+  readonly #prober: Prober;
+  readonly #failover: Failover;
+  #leader: Endpoint | undefined;
+  #lastResponder: Endpoint | undefined;
+  #eventStream: { endpoint: Endpoint; controller: AbortController } | undefined;
+  #next = 0;
+  #clusterId = "";
+  #epoch = 0;
+
+  constructor(
+    baseUrls: readonly string[],
+    private readonly platform: Platform,
+    private readonly log: Logger,
+    private readonly followLeader: boolean,
+    private readonly streamIdleTimeoutMs = STREAM_IDLE_TIMEOUT_MS,
+  ) {
+    this.#endpoints = [...new Set(baseUrls)].map((baseUrl) => this.endpoint(baseUrl));
+    for (const endpoint of this.#endpoints) endpoint.reachable = true;
+    this.#prober = new Prober(this.#endpoints, platform.clock, (endpoint, call, signal) =>
+      this.attempt(endpoint, PROBE, call, signal),
+    );
+    this.#failover = new Failover(this.#endpoints, () => this.#clusterId, this.#redirect.bind(this));
+  }
+
+  /** The base URL of the leader, or "" if it is unknown. */
+  get leader(): string {
+    return this.#leader?.baseUrl ?? "";
+  }
+
+  /** Returns the endpoint for a base URL, creating it on first use. */
+  endpoint(baseUrl: string): Endpoint {
+    let endpoint = this.#byUrl.get(baseUrl);
+    if (endpoint === undefined) {
+      const breaker = new Breaker(this.platform.clock, (from, to) => {
+        this.log.info?.(`circuit breaker for ${baseUrl} changed from ${from} to ${to}`);
+      });
+      endpoint = new Endpoint(baseUrl, breaker, this.platform);
+      this.#byUrl.set(baseUrl, endpoint);
+    }
+    return endpoint;
+  }
+
+  #pick(bypassBreaker: boolean): { endpoint: Endpoint; attempt: Attempt | undefined } {
+    const n = this.#endpoints.length;
+    const candidates = this.#endpoints.map((_, i) => this.#endpoints[(this.#next + i) % n]!);
+    if (this.#leader?.healthy(this.platform.clock())) candidates.unshift(this.#leader);
+    for (const endpoint of candidates) {
+      if (bypassBreaker) {
+        if (endpoint.breaker.state === "closed") return { endpoint, attempt: undefined };
+        continue;
+      }
+      const attempt = endpoint.breaker.allow();
+      if (attempt !== undefined) return { endpoint, attempt };
+    }
+    if (bypassBreaker) return { endpoint: candidates[0]!, attempt: undefined };
+    throw new HoldfastError("CIRCUIT_OPEN", "the circuit breakers of all endpoints are open", {
+      cause: this.lastError,
+    });
+  }
+
+  /** Records a failure and routes the next attempt to another endpoint. */
+  #recordFailure(endpoint: Endpoint, e: HoldfastError): void {
+    this.lastError = e;
+    // Without this, the next leader hint would route calls straight back to the rejecting endpoint.
+    if (!isRetryable(e)) endpoint.reachable = false;
+    this.#avoid(endpoint);
+  }
+
+  #avoid(endpoint: Endpoint): void {
+    if (this.#leader === endpoint) this.#leader = undefined;
+    if (this.#endpoints[this.#next % this.#endpoints.length] === endpoint) this.#next++;
+  }
+
+  /** Routes the next attempts to the leader if it may be followed, and otherwise to the witness. */
+  #redirect(witness: Endpoint, leader: string): void {
+    this.#leader = undefined;
+    this.#next = this.#endpoints.indexOf(witness);
+    this.#observeLeader(leader, witness);
+  }
+
+  /** Returns the endpoint for a leader hint from `source`, or undefined if the hint must be ignored. */
+  #resolveLeader(leader: string, source: Endpoint): Endpoint | undefined {
+    if (leader === "" || !this.followLeader) return undefined;
+    let baseUrl: string;
+    try {
+      baseUrl = parseEndpoint(leader);
+    } catch {
+      return undefined;
+    }
+    // Never follow a hint from HTTPS to plaintext.
+    if (source.baseUrl.startsWith("https:") && !baseUrl.startsWith("https:")) return undefined;
+    const endpoint = this.endpoint(baseUrl);
+    return endpoint.healthy(this.platform.clock()) ? endpoint : undefined;
+  }
+
+  /** Adopts the leader named by a `NOT_LEADER` error. Returns whether to retry there immediately. */
+  #followRedirect(leader: string, source: Endpoint): boolean {
+    const endpoint = this.#resolveLeader(leader, source);
+    if (endpoint === undefined) return false;
+    this.#leader = endpoint;
+    return endpoint !== source;
+  }
+
+  /**
+   * Handles the leader hint of a successful response. An unverified address is first probed in the
+   * background, because it may be unreachable, for example behind a load balancer (HF-11.7).
+   */
+  #observeLeader(leader: string, source: Endpoint): void {
+    const endpoint = this.#resolveLeader(leader, source);
+    if (endpoint === undefined) return;
+    if (endpoint.reachable) this.#leader = endpoint;
+    else this.#prober.probe(endpoint);
+  }
+
+  /**
+   * Routes calls away from an endpoint that failed a probe. Its long-running calls are aborted only
+   * after a timeout: a node that refuses new connections may be draining and still complete them.
+   */
+  #handleProbeFailure(endpoint: Endpoint, timedOut: boolean): void {
+    this.#avoid(endpoint);
+    if (timedOut) for (const controller of endpoint.longCalls) controller.abort();
+  }
+
+  /**
+   * Makes the event stream reconnect if another endpoint responded last, and either that endpoint
+   * is the leader or the stream's endpoint has failed. A follower delivers grants later than the
+   * leader, and a hung node never delivers them (HF-11.7).
+   */
+  moveEventStream(): void {
+    if (this.#eventStream !== undefined) this.#failover.wake(this.#eventStream.endpoint);
+    const endpoint = this.#lastResponder;
+    if (endpoint === undefined || this.#eventStream === undefined || this.#eventStream.endpoint === endpoint) return;
+    const now = this.platform.clock();
+    if (now < endpoint.nextStreamMoveAt || (this.#leader !== endpoint && this.#eventStream.endpoint.healthy(now)))
+      return;
+    endpoint.nextStreamMoveAt = now + MIN_STREAM_MOVE_INTERVAL_MS;
+    this.#eventStream.controller.abort();
+  }
+
+  /**
+   * Rejects a response from another cluster or an older epoch (HF-11.7), and records its leader
+   * hint.
+   */
+  #checkCluster(response: object, endpoint: Endpoint): void {
+    const ref = clusterOf(response);
+    if (ref === undefined || ref.clusterId === "") return;
+    if (this.#clusterId === "") [this.#clusterId, this.#epoch] = [ref.clusterId, ref.epoch];
+    if (ref.clusterId !== this.#clusterId) {
+      throw new HoldfastError("FORKED", `${endpoint.baseUrl} is in cluster ${ref.clusterId}, not ${this.#clusterId}`, {
+        hint: "check that all endpoints belong to the same cluster",
+      });
+    }
+    if (ref.epoch < this.#epoch) {
+      throw new HoldfastError(
+        "FORKED",
+        `response is from epoch ${ref.epoch}, but the client has already seen epoch ${this.#epoch}`,
+        { hint: "a node is still serving state from before the cluster was restored" },
+      );
+    }
+    this.#epoch = ref.epoch;
+    this.lastError = undefined;
+    this.#observeLeader(ref.leader, endpoint);
+    endpoint.observeTerm(ref.term);
+  }
+
+  /**
+   * Calls the preferred endpoint and follows `NOT_LEADER` redirects. Other failures are not
+   * retried.
+   */
+  async callOnce<T extends object>(policy: CallPolicy, call: Call<T>, signal?: AbortSignal): Promise<[T, Timing]> {
+    // Do not reconnect if the client was closed while the call waited for a permit.
+    if (signal?.aborted) throw cancelledError(signal);
+    for (let redirects = 0; ; redirects++) {
+      const { endpoint, attempt } = this.#pick(policy.bypassBreaker);
+      let failure: unknown;
+      const controller = new AbortController();
+      const untrack = this.#failover.track(endpoint, () => controller.abort());
+      try {
+        return await this.attempt(endpoint, policy, call, signal, controller);
+      } catch (e) {
+        failure = e;
+        if (!isRetryable(e) && !mayBeProxyRejection(e)) throw e;
+        if (e.reason === "RATE_LIMITED") {
+          // Keep the cause for timeout errors, but stay on this endpoint.
+          this.lastError = e;
+          throw e;
+        }
+        if (e.reason === "NOT_LEADER" && this.#followRedirect(e.leader, endpoint) && redirects < MAX_REDIRECTS)
+          continue;
+        this.#recordFailure(endpoint, e);
+        throw e;
+      } finally {
+        untrack();
+        if (attempt !== undefined) endpoint.breaker.report(attempt, classify(failure));
+      }
+    }
+  }
+
+  /** Makes one attempt at one endpoint. Aborting `controller` fails it with a network error. */
+  async attempt<T extends object>(
+    endpoint: Endpoint,
+    policy: CallPolicy,
+    call: Call<T>,
+    signal?: AbortSignal,
+    controller = new AbortController(),
+  ): Promise<[T, Timing]> {
+    const unlink = linkAbort(signal, controller);
+    const stopProbing = policy.longRunning ? this.#prober.monitor(endpoint, controller) : undefined;
+    const { level } = this.#timeouts;
+    let timedOut = false;
+    const timer = startTimer(() => {
+      timedOut = true;
+      controller.abort();
+    }, this.#timeouts.timeoutFor(policy));
+    let sentAt: number;
+    let response: T;
+    try {
+      // Connect first so that connection setup is excluded from the round-trip time.
+      await raceAbort(controller.signal, endpoint.connected(policy.channel));
+      sentAt = this.platform.clock();
+      response = await call(endpoint.services(policy.channel), controller.signal);
+    } catch (e) {
+      if (signal?.aborted) {
+        this.#prober.suspect(endpoint);
+        throw cancelledError(signal);
+      }
+      if (timedOut && policy !== PROBE) this.#timeouts.recordTimeout(level);
+      const failure = controller.signal.aborted
+        ? networkError(`${endpoint.baseUrl}: attempt timed out`, undefined)
+        : callError(e, endpoint.baseUrl);
+      if (failure.networkFailure) endpoint.recordNetworkFailure(policy.channel, this.platform.clock());
+      if (failure.networkFailure && policy === PROBE) this.#handleProbeFailure(endpoint, timedOut);
+      throw failure;
+    } finally {
+      clearTimeout(timer);
+      stopProbing?.();
+      unlink();
+    }
+    const timing = { sentAt, rttMs: this.platform.clock() - sentAt };
+    endpoint.recordResponse();
+    // Neither lock wait times nor probe latencies reflect the load of the serving node.
+    if (policy !== WAIT && policy !== PROBE) this.#timeouts.recordResponse(level, policy, timing.rttMs);
+    this.#checkCluster(response, endpoint);
+    endpoint.reachable = true;
+    this.#lastResponder = endpoint;
+    return [response, timing];
+  }
+
+  /** Retries a call with backoff until it succeeds, fails with a non-retryable error or is aborted. */
+  async callWithRetry<T extends object>(policy: CallPolicy, call: Call<T>, signal?: AbortSignal): Promise<[T, Timing]> {
+    const limiter = policy.limiter && this.#limiters[policy.limiter];
+    for (let failures = 1; ; failures++) {
+      if (policy.longRunning) await this.#throttleStart(signal);
+      if (limiter !== undefined && !(await limiter.acquire(signal))) throw cancelledError(signal);
+      try {
+        return await this.callOnce(policy, call, signal).finally(() => limiter?.release());
+      } catch (e) {
+        if (!isRetryable(e)) throw e;
+        if (!(await sleep(retryDelay(failures, e), signal))) throw cancelledError(signal);
+      }
+    }
+  }
+
+  /**
+   * Limits how many long-running calls start per event loop iteration, so that renewals can
+   * interleave.
+   */
+  async #throttleStart(signal: AbortSignal | undefined): Promise<void> {
+    if (!(await this.#startLimiter.acquire(signal))) throw cancelledError(signal);
+    this.platform.defer(() => this.#startLimiter.release());
+  }
+
+  /** Aborts a watch at a limited rate. Aborting thousands together would delay renewals by seconds. */
+  async #stopWatch(watch: AbortController): Promise<void> {
+    await this.#stopLimiter.acquire();
+    this.platform.defer(() => this.#stopLimiter.release());
+    watch.abort();
+  }
+
+  /**
+   * Reads a stream from one endpoint until it ends, fails, idles for too long or the consumer
+   * stops. A stream on the `control` channel is the session's event stream, which `moveEventStream`
+   * can also end.
+   */
+  async *stream<T extends object>(
+    channel: Channel,
+    open: (services: Services, signal: AbortSignal) => AsyncIterable<T>,
+    signal: AbortSignal,
+    awaited?: () => boolean,
+  ): AsyncGenerator<T, void, undefined> {
+    if (channel !== "control") await this.#throttleStart(signal);
+    if (signal.aborted) throw cancelledError(signal);
+    const picked = this.#pick(false);
+    const { endpoint } = picked;
+    let { attempt } = picked;
+    const controller = new AbortController();
+    const unlink =
+      channel === "control" ? linkAbort(signal, controller) : onAbort(signal, () => void this.#stopWatch(controller));
+    if (channel === "control") this.#eventStream = { endpoint, controller };
+    let timedOut = false;
+    const expire = (): void => {
+      timedOut = true;
+      controller.abort();
+    };
+    const untrack = this.#failover.track(endpoint, expire, awaited);
+    let timer = startTimer(expire, Math.min(this.streamIdleTimeoutMs, this.#timeouts.timeoutFor(STREAM)));
+    let failure: unknown = new HoldfastError("CANCELLED"); // applies if the consumer stops reading
+    try {
+      for await (const message of open(endpoint.services(channel), controller.signal)) {
+        signal.throwIfAborted(); // a cancelled watch stays open until #stopWatch aborts it
+        clearTimeout(timer);
+        if (attempt !== undefined) endpoint.breaker.report(attempt, "success");
+        attempt = undefined;
+        this.#checkCluster(message, endpoint);
+        yield message;
+        timer = startTimer(expire, this.streamIdleTimeoutMs);
+      }
+      failure = undefined;
+    } catch (e) {
+      if (signal.aborted) throw cancelledError(signal);
+      if (controller.signal.aborted && !timedOut) return;
+      failure = timedOut
+        ? networkError(`${endpoint.baseUrl}: stream timed out`, undefined)
+        : callError(e, endpoint.baseUrl, true);
+      this.#handleStreamFailure(endpoint, channel, failure as HoldfastError);
+      throw failure;
+    } finally {
+      clearTimeout(timer);
+      untrack();
+      unlink();
+      controller.abort();
+      if (this.#eventStream?.controller === controller) this.#eventStream = undefined;
+      if (attempt !== undefined) endpoint.breaker.report(attempt, classify(failure));
+    }
+  }
+
+  #handleStreamFailure(endpoint: Endpoint, channel: Channel, e: HoldfastError): void {
+    if (e.networkFailure) endpoint.recordNetworkFailure(channel, this.platform.clock());
+    if (!isRetryable(e) && !mayBeProxyRejection(e)) return;
+    if (!(e.reason === "NOT_LEADER" && this.#followRedirect(e.leader, endpoint))) this.#recordFailure(endpoint, e);
+  }
+
+  /** Aborts running probes and prevents new ones. */
+  stopProbes(): void {
+    this.#prober.stop();
+  }
+
+  /** Stops all background work and closes every connection. */
+  close(): void {
+    this.stopProbes();
+    this.#failover.close();
+    for (const endpoint of this.#byUrl.values()) endpoint.close();
+  }
+}
+
+function cancelledError(signal: AbortSignal | undefined): HoldfastError {
+  return new HoldfastError("CANCELLED", "the call was cancelled", { cause: signal?.reason });
+}

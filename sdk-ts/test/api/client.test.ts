@@ -1,0 +1,414 @@
+/** Basic client behaviour against a real server. */
+import assert from "node:assert/strict";
+import * as net from "node:net";
+import { pipeline } from "node:stream";
+import { after, before, describe, test } from "node:test";
+
+import { type Client, createClient, HoldfastError, LostError } from "../../src/index.js";
+import { Server, uniqueName, waitForWaiters } from "../support/server.js";
+
+let server: Server;
+let client: Client;
+let other: Client;
+
+before(async () => {
+  server = await Server.start();
+  client = createClient({ endpoints: server.url });
+  other = createClient({ endpoints: server.url });
+});
+
+after(async () => {
+  await client.close();
+  await other.close();
+  await server.stop();
+});
+
+function hasReason(reason: string): (e: unknown) => boolean {
+  return (e) => {
+    assert.ok(HoldfastError.is(e), String(e));
+    assert.equal(e.reason, reason);
+    return true;
+  };
+}
+
+describe("acquire and release", () => {
+  test("a lock can be acquired, inspected and released", async () => {
+    const n = uniqueName();
+    const h = await client.lock(n, { metadata: "me" }).acquire();
+    assert.equal(typeof h.token, "bigint");
+    assert.ok(h.token > 0n);
+    assert.equal(h.grantId, h.token);
+    assert.equal(h.name, n);
+    assert.ok(h.held);
+    assert.ok(h.remainingMs > 20_000 && h.remainingMs < 30_000);
+    h.check();
+    const info = await other.getLock(n);
+    assert.equal(info.holders[0]?.grant.token, h.token);
+    assert.equal(info.holders[0]?.metadata, "me");
+    assert.equal(info.holders[0]?.sessionId, await client.sessionId());
+    assert.equal(await other.lock(n).tryAcquire(), undefined);
+    await h.release();
+    await h.release();
+    assert.ok(!h.held);
+    assert.throws(() => h.check(), hasReason("RELEASED"));
+    const next = await other.lock(n).tryAcquire();
+    assert.ok(next !== undefined && next.token > h.token);
+    await next.release();
+  });
+
+  test("await using releases the lock", async () => {
+    const n = uniqueName();
+    {
+      await using h = await client.lock(n).acquire();
+      assert.equal(await other.lock(n).tryAcquire(), undefined);
+      h.check();
+    }
+    await using again = await other.lock(n).tryAcquire();
+    assert.ok(again !== undefined);
+  });
+
+  test("using releases the lock and propagates the function's result or error", async () => {
+    const n = uniqueName();
+    assert.equal(await client.lock(n).using((h) => h.name), n);
+    const boom = new Error("boom");
+    await assert.rejects(
+      client.lock(n).using({ waitMs: 1000 }, () => Promise.reject(boom)),
+      (e) => e === boom,
+    );
+    await using h = await other.lock(n).tryAcquire();
+    assert.ok(h !== undefined);
+  });
+
+  test("release aborts the handle's signal", async () => {
+    const h = await client.lock(uniqueName()).acquire();
+    const { signal } = h;
+    assert.ok(!signal.aborted);
+    await h.release();
+    assert.ok(signal.aborted);
+    assert.ok(HoldfastError.is(signal.reason, "RELEASED"));
+  });
+});
+
+describe("waiting", () => {
+  test("waiters are granted the lock with increasing tokens", async () => {
+    const n = uniqueName();
+    const first = await client.lock(n).acquire();
+    const tokens: bigint[] = [];
+    const waits: Promise<void>[] = [];
+    for (let i = 0; i < 5; i++) {
+      waits.push(other.lock(n).using((h) => void tokens.push(h.token)));
+      await waitForWaiters(client, n, i + 1);
+    }
+    await first.release();
+    await Promise.all(waits);
+    assert.deepEqual(
+      tokens,
+      [...tokens].sort((a, b) => (a < b ? -1 : 1)),
+    );
+    assert.equal(new Set(tokens).size, 5);
+  });
+
+  test("a wait that reaches its limit reports its blockers", async () => {
+    const n = uniqueName();
+    await using h = await client.lock(n).acquire();
+    const startedAt = performance.now();
+    await assert.rejects(other.lock(n).acquire({ waitMs: 300 }), (e) => {
+      assert.ok(HoldfastError.is(e, "WAIT_LIMIT_REACHED"));
+      assert.equal(e.blockers[0]?.grantId, h.grantId);
+      assert.match(e.message, /is held by session \d+ \(exclusive\)/);
+      return true;
+    });
+    assert.ok(performance.now() - startedAt >= 300);
+  });
+
+  test("aborting the signal cancels the wait and removes it from the queue", async () => {
+    const n = uniqueName();
+    await using h = await client.lock(n).acquire();
+    const controller = new AbortController();
+    const wait = other.lock(n).acquire({ signal: controller.signal });
+    await waitForWaiters(client, n, 1);
+    const cause = new Error("enough");
+    controller.abort(cause);
+    await assert.rejects(wait, (e) => {
+      assert.ok(HoldfastError.is(e, "CANCELLED"));
+      return e.cause === cause;
+    });
+    await waitForWaiters(client, n, 0);
+    await assert.rejects(other.lock(n).acquire({ signal: controller.signal }), hasReason("CANCELLED"));
+    assert.ok(h.held);
+  });
+
+  test("a grant that races with a cancellation is released", async () => {
+    const n = uniqueName();
+    for (let i = 0; i < 20; i++) {
+      const controller = new AbortController();
+      const wait = other.lock(n).acquire({ signal: controller.signal });
+      setTimeout(() => controller.abort(), i / 4);
+      await wait.then(
+        (h) => h.release(),
+        (e: unknown) => assert.ok(HoldfastError.is(e, "CANCELLED")),
+      );
+    }
+    await using h = await client.lock(n).acquire({ waitMs: 10_000 });
+    assert.ok(h.held);
+  });
+
+  test("a waiter with higher priority is served first", async () => {
+    const n = uniqueName();
+    const first = await client.lock(n).acquire();
+    const order: string[] = [];
+    const low = other.lock(n).using(() => void order.push("low"));
+    await waitForWaiters(client, n, 1);
+    const high = other.lock(n).using({ priority: 5 }, () => void order.push("high"));
+    await waitForWaiters(client, n, 2);
+    await first.release();
+    await Promise.all([low, high]);
+    assert.deepEqual(order, ["high", "low"]);
+  });
+});
+
+describe("modes", () => {
+  test("readers share a lock and writers exclude them, across upgrade and downgrade", async () => {
+    const n = uniqueName();
+    const a = await client.lock(n).shared().acquire();
+    const b = await other.lock(n).shared().acquire();
+    assert.equal(await client.lock(n).tryAcquire(), undefined);
+    await a.release();
+    await b.upgrade();
+    assert.ok(b.token > b.grantId);
+    assert.deepEqual(b.claims, [{ name: n, mode: "exclusive" }]);
+    assert.equal(await client.lock(n).shared().tryAcquire(), undefined);
+    await b.downgrade();
+    await using c = await client.lock(n).shared().tryAcquire();
+    assert.ok(c !== undefined);
+    await b.release();
+  });
+
+  test("drop releases one name of a lockAll and keeps the other", async () => {
+    const [n, m] = [uniqueName(), uniqueName()];
+    const h = await client.lockAll([n, client.lock(m).shared()]).acquire();
+    assert.deepEqual(h.claims.map((c) => c.mode).sort(), ["exclusive", "shared"]);
+    assert.equal(await other.lock(n).tryAcquire(), undefined);
+    await h.drop(n);
+    await using free = await other.lock(n).tryAcquire();
+    assert.ok(free !== undefined);
+    assert.equal(await other.lock(m).tryAcquire(), undefined);
+    await h.release();
+  });
+
+  test("a lock covers its descendants", async () => {
+    const n = uniqueName();
+    await using h = await client.lock(n).acquire();
+    assert.equal(await other.lock(`${n}/below`).tryAcquire(), undefined);
+    await using sibling = await other.lock(`${n}x`).tryAcquire();
+    assert.ok(sibling !== undefined && h.held);
+  });
+});
+
+describe("conversions", () => {
+  test("a queued upgrade proceeds after the previous one is cancelled", async () => {
+    const n = uniqueName();
+    const h = await client.lock(n).shared().acquire();
+    const reader = await other.lock(n).shared().acquire();
+    const controller = new AbortController();
+    const first = h.upgrade({ signal: controller.signal });
+    await waitForWaiters(client, n, 1);
+    const second = h.upgrade({ waitMs: 20_000 });
+    controller.abort();
+    await assert.rejects(first, (e) => HoldfastError.is(e, "CANCELLED"));
+    await waitForWaiters(client, n, 1);
+    await reader.release();
+    await second;
+    assert.equal(h.claims[0]?.mode, "exclusive");
+    await h.release();
+  });
+
+  test("an upgrade that reaches its wait limit keeps the old mode", async () => {
+    const n = uniqueName();
+    await using h = await client.lock(n).shared().acquire();
+    await using reader = await other.lock(n).shared().acquire();
+    await assert.rejects(h.upgrade({ waitMs: 100 }), (e) => HoldfastError.is(e, "WAIT_LIMIT_REACHED"));
+    assert.ok(h.held && reader.held);
+    assert.equal(h.claims[0]?.mode, "shared");
+  });
+});
+
+describe("owners", () => {
+  test("an acquire inside a handle's scope re-enters the lock locally", async () => {
+    const n = uniqueName();
+    const handle = await client.lock(n).acquire();
+    await handle.within(async () => {
+      const again = await client.lock(n).acquire({ waitMs: 0 });
+      assert.equal(again.token, handle.token);
+      await again.release();
+      assert.ok(handle.held);
+    });
+    assert.equal((await client.getLock(n)).holders[0]?.grant.depth, 1);
+    await handle.release();
+  });
+
+  test("an acquire outside the scope re-enters only with the handle's owner", async () => {
+    const n = uniqueName();
+    await using h = await client.lock(n).acquire();
+    assert.equal(await client.lock(n).tryAcquire(), undefined);
+    await using again = await client.lock(n).acquire({ owner: h.owner });
+    assert.equal(again.token, h.token);
+  });
+
+  test("an explicit owner is reentrant and belongs to one client", async () => {
+    const n = uniqueName();
+    const owner = client.owner();
+    await using first = await owner.lock(n).acquire();
+    await using second = await owner.lock(n).acquire();
+    assert.equal(first.token, second.token);
+    await assert.rejects(other.lock(n).acquire({ owner }), hasReason("INVALID_ARGUMENT"));
+  });
+});
+
+// These tests mostly sleep, so they run concurrently.
+describe("leases", { concurrency: true }, () => {
+  test("an expired lease is reported as lost", async () => {
+    const n = uniqueName();
+    const h = await client.lock(n).acquire({ leaseMs: 300 });
+    const { signal } = h;
+    const lost = new Promise<string>((resolve) => {
+      h.addEventListener("lost", (e) => resolve(e.reason));
+    });
+    assert.equal(await lost, "expired");
+    assert.ok(signal.aborted && signal.reason instanceof LostError);
+    assert.throws(() => h.check(), LostError);
+    assert.equal(h.remainingMs, 0);
+    await h.release();
+    await using next = await other.lock(n).acquire({ waitMs: 10_000 });
+    assert.ok(next.token > h.token);
+  });
+
+  test("renew extends a lease", async () => {
+    const h = await client.lock(uniqueName()).acquire({ leaseMs: 2000 });
+    const end = performance.now() + 4000;
+    while (performance.now() < end) {
+      await h.renew();
+      await new Promise((resolve) => setTimeout(resolve, 200));
+    }
+    h.check();
+    await h.release();
+  });
+
+  test("a revocation delivers the operator's reason", async () => {
+    const h = await client.lock(uniqueName()).acquire();
+    const lost = new Promise<LostError>((resolve) => {
+      h.addEventListener("lost", (e) => resolve(e.error));
+    });
+    await other.admin.revokeGrant(h.ref, "maintenance");
+    const e = await lost;
+    assert.equal(e.lostReason, "revoked");
+    assert.equal(e.detail, "maintenance");
+    assert.equal(h.lost, e);
+    await h.release();
+  });
+
+  test("the session is renewed automatically beyond its TTL", async () => {
+    await using shortTtlClient = createClient({ endpoints: server.url, ttlMs: 2000 });
+    const h = await shortTtlClient.lock(uniqueName()).acquire();
+    await new Promise((resolve) => setTimeout(resolve, 7000));
+    h.check();
+    assert.equal((await client.getLock(h.name)).holders[0]?.grant.token, h.token);
+  });
+});
+
+describe("errors", () => {
+  test("invalid names and options are rejected", async () => {
+    await assert.rejects(client.lock("a//b").acquire(), (e) => {
+      assert.ok(HoldfastError.is(e, "INVALID_NAME"));
+      assert.match(e.message, /escapeSegment/);
+      assert.ok(!e.field.includes("operations"), e.field);
+      return true;
+    });
+    await assert.rejects(client.lock(uniqueName()).acquire({ priority: 200 }), hasReason("INVALID_ARGUMENT"));
+    await assert.rejects(client.lock(uniqueName()).acquire({ priority: 0.5 }), hasReason("INVALID_ARGUMENT"));
+    await assert.rejects(client.lock(uniqueName()).acquire({ waitMs: NaN }), hasReason("INVALID_ARGUMENT"));
+    await assert.rejects(client.lockAll([]).acquire(), hasReason("INVALID_ARGUMENT"));
+  });
+
+  test("a wait limit above 24 h is rejected instead of clamped", async () => {
+    const day = 24 * 3_600_000;
+    await (await client.lock(uniqueName()).acquire({ waitMs: day })).release();
+    const longer = client.lock(uniqueName()).acquire({ waitMs: day + 1 });
+    await assert.rejects(longer, (e) => HoldfastError.is(e, "INVALID_ARGUMENT") && e.field !== "");
+  });
+
+  test("an invalid operation does not fail the rest of its batch", async () => {
+    const results = await Promise.allSettled([
+      client.lock(uniqueName()).acquire(),
+      client.lock("bad//name").acquire(),
+      client.lock(uniqueName()).acquire(),
+    ]);
+    assert.deepEqual(
+      results.map((r) => r.status),
+      ["fulfilled", "rejected", "fulfilled"],
+    );
+    for (const r of results) if (r.status === "fulfilled") await r.value.release();
+  });
+
+  test("calls to an unreachable server fail with UNAVAILABLE", async () => {
+    await using unreachable = createClient({ endpoints: "127.0.0.1:9", callTimeoutMs: 500 });
+    await assert.rejects(unreachable.lock("x").acquire(), (e) => {
+      assert.ok(HoldfastError.is(e, "UNAVAILABLE", "CIRCUIT_OPEN") && e.unavailable);
+      assert.ok(e.cause !== undefined);
+      return true;
+    });
+    await assert.rejects(unreachable.getLock("x"), hasReason("UNAVAILABLE"));
+  });
+
+  test("close releases locks and fails pending and later acquires", async () => {
+    const closed = createClient({ endpoints: server.url });
+    const n = uniqueName();
+    const h = await closed.lock(n).acquire();
+    const wait = closed.lock(n).acquire();
+    const rejected = assert.rejects(wait, hasReason("CLOSED"));
+    await waitForWaiters(client, n, 1);
+    await closed.close();
+    await rejected;
+    assert.equal(h.lostReason, "closed");
+    await h.release();
+    await assert.rejects(closed.lock(n).acquire(), hasReason("CLOSED"));
+    await closed.close();
+    await using next = await client.lock(n).tryAcquire();
+    assert.ok(next !== undefined);
+  });
+
+  test("invalid endpoints are rejected", () => {
+    for (const bad of ["", "ftp://x", "http://u:p@x", "http://x?y"]) {
+      assert.throws(() => createClient({ endpoints: bad }), hasReason("INVALID_ARGUMENT"));
+    }
+    assert.throws(() => createClient({ endpoints: [] }), hasReason("INVALID_ARGUMENT"));
+  });
+});
+
+test("an idle client has one connection, and batches and reads open their own", async (t) => {
+  const prefaces: string[] = []; // the first three bytes of each connection
+  const proxy = net.createServer((from) => {
+    from.once("data", (first) => prefaces.push(first.toString("latin1", 0, 3)));
+    pipeline(from, net.connect(Number(new URL(server.url).port), "127.0.0.1"), from, () => undefined);
+  });
+  await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
+  t.after(() => proxy.close());
+  const { port } = proxy.address() as net.AddressInfo;
+  await using proxied = createClient({ endpoints: `127.0.0.1:${port}`, followLeader: false });
+  await proxied.sessionId();
+  assert.deepEqual(prefaces, ["PRI"]); // HTTP/2
+
+  const n = uniqueName();
+  const held = await client.lock(n).acquire();
+  const wait = proxied.lock(n).acquire();
+  await waitForWaiters(client, n, 1);
+  await held.release();
+  await wait; // the grant arrives as an event on the first connection
+  assert.deepEqual(prefaces, ["PRI", "POS"]);
+
+  await Promise.all(Array.from({ length: 100 }, () => proxied.lock(uniqueName()).using(() => undefined)));
+  const batches = prefaces.slice(1);
+  assert.ok(batches.length <= 2 && batches.every((preface) => preface === "POS"), prefaces.join());
+  await proxied.getLock(n);
+  assert.deepEqual(prefaces.slice(1 + batches.length), ["PRI"]);
+});

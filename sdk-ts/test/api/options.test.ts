@@ -1,0 +1,119 @@
+/** Unknown and ill-typed options, as plain JavaScript can pass them. */
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+
+import { Guard, Sql } from "../../src/fence.js";
+import { type Client, createClient, type Handle } from "../../src/index.js";
+import { openTelemetry } from "../../src/otel.js";
+import * as web from "../../src/web.js";
+import { Server, uniqueName } from "../support/server.js";
+
+let server: Server;
+let client: Client;
+let handle: Handle;
+
+before(async () => {
+  server = await Server.start();
+  client = createClient({ endpoints: server.url });
+  handle = await client.lock(uniqueName()).acquire();
+});
+
+after(async () => {
+  await client.close();
+  await server.stop();
+});
+
+const endpoints = "https://127.0.0.1:1";
+const noop = (): void => undefined;
+
+/** Every public call that takes options. */
+const CALLS = {
+  createClient: (options) => createClient({ endpoints, ...(options as object) }),
+  webClient: (options) => web.createClient({ endpoints, ...(options as object) }),
+  lock: (options) => client.lock(uniqueName(), options),
+  lockAll: (options) => client.lockAll([uniqueName()], options),
+  claim: (options) => client.lockAll([options]),
+  ownerLock: (options) => client.owner().lock(uniqueName(), options),
+  acquire: (options) => client.lock(uniqueName()).acquire(options),
+  tryAcquire: (options) => client.lock(uniqueName()).tryAcquire(options),
+  using: (options) => client.lock(uniqueName()).using(options, noop),
+  acquireDetached: (options) => client.acquireDetached(uniqueName(), options),
+  renew: (options) => handle.renew(options),
+  upgrade: (options) => handle.upgrade(options),
+  convert: (options) => handle.convert(handle.name, "exclusive", options),
+  election: (options) => client.election(uniqueName(), options),
+  campaign: (options) => client.election(uniqueName()).campaign("", options),
+  leader: (options) => client.election(uniqueName()).leader(options),
+  observe: (options) => client.election(handle.name).observe(options).next(),
+  getLock: (options) => client.getLock(uniqueName(), options),
+  listLocks: (options) => client.listLocks("", options).next(),
+  listSessions: (options) => client.listSessions(options).next(),
+  watch: (options) => client.watch("", options).next(),
+  explainLock: (options) => client.explainLock(uniqueName(), options),
+  explainRequest: (options) => client.explainRequest(handle.sessionId, 1n, options),
+  deadlocks: (options) => client.admin.deadlocks(1, options),
+  sql: (options) => new Sql(options),
+  openTelemetry: (options) => openTelemetry(options),
+  server: (options) => Server.start(1, options).then((started) => started.stop()),
+} satisfies Record<string, (options: never) => unknown>;
+
+async function rejects(call: () => unknown, field: string, message = /./): Promise<void> {
+  await assert.rejects(Promise.resolve().then(call), { reason: "INVALID_ARGUMENT", field, message });
+}
+
+for (const [label, call] of Object.entries(CALLS)) {
+  test(`${label} rejects an unknown option`, () =>
+    rejects(() => call({ bogus: 1 } as never), "bogus", /valid options are \w/));
+}
+
+const MISTAKES: [keyof typeof CALLS, unknown, string, RegExp][] = [
+  ["acquire", { wait: 100 }, "wait", /did you mean waitMs\?/],
+  ["acquire", { timeoutMs: 100 }, "timeoutMs", /did you mean waitMs\?/],
+  ["acquire", { max_hold: undefined }, "max_hold", /did you mean maxHoldMs\?/],
+  ["acquire", { ttl: 100 }, "ttl", /did you mean leaseMs\?/],
+  ["acquireDetached", { ttl: 100 }, "ttl", /did you mean ttlMs\?/],
+  ["acquire", 100, "options", /expected an object, got 100/],
+  ["acquire", new AbortController().signal, "options", /AbortSignal/],
+  ["acquire", { reentrant: "false" }, "reentrant", /a boolean/],
+  ["acquire", { onDeadlock: "release" }, "onDeadlock", /"release-owner"/],
+  ["acquire", { metadata: {} }, "metadata", /a string/],
+  ["acquire", { owner: "me" }, "owner", /an Owner/],
+  ["acquire", { parent: Promise.resolve() }, "parent", /a Handle.*Promise/],
+  ["lock", { waitMs: "5s" }, "waitMs", /milliseconds, got "5s"/],
+  ["tryAcquire", { waitMs: 100 }, "waitMs", /unknown/],
+  ["getLock", { signal: new AbortController() }, "signal", /an AbortSignal/],
+  ["createClient", { endpoint: "a:1" }, "endpoint", /did you mean endpoints\?/],
+  ["createClient", { endpoints: [7480] }, "endpoints", /URL/],
+  ["createClient", { logger: noop }, "logger", /warn/],
+  ["createClient", { tls: true }, "tls", /an object/],
+  ["createClient", { tls: { serverName: "a" } }, "tls.serverName", /did you mean servername\?/],
+  ["webClient", { tls: {} }, "tls", /unknown/],
+  ["sql", { placeholder: "$1" }, "placeholder", /"\$"/],
+];
+
+for (const [call, options, field, message] of MISTAKES) {
+  test(`${call} explains a mistake in ${field}`, () => rejects(() => CALLS[call](options as never), field, message));
+}
+
+test("misplaced and ill-typed arguments are rejected", async () => {
+  await rejects(() => client.lock(uniqueName()).using(noop as never, { waitMs: 1 } as never), "options");
+  await rejects(() => client.lock(uniqueName()).using({} as never), "fn");
+  await rejects(() => client.election(uniqueName()).campaign({ waitMs: 1 } as never), "value");
+  await rejects(() => client.listLocks({ stale: true } as never).next(), "prefix");
+  await rejects(() => client.lock(undefined as never), "name");
+  await rejects(() => new Guard().check("r", 1n, "WRITE" as never), "access");
+  await rejects(() => new Sql().checkSync(() => 1, "r", 1n, "WRITE" as never), "access");
+  assert.throws(() => client.lockAll([{ name: "a", mode: "read" as never }]), { reason: "INVALID_MODE" });
+});
+
+test("a parent must belong to the client, and excludes an owner", async () => {
+  await rejects(() => client.owner().lock(uniqueName()).acquire({ parent: handle }), "parent");
+  await rejects(() => createClient({ endpoints }).lock(uniqueName()).acquire({ parent: handle }), "parent");
+});
+
+test("HF-11.11: TLS options with a plaintext endpoint are rejected", async () => {
+  for (const plaintext of [server.url, new URL(server.url).host]) {
+    await rejects(() => createClient({ endpoints: [endpoints, plaintext], tls: {} }), "endpoints", /https:/);
+    await rejects(() => createClient({ endpoints, tls: {} }).admin.status(plaintext), "endpoints", /https:/);
+  }
+});

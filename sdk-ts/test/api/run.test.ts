@@ -1,0 +1,119 @@
+/** `client.run` and deadlock handling against a real server. */
+import assert from "node:assert/strict";
+import { after, before, describe, test } from "node:test";
+
+import { type Client, createClient, HoldfastError } from "../../src/index.js";
+import { eventually, Server, uniqueName, waitForWaiters } from "../support/server.js";
+
+let server: Server;
+let client: Client;
+let other: Client;
+
+before(async () => {
+  server = await Server.start();
+  client = createClient({ endpoints: server.url });
+  other = createClient({ endpoints: server.url });
+});
+
+after(async () => {
+  await client.close();
+  await other.close();
+  await server.stop();
+});
+
+describe("run", () => {
+  test("releases its locks when the function returns or throws", async () => {
+    const [n, m] = [uniqueName(), uniqueName()];
+    await client.run(async (owner) => {
+      const first = await client.lock(n).acquire();
+      const second = await owner.lock(n).acquire();
+      assert.equal(first.token, second.token);
+      await client.lock(m).acquire();
+    });
+    for (const lock of [n, m]) assert.equal((await client.getLock(lock)).holdersTotal, 0);
+    const boom = new Error("boom");
+    await assert.rejects(
+      client.run(async (owner) => {
+        await owner.lock(n).acquire();
+        throw boom;
+      }),
+      (e) => e === boom,
+    );
+    assert.equal((await client.getLock(n)).holdersTotal, 0);
+  });
+
+  test("HF-11.7: releases the locks of a deadlock victim and retries it", async () => {
+    const [n, m] = [uniqueName(), uniqueName()];
+    let attempts = 0;
+    const lockInOrder = (a: string, b: string) => async (): Promise<void> => {
+      attempts++;
+      await client.lock(a).acquire();
+      if (attempts <= 2) await eventually(() => attempts === 2);
+      await client.lock(b).acquire();
+    };
+    await Promise.all([client.run(lockInOrder(n, m)), client.run(lockInOrder(m, n))]);
+    assert.ok(attempts >= 3);
+    const [deadlock] = await client.admin.deadlocks(1);
+    assert.ok(deadlock?.victim !== undefined && deadlock.cycle.length === 2);
+  });
+
+  test("a deadlock victim outside run receives the cycle", async () => {
+    const n = uniqueName();
+    const [a, b] = [await client.lock(n).shared().acquire(), await other.lock(n).shared().acquire()];
+    const first = a.upgrade().then(
+      () => "upgraded",
+      (e: unknown) => e,
+    );
+    await waitForWaiters(client, n, 1);
+    const second = await b.upgrade().then(
+      () => undefined,
+      (e: unknown) => e,
+    );
+    assert.ok(HoldfastError.is(second, "DEADLOCK_VICTIM"));
+    assert.equal(second.cycle.length, 2);
+    assert.match(second.message, /waits for/);
+    b.check(); // the victim keeps its shared lock
+    await b.release();
+    assert.equal(await first, "upgraded");
+    await a.release();
+  });
+
+  test("release-owner ends the victim's other grants", async () => {
+    const [n, m] = [uniqueName(), uniqueName()];
+    const victim = client.owner();
+    const h = await victim.lock(n).acquire();
+    const rival = other.owner();
+    const held = await rival.lock(m).acquire();
+    const wait = rival.lock(n).acquire();
+    await waitForWaiters(client, n, 1);
+    await assert.rejects(victim.lock(m).acquire({ onDeadlock: "release-owner" }), (e) =>
+      HoldfastError.is(e, "DEADLOCK_VICTIM"),
+    );
+    await (await wait).release();
+    await held.release();
+    await eventually(() => h.lost !== undefined);
+    assert.equal(h.lostReason, "victim");
+  });
+
+  test("HF-11.2: losing an enclosing lock aborts inner signals and fails inner acquires", async () => {
+    const [n, m] = [uniqueName(), uniqueName()];
+    const outer = await client.lock(n).acquire();
+    await outer.within(async () => {
+      const inner = await client.lock(m).acquire();
+      const ended = new Promise((resolve) => inner.signal.addEventListener("abort", resolve));
+      await other.admin.revokeGrant(outer.ref);
+      await ended;
+      assert.equal(inner.signal.reason, outer.lost);
+      inner.check(); // the inner lock is still held
+      await assert.rejects(client.lock(uniqueName()).acquire(), (e) => e === outer.lost);
+      await inner.release();
+    });
+    await assert.rejects(
+      client.lock(n).using(async (h) => {
+        await other.admin.revokeGrant(h.ref);
+        await eventually(() => h.lost !== undefined);
+      }),
+      (e) => HoldfastError.is(e, "LOST"),
+    );
+  });
+});

@@ -1,0 +1,76 @@
+/** Enforces the import rules described in DESIGN.md. */
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync } from "node:fs";
+import * as path from "node:path";
+import { test } from "node:test";
+
+import { PACKAGE } from "./support/server.js";
+
+const SRC = path.join(PACKAGE, "src");
+/** From bottom to top. "shared" is every file directly in src that is not an entry point. */
+const LAYERS = ["gen", "shared", "platform", "transport", "session", "api", "entry"];
+const ENTRY_POINTS = ["index.ts", "web.ts", "public.ts", "fence.ts", "otel.ts", "testing.ts"];
+
+const files = readdirSync(SRC, { recursive: true, encoding: "utf8" }).filter((file) => file.endsWith(".ts"));
+
+/** Returns the modules that a file imports or re-exports. Local paths are relative to src. */
+function importsOf(file: string, kind: "all" | "runtime"): string[] {
+  let source = readFileSync(path.join(SRC, file), "utf8").replace(/\/\*.*?\*\//gs, "");
+  // With verbatimModuleSyntax, only these statements are erased. `import { type T }` still loads its module.
+  if (kind === "runtime") source = source.replace(/^(import|export) type [{*][^;]*;/gm, "");
+  return [...source.matchAll(/\b(?:from |import |import\()["']([^"']+)["']/g)]
+    .map((match) => match[1]!)
+    .map((name) => (name.startsWith(".") ? path.join(path.dirname(file), name).replace(/\.js$/, ".ts") : name));
+}
+
+function localImportsOf(file: string, kind: "all" | "runtime"): string[] {
+  return importsOf(file, kind).filter((name) => files.includes(name));
+}
+
+function layerOf(file: string): number {
+  if (path.dirname(file) === ".") return LAYERS.indexOf(ENTRY_POINTS.includes(file) ? "entry" : "shared");
+  const layer = LAYERS.indexOf(file.split(path.sep)[0]!);
+  assert.ok(layer >= 0, `${file} is not in a known layer`);
+  return layer;
+}
+
+/** Returns every file that `roots` load at run time, and fails if it finds a cycle. */
+function loadedBy(roots: string[]): Set<string> {
+  const loaded = new Set<string>();
+  const visit = (file: string, stack: string[]): void => {
+    assert.ok(!stack.includes(file), `import cycle: ${[...stack, file].join(" -> ")}`);
+    if (loaded.has(file)) return;
+    for (const target of localImportsOf(file, "runtime")) visit(target, [...stack, file]);
+    loaded.add(file);
+  };
+  for (const root of roots) visit(root, []);
+  return loaded;
+}
+
+test("no module imports a value or type from a higher layer", () => {
+  for (const file of files) {
+    for (const target of localImportsOf(file, "all")) {
+      assert.ok(layerOf(target) <= layerOf(file), `${file} must not import ${target}`);
+    }
+  }
+});
+
+test("there is no run-time import cycle", () => {
+  assert.equal(loadedBy(files).size, files.length);
+});
+
+test("session state does not import the session's components", () => {
+  const siblings = (file: string): string[] =>
+    localImportsOf(file, "all").filter((name) => name.startsWith("session/"));
+  assert.deepEqual(siblings("session/state.ts"), ["session/hold_index.ts"]);
+  assert.deepEqual(siblings("session/hold_index.ts"), []);
+});
+
+test("the web entry point loads no Node module", () => {
+  const loaded = loadedBy(["web.ts"]);
+  assert.ok(loaded.has("transport/transport.ts"));
+  for (const file of loaded) {
+    for (const name of importsOf(file, "runtime"))
+      assert.doesNotMatch(name, /^node:|-node$/, `${file} imports ${name}`);
+  }
+});

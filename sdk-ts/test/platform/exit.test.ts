@@ -1,0 +1,118 @@
+/** HF-11.9: what keeps a process alive, and what happens to its locks when it exits. No program here closes its client. */
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { after, before, test } from "node:test";
+import { promisify } from "node:util";
+
+import { type Client, createClient } from "../../src/index.js";
+import { eventually, Server, uniqueName } from "../support/server.js";
+
+let server: Server;
+let client: Client;
+
+before(async () => {
+  server = await Server.start(3);
+  client = createClient({ endpoints: server.urls });
+});
+
+after(async () => {
+  await client.close();
+  await server.stop();
+});
+
+/** Runs a program and returns its output. Its session outlives the test unless it is closed. */
+async function program(lock: string, body: string, endpoints = server.urls): Promise<string> {
+  const code = `
+    import { setTimeout as sleep } from "node:timers/promises";
+    import { createClient } from ${JSON.stringify(new URL("../../src/index.js", import.meta.url))};
+    const options = { endpoints: ${JSON.stringify(endpoints)}, ttlMs: 600_000 };
+    const client = createClient(options);
+    const name = ${JSON.stringify(lock)};
+    const lock = client.lock(name);
+    ${body}`;
+  const args = ["--input-type=module", "--eval", code];
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { timeout: 60_000 });
+  assert.equal(stderr, "");
+  return stdout.trim();
+}
+
+const holders = async (lock: string): Promise<number> => (await client.getLock(lock)).holdersTotal;
+
+test("a finished program exits and releases its locks, except detached ones", async () => {
+  const [n, detached] = [uniqueName(), uniqueName()];
+  const output = await program(
+    n,
+    `
+    for (let i = 0; i < 12; i++) await createClient(options).lock(name).shared().acquire();
+    const handle = await lock.shared().acquire();
+    handle.addEventListener("lost", () => console.log("lost"));
+    handle.signal.addEventListener("abort", () => console.log(handle.signal.reason.reason));
+    await client.acquireDetached("${detached}", { ttlMs: 600_000 });
+    await client.watch(name).next();`,
+  );
+  assert.deepEqual([output, await holders(n), await holders(detached)], ["RELEASED", 0, 1]);
+});
+
+test("pending calls and running scopes keep the process alive", async () => {
+  const n = uniqueName();
+  await using blocker = await client.lock(n).shared().acquire();
+  // These timers are unreferenced, so only the client can keep the process alive until they fire.
+  const output = program(
+    n,
+    `
+    const idle = () => sleep(50, undefined, { ref: false });
+    const reader = await lock.shared().acquire();
+    for (const call of [
+      (options) => lock.acquire(options),
+      (options) => reader.upgrade(options),
+      (options) => client.acquireDetached(name, options),
+      (options) => client.election(name).observe(options).next(),
+      async (options) => { for await (const _ of client.watch(name, options)); },
+    ]) {
+      await call({ signal: AbortSignal.timeout(100) }).catch((e) => console.log(e.reason));
+    }
+    await lock.shared().using(idle);
+    await client.run(idle);
+    await reader.within(idle);
+    await reader.renew();
+    await reader.release();
+    await lock.using({ metadata: "last" }, () => console.log("granted"));`,
+  );
+  const queued = eventually(async () => (await client.getLock(n)).waiters.some((w) => w.metadata === "last"));
+  await Promise.race([output, queued]);
+  await blocker.release();
+  assert.equal(await output, `${"CANCELLED\n".repeat(5)}granted`);
+});
+
+test("the application's beforeExit work finishes under its lock", async () => {
+  const n = uniqueName();
+  const output = await program(
+    n,
+    `
+    const handle = await lock.acquire();
+    process.once("beforeExit", () => sleep(50).then(() => console.log(handle.held)));`,
+  );
+  assert.deepEqual([output, await holders(n)], ["true", 0]);
+});
+
+test("a crash leaves its locks to expire", async () => {
+  const n = uniqueName();
+  await assert.rejects(program(n, `await lock.acquire(); throw new Error("crash");`), { code: 1 });
+  assert.equal(await holders(n), 1);
+});
+
+test("a finished program exits although the server does not respond", async () => {
+  await using frozen = await Server.start();
+  const pid = frozen.pids[0]!;
+  try {
+    const body = `await lock.acquire(); process.kill(${pid}, "SIGSTOP"); console.log("done");`;
+    assert.equal(await program(uniqueName(), body, frozen.urls), "done");
+  } finally {
+    process.kill(pid, "SIGCONT");
+  }
+});
+
+test("polling for a new leader does not keep the process alive", async () => {
+  // The watch stays open, so the client would poll forever (HF-11.7).
+  assert.equal(await program(uniqueName(), `await client.watch(name).next(); await sleep(1000);`), "");
+});

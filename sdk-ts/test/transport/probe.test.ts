@@ -1,0 +1,226 @@
+/** Detection of a node that accepts calls but never responds, on a virtual clock. */
+import assert from "node:assert/strict";
+import { afterEach, beforeEach, describe, mock, test } from "node:test";
+
+import { Code, ConnectError, createRouterTransport } from "@connectrpc/connect";
+
+import { Client } from "../../src/api/client.js";
+import { Core } from "../../src/api/core.js";
+import { resolveConfig } from "../../src/api/options.js";
+import { HoldfastError } from "../../src/errors.js";
+import { ClusterService } from "../../src/gen/holdfast/v1/cluster_pb.js";
+import { LockService } from "../../src/gen/holdfast/v1/lock_pb.js";
+import { SessionService } from "../../src/gen/holdfast/v1/session_pb.js";
+import { Outcome } from "../../src/gen/holdfast/v1/types_pb.js";
+import type { Platform } from "../../src/platform/platform.js";
+import { BATCH } from "../../src/transport/policy.js";
+import { settle } from "../support/session_fixture.js";
+
+const [ONE, TWO] = ["http://one:1", "http://two:2"];
+
+/** The behaviour of node ONE, where acquires always block. Node TWO responds to every call. */
+let firstNodeState: "frozen" | "healthy" | "draining";
+let now: number;
+let calls: { baseUrl: string; method: string; at: number; signal: AbortSignal }[];
+let nonces: string[];
+let core: Core;
+
+function serve(baseUrl: string): ReturnType<typeof createRouterTransport> {
+  const respond = async <T>(method: string, signal: AbortSignal, response: T): Promise<T> => {
+    calls.push({ baseUrl, method, at: now, signal });
+    if (baseUrl === TWO || (firstNodeState === "healthy" && method !== "acquire")) return response;
+    if (firstNodeState === "draining" && method !== "acquire") throw new ConnectError("refused", Code.Unavailable);
+    return await new Promise((_, reject) => signal.addEventListener("abort", () => reject(new Error("aborted"))));
+  };
+  return createRouterTransport(({ service }) => {
+    service(LockService, {
+      getLock: ({ stale }, { signal }) => respond(stale ? "probe" : "read", signal, {}),
+      acquire: ({ nonce }, { signal }) => {
+        nonces.push(nonce);
+        return respond("acquire", signal, { outcome: Outcome.GRANTED, grant: { id: 1n } });
+      },
+    });
+    service(SessionService, { openSession: (_, { signal }) => respond("open", signal, {}) });
+    service(ClusterService, { getStatus: (_, { signal }) => respond("status", signal, {}) });
+  });
+}
+
+const platform: Platform = {
+  clock: () => now,
+  defer: (fn) => void setImmediate(fn),
+  connect: (baseUrl) => ({
+    transport: () => serve(baseUrl),
+    connected: () => Promise.resolve(),
+    redial: () => undefined,
+    close: () => undefined,
+  }),
+  createContext: () => ({ get: () => undefined, run: (_, fn) => fn() }),
+};
+
+function connect(endpoints = [ONE, TWO]): Client {
+  core = new Core(resolveConfig({ endpoints, followLeader: false }), platform);
+  core.clusterCheck.passed = true; // the cluster check (HF-11.13) would be counted as a probe
+  return new Client(core);
+}
+
+async function advance(ms: number): Promise<void> {
+  await settle();
+  for (let passed = 0; passed < ms; passed += 100) {
+    now += 100;
+    mock.timers.tick(100);
+    await settle();
+  }
+}
+
+/** Returns an object that reflects the current state of a call. */
+function track(call: Promise<unknown>): { state: string } {
+  const result = { state: "pending" };
+  call.then(
+    () => (result.state = "resolved"),
+    (e: unknown) => (result.state = e instanceof HoldfastError ? e.reason : String(e)),
+  );
+  return result;
+}
+
+/** Returns the times at which a node received a method. */
+const callTimes = (baseUrl: string, method: string): number[] =>
+  calls.filter((call) => call.baseUrl === baseUrl && call.method === method).map((call) => call.at);
+
+/** Starts a call, cancels it after 500 ms, and returns its final state. */
+async function callAndCancel(call: (signal: AbortSignal) => Promise<unknown>): Promise<string> {
+  const controller = new AbortController();
+  const result = track(call(controller.signal));
+  await advance(500);
+  controller.abort();
+  await settle();
+  return result.state;
+}
+
+function attempt(): Promise<unknown> {
+  const { transport } = core;
+  return transport.attempt(transport.endpoint(ONE), BATCH, (s, signal) => s.lock.getLock({}, { signal }));
+}
+
+/** Measures how long a new attempt at the frozen node takes to time out. */
+async function measureAttemptTimeout(): Promise<number> {
+  const startedAt = now;
+  const result = track(attempt());
+  while (result.state === "pending") await advance(100);
+  return now - startedAt;
+}
+
+describe("HF-11.7: unresponsive nodes", () => {
+  beforeEach(() => {
+    [firstNodeState, now, calls, nonces] = ["frozen", 0, [], []];
+    mock.timers.enable({ apis: ["setTimeout", "setInterval"] });
+  });
+
+  afterEach(async () => {
+    await core.close();
+    await settle();
+    mock.timers.reset();
+  });
+
+  test("a detached acquire fails over with the same nonce and does not raise timeouts", async () => {
+    const result = track(connect().acquireDetached("a"));
+    await advance(4100);
+    assert.equal(result.state, "resolved");
+    assert.deepEqual(callTimes(ONE, "probe"), [1000]);
+    assert.deepEqual(nonces, [nonces[0], nonces[0]]);
+    assert.equal(await measureAttemptTimeout(), 3000);
+  });
+
+  test("an admin call fails over", async () => {
+    const result = track(connect().admin.status());
+    await advance(4100);
+    assert.equal(result.state, "resolved");
+  });
+
+  test("calls that are cancelled before the attempt timeout eventually fail over", async () => {
+    const client = connect();
+    const result: string[] = [];
+    for (let i = 0; i < 8; i++) result.push(await callAndCancel((signal) => client.getLock("a", { signal })));
+    assert.deepEqual(result, [...Array<string>(7).fill("CANCELLED"), "resolved"]);
+    assert.deepEqual(callTimes(ONE, "probe"), [500]);
+  });
+
+  test("cancelling the last caller of a session open triggers a probe", async () => {
+    const client = connect();
+    await callAndCancel((signal) => client.lock("a").acquire({ signal }));
+    assert.deepEqual(callTimes(ONE, "probe"), [500]);
+  });
+
+  test("a single endpoint is never probed", async () => {
+    const client = connect([ONE]);
+    const result = track(client.acquireDetached("a"));
+    await callAndCancel((signal) => client.getLock("a", { signal }));
+    await advance(15_000);
+    assert.deepEqual([result.state, callTimes(ONE, "probe"), callTimes(ONE, "acquire")], ["pending", [], [0]]);
+  });
+
+  test("calls aborted by close do not trigger a probe", async () => {
+    const client = connect();
+    track(client.getLock("a"));
+    track(client.lock("a").acquire());
+    track(client.acquireDetached("a"));
+    await advance(500);
+    await client.close();
+    await advance(2000);
+    assert.deepEqual(callTimes(ONE, "probe"), []);
+  });
+
+  test("a healthy node with long waits is probed every 10 s and keeps its waits", async () => {
+    firstNodeState = "healthy";
+    const client = connect();
+    const waits = ["a", "b", "c"].map((name) => track(client.acquireDetached(name)));
+    await advance(25_000);
+    assert.deepEqual(callTimes(ONE, "probe"), [1000, 11_000, 21_000]);
+    assert.ok(waits.every(({ state }) => state === "pending"));
+    assert.equal(nonces.length, 3);
+  });
+
+  test("a draining node keeps its waits while new calls use another endpoint", async () => {
+    firstNodeState = "draining";
+    const client = connect();
+    const result = track(client.acquireDetached("a"));
+    await advance(5000);
+    await client.getLock("a");
+    assert.deepEqual([result.state, nonces.length, callTimes(ONE, "read")], ["pending", 1, []]);
+  });
+
+  test("concurrent timeouts double the attempt timeout only once", async () => {
+    connect();
+    for (let i = 0; i < 3; i++) track(attempt());
+    await advance(3000);
+    assert.equal(await measureAttemptTimeout(), 6000);
+  });
+
+  test("an idle stream times out after 20 s", async () => {
+    connect();
+    async function* stallAfterOneMessage(_: unknown, signal: AbortSignal): AsyncGenerator<object> {
+      yield {};
+      await new Promise((_, reject) => signal.addEventListener("abort", () => reject(new Error("aborted"))));
+    }
+    const stream = core.transport.stream("data", stallAfterOneMessage, core.lifetime.signal);
+    await stream.next();
+    const result = track(stream.next());
+    await advance(19_900);
+    assert.equal(result.state, "pending");
+    await advance(100);
+    assert.equal(result.state, "UNAVAILABLE");
+  });
+});
+
+test("HF-11.7: a probe's timer does not keep the process alive", async () => {
+  [firstNodeState, now, calls, nonces] = ["frozen", 0, [], []];
+  const timers = (): number => process.getActiveResourcesInfo().filter((r) => r === "Timeout").length;
+  const before = timers();
+  await using client = connect();
+  const controller = new AbortController();
+  track(client.getLock("a", { signal: controller.signal }));
+  await settle();
+  controller.abort();
+  await settle();
+  assert.equal(calls.find(({ method }) => method === "probe")?.signal.aborted, false);
+  assert.equal(timers(), before);
+});
