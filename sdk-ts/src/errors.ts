@@ -126,20 +126,14 @@ export class HoldfastError extends Error {
     return UNAVAILABLE_REASONS.has(this.reason);
   }
 
-  /**
-   * Reports whether `e` is a `HoldfastError` with one of `reasons`. An empty list matches any
-   * reason.
-   */
+  /** Reports whether `e` is a `HoldfastError` with one of `reasons`. An empty list matches any reason. */
   static is(e: unknown, ...reasons: Reason[]): e is HoldfastError {
     if (!(e instanceof HoldfastError)) return false;
     return reasons.length === 0 || reasons.includes(e.reason);
   }
 }
 
-/**
- * Reports that a lock was lost. Loss is permanent: the client never reacquires a lock
- * automatically.
- */
+/** Reports that a lock was lost. Loss is permanent: the client never reacquires a lock automatically. */
 export class LostError extends HoldfastError {
   constructor(
     /** The lock names of the handle, formatted for display. */

@@ -121,10 +121,7 @@ export async function compareAndSet<Version>(
 /** Executes a SQL statement and returns the number of affected rows. */
 export type Execute<Changed> = (statement: string, parameters: [string, bigint, bigint]) => Changed;
 
-/**
- * Interprets the upsert's row count. Any other value, such as a driver's result object, is an
- * error.
- */
+/** Interprets the upsert's row count. Any other value, such as a driver's result object, is an error. */
 function admitted(resource: string, changed: unknown): boolean {
   if (changed === 1 || changed === 1n) return true;
   if (changed === 0 || changed === 0n) return false;

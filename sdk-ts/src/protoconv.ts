@@ -45,10 +45,7 @@ const LOST_REASONS: Partial<Record<types.EndReason, LostReason>> = {
   [types.EndReason.RESTORED]: "forked",
 };
 
-/**
- * Returns the name of an enum value: "" for the unspecified value, and the number for an unknown
- * one.
- */
+/** Returns the name of an enum value: "" for the unspecified value, and the number for an unknown one. */
 function enumName(names: Record<number, string>, value: number): string {
   return value === 0 ? "" : (names[value] ?? String(value));
 }

@@ -18,10 +18,7 @@ import { createInterface } from "node:readline";
 import { asyncDispose } from "./platform/dispose.js";
 import { checkOptions, checkValue, INTEGER, STRING } from "./validate.js";
 
-/**
- * Time between SIGTERM and SIGKILL. It exceeds the time that `holdfast dev` allows its nodes to
- * stop.
- */
+/** Time between SIGTERM and SIGKILL. It exceeds the time that `holdfast dev` allows its nodes to stop. */
 const STOP_TIMEOUT_MS = 20_000;
 
 /** Options for `Server.start`. */

@@ -44,10 +44,7 @@ for (const kind of ["unhandledRejection", "uncaughtException"]) {
   });
 }
 
-/**
- * A queued or running command. It is registered on creation so that it can be cancelled before it
- * starts.
- */
+/** A queued or running command. It is registered on creation so that it can be cancelled before it starts. */
 export class Job {
   readonly controller = new AbortController();
   proceed: () => void = () => undefined;
@@ -62,10 +59,7 @@ export class Job {
   }
 }
 
-/**
- * Executes a command. If the command names a handle, the result includes that handle's current
- * state.
- */
+/** Executes a command. If the command names a handle, the result includes that handle's current state. */
 export async function execute({ action }: Command, job: Job): Promise<Result> {
   if (action.case === undefined) return { reason: UNSUPPORTED };
   const name = "handle" in action.value ? action.value.handle : "";

@@ -93,20 +93,20 @@ export class Admin {
   }
 
   /**
-   * Returns the cluster status from any available node. If `address` is set, the call makes a
+   * Returns the cluster status from any available node. If `endpoint` is set, the call makes a
    * single attempt at that node, limited by `callTimeoutMs`.
    */
-  async status(address?: string): Promise<Status> {
+  async status(endpoint?: string): Promise<Status> {
     const request = create(GetStatusRequestSchema);
     const { core } = this;
-    if (address === undefined) {
+    if (endpoint === undefined) {
       return statusFromProto(await this.#call("status", (s, signal) => s.cluster.getStatus(request, { signal })));
     }
-    checkValue("endpoint", address, STRING);
-    const endpoint = core.transport.endpoint(core.baseUrl(address));
+    checkValue("endpoint", endpoint, STRING);
+    const target = core.transport.endpoint(core.baseUrl(endpoint));
     return await core.withTimeout("status", core.config.callTimeoutMs, undefined, async (callSignal) => {
       const [response] = await core.transport.attempt(
-        endpoint,
+        target,
         READ,
         (s, signal) => s.cluster.getStatus(request, { signal }),
         callSignal,
@@ -115,10 +115,7 @@ export class Admin {
     });
   }
 
-  /**
-   * Adds a running node to the cluster. It joins as a learner and becomes a voter once it has
-   * caught up.
-   */
+  /** Adds a running node to the cluster. It joins as a learner and becomes a voter once it has caught up. */
   async addMember(nodeId: string, peerAddress: string): Promise<void> {
     const request = create(AddMemberRequestSchema, { nodeId, peerAddress });
     await this.#call(`add member ${nodeId}`, (s, signal) => s.cluster.addMember(request, { signal }));

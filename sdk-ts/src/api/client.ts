@@ -42,10 +42,7 @@ export class Client implements AsyncDisposable {
     this.admin = new Admin(core);
   }
 
-  /**
-   * Returns an exclusive `Lock` for `name` without contacting the server. `defaults` apply to each
-   * of its acquires.
-   */
+  /** Returns an exclusive `Lock` for `name` without contacting the server. `defaults` apply to each of its acquires. */
   lock(name: string, defaults: AcquireOptions = {}): Lock {
     return new Lock(this.core, [{ name, mode: "exclusive" }], checkOptions(defaults, schemas.ACQUIRE));
   }

@@ -21,10 +21,7 @@ export interface ClientOptions {
    * connection failure.
    */
   endpoints: string | readonly string[];
-  /**
-   * The namespace of all lock names. Locks in different namespaces never conflict. Default:
-   * `default`.
-   */
+  /** The namespace of all lock names. Locks in different namespaces never conflict. Default: `default`. */
   namespace?: string | undefined;
   /** How long the session survives without a renewal, from 1 s to 24 h. Default: 30 s. */
   ttlMs?: number | undefined;
@@ -35,10 +32,7 @@ export interface ClientOptions {
    * lock. Admin calls use at least 30 s. Default: 10 s.
    */
   callTimeoutMs?: number | undefined;
-  /**
-   * Treats locks as lost this much earlier than HF-11.2 requires. It must be less than half of
-   * `ttlMs`. Default: 0.
-   */
+  /** Treats locks as lost this much earlier than HF-11.2 requires. It must be less than half of `ttlMs`. Default: 0. */
   safetyMarginMs?: number | undefined;
   /**
    * Whether to send calls directly to the leader's advertised address. An address that is not in
@@ -47,10 +41,7 @@ export interface ClientOptions {
   followLeader?: boolean | undefined;
   /** The destination of log messages, such as `console`. Default: no logging. */
   logger?: Logger | undefined;
-  /**
-   * Tracing and metrics hooks, such as `openTelemetry()` from `@holdfast/client/otel`. Default:
-   * none.
-   */
+  /** Tracing and metrics hooks, such as `openTelemetry()` from `@holdfast/client/otel`. Default: none. */
   telemetry?: Telemetry | undefined;
 }
 
@@ -60,10 +51,7 @@ export interface AcquireOptions extends ConvertOptions {
   leaseMs?: number | undefined;
   /** Makes the grant expire after this time regardless of renewals. Default: no limit. */
   maxHoldMs?: number | undefined;
-  /**
-   * How long the names stay unavailable if the grant ends without a clean release, up to 60 s.
-   * Default: 0.
-   */
+  /** How long the names stay unavailable if the grant ends without a clean release, up to 60 s. Default: 0. */
   lockDelayMs?: number | undefined;
   /**
    * If false, the acquire waits like an unrelated caller, even for the locks of its own scope. It overrides

@@ -4,10 +4,7 @@ import { createConnectTransport } from "@connectrpc/connect-web";
 import { suspendDetectingClock } from "./clock.js";
 import type { Platform } from "./platform.js";
 
-/**
- * Returns the browser platform. The browser manages connections, so all channels share one
- * transport.
- */
+/** Returns the browser platform. The browser manages connections, so all channels share one transport. */
 export function webPlatform(): Platform {
   return {
     clock: suspendDetectingClock(),

@@ -39,10 +39,7 @@ export class DowngradeTracker {
     this.#byGrant.set(grantId, new Downgrade());
   }
 
-  /**
-   * Records that a conversion has finished, and prunes downgrades that affect no unfinished
-   * request.
-   */
+  /** Records that a conversion has finished, and prunes downgrades that affect no unfinished request. */
   end(op: Op, grantId: bigint): void {
     const { acked, lastId } = this.batcher;
     // A conversion that had to wait was not recorded when it was submitted.

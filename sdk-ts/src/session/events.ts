@@ -123,10 +123,7 @@ export class EventStream {
     for (const hold of this.session.holds.values()) this.verifyHold(hold);
   }
 
-  /**
-   * Resends waiting requests to learn their outcomes: all of them, or those queued up to
-   * `maxIndex`.
-   */
+  /** Resends waiting requests to learn their outcomes: all of them, or those queued up to `maxIndex`. */
   #resendWaits(maxIndex?: bigint): void {
     const { batcher } = this.session;
     for (const op of batcher.unfinished.values()) {

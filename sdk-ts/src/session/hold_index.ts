@@ -6,10 +6,7 @@ import type { Claim } from "../types.js";
 
 /** The holds of one owner, indexed by lock name. */
 export class NameIndex<H extends { readonly claims: readonly Claim[] }> {
-  /**
-   * The claims under which each hold was indexed. A grant can drop names but never gain any
-   * (HF-5.2).
-   */
+  /** The claims under which each hold was indexed. A grant can drop names but never gain any (HF-5.2). */
   readonly #claims = new Map<H, readonly Claim[]>();
   readonly #byName = new Map<string, Set<H>>();
 

@@ -92,10 +92,7 @@ export class OutcomeHandler {
     }
   }
 
-  /**
-   * Records a granted acquire, or releases the grant if the acquire was abandoned or must be
-   * retried.
-   */
+  /** Records a granted acquire, or releases the grant if the acquire was abandoned or must be retried. */
   #handleGrant(op: Op, report: OutcomeReport): void {
     const { session } = this;
     const { grant } = report;
@@ -183,10 +180,7 @@ export class OutcomeHandler {
     }
   }
 
-  /**
-   * Downgrades the claim that `op` upgraded. The downgrade takes over the conversion lock from
-   * `op`.
-   */
+  /** Downgrades the claim that `op` upgraded. The downgrade takes over the conversion lock from `op`. */
   #downgrade(op: Op, mode: Mode): Op | undefined {
     if (op.hold === undefined || op.request.case !== "convert") return undefined;
     this.session.downgrades.begin(op.hold.id);

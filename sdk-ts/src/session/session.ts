@@ -30,10 +30,7 @@ import { OutcomeHandler } from "./outcome.js";
 import { type Hold, OwnerState, type SessionContext, type SessionView } from "./state.js";
 
 const MIN_MARGIN_MS = 50;
-/**
- * Minimum local milliseconds per millisecond of cluster time. Clock rates may differ by 1%
- * (HF-2.9).
- */
+/** Minimum local milliseconds per millisecond of cluster time. Clock rates may differ by 1% (HF-2.9). */
 const MIN_CLOCK_RATE = 0.99;
 /** Deadlines are checked at least this often, because timers do not advance during a suspend. */
 const MAX_CHECK_INTERVAL_MS = 1000;

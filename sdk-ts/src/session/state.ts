@@ -78,10 +78,7 @@ export class Op {
   queuedIndex = 0n;
   /** Whether the caller has stopped waiting for the result. */
   abandoned = false;
-  /**
-   * Whether the session issued the operation itself. It is then retried even if its call is
-   * rejected.
-   */
+  /** Whether the session issued the operation itself. It is then retried even if its call is rejected. */
   internal = false;
   /** Whether this conversion passes the conversion lock to a follow-up downgrade. */
   keepsConversionLock = false;

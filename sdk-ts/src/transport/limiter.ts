@@ -6,16 +6,10 @@ import { onAbort } from "../platform/abort.js";
 
 /** Maximum number of attempts in flight for each named limiter. */
 export const MAX_CONCURRENT_CALLS = 100;
-/**
- * Maximum number of long-running calls and watches started, or watches stopped, per event loop
- * iteration.
- */
+/** Maximum number of long-running calls and watches started, or watches stopped, per event loop iteration. */
 export const MAX_STARTS_PER_TICK = 16;
 
-/**
- * A group of calls that share a limiter. `detached` covers renewals and releases of detached
- * grants.
- */
+/** A group of calls that share a limiter. `detached` covers renewals and releases of detached grants. */
 export type LimiterName = "reads" | "detached";
 
 /** A FIFO counting semaphore. */

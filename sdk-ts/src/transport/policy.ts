@@ -21,10 +21,7 @@ export interface CallPolicy {
   readonly limiter?: LimiterName;
 }
 
-/**
- * An attempt takes at most half of the default call timeout, which leaves time for another
- * endpoint.
- */
+/** An attempt takes at most half of the default call timeout, which leaves time for another endpoint. */
 export const READ: CallPolicy = {
   channel: "data",
   bypassBreaker: false,

@@ -185,10 +185,7 @@ export class Transport {
     this.#eventStream.controller.abort();
   }
 
-  /**
-   * Rejects a response from another cluster or an older epoch (HF-11.7), and records its leader
-   * hint.
-   */
+  /** Rejects a response from another cluster or an older epoch (HF-11.7), and records its leader hint. */
   #checkCluster(response: object, endpoint: Endpoint): void {
     const ref = clusterOf(response);
     if (ref === undefined || ref.clusterId === "") return;
@@ -211,10 +208,7 @@ export class Transport {
     endpoint.observeTerm(ref.term);
   }
 
-  /**
-   * Calls the preferred endpoint and follows `NOT_LEADER` redirects. Other failures are not
-   * retried.
-   */
+  /** Calls the preferred endpoint and follows `NOT_LEADER` redirects. Other failures are not retried. */
   async callOnce<T extends object>(policy: CallPolicy, call: Call<T>, signal?: AbortSignal): Promise<[T, Timing]> {
     // Do not reconnect if the client was closed while the call waited for a permit.
     if (signal?.aborted) throw cancelledError(signal);
@@ -309,10 +303,7 @@ export class Transport {
     }
   }
 
-  /**
-   * Limits how many long-running calls start per event loop iteration, so that renewals can
-   * interleave.
-   */
+  /** Limits how many long-running calls start per event loop iteration, so that renewals can interleave. */
   async #throttleStart(signal: AbortSignal | undefined): Promise<void> {
     if (!(await this.#startLimiter.acquire(signal))) throw cancelledError(signal);
     this.platform.defer(() => this.#startLimiter.release());

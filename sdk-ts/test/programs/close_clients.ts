@@ -1,7 +1,4 @@
-/**
- * Closes clients that have held locks, cancelled waits and open watches. The process must then
- * exit.
- */
+/** Closes clients that have held locks, cancelled waits and open watches. The process must then exit. */
 import { createClient } from "../../src/index.js";
 
 const endpoints = process.argv[2]!;

@@ -1,7 +1,4 @@
-/**
- * Triggers a probe by cancelling a call, and prints how many milliseconds the process takes to
- * exit.
- */
+/** Triggers a probe by cancelling a call, and prints how many milliseconds the process takes to exit. */
 import { createClient } from "../../src/index.js";
 
 const client = createClient({ endpoints: process.argv.slice(2) });

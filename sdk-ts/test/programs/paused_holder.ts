@@ -1,7 +1,4 @@
-/**
- * Holds a lock and checks it in a loop, while the parent pauses this process for longer than the
- * TTL.
- */
+/** Holds a lock and checks it in a loop, while the parent pauses this process for longer than the TTL. */
 import { createClient, LostError } from "../../src/index.js";
 
 const [endpoints, name] = process.argv.slice(2);
