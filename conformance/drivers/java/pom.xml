@@ -14,6 +14,10 @@
   <artifactId>holdfast-driver</artifactId>
   <name>Holdfast conformance driver</name>
 
+  <properties>
+    <sdk.directory>${project.basedir}/../../../sdk-java</sdk.directory>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>dev.holdfast</groupId>
@@ -28,21 +32,13 @@
 
   <build>
     <plugins>
+      <!-- Message generation is configured in the parent POM. -->
+      <plugin>
+        <artifactId>maven-antrun-plugin</artifactId>
+      </plugin>
       <plugin>
         <groupId>org.codehaus.mojo</groupId>
         <artifactId>build-helper-maven-plugin</artifactId>
-        <executions>
-          <execution>
-            <goals>
-              <goal>add-source</goal>
-            </goals>
-            <configuration>
-              <sources>
-                <source>src/gen/java</source>
-              </sources>
-            </configuration>
-          </execution>
-        </executions>
       </plugin>
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
