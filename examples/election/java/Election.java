@@ -8,7 +8,7 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Election lets three candidates lead one after the other, while an observer watches.
+ * Elects three candidates in succession while an observer watches.
  *
  * <p>Runs against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS.
  */
@@ -21,7 +21,7 @@ public final class Election {
   private Election() {}
 
   public static void main(String[] args) {
-    // Each leader goes on leading until the observer has seen it.
+    // Each leader resigns once the observer has seen it.
     Map<String, CompletableFuture<Void>> seen = new TreeMap<>();
     for (int i = 0; i < CANDIDATES; i++) {
       seen.put("candidate-" + i, new CompletableFuture<>());
@@ -40,7 +40,7 @@ public final class Election {
     System.out.println("every candidate has led");
   }
 
-  /** A thread that waits until it leads, does the leader's work while it does, and resigns. */
+  /** Starts a thread that campaigns, leads until {@code done} completes, and resigns. */
   private static CompletableFuture<Void> candidate(String name, CompletableFuture<Void> done) {
     CompletableFuture<Void> over = new CompletableFuture<>();
     new Thread(() -> {
@@ -57,7 +57,7 @@ public final class Election {
   private static void campaign(String name, CompletableFuture<Void> done) {
     try (HoldfastClient client = Holdfast.connect(ENDPOINTS);
         Handle handle = client.election(ELECTION).campaign(name)) {
-      // The work ends when leadership is lost.
+      // Stop working if leadership is lost.
       CompletableFuture.anyOf(done, handle.lost().toCompletableFuture()).join();
       handle.check();
     }

@@ -14,10 +14,10 @@ import java.sql.Statement;
 import java.time.Duration;
 
 /**
- * Fencing writes to a SQL database under a lock, and shows what the token is for: a worker that was paused while it
- * held the lock wakes up after somebody else got it, and its write is refused by the database.
+ * Protects SQL writes with fencing tokens. A worker pauses until its lock has passed to another worker, and the
+ * database rejects its late write.
  *
- * <p>Runs against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS, with the JDBC driver of SQLite.
+ * <p>Runs against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS. Requires the SQLite JDBC driver.
  */
 public final class Fencing {
   private static final String[] ENDPOINTS =
@@ -31,7 +31,7 @@ public final class Fencing {
     try (Connection db = openDatabase();
         HoldfastClient sleepy = Holdfast.connect(ENDPOINTS);
         HoldfastClient brisk = Holdfast.connect(ENDPOINTS)) {
-      // A short lease stands for a pause that outlasts a session: the lock ends while its holder sleeps.
+      // A short lease simulates a pause that outlasts the session.
       Handle paused = sleepy.lock(RESOURCE)
           .acquire(AcquireOptions.defaults().lease(Duration.ofMillis(300)));
       System.out.println("sleepy holds the lock, and pauses");
@@ -40,8 +40,8 @@ public final class Fencing {
         deposit(db, handle.token(), 100);
         System.out.println("brisk got the lock, and deposits 100");
 
-        // Sleepy wakes up. It does not call paused.check(), as a program that is in the middle of a write
-        // cannot; the database looks at the token.
+        // The first worker resumes in the middle of a write, too late to call check(). Only the token check can
+        // stop it.
         try {
           deposit(db, paused.token(), 999);
         } catch (StaleTokenException e) {

@@ -4,7 +4,7 @@ import dev.holdfast.HoldfastClient;
 import dev.holdfast.HoldfastLock;
 
 /**
- * Hierarchy locks parts of a tree: a lock on a name covers everything below it.
+ * Locks parts of a name hierarchy. A lock on a name also covers its descendants.
  *
  * <p>Runs against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS.
  */
@@ -17,7 +17,7 @@ public final class Hierarchy {
   public static void main(String[] args) {
     try (HoldfastClient client = Holdfast.connect(ENDPOINTS);
         HoldfastClient other = Holdfast.connect(ENDPOINTS)) {
-      // Two files of one project do not disturb each other: all at once or not at all.
+      // Acquire both files atomically.
       Handle files = client.lockAll("projects/7/a.txt", "projects/7/b.txt").acquire();
       System.out.println("two files of project 7 are locked");
 

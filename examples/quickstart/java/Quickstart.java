@@ -3,7 +3,7 @@ import dev.holdfast.Holdfast;
 import dev.holdfast.HoldfastClient;
 
 /**
- * Quickstart holds a lock while it works, and gives it back.
+ * Acquires a lock, does some work and releases the lock.
  *
  * <p>Runs against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS.
  */
@@ -21,10 +21,7 @@ public final class Quickstart {
     }
   }
 
-  /**
-   * Looks before each step whether the lock is still held, and hands the token to whatever is written to: see the
-   * fencing example.
-   */
+  /** Check the handle before each step, and send the token with every write (see the fencing example). */
   private static void work(Handle handle) {
     handle.check();
     System.out.println("working with a token: " + (handle.token() > 0));

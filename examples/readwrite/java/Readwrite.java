@@ -3,7 +3,7 @@ import dev.holdfast.Holdfast;
 import dev.holdfast.HoldfastClient;
 
 /**
- * Readwrite shares a lock between readers and keeps writers alone.
+ * Shows shared and exclusive modes, upgrades and downgrades.
  *
  * <p>Runs against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS.
  */
@@ -14,7 +14,7 @@ public final class Readwrite {
   private Readwrite() {}
 
   public static void main(String[] args) {
-    // A thread is one owner and does not wait for itself: each reader has a client of its own.
+    // A thread re-enters its own locks, so each participant uses a separate client.
     try (HoldfastClient one = Holdfast.connect(ENDPOINTS);
         HoldfastClient two = Holdfast.connect(ENDPOINTS);
         HoldfastClient three = Holdfast.connect(ENDPOINTS)) {

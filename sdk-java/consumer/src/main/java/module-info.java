@@ -1,4 +1,4 @@
-/** A program as a user would have it. */
+/** A sample application that uses the client on the module path. */
 module consumer {
   requires dev.holdfast.client;
 }

@@ -1,4 +1,4 @@
-/** The client of Holdfast, a distributed lock service. Begin with {@link dev.holdfast.Holdfast}. */
+/** The Holdfast distributed lock client. Create a client with {@link dev.holdfast.Holdfast}. */
 module dev.holdfast.client {
   requires com.google.protobuf;
   requires dev.failsafe.core;

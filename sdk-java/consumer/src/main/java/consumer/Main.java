@@ -8,7 +8,7 @@ import dev.holdfast.testing.Server;
 import java.time.Duration;
 import java.util.concurrent.locks.Lock;
 
-/** Uses the client as it was packaged. */
+/** A smoke test of the packaged client, run by check-package.sh. */
 public final class Main {
   private Main() {}
 

@@ -5,9 +5,9 @@ import java.util.Objects;
 import java.util.Optional;
 
 /**
- * The options of an acquire or a conversion. Immutable: each method returns changed options.
+ * Options for an acquire or a conversion. Instances are immutable and thread-safe; each setter returns a copy.
  *
- * <p>A conversion takes note of the wait limit, the priority, the deadlock action and the parent.
+ * <p>Conversions use only the wait limit, the priority, the deadlock action and the parent.
  */
 public final class AcquireOptions {
   private static final AcquireOptions DEFAULTS = new AcquireOptions(new Values());
@@ -18,7 +18,7 @@ public final class AcquireOptions {
     this.v = v;
   }
 
-  /** What the options are; written only before anybody else sees it. */
+  /** The option values. They are never modified after publication. */
   private static final class Values implements Cloneable {
     Duration waitLimit;
     int priority;
@@ -49,21 +49,16 @@ public final class AcquireOptions {
     return new AcquireOptions(changed);
   }
 
-  /**
-   * Options with nothing set.
-   *
-   * @return the defaults
-   */
+  /** {@return the default options} */
   public static AcquireOptions defaults() {
     return DEFAULTS;
   }
 
   /**
-   * Bounds the wait in the queue, up to 24 h; zero means: try once. Without it an acquire waits until it
-   * is cancelled.
+   * Limits the time spent in the wait queue. By default an acquire waits until it is cancelled.
    *
-   * @param limit how long to wait at most
-   * @return the changed options
+   * @param limit up to 24 h; zero fails immediately if the lock is held
+   * @return a copy with the option set
    */
   public AcquireOptions waitLimit(Duration limit) {
     Objects.requireNonNull(limit, "limit");
@@ -71,21 +66,21 @@ public final class AcquireOptions {
   }
 
   /**
-   * Orders waiters.
+   * Sets the priority in the wait queue. Higher priorities are granted first.
    *
-   * @param priority -100 to 100, higher goes first; 0 unless given
-   * @return the changed options
+   * @param priority -100 to 100 (default: 0)
+   * @return a copy with the option set
    */
   public AcquireOptions priority(int priority) {
     return with(c -> c.priority = priority);
   }
 
   /**
-   * Makes a timed lock: the grant ends this long after it was given unless {@link Handle#renew} is called,
-   * whatever the session does. Renew it from the work itself, and a worker that hangs loses the lock.
+   * Adds a lease: the grant expires after this duration unless {@link Handle#renew} is called, even while the
+   * session is alive. Renew from the working thread, so that a worker that hangs loses the lock.
    *
    * @param lease 100 ms to 30 d
-   * @return the changed options
+   * @return a copy with the option set
    */
   public AcquireOptions lease(Duration lease) {
     Objects.requireNonNull(lease, "lease");
@@ -93,10 +88,10 @@ public final class AcquireOptions {
   }
 
   /**
-   * Ends the grant after this long, whatever is renewed.
+   * Sets the maximum hold time, after which the grant expires regardless of renewals.
    *
    * @param maxHold 100 ms to 30 d
-   * @return the changed options
+   * @return a copy with the option set
    */
   public AcquireOptions maxHold(Duration maxHold) {
     Objects.requireNonNull(maxHold, "maxHold");
@@ -104,11 +99,11 @@ public final class AcquireOptions {
   }
 
   /**
-   * Keeps the names shut for this long if the grant ends uncleanly (the program died, the lease passed):
-   * time for a holder that does not know yet to find out.
+   * Blocks conflicting acquires for this duration after an unclean end, such as a crash or an expired lease. The
+   * delay allows the previous holder to notice the loss and stop.
    *
-   * @param lockDelay up to 60 s; zero unless given
-   * @return the changed options
+   * @param lockDelay up to 60 s (default: zero)
+   * @return a copy with the option set
    */
   public AcquireOptions lockDelay(Duration lockDelay) {
     Objects.requireNonNull(lockDelay, "lockDelay");
@@ -116,10 +111,10 @@ public final class AcquireOptions {
   }
 
   /**
-   * Says what else ends if this request is the victim of a deadlock.
+   * Sets the action to take if this request is chosen as a deadlock victim (HF-8.4).
    *
-   * @param action {@link DeadlockAction#ABORT_WAIT} unless given
-   * @return the changed options
+   * @param action the action (default: {@link DeadlockAction#ABORT_WAIT})
+   * @return a copy with the option set
    */
   public AcquireOptions onDeadlock(DeadlockAction action) {
     Objects.requireNonNull(action, "action");
@@ -131,18 +126,18 @@ public final class AcquireOptions {
    * of the calling thread. Later acquires of the thread do not re-enter it. This overrides {@link #owner(Owner)} and
    * {@link #parent(Handle)} (HF-11.5).
    *
-   * @param reentrant true unless given
-   * @return the changed options
+   * @param reentrant whether to enable the option (default: true)
+   * @return a copy with the option set
    */
   public AcquireOptions reentrant(boolean reentrant) {
     return with(c -> c.reentrant = reentrant);
   }
 
   /**
-   * Shown to those who look at the lock.
+   * Attaches text to the grant, which is visible to any client that reads the lock.
    *
    * @param metadata at most 4 KiB
-   * @return the changed options
+   * @return a copy with the option set
    */
   public AcquireOptions metadata(String metadata) {
     Objects.requireNonNull(metadata, "metadata");
@@ -152,9 +147,8 @@ public final class AcquireOptions {
   /**
    * Sets an explicit owner. All acquires that name it share its locks, on whichever thread they run (HF-11.5).
    *
-   * @param owner an owner of the same client; the calling thread, or for asynchronous calls a new owner,
-   *     unless given
-   * @return the changed options
+   * @param owner an owner of the same client (default: the calling thread, or a new owner for asynchronous calls)
+   * @return a copy with the option set
    */
   public AcquireOptions owner(Owner owner) {
     Objects.requireNonNull(owner, "owner");
@@ -177,7 +171,7 @@ public final class AcquireOptions {
    * is detached, or if the parent belongs to another client.
    *
    * @param parent the enclosing handle (default: none)
-   * @return the changed options
+   * @return a copy with the option set
    */
   public AcquireOptions parent(Handle parent) {
     Objects.requireNonNull(parent, "parent");
@@ -185,10 +179,10 @@ public final class AcquireOptions {
   }
 
   /**
-   * For {@link HoldfastClient#acquireDetached}: how long the grant lives unless it is renewed.
+   * Sets the time to live of a grant from {@link HoldfastClient#acquireDetached}.
    *
-   * @param ttl 1 s to 24 h; 30 s unless given
-   * @return the changed options
+   * @param ttl 1 s to 24 h (default: 30 s)
+   * @return a copy with the option set
    */
   public AcquireOptions detachedTtl(Duration ttl) {
     Objects.requireNonNull(ttl, "ttl");
@@ -196,121 +190,73 @@ public final class AcquireOptions {
   }
 
   /**
-   * For {@link HoldfastClient#acquireDetached}: another acquire with the same nonce is the same request, even from
-   * another process.
+   * Sets the idempotency key for {@link HoldfastClient#acquireDetached}. Acquires with the same nonce are treated
+   * as one request, even if they come from different processes.
    *
-   * @param nonce at most 128 bytes; one of its own for each acquire unless given
-   * @return the changed options
+   * @param nonce at most 128 bytes (default: random for each acquire)
+   * @return a copy with the option set
    */
   public AcquireOptions nonce(String nonce) {
     Objects.requireNonNull(nonce, "nonce");
     return with(c -> c.nonce = nonce);
   }
 
-  /**
-   * The wait limit.
-   *
-   * @return empty to wait until cancelled
-   */
+  /** {@return the wait limit, or empty to wait until cancelled} */
   public Optional<Duration> waitLimit() {
     return Optional.ofNullable(v.waitLimit);
   }
 
-  /**
-   * The priority.
-   *
-   * @return 0 unless given
-   */
+  /** {@return the priority in the wait queue} */
   public int priority() {
     return v.priority;
   }
 
-  /**
-   * The lease.
-   *
-   * @return empty if the lock is not timed
-   */
+  /** {@return the lease duration, if set} */
   public Optional<Duration> lease() {
     return Optional.ofNullable(v.lease);
   }
 
-  /**
-   * The longest hold.
-   *
-   * @return empty if there is none
-   */
+  /** {@return the maximum hold time, if set} */
   public Optional<Duration> maxHold() {
     return Optional.ofNullable(v.maxHold);
   }
 
-  /**
-   * The lock delay.
-   *
-   * @return zero unless given
-   */
+  /** {@return the lock delay, or zero for none} */
   public Duration lockDelay() {
     return v.lockDelay;
   }
 
-  /**
-   * What else ends with a victim of a deadlock.
-   *
-   * @return the action
-   */
+  /** {@return the action to take if the request is a deadlock victim} */
   public DeadlockAction onDeadlock() {
     return v.onDeadlock;
   }
 
-  /**
-   * Whether the owner may re-enter.
-   *
-   * @return true unless given
-   */
+  /** {@return whether the owner may re-enter its locks} */
   public boolean reentrant() {
     return v.reentrant;
   }
 
-  /**
-   * What is shown to those who look.
-   *
-   * @return empty unless given
-   */
+  /** {@return the grant's metadata, or an empty string} */
   public String metadata() {
     return v.metadata;
   }
 
-  /**
-   * For whom the lock is acquired.
-   *
-   * @return empty unless given
-   */
+  /** {@return the explicit owner, if set} */
   public Optional<Owner> owner() {
     return Optional.ofNullable(v.owner);
   }
 
-  /**
-   * The handle in which the acquire is nested.
-   *
-   * @return empty unless given
-   */
+  /** {@return the handle in which the acquire is nested, if set} */
   public Optional<Handle> parent() {
     return Optional.ofNullable(v.parent);
   }
 
-  /**
-   * How long a detached grant lives unless it is renewed.
-   *
-   * @return empty unless given
-   */
+  /** {@return the time to live of a detached grant, if set} */
   public Optional<Duration> detachedTtl() {
     return Optional.ofNullable(v.detachedTtl);
   }
 
-  /**
-   * What makes detached acquires the same request.
-   *
-   * @return empty unless given
-   */
+  /** {@return the idempotency key of a detached acquire, or an empty string} */
   public String nonce() {
     return v.nonce;
   }

@@ -5,45 +5,41 @@ import dev.holdfast.info.Status;
 import java.util.List;
 import java.util.Optional;
 
-/** The calls of operators. */
+/** Administrative operations: revocation, cluster status and membership. Thread-safe. */
 public interface Admin {
   /**
-   * Ends a grant in the client's namespace, whoever holds it. Its holder is told the reason.
-   * If it is gone after an attempt that failed, that counts as success.
+   * Revokes a grant in the client's namespace and reports the reason to its holder. A retry that finds the grant
+   * already ended counts as success.
    *
    * @param ref the grant reference, {@code GRANT-SESSION}, such as {@link Handle#ref} (HF-5.3)
-   * @param reason why, at most 4 KiB
+   * @param reason an explanation for the holder, at most 4 KiB
    * @throws dev.holdfast.errors.InvalidArgumentException if {@code ref} has any other form
    * @throws dev.holdfast.errors.NotHolderException if the session does not hold the grant
    */
   void revokeGrant(String ref, String reason);
 
   /**
-   * Ends a session with all it holds and waits for.
-   * If it is gone after an attempt that failed, that counts as success.
+   * Revokes a session, including its grants and waiting requests. A retry that finds the session already ended
+   * counts as success.
    *
    * @param sessionId the session
-   * @param reason why, at most 4 KiB
+   * @param reason an explanation for the holder, at most 4 KiB
    */
   void revokeSession(long sessionId, String reason);
 
   /**
-   * Resolved deadlocks, the newest first; the server keeps the last 1000.
+   * Lists resolved deadlocks, newest first. The server retains the last 1,000.
    *
-   * @param most how many
+   * @param most the maximum number to return
    * @return the deadlocks
    */
   List<Deadlock> deadlocks(int most);
 
-  /**
-   * The cluster as the node that answers sees it.
-   *
-   * @return the status
-   */
+  /** {@return the cluster status as seen by any reachable node} */
   Status status();
 
   /**
-   * The cluster as the node at one endpoint sees it; nobody else is asked.
+   * Returns the cluster status as seen by one node. The call is neither retried nor redirected.
    *
    * @param endpoint base URL of the node
    * @return the status
@@ -51,33 +47,33 @@ public interface Admin {
   Status status(String endpoint);
 
   /**
-   * Takes a started node in: as a learner first, as a voter once it has caught up.
+   * Adds a running node to the cluster. It joins as a learner and becomes a voter once it has caught up.
    *
-   * @param nodeId its id
-   * @param peerAddress its address for other nodes
+   * @param nodeId the node ID
+   * @param peerAddress the node's address for peer traffic
    */
   void addMember(String nodeId, String peerAddress);
 
   /**
-   * Makes a learner a voter.
+   * Promotes a learner to a voter.
    *
-   * @param nodeId its id
+   * @param nodeId the node ID
    */
   void promoteMember(String nodeId);
 
   /**
-   * Takes a node out. If an answer is lost the call is repeated, and may then find that it is no member.
+   * Removes a node from the cluster. If a response is lost, the retry may report that the node is not a member.
    *
-   * @param nodeId its id
+   * @param nodeId the node ID
    */
   void removeMember(String nodeId);
 
   /**
-   * Hands leadership to a voter. If an answer is lost the call is repeated, so without an id leadership may
-   * move twice.
+   * Transfers leadership to a voter. The call is retried if a response is lost, so leadership may move twice when
+   * no target is specified.
    *
-   * @param nodeId its id; empty leaves the choice to the leader
-   * @return the new leader, if it is known already
+   * @param nodeId the target node's ID, or an empty string to let the leader choose
+   * @return the new leader's ID, if already known
    */
   Optional<String> transferLeadership(String nodeId);
 }

@@ -2,8 +2,8 @@ package dev.holdfast;
 
 /** What happens to a request that is chosen as the victim of a deadlock. */
 public enum DeadlockAction {
-  /** The wait ends; what the owner holds stays held. */
+  /** Aborts the wait. The owner keeps its locks. */
   ABORT_WAIT,
-  /** All waits and all grants of the owner end. */
+  /** Aborts all of the owner's waits and releases all of its locks. */
   RELEASE_OWNER
 }

@@ -5,58 +5,54 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Elects one leader among those who campaign under a name. The leader is the holder of the lock of that
- * name; what it announces is the metadata of its grant.
+ * A leader election built on an exclusive lock. The holder is the leader, and the metadata of its grant is the
+ * value that it announces. Thread-safe.
  */
 public interface Election {
   /**
-   * Waits until this client leads. Do the leader's work while the handle is held.
+   * Blocks until this candidate is elected. It remains the leader while the handle is held.
    *
-   * <p>Every campaign is a candidate of its own, so one that is called while it leads waits for itself to
-   * resign.
+   * <p>Each call is a separate candidate, so calling this method again as the leader blocks until the first
+   * candidate resigns.
    *
-   * @param value what to announce
-   * @return the handle of leadership
+   * @param value the value to announce as leader
+   * @return the handle that represents leadership
    */
   Handle campaign(String value);
 
   /**
-   * {@link #campaign} without blocking. Cancelling the future ends the candidacy.
+   * Asynchronous version of {@link #campaign}. Cancelling the future ends the candidacy.
    *
-   * @param value what to announce
-   * @return the handle to come
+   * @param value the value to announce as leader
+   * @return a future for the handle
    */
   CompletableFuture<Handle> campaignAsync(String value);
 
-  /** Gives leadership up, if this client has it through this election; the next candidate leads. */
+  /** Gives up leadership won through this object. Does nothing if it is not the leader. */
   void resign();
 
   /**
-   * {@link #resign} without blocking.
+   * Asynchronous version of {@link #resign}.
    *
-   * @return the end of the release
+   * @return a future that completes when the lock is released
    */
   CompletableFuture<Void> resignAsync();
 
-  /**
-   * Tells who leads.
-   *
-   * @return empty if nobody does
-   */
+  /** {@return the current leader, or empty if there is none} */
   Optional<Leader> leader();
 
   /**
-   * {@link #leader} without blocking.
+   * Asynchronous version of {@link #leader}.
    *
-   * @return the leader to come, empty if nobody leads
+   * @return a future for the current leader, which is empty if there is none
    */
   CompletableFuture<Optional<Leader>> leaderAsync();
 
   /**
-   * The present leader and then each new one. It may skip those that lead for a moment. While the service is out
-   * of reach {@link Watch#next(java.time.Duration)} may take up to one call timeout longer than its patience.
+   * Watches the current leader and its successors. Short-lived leaders may be skipped. While the cluster is
+   * unreachable, {@link Watch#next(java.time.Duration)} may exceed its timeout by up to one call timeout.
    *
-   * @return the leaders as they come
+   * @return a watch that the caller must close
    */
   Watch<Leader> observe();
 }

@@ -8,47 +8,31 @@ import java.util.concurrent.CompletionStage;
 import java.util.function.Consumer;
 
 /**
- * A lock that is held. It says when the lock is at risk and when it is lost, and it is how the lock is
- * given back. It may be used by many threads.
+ * A held lock. Use the handle to read the fencing token, detect loss, change modes and release the lock.
+ * Thread-safe.
  */
 public interface Handle extends AutoCloseable {
-  /**
-   * The first name that the handle holds.
-   *
-   * @return the name
-   */
+  /** {@return the name of the first claim} */
   default String name() {
     return claims().get(0).name();
   }
 
-  /**
-   * The names and modes that are held.
-   *
-   * @return the claims
-   */
+  /** {@return the names and modes that are held} */
   List<Claim> claims();
 
   /**
-   * The fencing token: hand it to the resource with every access, which refuses those that are too old
-   * (package {@link dev.holdfast.fence}). It is greater than that of every earlier grant in the namespace. A
-   * raised conversion brings a new one.
+   * Returns the fencing token. Send it with every access so that the protected resource can reject stale holders
+   * (see {@link dev.holdfast.fence}). A new token is greater than all earlier ones in the namespace, and an upgrade
+   * issues a new token (HF-6.1).
    *
    * @return a positive number
    */
   long token();
 
-  /**
-   * The id of the grant, which never changes.
-   *
-   * @return the id
-   */
+  /** {@return the grant ID, which does not change on conversion} */
   long grantId();
 
-  /**
-   * The id of the session that holds the lock.
-   *
-   * @return the id
-   */
+  /** {@return the ID of the session that holds the lock} */
   long sessionId();
 
   /**
@@ -61,193 +45,177 @@ public interface Handle extends AutoCloseable {
   }
 
   /**
-   * For whom the lock is held. What is acquired for the same owner never waits for this,
-   * and has the same {@linkplain AcquireOptions#parent(Handle) parents}.
+   * Returns the lock's owner. Acquires for the same owner never wait for this lock, and have the same
+   * {@linkplain AcquireOptions#parent(Handle) parents}.
    *
    * @return the owner
    */
   Owner owner();
 
   /**
-   * Returns if the lock may be relied on, and throws otherwise. It looks at the clock at the time of the
-   * call, so that a program that was stopped for a while finds out before its next write.
+   * Throws unless the lock is still held. This method makes no network call. It compares the deadline with the
+   * current time, so it detects a loss immediately after a process pause (HF-11.2).
    *
-   * @throws dev.holdfast.errors.LostException if it is lost
-   * @throws dev.holdfast.errors.ReleasedException if it was released
+   * @throws dev.holdfast.errors.LostException if the lock was lost
+   * @throws dev.holdfast.errors.ReleasedException if the handle was released
    */
   void check();
 
-  /**
-   * Whether {@link #check} would return.
-   *
-   * @return whether the lock may be relied on
-   */
+  /** {@return whether {@link #check} would succeed} */
   boolean isHeld();
 
-  /**
-   * How long the lock may be relied on without another renewal.
-   *
-   * @return zero if it is lost or released
-   */
+  /** {@return how long the lock stays valid without another renewal, or zero if it is lost or released} */
   Duration remaining();
 
-  /**
-   * Completes when the lock is lost. A release is no loss; then it stays as it is.
-   *
-   * @return the loss to come
-   */
+  /** {@return a stage that completes if the lock is lost before this handle is released} */
   CompletionStage<LostReason> lost();
 
   /**
-   * Calls back when the lock is lost, at once if it is already.
+   * Registers a listener for the loss of the lock. If the lock is already lost, it is called immediately.
    *
-   * @param listener what to call, in a thread of the client's executor
+   * @param listener the callback, which runs on the client's executor
    */
   default void onLost(Consumer<? super LostReason> listener) {
     lost().thenAccept(listener);
   }
 
-  /**
-   * Why the lock was lost.
-   *
-   * @return empty if it was not, as far as is known already
-   */
+  /** {@return why the lock was lost, or empty if no loss has been detected} */
   Optional<LostReason> lostReason();
 
-  /**
-   * Whether a renewal is overdue: half of the session's ttl has passed since the last one.
-   *
-   * @return whether the lock is at risk now
-   */
+  /** {@return whether half of the session's TTL has passed since the last renewal (HF-11.3)} */
   boolean isAtRisk();
 
   /**
-   * Calls back each time a renewal becomes overdue while the lock is held, at once if one is already.
+   * Registers a listener that is called each time the lock becomes {@linkplain #isAtRisk at risk}, and immediately
+   * if it already is.
    *
-   * @param listener what to call, in a thread of the client's executor
+   * @param listener the callback, which runs on the client's executor
    */
   void onAtRisk(Runnable listener);
 
   /**
-   * Gives the lock back. It may be called again, and on a lock that is lost: both do nothing. It is tried
-   * for up to 5 s by a thread that is interrupted. If it throws, the release goes on in the background
-   * until it succeeds or the session ends.
+   * Releases the lock. Does nothing if the handle is already released or lost.
+   *
+   * <p>An interrupted thread still waits up to 5 s for the response (HF-11.9). If this method throws, the client
+   * keeps retrying in the background until the release succeeds or the session ends.
    */
   void release();
 
   /**
-   * {@link #release} without blocking.
+   * Asynchronous version of {@link #release}.
    *
-   * @return the end of the release
+   * @return a future that completes when the lock is released
    */
   CompletableFuture<Void> releaseAsync();
 
   /**
-   * Releases the lock, and says if it was lost meanwhile. At the end of a try statement that throws by
-   * itself, that is a suppressed exception.
+   * Releases the lock and throws if it had been lost. If the body of a try-with-resources statement also throws,
+   * the loss is added as a suppressed exception.
    *
-   * @throws dev.holdfast.errors.LostException if the lock was lost before
+   * @throws dev.holdfast.errors.LostException if the lock was lost while it was held
    */
   @Override
   void close();
 
   /**
-   * Raises the deadline of the lease, and that of a parent whose token this handle inherited (HF-11.5). Locks without a
-   * lease are renewed by themselves.
+   * Extends the lease, and the lease of any parent whose token this handle inherited (HF-11.5). Locks without a
+   * lease are renewed automatically.
    */
   void renew();
 
   /**
-   * {@link #renew} without blocking.
+   * Asynchronous version of {@link #renew}.
    *
-   * @return the end of the renewal
+   * @return a future that completes when the lease is renewed
    */
   CompletableFuture<Void> renewAsync();
 
   /**
-   * Makes every name exclusive, waiting for the others to leave. Two holders of a shared lock who both
-   * upgrade are a deadlock; one gets a {@link dev.holdfast.errors.DeadlockVictimException} and stays shared.
+   * Converts every claim to exclusive mode, waiting for other holders to release. If two shared holders both
+   * upgrade, they deadlock: one gets a {@link dev.holdfast.errors.DeadlockVictimException} and keeps its shared
+   * lock.
    */
   default void upgrade() {
     upgrade(AcquireOptions.defaults());
   }
 
   /**
-   * {@link #upgrade()} with options.
+   * Like {@link #upgrade()}, with options.
    *
    * @param options wait limit, priority and deadlock action
    */
   void upgrade(AcquireOptions options);
 
   /**
-   * {@link #upgrade(AcquireOptions)} without blocking. Cancelling the future cancels the conversion under way.
+   * Asynchronous version of {@link #upgrade(AcquireOptions)}. Cancelling the future cancels the conversion.
    *
    * @param options wait limit, priority and deadlock action
-   * @return the end of it
+   * @return a future that completes when the change has been applied
    */
   CompletableFuture<Void> upgradeAsync(AcquireOptions options);
 
   /**
-   * Makes every name shared, at once, and lets other readers in. While other handles of the owner share the lock,
-   * nothing is lowered: they rely on it. From the call on rely on the shared mode alone, as after every lowering: one
-   * that throws may have happened all the same.
+   * Converts every claim to shared mode, which admits other readers. The mode is not weakened while other handles
+   * of the same owner share the grant.
+   *
+   * <p>Stop relying on the stronger mode before calling this method: a downgrade that throws may still have taken
+   * effect.
    */
   void downgrade();
 
   /**
-   * {@link #downgrade} without blocking.
+   * Asynchronous version of {@link #downgrade}.
    *
-   * @return the end of it
+   * @return a future that completes when the change has been applied
    */
   CompletableFuture<Void> downgradeAsync();
 
   /**
-   * Changes the mode of one name. It waits if others are in the way, keeping the old mode meanwhile. While other
-   * handles of the owner share the lock, nothing is lowered: they rely on it.
+   * Changes the mode of one claim. If the new mode conflicts with other holders, the call waits and keeps the old
+   * mode in the meantime. The mode is not weakened while other handles of the same owner share the grant.
    *
    * <p>A conversion between S and IX goes through SIX, so a cancelled one never gives up the old mode. Once SIX is
    * granted, it can no longer be cancelled and reports success (HF-11.5).
    *
-   * @param name one of the names of the handle
-   * @param mode its new mode
+   * @param name a name that the handle holds
+   * @param mode the new mode
    */
   default void convert(String name, Mode mode) {
     convert(name, mode, AcquireOptions.defaults());
   }
 
   /**
-   * {@link #convert(String, Mode)} with options.
+   * Like {@link #convert(String, Mode)}, with options.
    *
-   * @param name one of the names of the handle
-   * @param mode its new mode
+   * @param name a name that the handle holds
+   * @param mode the new mode
    * @param options wait limit, priority and deadlock action
    */
   void convert(String name, Mode mode, AcquireOptions options);
 
   /**
-   * {@link #convert(String, Mode, AcquireOptions)} without blocking. Cancelling the future cancels the
+   * Asynchronous version of {@link #convert(String, Mode, AcquireOptions)}. Cancelling the future cancels the
    * conversion.
    *
-   * @param name one of the names of the handle
-   * @param mode its new mode
+   * @param name a name that the handle holds
+   * @param mode the new mode
    * @param options wait limit, priority and deadlock action
-   * @return the end of the conversion
+   * @return a future that completes when the change has been applied
    */
   CompletableFuture<Void> convertAsync(String name, Mode mode, AcquireOptions options);
 
   /**
-   * Gives up one of several names and keeps the others. While other handles of the owner share the lock, nothing is
-   * lowered: they rely on it.
+   * Releases one claim and keeps the rest. Does nothing while other handles of the same owner share the grant.
    *
-   * @param name the name to give up
+   * @param name the name to release
    */
   void drop(String name);
 
   /**
-   * {@link #drop} without blocking.
+   * Asynchronous version of {@link #drop}.
    *
-   * @param name the name to give up
-   * @return the end of it
+   * @param name the name to release
+   * @return a future that completes when the change has been applied
    */
   CompletableFuture<Void> dropAsync(String name);
 }

@@ -12,21 +12,17 @@ import java.util.concurrent.Executor;
 import javax.net.ssl.KeyManager;
 import javax.net.ssl.TrustManager;
 
-/** Where everything begins: {@code Holdfast.builder().endpoint("http://127.0.0.1:7480").build()}. */
+/** Creates clients: {@code Holdfast.builder().endpoint("http://127.0.0.1:7480").build()}. */
 public final class Holdfast {
   private Holdfast() {}
 
-  /**
-   * Begins a client.
-   *
-   * @return a builder
-   */
+  /** {@return a new client builder} */
   public static Builder builder() {
     return new Builder();
   }
 
   /**
-   * A client with the defaults.
+   * Creates a client with the default options. It connects on first use.
    *
    * @param endpoints base URLs of the nodes
    * @return a client
@@ -46,18 +42,18 @@ public final class Holdfast {
     return Segments.escape(Objects.requireNonNull(text, "text"));
   }
 
-  /** Makes clients. Not for several threads at a time. */
+  /** Configures and creates clients. Not thread-safe. */
   public static final class Builder {
     private final Config config = new Config();
 
     private Builder() {}
 
     /**
-     * Names a node: a base URL such as {@code http://127.0.0.1:7480}. A host may be a DNS name with several
-     * addresses; it is resolved again after failures. Without a scheme, http is meant.
+     * Adds a node's base URL, such as {@code http://127.0.0.1:7480}. The default scheme is http. The host may be a
+     * DNS name with several addresses, which is resolved again after a failure.
      *
      * @param url the base URL
-     * @return this
+     * @return this builder
      */
     public Builder endpoint(String url) {
       config.endpoints.add(Objects.requireNonNull(url, "url"));
@@ -65,10 +61,10 @@ public final class Holdfast {
     }
 
     /**
-     * Names several nodes.
+     * Adds several {@linkplain #endpoint endpoints}.
      *
      * @param urls base URLs
-     * @return this
+     * @return this builder
      */
     public Builder endpoints(String... urls) {
       List.of(urls).forEach(this::endpoint);
@@ -76,10 +72,10 @@ public final class Holdfast {
     }
 
     /**
-     * Chooses the namespace.
+     * Sets the namespace. Locks in different namespaces never conflict.
      *
-     * @param namespace {@code default} unless given
-     * @return this
+     * @param namespace the namespace (default: {@code default})
+     * @return this builder
      */
     public Builder namespace(String namespace) {
       config.namespace = Objects.requireNonNull(namespace, "namespace");
@@ -87,11 +83,11 @@ public final class Holdfast {
     }
 
     /**
-     * How long the session outlives its last renewal. Renewal is automatic, at a third of it. Below 5 s locks
-     * do not survive a fail-over of the server.
+     * Sets the session's time to live. The client renews the session after a third of the TTL (HF-11.1). With a TTL
+     * below 5 s, locks may not survive a leader failover.
      *
-     * @param ttl 1 s to 24 h; 30 s unless given
-     * @return this
+     * @param ttl 1 s to 24 h (default: 30 s)
+     * @return this builder
      */
     public Builder ttl(Duration ttl) {
       config.ttl = Objects.requireNonNull(ttl, "ttl");
@@ -99,10 +95,10 @@ public final class Holdfast {
     }
 
     /**
-     * Shown to those who list sessions: program, host, version.
+     * Attaches text, such as the program name and host, that appears in session listings.
      *
      * @param metadata at most 4 KiB
-     * @return this
+     * @return this builder
      */
     public Builder metadata(String metadata) {
       config.metadata = Objects.requireNonNull(metadata, "metadata");
@@ -110,10 +106,10 @@ public final class Holdfast {
     }
 
     /**
-     * Bounds calls that do not wait for a lock: tries, reads, releases.
+     * Sets the timeout, including retries, for calls that do not wait for a lock, such as reads and releases.
      *
-     * @param timeout 10 s unless given or zero
-     * @return this
+     * @param timeout the timeout, or zero for the default of 10 s
+     * @return this builder
      */
     public Builder callTimeout(Duration timeout) {
       config.callTimeout = Objects.requireNonNull(timeout, "timeout");
@@ -121,11 +117,11 @@ public final class Holdfast {
     }
 
     /**
-     * Makes locks count as lost this much earlier than they would: time to stop the work before the server may
-     * give the lock to somebody else.
+     * Reports locks as lost this much earlier, which leaves time to stop work before the server can grant them to
+     * another owner.
      *
-     * @param margin zero unless given; less than half of the ttl
-     * @return this
+     * @param margin less than half of the TTL (default: zero)
+     * @return this builder
      */
     public Builder safetyMargin(Duration margin) {
       config.safetyMargin = Objects.requireNonNull(margin, "margin");
@@ -133,11 +129,11 @@ public final class Holdfast {
     }
 
     /**
-     * Whether to go to the leader's own address when the service tells it. One that is not among the endpoints
-     * is followed once it has answered a check. Turn it off if all calls have to pass a proxy.
+     * Sets whether to connect directly to the leader's advertised address. An address that is not a configured
+     * endpoint is probed before use. Disable this if all calls must go through a proxy.
      *
-     * @param follow true unless given
-     * @return this
+     * @param follow whether to enable the option (default: true)
+     * @return this builder
      */
     public Builder followLeader(boolean follow) {
       config.followLeader = follow;
@@ -147,8 +143,8 @@ public final class Holdfast {
     /**
      * Sets the CAs used to verify the server. Every endpoint must then start with {@code https://} (HF-11.11).
      *
-     * @param managers those of the system unless given
-     * @return this
+     * @param managers the trust managers (default: system roots)
+     * @return this builder
      */
     public Builder trustManagers(TrustManager... managers) {
       config.trust = List.of(managers);
@@ -159,8 +155,8 @@ public final class Holdfast {
     /**
      * Sets the client certificate. Every endpoint must then start with {@code https://} (HF-11.11).
      *
-     * @param managers none unless given
-     * @return this
+     * @param managers the key managers (default: none)
+     * @return this builder
      */
     public Builder keyManagers(KeyManager... managers) {
       config.keys = List.of(managers);
@@ -169,11 +165,11 @@ public final class Holdfast {
     }
 
     /**
-     * Where futures complete and listeners are called. What it rejects, or would run in the thread that
-     * gives it the task, gets a daemon thread of its own.
+     * Sets the executor that completes futures and calls listeners. If it rejects a task or runs it on the
+     * submitting thread, the task moves to a new daemon thread so that it cannot delay renewals.
      *
-     * @param executor daemon threads of the client's own, as many as needed, unless given
-     * @return this
+     * @param executor the executor (default: an unbounded pool of daemon threads)
+     * @return this builder
      */
     public Builder executor(Executor executor) {
       config.executor = Objects.requireNonNull(executor, "executor");
@@ -181,19 +177,19 @@ public final class Holdfast {
     }
 
     /**
-     * What is told to OpenTelemetry.
+     * Sets the OpenTelemetry instance that receives spans and metrics.
      *
-     * @param openTelemetry the global one unless given, if its API is there at all
-     * @return this
+     * @param openTelemetry the instance (default: the global one, if the OpenTelemetry API is available)
+     * @return this builder
      */
-    @SuppressWarnings("exports") // who calls this has the API; nobody else needs it
+    @SuppressWarnings("exports") // only callers of this method need the optional dependency
     public Builder openTelemetry(OpenTelemetry openTelemetry) {
       config.openTelemetry = Objects.requireNonNull(openTelemetry, "openTelemetry");
       return this;
     }
 
     /**
-     * Makes the client. It connects to nobody yet.
+     * Creates the client. It connects on first use.
      *
      * @return the client
      * @throws dev.holdfast.errors.InvalidArgumentException if an option is out of range

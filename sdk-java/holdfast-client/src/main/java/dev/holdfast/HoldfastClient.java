@@ -14,30 +14,30 @@ import java.util.function.Function;
 import java.util.stream.Stream;
 
 /**
- * Talks to one cluster in one namespace. A program needs one; all threads may use it.
+ * A client for one namespace of one cluster. It is thread-safe, and most applications need only one.
  *
- * <p>It connects with its first use, opens its session with the first acquire and renews it until it is
- * closed.
+ * <p>The client connects on first use. It opens a session on the first acquire and renews it until {@link #close}.
  */
 public interface HoldfastClient extends AutoCloseable {
   /**
-   * Names a lock, exclusive unless {@link HoldfastLock#shared} or {@link HoldfastLock#mode} say otherwise.
+   * Returns an exclusive lock without acquiring it. Use {@link HoldfastLock#shared} or {@link HoldfastLock#mode}
+   * for other modes.
    *
-   * @param name 1 to 32 segments with slashes between them, such as {@code orders/42}
+   * @param name 1 to 32 slash-separated segments, such as {@code orders/42}
    * @return the lock
    */
   HoldfastLock lock(String name);
 
   /**
-   * Several locks, granted all at once or not at all, so that no order of names can deadlock.
+   * Combines locks into one that is granted atomically, so their order cannot cause a deadlock.
    *
-   * @param locks the locks; the options are those of the first one
+   * @param locks the locks to combine; the result has the options of the first
    * @return the lock
    */
   HoldfastLock lockAll(HoldfastLock... locks);
 
   /**
-   * Several exclusive locks, granted all at once or not at all.
+   * Returns an exclusive lock on several names, which are granted atomically.
    *
    * @param names the names
    * @return the lock
@@ -45,114 +45,108 @@ public interface HoldfastClient extends AutoCloseable {
   HoldfastLock lockAll(String... names);
 
   /**
-   * A lock for reading and a lock for writing, as the interface of the JDK. See {@link HoldfastLock#asLock}.
+   * Returns a {@link ReadWriteLock} view of a name. See {@link LockView}.
    *
-   * <p>It does not downgrade: a thread that takes the read lock within the write lock keeps other readers out
-   * until it has unlocked both. {@link Handle#downgrade} lets them in.
+   * <p>The view does not support downgrading: a thread that takes the read lock while it holds the write lock
+   * excludes other readers until it has unlocked both. Use {@link Handle#downgrade} instead.
    *
    * @param name the name
    * @return the view
    */
   ReadWriteLock readWriteLock(String name);
 
-  /**
-   * A new line of work, for {@link AcquireOptions#owner}.
-   *
-   * @return the owner
-   */
+  /** {@return a new owner for use with {@link AcquireOptions#owner(Owner)}} */
   Owner newOwner();
 
   /**
-   * Runs work as one line of work of this thread: what it acquires and still holds is released at its end.
+   * Calls {@code work} on this thread, then releases any locks that it acquired and still holds.
    *
-   * <p>If it fails because it was the victim of a deadlock, it is run again after a pause, so it must be able
-   * to begin anew. Within another {@code run} that is left to the outermost one. If the thread holds a lock
-   * from outside, which the run cannot release, the exception is thrown.
+   * <p>If the work fails as a deadlock victim, it is retried with backoff, so it must be safe to repeat. Only the
+   * outermost {@code run} retries. If the thread holds a lock from outside the run, the exception is rethrown
+   * instead.
    *
-   * <p>The victim may be a {@linkplain AcquireOptions#parent(Handle) child scope}, and its exception may be the cause
-   * of the one thrown. Children on other threads must close their own handles.
+   * <p>The victim may be a {@linkplain AcquireOptions#parent(Handle) child scope}, and its exception may be the
+   * cause of the one thrown. Children on other threads must close their own handles.
    *
-   * @param work what to do
-   * @param <T> what it returns
-   * @return what it returned
-   * @throws Exception what it threw
+   * @param work the task to run
+   * @param <T> the result type
+   * @return the task's result
+   * @throws Exception if the task throws
    */
   <T> T run(Callable<T> work) throws Exception;
 
   /**
-   * {@link #run} without blocking. What is acquired for the owner and still held is released at the end.
-   * To cancel the future, or complete it otherwise, ends the waits of the owner and refuses new ones; what it holds
-   * stays until the work has ended.
+   * Asynchronous version of {@link #run}. Locks acquired for the supplied owner are released when the work
+   * completes. Cancelling or completing the returned future aborts the owner's waits and rejects new acquires, but
+   * locks that are already held remain held until the work completes.
    *
-   * @param work what to do, given the owner to acquire for; it may be run again
-   * @param <T> what comes of it
-   * @return what came of it
+   * @param work the task, which receives the owner for its acquires and may be retried
+   * @param <T> the result type
+   * @return a future for the task's result
    */
   <T> CompletableFuture<T> runAsync(Function<Owner, ? extends CompletionStage<T>> work);
 
   /**
-   * Acquires a lock that outlives this client and this process: it is kept by {@link #renewDetached} alone, and given
-   * back by {@link #releaseDetached}.
+   * Acquires a lock that outlives this client and this process. It is not renewed automatically: use
+   * {@link #renewDetached} and {@link #releaseDetached}. The owner option is ignored.
    *
-   * <p>Of the options of the lock the owner is not looked at. The service cancels a wait whose connection breaks; then
-   * it is asked for again, at the end of the queue. But not with a nonce of the caller, whose request has its outcome:
-   * that is a {@link dev.holdfast.errors.WaitCancelledException}. If the caller goes, a grant that came at the same
-   * moment ends with its ttl.
+   * <p>The server cancels the wait if the connection breaks, and the client then rejoins the end of the queue. With
+   * a caller-supplied nonce it throws {@link dev.holdfast.errors.WaitCancelledException} instead. A grant that
+   * races with cancellation is held until its TTL expires.
    *
-   * @param lock what to acquire, with its options
+   * @param lock the lock to acquire, including its options
    * @return the grant
    */
   DetachedGrant acquireDetached(HoldfastLock lock);
 
   /**
-   * {@link #acquireDetached} without blocking. Cancelling the future cancels the wait.
+   * Asynchronous version of {@link #acquireDetached}. Cancelling the future cancels the wait.
    *
-   * @param lock what to acquire, with its options
-   * @return the grant to come
+   * @param lock the lock to acquire, including its options
+   * @return a future for the grant
    */
   CompletableFuture<DetachedGrant> acquireDetachedAsync(HoldfastLock lock);
 
   /**
-   * Lets a detached grant live for its ttl from now on.
+   * Extends a detached grant by its TTL, counted from now.
    *
    * <p>Fails with {@code SESSION_EXPIRED} if the grant has ended, and with {@code SESSION_NOT_FOUND} or
-   * {@code NOT_HOLDER} if the reference is wrong, has long ended, or is outside the namespace that the client was given
-   * (HF-5.3).
+   * {@code NOT_HOLDER} if the reference is wrong, ended long ago, or is outside the client's namespace (HF-5.3).
    *
    * @param ref the {@link DetachedGrant#ref} of the grant
-   * @return the grant as it is then
+   * @return the renewed grant
    */
   DetachedGrant renewDetached(String ref);
 
   /**
-   * {@link #renewDetached} without blocking.
+   * Asynchronous version of {@link #renewDetached}.
    *
    * @param ref the {@link DetachedGrant#ref} of the grant
-   * @return the grant to come
+   * @return a future for the grant
    */
   CompletableFuture<DetachedGrant> renewDetachedAsync(String ref);
 
   /**
-   * Releases a detached grant. It counts once however often it is sent. Fails as {@link #renewDetached} does,
-   * except that a grant found to have ended after a failed attempt counts as released.
+   * Releases a detached grant. Internal retries are deduplicated. Fails as {@link #renewDetached} does, except that
+   * a retry that finds the grant already ended counts as success.
    *
    * @param ref the {@link DetachedGrant#ref} of the grant
-   * @return how often it is still held
+   * @return the remaining re-entry depth, which is 0 once the lock is released
    */
   int releaseDetached(String ref);
 
   /**
-   * {@link #releaseDetached} without blocking.
+   * Asynchronous version of {@link #releaseDetached}.
    *
    * @param ref the {@link DetachedGrant#ref} of the grant
-   * @return how often it is still held
+   * @return a future for the remaining re-entry depth
    */
   CompletableFuture<Integer> releaseDetachedAsync(String ref);
 
   /**
-   * Names an election.
+   * Returns the election with the given name, without campaigning.
    *
-   * @param name the name of its lock
+   * @param name the lock name
    * @return the election
    */
   default Election election(String name) {
@@ -160,25 +154,21 @@ public interface HoldfastClient extends AutoCloseable {
   }
 
   /**
-   * Names an election.
+   * Returns an election whose campaigns use the given options.
    *
-   * @param name the name of its lock
-   * @param options the options of its acquires
+   * @param name the lock name
+   * @param options the acquire options for each campaign
    * @return the election
    */
   Election election(String name, AcquireOptions options);
 
-  /**
-   * The id of the client's session, which is opened if there is none.
-   *
-   * @return the id
-   */
+  /** {@return the ID of the client's session, opening one if necessary} */
   long sessionId();
 
   /**
-   * Shows one lock: who holds it, who waits, what unclean ends left behind.
+   * Returns a lock's holders, waiters and lock-delay tombstones, using a linearizable read.
    *
-   * @param name its name
+   * @param name the lock name
    * @return the lock
    */
   default LockInfo getLock(String name) {
@@ -186,27 +176,26 @@ public interface HoldfastClient extends AutoCloseable {
   }
 
   /**
-   * Shows one lock.
+   * Returns a lock's holders, waiters and lock-delay tombstones.
    *
-   * @param name its name
-   * @param stale whether the node asked may answer at once from its own state, which may lag; also without
-   *     a quorum
+   * @param name the lock name
+   * @param stale whether to read the node's local state, which may lag but needs no quorum
    * @return the lock
    */
   LockInfo getLock(String name, boolean stale);
 
   /**
-   * {@link #getLock(String)} without blocking.
+   * Asynchronous version of {@link #getLock(String)}.
    *
-   * @param name its name
-   * @return the lock to come
+   * @param name the lock name
+   * @return a future for the lock's state
    */
   CompletableFuture<LockInfo> getLockAsync(String name);
 
   /**
-   * The locks at and below a prefix by name. Pages are fetched as the stream is read.
+   * Lists the locks at and below a prefix, sorted by name. Pages are fetched as the stream is consumed.
    *
-   * @param prefix the prefix; all if it is empty
+   * @param prefix the name prefix, or an empty string for all locks
    * @return the locks
    */
   default Stream<LockInfo> listLocks(String prefix) {
@@ -214,59 +203,55 @@ public interface HoldfastClient extends AutoCloseable {
   }
 
   /**
-   * The locks at and below a prefix by name.
+   * Like {@link #listLocks(String)}, with paging and consistency options.
    *
-   * @param prefix the prefix; all if it is empty
-   * @param pageSize how many to fetch at a time, 1 to 1000; 0 means 100
-   * @param stale whether the node asked may answer at once from its own state
+   * @param prefix the name prefix, or an empty string for all locks
+   * @param pageSize locks per request, from 1 to 1,000, or 0 for the default of 100
+   * @param stale whether to read the node's local state, which may lag but needs no quorum
    * @return the locks
    */
   Stream<LockInfo> listLocks(String prefix, int pageSize, boolean stale);
 
   /**
-   * {@link #listLocks(String)} without blocking.
+   * Asynchronous version of {@link #listLocks(String)}.
    *
-   * @param prefix the prefix; all if it is empty
-   * @return all of them
+   * @param prefix the name prefix, or an empty string for all locks
+   * @return a future for the complete list
    */
   CompletableFuture<List<LockInfo>> listLocksAsync(String prefix);
 
-  /**
-   * The sessions of the namespace by id.
-   *
-   * @return the sessions
-   */
+  /** {@return the sessions in the namespace, sorted by ID} */
   Stream<SessionInfo> listSessions();
 
   /**
-   * {@link #listSessions} without blocking.
+   * Asynchronous version of {@link #listSessions}.
    *
-   * @return all of them
+   * @return a future for the complete list
    */
   CompletableFuture<List<SessionInfo>> listSessionsAsync();
 
   /**
-   * What happens to the locks at and below a prefix. The first event is
-   * {@link dev.holdfast.info.LockEvent.Kind#PROGRESS}, after which nothing is missed.
+   * Watches the locks at and below a prefix. The first event is {@link dev.holdfast.info.LockEvent.Kind#PROGRESS},
+   * and every later change is reported.
    *
-   * @param prefix the prefix; everything if it is empty
-   * @return the events
+   * @param prefix the name prefix, or an empty string for all locks
+   * @return a watch that the caller must close
    */
   default Watch<LockEvent> watch(String prefix) {
     return watch(prefix, "");
   }
 
   /**
-   * What happens to the locks at and below a prefix, after an event that was seen before.
+   * Resumes a watch after a previously received event.
    *
-   * @param prefix the prefix; everything if it is empty
+   * @param prefix the name prefix, or an empty string for all locks
    * @param cursor the cursor of that event
-   * @return the events
+   * @return a watch that the caller must close
    */
   Watch<LockEvent> watch(String prefix, String cursor);
 
   /**
-   * Tells what the last waiter in the lock's queue waits for.
+   * Explains why the last waiter in a lock's queue is blocked.
    *
    * @param name the name of the lock
    * @return the explanation
@@ -274,41 +259,37 @@ public interface HoldfastClient extends AutoCloseable {
   Explanation explainLock(String name);
 
   /**
-   * {@link #explainLock} without blocking.
+   * Asynchronous version of {@link #explainLock}.
    *
    * @param name the name of the lock
-   * @return the explanation to come
+   * @return a future for the explanation
    */
   CompletableFuture<Explanation> explainLockAsync(String name);
 
   /**
-   * Tells what one waiting request waits for.
+   * Explains why a waiting request is blocked.
    *
-   * @param sessionId its session
-   * @param requestId its id within the session
+   * @param sessionId the session ID
+   * @param requestId the request ID within the session
    * @return the explanation
    */
   Explanation explainRequest(long sessionId, long requestId);
 
   /**
-   * {@link #explainRequest} without blocking.
+   * Asynchronous version of {@link #explainRequest}.
    *
-   * @param sessionId its session
-   * @param requestId its id within the session
-   * @return the explanation to come
+   * @param sessionId the session ID
+   * @param requestId the request ID within the session
+   * @return a future for the explanation
    */
   CompletableFuture<Explanation> explainRequestAsync(long sessionId, long requestId);
 
-  /**
-   * The calls of operators.
-   *
-   * @return them
-   */
+  /** {@return the administrative API} */
   Admin admin();
 
   /**
-   * Releases everything and ends the client's threads and connections. It may be called again, and then waits
-   * for the first call. Handles that were still held are lost, with {@link LostReason#CLOSED}.
+   * Releases all locks and shuts down the client's threads and connections (HF-11.9). Open handles are lost with
+   * {@link LostReason#CLOSED}. Further calls wait for the first one to finish.
    */
   @Override
   void close();

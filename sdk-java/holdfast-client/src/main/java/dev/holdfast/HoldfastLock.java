@@ -6,84 +6,69 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * One or more names to acquire together, each in a mode. Making one costs nothing and asks nobody, and it
- * may be used by many threads.
+ * A set of names and modes to acquire together. Instances are immutable and thread-safe, and creating one makes no
+ * network call.
  */
 public interface HoldfastLock {
-  /**
-   * The names and modes that an acquire asks for.
-   *
-   * @return the claims
-   */
+  /** {@return the names and modes to acquire} */
   List<Claim> claims();
 
-  /**
-   * The same lock for reading together with others.
-   *
-   * @return a lock
-   */
+  /** {@return a copy of this lock in shared mode} */
   default HoldfastLock shared() {
     return mode(Mode.SHARED);
   }
 
-  /**
-   * The same lock for oneself alone, which is what a lock is unless told otherwise.
-   *
-   * @return a lock
-   */
+  /** {@return a copy of this lock in exclusive mode, which is the default} */
   default HoldfastLock exclusive() {
     return mode(Mode.EXCLUSIVE);
   }
 
   /**
-   * The same lock in another mode.
+   * Returns a copy of this lock in another mode.
    *
-   * @param mode the mode of all its names
-   * @return a lock
+   * @param mode the mode for every name
+   * @return the new lock
    */
   HoldfastLock mode(Mode mode);
 
   /**
-   * The same lock with other options for those calls that are given none.
+   * Returns a copy of this lock with different default options.
    *
    * @param options the options
-   * @return a lock
+   * @return the new lock
    */
   HoldfastLock with(AcquireOptions options);
 
-  /**
-   * The options of calls that are given none.
-   *
-   * @return the options
-   */
+  /** {@return the options for calls that do not specify any} */
   AcquireOptions options();
 
   /**
-   * Waits until the lock is held, for the calling thread unless the options name an owner or a parent.
+   * Blocks until the lock is granted. The calling thread is the owner unless the options specify an owner or a
+   * parent.
    *
-   * <p>What the owner holds already is re-entered without a call. While nobody can be reached it goes on
-   * trying; but if there is no session yet and none can be opened within the call timeout, it fails.
+   * <p>A lock that the owner already holds is re-entered without a network call. The client retries while the
+   * cluster is unreachable, but fails if it has no session and cannot open one within the call timeout.
    * Interrupting the thread cancels the wait.
    *
    * <p>Close the handle before the current task ends. For a handle that outlives a task on a pooled thread, use
-   * {@link #acquireAsync()} or {@link AcquireOptions#reentrant(boolean) reentrant(false)}, so that the thread's next
-   * task cannot re-enter it (HF-11.5).
+   * {@link #acquireAsync()} or {@link AcquireOptions#reentrant(boolean) reentrant(false)}, so that the thread's
+   * next task cannot re-enter it (HF-11.5).
    *
    * @return the handle: close it to release the lock
-   * @throws dev.holdfast.errors.HeldException if a ForkJoinPool worker runs the caller inside another task that holds
-   *     the lock, so that waiting would never end
+   * @throws dev.holdfast.errors.HeldException if a ForkJoinPool worker runs the caller inside another task that
+   *     holds the lock, so that waiting would never end
    * @throws dev.holdfast.errors.WaitLimitException if the wait limit passed
-   * @throws dev.holdfast.errors.WaitCancelledException if the thread was interrupted, and still is
-   * @throws dev.holdfast.errors.HoldfastException for everything else
+   * @throws dev.holdfast.errors.WaitCancelledException if the thread was interrupted; its interrupt status stays set
+   * @throws dev.holdfast.errors.HoldfastException on any other failure
    */
   default Handle acquire() {
     return acquire(options());
   }
 
   /**
-   * {@link #acquire()} with a wait limit.
+   * Like {@link #acquire()}, with a wait limit.
    *
-   * @param waitLimit how long to wait at most
+   * @param waitLimit the maximum time to wait
    * @return the handle
    */
   default Handle acquire(Duration waitLimit) {
@@ -91,59 +76,55 @@ public interface HoldfastLock {
   }
 
   /**
-   * {@link #acquire()} with options.
+   * Like {@link #acquire()}, with options.
    *
-   * @param options the options, instead of those of the lock
+   * @param options options that replace the lock's defaults
    * @return the handle
    */
   Handle acquire(AcquireOptions options);
 
   /**
-   * Takes the lock if it is free.
+   * Acquires the lock only if it is available immediately.
    *
    * @return the handle, or empty if the lock is held
    */
   Optional<Handle> tryAcquire();
 
   /**
-   * Acquires without blocking, for an owner of its own unless the options name one. Cancelling the future
-   * cancels the wait, and so does completing it in another way.
+   * Acquires the lock asynchronously, for a new owner unless the options specify one. Cancelling the future, or
+   * completing it by other means such as {@code orTimeout}, cancels the wait.
    *
-   * @return the handle to come
+   * @return a future for the handle
    */
   default CompletableFuture<Handle> acquireAsync() {
     return acquireAsync(options());
   }
 
   /**
-   * {@link #acquireAsync()} with a wait limit.
+   * Like {@link #acquireAsync()}, with a wait limit.
    *
-   * @param waitLimit how long to wait at most
-   * @return the handle to come
+   * @param waitLimit the maximum time to wait
+   * @return a future for the handle
    */
   default CompletableFuture<Handle> acquireAsync(Duration waitLimit) {
     return acquireAsync(options().waitLimit(waitLimit));
   }
 
   /**
-   * {@link #acquireAsync()} with options.
+   * Like {@link #acquireAsync()}, with options.
    *
-   * @param options the options, instead of those of the lock
-   * @return the handle to come
+   * @param options options that replace the lock's defaults
+   * @return a future for the handle
    */
   CompletableFuture<Handle> acquireAsync(AcquireOptions options);
 
   /**
-   * {@link #tryAcquire} without blocking.
+   * Asynchronous version of {@link #tryAcquire}.
    *
-   * @return the handle to come, or empty if the lock is held
+   * @return a future for the handle, which is empty if the lock is held
    */
   CompletableFuture<Optional<Handle>> tryAcquireAsync();
 
-  /**
-   * The lock as the interface of the JDK, for code that knows nothing of Holdfast.
-   *
-   * @return a view of this lock
-   */
+  /** {@return a view of this lock as a {@link java.util.concurrent.locks.Lock}} */
   LockView asLock();
 }

@@ -2,18 +2,18 @@ package dev.holdfast;
 
 /** Why a lock was lost. */
 public enum LostReason {
-  /** The session, the lease or the longest hold ran out, as far as the client knows. */
+  /** The session, lease or maximum hold time expired, or may have expired according to the client's clock. */
   EXPIRED,
-  /** An operator ended it. */
+  /** An operator revoked the grant or its session. */
   REVOKED,
-  /** Its owner was the victim of a deadlock and had asked to release everything. */
+  /** The owner was a deadlock victim with {@link DeadlockAction#RELEASE_OWNER}. */
   VICTIM,
   /** The client, or its session, was closed while the lock was held. */
   CLOSED,
   /** The cluster was restored from a backup, or replaced by another one. */
   FORKED;
 
-  /** The reason in words. */
+  /** Returns the name in lower case. */
   @Override
   public String toString() {
     return name().toLowerCase(java.util.Locale.ROOT);

@@ -1,16 +1,16 @@
 package dev.holdfast;
 
-/** How a lock is held. Two owners may hold a name together only in compatible modes. */
+/** A lock mode. Two owners can hold the same name only if their modes are compatible (HF-3). */
 public enum Mode {
-  /** Nobody else may hold the name, nor anything below it. */
+  /** Excludes all other owners from the name and its descendants. */
   EXCLUSIVE("X"),
-  /** Many may hold it together, nobody exclusively meanwhile. */
+  /** Admits other readers and excludes writers. */
   SHARED("S"),
-  /** A shared claim somewhere below. */
+  /** Declares an intent to take shared locks on descendants. */
   INTENTION_SHARED("IS"),
-  /** An exclusive claim somewhere below. */
+  /** Declares an intent to take exclusive locks on descendants. */
   INTENTION_EXCLUSIVE("IX"),
-  /** Shared here, exclusive claims below. */
+  /** Combines {@link #SHARED} and {@link #INTENTION_EXCLUSIVE}. */
   SHARED_INTENTION_EXCLUSIVE("SIX");
 
   private final String letters;
@@ -19,20 +19,16 @@ public enum Mode {
     this.letters = letters;
   }
 
-  /**
-   * The mode as its usual letters.
-   *
-   * @return X, S, IS, IX or SIX
-   */
+  /** {@return the standard abbreviation: X, S, IS, IX or SIX} */
   public String letters() {
     return letters;
   }
 
   /**
-   * Whether holding this mode makes a claim of another one superfluous.
+   * Reports whether this mode is at least as strong as another.
    *
-   * @param other the mode of the claim
-   * @return whether it does
+   * @param other the mode to compare with
+   * @return true if holding this mode implies holding {@code other}
    */
   public boolean covers(Mode other) {
     return switch (this) {
@@ -44,7 +40,7 @@ public enum Mode {
     };
   }
 
-  /** The mode in words, as messages have it. */
+  /** Returns the name used in messages, such as {@code intention-shared}. */
   @Override
   public String toString() {
     return name().toLowerCase(java.util.Locale.ROOT).replace('_', '-');

@@ -1,11 +1,11 @@
 package dev.holdfast;
 
 /**
- * One line of work: a thread, a task, a job. An owner may acquire again what it holds, and never waits
- * for itself.
+ * The identity that holds locks, such as a thread, task or job. An owner re-enters its own locks and never waits
+ * for itself (HF-11.5).
  *
- * <p>Blocking calls are made for their thread, platform or virtual. Asynchronous calls belong to no
- * thread: each is made for an owner of its own, unless {@link AcquireOptions#owner} names one. Owners are
- * made by {@link HoldfastClient#newOwner} and found with {@link Handle#owner}; do not implement this.
+ * <p>By default, the owner of a blocking acquire is the calling thread, and each asynchronous acquire has a new
+ * owner. To choose one, pass the result of {@link HoldfastClient#newOwner} or {@link Handle#owner} to
+ * {@link AcquireOptions#owner(Owner)}. Owners are thread-safe. Do not implement this interface.
  */
 public interface Owner {}

@@ -5,35 +5,35 @@ import java.util.Iterator;
 import java.util.Optional;
 
 /**
- * A sequence of things as they happen, until it is closed. It reconnects and resumes by itself. Only one
- * thread reads it.
+ * A stream of events that reconnects and resumes automatically until it is closed. Only one thread may read it.
  *
- * @param <T> what happens
+ * @param <T> the event type
  */
 public interface Watch<T> extends AutoCloseable, Iterable<T> {
   /**
-   * Waits for the next one.
+   * Blocks until the next event arrives.
    *
-   * @return what happened
-   * @throws dev.holdfast.errors.CompactedException once, if something was missed; it goes on from there
-   * @throws dev.holdfast.errors.WaitCancelledException if the thread was interrupted, and still is
-   * @throws dev.holdfast.errors.ClosedException if it was closed
+   * @return the event
+   * @throws dev.holdfast.errors.CompactedException if events were missed; the next call resumes from the present
+   *     (HF-9.3)
+   * @throws dev.holdfast.errors.WaitCancelledException if the thread was interrupted; its interrupt status stays set
+   * @throws dev.holdfast.errors.ClosedException if the watch or the client was closed
    */
   T next();
 
   /**
-   * Waits for the next one for a while.
+   * Blocks until the next event arrives or the timeout elapses.
    *
-   * @param patience how long to wait
-   * @return what happened, or empty if nothing did
+   * @param patience the maximum time to wait
+   * @return the event, or empty on timeout
    */
   Optional<T> next(Duration patience);
 
-  /** Never ends; each step is {@link #next()}. */
+  /** Returns an infinite iterator that calls {@link #next()}. */
   @Override
   Iterator<T> iterator();
 
-  /** Ends it. */
+  /** Stops the watch. */
   @Override
   void close();
 }

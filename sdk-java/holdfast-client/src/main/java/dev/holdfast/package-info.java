@@ -1,2 +1,2 @@
-/** Locks that are held across machines. Begin with {@link dev.holdfast.Holdfast}. */
+/** The Holdfast distributed lock client. Create a client with {@link dev.holdfast.Holdfast}. */
 package dev.holdfast;

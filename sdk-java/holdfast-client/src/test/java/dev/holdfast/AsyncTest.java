@@ -31,7 +31,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 
-/** The calls that return futures, against a real node. */
+/** Tests the future-based API against a real server. */
 class AsyncTest {
   private static HoldfastClient client;
 
@@ -118,7 +118,7 @@ class AsyncTest {
     }
   }
 
-  /** Whoever ends the future ends the wait: cancel, a time limit of the future, completion by others. */
+  /** Covers cancel, orTimeout and external completion. */
   @Test
   void endingTheFutureEndsTheWait() throws Exception {
     String name = name();
@@ -137,7 +137,7 @@ class AsyncTest {
     }
   }
 
-  /** HF-7.5: a grant whose caller has gone is given back, whenever it went. */
+  /** HF-7.5. */
   @Test
   void nothingIsHeldThatNobodyHasAHandleOf() {
     String name = name();
@@ -207,7 +207,7 @@ class AsyncTest {
     of(both.releaseAsync());
   }
 
-  /** HF-11.9: a raised conversion whose caller has gone is lowered again. */
+  /** HF-11.9. */
   @Test
   void conversionIsUndone() throws Exception {
     String name = name();
@@ -248,7 +248,6 @@ class AsyncTest {
     })));
   }
 
-  /** What a run has asked for and not got by its end is not wanted any more. */
   @Test
   void aRunLeavesWhatItStillWaitsFor() throws Exception {
     String name = name();
@@ -277,12 +276,12 @@ class AsyncTest {
     of(election.resignAsync());
     of(election.resignAsync());
     assertEquals(Optional.empty(), of(election.leaderAsync()));
-    // Whoever leads may resign at once, also where the future completes.
+    // Resigning must work from within the campaign's completion callback.
     of(election.campaignAsync("three").thenCompose(h -> election.resignAsync()));
     assertEquals(Optional.empty(), of(election.leaderAsync()));
   }
 
-  /** HF-11.1: 500 waits at a time do not keep a session of 3 s from being renewed. */
+  /** HF-11.1: a session with a 3 s TTL survives 500 concurrent waits. */
   @Test
   void manyWaitsAndPunctualRenewals() throws Exception {
     String name = name();

@@ -11,10 +11,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.DoubleStream;
 import org.junit.jupiter.api.Test;
 
-/**
- * What batching brings: operations a second of one loop, and of 64 through one client. And what is left of the first
- * when its owner holds many leases. {@code make java-bench} runs it against a node of its own.
- */
+/** Measures the gain from batching and the cost of holding many leases. Run it with {@code make java-bench}. */
 class Bench {
   private static final long SECONDS = 5;
   private static final int HELD = 5000;
@@ -23,7 +20,7 @@ class Bench {
   @Test
   void batching() throws Exception {
     try (HoldfastClient client = Holdfast.connect(TestServer.url())) {
-      measure(client, 64, 2); // until the machine knows the code
+      measure(client, 64, 2); // JIT warm-up
       long one = measure(client, 1, SECONDS);
       long many = measure(client, 64, SECONDS);
       System.out.printf(" 1 loop:  %8d operations a second%n64 loops: %8d operations a second%n"
@@ -32,7 +29,7 @@ class Bench {
     }
   }
 
-  /** Measures one thread in turns through two clients, of which one has many leases for it. */
+  /** Alternates one thread between a client with no locks and a client with 5,000 leases. */
   @Test
   void growth() {
     try (HoldfastClient bare = Holdfast.connect(TestServer.url());
@@ -46,7 +43,7 @@ class Bench {
     }
   }
 
-  /** Locks of the calling thread in a second, each with a deadline that comes before all others. */
+  /** Counts acquire-release cycles in one second. Each lock has the session's earliest deadline. */
   private static double alone(HoldfastClient client) {
     long locks = 0;
     for (long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(1); System.nanoTime() < end; locks++) {
@@ -55,7 +52,7 @@ class Bench {
     return locks;
   }
 
-  /** Acquires and releases count one each. */
+  /** Returns operations per second, counting acquires and releases separately. */
   private static long measure(HoldfastClient client, int loops, long seconds) throws Exception {
     AtomicLong operations = new AtomicLong();
     long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(seconds);

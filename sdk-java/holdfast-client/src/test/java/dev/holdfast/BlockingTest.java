@@ -37,7 +37,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 
-/** The blocking calls against a real node. */
+/** Tests the blocking API against a real server. */
 class BlockingTest {
   private static final AcquireOptions DEFAULTS = AcquireOptions.defaults();
   private static HoldfastClient client;
@@ -55,7 +55,7 @@ class BlockingTest {
     other.close();
   }
 
-  /** Runs something in a thread of its own. */
+  /** Runs a task on a new daemon thread. */
   static <T> FutureTask<T> go(Callable<T> work) {
     FutureTask<T> task = new FutureTask<>(work);
     Thread t = new Thread(task);
@@ -162,7 +162,7 @@ class BlockingTest {
     handle.release();
   }
 
-  /** HF-11.9: a release is tried even by a thread that is interrupted. */
+  /** HF-11.9. */
   @Test
   void interruptedThreadsRelease() {
     String name = name();
@@ -176,7 +176,7 @@ class BlockingTest {
     assertTrue(Thread.interrupted());
   }
 
-  /** HF-11.5: the owner is the thread; what it holds is re-entered without a call. */
+  /** HF-11.5. */
   @Test
   void reentryByThread() throws Exception {
     String name = name();
@@ -261,9 +261,9 @@ class BlockingTest {
     assertThrows(LostException.class, handle::renew);
     LostException told = assertThrows(LostException.class, handle::close);
     assertEquals(handle.token(), told.token());
-    handle.close(); // it was told once, and is over
+    handle.close(); // only the first close reports the loss
     try (Handle again = client.lock(name).acquire(Duration.ofSeconds(20))) {
-      again.check(); // the loss of one grant leaves its session alone
+      again.check(); // the session survives the loss of one grant
     }
     Handle bounded = client.lock(name).acquire(DEFAULTS.maxHold(Duration.ofMillis(300)));
     assertEquals(LostReason.EXPIRED,
@@ -309,7 +309,7 @@ class BlockingTest {
     }
   }
 
-  /** HF-8.4, HF-11.7: one of two who wait for each other is the victim, and begins anew. */
+  /** HF-8.4, HF-11.7. */
   @Test
   void runBeginsAnewForTheVictim() throws Exception {
     String a = name();
@@ -352,7 +352,7 @@ class BlockingTest {
           throw victim;
         });
       } catch (DeadlockVictimException e) {
-        Thread.currentThread().interrupt(); // the outermost one stops instead of trying again
+        Thread.currentThread().interrupt(); // stops the outer run from retrying
         throw e;
       }
     }));
@@ -384,7 +384,7 @@ class BlockingTest {
     }
   }
 
-  /** HF-11.9: closing releases, and what was still held is lost; nobody waits for ever. */
+  /** HF-11.9. */
   @Test
   void closing() throws Exception {
     String name = name();
@@ -407,7 +407,6 @@ class BlockingTest {
     handle.release();
   }
 
-  /** A call that begins while the client is closed is not forgotten, and fails. */
   @Test
   void nobodyWaitsForAClosedClient() throws Exception {
     for (int round = 0; round < 20; round++) {

@@ -24,7 +24,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** Three real nodes, and what happens when the leader is killed; and what a closed client leaves. */
+/** Tests failover and resource cleanup against a real three-node cluster. */
 class ClusterTest {
   private Server cluster;
 
@@ -42,7 +42,7 @@ class ClusterTest {
     return Holdfast.connect(cluster.urls().toArray(new String[0]));
   }
 
-  /** Kills a node at once, as kill -9 does. */
+  /** Sends SIGKILL to a node. */
   private void kill(String url) {
     ProcessHandle.of(cluster.pids().get(cluster.urls().indexOf(url))).orElseThrow().destroyForcibly();
   }
@@ -53,7 +53,6 @@ class ClusterTest {
         .map(Member::clientUrl).findFirst().orElseThrow();
   }
 
-  /** Locks, queues and tokens survive; nothing is lost, and a wait goes on where it stood. */
   @Test
   void theLeaderIsKilled() throws Exception {
     try (HoldfastClient c = connect(); HoldfastClient other = connect()) {
@@ -78,7 +77,6 @@ class ClusterTest {
     }
   }
 
-  /** A client that knows one follower alone finds the leader by its answers; leadership can be moved. */
   @Test
   void followersLeadToTheLeader() {
     try (HoldfastClient c = connect()) {
@@ -91,7 +89,7 @@ class ClusterTest {
         try (Handle h = one.lock("x").acquire()) {
           h.check();
         }
-        kill(follower); // the only one it was told of
+        kill(follower); // the client's only configured endpoint
         try (Handle h = one.lock("x").acquire(Duration.ofSeconds(20))) {
           h.check();
         }
@@ -103,7 +101,6 @@ class ClusterTest {
     }
   }
 
-  /** Exactly once: after the fail-over nothing is held that nobody has a handle of. */
   @Test
   void loopsAcrossAFailOver() throws Exception {
     try (HoldfastClient c = connect()) {
@@ -134,20 +131,20 @@ class ClusterTest {
     }
   }
 
-  /** Threads of clients that this process has. */
+  /** Returns the names of all SDK and gRPC threads in this JVM. */
   private static List<String> threads() {
     return Thread.getAllStackTraces().keySet().stream().map(Thread::getName)
         .filter(n -> n.startsWith("holdfast-") && !n.equals("holdfast-testing") || n.startsWith("grpc-")).toList();
   }
 
-  /** How many sockets this process has open. */
+  /** Counts this process's open sockets. */
   private static long sockets() {
     try (Stream<Path> open = Files.list(Path.of("/proc/self/fd"))) {
       return open.filter(fd -> {
         try {
           return Files.readSymbolicLink(fd).toString().startsWith("socket:");
         } catch (IOException e) {
-          return false; // closed meanwhile
+          return false; // closed since the directory was listed
         }
       }).count();
     } catch (IOException e) {
@@ -155,7 +152,7 @@ class ClusterTest {
     }
   }
 
-  /** HF-11.9: a closed client leaves no threads and no connections. */
+  /** HF-11.9. */
   @Test
   void aClosedClientLeavesNothing() {
     eventually("the clients of other tests have ended", () -> threads().isEmpty());

@@ -19,7 +19,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
-/** Grants that outlive their process, against a real node. */
+/** Tests detached grants against a real server. */
 class DetachedTest {
   private static final AcquireOptions TRY = AcquireOptions.defaults().waitLimit(Duration.ZERO);
 

@@ -24,7 +24,7 @@ import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.TestFactory;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The examples print what they should, and the snippets of the README compile and run. */
+/** Compiles and runs the examples and the README snippets, and checks the output of the examples. */
 class DocsTest {
   private static final Pattern SNIPPET = Pattern.compile("```java\n(.*?)```", Pattern.DOTALL);
 
@@ -64,7 +64,7 @@ class DocsTest {
         .map(name -> DynamicTest.dynamicTest(name, () -> run(name)));
   }
 
-  /** A snippet as a program: its imports above, the rest in main. */
+  /** Wraps a snippet in a class with a main method. */
   private Path program(String name, String snippet) throws IOException {
     Map<Boolean, String> parts = snippet.lines().collect(Collectors.partitioningBy(
         line -> line.startsWith("import "), Collectors.joining("\n")));

@@ -18,9 +18,8 @@ import java.util.OptionalLong;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 
-/** HF-6.4: a write below the greatest token seen is refused, and a read below the greatest written. */
+/** Tests each fencing helper against the rule in HF-6.4. */
 class FenceTest {
-  /** Anything that checks tokens. */
   private interface Checker {
     void check(long token, Access access) throws Exception;
   }

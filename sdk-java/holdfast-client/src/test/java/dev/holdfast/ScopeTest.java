@@ -22,7 +22,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 
-/** Where handles, runs and the threads that own them begin and end, against a real node. */
+/** Tests the lifetimes of handles, runs and owners against a real server. */
 class ScopeTest {
   private static HoldfastClient client;
 
@@ -50,14 +50,14 @@ class ScopeTest {
     return handle;
   }
 
-  /** HF-11.5: a worker that waits for a future runs other tasks meanwhile, which would hold what it holds. */
+  /** HF-11.5: a task run by a blocked ForkJoinPool worker would re-enter that worker's locks. */
   @Test
   void noOtherTaskRunsInAThreadThatWaits() throws Exception {
     ForkJoinPool pool = ForkJoinPool.commonPool();
     assertEquals(2, pool.getParallelism(), "as the pom says: with less, tasks do not go there");
     CompletableFuture<Void> over = new CompletableFuture<>();
     CompletableFuture<Void> occupied = new CompletableFuture<>();
-    pool.execute(() -> { // or the other worker takes the task first
+    pool.execute(() -> { // occupies the second worker so that it cannot steal the task
       occupied.complete(null);
       eventually("the test is over", over::isDone);
     });
@@ -78,7 +78,10 @@ class ScopeTest {
     }
   }
 
-  /** Such as a full pool whose policy is that the caller runs: the caller renews, or reads from the network. */
+  /**
+   * An inline executor, such as a full pool with CallerRunsPolicy, would run callbacks on the timer or network
+   * thread.
+   */
   @Test
   void anExecutorThatRunsInItsCallerHoldsNothingUp() throws Exception {
     String name = name();
@@ -90,7 +93,7 @@ class ScopeTest {
     }
   }
 
-  /** HF-11.2: it is a use of the handle, even if it has nothing to change. */
+  /** HF-11.2: the loss is reported even though the mode is already exclusive. */
   @Test
   void aLostLockIsNotUpgraded() throws Exception {
     Handle lost = revoked(client.lock(name()).acquire());
@@ -109,7 +112,7 @@ class ScopeTest {
     assertFalse(inner.lost().toCompletableFuture().isDone());
   }
 
-  /** HF-11.3: its token would pass a fence, with what was read under the lock that is lost. */
+  /** HF-11.3: a new token would let data that was read under the lost lock pass a fence. */
   @Test
   void aViewDoesNotLockAnewWithinALoss() throws Exception {
     LockView view = client.lock(name()).asLock();
@@ -190,7 +193,7 @@ class ScopeTest {
     assertInstanceOf(NullPointerException.class, failure(client.runAsync(owner -> null)));
   }
 
-  /** What it gets after a loss is its own, or it would wait for itself. */
+  /** With a new key, the owner would block on the grant of its own pending acquire. */
   @Test
   void anOwnerThatWaitsStaysTheSameAfterALoss() throws Exception {
     AcquireOptions mine = AcquireOptions.defaults().owner(client.newOwner());

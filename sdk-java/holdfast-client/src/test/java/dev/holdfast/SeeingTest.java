@@ -21,7 +21,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 
-/** Lists, explanations, watches and elections against a real node. */
+/** Tests listings, explanations, watches and elections against a real server. */
 class SeeingTest {
   private static HoldfastClient client;
   private static HoldfastClient other;

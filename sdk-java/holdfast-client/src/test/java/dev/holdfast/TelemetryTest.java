@@ -21,7 +21,7 @@ import java.util.Map;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
 
-/** What OpenTelemetry is told. */
+/** Tests the spans and metrics that are reported to OpenTelemetry. */
 class TelemetryTest {
   @Test
   void acquiresHoldsAndLosses() {

@@ -6,13 +6,13 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BooleanSupplier;
 
-/** What the tests share: a server, names, and a way to wait. */
+/** Shared test fixtures: a server, unique lock names and a polling helper. */
 public final class TestServer {
   private static final AtomicInteger NAMES = new AtomicInteger();
 
   private TestServer() {}
 
-  /** One node for all tests of this process. */
+  /** Lazily starts one node for all tests in this JVM. */
   private static final class Shared {
     static final Server SERVER = Server.start(1, binary());
   }
@@ -26,18 +26,18 @@ public final class TestServer {
     return "test/" + NAMES.incrementAndGet();
   }
 
-  /** The executable: bin/holdfast of the repository, or HOLDFAST_BIN. */
+  /** Returns $HOLDFAST_BIN, or the repository's bin/holdfast. */
   public static Path binary() {
     String given = System.getenv("HOLDFAST_BIN");
     return given != null ? Path.of(given) : repository().resolve("bin/holdfast");
   }
 
-  /** The repository, above the module that the tests run in. */
+  /** Returns the repository root. Tests run in sdk-java/holdfast-client. */
   public static Path repository() {
     return Path.of("").toAbsolutePath().getParent().getParent();
   }
 
-  /** Waits until something is so. The time bounds a failure, and nothing waits for it. */
+  /** Polls until a condition is true, and fails after 20 s. */
   public static void eventually(String what, BooleanSupplier so) {
     long until = System.nanoTime() + TimeUnit.SECONDS.toNanos(20);
     while (!so.getAsBoolean()) {

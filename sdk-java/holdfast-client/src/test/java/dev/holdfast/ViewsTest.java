@@ -19,7 +19,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 
-/** Locks as the interfaces of the JDK, against a real node. */
+/** Tests the JDK Lock and ReadWriteLock views against a real server. */
 class ViewsTest {
   private static HoldfastClient client;
 
@@ -59,7 +59,6 @@ class ViewsTest {
     assertThrows(UnsupportedOperationException.class, lock::newCondition);
   }
 
-  /** What is written under the lock can be fenced, whoever locked it. */
   @Test
   void theHandleOfTheThread() throws Exception {
     LockView view = client.lock(name()).asLock();
@@ -137,7 +136,7 @@ class ViewsTest {
     var holder = client.getLock(name).holders().get(0);
     client.admin().revokeGrant(holder.grant().id() + "-" + holder.sessionId(), "why");
     eventually("it is told", () -> client.getLock(name).holdersTotal() == 0);
-    // The loss is told by the events, or by the refusal of the release.
+    // Either the loss event or the rejected release reports the loss, whichever comes first.
     try {
       lock.unlock();
       throw new AssertionError("it was lost");

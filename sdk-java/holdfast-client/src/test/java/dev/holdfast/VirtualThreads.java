@@ -11,8 +11,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Lock;
 
 /**
- * A program of 200 threads, virtual ones where there are any, that wait for each other's locks. Run on one carrier
- * it ends only if no thread that waits keeps its carrier.
+ * Runs 200 contending threads, which are virtual if the JDK supports that. With a single carrier thread, the
+ * program hangs if a waiting thread pins the carrier.
  */
 final class VirtualThreads {
   private static final int THREADS = 200;
@@ -89,7 +89,7 @@ final class VirtualThreads {
     return Runtime.version().feature() >= 21;
   }
 
-  /** Thread.startVirtualThread, which this code cannot name on JDK 17. */
+  /** Calls Thread.startVirtualThread by reflection, because this code compiles for JDK 17. */
   private static Thread start(Runnable task) {
     if (!isThere()) {
       Thread t = new Thread(task);

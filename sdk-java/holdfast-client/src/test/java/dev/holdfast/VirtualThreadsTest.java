@@ -13,8 +13,8 @@ import org.junit.jupiter.api.TestReporter;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * HF-11.5: the owner is the thread, virtual ones too, and a thread that waits keeps no carrier. Runs on the JDK that
- * $HOLDFAST_JAVA21 names if this one has no virtual threads; without either it runs on platform threads, and says so.
+ * HF-11.5: each virtual thread is an owner, and waiting does not pin its carrier. On JDK 17 the test runs the JVM
+ * in $HOLDFAST_JAVA21, or falls back to platform threads if that is unset.
  */
 class VirtualThreadsTest {
   @TempDir Path dir;

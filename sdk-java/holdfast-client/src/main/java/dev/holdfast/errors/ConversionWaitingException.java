@@ -1,13 +1,13 @@
 package dev.holdfast.errors;
 
-/** Another conversion of the same grant waits. */
+/** Another conversion of the same grant is already waiting. */
 public class ConversionWaitingException extends HoldfastException {
   private static final long serialVersionUID = 1L;
 
   /**
-   * Made by the client, and by tests of programs that use it.
+   * Creates an exception.
    *
-   * @param details what is known
+   * @param details the details of the failure
    */
   public ConversionWaitingException(Details details) {
     super(details);

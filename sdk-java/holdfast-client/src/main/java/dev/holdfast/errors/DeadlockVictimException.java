@@ -1,13 +1,13 @@
 package dev.holdfast.errors;
 
-/** The wait closed a deadlock and was chosen to end; {@link #cycle} spells it out. */
+/** The wait was aborted to break a deadlock; {@link #cycle} describes the cycle. */
 public class DeadlockVictimException extends HoldfastException {
   private static final long serialVersionUID = 1L;
 
   /**
-   * Made by the client, and by tests of programs that use it.
+   * Creates an exception.
    *
-   * @param details what is known
+   * @param details the details of the failure
    */
   public DeadlockVictimException(Details details) {
     super(details);

@@ -1,13 +1,13 @@
 package dev.holdfast.errors;
 
-/** The lock is held by somebody else, and the acquire did not want to wait. */
+/** The lock is held by another owner, and the acquire was not allowed to wait. */
 public class HeldException extends HoldfastException {
   private static final long serialVersionUID = 1L;
 
   /**
-   * Made by the client, and by tests of programs that use it.
+   * Creates an exception.
    *
-   * @param details what is known
+   * @param details the details of the failure
    */
   public HeldException(Details details) {
     super(details);

@@ -10,11 +10,11 @@ import java.util.Objects;
 import java.util.Optional;
 
 /**
- * A failed call.
+ * The base class of the client's exceptions. Each {@link Reason} has one subclass:
  *
  * <pre>
  * HoldfastException
- *   UnavailableException             not now, maybe later or elsewhere
+ *   UnavailableException             (transient; a retry may succeed)
  *     NotLeaderException, NoQuorumException, OutcomeUnknownException, ShuttingDownException,
  *     CircuitOpenException
  *   HeldException, WaitLimitException, WaitCancelledException, DeadlockVictimException, RevokedException
@@ -31,15 +31,15 @@ public class HoldfastException extends RuntimeException {
   private static final long serialVersionUID = 1L;
 
   private final transient Details details;
-  /** Why. */
+  /** The machine-readable reason. */
   private final Reason reason;
 
   /**
-   * Made by the client, and by tests of programs that use it; see {@link Reason#exception(Details)}.
+   * Creates an exception. Use {@link Reason#exception(Details)} to get the subclass that matches the reason.
    *
-   * @param details what is known
+   * @param details the details of the failure
    */
-  @SuppressWarnings("this-escape") // to Throwable; without a cause here, one may be given later
+  @SuppressWarnings("this-escape") // initCause is conditional so that callers can still set a cause later
   public HoldfastException(Details details) {
     super(text(details));
     if (details.cause != null) {
@@ -54,111 +54,67 @@ public class HoldfastException extends RuntimeException {
     return d.hint.isEmpty() ? text : text + " (hint: " + d.hint + ")";
   }
 
-  /** After deserialization only text and reason are left. */
+  /** Returns the details. Only the message and the reason survive deserialization. */
   private Details known() {
     return details == null ? new Details().reason(reason) : details;
   }
 
-  /**
-   * What is known, to make another exception of.
-   *
-   * @return a copy
-   */
+  /** {@return a copy of the details, from which another exception can be built} */
   public final Details details() {
     return known().copy();
   }
 
-  /**
-   * Why, for programs.
-   *
-   * @return the reason
-   */
+  /** {@return the machine-readable reason} */
   public final Reason reason() {
     return reason;
   }
 
-  /**
-   * What to try, for people.
-   *
-   * @return may be empty
-   */
+  /** {@return a suggested remedy, or an empty string} */
   public final String hint() {
     return known().hint;
   }
 
-  /**
-   * The field at fault, with the reasons that begin with INVALID.
-   *
-   * @return may be empty
-   */
+  /** {@return the path of the invalid field, or an empty string} */
   public final String field() {
     return known().field;
   }
 
-  /**
-   * The limit that was passed, in words.
-   *
-   * @return may be empty
-   */
+  /** {@return a description of the limit that was exceeded, or an empty string} */
   public final String limit() {
     return known().limit;
   }
 
-  /**
-   * How long to wait before trying again.
-   *
-   * @return zero if the server did not say
-   */
+  /** {@return the retry delay that the server suggested, or zero} */
   public final Duration retryAfter() {
     return known().retryAfter;
   }
 
-  /**
-   * Why the session or grant ended.
-   *
-   * @return empty if it did not
-   */
+  /** {@return why the session or grant ended, or empty if it has not ended} */
   public final Optional<EndReason> ended() {
     return Optional.ofNullable(known().ended);
   }
 
-  /**
-   * The place in the queue when last heard of.
-   *
-   * @return 0 if it did not wait
-   */
+  /** {@return the last known position in the wait queue, or 0 if the request did not wait} */
   public final int position() {
     return known().position;
   }
 
-  /**
-   * Who was in the way when last heard of.
-   *
-   * @return the first 16
-   */
+  /** {@return up to 16 of the request's last known blockers} */
   public final List<Blocker> blockers() {
     return known().blockers;
   }
 
-  /**
-   * How many were in the way.
-   *
-   * @return their number
-   */
+  /** {@return the total number of blockers} */
   public final int blockersTotal() {
     return known().blockersTotal;
   }
 
-  /**
-   * The deadlock, with {@link DeadlockVictimException}.
-   *
-   * @return each waits for the next one, the last for the first
-   */
+  /** {@return the cycle of a {@link DeadlockVictimException}, in which each step waits for the next} */
   public final List<CycleStep> cycle() {
     return known().cycle;
   }
 
-  /** What is known about a failure. Each method changes it and returns it. */
+  /** A mutable builder for the details of a failure. Not thread-safe. */
   public static final class Details {
     private Reason reason = Reason.INTERNAL;
     private String message = "";
@@ -173,7 +129,7 @@ public class HoldfastException extends RuntimeException {
     private List<CycleStep> cycle = List.of();
     private Throwable cause;
 
-    /** Nothing is known yet. */
+    /** Creates empty details with the reason {@link Reason#INTERNAL}. */
     public Details() {}
 
     private Details copy() {
@@ -193,20 +149,12 @@ public class HoldfastException extends RuntimeException {
       return d;
     }
 
-    /**
-     * The reason.
-     *
-     * @return why
-     */
+    /** {@return the reason} */
     public Reason reason() {
       return reason;
     }
 
-    /**
-     * The message without the hint.
-     *
-     * @return what and which
-     */
+    /** {@return the message without the hint} */
     public String message() {
       return message;
     }
@@ -214,8 +162,8 @@ public class HoldfastException extends RuntimeException {
     /**
      * Sets the reason.
      *
-     * @param reason why
-     * @return this
+     * @param reason the machine-readable reason
+     * @return this builder
      */
     public Details reason(Reason reason) {
       this.reason = Objects.requireNonNull(reason);
@@ -225,8 +173,8 @@ public class HoldfastException extends RuntimeException {
     /**
      * Sets the message.
      *
-     * @param message what and which, in lower case
-     * @return this
+     * @param message a description that starts in lower case
+     * @return this builder
      */
     public Details message(String message) {
       this.message = Objects.requireNonNull(message);
@@ -236,8 +184,8 @@ public class HoldfastException extends RuntimeException {
     /**
      * Sets the hint.
      *
-     * @param hint what to try
-     * @return this
+     * @param hint a suggested remedy
+     * @return this builder
      */
     public Details hint(String hint) {
       this.hint = Objects.requireNonNull(hint);
@@ -245,11 +193,11 @@ public class HoldfastException extends RuntimeException {
     }
 
     /**
-     * Sets the field at fault.
+     * Sets the invalid field.
      *
-     * @param field its path
-     * @param limit the limit that was passed, in words
-     * @return this
+     * @param field the field's path
+     * @param limit a description of the limit that was exceeded
+     * @return this builder
      */
     public Details field(String field, String limit) {
       this.field = Objects.requireNonNull(field);
@@ -258,10 +206,10 @@ public class HoldfastException extends RuntimeException {
     }
 
     /**
-     * Sets how long to wait.
+     * Sets the suggested retry delay.
      *
-     * @param retryAfter how long
-     * @return this
+     * @param retryAfter the delay
+     * @return this builder
      */
     public Details retryAfter(Duration retryAfter) {
       this.retryAfter = Objects.requireNonNull(retryAfter);
@@ -269,10 +217,10 @@ public class HoldfastException extends RuntimeException {
     }
 
     /**
-     * Sets why something ended.
+     * Sets why the session or grant ended.
      *
-     * @param ended why; null if it did not
-     * @return this
+     * @param ended the reason, or null if it has not ended
+     * @return this builder
      */
     public Details ended(EndReason ended) {
       this.ended = ended;
@@ -280,12 +228,12 @@ public class HoldfastException extends RuntimeException {
     }
 
     /**
-     * Sets who is in the way.
+     * Sets the request's blockers.
      *
-     * @param position place in the queue
-     * @param blockers the first of those in the way
-     * @param total how many there are
-     * @return this
+     * @param position the position in the wait queue
+     * @param blockers the first blockers
+     * @param total the total number of blockers
+     * @return this builder
      */
     public Details blockers(int position, List<Blocker> blockers, int total) {
       this.position = position;
@@ -297,8 +245,8 @@ public class HoldfastException extends RuntimeException {
     /**
      * Sets the deadlock.
      *
-     * @param cycle its steps
-     * @return this
+     * @param cycle the steps of the deadlock cycle
+     * @return this builder
      */
     public Details cycle(List<CycleStep> cycle) {
       this.cycle = List.copyOf(cycle);
@@ -306,10 +254,10 @@ public class HoldfastException extends RuntimeException {
     }
 
     /**
-     * Sets what lies beneath.
+     * Sets the cause.
      *
-     * @param cause may be null
-     * @return this
+     * @param cause the underlying exception, or null
+     * @return this builder
      */
     public Details cause(Throwable cause) {
       this.cause = cause;

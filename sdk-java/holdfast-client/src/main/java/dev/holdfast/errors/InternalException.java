@@ -1,13 +1,13 @@
 package dev.holdfast.errors;
 
-/** A fault in the server. */
+/** An internal error occurred. */
 public class InternalException extends HoldfastException {
   private static final long serialVersionUID = 1L;
 
   /**
-   * Made by the client, and by tests of programs that use it.
+   * Creates an exception.
    *
-   * @param details what is known
+   * @param details the details of the failure
    */
   public InternalException(Details details) {
     super(details);

@@ -1,13 +1,13 @@
 package dev.holdfast.errors;
 
-/** The mode is not one of the five, or not allowed here. */
+/** The lock mode is unknown or not allowed for this operation. */
 public class InvalidModeException extends InvalidArgumentException {
   private static final long serialVersionUID = 1L;
 
   /**
-   * Made by the client, and by tests of programs that use it.
+   * Creates an exception.
    *
-   * @param details what is known
+   * @param details the details of the failure
    */
   public InvalidModeException(Details details) {
     super(details);

@@ -1,13 +1,13 @@
 package dev.holdfast.errors;
 
-/** The ttl is out of range. */
+/** The TTL is out of range. */
 public class InvalidTtlException extends InvalidArgumentException {
   private static final long serialVersionUID = 1L;
 
   /**
-   * Made by the client, and by tests of programs that use it.
+   * Creates an exception.
    *
-   * @param details what is known
+   * @param details the details of the failure
    */
   public InvalidTtlException(Details details) {
     super(details);

@@ -2,26 +2,26 @@ package dev.holdfast.errors;
 
 import dev.holdfast.LostReason;
 
-/** The lock was lost. It is final: nothing is acquired again behind one's back. */
+/** The lock was lost. A loss is permanent: the client never reacquires a lock automatically (HF-11.3). */
 public class LostException extends HoldfastException {
   private static final long serialVersionUID = 1L;
 
-  /** Why. */
+  /** Why the lock was lost. */
   private final LostReason lostReason;
-  /** What. */
+  /** The lock's name. */
   private final String name;
-  /** The token it had. */
+  /** The lock's fencing token. */
   private final long token;
-  /** What else is known. */
+  /** Additional information about the loss. */
   private final String detail;
 
   /**
-   * Made by the client, and by tests of programs that use it.
+   * Creates an exception.
    *
    * @param name the first name of the lock
-   * @param token its token
-   * @param lostReason why it was lost
-   * @param detail an operator's reason, or what the client saw; may be empty
+   * @param token the fencing token
+   * @param lostReason why the lock was lost
+   * @param detail the operator's reason or the client's diagnosis; may be empty
    */
   public LostException(String name, long token, LostReason lostReason, String detail) {
     super(new Details().reason(Reason.LOST).message(name + " (token " + token + ") was lost: " + lostReason
@@ -40,38 +40,22 @@ public class LostException extends HoldfastException {
     this.detail = "";
   }
 
-  /**
-   * Why the lock was lost.
-   *
-   * @return the reason
-   */
+  /** {@return why the lock was lost} */
   public LostReason lostReason() {
     return lostReason;
   }
 
-  /**
-   * The first name of the lock.
-   *
-   * @return the name
-   */
+  /** {@return the name of the lock} */
   public String name() {
     return name;
   }
 
-  /**
-   * The token that the lock had.
-   *
-   * @return the token
-   */
+  /** {@return the fencing token of the lost grant} */
   public long token() {
     return token;
   }
 
-  /**
-   * An operator's reason, or what the client saw.
-   *
-   * @return may be empty
-   */
+  /** {@return the operator's reason, the client's diagnosis, or an empty string} */
   public String detail() {
     return detail;
   }

@@ -1,13 +1,13 @@
 package dev.holdfast.errors;
 
-/** The cluster has no majority. */
+/** A majority of the cluster's voters is unavailable. */
 public class NoQuorumException extends UnavailableException {
   private static final long serialVersionUID = 1L;
 
   /**
-   * Made by the client, and by tests of programs that use it.
+   * Creates an exception.
    *
-   * @param details what is known
+   * @param details the details of the failure
    */
   public NoQuorumException(Details details) {
     super(details);

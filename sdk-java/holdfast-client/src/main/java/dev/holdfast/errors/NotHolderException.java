@@ -1,13 +1,13 @@
 package dev.holdfast.errors;
 
-/** The grant is not held, or not any more. */
+/** The grant does not exist or is no longer held by this session. */
 public class NotHolderException extends HoldfastException {
   private static final long serialVersionUID = 1L;
 
   /**
-   * Made by the client, and by tests of programs that use it.
+   * Creates an exception.
    *
-   * @param details what is known
+   * @param details the details of the failure
    */
   public NotHolderException(Details details) {
     super(details);

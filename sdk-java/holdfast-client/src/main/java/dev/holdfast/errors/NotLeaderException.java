@@ -1,13 +1,13 @@
 package dev.holdfast.errors;
 
-/** The node asked could not reach the leader. */
+/** The node could not reach the leader. */
 public class NotLeaderException extends UnavailableException {
   private static final long serialVersionUID = 1L;
 
   /**
-   * Made by the client, and by tests of programs that use it.
+   * Creates an exception.
    *
-   * @param details what is known
+   * @param details the details of the failure
    */
   public NotLeaderException(Details details) {
     super(details);

@@ -1,13 +1,13 @@
 package dev.holdfast.errors;
 
-/** The caller may not do this. */
+/** The caller lacks permission for the operation. */
 public class PermissionDeniedException extends HoldfastException {
   private static final long serialVersionUID = 1L;
 
   /**
-   * Made by the client, and by tests of programs that use it.
+   * Creates an exception.
    *
-   * @param details what is known
+   * @param details the details of the failure
    */
   public PermissionDeniedException(Details details) {
     super(details);

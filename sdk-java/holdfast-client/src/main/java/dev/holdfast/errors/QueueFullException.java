@@ -1,13 +1,13 @@
 package dev.holdfast.errors;
 
-/** Too many wait for the name. */
+/** The lock's wait queue is full. */
 public class QueueFullException extends HoldfastException {
   private static final long serialVersionUID = 1L;
 
   /**
-   * Made by the client, and by tests of programs that use it.
+   * Creates an exception.
    *
-   * @param details what is known
+   * @param details the details of the failure
    */
   public QueueFullException(Details details) {
     super(details);

@@ -1,13 +1,13 @@
 package dev.holdfast.errors;
 
-/** The session or principal has as much as it may have, or the cluster is full. */
+/** The session or principal has reached its quota, or the cluster is full. */
 public class QuotaExceededException extends HoldfastException {
   private static final long serialVersionUID = 1L;
 
   /**
-   * Made by the client, and by tests of programs that use it.
+   * Creates an exception.
    *
-   * @param details what is known
+   * @param details the details of the failure
    */
   public QuotaExceededException(Details details) {
     super(details);

@@ -1,13 +1,13 @@
 package dev.holdfast.errors;
 
-/** Too many requests are on their way. */
+/** Too many requests are in flight. */
 public class RateLimitedException extends HoldfastException {
   private static final long serialVersionUID = 1L;
 
   /**
-   * Made by the client, and by tests of programs that use it.
+   * Creates an exception.
    *
-   * @param details what is known
+   * @param details the details of the failure
    */
   public RateLimitedException(Details details) {
     super(details);

@@ -2,67 +2,67 @@ package dev.holdfast.errors;
 
 import java.util.function.Function;
 
-/** Why a call failed. Programs decide by it, or by the class of the exception, and never by message text. */
+/** The reason for a failed call (HF-11.10). Match on this or on the exception class, never on message text. */
 public enum Reason {
-  /** The session has ended, and with it everything it held. */
+  /** The session has ended, and all of its locks are lost. */
   SESSION_EXPIRED(SessionExpiredException::new),
-  /** The grant is not held, or not any more. */
+  /** The grant does not exist or is no longer held by this session. */
   NOT_HOLDER(NotHolderException::new),
-  /** Whether the request took effect is not known any more. */
+  /** The server has evicted the request's deduplication entry, so its outcome is unknown. */
   STALE_REQUEST(StaleRequestException::new),
-  /** A request id was used for two commands: a fault in the client library. */
+  /** A request ID was used for two different commands, which indicates a bug in the SDK. */
   REQUEST_ID_REUSED(RequestIdReusedException::new),
   /** An operator has frozen the prefix. */
   FROZEN(FrozenException::new),
-  /** Another conversion of the same grant waits. */
+  /** Another conversion of the same grant is already waiting. */
   CONVERSION_WAITING(ConversionWaitingException::new),
   /** Events were missed because the reader fell behind. */
   COMPACTED(CompactedException::new),
-  /** There is no such session. */
+  /** The session does not exist. */
   SESSION_NOT_FOUND(SessionNotFoundException::new),
-  /** No endpoint could be reached, or none could serve. What is more exact is a subclass. */
+  /** No endpoint could serve the request. A later retry may succeed. */
   UNAVAILABLE(UnavailableException::new),
-  /** The node asked could not reach the leader. */
+  /** The node could not reach the leader. */
   NOT_LEADER(NotLeaderException::new),
-  /** The cluster has no majority. */
+  /** A majority of the cluster's voters is unavailable. */
   NO_QUORUM(NoQuorumException::new),
   /** The command may or may not have taken effect. */
   OUTCOME_UNKNOWN(OutcomeUnknownException::new),
-  /** The node asked is shutting down. */
+  /** The node is shutting down. */
   SHUTTING_DOWN(ShuttingDownException::new),
   /** The circuit breakers of all endpoints are open. */
   CIRCUIT_OPEN(CircuitOpenException::new),
-  /** Too many wait for the name. */
+  /** The lock's wait queue is full. */
   QUEUE_FULL(QueueFullException::new),
-  /** The session or principal has as much as it may have, or the cluster is full. */
+  /** The session or principal has reached its quota, or the cluster is full. */
   QUOTA_EXCEEDED(QuotaExceededException::new),
-  /** Too many requests are on their way. */
+  /** Too many requests are in flight. */
   RATE_LIMITED(RateLimitedException::new),
   /** A field is missing, malformed or out of range; {@link HoldfastException#field} names it. */
   INVALID_ARGUMENT(InvalidArgumentException::new),
   /** The lock name is malformed. */
   INVALID_NAME(InvalidNameException::new),
-  /** The mode is not one of the five, or not allowed here. */
+  /** The lock mode is unknown or not allowed for this operation. */
   INVALID_MODE(InvalidModeException::new),
-  /** The ttl is out of range. */
+  /** The TTL is out of range. */
   INVALID_TTL(InvalidTtlException::new),
-  /** The caller may not do this. */
+  /** The caller lacks permission for the operation. */
   PERMISSION_DENIED(PermissionDeniedException::new),
-  /** The caller could not be identified. */
+  /** The caller could not be authenticated. */
   UNAUTHENTICATED(UnauthenticatedException::new),
-  /** A fault in the server. */
+  /** An internal error occurred. */
   INTERNAL(InternalException::new),
-  /** The lock is held by somebody else, and the acquire did not want to wait. */
+  /** The lock is held by another owner, and the acquire was not allowed to wait. */
   HELD(HeldException::new),
-  /** The wait limit passed. */
+  /** The lock was not granted within the wait limit. */
   WAIT_LIMIT_REACHED(WaitLimitException::new),
   /** The wait was cancelled. */
   CANCELLED(WaitCancelledException::new),
-  /** The wait closed a deadlock and was chosen to end; {@link HoldfastException#cycle} spells it out. */
+  /** The wait was aborted to break a deadlock; {@link HoldfastException#cycle} describes the cycle. */
   DEADLOCK_VICTIM(DeadlockVictimException::new),
-  /** An operator ended the wait. */
+  /** An operator revoked the waiting request. */
   REVOKED(RevokedException::new),
-  /** An answer came from another cluster, or from an older epoch of this one. */
+  /** A response came from another cluster or an older epoch. */
   FORKED(ForkedException::new),
   /** The lock was lost. */
   LOST(LostException::new),
@@ -78,20 +78,20 @@ public enum Reason {
   }
 
   /**
-   * The exception of this reason.
+   * Creates an exception with this reason and the given details.
    *
-   * @param details what is known
-   * @return an exception of the class that belongs to the reason
+   * @param details the details of the failure
+   * @return an instance of the subclass for this reason
    */
   public HoldfastException exception(HoldfastException.Details details) {
     return maker.apply(details.reason(this));
   }
 
   /**
-   * The exception of this reason.
+   * Creates an exception with this reason and the given message.
    *
-   * @param message what and which, for people
-   * @return an exception of the class that belongs to the reason
+   * @param message a description of the failure
+   * @return an instance of the subclass for this reason
    */
   public HoldfastException exception(String message) {
     return exception(new HoldfastException.Details().message(message));

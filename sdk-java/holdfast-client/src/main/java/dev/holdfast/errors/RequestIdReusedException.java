@@ -1,13 +1,13 @@
 package dev.holdfast.errors;
 
-/** A request id was used for two commands: a fault in the client library. */
+/** A request ID was used for two different commands, which indicates a bug in the SDK. */
 public class RequestIdReusedException extends HoldfastException {
   private static final long serialVersionUID = 1L;
 
   /**
-   * Made by the client, and by tests of programs that use it.
+   * Creates an exception.
    *
-   * @param details what is known
+   * @param details the details of the failure
    */
   public RequestIdReusedException(Details details) {
     super(details);

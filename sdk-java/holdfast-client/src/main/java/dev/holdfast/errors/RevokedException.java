@@ -1,13 +1,13 @@
 package dev.holdfast.errors;
 
-/** An operator ended the wait. */
+/** An operator revoked the waiting request. */
 public class RevokedException extends HoldfastException {
   private static final long serialVersionUID = 1L;
 
   /**
-   * Made by the client, and by tests of programs that use it.
+   * Creates an exception.
    *
-   * @param details what is known
+   * @param details the details of the failure
    */
   public RevokedException(Details details) {
     super(details);

@@ -1,13 +1,13 @@
 package dev.holdfast.errors;
 
-/** The session has ended, and with it everything it held. */
+/** The session has ended, and all of its locks are lost. */
 public class SessionExpiredException extends HoldfastException {
   private static final long serialVersionUID = 1L;
 
   /**
-   * Made by the client, and by tests of programs that use it.
+   * Creates an exception.
    *
-   * @param details what is known
+   * @param details the details of the failure
    */
   public SessionExpiredException(Details details) {
     super(details);

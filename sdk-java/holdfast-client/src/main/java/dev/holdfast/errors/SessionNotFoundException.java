@@ -1,13 +1,13 @@
 package dev.holdfast.errors;
 
-/** There is no such session. */
+/** The session does not exist. */
 public class SessionNotFoundException extends HoldfastException {
   private static final long serialVersionUID = 1L;
 
   /**
-   * Made by the client, and by tests of programs that use it.
+   * Creates an exception.
    *
-   * @param details what is known
+   * @param details the details of the failure
    */
   public SessionNotFoundException(Details details) {
     super(details);

@@ -1,13 +1,13 @@
 package dev.holdfast.errors;
 
-/** The node asked is shutting down. */
+/** The node is shutting down. */
 public class ShuttingDownException extends UnavailableException {
   private static final long serialVersionUID = 1L;
 
   /**
-   * Made by the client, and by tests of programs that use it.
+   * Creates an exception.
    *
-   * @param details what is known
+   * @param details the details of the failure
    */
   public ShuttingDownException(Details details) {
     super(details);

@@ -1,13 +1,13 @@
 package dev.holdfast.errors;
 
-/** Whether the request took effect is not known any more. */
+/** The server has evicted the request's deduplication entry, so its outcome is unknown. */
 public class StaleRequestException extends HoldfastException {
   private static final long serialVersionUID = 1L;
 
   /**
-   * Made by the client, and by tests of programs that use it.
+   * Creates an exception.
    *
-   * @param details what is known
+   * @param details the details of the failure
    */
   public StaleRequestException(Details details) {
     super(details);

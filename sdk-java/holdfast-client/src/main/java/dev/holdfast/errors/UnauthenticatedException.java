@@ -1,13 +1,13 @@
 package dev.holdfast.errors;
 
-/** The caller could not be identified. */
+/** The caller could not be authenticated. */
 public class UnauthenticatedException extends HoldfastException {
   private static final long serialVersionUID = 1L;
 
   /**
-   * Made by the client, and by tests of programs that use it.
+   * Creates an exception.
    *
-   * @param details what is known
+   * @param details the details of the failure
    */
   public UnauthenticatedException(Details details) {
     super(details);

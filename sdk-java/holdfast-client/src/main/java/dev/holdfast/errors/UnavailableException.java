@@ -1,13 +1,13 @@
 package dev.holdfast.errors;
 
-/** No endpoint could be reached, or none could serve. What is more exact is a subclass. */
+/** No endpoint could serve the request. A later retry may succeed. */
 public class UnavailableException extends HoldfastException {
   private static final long serialVersionUID = 1L;
 
   /**
-   * Made by the client, and by tests of programs that use it.
+   * Creates an exception.
    *
-   * @param details what is known
+   * @param details the details of the failure
    */
   public UnavailableException(Details details) {
     super(details);

@@ -1,13 +1,13 @@
 package dev.holdfast.errors;
 
-/** The wait limit passed. */
+/** The lock was not granted within the wait limit. */
 public class WaitLimitException extends HoldfastException {
   private static final long serialVersionUID = 1L;
 
   /**
-   * Made by the client, and by tests of programs that use it.
+   * Creates an exception.
    *
-   * @param details what is known
+   * @param details the details of the failure
    */
   public WaitLimitException(Details details) {
     super(details);

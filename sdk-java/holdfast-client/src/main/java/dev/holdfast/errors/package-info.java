@@ -1,2 +1,2 @@
-/** What can go wrong: one exception for each reason, all below {@link dev.holdfast.errors.HoldfastException}. */
+/** Unchecked exceptions: one subclass of {@link dev.holdfast.errors.HoldfastException} for each reason. */
 package dev.holdfast.errors;

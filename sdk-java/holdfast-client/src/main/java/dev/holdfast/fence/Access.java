@@ -1,9 +1,9 @@
 package dev.holdfast.fence;
 
-/** What is done to a resource. */
+/** The kind of access to a fenced resource. */
 public enum Access {
-  /** It is read. */
+  /** A read, which is rejected after a write with a higher token. */
   READ,
-  /** It is written. */
+  /** A write, which is rejected after any access with a higher token. */
   WRITE
 }

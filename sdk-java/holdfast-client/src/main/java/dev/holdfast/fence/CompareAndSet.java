@@ -2,54 +2,54 @@ package dev.holdfast.fence;
 
 import java.util.Optional;
 
-/** Keeps marks in any store that can replace a value only if nobody else did. */
+/** Checks fencing tokens against a {@link Mark} in any store that supports compare-and-set. */
 public final class CompareAndSet {
   private CompareAndSet() {}
 
   /**
-   * A value as it was read.
+   * A stored value and its version.
    *
-   * @param text the value; empty if the key is not there
-   * @param version what {@link Store#put} compares
-   * @param <V> the versions of the store
+   * @param text the value, or an empty string if the key does not exist
+   * @param version the version to pass to {@link Store#put}
+   * @param <V> the store's version type
    */
   public record Versioned<V>(String text, V version) {}
 
   /**
    * A key-value store.
    *
-   * @param <V> its versions
+   * @param <V> the store's version type
    */
   public interface Store<V> {
     /**
      * Reads a value.
      *
-     * @param key its key
+     * @param key the key
      * @return the value and its version
      */
     Versioned<V> get(String key);
 
     /**
-     * Replaces a value if it is still the one that was read.
+     * Replaces a value if its version has not changed.
      *
-     * @param key its key
+     * @param key the key
      * @param text the new value
      * @param version the version that was read
-     * @return whether it was replaced
+     * @return whether the value was replaced
      */
     boolean put(String key, String text, V version);
   }
 
   /**
-   * Admits an access by a mark that is kept under a key. It changes only the mark, so whoever pauses between
-   * it and a write elsewhere can still be overtaken. To fence a write in that store, keep the mark inside the value
-   * that is written and apply {@link Mark#admit} yourself, so that the check and the write are one.
+   * Checks a token and updates the mark stored under a key. This is not atomic with a later write, so a caller that
+   * pauses in between can still write too late. To fence a write to the same store, embed the mark in the value and
+   * call {@link Mark#admit} as part of one compare-and-set.
    *
-   * @param store where the mark is
-   * @param key its key
+   * @param store the store that contains the mark
+   * @param key the key
    * @param token the token of the lock
-   * @param access what is done
-   * @param <V> the versions of the store
+   * @param access the kind of access
+   * @param <V> the store's version type
    * @throws StaleTokenException if the token is too old
    */
   public static <V> void check(Store<V> store, String key, long token, Access access) {

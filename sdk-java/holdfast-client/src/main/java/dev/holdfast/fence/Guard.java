@@ -2,20 +2,20 @@ package dev.holdfast.fence;
 
 import java.util.concurrent.ConcurrentHashMap;
 
-/** Keeps marks in memory, for resources that live in this process and no longer than it. */
+/** Checks fencing tokens in memory, for resources that do not outlive this process. Thread-safe. */
 public final class Guard {
   private final ConcurrentHashMap<String, Mark> marks = new ConcurrentHashMap<>();
 
-  /** Knows no resource yet. */
+  /** Creates a guard with no recorded tokens. */
   public Guard() {}
 
   /**
-   * Admits an access. Hold a lock of your own from the check to the end of the access, or a later holder may come
-   * between them.
+   * Checks and records a token. Hold a local mutex from this call until the access ends; otherwise a newer holder
+   * can run in between.
    *
-   * @param resource what is accessed
-   * @param token the token of the lock under which it is
-   * @param access what is done
+   * @param resource the resource name
+   * @param token the caller's fencing token
+   * @param access the kind of access
    * @throws StaleTokenException if the token is too old
    */
   public void check(String resource, long token, Access access) {

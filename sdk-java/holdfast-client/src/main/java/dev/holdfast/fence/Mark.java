@@ -3,21 +3,22 @@ package dev.holdfast.fence;
 import java.util.Optional;
 
 /**
- * What a resource keeps: the greatest token that it has seen, and the greatest with a write (HF-6.4).
+ * The high-water marks of the fencing tokens that a resource has accepted (HF-6.4).
  *
  * @param seen the greatest token seen
  * @param written the greatest token seen with a write
  */
 public record Mark(long seen, long written) {
-  /** The mark of a resource that nobody has used. */
+  /** The mark of a resource that has never been accessed. */
   public static final Mark NONE = new Mark(0, 0);
 
   /**
-   * Applies the rule. A token that is not positive is none, and is refused.
+   * Applies the fencing rule: a write needs a token of at least {@link #seen}, and a read needs at least
+   * {@link #written}. Tokens below 1 are always rejected.
    *
-   * @param token the token that comes with the access
-   * @param access what is done
-   * @return the mark after the access, or empty if it is refused
+   * @param token the caller's fencing token
+   * @param access the kind of access
+   * @return the updated mark, or empty if the token is stale
    */
   public Optional<Mark> admit(long token, Access access) {
     if (token <= 0) {
@@ -31,11 +32,11 @@ public record Mark(long seen, long written) {
   }
 
   /**
-   * Reads what {@link #toString} wrote.
+   * Parses the output of {@link #toString}.
    *
    * @param text the text; empty for {@link #NONE}
    * @return the mark
-   * @throws IllegalArgumentException if it is something else
+   * @throws IllegalArgumentException if the text is malformed
    */
   public static Mark parse(String text) {
     if (text.isEmpty()) {
@@ -49,7 +50,7 @@ public record Mark(long seen, long written) {
         Long.parseLong(text.substring(space + 1)));
   }
 
-  /** The mark as text, to keep it somewhere. */
+  /** Serializes the mark for {@link #parse}. */
   @Override
   public String toString() {
     return seen + " " + written;

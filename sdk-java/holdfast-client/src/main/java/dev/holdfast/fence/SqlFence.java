@@ -6,21 +6,21 @@ import java.sql.SQLException;
 import java.sql.Statement;
 
 /**
- * Keeps marks in a table of the database that holds the data, so that the check and the write are one transaction:
- * check first, with the connection that then writes, and commit both. The statements are for SQLite and PostgreSQL.
+ * Checks fencing tokens in the database that holds the protected data. Call {@link #check} and then write in the
+ * same transaction, which makes the two atomic. The SQL is written for SQLite and PostgreSQL. Thread-safe.
  */
 public final class SqlFence {
   private final String table;
 
-  /** Marks in the table {@code holdfast_fence}. */
+  /** Creates a fence that uses the table {@code holdfast_fence}. */
   public SqlFence() {
     this("holdfast_fence");
   }
 
   /**
-   * Marks in another table.
+   * Creates a fence that uses the given table.
    *
-   * @param table a name from your code, never from a user
+   * @param table the table name, which must not come from untrusted input
    */
   public SqlFence(String table) {
     if (!table.matches("[A-Za-z_][A-Za-z0-9_.]*")) {
@@ -29,21 +29,17 @@ public final class SqlFence {
     this.table = table;
   }
 
-  /**
-   * The statement that makes the table if it is not there.
-   *
-   * @return SQL
-   */
+  /** {@return the SQL statement that creates the table if it does not exist} */
   public String schema() {
     return "CREATE TABLE IF NOT EXISTS " + table
         + " (resource TEXT PRIMARY KEY, seen BIGINT NOT NULL, written BIGINT NOT NULL)";
   }
 
   /**
-   * Makes the table if it is not there.
+   * Creates the table if it does not exist.
    *
    * @param db a connection
-   * @throws SQLException if the database refuses
+   * @throws SQLException on a database error
    */
   public void createTable(Connection db) throws SQLException {
     try (Statement s = db.createStatement()) {
@@ -52,15 +48,15 @@ public final class SqlFence {
   }
 
   /**
-   * Admits an access within the transaction of the connection, which must not commit by itself.
+   * Checks and records a token in the connection's current transaction.
    *
-   * @param db the connection that then reads or writes
-   * @param resource what is accessed
-   * @param token the token of the lock under which it is
-   * @param access what is done
-   * @throws StaleTokenException if the token is too old: roll back then
-   * @throws SQLException if the database refuses
-   * @throws IllegalStateException if the connection commits by itself
+   * @param db the connection that will perform the access
+   * @param resource the resource name
+   * @param token the caller's fencing token
+   * @param access the kind of access
+   * @throws StaleTokenException if the token is stale; the caller must roll back
+   * @throws SQLException on a database error
+   * @throws IllegalStateException if auto-commit is enabled
    */
   public void check(Connection db, String resource, long token, Access access)
       throws SQLException {
@@ -81,7 +77,7 @@ public final class SqlFence {
     throw new StaleTokenException(resource, token);
   }
 
-  /** The upsert that applies the rule. It changes no row if the access is refused. */
+  /** Returns an upsert that implements {@link Mark#admit}. It changes no row if the token is stale. */
   private String statement(Access access) {
     String insert = "INSERT INTO " + table + " (resource, seen, written) VALUES (?, ?, ?) "
         + "ON CONFLICT (resource) DO UPDATE SET ";

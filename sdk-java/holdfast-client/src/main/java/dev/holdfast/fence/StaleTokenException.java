@@ -1,19 +1,19 @@
 package dev.holdfast.fence;
 
-/** The token is too old: the lock has been granted again since. */
+/** A fencing token was rejected because a newer holder has accessed the resource. */
 public class StaleTokenException extends RuntimeException {
   private static final long serialVersionUID = 1L;
 
-  /** What was to be accessed. */
+  /** The resource name. */
   private final String resource;
-  /** The token that came. */
+  /** The rejected token. */
   private final long token;
 
   /**
-   * Made by those who check tokens.
+   * Creates an exception.
    *
-   * @param resource what was to be accessed
-   * @param token the token that came
+   * @param resource the resource name
+   * @param token the rejected token
    */
   public StaleTokenException(String resource, long token) {
     super(resource + ": token " + token + " is stale");
@@ -21,20 +21,12 @@ public class StaleTokenException extends RuntimeException {
     this.token = token;
   }
 
-  /**
-   * What was to be accessed.
-   *
-   * @return the resource
-   */
+  /** {@return the resource name} */
   public String resource() {
     return resource;
   }
 
-  /**
-   * The token that came.
-   *
-   * @return the token
-   */
+  /** {@return the rejected token} */
   public long token() {
     return token;
   }

@@ -2,7 +2,7 @@ package dev.holdfast.fence;
 
 import java.util.OptionalLong;
 
-/** Carries the token of the lock under which a request is made, in decimal. */
+/** Formats and parses the HTTP header that carries a fencing token as a decimal number. */
 public final class TokenHeader {
   /** The name of the header. */
   public static final String NAME = "Holdfast-Token";
@@ -10,7 +10,7 @@ public final class TokenHeader {
   private TokenHeader() {}
 
   /**
-   * What to send.
+   * Formats a token as a header value.
    *
    * @param token the token of the handle
    * @return the value of the header
@@ -20,11 +20,11 @@ public final class TokenHeader {
   }
 
   /**
-   * Reads the token of a request. A service that is asked to write without one should answer 428, and with one that
-   * is stale 412.
+   * Parses a header value. An HTTP server should respond to a write with 428 if the token is missing, and with 412
+   * if it is stale.
    *
    * @param value the value of the header, or null
-   * @return the token; empty if there is none, or it is not one
+   * @return the token, or empty if the header is missing or malformed
    */
   public static OptionalLong parse(String value) {
     if (value == null || !value.matches("[0-9]{1,19}")) {

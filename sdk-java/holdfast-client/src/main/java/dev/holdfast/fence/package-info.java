@@ -1,10 +1,9 @@
 /**
- * Fencing tokens, checked at the resource that a lock protects.
+ * Helpers that check fencing tokens at the resource that a lock protects.
  *
- * <p>No lock service can keep a program that was paused from waking up and writing after its lock was given to
- * somebody else. The resource can: every grant has a token greater than that of every earlier grant, the client
- * sends it along, and the resource refuses what is too old. {@link dev.holdfast.fence.SqlFence} keeps what that
- * takes beside the data, {@link dev.holdfast.fence.Guard} in memory, and
- * {@link dev.holdfast.fence.CompareAndSet} in any store that compares and sets.
+ * <p>A lock service cannot stop a paused process from resuming and writing after its lock has expired. The resource
+ * can: tokens increase with each grant, so it rejects any access that carries an outdated one.
+ * {@link dev.holdfast.fence.SqlFence} records tokens in a SQL database, {@link dev.holdfast.fence.Guard} in memory,
+ * and {@link dev.holdfast.fence.CompareAndSet} in a key-value store.
  */
 package dev.holdfast.fence;

@@ -3,15 +3,15 @@ package dev.holdfast.info;
 import dev.holdfast.Mode;
 
 /**
- * One holder, tombstone or earlier waiter in the way of a request.
+ * A holder, lock-delay tombstone or earlier waiter that blocks a request.
  *
- * @param kind what it is
+ * @param kind the type of blocker
  * @param name the name that is contended
- * @param mode the mode that stands against the request
+ * @param mode the conflicting mode
  * @param sessionId session of the holder or waiter; 0 for a tombstone
  * @param owner owner key within that session
  * @param grantId grant of a holder or tombstone; 0 for a waiter
- * @param requestId request id of a waiter; 0 for others
+ * @param requestId request ID of a waiter; 0 for others
  */
 public record Blocker(
     Kind kind,
@@ -21,13 +21,13 @@ public record Blocker(
     String owner,
     long grantId,
     long requestId) {
-  /** Tells what stands in the way. */
+  /** The type of a blocker. */
   public enum Kind {
-    /** Holds the name. */
+    /** A grant in a conflicting mode. */
     HOLDER,
-    /** Left behind by an unclean end, for the lock delay. */
+    /** A grant that ended uncleanly and whose lock delay has not elapsed. */
     TOMBSTONE,
-    /** Waits ahead. */
+    /** A request that is ahead in the queue. */
     WAITER
   }
 }

@@ -3,12 +3,11 @@ package dev.holdfast.info;
 import dev.holdfast.Claim;
 
 /**
- * One owner of a deadlock and what it waits for.
- * Each step waits for the next one, the last for the first.
+ * One owner in a deadlock cycle. Each step waits for the next, and the last waits for the first.
  *
  * @param sessionId session of the owner
  * @param owner owner key
  * @param requestId the waiting request
- * @param claim what it waits for
+ * @param claim the claim that is blocked
  */
 public record CycleStep(long sessionId, String owner, long requestId, Claim claim) {}

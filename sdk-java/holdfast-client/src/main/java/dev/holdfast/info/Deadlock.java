@@ -5,12 +5,12 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * A cycle of owners that was resolved.
+ * A deadlock that the server resolved.
  *
  * @param cycle the cycle
- * @param victim the request that was ended; empty if a turn in the queue was enough
- * @param stamp where it was resolved
- * @param age how long ago
+ * @param victim the aborted request, or empty if reordering a wait queue broke the cycle
+ * @param stamp the log position of the resolution
+ * @param age time since the resolution
  */
 public record Deadlock(
     List<CycleStep> cycle,

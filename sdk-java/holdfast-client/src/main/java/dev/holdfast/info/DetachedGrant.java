@@ -1,11 +1,11 @@
 package dev.holdfast.info;
 
 /**
- * A grant without a client that keeps it alive. It has a session of its own, which lives for its ttl, and longer only
- * if it is renewed. It outlives the process: a script can acquire in one command and release in another.
+ * A grant that is not tied to a client, so one process can acquire it and another can release it. It has an
+ * implicit session, which expires after its TTL unless it is renewed explicitly.
  *
  * @param grant the grant
- * @param sessionId its session
+ * @param sessionId the session ID
  */
 public record DetachedGrant(GrantInfo grant, long sessionId) {
   /**

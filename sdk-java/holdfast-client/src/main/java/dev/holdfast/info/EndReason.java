@@ -2,21 +2,21 @@ package dev.holdfast.info;
 
 /** Why a session or a grant ended. */
 public enum EndReason {
-  /** Its holder released it. */
+  /** The holder released the grant. */
   RELEASED,
-  /** Its session was closed by its client. */
+  /** The client closed the session. */
   CLOSED,
-  /** Its client gave the session up as lost. */
+  /** The client considered the session lost and abandoned it. */
   ABANDONED,
   /** The session's time to live passed without a renewal. */
   SESSION_EXPIRED,
   /** The grant's lease passed without a renewal. */
   LEASE_EXPIRED,
-  /** The grant reached its longest hold. */
+  /** The grant reached its maximum hold time. */
   MAX_HOLD_REACHED,
-  /** An operator revoked it. */
+  /** An operator revoked the grant or session. */
   REVOKED,
-  /** Its owner was the victim of a deadlock and had asked to release everything. */
+  /** The owner was a deadlock victim with {@link dev.holdfast.DeadlockAction#RELEASE_OWNER}. */
   DEADLOCK_VICTIM,
   /** The cluster was restored from a backup. */
   RESTORED

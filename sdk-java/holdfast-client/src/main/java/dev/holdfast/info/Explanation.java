@@ -3,11 +3,11 @@ package dev.holdfast.info;
 import java.util.List;
 
 /**
- * Why a request waits.
+ * The chain of blockers behind a waiting request.
  *
- * @param waiting whether it waits at all
+ * @param waiting whether the request is waiting
  * @param waiter the request
- * @param steps those in its way, those in their way, and so on; the first 64
- * @param stamp the state that this was read from
+ * @param steps up to 64 direct and transitive blockers
+ * @param stamp the log position of the read
  */
 public record Explanation(boolean waiting, WaiterInfo waiter, List<WaitStep> steps, Stamp stamp) {}

@@ -5,12 +5,12 @@ import java.time.Duration;
 import java.util.List;
 
 /**
- * A grant as the server has it.
+ * The server's view of a grant.
  *
- * @param id its id, which never changes
- * @param token its fencing token
+ * @param id the grant ID, which does not change on conversion
+ * @param token the fencing token
  * @param claims names and modes
- * @param depth how often the owner holds it
- * @param expiresIn least time left on its deadlines unless renewed; zero if not known
+ * @param depth the re-entry depth
+ * @param expiresIn time until the earliest deadline, or zero if unknown
  */
 public record GrantInfo(long id, long token, List<Claim> claims, int depth, Duration expiresIn) {}

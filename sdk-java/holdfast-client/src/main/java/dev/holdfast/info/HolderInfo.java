@@ -10,9 +10,9 @@ import java.util.List;
  * @param sessionId session of the owner
  * @param owner owner key
  * @param mode mode held on this name
- * @param implied whether it is implied by claims further down
+ * @param implied whether this is an intention mode implied by claims on descendants
  * @param grant the grant
- * @param metadata its metadata
+ * @param metadata metadata of the grant
  * @param sessionMetadata metadata of the session
  * @param age time since it was granted
  * @param parentGrantIds IDs of the grants in which this grant is nested, in ascending order (HF-5.4)

@@ -1,10 +1,10 @@
 package dev.holdfast.info;
 
 /**
- * Who leads an election.
+ * The leader of an election.
  *
- * @param value what the leader announced
- * @param token its fencing token; a later leader has a greater one
- * @param sessionId its session
+ * @param value the value that the leader announced
+ * @param token the fencing token, which increases with each new leader
+ * @param sessionId the session ID
  */
 public record Leader(String value, long token, long sessionId) {}

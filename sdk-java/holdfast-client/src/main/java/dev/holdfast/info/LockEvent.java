@@ -6,21 +6,21 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * Something that happened to a lock.
+ * A change to a lock, as reported by a watch.
  *
- * @param kind what happened
- * @param claims the names concerned, with modes
+ * @param kind the event type
+ * @param claims the affected names and modes
  * @param sessionId session of the owner
  * @param owner owner key
- * @param requestId request, if it has an id
- * @param grantId grant; 0 for waits
+ * @param requestId the request ID, or 0 if there is none
+ * @param grantId the grant ID, or 0 for a wait
  * @param token token of the grant
- * @param outcome of a wait that ended without a grant
- * @param ended of a grant that ended
+ * @param outcome why a wait ended without a grant
+ * @param ended why a grant ended
  * @param cycle the deadlock
  * @param detail an operator's reason
- * @param stamp where it happened
- * @param cursor to resume after this event
+ * @param stamp the log position of the event
+ * @param cursor the cursor from which a watch can resume after this event
  * @param parentGrantIds with {@link Kind#GRANTED}: IDs of the grants in which the grant is nested (HF-5.4)
  */
 public record LockEvent(
@@ -38,17 +38,17 @@ public record LockEvent(
     Stamp stamp,
     String cursor,
     List<Long> parentGrantIds) {
-  /** Tells what happened. */
+  /** The type of an event. */
   public enum Kind {
-    /** Nothing; the cursor has moved on. */
+    /** The cursor advanced without a change to any watched lock. */
     PROGRESS,
     /** A request was granted. */
     GRANTED,
-    /** A request began to wait. */
+    /** A request entered the wait queue. */
     QUEUED,
-    /** A grant was released, or ended with its session being closed. */
+    /** A grant was released, or its session was closed. */
     RELEASED,
-    /** A grant ended by time. */
+    /** A grant expired. */
     EXPIRED,
     /** A grant or wait was ended by an operator. */
     REVOKED,

@@ -3,14 +3,14 @@ package dev.holdfast.info;
 import java.util.List;
 
 /**
- * One lock.
+ * The state of one lock.
  *
- * @param name its name
- * @param holders those who hold it, by grant id; at most the first 1000
- * @param holdersTotal how many hold it
- * @param waiters those who wait, in order; at most the first 1000
- * @param waitersTotal how many wait
- * @param tombstones what unclean ends left behind
+ * @param name the lock name
+ * @param holders up to 1,000 holders, sorted by grant ID
+ * @param holdersTotal the total number of holders
+ * @param waiters up to 1,000 waiters, in queue order
+ * @param waitersTotal the total number of waiters
+ * @param tombstones the active lock-delay tombstones
  */
 public record LockInfo(
     String name,

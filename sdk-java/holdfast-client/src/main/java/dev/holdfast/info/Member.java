@@ -3,12 +3,12 @@ package dev.holdfast.info;
 /**
  * One node of the cluster.
  *
- * @param nodeId its id
- * @param peerAddress its address for other nodes
- * @param clientUrl base URL for clients; empty if it could not be asked
- * @param role the part it plays
- * @param reachable whether the leader reaches it
- * @param appliedIndex how far it has applied the log
+ * @param nodeId the node ID
+ * @param peerAddress the node's address for peer traffic
+ * @param clientUrl base URL for clients, or an empty string if the node did not respond
+ * @param role the Raft role
+ * @param reachable whether the leader can reach the node
+ * @param appliedIndex index of the last log entry that the node applied
  */
 public record Member(
     String nodeId,
@@ -17,13 +17,13 @@ public record Member(
     Role role,
     boolean reachable,
     long appliedIndex) {
-  /** The part a member plays. */
+  /** The Raft role of a member. */
   public enum Role {
-    /** Leads. */
+    /** The current leader. */
     LEADER,
-    /** Votes. */
+    /** A voter that is not the leader. */
     FOLLOWER,
-    /** Follows the log and has no vote. */
+    /** A non-voting member that replicates the log. */
     LEARNER
   }
 }

@@ -3,17 +3,17 @@ package dev.holdfast.info;
 import java.time.Duration;
 
 /**
- * One session.
+ * The state of one session.
  *
- * @param id its id
- * @param namespace its namespace
- * @param metadata its metadata
- * @param ttl its time to live
+ * @param id the session ID
+ * @param namespace the namespace
+ * @param metadata the client-supplied metadata
+ * @param ttl the time to live
  * @param expiresIn time left until its deadline
  * @param age time since it was opened
- * @param grants how many grants it has
- * @param waiting how many of its requests wait
- * @param implicit whether it lives and dies with one grant
+ * @param grants the number of grants held
+ * @param waiting the number of waiting requests
+ * @param implicit whether the session was created for a single detached grant
  */
 public record SessionInfo(
     long id,

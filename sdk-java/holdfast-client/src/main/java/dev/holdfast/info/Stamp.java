@@ -3,10 +3,10 @@ package dev.holdfast.info;
 import java.time.Duration;
 
 /**
- * The place in the log at which something happened, and the cluster time then.
+ * A position in the replicated log and the cluster time at that position.
  *
  * @param index index of the log entry
- * @param offset place within the entry
- * @param time cluster time: time elapsed, no date
+ * @param offset position of the command within the entry
+ * @param time cluster time, which is an elapsed duration rather than a date
  */
 public record Stamp(long index, int offset, Duration time) {}

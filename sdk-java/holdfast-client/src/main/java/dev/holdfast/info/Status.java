@@ -6,18 +6,18 @@ import java.util.List;
 /**
  * The cluster as one node sees it.
  *
- * @param clusterId id of the cluster
- * @param epoch epoch; it rises with every restore
- * @param nodeId the node that answers
+ * @param clusterId ID of the cluster
+ * @param epoch the epoch, which increases with each restore from backup
+ * @param nodeId the responding node
  * @param leaderId the leader; empty if none is known
- * @param term the term
- * @param members the members, by id
- * @param stamp state of the node
- * @param stateHash hash of that state
+ * @param term the Raft term
+ * @param members the members, sorted by ID
+ * @param stamp the last log position that the node applied
+ * @param stateHash hash of the state at that position
  * @param semanticsVersion semantics version in force
- * @param sessions sessions that live
- * @param grants grants that are held
- * @param waiting requests that wait
+ * @param sessions the number of open sessions
+ * @param grants the number of held grants
+ * @param waiting the number of waiting requests
  * @param serverVersion version of the server
  * @param uptime time since the node started
  * @param healthy whether there is a leader that reaches a majority

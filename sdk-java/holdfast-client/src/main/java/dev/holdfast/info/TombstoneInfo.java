@@ -4,10 +4,10 @@ import dev.holdfast.Mode;
 import java.time.Duration;
 
 /**
- * What an unclean end left on a name.
+ * A lock-delay tombstone, which blocks conflicting acquires after a grant ends uncleanly.
  *
- * @param grantId the grant that left it
- * @param mode the mode it shuts out others with
- * @param expiresIn time left
+ * @param grantId the ID of the ended grant
+ * @param mode the mode of the ended grant
+ * @param expiresIn the remaining lock delay
  */
 public record TombstoneInfo(long grantId, Mode mode, Duration expiresIn) {}

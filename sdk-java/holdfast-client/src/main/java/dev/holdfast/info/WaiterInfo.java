@@ -10,14 +10,14 @@ import java.util.List;
  *
  * @param sessionId session of the owner
  * @param owner owner key
- * @param requestId its id within the session
- * @param mode mode asked for on this name
- * @param claims all that it asks for
- * @param position place on this name: 1 is next
- * @param priority its priority
+ * @param requestId the request ID within the session
+ * @param mode mode requested on this name
+ * @param claims all claims of the request
+ * @param position position in this name's queue, starting at 1
+ * @param priority the priority in the wait queue
  * @param age time since it arrived
  * @param waitLeft time left until its wait limit
- * @param metadata its metadata
+ * @param metadata the client-supplied metadata
  * @param converts grant that is being converted; 0 for an acquire
  */
 public record WaiterInfo(

@@ -1,2 +1,2 @@
-/** What is seen by those who look: locks, sessions, events, members. */
+/** Records returned by reads and watches: locks, sessions, events and cluster members. */
 package dev.holdfast.info;

@@ -11,13 +11,13 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.ReentrantLock;
 
 /**
- * One acquire on its way. If its caller goes, the wait is cancelled, and a grant that came first is given back
- * (HF-7.5).
+ * An acquire in progress: tries local re-entry, waits for a session, then submits an {@link Op} to the batcher.
+ * Aborting cancels the wait, and a grant that races with the cancellation is released (HF-7.5). Thread-safe.
  */
 final class Acquire implements Waiting<Hold> {
-  /** The longest wait the service allows; one without a limit is asked for again after it. */
+  /** The server's maximum wait. An acquire without a wait limit is resubmitted after this time. */
   static final Duration WAIT_MOST = Duration.ofHours(24);
-  /** The most that a node takes in one call. */
+  /** The server's request size limit. */
   private static final int REQUEST_BYTES_MOST = 256 << 10;
 
   private final Core core;
@@ -25,10 +25,10 @@ final class Acquire implements Waiting<Hold> {
   private final List<Claim> claims;
   private final AcquireOptions options;
   private final CompletableFuture<Hold> outcome = new CompletableFuture<>();
-  private final ReentrantLock lock = new ReentrantLock(); // before that of the session
+  private final ReentrantLock lock = new ReentrantLock(); // taken before the session lock
   private Waiting<Session> opening;
   private Op op;
-  private HoldfastException left; // why the caller has gone; null while it waits
+  private HoldfastException left; // null while the caller is waiting
 
   private Acquire(Core core, OwnerImpl owner, List<Claim> claims, AcquireOptions options) {
     this.core = core;
@@ -37,7 +37,7 @@ final class Acquire implements Waiting<Hold> {
     this.options = options;
   }
 
-  /** Begins an acquire, or re-enters without a call. */
+  /** Starts an acquire. It completes immediately if the owner already holds a covering grant. */
   static Acquire begin(Core core, OwnerImpl owner, List<Claim> claims, AcquireOptions options) {
     Acquire acquire = new Acquire(core, owner, claims, options);
     check(claims, options);
@@ -47,7 +47,7 @@ final class Acquire implements Waiting<Hold> {
     return acquire;
   }
 
-  /** Refuses what cannot be sent. */
+  /** Rejects requests that cannot be sent intact. The server validates everything else. */
   static void check(List<Claim> claims, AcquireOptions options) {
     if (claims.isEmpty()) {
       throw Reason.INVALID_ARGUMENT.exception(new Details()
@@ -55,13 +55,13 @@ final class Acquire implements Waiting<Hold> {
     }
     for (Claim c : claims) {
       if (c.name().codePoints().anyMatch(p -> Character.getType(p) == Character.SURROGATE)) {
-        throw Reason.INVALID_NAME.exception(new Details() // it would be sent as "?", which is another name
+        throw Reason.INVALID_NAME.exception(new Details() // protobuf would substitute "?" and lock a different name
             .message("name: it has half of a surrogate pair").field("name", "valid Unicode")
             .hint("use Holdfast.escapeSegment to turn any string into one segment of a name"));
       }
     }
     if (Op.sizeMost(claims, options.metadata()) > REQUEST_BYTES_MOST) {
-      throw Reason.INVALID_ARGUMENT.exception(new Details() // a proxy may refuse it like a failure, again and again
+      throw Reason.INVALID_ARGUMENT.exception(new Details() // a proxy's rejection could look retryable
           .message("claims and metadata: so much cannot be sent").field("claims and metadata", "256 KiB"));
     }
   }
@@ -70,13 +70,10 @@ final class Acquire implements Waiting<Hold> {
     return options.waitLimit().orElse(WAIT_MOST);
   }
 
-  /**
-   * How long to wait for the answer: a request with a wait limit must not hang because no node can be reached; null
-   * means for ever.
-   */
+  /** Returns the client-side timeout, which ends a limited wait even if no node responds. Null means no timeout. */
   static Duration patience(Core core, AcquireOptions options) {
     return options.waitLimit().map(d -> d.compareTo(WAIT_MOST) > 0
-        ? d : d.plus(core.config.callTimeout)).orElse(null); // one that is too long is refused
+        ? d : d.plus(core.config.callTimeout)).orElse(null); // the server rejects longer limits
   }
 
   private boolean reentered() {
@@ -151,14 +148,14 @@ final class Acquire implements Waiting<Hold> {
     } else if (made.error == null) {
       outcome.complete(made.hold);
     } else if (made.error.reason() == Reason.WAIT_LIMIT_REACHED && options.waitLimit().isEmpty()) {
-      // The longest wait the service allows has passed, not one of the caller's.
+      // Only the server's maximum wait has elapsed; the caller set no limit.
       askAnew(made, CompletableFuture.completedFuture(null));
     } else {
       outcome.completeExceptionally(made.error);
     }
   }
 
-  /** Asks again with a new request id, unless the caller has gone. */
+  /** Resubmits with a new request ID once {@code when} completes, unless the call was aborted. */
   private void askAnew(Op made, CompletableFuture<Void> when) {
     lock.lock();
     try {
@@ -198,7 +195,7 @@ final class Acquire implements Waiting<Hold> {
       session.lock();
       try {
         if (asked.settled) {
-          return; // its outcome came first, and counts
+          return; // the outcome arrived first and takes precedence
         }
         told = explained(asked, why);
         session.batcher.abandon(asked, told);
@@ -209,7 +206,7 @@ final class Acquire implements Waiting<Hold> {
     outcome.completeExceptionally(told);
   }
 
-  /** Says who was in the way, or why nothing was heard. */
+  /** Adds the last known blockers, or the last transport failure, to an error. */
   static HoldfastException explained(Op asked, HoldfastException why) {
     Details details = why.details();
     if (asked.waiting) {

@@ -19,7 +19,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 
-/** The calls of operators, each repeated until it is answered. */
+/** Implements {@link Admin} with blocking, retried RPCs. */
 final class AdminImpl implements Admin {
   private final Core core;
 
@@ -31,7 +31,10 @@ final class AdminImpl implements Admin {
     return core.await(core.call(CallKind.ADMIN, method, request, what), what, null).message();
   }
 
-  /** Ends a grant or a session. If it is gone after an attempt that failed, that is success. */
+  /**
+   * Revokes a grant or session. If a retry finds it ended, an earlier attempt may have done that, so the call
+   * succeeds.
+   */
   private <Q, A> void end(Method<Q, A> method, Q request, String what) {
     Retrying<Q, A> call = core.call(CallKind.ADMIN, method, request, what);
     try {
@@ -78,7 +81,7 @@ final class AdminImpl implements Admin {
     return Convert.statusIn(core.await(one, "status of " + endpoint, null));
   }
 
-  /** One attempt that is not repeated. */
+  /** A call that is not retried. */
   private static final class One<A> implements Waiting<A>, Calls.Then<A> {
     private final CompletableFuture<A> outcome = new CompletableFuture<>();
     private volatile Cancellable call = Cancellable.NOTHING;

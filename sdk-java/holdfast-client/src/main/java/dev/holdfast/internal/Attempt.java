@@ -11,7 +11,10 @@ import io.grpc.Status;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 
-/** One unary call at the best node, which follows NOT_LEADER to the address that it names. */
+/**
+ * One attempt of a unary RPC. It picks a node, follows up to three NOT_LEADER redirects, and reports the result to
+ * the node's breaker and the adaptive timeout. Retries are the caller's responsibility.
+ */
 final class Attempt<Q, A> implements Cancellable {
   private static final int LEADER_HOPS = 3;
   private static final Status CUT = Status.DEADLINE_EXCEEDED.withDescription("no answer, nor to a check of the node");
@@ -25,7 +28,7 @@ final class Attempt<Q, A> implements Cancellable {
   private boolean monitored; // false if the caller chose the node
   private volatile long begun;
   private volatile Slowness.Time time;
-  private volatile Hop unanswered; // null while no node is asked
+  private volatile Hop unanswered; // null unless a response is outstanding
   private volatile boolean gone;
 
   Attempt(Transport transport, CallKind kind, Method<Q, A> method, Q request, Calls.Then<A> then) {
@@ -76,12 +79,12 @@ final class Attempt<Q, A> implements Cancellable {
     }
   }
 
-  /** The attempt at one node. */
+  /** The part of the attempt that goes to one node. */
   private final class Hop extends ClientCall.Listener<A> {
     private final ManagedChannel channel;
     private final Transport.Picked picked;
     private final AtomicBoolean called = new AtomicBoolean();
-    private volatile Cancellable bound = Cancellable.NOTHING; // of the wait for the connection
+    private volatile Cancellable bound = Cancellable.NOTHING;
     private volatile Cancellable vigil = Cancellable.NOTHING;
     private volatile ClientCall<Q, A> call;
     private volatile boolean cut;
@@ -95,13 +98,13 @@ final class Attempt<Q, A> implements Cancellable {
 
     void begin() {
       if (kind == CallKind.CHECK) {
-        call(); // at once, or it would end before its time when another attempt gives the connection up
+        call(); // a probe that waited for the channel would fail early if another attempt replaced it
         return;
       }
       if (kind.takesLong()) {
         vigil = transport.checks.during(picked.node(), this::cut);
         if (cut) {
-          vigil.cancel(); // it may have ended before there was one to cancel
+          vigil.cancel(); // the hop may have ended before the field was assigned
         }
       }
       connect();
@@ -110,30 +113,33 @@ final class Attempt<Q, A> implements Cancellable {
       }
     }
 
-    /** There is still no connection. gRPC would wait for ever for a peer that has accepted one and says nothing. */
+    /**
+     * Ends the wait for a connection. gRPC would wait forever for a peer that accepts but never completes the
+     * handshake.
+     */
     private void stalled() {
       if (!called.compareAndSet(false, true)) {
         return;
       }
-      if (gone) { // nothing else is learnt from this attempt
+      if (gone) { // onClose ignores cancelled attempts, so replace the connection here
         picked.node().redial(kind.control(), transport.clock.now());
       }
       if (kind.takesLong()) {
-        cut = true; // others end by their deadline, of which nothing is left
+        cut = true; // other kinds fail on their gRPC deadline, which has now passed
       }
       send();
     }
 
     /**
-     * Waits for the connection before the call is made: what it takes to connect is no part of its round trip, and its
-     * anchor is the instant before the request left (HF-2.9).
+     * Waits for the connection before sending, so that connection setup affects neither the measured round trip nor
+     * the clock anchor (HF-2.9).
      */
     private void connect() {
       ConnectivityState state = channel.getState(true);
       if (state == ConnectivityState.CONNECTING || state == ConnectivityState.IDLE) {
         channel.notifyWhenStateChanged(state, this::connect);
       } else {
-        call(); // it is there, or a call fails at once
+        call(); // either connected, or the call will fail fast
       }
     }
 
@@ -153,18 +159,18 @@ final class Attempt<Q, A> implements Cancellable {
       }
       ClientCall<Q, A> started = channel.newCall(method.descriptor(), options);
       started.start(this, new Metadata());
-      started.request(2); // one answer, and what would be one too many
-      if (!gone && !cut) { // given up while it waited for the connection, it is not to be carried out
+      started.request(2); // one more than expected, as gRPC's unary stubs do
+      if (!gone && !cut) { // a request that was abandoned while connecting must not execute
         started.sendMessage(request);
         started.halfClose();
       }
-      call = started; // from now on it may be cancelled, which must not come before its start
+      call = started; // published last, because gRPC forbids cancel before start
       if (gone || cut) {
         abort();
       }
     }
 
-    /** Ends it as if it had run out of time, also while it waits for the connection. */
+    /** Fails the hop as if its deadline had passed, even if it is still connecting. */
     private void cut() {
       cut = true;
       call();
@@ -213,16 +219,16 @@ final class Attempt<Q, A> implements Cancellable {
       }
       transport.advance(node, failure);
       if (kind == CallKind.CHECK && failure.unreached() && status.getCode() == Status.Code.DEADLINE_EXCEEDED) {
-        transport.checks.ranOut(node); // not before, so that those who are cut go elsewhere
+        transport.checks.ranOut(node); // after advance, so that the aborted calls retry on another node
       }
       then.accept(null, failure);
     }
 
     private void learn(Status status, Failure failure, Node node, long took) {
-      boolean telling = kind != CallKind.CHECK; // a check says nothing about the node that serves
+      boolean telling = kind != CallKind.CHECK; // probe latency does not reflect server load
       if (failure == null || !failure.unreached()) {
         if (failure != null && failure.reason() == Reason.NO_QUORUM) {
-          node.redial(kind.control(), transport.clock.now()); // gRPC would connect to the same address again
+          node.redial(kind.control(), transport.clock.now()); // the DNS name may also resolve to a healthy node
         } else {
           node.answered();
         }
@@ -239,7 +245,7 @@ final class Attempt<Q, A> implements Cancellable {
 
     private Failure judged(Status status, Metadata trailers, Node node, long took) {
       Failure failure = status.isOk() ? null : CallErrors.of(status, trailers, node.endpoint);
-      if (!gone) { // a caller who leaves says nothing about the node
+      if (!gone) { // a cancellation is no evidence of the node's health
         learn(status, failure, node, took);
       }
       if (failure != null) {

@@ -13,13 +13,13 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
 
-/** Waits with the calling thread, platform or virtual. The only place in the client that blocks one. */
+/** Blocks the calling thread, platform or virtual, until an asynchronous call completes. */
 final class Await {
   private Await() {}
 
   /**
-   * Waits for an outcome. If the thread is interrupted, or its patience (null means none) ends, it leaves; if the
-   * outcome came first all the same, that is what counts. The thread stays interrupted.
+   * Waits for a call, and aborts it on interruption or timeout (null for none). An outcome that wins the race with
+   * the abort is still returned. Preserves the interrupt status.
    */
   static <T> T outcome(Waiting<T> waiting, String what, Duration patience,
       Supplier<Throwable> lastError) {
@@ -39,7 +39,7 @@ final class Await {
     }
   }
 
-  /** The same for a thread that goes on waiting if it is interrupted, and then stays interrupted. */
+  /** Like {@link #outcome}, but keeps waiting when interrupted. Preserves the interrupt status. */
   static <T> T uninterrupted(Waiting<T> waiting, String what, Duration patience,
       Supplier<Throwable> lastError) {
     long begun = System.nanoTime();
@@ -84,8 +84,8 @@ final class Await {
   }
 
   /**
-   * A wait for a future. In that of the future itself a worker of a ForkJoinPool runs other tasks meanwhile; their
-   * owner would be the same thread, and they would re-enter its locks in the middle of its work.
+   * Blocks without running other tasks. In {@code CompletableFuture.get}, a ForkJoinPool worker may run queued
+   * tasks, which would share the thread's owner and re-enter its locks.
    */
   private static final class Parked implements ForkJoinPool.ManagedBlocker {
     private final CountDownLatch done = new CountDownLatch(1);
@@ -120,7 +120,7 @@ final class Await {
     }
   }
 
-  /** The outcome after leaving: it is known, or about to be told by another thread. */
+  /** Returns the outcome of an aborted call, which is either complete or being completed by another thread. */
   private static <T> T decided(CompletableFuture<T> f) {
     boolean interrupted = false;
     try {
@@ -130,7 +130,7 @@ final class Await {
         } catch (InterruptedException e) {
           interrupted = true;
         } catch (TimeoutException e) {
-          throw new AssertionError(e); // there is no limit
+          throw new AssertionError(e); // unreachable without a timeout
         }
       }
     } finally {
@@ -141,8 +141,8 @@ final class Await {
   }
 
   /**
-   * Waits for the end of a release. A thread that is interrupted goes on waiting until 5 s after the beginning
-   * (HF-11.9), and stays interrupted.
+   * Waits for a release. Interruption only shortens the total timeout to 5 s (HF-11.9). Preserves the interrupt
+   * status.
    */
   static void uninterrupted(CompletableFuture<?> f, long patience,
       Supplier<HoldfastException> late) {
@@ -170,7 +170,7 @@ final class Await {
     }
   }
 
-  /** The same exception with the stack of the calling thread, which is where the user looks. */
+  /** Recreates an exception from a background thread so that its stack trace shows the caller. */
   static RuntimeException here(Throwable e) {
     if (e instanceof LostException lost) {
       LostException again =

@@ -2,14 +2,14 @@ package dev.holdfast.internal;
 
 import java.util.concurrent.ThreadLocalRandom;
 
-/** How long to wait before the next attempt (HF-11.7). Nanoseconds everywhere. */
+/** Exponential backoff with full jitter (HF-11.7). All durations are in nanoseconds. */
 final class Backoff {
   static final long FIRST = 50_000_000;
   static final long MOST = 2_000_000_000;
 
   private Backoff() {}
 
-  /** Full jitter over 50 ms, doubling to 2 s, after so many failures in a row (from 1 on). */
+  /** Returns a random delay below a ceiling that is 50 ms after one failure and doubles up to 2 s. */
   static long after(int failures) {
     return (long) (ThreadLocalRandom.current().nextDouble() * ceiling(failures));
   }
@@ -18,7 +18,7 @@ final class Backoff {
     return failures < 7 ? Math.min(MOST, FIRST << Math.max(0, failures - 1)) : MOST;
   }
 
-  /** The server's advice if that is longer. */
+  /** Like {@link #after(int)}, but never shorter than the server's retry-after hint. The failure may be null. */
   static long after(int failures, Failure failure) {
     long wait = after(failures);
     return failure == null ? wait : Math.max(wait, failure.error().retryAfter().toNanos());

@@ -14,42 +14,45 @@ import java.util.Map;
 import java.util.stream.Stream;
 
 /**
- * Operations on their way to the server, many in one {@code Execute} (HF-11.6).
+ * Batches a session's operations into {@code Execute} calls, assigns request IDs and retries (HF-11.6).
  *
- * <p>While nothing is in flight an operation goes at once. A second batch goes beside the first if there is
- * enough for it or the first is late; otherwise what comes meanwhile goes when the first comes back. Guarded by
- * the session's lock.
+ * <p>For example, an idle session sends acquire 1 immediately. Acquires 2 to 6 arrive while it is in flight, and go
+ * out together when it returns. They would go earlier, as a second concurrent batch, if 32 operations were queued
+ * or the first batch took twice the usual round trip. A retry keeps its request ID so that the server can
+ * deduplicate it.
+ *
+ * <p>All state is guarded by the session lock.
  */
 final class Batcher {
-  static final int WINDOW = 512; // no id so far above the oldest one without an answer (HF-7.2)
-  private static final int IN_FLIGHT_MOST = 2; // batches of one session at a time
-  private static final int BESIDE_LEAST = 32; // operations that a second batch is worth its call for
+  static final int WINDOW = 512; // bounds the distance from the oldest ID without a response (HF-7.2)
+  private static final int IN_FLIGHT_MOST = 2; // batches per session
+  private static final int BESIDE_LEAST = 32; // operations
   private static final long LATE_AT_LEAST = 1_000_000;
   private static final int BATCH_MOST = 1024;
-  private static final int BATCH_BYTES_MOST = 200 << 10; // below the 256 KiB that the server takes
+  private static final int BATCH_BYTES_MOST = 200 << 10; // below the server's 256 KiB limit
 
   private final Session s;
-  private List<Op> again = new ArrayList<>(); // what was sent before, and cancels: these go first
-  private List<Op> fresh = new ArrayList<>(); // what has no id yet
+  private List<Op> again = new ArrayList<>(); // retries and cancels, which are sent first
+  private List<Op> fresh = new ArrayList<>(); // operations without a request ID
   private int inFlight;
-  private boolean gathering; // a sender is about to take what is there
-  private boolean paused; // until the timer of a failed batch fires
+  private boolean gathering; // counted in inFlight, but the batch is not yet built
+  private boolean paused;
   private int failures;
   private long lastId;
   private long sentAt; // when the last batch was sent
-  private boolean hurrying; // somebody will look whether it is late
-  /** Until the first answer, by id. */
+  private boolean hurrying;
+  /** Operations without any response, in request ID order. QUEUED counts as a response. */
   private final Map<Long, Op> unanswered = new LinkedHashMap<>();
-  /** Until the final answer, by id. */
+  /** Operations without a final outcome, in request ID order. */
   final Map<Long, Op> unfinished = new LinkedHashMap<>();
-  /** Acquires and waits that the service has forgotten, by id: an event may still tell their outcome. */
+  /** Acquires and waits that failed with STALE_REQUEST, by request ID. An event may still report a grant to release. */
   final Map<Long, Op> forgotten = new HashMap<>();
 
   Batcher(Session session) {
     s = session;
   }
 
-  /** Puts an operation on its way. Its outcome is known when {@code op.done} is complete. */
+  /** Queues an operation. {@code op.done} completes when it has an outcome. */
   void submit(Op op) {
     s.lock();
     try {
@@ -71,10 +74,7 @@ final class Batcher {
     (op.id == 0 && op.kind != Op.Kind.CANCEL ? fresh : again).add(op);
   }
 
-  /**
-   * Starts a sender if there is something to send and room for it. One at a time begins: it takes all there is,
-   * and if that is too much it starts the other one.
-   */
+  /** Schedules a batch if operations are queued and the limits allow it. Call this after any change to either. */
   void pump() {
     int waiting = again.size() + fresh.size();
     if (waiting == 0 || inFlight == IN_FLIGHT_MOST || gathering || paused || s.ended != null
@@ -87,11 +87,11 @@ final class Batcher {
     }
     inFlight++;
     gathering = true;
-    // Through the timers, so that those who are about to speak are heard before the batch is taken.
+    // Deferring to the timer thread lets concurrent callers join the batch.
     s.timers.soon(this::send);
   }
 
-  /** Sees to it that too little for a second batch goes all the same if the first is late. */
+  /** Sets a timer that sends a small second batch if the first becomes overdue. */
   private void hurry() {
     if (hurrying) {
       return;
@@ -108,14 +108,14 @@ final class Batcher {
     });
   }
 
-  /** How long until the batch that was sent last has been away for twice the usual time. */
+  /** Returns the nanoseconds until the latest batch has been in flight for twice the smoothed round trip. */
   private long untilLate() {
     return sentAt + Math.max(LATE_AT_LEAST, 2 * s.trip) - s.clock.now();
   }
 
-  /** Makes one attempt at a batch. */
+  /** Builds and sends one batch. Runs on the timer thread. */
   private void send() {
-    Thread.yield(); // to the callers whom the last batch has woken
+    Thread.yield(); // lets callers woken by the previous batch submit their next operations
     List<Op> ops;
     ExecuteRequest.Builder request;
     s.lock();
@@ -142,7 +142,7 @@ final class Batcher {
         (answer, failure) -> sent(ops, answer, failure));
   }
 
-  /** Takes the next batch, and gives ids to those that have none. */
+  /** Dequeues the next batch and assigns request IDs to new operations. */
   private List<Op> take() {
     Batch batch = new Batch();
     again = batch.fill(again);
@@ -150,13 +150,12 @@ final class Batcher {
     return batch.ops;
   }
 
-  /** A batch that is being filled. */
   private final class Batch {
     final List<Op> ops = new ArrayList<>();
     private int bytes;
     private boolean full;
 
-    /** Takes operations from the front of a queue until the batch is full or one may not go yet. */
+    /** Adds operations from the head of a queue until one does not fit, and returns the remainder. */
     List<Op> fill(List<Op> queue) {
       int taken = 0;
       for (Op op : queue) {
@@ -189,27 +188,25 @@ final class Batcher {
     }
   }
 
-  /** Whether the window allows another id. */
   private boolean mayNumber() {
     return unanswered.isEmpty() || lastId + 1 < unanswered.keySet().iterator().next() + WINDOW;
   }
 
-  /** The id up to which every request has its final answer. */
+  /** Returns the highest ID up to which every request has a final outcome. */
   long acked() {
     return unfinished.isEmpty() ? lastId : unfinished.keySet().iterator().next() - 1;
   }
 
-  /** Whether no answer is under way. */
+  /** Reports whether no batch is in flight. */
   boolean isIdle() {
     return inFlight == 0;
   }
 
-  /** The id that was given last. */
   long lastId() {
     return lastId;
   }
 
-  /** Takes the end of an attempt. What it does not settle goes back to the queue, with the same ids. */
+  /** Handles the end of an Execute call. A rejected batch is resent one operation at a time to isolate the cause. */
   private void sent(List<Op> ops, Calls.Answer<ExecuteResponse> answer, Failure failure) {
     Failure why = failure;
     if (why == null && answer.message().getResultsCount() != ops.size()) {
@@ -225,7 +222,7 @@ final class Batcher {
     try {
       inFlight--;
       if (s.ended != null) {
-        return; // everything has failed already
+        return; // ending the session has already failed every operation
       }
       if (why == null) {
         settle(ops, answer);
@@ -269,7 +266,7 @@ final class Batcher {
     if (!result.hasError()) {
       answered(op);
       op.failure = null;
-      if (!op.settled) { // otherwise an event was faster
+      if (!op.settled) { // an event may have delivered the outcome first
         s.outcomes.answer(op, result);
       }
       return;
@@ -284,7 +281,7 @@ final class Batcher {
     }
   }
 
-  /** The stamp of a result that anchors deadlines; errors anchor none. */
+  /** Returns the result's stamp, or null if it has none, as with errors. */
   private static Stamp stampOf(OperationResult r) {
     return switch (r.getResultCase()) {
       case ACQUIRE -> r.getAcquire().hasStamp() ? r.getAcquire().getStamp() : null;
@@ -296,7 +293,7 @@ final class Batcher {
     };
   }
 
-  /** Tries operations again after a pause, in their old places. */
+  /** Requeues operations at the front and suspends all sending for a backoff. */
   private void tryAgain(List<Op> ops, Failure why) {
     ops.forEach(op -> op.failure = why.error());
     requeue(ops);
@@ -317,8 +314,8 @@ final class Batcher {
   }
 
   /**
-   * Tries what must be done again after a pause of its own: whoever stands in between may refuse it for a while, and
-   * nobody else would do it.
+   * Retries a mandatory operation after a normally permanent error, without delaying other operations. A proxy may
+   * reject calls temporarily, and dropping a release would leak the lock.
    */
   private void later(Op op, Failure why) {
     op.failure = why.error();
@@ -335,8 +332,8 @@ final class Batcher {
   }
 
   /**
-   * Takes the refusal of an operation that was refused with its whole call. It may wait at the service, or an earlier
-   * attempt may have been carried out: that is cancelled, for which its caller does not wait.
+   * Fails an operation whose whole call was rejected. If it is queued on the server, or an earlier attempt may have
+   * executed, it is also cancelled in the background.
    */
   private void rejected(Op op, HoldfastException error) {
     if (op.failure == null && !op.waiting || op.kind == Op.Kind.RENEW) {
@@ -361,17 +358,17 @@ final class Batcher {
     again = queue;
   }
 
-  /** Notes that a request id has had an answer, which may move the window. */
+  /** Records a response, which may advance the request ID window. */
   void answered(Op op) {
     unanswered.remove(op.id);
   }
 
-  /** What has no final answer, be it sent or not. */
+  /** Returns the operations without a final outcome, including unsent ones. */
   Stream<Op> underWay() {
     return Stream.concat(unfinished.values().stream(), fresh.stream());
   }
 
-  /** Gives an operation its final answer. */
+  /** Completes an operation. The error is null on success. */
   void finish(Op op, HoldfastException error) {
     if (op.settled) {
       return;
@@ -391,7 +388,7 @@ final class Batcher {
       op.hold.hasEnded(error.ended());
     }
     if (op.kind == Op.Kind.CANCEL && error != null) {
-      finish(op.target, error); // nobody can say any more what became of it
+      finish(op.target, error); // the target's outcome can no longer be queried
     }
     if (op.kind == Op.Kind.CONVERT) {
       s.lowerings.end(op);
@@ -402,7 +399,7 @@ final class Batcher {
     s.afterwards(() -> op.done.complete(null));
   }
 
-  /** Gives everything that is on its way the same final error. */
+  /** Fails every queued and unfinished operation. */
   void failAll(HoldfastException error) {
     List<Op> all = new ArrayList<>(again);
     all.addAll(fresh);
@@ -412,24 +409,27 @@ final class Batcher {
     all.forEach(op -> finish(op, error));
   }
 
-  /** Cancels an operation whose caller has gone, and why. */
+  /** Cancels an operation whose caller has stopped waiting. */
   void abandon(Op op, HoldfastException why) {
     if (op.abandoned) {
       return;
     }
     op.abandoned = true;
-    if (op.id == 0) { // it was never sent
+    if (op.id == 0) { // never sent
       finish(op, why);
     } else if (op.kind == Op.Kind.ACQUIRE || op.kind == Op.Kind.CONVERT) {
       if (op.kind == Op.Kind.CONVERT && op.lowers()) {
-        s.lowerings.begin(op); // it will be known soon whether it did
+        s.lowerings.begin(op); // the downgrade may already have taken effect
       }
       enqueue(Op.cancel(op));
       pump();
     }
   }
 
-  /** Drops the place in the batch from the field of a refusal: the caller sees no batch. */
+  /**
+   * Strips a prefix such as {@code operations[0].acquire.} from an error's field path, since callers never see
+   * batches.
+   */
   static HoldfastException withoutPath(HoldfastException e) {
     String field = e.field();
     int end = field.indexOf("].");

@@ -23,7 +23,7 @@ final class Breaker {
   private long changedAt;
   private boolean probing;
 
-  /** An attempt that was allowed. It must be reported once. */
+  /** Permission for one attempt. Its result must be reported exactly once. */
   final class Attempt {
     private final long begun = generation;
 
@@ -49,7 +49,7 @@ final class Breaker {
     this.changed = changed;
   }
 
-  /** Asks to make an attempt; null if it is not allowed. */
+  /** Returns a permit, or null if the breaker is open or a probe is already in flight. */
   Attempt allow() {
     lock.lock();
     try {

@@ -12,7 +12,10 @@ import io.grpc.Metadata;
 import io.grpc.Status;
 import io.grpc.StatusException;
 
-/** Turns the end of a call into a failure: by the detail that the server sends, else by the code. */
+/**
+ * Converts gRPC errors to {@link Failure}s, using the server's error detail if present and the status code
+ * otherwise.
+ */
 final class CallErrors {
   private static final Metadata.Key<byte[]> DETAILS =
       Metadata.Key.of("grpc-status-details-bin", Metadata.BINARY_BYTE_MARSHALLER);
@@ -24,10 +27,7 @@ final class CallErrors {
     return detail != null ? Convert.failureIn(detail) : byCode(status, at);
   }
 
-  /**
-   * The server's own words; null if there are none. They come as a google.rpc.Status, whose field 3 has the
-   * details.
-   */
+  /** Returns the Holdfast error detail, or null. The trailer is a google.rpc.Status with the details in field 3. */
   private static ErrorsProto.Error detail(Metadata trailers) {
     byte[] status = trailers.get(DETAILS);
     if (status == null) {
@@ -43,12 +43,12 @@ final class CallErrors {
         }
       }
     } catch (InvalidProtocolBufferException e) {
-      return null; // not from one of our servers
+      return null; // not a Holdfast error
     }
     return null;
   }
 
-  /** The error of whoever waited until his time was over; {@code last} is what went wrong before, or null. */
+  /** Creates a timeout error. {@code last} is the most recent failure, or null. */
   static HoldfastException late(String message, Throwable last) {
     return Reason.UNAVAILABLE.exception(new Details()
         .message(last == null ? message : message + ": " + last.getMessage()).cause(last));
@@ -71,7 +71,7 @@ final class CallErrors {
     };
   }
 
-  /** The words at the bottom, where the system says what happened. */
+  /** Returns the message of the root cause, such as "Connection refused". */
   private static String root(Throwable e) {
     Throwable root = e;
     while (root.getCause() != null) {

@@ -1,15 +1,15 @@
 package dev.holdfast.internal;
 
 /**
- * How a call is made. Times are in nanoseconds.
+ * The transport policy for a class of RPCs. Durations are in nanoseconds.
  *
- * @param control on the connection of renewals, which other calls cannot block
- * @param bypass past the circuit breakers, and not counted by them
- * @param timeout of one attempt, while the service is not slow; 0 if it may take as long as it likes
- * @param longest what the time-out of an attempt may grow to
+ * @param control whether to use the control connection, which bulk traffic cannot block
+ * @param bypass whether to ignore circuit breakers and go uncounted by them
+ * @param timeout the initial timeout of one attempt, or 0 for none
+ * @param longest the upper bound for the adaptive timeout
  */
 public record CallKind(boolean control, boolean bypass, long timeout, long longest) {
-  /** A node without a quorum says so within 2 s. */
+  /** Longer than the 2 s that a node needs to report NO_QUORUM. */
   static final long ATTEMPT = 3_000_000_000L;
   static final long ATTEMPT_MOST = 4 * ATTEMPT;
 
@@ -17,15 +17,18 @@ public record CallKind(boolean control, boolean bypass, long timeout, long longe
   static final CallKind CLOSE = new CallKind(true, true);
   static final CallKind BATCH = new CallKind(false, false);
   static final CallKind URGENT_BATCH = new CallKind(false, true);
-  /** An attempt has half of the call timeout at most: the other half is for another node. */
+  /** Capped at half of the default call timeout, which leaves time to try another node. */
   static final CallKind READ = new CallKind(false, false, ATTEMPT, 5_000_000_000L);
-  /** Whether a node is there. */
+  /** A liveness probe; see {@link Checks}. */
   static final CallKind CHECK = new CallKind(true, true, ATTEMPT, READ.longest);
-  /** A call that waits for a lock, and would keep a breaker from another probe. */
+  /**
+   * A call that blocks until a lock is granted. It bypasses breakers so that it cannot occupy a half-open probe
+   * slot.
+   */
   static final CallKind WAIT = new CallKind(false, true, 0, 0);
-  /** About a grant without a session of ours. */
+  /** The renewal or release of a detached grant. */
   static final CallKind DETACHED = new CallKind(true, true);
-  /** The first message of a stream. */
+  /** The wait for the first message of a stream. */
   static final CallKind STREAM = new CallKind(false, false, 5_000_000_000L, 20_000_000_000L);
   static final CallKind ADMIN = new CallKind(false, false, 10 * ATTEMPT, 10 * ATTEMPT);
 
@@ -33,12 +36,12 @@ public record CallKind(boolean control, boolean bypass, long timeout, long longe
     this(control, bypass, ATTEMPT, ATTEMPT_MOST);
   }
 
-  /** Whether an attempt is without the usual limit, so that only a check shows that its node is silent. */
+  /** Reports whether the timeout is too long to detect an unresponsive node, so that probes must do it. */
   boolean takesLong() {
     return this == WAIT || this == ADMIN;
   }
 
-  /** A renewal, whose attempts must leave time for others. */
+  /** Returns the policy for session renewals. The cap must leave time for retries within the TTL. */
   static CallKind renewal(long longest) {
     return new CallKind(true, true, Math.min(ATTEMPT, longest), longest);
   }

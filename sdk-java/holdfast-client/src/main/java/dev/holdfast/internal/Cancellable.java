@@ -1,11 +1,10 @@
 package dev.holdfast.internal;
 
-/** Something under way that may become unwanted. */
+/** A timer or call that can be cancelled. */
 @FunctionalInterface
 public interface Cancellable {
-  /** Nothing is under way. */
   Cancellable NOTHING = () -> {};
 
-  /** It is not wanted any more. May be called again, and when it is over. */
+  /** Cancels the task. Safe to call repeatedly and after completion. */
   void cancel();
 }

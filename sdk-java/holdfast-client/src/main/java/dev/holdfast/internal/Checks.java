@@ -5,14 +5,15 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 
 /**
- * Finds out whether a node is there, by a stale read that nobody waits for (HF-11.7). A node that stands still takes
- * connections and says nothing. An attempt learns that by running out of time; one whose caller leaves before does
- * not, nor one that may take long.
+ * Probes node liveness with background stale reads (HF-11.7). Thread-safe.
+ *
+ * <p>A frozen node accepts connections but never responds. Ordinary attempts detect that by timing out. Probes
+ * cover the attempts that cannot: those that are cancelled early, and long-running ones.
  */
 final class Checks {
-  private static final long CHECK_EVERY = 10_000_000_000L; // at most, for one node
+  private static final long CHECK_EVERY = 10_000_000_000L; // per node
   private static final long LOOK_EVERY = 1_000_000_000;
-  /** Any name would do. */
+  /** The lock name is arbitrary. */
   private static final GetLockRequest CHEAPEST = GetLockRequest.newBuilder().setName("holdfast").setStale(true).build();
 
   private final Transport transport;
@@ -23,24 +24,24 @@ final class Checks {
     this.transport = transport;
   }
 
-  /** Checks a node, unless that was done a short while ago. */
+  /** Probes a node, unless it was probed in the last 10 s. */
   void check(Node node) {
     long now = transport.clock.now();
     long due = node.checkAt.get();
     if (!stopped && now >= due && node.checkAt.compareAndSet(due, now + CHECK_EVERY)) {
-      // The attempt notes what came.
+      // The attempt itself updates the node's state.
       transport.onceAt(node, CallKind.CHECK, Method.GET_LOCK, CHEAPEST, (answer, failure) -> { });
     }
   }
 
-  /** A caller has left an attempt that the node had not answered. */
+  /** Probes a node after a caller cancelled an outstanding attempt, provided that another endpoint exists. */
   void left(Node node) {
     if (transport.knowsOtherThan(node)) {
       check(node);
     }
   }
 
-  /** Has the node of a long attempt checked until that is cancelled; {@code cut} ends the attempt. */
+  /** Probes a node periodically until the result is cancelled. Runs {@code forceTimeout} if a probe times out. */
   Cancellable during(Node node, Runnable cut) {
     if (!transport.knowsOtherThan(node)) {
       return Cancellable.NOTHING;
@@ -51,17 +52,20 @@ final class Checks {
     return vigil;
   }
 
-  /** A check ran out of time. Nothing else cuts: a node that refuses connections may be finishing its calls. */
+  /**
+   * Aborts a node's long-running attempts. Only a timeout does this: a node that refuses connections may be
+   * draining.
+   */
   void ranOut(Node node) {
     vigils.stream().filter(v -> v.node == node).toList().forEach(v -> v.cut.run());
   }
 
-  /** No check is begun any more. Those under way end with their connections. */
+  /** Prevents new probes. Probes in flight end when their connections close. */
   void stop() {
     stopped = true;
   }
 
-  /** One long attempt that is not answered yet. */
+  /** Periodic probing on behalf of one long-running attempt. */
   private final class Vigil implements Cancellable {
     private final Node node;
     private final Runnable cut;

@@ -23,9 +23,8 @@ import java.util.concurrent.locks.ReadWriteLock;
 import java.util.function.Function;
 import java.util.stream.Stream;
 
-/** The face of the client: no decision is made here. */
+/** Implements {@link HoldfastClient} by delegating to the other classes in this package. */
 public final class Client implements HoldfastClient {
-  /** How long a release is tried for a caller that has gone. */
   static final long RELEASE_GRACE = 5_000_000_000L;
 
   private final Core core;
@@ -33,11 +32,7 @@ public final class Client implements HoldfastClient {
   private final Runs runs;
   private final Detached detached;
 
-  /**
-   * Makes a client.
-   *
-   * @param config its options; nobody changes them any more
-   */
+  /** Creates a client, which takes ownership of the configuration. */
   public Client(Config config) {
     if (config.executor != null) {
       config.executor = Core.neverInline(config.executor);
@@ -48,7 +43,7 @@ public final class Client implements HoldfastClient {
     detached = new Detached(core);
   }
 
-  /** For tests that look at what is beneath. */
+  /** Visible for testing. */
   Core core() {
     return core;
   }

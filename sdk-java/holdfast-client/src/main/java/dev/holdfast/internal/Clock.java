@@ -1,12 +1,8 @@
 package dev.holdfast.internal;
 
-/** Tells time elapsed since some fixed instant, suspend included. Deadlines are judged by it. */
+/** A monotonic clock that keeps running during system suspend. Lock deadlines are measured against it. */
 @FunctionalInterface
 public interface Clock {
-  /**
-   * The time now.
-   *
-   * @return nanoseconds
-   */
+  /** Returns the nanoseconds since an arbitrary origin. */
   long now();
 }

@@ -10,13 +10,13 @@ import java.util.concurrent.Executor;
 import javax.net.ssl.KeyManager;
 import javax.net.ssl.TrustManager;
 
-/** The options of a client. The builder fills it in; what the client gets is a copy. */
+/** Client options. The builder fills in one instance, and each client receives a copy. */
 public final class Config {
-  /** Below it a fail-over may end the session. */
+  /** A session with a shorter TTL may expire during a leader failover. */
   static final Duration TTL_SURVIVES = Duration.ofSeconds(5);
 
   private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
-  /** As far as calls are concerned; sums of longer times may overflow. */
+  /** Effectively infinite, but small enough that deadline arithmetic cannot overflow. */
   private static final Duration FOR_EVER = Duration.ofDays(365);
 
   public List<String> endpoints = new ArrayList<>();
@@ -30,23 +30,19 @@ public final class Config {
   public List<KeyManager> keys = List.of();
   /** Whether a TLS option was set, even to an empty list. */
   public boolean tls;
-  /** Null for threads of the client's own. */
+  /** Null selects the client's own thread pool. */
   public Executor executor;
-  /** An OpenTelemetry; null for the global one. The type is not named: its API may not be there. */
+  /** An OpenTelemetry instance, or null for the global one. Declared as Object because the dependency is optional. */
   public Object openTelemetry;
 
   Clock clock = new SystemClock();
-  /** A stream that is silent for longer is taken for dead; the server speaks every 10 s. */
+  /** Nanoseconds of silence after which a stream is considered dead. The server sends a message every 10 s. */
   long streamSilence = 20_000_000_000L;
 
-  /** Nothing is given yet. */
+  /** Creates the default configuration. */
   public Config() {}
 
-  /**
-   * A copy that nobody changes any more.
-   *
-   * @return the copy
-   */
+  /** Returns a copy with a normalized call timeout. */
   public Config copy() {
     Config c = new Config();
     c.endpoints = List.copyOf(endpoints);

@@ -11,22 +11,22 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.ReentrantLock;
 
 /**
- * One conversion on its way. Conversions of one hold go one after the other: the next begins when the outcome of
- * the one before is known, even if its caller has gone.
+ * A mode conversion in progress. Conversions of one hold are serialized: the next starts only when the previous
+ * outcome is known, even if its caller has cancelled. Thread-safe.
  *
- * <p>Neither of S and IX covers the other, so a direct conversion between them could not be undone safely. It raises
- * to SIX instead, and lowers from there once the caller is certain to see success (HF-11.5).
+ * <p>Neither S nor IX covers the other, so a direct conversion between them could not be undone safely. The client
+ * upgrades to SIX instead, and downgrades from there once the caller is certain to see success (HF-11.5).
  */
 final class Conversion implements Waiting<Void> {
   private final Core core;
   private final HandleImpl handle;
   private final String name;
-  private final Mode mode; // null gives the name up
+  private final Mode mode; // null drops the claim
   private final AcquireOptions options;
   private final CompletableFuture<Void> outcome = new CompletableFuture<>();
-  private final ReentrantLock lock = new ReentrantLock(); // before that of the session
+  private final ReentrantLock lock = new ReentrantLock(); // taken before the session lock
   private CompletableFuture<Void> turn;
-  private List<Hold> scopes = List.of(); // from which it is requested (HF-5.4); set before it is queued
+  private List<Hold> scopes = List.of(); // the request's parents (HF-5.4); set before queueing
   private Op op;
   private boolean left;
 
@@ -84,7 +84,7 @@ final class Conversion implements Waiting<Void> {
       if (made == null) {
         hold.nextConversion();
       } else {
-        hold.undoable.remove(name); // what is asked for later counts
+        hold.undoable.remove(name); // this conversion supersedes any earlier one
         if (made.raises()) {
           hold.undoable.put(name, made);
         }
@@ -108,7 +108,7 @@ final class Conversion implements Waiting<Void> {
     }
   }
 
-  /** What to ask for; null if it would only take from the other handles of the hold what they rely on. */
+  /** Returns the operation to send, or null if it would only weaken a mode that other handles rely on. */
   private Op wanted(Hold hold) {
     Mode before = hold.mode(name);
     if (hold.uses > 1 && before != null) {
@@ -146,13 +146,13 @@ final class Conversion implements Waiting<Void> {
       } finally {
         lock.unlock();
       }
-      queue(); // the longest wait the service allows has passed, not one of the caller's
+      queue(); // only the server's maximum wait has elapsed; the caller set no limit
     } else {
       outcome.completeExceptionally(made.error);
     }
   }
 
-  /** Lowers again what it has raised, because its caller has gone before it was told. */
+  /** Reverts an upgrade that succeeded but was cancelled before the caller saw the result. */
   void undo() {
     Hold hold = handle.hold;
     lock.lock();
@@ -168,7 +168,7 @@ final class Conversion implements Waiting<Void> {
     }
   }
 
-  /** The same when it has the turn. */
+  /** Runs while holding the conversion slot. */
   private static void undo(Op made) {
     Session session = made.hold.session;
     session.lock();
@@ -187,8 +187,8 @@ final class Conversion implements Waiting<Void> {
   }
 
   /**
-   * Keeps the old mode from being given up, because the caller is about to leave. Returns false if it is too late: the
-   * new mode is already held, and the caller must see success.
+   * Prevents the downgrade from SIX, because the caller is aborting. Returns false if the downgrade has already
+   * started, in which case the caller must see success.
    */
   private boolean keepOldMode() {
     lock.lock();
@@ -241,7 +241,7 @@ final class Conversion implements Waiting<Void> {
         handle.hold.leaveTurn(turn);
       }
       if (op != null && op.settled && op.finalStep == null) {
-        return; // its outcome came first, and counts
+        return; // the outcome arrived first and takes precedence
       }
       if (op != null && !op.settled) {
         session.batcher.abandon(op, why);

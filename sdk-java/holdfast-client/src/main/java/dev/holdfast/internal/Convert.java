@@ -34,7 +34,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.Function;
 
-/** The only place where messages of the contract become types of the package, and the other way round. */
+/** Converts between protobuf messages and the SDK's public types. */
 final class Convert {
   private Convert() {}
 
@@ -90,10 +90,7 @@ final class Convert {
     return each(claims, Convert::claimIn);
   }
 
-  /**
-   * A value of ours by the name that the contract has for it, without its prefix. Null for values that are not
-   * set, and for those of a newer contract.
-   */
+  /** Maps a protobuf enum value by its name without the prefix. Returns null for unspecified and unknown values. */
   private static <E extends Enum<E>> E named(Class<E> type, String prefix, ProtocolMessageEnum value) {
     String name = value.toString();
     if (!name.startsWith(prefix)) {
@@ -125,7 +122,7 @@ final class Convert {
     };
   }
 
-  /** What the end of a grant or session means to the one who held it. */
+  /** Maps the server's end reason to the loss that the holder sees. */
   static LostReason lostIn(TypesProto.EndReason r) {
     return switch (r) {
       case END_REASON_REVOKED -> LostReason.REVOKED;
@@ -145,7 +142,7 @@ final class Convert {
     Details details = new Details().message(e.getMessage()).hint(e.getHint())
         .field(e.getField(), e.getLimit()).retryAfter(durationIn(e.getRetryAfter()))
         .ended(endReasonIn(e.getEnded()));
-    boolean unknown = e.getReason() == ErrorsProto.ErrorReason.UNRECOGNIZED; // of a newer contract
+    boolean unknown = e.getReason() == ErrorsProto.ErrorReason.UNRECOGNIZED; // sent by a newer server
     return new Failure(reasonIn(e.getReason()).exception(details), e.getLeader(), unknown, false);
   }
 

@@ -22,7 +22,12 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
 
-/** The client beneath its face: the present session, the threads, and what is under way. */
+/**
+ * State shared by a client's API objects: the current session, the transport, threads and pending calls.
+ *
+ * <p>Thread-safe. {@link #lock} guards session opening and the mutable state of owners, and is taken before a
+ * session lock.
+ */
 final class Core {
   private static final SecureRandom RANDOM = new SecureRandom();
 
@@ -32,15 +37,15 @@ final class Core {
   final ClusterCheck clusterCheck;
   final Telemetry telemetry;
   private final Executor executor;
-  private final ExecutorService own; // null if the executor is the user's
+  private final ExecutorService own; // null if the user supplied an executor
   final ReentrantLock lock = new ReentrantLock();
   private final PerThread<ThreadScope> threads = new PerThread<>();
-  /** What fails when the client is closed. */
+  /** Calls to abort when the client closes. */
   private final Set<Waiting<?>> underWay = ConcurrentHashMap.newKeySet();
-  private final List<Session> sessions = new ArrayList<>(); // those whose end may not be told yet
+  private final List<Session> sessions = new ArrayList<>(); // the sessions that close must wait for
   volatile Opening opening;
   private volatile boolean closed; // set under the lock
-  private final CompletableFuture<Void> over = new CompletableFuture<>(); // when the first close returns
+  private final CompletableFuture<Void> over = new CompletableFuture<>(); // completed by the first close
 
   Core(Config config) {
     config.check();
@@ -65,10 +70,7 @@ final class Core {
     return ThreadTimers.daemon(task, "holdfast-callback");
   }
 
-  /**
-   * The user's executor, which runs nothing in the thread that gives it a task: that one renews, or reads from the
-   * network.
-   */
+  /** Wraps a user's executor so that no task runs on the submitting thread, which handles renewals or network I/O. */
   static Executor neverInline(Executor executor) {
     return task -> {
       AtomicReference<Thread> giver = new AtomicReference<>(Thread.currentThread());
@@ -81,7 +83,7 @@ final class Core {
           }
         });
       } finally {
-        giver.set(null); // it may be a thread of the executor, which comes to the task later
+        giver.set(null); // the submitter may be a pool thread that legitimately runs the task later
       }
     };
   }
@@ -90,7 +92,7 @@ final class Core {
     return config.callTimeout.toNanos();
   }
 
-  /** Runs what may be code of the user. */
+  /** Runs a task that may call user code. */
   void execute(Runnable task) {
     try {
       executor.execute(task);
@@ -98,13 +100,13 @@ final class Core {
       if (own == null) {
         Log.soon(System.Logger.Level.WARNING, "the executor of the client takes no more", e);
       }
-      callback(task).start(); // somebody waits for it, and if it blocks it must not do so in the calling thread
+      callback(task).start(); // the task must still run, and may block
     }
   }
 
-  // The session.
+  // Session management.
 
-  /** The session, if it is open and lives; null otherwise. */
+  /** Returns the current session, or null if none is open. */
   Session live() {
     Opening o = opening;
     Session session = o == null ? null : o.open();
@@ -112,8 +114,8 @@ final class Core {
   }
 
   /**
-   * The live session. It is opened if there is none; callers that come while one is being opened wait for that one,
-   * for as long as a call may take, and when the last of them has gone the attempt ends.
+   * Returns the current session, opening one if necessary. Concurrent callers share one OpenSession call. Each
+   * waits up to the call timeout, and the call is cancelled when the last of them stops waiting.
    */
   Waiting<Session> session() {
     SessionWait wait;
@@ -146,7 +148,7 @@ final class Core {
       } finally {
         lock.unlock();
       }
-      if (closed) { // close may have looked before the call was there
+      if (closed) { // close may have run before the call was published
         call.leave(Reason.CLOSED.exception("the client is closed"));
       } else if (!wanted) {
         call.leave(Reason.CANCELLED.exception("open session"));
@@ -154,7 +156,7 @@ final class Core {
     };
   }
 
-  /** Opens a session. It is retried with one nonce, so that a lost answer leaves no second one. */
+  /** Opens a session. Retries share a nonce, so a lost response cannot create a second session. */
   private Waiting<?> open(Opening o) {
     byte[] nonce = new byte[16];
     RANDOM.nextBytes(nonce);
@@ -191,7 +193,7 @@ final class Core {
     return call;
   }
 
-  /** One caller that waits for a session. */
+  /** One caller's wait for the session to open. */
   private final class SessionWait implements Waiting<Session> {
     private final CompletableFuture<Session> outcome = new CompletableFuture<>();
     private final Opening o;
@@ -252,7 +254,7 @@ final class Core {
 
   // Owners.
 
-  /** The owner that stands for the calling thread. */
+  /** Returns the calling thread's owner. */
   OwnerImpl thread() {
     return threadScope().owner(List.of());
   }
@@ -277,15 +279,15 @@ final class Core {
         .message("parent: the handle belongs to another client").field("parent", "a handle of this client"));
   }
 
-  // Waiting.
+  // Pending calls.
 
-  /** Begins a call that is repeated until it is answered, for as long as a call may take. */
+  /** Starts an RPC that is retried until the call timeout. */
   <Q, A> Retrying<Q, A> call(CallKind kind, Method<Q, A> method, Q request, String what) {
     return begin(kind, method, request, what,
         kind == CallKind.ADMIN ? Math.max(callTimeout(), kind.timeout()) : callTimeout());
   }
 
-  /** Begins a call that is repeated until it is answered or its patience, in nanoseconds, ends. */
+  /** Starts an RPC that is retried until the given timeout, in nanoseconds. */
   <Q, A> Retrying<Q, A> begin(CallKind kind, Method<Q, A> method, Q request, String what, long patience) {
     lock.lock();
     try {
@@ -298,28 +300,28 @@ final class Core {
     return tracked(Retrying.begin(transport, timers, kind, method, request, what, patience));
   }
 
-  /** Something that fails when the client is closed. */
+  /** Registers a call to be aborted when the client closes. */
   <T, W extends Waiting<T>> W tracked(W waiting) {
     underWay.add(waiting);
     waiting.outcome().whenComplete((v, e) -> underWay.remove(waiting));
-    if (closed) { // close may have looked before it was there
+    if (closed) { // close may have run before the call was registered
       waiting.leave(Reason.CLOSED.exception("the client is closed"));
     }
     return waiting;
   }
 
-  /** Waits with the calling thread. */
+  /** Blocks until the call completes; see {@link Await#outcome}. */
   <T> T await(Waiting<T> waiting, String what, Duration patience) {
     return Await.outcome(waiting, what, patience, transport::lastError);
   }
 
-  /** Waits with the calling thread, and goes on waiting if it is interrupted. */
   <T> T awaitUninterruptibly(Waiting<T> waiting, String what, Duration patience) {
     return Await.uninterrupted(waiting, what, patience, transport::lastError);
   }
 
   /**
-   * The future for the user: to complete it in any way is to leave, and what comes too late is given back.
+   * Returns a user-facing future that is completed on the executor. If the user completes it first, the call is
+   * aborted, and a result that arrives anyway is passed to {@code discard}.
    */
   <T> CompletableFuture<T> expose(Waiting<T> waiting, String what, Consumer<T> giveBack) {
     return expose(new CompletableFuture<>(), waiting, what, giveBack);
@@ -342,9 +344,9 @@ final class Core {
     return out;
   }
 
-  // The end.
+  // Shutdown.
 
-  /** Ends the session, fails what is under way, and closes threads and connections; or waits for that. */
+  /** Closes the session, aborts pending calls, and stops threads and connections. Later callers wait for the first. */
   void close() {
     boolean again;
     Opening last;
@@ -363,7 +365,7 @@ final class Core {
       Await.uninterrupted(over, patience, this::unclosed);
       return;
     }
-    transport.checks.stop(); // the calls that are left now say nothing about their nodes
+    transport.checks.stop(); // the cancellations below must not trigger probes
     CompletableFuture<?>[] ends =
         all.stream().map(s -> s.close(patience)).toArray(CompletableFuture<?>[]::new);
     List.copyOf(underWay).forEach(w -> w.leave(Reason.CLOSED.exception("the client is closed")));

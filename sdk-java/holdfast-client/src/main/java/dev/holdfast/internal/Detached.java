@@ -24,7 +24,7 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ThreadLocalRandom;
 
-/** Grants without a session of the client. */
+/** Acquires, renews and releases detached grants, which use unary RPCs instead of the client's session. */
 final class Detached {
   private final Core core;
 
@@ -67,12 +67,12 @@ final class Detached {
           Reason.UNAVAILABLE.exception(acquiring.label + ": no answer in time")));
       acquiring.outcome.whenComplete((v, e) -> bound.cancel());
     }
-    return core.expose(acquiring, acquiring.label, late -> { }); // it ends with its ttl
+    return core.expose(acquiring, acquiring.label, late -> { }); // an unclaimed grant expires with its TTL
   }
 
   /**
-   * One acquire. The service cancels a wait whose connection breaks, which is not what the caller asked for; then it
-   * is asked for again.
+   * A detached acquire. The server cancels a wait when its connection breaks (HF-4.12), so such waits are
+   * resubmitted.
    */
   private final class Acquiring implements Waiting<DetachedGrant> {
     private final List<Claim> claims;
@@ -89,7 +89,7 @@ final class Detached {
       label = Labels.of(claims);
     }
 
-    /** Asks once, repeated under one nonce until it is answered. */
+    /** Submits one logical request. Its retries share a nonce. */
     void ask() {
       Duration wait = Acquire.wireWait(options);
       if (attempts > 0 && options.waitLimit().isPresent()) {
@@ -234,7 +234,7 @@ final class Detached {
   }
 
   private CompletableFuture<Integer> releasing(Ref ref) {
-    // An id for a session in which no client numbers requests: its acquire has id 1.
+    // No client tracks the request IDs of an implicit session, so pick a random one. The acquire used ID 1.
     long requestId = ThreadLocalRandom.current().nextLong(1L << 32, 1L << 62);
     ReleaseRequest request = ReleaseRequest.newBuilder().setGrantId(ref.grantId()).setSessionId(ref.sessionId())
         .setNamespace(core.config.namespace).setRequestId(requestId).build();

@@ -19,12 +19,12 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicReference;
 
-/** An election: the lock of its name. */
+/** Implements {@link Election} with an exclusive lock on the election's name. */
 final class ElectionImpl implements Election {
   private final Client client;
   private final LockImpl lock;
   private final String name;
-  /** Held through this election. */
+  /** The handle won through this object, or null. */
   private final AtomicReference<Handle> lead = new AtomicReference<>();
 
   ElectionImpl(Client client, Core core, String name, AcquireOptions options) {
@@ -49,7 +49,7 @@ final class ElectionImpl implements Election {
   @Override
   public CompletableFuture<Handle> campaignAsync(String value) {
     return Reads.mapped(lock.acquireAsync(candidate(value)), handle -> {
-      lead.set(handle); // before the caller knows, who may resign at once
+      lead.set(handle); // before the future completes, since the caller may resign immediately
       return handle;
     }, Handle::releaseAsync);
   }
@@ -98,7 +98,7 @@ final class ElectionImpl implements Election {
     return new Observer(client.watch(name));
   }
 
-  /** Looks who leads whenever that may have changed. */
+  /** Reads the current leader after each event that may have changed it. */
   private final class Observer implements Watch<Leader> {
     private final Watch<LockEvent> events;
     private long last;
@@ -125,7 +125,7 @@ final class ElectionImpl implements Election {
         try {
           event = events.next(Duration.ofNanos(Math.max(0, until - System.nanoTime())));
         } catch (CompactedException e) {
-          continue; // it goes on with PROGRESS, which is reason enough to look
+          continue; // the watch resumes with PROGRESS, which triggers a read
         }
         if (event.isEmpty()) {
           return Optional.empty();
@@ -140,7 +140,7 @@ final class ElectionImpl implements Election {
           if (System.nanoTime() - until >= 0) {
             return Optional.empty();
           }
-          continue; // the watch outlasts that, and its next sign of life is reason to look again
+          continue; // the watch reconnects, and its next PROGRESS event triggers another read
         }
         if (leader.isPresent()) {
           last = leader.get().token();

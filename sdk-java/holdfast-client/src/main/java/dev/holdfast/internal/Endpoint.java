@@ -7,14 +7,14 @@ import java.net.URISyntaxException;
 import java.util.Locale;
 
 /**
- * Where a node is.
+ * A node's address.
  *
- * @param secure whether it is reached with TLS
- * @param host a name or address; IPv6 in brackets
- * @param port its port
+ * @param secure whether to use TLS
+ * @param host a DNS name or IP address, with IPv6 addresses in brackets
+ * @param port the TCP port
  */
 record Endpoint(boolean secure, String host, int port) {
-  /** Reads what a person may write: host:port, or a URL without a path. */
+  /** Parses {@code host:port} or a URL without a path. */
   static Endpoint parse(String text) {
     String full = text.strip();
     if (!full.contains("://")) {
@@ -43,9 +43,9 @@ record Endpoint(boolean secure, String host, int port) {
         .hint("such as \"http://127.0.0.1:7480\"").cause(cause));
   }
 
-  /** What gRPC calls it. Its name is resolved when it is connected to. */
+  /** Returns the gRPC target URI. The host is part of the URI's path, so it must be escaped. */
   String target() {
-    return "dns:///" + host.replace("%", "%25").replace("[", "%5B").replace("]", "%5D") + ":" + port; // it is a path
+    return "dns:///" + host.replace("%", "%25").replace("[", "%5B").replace("]", "%5D") + ":" + port;
   }
 
   @Override

@@ -9,18 +9,24 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 
 /**
- * The events of a session, one stream after the other, each from where the last one broke off, and how what was
- * missed between them is found out. While none can begin, what waits is asked for again after each attempt. Guarded by
- * the session's lock.
+ * Reads the session's event stream, resumes it after failures, and recovers events that were missed (HF-11.6).
+ *
+ * <p>For example, an acquire is queued at log index 20 and granted at 25 while the stream is down. If the cursor is
+ * still valid, the next stream delivers the grant. If it was compacted and the stream restarts at 30, the acquire
+ * is resent with its original request ID, and the server returns the recorded outcome. Grants from before 30 are
+ * verified too, because their loss may have been missed. While no stream can be opened, waits are polled by
+ * resending them.
+ *
+ * <p>All state is guarded by the session lock.
  */
 final class Events {
-  private static final int STALE_MOST = 10; // then no stream may ever begin again
+  private static final int STALE_MOST = 10; // after this many, stop expecting the stream to recover
 
   private final Session s;
-  private boolean begun; // a stream was begun, and what happened after `from` will be told
-  private long from; // index from which the present chain of cursors goes on
+  private boolean begun; // a stream has delivered a message, so startIndex is valid
+  private long from; // every event after this log index will be delivered
   private String cursor = "";
-  private final Deque<Hold> doubted = new ArrayDeque<>(0); // somebody looks at them unless there are none
+  private final Deque<Hold> doubted = new ArrayDeque<>(0); // verifyLeases is active while non-empty
   private volatile Cancellable step = Cancellable.NOTHING;
 
   Events(Session session) {
@@ -35,25 +41,25 @@ final class Events {
     step.cancel();
   }
 
-  /** Whether the outcome of what was queued at an index may never be told. */
+  /** Reports whether the stream may have skipped the outcome of a request that was queued at the given index. */
   boolean mayHaveMissed(long index) {
     return begun && index <= from;
   }
 
-  /** Whether an event is sure to tell the outcome of a request, should the service forget it. */
+  /** Reports whether the stream will deliver a request's outcome even if the server evicts its deduplication entry. */
   boolean willTell(Op op) {
     return op.waiting && !cursor.isEmpty() && op.queuedAt > from && op.stale < STALE_MOST;
   }
 
-  /** Counts an answer that a request is forgotten, and says whether its outcome is still left to the events. */
+  /** Counts a STALE_REQUEST response, and reports whether the request can keep waiting for an event. */
   boolean leaveToEvents(Op op) {
     op.stale++;
     return willTell(op);
   }
 
   /**
-   * After an answer, takes the events there if something waits. Thousands of sessions that have no need of it would
-   * only add their connections to the work of a new leader.
+   * Moves the stream to the node that just responded, but only if requests are waiting. Thousands of idle sessions
+   * reconnecting would add needless load to a new leader.
    */
   void followAnswer() {
     if (hasWaiters()) {
@@ -86,10 +92,10 @@ final class Events {
     }
   }
 
-  /** Reads one stream until it breaks. */
+  /** Handles one stream until it ends. */
   private final class Reader implements Calls.Reader<EventsResponse> {
     private boolean anew;
-    private boolean silent = true; // it has brought nothing
+    private boolean silent = true; // no message received yet
     private int failures;
 
     Reader(boolean anew, int failures) {
@@ -132,7 +138,7 @@ final class Events {
       }
       int count = failures + 1;
       follow(s.timers.after(Backoff.after(count, failure), () -> {
-        if (silent) { // there may be a proxy that lets only short answers through
+        if (silent) { // a proxy may block streams but pass unary calls
           repeatWaits(Long.MAX_VALUE);
           countForgotten();
         }
@@ -141,7 +147,7 @@ final class Events {
     }
   }
 
-  /** Repeats the requests that were queued up to an index, which tells their outcome. */
+  /** Resends the requests that were queued at or before an index, to learn their outcomes. */
   private void repeatWaits(long index) {
     s.lock();
     try {
@@ -156,7 +162,10 @@ final class Events {
     }
   }
 
-  /** What was forgotten when it was cancelled is not repeated, since the answer is known. It counts all the same. */
+  /**
+   * Counts a failed stream against each stale request. They are not resent, since the response would be
+   * STALE_REQUEST.
+   */
   private void countForgotten() {
     s.lock();
     try {
@@ -166,7 +175,7 @@ final class Events {
     }
   }
 
-  /** Does what an event says. */
+  /** Applies an event. {@code restarted} marks the first message of a stream that was opened without a cursor. */
   void take(EventsResponse e, boolean anew) {
     s.lock();
     try {
@@ -195,11 +204,7 @@ final class Events {
     }
   }
 
-  /**
-   * Events begin anew at an index: whatever happened up to there was not told. Requests that wait are repeated,
-   * which tells their outcome; grants are looked at with a renewal, which an ended one refuses. A lease is for its
-   * holder alone to renew, so grants that have one are looked at with a read.
-   */
+  /** Recovers from a gap in the stream that ends at the given index, by resending waits and verifying holds. */
   private void beginAnew(long index) {
     begun = true;
     from = index;
@@ -207,7 +212,10 @@ final class Events {
     s.holds.values().forEach(this::doubt);
   }
 
-  /** Has somebody look at a hold if it may have ended before the place where the events begin. */
+  /**
+   * Verifies a hold that may have ended before the stream started. A renewal does this, because it fails for an
+   * ended grant. Only the holder may extend a lease, so leased grants are verified with a read instead.
+   */
   void doubt(Hold h) {
     if (!begun || h.grantedAt >= from) {
       return;
@@ -225,7 +233,6 @@ final class Events {
     h.untold = from;
   }
 
-  /** Renews a grant to hear whether it is still held. */
   private void askAfter(Hold h) {
     Op op = Op.renew(h);
     op.own = true;
@@ -234,8 +241,8 @@ final class Events {
   }
 
   /**
-   * Looks, one by one, whether the grants with a lease whose end may not have been told are still held. One that
-   * is not is renewed: that cannot succeed any more, and tells why it ended.
+   * Reads the locks of unverified leases, one at a time. A grant that is missing is then renewed: the renewal
+   * cannot succeed, and its error reports why the grant ended.
    */
   private void lookAtLeases(int failures) {
     Hold h;
@@ -265,7 +272,7 @@ final class Events {
     s.calls.once(CallKind.READ, Method.GET_LOCK, request, then);
   }
 
-  /** A look at one grant. */
+  /** Handles the read that verifies one leased grant. */
   private final class Look implements Calls.Then<GetLockResponse> {
     private final Hold h;
     private final String name;
@@ -287,7 +294,7 @@ final class Events {
       try {
         boolean unsure = failure == null && !held && (h.converting || h.mode(name) == null);
         if (failure != null || unsure) {
-          next = failures + 1; // no answer; or the name may have been dropped, and not the grant
+          next = failures + 1; // the read failed, or only this claim may have been dropped
         } else {
           if (h.untold == index) {
             h.untold = 0;
@@ -303,7 +310,7 @@ final class Events {
       s.timers.after(count == 0 ? 0 : Backoff.after(count, failure), () -> lookAtLeases(count));
     }
 
-    /** Where more hold the name than are shown it may be held, and its deadline decides. */
+    /** A truncated holder list is inconclusive. The grant then counts as held until its deadline. */
     private boolean showsHeld(GetLockResponse answer) {
       return answer.getLock().getHoldersList().stream()
           .anyMatch(holder -> holder.getGrant().getId() == h.id)

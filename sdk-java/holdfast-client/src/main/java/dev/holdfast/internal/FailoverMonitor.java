@@ -106,7 +106,7 @@ final class FailoverMonitor {
       return;
     }
     poll(node, ref.getTerm() - 1, CONFIRM_TIMEOUT, ignored -> { });
-    // The full time: a node that refuses new calls may still complete those in flight.
+    // Wait for the full timeout even if the poll fails: a draining node may still complete the calls in flight.
     transport.timers.after(CONFIRM_TIMEOUT, () -> abortUnlessConfirmed(witness, ref));
   }
 

@@ -5,12 +5,12 @@ import dev.holdfast.errors.Reason;
 import dev.holdfast.errors.UnavailableException;
 
 /**
- * Why a call failed: what its caller is told, and what else the transport must know.
+ * A failed attempt, with the information needed for retries and routing.
  *
- * @param error for the caller
- * @param leader where to go, with NOT_LEADER; empty if that is not known
- * @param last whether no other attempt can do better
- * @param unreached whether it is not the server's word, but that of the way to it
+ * @param error the exception for the caller
+ * @param leader the leader's address from NOT_LEADER, or an empty string
+ * @param last whether an INTERNAL error is permanent, so that retrying cannot help
+ * @param unreached whether this is a network failure or timeout rather than a response from the server
  */
 public record Failure(HoldfastException error, String leader, boolean last, boolean unreached) {
   static Failure of(Reason reason, String message) {
@@ -25,21 +25,19 @@ public record Failure(HoldfastException error, String leader, boolean last, bool
     return new Failure(error, "", true, false);
   }
 
-  /**
-   * The reason of the error.
-   *
-   * @return the reason
-   */
   public Reason reason() {
     return error.reason();
   }
 
-  /** Whether a final error may be the word of whoever stands before one node: the next call goes to another. */
+  /**
+   * Reports whether a proxy in front of one node may have caused the error, so that the next call should try
+   * another.
+   */
   boolean turnedAway() {
     return reason() == Reason.INTERNAL || reason() == Reason.PERMISSION_DENIED || reason() == Reason.UNAUTHENTICATED;
   }
 
-  /** Whether the same call may do better later or elsewhere. */
+  /** Reports whether the call may succeed later or on another node. */
   boolean retryable() {
     return error instanceof UnavailableException
         || reason() == Reason.INTERNAL && !last

@@ -16,7 +16,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.atomic.AtomicLong;
 
-/** One handle's use of a hold. */
+/** Implements {@link Handle} as one counted reference to a {@link Hold}. Thread-safe. */
 final class HandleImpl implements Handle {
   private static final AtomicLong NEXT_SEQUENCE = new AtomicLong();
 
@@ -28,7 +28,7 @@ final class HandleImpl implements Handle {
   private final long acquired = System.nanoTime();
   private final Telemetry.Held held;
   private final Hold.Watcher watcher;
-  volatile Run run; // within which it was acquired; null if none
+  volatile Run run; // the enclosing run, or null
   private boolean released; // guarded by the session's lock
 
   HandleImpl(Core core, Hold hold, OwnerImpl owner) {
@@ -66,7 +66,7 @@ final class HandleImpl implements Handle {
     return owner;
   }
 
-  /** Why it may not be relied on; null if it may. */
+  /** Returns the RELEASED or LOST error for this handle, or null if it is held. */
   HoldfastException whyNot() {
     hold.session.lock();
     try {
@@ -76,7 +76,7 @@ final class HandleImpl implements Handle {
     }
   }
 
-  /** The loss of its hold, looking at the clock; null if it is not lost. */
+  /** Checks the hold's deadline and returns its loss, or null. Ignores whether this handle was released. */
   HoldfastException loss() {
     hold.session.lock();
     try {
@@ -194,7 +194,7 @@ final class HandleImpl implements Handle {
     return CallErrors.late("release " + hold.name + ": no answer in time", core.transport.lastError());
   }
 
-  /** Gives up this handle's use of the hold, and with the last use the grant. */
+  /** Drops this handle's reference to the hold, and sends a release if one is due. */
   private CompletableFuture<Void> releasing() {
     CompletableFuture<Void> end = new CompletableFuture<>();
     Session session = hold.session;
@@ -212,7 +212,7 @@ final class HandleImpl implements Handle {
         if (op != null && session.ended == null) {
           session.batcher.submit(op);
         } else {
-          op = null; // the session is over, and the grant with it
+          op = null; // no release is due, or the grant ended with the session
         }
         session.afterwards(() -> held.released(System.nanoTime() - acquired));
       }
@@ -275,7 +275,7 @@ final class HandleImpl implements Handle {
     return core.expose(renewal, "renew " + hold.name, v -> { });
   }
 
-  /** Ends a wait of nobody's thread when its patience ends; null means never. */
+  /** Aborts an asynchronous call after a timeout (null for none). */
   private <W extends Waiting<?>> W bounded(W waiting, String what, Duration patience) {
     if (patience != null && !waiting.outcome().isDone()) {
       Cancellable bound = core.timers.after(Await.nanos(patience), () -> waiting.leave(
@@ -315,7 +315,10 @@ final class HandleImpl implements Handle {
     return out;
   }
 
-  /** What has another mode, or may have one soon: an upgrade whose caller has gone is undone. */
+  /**
+   * Returns the claims not in the given mode. An upgrade during another conversion includes all claims, because
+   * that conversion may be about to weaken one.
+   */
   private List<Claim> others(Mode mode) {
     hold.session.lock();
     try {
@@ -329,14 +332,14 @@ final class HandleImpl implements Handle {
     }
   }
 
-  /** One name after the other, until the caller has enough of it. */
+  /** Converts the remaining claims in sequence, stopping on failure or cancellation. */
   private void convertNext(Iterator<Claim> rest, Mode mode, AcquireOptions options, CompletableFuture<Void> out) {
     if (!rest.hasNext()) {
       out.complete(null);
       return;
     }
     CompletableFuture<Void> one = convertAsync(rest.next().name(), mode, options);
-    out.whenComplete((v, e) -> one.cancel(false)); // nothing, if it has ended
+    out.whenComplete((v, e) -> one.cancel(false)); // no effect if already complete
     one.whenComplete((v, e) -> {
       if (e == null) {
         convertNext(rest, mode, options, out);
@@ -364,7 +367,7 @@ final class HandleImpl implements Handle {
     change(name, null, AcquireOptions.defaults());
   }
 
-  /** Converts one name, or gives it up if the mode is null. */
+  /** Converts one claim, or drops it if the mode is null. */
   private void change(String name, Mode mode, AcquireOptions options) {
     check();
     core.await(Conversion.begin(core, this, name, mode, options), "convert " + name,
@@ -394,7 +397,7 @@ final class HandleImpl implements Handle {
         done -> conversion.undo());
     out.whenComplete((done, e) -> {
       if (e != null) {
-        conversion.undo(); // now, and not when the executor comes to it: the next conversion may follow at once
+        conversion.undo(); // not deferred to the executor, since the caller may convert again immediately
       }
     });
     return out;

@@ -18,38 +18,38 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * One grant of the session. Several handles may share it: an owner that acquires what it holds gets another
- * handle of the same hold. Guarded by the session's lock, but for what is final.
+ * The client's record of one grant. Re-entry creates several handles that share a hold. Mutable fields are guarded
+ * by the session lock; volatile ones may be read without it.
  */
 final class Hold {
   final Session session;
   final Line line;
   final long id;
-  final String name; // of its claims when it was granted, for messages
-  final long grantedAt; // index
+  final String name; // label for messages, from the original claims
+  final long grantedAt; // log index
 
   volatile long token;
   volatile List<Claim> claims;
-  int uses = 1; // handles that are not released
-  int depth = 1; // how many releases the server expects; never more than uses
-  boolean converting; // or about to
+  int uses = 1; // number of unreleased handles
+  int depth = 1; // number of releases that the server expects; at most handleCount
+  boolean converting; // the conversion slot is taken
   long leaseMs; // deadlines in cluster time; 0 means none
   long maxHoldMs;
-  long untold; // index up to which its end may not have been told; 0 means it was looked at
-  boolean gone; // given back, as far as this process is concerned
+  long untold; // a loss up to this log index may have been missed; 0 once verified
+  boolean gone; // the last handle was released, though the server may not know yet
   LostException lost;
-  final List<Watcher> watchers = new ArrayList<>(1); // of handles that are not released
-  private final Deque<CompletableFuture<Void>> turns = new ArrayDeque<>(0); // to convert
-  /** By name: the conversion that is undone if its caller goes before the outcome is told. */
+  final List<Watcher> watchers = new ArrayList<>(1); // one per unreleased handle
+  private final Deque<CompletableFuture<Void>> turns = new ArrayDeque<>(0);
+  /** By name, the upgrade to revert if it is cancelled before its caller sees the result. */
   final Map<String, Op> undoable = new HashMap<>(0);
-  private Stamp claimsAt = Stamp.getDefaultInstance(); // of the answer that told them
+  private Stamp claimsAt = Stamp.getDefaultInstance(); // stamp of the response that set claims
   /** Held parents whose token it inherited. It is lost when one of them is (HF-11.5). Inverse of {@link #heirs}. */
   final List<Hold> tokenSources = new ArrayList<>(0);
   private final List<Hold> heirs = new ArrayList<>(0);
   /** See {@link ThreadScope#forkJoinDepth}. Used only by the thread that owns the hold. */
   int forkJoinDepth = Integer.MAX_VALUE;
 
-  /** What one handle is told. */
+  /** One handle's loss and at-risk listeners. */
   static final class Watcher {
     final CompletableFuture<LostReason> loss = new CompletableFuture<>(); // completed by the executor
     final List<Runnable> atRisk = new ArrayList<>(0);
@@ -61,10 +61,13 @@ final class Hold {
     id = grant.getId();
     name = op.label;
     grantedAt = at;
-    claims = op.claims; // a grant that has ended since comes without
+    claims = op.claims; // the response omits the claims if the grant has already ended
   }
 
-  /** Takes what an answer says about the grant as it was then. Answers of two batches may come the other way round. */
+  /**
+   * Merges a grant's state from a response. Responses can arrive out of order, so newer values are never
+   * overwritten.
+   */
   void update(Grant g, Stamp at) {
     token = Math.max(token, g.getToken());
     if (g.getClaimsCount() > 0 && !before(at, claimsAt)) {
@@ -74,7 +77,7 @@ final class Hold {
     Deadlines d = g.getDeadlines();
     boolean held = !gone && lost == null;
     if (held) {
-      session.timed.remove(this); // before its place changes
+      session.timed.remove(this); // before its sort key changes
     }
     leaseMs = Math.max(leaseMs, d.getLeaseMs());
     maxHoldMs = Math.max(maxHoldMs, d.getMaxHoldMs());
@@ -89,7 +92,7 @@ final class Hold {
     return a.getIndex() < b.getIndex() || a.getIndex() == b.getIndex() && a.getOffset() < b.getOffset();
   }
 
-  /** Whether the hold makes every one of the claims superfluous. */
+  /** Reports whether every wanted claim is held in at least the wanted mode. */
   boolean covers(List<Claim> wanted) {
     return wanted.stream().allMatch(want -> claims.stream()
         .anyMatch(have -> have.name().equals(want.name()) && have.mode().covers(want.mode())));
@@ -128,26 +131,23 @@ final class Hold {
     }
   }
 
-  /** How it holds a name; null if it does not. */
+  /** Returns the mode held on a name, or null. */
   Mode mode(String name) {
     return claims.stream().filter(c -> c.name().equals(name)).map(Claim::mode).findAny().orElse(null);
   }
 
-  /** Until when it may be relied on: the earliest of session, lease and longest hold. */
+  /** Returns the local time at which the session, the lease or the maximum hold time expires, whichever is first. */
   long usable() {
     long until = session.usable(session.expires);
     return runsOut() > 0 ? Math.min(until, session.usable(runsOut())) : until;
   }
 
-  /** The earlier of its own deadlines, in cluster time; 0 if it has none. */
+  /** Returns the earlier of the lease and maximum hold deadlines in cluster time, or 0 if there is neither. */
   long runsOut() {
     return leaseMs > 0 && maxHoldMs > 0 ? Math.min(leaseMs, maxHoldMs) : Math.max(leaseMs, maxHoldMs);
   }
 
-  /**
-   * Null while it may be relied on. It looks at the clock: a hold that has passed its deadline is lost from that
-   * moment (HF-11.2).
-   */
+  /** Returns the loss, or null. A hold past its deadline is marked lost here, even if no timer has fired (HF-11.2). */
   LostException check() {
     if (lost == null && !gone && session.ended == null) {
       long now = session.clock.now();
@@ -163,7 +163,7 @@ final class Hold {
     return lost;
   }
 
-  /** Begins to tell a handle of it. */
+  /** Registers the listeners of a new handle. */
   Watcher watch() {
     Watcher watcher = new Watcher();
     session.lock();
@@ -171,7 +171,7 @@ final class Hold {
       if (lost == null) {
         watchers.add(watcher);
       } else {
-        watcher.loss.complete(lost.lostReason()); // nobody listens yet
+        watcher.loss.complete(lost.lostReason()); // safe under the lock: no callbacks are attached yet
       }
     } finally {
       session.unlock();
@@ -179,7 +179,7 @@ final class Hold {
     return watcher;
   }
 
-  /** Makes it lost, for good. */
+  /** Marks the hold as permanently lost and notifies its handles. */
   void lose(LostReason reason, String detail) {
     if (lost != null || gone) {
       return;
@@ -194,15 +194,15 @@ final class Hold {
   }
 
   /**
-   * Makes it lost since the service does not know it any more. Why it ended is mostly forgotten there too; but what
-   * may still be relied on has not run out (HF-2.6): somebody took it away.
+   * Marks the hold as lost after NOT_HOLDER. The server often no longer has the reason, but a grant within its
+   * local deadline cannot have expired (HF-2.6), so it must have been revoked.
    */
   void hasEnded(Optional<EndReason> ended) {
     boolean taken = ended.isEmpty() && check() == null;
     lose(taken ? LostReason.REVOKED : Convert.lostIn(ended), "");
   }
 
-  /** Takes it out of the session. Who waits for its turn to convert finds out. */
+  /** Removes the hold from all indexes and wakes queued conversions, which then fail. */
   private void forget() {
     session.holds.remove(id);
     session.timed.remove(this);
@@ -219,8 +219,8 @@ final class Hold {
   }
 
   /**
-   * Takes one use. Returns the release to send; null if none is due, because the grant is lost or because another
-   * handle of the same grant was counted here alone.
+   * Drops one handle's reference. Returns the release to send, or null if the grant is lost or the reference was a
+   * local re-entry that the server never counted.
    */
   Op dropUse() {
     uses--;
@@ -235,24 +235,27 @@ final class Hold {
     return Op.release(line, id, name);
   }
 
-  /** Queues for converting: conversions of one hold go one after the other. */
+  /**
+   * Returns a future that completes when the caller holds the conversion slot. {@link #nextConversion} frees the
+   * slot.
+   */
   CompletableFuture<Void> turn() {
     CompletableFuture<Void> turn = new CompletableFuture<>();
     if (converting && lost == null && !gone) {
       turns.add(turn);
     } else {
       converting = true;
-      turn.complete(null); // nobody knows it yet
+      turn.complete(null); // safe under the lock: no callbacks are attached yet
     }
     return turn;
   }
 
-  /** Gives up a place in that queue. Whoever has the turn already passes it on when it is told. */
+  /** Leaves the conversion queue. A conversion that was already dequeued must still pass the slot on. */
   void leaveTurn(CompletableFuture<Void> turn) {
     turns.remove(turn);
   }
 
-  /** Somebody relies on these modes: what would take them away is not undone any more. */
+  /** Records that a caller relies on these modes, so the upgrades that provided them can no longer be undone. */
   void rely(List<Claim> on) {
     for (Claim c : on) {
       Op conversion = undoable.get(c.name());
@@ -262,7 +265,7 @@ final class Hold {
     }
   }
 
-  /** The outcome of a conversion is known: the next may begin. */
+  /** Passes the conversion slot to the next queued conversion, or frees it. */
   void nextConversion() {
     CompletableFuture<Void> next = turns.poll();
     converting = next != null;

@@ -10,9 +10,9 @@ import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** The holds of one owner, which may be 100,000. Guarded by the session's lock. */
+/** Indexes one owner's holds by name, so that re-entry stays fast with 100,000 holds. Guarded by the session lock. */
 final class Holdings {
-  /** What each began with: a grant may drop names, but gets no others (HF-5.2). */
+  /** Each hold's original claims. A grant can drop names but never gain them (HF-5.2). */
   private final Map<Hold, List<Claim>> claims = new HashMap<>(2);
   private final SortedMap<String, Set<Hold>> byName = new TreeMap<>();
 
@@ -32,7 +32,7 @@ final class Holdings {
     claims.remove(hold);
   }
 
-  /** The holds that may cover the claims: those with the rarest of their names. */
+  /** Returns a superset of the holds that cover the claims: the holds on the wanted name that has the fewest. */
   List<Hold> candidates(List<Claim> wanted) {
     return List.copyOf(wanted.stream().map(c -> byName.getOrDefault(c.name(), Set.of()))
         .min(Comparator.comparingInt(Set::size)).orElse(Set.of()));

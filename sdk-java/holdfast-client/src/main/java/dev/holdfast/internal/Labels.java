@@ -4,7 +4,7 @@ import dev.holdfast.Claim;
 import java.util.List;
 import java.util.stream.Collectors;
 
-/** Names locks in messages. */
+/** Formats claims for error messages and telemetry. */
 final class Labels {
   private Labels() {}
 

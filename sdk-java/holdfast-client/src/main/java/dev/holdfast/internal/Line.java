@@ -3,12 +3,12 @@ package dev.holdfast.internal;
 import dev.holdfast.Claim;
 import java.util.List;
 
-/** One line of work within a session. It never waits for itself. */
+/** An owner's key and holds within one session. */
 final class Line {
   final Session session;
-  final String key; // from a counter, never from a thread (HF-11.5)
+  final String key; // from a counter, because thread IDs can be reused (HF-11.5)
   final Holdings holds = new Holdings(); // guarded by the session's lock
-  boolean lostOne; // one of its holds was lost; guarded likewise
+  boolean lostOne; // guarded by the session's lock
 
   Line(Session session, String key) {
     this.session = session;
@@ -16,9 +16,9 @@ final class Line {
   }
 
   /**
-   * Whether nothing more may be acquired for it. The service may count for a while as held what the client counts as
-   * lost, and would let its owner in again, for the little time that is left; so whoever has lost everything, and
-   * waits for nothing, begins anew.
+   * Reports whether the owner needs a new key. The client expires grants slightly before the server does, so the
+   * same key could re-enter a grant that is about to end. After a loss, the key is therefore retired as soon as the
+   * owner has no holds and no pending acquires.
    */
   boolean isOver() {
     session.lock();
@@ -49,8 +49,8 @@ final class Line {
   }
 
   /**
-   * Counts one more use of a grant that covers the claims, if there is one that may be relied on; null if not. A
-   * grant that is being converted is left to the server to judge.
+   * Adds a reference to the oldest valid hold that covers the claims, or returns null. Holds that are being
+   * converted are skipped, because only the server knows their mode.
    */
   Hold reenter(List<Claim> claims) {
     session.lock();

@@ -16,7 +16,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 
-/** Names to acquire together. */
+/** Implements {@link HoldfastLock}: chooses the owner, starts an {@link Acquire} and wraps the result in a handle. */
 record LockImpl(Core core, List<Claim> claims, AcquireOptions options) implements HoldfastLock {
   @Override
   public HoldfastLock mode(Mode mode) {
@@ -89,7 +89,7 @@ record LockImpl(Core core, List<Claim> claims, AcquireOptions options) implement
     return OwnerImpl.childOf(parent);
   }
 
-  /** The run that an owner is in; null if it is in none. */
+  /** Returns the owner's innermost run, or null. */
   private Run run(OwnerImpl owner) {
     core.lock.lock();
     try {
@@ -154,7 +154,7 @@ record LockImpl(Core core, List<Claim> claims, AcquireOptions options) implement
     }
   }
 
-  /** An acquire that ends in a handle. */
+  /** Maps the result of an asynchronous acquire to a handle. */
   private final class Handling implements Waiting<Handle> {
     private final Acquire acquire;
     private final CompletableFuture<Handle> outcome = new CompletableFuture<>();
@@ -194,7 +194,7 @@ record LockImpl(Core core, List<Claim> claims, AcquireOptions options) implement
         handle.releaseAsync();
       }
     });
-    out.whenComplete((handle, e) -> acquiring.cancel(false)); // does nothing if it is over
+    out.whenComplete((handle, e) -> acquiring.cancel(false)); // no effect if already complete
     return out;
   }
 

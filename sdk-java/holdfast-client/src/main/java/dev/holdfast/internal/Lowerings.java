@@ -6,16 +6,18 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Conversions that take a mode from a grant, by their caller's wish or to undo an upgrade whose caller has gone. The
- * service may have let an acquire of the same owner re-enter the grant as it was before. So one whose request may be
- * older is given back and asked anew. Guarded by the session's lock.
+ * Tracks downgrades in order to detect outdated re-entries. Guarded by the session lock.
+ *
+ * <p>For example, an owner holds X and concurrently sends a downgrade to S and another acquire of X. If the server
+ * applies the acquire first, it re-enters the grant, which then becomes S while the new handle relies on X. An
+ * acquire that may have preceded a downgrade is therefore released and resubmitted. The same applies to dropped
+ * claims and to the undoing of a cancelled upgrade.
  */
 final class Lowerings {
-  /** One of them. */
   private static final class Lowering {
-    final CompletableFuture<Void> over = new CompletableFuture<>(); // its outcome is known
-    Op op; // or the one that undoes it
-    long last = Long.MAX_VALUE; // the latest request that may be older than its outcome
+    final CompletableFuture<Void> over = new CompletableFuture<>();
+    Op op; // the conversion, or the operation that undoes it
+    long last = Long.MAX_VALUE; // last request that may precede the downgrade; MAX_VALUE while pending
   }
 
   private final Session s;
@@ -25,7 +27,7 @@ final class Lowerings {
     s = session;
   }
 
-  /** Notes that a grant is being lowered; it may be already, by what is now undone. */
+  /** Records the start of a downgrade. A pending entry for the same grant is reused. */
   void begin(Op op) {
     Lowering lowering = byGrant.get(op.hold.id);
     if (lowering == null || lowering.last != Long.MAX_VALUE) {
@@ -35,7 +37,7 @@ final class Lowerings {
     lowering.op = op;
   }
 
-  /** Notes that the outcome of a conversion is known, and forgets what no answer can be about any more. */
+  /** Records the end of a conversion, and prunes entries that no unfinished request can precede. */
   void end(Op op) {
     Lowering ended = byGrant.get(op.hold.id);
     if (ended != null && ended.op == op) {
@@ -48,7 +50,7 @@ final class Lowerings {
     }
   }
 
-  /** When to ask an acquire anew that was answered with a grant; null if the answer is good. */
+  /** Returns a future after which the acquire must be resubmitted, or null if its grant is safe to use. */
   CompletableFuture<Void> outdated(Op acquire, long grantId) {
     Lowering lowering = byGrant.get(grantId);
     return lowering != null && acquire.id <= lowering.last ? lowering.over : null;

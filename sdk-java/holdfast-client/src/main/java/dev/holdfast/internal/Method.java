@@ -16,12 +16,12 @@ import java.io.InputStream;
 import java.util.function.Function;
 
 /**
- * A method of the contract.
+ * An RPC of the Holdfast API. These constants replace generated gRPC stubs (ADR 15).
  *
- * @param descriptor how it is called
- * @param cluster which history an answer belongs to
- * @param <Q> what is asked
- * @param <A> what is answered
+ * @param descriptor the gRPC method descriptor
+ * @param cluster extracts the cluster ID, epoch and leader from a response
+ * @param <Q> the request type
+ * @param <A> the response type
  */
 public record Method<Q, A>(MethodDescriptor<Q, A> descriptor, Function<A, ClusterRef> cluster) {
   static final Method<SessionProto.OpenSessionRequest, SessionProto.OpenSessionResponse> OPEN_SESSION =
@@ -138,7 +138,7 @@ public record Method<Q, A>(MethodDescriptor<Q, A> descriptor, Function<A, Cluste
         cluster);
   }
 
-  /** Messages as bytes. */
+  /** A protobuf marshaller that avoids a dependency on grpc-protobuf. */
   private static final class Bytes<T extends Message> implements MethodDescriptor.Marshaller<T> {
     private final Parser<? extends Message> parser;
 

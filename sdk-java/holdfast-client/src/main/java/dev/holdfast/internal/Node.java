@@ -16,38 +16,40 @@ import javax.net.ssl.KeyManager;
 import javax.net.ssl.TrustManager;
 
 /**
- * One endpoint: its breaker and its two connections, of which renewals and events have one. No channel is closed
- * under the lock: the callbacks of its calls run there and then, and look for other nodes.
+ * An endpoint's circuit breaker and its two connections: control, for renewals and session events, and data.
+ *
+ * <p>Thread-safe. Channels are never shut down under the lock, because shutdown runs call callbacks inline, and
+ * those lock other nodes.
  */
 final class Node {
   private static final long DISTRUST = 10_000_000_000L;
   private static final long REDIAL_FIRST = 1_000_000_000;
   private static final long REDIAL_MOST = 30 * REDIAL_FIRST;
-  private static final int PING_AFTER = 12; // seconds; a stream that is well brings something sooner
+  private static final int PING_AFTER = 12; // longer than the 10 s between messages on a healthy stream
   private static final int RESPONSE_BYTES = 64 << 20;
   private static final int METADATA_BYTES = 64 << 10;
 
   final Endpoint endpoint;
   final Breaker breaker;
-  long drawsAt = Long.MIN_VALUE; // when it may draw the events again; guarded by the transport
-  final AtomicLong checkAt = new AtomicLong(Long.MIN_VALUE); // when it may be checked again
-  volatile boolean reachable; // it was given or has answered, and has not failed since
+  long drawsAt = Long.MIN_VALUE; // earliest time to move the event stream here; guarded by the transport
+  final AtomicLong checkAt = new AtomicLong(Long.MIN_VALUE);
+  volatile boolean reachable; // configured or has responded, and has not failed since
   private final Config config;
   private final ReentrantLock lock = new ReentrantLock();
   private final List<ManagedChannel> old = new ArrayList<>();
   private final Way control = new Way();
   private final Way data = new Way();
-  private volatile boolean silent; // nothing was answered since connections were given up
-  private long pause = REDIAL_FIRST; // before connections are given up again
+  private volatile boolean silent; // no response since the last redial
+  private long pause = REDIAL_FIRST;
   private volatile long distrusted = Long.MIN_VALUE;
   private boolean closed;
 
-  /** The connection for one kind of call. */
+  /** The control or data connection. */
   private static final class Way {
-    ManagedChannel channel; // null until it is used
+    ManagedChannel channel; // created on first use
     boolean givenUp;
     long givenUpAt;
-    long dialledAt; // when it was made anew, for whatever reason
+    long dialledAt; // time of the last replacement, by redial or after a failed connect
 
     boolean failing() {
       return channel != null && channel.getState(false) == ConnectivityState.TRANSIENT_FAILURE;
@@ -61,9 +63,9 @@ final class Node {
   }
 
   /**
-   * The channel for calls of a kind; null if the client is closed. If there is no connection because none could be
-   * made, it is a new one, and gRPC's own pauses, which can be minutes, are not waited for. The old one made idle
-   * would not do: gRPC may get to that a moment later, and until then its calls fail as before.
+   * Returns the control or data channel, or null if the client is closed. A channel that failed to connect is
+   * replaced, at most once a second, to skip gRPC's backoff of up to two minutes. {@code enterIdle} is not enough:
+   * it takes effect asynchronously, and calls keep failing until then.
    */
   ManagedChannel channel(boolean forControl, long now) {
     ManagedChannel channel;
@@ -92,7 +94,7 @@ final class Node {
     return channel;
   }
 
-  /** Whether gRPC says that a connection could not be made. Its calls hear of it a moment earlier. */
+  /** Reports whether a channel is in TRANSIENT_FAILURE. Its calls fail slightly before the state changes. */
   boolean failing() {
     lock.lock();
     try {
@@ -102,10 +104,13 @@ final class Node {
     }
   }
 
-  /** After a failure the addresses of a name are tried in an order of chance: the first must not hide the others. */
+  /**
+   * Creates a channel. After a failure the resolved addresses are shuffled, so that a bad one is not always tried
+   * first.
+   */
   private ManagedChannel dial(boolean shuffle) {
     Map<String, ?> order = Map.of("pick_first", Map.of("shuffleAddressList", shuffle));
-    // The callbacks of calls take a lock for a moment and never wait, so they run where they come in.
+    // Call callbacks never block, so they can run on gRPC's event loop.
     return Grpc.newChannelBuilder(endpoint.target(), credentials())
         .directExecutor()
         .disableRetry()
@@ -132,7 +137,7 @@ final class Node {
     return tls.build();
   }
 
-  /** Notes a failure on the way. */
+  /** Records a network failure or timeout. */
   void failed(boolean forControl, long now) {
     distrusted = now + DISTRUST;
     reachable = false;
@@ -140,10 +145,9 @@ final class Node {
   }
 
   /**
-   * Gives up the connection for calls of this kind, so that the next one resolves the name again; calls under way go on
-   * over the old one. What was late for one kind may be on time for the other. And a node that is only slow is not
-   * helped by thousands of clients that connect again and again, so it happens less and less often while it answers
-   * nothing.
+   * Replaces one connection so that the next call resolves the host again. Calls in flight finish on the old one.
+   * While the node stays silent, the interval between redials doubles from 1 s to 30 s, which spares an overloaded
+   * node a reconnection storm.
    */
   void redial(boolean forControl, long now) {
     List<ManagedChannel> left;
@@ -174,7 +178,7 @@ final class Node {
     }
   }
 
-  /** Notes that the node has answered: if it fails again, that is a new failure. */
+  /** Resets the redial backoff. */
   void answered() {
     if (!silent) {
       return;
@@ -188,7 +192,7 @@ final class Node {
     }
   }
 
-  /** Whether the node may be followed to: not shortly after it could not be reached. */
+  /** Reports whether leader hints may route calls here, which they may not for 10 s after a network failure. */
   boolean trusted(long now) {
     long until = distrusted;
     return until == Long.MIN_VALUE || now - until >= 0;
@@ -209,7 +213,7 @@ final class Node {
     left.forEach(ManagedChannel::shutdownNow);
   }
 
-  /** Waits until the connections are closed, for a while. */
+  /** Waits up to the given time for each channel to terminate. */
   void awaitClosed(long nanos) throws InterruptedException {
     for (ManagedChannel channel : List.copyOf(old)) {
       channel.awaitTermination(nanos, TimeUnit.NANOSECONDS);

@@ -16,13 +16,13 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * One operation on its way. What it asks for is not changed after it has an id. All that is not final is guarded
- * by the session's lock, and may be read by those who have seen {@code done}.
+ * One operation in an {@code Execute} batch. The request is immutable once it has an ID. Mutable fields are guarded
+ * by the session lock, and the outcome may be read without it after {@code done} completes.
  */
 final class Op {
   enum Kind { ACQUIRE, RELEASE, CONVERT, RENEW, CANCEL }
 
-  /** A size that no operation of bounded length exceeds on the wire, names and metadata aside. */
+  /** An upper bound on the encoded size, excluding claims, metadata and parents. */
   private static final int REST = 256;
   private static final int CLAIM_REST = 16;
   private static final int PARENT_BYTES = 16;
@@ -32,37 +32,37 @@ final class Op {
 
   final Kind kind;
   final Line line;
-  final String label; // names it in messages
+  final String label; // for error messages
   final CompletableFuture<Void> done = new CompletableFuture<>();
 
-  List<Claim> claims = List.of(); // of an acquire
-  List<Parent> parents = List.of(); // of an acquire
-  Hold hold; // where a grant goes; of the handle that is converted or renewed
-  Mode before; // of a conversion: the mode to go back to
-  ConvertRequest converts; // of a conversion
-  Mode finalMode; // of a conversion through SIX: the mode that the caller asked for
-  Op finalStep; // lowers to finalMode; once it is set, the conversion can no longer be cancelled
-  Op target; // of a cancel
+  List<Claim> claims = List.of(); // acquire only
+  List<Parent> parents = List.of(); // acquire only
+  Hold hold; // the result of an acquire, or the target of a conversion or renewal
+  Mode before; // conversion only: the mode that an undo restores
+  ConvertRequest converts;
+  Mode finalMode; // conversion through SIX only: the mode that the caller requested
+  Op finalStep; // the downgrade to finalMode; once set, the conversion cannot be cancelled
+  Op target; // cancel only
   private AcquireRequest acquires;
-  long grantId; // of a release or renewal
+  long grantId; // release and renewal only
 
   long id;
-  private Operation message; // made when it has its id, and repeated as it is
-  boolean solo; // goes in a batch of its own, to find out whose fault a refusal is
-  boolean pending; // is in the queue
-  boolean waiting; // was answered QUEUED
-  long queuedAt; // index of that answer
-  boolean abandoned; // its caller has gone
-  boolean own; // nobody but the session itself has asked for it, and it has to be done
-  boolean told; // its caller has had an error, before the outcome is known
-  boolean handsOver; // a conversion followed by a lowering, which takes its turn to convert
-  CompletableFuture<Void> anewAfter; // of an acquire that is to be asked anew: when
+  private Operation message; // built once, so that retries are identical
+  boolean solo; // sent in its own batch to isolate a rejection
+  boolean pending; // in one of the batcher's send queues
+  boolean waiting; // the server responded with QUEUED
+  long queuedAt; // log index of the QUEUED response
+  boolean abandoned; // the caller stopped waiting
+  boolean own; // issued by the session rather than by a caller
+  boolean told; // the caller received an error before the outcome was known
+  boolean handsOver; // a follow-up downgrade inherits the conversion slot
+  CompletableFuture<Void> anewAfter; // if set, the acquire is resubmitted when this completes
   boolean settled;
   HoldfastException error;
-  HoldfastException failure; // of the last attempt to send it
-  int refusals; // of what must be done
-  int stale; // how often the service has said that it is forgotten, or would have
-  int position; // as last heard
+  HoldfastException failure; // error from the latest attempt
+  int refusals; // sets the backoff of a mandatory operation
+  int stale; // STALE_REQUEST responses, plus failed streams once it is no longer resent
+  int position; // last known position in the wait queue
   int blocking;
   List<Blocker> blockers = List.of();
 
@@ -86,7 +86,7 @@ final class Op {
     return op;
   }
 
-  /** What is asked for, by whomever. */
+  /** Builds the request fields that session and detached acquires have in common. */
   static AcquireRequest.Builder request(List<Claim> claims, AcquireOptions o, Duration wait) {
     AcquireRequest.Builder r = AcquireRequest.newBuilder()
         .setWait(Convert.durationOut(wait)).setPriority(o.priority())
@@ -100,7 +100,7 @@ final class Op {
     return r;
   }
 
-  /** Stands for an acquire that is no operation of a session. */
+  /** Returns a placeholder that is used only to build the error of a detached acquire. */
   static Op alone(String label) {
     return new Op(Kind.ACQUIRE, null, label);
   }
@@ -118,7 +118,7 @@ final class Op {
     return op;
   }
 
-  /** Converts a name of a hold; a mode of null gives it up. */
+  /** Creates a conversion of one claim. A null mode drops the claim. */
   static Op convert(Hold hold, String name, Mode mode, AcquireOptions o, Duration wait, List<Hold> parents) {
     Op op = new Op(Kind.CONVERT, hold.line, mode == null ? "drop " + name : name + " to " + mode);
     op.hold = hold;
@@ -141,32 +141,31 @@ final class Op {
     return op;
   }
 
-  /** Whether an acquire wants a lease of its own. */
   boolean asksForLease() {
     return acquires.hasLease();
   }
 
-  /** Whether a batch with this goes past the circuit breakers (HF-11.8). */
+  /** Reports whether a batch that contains this operation bypasses the circuit breakers (HF-11.8). */
   boolean urgent() {
     return kind == Kind.RELEASE || kind == Kind.RENEW || kind == Kind.CANCEL;
   }
 
-  /** Whether it must not be left undone: it gives something back, or the session itself has asked for it. */
+  /** Reports whether the operation must be retried even if its whole call is rejected. */
   boolean mustBeDone() {
     return kind == Kind.RELEASE || kind == Kind.CANCEL || own;
   }
 
-  /** Whether a conversion takes something from a claim, or drops it. */
+  /** Reports whether a conversion weakens or drops a claim. */
   boolean lowers() {
     return converts.getDrop() || before == null || !Convert.modeIn(converts.getMode()).covers(before);
   }
 
-  /** Whether a conversion gives more than was held. */
+  /** Reports whether a conversion strengthens a claim. */
   boolean raises() {
     return !converts.getDrop() && before != null && !before.covers(Convert.modeIn(converts.getMode()));
   }
 
-  /** At least as many bytes as it has on the wire. */
+  /** Returns an upper bound on the encoded size in bytes. */
   int sizeMost() {
     return switch (kind) {
       case ACQUIRE -> sizeMost(claims, acquires.getMetadata()) + PARENT_BYTES * parents.size();

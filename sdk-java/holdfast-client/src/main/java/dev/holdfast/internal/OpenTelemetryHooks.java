@@ -17,7 +17,7 @@ import io.opentelemetry.api.trace.Tracer;
 import java.util.List;
 import java.util.concurrent.CompletionStage;
 
-/** Tells OpenTelemetry. With the API alone, which is a dependency that may be left out, it does nothing. */
+/** Reports spans and metrics to OpenTelemetry. This class fails to load if that optional dependency is absent. */
 final class OpenTelemetryHooks implements Telemetry {
   private static final String NAME = "dev.holdfast.client";
   private static final AttributeKey<String> LOCK = AttributeKey.stringKey("holdfast.lock");
@@ -47,7 +47,7 @@ final class OpenTelemetryHooks implements Telemetry {
         .setDescription("Time from the grant to the release by its holder").build();
   }
 
-  /** Hooks into what was given, or into the global OpenTelemetry. */
+  /** Uses the given OpenTelemetry instance, or the global one if it is null. */
   static Telemetry of(Object given) {
     return new OpenTelemetryHooks(
         given == null ? GlobalOpenTelemetry.get() : (OpenTelemetry) given);
@@ -93,7 +93,7 @@ final class OpenTelemetryHooks implements Telemetry {
       });
     }
     return nanos -> {
-      span.setAttribute(END, "released"); // does nothing after the loss
+      span.setAttribute(END, "released"); // ignored if a loss has already ended the span
       span.end();
       held.record(seconds(nanos));
     };

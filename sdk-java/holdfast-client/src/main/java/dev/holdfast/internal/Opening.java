@@ -3,13 +3,13 @@ package dev.holdfast.internal;
 import dev.holdfast.errors.HoldfastException;
 import java.util.concurrent.CompletableFuture;
 
-/** A session that is being opened, or is open. Guarded by the lock of its core, but for what is final. */
+/** A session that is open or being opened. Mutable fields are guarded by the core's lock. */
 final class Opening {
   final CompletableFuture<Session> done = new CompletableFuture<>();
   Waiting<?> call;
   int waiters;
 
-  /** The session, if it is open; null if it is not. */
+  /** Returns the session, or null if opening is pending or has failed. */
   Session open() {
     return done.isDone() && !done.isCompletedExceptionally() ? done.join() : null;
   }

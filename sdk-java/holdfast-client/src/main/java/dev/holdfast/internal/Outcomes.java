@@ -25,21 +25,21 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
 
-/** What answers and events mean to the operation they are about. Guarded by the session's lock. */
+/** Applies batch results and session events to operations and holds. Guarded by the session lock. */
 final class Outcomes {
   private static final EndReason NOT_ENDED = EndReason.END_REASON_UNSPECIFIED;
 
   private final Session s;
-  /** Losses that an answer under way may not know of, be it a new grant or one that is re-entered. */
+  /** Loss events by grant ID, kept while a response in flight might still report the grant as held. */
   private final Map<Long, EventsResponse> early = new HashMap<>();
-  /** Grants that are lost by our clock, until the service says that it has ended them. */
+  /** Grants that expired by the local clock, kept until the server confirms their end. */
   private final Map<Long, Hold> forsaken = new HashMap<>();
 
   Outcomes(Session session) {
     s = session;
   }
 
-  /** What an answer or an event says about an acquire or a conversion. */
+  /** The outcome of an acquire or conversion, from either a response or an event. */
   private record Outcome(TypesProto.Outcome kind, Grant grant, EndReason ended, Cycle cycle,
       String detail, Stamp stamp, int position, List<TypesProto.Blocker> blockers, int blocking) {
     static Outcome of(AcquireResponse a) {
@@ -63,7 +63,7 @@ final class Outcomes {
     }
   }
 
-  /** Takes the result of one operation of a batch. */
+  /** Applies the result of one operation in a batch. */
   void answer(Op op, OperationResult r) {
     switch (op.kind) {
       case ACQUIRE -> take(op, Outcome.of(r.getAcquire()));
@@ -88,7 +88,7 @@ final class Outcomes {
     }
   }
 
-  /** Takes the outcome of a wait from the events. */
+  /** Applies an event that ends a wait. */
   void event(EventsResponse e) {
     Op op = s.batcher.unfinished.get(e.getRequestId());
     if (op == null) {
@@ -100,7 +100,7 @@ final class Outcomes {
     }
   }
 
-  /** Takes a loss from the events. */
+  /** Applies an event that ends a grant. */
   void loss(EventsResponse e) {
     Hold hold = s.holds.get(e.getGrant().getId());
     if (hold != null) {
@@ -110,7 +110,7 @@ final class Outcomes {
     forsaken.remove(e.getGrant().getId());
   }
 
-  /** Notes a grant that is lost by our clock, and that the service still counts as held. */
+  /** Records a grant that has expired locally but that the server may still consider held. */
   void forsake(Hold hold) {
     forsaken.put(hold.id, hold);
   }
@@ -119,10 +119,7 @@ final class Outcomes {
     return forsaken.containsKey(grant);
   }
 
-  /**
-   * Releases the uses of a grant that were given up here, and that the service has not ended as it was expected to:
-   * the grant was renewed after all, or its owner has acquired the same again.
-   */
+  /** Releases a locally expired grant that a late renewal or a re-entry has kept alive on the server. */
   private void giveBack(Line line, long grant, String name) {
     Hold lost = forsaken.get(grant);
     for (; lost != null && lost.depth > 0; lost.depth--) {
@@ -130,13 +127,13 @@ final class Outcomes {
     }
   }
 
-  /** Releases one use of a grant that nobody here has. */
+  /** Releases one re-entry level of a grant that has no handle. */
   void release(Line line, long grant, String name) {
     s.batcher.enqueue(Op.release(line, grant, name));
     s.batcher.pump();
   }
 
-  /** Forgets the losses, since no answer is under way. */
+  /** Must be called only while no batch is in flight. */
   void forgetEarly() {
     early.clear();
   }
@@ -148,7 +145,7 @@ final class Outcomes {
         op.queuedAt = out.stamp.getIndex();
         remember(op, out);
         if (s.events.mayHaveMissed(op.queuedAt)) {
-          s.batcher.enqueue(op); // its outcome may lie before the place where the events begin
+          s.batcher.enqueue(op); // the outcome may precede the start of the event stream
         }
       }
       case OUTCOME_GRANTED -> granted(op, out);
@@ -156,7 +153,7 @@ final class Outcomes {
           "the session ended while " + op.label + " waited", false);
       default -> {
         if (op.kind == Op.Kind.CONVERT && out.ended != NOT_ENDED) {
-          op.hold.lose(Convert.lostIn(out.ended), out.detail); // its own event comes later
+          op.hold.lose(Convert.lostIn(out.ended), out.detail); // the loss event arrives later
         }
         s.batcher.finish(op, refusal(op, out));
       }
@@ -169,7 +166,7 @@ final class Outcomes {
     op.blocking = out.blocking;
   }
 
-  /** Takes a grant; one whose caller has gone, or is to ask anew, is given back. */
+  /** Handles a grant. It is released if the acquire was abandoned or must be resubmitted. */
   private void granted(Op op, Outcome out) {
     if (op.kind == Op.Kind.CONVERT) {
       converted(op, out);
@@ -196,9 +193,11 @@ final class Outcomes {
   }
 
   /**
-   * When to ask an acquire anew that was answered with a grant; null if the answer is good. If the grant is running
-   * out it is asked anew at once: in the queue it comes after the releases. But it may be a stray, which is released
-   * only while its owner asks for nothing.
+   * Returns a future after which the acquire must be resubmitted, or null if its grant is safe to use.
+   *
+   * <p>An acquire that inherited a deadline can normally be resubmitted immediately, since it queues behind the
+   * releases. During an orphan scan it must wait, because an orphaned grant is released only while its owner is
+   * idle.
    */
   private CompletableFuture<Void> anewAfter(Op acquire, Grant grant) {
     if (isRunningOut(acquire, grant)) {
@@ -208,8 +207,8 @@ final class Outcomes {
   }
 
   /**
-   * Whether an acquire has re-entered a grant that nobody here holds, since it is lost or its caller has gone, and
-   * would inherit an end that it has not asked for.
+   * Reports whether an acquire re-entered a lost or abandoned grant, and would inherit its lease or maximum hold
+   * time.
    */
   private boolean isRunningOut(Op acquire, Grant grant) {
     if (grant.getDepth() < 2 || s.holds.containsKey(grant.getId())) {
@@ -219,7 +218,7 @@ final class Outcomes {
     return d.getMaxHoldMs() > 0 || d.getLeaseMs() > 0 && !acquire.asksForLease();
   }
 
-  /** A new hold, or one more use of one. */
+  /** Creates the hold for a grant, or adds a reference to the existing one. */
   private Hold hold(Op op, Outcome out) {
     long id = out.grant.getId();
     Hold known = s.holds.get(id);
@@ -227,7 +226,7 @@ final class Outcomes {
       known.uses++;
       known.depth++;
       known.update(out.grant, out.stamp);
-      known.undoable.clear(); // somebody may rely on any of it, also on what its names imply
+      known.undoable.clear(); // the new handle may rely on any claim, including implied ones
       return known;
     }
     Hold hold = new Hold(op, out.grant, out.stamp.getIndex());
@@ -244,7 +243,7 @@ final class Outcomes {
     return hold;
   }
 
-  /** Takes a conversion. A raised one whose caller has gone is undone, unless its turn is over. */
+  /** Handles a granted conversion. An abandoned upgrade is undone if it still holds the conversion slot. */
   private void converted(Op op, Outcome out) {
     op.hold.update(out.grant, out.stamp);
     if (out.ended != NOT_ENDED) {
@@ -265,9 +264,8 @@ final class Outcomes {
   }
 
   /**
-   * Lowers what a conversion has raised, before the next conversion of the same hold may begin, so that the
-   * undoing cannot undo what was asked for later. What somebody may rely on by now is kept. Says whether there was
-   * anything to do.
+   * Reverts an upgrade unless another caller now relies on it, and reports whether a downgrade was queued. The
+   * caller must hold the conversion slot, so that the downgrade cannot revert a later conversion.
    */
   boolean undo(Op op) {
     String name = op.converts.getName();
@@ -287,12 +285,12 @@ final class Outcomes {
     return lowering;
   }
 
-  /** The error of an acquire without a session that brought no grant. */
+  /** Returns the error for a detached acquire that was not granted. */
   static HoldfastException refusal(String label, AcquireResponse answer) {
     return refusal(Op.alone(label), Outcome.of(answer));
   }
 
-  /** The error of an outcome that brought no grant. */
+  /** Returns the error for an outcome other than a grant. */
   private static HoldfastException refusal(Op op, Outcome out) {
     if (!out.blockers.isEmpty()) {
       remember(op, out);
@@ -314,7 +312,7 @@ final class Outcomes {
     return Convert.outcomeIn(out.kind).exception(d);
   }
 
-  /** Says who is in the way, as far as the last answer told. */
+  /** Sets the message and the blockers from the operation's latest response. */
   static void describe(Op op, Details d, String more) {
     List<Blocker> blockers = Convert.each(op.blockers, Convert::blockerIn);
     d.blockers(op.position, blockers, op.blocking);

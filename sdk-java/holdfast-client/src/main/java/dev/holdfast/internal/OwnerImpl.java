@@ -12,7 +12,10 @@ import java.util.NavigableMap;
 import java.util.Set;
 import java.util.concurrent.ConcurrentSkipListMap;
 
-/** A line of work, whatever session the client has. Guarded by the lock of its core. */
+/**
+ * An owner that persists across sessions; {@link Line} holds its state in the current one. Mutable state is guarded
+ * by the core's lock unless noted.
+ */
 final class OwnerImpl implements Owner {
   private static final int MAX_PARENTS = 256; // HF-5.4
 
@@ -23,9 +26,9 @@ final class OwnerImpl implements Owner {
   final OwnerImpl root;
   /** Handles that are neither released nor known to be lost, by {@link HandleImpl#sequence}. Thread-safe. */
   final NavigableMap<Long, HandleImpl> handles = new ConcurrentSkipListMap<>();
-  /** What is acquired within a run is released at its end. */
+  /** Active runs, outermost first. */
   final Deque<Run> runs = new ArrayDeque<>(0);
-  /** Something that its outermost run has acquired was taken from it to resolve a deadlock. */
+  /** A lock acquired in the outermost run was lost to deadlock resolution. */
   volatile boolean victim;
   /** Its outermost run has acquired under a parent that the run cannot release, so a retry would deadlock again. */
   volatile boolean hasOuterParent;
@@ -83,12 +86,12 @@ final class OwnerImpl implements Owner {
     return current == null ? List.of() : current.overlapping(request);
   }
 
-  /** Its line in the present session; null if it has none there yet. */
+  /** Returns the owner's state in the current session, or null if there is none or it is retired. */
   Line line() {
     return line == null || line.isOver() ? null : line;
   }
 
-  /** Its line in a session, begun if there is none. */
+  /** Returns the owner's state in a session, creating it if necessary. */
   Line line(Session session) {
     if (line == null || line.session != session || line.isOver()) {
       line = session.newLine();

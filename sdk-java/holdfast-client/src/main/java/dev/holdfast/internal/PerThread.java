@@ -6,14 +6,14 @@ import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Supplier;
 
 /**
- * Something of each thread, for as long as the thread lives. Unlike a ThreadLocal it keeps nothing alive when it is
- * dropped itself, however long the threads live.
+ * Per-thread values. Unlike those of a ThreadLocal, they can be collected together with this object, so long-lived
+ * pool threads do not retain a closed client. Thread-safe.
  */
 final class PerThread<T> {
   private final ReentrantLock lock = new ReentrantLock();
   private final Map<Thread, T> values = new WeakHashMap<>();
 
-  /** That of the present thread, made if there is none. */
+  /** Returns the current thread's value, creating it if necessary. */
   T get(Supplier<T> make) {
     lock.lock();
     try {

@@ -22,7 +22,7 @@ import java.util.function.Function;
 import java.util.stream.Stream;
 import java.util.stream.StreamSupport;
 
-/** The calls that only look. */
+/** Read-only calls: lock state, listings and wait explanations. */
 final class Reads {
   private final Core core;
 
@@ -39,12 +39,12 @@ final class Reads {
         answer -> in.apply(answer.message()));
   }
 
-  /** The future of a call for the user; to cancel it ends the call. */
+  /** Like {@code thenApply}, but cancelling the result also cancels the call. */
   static <A, B> CompletableFuture<B> mapped(CompletableFuture<A> call, Function<A, B> in) {
     return mapped(call, in, unread -> { });
   }
 
-  /** The same for a call whose result has to be given back if it comes too late. */
+  /** Also passes a value that arrives after cancellation to {@code discard}. */
   static <A, B> CompletableFuture<B> mapped(CompletableFuture<A> call, Function<A, B> in, Consumer<A> giveBack) {
     CompletableFuture<B> out = new CompletableFuture<>();
     call.whenComplete((a, e) -> {
@@ -131,11 +131,11 @@ final class Reads {
     return askAsync(Method.EXPLAIN_WAIT, request, "explain", Convert::explanationIn);
   }
 
-  // Pages.
+  // Pagination.
 
   private record Page<T>(List<T> items, String next) {}
 
-  /** One sequence of pages that are fetched when they are needed. */
+  /** Returns a stream that fetches pages lazily. */
   private static <T> Stream<T> pages(Function<String, Page<T>> fetch) {
     return StreamSupport.stream(new AbstractSpliterator<T>(Long.MAX_VALUE, 0) {
       private final Deque<T> items = new ArrayDeque<>();
@@ -159,7 +159,7 @@ final class Reads {
     }, false);
   }
 
-  /** The items of all pages. */
+  /** Fetches all pages and concatenates their items. */
   private static <T> CompletableFuture<List<T>> pagesAsync(Function<String, CompletableFuture<Page<T>>> fetch) {
     return mapped(after("", new ArrayList<>(), fetch), all -> all);
   }

@@ -6,7 +6,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
-/** One renewal of a lease on its way. */
+/** A lease renewal in progress, for a handle and the parents whose token it inherited. */
 final class Renewal implements Waiting<Void> {
   private final CompletableFuture<Void> outcome = new CompletableFuture<>();
 
@@ -45,6 +45,6 @@ final class Renewal implements Waiting<Void> {
 
   @Override
   public void leave(HoldfastException why) {
-    outcome.completeExceptionally(why); // a renewal that comes through all the same does no harm
+    outcome.completeExceptionally(why); // no need to cancel: a renewal that still succeeds is harmless
   }
 }

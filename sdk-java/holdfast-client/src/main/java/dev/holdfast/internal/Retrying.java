@@ -4,19 +4,22 @@ import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.Reason;
 import java.util.concurrent.CompletableFuture;
 
-/** A call that is repeated until it is answered, its error is final, or its time is over. */
+/**
+ * A unary RPC that is retried with backoff until it succeeds, fails permanently or times out (HF-11.7).
+ * Thread-safe.
+ */
 final class Retrying<Q, A> implements Waiting<Calls.Answer<A>> {
   private final Calls calls;
   private final Timers timers;
   private final CallKind kind;
   private final Method<Q, A> method;
   private final Q request;
-  private final Turns turns; // null if it waits for nobody
-  private final Runnable attempt = this::attempt; // by which those know it
+  private final Turns turns; // null if concurrency is unlimited
+  private final Runnable attempt = this::attempt; // a stable identity for the limiter
   private final CompletableFuture<Calls.Answer<A>> outcome = new CompletableFuture<>();
   private volatile Cancellable step = Cancellable.NOTHING;
   private volatile int failures;
-  private volatile Throwable refusal; // if its last attempt was rate limited; other calls may be answered meanwhile
+  private volatile Throwable refusal; // kept here because any successful call clears lastError
 
   private Retrying(Calls calls, Timers timers, CallKind kind, Method<Q, A> method, Q request) {
     this.calls = calls;
@@ -27,7 +30,7 @@ final class Retrying<Q, A> implements Waiting<Calls.Answer<A>> {
     turns = calls.turns(kind);
   }
 
-  /** Begins a call. It ends after {@code patience} nanoseconds; 0 means never. */
+  /** Starts a call. The timeout is in nanoseconds, or 0 for none. */
   static <Q, A> Retrying<Q, A> begin(Calls calls, Timers timers, CallKind kind, Method<Q, A> method,
       Q request, String what, long patience) {
     Retrying<Q, A> call = new Retrying<>(calls, timers, kind, method, request);
@@ -40,7 +43,7 @@ final class Retrying<Q, A> implements Waiting<Calls.Answer<A>> {
     return call;
   }
 
-  /** Whether it was sent more than once. */
+  /** Reports whether an earlier attempt failed, and so may have taken effect. */
   boolean repeated() {
     return failures > 0;
   }

@@ -7,15 +7,15 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.locks.ReentrantLock;
 
-/** One attempt of a run: what was asked for and acquired within it. None of that outlasts it. */
+/** Tracks the acquires and handles of one attempt of {@code client.run}, so that none outlives it. Thread-safe. */
 final class Run {
   private final ReentrantLock lock = new ReentrantLock();
   private final Set<Acquire> underWay = new HashSet<>();
-  private final Set<HandleImpl> handles = new LinkedHashSet<>(); // that are not released
-  private boolean cancelled; // nothing more is acquired
-  private boolean over; // and nothing more is held
+  private final Set<HandleImpl> handles = new LinkedHashSet<>(); // unreleased, in acquisition order
+  private boolean cancelled; // new acquires are aborted
+  private boolean over; // new handles are released
 
-  /** Notes an acquire that began within the run. */
+  /** Tracks an acquire, or aborts it if the run was cancelled. */
   void add(Acquire acquire) {
     boolean late;
     lock.lock();
@@ -44,7 +44,7 @@ final class Run {
     acquire.leave(Reason.CANCELLED.exception("the run has ended"));
   }
 
-  /** Notes what was acquired; what comes after the end is released. */
+  /** Tracks a handle, or releases it if the run has ended. */
   void add(HandleImpl handle) {
     boolean late;
     lock.lock();
@@ -60,7 +60,7 @@ final class Run {
     }
   }
 
-  /** Forgets a handle that was released: a run may last as long as its program. */
+  /** Stops tracking a released handle, so that a long run does not leak memory. */
   void remove(HandleImpl handle) {
     lock.lock();
     try {
@@ -70,7 +70,7 @@ final class Run {
     }
   }
 
-  /** Ends what is under way, and what begins from now on. */
+  /** Aborts pending and future acquires. */
   void cancel() {
     List<Acquire> left;
     lock.lock();
@@ -83,7 +83,7 @@ final class Run {
     left.forEach(Run::leave);
   }
 
-  /** Cancels, and says what is to be released. */
+  /** Cancels the run and returns the handles that the caller must release. */
   List<HandleImpl> end() {
     cancel();
     lock.lock();

@@ -14,7 +14,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.stream.Stream;
 
-/** Lines of work that are released at their end, and begun anew if they were the victim of a deadlock. */
+/** Implements {@code run} and {@code runAsync}: releases locks after the work, and retries deadlock victims. */
 final class Runs {
   private static final int MAX_CAUSES = 32; // a chain of causes can be circular
 
@@ -24,7 +24,7 @@ final class Runs {
     this.core = core;
   }
 
-  /** Says whether the run is the outermost: whether its end releases all that its owner holds. */
+  /** Enters a run. Returns true if ending it will release all of the owner's locks, which a retry requires. */
   private boolean begin(OwnerImpl owner, Run run) {
     core.lock.lock();
     try {
@@ -51,7 +51,7 @@ final class Runs {
     return run.end();
   }
 
-  /** The news that a victim's locks were taken may come before the answer to its request. */
+  /** A victim may observe the loss of its locks before its request fails, so both count. */
   private static boolean wasVictim(OwnerImpl owner, Throwable e) {
     // The failure of a child task arrives wrapped, for example in an ExecutionException.
     return Stream.iterate(e, Objects::nonNull, Throwable::getCause).limit(MAX_CAUSES).anyMatch(cause ->
@@ -79,7 +79,10 @@ final class Runs {
     }
   }
 
-  /** Releases the last one first. A failed release never hides the failure of the work. */
+  /**
+   * Runs one attempt, then releases its handles in reverse order. A failed release never hides the work's
+   * exception.
+   */
   private <T> T once(OwnerImpl owner, Run run, Callable<T> work) throws Exception {
     Throwable failed = null;
     try {
@@ -106,7 +109,7 @@ final class Runs {
     }
   }
 
-  /** The time before another attempt. It fails when the client is closed, whose timers end then. */
+  /** The wait between attempts. It is tracked as a call because closing the client discards timers. */
   private static final class Pause implements Waiting<Void> {
     private final CompletableFuture<Void> outcome = new CompletableFuture<>();
 
@@ -135,7 +138,7 @@ final class Runs {
     OwnerImpl owner = new OwnerImpl(core);
     Run run = new Run();
     begin(owner, run);
-    out.whenComplete((value, e) -> run.cancel()); // nothing, if the run has ended
+    out.whenComplete((value, e) -> run.cancel()); // no effect if the run has ended
     CompletionStage<T> working;
     try {
       working = Objects.requireNonNull(work.apply(owner), "the work returned no stage");

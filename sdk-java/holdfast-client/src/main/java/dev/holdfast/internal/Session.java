@@ -24,19 +24,24 @@ import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
 
 /**
- * One session: its life, what it holds and what it asks for. One lock guards it with everything in it. No call
- * is made and no code of a user runs while it is held; those who wait are woken after it is free.
+ * A server session: its keepalive, local deadlines, holds and pending operations.
+ *
+ * <p>The server states deadlines in cluster time, which the client maps conservatively to its own clock (HF-2.9).
+ * For example, a request sent at local time 100 s is stamped with cluster time 1 s, and the session's deadline is
+ * 31 s. Allowing for 1% of clock drift and a margin of 50 ms, locks are valid until 100 + 30 * 0.99 - 0.05 = 129.65
+ * s.
+ *
+ * <p>One lock guards the session and all other mutable state in this package. It is the last in the lock order of
+ * the API and session layers. RPCs and user code never run under it; use {@link #afterwards} to defer them. Times
+ * are in nanoseconds on the local clock unless noted.
  */
 final class Session {
   private static final long MARGIN_LEAST = 50_000_000;
-  private static final long LOOK_MOST = 1_000_000_000; // in case the machine slept
-  /**
-   * How many nanoseconds of the client's clock a millisecond of cluster time lasts at least: 0.99 of one, since
-   * the clocks may differ by 1 % (HF-2.9).
-   */
+  private static final long LOOK_MOST = 1_000_000_000; // bounds the delay in detecting a system suspend
+  /** The minimum local duration of one cluster millisecond, given up to 1% of clock drift (HF-2.9). */
   private static final long RATIO = 990_000;
 
-  /** What a session is opened with. */
+  /** A session's dependencies and settings. */
   record Setup(Calls calls, Timers timers, Clock clock, String namespace, long ttl,
       long safetyMargin, Consumer<Runnable> executor, Consumer<LostReason> onLoss) {}
 
@@ -50,9 +55,9 @@ final class Session {
   private final ReentrantLock lock = new ReentrantLock();
   private List<Runnable> afterwards = new ArrayList<>();
 
-  volatile HoldfastException ended; // why the session is over; null while it lives
+  volatile HoldfastException ended; // null until the session ends
   final Map<Long, Hold> holds = new HashMap<>();
-  /** Those with deadlines of their own: the first runs out first. */
+  /** Holds with a lease or maximum hold time, earliest deadline first. Remove a hold before changing its deadlines. */
   final SortedSet<Hold> timed = new TreeSet<>(Comparator.comparingLong(Hold::runsOut).thenComparingLong(h -> h.id));
   final Batcher batcher;
   final Lowerings lowerings;
@@ -60,18 +65,18 @@ final class Session {
   final Events events;
   final Strays strays;
   long expires; // deadline in cluster time, ms
-  long trip; // smoothed round trip
+  long trip; // smoothed round-trip time
   boolean risky;
   private boolean anchored;
-  private long anchor; // the greatest of sent - T x 0.99 over all anchors
-  private long renewed; // when the last command was sent that is known to have renewed it
+  private long anchor; // the maximum of (send time - 0.99 * cluster time) over all responses
+  private long renewed; // send time of the latest command known to have renewed the session
   private long owners;
-  private long look; // when inspect looks at the deadlines next
+  private long look;
   private boolean nudged;
   private volatile Cancellable watching = Cancellable.NOTHING;
   private volatile Cancellable renewing = Cancellable.NOTHING;
-  private volatile Runnable renewal = () -> { }; // the next one; it does nothing a second time
-  private CompletableFuture<Void> told; // the service is told that the session is given up
+  private volatile Runnable renewal = () -> { }; // the scheduled renewal; runs at most once
+  private CompletableFuture<Void> told; // completes when the attempt to abandon the session ends
 
   Session(Setup setup, Calls.Answer<OpenSessionResponse> opened) {
     this.setup = setup;
@@ -92,7 +97,7 @@ final class Session {
     anchor(opened.sent(), opened.took(), answer.getStamp(), answer.getDeadlines());
   }
 
-  /** Begins to renew it, to look at its deadlines and to listen to its events. */
+  /** Starts the keepalive, the deadline timer and the event stream. */
   void begin() {
     keepAlive(0);
     timers.soon(this::watch);
@@ -113,12 +118,12 @@ final class Session {
     wake.forEach(Runnable::run);
   }
 
-  /** Does something that must not be done under the lock, as soon as it is free. */
+  /** Defers a task until the session lock is fully released. The caller must hold the lock. */
   void afterwards(Runnable wake) {
     afterwards.add(wake);
   }
 
-  /** Runs something that may run code of the user. */
+  /** Runs a user callback on the executor after the session lock is released. */
   void tell(Runnable told) {
     afterwards(() -> setup.executor.accept(told));
   }
@@ -148,8 +153,9 @@ final class Session {
   // Deadlines.
 
   /**
-   * Takes an answer to a command as an anchor: at the instant it was sent, cluster time had not passed its stamp.
-   * Every anchor bounds every deadline from below, so only the greatest is kept (HF-2.9).
+   * Updates the clock mapping from a response. When the request was sent, cluster time had not passed the
+   * response's stamp. Each response thus yields a safe lower bound for local deadlines, and the greatest is kept
+   * (HF-2.9).
    */
   void anchor(long sent, long took, Stamp stamp, Deadlines d) {
     if (stamp == null) {
@@ -169,22 +175,22 @@ final class Session {
     }
   }
 
-  /** Notes a deadline of the session; deadlines only rise. */
+  /** Applies a session deadline from the server. The deadline never decreases. */
   void raise(Deadlines d) {
     expires = Math.max(expires, d.getSessionMs());
   }
 
-  /** Until when a deadline in cluster time may be relied on. */
+  /** Converts a deadline in cluster time to local time, less the safety margins. */
   long usable(long deadlineMs) {
     return anchor + deadlineMs * RATIO - Math.max(MARGIN_LEAST, 2 * trip) - setup.safetyMargin;
   }
 
-  /** When a renewal counts as overdue. */
+  /** Returns the time at which the session becomes at risk (HF-11.3). */
   private long overdue() {
     return renewed + ttl / 2;
   }
 
-  /** Raises the alarm when a renewal is overdue, ends what has passed its deadline, and again later. */
+  /** Checks deadlines and schedules the next check. */
   private void watch() {
     lock();
     try {
@@ -194,7 +200,7 @@ final class Session {
       }
       long wait = inspect();
       if (ended == null) {
-        watching.cancel(); // whoever wanted a look sooner may have come too late to do so
+        watching.cancel(); // an early check may have raced with this one; keep a single timer
         watching = timers.after(wait, this::watch);
       }
     } finally {
@@ -202,7 +208,7 @@ final class Session {
     }
   }
 
-  /** Does what {@link #watch} is for, once, and says how long until the next time. */
+  /** Signals risk, expires the session or its holds as needed, and returns the delay until the next check. */
   long inspect() {
     long now = clock.now();
     if (usable(expires) <= now) {
@@ -211,7 +217,7 @@ final class Session {
     }
     if (!risky && overdue() <= now) {
       risky = true;
-      timers.soon(renewal); // its timer stands still while the machine sleeps
+      timers.soon(renewal); // the renewal timer does not advance during system suspend
       Log.soon(System.Logger.Level.WARNING,
           "a renewal of session " + id + " is overdue; locks are at risk", calls.lastError());
       holds.values().forEach(h -> h.watchers.forEach(w -> w.atRisk.forEach(this::tell)));
@@ -222,7 +228,7 @@ final class Session {
     }
     while (!timed.isEmpty()) {
       Hold first = timed.first();
-      if (first.check() == null) { // otherwise it is lost, and has left
+      if (first.check() == null) { // otherwise check has removed the lost hold from the set
         next = Math.min(next, first.usable());
         break;
       }
@@ -231,7 +237,7 @@ final class Session {
     return look - now;
   }
 
-  /** Looks at the deadlines sooner than it would. */
+  /** Reschedules the deadline check if it would run after the given time. */
   void lookBefore(long when) {
     if (when < look && !nudged && ended == null) {
       nudged = true;
@@ -240,9 +246,9 @@ final class Session {
     }
   }
 
-  // Renewal.
+  // Keepalive.
 
-  /** Renews at a third of the ttl after the last command that renewed, sooner after a failure. */
+  /** Schedules a renewal a third of the TTL after the last renewing command, or after a backoff if one failed. */
   private void keepAlive(int failures) {
     AtomicBoolean done = new AtomicBoolean();
     Runnable due = () -> {
@@ -250,7 +256,7 @@ final class Session {
         return;
       }
       if (untilRenewal(failures) > ttl / 10) {
-        keepAlive(failures); // another command has renewed it meanwhile
+        keepAlive(failures); // another command has renewed the session since this was scheduled
         return;
       }
       renew(failures);
@@ -259,7 +265,7 @@ final class Session {
     renewing = timers.after(untilRenewal(failures), due);
   }
 
-  /** How long to wait before the next renewal (HF-11.1). */
+  /** Returns the jittered delay until the next renewal (HF-11.1). */
   long untilRenewal(int failures) {
     ThreadLocalRandom random = ThreadLocalRandom.current();
     if (failures > 0) {
@@ -302,9 +308,9 @@ final class Session {
     });
   }
 
-  // The end.
+  // Termination.
 
-  /** Looks at the failure of any call of the session: some say that it is over. */
+  /** Ends the session if a call's failure shows that it no longer exists on the server. */
   void refused(Failure failure) {
     lock();
     try {
@@ -333,8 +339,9 @@ final class Session {
   }
 
   /**
-   * Ends the session for good: what it held is lost, what it asked for fails, and if the service may not know yet
-   * it is told, so that the next in line need not wait for the deadline. Under the lock.
+   * Marks the session and its holds as lost, and fails pending operations. With {@code notifyServer}, it also
+   * abandons the session on the server, so that waiters need not wait for it to expire. The caller must hold the
+   * lock.
    */
   void lose(LostReason reason, String detail, boolean tell) {
     if (ended != null) {
@@ -349,11 +356,11 @@ final class Session {
       CompletableFuture<Void> telling = new CompletableFuture<>();
       told = telling;
       afterwards(() -> closeAtServer(true, Client.RELEASE_GRACE)
-          .whenComplete((done, e) -> telling.complete(null))); // it ends by its deadline otherwise
+          .whenComplete((done, e) -> telling.complete(null))); // on failure the session simply expires
     }
   }
 
-  /** Stops everything of the session in this process. Under the lock. */
+  /** Ends the session locally. The caller must hold the lock. */
   private void end(HoldfastException why, LostReason reason, String detail) {
     ended = why;
     List.copyOf(holds.values()).forEach(h -> h.lose(reason, detail));
@@ -364,7 +371,7 @@ final class Session {
     afterwards(events::end);
   }
 
-  /** Ends the session and gives everything back. */
+  /** Closes the session, which releases all of its locks. */
   CompletableFuture<Void> close(long patience) {
     lock();
     try {
@@ -388,7 +395,7 @@ final class Session {
           boolean wanted = e instanceof HoldfastException h
               && (h.reason() == Reason.SESSION_EXPIRED || h.reason() == Reason.SESSION_NOT_FOUND);
           if (e == null || wanted) {
-            over.complete(null); // it is over, which is what was wanted
+            over.complete(null);
           } else {
             over.completeExceptionally(e);
           }

@@ -3,16 +3,18 @@ package dev.holdfast.internal;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * How often the time of an attempt is doubled (HF-11.7). A service that is only slow is not helped by clients that
- * give up and ask the same again: each such question costs it as much as the first. So an attempt gets more time
- * before others run out of theirs, once answers take long.
+ * Adapts attempt timeouts to server latency (HF-11.7), because retries only add load to a slow server. Thread-safe.
+ *
+ * <p>The timeout doubles, at most twice, when an attempt uses more than a quarter of it, and halves when one uses
+ * less than a sixteenth. For example, a response after 1 s raises a 3 s timeout to 6 s, and one within 375 ms
+ * restores it.
  */
 final class Slowness {
   private static final int MOST = 2;
 
   private final AtomicInteger level = new AtomicInteger();
 
-  /** The time of one attempt, in nanoseconds, by how slow the service was when it began. */
+  /** An attempt's timeout in nanoseconds, and the number of doublings when it started. */
   record Time(int level, long timeout) {}
 
   Time attempt(CallKind kind) {
@@ -20,15 +22,15 @@ final class Slowness {
     return new Time(now, Math.min(kind.timeout() << now, kind.longest()));
   }
 
-  /** An attempt ran out of its time, or nearly so. Those beside it have said the same. */
+  /** Doubles the timeout. Concurrent attempts that started at the same level count only once. */
   void late(Time given) {
     level.compareAndSet(given.level, Math.min(given.level + 1, MOST));
   }
 
-  /** An attempt was answered, perhaps late, perhaps with time to spare. */
+  /** Adjusts the timeout to the latency of a response. */
   void answered(Time given, long took) {
     if (given.timeout == 0) {
-      return; // it waited for a lock, and says nothing about the service
+      return; // time spent waiting for a lock does not reflect server load
     }
     if (took > given.timeout / 4) {
       late(given);

@@ -10,15 +10,20 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 
 /**
- * Looks for strays: grants of a session that nobody here knows. The service has forgotten the answer to their acquire,
- * and no event has told it. They would be held as long as the session lives, so they are released (HF-11.6). Guarded by
- * the session's lock.
+ * Finds and releases orphaned grants, which the server holds for this session without the client's knowledge
+ * (HF-11.6).
+ *
+ * <p>For example, an acquire is granted but the response is lost, and the server evicts its deduplication entry
+ * before the retry arrives. The retry fails with STALE_REQUEST, and the grant would stay held as long as the
+ * session. This class reads the lock once a second and releases any grant of that owner that has no {@link Hold}.
+ *
+ * <p>All state is guarded by the session lock.
  */
 final class Strays {
-  private static final long PAUSE = TimeUnit.SECONDS.toNanos(1); // between two looks
+  private static final long PAUSE = TimeUnit.SECONDS.toNanos(1);
 
   private final Session s;
-  private final List<Op> sought = new ArrayList<>(); // acquires for the next look
+  private final List<Op> sought = new ArrayList<>(); // acquires to check again in the next scan
   private boolean seeking;
   private CompletableFuture<Void> looked = new CompletableFuture<>();
 
@@ -26,7 +31,7 @@ final class Strays {
     s = session;
   }
 
-  /** Has the locks of forgotten acquires looked at until none of them can have left a stray. */
+  /** Schedules a scan if any stale acquire may have left an orphan. */
   void seek() {
     if (!seeking && s.ended == null && (!sought.isEmpty() || forgotten().findAny().isPresent())) {
       seeking = true;
@@ -34,26 +39,26 @@ final class Strays {
     }
   }
 
-  /** Complete after the next look, or at once if no stray is sought. */
+  /** Returns a future that completes after the next scan, or immediately if none is scheduled. */
   CompletableFuture<Void> afterLook() {
     return seeking ? looked : CompletableFuture.completedFuture(null);
   }
 
-  /** Wakes those who wait for a look: it is over, or the session is. */
+  /** Wakes the acquires that wait for a scan. Called when a scan or the session ends. */
   void wake() {
     CompletableFuture<Void> over = looked;
     looked = new CompletableFuture<>();
     s.afterwards(() -> over.complete(null));
   }
 
-  /** The acquires that are forgotten, and left to the events. */
+  /** Returns the stale acquires whose outcomes are still accepted from the event stream. */
   private Stream<Op> forgotten() {
     return s.batcher.forgotten.values().stream().filter(op -> op.kind == Op.Kind.ACQUIRE);
   }
 
   /**
-   * Takes those whose outcome no event is sure to tell. One that does is not heeded any more, or a grant could be
-   * released twice.
+   * Takes over the acquires whose outcomes the stream may never deliver. Later events for them are ignored, so that
+   * a grant cannot be released twice.
    */
   private Queue<Op> takeUntold() {
     s.lock();
@@ -69,7 +74,7 @@ final class Strays {
     }
   }
 
-  /** Looks at the locks of acquires, one after the other. */
+  /** Reads the lock of each acquire in sequence. */
   private void look(Queue<Op> acquires) {
     Op op = acquires.poll();
     if (op == null || s.isOver()) {
@@ -97,9 +102,9 @@ final class Strays {
   }
 
   /**
-   * Releases one use of each stray that the owner of an acquire has on its lock. Says whether the owner is sure to
-   * hold nothing there: a grant that is known may have a use more than is known, which shows when the others
-   * have ended.
+   * Releases one re-entry level of each orphan that the acquire's owner has on the lock. Returns true only if the
+   * owner certainly holds nothing there: even a known grant may have an extra level, which shows only after its
+   * handles are released.
    */
   private boolean releaseStrays(Op op, GetLockResponse answer) {
     List<Long> its = answer.getLock().getHoldersList().stream()
@@ -116,8 +121,8 @@ final class Strays {
   }
 
   /**
-   * Whether nothing of an owner is under way. Only then is a grant that is not known surely nobody's: it is a stray, or
-   * it has ended since it was read, and then its release changes nothing.
+   * Reports whether an owner has no pending operations. Only then is it safe to release an unknown grant: it is
+   * either an orphan or has ended since the read.
    */
   private boolean isIdle(Line line) {
     return Stream.concat(s.batcher.underWay(), forgotten()).noneMatch(op -> op.line == line);

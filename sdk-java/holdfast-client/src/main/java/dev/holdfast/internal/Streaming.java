@@ -10,21 +10,21 @@ import io.grpc.Metadata;
 import io.grpc.Status;
 
 /**
- * One stream from one node. Its breaker is told of the first message, which must come within 5 s, or a little later
- * while the service is slow; then the stream may be silent for as long as the server promises, and as long again.
- * Silence counts only while a message is asked for.
+ * One server stream from one node. The first message must arrive within 5 s (longer under the adaptive timeout),
+ * and counts as a success for the breaker. After that, 20 s of silence aborts the stream. Silence is measured only
+ * while the listener has requested a message.
  */
 final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellable {
   private final Transport transport;
   private final Method<Q, A> method;
   private final Q request;
   private final Calls.Reader<A> reader;
-  private final boolean control; // the events go with the renewals, whose connection is then never idle
+  private final boolean control; // session events keep the control connection from going idle
   private Transport.Picked picked;
   private ClientCall<Q, A> call;
-  private boolean told; // to the breaker; used by the callbacks alone, which come one by one
+  private boolean told; // accessed only by gRPC callbacks, which are serialized
   private Failure refused;
-  private volatile boolean asking = true; // for a message
+  private volatile boolean asking = true;
   private volatile long askedAt;
   private volatile long patience;
   private volatile boolean gone;
@@ -60,7 +60,7 @@ final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellabl
     call.sendMessage(request);
     call.halfClose();
     if (method.equals(Method.EVENTS)) {
-      transport.events.set(this); // not before: from now on it may be cancelled
+      transport.events.set(this); // published after start, since other threads may now cancel the call
     }
     transport.monitor(node()).track(this, this::abort, reader::awaited);
     if (over) {
@@ -73,7 +73,7 @@ final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellabl
     return picked.node();
   }
 
-  /** Looks later whether anything was heard by then. */
+  /** Schedules a check that aborts the stream if it has been silent for too long. */
   private void listenFor(long nanos) {
     transport.timers.after(nanos, () -> {
       long left = asking ? askedAt + patience - transport.clock.now() : patience;
@@ -121,7 +121,7 @@ final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellabl
   }
 
   private void askForMore() {
-    askedAt = transport.clock.now(); // first, or the timer could count from the last time
+    askedAt = transport.clock.now(); // written first, so that the timer never sees the previous value
     asking = true;
     call.request(1);
   }
@@ -135,7 +135,7 @@ final class Streaming<Q, A> extends ClientCall.Listener<A> implements Cancellabl
     if (failure != null && failure.unreached() && !gone) {
       picked.node().failed(control, transport.clock.now());
     } else if (failure != null && failure.reason() == Reason.NO_QUORUM) {
-      picked.node().redial(control, transport.clock.now()); // as after a call
+      picked.node().redial(control, transport.clock.now()); // the DNS name may also resolve to a healthy node
     }
     if (!told) {
       picked.report(Verdict.of(failure, gone));

@@ -9,15 +9,14 @@ import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 
 /**
- * The clock of this machine: the monotonic one, which Java has, corrected by the time that the machine slept,
- * which Java does not know (HF-11.2).
+ * {@link System#nanoTime} plus the time spent in system suspend, which Java does not expose (HF-11.2). Thread-safe.
  *
- * <p>When the wall clock has run more than a second ahead of the monotonic one, and once a second anyway, Linux
- * is asked how long it is up, suspend included. Where nobody can be asked, the machine may have slept for any
- * length of time: the clock leaps ahead of every deadline there can be, and whatever was held counts as lost.
+ * <p>On Linux, suspend time comes from /proc/uptime, which is read once a second and whenever the wall clock gains
+ * more than a second on the monotonic clock. Elsewhere such a gain could mean a suspend of any length, so this
+ * clock jumps past every possible deadline and all locks are lost.
  */
 final class SystemClock implements Clock {
-  /** Past every session, lease and longest hold. */
+  /** 31 days, which exceeds the longest TTL, lease and maximum hold time. */
   static final long LEAP = 31L * 24 * 3600 * 1_000_000_000;
 
   private static final long SECOND = 1_000_000_000;
@@ -31,7 +30,7 @@ final class SystemClock implements Clock {
   private final OptionalLong uptimeAtStart;
   private volatile Seen seen;
 
-  /** What was seen at the last look, and how long the machine has slept until then. */
+  /** A reading of both clocks, and the total suspend time up to that point. */
   private record Seen(long monotonic, long wallMillis, long slept) {}
 
   SystemClock() {
@@ -77,12 +76,12 @@ final class SystemClock implements Clock {
     OptionalLong up = uptimeAtStart.isPresent() ? uptime.get() : OptionalLong.empty();
     if (up.isPresent()) {
       long slept = up.getAsLong() - uptimeAtStart.getAsLong() - (mono - monotonicAtStart);
-      return slept > SECOND / 10 ? Math.max(before, slept) : before; // less is the coarseness of the file
+      return slept > SECOND / 10 ? Math.max(before, slept) : before; // smaller differences are measurement noise
     }
     return ahead > SECOND ? before + LEAP : before;
   }
 
-  /** How long the machine is up, suspend included, in nanoseconds; empty if nobody can tell. */
+  /** Returns the system uptime in nanoseconds, including suspend, or empty if it is unavailable. */
   static OptionalLong readUptime() {
     try {
       String text = Files.readString(UPTIME);

@@ -6,22 +6,22 @@ import dev.holdfast.errors.Reason;
 import java.util.List;
 import java.util.concurrent.CompletionStage;
 
-/** What the client tells those who measure. */
+/** Instrumentation hooks that isolate the client from the optional OpenTelemetry dependency. */
 interface Telemetry {
-  /** Told of one acquire. */
+  /** Records the outcome of one acquire. */
   interface Acquiring {
     void granted(long token);
 
     void refused(Reason reason);
   }
 
-  /** Told of one hold. */
+  /** Records the release of one handle. */
   @FunctionalInterface
   interface Held {
     void released(long nanos);
   }
 
-  /** Nobody listens. */
+  /** A no-op implementation. */
   Telemetry NONE = new Telemetry() {
     private static final Acquiring NOTHING = new Acquiring() {
       @Override
@@ -51,7 +51,7 @@ interface Telemetry {
 
   void lost(LostReason reason);
 
-  /** OpenTelemetry, if its API is there. */
+  /** Returns the OpenTelemetry hooks, or {@link #NONE} if that library is absent. */
   static Telemetry of(Config config) {
     try {
       return OpenTelemetryHooks.of(config.openTelemetry);

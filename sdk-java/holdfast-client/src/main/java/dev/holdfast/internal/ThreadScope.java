@@ -35,7 +35,7 @@ final class ThreadScope {
   private static final Pattern TASK_RUNNER = Pattern.compile("java\\.util\\.concurrent\\.(CompletableFuture|FutureTask"
       + "|Executors|ThreadPoolExecutor|ForkJoinTask|RecursiveTask|RecursiveAction)(\\$.*)?");
 
-  /** What the thread has locked through views, most recent first. */
+  /** The thread's open view handles for each lock, most recent first. */
   final Map<List<Claim>, Deque<View.Locked>> locked = new HashMap<>(0);
   private final Core core;
   private OwnerImpl owner;

@@ -6,7 +6,7 @@ import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
-/** Timers by one thread of the client's own. */
+/** Implements {@link Timers} with one daemon thread per client. Tasks submitted after close are dropped. */
 final class ThreadTimers implements Timers {
   private static final AtomicInteger COUNT = new AtomicInteger();
 
@@ -44,7 +44,7 @@ final class ThreadTimers implements Timers {
     }
   }
 
-  /** A fault in one task must not be silent. */
+  /** Logs a task's exception, which the scheduled executor would otherwise swallow. */
   private static Runnable guarded(Runnable task) {
     return () -> {
       try {

@@ -1,20 +1,10 @@
 package dev.holdfast.internal;
 
-/** Runs what the client does later, one thing after the other. Nothing that it runs may block. */
+/** Runs the client's background tasks one at a time. Tasks must not block. */
 public interface Timers {
-  /**
-   * Runs a task as soon as what is running is done.
-   *
-   * @param task the task
-   */
+  /** Queues a task without a delay. It never runs inline. */
   void soon(Runnable task);
 
-  /**
-   * Runs a task later.
-   *
-   * @param nanos how much later
-   * @param task the task
-   * @return to be told that it is not wanted any more
-   */
+  /** Schedules a task after a delay. */
   Cancellable after(long nanos, Runnable task);
 }

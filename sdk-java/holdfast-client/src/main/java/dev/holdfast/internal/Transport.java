@@ -16,26 +16,26 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.ReentrantLock;
 
 /**
- * Finds a node to ask: the leader if its address is known, else the endpoints in turn, past those whose breaker
- * is open. With {@link Node}, {@link Attempt} and {@link Streaming} all that knows how calls are made.
+ * Routes RPCs to the leader if it is known, and otherwise to the configured endpoints in order, skipping those with
+ * an open breaker. {@link Attempt} and {@link Streaming} make the calls and report their results here. Thread-safe.
  */
 final class Transport implements Calls {
-  private static final long DRAW_EVERY = 10_000_000_000L; // at most, since a node that answers calls may refuse streams
+  private static final long DRAW_EVERY = 10_000_000_000L; // a node may serve unary calls but reject streams
 
   final Clock clock;
   final Timers timers;
   final long streamSilence;
   final Slowness slowness = new Slowness();
   final Checks checks = new Checks(this);
-  final AtomicReference<Streaming<?, ?>> events = new AtomicReference<>(); // of the session, while they are read
-  volatile Node answering; // who has answered last
+  final AtomicReference<Streaming<?, ?>> events = new AtomicReference<>(); // null while disconnected
+  volatile Node answering;
   private final Config config;
-  private final Map<CallKind, Turns> lanes = new IdentityHashMap<>(); // other kinds have the same values
+  private final Map<CallKind, Turns> lanes = new IdentityHashMap<>(); // by identity: distinct kinds can be equal
   private final ReentrantLock lock = new ReentrantLock();
   private final Map<Endpoint, Node> known = new LinkedHashMap<>();
-  private final List<Node> nodes; // the endpoints given
+  private final List<Node> nodes; // the configured endpoints
   private final Map<Node, FailoverMonitor> monitors = new ConcurrentHashMap<>();
-  private Node leader; // where the leader is, as last heard
+  private Node leader; // the last known leader, or null
   private int next;
   private String clusterId = "";
   private int epoch;
@@ -54,7 +54,7 @@ final class Transport implements Calls {
     nodes.forEach(n -> n.reachable = true);
   }
 
-  /** The node at an endpoint, made if it is new. */
+  /** Returns the node for an endpoint, creating it if necessary. */
   Node node(Endpoint endpoint) {
     lock.lock();
     try {
@@ -66,12 +66,12 @@ final class Transport implements Calls {
     }
   }
 
-  /** Whether one of the endpoints given is not this node. */
+  /** Reports whether any configured endpoint differs from this node. */
   boolean knowsOtherThan(Node n) {
     return nodes.size() > 1 || nodes.get(0) != n;
   }
 
-  /** The node for an attempt, and what to tell its breaker by; null if the attempt is not counted. */
+  /** The node chosen for an attempt, and its breaker permit, which is null if the attempt bypasses the breaker. */
   record Picked(Node node, Breaker.Attempt counted) {
     void report(Verdict verdict) {
       if (counted != null) {
@@ -81,8 +81,8 @@ final class Transport implements Calls {
   }
 
   /**
-   * Chooses the node for the next attempt and asks its breaker. A call that bypasses the breakers prefers a node
-   * whose breaker is closed all the same.
+   * Chooses the node for the next attempt. Calls that bypass the breakers still prefer a node whose breaker is
+   * closed.
    *
    * @throws HoldfastException if all breakers are open
    */
@@ -118,7 +118,7 @@ final class Transport implements Calls {
     }
   }
 
-  /** Notes a failure that is no reason to go elsewhere. */
+  /** Records a failure without changing the routing. */
   void note(Failure failure) {
     lock.lock();
     try {
@@ -128,13 +128,13 @@ final class Transport implements Calls {
     }
   }
 
-  /** Makes the next attempt go elsewhere after a failure. */
+  /** Records a failure and routes the next attempt to another node. */
   void advance(Node n, Failure failure) {
     lock.lock();
     try {
       last = failure.error();
       if (!failure.retryable()) {
-        n.reachable = false; // or an answer that names it as the leader would lead back there
+        n.reachable = false; // otherwise the next leader hint would route back to it
       }
       if (leader == n) {
         leader = null;
@@ -163,7 +163,7 @@ final class Transport implements Calls {
     heard(leaderAddress, witness);
   }
 
-  /** Whether a response is from the cluster of all earlier ones. */
+  /** Reports whether a response is from the same cluster as all earlier ones. */
   boolean isSameCluster(ClusterRef ref) {
     lock.lock();
     try {
@@ -173,7 +173,7 @@ final class Transport implements Calls {
     }
   }
 
-  /** The node that another one calls the leader; null if it is not to be followed. */
+  /** Returns the node for a leader hint, or null if the hint must not be followed. */
   private Node named(String address, Node from) {
     if (address.isEmpty() || !config.followLeader) {
       return null;
@@ -181,7 +181,7 @@ final class Transport implements Calls {
     try {
       Endpoint endpoint = Endpoint.parse(address);
       if (from.endpoint.secure() && !endpoint.secure()) {
-        return null; // an answer does not talk us out of encryption
+        return null; // never downgrade from TLS to plaintext
       }
       Node n = node(endpoint);
       return n.trusted(clock.now()) ? n : null;
@@ -190,7 +190,7 @@ final class Transport implements Calls {
     }
   }
 
-  /** Notes the leader that a refusal names, and says whether that is news worth following at once. */
+  /** Records the leader from a NOT_LEADER error, and reports whether to retry there immediately. */
   boolean sentTo(String address, Node from) {
     Node n = named(address, from);
     if (n == null) {
@@ -206,8 +206,8 @@ final class Transport implements Calls {
   }
 
   /**
-   * Notes the leader that an answer names. No call is risked on an address that may lead nowhere, as those behind a
-   * load balancer do: it is checked first, by a call that nobody waits for (HF-11.7).
+   * Records the leader hint of a successful response. An unverified address is probed in the background first,
+   * because it may be unreachable, for example behind a load balancer (HF-11.7).
    */
   void heard(String address, Node from) {
     Node n = named(address, from);
@@ -249,7 +249,7 @@ final class Transport implements Calls {
     stream.cancel();
   }
 
-  /** Refuses an answer of another cluster or of an older epoch (HF-11.7); null if it is accepted. */
+  /** Returns a failure if a response is from another cluster or an older epoch (HF-11.7), and null otherwise. */
   Failure accept(Node from, ClusterRef ref) {
     if (ref.getClusterId().isEmpty()) {
       return null;
@@ -278,7 +278,7 @@ final class Transport implements Calls {
     }
   }
 
-  /** Where the leader is, as last heard; null if nothing was. */
+  /** Returns the last known leader, or null. */
   Endpoint leader() {
     lock.lock();
     try {
@@ -310,7 +310,7 @@ final class Transport implements Calls {
     return lanes.get(kind);
   }
 
-  /** Makes one attempt at one node, whatever the others say. */
+  /** Makes one attempt on a specific node, ignoring its breaker. */
   <Q, A> Cancellable onceAt(Node node, CallKind kind, Method<Q, A> method, Q request,
       Then<A> then) {
     Attempt<Q, A> attempt = new Attempt<>(this, kind, method, request, then);
@@ -325,7 +325,7 @@ final class Transport implements Calls {
     return streaming;
   }
 
-  /** Closes every connection and waits for that, for two seconds at most. */
+  /** Closes all connections and waits about two seconds for them to terminate. */
   void close() {
     List<Node> all;
     lock.lock();

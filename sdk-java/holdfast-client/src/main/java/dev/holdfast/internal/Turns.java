@@ -6,8 +6,8 @@ import java.util.Set;
 import java.util.concurrent.locks.ReentrantLock;
 
 /**
- * Lets attempts begin in the order in which they come, so many at a time: thousands that begin together would run out
- * of time together (HF-11.12).
+ * A FIFO concurrency limiter (HF-11.12). Without it, thousands of simultaneous attempts would all time out
+ * together. Thread-safe.
  */
 final class Turns {
   static final int AT_ONCE = 100;
@@ -21,7 +21,7 @@ final class Turns {
     this.timers = timers;
   }
 
-  /** Begins an attempt when it is its turn, which lasts until it leaves. */
+  /** Runs an attempt once a permit is free. The attempt holds the permit until {@link #leave}. */
   void take(Runnable attempt) {
     lock.lock();
     try {
@@ -36,7 +36,7 @@ final class Turns {
     attempt.run();
   }
 
-  /** Gives up the turn of an attempt or its place in the queue, if it has either. */
+  /** Releases an attempt's permit or removes it from the queue. This method is idempotent. */
   void leave(Runnable attempt) {
     Runnable next;
     lock.lock();
@@ -51,6 +51,6 @@ final class Turns {
     } finally {
       lock.unlock();
     }
-    timers.soon(next); // not from here: attempts that fail at once would all be on one stack
+    timers.soon(next); // not inline: a series of attempts that fail immediately would overflow the stack
   }
 }

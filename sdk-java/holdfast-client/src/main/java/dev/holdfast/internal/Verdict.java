@@ -1,12 +1,12 @@
 package dev.holdfast.internal;
 
-/** What an attempt says about the endpoint it was made at (HF-11.8). */
+/** How an attempt counts towards its endpoint's circuit breaker (HF-11.8). */
 enum Verdict {
-  /** It answered; contention and refusals are answers. */
+  /** The node responded, even if it reported contention or rejected the request. */
   SUCCESS,
-  /** It is not well. */
+  /** The node is unreachable or unhealthy. */
   FAILURE,
-  /** Nothing: the caller went away, or asked too much. */
+  /** Not counted: the caller cancelled or exceeded a limit. */
   EXCLUDED;
 
   static Verdict of(Failure failure, boolean callerGone) {

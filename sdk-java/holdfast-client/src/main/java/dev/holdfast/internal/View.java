@@ -17,12 +17,12 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReadWriteLock;
 
-/** A lock as the interface of the JDK: each thread has a stack of handles. */
+/** Implements {@link LockView} with a stack of handles per thread, stored in {@link ThreadScope}. */
 final class View implements LockView {
   private final Core core;
   private final LockImpl lock;
 
-  /** What a thread has locked, and by which view. */
+  /** An open handle and the view that acquired it. */
   record Locked(View view, HandleImpl handle) {}
 
   View(Core core, LockImpl lock) {
@@ -30,14 +30,14 @@ final class View implements LockView {
     this.lock = lock;
   }
 
-  /** A lock for readers and one for writers. */
+  /** A shared and an exclusive view of the same lock. */
   record ReadWrite(LockView readLock, LockView writeLock) implements ReadWriteLock {
     ReadWrite(HoldfastLock lock) {
       this(lock.shared().asLock(), lock.exclusive().asLock());
     }
   }
 
-  /** What the thread has locked last by this view, or else by another of the same lock. */
+  /** Returns the thread's latest entry from this view or, failing that, from another view of the same lock. */
   private Optional<Locked> last() {
     return Optional.ofNullable(core.threadScope().locked.get(lock.claims()))
         .map(stack -> stack.stream().filter(locked -> locked.view == this).findFirst().orElse(stack.peek()));
@@ -52,7 +52,7 @@ final class View implements LockView {
 
   private void acquire(AcquireOptions options, boolean interruptible) {
     if (last().filter(l -> l.view == this).map(l -> l.handle.whyNot()).orElse(null) instanceof LostException lost) {
-      throw Await.here(lost); // it believes that it re-enters, and would get a new token (HF-11.3)
+      throw Await.here(lost); // the caller expects re-entry, and a new grant would hide the loss (HF-11.3)
     }
     Locked locked = new Locked(this, lock.acquire(options, owner(), interruptible));
     core.threadScope().locked.computeIfAbsent(lock.claims(), claims -> new ArrayDeque<>(1)).push(locked);
@@ -74,7 +74,7 @@ final class View implements LockView {
 
   private static InterruptedException interrupted(WaitCancelledException e) {
     if (!Thread.interrupted()) {
-      throw e; // it was cancelled otherwise
+      throw e; // cancelled for a reason other than interruption
     }
     InterruptedException i = new InterruptedException(e.getMessage());
     i.initCause(e);

@@ -4,17 +4,17 @@ import dev.holdfast.errors.HoldfastException;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Something that somebody waits for, and may stop waiting for.
+ * An asynchronous call that its caller can abort. Both the blocking and the future-based APIs are built on it.
  *
- * @param <T> what comes of it
+ * @param <T> the result type
  */
 interface Waiting<T> {
-  /** What comes of it. Completed by the client alone, in threads that must not block. */
+  /** Returns the result. Only the SDK completes this future, on threads that must not block. */
   CompletableFuture<T> outcome();
 
   /**
-   * The caller goes. The outcome is then {@code why}, unless it is known already; and what would have been given
-   * to the caller is given back.
+   * Fails the call with the given error, unless its outcome is already known. A grant that arrives later is
+   * released.
    */
   void leave(HoldfastException why);
 }

@@ -17,7 +17,10 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReentrantLock;
 
-/** The events of locks, one stream after the other. The next message is asked for when one is taken. */
+/**
+ * Implements a lock watch that resumes from its cursor after failures. It applies backpressure by requesting the
+ * next message only when the previous one has been consumed.
+ */
 final class WatchImpl implements Watch<LockEvent>, Waiting<Void> {
   private final Core core;
   private final String prefix;
@@ -27,10 +30,10 @@ final class WatchImpl implements Watch<LockEvent>, Waiting<Void> {
   private final Deque<Item> items = new ArrayDeque<>();
   private String cursor;
   private int failures;
-  private HoldfastException end; // an error that ends it
+  private HoldfastException end; // null until the watch ends
   private volatile Cancellable step = Cancellable.NOTHING;
 
-  /** An event, or an error in its place; and what to do when it was taken. */
+  /** An event or an error, and the action to run once it has been consumed. */
   private record Item(LockEvent event, HoldfastException error, Runnable taken) {}
 
   WatchImpl(Core core, String prefix, String cursor) {
@@ -159,7 +162,6 @@ final class WatchImpl implements Watch<LockEvent>, Waiting<Void> {
     return new Endless<>(this);
   }
 
-  /** An iterator that never ends. */
   record Endless<T>(Watch<T> watch) implements Iterator<T> {
     @Override
     public boolean hasNext() {

@@ -12,15 +12,15 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * {@code holdfast dev}: one node or several on 127.0.0.1, with data that goes away at the end.
+ * A temporary cluster for tests, run by {@code holdfast dev} on 127.0.0.1. Thread-safe.
  *
- * <p>One that nobody closes ends with the program. If the program is killed, the nodes end too.
+ * <p>If the server is not closed, it stops and deletes its data when the JVM exits or is killed.
  */
 public final class Server implements AutoCloseable {
-  /** Seconds until a server that does not stop is killed: longer than it waits for its nodes. */
+  /** Time before the process is killed. It exceeds the time that the process allows its nodes to stop. */
   private static final long STOP_MOST = 20;
 
-  /** A node, its process id and its URL, in the table that dev prints. */
+  /** Matches a node's PID and URL in the output of {@code holdfast dev}. */
   private static final Pattern ROW = Pattern.compile("n\\d+\\s+(\\d+)\\s+(http://\\S+).*");
 
   private final Process process;
@@ -32,22 +32,22 @@ public final class Server implements AutoCloseable {
   }
 
   /**
-   * Starts one node, and waits until it serves. The executable is that named by {@code HOLDFAST_BIN}, or
-   * {@code holdfast} on the {@code PATH}.
+   * Starts one node and waits until it is ready. Runs {@code $HOLDFAST_BIN} if set, and otherwise {@code holdfast}
+   * from the {@code PATH}.
    *
    * @return the server
-   * @throws UncheckedIOException if it does not start
+   * @throws UncheckedIOException if the server fails to start
    */
   public static Server start() {
     return start(1);
   }
 
   /**
-   * Starts a cluster, and waits until it serves. The executable is that of {@link #start()}.
+   * Starts a cluster and waits until it is ready. Locates the executable as {@link #start()} does.
    *
    * @param nodes 1, 3 or 5
    * @return the server
-   * @throws UncheckedIOException if it does not start
+   * @throws UncheckedIOException if the server fails to start
    */
   public static Server start(int nodes) {
     String named = System.getenv("HOLDFAST_BIN");
@@ -55,12 +55,12 @@ public final class Server implements AutoCloseable {
   }
 
   /**
-   * Starts a cluster, and waits until it serves.
+   * Starts a cluster with the given executable and waits until it is ready.
    *
    * @param nodes 1, 3 or 5
    * @param binary the {@code holdfast} executable
    * @return the server
-   * @throws UncheckedIOException if it does not start
+   * @throws UncheckedIOException if the server fails to start
    */
   public static Server start(int nodes, Path binary) {
     ProcessBuilder dev = new ProcessBuilder(binary.toString(), "dev", "--temporary", "--client-port", "0",
@@ -93,43 +93,36 @@ public final class Server implements AutoCloseable {
       throw new UncheckedIOException(new IOException("holdfast dev did not start:\n" + said));
     }
     Runtime.getRuntime().addShutdownHook(new Thread(this::close));
-    // What it says later is of no interest, but must not fill its pipe.
+    // Drain further output so that the process never blocks on a full pipe.
     Thread reader = new Thread(() -> lines.forEachRemaining(line -> { }), "holdfast-testing");
     reader.setDaemon(true);
     reader.start();
   }
 
-  /**
-   * Base URL of the first node, for {@link dev.holdfast.Holdfast#connect}.
-   *
-   * @return the URL
-   */
+  /** {@return the base URL of the first node, for {@link dev.holdfast.Holdfast#connect}} */
   public String url() {
     return urls.get(0);
   }
 
-  /**
-   * Base URLs of all nodes.
-   *
-   * @return the URLs
-   */
+  /** {@return the base URLs of all nodes} */
   public List<String> urls() {
     return List.copyOf(urls);
   }
 
   /**
-   * Process ids of the nodes. One that is killed is started again after a second, as another.
+   * Returns the initial process IDs of the nodes. A killed node restarts after one second with a new PID.
    *
-   * @return the ids, in the order of {@link #urls}
+   * @return the PIDs, in the order of {@link #urls}
    */
   public List<Long> pids() {
     return List.copyOf(pids);
   }
 
-  /** Stops it, and removes its data. It may be called again. */
+  /** Stops the server and deletes its data. This method is idempotent. */
   @Override
   public void close() {
-    // Process.destroy would close its output too, and then it ends before its nodes when it next says something.
+    // Process.destroy would also close the output pipe, and the next write would kill the process before its nodes
+    // stop.
     process.toHandle().destroy();
     process.onExit().completeOnTimeout(process, STOP_MOST, TimeUnit.SECONDS).join();
     process.toHandle().destroyForcibly();

@@ -1,14 +1,14 @@
 /**
- * A real server for the tests of your code, ready in a fraction of a second.
+ * Runs a real Holdfast server for application tests.
  *
  * <pre>{@code
  * class OrdersTest {
- *   static final Server SERVER = Server.start(); // both end with the tests
+ *   static final Server SERVER = Server.start(); // stops when the JVM exits
  *   static final HoldfastClient CLIENT = Holdfast.connect(SERVER.url());
  * }
  * }</pre>
  *
- * <p>It needs the {@code holdfast} executable. Give every test names or a namespace of its own, and one server serves
+ * <p>The {@code holdfast} executable is required. If each test uses its own lock names or namespace, one server serves
  * them all.
  */
 package dev.holdfast.testing;

@@ -26,9 +26,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** What stands between a caller and a node: arguments, addresses, proxies, a machine that sleeps. */
+/** Tests unusual environments and inputs: proxies, IPv6, extreme arguments, newer servers and system suspend. */
 class BetweenTest {
-  /** HF-11.7: whoever stands before one node may refuse what the others let pass. */
+  /** HF-11.7: a proxy in front of one node may reject calls that other nodes accept. */
   @ParameterizedTest
   @EnumSource(names = {"UNIMPLEMENTED", "PERMISSION_DENIED", "UNAUTHENTICATED"})
   void theNextCallLeavesAnEndpointThatRefuses(Status.Code code) throws Exception {
@@ -43,7 +43,7 @@ class BetweenTest {
     }
   }
 
-  /** HF-11.7: the same after a stream. */
+  /** HF-11.7. */
   @Test
   void theNextCallLeavesAnEndpointThatRefusesAStream() throws Exception {
     try (FakeNode one = new FakeNode(); FakeNode two = new FakeNode();
@@ -63,7 +63,10 @@ class BetweenTest {
     channel.shutdownNow();
   }
 
-  /** The first would lock another name; a proxy would refuse the second in words that sound like a failure. */
+  /**
+   * An unpaired surrogate would lock a different name, and a proxy's rejection of a huge request could look
+   * retryable.
+   */
   @Test
   void whatCannotBeSentIsRefused() {
     try (HoldfastClient client = Holdfast.connect("127.0.0.1:1")) {
@@ -85,13 +88,13 @@ class BetweenTest {
         Holdfast.builder().endpoints("127.0.0.1:1").callTimeout(Duration.ofSeconds(-1))::build);
   }
 
-  /** It would be asked again for ever, and hold up all operations behind it. */
+  /** Retrying forever would block all later operations. */
   @Test
   void aRefusalOfANewerContractIsFinal() {
     assertFalse(Convert.failureIn(ErrorsProto.Error.newBuilder().setReasonValue(999).build()).retryable());
   }
 
-  /** HF-11.1: the timer of the renewal has stood still, and has more time left than the session. */
+  /** HF-11.1: after a suspend, the renewal timer would otherwise fire later than the session's deadline. */
   @Test
   void aRenewalAfterASuspend() {
     World w = new World();

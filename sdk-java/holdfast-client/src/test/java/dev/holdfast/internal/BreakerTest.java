@@ -16,11 +16,11 @@ import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestFactory;
 
-/** HF-11.8: the breaker behaves as in every other language, conformance/vectors/breaker.json. */
+/** HF-11.8: runs the cross-language vectors in conformance/vectors/breaker.json. */
 class BreakerTest {
   private static final JsonObject VECTORS = Vectors.read("breaker.json");
 
-  /** What the SDK says of an outcome. */
+  /** Classifies a vector's outcome as the SDK would. */
   private static Verdict verdict(String outcome) {
     Failure failure = switch (outcome) {
       case "granted", "held", "queued" -> null;

@@ -41,18 +41,18 @@ import java.util.function.Consumer;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** Conversions of one grant, and what becomes of them if their callers go. */
+/** Tests how conversions of one grant interleave with cancellation and re-entry. */
 class ConversionTest {
   private static final AcquireOptions NONE = AcquireOptions.defaults();
 
   private final World w = new World();
-  private final Deque<Runnable> untold = new ArrayDeque<>(); // what the executor has not come to
+  private final Deque<Runnable> untold = new ArrayDeque<>(); // submitted to the executor but not yet run
   private final Core core = w.core(untold::add);
   private final Hold hold = w.hold(grant(Mode.SHARED));
   private final HandleImpl handle = new HandleImpl(core, hold, new OwnerImpl(core));
-  private final OwnerImpl another = new OwnerImpl(core); // to the client; the service takes all for one
+  private final OwnerImpl another = new OwnerImpl(core); // skips local re-entry; the fake server ignores owners
   private final List<Mode> converted = new ArrayList<>();
-  private final Map<Long, Integer> held = new HashMap<>(Map.of(1L, 1)); // how often, as the service has it
+  private final Map<Long, Integer> held = new HashMap<>(Map.of(1L, 1)); // server-side depth by grant ID
   private long index = 2;
 
   @AfterEach
@@ -64,19 +64,19 @@ class ConversionTest {
     return Grant.newBuilder().setId(1).setToken(1).addClaims(Convert.claimOut(new Claim("a", mode)));
   }
 
-  /** Answers the oldest batch: conversions are granted at once, and cancels come too late. */
+  /** Responds to the oldest batch. Conversions are granted immediately, so cancels are always too late. */
   private void answer() {
     slowly().run();
   }
 
-  /** The service has done what the oldest batch asks for, and its answer is under way. */
+  /** Executes the oldest batch, and returns an action that delivers the response. */
   private Runnable slowly() {
     return w.service.slowly(r -> results(r.getOperationsList().stream().map(this::answer).toList()));
   }
 
   private OperationResult answer(Operation o) {
     Stamp.Builder stamp = Stamp.newBuilder().setIndex(++index).setTimeMs(1000);
-    if (o.hasAcquire()) { // it re-enters, or gets a new grant beside the other
+    if (o.hasAcquire()) { // re-enters grant 1 if it is exclusive, and otherwise gets grant 2
       boolean covered = held.containsKey(1L) && converted.get(converted.size() - 1) == Mode.EXCLUSIVE;
       long id = covered ? 1 : 2;
       held.merge(id, 1, Integer::sum);
@@ -95,7 +95,7 @@ class ConversionTest {
         .setOutcome(Outcome.OUTCOME_GRANTED).setGrant(grant(Convert.modeIn(o.getConvert().getMode())))).build();
   }
 
-  /** Does all that there is to do. */
+  /** Runs timers, batches and callbacks until none is left. */
   private void settle() {
     w.time.settle();
     while (w.service.called(Method.EXECUTE) || !untold.isEmpty()) {
@@ -119,7 +119,6 @@ class ConversionTest {
     assertEquals(modes[modes.length - 1], handle.claims().get(0).mode());
   }
 
-  /** The grant comes when its caller has gone, and the caller asks again before it is undone. */
   @Test
   void upgradeAfterARaiseThatIsBeingUndone() {
     raise().cancel(true);
@@ -132,7 +131,7 @@ class ConversionTest {
     assertConverted(Mode.EXCLUSIVE, Mode.SHARED, Mode.EXCLUSIVE);
   }
 
-  /** The same when the caller goes after the grant, and before it is told. */
+  /** The cancellation comes after the grant but before the future completes. */
   @Test
   void upgradeAfterARaiseThatWasNotTold() {
     CompletableFuture<Void> raise = raise();
@@ -154,7 +153,7 @@ class ConversionTest {
     assertConverted(Mode.EXCLUSIVE, Mode.SHARED);
   }
 
-  /** Its caller has an error at once, so it is undone if it was carried out. */
+  /** The caller sees an error, so an upgrade that the first attempt applied must be reverted. */
   @Test
   void aRaiseThatIsRefusedAfterALostAnswerIsUndone() {
     CompletableFuture<Void> raise = raise();
@@ -168,10 +167,10 @@ class ConversionTest {
     assertConverted(Mode.EXCLUSIVE, Mode.SHARED);
   }
 
-  /** The service has forgotten it, and an event tells it when the next conversion may be under way. */
+  /** After STALE_REQUEST the next conversion may have started, and an undo could revert it. */
   @Test
   void aRaiseThatIsToldAfterItsTurnIsKept() {
-    w.event(EventsResponse.newBuilder()); // the stream has begun
+    w.event(EventsResponse.newBuilder()); // starts the stream
     CompletableFuture<Void> raise = raise();
     w.service.batch(r -> results(OperationResult.newBuilder().setConvert(ConvertResponse.newBuilder()
         .setOutcome(Outcome.OUTCOME_QUEUED).setStamp(Stamp.newBuilder().setIndex(3))).build()));
@@ -186,7 +185,6 @@ class ConversionTest {
     assertEquals(Mode.EXCLUSIVE, handle.claims().get(0).mode());
   }
 
-  /** Who was told that the lock is exclusive must not find it lowered because somebody else went. */
   @Test
   void whatOthersRelyOnIsNotUndone() {
     CompletableFuture<Void> raise = raise();
@@ -217,10 +215,10 @@ class ConversionTest {
     assertConverted(Mode.EXCLUSIVE, Mode.SHARED);
   }
 
-  /** Another acquire of the same owner. */
+  /** Starts another acquire that the fake server attributes to the same owner. */
   private Acquire acquire() {
     Acquire acquire = Acquire.begin(core, another, List.of(new Claim("a", Mode.EXCLUSIVE)), NONE);
-    w.time.pass(10 * MS); // a batch that is late does not keep it
+    w.time.pass(10 * MS); // makes the first batch overdue, so that a second is sent
     return acquire;
   }
 
@@ -229,7 +227,7 @@ class ConversionTest {
     return acquire.outcome().join().id;
   }
 
-  /** An upgrade whose caller has gone. The batch that undoes it is on its way, and others are faster. */
+  /** Cancels a granted upgrade and leaves the batch that reverts it in flight. */
   private void undoing() {
     raise().cancel(true);
     answer();
@@ -241,7 +239,6 @@ class ConversionTest {
     answer();
   }
 
-  /** What an upgrade gives that is undone is nothing that another acquire of the same owner may rely on. */
   @Test
   void acquireWhileAnUpgradeIsUndone() {
     undoing();
@@ -253,7 +250,6 @@ class ConversionTest {
     assertEquals(Map.of(1L, 1, 2L, 1), held);
   }
 
-  /** The same if the answer comes after the undoing. */
   @Test
   void acquireThatIsAnsweredAfterAnUpgradeWasUndone() {
     undoing();
@@ -268,7 +264,7 @@ class ConversionTest {
     assertEquals(Map.of(1L, 1, 2L, 1), held);
   }
 
-  /** It makes no difference if the lock is forgotten meanwhile, since the last who held it has released it. */
+  /** The downgrade must still be tracked after the hold's last handle is released. */
   @Test
   void releaseWhileAnUpgradeIsUndone() {
     undoing();
@@ -280,7 +276,6 @@ class ConversionTest {
     assertEquals(Map.of(2L, 1), held);
   }
 
-  /** A caller's own downgrade makes an answer old as well. */
   @Test
   void acquireWhileTheLockIsLowered() {
     raise();
@@ -293,7 +288,6 @@ class ConversionTest {
     assertEquals(2, grantOf(inner));
   }
 
-  /** Whoever waits for the end of the undoing, to ask anew, may go. */
   @Test
   void acquireThatIsLeftBeforeItIsAskedAnew() {
     undoing();
@@ -306,7 +300,6 @@ class ConversionTest {
     assertEquals(Map.of(1L, 1), held);
   }
 
-  /** An upgrade that another acquire relies on by now is not undone. */
   @Test
   void upgradeThatSomebodyReliesOnIsKept() {
     CompletableFuture<Void> raise = raise();
@@ -320,7 +313,7 @@ class ConversionTest {
     assertConverted(Mode.EXCLUSIVE);
   }
 
-  /** The undoing has to wait for another conversion, and somebody relies on the upgrade by then. */
+  /** The undo is queued behind another conversion when the re-entry happens. */
   @Test
   void upgradeThatSomebodyReliesOnBeforeItsUndoingBeginsIsKept() {
     CompletableFuture<Void> raise = raise();
@@ -340,7 +333,7 @@ class ConversionTest {
     return Conversion.begin(core, handle, "a", mode, NONE);
   }
 
-  /** The second has the turn but has not heard of it when its caller goes: the third gets it, and the fourth waits. */
+  /** The second conversion is aborted just as it receives the slot. The third must start, and the fourth must wait. */
   @Test
   void theTurnIsPassedOnOnce() {
     begin(Mode.SHARED);

@@ -13,9 +13,9 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
-/** The core where its steps have to meet in an order that real time brings about rarely. */
+/** Forces rare interleavings of close, session opening and callbacks. */
 class CoreTest {
-  /** Something under way that close tells first, and that then lets the timers' thread do what it has to do. */
+  /** A pending call whose abort blocks, which pauses close at a known point. */
   private static final class Told implements Waiting<Object> {
     private final CompletableFuture<Object> outcome = new CompletableFuture<>();
     private final CountDownLatch begun = new CountDownLatch(1);
@@ -35,7 +35,7 @@ class CoreTest {
 
     @Override
     public int hashCode() {
-      return 0; // the first in a set of hashes
+      return 0; // iterated first in the hash set, so close aborts it first
     }
 
     @Override
@@ -52,7 +52,6 @@ class CoreTest {
     }
   }
 
-  /** Renewals and losses go by the timers' thread: a callback that blocks must not get there. */
   @Test
   void whatTheExecutorRejectsHoldsNothingUp() throws Exception {
     Config config = new Config();
@@ -72,7 +71,7 @@ class CoreTest {
     core.close();
   }
 
-  /** HF-11.9: whoever closes may end the program next. */
+  /** HF-11.9: any caller of close may exit the process as soon as it returns. */
   @Test
   void everyCloseWaitsForTheRelease() throws Exception {
     Config config = new Config();
@@ -90,7 +89,7 @@ class CoreTest {
     assertTrue(waits);
   }
 
-  /** Close comes after a session was asked for, and before its opening begins. */
+  /** Close runs after a session is requested but before the OpenSession call starts. */
   @Test
   void anOpeningThatMeetsCloseSaysThatTheClientIsClosed() {
     Config config = new Config();
@@ -99,7 +98,7 @@ class CoreTest {
     Told told = core.tracked(new Told());
     core.timers.soon(() -> await(told.begun));
     Waiting<Session> session = core.session();
-    core.timers.soon(told.done::countDown); // after the opening has begun, and seen that it comes too late
+    core.timers.soon(told.done::countDown); // runs after the open task has observed the close
     core.close();
     assertEquals(ClosedException.class,
         assertThrows(ExecutionException.class, session.outcome()::get).getCause().getClass());

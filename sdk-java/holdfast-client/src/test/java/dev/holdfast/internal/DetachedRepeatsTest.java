@@ -26,7 +26,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** What becomes of detached grants when connections break, with a node of the test's own. */
+/** Tests retries of detached operations against a fake node. */
 class DetachedRepeatsTest {
   private static final Object BROKEN = Status.UNAVAILABLE.asRuntimeException();
 
@@ -60,7 +60,7 @@ class DetachedRepeatsTest {
     return node.asked.stream().map(r -> (AcquireRequest) r).toList();
   }
 
-  /** HF-4.12: a broken connection cancels the wait, which is not what the caller asked for. */
+  /** HF-4.12: the server cancels a wait when its connection breaks. */
   @Test
   void aWaitOutlivesItsConnection() {
     answer(Method.ACQUIRE, BROKEN, outcome(Outcome.OUTCOME_CANCELLED), outcome(Outcome.OUTCOME_GRANTED));
@@ -79,11 +79,10 @@ class DetachedRepeatsTest {
     answer(Method.ACQUIRE, outcome(Outcome.OUTCOME_WAIT_LIMIT_REACHED));
     AcquireOptions options = AcquireOptions.defaults().waitLimit(Duration.ofSeconds(1));
     assertThrows(WaitLimitException.class, () -> client.acquireDetached(client.lock("a").with(options)));
-    answer(Method.ACQUIRE, outcome(Outcome.OUTCOME_CANCELLED)); // again and again
+    answer(Method.ACQUIRE, outcome(Outcome.OUTCOME_CANCELLED)); // for every resubmission
     assertThrows(WaitLimitException.class, () -> client.acquireDetached(client.lock("a").with(options)));
   }
 
-  /** With a nonce of the caller it is one request, and that has its outcome. */
   @Test
   void aNonceOfTheCallerIsOneRequest() {
     answer(Method.ACQUIRE, outcome(Outcome.OUTCOME_CANCELLED));
@@ -93,7 +92,7 @@ class DetachedRepeatsTest {
     assertEquals(1, node.asked.size());
   }
 
-  /** HF-7.1: a release that is sent again counts once, and nobody can tell whether its first answer was lost. */
+  /** HF-7.1. NOT_HOLDER on a retry counts as success, because the first attempt may have released the grant. */
   @Test
   void aReleaseCountsOnce() {
     Object gone = FakeNode.refusal(ErrorReason.ERROR_REASON_NOT_HOLDER, "");

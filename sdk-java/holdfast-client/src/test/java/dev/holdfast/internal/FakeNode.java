@@ -24,11 +24,11 @@ import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 
-/** A small server that answers what a test says. */
+/** A gRPC server with scripted responses. */
 final class FakeNode implements AutoCloseable {
-  /** Answers nothing at all. */
+  /** A scripted value that leaves the call without a response. */
   static final Object SILENCE = new Object();
-  /** The UDP ports of the same numbers keep other tests away; see server/internal/ports. */
+  /** Binding the UDP port of the same number reserves a TCP port against other tests; see server/internal/ports. */
   private static final List<DatagramSocket> CLAIMS = new CopyOnWriteArrayList<>();
 
   final List<Object> asked = new CopyOnWriteArrayList<>();
@@ -36,7 +36,7 @@ final class FakeNode implements AutoCloseable {
   private Server server;
   private int port;
 
-  /** Its port is below those that the system gives out, so that it is still free after the node was down. */
+  /** Listens below the ephemeral port range, so that the port is still free on restart. */
   FakeNode() throws IOException {
     for (int tries = 1; server == null; tries++) {
       port = ThreadLocalRandom.current().nextInt(10_000, 32_000);
@@ -71,7 +71,10 @@ final class FakeNode implements AutoCloseable {
         .addService(locks.build()).addService(sessions.build()).addService(admin.build()).build().start();
   }
 
-  /** What it answers from now on: a message, or a list of them for a stream, a status, SILENCE. */
+  /**
+   * Sets a method's handler, which returns a message, a list of stream messages, a status exception or
+   * {@link #SILENCE}.
+   */
   FakeNode on(Method<?, ?> method, Function<Object, Object> answer) {
     answers.put(method.descriptor().getFullMethodName(), answer);
     return this;
@@ -119,7 +122,7 @@ final class FakeNode implements AutoCloseable {
             .setMessage(reason.name()).build())).build());
   }
 
-  /** Goes away, and comes back at the same place. */
+  /** Restarts on the same port. */
   void restart() throws Exception {
     close();
     server = start(port);

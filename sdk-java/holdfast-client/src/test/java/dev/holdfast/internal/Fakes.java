@@ -27,7 +27,7 @@ import java.util.PriorityQueue;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
 
-/** A session in a world of its own: virtual time, and a service that answers what the test says. */
+/** Deterministic fakes for session tests: virtual time and a scripted transport. */
 final class Fakes {
   static final long MS = 1_000_000;
   static final long SECOND = 1000 * MS;
@@ -36,7 +36,7 @@ final class Fakes {
 
   private Fakes() {}
 
-  /** Time that moves when the test says so. */
+  /** A clock and scheduler that advance only when the test advances them. */
   static final class VirtualTime implements Timers, Clock {
     private record Task(long at, long order, Runnable run) {}
 
@@ -64,24 +64,23 @@ final class Fakes {
       return () -> tasks.remove(t);
     }
 
-    /** Takes what comes next, as a timer does that has fired: it cannot be cancelled any more. */
+    /** Dequeues the next task without running it, like a timer that has fired and can no longer be cancelled. */
     Runnable next() {
       return tasks.poll().run;
     }
 
-    /** How many timers there are. */
     int waiting() {
       return tasks.size();
     }
 
-    /** Runs everything that is due. */
+    /** Runs all tasks that are due. */
     void settle() {
       while (!tasks.isEmpty() && tasks.peek().at <= now) {
         tasks.poll().run.run();
       }
     }
 
-    /** Lets time pass. */
+    /** Advances the clock, running tasks as they become due. */
     void pass(long nanos) {
       long until = now + nanos;
       while (!tasks.isEmpty() && tasks.peek().at <= until) {
@@ -91,7 +90,7 @@ final class Fakes {
       now = until;
     }
 
-    /** Jumps, and the timers have as much time left as before. */
+    /** Simulates a system suspend: the clock jumps, but timers keep their remaining delays. */
     void suspend(long nanos) {
       List<Task> all = List.copyOf(tasks);
       tasks.clear();
@@ -99,17 +98,17 @@ final class Fakes {
       now += nanos;
     }
 
-    /** Jumps, as a machine that slept does: no timer fires on the way. */
+    /** Advances the clock without running any tasks. */
     void leap(long nanos) {
       now += nanos;
     }
   }
 
-  /** A call that waits for the test to answer it. */
+  /** A call to which the test has not yet responded. */
   record Pending(CallKind kind, Method<?, ?> method, Object request, Calls.Then<Object> then,
       long sent) {}
 
-  /** The service. */
+  /** Records calls so that the test can respond to them in any order. */
   static final class Service implements Calls {
     final VirtualTime time;
     final Deque<Pending> pending = new ArrayDeque<>();
@@ -158,7 +157,7 @@ final class Fakes {
       return null;
     }
 
-    /** Answers the oldest call of a kind. */
+    /** Responds to the oldest pending call of a method. */
     void answer(Method<?, ?> method, Object message) {
       Pending p = take(method);
       p.then.accept(new Answer<>(message, p.sent, time.now() - p.sent), null);
@@ -180,12 +179,12 @@ final class Fakes {
       throw new AssertionError("nobody calls " + method.descriptor().getFullMethodName());
     }
 
-    /** Answers the oldest batch. */
+    /** Responds to the oldest pending batch. */
     void batch(Function<ExecuteRequest, ExecuteResponse> answer) {
       slowly(answer).run();
     }
 
-    /** Does what the oldest batch asks for, and answers when that is run. */
+    /** Computes the response to the oldest batch, and returns an action that delivers it. */
     Runnable slowly(Function<ExecuteRequest, ExecuteResponse> answer) {
       Pending p = take(Method.EXECUTE);
       ExecuteResponse message = answer.apply((ExecuteRequest) p.request);
@@ -200,7 +199,7 @@ final class Fakes {
     }
   }
 
-  /** A session, its service and its time. T is at 1000 ms when it is opened. */
+  /** A session on a fake transport and virtual time. It opens at cluster time 1,000 ms. */
   static final class World {
     final VirtualTime time = new VirtualTime();
     final Service service = new Service(time);
@@ -229,7 +228,7 @@ final class Fakes {
       line = session.newLine();
     }
 
-    /** A client that has this session. */
+    /** Returns a client core that uses this session. */
     Core core(Executor executor) {
       Config config = new Config();
       config.endpoints.add("127.0.0.1:1");
@@ -248,7 +247,7 @@ final class Fakes {
       return op;
     }
 
-    /** Acquires, and is granted. */
+    /** Acquires "a" and responds with the given grant. */
     Hold hold(Grant.Builder grant) {
       Op op = submit("a");
       service.batch(r -> results(granted(grant, 2)));
@@ -259,7 +258,7 @@ final class Fakes {
       return hold(Grant.newBuilder().setId(1).setToken(1));
     }
 
-    /** An event comes. */
+    /** Delivers a session event. */
     void event(EventsResponse.Builder e) {
       service.events.message(e.setCluster(CLUSTER).build(), () -> { });
       time.settle();

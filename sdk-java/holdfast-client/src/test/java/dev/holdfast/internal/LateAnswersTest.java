@@ -41,7 +41,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Answers that come after others, or after the loss of what they are about. */
+/** Tests responses that arrive out of order, after a loss, or after the server has evicted the request. */
 class LateAnswersTest {
   private final World w = new World();
 
@@ -57,7 +57,7 @@ class LateAnswersTest {
 
   private void submit(Op op) {
     w.session.batcher.submit(op);
-    w.time.pass(10 * MS); // a batch that is late does not keep it
+    w.time.pass(10 * MS); // makes the first batch overdue, so that a second is sent
   }
 
   private void abandon(Op op) {
@@ -71,7 +71,6 @@ class LateAnswersTest {
     return w.service.batches.get(w.service.batches.size() - 1).getOperationsList();
   }
 
-  /** Two batches are answered the other way round: the claims are those of the later command. */
   @Test
   void anOlderAnswerDoesNotRaiseAgain() {
     Hold h = w.hold(grant(Mode.EXCLUSIVE, 0));
@@ -86,7 +85,7 @@ class LateAnswersTest {
     assertEquals(Mode.SHARED, h.claims.get(0).mode());
   }
 
-  /** Nobody uses the lease that a renewal brings after the loss, so it must not keep others out. */
+  /** No handle uses the extended lease, so it must not block other owners. */
   @Test
   void aGrantThatWasRenewedAfterItsLossIsReleased() {
     Hold h = w.hold(grant(Mode.EXCLUSIVE, 1500));
@@ -99,7 +98,7 @@ class LateAnswersTest {
     assertTrue(w.session.timed.isEmpty(), "there is nothing to look at any more");
   }
 
-  /** The service lets an owner in again that has lost the lock only here: it holds it once, and not twice. */
+  /** The server counts a re-entry, so the client must release the expired level. */
   @Test
   void aGrantThatIsAcquiredAgainAfterItsLossIsHeldOnce() {
     w.hold(grant(Mode.EXCLUSIVE, 1500));
@@ -110,7 +109,6 @@ class LateAnswersTest {
     assertEquals(List.of(1L), last().stream().map(o -> o.getRelease().getGrantId()).toList());
   }
 
-  /** Nor is it held for ever if who acquired it again has gone before the answer. */
   @Test
   void aGrantThatIsAcquiredAgainInVainAfterItsLossIsReleased() {
     w.hold(grant(Mode.EXCLUSIVE, 1500));
@@ -124,7 +122,6 @@ class LateAnswersTest {
 
   private static final Failure REFUSED = Failure.of(Reason.PERMISSION_DENIED, "not this way");
 
-  /** A proxy that refuses everything for a while, as when a route is missing, must not cost a release. */
   @Test
   void aReleaseOutlivesAProxyThatRefuses() {
     w.hold();
@@ -141,7 +138,10 @@ class LateAnswersTest {
     assertNull(release.error);
   }
 
-  /** The caller is told at once; the cancel outlives the proxy too, and what was granted is given back. */
+  /**
+   * Asserts that the caller fails immediately, that the cancel is retried, and that the resulting grant is
+   * released.
+   */
   private void assertCancelled(Op refused) {
     assertTrue(refused.done.isDone());
     assertEquals(Reason.PERMISSION_DENIED, refused.error.reason());
@@ -154,7 +154,6 @@ class LateAnswersTest {
     assertEquals(Reason.PERMISSION_DENIED, refused.error.reason());
   }
 
-  /** An acquire that may have been carried out before it was refused is cancelled. */
   @Test
   void anAcquireThatIsRefusedAfterALostAnswerIsCancelled() {
     Op op = w.submit("a");
@@ -164,7 +163,6 @@ class LateAnswersTest {
     assertCancelled(op);
   }
 
-  /** One that waits at the service, and is refused when it is asked again, is cancelled too. */
   @Test
   void anAcquireThatIsRefusedWhileItWaitsIsCancelled() {
     Op op = w.submit("a");
@@ -174,13 +172,12 @@ class LateAnswersTest {
     assertCancelled(op);
   }
 
-  /** The first message of a stream that has no cursor to go on from. */
+  /** Delivers the first message of a stream that was opened without a cursor. */
   private void beginEvents(long index) {
     w.event(EventsResponse.newBuilder().setKind(SessionEventKind.SESSION_EVENT_KIND_STATE)
         .setStamp(Stamp.newBuilder().setIndex(index)).setCursor("c"));
   }
 
-  /** An event says that a request was granted. */
   private void tellGranted(Op op, long index) {
     w.event(EventsResponse.newBuilder().setKind(SessionEventKind.SESSION_EVENT_KIND_OUTCOME)
         .setRequestId(op.id).setOutcome(Outcome.OUTCOME_GRANTED).setGrant(grant(Mode.EXCLUSIVE, 0))
@@ -191,15 +188,15 @@ class LateAnswersTest {
     return results(error(ErrorsProto.Error.newBuilder().setReason(ErrorReason.ERROR_REASON_STALE_REQUEST)));
   }
 
-  /** The grants that were released, in all batches. */
+  /** Returns the grant IDs of all releases sent so far. */
   private List<Long> released() {
     return w.service.batches.stream().flatMap(b -> b.getOperationsList().stream())
         .filter(Operation::hasRelease).map(o -> o.getRelease().getGrantId()).toList();
   }
 
   /**
-   * Only a late event tells that the wait was granted, and nobody else would release the lock. It is one use more if
-   * its owner has acquired the same again.
+   * Only a late event reveals the grant. Exactly one level is released, even if the owner has acquired the lock
+   * again.
    */
   @ParameterizedTest
   @ValueSource(booleans = {false, true})
@@ -219,13 +216,12 @@ class LateAnswersTest {
     assertEquals(acquiredAgain ? 1 : 0, w.session.holds.size());
   }
 
-  /** The events go on, so they tell the outcome. */
   @Test
   void aWaitThatTheServiceHasForgottenGoesOn() {
     beginEvents(5);
     Op op = w.submit("a");
     w.service.batch(r -> results(queued(10)));
-    for (int i = 0; i < 2; i++) { // the second stream brings nothing, so the wait is repeated
+    for (int i = 0; i < 2; i++) { // the second stream delivers no message, so the wait is resent
       w.service.events.end(null);
       w.time.pass(SECOND);
     }
@@ -236,7 +232,7 @@ class LateAnswersTest {
     assertEquals(List.of(), released());
   }
 
-  /** The events begin anew and may not tell the outcome. If they do after all, nobody waits for it any more. */
+  /** A grant that is delivered after the failure must be released. */
   @Test
   void aWaitThatTheServiceHasForgottenFailsIfItsOutcomeMayBeMissed() {
     beginEvents(5);
@@ -257,7 +253,6 @@ class LateAnswersTest {
         .setGrant(Grant.newBuilder().setId(grant)).setEnded(EndReason.END_REASON_REVOKED));
   }
 
-  /** The loss is told before the answers that re-entered the grant: none of them may bring it back. */
   @Test
   void aGrantThatWasLostIsNotRevivedByAnAnswer() {
     Hold h = w.hold(grant(Mode.EXCLUSIVE, 0));
@@ -275,18 +270,17 @@ class LateAnswersTest {
     assertFalse(w.service.called(Method.EXECUTE), "there is nothing to give back");
   }
 
-  /** A client that is busy at every event would keep the news of every lease that it has let run out. */
+  /** Otherwise a client that always has a batch in flight when events arrive would leak one entry per loss. */
   @Test
   void lossesAreForgottenWhenNoAnswerIsUnderWay() {
     w.submit("a");
     lose(2);
     w.service.batch(r -> results(granted(grant(Mode.EXCLUSIVE, 0), 3)));
     Op probe = w.submit("b");
-    w.service.batch(r -> results(granted(grant(Mode.EXCLUSIVE, 0).setId(2), 4))); // which no service would answer
+    w.service.batch(r -> results(granted(grant(Mode.EXCLUSIVE, 0).setId(2), 4))); // a real server never reuses a grant ID
     assertNull(probe.hold.lost);
   }
 
-  /** The events have begun anew since the grant, and may never tell of its loss. */
   @Test
   void aGrantThatIsAnsweredAfterTheEventsBeganAnewIsLookedAt() {
     w.submit("a");
@@ -300,12 +294,12 @@ class LateAnswersTest {
     assertTrue(w.service.called(Method.GET_LOCK), "a lease is for its holder alone to renew");
   }
 
-  /** A look at the deadlines that has begun cannot be called off, and must not leave a second timer behind. */
+  /** A check that has fired cannot be cancelled, and must not leave a duplicate timer. */
   @Test
   void deadlinesAreWatchedByOneTimer() {
     int timers = w.time.waiting();
     Runnable watch = w.time.next();
-    w.hold(grant(Mode.EXCLUSIVE, 20_000)); // its deadline wants a look sooner
+    w.hold(grant(Mode.EXCLUSIVE, 20_000));
     w.session.lock();
     w.session.lookBefore(w.time.now());
     w.session.unlock();

@@ -15,9 +15,9 @@ import java.util.logging.Logger;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 
-/** A handler of the log is code of the user, and may block. */
+/** Tests that a blocking log handler cannot stall the client. */
 class LogTest {
-  /** The work ends while a handler blocks, and that gets its message all the same. */
+  /** Asserts that the work finishes while a handler is blocked, and that the message is logged afterwards. */
   private static void assertNotHeldUp(String message, Executable work) throws Exception {
     CompletableFuture<Void> goesOn = new CompletableFuture<>();
     CompletableFuture<Void> logged = new CompletableFuture<>();

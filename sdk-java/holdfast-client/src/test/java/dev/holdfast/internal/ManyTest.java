@@ -23,7 +23,7 @@ import java.util.function.IntFunction;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
-/** Many holds of one session: what happens for each does not go through all. */
+/** Tests that the cost of an operation does not grow with the number of holds. */
 class ManyTest {
   private static final Claim SCHEMA = new Claim("schema", Mode.SHARED);
 
@@ -94,7 +94,7 @@ class ManyTest {
         .setStamp(Stamp.newBuilder().setIndex(20)));
     giveBack(holds.get(15));
     int reads = 0;
-    Lock.Builder crowded = Lock.newBuilder().setHoldersTotal(1); // more hold it than are shown
+    Lock.Builder crowded = Lock.newBuilder().setHoldersTotal(1); // the holder list is incomplete
     for (; w.service.called(Method.GET_LOCK) && reads < 100; reads++) {
       w.service.answer(Method.GET_LOCK, GetLockResponse.newBuilder().setLock(crowded).build());
     }

@@ -16,7 +16,7 @@ import java.util.function.LongSupplier;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 
-/** Observers and operators when things go wrong, with a node of the test's own. */
+/** Tests election observers and admin calls against a failing fake node. */
 class ObservingTest {
   private static Client clientOf(FakeNode node) {
     Config config = new Config();

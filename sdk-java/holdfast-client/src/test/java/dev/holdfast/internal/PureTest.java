@@ -47,9 +47,9 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** What needs no service. */
+/** Tests options, endpoints, modes and backoff, none of which needs a server. */
 class PureTest {
-  /** HF-11.10: every reason of the catalogue has an exception of its own, and every outcome that refuses. */
+  /** HF-11.10. */
   @ParameterizedTest
   @EnumSource(value = ErrorsProto.ErrorReason.class, mode = EnumSource.Mode.EXCLUDE,
       names = {"ERROR_REASON_UNSPECIFIED", "UNRECOGNIZED"})
@@ -124,7 +124,7 @@ class PureTest {
     }
   }
 
-  /** HF-11.7: full jitter, 50 ms doubling to 2 s; a server that says how long is believed. */
+  /** HF-11.7: full jitter from 50 ms to 2 s, unless the server's retry-after hint is longer. */
   @Test
   void backoff() {
     assertEquals("[50, 100, 200, 400, 800, 1600, 2000, 2000]", Arrays.toString(
@@ -181,7 +181,7 @@ class PureTest {
     assertEquals("shared-intention-exclusive", Mode.SHARED_INTENTION_EXCLUSIVE.toString());
   }
 
-  /** HF-11.2: where nobody can be asked, a wall clock that ran ahead means: it may have slept for any time. */
+  /** HF-11.2: without uptime, a wall clock jump may mean a suspend of any length. */
   @Test
   void clockLeapsIfItMayHaveSlept() {
     AtomicLong mono = new AtomicLong(5);
@@ -190,7 +190,7 @@ class PureTest {
     mono.addAndGet(2_000_000_000L);
     wall.addAndGet(2900);
     assertEquals(2_000_000_000L, clock.now());
-    wall.addAndGet(-5000); // set back: measured from here
+    wall.addAndGet(-5000); // a backward step becomes the new baseline
     mono.addAndGet(2_000_000_000L);
     assertEquals(4_000_000_000L, clock.now());
     wall.addAndGet(1100);
@@ -198,19 +198,19 @@ class PureTest {
     assertEquals(4_000_000_000L + SystemClock.LEAP, clock.now());
   }
 
-  /** HF-11.2: where the machine knows how long it slept, so does the clock, whatever the wall clock does. */
+  /** HF-11.2. */
   @Test
   void clockCountsSleep() {
     AtomicLong mono = new AtomicLong(5);
     AtomicLong wall = new AtomicLong(1000);
     AtomicLong up = new AtomicLong(100_000_000_000L);
     SystemClock clock = new SystemClock(mono::get, wall::get, () -> OptionalLong.of(up.get()));
-    wall.addAndGet(60_000); // somebody set the wall clock
+    wall.addAndGet(60_000); // a wall clock adjustment
     assertEquals(0, clock.now());
-    wall.addAndGet(10_000); // it slept
+    wall.addAndGet(10_000); // a suspend
     up.addAndGet(10_000_000_000L);
     assertEquals(10_000_000_000L, clock.now());
-    up.addAndGet(5_000_000_000L); // it slept, and the wall clock did not notice
+    up.addAndGet(5_000_000_000L); // a suspend that the wall clock missed
     mono.addAndGet(1_100_000_000L);
     up.addAndGet(1_100_000_000L);
     wall.addAndGet(1100);

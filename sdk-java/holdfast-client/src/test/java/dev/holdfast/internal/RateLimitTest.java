@@ -17,9 +17,9 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
-/** Who is refused until his time is over is told why. */
+/** Tests that a call that times out while rate limited reports the rate limit as its cause. */
 class RateLimitTest {
-  /** The transport forgets the refusal as soon as any other call is answered. */
+  /** The transport's last error is not enough, because any successful call clears it. */
   @Test
   void aCallKeepsItsLastRefusalAsTheCause() {
     Fakes.VirtualTime time = new Fakes.VirtualTime();
@@ -33,7 +33,7 @@ class RateLimitTest {
     assertSame(refusal.error(), late.getCause());
   }
 
-  /** Those who wait for a session or a release ask the transport for the cause. */
+  /** Session opening and releases take their cause from the transport. */
   @Test
   void theTransportKeepsTheRefusalAndTheNode() throws Exception {
     try (FakeNode one = new FakeNode(); FakeNode two = new FakeNode()) {

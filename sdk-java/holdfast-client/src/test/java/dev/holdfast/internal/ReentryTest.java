@@ -27,7 +27,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** An owner that acquires again what it holds, or has just lost. */
+/** Tests re-entry of held, lost and abandoned grants. */
 class ReentryTest {
   private final World w = new World();
   private final Core core = w.core(Runnable::run);
@@ -52,14 +52,14 @@ class ReentryTest {
     return granted(grant, id);
   }
 
-  /** The operations of the only batch that is under way. */
+  /** Returns the operations of the batch in flight. */
   private List<Operation> asked() {
     w.time.settle();
     assertTrue(w.service.called(Method.EXECUTE));
     return w.service.batches.get(w.service.batches.size() - 1).getOperationsList();
   }
 
-  /** Somebody else would get what the outer handle still counts as held. */
+  /** A downgrade would admit other owners while the outer handle still relies on its mode. */
   @Test
   void anInnerHandleLowersNothing() {
     CompletableFuture<Handle> acquiring = acquire(options, Mode.EXCLUSIVE, "a", "b");
@@ -77,7 +77,7 @@ class ReentryTest {
     assertTrue(asked().get(0).getConvert().getDrop());
   }
 
-  /** An intention to write below does not take from the outer handle what it reads. */
+  /** The outer handle must keep S. */
   @Test
   void anInnerHandleRaisesBesideWhatIsHeld() {
     CompletableFuture<Handle> acquiring = acquire(options, Mode.SHARED, "a");
@@ -88,7 +88,7 @@ class ReentryTest {
     assertEquals(Mode.SHARED_INTENTION_EXCLUSIVE, Convert.modeIn(asked().get(0).getConvert().getMode()));
   }
 
-  /** The service still counts as held what is lost here, and lets its owner in again for what little is left. */
+  /** The server still considers the grant held, and re-enters it shortly before it expires. */
   @Test
   void aLockThatWasJustLostIsAcquiredAnew() {
     acquire(options, Mode.EXCLUSIVE, "other");
@@ -109,7 +109,7 @@ class ReentryTest {
     assertEquals(3, again.join().grantId());
   }
 
-  /** The acquire overtakes the release of a grant whose caller has gone, and would inherit its end. */
+  /** The acquire overtakes the release of the abandoned grant. */
   @ParameterizedTest
   @ValueSource(booleans = {false, true})
   void theTermsOfAnAbandonedGrantAreNotInherited(boolean maxHold) {
@@ -118,7 +118,7 @@ class ReentryTest {
         maxHold ? Deadlines.newBuilder().setMaxHoldMs(2000) : Deadlines.newBuilder().setLeaseMs(2000);
     acquire(maxHold ? options.maxHold(second) : options.lease(second), Mode.EXCLUSIVE, "a").cancel(false);
     final CompletableFuture<Handle> again = acquire(options, Mode.EXCLUSIVE, "a");
-    w.time.pass(10 * MS); // it goes beside the first batch, with the cancel
+    w.time.pass(10 * MS); // sends the acquire and the cancel as a second batch
     Grant.Builder first = Grant.newBuilder().setId(1).setToken(1).setDepth(1).setDeadlines(terms);
     w.service.batch(r -> results(granted(first, 1)));
     w.service.batch(r -> results(OperationResult.newBuilder().setCancel(CancelResponse.newBuilder()
@@ -136,7 +136,7 @@ class ReentryTest {
     assertTrue(again.join().isHeld());
   }
 
-  /** The service has made the lease last at least as long as was asked for. */
+  /** The server has extended the lease to at least the requested duration. */
   @Test
   void aReentryWithItsOwnLeaseIsKept() {
     CompletableFuture<Handle> acquiring = acquire(options.lease(Duration.ofSeconds(5)), Mode.EXCLUSIVE, "a");

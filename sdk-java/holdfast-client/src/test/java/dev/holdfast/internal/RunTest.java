@@ -24,7 +24,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** The ends of runs. */
+/** Tests the cleanup and retry rules of runs. */
 class RunTest {
   private final Core core = core();
 
@@ -48,7 +48,7 @@ class RunTest {
     assertFalse(handle.isHeld());
   }
 
-  /** What it cannot release would make it the victim again and again. */
+  /** The run cannot release the outer lock, so a retry would deadlock again. */
   @Test
   void aRunIsNotRepeatedWhileItsOwnerHoldsSomethingFromOutside() throws Exception {
     World w = new World();
@@ -70,7 +70,7 @@ class RunTest {
     assertEquals(3, new Runs(core).run(victimTwice));
   }
 
-  /** HF-11.7: but not for a loss that is none of its own, which another attempt would meet again. */
+  /** HF-11.7. The second attempt throws a loss from outside that attempt, which must not be retried. */
   @Test
   void aRunBeginsAnewForALossAsAVictim() throws Exception {
     AtomicInteger attempts = new AtomicInteger();
@@ -87,7 +87,7 @@ class RunTest {
     assertEquals(2, attempts.get());
   }
 
-  /** The timers of the client end with it, and nobody would begin the next attempt. */
+  /** Closing discards the timer that would start the next attempt. */
   @Test
   void aRunThatPausesHearsOfTheEndOfItsClient() {
     CompletableFuture<Object> run = new Runs(core).runAsync(

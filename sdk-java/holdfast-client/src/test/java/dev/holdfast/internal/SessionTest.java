@@ -49,9 +49,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** A session on a virtual clock: deadlines, risk, loss, renewal, batches, ids, repairs. */
+/** Tests deadlines, keepalive, batching and event stream recovery on a virtual clock. */
 class SessionTest {
-  /** HF-2.9, HF-11.2: 30 s x 0.99 - 50 ms, by the clock at every use, whether timers fired or not. */
+  /** HF-2.9, HF-11.2: the hold expires after 30 s * 0.99 - 50 ms, even if no timer fires. */
   @Test
   void usableUntil99PercentLessTheMargin() {
     World w = new World();
@@ -65,7 +65,7 @@ class SessionTest {
     w.session.unlock();
     assertEquals(LostReason.EXPIRED, watcher.loss.join());
     assertNotNull(w.session.ended);
-    // It is given up, so that the next in line need not wait.
+    // The client abandons the session so that waiters need not wait for it to expire.
     w.time.settle();
     assertTrue(w.service.requests.stream()
         .anyMatch(r -> r instanceof CloseSessionRequest c && c.getAbandon()));
@@ -81,7 +81,7 @@ class SessionTest {
         careful.session.usable(careful.session.expires) - careful.time.now());
   }
 
-  /** HF-2.9: what counts is the instant before sending, and the best anchor of all. */
+  /** HF-2.9. */
   @Test
   void anchorIsTheInstantBeforeSending() {
     World w = new World();
@@ -91,7 +91,7 @@ class SessionTest {
         Deadlines.newBuilder().setSessionMs(36000).build());
     long until = s.usable(s.expires);
     assertEquals(5 * SECOND + 29_700 * MS - 50 * MS, until - start);
-    // T stood still for a while: this one says less, and is not taken.
+    // This response yields a weaker bound, so it is ignored.
     s.anchor(start + 5 * SECOND, 0, Stamp.newBuilder().setIndex(10).setTimeMs(9000).build(),
         Deadlines.newBuilder().setSessionMs(36000).build());
     assertEquals(until, s.usable(s.expires));
@@ -99,7 +99,7 @@ class SessionTest {
     assertEquals(until, s.usable(s.expires), "errors anchor none");
   }
 
-  /** HF-11.3: half the ttl has passed since the last command known to have renewed it. */
+  /** HF-11.3. */
   @Test
   void atRiskAndCalmAgain() {
     World w = new World();
@@ -114,11 +114,11 @@ class SessionTest {
     w.service.answer(Method.RENEW_SESSION, RenewSessionResponse.newBuilder()
         .setStamp(Stamp.newBuilder().setIndex(9).setTimeMs(16000))
         .setDeadlines(Deadlines.newBuilder().setSessionMs(46000)).setCluster(CLUSTER).build());
-    // It was sent at about 10 s: that is when the half of the ttl begins anew.
+    // The renewal was sent at about 10 s, so the session is safe until about 25 s.
     assertFalse(w.session.risky);
   }
 
-  /** HF-11.1: at ttl/3 after the last command that renewed, with 10 % of jitter. */
+  /** HF-11.1: with 10% jitter, counted from the last renewing command. */
   @Test
   void renewalIsDueAtAThird() {
     World w = new World();
@@ -126,8 +126,8 @@ class SessionTest {
     assertTrue(LongStream.of(drawn).allMatch(d -> d >= 9 * SECOND && d <= 11 * SECOND));
     assertTrue(LongStream.of(drawn).min().getAsLong() < 9200 * MS);
     assertTrue(LongStream.of(drawn).max().getAsLong() > 10_800 * MS);
-    w.time.pass(5 * SECOND); // with less, the first timer may find a renewal so near that it is made at once
-    w.hold(); // any command renews
+    w.time.pass(5 * SECOND); // long enough that the original timer reschedules instead of renewing
+    w.hold(); // any command renews the session
     assertTrue(w.session.untilRenewal(0) >= 9 * SECOND);
     assertTrue(LongStream.generate(() -> w.session.untilRenewal(9)).limit(500)
         .allMatch(d -> d >= 0 && d <= 3 * SECOND), "at most ttl/10 after a failure");
@@ -193,7 +193,7 @@ class SessionTest {
     assertNotNull(other.session.ended);
   }
 
-  /** HF-11.7, HF-7.1: whatever happens to the batch. */
+  /** HF-11.7, HF-7.1. */
   @Test
   void retryHasTheSameId() {
     World w = new World();
@@ -216,7 +216,7 @@ class SessionTest {
     return w.service.batches.stream().map(ExecuteRequest::getOperationsCount).toList();
   }
 
-  /** HF-11.6: what comes while a batch is away goes together when it comes back. */
+  /** HF-11.6. */
   @Test
   void companyGathers() {
     World w = new World();
@@ -230,7 +230,7 @@ class SessionTest {
     assertEquals(List.of(2L, 3L, 4L, 5L, 6L), later.stream().map(op -> op.id).toList());
   }
 
-  /** HF-11.6: a second batch goes for 32 operations, or beside one that is late; and never a third. */
+  /** HF-11.6. At most two batches are in flight. */
   @Test
   void secondBatch() {
     World w = new World();
@@ -252,7 +252,7 @@ class SessionTest {
     assertEquals(List.of(1, 1), sizes(late));
   }
 
-  /** HF-7.2: no id 512 or more above the oldest that has had no answer; QUEUED is an answer. */
+  /** HF-7.2: IDs stay within 512 of the oldest request without a response. QUEUED counts as a response. */
   @Test
   void windowOfIds() {
     World w = new World();
@@ -267,7 +267,7 @@ class SessionTest {
     assertEquals(601, sizes(w).stream().mapToInt(n -> n).sum());
   }
 
-  /** HF-11.6: if a whole batch is refused for one malformed operation, they are sent one by one. */
+  /** HF-11.6: a rejected batch is resent one operation at a time. */
   @Test
   void malformedOperationAloneIsRefused() {
     World w = new World();
@@ -306,12 +306,12 @@ class SessionTest {
     assertInstanceOf(WaitCancelledException.class, op.error);
   }
 
-  /** HF-7.5: a cancel follows an abandoned acquire, and a grant that came first is released. */
+  /** HF-7.5. */
   @Test
   void grantThatCameFirstIsGivenBack() {
     World w = new World();
     Op op = w.submit("a");
-    w.time.pass(10 * MS); // the batch is late
+    w.time.pass(10 * MS); // makes the batch overdue
     abandon(w, op);
     assertEquals(1, w.service.batches.get(1).getOperations(0).getCancel().getRequestId());
     w.service.batch(r -> results(granted(Grant.newBuilder().setId(4).setToken(4), 2)));
@@ -356,7 +356,7 @@ class SessionTest {
     assertEquals(LostReason.REVOKED, op.hold.lost.lostReason());
   }
 
-  /** HF-5.2: the conversion ends before its grant is told to have ended, and is a loss all the same. */
+  /** HF-5.2: the conversion's outcome arrives before the loss event. */
   @Test
   void conversionOfAGrantThatEnds() {
     World w = new World();
@@ -373,10 +373,7 @@ class SessionTest {
     assertEquals(LostReason.REVOKED, h.lost.lostReason());
   }
 
-  /**
-   * HF-11.6: waits are repeated by their ids, grants looked at with a renewal; those with a lease are not renewed
-   * behind their holder's back.
-   */
+  /** HF-11.6: waits are resent with their IDs. Grants are verified by renewal, or by a read if they have a lease. */
   @Test
   void streamThatBeginsAnewIsRepaired() {
     World w = new World();
@@ -397,13 +394,12 @@ class SessionTest {
     assertEquals(30, timed.hold.untold);
     assertTrue(w.service.called(Method.GET_LOCK));
     w.service.batch(r -> results(granted(Grant.newBuilder().setId(9).setToken(9), 25),
-        // Why it ended is forgotten; it has not run out, so it was taken away.
+        // The server reports no reason. The grant cannot have expired, so it was revoked.
         error(ErrorsProto.Error.newBuilder().setReason(ErrorReason.ERROR_REASON_NOT_HOLDER))));
     assertNotNull(op.hold);
     assertEquals(LostReason.REVOKED, h.lost.lostReason());
   }
 
-  /** A stream that breaks is resumed at its cursor; one whose place is gone begins anew. */
   @Test
   void streamIsResumed() {
     World w = new World();
@@ -420,7 +416,7 @@ class SessionTest {
     assertFalse(w.service.requests.toString().contains("c1"));
   }
 
-  /** A proxy may hold back streams and let calls through: then the wait is granted, and only its repetition tells. */
+  /** A proxy may block streams but pass unary calls. */
   @Test
   void waitIsRepeatedWhileNoStreamBegins() {
     World w = new World();
@@ -450,7 +446,6 @@ class SessionTest {
     assertEquals(2, w.service.batches.size());
   }
 
-  /** Handles of one hold: the server is told once for each that it counts, and no more. */
   @Test
   void reentryIsCountedHere() {
     World w = new World();

@@ -30,7 +30,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** HF-11.7: a node that says nothing is checked. Time is virtual but for the limits of attempts, which are gRPC's. */
+/** HF-11.7: tests probing of unresponsive nodes. Time is virtual, except for gRPC deadlines. */
 class SilentNodeTest {
   private static final AcquireRequest ACQUIRE = AcquireRequest.newBuilder().setNonce("n").build();
   private static final GetLockRequest GET = GetLockRequest.getDefaultInstance();
@@ -40,7 +40,7 @@ class SilentNodeTest {
   private FakeNode two;
   private Transport transport;
 
-  /** Virtual time that the threads of gRPC may use too. */
+  /** Thread-safe virtual time, for use from gRPC threads. */
   private static final class SharedTime implements Timers, Clock {
     private final Fakes.VirtualTime time = new Fakes.VirtualTime();
     private final ReentrantLock lock = new ReentrantLock();
@@ -107,7 +107,7 @@ class SilentNodeTest {
     transport = new Transport(config(endpoints), time);
   }
 
-  /** One attempt, and how it ends. */
+  /** Starts one attempt. The future yields its failure, or null on success. */
   private <Q, A> CompletableFuture<Failure> once(CallKind kind, Method<Q, A> method, Q request) {
     CompletableFuture<Failure> ended = new CompletableFuture<>();
     transport.once(kind, method, request, (answer, failure) -> ended.complete(failure));
@@ -122,7 +122,7 @@ class SilentNodeTest {
     eventually("the first node is asked " + times + " times", () -> one.asked.size() == times);
   }
 
-  /** When the first node may be checked again, which shows a check as soon as it is begun. */
+  /** Returns the first node's next probe time, which changes as soon as a probe starts. */
   private long nextCheck() {
     return transport.node(Endpoint.parse(one.url())).checkAt.get();
   }
@@ -142,7 +142,7 @@ class SilentNodeTest {
     assertEquals(0, transport.slowness.attempt(CallKind.BATCH).level());
   }
 
-  /** The node never finishes a connection, and an ordinary attempt gives up the one that the check waits for. */
+  /** The handshake never completes, and another attempt replaces the connection that the probe is using. */
   @Test
   void anOperatorGetsPastANodeThatStandsStill() throws Exception {
     try (ServerSocket frozen = new ServerSocket(0, 50, InetAddress.getLoopbackAddress())) {
@@ -157,7 +157,7 @@ class SilentNodeTest {
     }
   }
 
-  /** gRPC waits for ever for the first word of a peer that has accepted its connection. */
+  /** gRPC itself has no handshake timeout. */
   @Test
   void aHandshakeThatStallsEndsAnAttemptWithoutALimit() throws Exception {
     try (ServerSocket frozen = new ServerSocket(0, 50, InetAddress.getLoopbackAddress())) {
@@ -165,7 +165,7 @@ class SilentNodeTest {
       ManagedChannel stalled = node.channel(false, time.now());
       CompletableFuture<Failure> wait = once(CallKind.WAIT, Method.ACQUIRE, ACQUIRE);
       time.pass(CallKind.ATTEMPT_MOST - SECOND);
-      assertSame(stalled, node.channel(false, time.now())); // it may only be slow
+      assertSame(stalled, node.channel(false, time.now())); // the node may just be slow
       time.pass(SECOND);
       assertTrue(soon(wait).retryable() && soon(wait).unreached());
       assertNotSame(stalled, node.channel(false, time.now()));
@@ -204,7 +204,7 @@ class SilentNodeTest {
       CompletableFuture<Failure> ended = new CompletableFuture<>();
       transport.once(CallKind.WAIT, new Method<>(noted, Method.ACQUIRE.cluster()), ACQUIRE,
           (answer, failure) -> ended.complete(failure)).cancel();
-      frozen.accept().close(); // the wait for the connection is over
+      frozen.accept().close(); // ends the wait for the connection
       soon(ended);
       assertEquals(List.of(), sent);
     }

@@ -17,7 +17,7 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
-/** HF-11.7: a service that is only slow must not be asked the same again and again. */
+/** HF-11.7: tests that the client backs off from a slow server instead of flooding it with retries and reconnects. */
 class SlowServiceTest {
   private static final long SECOND = Fakes.SECOND;
 
@@ -25,7 +25,7 @@ class SlowServiceTest {
     return slow.attempt(kind).timeout() / SECOND;
   }
 
-  /** Runs the next attempts out of time and tells how long they took. */
+  /** Times out successive attempts and returns their timeouts in seconds. */
   private static List<Long> runOut(Slowness slow, CallKind kind, int attempts) {
     List<Long> took = new ArrayList<>();
     for (int i = 0; i < attempts; i++) {
@@ -40,7 +40,7 @@ class SlowServiceTest {
   void attemptsGetLongerWhileTheyRunOutOfTime() {
     Slowness slow = new Slowness();
     assertEquals(List.of(3L, 6L, 12L, 12L), runOut(slow, CallKind.BATCH, 4));
-    slow.answered(slow.attempt(CallKind.BATCH), 12 * SECOND / 16); // no less than a sixteenth
+    slow.answered(slow.attempt(CallKind.BATCH), 12 * SECOND / 16); // exactly at the threshold
     assertEquals(12, seconds(slow, CallKind.BATCH));
     slow.answered(slow.attempt(CallKind.BATCH), 12 * SECOND / 16 - 1);
     assertEquals(6, seconds(slow, CallKind.BATCH));
@@ -49,11 +49,11 @@ class SlowServiceTest {
     assertEquals(3, seconds(slow, CallKind.BATCH));
   }
 
-  /** Thousands of clients that run out of time together would ask again together. */
+  /** Growing early avoids a retry storm from clients that would all time out together. */
   @Test
   void attemptsGetLongerBeforeTheyRunOutOfTime() {
     Slowness slow = new Slowness();
-    slow.answered(slow.attempt(CallKind.BATCH), 3 * SECOND / 4); // no more than a quarter
+    slow.answered(slow.attempt(CallKind.BATCH), 3 * SECOND / 4); // exactly at the threshold
     assertEquals(3, seconds(slow, CallKind.BATCH));
     slow.answered(slow.attempt(CallKind.BATCH), 3 * SECOND / 4 + 1);
     assertEquals(6, seconds(slow, CallKind.BATCH));
@@ -63,7 +63,6 @@ class SlowServiceTest {
     assertEquals(12, seconds(slow, CallKind.BATCH));
   }
 
-  /** A call that waits for a lock may take as long as it likes. */
   @Test
   void waitsSayNothing() {
     Slowness slow = new Slowness();
@@ -71,7 +70,6 @@ class SlowServiceTest {
     assertEquals(3, seconds(slow, CallKind.BATCH));
   }
 
-  /** What was under way at the same time tells the same thing, and not twice. */
   @Test
   void attemptsBesideEachOtherCountOnce() {
     Slowness slow = new Slowness();
@@ -80,14 +78,11 @@ class SlowServiceTest {
     slow.late(first);
     slow.late(second);
     assertEquals(6, seconds(slow, CallKind.BATCH));
-    slow.answered(second, 1); // it began before
+    slow.answered(second, 1); // started at the previous level, so ignored
     assertEquals(6, seconds(slow, CallKind.BATCH));
   }
 
-  /**
-   * Renewals get no more than a sixth of the ttl, operators' calls no more than they have, and reads half of theirs:
-   * else a read would only ever ask one node, and again the same one, if that stands still after a slow time.
-   */
+  /** Without its cap, a read could spend the whole call timeout on one frozen node. */
   @Test
   void noAttemptGetsMoreThanItMay() {
     assertEquals(List.of(3L, 5L, 5L), runOut(new Slowness(), CallKind.renewal(5 * SECOND), 3));
@@ -136,7 +131,7 @@ class SlowServiceTest {
     node.close();
   }
 
-  /** Thousands of clients whose batches are late would connect anew for their renewals as well. */
+  /** Slow batches must not also replace the connection that carries renewals. */
   @Test
   void connectionsAreGivenUpByKind() {
     Node node = new Node(Endpoint.parse("127.0.0.1:1"), null, new Config());
@@ -150,7 +145,7 @@ class SlowServiceTest {
     node.close();
   }
 
-  /** One attempt of at first 50 ms, and how long it took. */
+  /** Makes one attempt with a base timeout of 50 ms, and returns its duration. */
   private static long once(Client client, BlockingQueue<List<Failure>> ended) throws InterruptedException {
     long begun = System.nanoTime();
     client.core().transport.once(new CallKind(false, true, 50 * Fakes.MS, 150 * Fakes.MS), Method.GET_LOCK,
@@ -162,7 +157,6 @@ class SlowServiceTest {
     return took;
   }
 
-  /** Over a connection, with a node that hangs and then does not. */
   @Test
   void attemptsAtANodeThatHangs() throws IOException, InterruptedException {
     Config config = new Config();
@@ -178,7 +172,7 @@ class SlowServiceTest {
       CallKind patient = new CallKind(false, true, 60 * SECOND, 240 * SECOND);
       assertEquals(240, seconds(client.core().transport.slowness, patient));
       client.core().transport.once(patient, Method.GET_LOCK, GetLockRequest.getDefaultInstance(),
-          (answer, failure) -> ended.add(List.of())).cancel(); // a caller who leaves says nothing about the service
+          (answer, failure) -> ended.add(List.of())).cancel(); // cancellation must not affect the timeout
       ended.take();
       assertEquals(240, seconds(client.core().transport.slowness, patient));
       node.on(Method.GET_LOCK, r -> GetLockResponse.getDefaultInstance());

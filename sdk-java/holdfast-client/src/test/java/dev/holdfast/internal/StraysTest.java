@@ -25,11 +25,11 @@ import dev.holdfast.internal.gen.TypesProto.Stamp;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-/** HF-11.6: grants whose requests the service has forgotten, and that no event tells. */
+/** HF-11.6: tests the release of grants that neither a response nor an event reported. */
 class StraysTest {
   private final World w = new World();
 
-  /** An acquire that waits, after a stream has begun that would tell its outcome. */
+  /** Starts the event stream and returns a queued acquire. */
   private Op waiting() {
     w.event(EventsResponse.newBuilder().setKind(SessionEventKind.SESSION_EVENT_KIND_STATE)
         .setStamp(Stamp.newBuilder().setIndex(5)).setCursor("c"));
@@ -38,10 +38,10 @@ class StraysTest {
     return op;
   }
 
-  /** Ends the stream, and lets the next one be asked for. */
+  /** Fails the stream and advances time until the client reconnects. */
   private void refuseStream() {
     w.service.events.end(Failure.of(Reason.RATE_LIMITED, "no room for a stream"));
-    w.time.pass(2 * SECOND); // the longest pause
+    w.time.pass(2 * SECOND); // the maximum backoff
   }
 
   private void answerStale() {
@@ -62,7 +62,7 @@ class StraysTest {
   @Test
   void aForgottenWaitDoesNotHangWhileStreamsAreRefused() {
     Op op = waiting();
-    refuseStream(); // this one had brought something
+    refuseStream(); // not counted, because this stream delivered a message
     for (int i = 0; i < 10; i++) {
       assertFalse(op.done.isDone());
       refuseStream();
@@ -89,7 +89,7 @@ class StraysTest {
     assertStrayIsReleased();
   }
 
-  /** An acquire that has re-entered a stray with a longest hold, and has given it back. */
+  /** Returns an acquire that re-entered an orphan with a maximum hold time, and then released its own level. */
   private Op reenteredStray() {
     w.submit("a");
     answerStale();
@@ -101,7 +101,7 @@ class StraysTest {
     return again;
   }
 
-  /** It would re-enter again and again, and the stray is released only while its owner asks for nothing. */
+  /** Resubmitting immediately would loop forever, because an orphan is released only while its owner is idle. */
   @Test
   void whoReentersAStrayAsksAnewAfterItsRelease() {
     Op again = reenteredStray();

@@ -22,10 +22,10 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** Streams from a small server, in virtual time. */
+/** Tests streams against a fake node on virtual time. */
 class StreamingTest {
   private final Fakes.VirtualTime time = new Fakes.VirtualTime();
-  private final BlockingQueue<Runnable> messages = new LinkedBlockingQueue<>(); // what asks for the next
+  private final BlockingQueue<Runnable> messages = new LinkedBlockingQueue<>(); // each message's requestNext action
   private final CompletableFuture<Failure> ended = new CompletableFuture<>();
   private FakeNode server;
   private Transport transport;
@@ -81,7 +81,7 @@ class StreamingTest {
     assertFalse(node.trusted(time.now()));
   }
 
-  /** A node that is short of memory closes connections that are idle. */
+  /** A node under memory pressure closes idle connections. */
   @Test
   void eventsKeepTheConnectionOfRenewalsInUse() throws Exception {
     server.on(Method.EVENTS, r -> List.of(EventsResponse.getDefaultInstance()));

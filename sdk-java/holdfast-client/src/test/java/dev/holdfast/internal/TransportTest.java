@@ -42,7 +42,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** Which node is asked, over small servers of the test's own. */
+/** Tests routing, breakers and reconnection against fake nodes. */
 class TransportTest {
   private FakeNode one;
   private FakeNode two;
@@ -88,7 +88,7 @@ class TransportTest {
         .setCluster(cluster).build();
   }
 
-  /** One attempt, and how it ended. */
+  /** Makes one attempt and returns its failure, or null on success. */
   private static Failure once(Client client) throws InterruptedException {
     BlockingQueue<List<Failure>> ended = new LinkedBlockingQueue<>();
     client.core().transport.once(CallKind.READ, Method.GET_LOCK,
@@ -100,7 +100,7 @@ class TransportTest {
     return ended.poll(20, TimeUnit.SECONDS).get(0);
   }
 
-  /** One attempt past the breakers. */
+  /** Makes one attempt on a specific node, bypassing its breaker. */
   private static Failure onceAt(Transport transport, FakeNode node) throws InterruptedException {
     BlockingQueue<Optional<Failure>> ended = new LinkedBlockingQueue<>();
     transport.onceAt(transport.node(Endpoint.parse(node.url())), CallKind.READ, Method.GET_LOCK,
@@ -109,7 +109,7 @@ class TransportTest {
     return ended.poll(20, TimeUnit.SECONDS).orElse(null);
   }
 
-  /** HF-11.7: NOT_LEADER with an address is followed at once, and later calls go there directly. */
+  /** HF-11.7. Later calls go directly to the leader. */
   @Test
   void theLeaderIsFollowed() throws Exception {
     one.on(Method.GET_LOCK,
@@ -139,7 +139,7 @@ class TransportTest {
     assertEquals("one", s.getLock("x").name());
   }
 
-  /** HF-11.7: behind a load balancer the address of the leader leads nowhere. */
+  /** HF-11.7: behind a load balancer, the leader's address may be unreachable. */
   @Test
   void addressesAreCheckedBeforeCallsGoThere() throws Exception {
     one.on(Method.GET_LOCK, r -> lock("one", cluster(1, two.url())));
@@ -154,7 +154,7 @@ class TransportTest {
     assertTrue(((GetLockRequest) two.asked.get(0)).getStale());
   }
 
-  /** HF-11.7: a name may stand for several nodes, and this one is cut off from the others. */
+  /** HF-11.7: the DNS name may also resolve to nodes on the majority side of a partition. */
   @Test
   void noQuorumGivesTheConnectionUp() throws Exception {
     one.on(Method.GET_LOCK, r -> FakeNode.refusal(ErrorReason.ERROR_REASON_NO_QUORUM, ""));
@@ -166,7 +166,7 @@ class TransportTest {
     assertEquals(Reason.NO_QUORUM, once(c).reason());
   }
 
-  /** Two nodes that point at each other are not followed for ever. */
+  /** Two nodes redirect to each other. */
   @Test
   void hopsAreBounded() throws Exception {
     one.on(Method.GET_LOCK,
@@ -177,7 +177,7 @@ class TransportTest {
     assertEquals(4, one.asked.size() + two.asked.size());
   }
 
-  /** HF-11.7: an epoch that falls is refused, and so is another cluster. */
+  /** HF-11.7. */
   @Test
   void otherHistoriesAreRefused() throws Exception {
     one.on(Method.GET_LOCK, r -> lock("one", cluster(2, "")));
@@ -196,12 +196,12 @@ class TransportTest {
     eventually("one answers again", () -> c.getLock("x").name().equals("one"));
   }
 
-  /** HF-11.8: five failures in a row open the breaker of a node, and the others are asked meanwhile. */
+  /** HF-11.8. */
   @Test
   void breakersOpen() throws Exception {
     one.on(Method.GET_LOCK, r -> FakeNode.refusal(ErrorReason.ERROR_REASON_NO_QUORUM, ""));
     Client c = client(one);
-    long begun = 0; // the call that opens it
+    long begun = 0; // start of the call that opens the breaker
     for (int i = 0; i < 5; i++) {
       begun = System.nanoTime();
       assertInstanceOf(NoQuorumException.class, once(c).error());
@@ -211,9 +211,9 @@ class TransportTest {
     assertInstanceOf(NoQuorumException.class, open.error().getCause());
     assertEquals(5, one.asked.size());
     one.on(Method.GET_LOCK, r -> lock("one", cluster(1, "")));
-    assertEquals("one", c.getLock("x").name()); // it waits for the probe
+    assertEquals("one", c.getLock("x").name()); // retries until the breaker is half-open
     assertTrue(System.nanoTime() - begun > TimeUnit.MILLISECONDS.toNanos(1500));
-    // Renewals pass by, and are not counted.
+    // Calls that bypass the breaker, such as renewals, are not counted.
     assertEquals("closed", c.core().transport.pick(true).node().breaker.state());
     assertNull(c.core().transport.pick(true).counted());
   }
@@ -228,7 +228,6 @@ class TransportTest {
     assertEquals(10, one.asked.size());
   }
 
-  /** Whoever finds nobody is told where, and why. */
   @Test
   void nobodyListens() {
     one.close();
@@ -240,7 +239,6 @@ class TransportTest {
     assertTrue(told.endsWith("Connection refused"), told);
   }
 
-  /** A node that hangs is left after the time of one attempt. */
   @Test
   void hangingNodeIsLeft() {
     one.on(Method.GET_LOCK, r -> FakeNode.SILENCE);
@@ -248,7 +246,6 @@ class TransportTest {
     assertEquals("two", client(one, two).getLock("x").name());
   }
 
-  /** A node that comes back is reached at once: no back-off of an old connection is waited for. */
   @Test
   void nodeThatComesBack() throws Exception {
     one.on(Method.GET_LOCK, r -> lock("one", cluster(1, "")));
@@ -262,7 +259,7 @@ class TransportTest {
     assertEquals("one", c.getLock("x").name());
   }
 
-  /** It is reached at once too when its connections are given up only rarely, and gRPC would pause for long. */
+  /** Neither the redial backoff nor gRPC's own backoff may delay the reconnection. */
   @Test
   void nodeThatWasAwayForLong() throws Exception {
     Fakes.VirtualTime time = new Fakes.VirtualTime();
@@ -277,10 +274,10 @@ class TransportTest {
     }
     eventually("gRPC has noted the failure", transport.node(Endpoint.parse(one.url()))::failing);
     one.restart();
-    assertNull(onceAt(transport, one)); // after 6 s; they are given up after 3 and 7
+    assertNull(onceAt(transport, one)); // at 6 s, between the redials at 3 s and 7 s
   }
 
-  /** The callbacks of calls run where a connection is closed, and look for another node. */
+  /** Closing a channel runs call callbacks inline, and those lock other nodes. */
   @Test
   void noNodeIsLockedWhileItsConnectionsClose() throws Exception {
     try (ServerSocket mute = new ServerSocket(0, 2, InetAddress.getLoopbackAddress())) {
@@ -299,7 +296,7 @@ class TransportTest {
     }
   }
 
-  /** HF-2.9: the anchor is the instant before the request left, and not before its connection was there. */
+  /** HF-2.9. */
   @Test
   void connectingIsNoPartOfARoundTrip() throws Exception {
     long delay = TimeUnit.SECONDS.toNanos(1);
@@ -318,7 +315,7 @@ class TransportTest {
     }
   }
 
-  /** Accepts a connection, and forwards it after a while. */
+  /** Accepts one connection and starts proxying it after a delay. */
   private void forward(ServerSocket proxy, long delay) {
     try {
       Socket from = proxy.accept();
@@ -350,7 +347,7 @@ class TransportTest {
         () -> client(one).getLock("x"));
   }
 
-  /** Reads a stream of events that stays open; the result is done when it has ended. */
+  /** Opens an event stream and returns a future that completes when it ends. */
   private CompletableFuture<Failure> listen(Transport transport) throws Exception {
     one.on(Method.EVENTS, r -> List.of(EventsResponse.getDefaultInstance()));
     CompletableFuture<EventsResponse> begun = new CompletableFuture<>();
@@ -371,7 +368,7 @@ class TransportTest {
     return ended;
   }
 
-  /** Has a node answer a call, and tells whether it has drawn the events by that. */
+  /** Makes a successful call to a node, and reports whether the event stream was moved as a result. */
   private static boolean draws(Transport transport, FakeNode node, FakeNode leader) throws InterruptedException {
     Node known = transport.node(Endpoint.parse(node.url()));
     long before = known.drawsAt;
@@ -381,7 +378,7 @@ class TransportTest {
     return known.drawsAt != before;
   }
 
-  /** HF-11.7: but not again and again, since it may refuse them. */
+  /** HF-11.7: at most every 10 s, since the leader may reject streams. */
   @Test
   void eventsFollowTheLeaderOnceItHasAnswered() throws Exception {
     AtomicLong now = new AtomicLong();
@@ -389,7 +386,7 @@ class TransportTest {
     config.clock = now::get;
     Transport transport = client(config).core().transport;
     final CompletableFuture<Failure> ended = listen(transport);
-    assertFalse(draws(transport, one, two)); // it may not be reached from here
+    assertFalse(draws(transport, one, two)); // the leader has not yet proved reachable
     assertFalse(draws(transport, two, one));
     assertTrue(draws(transport, two, two));
     ended.get(5, TimeUnit.SECONDS);
@@ -421,7 +418,6 @@ class TransportTest {
         .map(r -> ((WatchLocksRequest) r).getCursor()).toList();
   }
 
-  /** A stream that goes silent is taken for dead, and resumed at its cursor. */
   @Test
   void silentStreamIsResumed() {
     one.on(Method.WATCH_LOCKS, r -> List.of(event(LockEventKind.LOCK_EVENT_KIND_PROGRESS, "p")));
@@ -435,7 +431,7 @@ class TransportTest {
     }
   }
 
-  /** HF-9.3: a reader whose place is gone is told once, and goes on from the present. */
+  /** HF-9.3. */
   @Test
   void compactedIsToldOnce() {
     one.on(Method.WATCH_LOCKS, r -> ((WatchLocksRequest) r).getCursor().isEmpty()
@@ -448,7 +444,6 @@ class TransportTest {
     }
   }
 
-  /** A call that is not wanted any more is ended, and says nothing about its node. */
   @Test
   void cancelledCallsSayNothing() throws Exception {
     one.on(Method.GET_LOCK, r -> FakeNode.SILENCE);

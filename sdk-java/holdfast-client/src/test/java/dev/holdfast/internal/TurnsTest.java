@@ -12,7 +12,7 @@ import java.util.List;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
-/** HF-11.12. */
+/** Tests the concurrency limit of HF-11.12. */
 class TurnsTest {
   private final Fakes.VirtualTime time = new Fakes.VirtualTime();
   private final Fakes.Service service = new Fakes.Service(time);
@@ -27,7 +27,7 @@ class TurnsTest {
     read(2 * Turns.AT_ONCE);
     service.answer(Method.GET_LOCK, GetLockResponse.getDefaultInstance());
     service.fail(Method.GET_LOCK, Failure.of(Reason.UNAVAILABLE, "no"));
-    time.pass(Fakes.SECOND); // its retry stands behind the others
+    time.pass(Fakes.SECOND); // the retry queues behind the waiting calls
     assertEquals(List.of("a/100", "a/101"),
         service.requests.stream().skip(Turns.AT_ONCE).map(r -> ((GetLockRequest) r).getName()).toList());
   }

@@ -8,7 +8,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.util.List;
 
-/** What all SDKs have to do alike: the files of conformance/vectors. */
+/** Loads the cross-language test vectors in conformance/vectors. */
 final class Vectors {
   private Vectors() {}
 
@@ -26,7 +26,7 @@ final class Vectors {
         .toList();
   }
 
-  /** A number of a case; 0 if it has none of that name. */
+  /** Returns a numeric field of a case, or 0 if it is absent. */
   static long number(JsonObject c, String key) {
     return c.has(key) ? c.get(key).getAsLong() : 0;
   }

@@ -44,9 +44,9 @@ import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestFactory;
 
-/** The vectors of conformance/vectors, but for the breaker's. */
+/** Runs the cross-language test vectors. BreakerTest runs those for the circuit breaker. */
 class VectorsTest {
-  /** Draws often; what comes lies within the bounds, and nearly fills them. */
+  /** Asserts that 2,000 samples stay within the bounds and come within 5% of each. */
   private static void between(LongSupplier draw, long leastMs, long mostMs) {
     long[] drawn = LongStream.generate(draw).limit(2000).sorted().toArray();
     long slack = (mostMs - leastMs) * MS / 20;
@@ -94,7 +94,7 @@ class VectorsTest {
           .map(JsonElement::getAsJsonObject).toList();
       World w = new World(number(c, "trip_ms") * MS, number(c, "safety_margin_ms") * MS);
       Session s = w.session;
-      // The world has an anchor of its own, so much earlier that it says nothing.
+      // Start late enough that the fixture's initial anchor is irrelevant.
       long start = w.time.now() + 10_000_000 * MS;
       for (JsonObject a : anchors) {
         s.anchor(start + number(a, "sent_ms") * MS, s.trip,
@@ -139,7 +139,7 @@ class VectorsTest {
     return text(c, "text").repeat(times) + text(c, "tail");
   }
 
-  /** HF-1.1, HF-1.2: the server judges, and the client lets it. */
+  /** HF-1.1, HF-1.2: the client leaves name validation to the server. */
   @Test
   void names() {
     try (HoldfastClient client =

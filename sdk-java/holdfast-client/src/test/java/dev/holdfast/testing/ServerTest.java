@@ -18,11 +18,11 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** What a server for tests leaves behind, however the tests end. */
+/** Tests that the test server cleans up its processes and data, however the JVM exits. */
 class ServerTest {
   @TempDir Path dir;
 
-  /** A program that starts a server and does not close it; it ends when its input does. */
+  /** Starts a server, never closes it, and exits at the end of standard input. */
   static final class Program {
     private Program() {}
 

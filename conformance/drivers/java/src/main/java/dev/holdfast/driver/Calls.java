@@ -43,7 +43,7 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
-/** Carries out each command with one call: a blocking one, one that gives a future, or one of a view. */
+/** Executes conformance commands through the blocking API, the future-based API or a lock view. */
 final class Calls {
   private static final int VIRTUAL_THREADS = 1000;
 
@@ -52,14 +52,14 @@ final class Calls {
   private final Main driver;
   private final Map<String, Held> handles = new ConcurrentHashMap<>();
   private final Map<Long, CompletableFuture<Void>> cancels = new ConcurrentHashMap<>(); // completed by Cancel
-  private final Map<Long, CountDownLatch> steps = new ConcurrentHashMap<>(); // of runs
+  private final Map<Long, CountDownLatch> steps = new ConcurrentHashMap<>(); // released by Proceed
   private final Guard guard = new Guard();
 
   Calls(Main driver) {
     this.driver = driver;
   }
 
-  /** A client, its threads that are lines of work, and the owners that are where calls do not block. */
+  /** A client, with one thread for each of the protocol's lines and its explicit owners by name. */
   record Opened(HoldfastClient client, String flavor, Map<String, ExecutorService> lines, Map<String, Owner> owners) {
     boolean async() {
       return flavor.equals("async");
@@ -70,15 +70,15 @@ final class Calls {
     }
   }
 
-  /** A handle; the election it was won in, and the view it was locked by, if it was. */
+  /** A handle, with the election or view that produced it (otherwise null). */
   record Held(Opened in, Handle handle, Election election, LockView view) {}
 
-  /** Something that fails as it likes. */
+  /** An action on a handle. */
   private interface Task {
     void run(Held held) throws Exception;
   }
 
-  /** Says which thread a command is for. What is locked by a view is unlocked by the thread that did it. */
+  /** Registers a command and returns its executor. A view must be unlocked on the thread that locked it. */
   Executor begin(Command c) {
     cancels.put(c.getId(), new CompletableFuture<>()); // before the next command is read, so that no Cancel is lost
     String handle = switch (c.getActionCase()) {
@@ -175,7 +175,7 @@ final class Calls {
         new Opened(b.build(), o.getFlavor(), new ConcurrentHashMap<>(), new ConcurrentHashMap<>()));
   }
 
-  /** Calls with a handle, and tells the handle as it is then. */
+  /** Runs an action on a handle and reports the handle's resulting state. */
   private Result.Builder with(String name, Task task) {
     Held held = handles.get(name);
     if (held == null) {
@@ -235,7 +235,7 @@ final class Calls {
     }
     handles.put(a.getHandle(), held);
     held.handle.onAtRisk(() -> driver.push(EventKind.EVENT_KIND_AT_RISK, Event.newBuilder().setHandle(a.getHandle())));
-    held.handle.onLost(reason -> { // the future of the loss is the one signal there is
+    held.handle.onLost(reason -> { // the Java SDK has one signal for both protocol events
       Event.Builder event = Event.newBuilder().setHandle(a.getHandle()).setLost(reason.toString());
       driver.push(EventKind.EVENT_KIND_LOST, event);
       driver.push(EventKind.EVENT_KIND_ENDED, event);
@@ -267,7 +267,7 @@ final class Calls {
 
   private static Held byView(Acquire a, Opened in, AcquireOptions o) throws InterruptedException {
     if (a.getCampaign()) {
-      throw new Rows.Told("UNSUPPORTED"); // a view elects nobody
+      throw new Rows.Told("UNSUPPORTED"); // views do not support elections
     }
     LockView view = lock(in.client, a.getClaimsList()).with(o).asLock();
     if (!a.getTry()) {
@@ -278,13 +278,13 @@ final class Calls {
     return new Held(in, view.handle().orElseThrow(), null, view);
   }
 
-  /** What comes of a future, which the command's cancel or the end of the caller's patience ends. */
+  /** Waits for a future, aborting it on Cancel or after the deadline (in milliseconds; negative for none). */
   private <T> T outcome(long id, long deadline, CompletableFuture<T> future) throws Exception {
     cancels.get(id).thenRun(() -> future.cancel(true));
     return (deadline < 0 ? future : future.orTimeout(deadline, TimeUnit.MILLISECONDS)).get();
   }
 
-  /** What comes of a call that blocks, which an interruption ends. */
+  /** Runs a blocking call, interrupting it on Cancel or after the deadline. */
   private <T> T interruptible(long id, long deadline, Callable<T> call) throws Exception {
     Thread me = Thread.currentThread();
     Semaphore running = new Semaphore(1); // keeps a late interrupt from reaching the thread's next command
@@ -307,7 +307,7 @@ final class Calls {
 
   private static void release(Held held, Release r) throws Exception {
     if (r.hasDeadlineMs() && r.getDeadlineMs() == 0 && !held.in.async()) {
-      Thread.currentThread().interrupt(); // the caller's patience has ended already
+      Thread.currentThread().interrupt(); // the Java equivalent of an expired deadline
     }
     boolean resign = r.getResign() && held.election != null;
     if (resign && held.in.async()) {
@@ -318,12 +318,12 @@ final class Calls {
       held.handle.releaseAsync().get();
     } else if (held.view != null) {
       if (held.view.handle().orElse(null) != held.handle) {
-        throw new Rows.Told("UNSUPPORTED"); // a view is not unlocked twice
+        throw new Rows.Told("UNSUPPORTED"); // unlock is not idempotent
       }
       try {
         held.view.unlock();
       } catch (LostException e) {
-        throw new Rows.Told("UNSUPPORTED"); // it tells a loss where a release says nothing
+        throw new Rows.Told("UNSUPPORTED"); // unlike release, unlock throws after a loss
       }
     } else {
       held.handle.release();
@@ -348,7 +348,7 @@ final class Calls {
     }
   }
 
-  /** Acquires one lock after the other within run, and lets others in between in its first attempt. */
+  /** Acquires the claims in order inside a run. The first attempt pauses so that the runner can set up a deadlock. */
   private Result.Builder run(long id, Run r) {
     Opened in = clients.get(r.getClient());
     AtomicInteger attempts = new AtomicInteger();
@@ -374,7 +374,7 @@ final class Calls {
           return null;
         }));
       } else {
-        throw new Rows.Told("UNSUPPORTED"); // a view runs nothing
+        throw new Rows.Told("UNSUPPORTED"); // views have no run method
       }
     } catch (Exception e) {
       result = Rows.failure(e);
@@ -382,7 +382,7 @@ final class Calls {
     return result.setAttempts(attempts.get());
   }
 
-  /** Tells of the first grant of all, and waits to be let on; after that it is let on at once. */
+  /** After the first grant of the first attempt, reports STEP and waits for Proceed. */
   private void step(long id, int attempt) {
     CountDownLatch proceed = steps.get(id);
     if (attempt > 1 || proceed == null || proceed.getCount() == 0) {

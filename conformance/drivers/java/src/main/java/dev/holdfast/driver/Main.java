@@ -16,8 +16,8 @@ import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.ReentrantLock;
 
 /**
- * The driver of the Java SDK: it carries out what the conformance runner says, by the public API of the SDK only. See
- * conformance/PROTOCOL.md. Here are the frames; {@link Calls} has the commands, {@link Rows} what is told.
+ * The conformance driver for the Java SDK; see conformance/PROTOCOL.md. It uses only the public API. This class
+ * handles framing, {@link Calls} executes commands, and {@link Rows} encodes results.
  */
 public final class Main {
   private final ReentrantLock out = new ReentrantLock();
@@ -28,7 +28,7 @@ public final class Main {
 
   public static void main(String[] args) throws IOException {
     Main driver = new Main();
-    System.setOut(System.err); // stdout carries reports and nothing else
+    System.setOut(System.err); // stdout is reserved for protocol frames
     Thread.setDefaultUncaughtExceptionHandler((thread, e) -> {
       driver.calls.unhandled.incrementAndGet();
       e.printStackTrace();
@@ -64,7 +64,7 @@ public final class Main {
       result = Rows.failure(e);
     } finally {
       calls.end(command);
-      Thread.interrupted(); // a cancel that came too late
+      Thread.interrupted(); // clears the interrupt from a late Cancel
     }
     say(Report.newBuilder().setResult(result.setCommand(command.getId())).build());
   }
@@ -81,13 +81,13 @@ public final class Main {
       stdout.write(frame.array());
       stdout.flush();
     } catch (IOException e) {
-      Runtime.getRuntime().halt(1); // the runner has gone
+      Runtime.getRuntime().halt(1); // the runner has exited
     } finally {
       out.unlock();
     }
   }
 
-  /** The clean end; a session that cannot be closed now ends by its ttl. */
+  /** Closes all clients and exits. Sessions that cannot be closed within 4 s are left to expire. */
   private void end() {
     CompletableFuture<?>[] closes = calls.clients.values().stream()
         .map(c -> CompletableFuture.runAsync(c.client()::close, task -> daemon(task).start()))

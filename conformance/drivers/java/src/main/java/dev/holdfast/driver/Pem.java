@@ -15,7 +15,7 @@ import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.TrustManager;
 import javax.net.ssl.TrustManagerFactory;
 
-/** Certificates and keys of the runner, as Java wants them. */
+/** Converts the runner's PEM certificates and keys to JSSE trust and key managers. */
 final class Pem {
   private static final char[] NO_PASSWORD = {};
 

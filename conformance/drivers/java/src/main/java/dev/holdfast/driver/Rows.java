@@ -33,11 +33,11 @@ import java.util.function.Function;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/** What the runner is told: errors, handles and what was read, as text. */
+/** Encodes errors, handles and read results as conformance protocol messages. */
 final class Rows {
   private Rows() {}
 
-  /** A reason that the SDK tells without an exception. */
+  /** Fails a command with a reason for which the SDK throws no exception. */
   static final class Told extends RuntimeException {
     private static final long serialVersionUID = 1;
 
@@ -46,7 +46,7 @@ final class Rows {
     }
   }
 
-  /** Makes a row of cell names and values; what is empty, 0 or false is left out. */
+  /** Builds a row from alternating names and values, omitting values that are empty, 0 or false. */
   static Row row(Object... cells) {
     Row.Builder row = Row.newBuilder();
     for (int i = 0; i < cells.length; i += 2) {
@@ -161,7 +161,7 @@ final class Rows {
         "token", e.token(), "outcome", e.outcome(), "ended", e.ended(), "cursor", e.cursor());
   }
 
-  /** Pushes what comes until it is stopped. */
+  /** Forwards watch events until the command is cancelled. */
   static Result.Builder watch(HoldfastClient c, dev.holdfast.driver.gen.Watch w, Consumer<Runnable> stop,
       Consumer<Row> push) {
     return w.getKind() == WatchKind.WATCH_KIND_LEADERS
