@@ -33,8 +33,8 @@ fails() {
   ! out=$(java "${@:2}" 2>&1) && [[ $out == $1 ]] || fail "expected a failure: $1" "got: $out"
 }
 
-# Settings or options may have moved the user's repository, and only Maven knows.
-log=$(mvn -B -X -N dependency:get -Dartifact=io.grpc:grpc-stub:$old_grpc) || fail "$log"
+# Fetch everything that the builds below need, and ask Maven where the user's repository is.
+log=$(mvn -B -X package install:help dependency:get -Dmaven.test.skip -Dartifact=io.grpc:grpc-stub:$old_grpc) || fail "$log"
 fetched=$(sed -n 's/.*Using local repository at //p' <<< "$log")
 cat > "$work/settings.xml" <<SETTINGS
 <settings>
@@ -47,8 +47,9 @@ mvn() { command mvn -q -B -s "$work/settings.xml" -Dmaven.repo.local="$work/repo
 
 # The README's install command, dependency and first example.
 cd "$work"
-mkdir -p holdfast/sdk-java readme/src/main/java
+mkdir -p holdfast/sdk-java holdfast/proto readme/src/main/java
 tar -C "$sdk" --exclude target -cf - . | tar -C holdfast/sdk-java -xf -
+cp -r "$sdk/../proto/holdfast" holdfast/proto
 (cd holdfast && eval "$(readme sh 1)")
 cat > readme/src/main/java/Example.java <<JAVA
 $(readme java 1 | grep '^import ')

@@ -1,7 +1,7 @@
 <?xml version="1.0"?>
 <!DOCTYPE module PUBLIC "-//Checkstyle//DTD Checkstyle Configuration 1.3//EN"
   "https://checkstyle.org/dtds/configuration_1_3.dtd">
-<!-- What docs/design/style.md says that a machine can see; javac looks after the rest. -->
+<!-- The rules of docs/design/style.md that can be checked automatically and that javac does not cover. -->
 <module name="Checker">
   <module name="FileTabCharacter"/>
   <module name="NewlineAtEndOfFile"/>
@@ -13,11 +13,15 @@
   </module>
   <module name="RegexpSingleline">
     <property name="format" value="\s+$"/>
-    <property name="message" value="spaces at the end of the line"/>
+    <property name="message" value="trailing whitespace"/>
   </module>
   <module name="TreeWalker">
     <module name="MethodLength">
       <property name="max" value="70"/>
+    </module>
+    <module name="ImportControl">
+      <property name="file" value="${sdk}/import-control.xml"/>
+      <property name="path" value="[\\/]src[\\/]main[\\/]"/>
     </module>
     <module name="UnusedImports"/>
     <module name="RedundantImport"/>
@@ -44,7 +48,7 @@
       <property name="caseIndent" value="2"/>
       <property name="forceStrictCondition" value="false"/>
     </module>
-    <!-- A virtual thread that waits within synchronized keeps its carrier on JDK 21 to 23. -->
+    <!-- A virtual thread that blocks inside synchronized pins its carrier on JDK 21 to 23. -->
     <module name="IllegalToken">
       <property name="tokens" value="LITERAL_SYNCHRONIZED"/>
     </module>

@@ -28,6 +28,8 @@
     <maven.compiler.release>17</maven.compiler.release>
     <!-- Test output goes to target/surefire-reports. -->
     <maven.test.redirectTestOutputToFile>true</maven.test.redirectTestOutputToFile>
+    <!-- Tests are too short to benefit from the C2 compiler. -->
+    <test.jvm.options>-XX:TieredStopAtLevel=1</test.jvm.options>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
 
@@ -168,6 +170,7 @@
           <version>3.6.0</version>
           <configuration>
             <configLocation>${session.executionRootDirectory}/checkstyle.xml</configLocation>
+            <propertyExpansion>sdk=${session.executionRootDirectory}</propertyExpansion>
             <sourceDirectories>
               <sourceDirectory>src/main/java</sourceDirectory>
               <sourceDirectory>src/test/java</sourceDirectory>

@@ -4,7 +4,7 @@
          xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 http://maven.apache.org/xsd/maven-4.0.0.xsd">
   <modelVersion>4.0.0</modelVersion>
 
-  <!-- A program as a user would have it, which check-package.sh builds against what was packaged. -->
+  <!-- A sample application that check-package.sh builds against the installed client. -->
   <groupId>consumer</groupId>
   <artifactId>consumer</artifactId>
   <version>1</version>

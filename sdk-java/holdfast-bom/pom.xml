@@ -4,14 +4,14 @@
          xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 http://maven.apache.org/xsd/maven-4.0.0.xsd">
   <modelVersion>4.0.0</modelVersion>
 
-  <!-- No parent: who imports this gets the versions of Holdfast and of nothing else. -->
+  <!-- This POM has no parent, so importing it does not pin third-party versions. -->
   <groupId>dev.holdfast</groupId>
   <artifactId>holdfast-bom</artifactId>
   <version>0.1.0-SNAPSHOT</version>
   <packaging>pom</packaging>
 
   <name>Holdfast BOM</name>
-  <description>Versions of the Holdfast artifacts that belong together.</description>
+  <description>Bill of materials for the Holdfast artifacts.</description>
   <licenses>
     <license>
       <name>Apache-2.0</name>

@@ -12,7 +12,7 @@
 
   <artifactId>holdfast-client</artifactId>
   <name>Holdfast client</name>
-  <description>Acquires, holds and releases locks of a Holdfast service.</description>
+  <description>Client library for the Holdfast distributed lock service.</description>
 
   <dependencies>
     <dependency>
@@ -76,7 +76,7 @@
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
         <configuration>
-          <!-- Parts of gRPC and others are no named modules yet, which the linter would mind. -->
+          <!-- Some dependencies, including gRPC, are still automatic modules. -->
           <compilerArgs>
             <arg>-Xlint:all,-requires-automatic,-requires-transitive-automatic</arg>
             <arg>-Werror</arg>
@@ -94,10 +94,10 @@
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId>
         <configuration>
-          <!-- Tests look behind the module's exports; the consumer project runs on the module path. -->
+          <!-- Tests use internal packages. The consumer project covers the module path. -->
           <useModulePath>false</useModulePath>
-          <!-- On two processors futures would not use the common pool, as they do on more. -->
-          <argLine>-Djava.util.concurrent.ForkJoinPool.common.parallelism=2</argLine>
+          <!-- On a machine with two CPUs, CompletableFuture would otherwise bypass the common pool. -->
+          <argLine>${test.jvm.options} -Djava.util.concurrent.ForkJoinPool.common.parallelism=2</argLine>
         </configuration>
       </plugin>
     </plugins>

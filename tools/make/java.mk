@@ -1,56 +1,41 @@
-# Java SDK.
+# Java SDK. Requires JDK 17 or later and Maven 3.8 or later.
 
-# Even without colours Maven would end them, in whatever terminal or file it writes to.
+# Stop Maven from writing ANSI reset codes to logs.
 export MAVEN_OPTS += -Djansi.noreset=true
-# Maven is done before the JVM's second compiler could pay, which takes half of its time. Tests have a JVM of their own.
-export MAVEN_OPTS += -XX:TieredStopAtLevel=1
-MVN          := mvn -q -B -C -f sdk-java/pom.xml
-JAVA_GEN     := sdk-java/holdfast-client/src/gen/java
-PROTOC_JAVA  := $(shell sed -n 's|.*<protobuf.version>\(.*\)</protobuf.version>.*|\1|p' sdk-java/pom.xml)
-PROTOC_FOR   := $(subst Darwin,osx,$(subst Linux,linux,$(shell uname -s)))-$(subst aarch64,aarch_64,$(subst arm64,aarch_64,$(shell uname -m)))
-# A newer JDK, for the tests on virtual threads; without one they run on platform threads only.
+# Builds are too short to benefit from the C2 compiler or a concurrent garbage collector.
+export MAVEN_OPTS += -XX:TieredStopAtLevel=1 -XX:+UseSerialGC
+MVN := mvn -q -B -C -f sdk-java/pom.xml
+# A JDK with virtual threads. Without one, those tests run on platform threads.
 export HOLDFAST_JAVA21 ?= $(firstword $(wildcard /usr/lib/jvm/*2[1-9]*/bin/java))
 
-.PHONY: java-setup
-java-setup: sdk-java/target/ready ## Fetch what the Java SDK is built with (JDK 17 or later, Maven 3.8 or later).
-
-sdk-java/target/ready: $(wildcard sdk-java/pom.xml sdk-java/*/pom.xml)
-	$(MVN) dependency:go-offline
-	@mkdir -p $(@D) && touch $@
+# Build the SDK and its conformance driver. The driver runs from its own copy of the SDK's jar, so
+# the other targets can run at the same time as the conformance suite.
+.PHONY: java-driver
+java-driver:
+	$(MVN) -Pdriver package -Dmaven.test.skip
 
 .PHONY: java-test
-java-test: build java-setup ## Tests of the Java SDK, most of them against a real server.
-	$(MVN) package
-	@[[ -n "$$HOLDFAST_JAVA21" ]] || echo "no JDK 21 or later was found: nothing ran on virtual threads"
+java-test: build
+	$(MVN) test -DexcludedGroups=e2e
+	@[[ -n "$$HOLDFAST_JAVA21" ]] || echo "JDK 21 or later not found: virtual threads were not tested"
+
+# Run the examples and README snippets, then follow the README's install steps.
+.PHONY: java-e2e
+java-e2e: build
+	$(MVN) test -Dgroups=e2e
 	sdk-java/check-package.sh
 
+# Compile with warnings as errors, and run Checkstyle.
 .PHONY: java-lint
-java-lint: java-setup $(BUF) .bin/protoc-java ## javac with all warnings as errors, checkstyle; the generated messages are up to date.
+java-lint:
 	$(MVN) test-compile checkstyle:check
-	@fresh=$$(mktemp -d) && trap "rm -rf $$fresh" EXIT && \
-	sed "s|$(JAVA_GEN)|$$fresh/gen|" sdk-java/buf.gen.yaml > $$fresh/buf.gen.yaml && \
-	$(BUF) generate proto --path proto/holdfast/v1 --template $$fresh/buf.gen.yaml && \
-	diff -r $$fresh/gen $(JAVA_GEN)
 
+# Write Javadoc to sdk-java/holdfast-client/target/reports. Missing documentation is an error.
 .PHONY: java-docs
-java-docs: java-setup ## Javadoc of the Java SDK into sdk-java/holdfast-client/target/reports; every gap is an error.
+java-docs:
 	$(MVN) compile javadoc:javadoc
 
+# Measure the gain from batching and the cost of holding many locks, with the default JVM options.
 .PHONY: java-bench
-java-bench: build java-setup ## What batching brings in the Java SDK, and what many held locks cost it (a minute).
-	$(MVN) test -Dtest=Bench -Dmaven.test.redirectTestOutputToFile=false -Dsurefire.failIfNoSpecifiedTests=false
-
-.PHONY: java-driver
-java-driver: java-setup $(BUF) .bin/protoc-java ## Build the driver of the Java SDK for the conformance runner.
-	$(BUF) generate proto --path proto/holdfast/conformance/v1 --template conformance/drivers/java/buf.gen.yaml
-	$(MVN) -Pdriver package -DskipTests
-
-.PHONY: java-generate
-java-generate: $(BUF) .bin/protoc-java ## Regenerate the messages of the Java SDK.
-	$(BUF) generate proto --path proto/holdfast/v1 --template sdk-java/buf.gen.yaml
-
-.bin/protoc-java: sdk-java/pom.xml
-	@mkdir -p .bin/protoc-download
-	$(MVN) -N dependency:copy -Dartifact=com.google.protobuf:protoc:$(PROTOC_JAVA):exe:$(PROTOC_FOR) \
-		-DoutputDirectory=$(ROOT)/.bin/protoc-download -Dmdep.overWriteReleases=true
-	@mv .bin/protoc-download/protoc-*.exe $@ && chmod +x $@ && touch $@ && rmdir .bin/protoc-download
+java-bench: build
+	$(MVN) test -Dtest=Bench -Dtest.jvm.options= -Dmaven.test.redirectTestOutputToFile=false

@@ -40,7 +40,7 @@ public final class Hierarchy {
 
   private static void expectHeld(HoldfastLock lock) {
     if (lock.tryAcquire().isPresent()) {
-      throw new IllegalStateException("it should be held");
+      throw new IllegalStateException("expected the lock to be held");
     }
   }
 }

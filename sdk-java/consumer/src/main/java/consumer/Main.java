@@ -18,7 +18,7 @@ public final class Main {
         handle.check();
         client.lock("consumer").acquireAsync(Duration.ofMillis(10)).handle((h, e) -> {
           if (!(e instanceof WaitLimitException)) {
-            throw new IllegalStateException("it should be held", e);
+            throw new IllegalStateException("expected the lock to be held", e);
           }
           return null;
         }).join();
@@ -29,8 +29,8 @@ public final class Main {
     }
     Module mine = HoldfastClient.class.getModule();
     System.out.println("works " + (mine.isNamed() ? "as module " + mine.getName() : "on the class path"));
-    if (mine.isNamed() && mine.isExported("dev.holdfast.internal", Main.class.getModule())) {
-      throw new IllegalStateException("what is internal is exported");
+    if (mine.isNamed() && mine.isExported("dev.holdfast.internal.api", Main.class.getModule())) {
+      throw new IllegalStateException("an internal package is exported");
     }
   }
 }

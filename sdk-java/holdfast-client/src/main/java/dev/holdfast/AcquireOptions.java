@@ -12,10 +12,10 @@ import java.util.Optional;
 public final class AcquireOptions {
   private static final AcquireOptions DEFAULTS = new AcquireOptions(new Values());
 
-  private final Values v;
+  private final Values values;
 
-  private AcquireOptions(Values v) {
-    this.v = v;
+  private AcquireOptions(Values values) {
+    this.values = values;
   }
 
   /** The option values. They are never modified after publication. */
@@ -44,7 +44,7 @@ public final class AcquireOptions {
   }
 
   private AcquireOptions with(java.util.function.Consumer<Values> change) {
-    Values changed = v.clone();
+    Values changed = values.clone();
     change.accept(changed);
     return new AcquireOptions(changed);
   }
@@ -203,61 +203,61 @@ public final class AcquireOptions {
 
   /** {@return the wait limit, or empty to wait until cancelled} */
   public Optional<Duration> waitLimit() {
-    return Optional.ofNullable(v.waitLimit);
+    return Optional.ofNullable(values.waitLimit);
   }
 
   /** {@return the priority in the wait queue} */
   public int priority() {
-    return v.priority;
+    return values.priority;
   }
 
   /** {@return the lease duration, if set} */
   public Optional<Duration> lease() {
-    return Optional.ofNullable(v.lease);
+    return Optional.ofNullable(values.lease);
   }
 
   /** {@return the maximum hold time, if set} */
   public Optional<Duration> maxHold() {
-    return Optional.ofNullable(v.maxHold);
+    return Optional.ofNullable(values.maxHold);
   }
 
   /** {@return the lock delay, or zero for none} */
   public Duration lockDelay() {
-    return v.lockDelay;
+    return values.lockDelay;
   }
 
   /** {@return the action to take if the request is a deadlock victim} */
   public DeadlockAction onDeadlock() {
-    return v.onDeadlock;
+    return values.onDeadlock;
   }
 
   /** {@return whether the owner may re-enter its locks} */
   public boolean reentrant() {
-    return v.reentrant;
+    return values.reentrant;
   }
 
   /** {@return the grant's metadata, or an empty string} */
   public String metadata() {
-    return v.metadata;
+    return values.metadata;
   }
 
   /** {@return the explicit owner, if set} */
   public Optional<Owner> owner() {
-    return Optional.ofNullable(v.owner);
+    return Optional.ofNullable(values.owner);
   }
 
   /** {@return the handle in which the acquire is nested, if set} */
   public Optional<Handle> parent() {
-    return Optional.ofNullable(v.parent);
+    return Optional.ofNullable(values.parent);
   }
 
   /** {@return the time to live of a detached grant, if set} */
   public Optional<Duration> detachedTtl() {
-    return Optional.ofNullable(v.detachedTtl);
+    return Optional.ofNullable(values.detachedTtl);
   }
 
   /** {@return the idempotency key of a detached acquire, or an empty string} */
   public String nonce() {
-    return v.nonce;
+    return values.nonce;
   }
 }

@@ -30,10 +30,10 @@ public interface Admin {
   /**
    * Lists resolved deadlocks, newest first. The server retains the last 1,000.
    *
-   * @param most the maximum number to return
+   * @param limit the maximum number to return
    * @return the deadlocks
    */
-  List<Deadlock> deadlocks(int most);
+  List<Deadlock> deadlocks(int limit);
 
   /** {@return the cluster status as seen by any reachable node} */
   Status status();

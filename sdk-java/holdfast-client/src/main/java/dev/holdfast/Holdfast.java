@@ -1,9 +1,9 @@
 package dev.holdfast;
 
-import dev.holdfast.internal.Client;
-import dev.holdfast.internal.Config;
-import dev.holdfast.internal.GrpcVersions;
-import dev.holdfast.internal.Segments;
+import dev.holdfast.internal.api.ClientImpl;
+import dev.holdfast.internal.common.Config;
+import dev.holdfast.internal.common.Segments;
+import dev.holdfast.internal.transport.GrpcVersions;
 import io.opentelemetry.api.OpenTelemetry;
 import java.time.Duration;
 import java.util.List;
@@ -197,7 +197,7 @@ public final class Holdfast {
      */
     public HoldfastClient build() {
       GrpcVersions.check();
-      return new Client(config.copy());
+      return new ClientImpl(config.copy());
     }
   }
 }

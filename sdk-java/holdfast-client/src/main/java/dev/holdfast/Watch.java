@@ -24,10 +24,10 @@ public interface Watch<T> extends AutoCloseable, Iterable<T> {
   /**
    * Blocks until the next event arrives or the timeout elapses.
    *
-   * @param patience the maximum time to wait
+   * @param timeout the maximum time to wait
    * @return the event, or empty on timeout
    */
-  Optional<T> next(Duration patience);
+  Optional<T> next(Duration timeout);
 
   /** Returns an infinite iterator that calls {@link #next()}. */
   @Override

@@ -45,53 +45,54 @@ class AsyncTest {
     client.close();
   }
 
-  private static <T> T of(CompletableFuture<T> f) throws Exception {
+  private static <T> T await(CompletableFuture<T> f) throws Exception {
     return f.get(30, TimeUnit.SECONDS);
   }
 
   private static Throwable failure(CompletableFuture<?> f) {
-    return assertThrows(ExecutionException.class, () -> of(f)).getCause();
+    return assertThrows(ExecutionException.class, () -> await(f)).getCause();
   }
 
   @Test
   void holdAndRelease() throws Exception {
     String name = name();
-    Handle handle = of(client.lock(name).acquireAsync());
+    Handle handle = await(client.lock(name).acquireAsync());
     assertTrue(handle.isHeld());
-    assertTrue(of(client.lock(name).tryAcquireAsync()).isEmpty(), "another owner");
+    assertTrue(await(client.lock(name).tryAcquireAsync()).isEmpty(), "another owner");
     CompletableFuture<Handle> waiting = client.lock(name).acquireAsync(Duration.ofSeconds(20));
-    eventually("it waits", () -> client.getLock(name).waitersTotal() == 1);
+    eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
     assertFalse(waiting.isDone());
-    of(handle.releaseAsync());
-    of(of(waiting).releaseAsync());
-    of(handle.releaseAsync());
-    assertEquals(0, of(client.getLockAsync(name)).holdersTotal());
-    assertEquals(List.of(), of(client.listLocksAsync(name)));
+    await(handle.releaseAsync());
+    await(await(waiting).releaseAsync());
+    await(handle.releaseAsync());
+    assertEquals(0, await(client.getLockAsync(name)).holdersTotal());
+    assertEquals(List.of(), await(client.listLocksAsync(name)));
     assertInstanceOf(InvalidNameException.class, failure(client.getLockAsync("a//b")));
   }
 
   @Test
-  void seeing() throws Exception {
+  void listsAndExplainsLocks() throws Exception {
     String name = name();
     List<CompletableFuture<Handle>> held =
         IntStream.range(0, 110).mapToObj(i -> client.lock(name + "/" + i).acquireAsync()).toList();
-    Handle first = of(held.get(0));
+    Handle first = await(held.get(0));
     CompletableFuture<Handle> waiting = client.lock(first.name()).acquireAsync();
-    eventually("it waits", () -> client.getLock(first.name()).waitersTotal() == 1);
-    Explanation why = of(client.explainLockAsync(first.name()));
-    assertEquals(first.grantId(), why.steps().get(0).blocker().grantId());
-    Explanation same = of(client.explainRequestAsync(why.waiter().sessionId(), why.waiter().requestId()));
-    assertEquals(why.steps().get(0).blocker(), same.steps().get(0).blocker());
+    eventually("request is queued", () -> client.getLock(first.name()).waitersTotal() == 1);
+    Explanation explanation = await(client.explainLockAsync(first.name()));
+    assertEquals(first.grantId(), explanation.steps().get(0).blocker().grantId());
+    Explanation same =
+        await(client.explainRequestAsync(explanation.waiter().sessionId(), explanation.waiter().requestId()));
+    assertEquals(explanation.steps().get(0).blocker(), same.steps().get(0).blocker());
     waiting.cancel(true);
     for (CompletableFuture<Handle> h : held) {
-      of(h);
+      await(h);
     }
-    assertEquals(111, of(client.listLocksAsync(name)).size(), "more than one page, and the name above them");
-    assertTrue(of(client.listSessionsAsync()).stream().anyMatch(s -> s.id() == first.sessionId()));
+    assertEquals(111, await(client.listLocksAsync(name)).size(), "110 locks and their parent, on two pages");
+    assertTrue(await(client.listSessionsAsync()).stream().anyMatch(s -> s.id() == first.sessionId()));
     for (CompletableFuture<Handle> h : held) {
-      of(of(h).releaseAsync());
+      await(await(h).releaseAsync());
     }
-    assertFalse(of(client.explainLockAsync(first.name())).waiting());
+    assertFalse(await(client.explainLockAsync(first.name())).waiting());
     assertInstanceOf(InvalidNameException.class, failure(client.explainLockAsync("a//b")));
   }
 
@@ -99,9 +100,9 @@ class AsyncTest {
   void ownersAreExplicit() throws Exception {
     String name = name();
     Owner owner = client.newOwner();
-    AcquireOptions mine = AcquireOptions.defaults().owner(owner);
-    Handle one = of(client.lock(name).acquireAsync(mine));
-    Handle two = of(client.lock(name).acquireAsync(mine));
+    AcquireOptions own = AcquireOptions.defaults().owner(owner);
+    Handle one = await(client.lock(name).acquireAsync(own));
+    Handle two = await(client.lock(name).acquireAsync(own));
     assertEquals(one.grantId(), two.grantId());
     assertEquals(owner, two.owner());
     one.release();
@@ -120,26 +121,26 @@ class AsyncTest {
 
   /** Covers cancel, orTimeout and external completion. */
   @Test
-  void endingTheFutureEndsTheWait() throws Exception {
+  void completingFutureCancelsWait() throws Exception {
     String name = name();
     try (Handle handle = client.lock(name).acquire()) {
       CompletableFuture<Handle> cancelled = client.lock(name).acquireAsync();
       CompletableFuture<Handle> late =
           client.lock(name).acquireAsync().orTimeout(100, TimeUnit.MILLISECONDS);
       CompletableFuture<Handle> completed = client.lock(name).acquireAsync();
-      eventually("all wait", () -> client.getLock(name).waitersTotal() >= 2);
+      eventually("all requests are queued", () -> client.getLock(name).waitersTotal() >= 2);
       cancelled.cancel(true);
       completed.completeExceptionally(new IllegalStateException());
       assertThrows(CancellationException.class, cancelled::join);
       assertInstanceOf(java.util.concurrent.TimeoutException.class, failure(late));
-      eventually("nobody waits", () -> client.getLock(name).waitersTotal() == 0);
+      eventually("queue is empty", () -> client.getLock(name).waitersTotal() == 0);
       handle.check();
     }
   }
 
   /** HF-7.5. */
   @Test
-  void nothingIsHeldThatNobodyHasAHandleOf() {
+  void cancelledAcquiresLeakNoGrant() {
     String name = name();
     for (int i = 0; i < 200; i++) {
       CompletableFuture<Handle> f = client.lock(name).acquireAsync();
@@ -153,27 +154,27 @@ class AsyncTest {
         f.join().release();
       }
     }
-    eventually("nothing is held", () -> client.getLock(name).holdersTotal() == 0
+    eventually("lock is free", () -> client.getLock(name).holdersTotal() == 0
         && client.getLock(name).waitersTotal() == 0);
   }
 
   @Test
   void convertAndRenew() throws Exception {
     String name = name();
-    Handle one = of(client.lock(name).shared().acquireAsync(
+    Handle one = await(client.lock(name).shared().acquireAsync(
         AcquireOptions.defaults().lease(Duration.ofSeconds(30))));
-    Handle two = of(client.lock(name).shared().acquireAsync());
+    Handle two = await(client.lock(name).shared().acquireAsync());
     AcquireOptions none = AcquireOptions.defaults();
     CompletableFuture<Void> first = one.convertAsync(name, Mode.EXCLUSIVE, none);
     CompletableFuture<Void> next = one.convertAsync(name, Mode.SHARED, none);
-    eventually("it waits", () -> client.getLock(name).waitersTotal() == 1);
-    assertFalse(next.isDone(), "conversions of one grant go one after the other");
+    eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
+    assertFalse(next.isDone(), "conversions of one grant are serialized");
     two.release();
-    of(first);
-    of(next);
+    await(first);
+    await(next);
     assertEquals(Mode.SHARED, one.claims().get(0).mode());
-    of(one.renewAsync());
-    of(one.releaseAsync());
+    await(one.renewAsync());
+    await(one.releaseAsync());
   }
 
   @Test
@@ -181,63 +182,64 @@ class AsyncTest {
     String name = name();
     AcquireOptions none = AcquireOptions.defaults();
     HoldfastLock shared = client.lockAll(client.lock(name + "/a").shared(), client.lock(name + "/b").shared());
-    Handle both = of(shared.acquireAsync());
-    Handle other = of(client.lock(name + "/b").shared().acquireAsync());
-    CompletableFuture<Void> raise = both.upgradeAsync(none);
-    eventually("it waits for the second", () -> client.getLock(name + "/b").waitersTotal() == 1);
-    raise.cancel(true);
-    eventually("nobody waits", () -> client.getLock(name + "/b").waitersTotal() == 0);
+    Handle both = await(shared.acquireAsync());
+    Handle other = await(client.lock(name + "/b").shared().acquireAsync());
+    CompletableFuture<Void> upgrade = both.upgradeAsync(none);
+    eventually("second upgrade is queued", () -> client.getLock(name + "/b").waitersTotal() == 1);
+    upgrade.cancel(true);
+    eventually("queue is empty", () -> client.getLock(name + "/b").waitersTotal() == 0);
     other.release();
-    of(both.upgradeAsync(none));
+    await(both.upgradeAsync(none));
     assertTrue(both.claims().stream().allMatch(c -> c.mode() == Mode.EXCLUSIVE));
-    of(both.downgradeAsync());
+    await(both.downgradeAsync());
     assertTrue(both.claims().stream().allMatch(c -> c.mode() == Mode.SHARED));
     both.release();
-    assertInstanceOf(HoldfastException.class, failure(both.upgradeAsync(none)), "it was released");
+    assertInstanceOf(HoldfastException.class, failure(both.upgradeAsync(none)), "handle is released");
   }
 
   @Test
   void dropOneOfSeveral() throws Exception {
     String name = name();
-    Handle both = of(client.lockAll(name + "/a", name + "/b").acquireAsync());
-    of(both.dropAsync(name + "/a"));
+    Handle both = await(client.lockAll(name + "/a", name + "/b").acquireAsync());
+    await(both.dropAsync(name + "/a"));
     assertEquals(List.of(name + "/b"), both.claims().stream().map(Claim::name).toList());
     assertEquals(0, client.getLock(name + "/a").holdersTotal());
-    assertInstanceOf(InvalidArgumentException.class, failure(both.dropAsync(name + "/b")), "it would hold nothing");
-    of(both.releaseAsync());
+    assertInstanceOf(InvalidArgumentException.class, failure(both.dropAsync(name + "/b")),
+        "the last claim cannot be dropped");
+    await(both.releaseAsync());
   }
 
   /** HF-11.9. */
   @Test
-  void conversionIsUndone() throws Exception {
+  void cancelledUpgradeIsUndone() throws Exception {
     String name = name();
-    Handle one = of(client.lock(name).shared().acquireAsync());
+    Handle one = await(client.lock(name).shared().acquireAsync());
     for (int i = 0; i < 20; i++) {
-      Handle two = of(client.lock(name).shared().acquireAsync());
-      CompletableFuture<Void> raise =
+      Handle two = await(client.lock(name).shared().acquireAsync());
+      CompletableFuture<Void> upgrade =
           one.convertAsync(name, Mode.EXCLUSIVE, AcquireOptions.defaults());
       two.releaseAsync();
-      raise.cancel(true);
+      upgrade.cancel(true);
       try {
-        raise.join();
+        upgrade.join();
         one.downgrade();
       } catch (CancellationException e) {
-        eventually("it is shared again", () -> one.claims().get(0).mode() == Mode.SHARED
+        eventually("upgrade is undone", () -> one.claims().get(0).mode() == Mode.SHARED
             && client.getLock(name).waitersTotal() == 0
             && client.getLock(name).holders().stream().allMatch(h -> h.mode() == Mode.SHARED));
       }
     }
-    of(one.releaseAsync());
+    await(one.releaseAsync());
   }
 
   @Test
-  void runBeginsAnewAndReleases() throws Exception {
+  void runRetriesVictimAndReleasesLocks() throws Exception {
     String name = name();
     AtomicInteger runs = new AtomicInteger();
-    String done = of(client.runAsync(owner -> client.lock(name)
+    String done = await(client.runAsync(owner -> client.lock(name)
         .acquireAsync(AcquireOptions.defaults().owner(owner)).thenApply(h -> {
           if (runs.incrementAndGet() < 3) {
-            throw (DeadlockVictimException) Reason.DEADLOCK_VICTIM.exception("planted");
+            throw (DeadlockVictimException) Reason.DEADLOCK_VICTIM.exception("injected");
           }
           return "done";
         })));
@@ -249,67 +251,67 @@ class AsyncTest {
   }
 
   @Test
-  void aRunLeavesWhatItStillWaitsFor() throws Exception {
+  void runCancelsPendingAcquires() throws Exception {
     String name = name();
-    Handle handle = of(client.lock(name).acquireAsync());
+    Handle handle = await(client.lock(name).acquireAsync());
     List<CompletableFuture<Handle>> waiting = new ArrayList<>();
-    assertEquals("done", of(client.runAsync(owner -> {
+    assertEquals("done", await(client.runAsync(owner -> {
       waiting.add(client.lock(name).acquireAsync(AcquireOptions.defaults().owner(owner)));
       return CompletableFuture.completedFuture("done");
     })));
     assertInstanceOf(WaitCancelledException.class, failure(waiting.get(0)));
-    of(handle.releaseAsync());
-    eventually("nothing is held", () -> client.getLock(name).holdersTotal() == 0);
+    await(handle.releaseAsync());
+    eventually("lock is free", () -> client.getLock(name).holdersTotal() == 0);
   }
 
   @Test
   void campaign() throws Exception {
     String name = name();
     Election election = client.election(name);
-    Handle lead = of(election.campaignAsync("one"));
+    Handle lead = await(election.campaignAsync("one"));
     CompletableFuture<Handle> second = election.campaignAsync("two");
-    eventually("it waits", () -> client.getLock(name).waitersTotal() == 1);
+    eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
     second.cancel(true);
-    eventually("it left", () -> client.getLock(name).waitersTotal() == 0);
-    assertEquals("one", of(election.leaderAsync()).orElseThrow().value());
-    assertEquals(lead.token(), of(election.leaderAsync()).orElseThrow().token());
-    of(election.resignAsync());
-    of(election.resignAsync());
-    assertEquals(Optional.empty(), of(election.leaderAsync()));
+    eventually("queue is empty", () -> client.getLock(name).waitersTotal() == 0);
+    assertEquals("one", await(election.leaderAsync()).orElseThrow().value());
+    assertEquals(lead.token(), await(election.leaderAsync()).orElseThrow().token());
+    await(election.resignAsync());
+    await(election.resignAsync());
+    assertEquals(Optional.empty(), await(election.leaderAsync()));
     // Resigning must work from within the campaign's completion callback.
-    of(election.campaignAsync("three").thenCompose(h -> election.resignAsync()));
-    assertEquals(Optional.empty(), of(election.leaderAsync()));
+    await(election.campaignAsync("three").thenCompose(h -> election.resignAsync()));
+    assertEquals(Optional.empty(), await(election.leaderAsync()));
   }
 
   /** HF-11.1: a session with a 3 s TTL survives 500 concurrent waits. */
   @Test
-  void manyWaitsAndPunctualRenewals() throws Exception {
+  void manyWaitsDoNotDelayRenewal() throws Exception {
     String name = name();
     try (HoldfastClient many =
         Holdfast.builder().endpoint(url()).ttl(Duration.ofSeconds(3)).build()) {
-      Handle held = of(many.lock(name).acquireAsync());
+      Handle held = await(many.lock(name).acquireAsync());
       List<CompletableFuture<Handle>> waits = new ArrayList<>();
       for (int i = 0; i < 500; i++) {
         waits.add(many.lock(name).acquireAsync());
       }
-      eventually("all wait", () -> client.getLock(name).waitersTotal() == 500);
-      long begun = System.nanoTime();
-      while (System.nanoTime() - begun < TimeUnit.SECONDS.toNanos(6)) {
+      eventually("all requests are queued", () -> client.getLock(name).waitersTotal() == 500);
+      long startedAt = System.nanoTime();
+      while (System.nanoTime() - startedAt < TimeUnit.SECONDS.toNanos(6)) {
         client.getLock(name, true);
         TimeUnit.MILLISECONDS.sleep(50);
       }
       held.check();
       waits.forEach(w -> w.cancel(true));
-      eventually("nobody waits", () -> client.getLock(name).waitersTotal() == 0);
+      eventually("queue is empty", () -> client.getLock(name).waitersTotal() == 0);
       held.release();
     }
   }
 
   @Test
-  void futuresCompleteWhereTheUserSays() throws Exception {
+  void futuresCompleteOnConfiguredExecutor() throws Exception {
     try (HoldfastClient own = Holdfast.builder().endpoint(url())
         .executor(task -> new Thread(task, "mine").start()).build()) {
-      String thread = of(own.lock(name()).acquireAsync().thenApply(h -> {
+      String thread = await(own.lock(name()).acquireAsync().thenApply(h -> {
         h.releaseAsync();
         return Thread.currentThread().getName();
       }));

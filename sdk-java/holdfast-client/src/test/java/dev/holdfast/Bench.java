@@ -23,7 +23,7 @@ class Bench {
       measure(client, 64, 2); // JIT warm-up
       long one = measure(client, 1, SECONDS);
       long many = measure(client, 64, SECONDS);
-      System.out.printf(" 1 loop:  %8d operations a second%n64 loops: %8d operations a second%n"
+      System.out.printf(" 1 loop:  %8d operations per second%n64 loops: %8d operations per second%n"
           + "%.1f times as many%n", one, many, (double) many / one);
       assertTrue(many >= 5 * one);
     }
@@ -32,19 +32,20 @@ class Bench {
   /** Alternates one thread between a client with no locks and a client with 5,000 leases. */
   @Test
   void growth() {
-    try (HoldfastClient bare = Holdfast.connect(TestServer.url());
-        HoldfastClient full = Holdfast.connect(TestServer.url())) {
+    try (HoldfastClient empty = Holdfast.connect(TestServer.url());
+        HoldfastClient loaded = Holdfast.connect(TestServer.url())) {
       for (int i = 0; i < HELD; i++) {
-        full.lock("bench/held/" + i).acquire(AcquireOptions.defaults().lease(Duration.ofHours(1)));
+        loaded.lock("bench/held/" + i).acquire(AcquireOptions.defaults().lease(Duration.ofHours(1)));
       }
-      double left = DoubleStream.generate(() -> alone(full) / alone(bare)).limit(ROUNDS).sorted().toArray()[ROUNDS / 2];
-      System.out.printf("holding %d leases: %.2f of one loop%n", HELD, left);
-      assertTrue(left >= 0.5);
+      double ratio = DoubleStream.generate(() -> serialRate(loaded) / serialRate(empty)).limit(ROUNDS).sorted()
+          .toArray()[ROUNDS / 2];
+      System.out.printf("holding %d leases: %.2f of one loop%n", HELD, ratio);
+      assertTrue(ratio >= 0.5);
     }
   }
 
   /** Counts acquire-release cycles in one second. Each lock has the session's earliest deadline. */
-  private static double alone(HoldfastClient client) {
+  private static double serialRate(HoldfastClient client) {
     long locks = 0;
     for (long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(1); System.nanoTime() < end; locks++) {
       client.lock("bench/alone").acquire(AcquireOptions.defaults().maxHold(Duration.ofMillis(900))).release();
@@ -59,7 +60,7 @@ class Bench {
     List<FutureTask<Boolean>> running = new ArrayList<>();
     for (int i = 0; i < loops; i++) {
       String name = "bench/" + i;
-      running.add(BlockingTest.go(() -> {
+      running.add(BlockingTest.spawn(() -> {
         while (System.nanoTime() < end) {
           client.lock(name).acquire().release();
           operations.addAndGet(2);

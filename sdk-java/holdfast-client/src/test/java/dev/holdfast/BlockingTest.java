@@ -56,7 +56,7 @@ class BlockingTest {
   }
 
   /** Runs a task on a new daemon thread. */
-  static <T> FutureTask<T> go(Callable<T> work) {
+  static <T> FutureTask<T> spawn(Callable<T> work) {
     FutureTask<T> task = new FutureTask<>(work);
     Thread t = new Thread(task);
     t.setDaemon(true);
@@ -64,7 +64,7 @@ class BlockingTest {
     return task;
   }
 
-  private static <T> T of(FutureTask<T> task) throws Exception {
+  private static <T> T await(FutureTask<T> task) throws Exception {
     return task.get(30, TimeUnit.SECONDS);
   }
 
@@ -91,7 +91,7 @@ class BlockingTest {
   }
 
   @Test
-  void waitLimitNamesWhoIsInTheWay() {
+  void waitLimitErrorListsBlockers() {
     String name = name();
     try (Handle handle = client.lock(name).acquire()) {
       WaitLimitException e = assertThrows(WaitLimitException.class,
@@ -105,36 +105,36 @@ class BlockingTest {
   }
 
   @Test
-  void theNextInLineIsGranted() throws Exception {
+  void releaseGrantsNextWaiter() throws Exception {
     String name = name();
     Handle handle = client.lock(name).acquire();
-    FutureTask<Long> waiting = go(() -> {
+    FutureTask<Long> waiting = spawn(() -> {
       try (Handle h = other.lock(name).acquire(Duration.ofSeconds(20))) {
         return h.token();
       }
     });
-    eventually("it waits", () -> client.getLock(name).waitersTotal() == 1);
+    eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
     handle.release();
-    assertTrue(of(waiting) > handle.token());
+    assertTrue(await(waiting) > handle.token());
   }
 
   @Test
-  void priorityGoesFirst() throws Exception {
+  void higherPriorityIsGrantedFirst() throws Exception {
     String name = name();
     List<String> order = new CopyOnWriteArrayList<>();
     Handle handle = client.lock(name).acquire();
-    FutureTask<Boolean> low = go(() -> take(name, 0, order, "low"));
+    FutureTask<Boolean> low = spawn(() -> take(name, 0, order, "low"));
     eventually("low waits", () -> client.getLock(name).waitersTotal() == 1);
-    FutureTask<Boolean> high = go(() -> take(name, 9, order, "high"));
+    FutureTask<Boolean> high = spawn(() -> take(name, 9, order, "high"));
     eventually("both wait", () -> client.getLock(name).waitersTotal() == 2);
     handle.release();
-    assertTrue(of(low) && of(high));
+    assertTrue(await(low) && await(high));
     assertEquals(List.of("high", "low"), order);
   }
 
-  private static boolean take(String name, int priority, List<String> order, String who) {
+  private static boolean take(String name, int priority, List<String> order, String label) {
     try (Handle h = other.lock(name).acquire(DEFAULTS.priority(priority))) {
-      order.add(who);
+      order.add(label);
       return h.isHeld();
     }
   }
@@ -153,7 +153,7 @@ class BlockingTest {
       }
     });
     waiting.start();
-    eventually("it waits", () -> client.getLock(name).waitersTotal() == 1);
+    eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
     waiting.interrupt();
     Object e = outcome.poll(20, TimeUnit.SECONDS);
     assertEquals(WaitCancelledException.class, e.getClass());
@@ -185,8 +185,8 @@ class BlockingTest {
     assertEquals(outer.grantId(), inner.grantId());
     assertEquals(outer.token(), inner.token());
     assertEquals(1, client.getLock(name).holders().get(0).grant().depth());
-    assertTrue(of(go(() -> client.lock(name).tryAcquire().isEmpty())), "another thread");
-    Handle same = of(go(() -> client.lock(name).acquire(DEFAULTS.owner(outer.owner()))));
+    assertTrue(await(spawn(() -> client.lock(name).tryAcquire().isEmpty())), "another thread");
+    Handle same = await(spawn(() -> client.lock(name).acquire(DEFAULTS.owner(outer.owner()))));
     assertEquals(outer.grantId(), same.grantId());
     assertThrows(HeldException.class, () -> client.lock(name)
         .acquire(DEFAULTS.reentrant(false).waitLimit(Duration.ZERO)));
@@ -233,7 +233,7 @@ class BlockingTest {
   }
 
   @Test
-  void locksBelowAndTogether() {
+  void multiClaimLockBlocksAncestor() {
     String name = name();
     try (Handle both = client.lockAll(client.lock(name + "/a"), client.lock(name + "/b").shared())
         .acquire()) {
@@ -251,16 +251,16 @@ class BlockingTest {
     Handle handle = client.lock(name).acquire(options);
     BlockingQueue<LostReason> lost = new ArrayBlockingQueue<>(1);
     handle.onLost(lost::add);
-    long begun = System.nanoTime();
-    while (System.nanoTime() - begun < TimeUnit.MILLISECONDS.toNanos(1500)) {
+    long startedAt = System.nanoTime();
+    while (System.nanoTime() - startedAt < TimeUnit.MILLISECONDS.toNanos(1500)) {
       handle.renew();
     }
     handle.check();
     assertEquals(LostReason.EXPIRED, lost.poll(20, TimeUnit.SECONDS));
     assertThrows(LostException.class, handle::check);
     assertThrows(LostException.class, handle::renew);
-    LostException told = assertThrows(LostException.class, handle::close);
-    assertEquals(handle.token(), told.token());
+    LostException thrown = assertThrows(LostException.class, handle::close);
+    assertEquals(handle.token(), thrown.token());
     handle.close(); // only the first close reports the loss
     try (Handle again = client.lock(name).acquire(Duration.ofSeconds(20))) {
       again.check(); // the session survives the loss of one grant
@@ -271,11 +271,11 @@ class BlockingTest {
   }
 
   @Test
-  void lossIsSuppressedByWhatWasThrown() {
+  void lossIsSuppressedWhenBodyThrows() {
     String name = name();
     IllegalStateException e = assertThrows(IllegalStateException.class, () -> {
       try (Handle handle = client.lock(name).acquire(DEFAULTS.maxHold(Duration.ofMillis(100)))) {
-        eventually("it is lost", () -> !handle.isHeld());
+        eventually("lock is lost", () -> !handle.isHeld());
         throw new IllegalStateException("mine");
       }
     });
@@ -283,7 +283,7 @@ class BlockingTest {
   }
 
   @Test
-  void operatorsRevoke() throws Exception {
+  void adminRevokesGrantAndSession() throws Exception {
     String name = name();
     Handle handle = client.lock(name).acquire(DEFAULTS.metadata("m").lockDelay(
         Duration.ofMillis(200)));
@@ -296,10 +296,10 @@ class BlockingTest {
 
     try (HoldfastClient doomed = Holdfast.connect(url())) {
       Handle held = client.lock(name).acquire(Duration.ofSeconds(20));
-      FutureTask<Handle> waiting = go(() -> doomed.lock(name).acquire());
-      eventually("it waits", () -> client.getLock(name).waitersTotal() == 1);
+      FutureTask<Handle> waiting = spawn(() -> doomed.lock(name).acquire());
+      eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
       client.admin().revokeSession(doomed.sessionId(), "over");
-      Throwable e = assertThrows(Exception.class, () -> of(waiting)).getCause();
+      Throwable e = assertThrows(Exception.class, () -> await(waiting)).getCause();
       assertTrue(e instanceof RevokedException
           || e instanceof dev.holdfast.errors.SessionExpiredException, e.toString());
       held.release();
@@ -311,20 +311,20 @@ class BlockingTest {
 
   /** HF-8.4, HF-11.7. */
   @Test
-  void runBeginsAnewForTheVictim() throws Exception {
+  void runRetriesDeadlockVictim() throws Exception {
     String a = name();
     String b = name();
     CountDownLatch both = new CountDownLatch(2);
     AtomicInteger runs = new AtomicInteger();
-    FutureTask<Boolean> one = go(() -> client.run(() -> crossed(client, a, b, both, runs)));
-    FutureTask<Boolean> two = go(() -> other.run(() -> crossed(other, b, a, both, runs)));
-    assertTrue(of(one) && of(two));
+    FutureTask<Boolean> one = spawn(() -> client.run(() -> acquireInOrder(client, a, b, both, runs)));
+    FutureTask<Boolean> two = spawn(() -> other.run(() -> acquireInOrder(other, b, a, both, runs)));
+    assertTrue(await(one) && await(two));
     assertEquals(3, runs.get());
     assertEquals(0, client.getLock(a).holdersTotal() + client.getLock(b).holdersTotal());
     assertFalse(client.admin().deadlocks(10).isEmpty());
   }
 
-  private static boolean crossed(HoldfastClient c, String first, String second,
+  private static boolean acquireInOrder(HoldfastClient c, String first, String second,
       CountDownLatch both, AtomicInteger runs) throws InterruptedException {
     runs.incrementAndGet();
     c.lock(first).acquire();
@@ -334,7 +334,7 @@ class BlockingTest {
   }
 
   @Test
-  void runReleasesWhatIsLeft() throws Exception {
+  void runReleasesRemainingLocks() throws Exception {
     String name = name();
     assertThrows(IOException.class, () -> client.run(() -> {
       client.lock(name).acquire();
@@ -345,7 +345,7 @@ class BlockingTest {
     }));
     assertEquals(0, client.getLock(name).holdersTotal());
     DeadlockVictimException victim =
-        (DeadlockVictimException) dev.holdfast.errors.Reason.DEADLOCK_VICTIM.exception("planted");
+        (DeadlockVictimException) dev.holdfast.errors.Reason.DEADLOCK_VICTIM.exception("injected");
     assertThrows(DeadlockVictimException.class, () -> client.run(() -> {
       try {
         return client.run(() -> {
@@ -360,7 +360,7 @@ class BlockingTest {
   }
 
   @Test
-  void theServerRefusesWhatIsMalformed() {
+  void malformedRequestsAreRejected() {
     InvalidNameException e =
         assertThrows(InvalidNameException.class, () -> client.lock("a//b").acquire());
     assertTrue(e.field().endsWith("name"), e.field());
@@ -373,7 +373,7 @@ class BlockingTest {
   }
 
   @Test
-  void namespacesShareNothing() {
+  void namespacesAreIsolated() {
     String name = name();
     try (HoldfastClient apart = Holdfast.builder().endpoint(url()).namespace("apart")
             .metadata("apart").build();
@@ -386,35 +386,35 @@ class BlockingTest {
 
   /** HF-11.9. */
   @Test
-  void closing() throws Exception {
+  void closeReleasesLocksAndFailsPendingCalls() throws Exception {
     String name = name();
     HoldfastClient closed = Holdfast.connect(url());
     Handle handle = closed.lock(name).acquire();
-    FutureTask<Handle> waiting = go(() -> closed.lock(name).acquire());
-    FutureTask<Object> watching = go(() -> closed.election(name + "/nobody").observe().next());
-    eventually("it waits", () -> client.getLock(name).waitersTotal() == 1);
+    FutureTask<Handle> waiting = spawn(() -> closed.lock(name).acquire());
+    FutureTask<Object> watching = spawn(() -> closed.election(name + "/nobody").observe().next());
+    eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
     CompletableFuture<LostReason> lost = handle.lost().toCompletableFuture();
     closed.close();
     closed.close();
     assertEquals(LostReason.CLOSED, lost.get(20, TimeUnit.SECONDS));
     assertEquals(0, client.getLock(name).holdersTotal() + client.getLock(name).waitersTotal());
     assertEquals(ClosedException.class,
-        assertThrows(Exception.class, () -> of(waiting)).getCause().getClass());
+        assertThrows(Exception.class, () -> await(waiting)).getCause().getClass());
     assertEquals(ClosedException.class,
-        assertThrows(Exception.class, () -> of(watching)).getCause().getClass());
+        assertThrows(Exception.class, () -> await(watching)).getCause().getClass());
     assertThrows(ClosedException.class, () -> closed.lock(name).acquire());
     assertThrows(ClosedException.class, () -> closed.getLock(name));
     handle.release();
   }
 
   @Test
-  void nobodyWaitsForAClosedClient() throws Exception {
+  void callsRacingWithCloseFail() throws Exception {
     for (int round = 0; round < 20; round++) {
       HoldfastClient closed = Holdfast.connect(url());
       List<FutureTask<Boolean>> readers = new ArrayList<>();
       for (int i = 0; i < 4; i++) {
         boolean reads = i % 2 == 0;
-        readers.add(go(() -> {
+        readers.add(spawn(() -> {
           while (true) {
             try {
               if (reads) {
@@ -430,19 +430,19 @@ class BlockingTest {
       }
       closed.close();
       for (FutureTask<Boolean> reader : readers) {
-        assertTrue(of(reader));
+        assertTrue(await(reader));
       }
     }
   }
 
   @Test
-  void nobodyThere() {
-    try (HoldfastClient lonely = Holdfast.builder().endpoint("127.0.0.1:1")
+  void unreachableServerFailsAfterCallTimeout() {
+    try (HoldfastClient unreachable = Holdfast.builder().endpoint("127.0.0.1:1")
         .callTimeout(Duration.ofMillis(700)).build()) {
-      long begun = System.nanoTime();
-      assertThrows(UnavailableException.class, () -> lonely.lock("a").acquire());
-      assertThrows(UnavailableException.class, () -> lonely.getLock("a"));
-      assertTrue(System.nanoTime() - begun >= TimeUnit.MILLISECONDS.toNanos(1400));
+      long startedAt = System.nanoTime();
+      assertThrows(UnavailableException.class, () -> unreachable.lock("a").acquire());
+      assertThrows(UnavailableException.class, () -> unreachable.getLock("a"));
+      assertTrue(System.nanoTime() - startedAt >= TimeUnit.MILLISECONDS.toNanos(1400));
     }
   }
 }

@@ -20,9 +20,11 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.parallel.Isolated;
 
 /** HF-5.4, HF-11.5: child scopes, against a real node. The conformance area "scopes" has the cross-language cases. */
 @Timeout(60)
+@Isolated("needs idle common pool workers for its parallel stream")
 class ChildScopeTest {
   private static final AcquireOptions DEFAULTS = AcquireOptions.defaults();
   private static final AcquireOptions NO_WAIT = DEFAULTS.waitLimit(Duration.ZERO);
@@ -98,10 +100,10 @@ class ChildScopeTest {
   void viewWithParentReentersOnItsThreadOnly() throws Exception {
     Lock view = below.with(DEFAULTS.parent(lock.acquire())).asLock();
     assertTrue(view.tryLock() && view.tryLock());
-    assertFalse(BlockingTest.go(view::tryLock).get());
+    assertFalse(BlockingTest.spawn(view::tryLock).get());
     view.unlock();
     view.unlock();
-    assertTrue(BlockingTest.go(view::tryLock).get());
+    assertTrue(BlockingTest.spawn(view::tryLock).get());
   }
 
   @Test
@@ -148,7 +150,7 @@ class ChildScopeTest {
       AtomicInteger attempts = new AtomicInteger();
       client.run(() -> {
         AcquireOptions child = DEFAULTS.parent(lock.acquire()).onDeadlock(action);
-        return attempts.incrementAndGet() > 1 ? null : BlockingTest.go(() -> heldByRival().acquire(child)).get();
+        return attempts.incrementAndGet() > 1 ? null : BlockingTest.spawn(() -> heldByRival().acquire(child)).get();
       });
       assertEquals(2, attempts.get());
     }

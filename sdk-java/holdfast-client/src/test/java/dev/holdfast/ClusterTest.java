@@ -23,8 +23,10 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.parallel.Isolated;
 
 /** Tests failover and resource cleanup against a real three-node cluster. */
+@Isolated("counts all threads and sockets of the JVM")
 class ClusterTest {
   private Server cluster;
 
@@ -54,15 +56,15 @@ class ClusterTest {
   }
 
   @Test
-  void theLeaderIsKilled() throws Exception {
+  void locksAndWaitsSurviveLeaderCrash() throws Exception {
     try (HoldfastClient c = connect(); HoldfastClient other = connect()) {
       Handle held = c.lock("a").acquire();
-      FutureTask<Long> waiting = BlockingTest.go(() -> {
+      FutureTask<Long> waiting = BlockingTest.spawn(() -> {
         try (Handle h = other.lock("a").acquire()) {
           return h.token();
         }
       });
-      eventually("it waits", () -> c.getLock("a").waitersTotal() == 1);
+      eventually("request is queued", () -> c.getLock("a").waitersTotal() == 1);
       kill(leaderOf(c));
       for (int i = 0; i < 20; i++) {
         try (Handle h = c.lock("b/" + i).acquire()) {
@@ -78,7 +80,7 @@ class ClusterTest {
   }
 
   @Test
-  void followersLeadToTheLeader() {
+  void clientDiscoversLeaderThroughFollower() {
     try (HoldfastClient c = connect()) {
       String leader = leaderOf(c);
       String follower = cluster.urls().stream().filter(u -> !u.equals(leader)).findFirst().get();
@@ -102,7 +104,7 @@ class ClusterTest {
   }
 
   @Test
-  void loopsAcrossAFailOver() throws Exception {
+  void failoverNeitherDuplicatesNorLeaksGrants() throws Exception {
     try (HoldfastClient c = connect()) {
       Set<Long> tokens = new HashSet<>();
       ConcurrentLinkedQueue<Long> seen = new ConcurrentLinkedQueue<>();
@@ -110,7 +112,7 @@ class ClusterTest {
       String leader = leaderOf(c);
       for (int i = 0; i < 32; i++) {
         String name = "n/" + i % 8;
-        loops.add(BlockingTest.go(() -> {
+        loops.add(BlockingTest.spawn(() -> {
           for (int round = 0; round < 10; round++) {
             try (Handle h = c.lock(name).acquire()) {
               h.check();
@@ -154,7 +156,7 @@ class ClusterTest {
 
   /** HF-11.9. */
   @Test
-  void aClosedClientLeavesNothing() {
+  void closeLeaksNoThreadsOrSockets() {
     eventually("the clients of other tests have ended", () -> threads().isEmpty());
     long before = sockets();
     for (int i = 0; i < 3; i++) {
@@ -166,7 +168,7 @@ class ClusterTest {
         assertTrue(sockets() > before);
       }
     }
-    eventually("its threads have ended", () -> threads().isEmpty());
-    eventually("its connections are closed", () -> sockets() <= before);
+    eventually("client threads have ended", () -> threads().isEmpty());
+    eventually("client connections are closed", () -> sockets() <= before);
   }
 }

@@ -24,7 +24,7 @@ class DetachedTest {
   private static final AcquireOptions TRY = AcquireOptions.defaults().waitLimit(Duration.ZERO);
 
   @Test
-  void itOutlivesItsClient() {
+  void grantOutlivesClient() {
     String name = name();
     AcquireOptions options =
         AcquireOptions.defaults().nonce(name).detachedTtl(Duration.ofMinutes(1));
@@ -46,7 +46,7 @@ class DetachedTest {
       assertEquals(0, second.getLock(name).holdersTotal());
       assertFails(Reason.SESSION_EXPIRED, () -> second.releaseDetached(grant.ref()));
       assertThrows(NotHolderException.class,
-          () -> second.acquireDetached(second.lock(name).with(options)), "this nonce had its grant");
+          () -> second.acquireDetached(second.lock(name).with(options)), "the grant for this nonce has ended");
     }
   }
 
@@ -56,22 +56,22 @@ class DetachedTest {
     try (HoldfastClient a = Holdfast.builder().endpoints(url()).namespace("team-a").build();
         HoldfastClient b = Holdfast.builder().endpoints(url()).namespace("team-b").build()) {
       DetachedGrant theirs = a.acquireDetached(a.lock(name()));
-      DetachedGrant mine = a.acquireDetached(a.lock(name()));
+      DetachedGrant own = a.acquireDetached(a.lock(name()));
       long id = theirs.grant().id();
-      assertEquals(mine.grant().id() + "-" + mine.sessionId(), a.renewDetached(mine.ref()).ref());
+      assertEquals(own.grant().id() + "-" + own.sessionId(), a.renewDetached(own.ref()).ref());
       assertRejected(a, Long.toString(id), Reason.INVALID_ARGUMENT);
       assertRejected(a, "1-9223372036854775808", Reason.INVALID_ARGUMENT);
-      assertRejected(a, id + "-" + mine.sessionId(), Reason.NOT_HOLDER);
-      assertRejected(a, id + "-" + (mine.sessionId() - 1), Reason.SESSION_NOT_FOUND);
+      assertRejected(a, id + "-" + own.sessionId(), Reason.NOT_HOLDER);
+      assertRejected(a, id + "-" + (own.sessionId() - 1), Reason.SESSION_NOT_FOUND);
       assertRejected(b, theirs.ref(), Reason.SESSION_NOT_FOUND);
       assertTrue(a.renewDetachedAsync("35").isCompletedExceptionally());
       assertTrue(a.releaseDetachedAsync("35").isCompletedExceptionally());
       assertFails(Reason.INVALID_ARGUMENT, () -> a.admin().revokeGrant(Long.toString(id), ""));
-      assertFails(Reason.NOT_HOLDER, () -> a.admin().revokeGrant(id + "-" + mine.sessionId(), ""));
+      assertFails(Reason.NOT_HOLDER, () -> a.admin().revokeGrant(id + "-" + own.sessionId(), ""));
       assertFails(Reason.NOT_HOLDER, () -> b.admin().revokeGrant(theirs.ref(), ""));
       assertFails(Reason.SESSION_NOT_FOUND, () -> b.admin().revokeSession(theirs.sessionId(), ""));
       a.admin().revokeGrant(theirs.ref(), "");
-      assertEquals(0, a.releaseDetached(mine.ref()));
+      assertEquals(0, a.releaseDetached(own.ref()));
     }
   }
 
@@ -85,16 +85,16 @@ class DetachedTest {
   }
 
   @Test
-  void withFutures() throws Exception {
+  void asyncAcquireRenewAndRelease() throws Exception {
     String name = name();
     try (HoldfastClient client = Holdfast.connect(url())) {
       DetachedGrant grant = client.acquireDetachedAsync(client.lock(name)).get(20, TimeUnit.SECONDS);
       CompletableFuture<DetachedGrant> unwanted = client.acquireDetachedAsync(client.lock(name));
-      eventually("it waits", () -> client.getLock(name).waitersTotal() == 1);
+      eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
       unwanted.cancel(true);
-      eventually("it waits no more", () -> client.getLock(name).waitersTotal() == 0);
+      eventually("queue is empty", () -> client.getLock(name).waitersTotal() == 0);
       CompletableFuture<DetachedGrant> next = client.acquireDetachedAsync(client.lock(name));
-      eventually("it waits", () -> client.getLock(name).waitersTotal() == 1);
+      eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
       long id = grant.grant().id();
       assertEquals(id, client.renewDetachedAsync(grant.ref()).get(20, TimeUnit.SECONDS).grant().id());
       assertEquals(0, client.releaseDetachedAsync(grant.ref()).get(20, TimeUnit.SECONDS));
@@ -103,7 +103,7 @@ class DetachedTest {
   }
 
   @Test
-  void notThroughAClosedClient() {
+  void closedClientRejectsCalls() {
     HoldfastClient client = Holdfast.connect(url());
     client.close();
     assertThrows(ClosedException.class, () -> client.renewDetached("7-9"));

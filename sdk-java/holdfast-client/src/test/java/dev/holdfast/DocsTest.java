@@ -21,10 +21,12 @@ import javax.tools.JavaCompiler;
 import javax.tools.StandardJavaFileManager;
 import javax.tools.ToolProvider;
 import org.junit.jupiter.api.DynamicTest;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.TestFactory;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Compiles and runs the examples and the README snippets, and checks the output of the examples. */
+@Tag("e2e")
 class DocsTest {
   private static final Pattern SNIPPET = Pattern.compile("```java\n(.*?)```", Pattern.DOTALL);
 
@@ -81,10 +83,10 @@ class DocsTest {
       // A snippet need not use the exception variable or the handle that it shows.
       List<String> options = List.of("-d", dir.toString(), "-Werror", "-Xlint:all,-try,-processing",
           "-proc:none", "--release", "17", "-cp", System.getProperty("java.class.path"));
-      StringBuilder said = new StringBuilder();
-      boolean compiled = javac.getTask(null, files, d -> said.append(d).append('\n'), options, null,
+      StringBuilder output = new StringBuilder();
+      boolean compiled = javac.getTask(null, files, d -> output.append(d).append('\n'), options, null,
           files.getJavaFileObjectsFromPaths(listed(sources))).call();
-      assertTrue(compiled, said::toString);
+      assertTrue(compiled, output::toString);
     }
   }
 
@@ -102,7 +104,7 @@ class DocsTest {
     program.environment().put("HOLDFAST_BIN", TestServer.binary().toString());
     File errors = dir.resolve(name + ".err").toFile();
     Process process = program.redirectError(errors).start();
-    String said = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+    String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
     assertTrue(process.waitFor(60, TimeUnit.SECONDS));
     assertEquals(0, process.exitValue(), () -> {
       try {
@@ -111,6 +113,6 @@ class DocsTest {
         return e.toString();
       }
     });
-    return said;
+    return output;
   }
 }

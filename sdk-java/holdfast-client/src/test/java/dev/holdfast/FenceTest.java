@@ -24,28 +24,28 @@ class FenceTest {
     void check(long token, Access access) throws Exception;
   }
 
-  private static void obeysTheRule(Checker c) throws Exception {
+  private static void assertFencingRule(Checker c) throws Exception {
     c.check(5, Access.WRITE);
     c.check(5, Access.WRITE);
-    stale(() -> c.check(4, Access.WRITE));
-    stale(() -> c.check(4, Access.READ));
+    assertStale(() -> c.check(4, Access.WRITE));
+    assertStale(() -> c.check(4, Access.READ));
     c.check(7, Access.READ);
-    stale(() -> c.check(6, Access.WRITE));
+    assertStale(() -> c.check(6, Access.WRITE));
     c.check(6, Access.READ);
     c.check(7, Access.WRITE);
-    stale(() -> c.check(6, Access.READ));
-    stale(() -> c.check(0, Access.READ));
-    stale(() -> c.check(-1, Access.WRITE));
+    assertStale(() -> c.check(6, Access.READ));
+    assertStale(() -> c.check(0, Access.READ));
+    assertStale(() -> c.check(-1, Access.WRITE));
   }
 
-  private static void stale(Executable check) {
+  private static void assertStale(Executable check) {
     assertThrows(StaleTokenException.class, check);
   }
 
   @Test
   void inMemory() throws Exception {
     Guard guard = new Guard();
-    obeysTheRule((token, access) -> guard.check("r", token, access));
+    assertFencingRule((token, access) -> guard.check("r", token, access));
     guard.check("another", 1, Access.WRITE);
   }
 
@@ -56,7 +56,7 @@ class FenceTest {
       fence.createTable(db);
       assertThrows(IllegalStateException.class, () -> fence.check(db, "r", 1, Access.WRITE));
       db.setAutoCommit(false);
-      obeysTheRule((token, access) -> {
+      assertFencingRule((token, access) -> {
         try {
           fence.check(db, "r", token, access);
           db.commit();
@@ -89,12 +89,12 @@ class FenceTest {
         return true;
       }
     };
-    obeysTheRule((token, access) -> CompareAndSet.check(store, "k", token, access));
+    assertFencingRule((token, access) -> CompareAndSet.check(store, "k", token, access));
     assertEquals("7 7", values.get("k").text());
   }
 
   @Test
-  void marksAreText() {
+  void markRoundTripsAsText() {
     Mark mark = new Mark(9, 7);
     assertEquals(mark, Mark.parse(mark.toString()));
     assertEquals(Mark.NONE, Mark.parse(""));

@@ -21,8 +21,10 @@ import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.parallel.Isolated;
 
 /** Tests the lifetimes of handles, runs and owners against a real server. */
+@Isolated("occupies the common pool and forces garbage collection")
 class ScopeTest {
   private static HoldfastClient client;
 
@@ -36,32 +38,32 @@ class ScopeTest {
     client.close();
   }
 
-  private static <T> T of(CompletableFuture<T> f) throws Exception {
+  private static <T> T await(CompletableFuture<T> f) throws Exception {
     return f.get(30, TimeUnit.SECONDS);
   }
 
   private static Throwable failure(CompletableFuture<?> f) {
-    return assertThrows(ExecutionException.class, () -> of(f)).getCause();
+    return assertThrows(ExecutionException.class, () -> await(f)).getCause();
   }
 
   private static Handle revoked(Handle handle) throws Exception {
     client.admin().revokeGrant(handle.ref(), "");
-    of(handle.lost().toCompletableFuture());
+    await(handle.lost().toCompletableFuture());
     return handle;
   }
 
   /** HF-11.5: a task run by a blocked ForkJoinPool worker would re-enter that worker's locks. */
   @Test
-  void noOtherTaskRunsInAThreadThatWaits() throws Exception {
+  void blockedWorkerRunsNoOtherTask() throws Exception {
     ForkJoinPool pool = ForkJoinPool.commonPool();
-    assertEquals(2, pool.getParallelism(), "as the pom says: with less, tasks do not go there");
-    CompletableFuture<Void> over = new CompletableFuture<>();
+    assertEquals(2, pool.getParallelism(), "set in pom.xml so that futures use the common pool");
+    CompletableFuture<Void> done = new CompletableFuture<>();
     CompletableFuture<Void> occupied = new CompletableFuture<>();
     pool.execute(() -> { // occupies the second worker so that it cannot steal the task
       occupied.complete(null);
-      eventually("the test is over", over::isDone);
+      eventually("the test is over", done::isDone);
     });
-    of(occupied);
+    await(occupied);
     HoldfastLock lock = client.lock(name());
     CompletableFuture<Boolean> intruded = new CompletableFuture<>();
     pool.execute(() -> {
@@ -72,9 +74,9 @@ class ScopeTest {
       }
     });
     try {
-      assertFalse(of(intruded));
+      assertFalse(await(intruded));
     } finally {
-      over.complete(null);
+      done.complete(null);
     }
   }
 
@@ -83,19 +85,19 @@ class ScopeTest {
    * thread.
    */
   @Test
-  void anExecutorThatRunsInItsCallerHoldsNothingUp() throws Exception {
+  void inlineExecutorDoesNotBlockClient() throws Exception {
     String name = name();
     try (HoldfastClient inline = Holdfast.builder().endpoints(url()).executor(Runnable::run).build()) {
       Handle first = client.lock(name).acquire();
       CompletableFuture<Void> done = inline.lock(name).acquireAsync().thenAccept(Handle::close);
       first.close();
-      of(done);
+      await(done);
     }
   }
 
   /** HF-11.2: the loss is reported even though the mode is already exclusive. */
   @Test
-  void aLostLockIsNotUpgraded() throws Exception {
+  void lostHandleRejectsUpgradeAndRenew() throws Exception {
     Handle lost = revoked(client.lock(name()).acquire());
     assertThrows(LostException.class, lost::upgrade);
     assertInstanceOf(LostException.class, failure(lost.upgradeAsync(AcquireOptions.defaults())));
@@ -103,7 +105,7 @@ class ScopeTest {
   }
 
   @Test
-  void aReleasedHandleHearsOfNoLaterLoss() throws Exception {
+  void releasedHandleIgnoresLaterLoss() throws Exception {
     HoldfastLock lock = client.lock(name());
     Handle outer = lock.acquire();
     Handle inner = lock.acquire();
@@ -114,7 +116,7 @@ class ScopeTest {
 
   /** HF-11.3: a new token would let data that was read under the lost lock pass a fence. */
   @Test
-  void aViewDoesNotLockAnewWithinALoss() throws Exception {
+  void viewRejectsReentryAfterLoss() throws Exception {
     LockView view = client.lock(name()).asLock();
     view.lock();
     Handle lost = revoked(view.handle().orElseThrow());
@@ -127,7 +129,7 @@ class ScopeTest {
   }
 
   @Test
-  void aViewLocksAgainWhatARunHasReleased() throws Exception {
+  void viewRelocksAfterRunReleasesHandle() throws Exception {
     LockView view = client.lock(name()).asLock();
     client.run(() -> {
       view.lock();
@@ -147,11 +149,11 @@ class ScopeTest {
   }
 
   @Test
-  void aRunKeepsOnlyWhatIsHeld() throws Exception {
+  void runDoesNotRetainReleasedHandles() throws Exception {
     client.run(() -> {
       WeakReference<Handle> released = new WeakReference<>(client.lock(name()).acquire());
       released.get().close();
-      eventually("it is forgotten", () -> {
+      eventually("handle is garbage collected", () -> {
         System.gc();
         return released.get() == null;
       });
@@ -160,21 +162,21 @@ class ScopeTest {
   }
 
   @Test
-  void aRunThatIsCancelledLeavesItsQueueAndKeepsItsLocksUntilItsWorkEnds() throws Exception {
+  void cancelledRunAbortsWaitsButKeepsLocksUntilWorkEnds() throws Exception {
     String busy = name();
-    CompletableFuture<Throwable> refused = new CompletableFuture<>();
+    CompletableFuture<Throwable> aborted = new CompletableFuture<>();
     CompletableFuture<Void> work = new CompletableFuture<>();
     AtomicReference<Handle> held = new AtomicReference<>();
     try (Handle other = client.lock(busy).acquire()) {
       CompletableFuture<Void> run = client.runAsync(owner -> {
-        AcquireOptions mine = AcquireOptions.defaults().owner(owner);
-        held.set(client.lock(name()).acquire(mine));
-        client.lock(busy).acquireAsync(mine).whenComplete((handle, e) -> refused.complete(e));
+        AcquireOptions own = AcquireOptions.defaults().owner(owner);
+        held.set(client.lock(name()).acquire(own));
+        client.lock(busy).acquireAsync(own).whenComplete((handle, e) -> aborted.complete(e));
         return work;
       });
-      eventually("it waits", () -> client.getLock(busy).waitersTotal() == 1);
+      eventually("request is queued", () -> client.getLock(busy).waitersTotal() == 1);
       run.cancel(false);
-      assertInstanceOf(WaitCancelledException.class, of(refused));
+      assertInstanceOf(WaitCancelledException.class, await(aborted));
       assertTrue(held.get().isHeld() && other.isHeld());
       work.complete(null);
       assertFalse(held.get().isHeld());
@@ -182,7 +184,7 @@ class ScopeTest {
   }
 
   @Test
-  void aRunWhoseWorkBreaksReleases() {
+  void runReleasesLocksWhenWorkThrows() {
     String name = name();
     CompletableFuture<Void> run = client.runAsync(owner -> {
       client.lock(name).acquire(AcquireOptions.defaults().owner(owner));
@@ -195,16 +197,16 @@ class ScopeTest {
 
   /** With a new key, the owner would block on the grant of its own pending acquire. */
   @Test
-  void anOwnerThatWaitsStaysTheSameAfterALoss() throws Exception {
-    AcquireOptions mine = AcquireOptions.defaults().owner(client.newOwner());
+  void waitingOwnerKeepsKeyAfterLoss() throws Exception {
+    AcquireOptions own = AcquireOptions.defaults().owner(client.newOwner());
     HoldfastLock awaited = client.lock(name());
     Handle other = awaited.acquire();
-    Handle first = client.lock(name()).acquire(mine);
-    final CompletableFuture<Handle> waiting = awaited.acquireAsync(mine);
+    Handle first = client.lock(name()).acquire(own);
+    final CompletableFuture<Handle> waiting = awaited.acquireAsync(own);
     revoked(first);
-    client.lock(name()).acquire(mine).close();
+    client.lock(name()).acquire(own).close();
     other.close();
-    try (Handle outer = of(waiting); Handle inner = awaited.with(mine).tryAcquire().orElseThrow()) {
+    try (Handle outer = await(waiting); Handle inner = awaited.with(own).tryAcquire().orElseThrow()) {
       assertEquals(outer.grantId(), inner.grantId());
     }
   }

@@ -38,14 +38,14 @@ class TelemetryTest {
       handle.release();
       Handle lost = client.lock(name).shared().acquire();
       client.admin().revokeGrant(lost.ref(), "");
-      eventually("it is lost", () -> !lost.isHeld());
+      eventually("lock is lost", () -> !lost.isHeld());
       eventually("all spans have ended", () -> spans.getFinishedSpanItems().size() == 5);
       lost.release();
     }
-    List<String> told = spans.getFinishedSpanItems().stream()
+    List<String> recorded = spans.getFinishedSpanItems().stream()
         .map(s -> s.getName() + " " + outcome(s)).sorted().toList();
     assertEquals(List.of("holdfast acquire HELD", "holdfast acquire UNSET",
-        "holdfast acquire UNSET", "holdfast hold lost: revoked", "holdfast hold released"), told);
+        "holdfast acquire UNSET", "holdfast hold lost: revoked", "holdfast hold released"), recorded);
     assertTrue(spans.getFinishedSpanItems().stream().allMatch(
         s -> name.equals(s.getAttributes().get(AttributeKey.stringKey("holdfast.lock")))));
     Map<String, MetricData> measured = metrics.collectAllMetrics().stream()

@@ -28,8 +28,8 @@ public final class TestServer {
 
   /** Returns $HOLDFAST_BIN, or the repository's bin/holdfast. */
   public static Path binary() {
-    String given = System.getenv("HOLDFAST_BIN");
-    return given != null ? Path.of(given) : repository().resolve("bin/holdfast");
+    String supplied = System.getenv("HOLDFAST_BIN");
+    return supplied != null ? Path.of(supplied) : repository().resolve("bin/holdfast");
   }
 
   /** Returns the repository root. Tests run in sdk-java/holdfast-client. */
@@ -38,11 +38,11 @@ public final class TestServer {
   }
 
   /** Polls until a condition is true, and fails after 20 s. */
-  public static void eventually(String what, BooleanSupplier so) {
+  public static void eventually(String description, BooleanSupplier condition) {
     long until = System.nanoTime() + TimeUnit.SECONDS.toNanos(20);
-    while (!so.getAsBoolean()) {
+    while (!condition.getAsBoolean()) {
       if (System.nanoTime() > until) {
-        throw new AssertionError("it did not happen: " + what);
+        throw new AssertionError("timed out waiting until: " + description);
       }
       Thread.onSpinWait();
       try {

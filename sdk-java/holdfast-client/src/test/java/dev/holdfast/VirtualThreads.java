@@ -33,7 +33,7 @@ final class VirtualThreads {
         threads.add(start(() -> {
           try (Handle outer = client.lock(name).acquire(); Handle inner = client.lock(name).acquire()) {
             if (outer.grantId() != inner.grantId() || !tokens.add(outer.token())) {
-              throw new IllegalStateException("each thread is an owner of its own");
+              throw new IllegalStateException("expected a separate owner for each thread");
             }
             Thread.yield();
           } catch (RuntimeException e) {
@@ -50,7 +50,7 @@ final class VirtualThreads {
     if (!failures.isEmpty() || tokens.size() != THREADS) {
       throw new IllegalStateException(tokens.size() + " threads held a lock", failures.peek());
     }
-    return tokens.size() + (isThere() ? " virtual" : " platform") + " threads";
+    return tokens.size() + (isSupported() ? " virtual" : " platform") + " threads";
   }
 
   /** A thread inherits nothing from its creator or from earlier threads on its carrier, unless it names a parent. */
@@ -77,21 +77,21 @@ final class VirtualThreads {
         cancelled.countDown();
       }
     });
-    TestServer.eventually("it waits", () -> client.getLock("virtual/held").waitersTotal() == 1);
+    TestServer.eventually("request is queued", () -> client.getLock("virtual/held").waitersTotal() == 1);
     waiting.interrupt();
     if (!cancelled.await(20, TimeUnit.SECONDS)) {
-      throw new IllegalStateException("it was not cancelled");
+      throw new IllegalStateException("interrupt did not cancel the wait");
     }
     held.unlock();
   }
 
-  static boolean isThere() {
+  static boolean isSupported() {
     return Runtime.version().feature() >= 21;
   }
 
   /** Calls Thread.startVirtualThread by reflection, because this code compiles for JDK 17. */
   private static Thread start(Runnable task) {
-    if (!isThere()) {
+    if (!isSupported()) {
       Thread t = new Thread(task);
       t.start();
       return t;

@@ -22,27 +22,27 @@ class VirtualThreadsTest {
   @Test
   void threadsWaitForEachOther(TestReporter reporter) throws Exception {
     String newer = System.getenv("HOLDFAST_JAVA21");
-    String said;
-    if (VirtualThreads.isThere() || newer == null || newer.isEmpty()) {
-      said = VirtualThreads.run(TestServer.url());
+    String output;
+    if (VirtualThreads.isSupported() || newer == null || newer.isEmpty()) {
+      output = VirtualThreads.run(TestServer.url());
     } else {
-      said = runWith(newer);
-      assertEquals("200 virtual threads", said);
+      output = runWith(newer);
+      assertEquals("200 virtual threads", output);
     }
-    reporter.publishEntry("ran with", said);
-    if (said.contains("platform")) {
+    reporter.publishEntry("ran with", output);
+    if (output.contains("platform")) {
       System.out.println("no JDK 21 or later was named by HOLDFAST_JAVA21: platform threads only");
     }
   }
 
   private String runWith(String java) throws Exception {
     File errors = dir.resolve("errors").toFile();
-    Process process = new ProcessBuilder(java, "-Djdk.virtualThreadScheduler.parallelism=1",
+    Process process = new ProcessBuilder(java, "-XX:TieredStopAtLevel=1", "-Djdk.virtualThreadScheduler.parallelism=1",
         "-Djdk.virtualThreadScheduler.maxPoolSize=1", "-cp", System.getProperty("java.class.path"),
         VirtualThreads.class.getName(), TestServer.url()).redirectError(errors).start();
-    String said = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+    String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
     assertTrue(process.waitFor(60, TimeUnit.SECONDS));
     assertEquals(0, process.exitValue(), Files.readString(errors.toPath()));
-    return said.strip();
+    return output.strip();
   }
 }

@@ -41,7 +41,7 @@ public class HoldfastException extends RuntimeException {
    */
   @SuppressWarnings("this-escape") // initCause is conditional so that callers can still set a cause later
   public HoldfastException(Details details) {
-    super(text(details));
+    super(formatMessage(details));
     if (details.cause != null) {
       initCause(details.cause);
     }
@@ -49,19 +49,19 @@ public class HoldfastException extends RuntimeException {
     this.reason = details.reason;
   }
 
-  private static String text(Details d) {
+  private static String formatMessage(Details d) {
     String text = d.message.isEmpty() ? d.reason.name().toLowerCase(Locale.ROOT) : d.message;
     return d.hint.isEmpty() ? text : text + " (hint: " + d.hint + ")";
   }
 
   /** Returns the details. Only the message and the reason survive deserialization. */
-  private Details known() {
+  private Details detailsOrDefault() {
     return details == null ? new Details().reason(reason) : details;
   }
 
   /** {@return a copy of the details, from which another exception can be built} */
   public final Details details() {
-    return known().copy();
+    return detailsOrDefault().copy();
   }
 
   /** {@return the machine-readable reason} */
@@ -71,47 +71,47 @@ public class HoldfastException extends RuntimeException {
 
   /** {@return a suggested remedy, or an empty string} */
   public final String hint() {
-    return known().hint;
+    return detailsOrDefault().hint;
   }
 
   /** {@return the path of the invalid field, or an empty string} */
   public final String field() {
-    return known().field;
+    return detailsOrDefault().field;
   }
 
   /** {@return a description of the limit that was exceeded, or an empty string} */
   public final String limit() {
-    return known().limit;
+    return detailsOrDefault().limit;
   }
 
   /** {@return the retry delay that the server suggested, or zero} */
   public final Duration retryAfter() {
-    return known().retryAfter;
+    return detailsOrDefault().retryAfter;
   }
 
   /** {@return why the session or grant ended, or empty if it has not ended} */
   public final Optional<EndReason> ended() {
-    return Optional.ofNullable(known().ended);
+    return Optional.ofNullable(detailsOrDefault().ended);
   }
 
   /** {@return the last known position in the wait queue, or 0 if the request did not wait} */
   public final int position() {
-    return known().position;
+    return detailsOrDefault().position;
   }
 
   /** {@return up to 16 of the request's last known blockers} */
   public final List<Blocker> blockers() {
-    return known().blockers;
+    return detailsOrDefault().blockers;
   }
 
   /** {@return the total number of blockers} */
   public final int blockersTotal() {
-    return known().blockersTotal;
+    return detailsOrDefault().blockersTotal;
   }
 
   /** {@return the cycle of a {@link DeadlockVictimException}, in which each step waits for the next} */
   public final List<CycleStep> cycle() {
-    return known().cycle;
+    return detailsOrDefault().cycle;
   }
 
   /** A mutable builder for the details of a failure. Not thread-safe. */

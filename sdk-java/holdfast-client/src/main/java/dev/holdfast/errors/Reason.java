@@ -71,10 +71,10 @@ public enum Reason {
   /** The client was closed. */
   CLOSED(ClosedException::new);
 
-  private final Function<HoldfastException.Details, HoldfastException> maker;
+  private final Function<HoldfastException.Details, HoldfastException> factory;
 
-  Reason(Function<HoldfastException.Details, HoldfastException> maker) {
-    this.maker = maker;
+  Reason(Function<HoldfastException.Details, HoldfastException> factory) {
+    this.factory = factory;
   }
 
   /**
@@ -84,7 +84,7 @@ public enum Reason {
    * @return an instance of the subclass for this reason
    */
   public HoldfastException exception(HoldfastException.Details details) {
-    return maker.apply(details.reason(this));
+    return factory.apply(details.reason(this));
   }
 
   /**

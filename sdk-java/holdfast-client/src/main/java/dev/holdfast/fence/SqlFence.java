@@ -24,7 +24,7 @@ public final class SqlFence {
    */
   public SqlFence(String table) {
     if (!table.matches("[A-Za-z_][A-Za-z0-9_.]*")) {
-      throw new IllegalArgumentException("\"" + table + "\" is not the name of a table");
+      throw new IllegalArgumentException("\"" + table + "\" is not a valid table name");
     }
     this.table = table;
   }

@@ -18,7 +18,7 @@ import java.util.regex.Pattern;
  */
 public final class Server implements AutoCloseable {
   /** Time before the process is killed. It exceeds the time that the process allows its nodes to stop. */
-  private static final long STOP_MOST = 20;
+  private static final long STOP_TIMEOUT_SECONDS = 20;
 
   /** Matches a node's PID and URL in the output of {@code holdfast dev}. */
   private static final Pattern ROW = Pattern.compile("n\\d+\\s+(\\d+)\\s+(http://\\S+).*");
@@ -50,8 +50,8 @@ public final class Server implements AutoCloseable {
    * @throws UncheckedIOException if the server fails to start
    */
   public static Server start(int nodes) {
-    String named = System.getenv("HOLDFAST_BIN");
-    return start(nodes, Path.of(named == null || named.isEmpty() ? "holdfast" : named));
+    String configured = System.getenv("HOLDFAST_BIN");
+    return start(nodes, Path.of(configured == null || configured.isEmpty() ? "holdfast" : configured));
   }
 
   /**
@@ -70,18 +70,18 @@ public final class Server implements AutoCloseable {
     try {
       server = new Server(dev.start());
     } catch (IOException e) {
-      throw new UncheckedIOException("holdfast cannot be run; set HOLDFAST_BIN to where it is", e);
+      throw new UncheckedIOException("cannot run holdfast; add it to PATH or set HOLDFAST_BIN", e);
     }
     server.awaitNodes(nodes);
     return server;
   }
 
   private void awaitNodes(int nodes) {
-    StringBuilder said = new StringBuilder();
+    StringBuilder output = new StringBuilder();
     Iterator<String> lines = process.inputReader(StandardCharsets.UTF_8).lines().iterator();
     while (urls.size() < nodes && lines.hasNext()) {
       String line = lines.next();
-      said.append(line).append('\n');
+      output.append(line).append('\n');
       Matcher row = ROW.matcher(line);
       if (row.matches()) {
         pids.add(Long.parseLong(row.group(1)));
@@ -90,7 +90,7 @@ public final class Server implements AutoCloseable {
     }
     if (urls.size() < nodes) {
       close();
-      throw new UncheckedIOException(new IOException("holdfast dev did not start:\n" + said));
+      throw new UncheckedIOException(new IOException("holdfast dev did not start:\n" + output));
     }
     Runtime.getRuntime().addShutdownHook(new Thread(this::close));
     // Drain further output so that the process never blocks on a full pipe.
@@ -124,7 +124,7 @@ public final class Server implements AutoCloseable {
     // Process.destroy would also close the output pipe, and the next write would kill the process before its nodes
     // stop.
     process.toHandle().destroy();
-    process.onExit().completeOnTimeout(process, STOP_MOST, TimeUnit.SECONDS).join();
+    process.onExit().completeOnTimeout(process, STOP_TIMEOUT_SECONDS, TimeUnit.SECONDS).join();
     process.toHandle().destroyForcibly();
     process.onExit().join();
   }

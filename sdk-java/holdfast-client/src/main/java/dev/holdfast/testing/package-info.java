@@ -8,7 +8,7 @@
  * }
  * }</pre>
  *
- * <p>The {@code holdfast} executable is required. If each test uses its own lock names or namespace, one server serves
- * them all.
+ * <p>The {@code holdfast} executable is required. If each test uses its own lock names or namespace,
+ * all tests can share one server.
  */
 package dev.holdfast.testing;

@@ -32,11 +32,11 @@ class ServerTest {
     }
   }
 
-  private static boolean runs(long pid) {
+  private static boolean isAlive(long pid) {
     return ProcessHandle.of(pid).isPresent();
   }
 
-  private List<Path> left() throws IOException {
+  private List<Path> remainingFiles() throws IOException {
     try (Stream<Path> files = Files.list(dir)) {
       return files.toList();
     }
@@ -51,43 +51,43 @@ class ServerTest {
   }
 
   @Test
-  void closed() {
+  void closeStopsNode() {
     Server server = Server.start(1, binary());
     long node = server.pids().get(0);
     assertEquals(List.of(server.url()), server.urls());
-    assertTrue(runs(node));
+    assertTrue(isAlive(node));
     server.close();
-    assertFalse(runs(node));
+    assertFalse(isAlive(node));
     server.close();
   }
 
   @Test
-  void notClosed() throws Exception {
+  void jvmExitStopsNodeAndDeletesData() throws Exception {
     Process program = program();
     try (BufferedReader out = program.inputReader(StandardCharsets.UTF_8)) {
       long node = Long.parseLong(out.readLine());
-      assertEquals(1, left().size());
+      assertEquals(1, remainingFiles().size());
       program.getOutputStream().close();
       assertEquals(0, program.waitFor());
-      assertFalse(runs(node));
-      assertEquals(List.of(), left());
+      assertFalse(isAlive(node));
+      assertEquals(List.of(), remainingFiles());
     }
   }
 
   @Test
-  void killed() throws Exception {
+  void jvmKillStopsNodeAndDeletesData() throws Exception {
     Process program = program();
     try (BufferedReader out = program.inputReader(StandardCharsets.UTF_8)) {
       long node = Long.parseLong(out.readLine());
-      assertTrue(runs(node));
+      assertTrue(isAlive(node));
       program.destroyForcibly();
-      eventually("its node ends", () -> !runs(node));
-      eventually("its data goes", () -> dir.toFile().list().length == 0);
+      eventually("node exits", () -> !isAlive(node));
+      eventually("data is deleted", () -> dir.toFile().list().length == 0);
     }
   }
 
   @Test
-  void notStarted() {
+  void startupErrorsAreDescriptive() {
     String none = assertThrows(UncheckedIOException.class, () -> Server.start(1, dir.resolve("none"))).getMessage();
     assertTrue(none.contains("HOLDFAST_BIN"), none);
     String two = assertThrows(UncheckedIOException.class, () -> Server.start(2, binary())).getMessage();

@@ -17,12 +17,12 @@ import java.util.concurrent.locks.ReentrantLock;
 
 /**
  * The conformance driver for the Java SDK; see conformance/PROTOCOL.md. It uses only the public API. This class
- * handles framing, {@link Calls} executes commands, and {@link Rows} encodes results.
+ * handles framing, {@link Commands} executes commands, and {@link Rows} encodes results.
  */
 public final class Main {
   private final ReentrantLock out = new ReentrantLock();
   private final OutputStream stdout = System.out;
-  private final Calls calls = new Calls(this);
+  private final Commands commands = new Commands(this);
 
   private Main() {}
 
@@ -30,11 +30,11 @@ public final class Main {
     Main driver = new Main();
     System.setOut(System.err); // stdout is reserved for protocol frames
     Thread.setDefaultUncaughtExceptionHandler((thread, e) -> {
-      driver.calls.unhandled.incrementAndGet();
+      driver.commands.unhandled.incrementAndGet();
       e.printStackTrace();
     });
     driver.serve(new DataInputStream(System.in));
-    driver.end();
+    driver.shutdown();
   }
 
   private void serve(DataInputStream in) throws IOException {
@@ -46,7 +46,7 @@ public final class Main {
         return;
       }
       Command command = Command.parseFrom(in.readNBytes(length));
-      calls.begin(command).execute(() -> carryOut(command));
+      commands.register(command).execute(() -> execute(command));
     }
   }
 
@@ -56,24 +56,24 @@ public final class Main {
     return t;
   }
 
-  private void carryOut(Command command) {
+  private void execute(Command command) {
     Result.Builder result;
     try {
-      result = calls.answer(command);
+      result = commands.execute(command);
     } catch (Exception e) {
       result = Rows.failure(e);
     } finally {
-      calls.end(command);
+      commands.unregister(command);
       Thread.interrupted(); // clears the interrupt from a late Cancel
     }
-    say(Report.newBuilder().setResult(result.setCommand(command.getId())).build());
+    send(Report.newBuilder().setResult(result.setCommand(command.getId())).build());
   }
 
   void push(EventKind kind, Event.Builder event) {
-    say(Report.newBuilder().setEvent(event.setKind(kind)).build());
+    send(Report.newBuilder().setEvent(event.setKind(kind)).build());
   }
 
-  private void say(Report report) {
+  private void send(Report report) {
     byte[] message = report.toByteArray();
     ByteBuffer frame = ByteBuffer.allocate(4 + message.length).putInt(message.length).put(message);
     out.lock();
@@ -88,8 +88,8 @@ public final class Main {
   }
 
   /** Closes all clients and exits. Sessions that cannot be closed within 4 s are left to expire. */
-  private void end() {
-    CompletableFuture<?>[] closes = calls.clients.values().stream()
+  private void shutdown() {
+    CompletableFuture<?>[] closes = commands.clients.values().stream()
         .map(c -> CompletableFuture.runAsync(c.client()::close, task -> daemon(task).start()))
         .toArray(CompletableFuture<?>[]::new);
     try {

@@ -21,16 +21,17 @@ final class Pem {
 
   private Pem() {}
 
-  static TrustManager[] trust(String authority) throws GeneralSecurityException, IOException {
+  static TrustManager[] trust(String ca) throws GeneralSecurityException, IOException {
     KeyStore store = emptyStore();
-    store.setCertificateEntry("authority", certificate(authority));
+    store.setCertificateEntry("authority", certificate(ca));
     TrustManagerFactory factory = TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
     factory.init(store);
     return factory.getTrustManagers();
   }
 
   static KeyManager[] keys(String identity) throws GeneralSecurityException, IOException {
-    Key key = KeyFactory.getInstance("EC").generatePrivate(new PKCS8EncodedKeySpec(part(identity, "PRIVATE KEY")));
+    Key key =
+        KeyFactory.getInstance("EC").generatePrivate(new PKCS8EncodedKeySpec(decodeBlock(identity, "PRIVATE KEY")));
     KeyStore store = emptyStore();
     store.setKeyEntry("client", key, NO_PASSWORD, new Certificate[] {certificate(identity)});
     KeyManagerFactory factory = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
@@ -46,10 +47,10 @@ final class Pem {
 
   private static Certificate certificate(String pem) throws GeneralSecurityException {
     return CertificateFactory.getInstance("X.509")
-        .generateCertificate(new ByteArrayInputStream(part(pem, "CERTIFICATE")));
+        .generateCertificate(new ByteArrayInputStream(decodeBlock(pem, "CERTIFICATE")));
   }
 
-  private static byte[] part(String pem, String what) {
-    return Base64.getMimeDecoder().decode(pem.split("-----(BEGIN|END) " + what + "-----")[1]);
+  private static byte[] decodeBlock(String pem, String type) {
+    return Base64.getMimeDecoder().decode(pem.split("-----(BEGIN|END) " + type + "-----")[1]);
   }
 }

@@ -4,6 +4,11 @@ import dev.holdfast.Election;
 import dev.holdfast.Handle;
 import dev.holdfast.HoldfastClient;
 import dev.holdfast.Watch;
+import dev.holdfast.driver.gen.Failure;
+import dev.holdfast.driver.gen.Look;
+import dev.holdfast.driver.gen.Result;
+import dev.holdfast.driver.gen.Row;
+import dev.holdfast.driver.gen.WatchKind;
 import dev.holdfast.errors.ClosedException;
 import dev.holdfast.errors.CompactedException;
 import dev.holdfast.errors.HoldfastException;
@@ -14,11 +19,6 @@ import dev.holdfast.info.Explanation;
 import dev.holdfast.info.Leader;
 import dev.holdfast.info.LockEvent;
 import dev.holdfast.info.LockInfo;
-import dev.holdfast.driver.gen.Failure;
-import dev.holdfast.driver.gen.Look;
-import dev.holdfast.driver.gen.Result;
-import dev.holdfast.driver.gen.Row;
-import dev.holdfast.driver.gen.WatchKind;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
@@ -38,10 +38,10 @@ final class Rows {
   private Rows() {}
 
   /** Fails a command with a reason for which the SDK throws no exception. */
-  static final class Told extends RuntimeException {
+  static final class CommandException extends RuntimeException {
     private static final long serialVersionUID = 1;
 
-    Told(String reason) {
+    CommandException(String reason) {
       super(reason);
     }
   }
@@ -50,7 +50,8 @@ final class Rows {
   static Row row(Object... cells) {
     Row.Builder row = Row.newBuilder();
     for (int i = 0; i < cells.length; i += 2) {
-      Object value = cells[i + 1] instanceof Optional<?> given ? given.map(Object::toString).orElse("") : cells[i + 1];
+      Object value =
+          cells[i + 1] instanceof Optional<?> supplied ? supplied.map(Object::toString).orElse("") : cells[i + 1];
       String text = value.toString();
       if (!text.isEmpty() && !text.equals("0") && !text.equals("false")) {
         row.putCells((String) cells[i], text);
@@ -73,7 +74,7 @@ final class Rows {
           b.name(), "mode", b.mode().letters(), "session", b.sessionId(), "grant", b.grantId())));
       known.cycle().forEach(s -> f.addCycle(row("session", s.sessionId(), "name", s.claim().name(), "mode",
           s.claim().mode().letters())));
-    } else if (e instanceof Told) {
+    } else if (e instanceof CommandException) {
       reason = e.getMessage();
     } else if (e instanceof StaleTokenException) {
       reason = "STALE";
@@ -90,16 +91,16 @@ final class Rows {
   static dev.holdfast.driver.gen.Handle handle(Handle h) {
     boolean held = h.isHeld();
     String lost = h.lostReason().map(Object::toString).orElse("");
-    var shown = dev.holdfast.driver.gen.Handle.newBuilder().setHeld(held).setLost(lost).setToken(h.token())
+    var message = dev.holdfast.driver.gen.Handle.newBuilder().setHeld(held).setLost(lost).setToken(h.token())
         .setGrantId(h.grantId()).setSessionId(h.sessionId())
         .setRemainingMs((int) Math.min(Integer.MAX_VALUE, h.remaining().toMillis())).setAtRisk(h.isAtRisk())
         .setEnded(!lost.isEmpty());
-    h.claims().forEach(c -> shown.addClaims(dev.holdfast.driver.gen.Claim.newBuilder().setName(c.name())
+    h.claims().forEach(c -> message.addClaims(dev.holdfast.driver.gen.Claim.newBuilder().setName(c.name())
         .setMode(c.mode().letters())));
-    return shown.build();
+    return message.build();
   }
 
-  static List<Row> look(HoldfastClient c, boolean async, Look l) {
+  static List<Row> read(HoldfastClient c, boolean async, Look l) {
     return switch (l.getKind()) {
       case LOOK_KIND_LOCK -> lock(async && !l.getStale()
           ? c.getLockAsync(l.getName()).join() : c.getLock(l.getName(), l.getStale()));
@@ -119,13 +120,14 @@ final class Rows {
         yield (async ? election.leaderAsync().join() : election.leader()).map(Rows::leader).stream().toList();
       }
       case LOOK_KIND_SESSION -> List.of(row("what", "session", "session", c.sessionId()));
-      default -> throw new Told("UNSUPPORTED");
+      default -> throw new CommandException("UNSUPPORTED");
     };
   }
 
   private static List<Row> lock(LockInfo l) {
     List<Row> rows = new ArrayList<>();
-    rows.add(row("what", "lock", "name", l.name(), "holders", l.holdersTotal(), "waiters", l.waitersTotal(), "tombstones",
+    rows.add(
+        row("what", "lock", "name", l.name(), "holders", l.holdersTotal(), "waiters", l.waitersTotal(), "tombstones",
         l.tombstones().size()));
     l.holders().forEach(h -> rows.add(row("what", "holder", "name", l.name(), "session", h.sessionId(), "owner",
         h.owner(), "mode", h.mode().letters(), "token", h.grant().token(), "grant", h.grant().id(), "depth",
@@ -169,7 +171,7 @@ final class Rows {
         : watch(c.watch(w.getName(), w.getCursor()), Rows::event, stop, push);
   }
 
-  private static <T> Result.Builder watch(Watch<T> watched, Function<T, Row> told, Consumer<Runnable> stop,
+  private static <T> Result.Builder watch(Watch<T> watched, Function<T, Row> toRow, Consumer<Runnable> stop,
       Consumer<Row> push) {
     AtomicBoolean stopped = new AtomicBoolean();
     stop.accept(() -> {
@@ -178,11 +180,11 @@ final class Rows {
     });
     while (true) {
       try {
-        push.accept(told.apply(watched.next()));
+        push.accept(toRow.apply(watched.next()));
       } catch (CompactedException e) {
         push.accept(row("what", "event", "kind", "COMPACTED"));
       } catch (ClosedException e) {
-        throw stopped.get() ? new Told("CANCELLED") : e;
+        throw stopped.get() ? new CommandException("CANCELLED") : e;
       }
     }
   }

@@ -1,0 +1,433 @@
+package dev.holdfast.driver;
+
+import dev.holdfast.AcquireOptions;
+import dev.holdfast.DeadlockAction;
+import dev.holdfast.Election;
+import dev.holdfast.Handle;
+import dev.holdfast.Holdfast;
+import dev.holdfast.HoldfastClient;
+import dev.holdfast.HoldfastLock;
+import dev.holdfast.LockView;
+import dev.holdfast.Mode;
+import dev.holdfast.Owner;
+import dev.holdfast.driver.gen.Acquire;
+import dev.holdfast.driver.gen.Claim;
+import dev.holdfast.driver.gen.Command;
+import dev.holdfast.driver.gen.Convert;
+import dev.holdfast.driver.gen.Driver;
+import dev.holdfast.driver.gen.Event;
+import dev.holdfast.driver.gen.EventKind;
+import dev.holdfast.driver.gen.Extra;
+import dev.holdfast.driver.gen.Open;
+import dev.holdfast.driver.gen.Release;
+import dev.holdfast.driver.gen.Result;
+import dev.holdfast.driver.gen.Run;
+import dev.holdfast.errors.LostException;
+import dev.holdfast.fence.Access;
+import dev.holdfast.fence.Guard;
+import java.io.IOException;
+import java.security.GeneralSecurityException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+
+/** Executes conformance commands through the blocking API, the future-based API or a lock view. */
+final class Commands {
+  private static final int VIRTUAL_THREADS = 1000;
+
+  final Map<String, Opened> clients = new ConcurrentHashMap<>();
+  final AtomicInteger unhandled = new AtomicInteger();
+  private final Main driver;
+  private final Map<String, Held> handles = new ConcurrentHashMap<>();
+  private final Map<Long, CompletableFuture<Void>> cancels = new ConcurrentHashMap<>(); // completed by Cancel
+  private final Map<Long, CountDownLatch> steps = new ConcurrentHashMap<>(); // released by Proceed
+  private final Guard guard = new Guard();
+
+  Commands(Main driver) {
+    this.driver = driver;
+  }
+
+  /** A client, with one thread for each of the protocol's lines and its explicit owners by name. */
+  record Opened(HoldfastClient client, String flavor, Map<String, ExecutorService> lines, Map<String, Owner> owners) {
+    boolean async() {
+      return flavor.equals("async");
+    }
+
+    Owner owner(String name) {
+      return owners.computeIfAbsent(name, n -> client.newOwner());
+    }
+  }
+
+  /** A handle, with the election or view that produced it (otherwise null). */
+  record Held(Opened opened, Handle handle, Election election, LockView view) {}
+
+  /** An action on a handle. */
+  private interface Task {
+    void run(Held held) throws Exception;
+  }
+
+  /** Registers a command and returns its executor. A view must be unlocked on the thread that locked it. */
+  Executor register(Command c) {
+    cancels.put(c.getId(), new CompletableFuture<>()); // before the next command is read, so that no Cancel is lost
+    String handle = switch (c.getActionCase()) {
+      case RELEASE -> c.getRelease().getHandle();
+      case RENEW -> c.getRenew().getHandle();
+      case CONVERT -> c.getConvert().getHandle();
+      default -> c.getAcquire().getHandle();
+    };
+    Held held = handles.get(handle);
+    Opened opened = switch (c.getActionCase()) {
+      case ACQUIRE -> clients.get(c.getAcquire().getClient());
+      case RUN -> clients.get(c.getRun().getClient());
+      default -> held == null ? null : held.opened;
+    };
+    if (c.hasRun()) {
+      steps.put(c.getId(), new CountDownLatch(1));
+    }
+    boolean byView = opened != null && opened.flavor.equals("lock") && (c.hasAcquire() || c.hasRelease());
+    if (opened == null || c.getLine().isEmpty() && !byView) {
+      return task -> Main.daemon(task).start();
+    }
+    String line = c.getLine().isEmpty() ? "of " + handle : c.getLine();
+    return opened.lines.computeIfAbsent(line, l -> Executors.newSingleThreadExecutor(Main::daemon));
+  }
+
+  void unregister(Command c) {
+    cancels.remove(c.getId());
+    steps.remove(c.getId());
+  }
+
+  Result.Builder execute(Command c) throws Exception {
+    Result.Builder done = Result.newBuilder();
+    switch (c.getActionCase()) {
+      case HELLO -> done.setDriver(hello());
+      case OPEN -> open(c.getOpen());
+      case CLOSE -> {
+        Opened closed = clients.get(c.getClose().getClient());
+        closed.client.close();
+        closed.lines.values().removeIf(line -> {
+          line.shutdown();
+          return true;
+        });
+      }
+      case ACQUIRE -> done.setHandle(Rows.handle(acquire(c, c.getAcquire()).handle));
+      case RELEASE -> done = withHandle(c.getRelease().getHandle(), h -> release(h, c.getRelease()));
+      case RENEW -> done = withHandle(c.getRenew().getHandle(), h -> {
+        if (h.opened.async()) {
+          h.handle.renewAsync().get();
+        } else {
+          h.handle.renew();
+        }
+      });
+      case CONVERT -> done = withHandle(c.getConvert().getHandle(), h -> convert(c.getId(), h, c.getConvert()));
+      case CHECK -> done = withHandle(c.getCheck().getHandle(), h -> { });
+      case CANCEL -> cancels.getOrDefault(c.getCancel().getCommand(), new CompletableFuture<>()).complete(null);
+      case LOOK -> {
+        Opened opened = clients.get(c.getLook().getClient());
+        done.addAllRows(Rows.read(opened.client, opened.async(), c.getLook()));
+      }
+      case WATCH -> done = Rows.watch(clients.get(c.getWatch().getClient()).client, c.getWatch(),
+          cancels.get(c.getId())::thenRun,
+          row -> driver.push(EventKind.EVENT_KIND_ROW, Event.newBuilder().setCommand(c.getId()).setRow(row)));
+      case RUN -> done = run(c.getId(), c.getRun());
+      case PROCEED -> steps.get(c.getProceed().getCommand()).countDown();
+      case FENCE -> guard.check(c.getFence().getResource(), c.getFence().getToken(),
+          c.getFence().getRead() ? Access.READ : Access.WRITE);
+      case EXTRA -> extra(done, c.getExtra());
+      default -> throw new Rows.CommandException("UNSUPPORTED");
+    }
+    return done;
+  }
+
+  private static Driver hello() {
+    Driver.Builder t = Driver.newBuilder().setSdk("java").setVersion("0.1.0")
+        .addAllFlavors(List.of("sync", "async", "lock"))
+        .addAllFeatures(List.of("deadline", "election", "explain", "run", "fence", "tls", "context", "unhandled",
+            "lock-unlock-other"));
+    if (Runtime.version().feature() >= 21) {
+      t.addFeatures("virtual-threads");
+    }
+    return t.build();
+  }
+
+  private void open(Open o) throws GeneralSecurityException, IOException {
+    Holdfast.Builder b = Holdfast.builder().endpoints(o.getEndpointsList().toArray(new String[0]))
+        .namespace(o.getNamespace()).metadata(o.getMetadata());
+    b = o.hasTtlMs() ? b.ttl(Duration.ofMillis(o.getTtlMs())) : b;
+    b = o.hasCallTimeoutMs() ? b.callTimeout(Duration.ofMillis(o.getCallTimeoutMs())) : b;
+    b = o.hasSafetyMarginMs() ? b.safetyMargin(Duration.ofMillis(o.getSafetyMarginMs())) : b;
+    b = o.hasFollowLeader() ? b.followLeader(o.getFollowLeader()) : b;
+    b = o.getAuthority().isEmpty() ? b : b.trustManagers(Pem.trust(o.getAuthority()));
+    b = o.getIdentity().isEmpty() ? b : b.keyManagers(Pem.keys(o.getIdentity()));
+    clients.put(o.getClient(),
+        new Opened(b.build(), o.getFlavor(), new ConcurrentHashMap<>(), new ConcurrentHashMap<>()));
+  }
+
+  /** Runs an action on a handle and reports the handle's resulting state. */
+  private Result.Builder withHandle(String name, Task task) {
+    Held held = handles.get(name);
+    if (held == null) {
+      throw new Rows.CommandException("UNSUPPORTED");
+    }
+    Result.Builder result = Result.newBuilder();
+    try {
+      task.run(held);
+    } catch (Exception e) {
+      result = Rows.failure(e);
+    }
+    return result.setHandle(Rows.handle(held.handle));
+  }
+
+  private static HoldfastLock lock(HoldfastClient c, List<Claim> claims) {
+    HoldfastLock[] locks = claims.stream().map(claim -> claim.getMode().isEmpty() ? c.lock(claim.getName())
+        : c.lock(claim.getName()).mode(mode(claim.getMode()))).toArray(HoldfastLock[]::new);
+    return locks.length == 1 ? locks[0] : c.lockAll(locks);
+  }
+
+  private static Mode mode(String letters) {
+    return Arrays.stream(Mode.values()).filter(m -> m.letters().equals(letters)).findFirst().orElseThrow();
+  }
+
+  private static AcquireOptions options(Acquire a) {
+    AcquireOptions o = AcquireOptions.defaults();
+    o = a.hasWaitMs() ? o.waitLimit(Duration.ofMillis(a.getWaitMs())) : o;
+    o = a.hasPriority() ? o.priority(a.getPriority()) : o;
+    o = a.hasLeaseMs() ? o.lease(Duration.ofMillis(a.getLeaseMs())) : o;
+    o = a.hasMaxHoldMs() ? o.maxHold(Duration.ofMillis(a.getMaxHoldMs())) : o;
+    o = a.hasLockDelayMs() ? o.lockDelay(Duration.ofMillis(a.getLockDelayMs())) : o;
+    o = a.getReleaseOwner() ? o.onDeadlock(DeadlockAction.RELEASE_OWNER) : o;
+    o = a.getNoReentry() ? o.reentrant(false) : o;
+    return a.getMetadata().isEmpty() ? o : o.metadata(a.getMetadata());
+  }
+
+  /** Adds the parent and the owner. Futures belong to no thread, so their line is an explicit owner. */
+  private AcquireOptions scoped(AcquireOptions options, Command c, Opened opened) {
+    Acquire a = c.getAcquire();
+    AcquireOptions o = a.getParent().isEmpty() ? options : options.parent(handles.get(a.getParent()).handle);
+    if (!a.getOwner().isEmpty()) {
+      return o.owner(opened.owner("owner " + a.getOwner()));
+    }
+    boolean byLine = opened.async() && !c.getLine().isEmpty() && a.getParent().isEmpty();
+    return byLine ? o.owner(opened.owner("line " + c.getLine())) : o;
+  }
+
+  private Held acquire(Command c, Acquire a) throws Exception {
+    Opened opened = clients.get(a.getClient());
+    long deadline = a.hasDeadlineMs() ? a.getDeadlineMs() : -1;
+    AcquireOptions o = scoped(options(a), c, opened);
+    Held held;
+    if (opened.async()) {
+      held = acquireAsync(c, a, opened, deadline, o);
+    } else {
+      held = interruptible(c.getId(), deadline, () -> opened.flavor.equals("lock")
+          ? acquireByView(a, opened, o) : acquireBlocking(a, opened, o));
+    }
+    handles.put(a.getHandle(), held);
+    held.handle.onAtRisk(() -> driver.push(EventKind.EVENT_KIND_AT_RISK, Event.newBuilder().setHandle(a.getHandle())));
+    held.handle.onLost(reason -> { // the Java SDK has one signal for both protocol events
+      Event.Builder event = Event.newBuilder().setHandle(a.getHandle()).setLost(reason.toString());
+      driver.push(EventKind.EVENT_KIND_LOST, event);
+      driver.push(EventKind.EVENT_KIND_ENDED, event);
+    });
+    return held;
+  }
+
+  private static Held acquireBlocking(Acquire a, Opened opened, AcquireOptions o) {
+    if (a.getCampaign()) {
+      Election election = opened.client.election(a.getClaims(0).getName(), o);
+      return new Held(opened, election.campaign(a.getMetadata()), election, null);
+    }
+    HoldfastLock lock = lock(opened.client, a.getClaimsList()).with(o);
+    Handle handle =
+        a.getTry() ? lock.tryAcquire().orElseThrow(() -> new Rows.CommandException("HELD")) : lock.acquire();
+    return new Held(opened, handle, null, null);
+  }
+
+  private Held acquireAsync(Command c, Acquire a, Opened opened, long deadline, AcquireOptions o) throws Exception {
+    if (a.getCampaign()) {
+      Election election = opened.client.election(a.getClaims(0).getName(), o);
+      return new Held(opened, await(c.getId(), deadline, election.campaignAsync(a.getMetadata())), election, null);
+    }
+    HoldfastLock lock = lock(opened.client, a.getClaimsList()).with(o);
+    Handle handle = a.getTry()
+        ? await(c.getId(), deadline, lock.tryAcquireAsync()).orElseThrow(() -> new Rows.CommandException("HELD"))
+        : await(c.getId(), deadline, lock.acquireAsync());
+    return new Held(opened, handle, null, null);
+  }
+
+  private static Held acquireByView(Acquire a, Opened opened, AcquireOptions o) throws InterruptedException {
+    if (a.getCampaign()) {
+      throw new Rows.CommandException("UNSUPPORTED"); // views do not support elections
+    }
+    LockView view = lock(opened.client, a.getClaimsList()).with(o).asLock();
+    if (!a.getTry()) {
+      view.lockInterruptibly();
+    } else if (!view.tryLock()) {
+      throw new Rows.CommandException("HELD");
+    }
+    return new Held(opened, view.handle().orElseThrow(), null, view);
+  }
+
+  /** Waits for a future, aborting it on Cancel or after the deadline (in milliseconds; negative for none). */
+  private <T> T await(long id, long deadline, CompletableFuture<T> future) throws Exception {
+    cancels.get(id).thenRun(() -> future.cancel(true));
+    return (deadline < 0 ? future : future.orTimeout(deadline, TimeUnit.MILLISECONDS)).get();
+  }
+
+  /** Runs a blocking call, interrupting it on Cancel or after the deadline. */
+  private <T> T interruptible(long id, long deadline, Callable<T> call) throws Exception {
+    Thread thread = Thread.currentThread();
+    Semaphore running = new Semaphore(1); // keeps a late interrupt from reaching the thread's next command
+    Runnable stop = () -> {
+      if (running.tryAcquire()) {
+        thread.interrupt();
+        running.release();
+      }
+    };
+    cancels.get(id).thenRun(stop);
+    if (deadline >= 0) {
+      CompletableFuture.delayedExecutor(deadline, TimeUnit.MILLISECONDS).execute(stop);
+    }
+    try {
+      return call.call();
+    } finally {
+      running.acquireUninterruptibly();
+    }
+  }
+
+  private static void release(Held held, Release r) throws Exception {
+    if (r.hasDeadlineMs() && r.getDeadlineMs() == 0 && !held.opened.async()) {
+      Thread.currentThread().interrupt(); // the Java equivalent of an expired deadline
+    }
+    boolean resign = r.getResign() && held.election != null;
+    if (resign && held.opened.async()) {
+      held.election.resignAsync().get();
+    } else if (resign) {
+      held.election.resign();
+    } else if (held.opened.async()) {
+      held.handle.releaseAsync().get();
+    } else if (held.view != null) {
+      if (held.view.handle().orElse(null) != held.handle) {
+        throw new Rows.CommandException("UNSUPPORTED"); // unlock is not idempotent
+      }
+      try {
+        held.view.unlock();
+      } catch (LostException e) {
+        throw new Rows.CommandException("UNSUPPORTED"); // unlike release, unlock throws after a loss
+      }
+    } else {
+      held.handle.release();
+    }
+  }
+
+  private void convert(long id, Held held, Convert c) throws Exception {
+    AcquireOptions o = AcquireOptions.defaults();
+    o = c.hasWaitMs() ? o.waitLimit(Duration.ofMillis(c.getWaitMs())) : o;
+    AcquireOptions options = c.hasPriority() ? o.priority(c.getPriority()) : o;
+    if (c.getMode().isEmpty() && held.opened.async()) {
+      held.handle.dropAsync(c.getName()).get();
+    } else if (c.getMode().isEmpty()) {
+      held.handle.drop(c.getName());
+    } else if (held.opened.async()) {
+      await(id, -1, held.handle.convertAsync(c.getName(), mode(c.getMode()), options));
+    } else {
+      interruptible(id, -1, () -> {
+        held.handle.convert(c.getName(), mode(c.getMode()), options);
+        return null;
+      });
+    }
+  }
+
+  /** Acquires the claims in order inside a run. The first attempt pauses so that the runner can set up a deadlock. */
+  private Result.Builder run(long id, Run r) {
+    Opened opened = clients.get(r.getClient());
+    AtomicInteger attempts = new AtomicInteger();
+    Result.Builder result = Result.newBuilder();
+    try {
+      if (opened.async()) {
+        await(id, -1, opened.client.runAsync(owner -> {
+          attempts.incrementAndGet();
+          CompletableFuture<Void> done = CompletableFuture.completedFuture(null);
+          for (Claim claim : r.getClaimsList()) {
+            done = done.thenCompose(v -> lock(opened.client, List.of(claim))
+                .acquireAsync(AcquireOptions.defaults().owner(owner))).thenAccept(h -> step(id, attempts.get()));
+          }
+          return done;
+        }));
+      } else if (opened.flavor.equals("sync")) {
+        interruptible(id, -1, () -> opened.client.run(() -> {
+          attempts.incrementAndGet();
+          for (Claim claim : r.getClaimsList()) {
+            lock(opened.client, List.of(claim)).acquire();
+            step(id, attempts.get());
+          }
+          return null;
+        }));
+      } else {
+        throw new Rows.CommandException("UNSUPPORTED"); // views have no run method
+      }
+    } catch (Exception e) {
+      result = Rows.failure(e);
+    }
+    return result.setAttempts(attempts.get());
+  }
+
+  /** After the first grant of the first attempt, reports STEP and waits for Proceed. */
+  private void step(long id, int attempt) {
+    CountDownLatch proceed = steps.get(id);
+    if (attempt > 1 || proceed == null || proceed.getCount() == 0) {
+      return;
+    }
+    driver.push(EventKind.EVENT_KIND_STEP, Event.newBuilder().setCommand(id));
+    try {
+      proceed.await();
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+  }
+
+  private void extra(Result.Builder done, Extra x) throws Exception {
+    switch (x.getName()) {
+      case "unhandled" -> done.addRows(Rows.row("count", unhandled));
+      case "virtual-threads" -> done.addRows(Rows.row("done", virtualThreads(clients.get(x.getClient()).client)));
+      case "lock-unlock-other" -> {
+        String thrown = CompletableFuture.runAsync(handles.get(x.getHandle()).view::unlock).handle((v, e) ->
+            e == null ? "none" : (e.getCause() == null ? e : e.getCause()).getClass().getSimpleName()).get();
+        done.addRows(Rows.row("exception", thrown));
+      }
+      default -> throw new Rows.CommandException("UNSUPPORTED");
+    }
+  }
+
+  private static int virtualThreads(HoldfastClient c) throws Exception {
+    AtomicInteger done = new AtomicInteger();
+    var start = Thread.class.getMethod("startVirtualThread", Runnable.class);
+    List<Thread> threads = new ArrayList<>();
+    for (int i = 0; i < VIRTUAL_THREADS; i++) {
+      String name = "virtual/" + i % 10;
+      Runnable task = () -> {
+        try (Handle h = c.lock(name).acquire()) {
+          h.check();
+          done.incrementAndGet();
+        }
+      };
+      threads.add((Thread) start.invoke(null, task));
+    }
+    for (Thread t : threads) {
+      t.join();
+    }
+    return done.get();
+  }
+}

@@ -1,0 +1,227 @@
+package dev.holdfast.internal.api;
+
+import dev.holdfast.AcquireOptions;
+import dev.holdfast.Claim;
+import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.HoldfastException.Details;
+import dev.holdfast.errors.Reason;
+import dev.holdfast.internal.common.PendingCall;
+import dev.holdfast.internal.session.Hold;
+import dev.holdfast.internal.session.Op;
+import dev.holdfast.internal.session.Outcomes;
+import dev.holdfast.internal.session.OwnerState;
+import dev.holdfast.internal.session.Session;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.locks.ReentrantLock;
+
+/**
+ * An acquire in progress: tries local re-entry, waits for a session, then submits an {@link Op} to the batcher.
+ * Aborting cancels the wait, and a grant that races with the cancellation is released (HF-7.5). Thread-safe.
+ */
+public final class AcquireCall implements PendingCall<Hold> {
+  /** The server's maximum wait. An acquire without a wait limit is resubmitted after this time. */
+  static final Duration MAX_WAIT = Duration.ofHours(24);
+  /** The server's request size limit. */
+  private static final int MAX_REQUEST_BYTES = 256 << 10;
+
+  private final ClientCore core;
+  private final OwnerImpl owner;
+  private final List<Claim> claims;
+  private final AcquireOptions options;
+  private final CompletableFuture<Hold> outcome = new CompletableFuture<>();
+  private final ReentrantLock lock = new ReentrantLock(); // taken before the session lock
+  private PendingCall<Session> sessionWait;
+  private Op op;
+  private HoldfastException abortError; // null while the caller is waiting
+
+  private AcquireCall(ClientCore core, OwnerImpl owner, List<Claim> claims, AcquireOptions options) {
+    this.core = core;
+    this.owner = owner;
+    this.claims = claims;
+    this.options = options;
+  }
+
+  /** Starts an acquire. It completes immediately if the owner already holds a covering grant. */
+  static AcquireCall start(ClientCore core, OwnerImpl owner, List<Claim> claims, AcquireOptions options) {
+    AcquireCall acquire = new AcquireCall(core, owner, claims, options);
+    validate(claims, options);
+    if (!acquire.tryReenter()) {
+      acquire.submit();
+    }
+    return acquire;
+  }
+
+  /** Rejects requests that cannot be sent intact. The server validates everything else. */
+  public static void validate(List<Claim> claims, AcquireOptions options) {
+    if (claims.isEmpty()) {
+      throw Reason.INVALID_ARGUMENT.exception(new Details()
+          .message("claims: a lock needs at least one name").field("claims", "at least 1"));
+    }
+    for (Claim c : claims) {
+      if (c.name().codePoints().anyMatch(p -> Character.getType(p) == Character.SURROGATE)) {
+        throw Reason.INVALID_NAME.exception(new Details() // protobuf would substitute "?" and lock a different name
+            .message("name: contains an unpaired surrogate").field("name", "valid Unicode")
+            .hint("use Holdfast.escapeSegment to turn any string into one segment of a name"));
+      }
+    }
+    if (Op.maxSize(claims, options.metadata()) > MAX_REQUEST_BYTES) {
+      throw Reason.INVALID_ARGUMENT.exception(new Details() // a proxy's rejection could look retryable
+          .message("claims and metadata: request exceeds 256 KiB").field("claims and metadata", "256 KiB"));
+    }
+  }
+
+  static Duration serverWait(AcquireOptions options) {
+    return options.waitLimit().orElse(MAX_WAIT);
+  }
+
+  /** Returns the client-side timeout, which ends a limited wait even if no node responds. Null means no timeout. */
+  static Duration clientTimeout(ClientCore core, AcquireOptions options) {
+    return options.waitLimit().map(d -> d.compareTo(MAX_WAIT) > 0
+        ? d : d.plus(core.config.callTimeout)).orElse(null); // the server rejects longer limits
+  }
+
+  private boolean tryReenter() {
+    if (options.lease().isPresent()) {
+      return false;
+    }
+    core.lock.lock();
+    OwnerState ownerState;
+    try {
+      ownerState = owner.state();
+    } finally {
+      core.lock.unlock();
+    }
+    Hold hold = ownerState == null ? null : ownerState.reenter(claims);
+    return hold != null && outcome.complete(hold);
+  }
+
+  private void submit() {
+    core.clusterCheck.guard(outcome, this::submitInSession);
+  }
+
+  private void submitInSession() {
+    Session live = core.liveSession();
+    if (live != null) {
+      submit(live);
+      return;
+    }
+    PendingCall<Session> wait = core.session();
+    lock.lock();
+    try {
+      sessionWait = wait;
+    } finally {
+      lock.unlock();
+    }
+    wait.outcome().whenComplete((session, e) -> {
+      if (e != null) {
+        outcome.completeExceptionally(e);
+      } else {
+        submit(session);
+      }
+    });
+  }
+
+  private void submit(Session session) {
+    core.lock.lock();
+    OwnerState ownerState;
+    try {
+      ownerState = owner.state(session);
+    } finally {
+      core.lock.unlock();
+    }
+    Op created = Op.acquire(ownerState, claims, options, serverWait(options), owner.parents(session, claims));
+    lock.lock();
+    try {
+      if (abortError != null) {
+        return;
+      }
+      op = created;
+      session.batcher.submit(created);
+    } catch (HoldfastException e) {
+      outcome.completeExceptionally(e);
+      return;
+    } finally {
+      lock.unlock();
+    }
+    created.done.whenComplete((done, e) -> onDone(created));
+  }
+
+  private void onDone(Op created) {
+    if (created.resubmitAfter != null) {
+      resubmit(created, created.resubmitAfter);
+    } else if (created.error == null) {
+      outcome.complete(created.hold);
+    } else if (created.error.reason() == Reason.WAIT_LIMIT_REACHED && options.waitLimit().isEmpty()) {
+      // Only the server's maximum wait has elapsed; the caller set no limit.
+      resubmit(created, CompletableFuture.completedFuture(null));
+    } else {
+      outcome.completeExceptionally(created.error);
+    }
+  }
+
+  /** Resubmits with a new request ID once {@code when} completes, unless the call was aborted. */
+  private void resubmit(Op created, CompletableFuture<Void> when) {
+    lock.lock();
+    try {
+      op = null;
+      if (abortError != null) {
+        outcome.completeExceptionally(abortError);
+        return;
+      }
+    } finally {
+      lock.unlock();
+    }
+    when.whenComplete((v, e) -> submit(created.ownerState.session));
+  }
+
+  @Override
+  public CompletableFuture<Hold> outcome() {
+    return outcome;
+  }
+
+  @Override
+  public void abort(HoldfastException error) {
+    Op submitted;
+    lock.lock();
+    try {
+      abortError = error;
+      submitted = op;
+    } finally {
+      lock.unlock();
+    }
+    HoldfastException detailed = error;
+    if (submitted == null) {
+      if (sessionWait != null) {
+        sessionWait.abort(error);
+      }
+    } else {
+      Session session = submitted.ownerState.session;
+      session.lock();
+      try {
+        if (submitted.settled) {
+          return; // the outcome arrived first and takes precedence
+        }
+        detailed = withDiagnostics(submitted, error);
+        session.batcher.abandon(submitted, detailed);
+      } finally {
+        session.unlock();
+      }
+    }
+    outcome.completeExceptionally(detailed);
+  }
+
+  /** Adds the last known blockers, or the last transport failure, to an error. */
+  public static HoldfastException withDiagnostics(Op submitted, HoldfastException error) {
+    Details details = error.details();
+    if (submitted.waiting) {
+      String message = details.message();
+      Outcomes.describeBlockers(submitted, details, "");
+      details.message(message);
+    } else if (submitted.lastFailure != null && details.reason() == Reason.UNAVAILABLE) {
+      details.cause(submitted.lastFailure);
+    }
+    return error.reason().exception(details);
+  }
+}

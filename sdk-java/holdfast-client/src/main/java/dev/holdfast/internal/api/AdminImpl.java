@@ -1,0 +1,145 @@
+package dev.holdfast.internal.api;
+
+import dev.holdfast.Admin;
+import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.NotHolderException;
+import dev.holdfast.errors.SessionExpiredException;
+import dev.holdfast.info.Deadlock;
+import dev.holdfast.info.Status;
+import dev.holdfast.internal.common.Cancellable;
+import dev.holdfast.internal.common.PendingCall;
+import dev.holdfast.internal.common.ProtoConv;
+import dev.holdfast.internal.gen.AdminProto.ListDeadlocksRequest;
+import dev.holdfast.internal.gen.AdminProto.RevokeGrantRequest;
+import dev.holdfast.internal.gen.AdminProto.RevokeSessionRequest;
+import dev.holdfast.internal.gen.ClusterProto.AddMemberRequest;
+import dev.holdfast.internal.gen.ClusterProto.GetStatusRequest;
+import dev.holdfast.internal.gen.ClusterProto.GetStatusResponse;
+import dev.holdfast.internal.gen.ClusterProto.PromoteMemberRequest;
+import dev.holdfast.internal.gen.ClusterProto.RemoveMemberRequest;
+import dev.holdfast.internal.gen.ClusterProto.TransferLeadershipRequest;
+import dev.holdfast.internal.transport.CallKind;
+import dev.holdfast.internal.transport.Endpoint;
+import dev.holdfast.internal.transport.Failure;
+import dev.holdfast.internal.transport.Method;
+import dev.holdfast.internal.transport.Node;
+import dev.holdfast.internal.transport.RetryingCall;
+import dev.holdfast.internal.transport.RpcClient;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+
+/** Implements {@link Admin} with blocking, retried RPCs. */
+final class AdminImpl implements Admin {
+  private final ClientCore core;
+
+  AdminImpl(ClientCore core) {
+    this.core = core;
+  }
+
+  private <Q, A> A call(Method<Q, A> method, Q request, String label) {
+    return core.await(core.call(CallKind.ADMIN, method, request, label), label, null).message();
+  }
+
+  /**
+   * Revokes a grant or session. If a retry finds it ended, an earlier attempt may have done that, so the call
+   * succeeds.
+   */
+  private <Q, A> void revoke(Method<Q, A> method, Q request, String label) {
+    RetryingCall<Q, A> call = core.call(CallKind.ADMIN, method, request, label);
+    try {
+      core.await(call, label, null);
+    } catch (NotHolderException | SessionExpiredException e) {
+      if (!call.wasRetried()) {
+        throw e;
+      }
+    }
+  }
+
+  @Override
+  public void revokeGrant(String ref, String reason) {
+    Detached.Ref grant = Detached.Ref.parse(ref);
+    revoke(Method.REVOKE_GRANT, RevokeGrantRequest.newBuilder().setGrantId(grant.grantId()).setReason(reason)
+        .setSessionId(grant.sessionId()).setNamespace(core.config.namespace).build(), "revoke grant " + ref);
+  }
+
+  @Override
+  public void revokeSession(long sessionId, String reason) {
+    revoke(Method.REVOKE_SESSION, RevokeSessionRequest.newBuilder().setSessionId(sessionId)
+        .setReason(reason).setNamespace(core.config.namespace).build(), "revoke session " + sessionId);
+  }
+
+  @Override
+  public List<Deadlock> deadlocks(int limit) {
+    return ProtoConv.mapList(call(Method.LIST_DEADLOCKS, ListDeadlocksRequest.newBuilder()
+        .setNamespace(core.config.namespace).setPageSize(limit).build(), "list deadlocks")
+        .getDeadlocksList(), ProtoConv::toDeadlock);
+  }
+
+  @Override
+  public Status status() {
+    return ProtoConv.toStatus(
+        call(Method.GET_STATUS, GetStatusRequest.getDefaultInstance(), "status"));
+  }
+
+  @Override
+  public Status status(String endpoint) {
+    Node node = core.transport.node(Endpoint.parse(endpoint));
+    SingleAttempt<GetStatusResponse> attempt = core.track(new SingleAttempt<>());
+    attempt.call = core.transport.attemptAt(node, CallKind.READ, Method.GET_STATUS,
+        GetStatusRequest.getDefaultInstance(), attempt);
+    return ProtoConv.toStatus(core.await(attempt, "status of " + endpoint, null));
+  }
+
+  /** A call that is not retried. */
+  private static final class SingleAttempt<A> implements PendingCall<A>, RpcClient.Callback<A> {
+    private final CompletableFuture<A> outcome = new CompletableFuture<>();
+    private volatile Cancellable call = Cancellable.NOOP;
+
+    @Override
+    public void accept(RpcClient.Response<A> response, Failure failure) {
+      if (failure == null) {
+        outcome.complete(response.message());
+      } else {
+        outcome.completeExceptionally(failure.error());
+      }
+    }
+
+    @Override
+    public CompletableFuture<A> outcome() {
+      return outcome;
+    }
+
+    @Override
+    public void abort(HoldfastException error) {
+      outcome.completeExceptionally(error);
+      call.cancel();
+    }
+  }
+
+  @Override
+  public void addMember(String nodeId, String peerAddress) {
+    call(Method.ADD_MEMBER, AddMemberRequest.newBuilder().setNodeId(nodeId)
+        .setPeerAddress(peerAddress).build(), "add member " + nodeId);
+  }
+
+  @Override
+  public void promoteMember(String nodeId) {
+    call(Method.PROMOTE_MEMBER, PromoteMemberRequest.newBuilder().setNodeId(nodeId).build(),
+        "promote member " + nodeId);
+  }
+
+  @Override
+  public void removeMember(String nodeId) {
+    call(Method.REMOVE_MEMBER, RemoveMemberRequest.newBuilder().setNodeId(nodeId).build(),
+        "remove member " + nodeId);
+  }
+
+  @Override
+  public Optional<String> transferLeadership(String nodeId) {
+    String leader = call(Method.TRANSFER_LEADERSHIP,
+        TransferLeadershipRequest.newBuilder().setNodeId(nodeId).build(), "transfer leadership")
+        .getLeaderId();
+    return Optional.of(leader).filter(id -> !id.isEmpty());
+  }
+}

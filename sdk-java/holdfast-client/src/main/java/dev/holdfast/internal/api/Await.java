@@ -1,0 +1,195 @@
+package dev.holdfast.internal.api;
+
+import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.HoldfastException.Details;
+import dev.holdfast.errors.LostException;
+import dev.holdfast.errors.Reason;
+import dev.holdfast.internal.common.Config;
+import dev.holdfast.internal.common.PendingCall;
+import dev.holdfast.internal.transport.CallErrors;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.function.Supplier;
+
+/** Blocks the calling thread, platform or virtual, until an asynchronous call completes. */
+public final class Await {
+  private Await() {}
+
+  /**
+   * Waits for a call, and aborts it on interruption or timeout (null for none). An outcome that wins the race with
+   * the abort is still returned. Preserves the interrupt status.
+   */
+  static <T> T outcome(PendingCall<T> call, String label, Duration timeout,
+      Supplier<Throwable> lastError) {
+    try {
+      return get(call.outcome(), timeout);
+    } catch (InterruptedException e) {
+      call.abort(Reason.CANCELLED.exception(
+          new Details().message(label + ": the thread was interrupted").cause(e)));
+      try {
+        return outcomeAfterAbort(call.outcome());
+      } finally {
+        Thread.currentThread().interrupt();
+      }
+    } catch (TimeoutException e) {
+      call.abort(timeoutError(label, lastError));
+      return outcomeAfterAbort(call.outcome());
+    }
+  }
+
+  /** Like {@link #outcome}, but keeps waiting when interrupted. Preserves the interrupt status. */
+  static <T> T uninterruptibly(PendingCall<T> call, String label, Duration timeout,
+      Supplier<Throwable> lastError) {
+    long startedAt = System.nanoTime();
+    boolean interrupted = Thread.interrupted();
+    try {
+      while (true) {
+        Duration remaining = timeout == null ? null
+            : timeout.minusNanos(System.nanoTime() - startedAt);
+        try {
+          return get(call.outcome(), remaining);
+        } catch (InterruptedException e) {
+          interrupted = true;
+        } catch (TimeoutException e) {
+          call.abort(timeoutError(label, lastError));
+          return outcomeAfterAbort(call.outcome());
+        }
+      }
+    } finally {
+      if (interrupted) {
+        Thread.currentThread().interrupt();
+      }
+    }
+  }
+
+  private static HoldfastException timeoutError(String label, Supplier<Throwable> lastError) {
+    return CallErrors.timeout(label + ": timed out", lastError.get());
+  }
+
+  private static <T> T get(CompletableFuture<T> f, Duration timeout)
+      throws InterruptedException, TimeoutException {
+    if (!f.isDone()) {
+      ForkJoinPool.managedBlock(new FutureBlocker(f, timeout));
+    }
+    if (!f.isDone()) {
+      throw new TimeoutException();
+    }
+    try {
+      return f.get();
+    } catch (ExecutionException e) {
+      throw withCallerStack(e.getCause());
+    }
+  }
+
+  /**
+   * Blocks without running other tasks. In {@code CompletableFuture.get}, a ForkJoinPool worker may run queued
+   * tasks, which would share the thread's owner and re-enter its locks.
+   */
+  private static final class FutureBlocker implements ForkJoinPool.ManagedBlocker {
+    private final CountDownLatch done = new CountDownLatch(1);
+    private final Duration timeout;
+
+    FutureBlocker(CompletableFuture<?> f, Duration timeout) {
+      this.timeout = timeout;
+      f.whenComplete((v, e) -> done.countDown());
+    }
+
+    @Override
+    public boolean block() throws InterruptedException {
+      if (timeout == null) {
+        done.await();
+      } else {
+        done.await(saturatedNanos(timeout), TimeUnit.NANOSECONDS);
+      }
+      return true;
+    }
+
+    @Override
+    public boolean isReleasable() {
+      return done.getCount() == 0;
+    }
+  }
+
+  static long saturatedNanos(Duration d) {
+    try {
+      return d.toNanos();
+    } catch (ArithmeticException e) {
+      return Long.MAX_VALUE;
+    }
+  }
+
+  /** Returns the outcome of an aborted call, which is either complete or being completed by another thread. */
+  private static <T> T outcomeAfterAbort(CompletableFuture<T> f) {
+    boolean interrupted = false;
+    try {
+      while (true) {
+        try {
+          return get(f, null);
+        } catch (InterruptedException e) {
+          interrupted = true;
+        } catch (TimeoutException e) {
+          throw new AssertionError(e); // unreachable without a timeout
+        }
+      }
+    } finally {
+      if (interrupted) {
+        Thread.currentThread().interrupt();
+      }
+    }
+  }
+
+  /**
+   * Waits for a release. Interruption only shortens the total timeout to 5 s (HF-11.9). Preserves the interrupt
+   * status.
+   */
+  static void uninterruptibly(CompletableFuture<?> f, long timeout,
+      Supplier<HoldfastException> timeoutError) {
+    long startedAt = System.nanoTime();
+    long limit = timeout;
+    boolean interrupted = Thread.interrupted();
+    try {
+      while (true) {
+        if (interrupted) {
+          limit = Math.min(limit, Config.RELEASE_GRACE);
+        }
+        try {
+          get(f, Duration.ofNanos(limit - (System.nanoTime() - startedAt)));
+          return;
+        } catch (InterruptedException e) {
+          interrupted = true;
+        } catch (TimeoutException e) {
+          throw timeoutError.get();
+        }
+      }
+    } finally {
+      if (interrupted) {
+        Thread.currentThread().interrupt();
+      }
+    }
+  }
+
+  /** Recreates an exception from a background thread so that its stack trace shows the caller. */
+  public static RuntimeException withCallerStack(Throwable e) {
+    if (e instanceof LostException lost) {
+      LostException copy =
+          new LostException(lost.name(), lost.token(), lost.lostReason(), lost.detail());
+      copy.initCause(lost);
+      return copy;
+    }
+    if (e instanceof HoldfastException known) {
+      return known.reason().exception(known.details().cause(known));
+    }
+    if (e instanceof RuntimeException other) {
+      return other;
+    }
+    if (e instanceof Error error) {
+      throw error;
+    }
+    return Reason.INTERNAL.exception(new Details().message("internal client error").cause(e));
+  }
+}

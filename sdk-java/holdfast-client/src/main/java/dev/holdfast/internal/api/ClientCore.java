@@ -1,0 +1,405 @@
+package dev.holdfast.internal.api;
+
+import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.HoldfastException.Details;
+import dev.holdfast.errors.Reason;
+import dev.holdfast.internal.common.Cancellable;
+import dev.holdfast.internal.common.Config;
+import dev.holdfast.internal.common.Log;
+import dev.holdfast.internal.common.PendingCall;
+import dev.holdfast.internal.common.ProtoConv;
+import dev.holdfast.internal.common.ThreadTimers;
+import dev.holdfast.internal.gen.SessionProto.OpenSessionRequest;
+import dev.holdfast.internal.session.Session;
+import dev.holdfast.internal.transport.CallErrors;
+import dev.holdfast.internal.transport.CallKind;
+import dev.holdfast.internal.transport.ClusterCheck;
+import dev.holdfast.internal.transport.Method;
+import dev.holdfast.internal.transport.RetryingCall;
+import dev.holdfast.internal.transport.Transport;
+import java.security.SecureRandom;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.SynchronousQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Consumer;
+
+/**
+ * State shared by a client's API objects: the current session, the transport, threads and pending calls.
+ *
+ * <p>Thread-safe. {@link #lock} guards session opening and the mutable state of owners, and is taken before a
+ * session lock.
+ */
+public final class ClientCore {
+  private static final SecureRandom RANDOM = new SecureRandom();
+
+  final Config config;
+  final ThreadTimers timers = new ThreadTimers();
+  public final Transport transport;
+  final ClusterCheck clusterCheck;
+  final Telemetry telemetry;
+  private final Executor executor;
+  private final ExecutorService defaultExecutor; // null if the user supplied an executor
+  final ReentrantLock lock = new ReentrantLock();
+  private final PerThread<ThreadScope> threads = new PerThread<>();
+  /** Calls to abort when the client closes. */
+  private final Set<PendingCall<?>> pendingCalls = ConcurrentHashMap.newKeySet();
+  private final List<Session> sessions = new ArrayList<>(); // the sessions that close must wait for
+  public volatile SessionFuture current;
+  private volatile boolean closed; // set under the lock
+  private final CompletableFuture<Void> closeDone = new CompletableFuture<>(); // completed by the first close
+
+  public ClientCore(Config config) {
+    config.validate();
+    this.config = config;
+    defaultExecutor = config.executor == null ? newDaemonPool() : null;
+    executor = defaultExecutor == null ? config.executor : defaultExecutor;
+    telemetry = Telemetry.of(config);
+    transport = new Transport(config, timers);
+    clusterCheck = new ClusterCheck(config, timers);
+    if (config.ttl.compareTo(Config.MIN_FAILOVER_TTL) < 0) {
+      Log.LOGGER.log(System.Logger.Level.WARNING, "a session with a TTL of {0} may not survive a leader "
+          + "failover; use at least {1}", config.ttl, Config.MIN_FAILOVER_TTL);
+    }
+  }
+
+  private static ExecutorService newDaemonPool() {
+    return new ThreadPoolExecutor(0, Integer.MAX_VALUE, 5, TimeUnit.SECONDS,
+        new SynchronousQueue<>(), ClientCore::newCallbackThread);
+  }
+
+  private static Thread newCallbackThread(Runnable task) {
+    return ThreadTimers.daemon(task, "holdfast-callback");
+  }
+
+  /** Wraps a user's executor so that no task runs on the submitting thread, which handles renewals or network I/O. */
+  static Executor neverInline(Executor executor) {
+    return task -> {
+      AtomicReference<Thread> submitter = new AtomicReference<>(Thread.currentThread());
+      try {
+        executor.execute(() -> {
+          if (submitter.get() == Thread.currentThread()) {
+            newCallbackThread(task).start();
+          } else {
+            task.run();
+          }
+        });
+      } finally {
+        submitter.set(null); // the submitter may be a pool thread that legitimately runs the task later
+      }
+    };
+  }
+
+  long callTimeout() {
+    return config.callTimeout.toNanos();
+  }
+
+  /** Runs a task that may call user code. */
+  void execute(Runnable task) {
+    try {
+      executor.execute(task);
+    } catch (RejectedExecutionException e) {
+      if (defaultExecutor == null) {
+        Log.async(System.Logger.Level.WARNING, "executor rejected a callback; running it on a new thread", e);
+      }
+      newCallbackThread(task).start(); // the task must still run, and may block
+    }
+  }
+
+  // Session management.
+
+  /** Returns the current session, or null if none is open. */
+  Session liveSession() {
+    SessionFuture future = current;
+    Session session = future == null ? null : future.sessionOrNull();
+    return session == null || session.hasEnded() ? null : session;
+  }
+
+  /**
+   * Returns the current session, opening one if necessary. Concurrent callers share one OpenSession call. Each
+   * waits up to the call timeout, and the call is cancelled when the last of them stops waiting.
+   */
+  PendingCall<Session> session() {
+    SessionWait wait;
+    lock.lock();
+    try {
+      if (closed) {
+        throw Reason.CLOSED.exception("the client is closed");
+      }
+      if (current == null || current.hasEnded()) {
+        current = new SessionFuture();
+        timers.execute(openTask(current));
+      }
+      current.waiters++;
+      wait = new SessionWait(current);
+    } finally {
+      lock.unlock();
+    }
+    wait.start();
+    return wait;
+  }
+
+  private Runnable openTask(SessionFuture future) {
+    return () -> {
+      PendingCall<?> call = open(future);
+      boolean wanted;
+      lock.lock();
+      try {
+        future.call = call;
+        wanted = future.waiters > 0;
+      } finally {
+        lock.unlock();
+      }
+      if (closed) { // close may have run before the call was published
+        call.abort(Reason.CLOSED.exception("the client is closed"));
+      } else if (!wanted) {
+        call.abort(Reason.CANCELLED.exception("open session"));
+      }
+    };
+  }
+
+  /** Opens a session. Retries share a nonce, so a lost response cannot create a second session. */
+  private PendingCall<?> open(SessionFuture future) {
+    byte[] nonce = new byte[16];
+    RANDOM.nextBytes(nonce);
+    OpenSessionRequest request = OpenSessionRequest.newBuilder().setNamespace(config.namespace)
+        .setTtl(ProtoConv.toProto(config.ttl)).setMetadata(config.metadata)
+        .setNonce(HexFormat.of().formatHex(nonce)).build();
+    var call = RetryingCall.start(transport, timers, CallKind.OPEN, Method.OPEN_SESSION, request,
+        "open session", 0);
+    call.outcome().whenComplete((response, e) -> {
+      if (e != null) {
+        future.fail((HoldfastException) e);
+        return;
+      }
+      Session session = new Session(new Session.Setup(transport, timers, config.clock,
+          config.namespace, config.ttl.toNanos(), config.safetyMargin.toNanos(), this::execute,
+          telemetry::lost), response);
+      boolean wanted;
+      lock.lock();
+      try {
+        wanted = !closed;
+        sessions.removeIf(Session::hasEnded);
+        sessions.add(session);
+      } finally {
+        lock.unlock();
+      }
+      if (wanted) {
+        session.start();
+        future.complete(session);
+      } else {
+        session.close(callTimeout());
+        future.fail(Reason.CLOSED.exception("the client is closed"));
+      }
+    });
+    return call;
+  }
+
+  /** One caller's wait for the session to open. */
+  private final class SessionWait implements PendingCall<Session> {
+    private final CompletableFuture<Session> outcome = new CompletableFuture<>();
+    private final SessionFuture future;
+
+    SessionWait(SessionFuture future) {
+      this.future = future;
+    }
+
+    void start() {
+      track(this);
+      future.done.whenComplete((session, e) -> {
+        if (e == null) {
+          outcome.complete(session);
+        } else {
+          outcome.completeExceptionally(e);
+        }
+      });
+      if (outcome.isDone()) {
+        removeWaiter();
+        return;
+      }
+      Cancellable timeoutTimer = timers.schedule(callTimeout(), () -> abort(
+          CallErrors.timeout("timed out opening a session", transport.lastError())));
+      outcome.whenComplete((session, e) -> {
+        timeoutTimer.cancel();
+        removeWaiter();
+      });
+    }
+
+    private void removeWaiter() {
+      PendingCall<?> unwanted = null;
+      lock.lock();
+      try {
+        if (--future.waiters == 0 && !future.done.isDone()) {
+          unwanted = future.call;
+          if (current == future) {
+            current = null;
+          }
+        }
+      } finally {
+        lock.unlock();
+      }
+      if (unwanted != null) {
+        unwanted.abort(Reason.CANCELLED.exception("open session"));
+      }
+    }
+
+    @Override
+    public CompletableFuture<Session> outcome() {
+      return outcome;
+    }
+
+    @Override
+    public void abort(HoldfastException error) {
+      outcome.completeExceptionally(error);
+    }
+  }
+
+  // Owners.
+
+  /** Returns the calling thread's owner. */
+  OwnerImpl threadOwner() {
+    return threadScope().owner(List.of());
+  }
+
+  ThreadScope threadScope() {
+    return threads.get(() -> new ThreadScope(this));
+  }
+
+  OwnerImpl owner(dev.holdfast.Owner supplied) {
+    if (supplied instanceof OwnerImpl owner && owner.core == this) {
+      return owner;
+    }
+    throw Reason.INVALID_ARGUMENT.exception(
+        new Details().message("owner: was not created by this client").field("owner", ""));
+  }
+
+  HandleImpl parent(dev.holdfast.Handle supplied) {
+    if (supplied instanceof HandleImpl handle && handle.owner().core == this) {
+      return handle;
+    }
+    throw Reason.INVALID_ARGUMENT.exception(new Details()
+        .message("parent: the handle belongs to another client").field("parent", "a handle of this client"));
+  }
+
+  // Pending calls.
+
+  /** Starts an RPC that is retried until the call timeout. */
+  <Q, A> RetryingCall<Q, A> call(CallKind kind, Method<Q, A> method, Q request, String label) {
+    return start(kind, method, request, label,
+        kind == CallKind.ADMIN ? Math.max(callTimeout(), kind.timeout()) : callTimeout());
+  }
+
+  /** Starts an RPC that is retried until the given timeout, in nanoseconds. */
+  <Q, A> RetryingCall<Q, A> start(CallKind kind, Method<Q, A> method, Q request, String label, long timeout) {
+    lock.lock();
+    try {
+      if (closed) {
+        throw Reason.CLOSED.exception("the client is closed");
+      }
+    } finally {
+      lock.unlock();
+    }
+    return track(RetryingCall.start(transport, timers, kind, method, request, label, timeout));
+  }
+
+  /** Registers a call to be aborted when the client closes. */
+  <T, W extends PendingCall<T>> W track(W call) {
+    pendingCalls.add(call);
+    call.outcome().whenComplete((v, e) -> pendingCalls.remove(call));
+    if (closed) { // close may have run before the call was registered
+      call.abort(Reason.CLOSED.exception("the client is closed"));
+    }
+    return call;
+  }
+
+  /** Blocks until the call completes; see {@link Await#outcome}. */
+  <T> T await(PendingCall<T> call, String label, Duration timeout) {
+    return Await.outcome(call, label, timeout, transport::lastError);
+  }
+
+  <T> T awaitUninterruptibly(PendingCall<T> call, String label, Duration timeout) {
+    return Await.uninterruptibly(call, label, timeout, transport::lastError);
+  }
+
+  /**
+   * Returns a user-facing future that is completed on the executor. If the user completes it first, the call is
+   * aborted, and a result that arrives anyway is passed to {@code discard}.
+   */
+  <T> CompletableFuture<T> toFuture(PendingCall<T> call, String label, Consumer<T> discard) {
+    return toFuture(new CompletableFuture<>(), call, label, discard);
+  }
+
+  /** Like {@link #expose(Waiting, String, Consumer)}, with a future supplied by the caller. */
+  <T> CompletableFuture<T> toFuture(CompletableFuture<T> out, PendingCall<T> call, String label, Consumer<T> discard) {
+    call.outcome().whenComplete((value, e) -> execute(() -> {
+      if (e != null) {
+        out.completeExceptionally(e);
+      } else if (!out.complete(value)) {
+        discard.accept(value);
+      }
+    }));
+    out.whenComplete((value, e) -> {
+      if (!call.outcome().isDone()) {
+        call.abort(Reason.CANCELLED.exception(new Details().message(label).cause(e)));
+      }
+    });
+    return out;
+  }
+
+  // Shutdown.
+
+  /** Closes the session, aborts pending calls, and stops threads and connections. Later callers wait for the first. */
+  void close() {
+    boolean alreadyClosed;
+    SessionFuture last;
+    List<Session> all;
+    lock.lock();
+    try {
+      alreadyClosed = closed;
+      closed = true;
+      last = current;
+      all = List.copyOf(sessions);
+    } finally {
+      lock.unlock();
+    }
+    long timeout = Math.max(callTimeout(), Config.RELEASE_GRACE);
+    if (alreadyClosed) {
+      Await.uninterruptibly(closeDone, timeout, this::closeTimeoutError);
+      return;
+    }
+    transport.prober.stop(); // the cancellations below must not trigger probes
+    CompletableFuture<?>[] closes =
+        all.stream().map(s -> s.close(timeout)).toArray(CompletableFuture<?>[]::new);
+    List.copyOf(pendingCalls).forEach(env -> env.abort(Reason.CLOSED.exception("the client is closed")));
+    clusterCheck.close();
+    if (last != null && last.call != null) {
+      last.call.abort(Reason.CLOSED.exception("the client is closed"));
+    }
+    try {
+      Await.uninterruptibly(CompletableFuture.allOf(closes), timeout, this::closeTimeoutError);
+    } finally {
+      transport.close();
+      timers.close();
+      if (defaultExecutor != null) {
+        defaultExecutor.shutdown();
+      }
+      closeDone.complete(null);
+    }
+  }
+
+  private HoldfastException closeTimeoutError() {
+    return CallErrors.timeout("close: timed out; held locks will be released when the session expires",
+        transport.lastError());
+  }
+}

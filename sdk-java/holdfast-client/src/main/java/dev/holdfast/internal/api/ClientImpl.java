@@ -1,0 +1,193 @@
+package dev.holdfast.internal.api;
+
+import dev.holdfast.AcquireOptions;
+import dev.holdfast.Admin;
+import dev.holdfast.Claim;
+import dev.holdfast.Election;
+import dev.holdfast.HoldfastClient;
+import dev.holdfast.HoldfastLock;
+import dev.holdfast.Mode;
+import dev.holdfast.Owner;
+import dev.holdfast.Watch;
+import dev.holdfast.info.DetachedGrant;
+import dev.holdfast.info.Explanation;
+import dev.holdfast.info.LockEvent;
+import dev.holdfast.info.LockInfo;
+import dev.holdfast.info.SessionInfo;
+import dev.holdfast.internal.common.Config;
+import dev.holdfast.internal.session.Session;
+import java.util.Arrays;
+import java.util.List;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.locks.ReadWriteLock;
+import java.util.function.Function;
+import java.util.stream.Stream;
+
+/** Implements {@link HoldfastClient} by delegating to the other classes in this package. */
+public final class ClientImpl implements HoldfastClient {
+  private final ClientCore core;
+  private final Reads reads;
+  private final Runner runs;
+  private final Detached detached;
+
+  /** Creates a client, which takes ownership of the configuration. */
+  public ClientImpl(Config config) {
+    if (config.executor != null) {
+      config.executor = ClientCore.neverInline(config.executor);
+    }
+    core = new ClientCore(config);
+    reads = new Reads(core);
+    runs = new Runner(core);
+    detached = new Detached(core);
+  }
+
+  /** Visible for testing. */
+  public ClientCore core() {
+    return core;
+  }
+
+  @Override
+  public HoldfastLock lock(String name) {
+    return new LockImpl(core, List.of(new Claim(name, Mode.EXCLUSIVE)), AcquireOptions.defaults());
+  }
+
+  @Override
+  public HoldfastLock lockAll(HoldfastLock... locks) {
+    AcquireOptions options = locks.length == 0 ? AcquireOptions.defaults() : locks[0].options();
+    List<Claim> claims = Arrays.stream(locks).flatMap(l -> l.claims().stream()).toList();
+    return new LockImpl(core, claims, options);
+  }
+
+  @Override
+  public HoldfastLock lockAll(String... names) {
+    return lockAll(Arrays.stream(names).map(this::lock).toArray(HoldfastLock[]::new));
+  }
+
+  @Override
+  public ReadWriteLock readWriteLock(String name) {
+    return new LockViewImpl.ReadWrite(lock(name));
+  }
+
+  @Override
+  public Owner newOwner() {
+    return new OwnerImpl(core);
+  }
+
+  @Override
+  public <T> T run(Callable<T> work) throws Exception {
+    return runs.run(work);
+  }
+
+  @Override
+  public <T> CompletableFuture<T> runAsync(Function<Owner, ? extends CompletionStage<T>> work) {
+    return runs.runAsync(work);
+  }
+
+  @Override
+  public DetachedGrant acquireDetached(HoldfastLock lock) {
+    return detached.acquire(lock.claims(), lock.options());
+  }
+
+  @Override
+  public CompletableFuture<DetachedGrant> acquireDetachedAsync(HoldfastLock lock) {
+    return detached.acquireAsync(lock.claims(), lock.options());
+  }
+
+  @Override
+  public DetachedGrant renewDetached(String ref) {
+    return detached.renew(ref);
+  }
+
+  @Override
+  public CompletableFuture<DetachedGrant> renewDetachedAsync(String ref) {
+    return detached.renewAsync(ref);
+  }
+
+  @Override
+  public int releaseDetached(String ref) {
+    return detached.release(ref);
+  }
+
+  @Override
+  public CompletableFuture<Integer> releaseDetachedAsync(String ref) {
+    return detached.releaseAsync(ref);
+  }
+
+  @Override
+  public Election election(String name, AcquireOptions options) {
+    return new ElectionImpl(this, core, name, options);
+  }
+
+  @Override
+  public long sessionId() {
+    Session live = core.liveSession();
+    return live != null ? live.id : core.await(core.session(), "open session", null).id;
+  }
+
+  @Override
+  public LockInfo getLock(String name, boolean stale) {
+    return reads.lock(name, stale);
+  }
+
+  @Override
+  public CompletableFuture<LockInfo> getLockAsync(String name) {
+    return reads.lockAsync(name);
+  }
+
+  @Override
+  public Stream<LockInfo> listLocks(String prefix, int pageSize, boolean stale) {
+    return reads.locks(prefix, pageSize, stale);
+  }
+
+  @Override
+  public CompletableFuture<List<LockInfo>> listLocksAsync(String prefix) {
+    return reads.locksAsync(prefix);
+  }
+
+  @Override
+  public Stream<SessionInfo> listSessions() {
+    return reads.sessions();
+  }
+
+  @Override
+  public CompletableFuture<List<SessionInfo>> listSessionsAsync() {
+    return reads.sessionsAsync();
+  }
+
+  @Override
+  public Watch<LockEvent> watch(String prefix, String cursor) {
+    return new WatchImpl(core, prefix, cursor).start();
+  }
+
+  @Override
+  public Explanation explainLock(String name) {
+    return reads.explain(reads.lastWaiter(name));
+  }
+
+  @Override
+  public CompletableFuture<Explanation> explainLockAsync(String name) {
+    return reads.explainAsync(reads.lastWaiter(name));
+  }
+
+  @Override
+  public Explanation explainRequest(long sessionId, long requestId) {
+    return reads.explain(Reads.waiter(sessionId, requestId));
+  }
+
+  @Override
+  public CompletableFuture<Explanation> explainRequestAsync(long sessionId, long requestId) {
+    return reads.explainAsync(Reads.waiter(sessionId, requestId));
+  }
+
+  @Override
+  public Admin admin() {
+    return new AdminImpl(core);
+  }
+
+  @Override
+  public void close() {
+    core.close();
+  }
+}

@@ -1,0 +1,263 @@
+package dev.holdfast.internal.api;
+
+import dev.holdfast.AcquireOptions;
+import dev.holdfast.Claim;
+import dev.holdfast.Mode;
+import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.InvalidArgumentException;
+import dev.holdfast.errors.Reason;
+import dev.holdfast.internal.common.PendingCall;
+import dev.holdfast.internal.session.Hold;
+import dev.holdfast.internal.session.Op;
+import dev.holdfast.internal.session.Session;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.locks.ReentrantLock;
+
+/**
+ * A mode conversion in progress. Conversions of one hold are serialized: the next starts only when the previous
+ * outcome is known, even if its caller has cancelled. Thread-safe.
+ *
+ * <p>Neither S nor IX covers the other, so a direct conversion between them could not be undone safely. The client
+ * upgrades to SIX instead, and downgrades from there once the caller is certain to see success (HF-11.5).
+ */
+final class ConvertCall implements PendingCall<Void> {
+  private final ClientCore core;
+  private final HandleImpl handle;
+  private final String name;
+  private final Mode mode; // null drops the claim
+  private final AcquireOptions options;
+  private final CompletableFuture<Void> outcome = new CompletableFuture<>();
+  private final ReentrantLock lock = new ReentrantLock(); // taken before the session lock
+  private CompletableFuture<Void> slot;
+  private List<Hold> parents = List.of(); // the request's parents (HF-5.4); set before queueing
+  private Op op;
+  private boolean aborted;
+
+  private ConvertCall(ClientCore core, HandleImpl handle, String name, Mode mode, AcquireOptions options) {
+    this.core = core;
+    this.handle = handle;
+    this.name = name;
+    this.mode = mode;
+    this.options = options;
+  }
+
+  static ConvertCall start(ClientCore core, HandleImpl handle, String name, Mode mode,
+      AcquireOptions options) {
+    ConvertCall conversion = new ConvertCall(core, handle, name, mode, options);
+    try {
+      options.parent().map(core::parent).ifPresent(parent ->
+          conversion.parents = OwnerImpl.childOf(parent).parents(handle.hold.session, handle.claims()));
+      conversion.queue();
+    } catch (InvalidArgumentException e) {
+      conversion.outcome.completeExceptionally(e);
+    }
+    return conversion;
+  }
+
+  private void queue() {
+    Hold hold = handle.hold;
+    CompletableFuture<Void> acquired;
+    hold.session.lock();
+    try {
+      acquired = hold.acquireConversionSlot();
+    } finally {
+      hold.session.unlock();
+    }
+    lock.lock();
+    try {
+      slot = acquired;
+    } finally {
+      lock.unlock();
+    }
+    acquired.whenComplete((v, e) -> convert());
+  }
+
+  private void convert() {
+    Hold hold = handle.hold;
+    Op created = null;
+    HoldfastException error = null;
+    lock.lock();
+    hold.session.lock();
+    try {
+      error = aborted ? Reason.CANCELLED.exception("convert " + name) : handle.notHeldError();
+      if (error == null && hold.session.ended != null) {
+        error = hold.session.ended;
+      }
+      created = error == null ? buildOp(hold) : null;
+      if (created == null) {
+        hold.nextConversion();
+      } else {
+        hold.undoable.remove(name); // this conversion supersedes any earlier one
+        if (created.isUpgrade()) {
+          hold.undoable.put(name, created);
+        }
+        if (created.isDowngrade()) {
+          hold.session.downgrades.start(created);
+        }
+        op = created;
+        hold.session.batcher.submit(created);
+      }
+    } finally {
+      hold.session.unlock();
+      lock.unlock();
+    }
+    if (error != null) {
+      outcome.completeExceptionally(error);
+    } else if (created == null) {
+      outcome.complete(null);
+    } else {
+      Op sent = created;
+      sent.done.whenComplete((done, e) -> onDone(sent));
+    }
+  }
+
+  /** Returns the operation to send, or null if it would only weaken a mode that other handles rely on. */
+  private Op buildOp(Hold hold) {
+    Mode before = hold.mode(name);
+    if (hold.handleCount > 1 && before != null) {
+      if (mode == null) {
+        return null;
+      }
+      if (before.covers(mode)) {
+        hold.pinModes(List.of(new Claim(name, mode)));
+        return null;
+      }
+    }
+    boolean throughSix = mode != null && before != null && !mode.covers(before) && !before.covers(mode);
+    Mode target = throughSix ? Mode.SHARED_INTENTION_EXCLUSIVE : mode;
+    Op created = Op.convert(hold, name, target, options, AcquireCall.serverWait(options), parents);
+    created.previousMode = before;
+    created.finalMode = throughSix ? mode : null;
+    return created;
+  }
+
+  private void onDone(Op created) {
+    if (created.finalStep != null && !created.finalStep.done.isDone()) {
+      created.finalStep.done.whenComplete((done, e) -> onDone(created));
+      return;
+    }
+    HoldfastException lost = handle.loss();
+    if (lost != null) {
+      outcome.completeExceptionally(lost);
+    } else if (created.error == null) {
+      outcome.complete(null);
+    } else if (created.error.reason() == Reason.WAIT_LIMIT_REACHED && options.waitLimit().isEmpty()
+        && !outcome.isDone()) {
+      lock.lock();
+      try {
+        op = null;
+      } finally {
+        lock.unlock();
+      }
+      queue(); // only the server's maximum wait has elapsed; the caller set no limit
+    } else {
+      outcome.completeExceptionally(created.error);
+    }
+  }
+
+  /** Reverts an upgrade that succeeded but was cancelled before the caller saw the result. */
+  void undo() {
+    Hold hold = handle.hold;
+    lock.lock();
+    hold.session.lock();
+    try {
+      Op created = op;
+      if (created != null && created.settled && created.error == null && hold.undoable.get(name) == created) {
+        hold.acquireConversionSlot().whenComplete((v, e) -> undo(created));
+      }
+    } finally {
+      hold.session.unlock();
+      lock.unlock();
+    }
+  }
+
+  /** Runs while holding the conversion slot. */
+  private static void undo(Op created) {
+    Session session = created.hold.session;
+    session.lock();
+    try {
+      if (!session.outcomes.undo(created)) {
+        created.hold.nextConversion();
+      }
+    } finally {
+      session.unlock();
+    }
+  }
+
+  @Override
+  public CompletableFuture<Void> outcome() {
+    return outcome;
+  }
+
+  /**
+   * Prevents the downgrade from SIX, because the caller is aborting. Returns false if the downgrade has already
+   * started, in which case the caller must see success.
+   */
+  private boolean keepOldMode() {
+    lock.lock();
+    handle.hold.session.lock();
+    try {
+      aborted = true;
+      if (op == null) {
+        return true;
+      }
+      op.finalMode = null;
+      return op.finalStep == null || op.hold.lost != null;
+    } finally {
+      handle.hold.session.unlock();
+      lock.unlock();
+    }
+  }
+
+  /** Returns a future for the caller that succeeds if it is cancelled or times out too late. */
+  CompletableFuture<Void> newFuture() {
+    return new CompletableFuture<>() {
+      @Override
+      public boolean cancel(boolean mayInterrupt) {
+        succeedIfCommitted();
+        return super.cancel(mayInterrupt);
+      }
+
+      @Override
+      public boolean completeExceptionally(Throwable e) {
+        succeedIfCommitted();
+        return super.completeExceptionally(e);
+      }
+
+      private void succeedIfCommitted() {
+        if (!keepOldMode()) {
+          complete(null);
+        }
+      }
+    };
+  }
+
+  @Override
+  public void abort(HoldfastException error) {
+    boolean committed;
+    Session session = handle.hold.session;
+    lock.lock();
+    session.lock();
+    try {
+      committed = !keepOldMode();
+      if (op == null && slot != null && !slot.isDone()) {
+        handle.hold.leaveConversionQueue(slot);
+      }
+      if (op != null && op.settled && op.finalStep == null) {
+        return; // the outcome arrived first and takes precedence
+      }
+      if (op != null && !op.settled) {
+        session.batcher.abandon(op, error);
+      }
+    } finally {
+      session.unlock();
+      lock.unlock();
+    }
+    if (committed) {
+      outcome.complete(null);
+    } else {
+      outcome.completeExceptionally(error);
+    }
+  }
+}

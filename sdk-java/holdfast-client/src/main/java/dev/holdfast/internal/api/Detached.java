@@ -1,0 +1,270 @@
+package dev.holdfast.internal.api;
+
+import dev.holdfast.AcquireOptions;
+import dev.holdfast.Claim;
+import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.HoldfastException.Details;
+import dev.holdfast.errors.NotHolderException;
+import dev.holdfast.errors.Reason;
+import dev.holdfast.errors.SessionExpiredException;
+import dev.holdfast.info.DetachedGrant;
+import dev.holdfast.internal.common.Cancellable;
+import dev.holdfast.internal.common.Config;
+import dev.holdfast.internal.common.Labels;
+import dev.holdfast.internal.common.PendingCall;
+import dev.holdfast.internal.common.ProtoConv;
+import dev.holdfast.internal.gen.LockProto.AcquireRequest;
+import dev.holdfast.internal.gen.LockProto.AcquireResponse;
+import dev.holdfast.internal.gen.LockProto.ReleaseRequest;
+import dev.holdfast.internal.gen.LockProto.ReleaseResponse;
+import dev.holdfast.internal.gen.LockProto.RenewRequest;
+import dev.holdfast.internal.gen.LockProto.RenewResponse;
+import dev.holdfast.internal.gen.TypesProto.EndReason;
+import dev.holdfast.internal.gen.TypesProto.Grant;
+import dev.holdfast.internal.gen.TypesProto.Outcome;
+import dev.holdfast.internal.session.Op;
+import dev.holdfast.internal.session.Outcomes;
+import dev.holdfast.internal.transport.Backoff;
+import dev.holdfast.internal.transport.CallErrors;
+import dev.holdfast.internal.transport.CallKind;
+import dev.holdfast.internal.transport.Method;
+import dev.holdfast.internal.transport.RetryingCall;
+import dev.holdfast.internal.transport.RpcClient;
+import java.math.BigInteger;
+import java.time.Duration;
+import java.util.List;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ThreadLocalRandom;
+
+/** Acquires, renews and releases detached grants, which use unary RPCs instead of the client's session. */
+final class Detached {
+  private final ClientCore core;
+
+  Detached(ClientCore core) {
+    this.core = core;
+  }
+
+  private static DetachedGrant toDetachedGrant(Grant g, long sessionId) {
+    return new DetachedGrant(ProtoConv.toGrantInfo(g), sessionId);
+  }
+
+  // Acquire.
+
+  private static void validate(List<Claim> claims, AcquireOptions o) {
+    AcquireCall.validate(claims, o);
+    if (o.parent().isPresent()) {
+      throw Reason.INVALID_ARGUMENT.exception(new Details()
+          .message("parent: a detached grant cannot be nested").field("parent", "not with acquireDetached"));
+    }
+  }
+
+  DetachedGrant acquire(List<Claim> claims, AcquireOptions o) {
+    validate(claims, o);
+    DetachedAcquire acquiring = core.track(new DetachedAcquire(claims, o));
+    core.clusterCheck.guard(acquiring.outcome, acquiring::submit);
+    return core.await(acquiring, acquiring.label, AcquireCall.clientTimeout(core, o));
+  }
+
+  CompletableFuture<DetachedGrant> acquireAsync(List<Claim> claims, AcquireOptions o) {
+    try {
+      validate(claims, o);
+    } catch (HoldfastException e) {
+      return CompletableFuture.failedFuture(e);
+    }
+    DetachedAcquire acquiring = core.track(new DetachedAcquire(claims, o));
+    core.clusterCheck.guard(acquiring.outcome, acquiring::submit);
+    Duration timeout = AcquireCall.clientTimeout(core, o);
+    if (timeout != null) {
+      Cancellable timeoutTimer = core.timers.schedule(Await.saturatedNanos(timeout), () -> acquiring.abort(
+          Reason.UNAVAILABLE.exception(acquiring.label + ": timed out")));
+      acquiring.outcome.whenComplete((v, e) -> timeoutTimer.cancel());
+    }
+    return core.toFuture(acquiring, acquiring.label, late -> { }); // an unclaimed grant expires with its TTL
+  }
+
+  /**
+   * A detached acquire. The server cancels a wait when its connection breaks (HF-4.12), so such waits are
+   * resubmitted.
+   */
+  private final class DetachedAcquire implements PendingCall<DetachedGrant> {
+    private final List<Claim> claims;
+    private final AcquireOptions options;
+    private final String label;
+    private final long startedAt = core.config.clock.now();
+    private final CompletableFuture<DetachedGrant> outcome = new CompletableFuture<>();
+    private volatile Cancellable currentStep = Cancellable.NOOP;
+    private int attempts;
+
+    DetachedAcquire(List<Claim> claims, AcquireOptions options) {
+      this.claims = claims;
+      this.options = options;
+      label = Labels.of(claims);
+    }
+
+    /** Submits one logical request. Its retries share a nonce. */
+    void submit() {
+      Duration wait = AcquireCall.serverWait(options);
+      if (attempts > 0 && options.waitLimit().isPresent()) {
+        wait = wait.minusNanos(core.config.clock.now() - startedAt);
+        if (wait.isNegative() || wait.isZero()) {
+          outcome.completeExceptionally(
+              Reason.WAIT_LIMIT_REACHED.exception(label + ": the wait limit has passed"));
+          return;
+        }
+      }
+      attempts++;
+      AcquireRequest.Builder request = Op.request(claims, options, wait)
+          .setNamespace(core.config.namespace)
+          .setNonce(options.nonce().isEmpty() ? UUID.randomUUID().toString() : options.nonce());
+      options.detachedTtl().ifPresent(ttl -> request.setTtl(ProtoConv.toProto(ttl)));
+      RetryingCall<AcquireRequest, AcquireResponse> call = RetryingCall.start(core.transport, core.timers,
+          CallKind.WAIT, Method.ACQUIRE, request.build(), label, 0);
+      setCurrentStep(() -> call.abort(Reason.CANCELLED.exception(label)));
+      call.outcome().whenComplete((response, e) -> {
+        if (e != null) {
+          outcome.completeExceptionally(e);
+        } else {
+          onResponse(response.message());
+        }
+      });
+    }
+
+    private void onResponse(AcquireResponse response) {
+      Outcome kind = response.getOutcome();
+      boolean cancelled = kind == Outcome.OUTCOME_CANCELLED
+          || kind == Outcome.OUTCOME_WAIT_LIMIT_REACHED && options.waitLimit().isEmpty();
+      if (kind == Outcome.OUTCOME_GRANTED) {
+        onGranted(response);
+      } else if (cancelled && options.nonce().isEmpty()) {
+        setCurrentStep(core.timers.schedule(Backoff.after(attempts), this::submit));
+      } else {
+        outcome.completeExceptionally(Outcomes.toError(label, response));
+      }
+    }
+
+    private void onGranted(AcquireResponse response) {
+      if (response.getEnded() == EndReason.END_REASON_UNSPECIFIED) {
+        outcome.complete(toDetachedGrant(response.getGrant(), response.getSessionId()));
+        return;
+      }
+      outcome.completeExceptionally(Reason.NOT_HOLDER.exception(new Details()
+          .ended(ProtoConv.toEndReason(response.getEnded()))
+          .message(label + ": the grant for this nonce has already ended")
+          .hint("acquire with another nonce")));
+    }
+
+    private void setCurrentStep(Cancellable step) {
+      currentStep = step;
+      if (outcome.isDone()) {
+        step.cancel();
+      }
+    }
+
+    @Override
+    public CompletableFuture<DetachedGrant> outcome() {
+      return outcome;
+    }
+
+    @Override
+    public void abort(HoldfastException error) {
+      if (outcome.completeExceptionally(error)) {
+        currentStep.cancel();
+      }
+    }
+  }
+
+  /** A parsed {@link DetachedGrant#ref}. */
+  record Ref(long grantId, long sessionId) {
+    static Ref parse(String ref) {
+      if (ref.matches("[1-9][0-9]*-[1-9][0-9]*")) {
+        String[] parts = ref.split("-", 2);
+        BigInteger grant = new BigInteger(parts[0]);
+        BigInteger session = new BigInteger(parts[1]);
+        if (grant.max(session).bitLength() < Long.SIZE) {
+          return new Ref(grant.longValue(), session.longValue());
+        }
+      }
+      throw Reason.INVALID_ARGUMENT.exception(new Details()
+          .message("ref: \"" + ref + "\" is not of the form GRANT-SESSION").field("ref", "GRANT-SESSION")
+          .hint("a grant ID alone is not enough; use the reference of the handle or detached grant"));
+    }
+  }
+
+  // Renew.
+
+  private PendingCall<RpcClient.Response<RenewResponse>> startRenew(Ref ref) {
+    RenewRequest request = RenewRequest.newBuilder().setGrantId(ref.grantId()).setSessionId(ref.sessionId())
+        .setNamespace(core.config.namespace).build();
+    return core.call(CallKind.DETACHED, Method.RENEW, request, "renew grant " + ref.grantId());
+  }
+
+  DetachedGrant renew(String text) {
+    Ref ref = Ref.parse(text);
+    return toDetachedGrant(core.await(startRenew(ref), "renew grant " + text, null).message().getGrant(),
+        ref.sessionId());
+  }
+
+  CompletableFuture<DetachedGrant> renewAsync(String text) {
+    Ref ref;
+    try {
+      ref = Ref.parse(text);
+    } catch (HoldfastException e) {
+      return CompletableFuture.failedFuture(e);
+    }
+    return Reads.mapped(core.toFuture(startRenew(ref), "renew grant " + text, late -> { }),
+        response -> toDetachedGrant(response.message().getGrant(), ref.sessionId()));
+  }
+
+  // Release.
+
+  int release(String text) {
+    CompletableFuture<Integer> released = startRelease(Ref.parse(text));
+    Await.uninterruptibly(released, releaseTimeout(), () -> CallErrors.timeout(
+        "release grant " + text + ": timed out", core.transport.lastError()));
+    return released.join();
+  }
+
+  CompletableFuture<Integer> releaseAsync(String text) {
+    Ref ref;
+    try {
+      ref = Ref.parse(text);
+    } catch (HoldfastException e) {
+      return CompletableFuture.failedFuture(e);
+    }
+    CompletableFuture<Integer> out = new CompletableFuture<>();
+    startRelease(ref).whenComplete((depth, e) -> core.execute(() -> {
+      if (e == null) {
+        out.complete(depth);
+      } else {
+        out.completeExceptionally(e);
+      }
+    }));
+    return out;
+  }
+
+  private long releaseTimeout() {
+    return Math.max(Config.RELEASE_GRACE, core.callTimeout());
+  }
+
+  private CompletableFuture<Integer> startRelease(Ref ref) {
+    // No client tracks the request IDs of an implicit session, so pick a random one. The acquire used ID 1.
+    long requestId = ThreadLocalRandom.current().nextLong(1L << 32, 1L << 62);
+    ReleaseRequest request = ReleaseRequest.newBuilder().setGrantId(ref.grantId()).setSessionId(ref.sessionId())
+        .setNamespace(core.config.namespace).setRequestId(requestId).build();
+    RetryingCall<ReleaseRequest, ReleaseResponse> call = core.start(CallKind.DETACHED, Method.RELEASE, request,
+        "release grant " + ref.grantId(), releaseTimeout());
+    CompletableFuture<Integer> released = new CompletableFuture<>();
+    call.outcome().whenComplete((response, e) -> {
+      boolean ended = e instanceof NotHolderException || e instanceof SessionExpiredException;
+      if (e == null) {
+        released.complete(response.message().getDepth());
+      } else if (ended && call.wasRetried()) {
+        released.complete(0);
+      } else {
+        released.completeExceptionally(e);
+      }
+    });
+    return released;
+  }
+}

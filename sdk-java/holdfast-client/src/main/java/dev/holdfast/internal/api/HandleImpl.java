@@ -1,0 +1,412 @@
+package dev.holdfast.internal.api;
+
+import dev.holdfast.AcquireOptions;
+import dev.holdfast.Claim;
+import dev.holdfast.Handle;
+import dev.holdfast.LostReason;
+import dev.holdfast.Mode;
+import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.Reason;
+import dev.holdfast.internal.common.Cancellable;
+import dev.holdfast.internal.common.Config;
+import dev.holdfast.internal.common.PendingCall;
+import dev.holdfast.internal.session.Hold;
+import dev.holdfast.internal.session.Op;
+import dev.holdfast.internal.session.Session;
+import dev.holdfast.internal.transport.CallErrors;
+import java.time.Duration;
+import java.util.Iterator;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.atomic.AtomicLong;
+
+/** Implements {@link Handle} as one counted reference to a {@link Hold}. Thread-safe. */
+final class HandleImpl implements Handle {
+  private static final AtomicLong NEXT_SEQUENCE = new AtomicLong();
+
+  final Hold hold;
+  /** Orders an owner's handles: earlier ones enclose later ones. */
+  final long sequence = NEXT_SEQUENCE.getAndIncrement();
+  private final ClientCore core;
+  private final OwnerImpl owner;
+  private final long acquiredAt = System.nanoTime();
+  private final Telemetry.HoldSpan span;
+  private final Hold.Listeners listeners;
+  volatile RunScope run; // the enclosing run, or null
+  private boolean released; // guarded by the session's lock
+
+  HandleImpl(ClientCore core, Hold hold, OwnerImpl owner) {
+    this.core = core;
+    this.hold = hold;
+    this.owner = owner;
+    listeners = hold.addListeners();
+    span = core.telemetry.startHold(hold, listeners.loss);
+    owner.handles.put(sequence, this);
+    listeners.loss.thenRun(() -> owner.handles.remove(sequence));
+  }
+
+  @Override
+  public List<Claim> claims() {
+    return hold.claims;
+  }
+
+  @Override
+  public long token() {
+    return hold.token;
+  }
+
+  @Override
+  public long grantId() {
+    return hold.id;
+  }
+
+  @Override
+  public long sessionId() {
+    return hold.session.id;
+  }
+
+  @Override
+  public OwnerImpl owner() {
+    return owner;
+  }
+
+  /** Returns the RELEASED or LOST error for this handle, or null if it is held. */
+  HoldfastException notHeldError() {
+    hold.session.lock();
+    try {
+      return released ? Reason.RELEASED.exception(hold.name + " was released") : hold.check();
+    } finally {
+      hold.session.unlock();
+    }
+  }
+
+  /** Checks the hold's deadline and returns its loss, or null. Ignores whether this handle was released. */
+  HoldfastException loss() {
+    hold.session.lock();
+    try {
+      return hold.check();
+    } finally {
+      hold.session.unlock();
+    }
+  }
+
+  @Override
+  public void check() {
+    HoldfastException error = notHeldError();
+    if (error != null) {
+      throw Await.withCallerStack(error);
+    }
+  }
+
+  @Override
+  public boolean isHeld() {
+    return notHeldError() == null;
+  }
+
+  @Override
+  public Duration remaining() {
+    hold.session.lock();
+    try {
+      if (released || hold.check() != null) {
+        return Duration.ZERO;
+      }
+      long until = hold.tokenSources.stream().mapToLong(Hold::validUntil).reduce(hold.validUntil(), Math::min);
+      return Duration.ofNanos(Math.max(0, until - hold.session.clock.now()));
+    } finally {
+      hold.session.unlock();
+    }
+  }
+
+  @Override
+  public CompletionStage<LostReason> lost() {
+    return listeners.loss.minimalCompletionStage();
+  }
+
+  @Override
+  public Optional<LostReason> lostReason() {
+    hold.session.lock();
+    try {
+      return Optional.ofNullable(hold.lost).map(e -> e.lostReason());
+    } finally {
+      hold.session.unlock();
+    }
+  }
+
+  @Override
+  public boolean isAtRisk() {
+    hold.session.lock();
+    try {
+      return hold.session.atRisk && !released && hold.lost == null;
+    } finally {
+      hold.session.unlock();
+    }
+  }
+
+  @Override
+  public void onAtRisk(Runnable listener) {
+    Objects.requireNonNull(listener, "listener");
+    Runnable guarded = () -> {
+      if (isHeld()) {
+        listener.run();
+      }
+    };
+    hold.session.lock();
+    try {
+      if (released || hold.lost != null) {
+        return;
+      }
+      listeners.atRisk.add(guarded);
+      if (hold.session.atRisk) {
+        hold.session.dispatch(guarded);
+      }
+    } finally {
+      hold.session.unlock();
+    }
+  }
+
+  // Release.
+
+  @Override
+  public void release() {
+    Await.uninterruptibly(startRelease(), releaseTimeout(), this::releaseTimeoutError);
+  }
+
+  @Override
+  public CompletableFuture<Void> releaseAsync() {
+    CompletableFuture<Void> out = new CompletableFuture<>();
+    CompletableFuture<Void> done = startRelease();
+    Cancellable timeoutTimer = done.isDone() ? Cancellable.NOOP
+        : core.timers.schedule(releaseTimeout(), () -> done.completeExceptionally(releaseTimeoutError()));
+    done.whenComplete((v, e) -> {
+      timeoutTimer.cancel();
+      core.execute(() -> {
+        if (e == null) {
+          out.complete(null);
+        } else {
+          out.completeExceptionally(e);
+        }
+      });
+    });
+    return out;
+  }
+
+  private long releaseTimeout() {
+    return Math.max(core.callTimeout(), Config.RELEASE_GRACE);
+  }
+
+  private HoldfastException releaseTimeoutError() {
+    return CallErrors.timeout("release " + hold.name + ": timed out", core.transport.lastError());
+  }
+
+  /** Drops this handle's reference to the hold, and sends a release if one is due. */
+  private CompletableFuture<Void> startRelease() {
+    CompletableFuture<Void> done = new CompletableFuture<>();
+    Session session = hold.session;
+    Op op = null;
+    session.lock();
+    try {
+      if (!released) {
+        released = true;
+        hold.listeners.remove(listeners);
+        owner.handles.remove(sequence);
+        if ((run != null || owner.parent != null) && hold.lost != null && hold.lost.lostReason() == LostReason.VICTIM) {
+          owner.root.victim = true;
+        }
+        op = hold.releaseHandle();
+        if (op != null && session.ended == null) {
+          session.batcher.submit(op);
+        } else {
+          op = null; // no release is due, or the grant ended with the session
+        }
+        session.afterUnlock(() -> span.released(System.nanoTime() - acquiredAt));
+      }
+    } finally {
+      session.unlock();
+    }
+    if (run != null) {
+      run.remove(this);
+    }
+    if (op == null) {
+      done.complete(null);
+      return done;
+    }
+    Op sent = op;
+    sent.done.whenComplete((v, e) -> {
+      if (sent.error == null || isSessionEnd(sent.error.reason())) {
+        done.complete(null);
+      } else {
+        done.completeExceptionally(sent.error);
+      }
+    });
+    return done;
+  }
+
+  private static boolean isSessionEnd(Reason reason) {
+    return reason == Reason.SESSION_EXPIRED || reason == Reason.SESSION_NOT_FOUND
+        || reason == Reason.CLOSED;
+  }
+
+  @Override
+  public void close() {
+    HoldfastException lost = null;
+    hold.session.lock();
+    try {
+      lost = released ? null : hold.check();
+    } finally {
+      hold.session.unlock();
+    }
+    release();
+    if (lost != null) {
+      throw Await.withCallerStack(lost);
+    }
+  }
+
+  // Renewal and conversion.
+
+  @Override
+  public void renew() {
+    core.await(RenewCall.start(this), "renew " + hold.name, core.config.callTimeout);
+  }
+
+  @Override
+  public CompletableFuture<Void> renewAsync() {
+    PendingCall<Void> renewal;
+    try {
+      renewal = withTimeout(RenewCall.start(this), "renew " + hold.name, core.config.callTimeout);
+    } catch (HoldfastException lost) {
+      return CompletableFuture.failedFuture(lost);
+    }
+    return core.toFuture(renewal, "renew " + hold.name, v -> { });
+  }
+
+  /** Aborts an asynchronous call after a timeout (null for none). */
+  private <W extends PendingCall<?>> W withTimeout(W call, String label, Duration timeout) {
+    if (timeout != null && !call.outcome().isDone()) {
+      Cancellable timeoutTimer = core.timers.schedule(Await.saturatedNanos(timeout), () -> call.abort(
+          CallErrors.timeout(label + ": timed out", core.transport.lastError())));
+      call.outcome().whenComplete((v, e) -> timeoutTimer.cancel());
+    }
+    return call;
+  }
+
+  @Override
+  public void upgrade(AcquireOptions options) {
+    convertAll(Mode.EXCLUSIVE, options);
+  }
+
+  @Override
+  public void downgrade() {
+    convertAll(Mode.SHARED, AcquireOptions.defaults());
+  }
+
+  @Override
+  public CompletableFuture<Void> upgradeAsync(AcquireOptions options) {
+    return convertAllAsync(Mode.EXCLUSIVE, options);
+  }
+
+  @Override
+  public CompletableFuture<Void> downgradeAsync() {
+    return convertAllAsync(Mode.SHARED, AcquireOptions.defaults());
+  }
+
+  private CompletableFuture<Void> convertAllAsync(Mode mode, AcquireOptions options) {
+    HoldfastException error = notHeldError();
+    if (error != null) {
+      return CompletableFuture.failedFuture(Await.withCallerStack(error));
+    }
+    CompletableFuture<Void> out = new CompletableFuture<>();
+    convertNext(claimsToConvert(mode).iterator(), mode, options, out);
+    return out;
+  }
+
+  /**
+   * Returns the claims not in the given mode. An upgrade during another conversion includes all claims, because
+   * that conversion may be about to weaken one.
+   */
+  private List<Claim> claimsToConvert(Mode mode) {
+    hold.session.lock();
+    try {
+      if (hold.converting && mode == Mode.EXCLUSIVE) {
+        return hold.claims;
+      }
+      hold.pinModes(hold.claims.stream().filter(c -> c.mode() == mode).toList());
+      return hold.claims.stream().filter(c -> c.mode() != mode).toList();
+    } finally {
+      hold.session.unlock();
+    }
+  }
+
+  /** Converts the remaining claims in sequence, stopping on failure or cancellation. */
+  private void convertNext(Iterator<Claim> rest, Mode mode, AcquireOptions options, CompletableFuture<Void> out) {
+    if (!rest.hasNext()) {
+      out.complete(null);
+      return;
+    }
+    CompletableFuture<Void> conversion = convertAsync(rest.next().name(), mode, options);
+    out.whenComplete((v, e) -> conversion.cancel(false)); // no effect if already complete
+    conversion.whenComplete((v, e) -> {
+      if (e == null) {
+        convertNext(rest, mode, options, out);
+      } else {
+        out.completeExceptionally(e);
+      }
+    });
+  }
+
+  private void convertAll(Mode mode, AcquireOptions options) {
+    check();
+    for (Claim c : claimsToConvert(mode)) {
+      convert(c.name(), mode, options);
+    }
+  }
+
+  @Override
+  public void convert(String name, Mode mode, AcquireOptions options) {
+    Objects.requireNonNull(mode, "mode");
+    change(name, mode, options);
+  }
+
+  @Override
+  public void drop(String name) {
+    change(name, null, AcquireOptions.defaults());
+  }
+
+  /** Converts one claim, or drops it if the mode is null. */
+  private void change(String name, Mode mode, AcquireOptions options) {
+    check();
+    core.await(ConvertCall.start(core, this, name, mode, options), "convert " + name,
+        AcquireCall.clientTimeout(core, options));
+  }
+
+  @Override
+  public CompletableFuture<Void> convertAsync(String name, Mode mode, AcquireOptions options) {
+    Objects.requireNonNull(mode, "mode");
+    return changeAsync(name, mode, options);
+  }
+
+  @Override
+  public CompletableFuture<Void> dropAsync(String name) {
+    return changeAsync(name, null, AcquireOptions.defaults());
+  }
+
+  private CompletableFuture<Void> changeAsync(String name, Mode mode, AcquireOptions options) {
+    try {
+      check();
+    } catch (HoldfastException lost) {
+      return CompletableFuture.failedFuture(lost);
+    }
+    ConvertCall conversion = withTimeout(ConvertCall.start(core, this, name, mode, options),
+        "convert " + name, AcquireCall.clientTimeout(core, options));
+    CompletableFuture<Void> out = core.toFuture(conversion.newFuture(), conversion, "convert " + name,
+        done -> conversion.undo());
+    out.whenComplete((done, e) -> {
+      if (e != null) {
+        conversion.undo(); // not deferred to the executor, since the caller may convert again immediately
+      }
+    });
+    return out;
+  }
+}

@@ -1,0 +1,135 @@
+package dev.holdfast.internal.api;
+
+import dev.holdfast.AcquireOptions;
+import dev.holdfast.Handle;
+import dev.holdfast.HoldfastLock;
+import dev.holdfast.LockView;
+import dev.holdfast.errors.DeadlockVictimException;
+import dev.holdfast.errors.HeldException;
+import dev.holdfast.errors.LostException;
+import dev.holdfast.errors.WaitCancelledException;
+import dev.holdfast.errors.WaitLimitException;
+import dev.holdfast.internal.common.Labels;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.Condition;
+import java.util.concurrent.locks.ReadWriteLock;
+
+/** Implements {@link LockView} with a stack of handles per thread, stored in {@link ThreadScope}. */
+final class LockViewImpl implements LockView {
+  private final ClientCore core;
+  private final LockImpl lock;
+
+  /** An open handle and the view that acquired it. */
+  record Locked(LockViewImpl view, HandleImpl handle) {}
+
+  LockViewImpl(ClientCore core, LockImpl lock) {
+    this.core = core;
+    this.lock = lock;
+  }
+
+  /** A shared and an exclusive view of the same lock. */
+  record ReadWrite(LockView readLock, LockView writeLock) implements ReadWriteLock {
+    ReadWrite(HoldfastLock lock) {
+      this(lock.shared().asLock(), lock.exclusive().asLock());
+    }
+  }
+
+  /** Returns the thread's latest entry from this view or, failing that, from another view of the same lock. */
+  private Optional<Locked> last() {
+    return Optional.ofNullable(core.threadScope().locked.get(lock.claims()))
+        .map(stack -> stack.stream().filter(locked -> locked.view == this).findFirst().orElse(stack.peek()));
+  }
+
+  /** Returns the thread's owner, or the child scope that its views have already opened under the same parent. */
+  private OwnerImpl owner() {
+    return lock.options().parent().flatMap(parent -> core.threadScope().locked.values().stream().flatMap(Deque::stream)
+        .map(locked -> locked.handle.owner()).filter(owner -> owner.parent == parent).findAny())
+        .orElseGet(core::threadOwner);
+  }
+
+  private void acquire(AcquireOptions options, boolean interruptible) {
+    if (last().filter(l -> l.view == this).map(l -> l.handle.notHeldError())
+        .orElse(null) instanceof LostException lost) {
+      throw Await.withCallerStack(lost); // the caller expects re-entry, and a new grant would hide the loss (HF-11.3)
+    }
+    Locked locked = new Locked(this, lock.acquire(options, owner(), interruptible));
+    core.threadScope().locked.computeIfAbsent(lock.claims(), claims -> new ArrayDeque<>(1)).push(locked);
+  }
+
+  @Override
+  public void lock() {
+    acquire(lock.options(), false);
+  }
+
+  @Override
+  public void lockInterruptibly() throws InterruptedException {
+    try {
+      acquire(lock.options(), true);
+    } catch (WaitCancelledException e) {
+      throw interrupted(e);
+    }
+  }
+
+  private static InterruptedException interrupted(WaitCancelledException e) {
+    if (!Thread.interrupted()) {
+      throw e; // cancelled for a reason other than interruption
+    }
+    InterruptedException i = new InterruptedException(e.getMessage());
+    i.initCause(e);
+    return i;
+  }
+
+  @Override
+  public boolean tryLock() {
+    try {
+      acquire(lock.options().waitLimit(Duration.ZERO), false);
+      return true;
+    } catch (HeldException e) {
+      return false;
+    }
+  }
+
+  @Override
+  public boolean tryLock(long time, TimeUnit unit) throws InterruptedException {
+    if (time <= 0) {
+      if (Thread.interrupted()) {
+        throw new InterruptedException();
+      }
+      return tryLock();
+    }
+    try {
+      Duration limit = Duration.ofNanos(Math.min(unit.toNanos(time), AcquireCall.MAX_WAIT.toNanos()));
+      acquire(lock.options().waitLimit(limit), true);
+      return true;
+    } catch (WaitLimitException | DeadlockVictimException e) {
+      return false;
+    } catch (WaitCancelledException e) {
+      throw interrupted(e);
+    }
+  }
+
+  @Override
+  public void unlock() {
+    Locked last = last().orElseThrow(
+        () -> new IllegalMonitorStateException(Labels.of(lock.claims()) + " is not held by this thread"));
+    core.threadScope().locked.computeIfPresent(lock.claims(), (claims, stack) -> {
+      stack.remove(last);
+      return stack.isEmpty() ? null : stack;
+    });
+    last.handle.close();
+  }
+
+  @Override
+  public Optional<Handle> handle() {
+    return last().map(Locked::handle);
+  }
+
+  @Override
+  public Condition newCondition() {
+    throw new UnsupportedOperationException("distributed locks do not support conditions");
+  }
+}

@@ -1,0 +1,112 @@
+package dev.holdfast.internal.api;
+
+import dev.holdfast.Claim;
+import dev.holdfast.LostReason;
+import dev.holdfast.errors.Reason;
+import dev.holdfast.internal.common.Labels;
+import dev.holdfast.internal.session.Hold;
+import io.opentelemetry.api.GlobalOpenTelemetry;
+import io.opentelemetry.api.OpenTelemetry;
+import io.opentelemetry.api.common.AttributeKey;
+import io.opentelemetry.api.common.Attributes;
+import io.opentelemetry.api.metrics.DoubleHistogram;
+import io.opentelemetry.api.metrics.LongCounter;
+import io.opentelemetry.api.metrics.Meter;
+import io.opentelemetry.api.trace.Span;
+import io.opentelemetry.api.trace.SpanKind;
+import io.opentelemetry.api.trace.StatusCode;
+import io.opentelemetry.api.trace.Tracer;
+import java.util.List;
+import java.util.concurrent.CompletionStage;
+
+/** Reports spans and metrics to OpenTelemetry. This class fails to load if that optional dependency is absent. */
+final class OpenTelemetryHooks implements Telemetry {
+  private static final String NAME = "dev.holdfast.client";
+  private static final AttributeKey<String> LOCK = AttributeKey.stringKey("holdfast.lock");
+  private static final AttributeKey<String> MODE = AttributeKey.stringKey("holdfast.mode");
+  private static final AttributeKey<String> OUTCOME = AttributeKey.stringKey("holdfast.outcome");
+  private static final AttributeKey<String> REASON = AttributeKey.stringKey("holdfast.reason");
+  private static final AttributeKey<String> END = AttributeKey.stringKey("holdfast.end");
+  private static final AttributeKey<Long> TOKEN = AttributeKey.longKey("holdfast.token");
+  private static final AttributeKey<Long> GRANT = AttributeKey.longKey("holdfast.grant");
+
+  private final Tracer tracer;
+  private final LongCounter acquires;
+  private final LongCounter losses;
+  private final DoubleHistogram wait;
+  private final DoubleHistogram held;
+
+  private OpenTelemetryHooks(OpenTelemetry otel) {
+    tracer = otel.getTracer(NAME);
+    Meter meter = otel.getMeter(NAME);
+    acquires = meter.counterBuilder("holdfast.client.acquires")
+        .setDescription("Acquires by outcome").build();
+    losses = meter.counterBuilder("holdfast.client.losses")
+        .setDescription("Locks lost while they were held, by reason").build();
+    wait = meter.histogramBuilder("holdfast.client.acquire.duration").setUnit("s")
+        .setDescription("Time from the call to the outcome of an acquire").build();
+    held = meter.histogramBuilder("holdfast.client.hold.duration").setUnit("s")
+        .setDescription("Time from the grant to the release by its holder").build();
+  }
+
+  /** Uses the given OpenTelemetry instance, or the global one if it is null. */
+  static Telemetry of(Object supplied) {
+    return new OpenTelemetryHooks(
+        supplied == null ? GlobalOpenTelemetry.get() : (OpenTelemetry) supplied);
+  }
+
+  @Override
+  public AcquireSpan startAcquire(List<Claim> claims) {
+    long startedAt = System.nanoTime();
+    Span span = tracer.spanBuilder("holdfast acquire").setSpanKind(SpanKind.CLIENT).startSpan();
+    if (span.isRecording() && !claims.isEmpty()) {
+      span.setAttribute(LOCK, Labels.of(claims)).setAttribute(MODE, claims.get(0).mode().toString());
+    }
+    return new AcquireSpan() {
+      @Override
+      public void granted(long token) {
+        span.setAttribute(TOKEN, token);
+        end("GRANTED");
+      }
+
+      @Override
+      public void failed(Reason reason) {
+        span.setStatus(StatusCode.ERROR, reason.name());
+        end(reason.name());
+      }
+
+      private void end(String outcome) {
+        Attributes attributes = Attributes.of(OUTCOME, outcome);
+        acquires.add(1, attributes);
+        wait.record(seconds(System.nanoTime() - startedAt), attributes);
+        span.end();
+      }
+    };
+  }
+
+  @Override
+  public HoldSpan startHold(Hold hold, CompletionStage<LostReason> loss) {
+    Span span = tracer.spanBuilder("holdfast hold").setAttribute(LOCK, hold.name)
+        .setAttribute(GRANT, hold.id).startSpan();
+    if (span.isRecording()) {
+      loss.thenAccept(reason -> {
+        span.setAttribute(END, "lost: " + reason);
+        span.end();
+      });
+    }
+    return nanos -> {
+      span.setAttribute(END, "released"); // ignored if a loss has already ended the span
+      span.end();
+      held.record(seconds(nanos));
+    };
+  }
+
+  @Override
+  public void lost(LostReason reason) {
+    losses.add(1, Attributes.of(REASON, reason.toString()));
+  }
+
+  private static double seconds(long nanos) {
+    return nanos / 1e9;
+  }
+}

@@ -1,0 +1,26 @@
+package dev.holdfast.internal.transport;
+
+import java.util.concurrent.ThreadLocalRandom;
+
+/** Exponential backoff with full jitter (HF-11.7). All durations are in nanoseconds. */
+public final class Backoff {
+  public static final long INITIAL = 50_000_000;
+  static final long MAX = 2_000_000_000;
+
+  private Backoff() {}
+
+  /** Returns a random delay below a ceiling that is 50 ms after one failure and doubles up to 2 s. */
+  public static long after(int failures) {
+    return (long) (ThreadLocalRandom.current().nextDouble() * ceiling(failures));
+  }
+
+  public static long ceiling(int failures) {
+    return failures < 7 ? Math.min(MAX, INITIAL << Math.max(0, failures - 1)) : MAX;
+  }
+
+  /** Like {@link #after(int)}, but never shorter than the server's retry-after hint. The failure may be null. */
+  public static long after(int failures, Failure failure) {
+    long wait = after(failures);
+    return failure == null ? wait : Math.max(wait, failure.error().retryAfter().toNanos());
+  }
+}

@@ -1,0 +1,146 @@
+package dev.holdfast.internal.transport;
+
+import dev.holdfast.errors.HoldfastException.Details;
+import dev.holdfast.errors.Reason;
+import dev.holdfast.internal.common.Config;
+import dev.holdfast.internal.common.Log;
+import dev.holdfast.internal.common.Timers;
+import dev.holdfast.internal.gen.LockProto.GetLockRequest;
+import dev.holdfast.internal.gen.LockProto.GetLockResponse;
+import io.grpc.CallOptions;
+import io.grpc.ClientCall;
+import io.grpc.Metadata;
+import io.grpc.Status;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentSkipListMap;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.Collectors;
+
+/** Checks that all endpoints belong to one cluster (HF-11.13). Thread-safe. */
+public final class ClusterCheck {
+  private static final GetLockRequest PROBE =
+      GetLockRequest.newBuilder().setName("holdfast/cluster-id").setStale(true).build();
+  private static final long PROBE_TIMEOUT = TimeUnit.SECONDS.toNanos(3);
+  /** How long acquires wait for more responses after the first. */
+  private static final long GRACE = TimeUnit.MILLISECONDS.toNanos(250);
+  /** Min time between checks while the IDs differ. */
+  private static final long INTERVAL = TimeUnit.SECONDS.toNanos(1);
+
+  private final Config config;
+  private final Timers timers;
+  private final List<Endpoint> endpoints;
+  private final Set<Node> probing = ConcurrentHashMap.newKeySet();
+  /** Completes when acquires stop waiting for the latest check; null if a check is due. */
+  private final AtomicReference<CompletableFuture<Void>> ready = new AtomicReference<>();
+  private volatile String mismatch; // null unless the endpoints are known to differ
+  private volatile boolean passed;
+  private volatile boolean closed;
+
+  public ClusterCheck(Config config, Timers timers) {
+    this.config = config;
+    this.timers = timers;
+    endpoints = config.endpoints.stream().map(Endpoint::parse).distinct().toList();
+    passed = endpoints.size() < 2;
+  }
+
+  /**
+   * Starts an acquire, or fails its outcome with FORKED if the endpoints are known to differ. Starts a check if one is
+   * due, and defers the acquire briefly for it.
+   */
+  public void guard(CompletableFuture<?> outcome, Runnable acquire) {
+    if (passed || closed) {
+      acquire.run();
+      return;
+    }
+    CompletableFuture<Void> next = new CompletableFuture<>();
+    CompletableFuture<Void> current = ready.compareAndExchange(null, next);
+    if (current == null) {
+      current = next;
+      run(next);
+    }
+    current.thenRun(() -> {
+      String found = mismatch;
+      if (found != null) {
+        throw Reason.FORKED.exception(
+            new Details().message(found).hint("correct the endpoints or stop the foreign node"));
+      }
+      if (!outcome.isDone()) {
+        acquire.run();
+      }
+    }).exceptionally(e -> {
+      outcome.completeExceptionally(e.getCause());
+      return null;
+    });
+  }
+
+  private void run(CompletableFuture<Void> unblock) {
+    Map<String, String> ids = new ConcurrentSkipListMap<>();
+    CompletableFuture<?>[] probes = endpoints.stream().map(endpoint -> probe(endpoint).thenAccept(id -> {
+      if (!id.isEmpty()) {
+        ids.put(endpoint.toString(), id);
+        String found = describeMismatch(ids);
+        if (found != null) {
+          mismatch = found;
+        }
+        timers.schedule(GRACE, () -> unblock.complete(null));
+      }
+    })).toArray(CompletableFuture<?>[]::new);
+    CompletableFuture.allOf(probes).whenComplete((done, e) -> {
+      mismatch = describeMismatch(ids);
+      unblock.complete(null);
+      passed = mismatch == null;
+      if (!passed) {
+        Log.async(System.Logger.Level.ERROR, mismatch, null);
+        timers.schedule(INTERVAL, () -> ready.set(null));
+      }
+    });
+  }
+
+  private static String describeMismatch(Map<String, String> ids) {
+    if (Set.copyOf(ids.values()).size() < 2) {
+      return null;
+    }
+    return ids.entrySet().stream().map(e -> e.getKey() + " is in " + e.getValue())
+        .collect(Collectors.joining(", ", "endpoints belong to different clusters: ", ""));
+  }
+
+  /** The cluster ID of an endpoint, or "". A temporary connection keeps routing and circuit breakers unaffected. */
+  private CompletableFuture<String> probe(Endpoint endpoint) {
+    CompletableFuture<String> id = new CompletableFuture<>();
+    Node node = new Node(endpoint, null, config);
+    long timeout = Math.min(PROBE_TIMEOUT, config.callTimeout.toNanos());
+    ClientCall<GetLockRequest, GetLockResponse> call = node.channel(true, config.clock.now())
+        .newCall(Method.GET_LOCK.descriptor(), CallOptions.DEFAULT.withDeadlineAfter(timeout, TimeUnit.NANOSECONDS));
+    probing.add(node);
+    if (closed) { // close() may have missed it
+      node.close();
+    }
+    call.start(new ClientCall.Listener<>() {
+      @Override
+      public void onMessage(GetLockResponse response) {
+        id.complete(response.getCluster().getClusterId());
+      }
+
+      @Override
+      public void onClose(Status status, Metadata trailers) {
+        id.complete("");
+        node.close();
+        probing.remove(node);
+      }
+    }, new Metadata());
+    call.request(1);
+    call.sendMessage(PROBE);
+    call.halfClose();
+    return id;
+  }
+
+  public void close() {
+    closed = true;
+    probing.forEach(Node::close);
+  }
+}

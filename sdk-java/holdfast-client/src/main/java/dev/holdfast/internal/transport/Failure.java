@@ -1,0 +1,47 @@
+package dev.holdfast.internal.transport;
+
+import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.Reason;
+import dev.holdfast.errors.UnavailableException;
+
+/**
+ * A failed attempt, with the information needed for retries and routing.
+ *
+ * @param error the exception for the caller
+ * @param leader the leader's address from NOT_LEADER, or an empty string
+ * @param permanent whether an INTERNAL error is permanent, so that retrying cannot help
+ * @param networkError whether this is a network failure or timeout rather than a response from the server
+ */
+public record Failure(HoldfastException error, String leader, boolean permanent, boolean networkError) {
+  public static Failure of(Reason reason, String message) {
+    return of(reason.exception(message));
+  }
+
+  public static Failure of(HoldfastException error) {
+    return new Failure(error, "", false, false);
+  }
+
+  public static Failure permanent(HoldfastException error) {
+    return new Failure(error, "", true, false);
+  }
+
+  public Reason reason() {
+    return error.reason();
+  }
+
+  /**
+   * Reports whether a proxy in front of one node may have caused the error, so that the next call should try
+   * another.
+   */
+  boolean mayBeFromProxy() {
+    return reason() == Reason.INTERNAL || reason() == Reason.PERMISSION_DENIED || reason() == Reason.UNAUTHENTICATED;
+  }
+
+  /** Reports whether the call may succeed later or on another node. */
+  public boolean retryable() {
+    return error instanceof UnavailableException
+        || reason() == Reason.INTERNAL && !permanent
+        || reason() == Reason.RATE_LIMITED
+        || reason() == Reason.FORKED;
+  }
+}

@@ -1,0 +1,361 @@
+package dev.holdfast.internal.transport;
+
+import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.HoldfastException.Details;
+import dev.holdfast.errors.Reason;
+import dev.holdfast.internal.common.Cancellable;
+import dev.holdfast.internal.common.Clock;
+import dev.holdfast.internal.common.Config;
+import dev.holdfast.internal.common.Log;
+import dev.holdfast.internal.common.Timers;
+import dev.holdfast.internal.gen.TypesProto.ClusterRef;
+import java.util.ArrayList;
+import java.util.IdentityHashMap;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.concurrent.locks.ReentrantLock;
+
+/**
+ * Routes RPCs to the leader if it is known, and otherwise to the configured endpoints in order, skipping those with
+ * an open breaker. {@link UnaryAttempt} and {@link StreamAttempt} make the calls and report their results here.
+ * Thread-safe.
+ */
+public final class Transport implements RpcClient {
+  // A node may serve unary calls but reject streams.
+  private static final long MIN_RELOCATION_INTERVAL = 10_000_000_000L;
+
+  final Clock clock;
+  final Timers timers;
+  final long streamIdleTimeout;
+  final AdaptiveTimeout adaptiveTimeout = new AdaptiveTimeout();
+  public final Prober prober = new Prober(this);
+  final AtomicReference<StreamAttempt<?, ?>> events = new AtomicReference<>(); // null while disconnected
+  volatile Node lastResponder;
+  private final Config config;
+  private final Map<CallKind, Limiter> limiters = new IdentityHashMap<>(); // by identity: distinct kinds can be equal
+  private final ReentrantLock lock = new ReentrantLock();
+  private final Map<Endpoint, Node> known = new LinkedHashMap<>();
+  private final List<Node> nodes; // the configured endpoints
+  private final Map<Node, FailoverMonitor> monitors = new ConcurrentHashMap<>();
+  private Node leader; // the last known leader, or null
+  private int next;
+  private String clusterId = "";
+  private int epoch;
+  private Throwable lastError;
+
+  public Transport(Config config, Timers timers) {
+    for (String endpoint : config.endpoints) {
+      if (config.tls && !Endpoint.parse(endpoint).secure()) {
+        throw Reason.INVALID_ARGUMENT.exception(new Details()
+            .message("endpoints: \"" + endpoint + "\" would connect in plaintext, but TLS options are set")
+            .field("endpoints", "must start with https://"));
+      }
+    }
+    this.config = config;
+    this.timers = timers;
+    limiters.put(CallKind.READ, new Limiter(timers));
+    limiters.put(CallKind.DETACHED, new Limiter(timers));
+    clock = config.clock;
+    streamIdleTimeout = config.streamIdleTimeout;
+    LinkedHashSet<Endpoint> endpoints = new LinkedHashSet<>();
+    config.endpoints.forEach(e -> endpoints.add(Endpoint.parse(e)));
+    nodes = endpoints.stream().map(this::node).toList();
+    nodes.forEach(n -> n.reachable = true);
+  }
+
+  /** Returns the node for an endpoint, creating it if necessary. */
+  public Node node(Endpoint endpoint) {
+    lock.lock();
+    try {
+      return known.computeIfAbsent(endpoint, e -> new Node(e, new Breaker(clock,
+          (from, to) -> Log.async(System.Logger.Level.INFO,
+              "circuit breaker of " + e + ": " + to + ", was " + from, null)), config));
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  /** Reports whether any configured endpoint differs from this node. */
+  boolean hasAlternativeTo(Node n) {
+    return nodes.size() > 1 || nodes.get(0) != n;
+  }
+
+  /** The node chosen for an attempt, and its breaker permit, which is null if the attempt bypasses the breaker. */
+  record Picked(Node node, Breaker.Permit permit) {
+    void report(Verdict verdict) {
+      if (permit != null) {
+        permit.report(verdict);
+      }
+    }
+  }
+
+  /**
+   * Chooses the node for the next attempt. Calls that bypass the breakers still prefer a node whose breaker is
+   * closed.
+   *
+   * @throws HoldfastException if all breakers are open
+   */
+  Picked pick(boolean bypassBreaker) {
+    lock.lock();
+    try {
+      List<Node> candidates = new ArrayList<>(nodes.size() + 1);
+      if (leader != null && leader.isEligible(clock.now())) {
+        candidates.add(leader);
+      }
+      for (int i = 0; i < nodes.size(); i++) {
+        candidates.add(nodes.get((next + i) % nodes.size()));
+      }
+      for (Node n : candidates) {
+        if (bypassBreaker) {
+          if (n.breaker.state().equals("closed")) {
+            return new Picked(n, null);
+          }
+          continue;
+        }
+        Breaker.Permit attempt = n.breaker.allow();
+        if (attempt != null) {
+          return new Picked(n, attempt);
+        }
+      }
+      if (bypassBreaker) {
+        return new Picked(candidates.get(0), null);
+      }
+      throw Reason.CIRCUIT_OPEN.exception(new Details()
+          .message("the circuit breakers of all endpoints are open").cause(lastError));
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  /** Records a failure without changing the routing. */
+  void recordFailure(Failure failure) {
+    lock.lock();
+    try {
+      lastError = failure.error();
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  /** Records a failure and routes the next attempt to another node. */
+  void advance(Node n, Failure failure) {
+    lock.lock();
+    try {
+      lastError = failure.error();
+      if (!failure.retryable()) {
+        n.reachable = false; // otherwise the next leader hint would route back to it
+      }
+      if (leader == n) {
+        leader = null;
+      }
+      if (nodes.get(next) == n) {
+        next = (next + 1) % nodes.size();
+      }
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  FailoverMonitor monitor(Node node) {
+    return monitors.computeIfAbsent(node, n -> new FailoverMonitor(this, n, nodes));
+  }
+
+  /** Sends the next attempts to the leader if it may be followed, and otherwise to the witness. */
+  void redirect(Node witness, String leaderAddress) {
+    lock.lock();
+    try {
+      leader = null;
+      next = nodes.indexOf(witness);
+    } finally {
+      lock.unlock();
+    }
+    onLeaderHint(leaderAddress, witness);
+  }
+
+  /** Reports whether a response is from the same cluster as all earlier ones. */
+  boolean isSameCluster(ClusterRef ref) {
+    lock.lock();
+    try {
+      return clusterId.isEmpty() || clusterId.equals(ref.getClusterId());
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  /** Returns the node for a leader hint, or null if the hint must not be followed. */
+  private Node resolveLeaderHint(String address, Node from) {
+    if (address.isEmpty() || !config.followLeader) {
+      return null;
+    }
+    try {
+      Endpoint endpoint = Endpoint.parse(address);
+      if (from.endpoint.secure() && !endpoint.secure()) {
+        return null; // never downgrade from TLS to plaintext
+      }
+      Node n = node(endpoint);
+      return n.isEligible(clock.now()) ? n : null;
+    } catch (HoldfastException e) {
+      return null;
+    }
+  }
+
+  /** Records the leader from a NOT_LEADER error, and reports whether to retry there immediately. */
+  boolean followRedirect(String address, Node from) {
+    Node n = resolveLeaderHint(address, from);
+    if (n == null) {
+      return false;
+    }
+    lock.lock();
+    try {
+      leader = n;
+    } finally {
+      lock.unlock();
+    }
+    return n != from;
+  }
+
+  /**
+   * Records the leader hint of a successful response. An unverified address is probed in the background first,
+   * because it may be unreachable, for example behind a load balancer (HF-11.7).
+   */
+  void onLeaderHint(String address, Node from) {
+    Node n = resolveLeaderHint(address, from);
+    if (n == null) {
+      return;
+    }
+    lock.lock();
+    try {
+      if (n.reachable) {
+        leader = n;
+        return;
+      }
+    } finally {
+      lock.unlock();
+    }
+    prober.probe(n);
+  }
+
+  @Override
+  public void relocateEventStream() {
+    Node n = lastResponder;
+    StreamAttempt<?, ?> stream = events.get();
+    if (stream != null) {
+      monitor(stream.node()).wake();
+    }
+    if (n == null || stream == null || stream.node() == n) {
+      return;
+    }
+    long now = clock.now();
+    lock.lock();
+    try {
+      if (now < n.nextRelocationAt || leader != n && stream.node().isEligible(now)) {
+        return;
+      }
+      n.nextRelocationAt = now + MIN_RELOCATION_INTERVAL;
+    } finally {
+      lock.unlock();
+    }
+    stream.cancel();
+  }
+
+  /** Returns a failure if a response is from another cluster or an older epoch (HF-11.7), and null otherwise. */
+  Failure checkCluster(Node from, ClusterRef ref) {
+    if (ref.getClusterId().isEmpty()) {
+      return null;
+    }
+    lock.lock();
+    try {
+      if (clusterId.isEmpty()) {
+        clusterId = ref.getClusterId();
+        epoch = ref.getEpoch();
+      }
+      if (!ref.getClusterId().equals(clusterId)) {
+        return Failure.of(Reason.FORKED.exception(new Details()
+            .message(from.endpoint + " is in cluster " + ref.getClusterId() + ", not " + clusterId)
+            .hint("check that all endpoints belong to the same cluster")));
+      }
+      if (ref.getEpoch() < epoch) {
+        return Failure.of(Reason.FORKED.exception(new Details()
+            .message("received a response from epoch " + ref.getEpoch() + ", after one from epoch " + epoch)
+            .hint("stop nodes that still serve data from before the restore")));
+      }
+      epoch = ref.getEpoch();
+      lastError = null;
+      return null;
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  /** Returns the last known leader, or null. */
+  Endpoint leader() {
+    lock.lock();
+    try {
+      return leader == null ? null : leader.endpoint;
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  @Override
+  public Throwable lastError() {
+    lock.lock();
+    try {
+      return lastError;
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  @Override
+  public <Q, A> Cancellable attempt(CallKind kind, Method<Q, A> method, Q request, Callback<A> callback) {
+    UnaryAttempt<Q, A> attempt = new UnaryAttempt<>(this, kind, method, request, callback);
+    attempt.start();
+    return attempt;
+  }
+
+  @Override
+  public Limiter limiter(CallKind kind) {
+    return limiters.get(kind);
+  }
+
+  /** Makes one attempt on a specific node, ignoring its breaker. */
+  public <Q, A> Cancellable attemptAt(Node node, CallKind kind, Method<Q, A> method, Q request,
+      Callback<A> callback) {
+    UnaryAttempt<Q, A> attempt = new UnaryAttempt<>(this, kind, method, request, callback);
+    attempt.startAt(new Picked(node, null));
+    return attempt;
+  }
+
+  @Override
+  public <Q, A> Cancellable stream(Method<Q, A> method, Q request, StreamListener<A> listener) {
+    StreamAttempt<Q, A> streaming = new StreamAttempt<>(this, method, request, listener);
+    streaming.start();
+    return streaming;
+  }
+
+  /** Closes all connections and waits about two seconds for them to terminate. */
+  public void close() {
+    List<Node> all;
+    lock.lock();
+    try {
+      all = List.copyOf(known.values());
+    } finally {
+      lock.unlock();
+    }
+    all.forEach(Node::close);
+    long until = System.nanoTime() + TimeUnit.SECONDS.toNanos(2);
+    try {
+      for (Node n : all) {
+        n.awaitClosed(Math.max(0, until - System.nanoTime()));
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+  }
+}

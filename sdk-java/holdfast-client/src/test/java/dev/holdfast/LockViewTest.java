@@ -1,0 +1,163 @@
+package dev.holdfast;
+
+import static dev.holdfast.TestServer.eventually;
+import static dev.holdfast.TestServer.name;
+import static dev.holdfast.TestServer.url;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import dev.holdfast.errors.DeadlockVictimException;
+import dev.holdfast.errors.LostException;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.Lock;
+import java.util.concurrent.locks.ReadWriteLock;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+
+/** Tests the JDK Lock and ReadWriteLock views against a real server. */
+class LockViewTest {
+  private static HoldfastClient client;
+
+  @BeforeAll
+  static void open() {
+    client = Holdfast.connect(url());
+  }
+
+  @AfterAll
+  static void close() {
+    client.close();
+  }
+
+  @Test
+  void lockAndUnlock() throws Exception {
+    String name = name();
+    Lock lock = client.lock(name).asLock();
+    lock.lock();
+    assertTrue(lock.tryLock(), "the view is reentrant");
+    assertTrue(lock.tryLock(1, TimeUnit.SECONDS));
+    assertTrue(lock.tryLock(Long.MAX_VALUE, TimeUnit.DAYS), "huge timeouts are clamped");
+    lock.unlock();
+    assertFalse(BlockingTest.spawn(lock::tryLock).get());
+    assertFalse(BlockingTest.spawn(() -> lock.tryLock(20, TimeUnit.MILLISECONDS)).get());
+    FutureTask<Boolean> wrong = BlockingTest.spawn(() -> {
+      lock.unlock();
+      return true;
+    });
+    assertEquals(IllegalMonitorStateException.class,
+        assertThrows(ExecutionException.class, wrong::get).getCause().getClass());
+    lock.unlock();
+    lock.unlock();
+    assertEquals(1, client.getLock(name).holdersTotal());
+    lock.unlock();
+    assertEquals(0, client.getLock(name).holdersTotal());
+    assertThrows(IllegalMonitorStateException.class, lock::unlock);
+    assertThrows(UnsupportedOperationException.class, lock::newCondition);
+  }
+
+  @Test
+  void handleReturnsThreadsInnermostHandle() throws Exception {
+    LockView view = client.lock(name()).asLock();
+    assertTrue(view.handle().isEmpty());
+    view.lock();
+    Handle outer = view.handle().orElseThrow();
+    outer.check();
+    assertTrue(outer.token() > 0);
+    assertFalse(BlockingTest.spawn(() -> view.handle().isPresent()).get(), "the handle is per thread");
+    view.lock();
+    Handle inner = view.handle().orElseThrow();
+    assertEquals(outer.grantId(), inner.grantId());
+    view.unlock();
+    assertFalse(inner.isHeld());
+    assertEquals(outer, view.handle().orElseThrow());
+    view.unlock();
+    assertTrue(view.handle().isEmpty());
+    assertFalse(outer.isHeld());
+  }
+
+  @Test
+  void interruption() throws Exception {
+    String name = name();
+    Lock lock = client.lock(name).asLock();
+    lock.lock();
+    FutureTask<Boolean> interruptible = new FutureTask<>(() -> {
+      lock.lockInterruptibly();
+      return true;
+    });
+    Thread one = new Thread(interruptible);
+    one.start();
+    eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
+    one.interrupt();
+    assertEquals(InterruptedException.class,
+        assertThrows(ExecutionException.class, interruptible::get).getCause().getClass());
+    FutureTask<Boolean> uninterruptible = new FutureTask<>(() -> {
+      lock.lock();
+      lock.unlock();
+      return Thread.interrupted();
+    });
+    Thread two = new Thread(uninterruptible);
+    two.start();
+    eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
+    two.interrupt();
+    assertThrows(java.util.concurrent.TimeoutException.class,
+        () -> uninterruptible.get(200, TimeUnit.MILLISECONDS));
+    lock.unlock();
+    assertTrue(uninterruptible.get(20, TimeUnit.SECONDS), "interrupt status is preserved");
+  }
+
+  @Test
+  void readersAndWriters() throws Exception {
+    ReadWriteLock rw = client.readWriteLock(name());
+    rw.readLock().lock();
+    FutureTask<Boolean> reader = BlockingTest.spawn(() -> {
+      boolean got = rw.readLock().tryLock();
+      rw.readLock().unlock();
+      return got;
+    });
+    assertTrue(reader.get(20, TimeUnit.SECONDS));
+    assertFalse(BlockingTest.spawn(() -> rw.writeLock().tryLock()).get(20, TimeUnit.SECONDS));
+    rw.readLock().unlock();
+    rw.writeLock().lock();
+    assertFalse(BlockingTest.spawn(() -> rw.readLock().tryLock()).get(20, TimeUnit.SECONDS));
+    rw.readLock().lock(); // a writer may read
+    rw.readLock().unlock();
+    rw.writeLock().unlock();
+  }
+
+  @Test
+  void unlockReportsLoss() {
+    String name = name();
+    Lock lock = client.lock(name).asLock();
+    lock.lock();
+    var holder = client.getLock(name).holders().get(0);
+    client.admin().revokeGrant(holder.grant().id() + "-" + holder.sessionId(), "why");
+    eventually("grant is revoked", () -> client.getLock(name).holdersTotal() == 0);
+    // Either the loss event or the rejected release reports the loss, whichever comes first.
+    try {
+      lock.unlock();
+      throw new AssertionError("it was lost");
+    } catch (LostException | dev.holdfast.errors.NotHolderException e) {
+      assertTrue(e.getMessage().contains(name) || e.getMessage().contains("grant"));
+    }
+  }
+
+  @Test
+  void timedTryLockReturnsFalseForDeadlockVictim() throws Exception {
+    String name = name();
+    Lock own = client.lock(name).asLock();
+    own.lock();
+    try (Handle theirs = client.lock(name()).acquireAsync().get()) {
+      var rival = client.lock(name).acquireAsync(AcquireOptions.defaults().owner(theirs.owner()));
+      eventually("the rival waits", () -> client.getLock(name).waitersTotal() == 1);
+      Lock wanted = client.lock(theirs.name()).asLock();
+      assertThrows(DeadlockVictimException.class, wanted::lock);
+      assertFalse(wanted.tryLock(1, TimeUnit.MINUTES));
+      own.unlock();
+      rival.get().close();
+    }
+  }
+}

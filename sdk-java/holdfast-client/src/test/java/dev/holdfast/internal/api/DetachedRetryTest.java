@@ -1,0 +1,111 @@
+package dev.holdfast.internal.api;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import dev.holdfast.AcquireOptions;
+import dev.holdfast.errors.NotHolderException;
+import dev.holdfast.errors.WaitCancelledException;
+import dev.holdfast.errors.WaitLimitException;
+import dev.holdfast.internal.common.Config;
+import dev.holdfast.internal.gen.ErrorsProto.ErrorReason;
+import dev.holdfast.internal.gen.LockProto.AcquireRequest;
+import dev.holdfast.internal.gen.LockProto.AcquireResponse;
+import dev.holdfast.internal.gen.LockProto.ReleaseRequest;
+import dev.holdfast.internal.gen.LockProto.ReleaseResponse;
+import dev.holdfast.internal.gen.TypesProto.Grant;
+import dev.holdfast.internal.gen.TypesProto.Outcome;
+import dev.holdfast.internal.transport.FakeNode;
+import dev.holdfast.internal.transport.Method;
+import io.grpc.Status;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.List;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+/** Tests retries of detached operations against a fake node. */
+class DetachedRetryTest {
+  private static final Object BROKEN = Status.UNAVAILABLE.asRuntimeException();
+
+  private FakeNode node;
+  private ClientImpl client;
+
+  @BeforeEach
+  void start() throws IOException {
+    node = new FakeNode();
+    Config config = new Config();
+    config.endpoints.add(node.url());
+    client = new ClientImpl(config);
+  }
+
+  @AfterEach
+  void stop() {
+    client.close();
+    node.close();
+  }
+
+  private void respond(Method<?, ?> method, Object... responses) {
+    Deque<Object> remaining = new ArrayDeque<>(List.of(responses));
+    node.on(method, r -> remaining.size() > 1 ? remaining.poll() : remaining.peek());
+  }
+
+  private static AcquireResponse outcome(Outcome outcome) {
+    return AcquireResponse.newBuilder().setOutcome(outcome).setGrant(Grant.newBuilder().setId(7)).build();
+  }
+
+  private List<AcquireRequest> acquires() {
+    return node.requests.stream().map(r -> (AcquireRequest) r).toList();
+  }
+
+  /** HF-4.12: the server cancels a wait when its connection breaks. */
+  @Test
+  void waitIsResubmittedAfterDisconnect() {
+    respond(Method.ACQUIRE, BROKEN, outcome(Outcome.OUTCOME_CANCELLED), outcome(Outcome.OUTCOME_GRANTED));
+    AcquireOptions options = AcquireOptions.defaults().waitLimit(Duration.ofMinutes(1));
+    assertEquals(7, client.acquireDetached(client.lock("a").with(options)).grant().id());
+    List<AcquireRequest> requests = acquires();
+    assertEquals(3, requests.size(), "the first, its retry and another request");
+    assertEquals(requests.get(0).getNonce(), requests.get(1).getNonce());
+    assertNotEquals(requests.get(0).getNonce(), requests.get(2).getNonce());
+    assertEquals(60, requests.get(1).getWait().getSeconds());
+    assertTrue(requests.get(2).getWait().getSeconds() < 60, "only the rest of the wait is left");
+  }
+
+  @Test
+  void waitLimitBoundsResubmissions() {
+    respond(Method.ACQUIRE, outcome(Outcome.OUTCOME_WAIT_LIMIT_REACHED));
+    AcquireOptions options = AcquireOptions.defaults().waitLimit(Duration.ofSeconds(1));
+    assertThrows(WaitLimitException.class, () -> client.acquireDetached(client.lock("a").with(options)));
+    respond(Method.ACQUIRE, outcome(Outcome.OUTCOME_CANCELLED)); // for every resubmission
+    assertThrows(WaitLimitException.class, () -> client.acquireDetached(client.lock("a").with(options)));
+  }
+
+  @Test
+  void callerNonceDisablesResubmission() {
+    respond(Method.ACQUIRE, outcome(Outcome.OUTCOME_CANCELLED));
+    AcquireOptions options = AcquireOptions.defaults().nonce("n-1");
+    assertThrows(WaitCancelledException.class, () -> client.acquireDetached(client.lock("a").with(options)));
+    assertEquals("n-1", acquires().get(0).getNonce());
+    assertEquals(1, node.requests.size());
+  }
+
+  /** HF-7.1. NOT_HOLDER on a retry counts as success, because the first attempt may have released the grant. */
+  @Test
+  void releaseRetryIsIdempotent() {
+    Object notHolder = FakeNode.rejection(ErrorReason.ERROR_REASON_NOT_HOLDER, "");
+    respond(Method.RELEASE, BROKEN, ReleaseResponse.newBuilder().setDepth(1).build());
+    assertEquals(1, client.releaseDetached("7-9"));
+    List<ReleaseRequest> requests = node.requests.stream().map(r -> (ReleaseRequest) r).toList();
+    assertEquals(requests.get(0), requests.get(1), "with the same request id");
+    respond(Method.RELEASE, BROKEN, notHolder);
+    assertEquals(0, client.releaseDetached("7-9"));
+    respond(Method.RELEASE, notHolder);
+    assertThrows(NotHolderException.class, () -> client.releaseDetached("7-9"));
+  }
+}

@@ -1,0 +1,477 @@
+package dev.holdfast.internal.transport;
+
+import static dev.holdfast.TestServer.eventually;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import dev.holdfast.errors.InternalException;
+import dev.holdfast.errors.NoQuorumException;
+import dev.holdfast.errors.Reason;
+import dev.holdfast.errors.UnavailableException;
+import dev.holdfast.info.LockEvent;
+import dev.holdfast.internal.api.ClientImpl;
+import dev.holdfast.internal.common.Config;
+import dev.holdfast.internal.gen.ErrorsProto.ErrorReason;
+import dev.holdfast.internal.gen.LockProto.GetLockRequest;
+import dev.holdfast.internal.gen.LockProto.GetLockResponse;
+import dev.holdfast.internal.gen.LockProto.Lock;
+import dev.holdfast.internal.gen.LockProto.LockEventKind;
+import dev.holdfast.internal.gen.LockProto.WatchLocksRequest;
+import dev.holdfast.internal.gen.LockProto.WatchLocksResponse;
+import dev.holdfast.internal.gen.SessionProto.EventsRequest;
+import dev.holdfast.internal.gen.SessionProto.EventsResponse;
+import dev.holdfast.internal.gen.TypesProto.ClusterRef;
+import dev.holdfast.internal.session.Fakes;
+import io.grpc.Status;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.net.URI;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+/** Tests routing, breakers and reconnection against fake nodes. */
+class TransportTest {
+  private FakeNode one;
+  private FakeNode two;
+  private final List<ClientImpl> clients = new ArrayList<>();
+
+  @BeforeEach
+  void start() throws IOException {
+    one = new FakeNode();
+    two = new FakeNode();
+  }
+
+  @AfterEach
+  void stop() {
+    clients.forEach(ClientImpl::close);
+    one.close();
+    two.close();
+  }
+
+  private ClientImpl client(FakeNode... nodes) {
+    return client(config(nodes));
+  }
+
+  private ClientImpl client(Config config) {
+    ClientImpl c = new ClientImpl(config);
+    clients.add(c);
+    return c;
+  }
+
+  private static Config config(FakeNode... nodes) {
+    Config config = new Config();
+    for (FakeNode n : nodes) {
+      config.endpoints.add(n.url());
+    }
+    return config;
+  }
+
+  private static ClusterRef cluster(int epoch, String leader) {
+    return ClusterRef.newBuilder().setClusterId("c").setEpoch(epoch).setLeader(leader).build();
+  }
+
+  private static GetLockResponse lock(String name, ClusterRef cluster) {
+    return GetLockResponse.newBuilder().setLock(Lock.newBuilder().setName(name))
+        .setCluster(cluster).build();
+  }
+
+  /** Makes one attempt and returns its failure, or null on success. */
+  private static Failure attempt(ClientImpl client) throws InterruptedException {
+    BlockingQueue<List<Failure>> ended = new LinkedBlockingQueue<>();
+    client.core().transport.attempt(CallKind.READ, Method.GET_LOCK,
+        GetLockRequest.getDefaultInstance(), (response, failure) -> {
+          List<Failure> failures = new ArrayList<>();
+          failures.add(failure);
+          ended.add(failures);
+        });
+    return ended.poll(20, TimeUnit.SECONDS).get(0);
+  }
+
+  /** Makes one attempt on a specific node, bypassing its breaker. */
+  private static Failure attemptAt(Transport transport, FakeNode node) throws InterruptedException {
+    BlockingQueue<Optional<Failure>> ended = new LinkedBlockingQueue<>();
+    transport.attemptAt(transport.node(Endpoint.parse(node.url())), CallKind.READ, Method.GET_LOCK,
+        GetLockRequest.getDefaultInstance(),
+        (response, failure) -> ended.add(Optional.ofNullable(failure)));
+    return ended.poll(20, TimeUnit.SECONDS).orElse(null);
+  }
+
+  /** HF-11.7. Later calls go directly to the leader. */
+  @Test
+  void notLeaderRedirectIsFollowed() throws Exception {
+    one.on(Method.GET_LOCK,
+        r -> FakeNode.rejection(ErrorReason.ERROR_REASON_NOT_LEADER, two.url()));
+    two.on(Method.GET_LOCK, r -> lock("two", cluster(1, "")));
+    ClientImpl c = client(one);
+    c.getLock("x");
+    int before = one.requests.size();
+    assertNull(attempt(c));
+    assertEquals(before, one.requests.size());
+    assertTrue(two.requests.size() >= 2);
+  }
+
+  @Test
+  void leaderHintIsFollowedUnlessDisabled() {
+    one.on(Method.GET_LOCK, r -> lock("one", cluster(1, two.url())));
+    two.on(Method.GET_LOCK, r -> lock("two", cluster(1, "")));
+    ClientImpl c = client(one, two);
+    assertEquals("one", c.getLock("x").name());
+    assertEquals("two", c.getLock("x").name());
+    ClientImpl singleEndpoint = client(one);
+    eventually("client follows an unconfigured leader", () -> singleEndpoint.getLock("x").name().equals("two"));
+    Config pinned = config(one);
+    pinned.followLeader = false;
+    ClientImpl s = client(pinned);
+    assertEquals("one", s.getLock("x").name());
+    assertEquals("one", s.getLock("x").name());
+  }
+
+  /** HF-11.7: behind a load balancer, the leader's address may be unreachable. */
+  @Test
+  void unknownLeaderAddressIsProbedBeforeUse() throws Exception {
+    one.on(Method.GET_LOCK, r -> lock("one", cluster(1, two.url())));
+    two.on(Method.GET_LOCK, r -> FakeNode.NO_RESPONSE);
+    ClientImpl c = client(one);
+    assertNull(attempt(c));
+    eventually("leader is probed", () -> !two.requests.isEmpty());
+    for (int i = 0; i < 10; i++) {
+      assertNull(attempt(c));
+    }
+    assertEquals(11, one.requests.size());
+    assertTrue(((GetLockRequest) two.requests.get(0)).getStale());
+  }
+
+  /** HF-11.7: the DNS name may also resolve to nodes on the majority side of a partition. */
+  @Test
+  void noQuorumTriggersRedial() throws Exception {
+    one.on(Method.GET_LOCK, r -> FakeNode.rejection(ErrorReason.ERROR_REASON_NO_QUORUM, ""));
+    ClientImpl c = client(one);
+    Node node = c.core().transport.node(Endpoint.parse(one.url()));
+    var channel = node.channel(false, 0);
+    assertEquals(Reason.NO_QUORUM, attempt(c).reason());
+    assertTrue(channel.isShutdown());
+    assertEquals(Reason.NO_QUORUM, attempt(c).reason());
+  }
+
+  /** Two nodes redirect to each other. */
+  @Test
+  void redirectsAreBounded() throws Exception {
+    one.on(Method.GET_LOCK,
+        r -> FakeNode.rejection(ErrorReason.ERROR_REASON_NOT_LEADER, two.url()));
+    two.on(Method.GET_LOCK,
+        r -> FakeNode.rejection(ErrorReason.ERROR_REASON_NOT_LEADER, one.url()));
+    assertEquals(Reason.NOT_LEADER, attempt(client(one)).reason());
+    assertEquals(4, one.requests.size() + two.requests.size());
+  }
+
+  /** HF-11.7. */
+  @Test
+  void olderEpochAndOtherClusterAreRejected() throws Exception {
+    one.on(Method.GET_LOCK, r -> lock("one", cluster(2, "")));
+    two.on(Method.GET_LOCK, r -> lock("two", cluster(1, "")));
+    ClientImpl c = client(one, two);
+    assertEquals("one", c.getLock("x").name());
+    one.close();
+    List<Failure> seen = new ArrayList<>();
+    while (seen.isEmpty() || seen.get(seen.size() - 1).networkError()) {
+      seen.add(attempt(c));
+    }
+    assertTrue(seen.get(0).networkError());
+    assertEquals(Reason.FORKED, seen.get(seen.size() - 1).reason());
+    two.on(Method.GET_LOCK, r -> lock("two", cluster(3, "").toBuilder().setClusterId("d").build()));
+    one.restart();
+    eventually("first node responds again", () -> c.getLock("x").name().equals("one"));
+  }
+
+  /** HF-11.8. */
+  @Test
+  void breakerOpensAfterFiveFailures() throws Exception {
+    one.on(Method.GET_LOCK, r -> FakeNode.rejection(ErrorReason.ERROR_REASON_NO_QUORUM, ""));
+    ClientImpl c = client(one);
+    long started = 0; // start of the call that opens the breaker
+    for (int i = 0; i < 5; i++) {
+      started = System.nanoTime();
+      assertInstanceOf(NoQuorumException.class, attempt(c).error());
+    }
+    Failure open = attempt(c);
+    assertEquals(Reason.CIRCUIT_OPEN, open.reason());
+    assertInstanceOf(NoQuorumException.class, open.error().getCause());
+    assertEquals(5, one.requests.size());
+    one.on(Method.GET_LOCK, r -> lock("one", cluster(1, "")));
+    assertEquals("one", c.getLock("x").name()); // retries until the breaker is half-open
+    assertTrue(System.nanoTime() - started > TimeUnit.MILLISECONDS.toNanos(1500));
+    // Calls that bypass the breaker, such as renewals, are not counted.
+    assertEquals("closed", c.core().transport.pick(true).node().breaker.state());
+    assertNull(c.core().transport.pick(true).permit());
+  }
+
+  @Test
+  void rejectionsDoNotOpenBreaker() {
+    one.on(Method.GET_LOCK, r -> FakeNode.rejection(ErrorReason.ERROR_REASON_INVALID_NAME, ""));
+    ClientImpl c = client(one);
+    for (int i = 0; i < 10; i++) {
+      assertThrows(dev.holdfast.errors.InvalidNameException.class, () -> c.getLock("a//b"));
+    }
+    assertEquals(10, one.requests.size());
+  }
+
+  @Test
+  void connectionErrorNamesEndpointAndCause() {
+    one.close();
+    Config config = config(one);
+    config.callTimeout = Duration.ofSeconds(2);
+    ClientImpl c = client(config);
+    String message = assertThrows(UnavailableException.class, () -> c.lock("a").acquire()).getMessage();
+    assertTrue(message.startsWith("timed out opening a session: " + one.url() + ": "), message);
+    assertTrue(message.endsWith("Connection refused"), message);
+  }
+
+  @Test
+  void callFailsOverFromHungNode() {
+    one.on(Method.GET_LOCK, r -> FakeNode.NO_RESPONSE);
+    two.on(Method.GET_LOCK, r -> lock("two", cluster(1, "")));
+    assertEquals("two", client(one, two).getLock("x").name());
+  }
+
+  @Test
+  void reconnectsPromptlyAfterRestart() throws Exception {
+    one.on(Method.GET_LOCK, r -> lock("one", cluster(1, "")));
+    ClientImpl c = client(one);
+    c.getLock("x");
+    one.close();
+    for (int i = 0; i < 4; i++) {
+      assertTrue(attempt(c).networkError());
+    }
+    one.restart();
+    assertEquals("one", c.getLock("x").name());
+  }
+
+  /** Neither the redial backoff nor gRPC's own backoff may delay the reconnection. */
+  @Test
+  void reconnectsPromptlyAfterLongOutage() throws Exception {
+    Fakes.VirtualTime time = new Fakes.VirtualTime();
+    Config config = config(one);
+    config.clock = time;
+    Transport transport = client(config).core().transport;
+    one.on(Method.GET_LOCK, r -> lock("one", cluster(1, "")));
+    one.close();
+    for (int second = 0; second < 6; second++) {
+      assertTrue(attemptAt(transport, one).networkError());
+      time.advance(Fakes.SECOND);
+    }
+    eventually("gRPC has noted the failure", transport.node(Endpoint.parse(one.url()))::failing);
+    one.restart();
+    assertNull(attemptAt(transport, one)); // at 6 s, between the redials at 3 s and 7 s
+  }
+
+  /** Closing a channel runs call callbacks inline, and those lock other nodes. */
+  @Test
+  void noNodeIsLockedWhileItsConnectionsClose() throws Exception {
+    try (ServerSocket mute = new ServerSocket(0, 2, InetAddress.getLoopbackAddress())) {
+      Config config = new Config();
+      config.endpoints.add("127.0.0.1:" + mute.getLocalPort());
+      Transport transport = client(config).core().transport;
+      Node node = transport.pick(true).node();
+      for (Runnable end : List.<Runnable>of(() -> node.onFailure(false, config.clock.now()), node::close)) {
+        CompletableFuture<Boolean> free = new CompletableFuture<>();
+        transport.attemptAt(node, CallKind.READ, Method.GET_LOCK, GetLockRequest.getDefaultInstance(),
+            (response, failure) -> free.complete(CompletableFuture.supplyAsync(() -> !node.failing())
+                .completeOnTimeout(false, 5, TimeUnit.SECONDS).join()));
+        end.run();
+        assertTrue(free.get(20, TimeUnit.SECONDS));
+      }
+    }
+  }
+
+  /** HF-2.9. */
+  @Test
+  void sendTimeExcludesConnectionSetup() throws Exception {
+    long delay = TimeUnit.SECONDS.toNanos(1);
+    one.on(Method.GET_LOCK, r -> lock("one", cluster(1, "")));
+    try (ServerSocket proxy = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
+      Config config = new Config();
+      config.endpoints.add("127.0.0.1:" + proxy.getLocalPort());
+      Thread slow = new Thread(() -> forward(proxy, delay));
+      slow.setDaemon(true);
+      slow.start();
+      BlockingQueue<RpcClient.Response<GetLockResponse>> responses = new LinkedBlockingQueue<>();
+      long started = config.clock.now();
+      client(config).core().transport.attempt(CallKind.READ, Method.GET_LOCK,
+          GetLockRequest.getDefaultInstance(), (response, failure) -> responses.add(response));
+      assertTrue(responses.poll(20, TimeUnit.SECONDS).sentAt() - started >= delay);
+    }
+  }
+
+  /** Accepts one connection and starts proxying it after a delay. */
+  private void forward(ServerSocket proxy, long delay) {
+    try {
+      Socket from = proxy.accept();
+      TimeUnit.NANOSECONDS.sleep(delay);
+      URI url = URI.create(one.url());
+      Socket to = new Socket(url.getHost(), url.getPort());
+      Thread back = new Thread(() -> copy(to, from));
+      back.setDaemon(true);
+      back.start();
+      copy(from, to);
+    } catch (IOException | InterruptedException e) {
+      throw new IllegalStateException(e);
+    }
+  }
+
+  private static void copy(Socket from, Socket to) {
+    try (from; to) {
+      from.getInputStream().transferTo(to.getOutputStream());
+    } catch (IOException e) {
+      return; // one side has closed
+    }
+  }
+
+  @Test
+  void plainGrpcErrorsAreMapped() {
+    assertThrows(InternalException.class, () -> client(one).getLock("x"));
+    one.on(Method.GET_LOCK, r -> Status.UNAUTHENTICATED.asRuntimeException());
+    assertThrows(dev.holdfast.errors.UnauthenticatedException.class,
+        () -> client(one).getLock("x"));
+  }
+
+  /** Opens an event stream and returns a future that completes when it ends. */
+  private CompletableFuture<Failure> listen(Transport transport) throws Exception {
+    one.on(Method.EVENTS, r -> List.of(EventsResponse.getDefaultInstance()));
+    CompletableFuture<EventsResponse> started = new CompletableFuture<>();
+    CompletableFuture<Failure> ended = new CompletableFuture<>();
+    transport.stream(Method.EVENTS, EventsRequest.getDefaultInstance(), new RpcClient.StreamListener<>() {
+      @Override
+      public void onMessage(EventsResponse e, Runnable requestNext) {
+        started.complete(e);
+        requestNext.run();
+      }
+
+      @Override
+      public void onEnd(Failure failure) {
+        ended.complete(failure);
+      }
+    });
+    started.get(20, TimeUnit.SECONDS);
+    return ended;
+  }
+
+  /** Makes a successful call to a node, and reports whether the event stream was moved as a result. */
+  private static boolean relocates(Transport transport, FakeNode node, FakeNode leader) throws InterruptedException {
+    Node known = transport.node(Endpoint.parse(node.url()));
+    long before = known.nextRelocationAt;
+    node.on(Method.GET_LOCK, r -> lock("a", cluster(1, leader.url())));
+    assertNull(attemptAt(transport, node));
+    transport.relocateEventStream();
+    return known.nextRelocationAt != before;
+  }
+
+  /** HF-11.7: at most every 10 s, since the leader may reject streams. */
+  @Test
+  void eventStreamMovesToResponsiveLeader() throws Exception {
+    AtomicLong now = new AtomicLong();
+    Config config = config(one, two);
+    config.clock = now::get;
+    Transport transport = client(config).core().transport;
+    final CompletableFuture<Failure> ended = listen(transport);
+    assertFalse(relocates(transport, one, two)); // the leader has not yet proved reachable
+    assertFalse(relocates(transport, two, one));
+    assertTrue(relocates(transport, two, two));
+    ended.get(5, TimeUnit.SECONDS);
+
+    assertFalse(relocates(transport, one, one));
+    listen(transport);
+    assertFalse(relocates(transport, two, two));
+    now.addAndGet(TimeUnit.SECONDS.toNanos(10));
+    assertTrue(relocates(transport, two, two));
+  }
+
+  @Test
+  void eventStreamLeavesFailedNode() throws Exception {
+    Transport transport = client(one, two).core().transport;
+    final CompletableFuture<Failure> ended = listen(transport);
+    one.on(Method.GET_LOCK, r -> Status.UNAVAILABLE.asRuntimeException());
+    assertEquals(Reason.UNAVAILABLE, attemptAt(transport, one).reason());
+    assertTrue(relocates(transport, two, one));
+    ended.get(5, TimeUnit.SECONDS);
+  }
+
+  private static WatchLocksResponse event(LockEventKind kind, String cursor) {
+    return WatchLocksResponse.newBuilder().setKind(kind).setCursor(cursor)
+        .setCluster(cluster(1, "")).build();
+  }
+
+  private List<String> requestedCursors() {
+    return one.requests.stream().filter(r -> r instanceof WatchLocksRequest)
+        .map(r -> ((WatchLocksRequest) r).getCursor()).toList();
+  }
+
+  @Test
+  void silentStreamIsResumed() {
+    one.on(Method.WATCH_LOCKS, r -> List.of(event(LockEventKind.LOCK_EVENT_KIND_PROGRESS, "p")));
+    Config config = config(one);
+    config.streamIdleTimeout = TimeUnit.MILLISECONDS.toNanos(300);
+    try (var events = client(config).watch("x")) {
+      assertEquals("p", events.next().cursor());
+      assertEquals("p", events.next().cursor());
+      eventually("stream resumes", () -> requestedCursors().contains("p"));
+      assertEquals("", requestedCursors().get(0));
+    }
+  }
+
+  /** HF-9.3. */
+  @Test
+  void watchReportsCompactionOnceAndResumes() {
+    one.on(Method.WATCH_LOCKS, r -> ((WatchLocksRequest) r).getCursor().isEmpty()
+        ? List.of(event(LockEventKind.LOCK_EVENT_KIND_PROGRESS, "p"))
+        : FakeNode.rejection(ErrorReason.ERROR_REASON_COMPACTED, ""));
+    try (var events = client(one).watch("x", "old")) {
+      assertThrows(dev.holdfast.errors.CompactedException.class, events::next);
+      assertEquals(LockEvent.Kind.PROGRESS, events.next(Duration.ofSeconds(20)).orElseThrow()
+          .kind());
+    }
+  }
+
+  @Test
+  void cancelledCallsDoNotOpenBreaker() throws Exception {
+    one.on(Method.GET_LOCK, r -> FakeNode.NO_RESPONSE);
+    ClientImpl c = client(one);
+    for (int i = 0; i < 8; i++) {
+      var call = c.getLockAsync("x");
+      int requests = i + 1;
+      eventually("request arrives", () -> one.requests.size() == requests);
+      call.cancel(true);
+    }
+    one.on(Method.GET_LOCK, r -> lock("one", cluster(1, "")));
+    assertFalse(c.getLock("x").name().isEmpty());
+  }
+
+  @Test
+  void closeDoesNotWaitForUnreachableNodes() {
+    ClientImpl c = client(one);
+    one.close();
+    assertThrows(UnavailableException.class, () -> {
+      Config config = config(one);
+      config.callTimeout = Duration.ofMillis(200);
+      client(config).getLock("x");
+    });
+    long started = System.nanoTime();
+    c.close();
+    assertTrue(System.nanoTime() - started < TimeUnit.SECONDS.toNanos(10));
+  }
+}
