@@ -35,7 +35,6 @@ fails() {
 
 # Fetch everything that the builds below need, and ask Maven where the user's repository is.
 log=$(mvn -B -X package install:help dependency:get -Dmaven.test.skip -Dartifact=io.grpc:grpc-stub:$old_grpc) || fail "$log"
-mvn -q -B -N dependency:get -Dartifact="io.grpc:grpc-stub:$(sed -n 's|.*<grpc.version>\(.*\)</grpc.version>|\1|p' pom.xml)"
 fetched=$(sed -n 's/.*Using local repository at //p' <<< "$log")
 cat > "$work/settings.xml" <<SETTINGS
 <settings>
