@@ -90,31 +90,31 @@ func (a *Admin) RevokeSession(ctx context.Context, sessionID uint64, reason stri
 func (a *Admin) Deadlocks(ctx context.Context, n int, opts ...ReadOption) ([]Deadlock, error) {
 	req := &v1.ListDeadlocksRequest{Namespace: a.c.cfg.namespace, PageSize: uint32(max(0, n)),
 		Stale: readConfigOf(opts).stale}
-	answer, err := callSessionless(ctx, a.c, adminCall, "list deadlocks",
+	resp, err := callSessionless(ctx, a.c, adminCall, "list deadlocks",
 		func(ctx context.Context, svc *transport.Services) (*v1.ListDeadlocksResponse, error) {
 			return svc.Admin().ListDeadlocks(ctx, req)
 		})
 	if err != nil {
 		return nil, err
 	}
-	return each(answer.GetDeadlocks(), func(d *v1.Deadlock) Deadlock {
-		in := Deadlock{Cycle: cycleIn(d.GetCycle()), Stamp: stampIn(d.GetStamp()),
+	return mapSlice(resp.GetDeadlocks(), func(d *v1.Deadlock) Deadlock {
+		out := Deadlock{Cycle: cycleFromProto(d.GetCycle()), Stamp: stampFromProto(d.GetStamp()),
 			Age: d.GetAge().AsDuration()}
 		if d.GetVictim() != nil {
-			victim := stepIn(d.GetVictim())
-			in.Victim = &victim
+			victim := stepFromProto(d.GetVictim())
+			out.Victim = &victim
 		}
-		return in
+		return out
 	}), nil
 }
 
 // Status shows the cluster as the node that answers sees it.
 func (a *Admin) Status(ctx context.Context) (*Status, error) {
-	answer, err := callSessionless(ctx, a.c, adminCall, "status", getStatus)
+	resp, err := callSessionless(ctx, a.c, adminCall, "status", getStatus)
 	if err != nil {
 		return nil, err
 	}
-	return statusIn(answer), nil
+	return statusFromProto(resp), nil
 }
 
 // StatusOf shows the cluster as the node at one endpoint sees it, and asks nobody else.
@@ -123,32 +123,32 @@ func (a *Admin) StatusOf(ctx context.Context, endpoint string) (*Status, error) 
 	if err != nil {
 		return nil, publicError(err)
 	}
-	ctx, done := a.c.whileOpen(ctx)
+	ctx, done := a.c.cancelOnClose(ctx)
 	defer done()
-	kind := readCall
-	kind.Diagnostic = true
-	answer, _, err := transport.Attempt(ctx, a.c.transport, ep, kind, getStatus)
+	opts := readCall
+	opts.Diagnostic = true
+	resp, _, err := transport.Attempt(ctx, a.c.transport, ep, opts, getStatus)
 	if err != nil {
 		return nil, a.c.closedOr(publicError(err))
 	}
-	return statusIn(answer), nil
+	return statusFromProto(resp), nil
 }
 
 func getStatus(ctx context.Context, svc *transport.Services) (*v1.GetStatusResponse, error) {
 	return svc.Cluster().GetStatus(ctx, &v1.GetStatusRequest{})
 }
 
-func statusIn(s *v1.GetStatusResponse) *Status {
+func statusFromProto(s *v1.GetStatusResponse) *Status {
 	return &Status{ClusterID: s.GetCluster().GetClusterId(), Epoch: s.GetCluster().GetEpoch(),
 		NodeID: s.GetNodeId(), LeaderID: s.GetLeaderId(), Term: s.GetTerm(),
-		Members: each(s.GetMembers(), memberIn), Stamp: stampIn(s.GetStamp()),
+		Members: mapSlice(s.GetMembers(), memberFromProto), Stamp: stampFromProto(s.GetStamp()),
 		StateHash: s.GetStateHash(), SemanticsVersion: int(s.GetSemanticsVersion()),
 		Sessions: s.GetSessions(), Grants: s.GetGrants(), Waiting: s.GetWaiting(),
 		ServerVersion: s.GetServerVersion(), Uptime: s.GetUptime().AsDuration(),
 		Healthy: s.GetHealthy()}
 }
 
-func memberIn(m *v1.Member) Member {
+func memberFromProto(m *v1.Member) Member {
 	return Member{NodeID: m.GetNodeId(), PeerAddress: m.GetPeerAddress(), ClientURL: m.GetClientUrl(),
 		Role:      Role(strings.ToLower(strings.TrimPrefix(m.GetRole().String(), "MEMBER_ROLE_"))),
 		Reachable: m.GetReachable(), AppliedIndex: m.GetAppliedIndex()}
@@ -189,9 +189,9 @@ func (a *Admin) RemoveMember(ctx context.Context, nodeID string) error {
 // repeated, so without a nodeID leadership may move twice.
 func (a *Admin) TransferLeadership(ctx context.Context, nodeID string) (string, error) {
 	req := &v1.TransferLeadershipRequest{NodeId: nodeID}
-	answer, err := callSessionless(ctx, a.c, adminCall, "transfer leadership",
+	resp, err := callSessionless(ctx, a.c, adminCall, "transfer leadership",
 		func(ctx context.Context, svc *transport.Services) (*v1.TransferLeadershipResponse, error) {
 			return svc.Cluster().TransferLeadership(ctx, req)
 		})
-	return answer.GetLeaderId(), err
+	return resp.GetLeaderId(), err
 }

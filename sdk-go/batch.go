@@ -14,38 +14,38 @@ import (
 )
 
 const (
-	besideLeast    = 32 // operations that a second batch is worth its call for
-	lateAtLeast    = time.Millisecond
-	windowIDs      = 512 // no id so far above the oldest one without an answer (HF-7.2)
-	batchMost      = 1024
-	batchBytesMost = 200 << 10 // below the 256 KiB that the server takes
+	minSecondBatchOps = 32 // operations that a second batch is worth its call for
+	minSlowBatchDelay = time.Millisecond
+	requestIDWindow   = 512 // no id so far above the oldest one without an answer (HF-7.2)
+	maxBatchOps       = 1024
+	maxBatchBytes     = 200 << 10 // below the 256 KiB that the server takes
 )
 
 // batcher collects operations and sends what has come together. While nothing is in flight an operation
 // goes at once. A second batch goes beside the first if there is enough for it or the first is late;
 // otherwise what comes meanwhile goes when the first comes back (HF-11.6).
 type batcher struct {
-	again      []*op // what was sent before, and cancels: these go first
-	fresh      []*op // what has no id yet
-	inFlight   int
-	gathering  bool // a sender is about to take what is there
-	paused     bool // until the timer of a failed batch fires
-	failures   int
-	sentTicks  time.Duration // when the last batch was sent
-	hurry      *time.Timer   // looks whether it is late
-	hurrying   bool
-	lastID     uint64
-	waits      map[uint64]*op // those answered QUEUED and nothing else yet
-	forgotten  map[uint64]*op // by the service; an event may still tell their outcome
-	seeking    bool           // somebody looks for strays
-	unanswered opList
-	unfinished opList
-	awake      []chan struct{} // those to wake when the mutex is unlocked
+	retryQueue       []*op // what was sent before, and cancels: these go first
+	newQueue         []*op // what has no id yet
+	senders          int
+	collecting       bool // a sender is about to take what is there
+	backingOff       bool // until the timer of a failed batch fires
+	failures         int
+	lastSentAt       time.Duration // when the last batch was sent
+	slowTimer        *time.Timer   // looks whether it is late
+	slowTimerSet     bool
+	lastID           uint64
+	waits            map[uint64]*op // those answered QUEUED and nothing else yet
+	staleOps         map[uint64]*op // by the service; an event may still tell their outcome
+	sweeping         bool           // somebody looks for strays
+	awaitingResponse opList
+	unfinished       opList
+	wakeups          []chan struct{} // those to wake when the mutex is unlocked
 }
 
 func (b *batcher) init() {
-	b.waits, b.forgotten = make(map[uint64]*op), make(map[uint64]*op)
-	b.unanswered.links, b.unfinished.links = unansweredLinks, unfinishedLinks
+	b.waits, b.staleOps = make(map[uint64]*op), make(map[uint64]*op)
+	b.awaitingResponse.links, b.unfinished.links = awaitingResponseLinks, unfinishedLinks
 }
 
 // byID is the operation of an id that has no final answer yet.
@@ -53,7 +53,7 @@ func (b *batcher) byID(id uint64) *op {
 	if o := b.waits[id]; o != nil {
 		return o
 	}
-	return b.unanswered.find(id)
+	return b.awaitingResponse.find(id)
 }
 
 // lock and unlock guard everything of the session. Those who are to be woken are woken after the
@@ -61,10 +61,10 @@ func (b *batcher) byID(id uint64) *op {
 func (s *session) lock() { s.mu.Lock() }
 
 func (s *session) unlock() {
-	awake := s.awake
-	s.awake = nil
+	wakeups := s.wakeups
+	s.wakeups = nil
 	s.mu.Unlock()
-	for _, wake := range awake {
+	for _, wake := range wakeups {
 		wake <- struct{}{}
 	}
 }
@@ -72,7 +72,7 @@ func (s *session) unlock() {
 // wakeLocked wakes the caller of an operation, once.
 func (s *session) wakeLocked(o *op) {
 	if o.awaited {
-		s.awake = append(s.awake, o.gate)
+		s.wakeups = append(s.wakeups, o.wake)
 		o.awaited = false
 	}
 }
@@ -88,11 +88,11 @@ func (p *opPool) get() *op {
 	return &op{}
 }
 
-// put takes an operation back for its outcome, which is known. Its memory is used again if nobody else has it.
-func (p *opPool) put(o *op) (*hold, error) {
+// recycle takes an operation back for its outcome, which is known. Its memory is used again if nobody else has it.
+func (p *opPool) recycle(o *op) (*hold, error) {
 	hold, err := o.hold, o.err
-	if o.free {
-		*o = op{gate: o.gate}
+	if o.reusable {
+		*o = op{wake: o.wake}
 		p.pool.Put(o)
 	}
 	return hold, err
@@ -100,105 +100,105 @@ func (p *opPool) put(o *op) (*hold, error) {
 
 func (s *session) enqueueLocked(o *op) {
 	switch {
-	case o.pending || o.final:
+	case o.enqueued || o.finished:
 		return
 	case o.id == 0 && o.kind != opCancel:
-		s.fresh = append(s.fresh, o)
+		s.newQueue = append(s.newQueue, o)
 	default:
-		s.again = append(s.again, o)
+		s.retryQueue = append(s.retryQueue, o)
 	}
-	o.pending = true
+	o.enqueued = true
 }
 
-// pumpLocked starts a sender if there is something to send and room for it. One at a time begins: it
+// flushLocked starts a sender if there is something to send and room for it. One at a time begins: it
 // takes all there is, and if that is too much it starts the other one.
-func (s *session) pumpLocked() {
-	waiting := len(s.again) + len(s.fresh)
+func (s *session) flushLocked() {
+	queued := len(s.retryQueue) + len(s.newQueue)
 	switch {
-	case waiting == 0, s.inFlight == transport.MaxBatchesInFlight, s.gathering, s.paused, s.ended != nil:
-	case len(s.again) == 0 && !s.mayNumberLocked():
-	case s.inFlight > 0 && waiting < besideLeast:
-		s.hurryLocked()
+	case queued == 0, s.senders == transport.MaxBatchesInFlight, s.collecting, s.backingOff, s.ended != nil:
+	case len(s.retryQueue) == 0 && !s.windowOpenLocked():
+	case s.senders > 0 && queued < minSecondBatchOps:
+		s.setSlowTimerLocked()
 	default:
-		s.startLocked()
+		s.startSenderLocked()
 	}
 }
 
-func (s *session) startLocked() {
-	s.inFlight++
-	s.gathering = true
-	s.c.wg.Go(s.sender)
+func (s *session) startSenderLocked() {
+	s.senders++
+	s.collecting = true
+	s.c.wg.Go(s.sendLoop)
 }
 
-// hurryLocked sees to it that what is too little for a batch of its own goes all the same if the batch
+// setSlowTimerLocked sees to it that what is too little for a batch of its own goes all the same if the batch
 // in flight is late.
-func (s *session) hurryLocked() {
+func (s *session) setSlowTimerLocked() {
 	switch {
-	case s.hurrying:
+	case s.slowTimerSet:
 		return
-	case s.hurry == nil:
-		s.hurry = time.AfterFunc(s.untilLateLocked(), s.late)
+	case s.slowTimer == nil:
+		s.slowTimer = time.AfterFunc(s.untilSlowLocked(), s.onSlowBatch)
 	default:
-		s.hurry.Reset(s.untilLateLocked())
+		s.slowTimer.Reset(s.untilSlowLocked())
 	}
-	s.hurrying = true
+	s.slowTimerSet = true
 }
 
-// late starts the second sender if the first one's batch is late and something waits.
-func (s *session) late() {
+// onSlowBatch starts the second sender if the first one's batch is late and something waits.
+func (s *session) onSlowBatch() {
 	s.lock()
 	defer s.unlock()
-	s.hurrying = false
-	if s.inFlight != 1 || len(s.again)+len(s.fresh) == 0 || s.gathering || s.paused || s.ended != nil {
+	s.slowTimerSet = false
+	if s.senders != 1 || len(s.retryQueue)+len(s.newQueue) == 0 || s.collecting || s.backingOff || s.ended != nil {
 		return
 	}
-	if s.untilLateLocked() > 0 {
-		s.hurryLocked()
+	if s.untilSlowLocked() > 0 {
+		s.setSlowTimerLocked()
 		return
 	}
-	s.startLocked()
+	s.startSenderLocked()
 }
 
-// untilLateLocked is how long until the batch that was sent last has been away for twice the usual time.
-func (s *session) untilLateLocked() time.Duration {
-	return s.sentTicks + max(lateAtLeast, 2*s.trip) - s.ticks()
+// untilSlowLocked is how long until the batch that was sent last has been away for twice the usual time.
+func (s *session) untilSlowLocked() time.Duration {
+	return s.lastSentAt + max(minSlowBatchDelay, 2*s.rtt) - s.elapsed()
 }
 
-// sender sends batches as long as there is something to send. Before the next one it lets those speak who
+// sendLoop sends batches as long as there is something to send. Before the next one it lets those speak who
 // are ready to: the callers whom the last one has woken, or others who began together with its own. It
 // goes on beside another batch only with enough for one.
-func (s *session) sender() {
+func (s *session) sendLoop() {
 	b := new(batch)
 	for first := true; ; first = false {
 		runtime.Gosched()
 		s.lock()
-		s.gathering = false
-		if s.inFlight == 1 {
-			clear(s.early) // no answer is under way
+		s.collecting = false
+		if s.senders == 1 {
+			clear(s.earlyLosses) // no answer is under way
 		}
 		switch {
-		case s.paused, s.ended != nil:
-		case first, s.inFlight == 1, len(s.again)+len(s.fresh) >= besideLeast:
-			s.takeLocked(b)
+		case s.backingOff, s.ended != nil:
+		case first, s.senders == 1, len(s.retryQueue)+len(s.newQueue) >= minSecondBatchOps:
+			s.fillBatchLocked(b)
 		}
 		if len(b.ops) == 0 {
-			s.inFlight--
-			s.pumpLocked()
+			s.senders--
+			s.flushLocked()
 			s.unlock()
 			return
 		}
-		s.sentTicks = s.ticks()
-		s.pumpLocked()
+		s.lastSentAt = s.elapsed()
+		s.flushLocked()
 		s.unlock()
 		s.send(b)
 		b.reset()
 	}
 }
 
-// takeLocked takes the next batch and gives ids to those that have none.
-func (s *session) takeLocked(b *batch) {
-	s.again = b.fill(s.again, func(*op) bool { return true })
-	s.fresh = b.fill(s.fresh, s.numberLocked)
+// fillBatchLocked takes the next batch and gives ids to those that have none.
+func (s *session) fillBatchLocked(b *batch) {
+	s.retryQueue = b.fill(s.retryQueue, func(*op) bool { return true })
+	s.newQueue = b.fill(s.newQueue, s.assignIDLocked)
 	b.session, b.acked = s.id, s.ackedLocked()
 }
 
@@ -219,22 +219,22 @@ func (b *batch) reset() {
 
 // fill takes operations from the front of a queue until the batch is full or one may not go yet, and
 // returns the rest.
-func (b *batch) fill(queue []*op, mayGo func(*op) bool) []*op {
-	b.ops = slices.Grow(b.ops, min(len(queue), batchMost))
+func (b *batch) fill(queue []*op, admit func(*op) bool) []*op {
+	b.ops = slices.Grow(b.ops, min(len(queue), maxBatchOps))
 	taken := 0
 	for _, o := range queue {
-		if !o.final {
+		if !o.finished {
 			size := o.size()
-			if b.full || len(b.ops) == batchMost || len(b.ops) > 0 &&
-				(o.solo || b.bytes+size > batchBytesMost) || !mayGo(o) {
+			if b.full || len(b.ops) == maxBatchOps || len(b.ops) > 0 &&
+				(o.solo || b.bytes+size > maxBatchBytes) || !admit(o) {
 				break
 			}
-			o.away++
+			o.inFlight++
 			b.ops = append(b.ops, o)
 			b.bytes += size
 			b.full = o.solo
 		}
-		o.pending = false
+		o.enqueued = false
 		taken++
 	}
 	rest := queue[:copy(queue, queue[taken:])]
@@ -242,21 +242,21 @@ func (b *batch) fill(queue []*op, mayGo func(*op) bool) []*op {
 	return rest
 }
 
-// numberLocked gives the operation its request id, if the window allows another one.
-func (s *session) numberLocked(o *op) bool {
-	if !s.mayNumberLocked() {
+// assignIDLocked gives the operation its request id, if the window allows another one.
+func (s *session) assignIDLocked(o *op) bool {
+	if !s.windowOpenLocked() {
 		return false
 	}
 	s.lastID++
 	o.id = s.lastID
-	s.unanswered.append(o)
+	s.awaitingResponse.append(o)
 	s.unfinished.append(o)
 	return true
 }
 
-func (s *session) mayNumberLocked() bool {
-	oldest := s.unanswered.first
-	return oldest == nil || s.lastID+1 < oldest.id+windowIDs
+func (s *session) windowOpenLocked() bool {
+	oldest := s.awaitingResponse.first
+	return oldest == nil || s.lastID+1 < oldest.id+requestIDWindow
 }
 
 // ackedLocked is the id up to which every request has its final answer.
@@ -270,79 +270,79 @@ func (s *session) ackedLocked() uint64 {
 // send makes one attempt at a batch. What it does not settle goes back to the queue, with the same
 // ids.
 func (s *session) send(b *batch) {
-	batch, req := b.ops, b.toProto()
-	kind := transport.CallOptions{Pool: transport.BatchPool, Timeout: transport.AttemptTimeout}
-	for _, o := range batch {
-		kind.BypassBreaker = kind.BypassBreaker || o.kind == opRelease || o.kind == opRenew || o.kind == opCancel
+	ops, req := b.ops, b.toProto()
+	opts := transport.CallOptions{Pool: transport.BatchPool, Timeout: transport.AttemptTimeout}
+	for _, o := range ops {
+		opts.BypassBreaker = opts.BypassBreaker || o.kind == opRelease || o.kind == opRenew || o.kind == opCancel
 	}
-	answer, at, err := callOnce(s.ctx, s.t, kind,
+	resp, timing, err := callOnce(s.ctx, s.transport, opts,
 		func(ctx context.Context, svc *transport.Services) (*v1.ExecuteResponse, error) {
 			return svc.Lock().Execute(ctx, req)
 		})
-	if err == nil && len(answer.GetResults()) != len(batch) {
+	if err == nil && len(resp.GetResults()) != len(ops) {
 		err = &Error{Reason: ReasonInternal, Message: fmt.Sprintf(
-			"%d operations were answered with %d results", len(batch), len(answer.GetResults()))}
+			"%d operations were answered with %d results", len(ops), len(resp.GetResults()))}
 	}
 	if err != nil {
-		s.refused(err)
+		s.checkSessionError(err)
 	} else {
-		s.sameHistory(answer.GetCluster())
+		s.checkEpoch(resp.GetCluster())
 	}
 	s.lock()
 	defer s.unlock()
 	switch {
 	case s.ended != nil: // everything has failed already
 	case err == nil:
-		s.settleLocked(batch, answer, at)
-		s.followLocked()
+		s.applyResponseLocked(ops, resp, timing)
+		s.moveStreamLocked()
 	case retryable(err):
-		s.againLocked(batch, err)
-	case len(batch) > 1:
-		for _, o := range batch {
+		s.retryLocked(ops, err)
+	case len(ops) > 1:
+		for _, o := range ops {
 			o.solo = true
 		}
-		s.requeueLocked(batch)
-	case batch[0].kind == opRelease || batch[0].kind == opCancel || batch[0].own:
-		s.laterLocked(batch[0], err)
+		s.requeueLocked(ops)
+	case ops[0].kind == opRelease || ops[0].kind == opCancel || ops[0].internal:
+		s.retryAloneLocked(ops[0], err)
 	default:
-		s.rejectedLocked(batch[0], withoutPath(err))
+		s.rejectLocked(ops[0], stripBatchPath(err))
 	}
-	s.gathering = true // by the sender that has made this attempt
+	s.collecting = true // by the sender that has made this attempt
 }
 
-// settleLocked takes the results of a batch.
-func (s *session) settleLocked(batch []*op, answer *v1.ExecuteResponse, at transport.Timing) {
+// applyResponseLocked takes the results of a batch.
+func (s *session) applyResponseLocked(ops []*op, resp *v1.ExecuteResponse, timing transport.Timing) {
 	var stamp *v1.Stamp
-	for _, r := range answer.GetResults() {
+	for _, r := range resp.GetResults() {
 		if st := stampOf(r); st != nil && (stamp == nil || st.GetTimeMs() < stamp.GetTimeMs()) {
 			stamp = st
 		}
 	}
-	s.anchorLocked(at, stamp, answer.GetDeadlines())
+	s.anchorLocked(timing, stamp, resp.GetDeadlines())
 	s.failures = 0
-	s.awake = slices.Grow(s.awake, len(batch))
-	for i, o := range batch {
-		r := answer.GetResults()[i]
-		o.away--
+	s.wakeups = slices.Grow(s.wakeups, len(ops))
+	for i, o := range ops {
+		r := resp.GetResults()[i]
+		o.inFlight--
 		if e := r.GetError(); e != nil {
 			err := fromAPIError(apierror.FromProto(e))
 			if retryable(err) {
-				s.againLocked([]*op{o}, err)
+				s.retryLocked([]*op{o}, err)
 				continue
 			}
 			if err.Reason == ReasonSessionExpired {
-				s.loseLocked(lostByEnd(err.Ended), err.Message, false)
+				s.markLostLocked(lostReasonOf(err.Ended), err.Message, false)
 				return
 			}
 			if err.Reason == ReasonStaleRequest {
-				o.stale++
+				o.staleCount++
 			}
-			if err.Reason != ReasonStaleRequest || !s.willTellLocked(o) {
-				s.finishLocked(o, withoutPath(err))
+			if err.Reason != ReasonStaleRequest || !s.expectsEventLocked(o) {
+				s.finishLocked(o, stripBatchPath(err))
 			}
 			continue
 		}
-		s.answerLocked(o, r)
+		s.applyResultLocked(o, r)
 	}
 }
 
@@ -363,42 +363,42 @@ func stampOf(r *v1.OperationResult) *v1.Stamp {
 	return nil
 }
 
-// againLocked tries operations again after a pause, in their old places.
-func (s *session) againLocked(ops []*op, err error) {
+// retryLocked tries operations again after a pause, in their old places.
+func (s *session) retryLocked(ops []*op, err error) {
 	for _, o := range ops {
-		o.failure = err
+		o.lastErr = err
 	}
 	s.requeueLocked(ops)
-	if s.paused {
+	if s.backingOff {
 		return
 	}
 	s.failures++
-	s.paused = true
+	s.backingOff = true
 	time.AfterFunc(retryDelay(s.failures, err), func() {
 		s.lock()
 		defer s.unlock()
-		s.paused = false
-		s.pumpLocked()
+		s.backingOff = false
+		s.flushLocked()
 	})
 }
 
-// laterLocked tries what has to be done again after a pause of its own: whoever stands in between may refuse it for a
+// retryAloneLocked tries what has to be done again after a pause of its own: whoever stands in between may refuse it for a
 // while, and nobody else would do it.
-func (s *session) laterLocked(o *op, err error) {
-	o.failure = err
-	o.refusals++
-	time.AfterFunc(retryDelay(o.refusals, err), func() {
+func (s *session) retryAloneLocked(o *op, err error) {
+	o.lastErr = err
+	o.rejections++
+	time.AfterFunc(retryDelay(o.rejections, err), func() {
 		s.lock()
 		defer s.unlock()
 		s.enqueueLocked(o)
-		s.pumpLocked()
+		s.flushLocked()
 	})
 }
 
-// rejectedLocked takes the refusal of an operation that was refused with its whole call. It may wait at the
+// rejectLocked takes the refusal of an operation that was refused with its whole call. It may wait at the
 // service, or an earlier attempt may have been carried out: that is cancelled, for which its caller does not wait.
-func (s *session) rejectedLocked(o *op, err error) {
-	if o.failure == nil && !o.waiting || o.kind == opRenew {
+func (s *session) rejectLocked(o *op, err error) {
+	if o.lastErr == nil && !o.waiting || o.kind == opRenew {
 		s.finishLocked(o, err)
 		return
 	}
@@ -408,54 +408,54 @@ func (s *session) rejectedLocked(o *op, err error) {
 }
 
 func (s *session) requeueLocked(ops []*op) {
-	var back []*op
+	var requeued []*op
 	for _, o := range ops {
-		if !o.final && !o.pending {
-			o.pending = true
-			back = append(back, o)
+		if !o.finished && !o.enqueued {
+			o.enqueued = true
+			requeued = append(requeued, o)
 		}
 	}
-	s.again = append(back, s.again...)
+	s.retryQueue = append(requeued, s.retryQueue...)
 }
 
-// answeredLocked notes that a request id has had an answer, which may move the window.
-func (s *session) answeredLocked(o *op) { s.unanswered.remove(o) }
+// markRespondedLocked notes that a request id has had an answer, which may move the window.
+func (s *session) markRespondedLocked(o *op) { s.awaitingResponse.remove(o) }
 
 // finishLocked gives an operation its final answer.
 func (s *session) finishLocked(o *op, err error) {
-	if o.final {
+	if o.finished {
 		return
 	}
-	o.final = true
+	o.finished = true
 	if !o.abandoned { // else its caller has had an error
-		o.err, o.free = err, !o.pending && o.away == 0
+		o.err, o.reusable = err, !o.enqueued && o.inFlight == 0
 	}
-	s.answeredLocked(o)
+	s.markRespondedLocked(o)
 	s.unfinished.remove(o)
 	if o.waiting {
 		delete(s.waits, o.id)
 	}
 	if err != nil && (o.waiting || o.kind == opAcquire) && reasonOf(err) == ReasonStaleRequest {
-		s.forgottenLocked(o)
+		s.trackStaleLocked(o)
 	}
 	if o.kind == opRenew && reasonOf(err) == ReasonNotHolder {
-		o.hold.endedLocked(asError(err).Ended)
+		o.hold.notHeldLocked(asError(err).Ended)
 	}
 	if o.kind == opCancel && err != nil {
 		s.finishLocked(o.target, err) // nobody can say any more what became of it
 	}
-	if o.kind == opConvert && !o.handsOver {
+	if o.kind == opConvert && !o.passesPermit {
 		o.hold.converting = false
-		s.loweredLocked(o)
-		o.hold.convert <- struct{}{}
+		s.endDowngradeLocked(o)
+		o.hold.convertPermit <- struct{}{}
 	}
 	s.wakeLocked(o)
 }
 
 // failAllLocked gives everything that is on its way the same final error.
 func (s *session) failAllLocked(err error) {
-	queue := append(s.again, s.fresh...)
-	s.again, s.fresh = nil, nil
+	queue := append(s.retryQueue, s.newQueue...)
+	s.retryQueue, s.newQueue = nil, nil
 	for _, o := range queue {
 		s.finishLocked(o, err)
 	}

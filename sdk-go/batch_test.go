@@ -11,22 +11,22 @@ import (
 )
 
 func TestConcurrentCallsTravelTogether(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_ = must[*Handle](t)(c.Lock("b").Acquire(t.Context())).Release(t.Context())
-		flying, most := 0, 0
-		f.on(func(k call) fault {
+		inFlight, peak := 0, 0
+		f.inject(func(k fakeCall) fault {
 			if k.method != "Execute" {
 				return fault{}
 			}
-			flying++
-			most = max(most, flying)
-			return fault{after: 10 * time.Millisecond, then: func() { flying-- }}
+			inFlight++
+			peak = max(peak, inFlight)
+			return fault{responseDelay: 10 * time.Millisecond, onResponse: func() { inFlight-- }}
 		})
 		before := f.count("Execute")
 		var wg sync.WaitGroup
 		for i := range 2000 {
 			wg.Go(func() {
-				h, err := c.Lock(name(i)).Acquire(t.Context())
+				h, err := c.Lock(itemName(i)).Acquire(t.Context())
 				if err != nil {
 					t.Error(err)
 					return
@@ -38,8 +38,8 @@ func TestConcurrentCallsTravelTogether(t *testing.T) {
 		if n := f.count("Execute") - before; n > 40 {
 			t.Errorf("4000 operations took %d calls", n)
 		}
-		if most > transport.MaxBatchesInFlight {
-			t.Errorf("%d batches in flight", most)
+		if peak > transport.MaxBatchesInFlight {
+			t.Errorf("%d batches in flight", peak)
 		}
 		f.checkWindow()
 		if f.held() != 0 {
@@ -50,14 +50,14 @@ func TestConcurrentCallsTravelTogether(t *testing.T) {
 
 // One malformed request does not spoil the batch it travels in.
 func TestBadRequestFailsAlone(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_ = must[*Handle](t)(c.Lock("b").Acquire(t.Context())).Release(t.Context())
-		f.on(func(call) fault { return fault{after: 10 * time.Millisecond} })
+		f.inject(func(fakeCall) fault { return fault{responseDelay: 10 * time.Millisecond} })
 		var wg sync.WaitGroup
 		errs := make([]error, 20)
 		for i := range errs {
 			wg.Go(func() {
-				n := name(i)
+				n := itemName(i)
 				if i == 13 {
 					n = ""
 				}
@@ -81,9 +81,9 @@ func TestBadRequestFailsAlone(t *testing.T) {
 // A second batch goes beside the first if there is enough for it, or if the first is late; what is too
 // little goes when the first comes back (HF-11.6).
 func TestSecondBatch(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		trip := 10 * time.Millisecond
-		f.on(func(k call) fault { return fault{after: trip} })
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		rtt := 10 * time.Millisecond
+		f.inject(func(k fakeCall) fault { return fault{responseDelay: rtt} })
 		for range 40 { // for the client to learn how long a batch is away
 			_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context())).Release(t.Context())
 		}
@@ -91,7 +91,7 @@ func TestSecondBatch(t *testing.T) {
 		var wg sync.WaitGroup
 		acquire := func(n int) time.Duration {
 			wg.Go(func() {
-				if _, err := c.Lock(name(n)).Acquire(t.Context()); err != nil {
+				if _, err := c.Lock(itemName(n)).Acquire(t.Context()); err != nil {
 					t.Error(err)
 				}
 			})
@@ -99,29 +99,29 @@ func TestSecondBatch(t *testing.T) {
 			return time.Since(start)
 		}
 		acquire(0)
-		time.Sleep(trip / 2)
-		for i := range besideLeast - 1 {
+		time.Sleep(rtt / 2)
+		for i := range minSecondBatchOps - 1 {
 			acquire(1 + i)
 		}
 		if n := f.count("Execute"); n != first {
-			t.Errorf("%d calls for less than %d operations", n-first, besideLeast)
+			t.Errorf("%d calls for less than %d operations", n-first, minSecondBatchOps)
 		}
-		acquire(besideLeast)
+		acquire(minSecondBatchOps)
 		if n := f.count("Execute"); n != first+1 {
-			t.Errorf("%d calls for %d operations", n-first, besideLeast)
+			t.Errorf("%d calls for %d operations", n-first, minSecondBatchOps)
 		}
 		wg.Wait()
-		if took := time.Since(start); took != trip*3/2 {
+		if took := time.Since(start); took != rtt*3/2 {
 			t.Errorf("took %v", took)
 		}
 
 		stuck := f.count("Execute") + 1
-		f.on(func(k call) fault { return fault{hang: k.method == "Execute" && k.n == stuck, after: trip} })
+		f.inject(func(k fakeCall) fault { return fault{hang: k.method == "Execute" && k.n == stuck, responseDelay: rtt} })
 		go func() { _, _ = c.Lock("stuck").Acquire(t.Context()) }()
 		synctest.Wait()
 		start = time.Now()
 		h := must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
-		if took := time.Since(start); took < 2*trip || took > 4*trip {
+		if took := time.Since(start); took < 2*rtt || took > 4*rtt {
 			t.Errorf("beside a batch that is late an acquire took %v", took)
 		}
 		_ = h.Release(t.Context())
@@ -130,27 +130,27 @@ func TestSecondBatch(t *testing.T) {
 
 // An event may tell the outcome of an operation that is in a batch, or about to be sent again.
 func TestOperationsAreUsedAgainOnceNobodyElseHasThem(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		s := must[*Handle](t)(c.Lock("a").Acquire(t.Context())).hold.s
 		s.lock()
 		defer s.unlock()
 		for _, x := range []struct {
-			about string
-			op    op
-			err   error
-			free  bool
+			name string
+			op   op
+			err  error
+			free bool
 		}{
 			{"answered", op{}, nil, true},
 			{"granted after a wait", op{waiting: true}, nil, true},
-			{"in a batch", op{away: 1}, nil, false},
-			{"to be sent again", op{waiting: true, pending: true}, nil, false},
+			{"in a batch", op{inFlight: 1}, nil, false},
+			{"to be sent again", op{waiting: true, enqueued: true}, nil, false},
 			{"given up by its caller", op{abandoned: true}, nil, false},
 			{"forgotten by the service", op{waiting: true}, &Error{Reason: ReasonStaleRequest}, false},
 		} {
-			if s.finishLocked(&x.op, x.err); x.op.free != x.free {
-				t.Errorf("%s: free is %v", x.about, x.op.free)
+			if s.finishLocked(&x.op, x.err); x.op.reusable != x.free {
+				t.Errorf("%s: free is %v", x.name, x.op.reusable)
 			}
 		}
-		clear(s.forgotten)
+		clear(s.staleOps)
 	})
 }

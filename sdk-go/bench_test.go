@@ -21,7 +21,7 @@ import (
 // BenchmarkPairs is what an acquire with its release costs the client: public API, one session, names
 // that nobody else wants, and a service that answers every batch after the time of a commit with the
 // least possible work. ns/op is the time of a pair; cpu-ns/operation is what counts.
-func BenchmarkPairs(b *testing.B) { benchPairs(b, pair) }
+func BenchmarkPairs(b *testing.B) { benchPairs(b, acquireRelease) }
 
 // BenchmarkDo is the same through Do, which makes a context besides.
 func BenchmarkDo(b *testing.B) {
@@ -74,12 +74,12 @@ func BenchmarkOneOwner(b *testing.B) {
 			c := w.client(b)
 			err := c.Run(b.Context(), func(ctx context.Context) error {
 				for i := range held {
-					if _, err := c.Lock(name(i)).Acquire(ctx); err != nil {
+					if _, err := c.Lock(itemName(i)).Acquire(ctx); err != nil {
 						return err
 					}
 				}
 				for b.Loop() {
-					if err := pair(ctx, c.Lock("item/other")); err != nil {
+					if err := acquireRelease(ctx, c.Lock("item/other")); err != nil {
 						return err
 					}
 				}
@@ -92,7 +92,7 @@ func BenchmarkOneOwner(b *testing.B) {
 	}
 }
 
-func pair(ctx context.Context, l *Lock) error {
+func acquireRelease(ctx context.Context, l *Lock) error {
 	h, err := l.Acquire(ctx)
 	if err != nil {
 		return err
@@ -136,15 +136,15 @@ func (w *benchService) RoundTrip(r *http.Request) (*http.Response, error) {
 	case "Execute":
 		time.Sleep(w.commit)
 		w.batches.Add(1)
-		answer := w.execute(body, stamp, deadlines)
-		answer, err = proto.MarshalOptions{}.MarshalAppend(answer,
+		resp := w.execute(body, stamp, deadlines)
+		resp, err = proto.MarshalOptions{}.MarshalAppend(resp,
 			&v1.ExecuteResponse{Deadlines: deadlines, Cluster: cluster})
-		return binaryAnswer(r, "application/proto", answer), err
+		return binaryResponse(r, "application/proto", resp), err
 	case "OpenSession":
-		return protoAnswer(r, &v1.OpenSessionResponse{SessionId: 1, Stamp: stamp, Deadlines: deadlines,
+		return protoResponse(r, &v1.OpenSessionResponse{SessionId: 1, Stamp: stamp, Deadlines: deadlines,
 			Cluster: cluster})
 	case "CloseSession":
-		return protoAnswer(r, &v1.CloseSessionResponse{Stamp: stamp, Cluster: cluster})
+		return protoResponse(r, &v1.CloseSessionResponse{Stamp: stamp, Cluster: cluster})
 	}
 	<-r.Context().Done() // Events, and no renewal is due
 	return nil, r.Context().Err()
@@ -154,7 +154,7 @@ func (w *benchService) RoundTrip(r *http.Request) (*http.Response, error) {
 func (w *benchService) execute(batch []byte, stamp *v1.Stamp, deadlines *v1.Deadlines) []byte {
 	at, _ := proto.Marshal(stamp)
 	until, _ := proto.Marshal(deadlines)
-	answer := make([]byte, 0, 128*len(batch)/16)
+	resp := make([]byte, 0, 128*len(batch)/16)
 	for len(batch) > 0 {
 		number, kind, n := protowire.ConsumeTag(batch)
 		batch = batch[n:]
@@ -165,17 +165,17 @@ func (w *benchService) execute(batch []byte, stamp *v1.Stamp, deadlines *v1.Dead
 		operation, n := protowire.ConsumeBytes(batch)
 		batch = batch[n:]
 		if acquire, _, _ := protowire.ConsumeTag(operation); acquire == 1 {
-			answer = w.granted(answer, operation, at, until)
+			resp = w.granted(resp, operation, at, until)
 		} else {
-			answer = append(answer, 0x0a, byte(2+2+len(at)), 0x1a, byte(2+len(at)), 0x12, byte(len(at)))
-			answer = append(answer, at...)
+			resp = append(resp, 0x0a, byte(2+2+len(at)), 0x1a, byte(2+len(at)), 0x12, byte(len(at)))
+			resp = append(resp, at...)
 		}
 	}
-	return answer
+	return resp
 }
 
 // granted answers an acquire with a grant of its one claim, in the form the service gives it.
-func (w *benchService) granted(answer, operation, at, until []byte) []byte {
+func (w *benchService) granted(resp, operation, at, until []byte) []byte {
 	_, _, n := protowire.ConsumeTag(operation)
 	request, _ := protowire.ConsumeBytes(operation[n:])
 	claim := request // name and mode come first, with the numbers that they have in a claim
@@ -190,21 +190,21 @@ func (w *benchService) granted(answer, operation, at, until []byte) []byte {
 	id := 1<<48 + uint64(w.grants.Add(1))
 	grant := 2*(1+protowire.SizeVarint(id)) + 2 + len(claim) + 2 + 2 + len(until)
 	body := 2 + 2 + grant + 2 + len(at)
-	answer = append(answer, 0x0a, byte(2+body), 0x12, byte(body),
+	resp = append(resp, 0x0a, byte(2+body), 0x12, byte(body),
 		0x08, byte(v1.Outcome_OUTCOME_GRANTED), 0x1a, byte(grant), 0x08)
-	answer = append(protowire.AppendVarint(answer, id), 0x10)
-	answer = append(protowire.AppendVarint(answer, id), 0x1a, byte(len(claim)))
-	answer = append(append(answer, claim...), 0x20, 1, 0x2a, byte(len(until)))
-	answer = append(append(answer, until...), 0x52, byte(len(at)))
-	return append(answer, at...)
+	resp = append(protowire.AppendVarint(resp, id), 0x10)
+	resp = append(protowire.AppendVarint(resp, id), 0x1a, byte(len(claim)))
+	resp = append(append(resp, claim...), 0x20, 1, 0x2a, byte(len(until)))
+	resp = append(append(resp, until...), 0x52, byte(len(at)))
+	return append(resp, at...)
 }
 
-func protoAnswer(r *http.Request, m proto.Message) (*http.Response, error) {
+func protoResponse(r *http.Request, m proto.Message) (*http.Response, error) {
 	data, err := proto.Marshal(m)
-	return binaryAnswer(r, "application/proto", data), err
+	return binaryResponse(r, "application/proto", data), err
 }
 
-func binaryAnswer(r *http.Request, contentType string, data []byte) *http.Response {
+func binaryResponse(r *http.Request, contentType string, data []byte) *http.Response {
 	return &http.Response{StatusCode: http.StatusOK, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
 		Header: http.Header{"Content-Type": {contentType}}, ContentLength: int64(len(data)),
 		Body: io.NopCloser(bytes.NewReader(data)), Request: r}

@@ -17,30 +17,30 @@ import (
 func TestRenewalsLeaveAnEndpointThatRefuses(t *testing.T) {
 	for _, code := range []connect.Code{connect.CodeNotFound, connect.CodePermissionDenied, connect.CodeUnauthenticated} {
 		synctest.Test(t, func(t *testing.T) {
-			f := newFake(t)
+			f := newFakeCluster(t)
 			c := f.client([]string{"n1", "n2"})
 			defer f.stop(c)
 			var first string
-			f.on(func(k call) fault {
+			f.inject(func(k fakeCall) fault {
 				first = k.host
 				return fault{}
 			})
 			h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 			synctest.Wait()
-			f.on(func(k call) fault {
+			f.inject(func(k fakeCall) fault {
 				f.leader = "http://" + first // all answers lead back there
 				if k.host == first {
 					return fault{err: connect.NewError(code, errors.New("not this way"))}
 				}
 				return fault{}
 			})
-			time.Sleep(ttlDefault / 2) // one renewal
+			time.Sleep(defaultTTL / 2) // one renewal
 			for i := range 2 {
-				must[*Handle](t)(c.Lock(name(i)).Acquire(t.Context()))
+				must[*Handle](t)(c.Lock(itemName(i)).Acquire(t.Context()))
 			}
-			time.Sleep(2 * ttlDefault)
+			time.Sleep(2 * defaultTTL)
 			wantErr(t, h.Check(), nil)
-			f.on(nil)
+			f.inject(nil)
 		})
 	}
 }
@@ -48,13 +48,13 @@ func TestRenewalsLeaveAnEndpointThatRefuses(t *testing.T) {
 // HF-11.7: a session that is renewed elsewhere must not stay without its events.
 func TestEventsLeaveAnEndpointThatRefuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(t)
+		f := newFakeCluster(t)
 		c := f.client([]string{"n1", "n2"})
 		defer f.stop(c)
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		synctest.Wait()
 		var first string
-		f.on(func(k call) fault {
+		f.inject(func(k fakeCall) fault {
 			if first = cmp.Or(first, k.host); k.host == first {
 				return fault{err: connect.NewError(connect.CodePermissionDenied, errors.New("not this way"))}
 			}
@@ -69,7 +69,7 @@ func TestEventsLeaveAnEndpointThatRefuses(t *testing.T) {
 
 // A proxy would refuse it in words that sound like a failure, and it would be tried again before all others.
 func TestAcquireThatNoNodeTakesIsNotSent(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_, err := c.Lock("a").Acquire(t.Context(), WithMetadata(strings.Repeat("x", 1<<20)))
 		wantErr(t, err, ErrInvalidArgument)
 		if n := f.count("Execute"); n != 0 {
@@ -78,20 +78,20 @@ func TestAcquireThatNoNodeTakesIsNotSent(t *testing.T) {
 	})
 }
 
-// sleepyClock goes on while the timers of a machine that sleeps stand still.
-type sleepyClock struct {
+// suspendClock goes on while the timers of a machine that sleeps stand still.
+type suspendClock struct {
 	fakeClock
 
 	slept *atomic.Int64
 }
 
-func (c sleepyClock) Now() time.Duration { return c.fakeClock.Now() + time.Duration(c.slept.Load()) }
+func (c suspendClock) Now() time.Duration { return c.fakeClock.Now() + time.Duration(c.slept.Load()) }
 
 // HF-11.1: the timer of the renewal has more time left than the session.
 func TestRenewalAfterASuspend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(t)
-		clk := sleepyClock{fakeClock{f.start}, new(atomic.Int64)}
+		f := newFakeCluster(t)
+		clk := suspendClock{fakeClock{f.start}, new(atomic.Int64)}
 		c := f.client(nil, withClock(clk))
 		defer f.stop(c)
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))

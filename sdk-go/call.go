@@ -42,7 +42,7 @@ func callWithRetry[T any](ctx context.Context, t *transport.Transport, opts tran
 // The call timeout applies unless ctx has a deadline or the RPC may block forever (opts.Timeout is 0).
 func callSessionless[T any](ctx context.Context, c *Client, opts transport.CallOptions, label string,
 	rpc transport.RPC[T]) (T, error) {
-	ctx, done := c.whileOpen(ctx)
+	ctx, done := c.cancelOnClose(ctx)
 	defer done()
 	if _, ok := ctx.Deadline(); !ok && opts.Timeout > 0 {
 		timeout := c.cfg.callTimeout
@@ -92,7 +92,7 @@ func publicError(err error) error {
 
 func fromAPIError(e *apierror.Error) *Error {
 	return &Error{Reason: Reason(e.Reason), Message: e.Message, Hint: e.Hint, Field: e.Field, Limit: e.Limit,
-		RetryAfter: e.RetryAfter, Ended: endReasonIn(e.Ended), cause: publicError(e.Cause), retryable: e.Retryable()}
+		RetryAfter: e.RetryAfter, Ended: endReasonFromProto(e.Ended), cause: publicError(e.Cause), retryable: e.Retryable()}
 }
 
 // retryable reports whether err is an RPC error after which the same request may still succeed.

@@ -10,27 +10,27 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
-// besideAFrozenNode runs a test with a client of two nodes. The one that it asks first says nothing.
-func besideAFrozenNode(t *testing.T, test func(t *testing.T, c *Client)) {
+// withFrozenFirstNode runs a test with a client of two nodes. The one that it asks first says nothing.
+func withFrozenFirstNode(t *testing.T, test func(t *testing.T, c *Client)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(t)
+		f := newFakeCluster(t)
 		c := f.client([]string{"n1", "n2"})
 		defer f.stop(c)
 		first := c.transport.Endpoints()[0].URL
-		f.on(func(k call) fault { return fault{hang: "http://"+k.host == first} })
+		f.inject(func(k fakeCall) fault { return fault{hang: "http://"+k.host == first} })
 		test(t, c)
 	})
 }
 
 // HF-11.7: a detached acquire may take any time, and so stayed with a frozen node for ever.
 func TestDetachedAcquireGetsPastAFrozenNode(t *testing.T) {
-	besideAFrozenNode(t, func(t *testing.T, c *Client) {
+	withFrozenFirstNode(t, func(t *testing.T, c *Client) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		began := time.Now()
+		start := time.Now()
 		_, err := c.AcquireDetached(ctx, c.Lock("a"))
-		if took := time.Since(began); err != nil || took > clusterCheckGrace+transport.ProbeDelay+transport.AttemptTimeout+transport.InitialBackoff {
+		if took := time.Since(start); err != nil || took > clusterCheckGrace+transport.ProbeDelay+transport.AttemptTimeout+transport.InitialBackoff {
 			t.Errorf("after %v: %v", took, err)
 		}
 		if c.transport.Timeouts.Level.Load() > 0 {
@@ -41,7 +41,7 @@ func TestDetachedAcquireGetsPastAFrozenNode(t *testing.T) {
 
 // HF-11.7: the time of an operator's call was over before that of its attempt, and the next call began at the same node.
 func TestOperatorGetsPastAFrozenNode(t *testing.T) {
-	besideAFrozenNode(t, func(t *testing.T, c *Client) {
+	withFrozenFirstNode(t, func(t *testing.T, c *Client) {
 		rpc := func(ctx context.Context, svc *transport.Services) (*v1.GetLockResponse, error) {
 			return svc.Lock().GetLock(ctx, &v1.GetLockRequest{Name: "a"})
 		}
@@ -53,7 +53,7 @@ func TestOperatorGetsPastAFrozenNode(t *testing.T) {
 
 // HF-11.7: nothing was noted of a node whose callers all left before an attempt ran out of time.
 func TestImpatientCallersGetPastAFrozenNode(t *testing.T) {
-	besideAFrozenNode(t, func(t *testing.T, c *Client) {
+	withFrozenFirstNode(t, func(t *testing.T, c *Client) {
 		failed := 0
 		for range 10 {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
@@ -70,19 +70,19 @@ func TestImpatientCallersGetPastAFrozenNode(t *testing.T) {
 
 // HF-11.7: a long wait at a node that is well goes on, and costs a read in ten seconds; none if there is no other node.
 func TestLongWaitAtANodeThatIsWellIsNotCut(t *testing.T) {
-	for most, hosts := range map[int][]string{0: {"n1"}, 6: {"n1", "n2"}} {
+	for limit, hosts := range map[int][]string{0: {"n1"}, 6: {"n1", "n2"}} {
 		synctest.Test(t, func(t *testing.T) {
-			f := newFake(t)
+			f := newFakeCluster(t)
 			c := f.client(hosts)
 			defer f.stop(c)
 			h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-			asked := map[string]int{}
-			f.on(func(k call) fault { asked[k.method]++; return fault{} })
-			got := detachedLater(t.Context(), c)
+			calls := map[string]int{}
+			f.inject(func(k fakeCall) fault { calls[k.method]++; return fault{} })
+			got := acquireDetachedAsync(t.Context(), c)
 			time.Sleep(time.Minute)
 			_ = h.Release(t.Context())
-			if err := <-got; err != nil || asked["Acquire"] != 1 || asked["GetLock"] != most {
-				t.Errorf("%v: asked %v; %v", hosts, asked, err)
+			if err := <-got; err != nil || calls["Acquire"] != 1 || calls["GetLock"] != limit {
+				t.Errorf("%v: asked %v; %v", hosts, calls, err)
 			}
 		})
 	}

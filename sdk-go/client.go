@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	ttlDefault         = 30 * time.Second
-	ttlSurvives        = 5 * time.Second // below it a fail-over may end the session
-	callTimeoutDefault = 10 * time.Second
-	forEver            = 365 * 24 * time.Hour // as far as calls are concerned; sums of longer times may overflow
+	defaultTTL         = 30 * time.Second
+	minFailoverTTL     = 5 * time.Second // below it a fail-over may end the session
+	defaultCallTimeout = 10 * time.Second
+	maxTimeout         = 365 * 24 * time.Hour // as far as calls are concerned; sums of longer times may overflow
 	releaseGrace       = 5 * time.Second      // how long a release is tried for a caller that has gone
 )
 
@@ -41,13 +41,13 @@ type Client struct {
 
 	mu      sync.Mutex
 	closed  bool
-	current *opening // the session, or the attempt to open one
+	current *sessionFuture // the session, or the attempt to open one
 
 	clusterCheck clusterCheck
 }
 
-// opening is a session that is being opened, or is open.
-type opening struct {
+// sessionFuture is a session that is being opened, or is open.
+type sessionFuture struct {
 	done    chan struct{} // closed when s or err is set
 	s       *session
 	err     error
@@ -57,32 +57,32 @@ type opening struct {
 
 // New makes a client. It checks the options and connects to nobody yet; ctx is not kept.
 func New(_ context.Context, opts ...Option) (*Client, error) {
-	cfg := config{ttl: ttlDefault, followLeader: true, clock: clock.System}
-	for _, o := range opts {
-		o(&cfg)
+	cfg := config{ttl: defaultTTL, followLeader: true, clock: clock.System}
+	for _, opt := range opts {
+		opt(&cfg)
 	}
 	cfg.logger = cmp.Or(cfg.logger, slog.New(slog.DiscardHandler))
 	if cfg.ttl == 0 {
-		cfg.ttl = ttlDefault
+		cfg.ttl = defaultTTL
 	}
 	if cfg.callTimeout < 0 {
 		return nil, &Error{Reason: ReasonInvalidArgument, Field: "call timeout", Limit: "at least 0",
 			Message: fmt.Sprintf("call timeout: %v", cfg.callTimeout)}
 	}
-	cfg.callTimeout = min(cmp.Or(cfg.callTimeout, callTimeoutDefault), forEver)
+	cfg.callTimeout = min(cmp.Or(cfg.callTimeout, defaultCallTimeout), maxTimeout)
 	if cfg.safetyMargin < 0 || cfg.safetyMargin > 0 && cfg.safetyMargin >= cfg.ttl/2 {
 		return nil, &Error{Reason: ReasonInvalidArgument, Field: "safety margin",
 			Limit:   "at least 0 and below half of the ttl",
 			Message: fmt.Sprintf("safety margin: %v with a ttl of %v", cfg.safetyMargin, cfg.ttl)}
 	}
 	t, err := transport.New(transport.Config{Endpoints: cfg.endpoints, FollowLeader: cfg.followLeader,
-		TLS: cfg.tls, NewRoundTripper: cfg.transport, Clock: cfg.clock, Logger: cfg.logger})
+		TLS: cfg.tls, NewRoundTripper: cfg.newTransport, Clock: cfg.clock, Logger: cfg.logger})
 	if err != nil {
 		return nil, publicError(err)
 	}
-	if cfg.ttl < ttlSurvives {
+	if cfg.ttl < minFailoverTTL {
 		cfg.logger.Warn("a session with so short a ttl does not survive a fail-over of the server",
-			"ttl", cfg.ttl, "advised", ttlSurvives)
+			"ttl", cfg.ttl, "advised", minFailoverTTL)
 	}
 	c := &Client{cfg: cfg, transport: t, log: cfg.logger, done: make(chan struct{})}
 	c.telemetry = newTelemetry(&cfg)
@@ -96,7 +96,7 @@ func (c *Client) session(ctx context.Context) (*session, error) {
 	if err := c.checkCluster(ctx); err != nil {
 		return nil, err
 	}
-	if s := c.live.Load(); s != nil && !s.over.Load() {
+	if s := c.live.Load(); s != nil && !s.done.Load() {
 		return s, nil
 	}
 	c.mu.Lock()
@@ -105,76 +105,76 @@ func (c *Client) session(ctx context.Context) (*session, error) {
 		return nil, errClosed()
 	}
 	if c.current == nil || c.current.s != nil && c.current.s.hasEnded() {
-		c.current = c.open()
+		c.current = c.startSession()
 	}
-	o := c.current
-	o.waiters++
+	future := c.current
+	future.waiters++
 	c.mu.Unlock()
 
 	timeout := c.callTimer(ctx)
 	defer timeout.Stop()
-	var gone error
+	var waitErr error
 	select {
-	case <-o.done:
+	case <-future.done:
 	case <-ctx.Done():
-		gone = contextError(ctx, "open session", c.lastError())
+		waitErr = contextError(ctx, "open session", c.lastError())
 	case <-timeout.C:
-		gone = &Error{Reason: ReasonUnavailable, Message: "no session could be opened",
+		waitErr = &Error{Reason: ReasonUnavailable, Message: "no session could be opened",
 			cause: c.lastError()}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	o.waiters--
+	future.waiters--
 	if c.closed {
 		return nil, errClosed()
 	}
-	if gone == nil {
-		return o.s, o.err
+	if waitErr == nil {
+		return future.s, future.err
 	}
-	if o.waiters == 0 && o.s == nil {
-		o.cancel()
-		if c.current == o {
+	if future.waiters == 0 && future.s == nil {
+		future.cancel()
+		if c.current == future {
 			c.current = nil
 		}
 	}
-	return nil, gone
+	return nil, waitErr
 }
 
-// open begins to open a session in the background.
-func (c *Client) open() *opening {
+// startSession begins to open a session in the background.
+func (c *Client) startSession() *sessionFuture {
 	ctx, cancel := context.WithCancel(c.ctx)
-	o := &opening{done: make(chan struct{}), cancel: cancel}
+	future := &sessionFuture{done: make(chan struct{}), cancel: cancel}
 	c.wg.Go(func() {
 		defer cancel()
 		s, err := openSession(ctx, c)
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		defer close(o.done)
-		if c.current != o { // the last who waited for it went at that moment
+		defer close(future.done)
+		if c.current != future { // the last who waited for it went at that moment
 			if s != nil {
 				c.wg.Go(func() { _ = s.close(c.ctx) })
 			}
 			return
 		}
-		o.s, o.err = s, err
+		future.s, future.err = s, err
 		c.live.Store(s)
 		if err != nil {
 			c.current = nil
 		}
 	})
-	return o
+	return future
 }
 
 // callTimer fires when a call without a deadline of its own has taken too long.
 func (c *Client) callTimer(ctx context.Context) *time.Timer {
 	if _, ok := ctx.Deadline(); ok {
-		return time.NewTimer(forEver)
+		return time.NewTimer(maxTimeout)
 	}
 	return time.NewTimer(c.cfg.callTimeout)
 }
 
-// whileOpen is ctx for a call that needs no session: it also ends with Close, and its cause is ErrClosed then.
-func (c *Client) whileOpen(ctx context.Context) (_ context.Context, done func()) {
+// cancelOnClose is ctx for a call that needs no session: it also ends with Close, and its cause is ErrClosed then.
+func (c *Client) cancelOnClose(ctx context.Context) (_ context.Context, done func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	if c.ctx.Err() != nil {
 		cancel(errClosed())
@@ -202,20 +202,20 @@ func (c *Client) Close(ctx context.Context) error {
 	c.mu.Lock()
 	if c.closed {
 		c.mu.Unlock()
-		comes(ctx, c.done)
+		awaitSignal(ctx, c.done)
 		return nil
 	}
 	defer close(c.done)
 	c.closed = true
-	o := c.current
+	future := c.current
 	c.mu.Unlock()
 
 	var err error
-	if o != nil {
-		o.cancel()
-		<-o.done
-		if o.s != nil {
-			err = o.s.close(ctx)
+	if future != nil {
+		future.cancel()
+		<-future.done
+		if future.s != nil {
+			err = future.s.close(ctx)
 		}
 	}
 	c.cancel()

@@ -15,11 +15,11 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// inBubble runs a test on virtual time with a fake service and one client of it.
-func inBubble(t *testing.T, test func(t *testing.T, f *fake, c *Client), opts ...Option) {
+// withFakeCluster runs a test on virtual time with a fake service and one client of it.
+func withFakeCluster(t *testing.T, test func(t *testing.T, f *fakeCluster, c *Client), opts ...Option) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(t)
+		f := newFakeCluster(t)
 		c := f.client(nil, opts...)
 		defer f.stop(c)
 		test(t, f, c)
@@ -54,7 +54,7 @@ func isClosed(ch <-chan struct{}) bool {
 }
 
 func TestAcquireAndRelease(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		ctx := t.Context()
 		h := must[*Handle](t)(c.Lock("orders/42").Acquire(ctx))
 		if h.Token() != 1<<48+1 || h.Name() != "orders/42" || h.Check() != nil || h.Remaining() <= 0 {
@@ -78,7 +78,7 @@ func TestAcquireAndRelease(t *testing.T) {
 }
 
 func TestTryAcquire(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h, ok, err := c.Lock("a").TryAcquire(t.Context())
 		if !ok || err != nil {
 			t.Fatal(ok, err)
@@ -94,7 +94,7 @@ func TestTryAcquire(t *testing.T) {
 
 // HF-11.5: inside a handle's context the same owner re-enters without a call; outside it waits.
 func TestReentrancy(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		outer := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		calls := f.count("Execute")
 		inner := must[*Handle](t)(c.Lock("a").Acquire(outer.Context()))
@@ -119,7 +119,7 @@ func TestReentrancy(t *testing.T) {
 
 // A re-entry with a lease is the server's to judge; its depth and ours must agree at the end.
 func TestReentryByTheServerIsReleasedThereToo(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		outer := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		inner := must[*Handle](t)(c.Lock("a").Acquire(outer.Context(), WithLease(time.Minute)))
 		third := must[*Handle](t)(c.Lock("a").Acquire(inner.Context()))
@@ -141,13 +141,13 @@ func TestReentryByTheServerIsReleasedThereToo(t *testing.T) {
 
 // HF-7.1, HF-11.7: an answer that is lost after the commit is asked for again with the same id.
 func TestLostAnswerIsNoSecondGrant(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		f.on(func(k call) fault { return fault{lose: k.method == "Execute" && k.n <= 3} })
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		f.inject(func(k fakeCall) fault { return fault{dropResponse: k.method == "Execute" && k.n <= 3} })
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		if f.held() != 1 || h.Token() != 1<<48+1 {
 			t.Fatalf("%d grants, token %d", f.held(), h.Token())
 		}
-		f.on(func(k call) fault { return fault{lose: k.method == "Execute" && k.n%2 == 0} })
+		f.inject(func(k fakeCall) fault { return fault{dropResponse: k.method == "Execute" && k.n%2 == 0} })
 		if err := h.Release(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -159,8 +159,8 @@ func TestLostAnswerIsNoSecondGrant(t *testing.T) {
 
 // HF-7.4: a session whose answer is lost is found again by its nonce.
 func TestLostOpenSessionLeavesOneSession(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		f.on(func(k call) fault { return fault{lose: k.method == "OpenSession" && k.n <= 2} })
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		f.inject(func(k fakeCall) fault { return fault{dropResponse: k.method == "OpenSession" && k.n <= 2} })
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		if len(f.sessions) != 1 {
 			t.Fatalf("%d sessions", len(f.sessions))
@@ -170,7 +170,7 @@ func TestLostOpenSessionLeavesOneSession(t *testing.T) {
 
 // HF-4.9: a wait whose context ends is cancelled at the server.
 func TestCancelledWaitLeavesTheQueue(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -194,9 +194,9 @@ func TestCancelledWaitLeavesTheQueue(t *testing.T) {
 
 // HF-7.5: a grant that came before its cancel is given back.
 func TestGrantWhoseCallerHasGoneIsReleased(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_ = must[*Handle](t)(c.Lock("b").Acquire(t.Context())).Release(t.Context())
-		f.slow(2 * time.Second)
+		f.delayBatches(2 * time.Second)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := c.Lock("a").Acquire(ctx)
@@ -213,13 +213,13 @@ func TestGrantWhoseCallerHasGoneIsReleased(t *testing.T) {
 
 // The cancel may be the first that the server sees of a request.
 func TestCancelOvertakesItsRequest(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_ = must[*Handle](t)(c.Lock("b").Acquire(t.Context())).Release(t.Context())
 		first := true
-		f.on(func(k call) fault {
+		f.inject(func(k fakeCall) fault {
 			if k.method == "Execute" && first {
 				first = false
-				return fault{before: 2 * time.Second}
+				return fault{requestDelay: 2 * time.Second}
 			}
 			return fault{}
 		})
@@ -235,7 +235,7 @@ func TestCancelOvertakesItsRequest(t *testing.T) {
 }
 
 func TestWaitLimit(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		defer func() { _ = h.Release(t.Context()) }()
 		go func() {
@@ -249,13 +249,13 @@ func TestWaitLimit(t *testing.T) {
 
 // A request with a wait limit does not hang when nobody can be reached.
 func TestWaitLimitWithoutAServer(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
 		f.setDown("n1", true)
 		start := time.Now()
 		_, err := c.Lock("a").Acquire(t.Context(), WithWaitLimit(2*time.Second))
 		wantErr(t, err, ErrUnavailable)
-		if took := time.Since(start); took > 2*time.Second+callTimeoutDefault+time.Second {
+		if took := time.Since(start); took > 2*time.Second+defaultCallTimeout+time.Second {
 			t.Fatalf("took %v", took)
 		}
 		f.setDown("n1", false)
@@ -264,9 +264,9 @@ func TestWaitLimitWithoutAServer(t *testing.T) {
 
 // HF-11.9.
 func TestCloseReleasesWhatIsHeld(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		waits := acquireLater(c, "a")
+		waits := acquireAsync(c, "a")
 		synctest.Wait()
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
@@ -290,7 +290,7 @@ func TestCloseReleasesWhatIsHeld(t *testing.T) {
 
 // Who closes the client since a lock was lost leaves nothing held either.
 func TestCloseAfterALossGivesBackWhatIsHeld(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		f.setDown("n1", true)
 		<-h.Lost()
@@ -308,9 +308,9 @@ func TestCloseAfterALossGivesBackWhatIsHeld(t *testing.T) {
 }
 
 func TestCloseOfAnEndedSessionIsSuccess(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.on(func(k call) fault {
+		f.inject(func(k fakeCall) fault {
 			if k.method != "CloseSession" {
 				return fault{}
 			}
@@ -325,7 +325,7 @@ func TestCloseOfAnEndedSessionIsSuccess(t *testing.T) {
 
 // HF-11.9: release is attempted although the caller's context has ended.
 func TestReleaseWithACancelledContext(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
@@ -348,7 +348,7 @@ func TestReleaseWithACancelledContext(t *testing.T) {
 }
 
 func TestConvert(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		a := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
 		b := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
 		before := a.Token()
@@ -378,13 +378,13 @@ func TestConvert(t *testing.T) {
 // A raised conversion whose caller has gone is undone before the next one begins, so that the next
 // one's answer stays true.
 func TestAbandonedConversionIsUndone(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		a := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
-		f.slow(2 * time.Second)
+		f.delayBatches(2 * time.Second)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		wantErr(t, a.Upgrade(ctx), context.DeadlineExceeded)
-		f.on(nil)
+		f.inject(nil)
 		if err := a.Upgrade(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -398,7 +398,7 @@ func TestAbandonedConversionIsUndone(t *testing.T) {
 }
 
 func TestLockAll(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.LockAll(t.Context(), c.Lock("a"), c.Lock("b").Shared()))
 		if got := h.Claims(); len(got) != 2 || got[1] != (Claim{"b", Shared}) {
 			t.Fatal(got)
@@ -413,7 +413,7 @@ func TestLockAll(t *testing.T) {
 }
 
 func TestRunRetriesADeadlockVictim(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		busy := must[*Handle](t)(c.Lock("busy").Acquire(t.Context()))
 		attempts := 0
 		err := c.Run(t.Context(), func(ctx context.Context) error {
@@ -443,16 +443,16 @@ func TestRunRetriesADeadlockVictim(t *testing.T) {
 	})
 }
 
-type result struct {
+type acquireResult struct {
 	h   *Handle
 	err error
 }
 
-func acquireLater(c *Client, name string) <-chan result {
-	got := make(chan result, 1)
+func acquireAsync(c *Client, name string) <-chan acquireResult {
+	got := make(chan acquireResult, 1)
 	go func() {
 		h, err := c.Lock(name).Acquire(context.Background())
-		got <- result{h, err}
+		got <- acquireResult{h, err}
 	}()
 	return got
 }
@@ -487,18 +487,18 @@ func TestCloseEndsCallsWithoutASession(t *testing.T) {
 	}
 	for method, do := range calls {
 		t.Run(method, func(t *testing.T) {
-			inBubble(t, func(t *testing.T, f *fake, c *Client) {
+			withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
-				f.on(func(call) fault { return fault{hang: true} })
-				underWay := make(chan error, 1)
-				go func() { underWay <- do(ctx, c) }()
+				f.inject(func(fakeCall) fault { return fault{hang: true} })
+				inFlight := make(chan error, 1)
+				go func() { inFlight <- do(ctx, c) }()
 				synctest.Wait()
 				closed := time.Now()
 				if err := c.Close(ctx); err != nil {
 					t.Fatal(err)
 				}
-				for _, err := range []error{<-underWay, do(ctx, c)} {
+				for _, err := range []error{<-inFlight, do(ctx, c)} {
 					if reasonOf(err) != ReasonClosed {
 						t.Errorf("got %v, want %v", err, ErrClosed)
 					}

@@ -31,8 +31,8 @@ type clusterCheck struct {
 // checkCluster returns ErrForked if the endpoints are known to belong to different clusters. It starts
 // a check if one is due, and waits briefly for it.
 func (c *Client) checkCluster(ctx context.Context) error {
-	k := &c.clusterCheck
-	if len(c.transport.Endpoints()) < 2 || k.passed.Load() {
+	check := &c.clusterCheck
+	if len(c.transport.Endpoints()) < 2 || check.passed.Load() {
 		return nil
 	}
 	ready, err := c.startClusterCheck()
@@ -44,12 +44,12 @@ func (c *Client) checkCluster(ctx context.Context) error {
 	case <-ctx.Done():
 		return contextError(ctx, "check endpoints", nil)
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.mismatch == "" {
+	check.mu.Lock()
+	defer check.mu.Unlock()
+	if check.mismatch == "" {
 		return nil
 	}
-	return &Error{Reason: ReasonForked, Message: k.mismatch, Hint: "correct the endpoints or stop the foreign node"}
+	return &Error{Reason: ReasonForked, Message: check.mismatch, Hint: "correct the endpoints or stop the foreign node"}
 }
 
 func (c *Client) startClusterCheck() (<-chan struct{}, error) {
@@ -58,22 +58,22 @@ func (c *Client) startClusterCheck() (<-chan struct{}, error) {
 	if c.closed {
 		return nil, errClosed()
 	}
-	k := &c.clusterCheck
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.ready == nil || k.mismatch != "" && !k.running && !time.Now().Before(k.nextAt) {
+	check := &c.clusterCheck
+	check.mu.Lock()
+	defer check.mu.Unlock()
+	if check.ready == nil || check.mismatch != "" && !check.running && !time.Now().Before(check.nextAt) {
 		ready := make(chan struct{})
-		k.ready, k.running = ready, true
+		check.ready, check.running = ready, true
 		c.wg.Go(func() { c.runClusterCheck(sync.OnceFunc(func() { close(ready) })) })
 	}
-	return k.ready, nil
+	return check.ready, nil
 }
 
 func (c *Client) runClusterCheck(unblock func()) {
 	defer unblock()
 	ctx, cancel := context.WithTimeout(c.ctx, min(transport.AttemptTimeout, c.cfg.callTimeout))
 	defer cancel()
-	k := &c.clusterCheck
+	check := &c.clusterCheck
 	clusters := map[string]bool{}
 	var found []string
 	var probes sync.WaitGroup
@@ -84,12 +84,12 @@ func (c *Client) runClusterCheck(unblock func()) {
 				return
 			}
 			time.AfterFunc(clusterCheckGrace, unblock)
-			k.mu.Lock()
-			defer k.mu.Unlock()
+			check.mu.Lock()
+			defer check.mu.Unlock()
 			clusters[id], found = true, append(found, fmt.Sprintf("%s is in %s", ep.URL, id))
 			if len(clusters) > 1 {
 				slices.Sort(found)
-				k.mismatch = "endpoints belong to different clusters: " + strings.Join(found, ", ")
+				check.mismatch = "endpoints belong to different clusters: " + strings.Join(found, ", ")
 			}
 		})
 	}
@@ -97,11 +97,11 @@ func (c *Client) runClusterCheck(unblock func()) {
 	if len(clusters) > 1 {
 		c.log.Error("endpoints belong to different clusters", "endpoints", found)
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.running, k.nextAt = false, time.Now().Add(clusterCheckInterval)
+	check.mu.Lock()
+	defer check.mu.Unlock()
+	check.running, check.nextAt = false, time.Now().Add(clusterCheckInterval)
 	if len(clusters) < 2 {
-		k.mismatch = ""
-		k.passed.Store(true)
+		check.mismatch = ""
+		check.passed.Store(true)
 	}
 }

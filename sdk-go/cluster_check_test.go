@@ -11,11 +11,11 @@ import (
 // delays it by no more than the grace period.
 func TestEndpointsOfDifferentClusters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, foreign := newFake(t), newFake(t)
+		f, foreign := newFakeCluster(t), newFakeCluster(t)
 		foreign.clusterID = "c2"
 		foreign.serve("n2")
 		f.hosts["n2"] = foreign.hosts["n2"]
-		f.on(func(k call) fault { return fault{hang: k.host == "n3"} })
+		f.inject(func(k fakeCall) fault { return fault{hang: k.host == "n3"} })
 		c := f.client([]string{"n1", "n2", "n3"})
 		defer f.stop(c)
 

@@ -11,31 +11,31 @@ import (
 // contextLocked makes the handle's own context when it is asked for. It has the values of the acquire's.
 func (h *Handle) contextLocked() context.Context {
 	if h.ctx == nil {
-		h.ctx, h.end = h.newContext(context.WithoutCancel(h.parent))
-		if over := h.followLocked(); over != nil {
-			h.end(over)
+		h.ctx, h.cancel = h.newContext(context.WithoutCancel(h.acquireCtx))
+		if cause := h.subscribeLocked(); cause != nil {
+			h.cancel(cause)
 		}
 	}
 	return h.ctx
 }
 
-// work runs the function of Do. Its context is what Bind would give, without the handle's own in between.
-func (h *Handle) work(ctx context.Context, fn func(context.Context, *Handle) error) error {
+// runBlock runs the function of Do. Its context is what Bind would give, without the handle's own in between.
+func (h *Handle) runBlock(ctx context.Context, fn func(context.Context, *Handle) error) error {
 	s := h.hold.s
 	ctx, cancel := h.newContext(ctx)
 	s.lock()
-	h.endWork = cancel
-	over := h.followLocked()
+	h.cancelBlock = cancel
+	cause := h.subscribeLocked()
 	s.unlock()
 	defer func() {
 		s.lock()
-		cause := cmp.Or(h.endedBy, context.Canceled) // that may still be on its way
-		h.endWork = nil
+		cause := cmp.Or(h.cancelCause, context.Canceled) // that may still be on its way
+		h.cancelBlock = nil
 		s.unlock()
 		cancel(cause)
 	}()
-	if over != nil {
-		cancel(over)
+	if cause != nil {
+		cancel(cause)
 	}
 	return fn(ctx, h)
 }
@@ -45,32 +45,32 @@ func (h *Handle) newContext(parent context.Context) (context.Context, context.Ca
 	return context.WithCancelCause(withScope(parent, scope{c: h.hold.s.c, handle: h, run: h.run}))
 }
 
-// followLocked has the handle told of losses from now on. It returns why a context has to end at once; nil if it has not.
-func (h *Handle) followLocked() (over error) {
+// subscribeLocked has the handle told of losses from now on. It returns why a context has to end at once; nil if it has not.
+func (h *Handle) subscribeLocked() (cause error) {
 	if h.released {
-		return cmp.Or(h.endedBy, releasedError(h.hold))
+		return cmp.Or(h.cancelCause, releasedError(h.hold))
 	}
 	h.eachHold(func(hd *hold) {
-		if hd.lost != nil && over == nil {
-			over = hd.lost
+		if hd.lost != nil && cause == nil {
+			cause = hd.lost
 		}
-		if hd.followers == nil {
-			hd.followers = map[*Handle]struct{}{}
+		if hd.subscribers == nil {
+			hd.subscribers = map[*Handle]struct{}{}
 		}
-		hd.followers[h] = struct{}{}
+		hd.subscribers[h] = struct{}{}
 	})
-	return over
+	return cause
 }
 
 // cancelLocked ends the contexts that the handle has. The first cause stays.
 func (h *Handle) cancelLocked(cause error) {
-	h.endedBy = cmp.Or(h.endedBy, cause)
-	if h.end != nil {
-		h.end(cause)
+	h.cancelCause = cmp.Or(h.cancelCause, cause)
+	if h.cancel != nil {
+		h.cancel(cause)
 	}
-	if h.endWork != nil {
-		go h.endWork(cause) // it calls methods of the user's context, which must not run under the mutex
-		h.endWork = nil
+	if h.cancelBlock != nil {
+		go h.cancelBlock(cause) // it calls methods of the user's context, which must not run under the mutex
+		h.cancelBlock = nil
 	}
 }
 

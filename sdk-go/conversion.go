@@ -44,46 +44,46 @@ func (h *Handle) convert(ctx context.Context, name string, mode Mode, drop bool,
 	for _, opt := range opts {
 		opt(&cfg)
 	}
-	o := convertOp(hd, name, mode, drop, cfg, wireWait(ctx, &cfg))
+	o := convertOp(hd, name, mode, drop, cfg, serverWaitLimit(ctx, &cfg))
 	inner := scopeOf(ctx, s.c).handle
 	s.lock()
 	if inner != nil && inner.hold.s == s { // an inner scope must not wait for its own grants (HF-5.4)
 		parents, _ := nesting{handle: inner}.parentsLocked(hd.owner, []Claim{{Name: name}})
-		o.convert.Parents = grantRefsOut(parents)
+		o.convert.Parents = grantRefsToProto(parents)
 	}
-	kept := o.keptLocked()
-	mayConvert, loss := hd.conversionsLocked(), hd.lossLocked()
+	skip := o.skipDowngradeLocked()
+	permit, loss := hd.convertPermitLocked(), hd.lossContextLocked()
 	s.unlock()
-	if kept {
+	if skip {
 		return nil
 	}
-	var late <-chan time.Time
-	if patience := s.c.patience(ctx, &cfg); patience > 0 {
-		late = time.After(patience)
+	var timedOut <-chan time.Time
+	if timeout := s.c.responseTimeout(ctx, &cfg); timeout > 0 {
+		timedOut = time.After(timeout)
 	}
 	select {
-	case <-mayConvert:
+	case <-permit:
 	case <-loss.Done():
 		return h.Check()
 	case <-ctx.Done():
 		return contextError(ctx, "convert "+name, nil)
-	case <-late:
+	case <-timedOut:
 		return &Error{Reason: ReasonUnavailable, Message: "convert " + name + ": another conversion is under way"}
 	}
 	s.lock()
-	if o.keptLocked() { // another handle has come meanwhile
-		mayConvert <- struct{}{}
+	if o.skipDowngradeLocked() { // another handle has come meanwhile
+		permit <- struct{}{}
 		s.unlock()
 		return nil
 	}
-	if o.lowers() && o.raises() {
-		o.viaSIX, o.after = true, mode
+	if o.downgrades() && o.upgrades() {
+		o.viaSIX, o.targetMode = true, mode
 		o.convert.Mode = v1.Mode_MODE_SHARED_INTENTION_EXCLUSIVE
 	}
 	hd.converting, hd.reentered = true, false
-	err := s.submitLocked(o, s.c.patience(ctx, &cfg))
-	if err == nil && o.lowers() {
-		s.lowerLocked(hd.id)
+	err := s.submitLocked(o, s.c.responseTimeout(ctx, &cfg))
+	if err == nil && o.downgrades() {
+		s.beginDowngradeLocked(hd.id)
 	}
 	s.unlock()
 	if err != nil {
@@ -92,9 +92,9 @@ func (h *Handle) convert(ctx context.Context, name string, mode Mode, drop bool,
 	if err := s.wait(ctx, o); err != nil {
 		return err
 	}
-	if o.lowering != nil {
+	if o.downgrade != nil {
 		// The conversion has succeeded, because SIX covers the new mode. If ctx ends, the lowering continues in the background.
-		o.lowering.wait(ctx, s.c.cfg.callTimeout)
+		o.downgrade.wait(ctx, s.c.cfg.callTimeout)
 	}
 	if lost := h.Check(); lost != nil {
 		return lost
@@ -106,9 +106,9 @@ func (h *Handle) convert(ctx context.Context, name string, mode Mode, drop bool,
 }
 
 func convertOp(hd *hold, name string, mode Mode, drop bool, cfg acquireConfig, wait time.Duration) *op {
-	req := &v1.ConvertRequest{GrantId: hd.id, Name: name, Mode: modeOut(mode), Drop: drop,
-		Wait: durationOut(wait), Priority: cfg.priority,
-		OnDeadlock: deadlockActionOut(cfg.onDeadlock)}
+	req := &v1.ConvertRequest{GrantId: hd.id, Name: name, Mode: modeToProto(mode), Drop: drop,
+		Wait: durationToProto(wait), Priority: cfg.priority,
+		OnDeadlock: deadlockActionToProto(cfg.onDeadlock)}
 	if drop {
 		req.Mode = v1.Mode_MODE_UNSPECIFIED
 	}

@@ -12,7 +12,7 @@ import (
 
 // This file is the only place where the messages of the contract become the types of the package.
 
-var modesOut = [...]v1.Mode{
+var protoModes = [...]v1.Mode{
 	Exclusive:                v1.Mode_MODE_EXCLUSIVE,
 	Shared:                   v1.Mode_MODE_SHARED,
 	IntentionShared:          v1.Mode_MODE_INTENTION_SHARED,
@@ -20,25 +20,25 @@ var modesOut = [...]v1.Mode{
 	SharedIntentionExclusive: v1.Mode_MODE_SHARED_INTENTION_EXCLUSIVE,
 }
 
-// modeOut lets a mode that is none reach the server as a number it refuses.
-func modeOut(m Mode) v1.Mode {
-	if int(m) < len(modesOut) {
-		return modesOut[m]
+// modeToProto lets a mode that is none reach the server as a number it refuses.
+func modeToProto(m Mode) v1.Mode {
+	if int(m) < len(protoModes) {
+		return protoModes[m]
 	}
 	return v1.Mode(100 + int32(m))
 }
 
-func modeIn(m v1.Mode) Mode {
-	for in, out := range modesOut {
-		if out == m {
-			return Mode(in)
+func modeFromProto(m v1.Mode) Mode {
+	for mode, wire := range protoModes {
+		if wire == m {
+			return Mode(mode)
 		}
 	}
 	return Exclusive
 }
 
 func (b *batch) toProto() *v1.ExecuteRequest {
-	return &v1.ExecuteRequest{SessionId: b.session, Acked: b.acked, Operations: each(b.ops, (*op).toProto)}
+	return &v1.ExecuteRequest{SessionId: b.session, Acked: b.acked, Operations: mapSlice(b.ops, (*op).toProto)}
 }
 
 // toProto runs without the session's mutex, and o may be in two batches, so it must not modify o.
@@ -68,19 +68,19 @@ func (o *op) toProto() *v1.Operation {
 // newAcquireRequest sets the fields that batched and detached acquires have in common.
 func newAcquireRequest(claims []Claim, cfg *acquireConfig, wait time.Duration) *v1.AcquireRequest {
 	req := &v1.AcquireRequest{
-		Wait:       durationOut(wait),
+		Wait:       durationToProto(wait),
 		Priority:   cfg.priority,
-		Lease:      durationOut(cfg.lease),
-		MaxHold:    durationOut(cfg.maxHold),
-		LockDelay:  durationOut(cfg.lockDelay),
-		OnDeadlock: deadlockActionOut(cfg.onDeadlock),
+		Lease:      durationToProto(cfg.lease),
+		MaxHold:    durationToProto(cfg.maxHold),
+		LockDelay:  durationToProto(cfg.lockDelay),
+		OnDeadlock: deadlockActionToProto(cfg.onDeadlock),
 		Metadata:   cfg.metadata,
-		Parents:    grantRefsOut(cfg.parents),
+		Parents:    grantRefsToProto(cfg.parents),
 	}
 	if len(claims) == 1 { // the common case needs no nested message
-		req.Name, req.Mode = claims[0].Name, modeOut(claims[0].Mode)
+		req.Name, req.Mode = claims[0].Name, modeToProto(claims[0].Mode)
 	} else {
-		req.Claims = each(claims, func(c Claim) *v1.Claim { return &v1.Claim{Name: c.Name, Mode: modeOut(c.Mode)} })
+		req.Claims = mapSlice(claims, func(c Claim) *v1.Claim { return &v1.Claim{Name: c.Name, Mode: modeToProto(c.Mode)} })
 	}
 	return req
 }
@@ -93,23 +93,23 @@ func nameField(claims []Claim, i int) string {
 	return fmt.Sprintf("claims[%d].name", i)
 }
 
-// claimsIn copies names, which may be kept for longer than the answer that they were cut from.
-func claimsIn(claims []*v1.Claim) []Claim {
-	in := make([]Claim, 0, len(claims))
+// claimsFromProto copies names, which may be kept for longer than the answer that they were cut from.
+func claimsFromProto(claims []*v1.Claim) []Claim {
+	out := make([]Claim, 0, len(claims))
 	for _, c := range claims {
-		in = append(in, Claim{Name: c.GetName(), Mode: modeIn(c.GetMode())})
+		out = append(out, Claim{Name: c.GetName(), Mode: modeFromProto(c.GetMode())})
 	}
-	return in
+	return out
 }
 
-func grantRefsOut(refs []GrantRef) (out []*v1.GrantRef) {
+func grantRefsToProto(refs []GrantRef) (out []*v1.GrantRef) {
 	for _, r := range refs {
 		out = append(out, &v1.GrantRef{SessionId: r.SessionID, GrantId: r.GrantID})
 	}
 	return out
 }
 
-func deadlockActionOut(a DeadlockAction) v1.DeadlockAction {
+func deadlockActionToProto(a DeadlockAction) v1.DeadlockAction {
 	switch a {
 	case AbortWait:
 		return v1.DeadlockAction_DEADLOCK_ACTION_UNSPECIFIED
@@ -119,15 +119,15 @@ func deadlockActionOut(a DeadlockAction) v1.DeadlockAction {
 	return v1.DeadlockAction(100 + int32(a))
 }
 
-func endReasonIn(r v1.EndReason) EndReason {
+func endReasonFromProto(r v1.EndReason) EndReason {
 	if r == v1.EndReason_END_REASON_UNSPECIFIED {
 		return ""
 	}
 	return EndReason(strings.TrimPrefix(r.String(), "END_REASON_"))
 }
 
-// lostReasonIn is what the end of a grant or session means to the one who held it.
-func lostReasonIn(r v1.EndReason) LostReason {
+// lostReasonFromProto is what the end of a grant or session means to the one who held it.
+func lostReasonFromProto(r v1.EndReason) LostReason {
 	switch r {
 	case v1.EndReason_END_REASON_REVOKED:
 		return LostRevoked
@@ -141,100 +141,100 @@ func lostReasonIn(r v1.EndReason) LostReason {
 	return LostExpired
 }
 
-func outcomeIn(o v1.Outcome) Reason { return Reason(strings.TrimPrefix(o.String(), "OUTCOME_")) }
+func outcomeFromProto(o v1.Outcome) Reason { return Reason(strings.TrimPrefix(o.String(), "OUTCOME_")) }
 
-func stampIn(s *v1.Stamp) Stamp {
+func stampFromProto(s *v1.Stamp) Stamp {
 	return Stamp{Index: s.GetIndex(), Offset: s.GetOffset(),
 		Time: time.Duration(s.GetTimeMs()) * time.Millisecond}
 }
 
-func blockersIn(blockers []*v1.Blocker) []Blocker {
-	in := make([]Blocker, 0, len(blockers))
+func blockersFromProto(blockers []*v1.Blocker) []Blocker {
+	out := make([]Blocker, 0, len(blockers))
 	for _, b := range blockers {
-		in = append(in, blockerIn(b))
+		out = append(out, blockerFromProto(b))
 	}
-	return in
+	return out
 }
 
-func blockerIn(b *v1.Blocker) Blocker {
+func blockerFromProto(b *v1.Blocker) Blocker {
 	kind := strings.TrimPrefix(b.GetKind().String(), "BLOCKER_KIND_")
 	return Blocker{Kind: BlockerKind(strings.ToLower(kind)), Name: b.GetName(),
-		Mode: modeIn(b.GetMode()), SessionID: b.GetSessionId(), Owner: b.GetOwner(),
+		Mode: modeFromProto(b.GetMode()), SessionID: b.GetSessionId(), Owner: b.GetOwner(),
 		GrantID: b.GetGrantId(), RequestID: b.GetRequestId()}
 }
 
-func cycleIn(c *v1.Cycle) []CycleStep {
-	var in []CycleStep
+func cycleFromProto(c *v1.Cycle) []CycleStep {
+	var out []CycleStep
 	for _, s := range c.GetSteps() {
-		in = append(in, stepIn(s))
+		out = append(out, stepFromProto(s))
 	}
-	return in
+	return out
 }
 
-func stepIn(s *v1.CycleStep) CycleStep {
+func stepFromProto(s *v1.CycleStep) CycleStep {
 	return CycleStep{SessionID: s.GetSessionId(), Owner: s.GetOwner(), RequestID: s.GetRequestId(),
-		Claim: Claim{Name: s.GetName(), Mode: modeIn(s.GetMode())}}
+		Claim: Claim{Name: s.GetName(), Mode: modeFromProto(s.GetMode())}}
 }
 
-func grantIn(g *v1.Grant) GrantInfo {
-	return GrantInfo{ID: g.GetId(), Token: g.GetToken(), Claims: claimsIn(g.GetClaims()),
+func grantFromProto(g *v1.Grant) GrantInfo {
+	return GrantInfo{ID: g.GetId(), Token: g.GetToken(), Claims: claimsFromProto(g.GetClaims()),
 		Depth: int(g.GetDepth()), ExpiresIn: g.GetExpiresIn().AsDuration()}
 }
 
-func lockIn(l *v1.Lock) LockInfo {
-	in := LockInfo{Name: l.GetName(), HoldersTotal: int(l.GetHoldersTotal()),
+func lockFromProto(l *v1.Lock) LockInfo {
+	out := LockInfo{Name: l.GetName(), HoldersTotal: int(l.GetHoldersTotal()),
 		WaitersTotal: int(l.GetWaitersTotal())}
 	for _, h := range l.GetHolders() {
-		in.Holders = append(in.Holders, HolderInfo{SessionID: h.GetSessionId(), Owner: h.GetOwner(),
-			Mode: modeIn(h.GetMode()), Implied: h.GetImplied(), Grant: grantIn(h.GetGrant()),
+		out.Holders = append(out.Holders, HolderInfo{SessionID: h.GetSessionId(), Owner: h.GetOwner(),
+			Mode: modeFromProto(h.GetMode()), Implied: h.GetImplied(), Grant: grantFromProto(h.GetGrant()),
 			Metadata: h.GetMetadata(), SessionMetadata: h.GetSessionMetadata(),
 			Age: h.GetAge().AsDuration(), ParentGrantIDs: h.GetParentGrantIds()})
 	}
 	for _, w := range l.GetWaiters() {
-		in.Waiters = append(in.Waiters, waiterIn(w))
+		out.Waiters = append(out.Waiters, waiterFromProto(w))
 	}
 	for _, g := range l.GetTombstones() {
-		in.Tombstones = append(in.Tombstones, TombstoneInfo{GrantID: g.GetGrantId(), Mode: modeIn(g.GetMode()),
+		out.Tombstones = append(out.Tombstones, TombstoneInfo{GrantID: g.GetGrantId(), Mode: modeFromProto(g.GetMode()),
 			ExpiresIn: g.GetExpiresIn().AsDuration()})
 	}
-	return in
+	return out
 }
 
-func waiterIn(w *v1.Waiter) WaiterInfo {
+func waiterFromProto(w *v1.Waiter) WaiterInfo {
 	return WaiterInfo{SessionID: w.GetSessionId(), Owner: w.GetOwner(), RequestID: w.GetRequestId(),
-		Mode: modeIn(w.GetMode()), Claims: claimsIn(w.GetClaims()), Position: int(w.GetPosition()),
+		Mode: modeFromProto(w.GetMode()), Claims: claimsFromProto(w.GetClaims()), Position: int(w.GetPosition()),
 		Priority: int(w.GetPriority()), Age: w.GetAge().AsDuration(),
 		WaitLeft: w.GetWaitLeft().AsDuration(), Metadata: w.GetMetadata(), Converts: w.GetConverts()}
 }
 
-func sessionIn(s *v1.SessionInfo) SessionInfo {
+func sessionFromProto(s *v1.SessionInfo) SessionInfo {
 	return SessionInfo{ID: s.GetSessionId(), Namespace: s.GetNamespace(), Metadata: s.GetMetadata(),
 		TTL: s.GetTtl().AsDuration(), ExpiresIn: s.GetExpiresIn().AsDuration(),
 		Age: s.GetAge().AsDuration(), Grants: int(s.GetGrants()), Waiting: int(s.GetWaiting()),
 		Implicit: s.GetImplicit()}
 }
 
-func lockEventIn(e *v1.WatchLocksResponse) LockEvent {
-	in := LockEvent{Kind: LockEventKind(strings.TrimPrefix(e.GetKind().String(), "LOCK_EVENT_KIND_")),
-		Claims: claimsIn(e.GetClaims()), SessionID: e.GetSessionId(), Owner: e.GetOwner(),
+func lockEventFromProto(e *v1.WatchLocksResponse) LockEvent {
+	out := LockEvent{Kind: LockEventKind(strings.TrimPrefix(e.GetKind().String(), "LOCK_EVENT_KIND_")),
+		Claims: claimsFromProto(e.GetClaims()), SessionID: e.GetSessionId(), Owner: e.GetOwner(),
 		RequestID: e.GetRequestId(), GrantID: e.GetGrantId(), Token: e.GetToken(),
-		Ended: endReasonIn(e.GetEnded()), Cycle: cycleIn(e.GetCycle()), Detail: e.GetDetail(),
-		Stamp: stampIn(e.GetStamp()), Cursor: e.GetCursor(), ParentGrantIDs: e.GetParentGrantIds()}
+		Ended: endReasonFromProto(e.GetEnded()), Cycle: cycleFromProto(e.GetCycle()), Detail: e.GetDetail(),
+		Stamp: stampFromProto(e.GetStamp()), Cursor: e.GetCursor(), ParentGrantIDs: e.GetParentGrantIds()}
 	if e.GetOutcome() != v1.Outcome_OUTCOME_UNSPECIFIED {
-		in.Outcome = outcomeIn(e.GetOutcome())
+		out.Outcome = outcomeFromProto(e.GetOutcome())
 	}
-	return in
+	return out
 }
 
-func explanationIn(r *v1.ExplainWaitResponse) *Explanation {
-	in := &Explanation{Waiting: r.GetWaiting(), Waiter: waiterIn(r.GetWaiter()),
-		Stamp: stampIn(r.GetStamp())}
+func explanationFromProto(r *v1.ExplainWaitResponse) *Explanation {
+	out := &Explanation{Waiting: r.GetWaiting(), Waiter: waiterFromProto(r.GetWaiter()),
+		Stamp: stampFromProto(r.GetStamp())}
 	for _, s := range r.GetSteps() {
-		in.Steps = append(in.Steps, WaitStep{Distance: int(s.GetDistance()),
-			Blocker: blockerIn(s.GetBlocker()), Age: s.GetAge().AsDuration(),
+		out.Steps = append(out.Steps, WaitStep{Distance: int(s.GetDistance()),
+			Blocker: blockerFromProto(s.GetBlocker()), Age: s.GetAge().AsDuration(),
 			SessionMetadata:  s.GetSessionMetadata(),
 			SessionExpiresIn: s.GetSessionExpiresIn().AsDuration(),
 			SessionAtRisk:    s.GetSessionAtRisk()})
 	}
-	return in
+	return out
 }

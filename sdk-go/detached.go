@@ -31,15 +31,15 @@ func (d *Detached) Ref() GrantRef { return GrantRef{SessionID: d.SessionID, Gran
 // queue; but not with a nonce of the caller, whose request has its outcome: ErrCancelled.
 func (c *Client) AcquireDetached(ctx context.Context, l *Lock, opts ...AcquireOption) (*Detached, error) {
 	cfg := *l.config(opts)
-	if err := l.check(&cfg); err != nil {
+	if err := l.validate(&cfg); err != nil {
 		return nil, err
 	}
 	if cfg.owner != nil {
 		return nil, &Error{Reason: ReasonInvalidArgument, Field: "owner",
 			Message: "owner: a detached grant has its own session and owner", Hint: "use WithParents to nest it"}
 	}
-	until := time.Now().Add(cfg.waitLimit)
-	if limit := c.patience(ctx, &cfg); limit > 0 {
+	waitDeadline := time.Now().Add(cfg.waitLimit)
+	if limit := c.responseTimeout(ctx, &cfg); limit > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
@@ -48,53 +48,53 @@ func (c *Client) AcquireDetached(ctx context.Context, l *Lock, opts ...AcquireOp
 		return nil, err
 	}
 	for failures := 1; ; failures++ {
-		answer, err := c.acquireAlone(ctx, l, cfg)
+		resp, err := c.acquireSessionless(ctx, l, cfg)
 		if err != nil {
 			return nil, err
 		}
-		out := outcome{kind: answer.GetOutcome(), ended: answer.GetEnded(), cycle: answer.GetCycle(),
-			detail: answer.GetDetail(), position: answer.GetPosition(),
-			blockers: answer.GetBlockers(), blocking: answer.GetBlockersTotal()}
+		out := outcome{kind: resp.GetOutcome(), ended: resp.GetEnded(), cycle: resp.GetCycle(),
+			detail: resp.GetDetail(), position: resp.GetPosition(),
+			blockers: resp.GetBlockers(), blockersTotal: resp.GetBlockersTotal()}
 		switch {
 		case out.kind == v1.Outcome_OUTCOME_GRANTED:
-			return detachedOf(answer, l.label())
+			return detachedFromProto(resp, l.label())
 		case out.kind == v1.Outcome_OUTCOME_CANCELLED && cfg.nonce == "":
 		case out.kind == v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED && cfg.nonce == "" && !cfg.hasLimit:
 		default:
-			return nil, (&op{label: l.label()}).refusal(out)
+			return nil, (&op{label: l.label()}).outcomeError(out)
 		}
 		if !clock.Sleep(ctx, transport.Backoff(failures)) {
 			return nil, contextError(ctx, l.label(), nil)
 		}
-		if cfg.waitLimit = time.Until(until); cfg.hasLimit && cfg.waitLimit <= 0 {
+		if cfg.waitLimit = time.Until(waitDeadline); cfg.hasLimit && cfg.waitLimit <= 0 {
 			out.kind = v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED
-			return nil, (&op{label: l.label()}).refusal(out)
+			return nil, (&op{label: l.label()}).outcomeError(out)
 		}
 	}
 }
 
-// acquireAlone makes one acquire without a session, repeated under one nonce until it is answered.
-func (c *Client) acquireAlone(ctx context.Context, l *Lock, cfg acquireConfig) (*v1.AcquireResponse, error) {
-	req := newAcquireRequest(l.claims, &cfg, wireWait(ctx, &cfg))
-	req.Namespace, req.Nonce, req.Ttl = c.cfg.namespace, cfg.nonce, durationOut(cfg.detachedTTL)
+// acquireSessionless makes one acquire without a session, repeated under one nonce until it is answered.
+func (c *Client) acquireSessionless(ctx context.Context, l *Lock, cfg acquireConfig) (*v1.AcquireResponse, error) {
+	req := newAcquireRequest(l.claims, &cfg, serverWaitLimit(ctx, &cfg))
+	req.Namespace, req.Nonce, req.Ttl = c.cfg.namespace, cfg.nonce, durationToProto(cfg.detachedTTL)
 	if req.GetNonce() == "" {
 		req.Nonce = newNonce()
 	}
-	kind := transport.CallOptions{BypassBreaker: true, LongRunning: true} // a call that waits would keep the breaker from another probe
-	answer, err := callSessionless(ctx, c, kind, l.label(),
+	opts := transport.CallOptions{BypassBreaker: true, LongRunning: true} // a call that waits would keep the breaker from another probe
+	resp, err := callSessionless(ctx, c, opts, l.label(),
 		func(ctx context.Context, svc *transport.Services) (*v1.AcquireResponse, error) {
 			return svc.Lock().Acquire(ctx, req)
 		})
-	return answer, err
+	return resp, err
 }
 
-func detachedOf(answer *v1.AcquireResponse, label string) (*Detached, error) {
-	if answer.GetEnded() != v1.EndReason_END_REASON_UNSPECIFIED {
-		return nil, &Error{Reason: ReasonNotHolder, Ended: endReasonIn(answer.GetEnded()),
+func detachedFromProto(resp *v1.AcquireResponse, label string) (*Detached, error) {
+	if resp.GetEnded() != v1.EndReason_END_REASON_UNSPECIFIED {
+		return nil, &Error{Reason: ReasonNotHolder, Ended: endReasonFromProto(resp.GetEnded()),
 			Message: fmt.Sprintf("%s was granted to this nonce before and has ended", label),
 			Hint:    "acquire with another nonce"}
 	}
-	return &Detached{GrantInfo: grantIn(answer.GetGrant()), SessionID: answer.GetSessionId()}, nil
+	return &Detached{GrantInfo: grantFromProto(resp.GetGrant()), SessionID: resp.GetSessionId()}, nil
 }
 
 // RenewDetached lets a detached grant live for its ttl from now on.
@@ -103,33 +103,33 @@ func detachedOf(answer *v1.AcquireResponse, label string) (*Detached, error) {
 // is wrong, has long ended, or is outside the namespace given to WithNamespace (HF-5.3).
 func (c *Client) RenewDetached(ctx context.Context, ref GrantRef) (*Detached, error) {
 	req := &v1.RenewRequest{GrantId: ref.GrantID, SessionId: ref.SessionID, Namespace: c.cfg.namespace}
-	kind := transport.CallOptions{Pool: transport.ControlPool, BypassBreaker: true,
+	opts := transport.CallOptions{Pool: transport.ControlPool, BypassBreaker: true,
 		Limiter: transport.DetachedLimiter, Timeout: transport.AttemptTimeout}
-	answer, err := callSessionless(ctx, c, kind, fmt.Sprintf("renew grant %s", ref),
+	resp, err := callSessionless(ctx, c, opts, fmt.Sprintf("renew grant %s", ref),
 		func(ctx context.Context, svc *transport.Services) (*v1.RenewResponse, error) {
 			return svc.Lock().Renew(ctx, req)
 		})
 	if err != nil {
 		return nil, err
 	}
-	return &Detached{GrantInfo: grantIn(answer.GetGrant()), SessionID: ref.SessionID}, nil
+	return &Detached{GrantInfo: grantFromProto(resp.GetGrant()), SessionID: ref.SessionID}, nil
 }
 
 // ReleaseDetached releases a detached grant and returns the depth that is left. It is tried for up to
 // 5 s if ctx has ended, and counts once however often it is sent. Errors are those of RenewDetached,
 // except that a grant found to have ended after a failed attempt counts as released.
 func (c *Client) ReleaseDetached(ctx context.Context, ref GrantRef) (depth int, err error) {
-	ctx, cancel := graceful(ctx, c.cfg.callTimeout)
+	ctx, cancel := withReleaseGrace(ctx, c.cfg.callTimeout)
 	defer cancel()
-	req := &v1.ReleaseRequest{GrantId: ref.GrantID, SessionId: ref.SessionID, Namespace: c.cfg.namespace, RequestId: randomID()}
-	kind := transport.CallOptions{Pool: transport.ControlPool, BypassBreaker: true,
+	req := &v1.ReleaseRequest{GrantId: ref.GrantID, SessionId: ref.SessionID, Namespace: c.cfg.namespace, RequestId: randomRequestID()}
+	opts := transport.CallOptions{Pool: transport.ControlPool, BypassBreaker: true,
 		Limiter: transport.DetachedLimiter, Timeout: transport.AttemptTimeout}
-	answer, err := callRemoval(ctx, c, kind, fmt.Sprintf("release grant %s", ref),
+	resp, err := callRemoval(ctx, c, opts, fmt.Sprintf("release grant %s", ref),
 		func(ctx context.Context, svc *transport.Services) (*v1.ReleaseResponse, error) {
 			return svc.Lock().Release(ctx, req)
 		})
-	return int(answer.GetDepth()), err
+	return int(resp.GetDepth()), err
 }
 
-// randomID is a request id for a session that no client numbers requests in: its acquire has id 1.
-func randomID() uint64 { return 1<<32 + rand.Uint64N(1<<62) }
+// randomRequestID is a request id for a session that no client numbers requests in: its acquire has id 1.
+func randomRequestID() uint64 { return 1<<32 + rand.Uint64N(1<<62) }

@@ -14,8 +14,8 @@ type Election struct {
 	name string
 	opts []AcquireOption
 
-	mu   sync.Mutex
-	lead *Handle // held through this Election; nil if it is not
+	mu     sync.Mutex
+	handle *Handle // held through this Election; nil if it is not
 }
 
 // Leader is who leads an election.
@@ -42,15 +42,15 @@ func (e *Election) Campaign(ctx context.Context, value string) (*Handle, error) 
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.lead = h
+	e.handle = h
 	return h, nil
 }
 
 // Resign gives leadership up, if this client has it through this Election; the next candidate leads.
 func (e *Election) Resign(ctx context.Context) error {
 	e.mu.Lock()
-	h := e.lead
-	e.lead = nil
+	h := e.handle
+	e.handle = nil
 	e.mu.Unlock()
 	if h == nil {
 		return nil
@@ -83,7 +83,7 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 				yield(Leader{}, err)
 				return
 			}
-			if !e.mayChange(event, last) {
+			if !e.mayChangeLeader(event, last) {
 				continue
 			}
 			leader, ok, err := e.Leader(ctx)
@@ -105,9 +105,9 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 	}
 }
 
-// mayChange says whether somebody else may lead after an event: a grant of the name that is later than the last
+// mayChangeLeader says whether somebody else may lead after an event: a grant of the name that is later than the last
 // leader's, or a place in the stream before which events may have been missed.
-func (e *Election) mayChange(event LockEvent, last int64) bool {
+func (e *Election) mayChangeLeader(event LockEvent, last int64) bool {
 	switch event.Kind {
 	case EventProgress, "":
 		return true

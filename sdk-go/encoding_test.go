@@ -9,12 +9,12 @@ import (
 
 // A text that is not UTF-8 cannot be sent. It is refused at once, and hinders nobody else.
 func TestTextsThatAreNotUTF8(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		held := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		calls := f.count("Execute")
 		const bad = "caf\xe9"
 		for _, r := range []struct {
-			about  string
+			name   string
 			do     func(ctx context.Context) error
 			reason error
 			field  string
@@ -54,10 +54,10 @@ func TestTextsThatAreNotUTF8(t *testing.T) {
 			cancel()
 			var e *Error
 			if !errors.Is(err, r.reason) || !errors.As(err, &e) || e.Field != r.field {
-				t.Errorf("%s: %v", r.about, err)
+				t.Errorf("%s: %v", r.name, err)
 			}
 			if took := time.Since(start); took > 0 {
-				t.Errorf("%s: took %v", r.about, took)
+				t.Errorf("%s: took %v", r.name, took)
 			}
 		}
 		if n := f.count("Execute"); n != calls {
@@ -71,7 +71,7 @@ func TestTextsThatAreNotUTF8(t *testing.T) {
 
 // Whatever else there may be that cannot be sent fails alone, and says nothing about the service.
 func TestBatchThatCannotBeSent(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		held := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		s := held.hold.s
 		acquire := func(name string) *op {

@@ -20,7 +20,7 @@ func TestEveryReasonHasASentinel(t *testing.T) {
 		if r == v1.ErrorReason_ERROR_REASON_UNSPECIFIED {
 			continue
 		}
-		sentinel := sentinels[reasonIn(r)]
+		sentinel := sentinels[reasonFromProto(r)]
 		if sentinel == nil {
 			t.Errorf("%s has no sentinel", text)
 			continue
@@ -30,7 +30,7 @@ func TestEveryReasonHasASentinel(t *testing.T) {
 			t.Errorf("%s does not match its sentinel", text)
 		}
 		for reason, other := range sentinels {
-			if reason != reasonIn(r) && reason != ReasonUnavailable && errors.Is(err, other) {
+			if reason != reasonFromProto(r) && reason != ReasonUnavailable && errors.Is(err, other) {
 				t.Errorf("%s matches %s", text, reason)
 			}
 		}
@@ -40,7 +40,7 @@ func TestEveryReasonHasASentinel(t *testing.T) {
 		case v1.Outcome_OUTCOME_UNSPECIFIED, v1.Outcome_OUTCOME_GRANTED, v1.Outcome_OUTCOME_QUEUED,
 			v1.Outcome_OUTCOME_SESSION_ENDED: // a SESSION_ENDED wait fails as its session does
 		default:
-			if sentinels[outcomeIn(o)] == nil {
+			if sentinels[outcomeFromProto(o)] == nil {
 				t.Errorf("%s has no sentinel", text)
 			}
 		}
@@ -58,7 +58,7 @@ func TestEveryEndReasonIsALoss(t *testing.T) {
 		if r == v1.EndReason_END_REASON_UNSPECIFIED {
 			continue
 		}
-		if got := lostByEnd(endReasonIn(r)); got != want[string(endReasonIn(r))] {
+		if got := lostReasonOf(endReasonFromProto(r)); got != want[string(endReasonFromProto(r))] {
 			t.Errorf("%s: %q", r, got)
 		}
 	}
@@ -120,7 +120,7 @@ func TestModes(t *testing.T) {
 				t.Errorf("%q: %v, %v", text, got, err)
 			}
 		}
-		if modeIn(modeOut(m)) != m {
+		if modeFromProto(modeToProto(m)) != m {
 			t.Errorf("%v does not survive the wire", m)
 		}
 	}
@@ -138,7 +138,7 @@ func TestModes(t *testing.T) {
 	}
 }
 
-func reasonIn(r v1.ErrorReason) Reason {
+func reasonFromProto(r v1.ErrorReason) Reason {
 	return Reason(strings.TrimPrefix(r.String(), "ERROR_REASON_"))
 }
 

@@ -11,23 +11,23 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
-// staleMost is the answer STALE_REQUEST with which a request is not left to the events any more: streams may be
+// maxStaleResponses is the answer STALE_REQUEST with which a request is not left to the events any more: streams may be
 // refused for ever.
-const staleMost = 10
+const maxStaleResponses = 10
 
-// stream is how far the events of a session have been read.
-type stream struct {
-	begun   bool   // a stream was begun, and what happened after from will be told
-	from    uint64 // index from which the present chain of cursors goes on
-	cursor  string
-	doubted []*hold // to be looked at, the last one first; somebody does so unless it is empty
+// eventState is how far the events of a session have been read.
+type eventState struct {
+	streamStarted bool   // a stream was begun, and what happened after from will be told
+	streamStart   uint64 // index from which the present chain of cursors goes on
+	cursor        string
+	unverified    []*hold // to be looked at, the last one first; somebody does so unless it is empty
 }
 
-// listen reads the events of the session, one stream after the other, each from where the last one
+// eventLoop reads the events of the session, one stream after the other, each from where the last one
 // broke off.
-func (s *session) listen() {
+func (s *session) eventLoop() {
 	for failures := 0; s.ctx.Err() == nil; {
-		heard, err := s.readEvents()
+		received, err := s.readEvents()
 		if s.ctx.Err() != nil {
 			return
 		}
@@ -36,42 +36,42 @@ func (s *session) listen() {
 			s.cursor = ""
 			s.unlock()
 		}
-		s.refused(err)
+		s.checkSessionError(err)
 		failures++
-		if heard {
+		if received {
 			failures = 1
 		}
 		if !clock.Sleep(s.ctx, retryDelay(failures, err)) {
 			return
 		}
-		if !heard {
-			s.askAnew() // calls may get through where streams do not; an answer before the pause would lead back to the same node
+		if !received {
+			s.pollWaits() // calls may get through where streams do not; an answer before the pause would lead back to the same node
 		}
 	}
 }
 
 // readEvents reads one stream until it breaks. heard says whether anything came.
-func (s *session) readEvents() (heard bool, err error) {
+func (s *session) readEvents() (received bool, err error) {
 	s.lock()
 	req := &v1.EventsRequest{SessionId: s.id, Cursor: s.cursor}
 	s.unlock()
-	anew := req.GetCursor() == ""
-	err = readStream(s.ctx, s.t, transport.CallOptions{Pool: transport.ControlPool, Awaited: s.hasWaiters},
+	restarted := req.GetCursor() == ""
+	err = readStream(s.ctx, s.transport, transport.CallOptions{Pool: transport.ControlPool, Awaited: s.hasWaiters},
 		func(ctx context.Context, svc *transport.Services) (*connect.ServerStreamForClient[v1.EventsResponse], error) {
 			return svc.Session().Events(ctx, req)
 		},
 		func(e *v1.EventsResponse) bool {
-			heard = true
-			s.sameHistory(e.GetCluster())
-			s.take(e, anew)
-			anew = false
+			received = true
+			s.checkEpoch(e.GetCluster())
+			s.handleEvent(e, restarted)
+			restarted = false
 			return true
 		})
-	return heard, err
+	return received, err
 }
 
-// take does what an event says.
-func (s *session) take(e *v1.EventsResponse, anew bool) {
+// handleEvent does what an event says.
+func (s *session) handleEvent(e *v1.EventsResponse, restarted bool) {
 	s.lock()
 	defer s.unlock()
 	if s.ended != nil {
@@ -80,54 +80,54 @@ func (s *session) take(e *v1.EventsResponse, anew bool) {
 	if e.GetCursor() != "" {
 		s.cursor = e.GetCursor()
 	}
-	if anew {
-		s.beginLocked(e.GetStamp().GetIndex())
+	if restarted {
+		s.resyncLocked(e.GetStamp().GetIndex())
 	}
 	switch e.GetKind() {
 	case v1.SessionEventKind_SESSION_EVENT_KIND_STATE:
-		s.raiseLocked(e.GetDeadlines())
+		s.extendDeadlineLocked(e.GetDeadlines())
 	case v1.SessionEventKind_SESSION_EVENT_KIND_OUTCOME:
 		o := s.byID(e.GetRequestId())
 		if o == nil {
-			o = s.forgotten[e.GetRequestId()]
-			delete(s.forgotten, e.GetRequestId())
+			o = s.staleOps[e.GetRequestId()]
+			delete(s.staleOps, e.GetRequestId())
 		}
 		if o != nil {
-			s.answeredLocked(o)
-			s.outcomeLocked(o, outcome{kind: e.GetOutcome(), grant: e.GetGrant(),
+			s.markRespondedLocked(o)
+			s.applyOutcomeLocked(o, outcome{kind: e.GetOutcome(), grant: e.GetGrant(),
 				ended: e.GetEnded(), cycle: e.GetCycle(), detail: e.GetDetail(), stamp: e.GetStamp()})
 		}
 	case v1.SessionEventKind_SESSION_EVENT_KIND_LOST:
 		if h := s.holds[e.GetGrant().GetId()]; h != nil {
-			h.loseLocked(lostReasonIn(e.GetEnded()), e.GetDetail())
+			h.markLostLocked(lostReasonFromProto(e.GetEnded()), e.GetDetail())
 		}
-		delete(s.forsaken, e.GetGrant().GetId())
-		s.early[e.GetGrant().GetId()] = e // it may be in an answer under way, as a new grant or one that is re-entered
+		delete(s.pendingReleases, e.GetGrant().GetId())
+		s.earlyLosses[e.GetGrant().GetId()] = e // it may be in an answer under way, as a new grant or one that is re-entered
 	case v1.SessionEventKind_SESSION_EVENT_KIND_ENDED:
-		s.loseLocked(lostReasonIn(e.GetEnded()), e.GetDetail(), false)
+		s.markLostLocked(lostReasonFromProto(e.GetEnded()), e.GetDetail(), false)
 	}
-	if s.inFlight == 0 {
-		clear(s.early)
+	if s.senders == 0 {
+		clear(s.earlyLosses)
 	}
 }
 
-// beginLocked is called when events begin anew at an index: whatever happened up to there was not
+// resyncLocked is called when events begin anew at an index: whatever happened up to there was not
 // told. Requests that wait are repeated, which tells their outcome; grants are looked at with a
 // renewal, which an ended one refuses. A lease is for its holder alone to renew, so grants that have
 // one are looked at with a read.
-func (s *session) beginLocked(index uint64) {
-	s.begun, s.from = true, index
-	s.repeatLocked(index)
+func (s *session) resyncLocked(index uint64) {
+	s.streamStarted, s.streamStart = true, index
+	s.resendWaitsLocked(index)
 	for _, h := range s.holds {
 		if h.grantedAt < index {
-			s.doubtLocked(h)
+			s.verifyHoldLocked(h)
 		}
 	}
-	s.pumpLocked()
+	s.flushLocked()
 }
 
-// repeatLocked asks again for what was queued up to an index, by its request ids.
-func (s *session) repeatLocked(index uint64) {
+// resendWaitsLocked asks again for what was queued up to an index, by its request ids.
+func (s *session) resendWaitsLocked(index uint64) {
 	for o := s.unfinished.first; o != nil; o = s.unfinished.next(o) {
 		if o.waiting && o.queuedAt <= index {
 			s.enqueueLocked(o)
@@ -135,73 +135,73 @@ func (s *session) repeatLocked(index uint64) {
 	}
 }
 
-// askAnew asks again for all that waits: nobody has told what became of it.
-func (s *session) askAnew() {
+// pollWaits asks again for all that waits: nobody has told what became of it.
+func (s *session) pollWaits() {
 	s.lock()
 	defer s.unlock()
-	for _, o := range s.forgotten {
-		o.stale++ // as it would be answered
+	for _, o := range s.staleOps {
+		o.staleCount++ // as it would be answered
 	}
-	s.repeatLocked(math.MaxUint64)
-	s.pumpLocked()
+	s.resendWaitsLocked(math.MaxUint64)
+	s.flushLocked()
 }
 
-// followLocked is called after an answer, and takes the events there if something waits. Thousands of sessions that
+// moveStreamLocked is called after an answer, and takes the events there if something waits. Thousands of sessions that
 // have no need of it would only add their connections to the work of a new leader.
-func (s *session) followLocked() {
+func (s *session) moveStreamLocked() {
 	if len(s.waits) > 0 {
-		s.t.MoveEventStream()
+		s.transport.MoveEventStream()
 	}
 }
 
-// willTellLocked says whether an event is sure to tell the outcome of a request, should the service forget it.
-func (s *session) willTellLocked(o *op) bool {
-	return o.waiting && s.cursor != "" && o.queuedAt > s.from && o.stale < staleMost
+// expectsEventLocked says whether an event is sure to tell the outcome of a request, should the service forget it.
+func (s *session) expectsEventLocked(o *op) bool {
+	return o.waiting && s.cursor != "" && o.queuedAt > s.streamStart && o.staleCount < maxStaleResponses
 }
 
-// doubtLocked has somebody look at a hold that may have ended before the place where the events begin.
-func (s *session) doubtLocked(h *hold) {
+// verifyHoldLocked has somebody look at a hold that may have ended before the place where the events begin.
+func (s *session) verifyHoldLocked(h *hold) {
 	if h.leaseMS == 0 {
-		s.askAfterLocked(h)
+		s.verifyByRenewalLocked(h)
 		return
 	}
-	if len(s.doubted) == 0 {
-		s.c.wg.Go(s.lookAtLeases)
+	if len(s.unverified) == 0 {
+		s.c.wg.Go(s.verifyLeases)
 	}
-	if h.untold == 0 {
-		s.doubted = append(s.doubted, h)
+	if h.unverifiedUpTo == 0 {
+		s.unverified = append(s.unverified, h)
 	}
-	h.untold = s.from
+	h.unverifiedUpTo = s.streamStart
 }
 
-// askAfterLocked renews a grant to hear whether it is still held.
-func (s *session) askAfterLocked(h *hold) {
+// verifyByRenewalLocked renews a grant to hear whether it is still held.
+func (s *session) verifyByRenewalLocked(h *hold) {
 	o := renewOp(h)
-	o.own = true
+	o.internal = true
 	s.enqueueLocked(o)
 }
 
-// lookAtLeases looks, one by one, whether the grants with a lease whose end may not have been told
+// verifyLeases looks, one by one, whether the grants with a lease whose end may not have been told
 // are still held. One that is not is renewed: that cannot succeed any more, and tells why it ended.
-func (s *session) lookAtLeases() {
+func (s *session) verifyLeases() {
 	for failures := 0; ; {
-		h, index, name := s.untoldHold()
+		h, index, name := s.nextUnverified()
 		if h == nil {
 			return
 		}
-		held, err := s.looksHeld(name, h.id)
+		held, err := s.mayBeHeld(name, h.id)
 		s.lock()
 		switch {
-		case err != nil, !held && (h.converting || !h.namesLocked(name)):
+		case err != nil, !held && (h.converting || !h.hasNameLocked(name)):
 			failures++ // no answer; or the name may have been dropped, and not the grant
 		default:
 			failures = 0
-			if h.untold == index {
-				h.untold = 0
+			if h.unverifiedUpTo == index {
+				h.unverifiedUpTo = 0
 			}
 			if !held {
-				s.askAfterLocked(h)
-				s.pumpLocked()
+				s.verifyByRenewalLocked(h)
+				s.flushLocked()
 			}
 		}
 		s.unlock()
@@ -211,23 +211,23 @@ func (s *session) lookAtLeases() {
 	}
 }
 
-// untoldHold is a hold to look at, with the index up to which its end may not have been told and
+// nextUnverified is a hold to look at, with the index up to which its end may not have been told and
 // one of its names; nil if there is none, and then nobody looks any more.
-func (s *session) untoldHold() (h *hold, index uint64, name string) {
+func (s *session) nextUnverified() (h *hold, index uint64, name string) {
 	s.lock()
 	defer s.unlock()
-	for ; len(s.doubted) > 0; s.doubted = s.doubted[:len(s.doubted)-1] {
-		if h := s.doubted[len(s.doubted)-1]; h.untold > 0 {
-			return h, h.untold, h.claims[0].Name
+	for ; len(s.unverified) > 0; s.unverified = s.unverified[:len(s.unverified)-1] {
+		if h := s.unverified[len(s.unverified)-1]; h.unverifiedUpTo > 0 {
+			return h, h.unverifiedUpTo, h.claims[0].Name
 		}
 	}
-	s.doubted = nil
+	s.unverified = nil
 	return nil, 0, ""
 }
 
-// looksHeld reads whether a grant holds a name. Where more hold it than are shown it may, and its
+// mayBeHeld reads whether a grant holds a name. Where more hold it than are shown it may, and its
 // deadline decides.
-func (s *session) looksHeld(name string, grant int64) (bool, error) {
+func (s *session) mayBeHeld(name string, grant int64) (bool, error) {
 	lock, err := s.readLock(name)
 	for _, holder := range lock.GetHolders() {
 		if holder.GetGrant().GetId() == grant {
@@ -240,11 +240,11 @@ func (s *session) looksHeld(name string, grant int64) (bool, error) {
 // readLock makes one attempt to read a lock.
 func (s *session) readLock(name string) (*v1.Lock, error) {
 	req := &v1.GetLockRequest{Name: name, Namespace: s.c.cfg.namespace}
-	answer, _, err := callOnce(s.ctx, s.t, transport.CallOptions{Timeout: transport.AttemptTimeout},
+	resp, _, err := callOnce(s.ctx, s.transport, transport.CallOptions{Timeout: transport.AttemptTimeout},
 		func(ctx context.Context, svc *transport.Services) (*v1.GetLockResponse, error) {
 			return svc.Lock().GetLock(ctx, req)
 		})
-	return answer.GetLock(), err
+	return resp.GetLock(), err
 }
 
 // hasWaiters reports whether a caller depends on the session's event stream.

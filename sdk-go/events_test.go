@@ -15,9 +15,9 @@ import (
 
 // HF-7.5, HF-11.6: a wait ends by an event.
 func TestWaitIsEndedByAnEvent(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		got := acquireLater(c, "a")
+		got := acquireAsync(c, "a")
 		synctest.Wait()
 		calls := f.count("Execute")
 		_ = h.Release(t.Context())
@@ -33,9 +33,9 @@ func TestWaitIsEndedByAnEvent(t *testing.T) {
 
 // A stream that breaks while a wait ends is resumed at its cursor.
 func TestBrokenStreamIsResumed(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		got := acquireLater(c, "a")
+		got := acquireAsync(c, "a")
 		synctest.Wait()
 		f.setDown("n1", true)
 		f.breakStreams()
@@ -50,10 +50,10 @@ func TestBrokenStreamIsResumed(t *testing.T) {
 
 // After COMPACTED the ids that wait are repeated, and grants that ended meanwhile are found out.
 func TestCompactedStreamIsRepaired(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		other := must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
-		got := acquireLater(c, "a")
+		got := acquireAsync(c, "a")
 		synctest.Wait()
 		f.setDown("n1", true)
 		f.compact()
@@ -74,12 +74,12 @@ func TestCompactedStreamIsRepaired(t *testing.T) {
 
 // A stream that goes silent without breaking is taken for dead.
 func TestSilentStreamIsReplaced(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		synctest.Wait()
-		f.on(func(k call) fault { return fault{hang: k.method == "Events" && k.n == 2} })
+		f.inject(func(k fakeCall) fault { return fault{hang: k.method == "Events" && k.n == 2} })
 		f.breakStreams()
-		got := acquireLater(c, "a")
+		got := acquireAsync(c, "a")
 		time.Sleep(time.Second)
 		f.releaseAtServer(h.GrantID())
 		start := time.Now()
@@ -92,11 +92,11 @@ func TestSilentStreamIsReplaced(t *testing.T) {
 	})
 }
 
-// hostsOfEvents notes where streams of events are asked for from now on, and has the script say what goes wrong.
-func hostsOfEvents(f *fake, script func(call) fault) func() []string {
+// recordStreamHosts notes where streams of events are asked for from now on, and has the script say what goes wrong.
+func recordStreamHosts(f *fakeCluster, script func(fakeCall) fault) func() []string {
 	var hosts []string
 	synctest.Wait()
-	f.on(func(k call) fault {
+	f.inject(func(k fakeCall) fault {
 		if k.method == "Events" {
 			hosts = append(hosts, k.host)
 		}
@@ -123,13 +123,13 @@ func TestEventsFollowTheLeader(t *testing.T) {
 		"but later":              {leaders: append([]string{"n2", "n1"}, slices.Repeat([]string{"n2"}, 10)...), want: []string{"n2", "n1", "n2"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, func(t *testing.T, f *fake, client *Client) {
+			withFakeCluster(t, func(t *testing.T, f *fakeCluster, client *Client) {
 				f.serve("n2")
 				_ = must[*Handle](t)(client.Lock("held").Acquire(t.Context()))
 				if !c.noWait {
-					acquireLater(client, "held")
+					acquireAsync(client, "held")
 				}
-				hosts := hostsOfEvents(f, func(call) fault { return fault{} })
+				hosts := recordStreamHosts(f, func(fakeCall) fault { return fault{} })
 				for _, leader := range c.leaders {
 					f.mu.Lock()
 					f.leader = "http://" + leader
@@ -148,12 +148,12 @@ func TestEventsFollowTheLeader(t *testing.T) {
 // HF-11.7: the events leave a node that has failed a call for one that answers, whoever leads.
 func TestEventsLeaveASilentNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(t)
+		f := newFakeCluster(t)
 		c := f.client([]string{"n2", "n1"}) // n1 is asked first
 		defer f.stop(c)
 		_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		hosts := hostsOfEvents(f, func(k call) fault { return fault{hang: k.host == "n1"} })
-		acquireLater(c, "a")
+		hosts := recordStreamHosts(f, func(k fakeCall) fault { return fault{hang: k.host == "n1"} })
+		acquireAsync(c, "a")
 		time.Sleep(transport.AttemptTimeout + 2*transport.InitialBackoff) // one pause before the batch, one before the stream
 		synctest.Wait()
 		if got := hosts(); !slices.Equal(got, []string{"n2"}) {
@@ -165,8 +165,8 @@ func TestEventsLeaveASilentNode(t *testing.T) {
 // Calls may get through where no stream does, as behind a proxy that holds answers back until they are whole.
 func TestWaitEndsWithoutEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(t)
-		f.on(func(k call) fault { return fault{hang: k.method == "Events"} })
+		f := newFakeCluster(t)
+		f.inject(func(k fakeCall) fault { return fault{hang: k.method == "Events"} })
 		one, two := f.client(nil), f.client(nil)
 		defer f.stop(one, two)
 		h := must[*Handle](t)(one.Lock("a").Acquire(t.Context()))
@@ -182,7 +182,7 @@ func TestWaitEndsWithoutEvents(t *testing.T) {
 
 // The time that the reader of a watch takes over a message is no silence of its node.
 func TestSlowReaderIsNoSilence(t *testing.T) {
-	inBubble(t, func(t *testing.T, _ *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, _ *fakeCluster, c *Client) {
 		read := 0
 		err := readStream(t.Context(), c.transport, transport.CallOptions{},
 			func(ctx context.Context, svc *transport.Services) (*connect.ServerStreamForClient[v1.EventsResponse], error) {

@@ -13,23 +13,23 @@ import (
 // This file is what the fake does for calls that name no session.
 
 // Acquire opens a session of its own, or finds it by its nonce (HF-4.12).
-func (f *fake) Acquire(ctx context.Context, r *v1.AcquireRequest) (*v1.AcquireResponse, error) {
+func (f *fakeCluster) Acquire(ctx context.Context, r *v1.AcquireRequest) (*v1.AcquireResponse, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	stamp := f.step()
+	stamp := f.advance()
 	f.acquired = append(f.acquired, proto.CloneOf(r))
-	id := f.alone[r.GetNonce()]
+	id := f.implicitSessions[r.GetNonce()]
 	if id == 0 {
 		f.lastSess++
 		id = f.lastSess
-		f.alone[r.GetNonce()] = id
+		f.implicitSessions[r.GetNonce()] = id
 		f.sessions[id] = &fakeSession{ttl: r.GetTtl().AsDuration(), deadline: 1 << 62,
-			answers: make(map[uint64]*v1.OperationResult), waits: make(map[uint64]*fakeWait)}
+			results: make(map[uint64]*v1.OperationResult), waits: make(map[uint64]*fakeWait)}
 	}
 	s := f.sessions[id]
 	r = proto.CloneOf(r)
 	r.RequestId = 1
-	result := f.operate(id, s, &v1.Operation{Operation: &v1.Operation_Acquire{Acquire: r}}, stamp)
+	result := f.apply(id, s, &v1.Operation{Operation: &v1.Operation_Acquire{Acquire: r}}, stamp)
 	for s.waits[1] != nil {
 		changed := f.changed
 		f.mu.Unlock()
@@ -40,47 +40,47 @@ func (f *fake) Acquire(ctx context.Context, r *v1.AcquireRequest) (*v1.AcquireRe
 		}
 		f.mu.Lock()
 		if s.waits[1] != nil && ctx.Err() != nil {
-			f.cancel(s, 1, f.step())
+			f.cancel(s, 1, f.advance())
 			return nil, ctx.Err()
 		}
-		if s.answers[1] != nil {
-			result = s.answers[1]
+		if s.results[1] != nil {
+			result = s.results[1]
 		}
 	}
-	answer := proto.CloneOf(result.GetAcquire())
-	answer.SessionId, answer.Cluster = id, f.ref()
-	return answer, nil
+	resp := proto.CloneOf(result.GetAcquire())
+	resp.SessionId, resp.Cluster = id, f.ref()
+	return resp, nil
 }
 
 // Release finds the session by the grant.
-func (f *fake) Release(_ context.Context, r *v1.ReleaseRequest) (*v1.ReleaseResponse, error) {
+func (f *fakeCluster) Release(_ context.Context, r *v1.ReleaseRequest) (*v1.ReleaseResponse, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	stamp := f.step()
+	stamp := f.advance()
 	f.released = append(f.released, proto.CloneOf(r))
 	g := f.grants[r.GetGrantId()]
 	if g == nil {
 		return nil, wireError(connect.CodeFailedPrecondition, notHolder().GetError())
 	}
-	answer := f.operate(g.session, f.sessions[g.session],
+	resp := f.apply(g.session, f.sessions[g.session],
 		&v1.Operation{Operation: &v1.Operation_Release{Release: r}}, stamp)
-	return answer.GetRelease(), nil
+	return resp.GetRelease(), nil
 }
 
 // GetLock shows who holds a lock.
-func (f *fake) GetLock(_ context.Context, r *v1.GetLockRequest) (*v1.GetLockResponse, error) {
+func (f *fakeCluster) GetLock(_ context.Context, r *v1.GetLockRequest) (*v1.GetLockResponse, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if r.GetName() == "" {
 		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("name: empty"))
 	}
-	f.step()
+	f.advance()
 	lock := &v1.Lock{Name: r.GetName()}
 	for id, g := range f.grants {
 		for _, c := range g.claims {
 			if c.GetName() == r.GetName() {
 				lock.Holders = append(lock.Holders, &v1.Holder{SessionId: g.session, Owner: g.owner,
-					Mode: c.GetMode(), Grant: f.show(id), Metadata: g.metadata})
+					Mode: c.GetMode(), Grant: f.grantProto(id), Metadata: g.metadata})
 				lock.HoldersTotal++
 			}
 		}

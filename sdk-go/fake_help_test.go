@@ -7,79 +7,79 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-func name(i int) string { return "item/" + strconv.Itoa(i) }
+func itemName(i int) string { return "item/" + strconv.Itoa(i) }
 
-func (f *fake) count(method string) int {
+func (f *fakeCluster) count(method string) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.calls[method]
 }
 
-// dialled is how often a host was dialled, reachable or not.
-func (f *fake) dialled(host string) int {
+// dialCount is how often a host was dialled, reachable or not.
+func (f *fakeCluster) dialCount(host string) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.dials[host]
 }
 
-// on sets the script; it runs under the fake's lock.
-func (f *fake) on(script func(call) fault) {
+// inject sets the script; it runs under the fake's lock.
+func (f *fakeCluster) inject(script func(fakeCall) fault) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.script = script
 }
 
-// slow has every batch answered so late.
-func (f *fake) slow(by time.Duration) {
-	f.on(func(k call) fault {
+// delayBatches has every batch answered so late.
+func (f *fakeCluster) delayBatches(by time.Duration) {
+	f.inject(func(k fakeCall) fault {
 		if k.method == "Execute" {
-			return fault{after: by}
+			return fault{responseDelay: by}
 		}
 		return fault{}
 	})
 }
 
-func (f *fake) setDown(host string, down bool) {
+func (f *fakeCluster) setDown(host string, down bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.down[host] = down
 }
 
-func (f *fake) compact() {
+func (f *fakeCluster) compact() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.compacted = true
 }
 
-func (f *fake) waiting() int {
+func (f *fakeCluster) waiting() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(f.queue)
 }
 
-// answers counts those that are kept for all sessions.
-func (f *fake) answers() (kept int) {
+// dedupEntries counts those that are kept for all sessions.
+func (f *fakeCluster) dedupEntries() (n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, s := range f.sessions {
-		kept += len(s.answers)
+		n += len(s.results)
 	}
-	return kept
+	return n
 }
 
-// forget drops the answers of all sessions, as more than are kept would do.
-func (f *fake) forget() {
+// evictDedupEntries drops the answers of all sessions, as more than are kept would do.
+func (f *fakeCluster) evictDedupEntries() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, s := range f.sessions {
-		for id := range s.answers {
-			s.floor = max(s.floor, id)
+		for id := range s.results {
+			s.evictedUpTo = max(s.evictedUpTo, id)
 		}
-		clear(s.answers)
+		clear(s.results)
 	}
 }
 
-func (f *fake) mode(grant int64) v1.Mode {
+func (f *fakeCluster) mode(grant int64) v1.Mode {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.grants[grant].claims[0].GetMode()
@@ -87,10 +87,10 @@ func (f *fake) mode(grant int64) v1.Mode {
 
 // endConversions ends the conversions that wait as a revocation of their grants does, and does not tell yet that
 // the grants have ended.
-func (f *fake) endConversions(detail string) {
+func (f *fakeCluster) endConversions(detail string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	stamp := f.step()
+	stamp := f.advance()
 	for _, w := range append([]*fakeWait(nil), f.queue...) {
 		if w.convert != nil {
 			f.finish(w, &v1.OperationResult{Result: &v1.OperationResult_Convert{Convert: &v1.ConvertResponse{
@@ -101,15 +101,15 @@ func (f *fake) endConversions(detail string) {
 }
 
 // releaseAtServer ends a grant without an event to its holder.
-func (f *fake) releaseAtServer(id int64) {
+func (f *fakeCluster) releaseAtServer(id int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.step()
+	f.advance()
 	delete(f.grants, id)
 	f.grantNext()
 }
 
-func (f *fake) mute(muted bool) {
+func (f *fakeCluster) mute(muted bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.muted = muted
@@ -120,26 +120,26 @@ func requestID(o *v1.Operation) uint64 {
 		o.GetConvert().GetRequestId(), o.GetRenew().GetRequestId())
 }
 
-// greatestID is the greatest request id that was sent.
-func (f *fake) greatestID() (most uint64) {
+// maxRequestID is the greatest request id that was sent.
+func (f *fakeCluster) maxRequestID() (maxID uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, e := range f.executed {
 		for _, o := range e.GetOperations() {
-			most = max(most, requestID(o))
+			maxID = max(maxID, requestID(o))
 		}
 	}
-	return most
+	return maxID
 }
 
 // checkWindow looks at all batches: none has more than 1,024 operations, and nothing is sent with an
 // id that is acknowledged, by its own batch or by one before.
-func (f *fake) checkWindow() {
+func (f *fakeCluster) checkWindow() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var acked uint64
 	for _, e := range f.executed {
-		if len(e.GetOperations()) > batchMost {
+		if len(e.GetOperations()) > maxBatchOps {
 			f.t.Errorf("a batch of %d", len(e.GetOperations()))
 		}
 		acked = max(acked, e.GetAcked())
@@ -152,7 +152,7 @@ func (f *fake) checkWindow() {
 }
 
 // renewals are the renewals of grants that were sent.
-func (f *fake) renewals() (all []*v1.RenewRequest) {
+func (f *fakeCluster) renewals() (all []*v1.RenewRequest) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, e := range f.executed {
@@ -166,7 +166,7 @@ func (f *fake) renewals() (all []*v1.RenewRequest) {
 }
 
 // lastOperation is the last operation that was sent.
-func (f *fake) lastOperation() *v1.Operation {
+func (f *fakeCluster) lastOperation() *v1.Operation {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	ops := f.executed[len(f.executed)-1].GetOperations()

@@ -14,12 +14,12 @@ import (
 
 // This file is the lock table of the fake.
 
-func (f *fake) Execute(_ context.Context, r *v1.ExecuteRequest) (*v1.ExecuteResponse, error) {
+func (f *fakeCluster) Execute(_ context.Context, r *v1.ExecuteRequest) (*v1.ExecuteResponse, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	stamp := f.step()
+	stamp := f.advance()
 	f.executed = append(f.executed, proto.CloneOf(r))
-	s, err := f.live(r.GetSessionId())
+	s, err := f.touchSession(r.GetSessionId())
 	if err != nil {
 		return nil, err
 	}
@@ -34,37 +34,37 @@ func (f *fake) Execute(_ context.Context, r *v1.ExecuteRequest) (*v1.ExecuteResp
 	}
 	out := &v1.ExecuteResponse{Cluster: f.ref(), Deadlines: &v1.Deadlines{SessionMs: s.deadline}}
 	for _, o := range r.GetOperations() {
-		out.Results = append(out.Results, f.operate(r.GetSessionId(), s, o, stamp))
+		out.Results = append(out.Results, f.apply(r.GetSessionId(), s, o, stamp))
 	}
 	return out, nil
 }
 
-func (f *fake) operate(session uint64, s *fakeSession, o *v1.Operation, stamp *v1.Stamp) *v1.OperationResult {
+func (f *fakeCluster) apply(session uint64, s *fakeSession, o *v1.Operation, stamp *v1.Stamp) *v1.OperationResult {
 	if c := o.GetCancel(); c != nil {
 		return f.cancel(s, c.GetRequestId(), stamp)
 	}
 	id := max(o.GetAcquire().GetRequestId(), o.GetRelease().GetRequestId(),
 		o.GetConvert().GetRequestId(), o.GetRenew().GetRequestId())
-	if kept := s.answers[id]; kept != nil {
-		return f.replay(kept)
+	if cached := s.results[id]; cached != nil {
+		return f.replay(cached)
 	}
 	if w := s.waits[id]; w != nil {
 		return queued(o, f.position(w), stamp)
 	}
-	if id <= s.floor {
+	if id <= s.evictedUpTo {
 		return staleRequest()
 	}
-	answer := f.first(session, s, id, o, stamp)
-	if a := answer.GetAcquire(); a.GetOutcome() != v1.Outcome_OUTCOME_QUEUED &&
-		answer.GetConvert().GetOutcome() != v1.Outcome_OUTCOME_QUEUED {
-		s.answers[id] = answer
+	resp := f.applyNew(session, s, id, o, stamp)
+	if a := resp.GetAcquire(); a.GetOutcome() != v1.Outcome_OUTCOME_QUEUED &&
+		resp.GetConvert().GetOutcome() != v1.Outcome_OUTCOME_QUEUED {
+		s.results[id] = resp
 	}
-	return answer
+	return resp
 }
 
 // replay is an answer as it is given again: of a grant that has ended only the ids are told.
-func (f *fake) replay(kept *v1.OperationResult) *v1.OperationResult {
-	again := proto.CloneOf(kept)
+func (f *fakeCluster) replay(cached *v1.OperationResult) *v1.OperationResult {
+	again := proto.CloneOf(cached)
 	if g := again.GetAcquire().GetGrant(); g != nil && f.grants[g.GetId()] == nil {
 		again.GetAcquire().Grant = &v1.Grant{Id: g.GetId(), Token: g.GetToken()}
 		again.GetAcquire().Ended = v1.EndReason_END_REASON_REVOKED
@@ -76,8 +76,8 @@ func (f *fake) replay(kept *v1.OperationResult) *v1.OperationResult {
 	return again
 }
 
-// first does an operation that was not done before.
-func (f *fake) first(session uint64, s *fakeSession, id uint64, o *v1.Operation, stamp *v1.Stamp) *v1.OperationResult {
+// applyNew does an operation that was not done before.
+func (f *fakeCluster) applyNew(session uint64, s *fakeSession, id uint64, o *v1.Operation, stamp *v1.Stamp) *v1.OperationResult {
 	w := &fakeWait{session: session, request: id, acquire: o.GetAcquire(), convert: o.GetConvert()}
 	switch {
 	case o.GetAcquire() != nil:
@@ -85,7 +85,7 @@ func (f *fake) first(session uint64, s *fakeSession, id uint64, o *v1.Operation,
 			if g.session == session && g.owner == o.GetAcquire().GetOwner() && f.covered(g, o.GetAcquire()) {
 				g.depth++
 				if lease := o.GetAcquire().GetLease().AsDuration(); g.lease > 0 && lease > 0 {
-					g.until = max(g.until, f.now()+lease.Milliseconds())
+					g.leaseDeadline = max(g.leaseDeadline, f.now()+lease.Milliseconds())
 				}
 				return f.granted(w, gid, stamp)
 			}
@@ -114,10 +114,10 @@ func (f *fake) first(session uint64, s *fakeSession, id uint64, o *v1.Operation,
 		return notHolder()
 	}
 	if g.lease > 0 {
-		g.until = f.now() + g.lease.Milliseconds()
+		g.leaseDeadline = f.now() + g.lease.Milliseconds()
 	}
 	return &v1.OperationResult{Result: &v1.OperationResult_Renew{
-		Renew: &v1.RenewResponse{Grant: f.show(o.GetRenew().GetGrantId()), Stamp: stamp}}}
+		Renew: &v1.RenewResponse{Grant: f.grantProto(o.GetRenew().GetGrantId()), Stamp: stamp}}}
 }
 
 func notHolder() *v1.OperationResult {
@@ -130,16 +130,16 @@ func staleRequest() *v1.OperationResult {
 		Reason: v1.ErrorReason_ERROR_REASON_STALE_REQUEST, Message: "not kept"}}}
 }
 
-// claimed is what an acquire asks for, by its name or its claims.
-func claimed(r *v1.AcquireRequest) []*v1.Claim {
+// claimsOf is what an acquire asks for, by its name or its claims.
+func claimsOf(r *v1.AcquireRequest) []*v1.Claim {
 	if r.GetName() == "" {
 		return r.GetClaims()
 	}
 	return []*v1.Claim{{Name: r.GetName(), Mode: r.GetMode()}}
 }
 
-func (f *fake) covered(g *fakeGrant, r *v1.AcquireRequest) bool {
-	for _, want := range claimed(r) {
+func (f *fakeCluster) covered(g *fakeGrant, r *v1.AcquireRequest) bool {
+	for _, want := range claimsOf(r) {
 		ok := false
 		for _, have := range g.claims {
 			ok = ok || have.GetName() == want.GetName() &&
@@ -153,8 +153,8 @@ func (f *fake) covered(g *fakeGrant, r *v1.AcquireRequest) bool {
 }
 
 // grantable says whether nobody else holds any of the names in an incompatible mode.
-func (f *fake) grantable(w *fakeWait) bool {
-	claims := claimed(w.acquire)
+func (f *fakeCluster) grantable(w *fakeWait) bool {
+	claims := claimsOf(w.acquire)
 	owner := w.acquire.GetOwner()
 	if w.convert != nil {
 		g := f.grants[w.convert.GetGrantId()]
@@ -181,7 +181,7 @@ func (f *fake) grantable(w *fakeWait) bool {
 	return true
 }
 
-func (f *fake) queueOrGrant(s *fakeSession, w *fakeWait, o *v1.Operation, wait *durationpb.Duration, stamp *v1.Stamp) *v1.OperationResult {
+func (f *fakeCluster) queueOrGrant(s *fakeSession, w *fakeWait, o *v1.Operation, wait *durationpb.Duration, stamp *v1.Stamp) *v1.OperationResult {
 	if f.grantable(w) && len(f.queue) == 0 || f.grantable(w) && f.unrelated(w) {
 		return f.grant(w, stamp)
 	}
@@ -195,13 +195,13 @@ func (f *fake) queueOrGrant(s *fakeSession, w *fakeWait, o *v1.Operation, wait *
 }
 
 // unrelated says whether no waiter names what the request names.
-func (f *fake) unrelated(w *fakeWait) bool {
+func (f *fakeCluster) unrelated(w *fakeWait) bool {
 	if w.convert != nil {
 		return true
 	}
 	for _, other := range f.queue {
-		for _, a := range claimed(other.acquire) {
-			for _, b := range claimed(w.acquire) {
+		for _, a := range claimsOf(other.acquire) {
+			for _, b := range claimsOf(w.acquire) {
 				if a.GetName() == b.GetName() {
 					return false
 				}
@@ -211,7 +211,7 @@ func (f *fake) unrelated(w *fakeWait) bool {
 	return true
 }
 
-func (f *fake) position(w *fakeWait) uint32 {
+func (f *fakeCluster) position(w *fakeWait) uint32 {
 	for i, other := range f.queue {
 		if other == w {
 			return uint32(i + 1)
@@ -234,7 +234,7 @@ func queued(o *v1.Operation, position uint32, stamp *v1.Stamp) *v1.OperationResu
 }
 
 // grant gives a request what it asks for.
-func (f *fake) grant(w *fakeWait, stamp *v1.Stamp) *v1.OperationResult {
+func (f *fakeCluster) grant(w *fakeWait, stamp *v1.Stamp) *v1.OperationResult {
 	f.lastGrant++
 	if w.convert != nil {
 		g := f.grants[w.convert.GetGrantId()]
@@ -254,14 +254,14 @@ func (f *fake) grant(w *fakeWait, stamp *v1.Stamp) *v1.OperationResult {
 	}
 	g := &fakeGrant{session: w.session, owner: w.acquire.GetOwner(), token: f.lastGrant, depth: 1,
 		lease: w.acquire.GetLease().AsDuration(), metadata: w.acquire.GetMetadata()}
-	for _, c := range claimed(w.acquire) {
+	for _, c := range claimsOf(w.acquire) {
 		g.claims = append(g.claims, proto.CloneOf(c))
 	}
 	if g.lease > 0 {
-		g.until = f.now() + g.lease.Milliseconds()
+		g.leaseDeadline = f.now() + g.lease.Milliseconds()
 	}
-	if most := w.acquire.GetMaxHold().AsDuration(); most > 0 {
-		g.longest = f.now() + most.Milliseconds()
+	if maxHold := w.acquire.GetMaxHold().AsDuration(); maxHold > 0 {
+		g.maxHoldDeadline = f.now() + maxHold.Milliseconds()
 	}
 	for _, p := range w.acquire.GetParents() {
 		if parent := f.grants[p.GetGrantId()]; parent != nil && f.covered(parent, w.acquire) {
@@ -272,26 +272,26 @@ func (f *fake) grant(w *fakeWait, stamp *v1.Stamp) *v1.OperationResult {
 	return f.granted(w, f.lastGrant, stamp)
 }
 
-func (f *fake) show(id int64) *v1.Grant {
+func (f *fakeCluster) grantProto(id int64) *v1.Grant {
 	g := f.grants[id]
 	out := &v1.Grant{Id: id, Token: g.token, Depth: g.depth, Deadlines: &v1.Deadlines{
-		SessionMs: f.sessions[g.session].deadline, LeaseMs: g.until, MaxHoldMs: g.longest}}
+		SessionMs: f.sessions[g.session].deadline, LeaseMs: g.leaseDeadline, MaxHoldMs: g.maxHoldDeadline}}
 	for _, c := range g.claims {
 		out.Claims = append(out.Claims, proto.CloneOf(c))
 	}
 	return out
 }
 
-func (f *fake) granted(w *fakeWait, id int64, stamp *v1.Stamp) *v1.OperationResult {
+func (f *fakeCluster) granted(w *fakeWait, id int64, stamp *v1.Stamp) *v1.OperationResult {
 	if w.convert != nil {
 		return &v1.OperationResult{Result: &v1.OperationResult_Convert{Convert: &v1.ConvertResponse{
-			Outcome: v1.Outcome_OUTCOME_GRANTED, Grant: f.show(id), Stamp: stamp}}}
+			Outcome: v1.Outcome_OUTCOME_GRANTED, Grant: f.grantProto(id), Stamp: stamp}}}
 	}
 	return &v1.OperationResult{Result: &v1.OperationResult_Acquire{Acquire: &v1.AcquireResponse{
-		Outcome: v1.Outcome_OUTCOME_GRANTED, Grant: f.show(id), Stamp: stamp}}}
+		Outcome: v1.Outcome_OUTCOME_GRANTED, Grant: f.grantProto(id), Stamp: stamp}}}
 }
 
-func (f *fake) result(w *fakeWait, out v1.Outcome, stamp *v1.Stamp) *v1.OperationResult {
+func (f *fakeCluster) result(w *fakeWait, out v1.Outcome, stamp *v1.Stamp) *v1.OperationResult {
 	if w.convert != nil {
 		return &v1.OperationResult{Result: &v1.OperationResult_Convert{
 			Convert: &v1.ConvertResponse{Outcome: out, Stamp: stamp}}}
@@ -301,7 +301,7 @@ func (f *fake) result(w *fakeWait, out v1.Outcome, stamp *v1.Stamp) *v1.Operatio
 }
 
 // grantNext grants whom it can, in order.
-func (f *fake) grantNext() {
+func (f *fakeCluster) grantNext() {
 	for i := 0; i < len(f.queue); i++ {
 		w := f.queue[i]
 		if !f.grantable(w) {
@@ -313,7 +313,7 @@ func (f *fake) grantNext() {
 }
 
 // finish takes a wait out of the queue and tells its outcome.
-func (f *fake) finish(w *fakeWait, r *v1.OperationResult) {
+func (f *fakeCluster) finish(w *fakeWait, r *v1.OperationResult) {
 	var rest []*fakeWait
 	for _, other := range f.queue {
 		if other != w {
@@ -323,7 +323,7 @@ func (f *fake) finish(w *fakeWait, r *v1.OperationResult) {
 	f.queue = rest
 	s := f.sessions[w.session]
 	delete(s.waits, w.request)
-	s.answers[w.request] = r
+	s.results[w.request] = r
 	e := &v1.EventsResponse{Kind: v1.SessionEventKind_SESSION_EVENT_KIND_OUTCOME, RequestId: w.request}
 	if c := r.GetConvert(); c != nil {
 		e.Outcome, e.Grant, e.Cycle = c.GetOutcome(), c.GetGrant(), c.GetCycle()
@@ -332,39 +332,39 @@ func (f *fake) finish(w *fakeWait, r *v1.OperationResult) {
 		a := r.GetAcquire()
 		e.Outcome, e.Grant, e.Cycle = a.GetOutcome(), a.GetGrant(), a.GetCycle()
 	}
-	f.event(w.session, e)
+	f.emit(w.session, e)
 }
 
 // endWaits ends every wait of a name with an outcome.
-func (f *fake) endWaits(out v1.Outcome) {
+func (f *fakeCluster) endWaits(out v1.Outcome) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	stamp := f.step()
+	stamp := f.advance()
 	for _, w := range append([]*fakeWait(nil), f.queue...) {
 		f.finish(w, f.result(w, out, stamp))
 	}
 }
 
-func (f *fake) cancel(s *fakeSession, id uint64, stamp *v1.Stamp) *v1.OperationResult {
+func (f *fakeCluster) cancel(s *fakeSession, id uint64, stamp *v1.Stamp) *v1.OperationResult {
 	out := &v1.CancelResponse{Outcome: v1.Outcome_OUTCOME_CANCELLED, Stamp: stamp}
 	if w := s.waits[id]; w != nil {
 		f.finish(w, f.result(w, v1.Outcome_OUTCOME_CANCELLED, stamp))
-	} else if kept := s.answers[id]; kept != nil {
-		out.Outcome = max(kept.GetAcquire().GetOutcome(), kept.GetConvert().GetOutcome())
-		out.Grant = kept.GetAcquire().GetGrant()
-		if kept.GetConvert() != nil {
-			out.Grant = kept.GetConvert().GetGrant()
+	} else if cached := s.results[id]; cached != nil {
+		out.Outcome = max(cached.GetAcquire().GetOutcome(), cached.GetConvert().GetOutcome())
+		out.Grant = cached.GetAcquire().GetGrant()
+		if cached.GetConvert() != nil {
+			out.Grant = cached.GetConvert().GetGrant()
 		}
-	} else if id <= s.floor {
+	} else if id <= s.evictedUpTo {
 		return staleRequest()
 	} else {
-		s.answers[id] = f.result(&fakeWait{}, v1.Outcome_OUTCOME_CANCELLED, stamp)
+		s.results[id] = f.result(&fakeWait{}, v1.Outcome_OUTCOME_CANCELLED, stamp)
 	}
 	return &v1.OperationResult{Result: &v1.OperationResult_Cancel{Cancel: out}}
 }
 
 // held is how many grants there are.
-func (f *fake) held() int {
+func (f *fakeCluster) held() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(f.grants)

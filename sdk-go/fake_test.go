@@ -24,84 +24,84 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
 )
 
-// fake is a service for tests: one small lock table (names without hierarchy, modes S and X, first
+// fakeCluster is a service for tests: one small lock table (names without hierarchy, modes S and X, first
 // come first served) behind any number of hosts, and faults by script. It talks over pipes, so it
 // works in a synctest bubble.
-type fake struct {
+type fakeCluster struct {
 	holdfastv1connect.UnimplementedLockServiceHandler
 	holdfastv1connect.UnimplementedSessionServiceHandler
 
 	t     *testing.T
 	start time.Time
 
-	mu        sync.Mutex
-	clusterID string
-	epoch     uint32
-	leader    string // told in every answer
-	index     uint64
-	lastGrant int64
-	lastSess  uint64
-	sessions  map[uint64]*fakeSession
-	nonces    map[string]*v1.OpenSessionResponse
-	grants    map[int64]*fakeGrant
-	queue     []*fakeWait
-	changed   chan struct{} // closed and replaced at every change
-	stopped   chan struct{} // closed when the test is over
-	breaks    chan struct{} // closed and replaced to break all streams
-	endStream chan struct{} // a send ends one event stream without an error
-	calls     map[string]int
-	executed  []*v1.ExecuteRequest
-	opened    []*v1.OpenSessionRequest
-	closed    []*v1.CloseSessionRequest
-	alone     map[string]uint64    // implicit sessions by their nonces
-	acquired  []*v1.AcquireRequest // without a session
-	released  []*v1.ReleaseRequest // without a session
-	script    func(call) fault
-	hosts     map[string]*pipeListener
-	down      map[string]bool
-	compacted bool // the next resumed stream is refused
-	dials     map[string]int
-	watched   []*v1.WatchLocksResponse // what a watch begins with
-	muted     bool                     // streams that open say nothing after their first message
+	mu               sync.Mutex
+	clusterID        string
+	epoch            uint32
+	leader           string // told in every answer
+	index            uint64
+	lastGrant        int64
+	lastSess         uint64
+	sessions         map[uint64]*fakeSession
+	nonces           map[string]*v1.OpenSessionResponse
+	grants           map[int64]*fakeGrant
+	queue            []*fakeWait
+	changed          chan struct{} // closed and replaced at every change
+	stopped          chan struct{} // closed when the test is over
+	breaks           chan struct{} // closed and replaced to break all streams
+	endStream        chan struct{} // a send ends one event stream without an error
+	calls            map[string]int
+	executed         []*v1.ExecuteRequest
+	opened           []*v1.OpenSessionRequest
+	closed           []*v1.CloseSessionRequest
+	implicitSessions map[string]uint64    // implicit sessions by their nonces
+	acquired         []*v1.AcquireRequest // without a session
+	released         []*v1.ReleaseRequest // without a session
+	script           func(fakeCall) fault
+	hosts            map[string]*pipeListener
+	down             map[string]bool
+	compacted        bool // the next resumed stream is refused
+	dials            map[string]int
+	watched          []*v1.WatchLocksResponse // what a watch begins with
+	muted            bool                     // streams that open say nothing after their first message
 }
 
-// call is one call that reached a host.
-type call struct {
+// fakeCall is one call that reached a host.
+type fakeCall struct {
 	host, method string
 	n            int // how many of this method there were, this one included
 }
 
 // fault is what goes wrong with a call; the zero value is nothing.
 type fault struct {
-	err    error         // answered instead of doing anything
-	lose   bool          // done, but the answer is lost
-	hang   bool          // never answered, nothing done
-	before time.Duration // delay before doing it
-	after  time.Duration // delay of the answer
-	then   func()        // after the answer, under the fake's lock
-	cut    time.Duration // after which the connection breaks, if it was not answered
+	err             error         // answered instead of doing anything
+	dropResponse    bool          // done, but the answer is lost
+	hang            bool          // never answered, nothing done
+	requestDelay    time.Duration // delay before doing it
+	responseDelay   time.Duration // delay of the answer
+	onResponse      func()        // after the answer, under the fake's lock
+	disconnectAfter time.Duration // after which the connection breaks, if it was not answered
 }
 
 type fakeSession struct {
-	ttl      time.Duration
-	deadline int64
-	ended    v1.EndReason
-	answers  map[uint64]*v1.OperationResult
-	floor    uint64 // up to which answers may have been dropped for room
-	waits    map[uint64]*fakeWait
-	events   []*v1.EventsResponse
+	ttl         time.Duration
+	deadline    int64
+	ended       v1.EndReason
+	results     map[uint64]*v1.OperationResult
+	evictedUpTo uint64 // up to which answers may have been dropped for room
+	waits       map[uint64]*fakeWait
+	events      []*v1.EventsResponse
 }
 
 type fakeGrant struct {
-	session  uint64
-	owner    string
-	claims   []*v1.Claim
-	token    int64
-	depth    uint32
-	lease    time.Duration
-	until    int64 // lease deadline
-	longest  int64 // deadline of the longest hold
-	metadata string
+	session         uint64
+	owner           string
+	claims          []*v1.Claim
+	token           int64
+	depth           uint32
+	lease           time.Duration
+	leaseDeadline   int64 // lease deadline
+	maxHoldDeadline int64 // deadline of the longest hold
+	metadata        string
 }
 
 type fakeWait struct {
@@ -112,12 +112,12 @@ type fakeWait struct {
 	deadline int64
 }
 
-func newFake(t *testing.T) *fake {
-	return &fake{t: t, start: time.Now(), clusterID: "c1", epoch: 1, lastGrant: 1 << 48,
+func newFakeCluster(t *testing.T) *fakeCluster {
+	return &fakeCluster{t: t, start: time.Now(), clusterID: "c1", epoch: 1, lastGrant: 1 << 48,
 		sessions: make(map[uint64]*fakeSession), nonces: make(map[string]*v1.OpenSessionResponse),
 		grants: make(map[int64]*fakeGrant), changed: make(chan struct{}), endStream: make(chan struct{}),
 		breaks: make(chan struct{}), stopped: make(chan struct{}), calls: make(map[string]int),
-		alone: make(map[string]uint64), hosts: make(map[string]*pipeListener), down: make(map[string]bool), dials: make(map[string]int)}
+		implicitSessions: make(map[string]uint64), hosts: make(map[string]*pipeListener), down: make(map[string]bool), dials: make(map[string]int)}
 }
 
 // fakeClock follows the time of the bubble.
@@ -128,7 +128,7 @@ func (c fakeClock) Now() time.Duration { return time.Since(c.start) + time.Hour 
 func withClock(clk clock.Clock) Option { return func(c *config) { c.clock = clk } }
 
 // client makes a client of the hosts, "n1" unless others are named.
-func (f *fake) client(hosts []string, opts ...Option) *Client {
+func (f *fakeCluster) client(hosts []string, opts ...Option) *Client {
 	f.t.Helper()
 	if len(hosts) == 0 {
 		hosts = []string{"n1"}
@@ -146,7 +146,7 @@ func (f *fake) client(hosts []string, opts ...Option) *Client {
 }
 
 // serve starts a host.
-func (f *fake) serve(host string) {
+func (f *fakeCluster) serve(host string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.hosts[host] != nil {
@@ -157,7 +157,7 @@ func (f *fake) serve(host string) {
 	mux.Handle(holdfastv1connect.NewSessionServiceHandler(f))
 	l := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 	srv := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		f.faulty(host, mux, w, r)
+		f.serveWithFaults(host, mux, w, r)
 	})}
 	f.hosts[host] = l
 	go func() { _ = srv.Serve(l) }()
@@ -165,7 +165,7 @@ func (f *fake) serve(host string) {
 }
 
 // stop ends all hosts; synctest wants that within the bubble.
-func (f *fake) stop(c ...*Client) {
+func (f *fakeCluster) stop(c ...*Client) {
 	for _, one := range c {
 		if err := one.Close(context.Background()); err != nil {
 			f.t.Errorf("close: %v", err)
@@ -181,7 +181,7 @@ func (f *fake) stop(c ...*Client) {
 	}
 }
 
-func (f *fake) transport() http.RoundTripper {
+func (f *fakeCluster) transport() http.RoundTripper {
 	return &http.Transport{
 		DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
@@ -223,18 +223,18 @@ func (l *pipeListener) Accept() (net.Conn, error) {
 func (l *pipeListener) Close() error   { l.once.Do(func() { close(l.closed) }); return nil }
 func (l *pipeListener) Addr() net.Addr { return &net.UnixAddr{Name: "pipe"} }
 
-// faulty runs a call through the script.
-func (f *fake) faulty(host string, mux http.Handler, w http.ResponseWriter, r *http.Request) {
+// serveWithFaults runs a call through the script.
+func (f *fakeCluster) serveWithFaults(host string, mux http.Handler, w http.ResponseWriter, r *http.Request) {
 	method := r.URL.Path[strings.LastIndex(r.URL.Path, "/")+1:]
 	f.mu.Lock()
 	f.calls[method]++
-	c := call{host: host, method: method, n: f.calls[method]}
+	c := fakeCall{host: host, method: method, n: f.calls[method]}
 	var ft fault
 	if f.script != nil {
 		ft = f.script(c)
 	}
 	f.mu.Unlock()
-	f.delay(ft.before)
+	f.delay(ft.requestDelay)
 	switch {
 	case ft.hang:
 		select {
@@ -246,26 +246,26 @@ func (f *fake) faulty(host string, mux http.Handler, w http.ResponseWriter, r *h
 		_, _ = io.Copy(io.Discard, r.Body) // or the caller's write may fail before it reads the answer
 		_ = connect.NewErrorWriter().Write(w, r, ft.err)
 		return
-	case !ft.lose && ft.after == 0 && ft.cut == 0:
+	case !ft.dropResponse && ft.responseDelay == 0 && ft.disconnectAfter == 0:
 		mux.ServeHTTP(w, r)
 		return
 	}
 	ctx := context.WithoutCancel(r.Context())
-	if ft.cut > 0 {
+	if ft.disconnectAfter > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, ft.cut)
+		ctx, cancel = context.WithTimeout(ctx, ft.disconnectAfter)
 		defer cancel()
 	}
 	rec := httptest.NewRecorder()
 	rec.Body = new(bytes.Buffer)
 	mux.ServeHTTP(rec, r.WithContext(ctx))
-	if ft.lose || ctx.Err() != nil {
+	if ft.dropResponse || ctx.Err() != nil {
 		panic(http.ErrAbortHandler)
 	}
-	f.delay(ft.after)
-	if ft.then != nil {
+	f.delay(ft.responseDelay)
+	if ft.onResponse != nil {
 		f.mu.Lock()
-		ft.then()
+		ft.onResponse()
 		f.mu.Unlock()
 	}
 	for k, v := range rec.Header() {
@@ -276,7 +276,7 @@ func (f *fake) faulty(host string, mux http.Handler, w http.ResponseWriter, r *h
 }
 
 // delay sleeps, at most until the test is over.
-func (f *fake) delay(d time.Duration) {
+func (f *fakeCluster) delay(d time.Duration) {
 	select {
 	case <-time.After(d):
 	case <-f.stopped:
@@ -297,12 +297,12 @@ func notLeader(leader string) error {
 		Reason: v1.ErrorReason_ERROR_REASON_NOT_LEADER, Leader: leader, Message: "not the leader"})
 }
 
-func (f *fake) now() int64 { return 1_000_000 + time.Since(f.start).Milliseconds() }
-func (f *fake) ref() *v1.ClusterRef {
+func (f *fakeCluster) now() int64 { return 1_000_000 + time.Since(f.start).Milliseconds() }
+func (f *fakeCluster) ref() *v1.ClusterRef {
 	return &v1.ClusterRef{ClusterId: f.clusterID, Epoch: f.epoch, Leader: f.leader}
 }
 
-func (f *fake) step() *v1.Stamp {
+func (f *fakeCluster) advance() *v1.Stamp {
 	f.index++
 	close(f.changed)
 	f.changed = make(chan struct{})
@@ -310,26 +310,26 @@ func (f *fake) step() *v1.Stamp {
 	return f.stamp()
 }
 
-func (f *fake) stamp() *v1.Stamp { return &v1.Stamp{Index: f.index, TimeMs: f.now()} }
+func (f *fakeCluster) stamp() *v1.Stamp { return &v1.Stamp{Index: f.index, TimeMs: f.now()} }
 
 // expire ends what has passed its deadline.
-func (f *fake) expire() {
+func (f *fakeCluster) expire() {
 	for id, s := range f.sessions {
 		if s.ended == 0 && s.deadline <= f.now() {
 			f.endSession(id, v1.EndReason_END_REASON_SESSION_EXPIRED)
 		}
 	}
 	for id, g := range f.grants {
-		if g.until > 0 && g.until <= f.now() {
+		if g.leaseDeadline > 0 && g.leaseDeadline <= f.now() {
 			f.endGrant(id, v1.EndReason_END_REASON_LEASE_EXPIRED, "")
 		}
-		if g.longest > 0 && g.longest <= f.now() {
+		if g.maxHoldDeadline > 0 && g.maxHoldDeadline <= f.now() {
 			f.endGrant(id, v1.EndReason_END_REASON_MAX_HOLD_REACHED, "")
 		}
 	}
 }
 
-func (f *fake) endSession(id uint64, reason v1.EndReason) {
+func (f *fakeCluster) endSession(id uint64, reason v1.EndReason) {
 	s := f.sessions[id]
 	if s == nil || s.ended != 0 {
 		return
@@ -347,46 +347,46 @@ func (f *fake) endSession(id uint64, reason v1.EndReason) {
 			delete(f.grants, gid)
 		}
 	}
-	f.event(id, &v1.EventsResponse{Kind: v1.SessionEventKind_SESSION_EVENT_KIND_ENDED, Ended: reason})
+	f.emit(id, &v1.EventsResponse{Kind: v1.SessionEventKind_SESSION_EVENT_KIND_ENDED, Ended: reason})
 	f.grantNext()
 }
 
-func (f *fake) endGrant(id int64, reason v1.EndReason, detail string) {
+func (f *fakeCluster) endGrant(id int64, reason v1.EndReason, detail string) {
 	g := f.grants[id]
 	if g == nil {
 		return
 	}
 	delete(f.grants, id)
-	f.event(g.session, &v1.EventsResponse{Kind: v1.SessionEventKind_SESSION_EVENT_KIND_LOST,
+	f.emit(g.session, &v1.EventsResponse{Kind: v1.SessionEventKind_SESSION_EVENT_KIND_LOST,
 		Grant: &v1.Grant{Id: id, Token: g.token}, Ended: reason, Detail: detail})
 	f.grantNext()
 }
 
 // revoke ends a grant as an operator would.
-func (f *fake) revoke(id int64, detail string) {
+func (f *fakeCluster) revoke(id int64, detail string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.step()
+	f.advance()
 	f.endGrant(id, v1.EndReason_END_REASON_REVOKED, detail)
 }
 
-func (f *fake) event(session uint64, e *v1.EventsResponse) {
+func (f *fakeCluster) emit(session uint64, e *v1.EventsResponse) {
 	s := f.sessions[session]
 	e.Stamp, e.Cluster = f.stamp(), f.ref()
 	e.Cursor = strconv.Itoa(len(s.events) + 1)
 	s.events = append(s.events, e)
 }
 
-func (f *fake) OpenSession(_ context.Context, r *v1.OpenSessionRequest) (*v1.OpenSessionResponse, error) {
+func (f *fakeCluster) OpenSession(_ context.Context, r *v1.OpenSessionRequest) (*v1.OpenSessionResponse, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	stamp := f.step()
+	stamp := f.advance()
 	f.opened = append(f.opened, proto.CloneOf(r))
 	if old := f.nonces[r.GetNonce()]; old != nil {
 		return old, nil
 	}
 	f.lastSess++
-	s := &fakeSession{ttl: r.GetTtl().AsDuration(), answers: make(map[uint64]*v1.OperationResult),
+	s := &fakeSession{ttl: r.GetTtl().AsDuration(), results: make(map[uint64]*v1.OperationResult),
 		waits: make(map[uint64]*fakeWait)}
 	s.deadline = f.now() + s.ttl.Milliseconds()
 	f.sessions[f.lastSess] = s
@@ -396,8 +396,8 @@ func (f *fake) OpenSession(_ context.Context, r *v1.OpenSessionRequest) (*v1.Ope
 	return out, nil
 }
 
-// live finds a session and renews it.
-func (f *fake) live(id uint64) (*fakeSession, error) {
+// touchSession finds a session and renews it.
+func (f *fakeCluster) touchSession(id uint64) (*fakeSession, error) {
 	s := f.sessions[id]
 	if s == nil {
 		return nil, wireError(connect.CodeNotFound, &v1.Error{Message: "session is not known",
@@ -411,32 +411,32 @@ func (f *fake) live(id uint64) (*fakeSession, error) {
 	return s, nil
 }
 
-func (f *fake) RenewSession(_ context.Context, r *v1.RenewSessionRequest) (*v1.RenewSessionResponse, error) {
+func (f *fakeCluster) RenewSession(_ context.Context, r *v1.RenewSessionRequest) (*v1.RenewSessionResponse, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	stamp := f.step()
-	s, err := f.live(r.GetSessionId())
+	stamp := f.advance()
+	s, err := f.touchSession(r.GetSessionId())
 	if err != nil {
 		return nil, err
 	}
-	maps.DeleteFunc(s.answers, func(id uint64, _ *v1.OperationResult) bool { return id <= r.GetAcked() })
+	maps.DeleteFunc(s.results, func(id uint64, _ *v1.OperationResult) bool { return id <= r.GetAcked() })
 	return &v1.RenewSessionResponse{Stamp: stamp, Cluster: f.ref(),
 		Deadlines: &v1.Deadlines{SessionMs: s.deadline}}, nil
 }
 
-func (f *fake) CloseSession(_ context.Context, r *v1.CloseSessionRequest) (*v1.CloseSessionResponse, error) {
+func (f *fakeCluster) CloseSession(_ context.Context, r *v1.CloseSessionRequest) (*v1.CloseSessionResponse, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	stamp := f.step()
+	stamp := f.advance()
 	f.closed = append(f.closed, r)
-	if _, err := f.live(r.GetSessionId()); err != nil {
+	if _, err := f.touchSession(r.GetSessionId()); err != nil {
 		return nil, err
 	}
 	f.endSession(r.GetSessionId(), v1.EndReason_END_REASON_CLOSED)
 	return &v1.CloseSessionResponse{Stamp: stamp, Cluster: f.ref()}, nil
 }
 
-func (f *fake) Events(ctx context.Context, r *v1.EventsRequest, out *connect.ServerStream[v1.EventsResponse]) error {
+func (f *fakeCluster) Events(ctx context.Context, r *v1.EventsRequest, out *connect.ServerStream[v1.EventsResponse]) error {
 	f.mu.Lock()
 	s := f.sessions[r.GetSessionId()]
 	next := 0
@@ -497,7 +497,7 @@ func (f *fake) Events(ctx context.Context, r *v1.EventsRequest, out *connect.Ser
 }
 
 // breakStreams ends all streams that are open.
-func (f *fake) breakStreams() {
+func (f *fakeCluster) breakStreams() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	close(f.breaks)

@@ -10,8 +10,8 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
 )
 
-// listening opens the session and lets its events begin: grants from before that would be asked after.
-func listening(t *testing.T, c *Client) {
+// awaitEventStream opens the session and lets its events begin: grants from before that would be asked after.
+func awaitEventStream(t *testing.T, c *Client) {
 	t.Helper()
 	must[uint64](t)(c.SessionID(t.Context()))
 	synctest.Wait()
@@ -19,11 +19,11 @@ func listening(t *testing.T, c *Client) {
 
 // HF-11.5: an owner re-enters any of many grants without a call, and without a look at the others.
 func TestReentryAmongManyHolds(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		listening(t, c)
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		awaitEventStream(t, c)
 		first := must[*Handle](t)(c.Lock("first").Acquire(t.Context()))
 		ctx, holds := first.Context(), &first.hold.owner.holds
-		row := func(i int) *Lock { return c.All(c.Lock("schema").Shared(), c.Lock(name(i))) }
+		row := func(i int) *Lock { return c.All(c.Lock("schema").Shared(), c.Lock(itemName(i))) }
 		var rows []*Handle
 		for i := range 100 {
 			rows = append(rows, must[*Handle](t)(row(i).Acquire(ctx, WithOwner(first.Owner()))))
@@ -38,16 +38,16 @@ func TestReentryAmongManyHolds(t *testing.T) {
 		}
 		for i, h := range rows {
 			reenter(row(i), h)
-			reenter(c.Lock(name(i)), h)
-			if n := len(holds.candidates(nil, row(i).claims)); n > fewMost+1 {
+			reenter(c.Lock(itemName(i)), h)
+			if n := len(holds.candidates(nil, row(i).claims)); n > maxUnindexedHolds+1 {
 				t.Fatalf("%d holds are looked at", n)
 			}
 		}
 
-		if err := rows[99].Drop(ctx, name(99)); err != nil {
+		if err := rows[99].Drop(ctx, itemName(99)); err != nil {
 			t.Fatal(err)
 		}
-		dropped := must[*Handle](t)(c.Lock(name(99)).Acquire(ctx, WithOwner(first.Owner())))
+		dropped := must[*Handle](t)(c.Lock(itemName(99)).Acquire(ctx, WithOwner(first.Owner())))
 		if dropped.GrantID() == rows[99].GrantID() {
 			t.Error("a name that was dropped is re-entered")
 		}
@@ -58,8 +58,8 @@ func TestReentryAmongManyHolds(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if len(holds.few) != 1 || len(holds.byName) != 0 {
-			t.Errorf("%d holds and %d names are left", len(holds.few), len(holds.byName))
+		if len(holds.unindexed) != 1 || len(holds.byName) != 0 {
+			t.Errorf("%d holds and %d names are left", len(holds.unindexed), len(holds.byName))
 		}
 	})
 }
@@ -80,15 +80,15 @@ func (c *countingClock) Now() time.Duration {
 func TestManyLeasesRunOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const leases = 300
-		f := newFake(t)
+		f := newFakeCluster(t)
 		c := f.client(nil)
 		defer f.stop(c)
 		clk := &countingClock{Clock: c.cfg.clock}
 		c.cfg.clock = clk
-		listening(t, c)
+		awaitEventStream(t, c)
 		var lost atomic.Int64
 		hold := func(i int, lease time.Duration) *Handle {
-			h := must[*Handle](t)(c.Lock(name(i)).Acquire(t.Context(), WithLease(lease)))
+			h := must[*Handle](t)(c.Lock(itemName(i)).Acquire(t.Context(), WithLease(lease)))
 			context.AfterFunc(h.Context(), func() {
 				if h.LostReason() == "" {
 					return
@@ -96,8 +96,8 @@ func TestManyLeasesRunOut(t *testing.T) {
 				lost.Add(1)
 				h.hold.s.lock()
 				defer h.hold.s.unlock()
-				if late := clk.Now() - h.hold.usableLocked(); late < 0 || late > time.Millisecond {
-					t.Errorf("%s is lost %v after its time", name(i), late)
+				if late := clk.Now() - h.hold.validUntilLocked(); late < 0 || late > time.Millisecond {
+					t.Errorf("%s is lost %v after its time", itemName(i), late)
 				}
 			})
 			return h
@@ -122,11 +122,11 @@ func TestManyLeasesRunOut(t *testing.T) {
 
 // Every one of many leases is looked at once, each time that the events begin anew.
 func TestManyLeasesAreLookedAt(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		listening(t, c)
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		awaitEventStream(t, c)
 		var held []*Handle
 		for i := range 30 {
-			held = append(held, must[*Handle](t)(c.Lock(name(i)).Acquire(t.Context(), WithLease(time.Hour))))
+			held = append(held, must[*Handle](t)(c.Lock(itemName(i)).Acquire(t.Context(), WithLease(time.Hour))))
 		}
 		for round := range 2 {
 			synctest.Wait()

@@ -14,12 +14,12 @@ import (
 
 // What is answered after a release or a loss brings nothing back.
 func TestRenewalAnsweredAfterTheRelease(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithLease(time.Minute)))
 		slow := f.count("Execute") + 1
-		f.on(func(k call) fault {
+		f.inject(func(k fakeCall) fault {
 			if k.method == "Execute" && k.n == slow {
-				return fault{after: time.Second}
+				return fault{responseDelay: time.Second}
 			}
 			return fault{}
 		})
@@ -40,15 +40,15 @@ func TestRenewalAnsweredAfterTheRelease(t *testing.T) {
 
 // A proxy that refuses everything for a while, as when a route is missing, must not cost a release.
 func TestReleaseOutlivesAProxyThatRefuses(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.on(func(k call) fault {
+		f.inject(func(k fakeCall) fault {
 			if k.method == "Execute" {
 				return fault{err: connect.NewError(connect.CodeNotFound, errors.New("no route"))}
 			}
 			return fault{}
 		})
-		time.AfterFunc(time.Minute, func() { f.on(func(call) fault { return fault{} }) })
+		time.AfterFunc(time.Minute, func() { f.inject(func(fakeCall) fault { return fault{} }) })
 		wantErr(t, h.Release(t.Context()), context.DeadlineExceeded)
 		time.Sleep(2 * time.Minute)
 		if f.held() != 0 {
@@ -59,19 +59,19 @@ func TestReleaseOutlivesAProxyThatRefuses(t *testing.T) {
 
 // An acquire that may have been carried out before it was refused is cancelled.
 func TestRefusedAfterALostAnswer(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context())).Release(t.Context())
 		first := f.count("Execute") + 1
-		f.on(func(k call) fault {
+		f.inject(func(k fakeCall) fault {
 			switch {
 			case k.method != "Execute":
 				return fault{}
 			case k.n == first:
-				return fault{lose: true}
+				return fault{dropResponse: true}
 			}
 			return fault{err: connect.NewError(connect.CodePermissionDenied, errors.New("not this way"))}
 		})
-		time.AfterFunc(time.Minute, func() { f.on(func(call) fault { return fault{} }) })
+		time.AfterFunc(time.Minute, func() { f.inject(func(fakeCall) fault { return fault{} }) })
 		_, err := c.Lock("a").Acquire(t.Context())
 		wantErr(t, err, ErrPermissionDenied)
 		if f.held() != 1 {
@@ -87,27 +87,27 @@ func TestRefusedAfterALostAnswer(t *testing.T) {
 // One that waits at the service, and is refused when it is asked again, is cancelled too.
 func TestRefusedWhileItWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(t)
+		f := newFakeCluster(t)
 		one, two := f.client(nil), f.client(nil)
 		defer f.stop(one, two)
 		a := must[*Handle](t)(one.Lock("a").Acquire(t.Context()))
 		b := must[*Handle](t)(two.Lock("b").Acquire(t.Context()))
-		refused := make(chan error)
+		rejected := make(chan error)
 		go func() {
 			_, err := two.Lock("a").Acquire(t.Context())
-			refused <- err
+			rejected <- err
 		}()
 		time.Sleep(time.Second)
-		f.on(func(k call) fault {
+		f.inject(func(k fakeCall) fault {
 			if k.method == "Execute" {
 				return fault{err: connect.NewError(connect.CodePermissionDenied, errors.New("not this way"))}
 			}
 			return fault{}
 		})
-		time.AfterFunc(time.Minute, func() { f.on(func(call) fault { return fault{} }) })
+		time.AfterFunc(time.Minute, func() { f.inject(func(fakeCall) fault { return fault{} }) })
 		s := b.hold.s
-		s.askAnew()
-		wantErr(t, <-refused, ErrPermissionDenied)
+		s.pollWaits()
+		wantErr(t, <-rejected, ErrPermissionDenied)
 		time.Sleep(5 * time.Minute)
 		_ = a.Release(t.Context())
 		time.Sleep(time.Minute)
@@ -121,7 +121,7 @@ func TestRefusedWhileItWaits(t *testing.T) {
 // be that of another one while the slower of them is away.
 func TestAcquireThatIsInTwoBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(t)
+		f := newFakeCluster(t)
 		one, two := f.client(nil), f.client(nil)
 		defer f.stop(one, two)
 		a := must[*Handle](t)(one.Lock("a").Acquire(t.Context()))
@@ -131,14 +131,14 @@ func TestAcquireThatIsInTwoBatches(t *testing.T) {
 		go func() { waited <- must[*Handle](t)(two.Lock("a").Acquire(t.Context())) }()
 		time.Sleep(time.Second)
 		slow := f.count("Execute") + 1
-		f.on(func(k call) fault {
+		f.inject(func(k fakeCall) fault {
 			if k.method == "Execute" && k.n == slow {
-				return fault{before: 2 * time.Second}
+				return fault{requestDelay: 2 * time.Second}
 			}
 			return fault{}
 		})
 		for range 2 { // as when two streams fail
-			s.askAnew()
+			s.pollWaits()
 			time.Sleep(100 * time.Millisecond)
 		}
 		_ = a.Release(t.Context())
@@ -155,12 +155,12 @@ func TestAcquireThatIsInTwoBatches(t *testing.T) {
 // HF-2.6: while cluster time stands still the service ends nothing, and a lease that has run out here can be had again
 // by its owner: as one use of the old grant more. What was given up is released there, too.
 func TestLeaseThatRanOutHereIsAcquiredAgain(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		other := must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
 		first := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(other.Owner()), WithLease(time.Hour)))
 		s := first.hold.s
 		s.lock()
-		first.hold.loseLocked(LostExpired, "as the clock says here")
+		first.hold.markLostLocked(LostExpired, "as the clock says here")
 		s.unlock()
 		again := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(other.Owner()), WithLease(time.Hour)))
 		if again.GrantID() != first.GrantID() {
@@ -178,14 +178,14 @@ func TestLeaseThatRanOutHereIsAcquiredAgain(t *testing.T) {
 
 // Nor is it held for ever if who acquired it again has gone before the answer.
 func TestLeaseThatRanOutHereIsAcquiredInVain(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		other := must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
 		first := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(other.Owner()), WithLease(time.Hour)))
 		s := first.hold.s
 		s.lock()
-		first.hold.loseLocked(LostExpired, "as the clock says here")
+		first.hold.markLostLocked(LostExpired, "as the clock says here")
 		s.unlock()
-		f.slow(2 * time.Second)
+		f.delayBatches(2 * time.Second)
 		ctx, cancel := context.WithTimeout(other.Context(), time.Second)
 		defer cancel()
 		_, err := c.Lock("a").Acquire(ctx, WithOwner(other.Owner()), WithLease(time.Hour))
@@ -199,16 +199,16 @@ func TestLeaseThatRanOutHereIsAcquiredInVain(t *testing.T) {
 
 // Answers of two batches may come the other way round.
 func TestOlderAnswerTellsNoClaims(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		s := h.hold.s
-		told := func(mode v1.Mode, index uint64) {
+		update := func(mode v1.Mode, index uint64) {
 			s.lock()
 			defer s.unlock()
 			h.hold.updateLocked(&v1.Grant{Claims: []*v1.Claim{{Name: "a", Mode: mode}}}, &v1.Stamp{Index: index})
 		}
-		told(v1.Mode_MODE_SHARED, 1000)
-		told(v1.Mode_MODE_EXCLUSIVE, 999)
+		update(v1.Mode_MODE_SHARED, 1000)
+		update(v1.Mode_MODE_EXCLUSIVE, 999)
 		if h.Claims()[0].Mode != Shared {
 			t.Error("a shared lock is taken for an exclusive one")
 		}
@@ -217,9 +217,9 @@ func TestOlderAnswerTellsNoClaims(t *testing.T) {
 
 // An upgrade whose caller has gone is undone: the next one must not rely on it.
 func TestUpgradeWhileOneIsUndone(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
-		f.slow(2 * time.Second)
+		f.delayBatches(2 * time.Second)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		wantErr(t, h.Upgrade(ctx), context.DeadlineExceeded)
@@ -239,20 +239,20 @@ func TestUpgradeWhileOneIsUndone(t *testing.T) {
 
 // What an upgrade gives that is undone is nothing that another acquire of the same owner may rely on.
 func TestAcquireWhileAnUpgradeIsUndone(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
-		undoing := f.count("Execute") + 3 // after the upgrade and its cancel
-		f.on(func(k call) fault {
-			if k.method == "Execute" && k.n == undoing {
-				return fault{before: 2 * time.Second}
+		rollback := f.count("Execute") + 3 // after the upgrade and its cancel
+		f.inject(func(k fakeCall) fault {
+			if k.method == "Execute" && k.n == rollback {
+				return fault{requestDelay: 2 * time.Second}
 			}
-			return fault{after: time.Second}
+			return fault{responseDelay: time.Second}
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 		defer cancel()
 		wantErr(t, h.Upgrade(ctx), context.DeadlineExceeded)
 		time.Sleep(time.Second)
-		if f.count("Execute") != undoing || f.mode(h.GrantID()) != v1.Mode_MODE_EXCLUSIVE {
+		if f.count("Execute") != rollback || f.mode(h.GrantID()) != v1.Mode_MODE_EXCLUSIVE {
 			t.Fatal("the test wants the undoing to be on its way")
 		}
 		inner := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(h.Owner())))
@@ -269,15 +269,15 @@ func TestAcquireWhileAnUpgradeIsUndone(t *testing.T) {
 
 // It makes no difference if the lock is forgotten meanwhile, since the last who held it has released it.
 func TestReleaseWhileAnUpgradeIsUndone(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		other := must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
 		h := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context(), WithOwner(other.Owner())))
-		undoing := f.count("Execute") + 3 // after the upgrade and its cancel
-		f.on(func(k call) fault {
-			if k.method == "Execute" && k.n == undoing {
-				return fault{before: 2 * time.Second}
+		rollback := f.count("Execute") + 3 // after the upgrade and its cancel
+		f.inject(func(k fakeCall) fault {
+			if k.method == "Execute" && k.n == rollback {
+				return fault{requestDelay: 2 * time.Second}
 			}
-			return fault{after: time.Second}
+			return fault{responseDelay: time.Second}
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 		defer cancel()
@@ -294,22 +294,22 @@ func TestReleaseWhileAnUpgradeIsUndone(t *testing.T) {
 
 // An upgrade that another acquire relies on by now is not undone.
 func TestUpgradeThatSomebodyReliesOnIsKept(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
 		upgrade := f.count("Execute") + 1
-		f.on(func(k call) fault {
+		f.inject(func(k fakeCall) fault {
 			if k.method == "Execute" && k.n == upgrade {
-				return fault{after: 5 * time.Second}
+				return fault{responseDelay: 5 * time.Second}
 			}
 			return fault{}
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
-		given := make(chan error)
-		go func() { given <- h.Upgrade(ctx) }()
+		errs := make(chan error)
+		go func() { errs <- h.Upgrade(ctx) }()
 		time.Sleep(time.Second)
 		inner := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(h.Owner())))
-		wantErr(t, <-given, context.DeadlineExceeded)
+		wantErr(t, <-errs, context.DeadlineExceeded)
 		time.Sleep(20 * time.Second)
 		if got := f.mode(inner.GrantID()); got != v1.Mode_MODE_EXCLUSIVE {
 			t.Errorf("the service has it as %v", got)
@@ -320,7 +320,7 @@ func TestUpgradeThatSomebodyReliesOnIsKept(t *testing.T) {
 // Each client has a scope of its own, also within that of another one.
 func TestScopesOfTwoClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(t)
+		f := newFakeCluster(t)
 		one, two := f.client(nil), f.client(nil)
 		defer f.stop(one, two)
 		a := must[*Handle](t)(one.Lock("a").Acquire(t.Context()))
@@ -335,7 +335,7 @@ func TestScopesOfTwoClients(t *testing.T) {
 // Bind takes the scope of a handle along, and leaves it as it is.
 func TestBindWithinItsOwnContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(t)
+		f := newFakeCluster(t)
 		one, two := f.client(nil), f.client(nil)
 		defer f.stop(one, two)
 		b := must[*Handle](t)(two.Lock("b").Acquire(t.Context()))
@@ -352,10 +352,10 @@ func TestBindWithinItsOwnContext(t *testing.T) {
 	})
 }
 
-// whileItWaits converts a lock that another client shares, so that it has to wait, and lets it have it afterwards.
-func whileItWaits(t *testing.T, to Mode, meanwhile func(c *Client, h *Handle)) {
+// duringQueuedConversion converts a lock that another client shares, so that it has to wait, and lets it have it afterwards.
+func duringQueuedConversion(t *testing.T, to Mode, fn func(c *Client, h *Handle)) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(t)
+		f := newFakeCluster(t)
 		one, two := f.client(nil), f.client(nil)
 		defer f.stop(one, two)
 		other := must[*Handle](t)(two.Lock("a").Shared().Acquire(t.Context()))
@@ -363,7 +363,7 @@ func whileItWaits(t *testing.T, to Mode, meanwhile func(c *Client, h *Handle)) {
 		converted := make(chan error, 1)
 		go func() { converted <- h.convertAll(t.Context(), to, nil) }()
 		time.Sleep(time.Second)
-		meanwhile(one, h)
+		fn(one, h)
 		_ = other.Release(t.Context())
 		if err := <-converted; err != nil {
 			t.Error(err)
@@ -373,7 +373,7 @@ func whileItWaits(t *testing.T, to Mode, meanwhile func(c *Client, h *Handle)) {
 
 // A downgrade of what is shared does not wait for somebody's upgrade.
 func TestDowngradeBesideAnUpgradeThatWaits(t *testing.T) {
-	whileItWaits(t, Exclusive, func(_ *Client, h *Handle) {
+	duringQueuedConversion(t, Exclusive, func(_ *Client, h *Handle) {
 		ctx, cancel := context.WithTimeout(h.Context(), time.Second)
 		defer cancel()
 		if err := h.Downgrade(ctx); err != nil {
@@ -385,8 +385,8 @@ func TestDowngradeBesideAnUpgradeThatWaits(t *testing.T) {
 // A conversion between modes of which neither covers the other gives and takes.
 func TestWhatAConversionTakes(t *testing.T) {
 	for _, c := range []struct {
-		from, to       Mode
-		lowers, raises bool
+		from, to             Mode
+		downgrades, upgrades bool
 	}{
 		{Exclusive, Shared, true, false},
 		{Shared, Exclusive, false, true},
@@ -394,26 +394,26 @@ func TestWhatAConversionTakes(t *testing.T) {
 		{Shared, IntentionExclusive, true, true},
 	} {
 		o := convertOp(&hold{}, "a", c.to, false, acquireConfig{}, 0)
-		o.before = c.from
-		if o.lowers() != c.lowers || o.raises() != c.raises {
-			t.Errorf("%s to %s: lowers %v, raises %v", c.from, c.to, o.lowers(), o.raises())
+		o.oldMode = c.from
+		if o.downgrades() != c.downgrades || o.upgrades() != c.upgrades {
+			t.Errorf("%s to %s: lowers %v, raises %v", c.from, c.to, o.downgrades(), o.upgrades())
 		}
 	}
 }
 
 // What gives and takes is undone if its caller has gone; that is one lowering, for those who wait until it is over.
 func TestLoweringThatIsUndone(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		s := h.hold.s
 		s.lock()
 		defer s.unlock()
-		s.lowerLocked(h.hold.id)
-		waitedFor := s.lowered[h.hold.id]
-		s.lowerLocked(h.hold.id)
+		s.beginDowngradeLocked(h.hold.id)
+		waitedFor := s.downgrades[h.hold.id]
+		s.beginDowngradeLocked(h.hold.id)
 		undo := convertOp(h.hold, "a", Shared, false, acquireConfig{}, 0)
-		s.loweredLocked(undo)
-		if !isClosed(waitedFor.over) {
+		s.endDowngradeLocked(undo)
+		if !isClosed(waitedFor.done) {
 			t.Error("it never comes to its end")
 		}
 	})
@@ -421,7 +421,7 @@ func TestLoweringThatIsUndone(t *testing.T) {
 
 // A conversion that waits takes nothing yet, even if it will.
 func TestAcquireWhileAConversionWaits(t *testing.T) {
-	whileItWaits(t, IntentionExclusive, func(c *Client, h *Handle) {
+	duringQueuedConversion(t, IntentionExclusive, func(c *Client, h *Handle) {
 		if _, ok, err := c.Lock("a").Shared().TryAcquire(h.Context()); !ok || err != nil {
 			t.Errorf("what the owner holds is refused to it: %v", err)
 		}
@@ -430,9 +430,9 @@ func TestAcquireWhileAConversionWaits(t *testing.T) {
 
 // The session's own doubt about a lock outlives a proxy that refuses.
 func TestDoubtOutlivesAProxyThatRefuses(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.on(func(k call) fault {
+		f.inject(func(k fakeCall) fault {
 			if k.method == "Execute" {
 				return fault{err: connect.NewError(connect.CodePermissionDenied, errors.New("not this way"))}
 			}
@@ -443,11 +443,11 @@ func TestDoubtOutlivesAProxyThatRefuses(t *testing.T) {
 		f.mu.Unlock()
 		s := h.hold.s
 		s.lock()
-		s.doubtLocked(h.hold)
-		s.pumpLocked()
+		s.verifyHoldLocked(h.hold)
+		s.flushLocked()
 		s.unlock()
 		time.Sleep(10 * time.Second)
-		f.on(func(call) fault { return fault{} })
+		f.inject(func(fakeCall) fault { return fault{} })
 		time.Sleep(time.Minute)
 		if h.Check() == nil {
 			t.Error("a lock that is gone is relied on")

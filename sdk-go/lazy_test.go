@@ -10,7 +10,7 @@ import (
 
 // What a handle makes only when it is asked for is as if it had been there all along.
 func TestContextAskedForLate(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		released := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		if err := released.Release(t.Context()); err != nil {
 			t.Fatal(err)
@@ -26,8 +26,8 @@ func TestContextAskedForLate(t *testing.T) {
 		_ = lost.Release(t.Context())
 		_ = inner.Release(t.Context())
 		for name, h := range map[string]*Handle{"lost": lost, "within the lost one": inner, "outer": outer} {
-			var why *LostError
-			if !errors.As(context.Cause(h.Context()), &why) || why.Reason != LostRevoked {
+			var lostErr *LostError
+			if !errors.As(context.Cause(h.Context()), &lostErr) || lostErr.Reason != LostRevoked {
 				t.Errorf("%s: %v", name, context.Cause(h.Context()))
 			}
 		}
@@ -46,7 +46,7 @@ func TestContextAskedForLate(t *testing.T) {
 
 // The values of the acquire's context are in the handle's, its deadline is not.
 func TestContextHasTheValuesOfTheAcquire(t *testing.T) {
-	inBubble(t, func(t *testing.T, _ *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, _ *fakeCluster, c *Client) {
 		type key struct{}
 		ctx, cancel := context.WithTimeout(context.WithValue(t.Context(), key{}, "v"), time.Minute)
 		h := must[*Handle](t)(c.Lock("a").Acquire(ctx))
@@ -60,9 +60,9 @@ func TestContextHasTheValuesOfTheAcquire(t *testing.T) {
 // Callers with a wait limit, and releases, wait no longer than the call timeout allows, each from its own
 // beginning on.
 func TestPatienceEnds(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.on(func(k call) fault { return fault{hang: k.method == "Execute"} })
+		f.inject(func(k fakeCall) fault { return fault{hang: k.method == "Execute"} })
 		took := make(chan time.Duration, 2)
 		start := time.Now()
 		go func() {
@@ -87,16 +87,16 @@ func TestPatienceEnds(t *testing.T) {
 
 // A release whose caller goes is tried for 5 s from its beginning, and goes on after that.
 func TestReleaseOfACallerWhoGoes(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.on(func(k call) fault { return fault{hang: k.method == "Execute"} })
+		f.inject(func(k fakeCall) fault { return fault{hang: k.method == "Execute"} })
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 		start := time.Now()
 		if err := h.Release(ctx); !errors.Is(err, context.Canceled) || time.Since(start) != releaseGrace {
 			t.Fatalf("%v after %v", err, time.Since(start))
 		}
-		f.on(nil)
+		f.inject(nil)
 		time.Sleep(10 * time.Second)
 		if f.held() != 0 {
 			t.Fatal("still held")

@@ -8,11 +8,11 @@ import (
 
 // HF-11.7: NOT_LEADER with an address is followed at once, to an address that was not given.
 func TestLeaderIsFollowed(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.serve("n3")
-		asked := map[string]int{}
-		f.on(func(k call) fault {
-			asked[k.host]++
+		calls := map[string]int{}
+		f.inject(func(k fakeCall) fault {
+			calls[k.host]++
 			if k.host == "n1" && k.method != "Events" {
 				return fault{err: notLeader("http://n3")}
 			}
@@ -24,20 +24,20 @@ func TestLeaderIsFollowed(t *testing.T) {
 		if d := time.Since(start); d > 0 {
 			t.Errorf("took %v", d)
 		}
-		if asked["n1"] != 1 {
-			t.Errorf("n1 was asked %d times", asked["n1"])
+		if calls["n1"] != 1 {
+			t.Errorf("n1 was asked %d times", calls["n1"])
 		}
 	})
 }
 
 func TestLeaderFollowingCanBeTurnedOff(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.leader = "http://unreachable"
 		for range 10 {
 			_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context())).Release(t.Context())
 		}
 		synctest.Wait()
-		if n := f.dialled("unreachable"); n > 0 {
+		if n := f.dialCount("unreachable"); n > 0 {
 			t.Errorf("it was dialled %d times", n)
 		}
 	}, WithLeaderFollowing(false))
@@ -45,18 +45,18 @@ func TestLeaderFollowingCanBeTurnedOff(t *testing.T) {
 
 // HF-11.7: answers tell the leader's address too, and calls go there once it has answered a check.
 func TestLeaderInAnAnswerIsFollowed(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.serve("n2")
 		f.leader = "http://n2"
 		_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context())).Release(t.Context())
 		synctest.Wait()
-		asked := map[string]int{}
-		f.on(func(k call) fault { asked[k.host]++; return fault{} })
+		calls := map[string]int{}
+		f.inject(func(k fakeCall) fault { calls[k.host]++; return fault{} })
 		for range 10 {
 			_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context())).Release(t.Context())
 		}
-		if asked["n1"] > 1 || asked["n2"] < 19 {
-			t.Errorf("%v", asked)
+		if calls["n1"] > 1 || calls["n2"] < 19 {
+			t.Errorf("%v", calls)
 		}
 	})
 }
@@ -64,21 +64,21 @@ func TestLeaderInAnAnswerIsFollowed(t *testing.T) {
 // HF-11.7: behind a load balancer the address of the leader swallows calls. Every ten seconds one of the client's was lost
 // there, and whatever it held or waited for stood still for seconds.
 func TestLeaderThatCannotBeReachedCostsNoCallAnyTime(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.serve("n2")
 		f.leader = "http://n2"
-		asked := map[string]int{}
-		f.on(func(k call) fault {
+		calls := map[string]int{}
+		f.inject(func(k fakeCall) fault {
 			if k.host != "n2" {
 				return fault{}
 			}
-			asked[k.method]++
+			calls[k.method]++
 			return fault{hang: true}
 		})
 		for range 60 {
-			began := time.Now()
+			start := time.Now()
 			_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context())).Release(t.Context())
-			if took := time.Since(began); took > 0 {
+			if took := time.Since(start); took > 0 {
 				t.Fatalf("took %v", took)
 			}
 			time.Sleep(time.Second)
@@ -86,29 +86,29 @@ func TestLeaderThatCannotBeReachedCostsNoCallAnyTime(t *testing.T) {
 				t.Fatal("the service is taken for slow")
 			}
 		}
-		f.on(func(call) fault { return fault{} })
-		if n := asked["GetLock"]; len(asked) != 1 || n < 2 || n > 6 {
-			t.Errorf("in a minute it was asked %v", asked)
+		f.inject(func(fakeCall) fault { return fault{} })
+		if n := calls["GetLock"]; len(calls) != 1 || n < 2 || n > 6 {
+			t.Errorf("in a minute it was asked %v", calls)
 		}
 	})
 }
 
 // A leader that has answered is checked as well once a call has failed there.
 func TestLeaderThatHasFailedIsCheckedBeforeItIsFollowedAgain(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.serve("n2")
 		f.leader = "http://n2"
 		cycle := func() { _ = must[*Handle](t)(c.Lock("a").Acquire(t.Context())).Release(t.Context()) }
 		cycle()
 		synctest.Wait()
 		cycle()
-		f.on(func(k call) fault {
+		f.inject(func(k fakeCall) fault {
 			return fault{hang: k.host == "n2"}
 		})
 		late := 0
 		for range 60 {
-			began := time.Now()
-			if cycle(); time.Since(began) > 0 {
+			start := time.Now()
+			if cycle(); time.Since(start) > 0 {
 				late++
 			}
 			time.Sleep(time.Second)

@@ -8,24 +8,24 @@ import (
 // Handle is a lock that is held. It says when the lock is at risk and when it is lost, and it is
 // how the lock is given back. Its methods may be called by many goroutines.
 type Handle struct {
-	hold      *hold
-	parent    context.Context // of the acquire, for its values
-	enclosing *Handle         // within whose context this one was acquired
-	nesting   nesting         // its parents
-	run       *runScope
-	acquired  time.Time // zero if nobody wants to know
-	block     bool      // acquired by Do
+	hold       *hold
+	acquireCtx context.Context // of the acquire, for its values
+	enclosing  *Handle         // within whose context this one was acquired
+	nesting    nesting         // its parents
+	run        *runScope
+	acquiredAt time.Time // zero if nobody wants to know
+	block      bool      // acquired by Do
 
 	// What follows is guarded by the session's mutex.
-	ctx       context.Context // nil until asked for
-	end       context.CancelCauseFunc
-	endWork   context.CancelCauseFunc // while the function of Do runs
-	leaveRun  func() bool             // after it a loss does not end the Run; nil outside of one
-	lost      chan struct{}           // nil until asked for
-	reserved  []Claim                 // its entries in owner.reserved
-	released  bool
-	lostFirst bool  // before the release
-	endedBy   error // what has ended its contexts, or the loss before the release if it had none
+	ctx               context.Context // nil until asked for
+	cancel            context.CancelCauseFunc
+	cancelBlock       context.CancelCauseFunc // while the function of Do runs
+	leaveRun          func() bool             // after it a loss does not end the Run; nil outside of one
+	lost              chan struct{}           // nil until asked for
+	reserved          []Claim                 // its entries in owner.reserved
+	released          bool
+	lostBeforeRelease bool  // before the release
+	cancelCause       error // what has ended its contexts, or the loss before the release if it had none
 }
 
 // Name is the first name that the handle holds.
@@ -62,10 +62,10 @@ func (h *Handle) Lost() <-chan struct{} {
 	defer h.hold.s.unlock()
 	if h.lost == nil {
 		h.lost = make(chan struct{})
-		if h.lostFirst || !h.released && h.hold.lost != nil {
+		if h.lostBeforeRelease || !h.released && h.hold.lost != nil {
 			close(h.lost)
 		} else if !h.released {
-			h.hold.told = append(h.hold.told, h.lost)
+			h.hold.lostChans = append(h.hold.lostChans, h.lost)
 		}
 	}
 	return h.lost
@@ -100,15 +100,15 @@ func (h *Handle) Context() context.Context {
 
 // Bind is Context as a child of ctx: it also ends when ctx ends.
 func (h *Handle) Bind(ctx context.Context) (context.Context, context.CancelFunc) {
-	own := h.Context()
+	handleCtx := h.Context()
 	child, cancel := h.newContext(ctx)
-	if own.Err() != nil {
-		cancel(context.Cause(own))
+	if handleCtx.Err() != nil {
+		cancel(context.Cause(handleCtx))
 	}
-	stop := context.AfterFunc(own, func() { cancel(context.Cause(own)) })
+	stop := context.AfterFunc(handleCtx, func() { cancel(context.Cause(handleCtx)) })
 	return child, func() {
 		stop()
-		cancel(context.Cause(own)) // that may still be on its way; nil stands for context.Canceled
+		cancel(context.Cause(handleCtx)) // that may still be on its way; nil stands for context.Canceled
 	}
 }
 
@@ -145,13 +145,13 @@ func (h *Handle) Remaining() time.Duration {
 	if h.released || h.hold.checkLocked() != nil {
 		return 0
 	}
-	usable := h.hold.usableLocked()
+	validUntil := h.hold.validUntilLocked()
 	for _, parent := range h.hold.inheritedFrom {
-		if !parent.gone {
-			usable = min(usable, parent.usableLocked())
+		if !parent.released {
+			validUntil = min(validUntil, parent.validUntilLocked())
 		}
 	}
-	return usable - h.hold.s.clock.Now()
+	return validUntil - h.hold.s.clock.Now()
 }
 
 // Release gives the lock back. It may be called again, and on a lock that is lost: both do nothing.

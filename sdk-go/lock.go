@@ -15,11 +15,11 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
-// waitLimitMax is the longest wait the service allows; a longer one is asked for again.
-const waitLimitMax = 24 * time.Hour
+// maxWaitLimit is the longest wait the service allows; a longer one is asked for again.
+const maxWaitLimit = 24 * time.Hour
 
-// requestBytesMost is the most that a node takes in one call.
-const requestBytesMost = 256 << 10
+// maxRequestBytes is the most that a node takes in one call.
+const maxRequestBytes = 256 << 10
 
 // maxParents is the maximum number of parents of one acquire (HF-5.4).
 const maxParents = 256
@@ -124,7 +124,7 @@ func (l *Lock) Do(ctx context.Context, fn func(ctx context.Context, h *Handle) e
 	if err := h.Check(); err != nil {
 		return err
 	}
-	return h.work(ctx, fn)
+	return h.runBlock(ctx, fn)
 }
 
 // noOptions is what an acquire without options has; nobody changes it.
@@ -135,11 +135,11 @@ func (l *Lock) config(opts []AcquireOption) *acquireConfig {
 		return &noOptions
 	}
 	cfg := &acquireConfig{}
-	for _, o := range l.opts {
-		o(cfg)
+	for _, opt := range l.opts {
+		opt(cfg)
 	}
-	for _, o := range opts {
-		o(cfg)
+	for _, opt := range opts {
+		opt(cfg)
 	}
 	if cfg.noReentry {
 		cfg.owner, cfg.parents = nil, nil
@@ -165,55 +165,55 @@ func label(claims []Claim) string {
 }
 
 func (l *Lock) acquire(ctx context.Context, cfg *acquireConfig, block bool) (h *Handle, err error) {
-	if l.c.telemetry.listens(ctx) {
-		finish := l.c.telemetry.acquire(ctx, l.claims)
+	if l.c.telemetry.enabled(ctx) {
+		finish := l.c.telemetry.startAcquire(ctx, l.claims)
 		defer func() { finish(h, err) }()
 	}
-	if err := l.check(cfg); err != nil {
+	if err := l.validate(cfg); err != nil {
 		return nil, err
 	}
 	if ctx.Err() != nil {
 		return nil, contextError(ctx, l.label(), nil)
 	}
-	room := &grantRoom{}
-	p, err := l.plan(ctx, cfg, block, room)
+	alloc := &acquireAlloc{}
+	p, err := l.plan(ctx, cfg, block, alloc)
 	if err != nil {
 		return nil, err
 	}
 	defer p.owner.unreserve(l.claims, block)
 	hold := p.reentered
 	if hold == nil {
-		if hold, err = l.request(ctx, p.owner, p.cfg, room); err != nil {
+		if hold, err = l.request(ctx, p.owner, p.cfg, alloc); err != nil {
 			return nil, err
 		}
 		hold.inherit(p.parents)
 	}
-	return newHandle(ctx, hold, room)
+	return newHandle(ctx, hold, alloc)
 }
 
 // request acquires the lock from the server.
-func (l *Lock) request(ctx context.Context, own *owner, cfg *acquireConfig, room *grantRoom) (*hold, error) {
-	for ranOut := 0; ; {
+func (l *Lock) request(ctx context.Context, own *owner, cfg *acquireConfig, alloc *acquireAlloc) (*hold, error) {
+	for expiredRetries := 0; ; {
 		o := l.c.ops.get()
 		o.kind, o.owner, o.label, o.claims, o.cfg = opAcquire, own, l.label(), l.claims, cfg
-		o.wait, o.hold = wireWait(ctx, cfg), &room.hold
+		o.wait, o.hold = serverWaitLimit(ctx, cfg), &alloc.hold
 		var hold *hold
-		err := own.s.submit(o, l.c.patience(ctx, cfg))
+		err := own.s.submit(o, l.c.responseTimeout(ctx, cfg))
 		if err == nil {
 			err = own.s.wait(ctx, o)
 		}
 		if err == nil {
-			hold, err = l.c.ops.put(o)
+			hold, err = l.c.ops.recycle(o)
 		}
 		if err == nil {
 			return hold, nil
 		}
-		switch since := (*lowering)(nil); {
-		case errors.As(err, &since):
-			since.wait(ctx, l.c.patience(ctx, cfg))
-		case errors.Is(err, errRunningOut):
-			if ranOut++; ranOut > 1 { // it may be a stray, which is released only while its owner is idle
-				clock.Sleep(ctx, transport.Backoff(ranOut-1))
+		switch pending := (*downgrade)(nil); {
+		case errors.As(err, &pending):
+			pending.wait(ctx, l.c.responseTimeout(ctx, cfg))
+		case errors.Is(err, errGrantExpiring):
+			if expiredRetries++; expiredRetries > 1 { // it may be a stray, which is released only while its owner is idle
+				clock.Sleep(ctx, transport.Backoff(expiredRetries-1))
 			}
 		case reasonOf(err) == ReasonWaitLimitReached && !cfg.hasLimit && ctx.Err() == nil:
 			// the longest wait the service allows has passed, not one of the caller's
@@ -223,8 +223,8 @@ func (l *Lock) request(ctx context.Context, own *owner, cfg *acquireConfig, room
 	}
 }
 
-// check refuses what cannot be sent.
-func (l *Lock) check(cfg *acquireConfig) error {
+// validate refuses what cannot be sent.
+func (l *Lock) validate(cfg *acquireConfig) error {
 	if len(l.claims) == 0 {
 		return &Error{Reason: ReasonInvalidArgument, Field: "claims",
 			Message: "claims: a lock needs at least one name"}
@@ -238,7 +238,7 @@ func (l *Lock) check(cfg *acquireConfig) error {
 	}
 	size := len(cfg.metadata) + parentBytes*len(cfg.parents)
 	for i, c := range l.claims {
-		size += claimRest + len(c.Name)
+		size += claimOverheadBytes + len(c.Name)
 		if !utf8.ValidString(c.Name) {
 			return invalidUTF8Error(ReasonInvalidName, nameField(l.claims, i))
 		}
@@ -246,34 +246,34 @@ func (l *Lock) check(cfg *acquireConfig) error {
 	if !utf8.ValidString(cfg.metadata) {
 		return invalidUTF8Error(ReasonInvalidArgument, "metadata")
 	}
-	if size > requestBytesMost { // a proxy may refuse it like a failure, and it would be tried again before all others
+	if size > maxRequestBytes { // a proxy may refuse it like a failure, and it would be tried again before all others
 		return &Error{Reason: ReasonInvalidArgument, Field: "claims and metadata", Limit: "256 KiB",
 			Message: fmt.Sprintf("claims and metadata: %d bytes cannot be sent", size)}
 	}
 	return nil
 }
 
-// patience is how long a caller waits for the answer: a request with a wait limit must not hang
+// responseTimeout is how long a caller waits for the answer: a request with a wait limit must not hang
 // because no node can be reached; 0 means for ever.
-func (c *Client) patience(ctx context.Context, cfg *acquireConfig) time.Duration {
+func (c *Client) responseTimeout(ctx context.Context, cfg *acquireConfig) time.Duration {
 	if _, ok := ctx.Deadline(); ok || !cfg.hasLimit {
 		return 0
 	}
 	return cfg.waitLimit + c.cfg.callTimeout
 }
 
-// wireWait is the wait limit that is sent: the caller's, or as long as its context can last.
-func wireWait(ctx context.Context, cfg *acquireConfig) time.Duration {
+// serverWaitLimit is the wait limit that is sent: the caller's, or as long as its context can last.
+func serverWaitLimit(ctx context.Context, cfg *acquireConfig) time.Duration {
 	if cfg.hasLimit {
 		return cfg.waitLimit
 	}
 	if deadline, ok := ctx.Deadline(); ok {
-		return min(time.Until(deadline), waitLimitMax-time.Second) + time.Second
+		return min(time.Until(deadline), maxWaitLimit-time.Second) + time.Second
 	}
-	return waitLimitMax
+	return maxWaitLimit
 }
 
-func durationOut(d time.Duration) *durationpb.Duration {
+func durationToProto(d time.Duration) *durationpb.Duration {
 	if d == 0 {
 		return nil
 	}

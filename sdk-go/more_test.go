@@ -17,7 +17,7 @@ import (
 // HF-11.7: after a failure the node's connections are made anew, which resolves its name again.
 func TestNamesAreResolvedAgainAfterFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(t)
+		f := newFakeCluster(t)
 		var made atomic.Int32
 		c := f.client(nil, WithTransport(func() http.RoundTripper { made.Add(1); return f.transport() }))
 		made.Store(0)
@@ -43,7 +43,7 @@ func TestNamesAreResolvedAgainAfterFailures(t *testing.T) {
 // same again.
 func TestForgottenRequestIsLetGo(t *testing.T) {
 	for _, entered := range []bool{false, true} {
-		inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 			h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 			other := must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
 			synctest.Wait()
@@ -51,15 +51,15 @@ func TestForgottenRequestIsLetGo(t *testing.T) {
 			f.breakStreams()
 			ctx, cancel := context.WithTimeout(other.Context(), time.Second)
 			defer cancel()
-			given := make(chan error)
+			errs := make(chan error)
 			go func() {
 				_, err := c.Lock("a").Acquire(ctx, WithOwner(other.Owner()))
-				given <- err
+				errs <- err
 			}()
 			synctest.Wait()
 			_ = h.Release(t.Context())
-			f.forget()
-			wantErr(t, <-given, context.DeadlineExceeded)
+			f.evictDedupEntries()
+			wantErr(t, <-errs, context.DeadlineExceeded)
 			synctest.Wait()
 			s := h.hold.s
 			s.lock()
@@ -88,18 +88,18 @@ func TestForgottenRequestIsLetGo(t *testing.T) {
 // A wait that the service has forgotten goes on if the events do, since they tell its outcome. Otherwise that may be
 // lost; should it be told all the same, the lock is given back.
 func TestForgottenWait(t *testing.T) {
-	const resumed, hanging, anew = "events go on", "no events", "events begin anew"
-	for _, events := range []string{resumed, hanging, anew} {
+	const resumed, hanging, restarted = "events go on", "no events", "events begin anew"
+	for _, events := range []string{resumed, hanging, restarted} {
 		t.Run(events, func(t *testing.T) {
-			inBubble(t, func(t *testing.T, f *fake, c *Client) {
+			withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 				h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 				synctest.Wait()
-				got := acquireLater(c, "a")
+				got := acquireAsync(c, "a")
 				synctest.Wait()
-				f.on(func(k call) fault { return fault{hang: k.method == "Events"} })
+				f.inject(func(k fakeCall) fault { return fault{hang: k.method == "Events"} })
 				f.breakStreams()
 				_ = h.Release(t.Context())
-				f.forget()
+				f.evictDedupEntries()
 				calls := f.count("Execute")
 				time.Sleep(2 * transport.StreamOpenTimeout)
 				if f.count("Execute") == calls {
@@ -108,12 +108,12 @@ func TestForgottenWait(t *testing.T) {
 				if events != resumed {
 					f.compact()
 				}
-				f.on(func(k call) fault {
+				f.inject(func(k fakeCall) fault {
 					switch {
 					case events == hanging && k.method == "Events":
 						return fault{hang: !f.compacted}
-					case events == anew && k.method == "Execute":
-						return fault{before: 2 * time.Second} // they have begun before the answer
+					case events == restarted && k.method == "Execute":
+						return fault{requestDelay: 2 * time.Second} // they have begun before the answer
 					}
 					return fault{}
 				})
@@ -127,9 +127,9 @@ func TestForgottenWait(t *testing.T) {
 				wantErr(t, r.err, ErrStaleRequest)
 				s := h.hold.s
 				f.mu.Lock()
-				told := f.sessions[s.id].events
+				emitted := f.sessions[s.id].events
 				f.mu.Unlock()
-				s.take(told[len(told)-1], false)
+				s.handleEvent(emitted[len(emitted)-1], false)
 				time.Sleep(10 * time.Second)
 				if f.held() != 0 {
 					t.Error("the lock is held for ever")
@@ -142,7 +142,7 @@ func TestForgottenWait(t *testing.T) {
 // A conversion that was forgotten has left the turn to the next, and is not undone: its event tells what is held.
 func TestForgottenUpgrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(t)
+		f := newFakeCluster(t)
 		one, two := f.client(nil), f.client(nil)
 		defer f.stop(one, two)
 		other := must[*Handle](t)(two.Lock("a").Shared().Acquire(t.Context()))
@@ -152,12 +152,12 @@ func TestForgottenUpgrade(t *testing.T) {
 		f.breakStreams()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		given := make(chan error)
-		go func() { given <- h.Upgrade(ctx) }()
+		errs := make(chan error)
+		go func() { errs <- h.Upgrade(ctx) }()
 		synctest.Wait()
 		_ = other.Release(t.Context())
-		f.forget()
-		wantErr(t, <-given, context.DeadlineExceeded)
+		f.evictDedupEntries()
+		wantErr(t, <-errs, context.DeadlineExceeded)
 		f.mute(false)
 		time.Sleep(2 * transport.StreamIdleTimeout)
 		if h.Claims()[0].Mode != Exclusive {
@@ -171,7 +171,7 @@ func TestForgottenUpgrade(t *testing.T) {
 
 // A Run within a Run is the same owner, and leaves the retrying to the outer one.
 func TestRunWithinRun(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		outer, inner := 0, 0
 		err := c.Run(t.Context(), func(ctx context.Context) error {
 			outer++
@@ -196,7 +196,7 @@ func TestRunWithinRun(t *testing.T) {
 }
 
 func TestRunEndsWhenALockIsLost(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		err := c.Run(t.Context(), func(ctx context.Context) error {
 			h := must[*Handle](t)(c.Lock("a").Acquire(ctx))
 			synctest.Wait()
@@ -209,7 +209,7 @@ func TestRunEndsWhenALockIsLost(t *testing.T) {
 }
 
 func TestDo(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		err := c.Lock("a").Do(t.Context(), func(ctx context.Context, h *Handle) error {
 			if f.held() != 1 || h.Check() != nil {
 				t.Error("not held")
@@ -231,7 +231,7 @@ func TestDo(t *testing.T) {
 
 // Hand over hand: the outer lock may go before the inner one.
 func TestOuterLockMayBeReleasedFirst(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		a := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		b := must[*Handle](t)(c.Lock("b").Acquire(a.Context()))
 		if err := a.Release(t.Context()); err != nil {
@@ -246,10 +246,10 @@ func TestOuterLockMayBeReleasedFirst(t *testing.T) {
 
 // A grant may be revoked before its answer arrives.
 func TestLossBeforeTheAnswer(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_ = must[*Handle](t)(c.Lock("b").Acquire(t.Context())).Release(t.Context())
-		f.slow(time.Second)
-		got := acquireLater(c, "a")
+		f.delayBatches(time.Second)
+		got := acquireAsync(c, "a")
 		time.Sleep(500 * time.Millisecond)
 		f.mu.Lock()
 		id := f.lastGrant
@@ -266,10 +266,10 @@ func TestLossBeforeTheAnswer(t *testing.T) {
 
 func TestCloseWhileOpening(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(t)
+		f := newFakeCluster(t)
 		c := f.client(nil)
-		f.on(func(call) fault { return fault{hang: true} })
-		got := acquireLater(c, "a")
+		f.inject(func(fakeCall) fault { return fault{hang: true} })
+		got := acquireAsync(c, "a")
 		time.Sleep(time.Second)
 		f.stop(c)
 		wantErr(t, (<-got).err, ErrClosed)
@@ -278,8 +278,8 @@ func TestCloseWhileOpening(t *testing.T) {
 
 // Errors that are no fault of the node are told at once.
 func TestRefusedSessionIsNoRetry(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		f.on(func(k call) fault {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		f.inject(func(k fakeCall) fault {
 			return fault{err: wireError(connect.CodeInvalidArgument, &v1.Error{
 				Reason: v1.ErrorReason_ERROR_REASON_INVALID_TTL, Field: "ttl", Message: "ttl: too short"})}
 		})
@@ -289,7 +289,7 @@ func TestRefusedSessionIsNoRetry(t *testing.T) {
 		if time.Since(start) > 0 || f.count("OpenSession") != 1 {
 			t.Fatal("it was tried again")
 		}
-		f.on(nil)
+		f.inject(nil)
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 	})
 }

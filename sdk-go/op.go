@@ -32,35 +32,35 @@ type op struct {
 	target  *op                // of a cancel
 
 	id        uint64
-	gate      chan struct{} // its caller waits here
+	wake      chan struct{} // its caller waits here
 	awaited   bool          // and has not been woken yet
-	until     time.Duration // when its caller's patience ends; 0 means never
-	overdue   bool          // the caller's patience has ended
+	deadline  time.Duration // when its caller's patience ends; 0 means never
+	timedOut  bool          // the caller's patience has ended
 	solo      bool          // goes in a batch of its own, to find out whose fault a refusal is
-	pending   bool          // is in the queue
-	away      int           // batches that have it and were not answered
+	enqueued  bool          // is in the queue
+	inFlight  int           // batches that have it and were not answered
 	waiting   bool          // was answered QUEUED
 	abandoned bool          // its caller has gone
-	own       bool          // nobody but the session itself has asked for it, and it has to be done
-	// handsOver is set on a conversion that a lowering follows: the lowering takes the hold's token to convert.
-	handsOver bool
-	final     bool
-	free      bool   // nobody but its caller has it any more
-	queuedAt  uint64 // index of the answer QUEUED
-	links     [2]link
-	position  uint32 // as last heard
-	blocking  uint32
-	blockers  []*v1.Blocker
-	failure   error // of the last attempt to send it
-	refusals  int   // how often it was refused alone, with all of its call
-	stale     int   // how often it was answered STALE_REQUEST
+	internal  bool          // nobody but the session itself has asked for it, and it has to be done
+	// passesPermit is set on a conversion that a lowering follows: the lowering takes the hold's token to convert.
+	passesPermit  bool
+	finished      bool
+	reusable      bool   // nobody but its caller has it any more
+	queuedAt      uint64 // index of the answer QUEUED
+	links         [2]link
+	position      uint32 // as last heard
+	blockersTotal uint32
+	blockers      []*v1.Blocker
+	lastErr       error // of the last attempt to send it
+	rejections    int   // how often it was refused alone, with all of its call
+	staleCount    int   // how often it was answered STALE_REQUEST
 
-	hold     *hold     // where a grant goes; of the handle that is converted or renewed
-	before   Mode      // of a conversion: the mode to go back to
-	viaSIX   bool      // a conversion between S and IX, which first raises the mode to SIX
-	after    Mode      // with viaSIX: the requested mode
-	lowering *lowering // with viaSIX: the second step, once it has started
-	err      error
+	hold       *hold      // where a grant goes; of the handle that is converted or renewed
+	oldMode    Mode       // of a conversion: the mode to go back to
+	viaSIX     bool       // a conversion between S and IX, which first raises the mode to SIX
+	targetMode Mode       // with viaSIX: the requested mode
+	downgrade  *downgrade // with viaSIX: the second step, once it has started
+	err        error
 }
 
 // link is the place of an operation in one list.
@@ -70,7 +70,7 @@ type link struct {
 
 // The lists that an operation can be in at the same time.
 const (
-	unansweredLinks = iota
+	awaitingResponseLinks = iota
 	unfinishedLinks
 )
 
@@ -94,19 +94,19 @@ func (l *opList) append(o *op) {
 
 // remove takes an operation out, if it is in.
 func (l *opList) remove(o *op) {
-	at := o.links[l.links]
-	if at.prev == nil && l.first != o {
+	links := o.links[l.links]
+	if links.prev == nil && l.first != o {
 		return
 	}
-	if at.prev == nil {
-		l.first = at.next
+	if links.prev == nil {
+		l.first = links.next
 	} else {
-		at.prev.links[l.links].next = at.next
+		links.prev.links[l.links].next = links.next
 	}
-	if at.next == nil {
-		l.last = at.prev
+	if links.next == nil {
+		l.last = links.prev
 	} else {
-		at.next.links[l.links].prev = at.prev
+		links.next.links[l.links].prev = links.prev
 	}
 	o.links[l.links] = link{}
 	l.len--
@@ -124,57 +124,57 @@ func (l *opList) find(id uint64) *op {
 	return nil
 }
 
-// ticks is the time by which patience is measured.
-func (s *session) ticks() time.Duration { return time.Since(s.start) }
+// elapsed is the time by which patience is measured.
+func (s *session) elapsed() time.Duration { return time.Since(s.start) }
 
 // submit puts an operation on its way, whose outcome is then waited for. A patience of 0 has no end.
-func (s *session) submit(o *op, patience time.Duration) error {
+func (s *session) submit(o *op, timeout time.Duration) error {
 	s.lock()
 	defer s.unlock()
-	return s.submitLocked(o, patience)
+	return s.submitLocked(o, timeout)
 }
 
-func (s *session) submitLocked(o *op, patience time.Duration) error {
+func (s *session) submitLocked(o *op, timeout time.Duration) error {
 	if s.ended != nil {
 		return s.ended
 	}
-	if o.gate == nil {
-		o.gate = make(chan struct{}, 1)
+	if o.wake == nil {
+		o.wake = make(chan struct{}, 1)
 	}
 	o.awaited = true
-	if patience > 0 {
-		s.boundLocked(o, patience)
+	if timeout > 0 {
+		s.setTimeoutLocked(o, timeout)
 	}
 	s.enqueueLocked(o)
-	s.pumpLocked()
+	s.flushLocked()
 	return nil
 }
 
-// boundLocked has the caller woken when its patience ends.
-func (s *session) boundLocked(o *op, patience time.Duration) {
-	o.until = s.ticks() + patience
-	if o.until < s.lookTicks {
-		s.watcher.Reset(0)
+// setTimeoutLocked has the caller woken when its patience ends.
+func (s *session) setTimeoutLocked(o *op, timeout time.Duration) {
+	o.deadline = s.elapsed() + timeout
+	if o.deadline < s.nextCheckElapsed {
+		s.checkTimer.Reset(0)
 	}
 }
 
-// impatientLocked wakes the callers whose patience has ended, and says when the next one's does.
-func (s *session) impatientLocked(now time.Duration) (next time.Duration) {
-	look := func(o *op) {
+// timeOutOpsLocked wakes the callers whose patience has ended, and says when the next one's does.
+func (s *session) timeOutOpsLocked(now time.Duration) (next time.Duration) {
+	visit := func(o *op) {
 		switch {
-		case o.until == 0 || !o.awaited:
-		case o.until <= now:
-			o.overdue = true
+		case o.deadline == 0 || !o.awaited:
+		case o.deadline <= now:
+			o.timedOut = true
 			s.wakeLocked(o)
-		case next == 0 || o.until < next:
-			next = o.until
+		case next == 0 || o.deadline < next:
+			next = o.deadline
 		}
 	}
 	for o := s.unfinished.first; o != nil; o = s.unfinished.next(o) {
-		look(o)
+		visit(o)
 	}
-	for _, o := range s.fresh {
-		look(o)
+	for _, o := range s.newQueue {
+		visit(o)
 	}
 	return next
 }
@@ -184,55 +184,55 @@ func (s *session) impatientLocked(now time.Duration) (next time.Duration) {
 func (s *session) wait(ctx context.Context, o *op) error {
 	woken := true
 	if ctx.Done() == nil {
-		<-o.gate // costs less than a select
+		<-o.wake // costs less than a select
 	} else {
-		woken = comes(ctx, o.gate) || s.leave(o)
+		woken = awaitSignal(ctx, o.wake) || s.stopWaiting(o)
 	}
-	if woken && !o.overdue {
+	if woken && !o.timedOut {
 		return nil
 	}
-	return s.giveUp(ctx, o)
+	return s.abandon(ctx, o)
 }
 
-// giveUp abandons an operation, unless its outcome has come meanwhile.
-func (s *session) giveUp(ctx context.Context, o *op) error {
+// abandon abandons an operation, unless its outcome has come meanwhile.
+func (s *session) abandon(ctx context.Context, o *op) error {
 	s.lock()
 	defer s.unlock()
-	if o.final {
+	if o.finished {
 		return nil
 	}
 	var err error
 	if ctx.Err() != nil {
-		err = contextError(ctx, o.label, o.failure)
+		err = contextError(ctx, o.label, o.lastErr)
 	} else {
 		err = &Error{Reason: ReasonUnavailable, Message: o.label + ": no answer in time",
-			cause: o.failure}
+			cause: o.lastErr}
 	}
 	if e := asError(err); e != nil && e.Reason == ReasonCancelled && o.waiting {
-		o.describe(e)
+		o.describeBlockers(e)
 	}
 	s.abandonLocked(o)
 	return err
 }
 
-// comes waits for a wake-up, and says whether it came before the end of ctx.
-func comes(ctx context.Context, gate <-chan struct{}) bool {
+// awaitSignal waits for a wake-up, and says whether it came before the end of ctx.
+func awaitSignal(ctx context.Context, signal <-chan struct{}) bool {
 	select {
-	case <-gate:
+	case <-signal:
 		return true
 	case <-ctx.Done():
 		return false
 	}
 }
 
-// leave stops waiting for the wake-up, and says whether it came at the last moment. After it nobody
+// stopWaiting stops waiting for the wake-up, and says whether it came at the last moment. After it nobody
 // sends on the gate any more.
-func (s *session) leave(o *op) (woken bool) {
+func (s *session) stopWaiting(o *op) (woken bool) {
 	s.lock()
 	woken, o.awaited = !o.awaited, false
 	s.unlock()
 	if woken {
-		<-o.gate
+		<-o.wake
 	}
 	return woken
 }
@@ -244,32 +244,32 @@ func (s *session) abandonLocked(o *op) {
 	case o.id == 0: // it was never sent
 		s.finishLocked(o, &Error{Reason: ReasonCancelled, Message: o.label})
 	case o.kind == opAcquire || o.kind == opConvert:
-		if o.kind == opConvert && o.lowers() {
-			s.lowerLocked(o.hold.id) // it will be known soon whether it did
+		if o.kind == opConvert && o.downgrades() {
+			s.beginDowngradeLocked(o.hold.id) // it will be known soon whether it did
 		}
 		s.enqueueLocked(&op{kind: opCancel, owner: o.owner, label: o.label, target: o})
-		s.pumpLocked()
+		s.flushLocked()
 	}
 }
 
 // size is what an operation takes up in a batch at most.
 func (o *op) size() int {
-	const rest = 256 // everything of bounded length
+	const fixedBytes = 256 // everything of bounded length
 	switch o.kind {
 	case opAcquire:
-		size := rest + len(o.cfg.metadata) + parentBytes*len(o.cfg.parents)
+		size := fixedBytes + len(o.cfg.metadata) + parentBytes*len(o.cfg.parents)
 		for _, c := range o.claims {
-			size += claimRest + len(c.Name)
+			size += claimOverheadBytes + len(c.Name)
 		}
 		return size
 	case opConvert:
-		return rest + len(o.convert.GetName()) + parentBytes*len(o.convert.GetParents())
+		return fixedBytes + len(o.convert.GetName()) + parentBytes*len(o.convert.GetParents())
 	}
 	return 64
 }
 
-// claimRest is what a claim takes up besides its name.
-const claimRest = 16
+// claimOverheadBytes is what a claim takes up besides its name.
+const claimOverheadBytes = 16
 
 // parentBytes is the maximum encoded size of one parent.
 const parentBytes = 25

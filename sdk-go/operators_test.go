@@ -11,7 +11,7 @@ import (
 )
 
 // WatchLocks of the fake tells of nothing but progress.
-func (f *fake) WatchLocks(ctx context.Context, _ *v1.WatchLocksRequest, out *connect.ServerStream[v1.WatchLocksResponse]) error {
+func (f *fakeCluster) WatchLocks(ctx context.Context, _ *v1.WatchLocksRequest, out *connect.ServerStream[v1.WatchLocksResponse]) error {
 	for _, e := range f.watched {
 		if err := out.Send(e); err != nil {
 			return err
@@ -31,7 +31,7 @@ func (f *fake) WatchLocks(ctx context.Context, _ *v1.WatchLocksRequest, out *con
 
 // Two goroutines that campaigned under one handle both led.
 func TestACampaignDoesNotEnterLeadershipAgain(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		e := c.Election("boss", WithOwner(c.NewOwner()))
 		h := must[*Handle](t)(e.Campaign(t.Context(), "one"))
 		ctx, cancel := context.WithTimeout(h.Context(), time.Second)
@@ -42,12 +42,12 @@ func TestACampaignDoesNotEnterLeadershipAgain(t *testing.T) {
 }
 
 func TestAnObserverOutlastsAnOutage(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		e := c.Election("boss")
 		must[*Handle](t)(e.Campaign(t.Context(), "one"))
-		over := time.Now().Add(time.Minute)
-		f.on(func(k call) fault {
-			if k.method == "GetLock" && time.Now().Before(over) {
+		outageEnd := time.Now().Add(time.Minute)
+		f.inject(func(k fakeCall) fault {
+			if k.method == "GetLock" && time.Now().Before(outageEnd) {
 				return fault{err: wireError(connect.CodeUnavailable, &v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NO_QUORUM})}
 			}
 			return fault{}
@@ -64,17 +64,17 @@ func TestAnObserverOutlastsAnOutage(t *testing.T) {
 
 // An observer that had fallen behind read the lock once for each leader before the one that it knew.
 func TestAnObserverDoesNotLookForEarlierLeaders(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		e := c.Election("boss")
-		leads := must[*Handle](t)(e.Campaign(t.Context(), "one")).Token()
-		for _, token := range []int64{leads - 2, leads - 1, leads, leads + 1} {
+		leaderToken := must[*Handle](t)(e.Campaign(t.Context(), "one")).Token()
+		for _, token := range []int64{leaderToken - 2, leaderToken - 1, leaderToken, leaderToken + 1} {
 			f.watched = append(f.watched, &v1.WatchLocksResponse{
 				Kind: v1.LockEventKind_LOCK_EVENT_KIND_GRANTED, Claims: []*v1.Claim{{Name: "boss"}}, Token: token})
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		for leader, err := range e.Observe(ctx) {
-			if err == nil && leader.Token != leads {
+			if err == nil && leader.Token != leaderToken {
 				t.Error(leader)
 			}
 		}
@@ -86,10 +86,10 @@ func TestAnObserverDoesNotLookForEarlierLeaders(t *testing.T) {
 
 // A revocation whose answer was lost was repeated, and failed because it had succeeded.
 func TestWhatIsGoneAfterALostAnswerWasRevoked(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		f.on(func(k call) fault {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		f.inject(func(k fakeCall) fault {
 			if k.n == 1 {
-				return fault{lose: true}
+				return fault{dropResponse: true}
 			}
 			return fault{err: wireError(connect.CodeFailedPrecondition, &v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NOT_HOLDER})}
 		})
@@ -101,11 +101,11 @@ func TestWhatIsGoneAfterALostAnswerWasRevoked(t *testing.T) {
 }
 
 func TestACallOfAnOperatorHasHalfAMinute(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		f.on(func(k call) fault { return fault{hang: k.method == "RemoveMember"} })
-		began := time.Now()
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		f.inject(func(k fakeCall) fault { return fault{hang: k.method == "RemoveMember"} })
+		start := time.Now()
 		wantErr(t, c.Admin().RemoveMember(t.Context(), "n2"), ErrUnavailable)
-		if took := time.Since(began); took != 30*time.Second {
+		if took := time.Since(start); took != 30*time.Second {
 			t.Errorf("after %v", took)
 		}
 	})

@@ -25,7 +25,7 @@ type config struct {
 	safetyMargin time.Duration
 	followLeader bool
 	tls          *tls.Config
-	transport    func() http.RoundTripper
+	newTransport func() http.RoundTripper
 	logger       *slog.Logger
 	tracer       trace.TracerProvider
 	meter        metric.MeterProvider
@@ -71,7 +71,7 @@ func WithTLS(conf *tls.Config) Option { return func(c *config) { c.tls = conf } 
 // Without it plain http uses HTTP/2 with prior knowledge, and HTTP/1.1 for the batches of operations, which
 // costs less; https negotiates.
 func WithTransport(newTransport func() http.RoundTripper) Option {
-	return func(c *config) { c.transport = newTransport }
+	return func(c *config) { c.newTransport = newTransport }
 }
 
 // WithLogger sets where the client logs what a person may want to know; nowhere unless given. Renewals and

@@ -41,7 +41,7 @@ func seconds(n int64) *durationpb.Duration { return &durationpb.Duration{Seconds
 func TestAcquireOptionsReachTheFieldTheyName(t *testing.T) {
 	for name, test := range acquireOptions {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, func(t *testing.T, f *fake, c *Client) {
+			withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 				want := proto.CloneOf(test.want)
 				want.Name, want.Mode = "a", v1.Mode_MODE_SHARED
 				must[*Handle](t)(c.Lock("a", WithWaitLimit(0)).Shared().Acquire(t.Context(), test.opt))
@@ -67,7 +67,7 @@ func TestAcquireOptionsReachTheFieldTheyName(t *testing.T) {
 }
 
 func TestConversionsReachTheFieldTheyName(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.All(c.Lock("a"), c.Lock("b")).Acquire(t.Context()))
 		id := h.GrantID()
 		for _, test := range []struct {
@@ -99,7 +99,7 @@ func TestConversionsReachTheFieldTheyName(t *testing.T) {
 }
 
 func TestSessionOptionsReachTheFieldTheyName(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		must[uint64](t)(c.SessionID(t.Context()))
 		got := f.opened[0]
 		if got.GetNonce() == "" {
@@ -123,11 +123,11 @@ func TestReasonsOfALoss(t *testing.T) {
 		v1.EndReason_END_REASON_RESTORED:         LostForked,
 	} {
 		t.Run(ended.String(), func(t *testing.T) {
-			inBubble(t, func(t *testing.T, f *fake, c *Client) {
+			withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 				h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 				synctest.Wait()
 				f.mu.Lock()
-				f.step()
+				f.advance()
 				f.endGrant(h.GrantID(), ended, "")
 				f.mu.Unlock()
 				<-h.Lost()
@@ -140,7 +140,7 @@ func TestReasonsOfALoss(t *testing.T) {
 }
 
 func TestLeader(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		e := c.Election("boss")
 		if _, ok, err := e.Leader(t.Context()); ok || err != nil {
 			t.Fatal(ok, err)
@@ -161,7 +161,7 @@ func TestLeader(t *testing.T) {
 }
 
 func TestInvalidAcquireNamesTheField(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_, foreign := c.Lock("a").Acquire(t.Context(), WithOwner(new(Client).NewOwner()))
 		_, detached := c.AcquireDetached(t.Context(), c.Lock("a"), WithOwner(c.NewOwner()))
 		_, tooMany := c.Lock("a").Acquire(t.Context(), WithParents(make([]GrantRef, maxParents+1)...))

@@ -143,7 +143,7 @@ func (h recordingHistogram) Record(_ context.Context, v float64, opts ...metric.
 
 func TestTelemetry(t *testing.T) {
 	r := &recorder{}
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		expect := func(want ...string) {
 			t.Helper()
 			synctest.Wait()

@@ -11,168 +11,168 @@ import (
 // outcome is what an answer or an event says about an acquire or a conversion: the fields that
 // AcquireResponse, ConvertResponse, CancelResponse and EventsResponse have in common.
 type outcome struct {
-	kind     v1.Outcome
-	grant    *v1.Grant
-	ended    v1.EndReason
-	cycle    *v1.Cycle
-	detail   string
-	stamp    *v1.Stamp
-	position uint32
-	blockers []*v1.Blocker
-	blocking uint32
+	kind          v1.Outcome
+	grant         *v1.Grant
+	ended         v1.EndReason
+	cycle         *v1.Cycle
+	detail        string
+	stamp         *v1.Stamp
+	position      uint32
+	blockers      []*v1.Blocker
+	blockersTotal uint32
 }
 
-// answerLocked takes the result of one operation of a batch.
-func (s *session) answerLocked(o *op, r *v1.OperationResult) {
-	s.answeredLocked(o)
-	o.failure = nil
-	if o.final {
+// applyResultLocked takes the result of one operation of a batch.
+func (s *session) applyResultLocked(o *op, r *v1.OperationResult) {
+	s.markRespondedLocked(o)
+	o.lastErr = nil
+	if o.finished {
 		return // an event was faster
 	}
 	switch o.kind {
 	case opAcquire:
 		a := r.GetAcquire()
-		s.outcomeLocked(o, outcome{kind: a.GetOutcome(), grant: a.GetGrant(), ended: a.GetEnded(),
+		s.applyOutcomeLocked(o, outcome{kind: a.GetOutcome(), grant: a.GetGrant(), ended: a.GetEnded(),
 			cycle: a.GetCycle(), detail: a.GetDetail(), stamp: a.GetStamp(),
-			position: a.GetPosition(), blockers: a.GetBlockers(), blocking: a.GetBlockersTotal()})
+			position: a.GetPosition(), blockers: a.GetBlockers(), blockersTotal: a.GetBlockersTotal()})
 	case opConvert:
 		c := r.GetConvert()
-		s.outcomeLocked(o, outcome{kind: c.GetOutcome(), grant: c.GetGrant(), ended: c.GetEnded(),
+		s.applyOutcomeLocked(o, outcome{kind: c.GetOutcome(), grant: c.GetGrant(), ended: c.GetEnded(),
 			cycle: c.GetCycle(), detail: c.GetDetail(), stamp: c.GetStamp(),
-			position: c.GetPosition(), blockers: c.GetBlockers(), blocking: c.GetBlockersTotal()})
+			position: c.GetPosition(), blockers: c.GetBlockers(), blockersTotal: c.GetBlockersTotal()})
 	case opCancel:
 		c := r.GetCancel()
 		s.finishLocked(o, nil)
-		if !o.target.final {
-			s.outcomeLocked(o.target, outcome{kind: c.GetOutcome(), grant: c.GetGrant(),
+		if !o.target.finished {
+			s.applyOutcomeLocked(o.target, outcome{kind: c.GetOutcome(), grant: c.GetGrant(),
 				ended: c.GetEnded(), cycle: c.GetCycle(), stamp: c.GetStamp()})
 		}
 	case opRenew:
 		o.hold.updateLocked(r.GetRenew().GetGrant(), r.GetRenew().GetStamp())
 		s.finishLocked(o, nil)
 		if o.hold.lost != nil {
-			s.returnLocked(o.owner, o.hold.id, o.label)
+			s.releasePendingLocked(o.owner, o.hold.id, o.label)
 		}
 	case opRelease:
 		s.finishLocked(o, nil)
 	}
 }
 
-// outcomeLocked takes an outcome of an acquire or a conversion, final or not.
-func (s *session) outcomeLocked(o *op, out outcome) {
+// applyOutcomeLocked takes an outcome of an acquire or a conversion, final or not.
+func (s *session) applyOutcomeLocked(o *op, out outcome) {
 	switch out.kind {
 	case v1.Outcome_OUTCOME_QUEUED:
 		o.waiting, o.queuedAt = true, out.stamp.GetIndex()
 		s.waits[o.id] = o
-		o.position, o.blockers, o.blocking = out.position, out.blockers, out.blocking
-		if s.begun && o.queuedAt <= s.from {
+		o.position, o.blockers, o.blockersTotal = out.position, out.blockers, out.blockersTotal
+		if s.streamStarted && o.queuedAt <= s.streamStart {
 			s.enqueueLocked(o) // its outcome may lie before the place where the events begin
 		}
 	case v1.Outcome_OUTCOME_GRANTED:
-		s.grantedLocked(o, out)
+		s.applyGrantLocked(o, out)
 	case v1.Outcome_OUTCOME_SESSION_ENDED:
-		s.loseLocked(lostReasonIn(out.ended), "the session ended while "+o.label+" waited", false)
+		s.markLostLocked(lostReasonFromProto(out.ended), "the session ended while "+o.label+" waited", false)
 	default:
 		if o.kind == opConvert && out.ended != v1.EndReason_END_REASON_UNSPECIFIED {
-			o.hold.loseLocked(lostReasonIn(out.ended), out.detail) // the event that tells so comes later
+			o.hold.markLostLocked(lostReasonFromProto(out.ended), out.detail) // the event that tells so comes later
 		}
-		s.finishLocked(o, o.refusal(out))
+		s.finishLocked(o, o.outcomeError(out))
 	}
 }
 
-// grantedLocked takes a grant; one whose caller has gone, or is to ask anew, is given back.
-func (s *session) grantedLocked(o *op, out outcome) {
+// applyGrantLocked takes a grant; one whose caller has gone, or is to ask anew, is given back.
+func (s *session) applyGrantLocked(o *op, out outcome) {
 	if o.kind == opConvert {
-		s.convertedLocked(o, out)
+		s.applyConversionLocked(o, out)
 		return
 	}
 	err := s.outdatedLocked(o, out.grant.GetId())
-	if err == nil && s.runningOutLocked(o, out.grant) {
-		err = errRunningOut
+	if err == nil && s.reenteredExpiringLocked(o, out.grant) {
+		err = errGrantExpiring
 	}
-	if o.final || o.abandoned {
+	if o.finished || o.abandoned {
 		err = &Error{Reason: ReasonCancelled, Message: o.label}
 	}
 	if err != nil {
 		s.finishLocked(o, err)
 		if out.ended == v1.EndReason_END_REASON_UNSPECIFIED {
-			s.forsaken[out.grant.GetId()]++
-			s.returnLocked(o.owner, out.grant.GetId(), o.label)
+			s.pendingReleases[out.grant.GetId()]++
+			s.releasePendingLocked(o.owner, out.grant.GetId(), o.label)
 		}
 		return
 	}
-	o.hold = s.grantLocked(o, out.grant, out.stamp)
+	o.hold = s.addGrantLocked(o, out.grant, out.stamp)
 	if out.ended != v1.EndReason_END_REASON_UNSPECIFIED {
-		o.hold.loseLocked(lostReasonIn(out.ended), out.detail)
+		o.hold.markLostLocked(lostReasonFromProto(out.ended), out.detail)
 	}
 	s.finishLocked(o, nil)
 }
 
-// errRunningOut has an acquire ask anew.
-var errRunningOut = errors.New("the grant is running out")
+// errGrantExpiring has an acquire ask anew.
+var errGrantExpiring = errors.New("the grant is running out")
 
-// runningOutLocked says whether an acquire has re-entered a grant that was lost here, as its time is up, and has not
+// reenteredExpiringLocked says whether an acquire has re-entered a grant that was lost here, as its time is up, and has not
 // prolonged it: the service will end it in a moment, and the new handle with it.
-func (s *session) runningOutLocked(o *op, g *v1.Grant) bool {
+func (s *session) reenteredExpiringLocked(o *op, g *v1.Grant) bool {
 	if g.GetDepth() < 2 || s.holds[g.GetId()] != nil {
 		return false
 	}
 	return g.GetDeadlines().GetMaxHoldMs() > 0 || g.GetDeadlines().GetLeaseMs() > 0 && o.cfg.lease == 0
 }
 
-// returnLocked releases the uses of a grant that were given up here, and that the service has not ended as it was
+// releasePendingLocked releases the uses of a grant that were given up here, and that the service has not ended as it was
 // expected to: the grant was renewed after all, or its owner has acquired the same again.
-func (s *session) returnLocked(own *owner, grant int64, name string) {
-	for range s.forsaken[grant] {
+func (s *session) releasePendingLocked(own *owner, grant int64, name string) {
+	for range s.pendingReleases[grant] {
 		s.enqueueLocked(releaseOp(own, grant, name))
 	}
-	delete(s.forsaken, grant)
-	s.pumpLocked()
+	delete(s.pendingReleases, grant)
+	s.flushLocked()
 }
 
-// convertedLocked takes a conversion. A raised one whose caller has gone is undone, before the next
+// applyConversionLocked takes a conversion. A raised one whose caller has gone is undone, before the next
 // conversion of the same hold may begin, unless another acquire may rely on it by now.
-func (s *session) convertedLocked(o *op, out outcome) {
+func (s *session) applyConversionLocked(o *op, out outcome) {
 	o.hold.updateLocked(out.grant, out.stamp)
 	if out.ended != v1.EndReason_END_REASON_UNSPECIFIED {
-		o.hold.loseLocked(lostReasonIn(out.ended), out.detail)
+		o.hold.markLostLocked(lostReasonFromProto(out.ended), out.detail)
 	}
-	held := !o.final && o.hold.lost == nil && !o.hold.gone
+	held := !o.finished && o.hold.lost == nil && !o.hold.released
 	switch {
-	case held && o.abandoned && o.raises() && !o.hold.reentered:
-		s.lowerAfterLocked(o, o.before)
-	case held && !o.abandoned && o.viaSIX && o.hold.uses == 1: // other handles would rely on the old mode
-		s.lowerAfterLocked(o, o.after)
-		o.lowering = s.lowered[o.hold.id]
+	case held && o.abandoned && o.upgrades() && !o.hold.reentered:
+		s.chainDowngradeLocked(o, o.oldMode)
+	case held && !o.abandoned && o.viaSIX && o.hold.refs == 1: // other handles would rely on the old mode
+		s.chainDowngradeLocked(o, o.targetMode)
+		o.downgrade = s.downgrades[o.hold.id]
 	}
 	s.finishLocked(o, nil) // from here on a caller that is still waiting cannot abandon it
 }
 
-// lowerAfterLocked follows a granted conversion with a lowering, which precedes any other conversion of the hold.
-func (s *session) lowerAfterLocked(o *op, mode Mode) {
-	o.handsOver = true
-	s.lowerLocked(o.hold.id)
-	lower := convertOp(o.hold, o.convert.GetName(), mode, false, acquireConfig{}, 0)
-	lower.before, lower.own = modeIn(o.convert.GetMode()), true
-	s.enqueueLocked(lower)
-	s.pumpLocked()
+// chainDowngradeLocked follows a granted conversion with a lowering, which precedes any other conversion of the hold.
+func (s *session) chainDowngradeLocked(o *op, mode Mode) {
+	o.passesPermit = true
+	s.beginDowngradeLocked(o.hold.id)
+	next := convertOp(o.hold, o.convert.GetName(), mode, false, acquireConfig{}, 0)
+	next.oldMode, next.internal = modeFromProto(o.convert.GetMode()), true
+	s.enqueueLocked(next)
+	s.flushLocked()
 }
 
-// refusal is the error of an outcome that brought no grant.
-func (o *op) refusal(out outcome) *Error {
+// outcomeError is the error of an outcome that brought no grant.
+func (o *op) outcomeError(out outcome) *Error {
 	if len(out.blockers) > 0 {
-		o.position, o.blockers, o.blocking = out.position, out.blockers, out.blocking
+		o.position, o.blockers, o.blockersTotal = out.position, out.blockers, out.blockersTotal
 	}
-	e := &Error{Reason: outcomeIn(out.kind), Message: o.label, Ended: endReasonIn(out.ended)}
+	e := &Error{Reason: outcomeFromProto(out.kind), Message: o.label, Ended: endReasonFromProto(out.ended)}
 	switch out.kind {
 	case v1.Outcome_OUTCOME_HELD, v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED:
-		o.describe(e)
+		o.describeBlockers(e)
 		if out.kind == v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED {
 			e.Message += ", and the wait limit has passed"
 		}
 	case v1.Outcome_OUTCOME_DEADLOCK_VICTIM:
-		e.Cycle = cycleIn(out.cycle)
-		e.Message = o.label + " was given up to resolve a deadlock: " + cycleText(e.Cycle)
+		e.Cycle = cycleFromProto(out.cycle)
+		e.Message = o.label + " was given up to resolve a deadlock: " + formatCycle(e.Cycle)
 		e.Hint = "release what you hold, and begin anew"
 	case v1.Outcome_OUTCOME_REVOKED:
 		e.Message = o.label + ": the wait was ended by an operator"
@@ -185,9 +185,9 @@ func (o *op) refusal(out outcome) *Error {
 	return e
 }
 
-// describe says who is in the way, as far as the last answer told.
-func (o *op) describe(e *Error) {
-	e.Position, e.Blockers, e.BlockersTotal = int(o.position), blockersIn(o.blockers), int(o.blocking)
+// describeBlockers says who is in the way, as far as the last answer told.
+func (o *op) describeBlockers(e *Error) {
+	e.Position, e.Blockers, e.BlockersTotal = int(o.position), blockersFromProto(o.blockers), int(o.blockersTotal)
 	if len(e.Blockers) == 0 {
 		e.Message = o.label + " is held"
 		return
@@ -206,7 +206,7 @@ func (o *op) describe(e *Error) {
 	}
 }
 
-func cycleText(cycle []CycleStep) string {
+func formatCycle(cycle []CycleStep) string {
 	var steps []string
 	for _, s := range cycle {
 		steps = append(steps, fmt.Sprintf("session %d owner %q waits for %s (%s)",
@@ -215,8 +215,8 @@ func cycleText(cycle []CycleStep) string {
 	return strings.Join(steps, ", ")
 }
 
-// withoutPath drops the place in the batch from the field of a refusal: the caller sees no batch.
-func withoutPath(err error) error {
+// stripBatchPath drops the place in the batch from the field of a refusal: the caller sees no batch.
+func stripBatchPath(err error) error {
 	e := asError(err)
 	if e == nil || !strings.HasPrefix(e.Field, "operations[") {
 		return err

@@ -49,7 +49,7 @@ func (b *ownerBinding) ownerLocked(s *session) *owner {
 	o := b.current.Load()
 	if o == nil || o.s != s {
 		o = &owner{}
-		s.begin(o)
+		s.initOwner(o)
 		if b.ofRun {
 			o.reserved = nameIndex{}
 		}
@@ -61,8 +61,8 @@ func (b *ownerBinding) ownerLocked(s *session) *owner {
 // owner is an owner within one session (HF-2.4). It never waits for itself.
 type owner struct {
 	s      *session
-	number uint64   // its key, from a counter
-	holds  holdings // guarded by s.mu
+	number uint64    // its key, from a counter
+	holds  holdIndex // guarded by s.mu
 	// reserved is nil except for the owner of a Run. It counts the names of acquires in flight and of unreleased handles.
 	// Lost handles count too: their work may still be running, and a sibling must not re-enter their grant.
 	// The contents are guarded by s.mu.
@@ -74,15 +74,15 @@ type owner struct {
 // key returns the string that identifies the owner to the server.
 func (o *owner) key() string { return strconv.FormatUint(o.number, 36) }
 
-// begin gives the owner a key that is never reused (HF-11.5).
-func (s *session) begin(o *owner) {
-	o.s, o.number = s, s.owners.Add(1)
+// initOwner gives the owner a key that is never reused (HF-11.5).
+func (s *session) initOwner(o *owner) {
+	o.s, o.number = s, s.lastOwner.Add(1)
 }
 
 // coveringLocked returns a valid grant of the owner that covers the claims and is not being converted, or nil.
 func (o *owner) coveringLocked(claims []Claim) *hold {
 	var best *hold
-	for _, h := range o.holds.candidates(make([]*hold, 0, fewMost), claims) { // a look at the clock may take one away
+	for _, h := range o.holds.candidates(make([]*hold, 0, maxUnindexedHolds), claims) { // a look at the clock may take one away
 		if h.converting || !h.coversLocked(claims) || h.checkLocked() != nil {
 			continue
 		}

@@ -8,7 +8,7 @@ import (
 
 // HF-11.5
 func TestRunUsesItsOwnerUnlessNamesOverlap(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		wantErr(t, c.Run(t.Context(), func(ctx context.Context) error {
 			first := must[*Handle](t)(c.All(c.Lock("a/b"), c.Lock("dropped")).Shared().Acquire(ctx))
 			wantErr(t, first.Drop(ctx, "dropped"), nil)
@@ -37,8 +37,8 @@ func TestRunUsesItsOwnerUnlessNamesOverlap(t *testing.T) {
 
 // HF-11.7
 func TestRunRetriesAfterLosingALockOfAnotherOwnerInside(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		listening(t, c)
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		awaitEventStream(t, c)
 		attempts := 0
 		wantErr(t, c.Run(t.Context(), func(ctx context.Context) error {
 			return c.Lock("a").Do(ctx, func(ctx context.Context, h *Handle) error {
@@ -53,7 +53,7 @@ func TestRunRetriesAfterLosingALockOfAnotherOwnerInside(t *testing.T) {
 }
 
 func TestOwnerOutlivesItsSession(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		outer := must[*Handle](t)(c.Lock("outer").Acquire(t.Context()))
 		old := must[*Handle](t)(c.Lock("a").Acquire(outer.Context()))
 		f.setDown("n1", true)
@@ -69,7 +69,7 @@ func TestOwnerOutlivesItsSession(t *testing.T) {
 
 // HF-11.5
 func TestInheritedTokenFollowsTheLeaseOfItsParent(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		parent := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithLease(2*time.Second)))
 		wantErr(t, c.Lock("a").Do(parent.Context(), func(ctx context.Context, h *Handle) error {
 			for range 5 {

@@ -13,8 +13,8 @@ import (
 
 func readConfigOf(opts []ReadOption) readConfig {
 	var cfg readConfig
-	for _, o := range opts {
-		o(&cfg)
+	for _, opt := range opts {
+		opt(&cfg)
 	}
 	return cfg
 }
@@ -23,14 +23,14 @@ func readConfigOf(opts []ReadOption) readConfig {
 func (c *Client) GetLock(ctx context.Context, name string, opts ...ReadOption) (*LockInfo, error) {
 	cfg := readConfigOf(opts)
 	req := &v1.GetLockRequest{Name: name, Namespace: c.cfg.namespace, Stale: cfg.stale}
-	answer, err := callSessionless(ctx, c, readCall, "get "+name,
+	resp, err := callSessionless(ctx, c, readCall, "get "+name,
 		func(ctx context.Context, svc *transport.Services) (*v1.GetLockResponse, error) {
 			return svc.Lock().GetLock(ctx, req)
 		})
 	if err != nil {
 		return nil, err
 	}
-	lock := lockIn(answer.GetLock())
+	lock := lockFromProto(resp.GetLock())
 	return &lock, nil
 }
 
@@ -38,39 +38,39 @@ func (c *Client) GetLock(ctx context.Context, name string, opts ...ReadOption) (
 // all. Pages are fetched as the loop goes on. An error ends the sequence.
 func (c *Client) ListLocks(ctx context.Context, prefix string, opts ...ReadOption) iter.Seq2[LockInfo, error] {
 	cfg := readConfigOf(opts)
-	return pages(func(token string) ([]LockInfo, string, error) {
+	return paginate(func(token string) ([]LockInfo, string, error) {
 		req := &v1.ListLocksRequest{Prefix: prefix, Namespace: c.cfg.namespace, Stale: cfg.stale,
 			PageSize: uint32(max(0, cfg.pageSize)), PageToken: token}
-		answer, err := callSessionless(ctx, c, readCall, "list "+prefix,
+		resp, err := callSessionless(ctx, c, readCall, "list "+prefix,
 			func(ctx context.Context, svc *transport.Services) (*v1.ListLocksResponse, error) {
 				return svc.Lock().ListLocks(ctx, req)
 			})
 		if err != nil {
 			return nil, "", err
 		}
-		return each(answer.GetLocks(), lockIn), answer.GetNextPageToken(), nil
+		return mapSlice(resp.GetLocks(), lockFromProto), resp.GetNextPageToken(), nil
 	})
 }
 
 // ListSessions lists the sessions of the namespace in order of their ids.
 func (c *Client) ListSessions(ctx context.Context, opts ...ReadOption) iter.Seq2[SessionInfo, error] {
 	cfg := readConfigOf(opts)
-	return pages(func(token string) ([]SessionInfo, string, error) {
+	return paginate(func(token string) ([]SessionInfo, string, error) {
 		req := &v1.ListSessionsRequest{Namespace: c.cfg.namespace, Stale: cfg.stale,
 			PageSize: uint32(max(0, cfg.pageSize)), PageToken: token}
-		answer, err := callSessionless(ctx, c, readCall, "list sessions",
+		resp, err := callSessionless(ctx, c, readCall, "list sessions",
 			func(ctx context.Context, svc *transport.Services) (*v1.ListSessionsResponse, error) {
 				return svc.Session().ListSessions(ctx, req)
 			})
 		if err != nil {
 			return nil, "", err
 		}
-		return each(answer.GetSessions(), sessionIn), answer.GetNextPageToken(), nil
+		return mapSlice(resp.GetSessions(), sessionFromProto), resp.GetNextPageToken(), nil
 	})
 }
 
-// pages makes one sequence of pages that are fetched when they are needed.
-func pages[T any](fetch func(token string) ([]T, string, error)) iter.Seq2[T, error] {
+// paginate makes one sequence of pages that are fetched when they are needed.
+func paginate[T any](fetch func(token string) ([]T, string, error)) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		for token := ""; ; {
 			page, next, err := fetch(token)
@@ -92,7 +92,7 @@ func pages[T any](fetch func(token string) ([]T, string, error)) iter.Seq2[T, er
 	}
 }
 
-func each[A, B any](list []A, f func(A) B) []B {
+func mapSlice[A, B any](list []A, f func(A) B) []B {
 	out := make([]B, 0, len(list))
 	for _, a := range list {
 		out = append(out, f(a))
@@ -106,7 +106,7 @@ func each[A, B any](list []A, f func(A) B) []B {
 // which nothing is missed. Other errors end the sequence, as ErrClosed does when the client is closed.
 func (c *Client) WatchLocks(ctx context.Context, prefix string, opts ...ReadOption) iter.Seq2[LockEvent, error] {
 	return func(yield func(LockEvent, error) bool) {
-		ctx, done := c.whileOpen(ctx)
+		ctx, done := c.cancelOnClose(ctx)
 		defer done()
 		req := &v1.WatchLocksRequest{Prefix: prefix, Namespace: c.cfg.namespace,
 			Cursor: readConfigOf(opts).cursor}
@@ -121,7 +121,7 @@ func (c *Client) WatchLocks(ctx context.Context, prefix string, opts ...ReadOpti
 					if e.GetCursor() != "" {
 						req.Cursor = e.GetCursor()
 					}
-					more = yield(lockEventIn(e), nil)
+					more = yield(lockEventFromProto(e), nil)
 					return more
 				})
 			switch {
@@ -158,12 +158,12 @@ func (c *Client) ExplainRequest(ctx context.Context, sessionID, requestID uint64
 func (c *Client) explain(ctx context.Context, req *v1.ExplainWaitRequest,
 	opts []ReadOption) (*Explanation, error) {
 	req.Stale = readConfigOf(opts).stale
-	answer, err := callSessionless(ctx, c, readCall, "explain",
+	resp, err := callSessionless(ctx, c, readCall, "explain",
 		func(ctx context.Context, svc *transport.Services) (*v1.ExplainWaitResponse, error) {
 			return svc.Lock().ExplainWait(ctx, req)
 		})
 	if err != nil {
 		return nil, err
 	}
-	return explanationIn(answer), nil
+	return explanationFromProto(resp), nil
 }

@@ -14,17 +14,17 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// tooMany is the refusal of a node that wants to be asked again in a second.
-func tooMany() fault {
+// rateLimited is the refusal of a node that wants to be asked again in a second.
+func rateLimited() fault {
 	return fault{err: wireError(connect.CodeResourceExhausted, &v1.Error{Message: "too many",
 		Reason: v1.ErrorReason_ERROR_REASON_RATE_LIMITED, RetryAfter: durationpb.New(time.Second)})}
 }
 
 // HF-11.6: a forgotten wait is left to the events for ten tries at a stream; then its grant is a stray.
 func TestForgottenWaitWhileStreamsAreRefused(t *testing.T) {
-	for _, gone := range []bool{false, true} {
-		t.Run(fmt.Sprint("caller has gone: ", gone), func(t *testing.T) {
-			inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	for _, cancelled := range []bool{false, true} {
+		t.Run(fmt.Sprint("caller has gone: ", cancelled), func(t *testing.T) {
+			withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 				h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 				synctest.Wait()
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -35,17 +35,17 @@ func TestForgottenWaitWhileStreamsAreRefused(t *testing.T) {
 					got <- err
 				}()
 				synctest.Wait()
-				f.on(func(k call) fault {
+				f.inject(func(k fakeCall) fault {
 					if k.method == "Events" {
-						return tooMany()
+						return rateLimited()
 					}
 					return fault{}
 				})
 				f.breakStreams()
 				synctest.Wait()
 				_ = h.Release(t.Context())
-				f.forget()
-				if calls := f.count("Execute"); gone {
+				f.evictDedupEntries()
+				if calls := f.count("Execute"); cancelled {
 					cancel()
 					wantErr(t, <-got, context.Canceled)
 				} else {
@@ -68,12 +68,12 @@ func TestForgottenWaitWhileStreamsAreRefused(t *testing.T) {
 
 // HF-11.7: who gives up is told of the rate limit that was in the way.
 func TestRateLimitIsWhyNoSessionWasOpened(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		f.on(func(call) fault { return tooMany() })
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		f.inject(func(fakeCall) fault { return rateLimited() })
 		_, err := c.Lock("a").Acquire(t.Context())
 		wantErr(t, err, ErrUnavailable)
 		wantErr(t, err, ErrRateLimited)
-		if f.dialled("n1") > 1 && f.dialled("n2") > 1 { // one each is the probe of HF-11.13
+		if f.dialCount("n1") > 1 && f.dialCount("n2") > 1 { // one each is the probe of HF-11.13
 			t.Error("another node was asked")
 		}
 	}, Endpoints("http://n2"))
@@ -82,17 +82,17 @@ func TestRateLimitIsWhyNoSessionWasOpened(t *testing.T) {
 // Waits are repeated after the pause: an answer before it would name the leader, and lead the next stream back there.
 func TestEventsLeaveALeaderThatRefusesThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(t)
+		f := newFakeCluster(t)
 		f.leader = "http://n1"
 		c := f.client([]string{"n2", "n1"}) // n1 is asked first
 		defer f.stop(c)
 		_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		acquireLater(c, "a")
-		hosts := hostsOfEvents(f, func(k call) fault {
+		acquireAsync(c, "a")
+		hosts := recordStreamHosts(f, func(k fakeCall) fault {
 			if k.method == "Events" && k.host == "n1" {
-				return tooMany()
+				return rateLimited()
 			}
-			return fault{before: 100 * time.Millisecond}
+			return fault{requestDelay: 100 * time.Millisecond}
 		})
 		f.endStream <- struct{}{} // unlike a break, this is nothing against n1
 		time.Sleep(5 * time.Second)

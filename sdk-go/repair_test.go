@@ -13,13 +13,13 @@ import (
 
 // HF-7.2: no id 512 or more above the oldest that has had no answer.
 func TestWindow(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_ = must[*Handle](t)(c.Lock("b").Acquire(t.Context())).Release(t.Context())
 		stuck := f.count("Execute") + 1
-		f.on(func(k call) fault { return fault{hang: k.method == "Execute" && k.n == stuck} })
+		f.inject(func(k fakeCall) fault { return fault{hang: k.method == "Execute" && k.n == stuck} })
 		var wg sync.WaitGroup
 		for i := range 2000 {
-			wg.Go(func() { _, _ = c.Lock(name(i)).Acquire(t.Context()) })
+			wg.Go(func() { _, _ = c.Lock(itemName(i)).Acquire(t.Context()) })
 			if i == 0 {
 				synctest.Wait() // the one that is stuck goes alone
 			}
@@ -27,10 +27,10 @@ func TestWindow(t *testing.T) {
 		time.Sleep(time.Second) // less than an attempt may take
 		s := c.current.s
 		s.mu.Lock()
-		oldest := s.unanswered.first.id
+		oldest := s.awaitingResponse.first.id
 		s.mu.Unlock()
-		if most := f.greatestID(); most != oldest+windowIDs-1 {
-			t.Errorf("id %d was sent while %d had no answer", most, oldest)
+		if maxID := f.maxRequestID(); maxID != oldest+requestIDWindow-1 {
+			t.Errorf("id %d was sent while %d had no answer", maxID, oldest)
 		}
 		wg.Wait()
 		f.checkWindow()
@@ -43,23 +43,23 @@ func TestWindow(t *testing.T) {
 // The answer QUEUED may arrive after the events have begun behind the outcome of the wait.
 func TestQueuedAnswerFromBeforeTheEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(t)
+		f := newFakeCluster(t)
 		one, two := f.client(nil), f.client(nil)
 		defer f.stop(one, two)
 		h := must[*Handle](t)(one.Lock("a").Acquire(t.Context()))
 		synctest.Wait()
 		slow := f.count("Execute") + 1
-		f.on(func(k call) fault {
+		f.inject(func(k fakeCall) fault {
 			switch {
 			case k.method == "Events":
-				return fault{before: 500 * time.Millisecond}
+				return fault{requestDelay: 500 * time.Millisecond}
 			case k.method == "Execute" && k.n == slow:
-				return fault{after: time.Second}
+				return fault{responseDelay: time.Second}
 			}
 			return fault{}
 		})
 		start := time.Now()
-		got := acquireLater(two, "a")
+		got := acquireAsync(two, "a")
 		time.Sleep(200 * time.Millisecond)
 		f.releaseAtServer(h.GrantID())
 		if r := <-got; r.err != nil {
@@ -73,12 +73,12 @@ func TestQueuedAnswerFromBeforeTheEvents(t *testing.T) {
 
 // A stream that says nothing any more is taken for dead after a while.
 func TestMutedStreamIsReplaced(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		synctest.Wait()
 		f.mute(true)
 		f.breakStreams()
-		got := acquireLater(c, "a")
+		got := acquireAsync(c, "a")
 		time.Sleep(time.Second)
 		f.mute(false)
 		f.releaseAtServer(h.GrantID())
@@ -93,9 +93,9 @@ func TestMutedStreamIsReplaced(t *testing.T) {
 }
 
 func TestAbandonedUpgradeIsLowered(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		a := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
-		f.slow(2 * time.Second)
+		f.delayBatches(2 * time.Second)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		wantErr(t, a.Upgrade(ctx), context.DeadlineExceeded)
@@ -111,12 +111,12 @@ func TestAbandonedUpgradeIsLowered(t *testing.T) {
 
 // While a conversion is on its way nobody here knows what the grant covers.
 func TestReentryDuringAConversionAsksTheServer(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		outer := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		slow := f.count("Execute") + 1
-		f.on(func(k call) fault {
+		f.inject(func(k fakeCall) fault {
 			if k.method == "Execute" && k.n == slow {
-				return fault{after: time.Second}
+				return fault{responseDelay: time.Second}
 			}
 			return fault{}
 		})
@@ -135,7 +135,7 @@ func TestReentryDuringAConversionAsksTheServer(t *testing.T) {
 
 // HF-11.1: a lease is for its holder to renew. Events that begin anew do not renew it either.
 func TestNewEventsRenewNoLease(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		start := time.Now()
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithLease(4*time.Second)))
 		plain := must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
@@ -143,7 +143,7 @@ func TestNewEventsRenewNoLease(t *testing.T) {
 		f.compact()
 		f.breakStreams()
 		<-h.Lost()
-		if d := time.Since(start); d > 4*time.Second-marginLeast {
+		if d := time.Since(start); d > 4*time.Second-minMargin {
 			t.Errorf("lost after %v", d)
 		}
 		if f.count("Events") < 2 || f.count("GetLock") == 0 {
@@ -159,16 +159,16 @@ func TestNewEventsRenewNoLease(t *testing.T) {
 
 // A timed lock that was revoked while nobody listened is found out before its deadline.
 func TestLeaseEndedWhileNobodyListened(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithLease(time.Hour)))
 		kept := must[*Handle](t)(c.Lock("b").Acquire(t.Context(), WithLease(time.Hour)))
 		synctest.Wait()
 		f.compact()
 		f.breakStreams()
 		f.releaseAtServer(h.GrantID())
-		f.on(func(k call) fault {
+		f.inject(func(k fakeCall) fault {
 			if k.method == "GetLock" && k.n < 3 {
-				return fault{lose: true}
+				return fault{dropResponse: true}
 			}
 			return fault{}
 		})
@@ -186,17 +186,17 @@ func TestLeaseEndedWhileNobodyListened(t *testing.T) {
 
 // A name that is given up while its grant is looked at is no loss of the grant.
 func TestDroppedNameIsNoLoss(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.All(c.Lock("a"), c.Lock("b")).Acquire(t.Context(), WithLease(time.Hour)))
 		_ = must[*Handle](t)(c.Lock("c").Acquire(t.Context())).Release(t.Context())
 		synctest.Wait()
-		begun := f.count("GetLock") + 1
-		f.on(func(k call) fault {
+		readCall := f.count("GetLock") + 1
+		f.inject(func(k fakeCall) fault {
 			switch {
-			case k.method == "GetLock" && k.n == begun:
-				return fault{before: time.Second}
+			case k.method == "GetLock" && k.n == readCall:
+				return fault{requestDelay: time.Second}
 			case k.method == "Execute":
-				return fault{after: 2 * time.Second}
+				return fault{responseDelay: 2 * time.Second}
 			}
 			return fault{}
 		})
@@ -207,7 +207,7 @@ func TestDroppedNameIsNoLoss(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Second)
-		if f.count("GetLock") <= begun {
+		if f.count("GetLock") <= readCall {
 			t.Error("the test wants a look at the name before it was given up")
 		}
 		if h.Check() != nil || h.Name() != "b" || len(f.renewals()) > 0 {
@@ -218,18 +218,18 @@ func TestDroppedNameIsNoLoss(t *testing.T) {
 
 // An answer that is given again after the grant has ended tells no claims any more.
 func TestGrantThatEndedBeforeItsAnswerHasItsNames(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_ = must[*Handle](t)(c.Lock("b").Acquire(t.Context())).Release(t.Context())
 		lost := f.count("Execute") + 1
-		f.on(func(k call) fault {
+		f.inject(func(k fakeCall) fault {
 			if k.method == "Execute" && k.n == lost {
 				f.muted = true
-				return fault{lose: true}
+				return fault{dropResponse: true}
 			}
-			return fault{before: time.Second}
+			return fault{requestDelay: time.Second}
 		})
 		f.breakStreams()
-		got := acquireLater(c, "a")
+		got := acquireAsync(c, "a")
 		synctest.Wait()
 		f.mu.Lock()
 		id := f.lastGrant

@@ -34,7 +34,7 @@ func (c *Client) Run(ctx context.Context, fn func(ctx context.Context) error) er
 		if outer.run != nil {
 			run.root = outer.run.root
 		}
-		err := run.once(withScope(ctx, scope{c: c, handle: outer.handle, run: run}), fn)
+		err := run.attempt(withScope(ctx, scope{c: c, handle: outer.handle, run: run}), fn)
 		if outer.c != nil || !run.wasVictim(err) || ctx.Err() != nil {
 			return err
 		}
@@ -54,7 +54,7 @@ type runScope struct {
 	mu      sync.Mutex      // locked before the session's mutex
 	handles map[*Handle]int // unreleased handles, numbered in order of acquisition
 	added   int
-	over    bool
+	done    bool
 }
 
 // wasVictim says whether the run failed as the victim of a deadlock. If that has cost it its locks, the news
@@ -70,7 +70,7 @@ func (r *runScope) recordLoss(lost *LostError) {
 	}
 }
 
-func (r *runScope) once(ctx context.Context, fn func(context.Context) error) (err error) {
+func (r *runScope) attempt(ctx context.Context, fn func(context.Context) error) (err error) {
 	runCtx, cancel := context.WithCancelCause(ctx)
 	r.cancel = cancel
 	defer func() {
@@ -86,7 +86,7 @@ func (r *runScope) once(ctx context.Context, fn func(context.Context) error) (er
 func (r *runScope) releaseAll(ctx context.Context) error {
 	r.mu.Lock()
 	handles := slices.SortedFunc(maps.Keys(r.handles), func(a, b *Handle) int { return r.handles[b] - r.handles[a] })
-	r.handles, r.over = nil, true
+	r.handles, r.done = nil, true
 	r.mu.Unlock()
 	var errs []error
 	for _, h := range handles {
@@ -99,7 +99,7 @@ func (r *runScope) releaseAll(ctx context.Context) error {
 func (r *runScope) add(h *Handle) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.over {
+	if r.done {
 		return false
 	}
 	r.added++
@@ -107,7 +107,7 @@ func (r *runScope) add(h *Handle) bool {
 	s := h.hold.s
 	s.lock()
 	defer s.unlock()
-	loss := h.hold.lossLocked()
+	loss := h.hold.lossContextLocked()
 	h.leaveRun = context.AfterFunc(loss, func() {
 		r.recordLoss(h.hold.lost) // set before loss ends, and never changed
 		r.cancel(h.hold.lost)
@@ -120,5 +120,5 @@ func (r *runScope) remove(h *Handle) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.handles, h)
-	return !r.over
+	return !r.done
 }

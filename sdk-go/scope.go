@@ -54,8 +54,8 @@ type acquirePlan struct {
 
 // plan chooses the owner and the parents of an acquire, and links the future handle to its scope. block is true for Do.
 // It reserves the names for the owner; the caller must unreserve them when the acquire ends.
-func (l *Lock) plan(ctx context.Context, cfg *acquireConfig, block bool, room *grantRoom) (acquirePlan, error) {
-	sc, h := scopeOf(ctx, l.c), &room.handle
+func (l *Lock) plan(ctx context.Context, cfg *acquireConfig, block bool, alloc *acquireAlloc) (acquirePlan, error) {
+	sc, h := scopeOf(ctx, l.c), &alloc.handle
 	h.run, h.block, h.nesting.external = sc.run, block, cfg.parents
 	if !cfg.noReentry {
 		h.enclosing = sc.handle.innermostUnreleased()
@@ -64,8 +64,8 @@ func (l *Lock) plan(ctx context.Context, cfg *acquireConfig, block bool, room *g
 	if err != nil {
 		return acquirePlan{}, err
 	}
-	p := acquirePlan{owner: &room.owner, cfg: cfg}
-	s.begin(p.owner)
+	p := acquirePlan{owner: &alloc.owner, cfg: cfg}
+	s.initOwner(p.owner)
 	if cfg.noReentry || sc.c == nil && cfg.owner == nil {
 		return p, nil
 	}
@@ -91,7 +91,7 @@ func (l *Lock) plan(ctx context.Context, cfg *acquireConfig, block bool, room *g
 	}
 	p.owner.reserveLocked(l.claims, block, +1)
 	if covering != nil && !covering.converting && cfg.lease == 0 {
-		covering.uses++
+		covering.refs++
 		p.reentered = covering
 		return p, nil
 	}
@@ -185,25 +185,25 @@ func (h *hold) inherit(parents []*hold) {
 	h.s.lock()
 	defer h.s.unlock()
 	for _, parent := range parents {
-		if parent.token != h.token || h.lost != nil || parent.heirs[h] {
+		if parent.token != h.token || h.lost != nil || parent.inheritors[h] {
 			continue
 		}
 		if parent.lost != nil {
-			h.loseWithLocked(parent)
+			h.inheritLossLocked(parent)
 			return
 		}
-		if parent.heirs == nil {
-			parent.heirs = map[*hold]bool{}
+		if parent.inheritors == nil {
+			parent.inheritors = map[*hold]bool{}
 		}
-		parent.heirs[h] = true
+		parent.inheritors[h] = true
 		h.inheritedFrom = append(h.inheritedFrom, parent)
 	}
 }
 
-// loseWithLocked marks the hold as lost with a parent, and releases its grant, which the server would otherwise keep.
-func (h *hold) loseWithLocked(parent *hold) {
-	h.loseLocked(parent.lost.Reason, parent.lost.Detail)
+// inheritLossLocked marks the hold as lost with a parent, and releases its grant, which the server would otherwise keep.
+func (h *hold) inheritLossLocked(parent *hold) {
+	h.markLostLocked(parent.lost.Reason, parent.lost.Detail)
 	if h.s.ended == nil {
-		h.s.returnLocked(h.owner, h.id, h.name)
+		h.s.releasePendingLocked(h.owner, h.id, h.name)
 	}
 }

@@ -16,8 +16,8 @@ import (
 
 // HF-11.3: no work begins under a lock that is known to be lost.
 func TestDoDoesNotBeginWithALostLock(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		f.slow(2 * time.Second)
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		f.delayBatches(2 * time.Second)
 		err := c.Lock("a").Do(t.Context(), func(context.Context, *Handle) error {
 			t.Error("the work began")
 			return nil
@@ -27,7 +27,7 @@ func TestDoDoesNotBeginWithALostLock(t *testing.T) {
 }
 
 func TestBindOfALostLockHasEnded(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithLease(time.Second)))
 		<-h.Lost()
 		for range 100 { // another goroutine may be fast enough to hide it
@@ -40,7 +40,7 @@ func TestBindOfALostLockHasEnded(t *testing.T) {
 
 // HF-11.3: contexts were told of a loss by goroutines of their own, and a release that came before these gave them another cause.
 func TestALossIsTheCauseThoughAReleaseFollowsAtOnce(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		for i := range 100 { // another goroutine may be fast enough to hide it
 			var all []context.Context
 			wantErr(t, c.Lock(strconv.Itoa(i)).Do(t.Context(), func(ctx context.Context, h *Handle) error {
@@ -49,7 +49,7 @@ func TestALossIsTheCauseThoughAReleaseFollowsAtOnce(t *testing.T) {
 				all = []context.Context{ctx, bound, h.Context()}
 				h.hold.s.lock()
 				defer h.hold.s.unlock()
-				h.hold.loseLocked(LostRevoked, "")
+				h.hold.markLostLocked(LostRevoked, "")
 				return nil
 			}), ErrLost)
 			for _, ctx := range all {
@@ -61,7 +61,7 @@ func TestALossIsTheCauseThoughAReleaseFollowsAtOnce(t *testing.T) {
 
 // HF-11.2: the context of Do ends with its lock, with one around it, by a release, and with the work.
 func TestWhatEndsTheContextOfDo(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		ended := func(ctx context.Context, _ *Handle) error {
 			select {
 			case <-ctx.Done():
@@ -81,7 +81,7 @@ func TestWhatEndsTheContextOfDo(t *testing.T) {
 		wantErr(t, c.Lock("a").Do(within, func(ctx context.Context, _ *Handle) error { left <- ctx; return ctx.Err() }), nil)
 		wantErr(t, context.Cause(<-left), context.Canceled)
 		outer.hold.s.lock()
-		if n := len(outer.hold.followers); n != 1 {
+		if n := len(outer.hold.subscribers); n != 1 {
 			t.Errorf("the outer lock keeps %d handles, not only its own", n)
 		}
 		outer.hold.s.unlock()
@@ -92,7 +92,7 @@ func TestWhatEndsTheContextOfDo(t *testing.T) {
 
 // HF-11.2: a conversion is a use of the handle, even if it has nothing to change.
 func TestConversionToTheModeThatWasLost(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		lost := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithLease(time.Second)))
 		<-lost.Lost()
 		wantErr(t, lost.Upgrade(t.Context()), ErrLost)
@@ -103,7 +103,7 @@ func TestConversionToTheModeThatWasLost(t *testing.T) {
 }
 
 func TestAcquireAfterItsRunFails(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		later := make(chan context.Context, 1)
 		wantErr(t, c.Run(t.Context(), func(ctx context.Context) error {
 			later <- context.WithoutCancel(ctx)
@@ -118,7 +118,7 @@ func TestAcquireAfterItsRunFails(t *testing.T) {
 }
 
 func TestRunKeepsOnlyWhatIsHeld(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		wantErr(t, c.Run(t.Context(), func(ctx context.Context) error {
 			must[*Handle](t)(c.Lock("kept").Acquire(ctx))
 			for range 10 {
@@ -135,16 +135,16 @@ func TestRunKeepsOnlyWhatIsHeld(t *testing.T) {
 	})
 }
 
-func (f *fake) endAsVictim(grant int64) {
+func (f *fakeCluster) endAsVictim(grant int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.step()
+	f.advance()
 	f.endGrant(grant, v1.EndReason_END_REASON_DEADLOCK_VICTIM, "")
 }
 
 // HF-11.7: a victim may hear that its locks were taken before it hears what became of its request.
 func TestRunRetriesAVictimWhoseLossComesFirst(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		must[*Handle](t)(c.Lock("busy").Acquire(t.Context()))
 		attempts := 0
 		err := c.Run(t.Context(), func(ctx context.Context) error {
@@ -163,7 +163,7 @@ func TestRunRetriesAVictimWhoseLossComesFirst(t *testing.T) {
 }
 
 func TestRunDoesNotRetryForTheLossOfAnother(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		other := must[*Handle](t)(c.Lock("other").Acquire(t.Context()))
 		synctest.Wait()
 		f.endAsVictim(other.GrantID())
@@ -182,7 +182,7 @@ func TestRunDoesNotRetryForTheLossOfAnother(t *testing.T) {
 
 // A group of goroutines ends the context of all with the error of one.
 func TestCauseOfACancellationIsNotItsOutcome(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		cancel(&Error{Reason: ReasonHeld, Message: "another is held"})
 		_, _, err := c.Lock("free").TryAcquire(ctx)
@@ -192,8 +192,8 @@ func TestCauseOfACancellationIsNotItsOutcome(t *testing.T) {
 
 func TestTimesWithoutEnd(t *testing.T) {
 	for _, timeout := range []time.Duration{0, math.MaxInt64} {
-		inBubble(t, func(t *testing.T, f *fake, c *Client) {
-			f.slow(time.Second)
+		withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+			f.delayBatches(time.Second)
 			time.Sleep(time.Second)
 			h, _, err := c.Lock("a").TryAcquire(t.Context())
 			wantErr(t, err, nil)
@@ -202,7 +202,7 @@ func TestTimesWithoutEnd(t *testing.T) {
 	}
 	ctx, cancel := context.WithDeadline(t.Context(), time.Now().AddDate(1000, 0, 0))
 	defer cancel()
-	if wait := wireWait(ctx, &noOptions); wait != waitLimitMax {
+	if wait := serverWaitLimit(ctx, &noOptions); wait != maxWaitLimit {
 		t.Errorf("a wait of %v is asked for", wait)
 	}
 	_, err := New(t.Context(), Endpoints("http://n1"), WithCallTimeout(-time.Second))
@@ -211,9 +211,9 @@ func TestTimesWithoutEnd(t *testing.T) {
 
 // HF-11.9: whoever closes may end the program next.
 func TestEveryCloseWaitsForTheRelease(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.on(func(call) fault { return fault{before: time.Second} })
+		f.inject(func(fakeCall) fault { return fault{requestDelay: time.Second} })
 		go func() { _ = c.Close(t.Context()) }()
 		synctest.Wait()
 		wantErr(t, c.Close(t.Context()), nil)
@@ -223,36 +223,36 @@ func TestEveryCloseWaitsForTheRelease(t *testing.T) {
 	})
 }
 
-// stuck is a log whose reader has stopped.
-type stuck struct {
+// blockedLogHandler is a log whose reader has stopped.
+type blockedLogHandler struct {
 	slog.Handler
 
-	read chan struct{}
+	unblock chan struct{}
 }
 
-func (stuck) Enabled(context.Context, slog.Level) bool { return true }
+func (blockedLogHandler) Enabled(context.Context, slog.Level) bool { return true }
 
-func (s stuck) WithAttrs([]slog.Attr) slog.Handler { return s }
+func (s blockedLogHandler) WithAttrs([]slog.Attr) slog.Handler { return s }
 
-func (s stuck) Handle(context.Context, slog.Record) error {
-	<-s.read
+func (s blockedLogHandler) Handle(context.Context, slog.Record) error {
+	<-s.unblock
 	return nil
 }
 
 // HF-11.3: the loss is told even if the warning before it cannot be written.
 func TestLossIsToldWhileTheLogIsStuck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, log := newFake(t), stuck{read: make(chan struct{})}
+		f, log := newFakeCluster(t), blockedLogHandler{unblock: make(chan struct{})}
 		c := f.client(nil, WithLogger(slog.New(log)))
 		defer f.stop(c)
-		defer close(log.read)
+		defer close(log.unblock)
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		lost := h.Lost()
-		f.on(func(call) fault { return fault{hang: true} })
-		defer f.on(nil)
+		f.inject(func(fakeCall) fault { return fault{hang: true} })
+		defer f.inject(nil)
 		select {
 		case <-lost:
-		case <-time.After(ttlDefault):
+		case <-time.After(defaultTTL):
 			t.Error("the lock counts as held after its ttl")
 		}
 	})
@@ -260,45 +260,45 @@ func TestLossIsToldWhileTheLogIsStuck(t *testing.T) {
 
 // A client that is never idle must not keep the news of every lease that it has let run out.
 func TestLossesAreForgottenByABusyClient(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		s := must[*Handle](t)(c.Lock("first").Acquire(t.Context())).hold.s
-		f.slow(100 * time.Millisecond)
+		f.delayBatches(100 * time.Millisecond)
 		for i := range 100 {
-			must[*Handle](t)(c.Lock(name(i)).Acquire(t.Context(), WithLease(550*time.Millisecond)))
+			must[*Handle](t)(c.Lock(itemName(i)).Acquire(t.Context(), WithLease(550*time.Millisecond)))
 		}
 		s.lock()
 		defer s.unlock()
-		if len(s.early) > 2 {
-			t.Errorf("%d losses are kept", len(s.early))
+		if len(s.earlyLosses) > 2 {
+			t.Errorf("%d losses are kept", len(s.earlyLosses))
 		}
 	})
 }
 
 // HF-11.3: a release is no loss, nor is what becomes of the grant afterwards.
 func TestReleasedHandleHearsOfNoLaterLoss(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		outer := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithLease(time.Second)))
 		early := must[*Handle](t)(c.Lock("a").Acquire(outer.Context()))
 		late := must[*Handle](t)(c.Lock("a").Acquire(outer.Context()))
 		stays := must[*Handle](t)(c.Lock("a").Acquire(outer.Context()))
-		asked := early.Lost()
+		earlyLost := early.Lost()
 		wantErr(t, early.Release(t.Context()), nil)
 		wantErr(t, late.Release(t.Context()), nil)
 		<-outer.Lost()
 		wantErr(t, stays.Release(t.Context()), nil)
-		if isClosed(asked) || isClosed(late.Lost()) || !isClosed(stays.Lost()) {
-			t.Error(isClosed(asked), isClosed(late.Lost()), isClosed(stays.Lost()))
+		if isClosed(earlyLost) || isClosed(late.Lost()) || !isClosed(stays.Lost()) {
+			t.Error(isClosed(earlyLost), isClosed(late.Lost()), isClosed(stays.Lost()))
 		}
 	})
 }
 
 func TestDoThatOutlastsItsRunKeepsItsLock(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		goOn, done := make(chan struct{}), make(chan error)
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		resume, done := make(chan struct{}), make(chan error)
 		wantErr(t, c.Run(t.Context(), func(ctx context.Context) error {
 			go func() {
 				done <- c.Lock("a").Do(ctx, func(ctx context.Context, _ *Handle) error {
-					<-goOn
+					<-resume
 					return ctx.Err()
 				})
 			}()
@@ -306,7 +306,7 @@ func TestDoThatOutlastsItsRunKeepsItsLock(t *testing.T) {
 			return nil
 		}), nil)
 		during := f.held()
-		close(goOn)
+		close(resume)
 		wantErr(t, <-done, context.Canceled)
 		if during != 1 || f.held() != 0 {
 			t.Error(during, f.held())

@@ -15,117 +15,119 @@ import (
 )
 
 const (
-	marginLeast = 50 * time.Millisecond
-	// ratio is how many nanoseconds of the client's clock a millisecond of cluster time lasts at
+	minMargin = 50 * time.Millisecond
+	// nanosPerClusterMS is how many nanoseconds of the client's clock a millisecond of cluster time lasts at
 	// least: 0.99 of one, since the clocks may differ by 1 % (HF-2.9).
-	ratio        = 990_000
-	watchAtLeast = time.Second // how often deadlines are looked at, in case the machine slept
+	nanosPerClusterMS = 990_000
+	maxCheckInterval  = time.Second // how often deadlines are looked at, in case the machine slept
 )
 
 // session is one session: its life, what it holds and what it asks for. Everything behind mu may
 // be touched by any goroutine; those of its own are keepAlive, listen and sender, and a timer calls inspect.
 type session struct {
-	c     *Client
-	t     *transport.Transport
-	clock clock.Clock
-	id    uint64
-	ttl   time.Duration
-	epoch uint32
-	start time.Time
+	c         *Client
+	transport *transport.Transport
+	clock     clock.Clock
+	id        uint64
+	ttl       time.Duration
+	epoch     uint32
+	start     time.Time
 
 	ctx    context.Context // ends with the session
 	cancel context.CancelFunc
 
-	mu        sync.Mutex
-	ended     error       // why the session is over; nil while it lives
-	over      atomic.Bool // whether it is
-	lost      LostReason
-	anchor    time.Duration // the greatest of sent - T x 0.99 over all anchors
-	expires   int64         // deadline in cluster time, ms
-	renewed   time.Duration // when the last command was sent that is known to have renewed it
-	trip      time.Duration // smoothed round trip
-	atRisk    chan struct{} // closed while a renewal is overdue
-	risky     bool
-	watcher   *time.Timer   // calls inspect
-	look      time.Duration // when it looks at the deadlines next
-	lookTicks time.Duration // the same by ticks
+	mu               sync.Mutex
+	ended            error       // why the session is over; nil while it lives
+	done             atomic.Bool // whether it is
+	lost             LostReason
+	anchor           time.Duration // the greatest of sent - T x 0.99 over all anchors
+	deadlineMS       int64         // deadline in cluster time, ms
+	renewedAt        time.Duration // when the last command was sent that is known to have renewed it
+	rtt              time.Duration // smoothed round trip
+	atRisk           chan struct{} // closed while a renewal is overdue
+	isAtRisk         bool
+	checkTimer       *time.Timer   // calls inspect
+	nextCheck        time.Duration // when it looks at the deadlines next
+	nextCheckElapsed time.Duration // the same by ticks
 
-	owners atomic.Uint64
-	holds  map[int64]*hold
-	timed  timedHolds
-	early  map[int64]*v1.EventsResponse
-	// forsaken are the uses of grants that nobody has any more, until the service says that it has ended them.
-	forsaken map[int64]int
-	lowered  map[int64]*lowering // by grant
-	// loweredMost is how many there may be before those are forgotten that no answer can be about any more.
-	loweredMost int
+	lastOwner   atomic.Uint64
+	holds       map[int64]*hold
+	timed       deadlineHeap
+	earlyLosses map[int64]*v1.EventsResponse
+	// pendingReleases are the uses of grants that nobody has any more, until the service says that it has ended them.
+	pendingReleases map[int64]int
+	downgrades      map[int64]*downgrade // by grant
+	// pruneDowngradesAt is how many there may be before those are forgotten that no answer can be about any more.
+	pruneDowngradesAt int
 
 	batcher
-	stream
+	eventState
 }
 
 // openSession opens a session. It is retried with one nonce until ctx ends, so that a lost answer
 // leaves no second session behind.
 func openSession(ctx context.Context, c *Client) (*session, error) {
-	req := &v1.OpenSessionRequest{Namespace: c.cfg.namespace, Ttl: durationOut(c.cfg.ttl),
+	req := &v1.OpenSessionRequest{Namespace: c.cfg.namespace, Ttl: durationToProto(c.cfg.ttl),
 		Metadata: c.cfg.metadata, Nonce: newNonce()}
-	kind := transport.CallOptions{Pool: transport.ControlPool, Timeout: transport.AttemptTimeout}
-	answer, at, err := callWithRetry(ctx, c.transport, kind, "open session",
+	opts := transport.CallOptions{Pool: transport.ControlPool, Timeout: transport.AttemptTimeout}
+	resp, timing, err := callWithRetry(ctx, c.transport, opts, "open session",
 		func(ctx context.Context, svc *transport.Services) (*v1.OpenSessionResponse, error) {
 			return svc.Session().OpenSession(ctx, req)
 		})
 	if err != nil {
 		return nil, err
 	}
-	s := &session{c: c, t: c.transport, clock: c.cfg.clock,
-		id: answer.GetSessionId(), ttl: answer.GetTtl().AsDuration(),
-		epoch:  answer.GetCluster().GetEpoch(),
-		atRisk: make(chan struct{}),
-		holds:  make(map[int64]*hold),
-		early:  make(map[int64]*v1.EventsResponse), forsaken: make(map[int64]int),
-		lowered: make(map[int64]*lowering)}
+	s := &session{c: c, transport: c.transport, clock: c.cfg.clock,
+		id: resp.GetSessionId(), ttl: resp.GetTtl().AsDuration(),
+		epoch:       resp.GetCluster().GetEpoch(),
+		atRisk:      make(chan struct{}),
+		holds:       make(map[int64]*hold),
+		earlyLosses: make(map[int64]*v1.EventsResponse), pendingReleases: make(map[int64]int),
+		downgrades: make(map[int64]*downgrade)}
 	s.batcher.init()
 	s.start = time.Now()
 	if s.ttl <= 0 {
 		s.ttl = c.cfg.ttl
 	}
 	s.ctx, s.cancel = context.WithCancel(c.ctx)
-	s.trip = at.RTT
-	s.anchorLocked(at, answer.GetStamp(), answer.GetDeadlines())
+	s.rtt = timing.RTT
+	s.anchorLocked(timing, resp.GetStamp(), resp.GetDeadlines())
 	s.lock()
-	s.watcher = time.AfterFunc(0, s.inspect)
+	s.checkTimer = time.AfterFunc(0, s.checkDeadlines)
 	s.unlock()
 	c.wg.Go(s.keepAlive) // Close waits for the goroutines of every session there was
-	c.wg.Go(s.listen)
+	c.wg.Go(s.eventLoop)
 	return s, nil
 }
 
 // anchorLocked takes an answer to a command as an anchor: at the instant it was sent, cluster time
 // had not passed its stamp (HF-2.9). Every anchor bounds every deadline from below, so only the
 // greatest is kept.
-func (s *session) anchorLocked(at transport.Timing, stamp *v1.Stamp, d *v1.Deadlines) {
+func (s *session) anchorLocked(timing transport.Timing, stamp *v1.Stamp, d *v1.Deadlines) {
 	if stamp == nil {
 		return
 	}
-	anchor := at.Sent - time.Duration(stamp.GetTimeMs()*ratio)
+	anchor := timing.Sent - time.Duration(stamp.GetTimeMs()*nanosPerClusterMS)
 	if s.anchor == 0 || anchor > s.anchor {
 		s.anchor = anchor
 	}
-	s.trip += (at.RTT - s.trip) / 8
-	s.raiseLocked(d)
-	if d.GetSessionMs() > 0 && at.Sent >= s.renewed {
-		s.renewed = at.Sent
-		s.calmLocked()
+	s.rtt += (timing.RTT - s.rtt) / 8
+	s.extendDeadlineLocked(d)
+	if d.GetSessionMs() > 0 && timing.Sent >= s.renewedAt {
+		s.renewedAt = timing.Sent
+		s.clearRiskLocked()
 	}
 }
 
-// raiseLocked notes a deadline of the session; deadlines only rise.
-func (s *session) raiseLocked(d *v1.Deadlines) { s.expires = max(s.expires, d.GetSessionMs()) }
+// extendDeadlineLocked notes a deadline of the session; deadlines only rise.
+func (s *session) extendDeadlineLocked(d *v1.Deadlines) {
+	s.deadlineMS = max(s.deadlineMS, d.GetSessionMs())
+}
 
-// usableLocked is until when a deadline in cluster time may be relied on.
-func (s *session) usableLocked(deadlineMS int64) time.Duration {
-	margin := max(marginLeast, 2*s.trip) + s.c.cfg.safetyMargin
-	return s.anchor + time.Duration(deadlineMS*ratio) - margin
+// validUntilLocked is until when a deadline in cluster time may be relied on.
+func (s *session) validUntilLocked(deadlineMS int64) time.Duration {
+	margin := max(minMargin, 2*s.rtt) + s.c.cfg.safetyMargin
+	return s.anchor + time.Duration(deadlineMS*nanosPerClusterMS) - margin
 }
 
 func (s *session) hasEnded() bool {
@@ -134,12 +136,12 @@ func (s *session) hasEnded() bool {
 	return s.ended != nil
 }
 
-// overdueLocked is when a renewal counts as overdue.
-func (s *session) overdueLocked() time.Duration { return s.renewed + s.ttl/2 }
+// riskTimeLocked is when a renewal counts as overdue.
+func (s *session) riskTimeLocked() time.Duration { return s.renewedAt + s.ttl/2 }
 
-func (s *session) calmLocked() {
-	if s.risky {
-		s.risky = false
+func (s *session) clearRiskLocked() {
+	if s.isAtRisk {
+		s.isAtRisk = false
 		s.atRisk = make(chan struct{})
 	}
 }
@@ -147,11 +149,11 @@ func (s *session) calmLocked() {
 // keepAlive renews the session at a third of its ttl after the last command that renewed it, with
 // 10 % of jitter, and sooner again after a failure (HF-11.1).
 func (s *session) keepAlive() {
-	longest := max(100*time.Millisecond, s.ttl/6)
-	kind := transport.CallOptions{Pool: transport.ControlPool, BypassBreaker: true,
-		Timeout: min(transport.AttemptTimeout, longest), MaxTimeout: longest}
+	maxAttempt := max(100*time.Millisecond, s.ttl/6)
+	opts := transport.CallOptions{Pool: transport.ControlPool, BypassBreaker: true,
+		Timeout: min(transport.AttemptTimeout, maxAttempt), MaxTimeout: maxAttempt}
 	for failures := 0; ; {
-		if !s.rest(failures) {
+		if !s.sleepUntilRenewal(failures) {
 			return
 		}
 		if s.untilRenewal(failures) > s.ttl/10 {
@@ -160,7 +162,7 @@ func (s *session) keepAlive() {
 		s.lock()
 		req := &v1.RenewSessionRequest{SessionId: s.id, Acked: s.ackedLocked()}
 		s.unlock()
-		answer, at, err := callOnce(s.ctx, s.t, kind,
+		resp, timing, err := callOnce(s.ctx, s.transport, opts,
 			func(ctx context.Context, svc *transport.Services) (*v1.RenewSessionResponse, error) {
 				return svc.Session().RenewSession(ctx, req)
 			})
@@ -169,21 +171,21 @@ func (s *session) keepAlive() {
 		}
 		if err != nil {
 			failures++
-			s.refused(err)
+			s.checkSessionError(err)
 			continue
 		}
 		failures = 0
 		s.lock()
-		s.anchorLocked(at, answer.GetStamp(), answer.GetDeadlines())
-		s.followLocked()
+		s.anchorLocked(timing, resp.GetStamp(), resp.GetDeadlines())
+		s.moveStreamLocked()
 		s.unlock()
-		s.sameHistory(answer.GetCluster())
+		s.checkEpoch(resp.GetCluster())
 	}
 }
 
-// rest waits for the time of the next renewal, and says whether the session still lives. Its timer stands still while the
+// sleepUntilRenewal waits for the time of the next renewal, and says whether the session still lives. Its timer stands still while the
 // machine sleeps; inspect notices that.
-func (s *session) rest(failures int) bool {
+func (s *session) sleepUntilRenewal(failures int) bool {
 	var overdue <-chan struct{}
 	if failures == 0 {
 		s.lock()
@@ -208,46 +210,46 @@ func (s *session) untilRenewal(failures int) time.Duration {
 	s.lock()
 	defer s.unlock()
 	jitter := 0.9 + 0.2*rand.Float64()
-	due := s.renewed + time.Duration(float64(s.ttl/3)*jitter)
+	due := s.renewedAt + time.Duration(float64(s.ttl/3)*jitter)
 	return due - s.clock.Now()
 }
 
-// inspect raises the alarm when a renewal is overdue, and ends what has passed its deadline. It looks again
+// checkDeadlines raises the alarm when a renewal is overdue, and ends what has passed its deadline. It looks again
 // after a second at the latest, because timers stand still while the machine sleeps.
-func (s *session) inspect() {
+func (s *session) checkDeadlines() {
 	s.lock()
 	defer s.unlock()
 	if s.ended != nil {
 		return
 	}
 	now := s.clock.Now()
-	if s.usableLocked(s.expires) <= now {
-		s.loseLocked(LostExpired, "no renewal got through in time", true)
+	if s.validUntilLocked(s.deadlineMS) <= now {
+		s.markLostLocked(LostExpired, "no renewal got through in time", true)
 		return
 	}
-	if !s.risky && s.overdueLocked() <= now {
-		s.risky = true
+	if !s.isAtRisk && s.riskTimeLocked() <= now {
+		s.isAtRisk = true
 		close(s.atRisk)
-		s.logLocked(slog.LevelWarn, "renewal is overdue; locks are at risk", "last", now-s.renewed, "err", s.c.lastError())
+		s.logLocked(slog.LevelWarn, "renewal is overdue; locks are at risk", "last", now-s.renewedAt, "err", s.c.lastError())
 	}
-	next := min(now+watchAtLeast, s.usableLocked(s.expires))
-	if !s.risky {
-		next = min(next, s.overdueLocked())
+	next := min(now+maxCheckInterval, s.validUntilLocked(s.deadlineMS))
+	if !s.isAtRisk {
+		next = min(next, s.riskTimeLocked())
 	}
 	for len(s.timed) > 0 {
 		if first := s.timed[0]; first.checkLocked() == nil { // otherwise it is lost, and has left
-			next = min(next, first.usableLocked())
+			next = min(next, first.validUntilLocked())
 			break
 		}
 	}
-	s.look = max(next, now+time.Millisecond)
-	wait := s.look - now
-	at := s.ticks()
-	if next := s.impatientLocked(at); next > 0 {
-		wait = min(wait, max(next-at, time.Millisecond))
+	s.nextCheck = max(next, now+time.Millisecond)
+	wait := s.nextCheck - now
+	elapsed := s.elapsed()
+	if next := s.timeOutOpsLocked(elapsed); next > 0 {
+		wait = min(wait, max(next-elapsed, time.Millisecond))
 	}
-	s.lookTicks = at + wait
-	s.watcher.Reset(wait)
+	s.nextCheckElapsed = elapsed + wait
+	s.checkTimer.Reset(wait)
 }
 
 // logLocked logs beside the session: a handler that blocks must not keep it from renewing, nor from telling a loss.
@@ -255,8 +257,8 @@ func (s *session) logLocked(level slog.Level, message string, args ...any) {
 	s.c.wg.Go(func() { s.c.log.With("session", s.id).Log(context.Background(), level, message, args...) })
 }
 
-// refused looks at the error of any call of the session: some say that the session is over.
-func (s *session) refused(err error) {
+// checkSessionError looks at the error of any call of the session: some say that the session is over.
+func (s *session) checkSessionError(err error) {
 	e := asError(err)
 	if e == nil {
 		return
@@ -265,30 +267,30 @@ func (s *session) refused(err error) {
 	defer s.unlock()
 	switch e.Reason {
 	case ReasonSessionExpired:
-		s.loseLocked(lostByEnd(e.Ended), e.Message, false)
+		s.markLostLocked(lostReasonOf(e.Ended), e.Message, false)
 	case ReasonSessionNotFound:
-		s.loseLocked(LostForked, e.Message, false)
+		s.markLostLocked(LostForked, e.Message, false)
 	}
 }
 
-// sameHistory ends the session if the cluster was restored since it was opened (HF-6.2).
-func (s *session) sameHistory(ref *v1.ClusterRef) {
+// checkEpoch ends the session if the cluster was restored since it was opened (HF-6.2).
+func (s *session) checkEpoch(ref *v1.ClusterRef) {
 	if ref.GetClusterId() == "" || ref.GetEpoch() <= s.epoch {
 		return
 	}
 	s.lock()
 	defer s.unlock()
-	s.loseLocked(LostForked, fmt.Sprintf("epoch %d began", ref.GetEpoch()), false)
+	s.markLostLocked(LostForked, fmt.Sprintf("epoch %d began", ref.GetEpoch()), false)
 }
 
-// lostByEnd is why what the session held was lost, by the reason of its end.
-func lostByEnd(ended EndReason) LostReason {
-	return lostReasonIn(v1.EndReason(v1.EndReason_value["END_REASON_"+string(ended)]))
+// lostReasonOf is why what the session held was lost, by the reason of its end.
+func lostReasonOf(ended EndReason) LostReason {
+	return lostReasonFromProto(v1.EndReason(v1.EndReason_value["END_REASON_"+string(ended)]))
 }
 
-// loseLocked ends the session for good: what it held is lost, what it asked for fails, and if the
+// markLostLocked ends the session for good: what it held is lost, what it asked for fails, and if the
 // server may not know yet it is told, so that the next in line need not wait for the deadline.
-func (s *session) loseLocked(reason LostReason, detail string, tell bool) {
+func (s *session) markLostLocked(reason LostReason, detail string, notifyServer bool) {
 	if s.ended != nil {
 		return
 	}
@@ -298,7 +300,7 @@ func (s *session) loseLocked(reason LostReason, detail string, tell bool) {
 	if reason != LostClosed {
 		s.logLocked(slog.LevelError, "session is lost", "reason", reason, "detail", detail)
 	}
-	if tell {
+	if notifyServer {
 		s.c.wg.Go(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), releaseGrace) // Close waits for it
 			defer cancel()
@@ -310,36 +312,36 @@ func (s *session) loseLocked(reason LostReason, detail string, tell bool) {
 // endLocked stops everything of the session in this process.
 func (s *session) endLocked(err error, reason LostReason, detail string) {
 	s.ended = err
-	s.over.Store(true)
+	s.done.Store(true)
 	for _, h := range s.holds {
-		h.loseLocked(reason, detail)
+		h.markLostLocked(reason, detail)
 	}
 	s.failAllLocked(err)
-	s.watcher.Stop()
+	s.checkTimer.Stop()
 	s.cancel()
 }
 
 // close ends the session and gives everything back.
 func (s *session) close(ctx context.Context) error {
 	s.lock()
-	over := s.ended != nil
-	if !over {
+	ended := s.ended != nil
+	if !ended {
 		s.endLocked(errClosed(), LostClosed, "the client was closed")
 	}
 	s.unlock()
-	if over {
+	if ended {
 		return nil
 	}
-	ctx, cancel := graceful(ctx, s.c.cfg.callTimeout)
+	ctx, cancel := withReleaseGrace(ctx, s.c.cfg.callTimeout)
 	defer cancel()
 	return s.closeAtServer(ctx, false)
 }
 
 func (s *session) closeAtServer(ctx context.Context, abandon bool) error {
-	kind := transport.CallOptions{Pool: transport.ControlPool, BypassBreaker: true,
+	opts := transport.CallOptions{Pool: transport.ControlPool, BypassBreaker: true,
 		Timeout: transport.AttemptTimeout}
 	req := &v1.CloseSessionRequest{SessionId: s.id, Abandon: abandon}
-	_, _, err := callWithRetry(ctx, s.t, kind, fmt.Sprintf("close session %d", s.id),
+	_, _, err := callWithRetry(ctx, s.transport, opts, fmt.Sprintf("close session %d", s.id),
 		func(ctx context.Context, svc *transport.Services) (*v1.CloseSessionResponse, error) {
 			return svc.Session().CloseSession(ctx, req)
 		})
@@ -350,9 +352,9 @@ func (s *session) closeAtServer(ctx context.Context, abandon bool) error {
 	return err
 }
 
-// graceful is the context of a release: the caller's; but if that ends sooner, 5 s from now (HF-11.9).
-func graceful(ctx context.Context, most time.Duration) (context.Context, context.CancelFunc) {
-	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(most, releaseGrace))
+// withReleaseGrace is the context of a release: the caller's; but if that ends sooner, 5 s from now (HF-11.9).
+func withReleaseGrace(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(timeout, releaseGrace))
 	grace, expire := context.WithCancelCause(grace)
 	start := time.Now()
 	stop := context.AfterFunc(ctx, func() {

@@ -15,7 +15,7 @@ import (
 
 // HF-11.1: a session is renewed at a third of its ttl, with 10 % jitter, and by nothing else.
 func TestSessionIsRenewed(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		time.Sleep(10 * time.Minute)
 		if h.Check() != nil || isClosed(h.AtRisk()) {
@@ -24,7 +24,7 @@ func TestSessionIsRenewed(t *testing.T) {
 		if n := f.count("RenewSession"); n < 54 || n > 67 {
 			t.Fatalf("%d renewals in 10 minutes at a ttl of 30 s", n)
 		}
-		if n := f.answers(); n > 0 {
+		if n := f.dedupEntries(); n > 0 {
 			t.Errorf("%d answers are kept that the client has had", n)
 		}
 	})
@@ -32,7 +32,7 @@ func TestSessionIsRenewed(t *testing.T) {
 
 // Every command renews; a busy session needs no renewals of its own.
 func TestCommandsRenewToo(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		for range 100 {
 			h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 			time.Sleep(3 * time.Second)
@@ -46,9 +46,9 @@ func TestCommandsRenewToo(t *testing.T) {
 
 // HF-11.3: first at risk, then lost, before the server ends the session; and that is final.
 func TestLossWhenRenewalsFail(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithLockDelay(time.Second)))
-		waiting := acquireLater(c, "a")
+		waiting := acquireAsync(c, "a")
 		work, stop := h.Bind(t.Context())
 		defer stop()
 		synctest.Wait()
@@ -62,7 +62,7 @@ func TestLossWhenRenewalsFail(t *testing.T) {
 			t.Errorf("at risk is not lost: %v", h.Check())
 		}
 		<-h.Lost()
-		usable := 30*time.Second*99/100 - marginLeast
+		usable := 30*time.Second*99/100 - minMargin
 		if d := time.Since(start); d > usable || d < usable-time.Second {
 			t.Errorf("lost after %v, usable for %v", d, usable)
 		}
@@ -96,7 +96,7 @@ func TestLossWhenRenewalsFail(t *testing.T) {
 }
 
 func TestRiskPasses(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		f.setDown("n1", true)
 		<-h.AtRisk()
@@ -111,7 +111,7 @@ func TestRiskPasses(t *testing.T) {
 // HF-11.2: the clock decides at every use, not only the timer.
 func TestCheckLooksAtTheClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(t)
+		f := newFakeCluster(t)
 		clk := &jumpClock{fakeClock: fakeClock{f.start}}
 		c := f.client(nil, withClock(clk))
 		defer f.stop(c)
@@ -133,10 +133,10 @@ func (c *jumpClock) Now() time.Duration { return c.fakeClock.Now() + c.ahead }
 
 // HF-2.9: an answer bounds deadlines from the instant its command was sent, not from its arrival.
 func TestSlowAnswersAnchorAtTheirSending(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		f.on(func(k call) fault {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		f.inject(func(k fakeCall) fault {
 			if k.method == "OpenSession" {
-				return fault{before: time.Second, after: time.Second}
+				return fault{requestDelay: time.Second, responseDelay: time.Second}
 			}
 			return fault{hang: k.method == "RenewSession" || k.method == "Events"}
 		})
@@ -160,26 +160,26 @@ func TestAnchors(t *testing.T) {
 		s.anchorLocked(transport.Timing{Sent: sent, RTT: took}, &v1.Stamp{TimeMs: ms}, &v1.Deadlines{})
 	}
 	at(10*time.Second, 0, 5_000)
-	if got := s.usableLocked(35_000); got != 10*time.Second+29_700*time.Millisecond-marginLeast {
+	if got := s.validUntilLocked(35_000); got != 10*time.Second+29_700*time.Millisecond-minMargin {
 		t.Fatal(got)
 	}
 	at(11*time.Second, 0, 6_500) // cluster time ran ahead: the older anchor is the better one
-	if got := s.usableLocked(35_000); got != 10*time.Second+29_700*time.Millisecond-marginLeast {
+	if got := s.validUntilLocked(35_000); got != 10*time.Second+29_700*time.Millisecond-minMargin {
 		t.Fatal(got)
 	}
 	at(21*time.Second, 0, 15_000) // cluster time stood still for a while: the newer one is
-	if got := s.usableLocked(35_000); got != 21*time.Second+19_800*time.Millisecond-marginLeast {
+	if got := s.validUntilLocked(35_000); got != 21*time.Second+19_800*time.Millisecond-minMargin {
 		t.Fatal(got)
 	}
 	s.anchorLocked(transport.Timing{Sent: time.Hour}, nil, &v1.Deadlines{SessionMs: 99_000}) // errors alone
-	if got := s.usableLocked(35_000); got != 21*time.Second+19_800*time.Millisecond-marginLeast {
+	if got := s.validUntilLocked(35_000); got != 21*time.Second+19_800*time.Millisecond-minMargin {
 		t.Fatal("an answer without a stamp anchored", got)
 	}
 }
 
 // HF-2.5: a lease runs out unless it is renewed, and takes nothing else with it.
 func TestTimedLock(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		other := must[*Handle](t)(c.Lock("other").Acquire(t.Context()))
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithLease(4*time.Second)))
 		for range 5 {
@@ -190,7 +190,7 @@ func TestTimedLock(t *testing.T) {
 		}
 		start := time.Now()
 		<-h.Lost()
-		want := 4*time.Second*99/100 - marginLeast
+		want := 4*time.Second*99/100 - minMargin
 		if d := time.Since(start); d > want || d < want-10*time.Millisecond {
 			t.Errorf("lost after %v, want %v", d, want)
 		}
@@ -206,7 +206,7 @@ func TestTimedLock(t *testing.T) {
 func TestOwnerAcquiresAgainWhatHasJustRunOut(t *testing.T) {
 	lease, maxHold, none := WithLease(4*time.Second), WithMaxHold(4*time.Second), WithPriority(0)
 	for _, limits := range [][2]AcquireOption{{lease, none}, {lease, lease}, {maxHold, maxHold}} {
-		inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 			other := must[*Handle](t)(c.Lock("other").Acquire(t.Context()))
 			first := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(other.Owner()), limits[0]))
 			<-first.Lost()
@@ -226,7 +226,7 @@ func TestOwnerAcquiresAgainWhatHasJustRunOut(t *testing.T) {
 }
 
 func TestSafetyMargin(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		f.setDown("n1", true)
 		start := time.Now()
@@ -239,7 +239,7 @@ func TestSafetyMargin(t *testing.T) {
 }
 
 func TestRevokedLock(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		other := must[*Handle](t)(c.Lock("b").Acquire(h.Context()))
 		synctest.Wait()
@@ -265,7 +265,7 @@ func TestRevokedLock(t *testing.T) {
 
 // HF-11.3: a conversion that ends with its grant is a loss, though the event that tells so comes after it.
 func TestConversionThatEndsWithItsGrantIsALoss(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
 		must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
 		upgraded := make(chan error, 1)
@@ -282,7 +282,7 @@ func TestConversionThatEndsWithItsGrantIsALoss(t *testing.T) {
 
 // HF-6.2: a cluster that was restored has ended all sessions, and says so by its epoch.
 func TestRestoredClusterIsAFork(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		f.mu.Lock()
 		f.epoch = 2
@@ -295,9 +295,9 @@ func TestRestoredClusterIsAFork(t *testing.T) {
 }
 
 func TestUnknownSessionIsAFork(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.on(func(k call) fault {
+		f.inject(func(k fakeCall) fault {
 			if k.method != "RenewSession" {
 				return fault{}
 			}
@@ -313,7 +313,7 @@ func TestUnknownSessionIsAFork(t *testing.T) {
 
 // The context of a handle does not end with the deadline of its wait.
 func TestHandleOutlivesTheWait(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		h := must[*Handle](t)(c.Lock("a").Acquire(ctx))
@@ -326,9 +326,9 @@ func TestHandleOutlivesTheWait(t *testing.T) {
 
 // An acquire whose wait outlasts what the service allows is asked for again.
 func TestEndlessWaitOutlivesTheServersLimit(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		got := acquireLater(c, "a")
+		got := acquireAsync(c, "a")
 		synctest.Wait()
 		f.endWaits(v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED)
 		synctest.Wait()
@@ -340,7 +340,7 @@ func TestEndlessWaitOutlivesTheServersLimit(t *testing.T) {
 }
 
 func TestEndlessConversionOutlivesTheServersLimit(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		a := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
 		b := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
 		done := make(chan error, 1)
@@ -356,10 +356,10 @@ func TestEndlessConversionOutlivesTheServersLimit(t *testing.T) {
 }
 
 func TestCallersWaitForOneSession(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		f.on(func(k call) fault {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		f.inject(func(k fakeCall) fault {
 			if k.method == "OpenSession" {
-				return fault{before: 2 * time.Second}
+				return fault{requestDelay: 2 * time.Second}
 			}
 			return fault{}
 		})
@@ -367,7 +367,7 @@ func TestCallersWaitForOneSession(t *testing.T) {
 		defer cancel()
 		_, err := c.Lock("a").Acquire(ctx) // gives up, and takes the attempt with it
 		wantErr(t, err, context.DeadlineExceeded)
-		one, two := acquireLater(c, "a"), acquireLater(c, "b")
+		one, two := acquireAsync(c, "a"), acquireAsync(c, "b")
 		a, b := <-one, <-two
 		if a.err != nil || b.err != nil || a.h.SessionID() != b.h.SessionID() {
 			t.Fatal(a.err, b.err)
@@ -376,15 +376,15 @@ func TestCallersWaitForOneSession(t *testing.T) {
 }
 
 func TestNoTTLMeansTheDefault(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		if h := must[*Handle](t)(c.Lock("a").Acquire(t.Context())); h.hold.s.ttl != ttlDefault {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		if h := must[*Handle](t)(c.Lock("a").Acquire(t.Context())); h.hold.s.ttl != defaultTTL {
 			t.Fatal(h.hold.s.ttl)
 		}
 	}, WithTTL(0))
 }
 
 func TestShortTTLIsRenewedInTime(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		time.Sleep(time.Minute)
 		if h.Check() != nil {

@@ -11,29 +11,29 @@ import (
 
 // An inner handle takes nothing away from the outer one.
 func TestNothingIsLoweredThatAnotherHandleReliesOn(t *testing.T) {
-	for about, lower := range map[string]func(context.Context, *Handle) error{
+	for name, weaken := range map[string]func(context.Context, *Handle) error{
 		"downgrade":  func(ctx context.Context, h *Handle) error { return h.Downgrade(ctx) },
 		"conversion": func(ctx context.Context, h *Handle) error { return h.Convert(ctx, "a", IntentionShared) },
 		"drop":       func(ctx context.Context, h *Handle) error { return h.Drop(ctx, "a") },
 	} {
-		inBubble(t, func(t *testing.T, f *fake, c *Client) {
+		withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 			outer := must[*Handle](t)(c.LockAll(t.Context(), c.Lock("a"), c.Lock("b")))
 			inner := must[*Handle](t)(c.LockAll(outer.Context(), c.Lock("a"), c.Lock("b")))
 			calls := f.count("Execute")
-			if err := lower(t.Context(), inner); err != nil {
-				t.Fatalf("%s: %v", about, err)
+			if err := weaken(t.Context(), inner); err != nil {
+				t.Fatalf("%s: %v", name, err)
 			}
 			if n := f.count("Execute"); n != calls || inner.Claims()[0] != (Claim{"a", Exclusive}) {
-				t.Errorf("%s: %d calls; the lock is shown as %v", about, n-calls, inner.Claims())
+				t.Errorf("%s: %d calls; the lock is shown as %v", name, n-calls, inner.Claims())
 			}
 			if err := inner.Release(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			if err := lower(t.Context(), outer); err != nil {
-				t.Fatalf("%s: %v", about, err)
+			if err := weaken(t.Context(), outer); err != nil {
+				t.Fatalf("%s: %v", name, err)
 			}
 			if n := f.count("Execute"); n == calls || outer.Claims()[0] == (Claim{"a", Exclusive}) {
-				t.Errorf("%s: the only handle changes nothing", about)
+				t.Errorf("%s: the only handle changes nothing", name)
 			}
 		})
 	}
@@ -41,7 +41,7 @@ func TestNothingIsLoweredThatAnotherHandleReliesOn(t *testing.T) {
 
 // What gives and takes only gives.
 func TestAnotherHandleKeepsItsModeInAConversion(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		outer := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
 		inner := must[*Handle](t)(c.Lock("a").Shared().Acquire(outer.Context()))
 		if err := inner.Convert(t.Context(), "a", IntentionExclusive); err != nil {
@@ -55,25 +55,25 @@ func TestAnotherHandleKeepsItsModeInAConversion(t *testing.T) {
 
 // A handle that comes while a lowering waits for its turn keeps what it has.
 func TestLoweringThatWaitsForItsTurn(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		outer := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		s := outer.hold.s
 		s.lock()
-		turn := outer.hold.conversionsLocked()
+		permit := outer.hold.convertPermitLocked()
 		s.unlock()
-		<-turn
-		lowered := make(chan error)
-		go func() { lowered <- outer.Downgrade(t.Context()) }()
+		<-permit
+		done := make(chan error)
+		go func() { done <- outer.Downgrade(t.Context()) }()
 		synctest.Wait()
 		inner := must[*Handle](t)(c.Lock("a").Acquire(outer.Context()))
-		turn <- struct{}{}
-		if err := <-lowered; err != nil {
+		permit <- struct{}{}
+		if err := <-done; err != nil {
 			t.Fatal(err)
 		}
 		if inner.Claims()[0].Mode != Exclusive || f.mode(inner.GrantID()) != v1.Mode_MODE_EXCLUSIVE {
 			t.Error("it was taken from the one who came")
 		}
-		if len(turn) != 1 {
+		if len(permit) != 1 {
 			t.Error("nobody may convert any more")
 		}
 	})
@@ -89,10 +89,10 @@ func TestDeadlineDuringAConversionThroughSIX(t *testing.T) {
 		{time.Second, context.DeadlineExceeded, v1.Mode_MODE_SHARED},
 		{3 * time.Second, nil, v1.Mode_MODE_INTENTION_EXCLUSIVE},
 	} {
-		inBubble(t, func(t *testing.T, f *fake, c *Client) {
-			listening(t, c)
+		withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+			awaitEventStream(t, c)
 			h := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
-			f.slow(2 * time.Second) // each step
+			f.delayBatches(2 * time.Second) // each step
 			time.AfterFunc(time.Second/2, func() {
 				if got := f.mode(h.GrantID()); got != v1.Mode_MODE_SHARED_INTENTION_EXCLUSIVE {
 					t.Errorf("mode before the response is %v", got)

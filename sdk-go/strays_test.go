@@ -7,24 +7,24 @@ import (
 	"time"
 )
 
-// stray has a wait for "a" granted, given up and forgotten, and no event tell of it. It returns a handle of its owner.
-func stray(t *testing.T, f *fake, c *Client, opts ...AcquireOption) *Handle {
+// createOrphan has a wait for "a" granted, given up and forgotten, and no event tell of it. It returns a handle of its owner.
+func createOrphan(t *testing.T, f *fakeCluster, c *Client, opts ...AcquireOption) *Handle {
 	t.Helper()
-	f.on(func(k call) fault { return fault{hang: k.method == "Events"} })
+	f.inject(func(k fakeCall) fault { return fault{hang: k.method == "Events"} })
 	a := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 	b := must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
 	ctx, cancel := context.WithCancel(b.Context())
 	defer cancel()
-	given := make(chan error)
+	errs := make(chan error)
 	go func() {
 		_, err := c.Lock("a", WithOwner(b.Owner())).Acquire(ctx, opts...)
-		given <- err
+		errs <- err
 	}()
 	synctest.Wait()
 	_ = a.Release(t.Context())
-	f.forget()
+	f.evictDedupEntries()
 	cancel()
-	wantErr(t, <-given, context.Canceled)
+	wantErr(t, <-errs, context.Canceled)
 	synctest.Wait()
 	if f.held() != 2 {
 		t.Fatal("the test wants it to be granted")
@@ -34,15 +34,15 @@ func stray(t *testing.T, f *fake, c *Client, opts ...AcquireOption) *Handle {
 
 // HF-7.5, HF-11.6: a grant that nothing tells of is found by a read, though that fails at first; then the reading ends.
 func TestStrayIsReleased(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		b := stray(t, f, c)
-		f.on(func(k call) fault { return fault{hang: k.method == "Events" || k.method == "GetLock" && k.n == 1} })
-		time.Sleep(20 * strayPause)
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		b := createOrphan(t, f, c)
+		f.inject(func(k fakeCall) fault { return fault{hang: k.method == "Events" || k.method == "GetLock" && k.n == 1} })
+		time.Sleep(20 * orphanSweepInterval)
 		if f.held() != 1 || b.Check() != nil {
 			t.Fatalf("%d are held", f.held())
 		}
 		reads := f.count("GetLock")
-		time.Sleep(20 * strayPause)
+		time.Sleep(20 * orphanSweepInterval)
 		if more := f.count("GetLock") - reads; more > 0 {
 			t.Errorf("%d reads after it was found", more)
 		}
@@ -51,24 +51,24 @@ func TestStrayIsReleased(t *testing.T) {
 
 // A stray that its owner has re-entered is left alone while the answer is under way, and while the handle is held.
 func TestStrayThatIsReentered(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		b := stray(t, f, c)
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		b := createOrphan(t, f, c)
 		next := f.count("Execute") + 1
-		f.on(func(k call) fault {
+		f.inject(func(k fakeCall) fault {
 			if k.method == "Execute" && k.n == next {
-				return fault{after: 5 * strayPause / 2}
+				return fault{responseDelay: 5 * orphanSweepInterval / 2}
 			}
 			return fault{hang: k.method == "Events"}
 		})
 		a := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(b.Owner())))
-		time.Sleep(10 * strayPause)
+		time.Sleep(10 * orphanSweepInterval)
 		if f.held() != 2 || a.Check() != nil {
 			t.Fatal("what its owner has acquired again was released")
 		}
 		if err := a.Release(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(10 * strayPause)
+		time.Sleep(10 * orphanSweepInterval)
 		if f.held() != 1 {
 			t.Error("the lock is held for ever")
 		}
@@ -78,10 +78,10 @@ func TestStrayThatIsReentered(t *testing.T) {
 // An acquire that re-enters a stray with a longest hold is given back and asked anew, but leaves its owner idle between
 // the tries: only then is the stray released.
 func TestStrayThatRunsOutIsNotAskedForWithoutEnd(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		b := stray(t, f, c, WithMaxHold(time.Hour))
-		f.on(func(k call) fault { return fault{hang: k.method == "Events", before: 7 * time.Millisecond} })
-		ctx, cancel := context.WithTimeout(b.Context(), 30*strayPause)
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		b := createOrphan(t, f, c, WithMaxHold(time.Hour))
+		f.inject(func(k fakeCall) fault { return fault{hang: k.method == "Events", requestDelay: 7 * time.Millisecond} })
+		ctx, cancel := context.WithTimeout(b.Context(), 30*orphanSweepInterval)
 		defer cancel()
 		calls := f.count("Execute")
 		_, err := c.Lock("a").Acquire(ctx, WithOwner(b.Owner()))

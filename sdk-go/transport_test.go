@@ -22,15 +22,15 @@ import (
 
 // With nobody left who wants a session, none is asked for.
 func TestNobodyWantsASession(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.setDown("n1", true)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := c.Lock("a").Acquire(ctx)
 		wantErr(t, err, context.DeadlineExceeded)
-		before := f.dialled("n1")
+		before := f.dialCount("n1")
 		time.Sleep(time.Minute)
-		if n := f.dialled("n1"); n != before {
+		if n := f.dialCount("n1"); n != before {
 			t.Fatalf("dialled %d times for nobody", n-before)
 		}
 	})
@@ -38,7 +38,7 @@ func TestNobodyWantsASession(t *testing.T) {
 
 func TestAnotherEndpointIsTried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(t)
+		f := newFakeCluster(t)
 		c := f.client([]string{"n1", "n2", "n3"})
 		defer f.stop(c)
 		f.setDown("n3", true)
@@ -56,7 +56,7 @@ func TestAnotherEndpointIsTried(t *testing.T) {
 
 // HF-11.7: an answer of an older epoch, or of another cluster, is refused.
 func TestFallingEpochIsRefused(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.epoch = 5
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		f.mu.Lock()
@@ -78,7 +78,7 @@ func TestFallingEpochIsRefused(t *testing.T) {
 }
 
 func TestForeignClusterIsRefused(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		f.mu.Lock()
 		f.clusterID = "c2"
@@ -93,25 +93,25 @@ func TestForeignClusterIsRefused(t *testing.T) {
 
 // HF-11.1: calls that hang do not stand in the way of renewals.
 func TestRenewalsPassHangingCalls(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.on(func(k call) fault { return fault{hang: k.method == "Execute"} })
-		acquireLater(c, "b")
+		f.inject(func(k fakeCall) fault { return fault{hang: k.method == "Execute"} })
+		acquireAsync(c, "b")
 		time.Sleep(2 * time.Minute)
 		if h.Check() != nil || isClosed(h.AtRisk()) {
 			t.Fatal(h.Check())
 		}
-		f.on(nil)
+		f.inject(nil)
 	})
 }
 
 // A node that fails is skipped, and asked again with one probe after a while.
 func TestBreakerSkipsASickNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(t)
+		f := newFakeCluster(t)
 		c := f.client([]string{"n1"})
 		defer f.stop(c)
-		f.on(func(k call) fault {
+		f.inject(func(k fakeCall) fault {
 			if k.method == "OpenSession" {
 				return fault{err: wireError(connect.CodeUnavailable, &v1.Error{
 					Reason: v1.ErrorReason_ERROR_REASON_NO_QUORUM, Message: "no quorum"})}
@@ -145,7 +145,7 @@ func TestEndpoints(t *testing.T) {
 }
 
 func TestErrorsReadWell(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		must[*Handle](t)(c.Lock("orders/42").Acquire(t.Context()))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -159,13 +159,13 @@ func TestErrorsReadWell(t *testing.T) {
 
 // The end of a call says nothing about why it had to end: an attempt that it cut short least of all.
 func TestWhatWentWrongBeforeTheEndIsTold(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		asked := 0
-		f.on(func(k call) fault {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		calls := 0
+		f.inject(func(k fakeCall) fault {
 			if k.method != "GetLock" {
 				return fault{}
 			}
-			if asked++; asked == 1 {
+			if calls++; calls == 1 {
 				return fault{err: wireError(connect.CodeUnavailable, &v1.Error{
 					Reason: v1.ErrorReason_ERROR_REASON_NO_QUORUM, Message: "there is no quorum"})}
 			}
@@ -174,17 +174,17 @@ func TestWhatWentWrongBeforeTheEndIsTold(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := c.GetLock(ctx, "a")
-		if asked != 2 || err == nil || !strings.Contains(err.Error(), "there is no quorum") {
-			t.Fatal(asked, err)
+		if calls != 2 || err == nil || !strings.Contains(err.Error(), "there is no quorum") {
+			t.Fatal(calls, err)
 		}
-		f.on(nil)
+		f.inject(nil)
 	})
 }
 
 // Without TLS batches go over HTTP/1.1, on connections that are used again and of which as many stay as there
 // may be batches in flight, and the rest over HTTP/2. A session that does nothing has one connection; reads have another.
 func TestBatchesHaveConnectionsOfTheirOwn(t *testing.T) {
-	f := newFake(t)
+	f := newFakeCluster(t)
 	mux := http.NewServeMux()
 	mux.Handle(holdfastv1connect.NewLockServiceHandler(f))
 	mux.Handle(holdfastv1connect.NewSessionServiceHandler(f))
@@ -220,7 +220,7 @@ func TestBatchesHaveConnectionsOfTheirOwn(t *testing.T) {
 	for i := range 100 {
 		wg.Go(func() {
 			for range 5 {
-				h, err := c.Lock(name(i)).Acquire(t.Context())
+				h, err := c.Lock(itemName(i)).Acquire(t.Context())
 				if err != nil {
 					t.Error(err)
 					return

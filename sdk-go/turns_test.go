@@ -13,15 +13,15 @@ import (
 
 // HF-11.12: five turns of a second are more than an attempt may take, and none is repeated.
 func TestCallsTakeTurns(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		f.on(func(call) fault { return fault{before: time.Second} })
-		begun, errs := time.Now(), make([]error, 5*transport.ConcurrencyLimit)
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		f.inject(func(fakeCall) fault { return fault{requestDelay: time.Second} })
+		start, errs := time.Now(), make([]error, 5*transport.ConcurrencyLimit)
 		var all sync.WaitGroup
 		for i := range errs {
 			all.Go(func() { _, errs[i] = c.GetLock(t.Context(), "a") })
 		}
 		all.Wait()
-		if took, err := time.Since(begun), errors.Join(errs...); took != 5*time.Second || f.count("GetLock") != len(errs) || err != nil {
+		if took, err := time.Since(start), errors.Join(errs...); took != 5*time.Second || f.count("GetLock") != len(errs) || err != nil {
 			t.Errorf("%d calls in %v, %v; want %d in 5s", f.count("GetLock"), took, err, len(errs))
 		}
 	})
@@ -29,8 +29,8 @@ func TestCallsTakeTurns(t *testing.T) {
 
 // HF-11.12
 func TestFullLanesHoldUpNobodyElseAndAreLeftWithOneReason(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		f.on(func(k call) fault { return fault{hang: k.method == "GetLock" || k.method == "Renew"} })
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		f.inject(func(k fakeCall) fault { return fault{hang: k.method == "GetLock" || k.method == "Renew"} })
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		errs := make([]error, 4*transport.ConcurrencyLimit)
@@ -50,15 +50,15 @@ func TestFullLanesHoldUpNobodyElseAndAreLeftWithOneReason(t *testing.T) {
 				t.Fatalf("got %v (%v), with a turn or without", reasonOf(err), err)
 			}
 		}
-		f.on(nil)
+		f.inject(nil)
 		must[*LockInfo](t)(c.GetLock(t.Context(), "a"))
 	})
 }
 
 // A caller who went away was told that the service is unavailable.
 func TestReadsThatAreCancelledBlameNobody(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		f.on(func(call) fault { return fault{hang: true} })
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		f.inject(func(fakeCall) fault { return fault{hang: true} })
 		ctx, cancel := context.WithCancel(t.Context())
 		errs := make([]error, 2*transport.ConcurrencyLimit)
 		var all sync.WaitGroup
@@ -68,7 +68,7 @@ func TestReadsThatAreCancelledBlameNobody(t *testing.T) {
 		synctest.Wait()
 		cancel()
 		all.Wait()
-		f.on(nil)
+		f.inject(nil)
 		for _, err := range errs {
 			if reasonOf(err) != ReasonCancelled || !errors.Is(err, context.Canceled) || errors.Is(err, ErrUnavailable) {
 				t.Fatalf("got %v (%v), with a turn or without", reasonOf(err), err)
@@ -79,8 +79,8 @@ func TestReadsThatAreCancelledBlameNobody(t *testing.T) {
 
 // HF-11.9, HF-11.12: a release outlasts its caller, so what ends it is the time.
 func TestReleasesWhoseGraceIsOverAreUnavailable(t *testing.T) {
-	inBubble(t, func(t *testing.T, f *fake, c *Client) {
-		f.on(func(call) fault { return fault{hang: true} })
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		f.inject(func(fakeCall) fault { return fault{hang: true} })
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		errs := make([]error, 3*transport.ConcurrencyLimit)
@@ -89,7 +89,7 @@ func TestReleasesWhoseGraceIsOverAreUnavailable(t *testing.T) {
 			all.Go(func() { _, errs[i] = c.ReleaseDetached(ctx, GrantRef{SessionID: 1, GrantID: 1}) })
 		}
 		all.Wait()
-		f.on(nil)
+		f.inject(nil)
 		for _, err := range errs {
 			if reasonOf(err) != ReasonUnavailable {
 				t.Fatalf("got %v (%v), with a turn or without", reasonOf(err), err)

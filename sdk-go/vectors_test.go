@@ -15,8 +15,8 @@ import (
 
 // The vectors of conformance/vectors are shared by all SDKs; breaker.json is run by TestBreakerVectors.
 
-// vectors reads a file of them.
-func vectors[T any](t *testing.T, name string) T {
+// loadVectors reads a file of them.
+func loadVectors[T any](t *testing.T, name string) T {
 	t.Helper()
 	data, err := os.ReadFile("../conformance/vectors/" + name)
 	if err != nil {
@@ -29,63 +29,63 @@ func vectors[T any](t *testing.T, name string) T {
 	return all
 }
 
-func msOf(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
+func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 
-// between draws often and sees that what came lies within the bounds, and nearly fills them.
-func between(t *testing.T, draw func() time.Duration, least, most time.Duration) {
+// checkRange draws often and sees that what came lies within the bounds, and nearly fills them.
+func checkRange(t *testing.T, draw func() time.Duration, lower, upper time.Duration) {
 	t.Helper()
 	low, high := draw(), time.Duration(0)
 	for range 2000 {
 		d := draw()
 		low, high = min(low, d), max(high, d)
 	}
-	slack := (most - least) / 20
-	if low < least || high > most || low > least+slack || high < most-slack {
-		t.Errorf("between %v and %v, want between %v and %v", low, high, least, most)
+	slack := (upper - lower) / 20
+	if low < lower || high > upper || low > lower+slack || high < upper-slack {
+		t.Errorf("between %v and %v, want between %v and %v", low, high, lower, upper)
 	}
 }
 
 // HF-11.7
 func TestBackoffVectors(t *testing.T) {
-	all := vectors[struct {
+	all := loadVectors[struct {
 		Cases []struct {
 			Failures     int
 			RetryAfterMS int64 `json:"retry_after_ms"`
-			LeastMS      int64 `json:"least_ms"`
-			MostMS       int64 `json:"most_ms"`
+			MinMS        int64 `json:"least_ms"`
+			MaxMS        int64 `json:"most_ms"`
 		}
 	}](t, "backoff.json")
 	for _, c := range all.Cases {
-		err := &Error{RetryAfter: msOf(c.RetryAfterMS)}
-		between(t, func() time.Duration { return retryDelay(c.Failures, err) }, msOf(c.LeastMS), msOf(c.MostMS))
+		err := &Error{RetryAfter: millis(c.RetryAfterMS)}
+		checkRange(t, func() time.Duration { return retryDelay(c.Failures, err) }, millis(c.MinMS), millis(c.MaxMS))
 	}
 }
 
 // HF-11.1, HF-11.3
 func TestRenewalVectors(t *testing.T) {
-	all := vectors[struct {
+	all := loadVectors[struct {
 		Cases []struct {
 			TTLMS    int64 `json:"ttl_ms"`
 			Failures int
-			LeastMS  int64 `json:"least_ms"`
-			MostMS   int64 `json:"most_ms"`
+			MinMS    int64 `json:"least_ms"`
+			MaxMS    int64 `json:"most_ms"`
 			RiskMS   int64 `json:"risk_ms"`
 		}
 	}](t, "renewal.json")
 	for _, c := range all.Cases {
-		s := &session{ttl: msOf(c.TTLMS), clock: stopped{}, c: &Client{}}
-		least, most := msOf(c.LeastMS), msOf(c.MostMS)
-		between(t, func() time.Duration { return s.untilRenewal(c.Failures) }, least, most)
-		if got := s.overdueLocked(); got != msOf(c.RiskMS) {
+		s := &session{ttl: millis(c.TTLMS), clock: frozenClock{}, c: &Client{}}
+		lower, upper := millis(c.MinMS), millis(c.MaxMS)
+		checkRange(t, func() time.Duration { return s.untilRenewal(c.Failures) }, lower, upper)
+		if got := s.riskTimeLocked(); got != millis(c.RiskMS) {
 			t.Errorf("ttl %d ms: at risk after %v", c.TTLMS, got)
 		}
 	}
 }
 
-// stopped is a clock that stands still at 0.
-type stopped struct{}
+// frozenClock is a clock that stands still at 0.
+type frozenClock struct{}
 
-func (stopped) Now() time.Duration { return 0 }
+func (frozenClock) Now() time.Duration { return 0 }
 
 // HF-2.9, HF-11.2
 func TestUsableVectors(t *testing.T) {
@@ -93,7 +93,7 @@ func TestUsableVectors(t *testing.T) {
 		SentMS int64 `json:"sent_ms"`
 		TimeMS int64 `json:"time_ms"`
 	}
-	all := vectors[struct {
+	all := loadVectors[struct {
 		Cases []struct {
 			Name      string
 			Anchors   []anchor
@@ -107,14 +107,14 @@ func TestUsableVectors(t *testing.T) {
 	}](t, "usable.json")
 	for _, c := range all.Cases {
 		t.Run(c.Name, func(t *testing.T) {
-			s := &session{c: &Client{cfg: config{safetyMargin: msOf(c.SafetyMS)}}, trip: msOf(c.TripMS)}
+			s := &session{c: &Client{cfg: config{safetyMargin: millis(c.SafetyMS)}}, rtt: millis(c.TripMS)}
 			for _, a := range c.Anchors {
-				s.anchorLocked(transport.Timing{Sent: msOf(a.SentMS), RTT: s.trip}, &v1.Stamp{TimeMs: a.TimeMS},
+				s.anchorLocked(transport.Timing{Sent: millis(a.SentMS), RTT: s.rtt}, &v1.Stamp{TimeMs: a.TimeMS},
 					&v1.Deadlines{SessionMs: c.SessionMS})
 			}
 			h := &hold{s: s, leaseMS: c.LeaseMS, maxHoldMS: c.MaxHoldMS}
-			if off := h.usableLocked() - msOf(c.UsableMS); off < -time.Millisecond || off > time.Millisecond {
-				t.Errorf("usable until %v, want %v", h.usableLocked(), msOf(c.UsableMS))
+			if off := h.validUntilLocked() - millis(c.UsableMS); off < -time.Millisecond || off > time.Millisecond {
+				t.Errorf("usable until %v, want %v", h.validUntilLocked(), millis(c.UsableMS))
 			}
 		})
 	}
@@ -122,7 +122,7 @@ func TestUsableVectors(t *testing.T) {
 
 // HF-11.10
 func TestErrorVectors(t *testing.T) {
-	all := vectors[struct {
+	all := loadVectors[struct {
 		Cases []struct {
 			Code, Reason, SDK, Breaker string
 			Unavailable, Retry         bool
@@ -150,7 +150,7 @@ func TestErrorVectors(t *testing.T) {
 		}
 	}
 	for n := range v1.ErrorReason_name {
-		if r := v1.ErrorReason(n); r != 0 && !seen[string(reasonIn(r))] {
+		if r := v1.ErrorReason(n); r != 0 && !seen[string(reasonFromProto(r))] {
 			t.Errorf("errors.json does not have %s", r)
 		}
 	}
@@ -158,7 +158,7 @@ func TestErrorVectors(t *testing.T) {
 
 // HF-1.5
 func TestEscapeVectors(t *testing.T) {
-	all := vectors[struct {
+	all := loadVectors[struct {
 		Cases []struct{ Text, Segment string }
 	}](t, "escape.json")
 	if len(all.Cases) == 0 {

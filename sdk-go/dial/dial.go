@@ -13,17 +13,17 @@ import (
 )
 
 const (
-	round      = 2 * time.Second        // in which all addresses of a name have their turn
-	shareLeast = 300 * time.Millisecond // a round trip around the world
-	keepAlive  = 12 * time.Second
+	rotationBudget    = 2 * time.Second        // in which all addresses of a name have their turn
+	minAddressTimeout = 300 * time.Millisecond // a round trip around the world
+	keepAlive         = 12 * time.Second
 )
 
 // Within gives a function that connects within a limit, like net.Dialer.DialContext. That would give most of the time to
 // the first address of a name, each time: a node that is gone or cut off would hide the others. Here they are tried in
 // an order of chance, each for its share of 2 s, and the last for all that is left of the limit (HF-11.7).
-func Within(limit time.Duration) func(ctx context.Context, network, address string) (net.Conn, error) {
+func Within(timeout time.Duration) func(ctx context.Context, network, address string) (net.Conn, error) {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, limit)
+		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		return connect(ctx, network, address, net.DefaultResolver.LookupNetIP, (&net.Dialer{KeepAlive: keepAlive}).DialContext)
 	}
@@ -33,7 +33,7 @@ func connect(ctx context.Context, network, address string,
 	lookup func(ctx context.Context, network, host string) ([]netip.Addr, error),
 	dial func(ctx context.Context, network, address string) (net.Conn, error),
 ) (net.Conn, error) {
-	until := time.Now().Add(round)
+	deadline := time.Now().Add(rotationBudget)
 	host, port, err := net.SplitHostPort(address)
 	if _, notIP := netip.ParseAddr(host); err != nil || host == "" || notIP == nil {
 		return dial(ctx, network, address)
@@ -43,20 +43,20 @@ func connect(ctx context.Context, network, address string,
 		return nil, &net.OpError{Op: "dial", Net: network, Err: err}
 	}
 	shuffle(ips)
-	var first error
+	var firstErr error
 	for i, ip := range ips {
-		share, cancel := ctx, func() {}
+		addressCtx, cancel := ctx, func() {}
 		if left := len(ips) - i; left > 1 {
-			share, cancel = context.WithTimeout(ctx, max(time.Until(until)/time.Duration(left), shareLeast))
+			addressCtx, cancel = context.WithTimeout(ctx, max(time.Until(deadline)/time.Duration(left), minAddressTimeout))
 		}
-		conn, err := dial(share, network, net.JoinHostPort(ip.Unmap().String(), port))
+		conn, err := dial(addressCtx, network, net.JoinHostPort(ip.Unmap().String(), port))
 		cancel()
 		if err == nil {
 			return conn, nil
 		}
-		first = cmp.Or(first, err)
+		firstErr = cmp.Or(firstErr, err)
 	}
-	return nil, first
+	return nil, firstErr
 }
 
 // shuffle keeps the family of addresses in front that the system prefers. A lookup never gives none.

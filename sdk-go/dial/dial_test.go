@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-func having(ips ...string) func(context.Context, string, string) ([]netip.Addr, error) {
+func resolveTo(ips ...string) func(context.Context, string, string) ([]netip.Addr, error) {
 	return func(context.Context, string, string) (found []netip.Addr, _ error) {
 		for _, ip := range ips {
 			found = append(found, netip.MustParseAddr(ip))
@@ -21,14 +21,14 @@ func having(ips ...string) func(context.Context, string, string) ([]netip.Addr, 
 }
 
 // HF-11.7: a client never got past the first address of a name, if that swallowed packets.
-func TestEveryAddressHasItsTurn(t *testing.T) {
+func TestEveryAddressIsTried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		began := map[string]bool{}
+		triedFirst := map[string]bool{}
 		for range 100 {
 			var tried []string
 			start := time.Now()
-			ctx, cancel := context.WithTimeout(t.Context(), round)
-			_, err := connect(ctx, "tcp", "locks:1", having("10.0.0.1", "::1", "::ffff:10.0.0.2", "10.0.0.3"),
+			ctx, cancel := context.WithTimeout(t.Context(), rotationBudget)
+			_, err := connect(ctx, "tcp", "locks:1", resolveTo("10.0.0.1", "::1", "::ffff:10.0.0.2", "10.0.0.3"),
 				func(ctx context.Context, _, address string) (net.Conn, error) {
 					if ctx.Err() == nil {
 						tried = append(tried, address)
@@ -37,26 +37,26 @@ func TestEveryAddressHasItsTurn(t *testing.T) {
 					return nil, ctx.Err()
 				})
 			cancel()
-			if took := time.Since(start); err == nil || took != round || len(tried) != 4 {
+			if took := time.Since(start); err == nil || took != rotationBudget || len(tried) != 4 {
 				t.Fatalf("after %v and %v: %v", took, tried, err)
 			}
-			began[tried[0]] = true
+			triedFirst[tried[0]] = true
 			if slices.Sort(tried[:3]); !slices.Equal(tried, []string{"10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1", "[::1]:1"}) {
 				t.Fatalf("tried %v", tried)
 			}
 		}
-		if len(began) != 3 {
-			t.Errorf("it began only with %v", began)
+		if len(triedFirst) != 3 {
+			t.Errorf("it began only with %v", triedFirst)
 		}
 	})
 }
 
 // HF-11.7: thousands of clients gave their connections up after 2 s, dialled anew, and so kept them slow.
-func TestASlowConnectionIsMade(t *testing.T) {
+func TestLastAddressGetsRemainingTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, address := range []string{"10.0.0.1:1", "locks:1"} {
 			ctx, cancel := context.WithTimeout(t.Context(), 12*time.Second)
-			_, err := connect(ctx, "tcp", address, having("10.0.0.1", "10.0.0.2", "10.0.0.3"),
+			_, err := connect(ctx, "tcp", address, resolveTo("10.0.0.1", "10.0.0.2", "10.0.0.3"),
 				func(ctx context.Context, _, _ string) (net.Conn, error) {
 					select {
 					case <-time.After(10 * time.Second):
@@ -73,7 +73,7 @@ func TestASlowConnectionIsMade(t *testing.T) {
 	})
 }
 
-func TestTheLimitEndsADial(t *testing.T) {
+func TestDialTimeout(t *testing.T) {
 	if _, err := Within(0)(t.Context(), "tcp", "127.0.0.1:1"); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v", err)
 	}

@@ -20,7 +20,7 @@ type step struct {
 }
 
 // HF-6.4 and HF-11.4, access by access: the rule for every helper below.
-var rule = []step{
+var accessSequence = []step{
 	{5, Write, true},
 	{5, Write, true},  // the holder goes on writing
 	{4, Write, false}, // somebody who held it before
@@ -34,9 +34,9 @@ var rule = []step{
 	{-1, Read, false},
 }
 
-func check(t *testing.T, f func(token int64, access Access) error) {
+func checkSequence(t *testing.T, f func(token int64, access Access) error) {
 	t.Helper()
-	for i, s := range rule {
+	for i, s := range accessSequence {
 		err := f(s.token, s.access)
 		if s.ok && err != nil || !s.ok && !errors.Is(err, ErrStale) {
 			t.Errorf("step %d, token %d: %v", i, s.token, err)
@@ -47,7 +47,7 @@ func check(t *testing.T, f func(token int64, access Access) error) {
 // HF-11.4, HF-6.4: a resource refuses what is older than what it has seen.
 func TestGuard(t *testing.T) {
 	var g Guard
-	check(t, func(token int64, a Access) error { return g.Check("r", token, a) })
+	checkSequence(t, func(token int64, a Access) error { return g.Check("r", token, a) })
 	if err := g.Check("other", 1, Write); err != nil {
 		t.Errorf("another resource: %v", err)
 	}
@@ -65,24 +65,24 @@ func TestMarkText(t *testing.T) {
 	}
 }
 
-type memory struct {
-	mu      sync.Mutex
-	value   string
-	version int
-	refuse  int // so many puts lose a race
+type memoryStore struct {
+	mu        sync.Mutex
+	value     string
+	version   int
+	conflicts int // so many puts lose a race
 }
 
-func (m *memory) Get(context.Context, string) (value, version string, err error) {
+func (m *memoryStore) Get(context.Context, string) (value, version string, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.value, strconv.Itoa(m.version), nil
 }
 
-func (m *memory) Put(_ context.Context, _, value, version string) (bool, error) {
+func (m *memoryStore) Put(_ context.Context, _, value, version string) (bool, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.refuse > 0 {
-		m.refuse--
+	if m.conflicts > 0 {
+		m.conflicts--
 		m.version++
 		return false, nil
 	}
@@ -94,8 +94,8 @@ func (m *memory) Put(_ context.Context, _, value, version string) (bool, error) 
 }
 
 func TestCompareAndSet(t *testing.T) {
-	store := &memory{refuse: 3}
-	check(t, func(token int64, a Access) error {
+	store := &memoryStore{conflicts: 3}
+	checkSequence(t, func(token int64, a Access) error {
 		return CompareAndSet(context.Background(), store, "r", token, a)
 	})
 }
@@ -105,7 +105,7 @@ func TestHandler(t *testing.T) {
 	var g Guard
 	h := Handler(&g, func(r *http.Request) string { return r.URL.Path },
 		http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	ask := func(method, token string) int {
+	send := func(method, token string) int {
 		r := httptest.NewRequest(method, "/orders/42", nil)
 		if token != "" {
 			r.Header.Set(Header, token)
@@ -121,7 +121,7 @@ func TestHandler(t *testing.T) {
 		{"PUT", "", 428}, {"PUT", "x", 428}, {"PUT", "-1", 428},
 		{"PUT", "7", 200}, {"PUT", "6", 412}, {"GET", "6", 412}, {"GET", "8", 200}, {"PUT", "7", 412},
 	} {
-		if got := ask(s.method, s.token); got != s.want {
+		if got := send(s.method, s.token); got != s.want {
 			t.Errorf("step %d: %d, want %d", i, got, s.want)
 		}
 	}
@@ -141,7 +141,7 @@ func TestStatements(t *testing.T) {
 	}
 }
 
-func TestSQLRefusesACheckOutsideATransaction(t *testing.T) {
+func TestSQLCheckRequiresTransaction(t *testing.T) {
 	if err := (SQL{}).Check(t.Context(), new(sql.DB), "r", 1, Write); err == nil || !strings.Contains(err.Error(), "transaction") {
 		t.Errorf("got %v", err)
 	}

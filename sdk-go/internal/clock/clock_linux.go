@@ -14,22 +14,22 @@ var System Clock = &bootClock{start: time.Now()}
 // system call, and Check should cost next to nothing. It does so when the machine was suspended, and the wall clock
 // runs ahead too then. Setting the wall clock looks the same, so the kernel is asked.
 type bootClock struct {
-	start time.Time
-	ahead atomic.Pointer[ahead]
+	start   time.Time
+	offsets atomic.Pointer[offsets]
 }
 
-// ahead is by how much other clocks are ahead of the monotonic one.
-type ahead struct{ wall, boot time.Duration }
+// offsets is by how much other clocks are ahead of the monotonic one.
+type offsets struct{ wall, boot time.Duration }
 
 func (c *bootClock) Now() time.Duration {
-	const noticed = 10 * time.Millisecond
+	const threshold = 10 * time.Millisecond
 	mono, wall := c.read()
-	a := c.ahead.Load()
-	if a == nil || (wall-a.wall).Abs() > noticed {
-		a = c.ask()
-		c.ahead.Store(a)
+	cached := c.offsets.Load()
+	if cached == nil || (wall-cached.wall).Abs() > threshold {
+		cached = c.measureOffsets()
+		c.offsets.Store(cached)
 	}
-	return mono + a.boot
+	return mono + cached.boot
 }
 
 // read gives the monotonic clock, and by how much the wall clock is ahead of it.
@@ -39,9 +39,9 @@ func (c *bootClock) read() (mono, wall time.Duration) {
 	return mono, time.Duration(now.UnixNano()) - mono
 }
 
-// ask reads all clocks at the same time, as nearly as that can be.
-func (c *bootClock) ask() *ahead {
-	const nearly = time.Millisecond
+// measureOffsets reads all clocks at the same time, as nearly as that can be.
+func (c *bootClock) measureOffsets() *offsets {
+	const tolerance = time.Millisecond
 	for {
 		var ts unix.Timespec
 		mono, wall := c.read()
@@ -49,8 +49,8 @@ func (c *bootClock) ask() *ahead {
 			panic("holdfast: no CLOCK_BOOTTIME: " + err.Error()) // Linux has it since 2.6.39
 		}
 		later, wallLater := c.read()
-		if later-mono < nearly && (wallLater-wall).Abs() < nearly {
-			return &ahead{wall: wall, boot: time.Duration(ts.Nano()) - mono}
+		if later-mono < tolerance && (wallLater-wall).Abs() < tolerance {
+			return &offsets{wall: wall, boot: time.Duration(ts.Nano()) - mono}
 		}
 	}
 }

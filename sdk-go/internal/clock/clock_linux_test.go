@@ -13,13 +13,13 @@ func TestBootClockCountsASuspend(t *testing.T) {
 	c := &bootClock{start: time.Now()}
 	c.Now()
 	const slept = time.Hour
-	was := *c.ahead.Load()
-	c.ahead.Store(&ahead{wall: was.wall - slept, boot: was.boot - slept})
+	was := *c.offsets.Load()
+	c.offsets.Store(&offsets{wall: was.wall - slept, boot: was.boot - slept})
 	var ts unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts); err != nil {
 		t.Fatal(err)
 	}
-	if got, least := c.Now(), time.Duration(ts.Nano()); got < least-time.Millisecond || got > least+time.Minute {
-		t.Errorf("the clock says %v, the kernel %v", got, least)
+	if got, kernel := c.Now(), time.Duration(ts.Nano()); got < kernel-time.Millisecond || got > kernel+time.Minute {
+		t.Errorf("the clock says %v, the kernel %v", got, kernel)
 	}
 }
