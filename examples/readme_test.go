@@ -11,7 +11,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 )
 
-// program lives through the README of the Go SDK; the words in capitals are its snippets.
+// program is a test that runs the snippets of the Go SDK's README, which replace the upper-case
+// placeholders.
 const program = `package readme
 
 import (
@@ -77,7 +78,7 @@ func TestReadme(t *testing.T) {
 			c := other
 			ERRORS
 			if h != nil {
-				t.Error("somebody else holds this lock")
+				t.Error("acquired a lock that another client holds")
 			}
 		}
 	}
@@ -94,9 +95,10 @@ func codeBlocks(t *testing.T, language string) [][]string {
 	return regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(string(readme), -1)
 }
 
-func TestSnippetsOfTheSDKsReadme(t *testing.T) {
+func TestReadmeSnippets(t *testing.T) {
+	t.Parallel()
 	found := codeBlocks(t, "go")
-	parts := []string{"HOLD", "NEST", "LOSE", "FENCE", "ERRORS", "TESTING"} // in the order of the page
+	parts := []string{"HOLD", "NEST", "LOSE", "FENCE", "ERRORS", "TESTING"} // in README order
 	if len(found) != len(parts) {
 		t.Fatalf("%d snippets instead of %d", len(found), len(parts))
 	}
@@ -110,9 +112,9 @@ func TestSnippetsOfTheSDKsReadme(t *testing.T) {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	said, err := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-v", file).CombinedOutput()
-	if err != nil || !strings.Contains(string(said), "in the way: [") {
-		t.Errorf("%v\n%s", err, said)
+	output, err := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-v", file).CombinedOutput()
+	if err != nil || !strings.Contains(string(output), "blocked by: [") {
+		t.Errorf("%v\n%s", err, output)
 	}
 }
 
@@ -134,6 +136,7 @@ func main() {
 
 // The README's install steps and first example work in a new module outside the repository.
 func TestReadmeInstallSteps(t *testing.T) {
+	t.Parallel()
 	clone, err := filepath.Abs("..")
 	if err != nil {
 		t.Fatal(err)

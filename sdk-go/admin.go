@@ -10,16 +10,17 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
-// Admin is for operators.
+// Admin revokes locks and manages the cluster. If a context has no deadline, its calls time out
+// after 30s or the call timeout, whichever is longer. Admin is safe for concurrent use.
 type Admin struct{ c *Client }
 
-// Admin gives the calls for operators.
+// Admin returns the administrative API.
 func (c *Client) Admin() *Admin { return &Admin{c: c} }
 
-// Role is the part a member plays: "leader", "follower", "learner".
+// Role is the Raft role of a member.
 type Role string
 
-// Roles.
+// Member roles. A learner replicates the log but does not vote.
 const (
 	RoleLeader   Role = "leader"
 	RoleFollower Role = "follower"
@@ -30,18 +31,18 @@ const (
 type Member struct {
 	NodeID       string
 	PeerAddress  string
-	ClientURL    string // empty if it could not be asked
+	ClientURL    string // empty if the member could not be queried
 	Role         Role
 	Reachable    bool
 	AppliedIndex uint64
 }
 
-// Status is the cluster as one node sees it.
+// Status describes the cluster from the point of view of one node.
 type Status struct {
 	ClusterID        string
 	Epoch            uint32
-	NodeID           string // the node that answers
-	LeaderID         string // empty if none is known
+	NodeID           string // the node that responded
+	LeaderID         string // empty if the node knows no leader
 	Term             uint64
 	Members          []Member
 	Stamp            Stamp
@@ -52,20 +53,23 @@ type Status struct {
 	Waiting          uint64
 	ServerVersion    string
 	Uptime           time.Duration
-	Healthy          bool // there is a leader, and it reaches a majority
+	Healthy          bool // a leader exists and can reach a quorum
 }
 
-// Deadlock is a cycle that was resolved.
+// Deadlock is a wait cycle that the server has resolved.
 type Deadlock struct {
 	Cycle  []CycleStep
-	Victim *CycleStep // nil if the cycle was resolved by turning a queue edge
+	Victim *CycleStep // nil if reordering a wait queue resolved the cycle
 	Stamp  Stamp
 	Age    time.Duration
 }
 
-// RevokeGrant ends a grant in the client's namespace, whoever holds it. Its holder is told the reason.
-// If it is gone after an attempt that failed, that counts as success. It returns ErrInvalidArgument if ref
-// lacks either ID, and ErrNotHolder if the session does not hold the grant (HF-5.3).
+// RevokeGrant forcibly ends a grant in the client's namespace. The holder receives reason in
+// [LostError].Detail.
+//
+// It returns [ErrInvalidArgument] if ref lacks either ID, and [ErrNotHolder] if the session does
+// not hold the grant (HF-5.3). If a retry finds that the grant has already ended, the call
+// succeeds.
 func (a *Admin) RevokeGrant(ctx context.Context, ref GrantRef, reason string) error {
 	req := &v1.RevokeGrantRequest{GrantId: ref.GrantID, SessionId: ref.SessionID, Namespace: a.c.cfg.namespace, Reason: reason}
 	_, err := callRemoval(ctx, a.c, adminCall, "revoke grant "+ref.String(),
@@ -75,8 +79,8 @@ func (a *Admin) RevokeGrant(ctx context.Context, ref GrantRef, reason string) er
 	return err
 }
 
-// RevokeSession ends a session with all it holds and waits for.
-// If it is gone after an attempt that failed, that counts as success.
+// RevokeSession forcibly ends a session, with its grants and waiting requests. If a retry finds
+// that the session has already ended, the call succeeds.
 func (a *Admin) RevokeSession(ctx context.Context, sessionID uint64, reason string) error {
 	req := &v1.RevokeSessionRequest{SessionId: sessionID, Namespace: a.c.cfg.namespace, Reason: reason}
 	_, err := callRemoval(ctx, a.c, adminCall, fmt.Sprintf("revoke session %d", sessionID),
@@ -86,7 +90,7 @@ func (a *Admin) RevokeSession(ctx context.Context, sessionID uint64, reason stri
 	return err
 }
 
-// Deadlocks shows up to n resolved deadlocks, the newest first; the server keeps the last 1000.
+// Deadlocks returns up to n resolved deadlocks, newest first. The server retains the last 1000.
 func (a *Admin) Deadlocks(ctx context.Context, n int, opts ...ReadOption) ([]Deadlock, error) {
 	req := &v1.ListDeadlocksRequest{Namespace: a.c.cfg.namespace, PageSize: uint32(max(0, n)),
 		Stale: readConfigOf(opts).stale}
@@ -108,7 +112,7 @@ func (a *Admin) Deadlocks(ctx context.Context, n int, opts ...ReadOption) ([]Dea
 	}), nil
 }
 
-// Status shows the cluster as the node that answers sees it.
+// Status returns the cluster status from any node that responds.
 func (a *Admin) Status(ctx context.Context) (*Status, error) {
 	resp, err := callSessionless(ctx, a.c, adminCall, "status", getStatus)
 	if err != nil {
@@ -117,7 +121,8 @@ func (a *Admin) Status(ctx context.Context) (*Status, error) {
 	return statusFromProto(resp), nil
 }
 
-// StatusOf shows the cluster as the node at one endpoint sees it, and asks nobody else.
+// StatusOf returns the cluster status from the given endpoint. It makes a single attempt, with the
+// short timeout of a read, and does not fail over.
 func (a *Admin) StatusOf(ctx context.Context, endpoint string) (*Status, error) {
 	ep, err := a.c.transport.Endpoint(endpoint)
 	if err != nil {
@@ -154,7 +159,8 @@ func memberFromProto(m *v1.Member) Member {
 		Reachable: m.GetReachable(), AppliedIndex: m.GetAppliedIndex()}
 }
 
-// AddMember takes a started node in: as a learner first, as a voter once it has caught up.
+// AddMember adds a running node to the cluster. The node joins as a learner and becomes a voter
+// once it has caught up.
 func (a *Admin) AddMember(ctx context.Context, nodeID, peerAddress string) error {
 	req := &v1.AddMemberRequest{NodeId: nodeID, PeerAddress: peerAddress}
 	_, err := callSessionless(ctx, a.c, adminCall, "add member "+nodeID,
@@ -164,7 +170,7 @@ func (a *Admin) AddMember(ctx context.Context, nodeID, peerAddress string) error
 	return err
 }
 
-// PromoteMember makes a learner a voter.
+// PromoteMember promotes a learner to a voter.
 func (a *Admin) PromoteMember(ctx context.Context, nodeID string) error {
 	req := &v1.PromoteMemberRequest{NodeId: nodeID}
 	_, err := callSessionless(ctx, a.c, adminCall, "promote member "+nodeID,
@@ -174,7 +180,8 @@ func (a *Admin) PromoteMember(ctx context.Context, nodeID string) error {
 	return err
 }
 
-// RemoveMember takes a node out. If an answer is lost the call is repeated, and may then find that it is no member.
+// RemoveMember removes a node from the cluster. If the response is lost, the automatic retry may
+// fail because the node is no longer a member.
 func (a *Admin) RemoveMember(ctx context.Context, nodeID string) error {
 	req := &v1.RemoveMemberRequest{NodeId: nodeID}
 	_, err := callSessionless(ctx, a.c, adminCall, "remove member "+nodeID,
@@ -184,9 +191,10 @@ func (a *Admin) RemoveMember(ctx context.Context, nodeID string) error {
 	return err
 }
 
-// TransferLeadership hands leadership to a voter, or to one of the leader's choice if nodeID is
-// empty. It returns the new leader's id, empty if it is not known yet. If an answer is lost the call is
-// repeated, so without a nodeID leadership may move twice.
+// TransferLeadership transfers leadership to the given voter, or to one that the leader chooses if
+// nodeID is empty. It returns the ID of the new leader, or "" if that is not known yet.
+//
+// The call is retried if its response is lost, so with an empty nodeID leadership may move twice.
 func (a *Admin) TransferLeadership(ctx context.Context, nodeID string) (string, error) {
 	req := &v1.TransferLeadershipRequest{NodeId: nodeID}
 	resp, err := callSessionless(ctx, a.c, adminCall, "transfer leadership",

@@ -14,33 +14,42 @@ import (
 )
 
 const (
-	minSecondBatchOps = 32 // operations that a second batch is worth its call for
+	minSecondBatchOps = 32 // queued operations that justify a second concurrent batch
 	minSlowBatchDelay = time.Millisecond
-	requestIDWindow   = 512 // no id so far above the oldest one without an answer (HF-7.2)
+	requestIDWindow   = 512 // max span of IDs from the oldest without a response (HF-7.2)
 	maxBatchOps       = 1024
-	maxBatchBytes     = 200 << 10 // below the 256 KiB that the server takes
+	maxBatchBytes     = 200 << 10 // leaves headroom below the server's limit of 256 KiB
 )
 
-// batcher collects operations and sends what has come together. While nothing is in flight an operation
-// goes at once. A second batch goes beside the first if there is enough for it or the first is late;
-// otherwise what comes meanwhile goes when the first comes back (HF-11.6).
+// batcher groups the operations of a session into Execute RPCs (HF-11.6). Its fields are guarded by
+// session.mu.
+//
+// Suppose the round trip is 10ms and an acquire arrives at an idle session. It is sent immediately.
+// Operations that arrive next are queued, and are sent together at the earliest of these events:
+//
+//   - The first batch returns.
+//   - 32 operations are queued.
+//   - The first batch has been in flight for 20ms, twice the round trip.
+//
+// At most two batches are in flight. An operation keeps its request ID across retries, so the
+// server executes it at most once.
 type batcher struct {
-	retryQueue       []*op // what was sent before, and cancels: these go first
-	newQueue         []*op // what has no id yet
-	senders          int
-	collecting       bool // a sender is about to take what is there
-	backingOff       bool // until the timer of a failed batch fires
+	retryQueue       []*op // retries and cancels; sent before newQueue
+	newQueue         []*op // operations without a request ID
+	senders          int   // running sendLoop goroutines, each with at most one batch
+	collecting       bool  // a sender is about to drain the queues, so no other needs to start
+	backingOff       bool  // a batch failed, and nothing is sent until its backoff ends
 	failures         int
-	lastSentAt       time.Duration // when the last batch was sent
-	slowTimer        *time.Timer   // looks whether it is late
+	lastSentAt       time.Duration // session.elapsed when the last batch was sent
+	slowTimer        *time.Timer   // calls onSlowBatch
 	slowTimerSet     bool
 	lastID           uint64
-	waits            map[uint64]*op // those answered QUEUED and nothing else yet
-	staleOps         map[uint64]*op // by the service; an event may still tell their outcome
-	sweeping         bool           // somebody looks for strays
-	awaitingResponse opList
-	unfinished       opList
-	wakeups          []chan struct{} // those to wake when the mutex is unlocked
+	waits            map[uint64]*op  // operations queued at the server, by request ID
+	staleOps         map[uint64]*op  // failed with STALE_REQUEST; an event may still bring the outcome
+	sweeping         bool            // sweepOrphans is running
+	awaitingResponse opList          // no response at all yet; the oldest bounds the ID window
+	unfinished       opList          // no final outcome yet; the oldest bounds the acknowledged ID
+	wakeups          []chan struct{} // callers that unlock will wake
 }
 
 func (b *batcher) init() {
@@ -48,7 +57,7 @@ func (b *batcher) init() {
 	b.awaitingResponse.links, b.unfinished.links = awaitingResponseLinks, unfinishedLinks
 }
 
-// byID is the operation of an id that has no final answer yet.
+// byID returns the unfinished operation with the given request ID, or nil.
 func (b *batcher) byID(id uint64) *op {
 	if o := b.waits[id]; o != nil {
 		return o
@@ -56,8 +65,8 @@ func (b *batcher) byID(id uint64) *op {
 	return b.awaitingResponse.find(id)
 }
 
-// lock and unlock guard everything of the session. Those who are to be woken are woken after the
-// mutex is free, or they would wait for it.
+// lock and unlock must be used instead of s.mu. unlock wakes callers after releasing the mutex, so
+// that they do not immediately block on it.
 func (s *session) lock() { s.mu.Lock() }
 
 func (s *session) unlock() {
@@ -69,7 +78,7 @@ func (s *session) unlock() {
 	}
 }
 
-// wakeLocked wakes the caller of an operation, once.
+// wakeLocked schedules the caller of o to be woken, at most once.
 func (s *session) wakeLocked(o *op) {
 	if o.awaited {
 		s.wakeups = append(s.wakeups, o.wake)
@@ -77,8 +86,8 @@ func (s *session) wakeLocked(o *op) {
 	}
 }
 
-// opPool has operations that nobody has any more, with their gates. It is the client's own, since a
-// channel must not leave the synctest bubble it was made in.
+// opPool reuses operations and their channels. Each client has its own pool, because a channel must
+// not leave the synctest bubble in which it was created.
 type opPool struct{ pool sync.Pool }
 
 func (p *opPool) get() *op {
@@ -88,7 +97,7 @@ func (p *opPool) get() *op {
 	return &op{}
 }
 
-// recycle takes an operation back for its outcome, which is known. Its memory is used again if nobody else has it.
+// recycle returns the result of a finished operation, which the caller must not use afterwards.
 func (p *opPool) recycle(o *op) (*hold, error) {
 	hold, err := o.hold, o.err
 	if o.reusable {
@@ -110,8 +119,8 @@ func (s *session) enqueueLocked(o *op) {
 	o.enqueued = true
 }
 
-// flushLocked starts a sender if there is something to send and room for it. One at a time begins: it
-// takes all there is, and if that is too much it starts the other one.
+// flushLocked starts a sender if queued operations are due. It starts only one; if that sender
+// cannot take everything, it calls flushLocked again.
 func (s *session) flushLocked() {
 	queued := len(s.retryQueue) + len(s.newQueue)
 	switch {
@@ -130,8 +139,7 @@ func (s *session) startSenderLocked() {
 	s.c.wg.Go(s.sendLoop)
 }
 
-// setSlowTimerLocked sees to it that what is too little for a batch of its own goes all the same if the batch
-// in flight is late.
+// setSlowTimerLocked arranges for a small queue to be sent anyway if the batch in flight is slow.
 func (s *session) setSlowTimerLocked() {
 	switch {
 	case s.slowTimerSet:
@@ -144,7 +152,7 @@ func (s *session) setSlowTimerLocked() {
 	s.slowTimerSet = true
 }
 
-// onSlowBatch starts the second sender if the first one's batch is late and something waits.
+// onSlowBatch starts a second sender if operations are queued behind a slow batch.
 func (s *session) onSlowBatch() {
 	s.lock()
 	defer s.unlock()
@@ -159,14 +167,15 @@ func (s *session) onSlowBatch() {
 	s.startSenderLocked()
 }
 
-// untilSlowLocked is how long until the batch that was sent last has been away for twice the usual time.
+// untilSlowLocked returns the time until the last batch has been in flight for twice the usual
+// round trip.
 func (s *session) untilSlowLocked() time.Duration {
 	return s.lastSentAt + max(minSlowBatchDelay, 2*s.rtt) - s.elapsed()
 }
 
-// sendLoop sends batches as long as there is something to send. Before the next one it lets those speak who
-// are ready to: the callers whom the last one has woken, or others who began together with its own. It
-// goes on beside another batch only with enough for one.
+// sendLoop sends batches until the queues are empty, or too short to justify a second sender. It
+// yields before each batch so that runnable callers, such as those just woken, can add their
+// operations.
 func (s *session) sendLoop() {
 	b := new(batch)
 	for first := true; ; first = false {
@@ -174,7 +183,7 @@ func (s *session) sendLoop() {
 		s.lock()
 		s.collecting = false
 		if s.senders == 1 {
-			clear(s.earlyLosses) // no answer is under way
+			clear(s.earlyLosses) // no response is in flight
 		}
 		switch {
 		case s.backingOff, s.ended != nil:
@@ -195,14 +204,14 @@ func (s *session) sendLoop() {
 	}
 }
 
-// fillBatchLocked takes the next batch and gives ids to those that have none.
+// fillBatchLocked moves queued operations into b and assigns request IDs to the new ones.
 func (s *session) fillBatchLocked(b *batch) {
 	s.retryQueue = b.fill(s.retryQueue, func(*op) bool { return true })
 	s.newQueue = b.fill(s.newQueue, s.assignIDLocked)
 	b.session, b.acked = s.id, s.ackedLocked()
 }
 
-// batch is a batch that is being filled, and then sent.
+// batch is the content of one Execute RPC.
 type batch struct {
 	session, acked uint64
 
@@ -211,14 +220,13 @@ type batch struct {
 	full  bool
 }
 
-// reset empties the batch for the next one.
 func (b *batch) reset() {
 	clear(b.ops)
 	*b = batch{ops: b.ops[:0]}
 }
 
-// fill takes operations from the front of a queue until the batch is full or one may not go yet, and
-// returns the rest.
+// fill adds operations from the front of queue until the batch is full or admit rejects one. It
+// drops finished operations and returns the rest of the queue.
 func (b *batch) fill(queue []*op, admit func(*op) bool) []*op {
 	b.ops = slices.Grow(b.ops, min(len(queue), maxBatchOps))
 	taken := 0
@@ -242,7 +250,7 @@ func (b *batch) fill(queue []*op, admit func(*op) bool) []*op {
 	return rest
 }
 
-// assignIDLocked gives the operation its request id, if the window allows another one.
+// assignIDLocked assigns the next request ID to o. It returns false if the ID window is full.
 func (s *session) assignIDLocked(o *op) bool {
 	if !s.windowOpenLocked() {
 		return false
@@ -259,7 +267,8 @@ func (s *session) windowOpenLocked() bool {
 	return oldest == nil || s.lastID+1 < oldest.id+requestIDWindow
 }
 
-// ackedLocked is the id up to which every request has its final answer.
+// ackedLocked returns the highest ID up to which all requests are finished. The server may drop
+// their deduplication entries.
 func (s *session) ackedLocked() uint64 {
 	if oldest := s.unfinished.first; oldest != nil {
 		return oldest.id - 1
@@ -267,8 +276,9 @@ func (s *session) ackedLocked() uint64 {
 	return s.lastID
 }
 
-// send makes one attempt at a batch. What it does not settle goes back to the queue, with the same
-// ids.
+// send makes one attempt to execute b. After a retryable error, the operations are requeued with
+// the same IDs. After any other error they are resent one by one, to find out which of them caused
+// it.
 func (s *session) send(b *batch) {
 	ops, req := b.ops, b.toProto()
 	opts := transport.CallOptions{Pool: transport.BatchPool, Timeout: transport.AttemptTimeout}
@@ -281,7 +291,7 @@ func (s *session) send(b *batch) {
 		})
 	if err == nil && len(resp.GetResults()) != len(ops) {
 		err = &Error{Reason: ReasonInternal, Message: fmt.Sprintf(
-			"%d operations were answered with %d results", len(ops), len(resp.GetResults()))}
+			"sent %d operations but received %d results", len(ops), len(resp.GetResults()))}
 	}
 	if err != nil {
 		s.checkSessionError(err)
@@ -291,7 +301,7 @@ func (s *session) send(b *batch) {
 	s.lock()
 	defer s.unlock()
 	switch {
-	case s.ended != nil: // everything has failed already
+	case s.ended != nil: // endLocked has already failed the operations
 	case err == nil:
 		s.applyResponseLocked(ops, resp, timing)
 		s.moveStreamLocked()
@@ -307,10 +317,10 @@ func (s *session) send(b *batch) {
 	default:
 		s.rejectLocked(ops[0], stripBatchPath(err))
 	}
-	s.collecting = true // by the sender that has made this attempt
+	s.collecting = true // this sender drains the queues next
 }
 
-// applyResponseLocked takes the results of a batch.
+// applyResponseLocked updates the session's deadline and applies each result to its operation.
 func (s *session) applyResponseLocked(ops []*op, resp *v1.ExecuteResponse, timing transport.Timing) {
 	var stamp *v1.Stamp
 	for _, r := range resp.GetResults() {
@@ -346,7 +356,7 @@ func (s *session) applyResponseLocked(ops []*op, resp *v1.ExecuteResponse, timin
 	}
 }
 
-// stampOf is the stamp of a result that anchors deadlines; errors anchor none.
+// stampOf returns the stamp of a result, or nil for an error.
 func stampOf(r *v1.OperationResult) *v1.Stamp {
 	switch r := r.GetResult().(type) {
 	case *v1.OperationResult_Acquire:
@@ -363,7 +373,7 @@ func stampOf(r *v1.OperationResult) *v1.Stamp {
 	return nil
 }
 
-// retryLocked tries operations again after a pause, in their old places.
+// retryLocked puts ops back at the front of the queue and suspends sending for a backoff.
 func (s *session) retryLocked(ops []*op, err error) {
 	for _, o := range ops {
 		o.lastErr = err
@@ -382,8 +392,9 @@ func (s *session) retryLocked(ops []*op, err error) {
 	})
 }
 
-// retryAloneLocked tries what has to be done again after a pause of its own: whoever stands in between may refuse it for a
-// while, and nobody else would do it.
+// retryAloneLocked retries o after its own backoff, without delaying other operations. It is for
+// cleanup such as a release, which must outlast even a non-retryable error from a misconfigured
+// proxy.
 func (s *session) retryAloneLocked(o *op, err error) {
 	o.lastErr = err
 	o.rejections++
@@ -395,8 +406,8 @@ func (s *session) retryAloneLocked(o *op, err error) {
 	})
 }
 
-// rejectLocked takes the refusal of an operation that was refused with its whole call. It may wait at the
-// service, or an earlier attempt may have been carried out: that is cancelled, for which its caller does not wait.
+// rejectLocked fails an operation whose whole RPC was rejected. If the operation is queued at the
+// server, or an earlier attempt may have been executed, it is also cancelled in the background.
 func (s *session) rejectLocked(o *op, err error) {
 	if o.lastErr == nil && !o.waiting || o.kind == opRenew {
 		s.finishLocked(o, err)
@@ -418,16 +429,16 @@ func (s *session) requeueLocked(ops []*op) {
 	s.retryQueue = append(requeued, s.retryQueue...)
 }
 
-// markRespondedLocked notes that a request id has had an answer, which may move the window.
+// markRespondedLocked records that o has had a response, which may advance the ID window.
 func (s *session) markRespondedLocked(o *op) { s.awaitingResponse.remove(o) }
 
-// finishLocked gives an operation its final answer.
+// finishLocked records the final outcome of o and wakes its caller. Later calls do nothing.
 func (s *session) finishLocked(o *op, err error) {
 	if o.finished {
 		return
 	}
 	o.finished = true
-	if !o.abandoned { // else its caller has had an error
+	if !o.abandoned { // otherwise the caller has already received an error
 		o.err, o.reusable = err, !o.enqueued && o.inFlight == 0
 	}
 	s.markRespondedLocked(o)
@@ -442,7 +453,7 @@ func (s *session) finishLocked(o *op, err error) {
 		o.hold.notHeldLocked(asError(err).Ended)
 	}
 	if o.kind == opCancel && err != nil {
-		s.finishLocked(o.target, err) // nobody can say any more what became of it
+		s.finishLocked(o.target, err) // the target's outcome can no longer be determined
 	}
 	if o.kind == opConvert && !o.passesPermit {
 		o.hold.converting = false
@@ -452,7 +463,7 @@ func (s *session) finishLocked(o *op, err error) {
 	s.wakeLocked(o)
 }
 
-// failAllLocked gives everything that is on its way the same final error.
+// failAllLocked finishes every queued and unfinished operation with err.
 func (s *session) failAllLocked(err error) {
 	queue := append(s.retryQueue, s.newQueue...)
 	s.retryQueue, s.newQueue = nil, nil

@@ -48,7 +48,7 @@ func TestConcurrentCallsTravelTogether(t *testing.T) {
 	})
 }
 
-// One malformed request does not spoil the batch it travels in.
+// A malformed request does not fail the other operations in its batch.
 func TestBadRequestFailsAlone(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_ = must[*Handle](t)(c.Lock("b").Acquire(t.Context())).Release(t.Context())
@@ -78,13 +78,12 @@ func TestBadRequestFailsAlone(t *testing.T) {
 	})
 }
 
-// A second batch goes beside the first if there is enough for it, or if the first is late; what is too
-// little goes when the first comes back (HF-11.6).
+// HF-11.6: a second batch is sent only if enough operations are queued or the first batch is slow.
 func TestSecondBatch(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		rtt := 10 * time.Millisecond
 		f.inject(func(k fakeCall) fault { return fault{responseDelay: rtt} })
-		for range 40 { // for the client to learn how long a batch is away
+		for range 40 { // let the round-trip estimate converge
 			_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context())).Release(t.Context())
 		}
 		start, first := time.Now(), f.count("Execute")+1
@@ -122,13 +121,13 @@ func TestSecondBatch(t *testing.T) {
 		start = time.Now()
 		h := must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
 		if took := time.Since(start); took < 2*rtt || took > 4*rtt {
-			t.Errorf("beside a batch that is late an acquire took %v", took)
+			t.Errorf("an acquire behind a slow batch took %v", took)
 		}
 		_ = h.Release(t.Context())
 	})
 }
 
-// An event may tell the outcome of an operation that is in a batch, or about to be sent again.
+// An event can finish an operation that a batch or the retry queue still references.
 func TestOperationsAreUsedAgainOnceNobodyElseHasThem(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		s := must[*Handle](t)(c.Lock("a").Acquire(t.Context())).hold.s
@@ -140,15 +139,15 @@ func TestOperationsAreUsedAgainOnceNobodyElseHasThem(t *testing.T) {
 			err  error
 			free bool
 		}{
-			{"answered", op{}, nil, true},
+			{"finished by a response", op{}, nil, true},
 			{"granted after a wait", op{waiting: true}, nil, true},
 			{"in a batch", op{inFlight: 1}, nil, false},
-			{"to be sent again", op{waiting: true, enqueued: true}, nil, false},
-			{"given up by its caller", op{abandoned: true}, nil, false},
-			{"forgotten by the service", op{waiting: true}, &Error{Reason: ReasonStaleRequest}, false},
+			{"queued for retry", op{waiting: true, enqueued: true}, nil, false},
+			{"abandoned", op{abandoned: true}, nil, false},
+			{"stale", op{waiting: true}, &Error{Reason: ReasonStaleRequest}, false},
 		} {
 			if s.finishLocked(&x.op, x.err); x.op.reusable != x.free {
-				t.Errorf("%s: free is %v", x.name, x.op.reusable)
+				t.Errorf("%s: reusable = %v", x.name, x.op.reusable)
 			}
 		}
 		clear(s.staleOps)

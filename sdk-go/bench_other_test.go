@@ -4,5 +4,5 @@ package holdfast
 
 import "time"
 
-// cpuTime is not known here.
+// cpuTime is implemented only on Linux.
 func cpuTime() time.Duration { return 0 }

@@ -18,12 +18,12 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// BenchmarkPairs is what an acquire with its release costs the client: public API, one session, names
-// that nobody else wants, and a service that answers every batch after the time of a commit with the
-// least possible work. ns/op is the time of a pair; cpu-ns/operation is what counts.
+// BenchmarkPairs measures the client's cost of an uncontended acquire and release, against a stub
+// server with a commit latency of 1ms. Compare cpu-ns/operation; ns/op is dominated by that
+// latency.
 func BenchmarkPairs(b *testing.B) { benchPairs(b, acquireRelease) }
 
-// BenchmarkDo is the same through Do, which makes a context besides.
+// BenchmarkDo is BenchmarkPairs with Do, which also creates a context.
 func BenchmarkDo(b *testing.B) {
 	benchPairs(b, func(ctx context.Context, l *Lock) error {
 		return l.Do(ctx, func(context.Context, *Handle) error { return nil })
@@ -66,7 +66,7 @@ func benchPairs(b *testing.B, pair func(context.Context, *Lock) error) {
 	}
 }
 
-// BenchmarkOneOwner is an acquire with its release in a Run that holds many locks, with a service that answers at once.
+// BenchmarkOneOwner measures an acquire and release inside a Run that already holds many locks.
 func BenchmarkOneOwner(b *testing.B) {
 	for _, held := range []int{1, 100, 30_000} {
 		b.Run(fmt.Sprintf("held=%d", held), func(b *testing.B) {
@@ -100,8 +100,8 @@ func acquireRelease(ctx context.Context, l *Lock) error {
 	return h.Release(ctx)
 }
 
-// benchService grants every acquire and takes every release. It reads no more of a batch than what
-// each operation is.
+// benchService is a stub server on which every operation succeeds. It works on raw protobuf bytes
+// so that its own CPU time barely affects the measurement.
 type benchService struct {
 	commit  time.Duration
 	batches atomic.Int64
@@ -109,7 +109,7 @@ type benchService struct {
 	index   atomic.Uint64
 }
 
-// client is closed when the benchmark ends.
+// client returns a client that is closed when the benchmark ends.
 func (w *benchService) client(b *testing.B) *Client {
 	c, err := New(b.Context(), Endpoints("http://bench"), WithTransport(func() http.RoundTripper { return w }))
 	if err != nil {
@@ -146,11 +146,11 @@ func (w *benchService) RoundTrip(r *http.Request) (*http.Response, error) {
 	case "CloseSession":
 		return protoResponse(r, &v1.CloseSessionResponse{Stamp: stamp, Cluster: cluster})
 	}
-	<-r.Context().Done() // Events, and no renewal is due
+	<-r.Context().Done() // the event stream stays idle
 	return nil, r.Context().Err()
 }
 
-// execute answers a batch.
+// execute returns the encoded results for an encoded ExecuteRequest.
 func (w *benchService) execute(batch []byte, stamp *v1.Stamp, deadlines *v1.Deadlines) []byte {
 	at, _ := proto.Marshal(stamp)
 	until, _ := proto.Marshal(deadlines)
@@ -174,11 +174,11 @@ func (w *benchService) execute(batch []byte, stamp *v1.Stamp, deadlines *v1.Dead
 	return resp
 }
 
-// granted answers an acquire with a grant of its one claim, in the form the service gives it.
+// granted appends the encoded GRANTED result for an acquire of a single name.
 func (w *benchService) granted(resp, operation, at, until []byte) []byte {
 	_, _, n := protowire.ConsumeTag(operation)
 	request, _ := protowire.ConsumeBytes(operation[n:])
-	claim := request // name and mode come first, with the numbers that they have in a claim
+	claim := request // name and mode come first, with the same field numbers as in Claim
 	for rest := request; len(rest) > 0; {
 		number, _, n := protowire.ConsumeField(rest)
 		if number > 2 {

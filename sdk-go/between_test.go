@@ -13,7 +13,7 @@ import (
 	"connectrpc.com/connect"
 )
 
-// HF-11.7: whoever stands before one node may refuse what the others let pass.
+// HF-11.7: a proxy in front of one node may reject requests that the other nodes accept.
 func TestRenewalsLeaveAnEndpointThatRefuses(t *testing.T) {
 	for _, code := range []connect.Code{connect.CodeNotFound, connect.CodePermissionDenied, connect.CodeUnauthenticated} {
 		synctest.Test(t, func(t *testing.T) {
@@ -28,7 +28,7 @@ func TestRenewalsLeaveAnEndpointThatRefuses(t *testing.T) {
 			h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 			synctest.Wait()
 			f.inject(func(k fakeCall) fault {
-				f.leader = "http://" + first // all answers lead back there
+				f.leader = "http://" + first // every response names the rejecting endpoint as leader
 				if k.host == first {
 					return fault{err: connect.NewError(code, errors.New("not this way"))}
 				}
@@ -45,7 +45,7 @@ func TestRenewalsLeaveAnEndpointThatRefuses(t *testing.T) {
 	}
 }
 
-// HF-11.7: a session that is renewed elsewhere must not stay without its events.
+// HF-11.7
 func TestEventsLeaveAnEndpointThatRefuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
@@ -67,18 +67,18 @@ func TestEventsLeaveAnEndpointThatRefuses(t *testing.T) {
 	})
 }
 
-// A proxy would refuse it in words that sound like a failure, and it would be tried again before all others.
+// A proxy could reject the request with a retryable error, and its retries would block the queue.
 func TestAcquireThatNoNodeTakesIsNotSent(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_, err := c.Lock("a").Acquire(t.Context(), WithMetadata(strings.Repeat("x", 1<<20)))
 		wantErr(t, err, ErrInvalidArgument)
 		if n := f.count("Execute"); n != 0 {
-			t.Errorf("it was sent %d times", n)
+			t.Errorf("sent %d batches, want 0", n)
 		}
 	})
 }
 
-// suspendClock goes on while the timers of a machine that sleeps stand still.
+// suspendClock simulates a system suspend: it can advance while timers do not.
 type suspendClock struct {
 	fakeClock
 
@@ -87,7 +87,7 @@ type suspendClock struct {
 
 func (c suspendClock) Now() time.Duration { return c.fakeClock.Now() + time.Duration(c.slept.Load()) }
 
-// HF-11.1: the timer of the renewal has more time left than the session.
+// HF-11.1: after a suspend, the renewal timer alone would fire too late.
 func TestRenewalAfterASuspend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
-// withFrozenFirstNode runs a test with a client of two nodes. The one that it asks first says nothing.
+// withFrozenFirstNode runs test with a client of two nodes, the first of which never responds.
 func withFrozenFirstNode(t *testing.T, test func(t *testing.T, c *Client)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -23,7 +23,7 @@ func withFrozenFirstNode(t *testing.T, test func(t *testing.T, c *Client)) {
 	})
 }
 
-// HF-11.7: a detached acquire may take any time, and so stayed with a frozen node for ever.
+// HF-11.7: a detached acquire has no attempt timeout, so a probe must detect the frozen node.
 func TestDetachedAcquireGetsPastAFrozenNode(t *testing.T) {
 	withFrozenFirstNode(t, func(t *testing.T, c *Client) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -34,12 +34,12 @@ func TestDetachedAcquireGetsPastAFrozenNode(t *testing.T) {
 			t.Errorf("after %v: %v", took, err)
 		}
 		if c.transport.Timeouts.Level.Load() > 0 {
-			t.Error("the service is taken for slow")
+			t.Error("a probe raised the adaptive timeout")
 		}
 	})
 }
 
-// HF-11.7: the time of an operator's call was over before that of its attempt, and the next call began at the same node.
+// HF-11.7: one attempt of an admin call could use up the whole call timeout.
 func TestOperatorGetsPastAFrozenNode(t *testing.T) {
 	withFrozenFirstNode(t, func(t *testing.T, c *Client) {
 		rpc := func(ctx context.Context, svc *transport.Services) (*v1.GetLockResponse, error) {
@@ -51,7 +51,7 @@ func TestOperatorGetsPastAFrozenNode(t *testing.T) {
 	})
 }
 
-// HF-11.7: nothing was noted of a node whose callers all left before an attempt ran out of time.
+// HF-11.7: a frozen node is detected even if every caller cancels before the attempt times out.
 func TestImpatientCallersGetPastAFrozenNode(t *testing.T) {
 	withFrozenFirstNode(t, func(t *testing.T, c *Client) {
 		failed := 0
@@ -68,7 +68,7 @@ func TestImpatientCallersGetPastAFrozenNode(t *testing.T) {
 	})
 }
 
-// HF-11.7: a long wait at a node that is well goes on, and costs a read in ten seconds; none if there is no other node.
+// HF-11.7: the wait costs one probe every 10s, or none if there is no other endpoint.
 func TestLongWaitAtANodeThatIsWellIsNotCut(t *testing.T) {
 	for limit, hosts := range map[int][]string{0: {"n1"}, 6: {"n1", "n2"}} {
 		synctest.Test(t, func(t *testing.T) {
@@ -82,7 +82,7 @@ func TestLongWaitAtANodeThatIsWellIsNotCut(t *testing.T) {
 			time.Sleep(time.Minute)
 			_ = h.Release(t.Context())
 			if err := <-got; err != nil || calls["Acquire"] != 1 || calls["GetLock"] != limit {
-				t.Errorf("%v: asked %v; %v", hosts, calls, err)
+				t.Errorf("%v: calls = %v, err = %v", hosts, calls, err)
 			}
 		})
 	}

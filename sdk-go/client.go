@@ -17,36 +17,40 @@ import (
 
 const (
 	defaultTTL         = 30 * time.Second
-	minFailoverTTL     = 5 * time.Second // below it a fail-over may end the session
+	minFailoverTTL     = 5 * time.Second // a session with a shorter TTL may expire during a failover
 	defaultCallTimeout = 10 * time.Second
-	maxTimeout         = 365 * 24 * time.Hour // as far as calls are concerned; sums of longer times may overflow
-	releaseGrace       = 5 * time.Second      // how long a release is tried for a caller that has gone
+	maxTimeout         = 365 * 24 * time.Hour // effectively infinite, but safe to add without overflow
+	releaseGrace       = 5 * time.Second      // how long a release is awaited although its context is done
 )
 
-// Client talks to one cluster in one namespace. It opens its session with the first acquire and
-// renews it until Close. It may be used by many goroutines; a program needs one.
+// Client acquires locks in one namespace of one cluster. It opens a session on the first acquire
+// and renews it in the background until Close. If the session is lost, the next acquire opens a new
+// one.
+//
+// A Client is safe for concurrent use. Share one across the program, so that its calls are batched.
 type Client struct {
 	cfg       config
 	transport *transport.Transport
 	telemetry *telemetry
 	log       *slog.Logger
 
-	ctx    context.Context // ends with Close
+	ctx    context.Context // cancelled by Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 	done   chan struct{} // closed when the first Close returns
 
-	live atomic.Pointer[session] // the last one that was opened
+	live atomic.Pointer[session] // the most recently opened session; read without mu
 	ops  opPool
 
 	mu      sync.Mutex
 	closed  bool
-	current *sessionFuture // the session, or the attempt to open one
+	current *sessionFuture // nil if no session has been opened or is being opened
 
 	clusterCheck clusterCheck
 }
 
-// sessionFuture is a session that is being opened, or is open.
+// sessionFuture is the result of opening a session, shared by all callers that need one. Its fields
+// are guarded by Client.mu.
 type sessionFuture struct {
 	done    chan struct{} // closed when s or err is set
 	s       *session
@@ -55,7 +59,8 @@ type sessionFuture struct {
 	cancel  context.CancelFunc
 }
 
-// New makes a client. It checks the options and connects to nobody yet; ctx is not kept.
+// New returns a client. [Endpoints] is the only required option. New does not connect and does not
+// retain its context. It returns [ErrInvalidArgument] if an option is invalid.
 func New(_ context.Context, opts ...Option) (*Client, error) {
 	cfg := config{ttl: defaultTTL, followLeader: true, clock: clock.System}
 	for _, opt := range opts {
@@ -67,13 +72,13 @@ func New(_ context.Context, opts ...Option) (*Client, error) {
 	}
 	if cfg.callTimeout < 0 {
 		return nil, &Error{Reason: ReasonInvalidArgument, Field: "call timeout", Limit: "at least 0",
-			Message: fmt.Sprintf("call timeout: %v", cfg.callTimeout)}
+			Message: fmt.Sprintf("call timeout: %v is negative", cfg.callTimeout)}
 	}
 	cfg.callTimeout = min(cmp.Or(cfg.callTimeout, defaultCallTimeout), maxTimeout)
 	if cfg.safetyMargin < 0 || cfg.safetyMargin > 0 && cfg.safetyMargin >= cfg.ttl/2 {
 		return nil, &Error{Reason: ReasonInvalidArgument, Field: "safety margin",
-			Limit:   "at least 0 and below half of the ttl",
-			Message: fmt.Sprintf("safety margin: %v with a ttl of %v", cfg.safetyMargin, cfg.ttl)}
+			Limit:   "at least 0 and less than half the TTL",
+			Message: fmt.Sprintf("safety margin: %v is out of range for a TTL of %v", cfg.safetyMargin, cfg.ttl)}
 	}
 	t, err := transport.New(transport.Config{Endpoints: cfg.endpoints, FollowLeader: cfg.followLeader,
 		TLS: cfg.tls, NewRoundTripper: cfg.newTransport, Clock: cfg.clock, Logger: cfg.logger})
@@ -81,8 +86,8 @@ func New(_ context.Context, opts ...Option) (*Client, error) {
 		return nil, publicError(err)
 	}
 	if cfg.ttl < minFailoverTTL {
-		cfg.logger.Warn("a session with so short a ttl does not survive a fail-over of the server",
-			"ttl", cfg.ttl, "advised", minFailoverTTL)
+		cfg.logger.Warn("session TTL may be too short to survive a leader failover",
+			"ttl", cfg.ttl, "recommended", minFailoverTTL)
 	}
 	c := &Client{cfg: cfg, transport: t, log: cfg.logger, done: make(chan struct{})}
 	c.telemetry = newTelemetry(&cfg)
@@ -90,8 +95,8 @@ func New(_ context.Context, opts ...Option) (*Client, error) {
 	return c, nil
 }
 
-// session returns the live session, opening one if there is none. Callers that come while one is
-// being opened wait for that one; when the last of them has gone the attempt ends.
+// session returns the live session, opening one if necessary. Concurrent callers share one attempt,
+// which is cancelled when the last of them stops waiting.
 func (c *Client) session(ctx context.Context) (*session, error) {
 	if err := c.checkCluster(ctx); err != nil {
 		return nil, err
@@ -119,7 +124,7 @@ func (c *Client) session(ctx context.Context) (*session, error) {
 	case <-ctx.Done():
 		waitErr = contextError(ctx, "open session", c.lastError())
 	case <-timeout.C:
-		waitErr = &Error{Reason: ReasonUnavailable, Message: "no session could be opened",
+		waitErr = &Error{Reason: ReasonUnavailable, Message: "timed out opening a session",
 			cause: c.lastError()}
 	}
 	c.mu.Lock()
@@ -140,7 +145,7 @@ func (c *Client) session(ctx context.Context) (*session, error) {
 	return nil, waitErr
 }
 
-// startSession begins to open a session in the background.
+// startSession opens a session in the background. The caller must hold c.mu.
 func (c *Client) startSession() *sessionFuture {
 	ctx, cancel := context.WithCancel(c.ctx)
 	future := &sessionFuture{done: make(chan struct{}), cancel: cancel}
@@ -150,7 +155,7 @@ func (c *Client) startSession() *sessionFuture {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		defer close(future.done)
-		if c.current != future { // the last who waited for it went at that moment
+		if c.current != future { // every caller has stopped waiting
 			if s != nil {
 				c.wg.Go(func() { _ = s.close(c.ctx) })
 			}
@@ -165,7 +170,7 @@ func (c *Client) startSession() *sessionFuture {
 	return future
 }
 
-// callTimer fires when a call without a deadline of its own has taken too long.
+// callTimer returns a timer for the call timeout. It never fires if ctx has its own deadline.
 func (c *Client) callTimer(ctx context.Context) *time.Timer {
 	if _, ok := ctx.Deadline(); ok {
 		return time.NewTimer(maxTimeout)
@@ -173,7 +178,7 @@ func (c *Client) callTimer(ctx context.Context) *time.Timer {
 	return time.NewTimer(c.cfg.callTimeout)
 }
 
-// cancelOnClose is ctx for a call that needs no session: it also ends with Close, and its cause is ErrClosed then.
+// cancelOnClose returns a child of ctx that Close cancels, with ErrClosed as the cause.
 func (c *Client) cancelOnClose(ctx context.Context) (_ context.Context, done func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	if c.ctx.Err() != nil {
@@ -186,7 +191,7 @@ func (c *Client) cancelOnClose(ctx context.Context) (_ context.Context, done fun
 	}
 }
 
-// closedOr is the error of a call without a session: ErrClosed if it failed and the client is closed.
+// closedOr replaces a non-nil err with ErrClosed if the client is closed.
 func (c *Client) closedOr(err error) error {
 	if err != nil && c.ctx.Err() != nil {
 		return errClosed()
@@ -194,10 +199,12 @@ func (c *Client) closedOr(err error) error {
 	return err
 }
 
-// Close ends the session: everything it holds is released, everything it waits for is cancelled,
-// and handles that were still held are lost with LostClosed. If ctx has ended already the release is
-// still tried, for up to 5 s. Watches and other calls under way end with ErrClosed, as all later ones
-// do; detached grants stay. Close may be called again; it then waits for the first call, as long as ctx lasts.
+// Close ends the session, which releases its locks and cancels its waits (HF-11.9). Handles that
+// were still held are lost with [LostClosed]. Watches, other calls in flight and all later calls
+// fail with [ErrClosed]. Detached grants are not affected.
+//
+// Close tries to reach the server for up to 5s even if ctx is done. Further calls of Close wait
+// until the first has finished or their context is done, and return nil.
 func (c *Client) Close(ctx context.Context) error {
 	c.mu.Lock()
 	if c.closed {
@@ -224,7 +231,7 @@ func (c *Client) Close(ctx context.Context) error {
 	return err
 }
 
-// SessionID is the id of the client's session, which is opened if there is none.
+// SessionID returns the ID of the client's session, opening one if necessary.
 func (c *Client) SessionID(ctx context.Context) (uint64, error) {
 	s, err := c.session(ctx)
 	if err != nil {
@@ -235,5 +242,5 @@ func (c *Client) SessionID(ctx context.Context) (uint64, error) {
 
 func errClosed() error { return &Error{Reason: ReasonClosed, Message: "the client is closed"} }
 
-// newNonce makes a value that no other client makes.
+// newNonce returns a random idempotency key.
 func newNonce() string { return strings.ToLower(rand.Text()) }

@@ -15,7 +15,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// withFakeCluster runs a test on virtual time with a fake service and one client of it.
+// withFakeCluster runs test in virtual time, with a fake cluster and one client.
 func withFakeCluster(t *testing.T, test func(t *testing.T, f *fakeCluster, c *Client), opts ...Option) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -69,7 +69,7 @@ func TestAcquireAndRelease(t *testing.T) {
 		wantErr(t, h.Check(), ErrReleased)
 		wantErr(t, context.Cause(h.Context()), ErrReleased)
 		if isClosed(h.Lost()) {
-			t.Fatal("a release is no loss")
+			t.Fatal("Release closed the Lost channel")
 		}
 		if err := h.Release(ctx); err != nil {
 			t.Fatalf("a second release: %v", err)
@@ -92,7 +92,7 @@ func TestTryAcquire(t *testing.T) {
 	})
 }
 
-// HF-11.5: inside a handle's context the same owner re-enters without a call; outside it waits.
+// HF-11.5: an acquire with a handle's context re-enters its lock without an RPC.
 func TestReentrancy(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		outer := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -103,12 +103,12 @@ func TestReentrancy(t *testing.T) {
 			t.Fatalf("re-entering made %d calls", n-calls)
 		}
 		if inner.Token() != outer.Token() || inner.GrantID() != outer.GrantID() {
-			t.Fatal("re-entering brought another grant")
+			t.Fatal("re-entry created a new grant")
 		}
 		_ = outer.Release(t.Context())
 		_ = shared.Release(t.Context())
 		if f.held() != 1 || inner.Check() != nil {
-			t.Fatal("the grant ended while a handle was left")
+			t.Fatal("the grant ended before its last handle was released")
 		}
 		_ = inner.Release(t.Context())
 		if f.held() != 0 {
@@ -117,20 +117,20 @@ func TestReentrancy(t *testing.T) {
 	})
 }
 
-// A re-entry with a lease is the server's to judge; its depth and ours must agree at the end.
+// A re-entry with a lease goes to the server, so it needs its own release there.
 func TestReentryByTheServerIsReleasedThereToo(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		outer := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		inner := must[*Handle](t)(c.Lock("a").Acquire(outer.Context(), WithLease(time.Minute)))
 		third := must[*Handle](t)(c.Lock("a").Acquire(inner.Context()))
 		if inner.GrantID() != outer.GrantID() {
-			t.Fatal("another grant")
+			t.Fatal("re-entry created a new grant")
 		}
 		for _, h := range []*Handle{outer, third} {
 			_ = h.Release(t.Context())
 		}
 		if f.held() != 1 || inner.Check() != nil {
-			t.Fatal("the grant ended while a handle was left")
+			t.Fatal("the grant ended before its last handle was released")
 		}
 		_ = inner.Release(t.Context())
 		if f.held() != 0 {
@@ -139,7 +139,7 @@ func TestReentryByTheServerIsReleasedThereToo(t *testing.T) {
 	})
 }
 
-// HF-7.1, HF-11.7: an answer that is lost after the commit is asked for again with the same id.
+// HF-7.1, HF-11.7: a request whose response is lost is retried with the same ID.
 func TestLostAnswerIsNoSecondGrant(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.inject(func(k fakeCall) fault { return fault{dropResponse: k.method == "Execute" && k.n <= 3} })
@@ -157,7 +157,7 @@ func TestLostAnswerIsNoSecondGrant(t *testing.T) {
 	})
 }
 
-// HF-7.4: a session whose answer is lost is found again by its nonce.
+// HF-7.4: OpenSession is deduplicated by its nonce.
 func TestLostOpenSessionLeavesOneSession(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.inject(func(k fakeCall) fault { return fault{dropResponse: k.method == "OpenSession" && k.n <= 2} })
@@ -179,11 +179,11 @@ func TestCancelledWaitLeavesTheQueue(t *testing.T) {
 		wantErr(t, err, ErrCancelled)
 		var e *Error
 		if !errors.As(err, &e) || len(e.Blockers) != 1 {
-			t.Fatalf("the error does not say who was in the way: %v", err)
+			t.Fatalf("the error lists no blocker: %v", err)
 		}
 		time.Sleep(time.Second)
 		if n := f.waiting(); n != 0 {
-			t.Fatalf("%d still wait", n)
+			t.Fatalf("%d waiters remain", n)
 		}
 		_ = h.Release(t.Context())
 		if f.held() != 0 {
@@ -192,7 +192,7 @@ func TestCancelledWaitLeavesTheQueue(t *testing.T) {
 	})
 }
 
-// HF-7.5: a grant that came before its cancel is given back.
+// HF-7.5
 func TestGrantWhoseCallerHasGoneIsReleased(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_ = must[*Handle](t)(c.Lock("b").Acquire(t.Context())).Release(t.Context())
@@ -202,7 +202,7 @@ func TestGrantWhoseCallerHasGoneIsReleased(t *testing.T) {
 		_, err := c.Lock("a").Acquire(ctx)
 		wantErr(t, err, context.DeadlineExceeded)
 		if f.held() != 1 {
-			t.Fatal("the test wants the grant to come first")
+			t.Fatal("setup: the grant must precede the cancellation")
 		}
 		time.Sleep(10 * time.Second)
 		if f.held() != 0 {
@@ -211,7 +211,7 @@ func TestGrantWhoseCallerHasGoneIsReleased(t *testing.T) {
 	})
 }
 
-// The cancel may be the first that the server sees of a request.
+// A cancel can reach the server before the request that it cancels.
 func TestCancelOvertakesItsRequest(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_ = must[*Handle](t)(c.Lock("b").Acquire(t.Context())).Release(t.Context())
@@ -247,7 +247,7 @@ func TestWaitLimit(t *testing.T) {
 	})
 }
 
-// A request with a wait limit does not hang when nobody can be reached.
+// A request with a wait limit times out even if no node is reachable.
 func TestWaitLimitWithoutAServer(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
@@ -288,7 +288,6 @@ func TestCloseReleasesWhatIsHeld(t *testing.T) {
 	})
 }
 
-// Who closes the client since a lock was lost leaves nothing held either.
 func TestCloseAfterALossGivesBackWhatIsHeld(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -296,13 +295,13 @@ func TestCloseAfterALossGivesBackWhatIsHeld(t *testing.T) {
 		<-h.Lost()
 		f.setDown("n1", false)
 		if f.held() != 1 {
-			t.Fatal("the test wants the service to hold it still")
+			t.Fatal("setup: the server must still hold the grant")
 		}
 		if err := c.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if f.held() != 0 {
-			t.Error("it is shut until the session ends by itself")
+			t.Error("Close left the lock held until the session expires")
 		}
 	})
 }
@@ -342,7 +341,7 @@ func TestReleaseWithACancelledContext(t *testing.T) {
 		f.setDown("n1", false)
 		time.Sleep(3 * time.Second)
 		if f.held() != 0 {
-			t.Fatal("the release did not go on in the background")
+			t.Fatal("the release did not continue in the background")
 		}
 	})
 }
@@ -370,13 +369,12 @@ func TestConvert(t *testing.T) {
 		calls := f.count("Execute")
 		wantErr(t, a.Upgrade(ended), context.Canceled)
 		if f.count("Execute") != calls {
-			t.Error("it was sent for a caller who has gone")
+			t.Error("a conversion was sent with a cancelled context")
 		}
 	})
 }
 
-// A raised conversion whose caller has gone is undone before the next one begins, so that the next
-// one's answer stays true.
+// The rollback of a cancelled upgrade must precede the next conversion, or it would undo that one.
 func TestAbandonedConversionIsUndone(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		a := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
@@ -389,7 +387,7 @@ func TestAbandonedConversionIsUndone(t *testing.T) {
 			t.Fatal(err)
 		}
 		if m := f.mode(a.GrantID()); m != v1.Mode_MODE_EXCLUSIVE {
-			t.Fatalf("an upgrade was answered, and the mode is %v", m)
+			t.Fatalf("mode after a successful upgrade = %v", m)
 		}
 		if err := a.Downgrade(t.Context()); err != nil || f.mode(a.GrantID()) != v1.Mode_MODE_SHARED {
 			t.Fatal(err, f.mode(a.GrantID()))
@@ -404,7 +402,7 @@ func TestLockAll(t *testing.T) {
 			t.Fatal(got)
 		}
 		if _, ok, _ := c.Lock("b").TryAcquire(t.Context()); ok {
-			t.Fatal("b is held")
+			t.Fatal("acquired b although it is held")
 		}
 		_ = h.Release(t.Context())
 		_, err := c.LockAll(t.Context())
@@ -457,7 +455,7 @@ func acquireAsync(c *Client, name string) <-chan acquireResult {
 	return got
 }
 
-// HF-11.9: calls that need no session end with their client too, and none is made afterwards.
+// HF-11.9: Close aborts sessionless calls and prevents new ones.
 func TestCloseEndsCallsWithoutASession(t *testing.T) {
 	calls := map[string]func(ctx context.Context, c *Client) error{
 		"GetLock": func(ctx context.Context, c *Client) error {
@@ -504,7 +502,7 @@ func TestCloseEndsCallsWithoutASession(t *testing.T) {
 					}
 				}
 				if took, made := time.Since(closed), f.count(method); took > 0 || made != 1 {
-					t.Errorf("%d calls, and the last ended %v after Close; want one that ends at once", made, took)
+					t.Errorf("%d calls, ending %v after Close; want 1, ending immediately", made, took)
 				}
 			})
 		})

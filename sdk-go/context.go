@@ -5,10 +5,12 @@ import (
 	"context"
 )
 
-// A handle has up to two contexts: its own, and that of the function which Do runs. Both end when it is released, when its hold is
-// lost, or that of a handle within whose context it was acquired. It follows these holds once it has a context; most never have one.
+// A handle has up to two contexts: the one from Handle.Context, and the one that Do passes to its
+// function. Both are cancelled when the handle is released, or when its hold or that of an
+// enclosing handle is lost. Many handles never need a context, so they subscribe to these holds
+// only on demand.
 
-// contextLocked makes the handle's own context when it is asked for. It has the values of the acquire's.
+// contextLocked returns the handle's context, creating it on first use.
 func (h *Handle) contextLocked() context.Context {
 	if h.ctx == nil {
 		h.ctx, h.cancel = h.newContext(context.WithoutCancel(h.acquireCtx))
@@ -19,7 +21,8 @@ func (h *Handle) contextLocked() context.Context {
 	return h.ctx
 }
 
-// runBlock runs the function of Do. Its context is what Bind would give, without the handle's own in between.
+// runBlock runs the function of Do. Its context behaves like that of Bind, but is cheaper because
+// the handle's own context is not created.
 func (h *Handle) runBlock(ctx context.Context, fn func(context.Context, *Handle) error) error {
 	s := h.hold.s
 	ctx, cancel := h.newContext(ctx)
@@ -29,7 +32,7 @@ func (h *Handle) runBlock(ctx context.Context, fn func(context.Context, *Handle)
 	s.unlock()
 	defer func() {
 		s.lock()
-		cause := cmp.Or(h.cancelCause, context.Canceled) // that may still be on its way
+		cause := cmp.Or(h.cancelCause, context.Canceled) // cancelLocked's goroutine may not have run yet
 		h.cancelBlock = nil
 		s.unlock()
 		cancel(cause)
@@ -40,12 +43,13 @@ func (h *Handle) runBlock(ctx context.Context, fn func(context.Context, *Handle)
 	return fn(ctx, h)
 }
 
-// newContext makes a context that carries the scope of the handle.
+// newContext returns a cancellable child of parent that carries the handle's scope.
 func (h *Handle) newContext(parent context.Context) (context.Context, context.CancelCauseFunc) {
 	return context.WithCancelCause(withScope(parent, scope{c: h.hold.s.c, handle: h, run: h.run}))
 }
 
-// subscribeLocked has the handle told of losses from now on. It returns why a context has to end at once; nil if it has not.
+// subscribeLocked registers the handle for loss notifications. If the handle is already released or
+// lost, it returns the cause with which the caller must cancel the new context.
 func (h *Handle) subscribeLocked() (cause error) {
 	if h.released {
 		return cmp.Or(h.cancelCause, releasedError(h.hold))
@@ -62,19 +66,20 @@ func (h *Handle) subscribeLocked() (cause error) {
 	return cause
 }
 
-// cancelLocked ends the contexts that the handle has. The first cause stays.
+// cancelLocked cancels the handle's contexts. The first cause wins.
 func (h *Handle) cancelLocked(cause error) {
 	h.cancelCause = cmp.Or(h.cancelCause, cause)
 	if h.cancel != nil {
 		h.cancel(cause)
 	}
 	if h.cancelBlock != nil {
-		go h.cancelBlock(cause) // it calls methods of the user's context, which must not run under the mutex
+		// Cancelling calls methods of the user's context, which must not run under the mutex.
+		go h.cancelBlock(cause)
 		h.cancelBlock = nil
 	}
 }
 
-// eachHold visits the hold of the handle and those of the handles around it.
+// eachHold calls visit for the holds of h and of its enclosing handles.
 func (h *Handle) eachHold(visit func(*hold)) {
 	visit(h.hold)
 	for outer := h.enclosing; outer != nil; outer = outer.enclosing {

@@ -9,7 +9,9 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// convertAll converts every name whose mode is another, or may soon be: an upgrade whose caller has gone is undone.
+// convertAll converts each claim that is not in the given mode. While another conversion is in
+// progress, it also converts claims that are already exclusive, because a cancelled upgrade may be
+// about to be rolled back.
 func (h *Handle) convertAll(ctx context.Context, mode Mode, opts []AcquireOption) error {
 	s := h.hold.s
 	s.lock()
@@ -26,8 +28,8 @@ func (h *Handle) convertAll(ctx context.Context, mode Mode, opts []AcquireOption
 	return h.Check()
 }
 
-// convert changes one claim. Conversions of one hold go one after the other: the next begins when
-// the outcome of the one before is known, even if its caller has gone.
+// convert changes the mode of one claim, or drops it. Conversions of a hold are serialized: each
+// holds the hold's permit until its outcome is known, even if its caller has stopped waiting.
 func (h *Handle) convert(ctx context.Context, name string, mode Mode, drop bool,
 	opts []AcquireOption) error {
 	hd, s := h.hold, h.hold.s
@@ -68,10 +70,10 @@ func (h *Handle) convert(ctx context.Context, name string, mode Mode, drop bool,
 	case <-ctx.Done():
 		return contextError(ctx, "convert "+name, nil)
 	case <-timedOut:
-		return &Error{Reason: ReasonUnavailable, Message: "convert " + name + ": another conversion is under way"}
+		return &Error{Reason: ReasonUnavailable, Message: "convert " + name + ": timed out waiting for another conversion"}
 	}
 	s.lock()
-	if o.skipDowngradeLocked() { // another handle has come meanwhile
+	if o.skipDowngradeLocked() { // another handle re-entered the hold during the wait
 		permit <- struct{}{}
 		s.unlock()
 		return nil
@@ -93,14 +95,15 @@ func (h *Handle) convert(ctx context.Context, name string, mode Mode, drop bool,
 		return err
 	}
 	if o.downgrade != nil {
-		// The conversion has succeeded, because SIX covers the new mode. If ctx ends, the lowering continues in the background.
+		// The conversion has succeeded, because SIX covers the new mode. If ctx is done, the
+		// downgrade continues in the background.
 		o.downgrade.wait(ctx, s.c.cfg.callTimeout)
 	}
 	if lost := h.Check(); lost != nil {
 		return lost
 	}
 	if reasonOf(o.err) == ReasonWaitLimitReached && !cfg.hasLimit && ctx.Err() == nil {
-		return h.convert(ctx, name, mode, drop, opts) // the longest wait the service allows has passed
+		return h.convert(ctx, name, mode, drop, opts) // the server's 24h limit expired, not the caller's
 	}
 	return o.err
 }

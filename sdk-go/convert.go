@@ -10,7 +10,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// This file is the only place where the messages of the contract become the types of the package.
+// This file converts between protobuf messages and the types of this package.
 
 var protoModes = [...]v1.Mode{
 	Exclusive:                v1.Mode_MODE_EXCLUSIVE,
@@ -20,7 +20,7 @@ var protoModes = [...]v1.Mode{
 	SharedIntentionExclusive: v1.Mode_MODE_SHARED_INTENTION_EXCLUSIVE,
 }
 
-// modeToProto lets a mode that is none reach the server as a number it refuses.
+// modeToProto maps an invalid mode to an undefined enum value, which the server rejects.
 func modeToProto(m Mode) v1.Mode {
 	if int(m) < len(protoModes) {
 		return protoModes[m]
@@ -85,7 +85,7 @@ func newAcquireRequest(claims []Claim, cfg *acquireConfig, wait time.Duration) *
 	return req
 }
 
-// nameField is the path of a name in it.
+// nameField returns the field path of the name of claims[i] in an AcquireRequest.
 func nameField(claims []Claim, i int) string {
 	if len(claims) == 1 {
 		return "name"
@@ -93,7 +93,6 @@ func nameField(claims []Claim, i int) string {
 	return fmt.Sprintf("claims[%d].name", i)
 }
 
-// claimsFromProto copies names, which may be kept for longer than the answer that they were cut from.
 func claimsFromProto(claims []*v1.Claim) []Claim {
 	out := make([]Claim, 0, len(claims))
 	for _, c := range claims {
@@ -126,7 +125,7 @@ func endReasonFromProto(r v1.EndReason) EndReason {
 	return EndReason(strings.TrimPrefix(r.String(), "END_REASON_"))
 }
 
-// lostReasonFromProto is what the end of a grant or session means to the one who held it.
+// lostReasonFromProto maps the server's reason for ending a grant or session to a LostReason.
 func lostReasonFromProto(r v1.EndReason) LostReason {
 	switch r {
 	case v1.EndReason_END_REASON_REVOKED:

@@ -11,9 +11,9 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
-// Detached is a grant without a client that keeps it alive: it has a session of its own, which lives
-// for its ttl and is renewed only by RenewDetached. It outlives the process: a script can acquire in
-// one command and release in another.
+// Detached is a grant that is independent of any client. It has its own implicit session, which
+// expires after its TTL unless [Client.RenewDetached] is called. One process can acquire it and
+// another release it.
 type Detached struct {
 	GrantInfo
 	SessionID uint64
@@ -23,12 +23,14 @@ type Detached struct {
 // process, use GrantRef.String and ParseGrantRef.
 func (d *Detached) Ref() GrantRef { return GrantRef{SessionID: d.SessionID, GrantID: d.ID} }
 
-// AcquireDetached acquires without the client's session. The wait ends with ctx; a grant that came at
-// the same moment then ends with its ttl. WithDetachedTTL says how long the grant lives; with WithNonce
-// a retry, even from another process, is the same request. It is not nested in the handles that enclose ctx; see WithParents.
+// AcquireDetached acquires l outside the client's session (HF-4.12). It blocks until the lock is
+// granted, the wait limit expires or ctx is done. A grant that races with the end of ctx is not
+// released, but expires with its TTL; see [WithDetachedTTL]. The acquire is not nested in the
+// handles that enclose ctx; see [WithParents].
 //
-// The service cancels a wait whose connection breaks. Then it is asked for again, at the end of the
-// queue; but not with a nonce of the caller, whose request has its outcome: ErrCancelled.
+// If the connection breaks, the server cancels the wait and AcquireDetached rejoins the queue at
+// the back. With [WithNonce] it returns [ErrCancelled] instead, because a nonce identifies a single
+// request.
 func (c *Client) AcquireDetached(ctx context.Context, l *Lock, opts ...AcquireOption) (*Detached, error) {
 	cfg := *l.config(opts)
 	if err := l.validate(&cfg); err != nil {
@@ -73,14 +75,15 @@ func (c *Client) AcquireDetached(ctx context.Context, l *Lock, opts ...AcquireOp
 	}
 }
 
-// acquireSessionless makes one acquire without a session, repeated under one nonce until it is answered.
+// acquireSessionless sends one Acquire request. All retries use the same nonce.
 func (c *Client) acquireSessionless(ctx context.Context, l *Lock, cfg acquireConfig) (*v1.AcquireResponse, error) {
 	req := newAcquireRequest(l.claims, &cfg, serverWaitLimit(ctx, &cfg))
 	req.Namespace, req.Nonce, req.Ttl = c.cfg.namespace, cfg.nonce, durationToProto(cfg.detachedTTL)
 	if req.GetNonce() == "" {
 		req.Nonce = newNonce()
 	}
-	opts := transport.CallOptions{BypassBreaker: true, LongRunning: true} // a call that waits would keep the breaker from another probe
+	// A long wait must not occupy the only trial request of a half-open circuit breaker.
+	opts := transport.CallOptions{BypassBreaker: true, LongRunning: true}
 	resp, err := callSessionless(ctx, c, opts, l.label(),
 		func(ctx context.Context, svc *transport.Services) (*v1.AcquireResponse, error) {
 			return svc.Lock().Acquire(ctx, req)
@@ -91,16 +94,16 @@ func (c *Client) acquireSessionless(ctx context.Context, l *Lock, cfg acquireCon
 func detachedFromProto(resp *v1.AcquireResponse, label string) (*Detached, error) {
 	if resp.GetEnded() != v1.EndReason_END_REASON_UNSPECIFIED {
 		return nil, &Error{Reason: ReasonNotHolder, Ended: endReasonFromProto(resp.GetEnded()),
-			Message: fmt.Sprintf("%s was granted to this nonce before and has ended", label),
+			Message: fmt.Sprintf("%s: the grant for this nonce has already ended", label),
 			Hint:    "acquire with another nonce"}
 	}
 	return &Detached{GrantInfo: grantFromProto(resp.GetGrant()), SessionID: resp.GetSessionId()}, nil
 }
 
-// RenewDetached lets a detached grant live for its ttl from now on.
+// RenewDetached restarts the TTL of a detached grant.
 //
-// It returns ErrSessionExpired if the grant has ended. It returns ErrSessionNotFound or ErrNotHolder if ref
-// is wrong, has long ended, or is outside the namespace given to WithNamespace (HF-5.3).
+// It returns [ErrSessionExpired] if the grant has ended. It returns [ErrSessionNotFound] or
+// [ErrNotHolder] if ref is wrong, ended long ago, or is outside the client's namespace (HF-5.3).
 func (c *Client) RenewDetached(ctx context.Context, ref GrantRef) (*Detached, error) {
 	req := &v1.RenewRequest{GrantId: ref.GrantID, SessionId: ref.SessionID, Namespace: c.cfg.namespace}
 	opts := transport.CallOptions{Pool: transport.ControlPool, BypassBreaker: true,
@@ -115,9 +118,11 @@ func (c *Client) RenewDetached(ctx context.Context, ref GrantRef) (*Detached, er
 	return &Detached{GrantInfo: grantFromProto(resp.GetGrant()), SessionID: ref.SessionID}, nil
 }
 
-// ReleaseDetached releases a detached grant and returns the depth that is left. It is tried for up to
-// 5 s if ctx has ended, and counts once however often it is sent. Errors are those of RenewDetached,
-// except that a grant found to have ended after a failed attempt counts as released.
+// ReleaseDetached releases a detached grant and returns its remaining re-entry depth. Retries are
+// deduplicated, and continue for up to 5s even if ctx is done.
+//
+// It returns the same errors as [Client.RenewDetached], except that it succeeds if a retry finds
+// that the grant has already ended.
 func (c *Client) ReleaseDetached(ctx context.Context, ref GrantRef) (depth int, err error) {
 	ctx, cancel := withReleaseGrace(ctx, c.cfg.callTimeout)
 	defer cancel()
@@ -131,5 +136,6 @@ func (c *Client) ReleaseDetached(ctx context.Context, ref GrantRef) (depth int, 
 	return int(resp.GetDepth()), err
 }
 
-// randomRequestID is a request id for a session that no client numbers requests in: its acquire has id 1.
+// randomRequestID returns a request ID for an implicit session, which has no counter because
+// several processes may use it. The ID is far above 1, the ID of the session's acquire.
 func randomRequestID() uint64 { return 1<<32 + rand.Uint64N(1<<62) }

@@ -17,7 +17,7 @@ func acquireDetachedAsync(ctx context.Context, c *Client, opts ...AcquireOption)
 	return got
 }
 
-// disconnectAcquires breaks the connections of the first calls that wait, after a second each.
+// disconnectAcquires breaks the connections of the first calls of Acquire, each after a second.
 func disconnectAcquires(f *fakeCluster, calls int) {
 	f.inject(func(k fakeCall) fault {
 		if k.method == "Acquire" && k.n <= calls {
@@ -27,7 +27,7 @@ func disconnectAcquires(f *fakeCluster, calls int) {
 	})
 }
 
-// HF-4.12: a broken connection cancels the wait, which is not what the caller asked for.
+// HF-4.12: the server cancels a wait whose connection breaks, so the client must queue again.
 func TestDetachedWaitOutlivesItsConnection(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -35,7 +35,7 @@ func TestDetachedWaitOutlivesItsConnection(t *testing.T) {
 		got := acquireDetachedAsync(t.Context(), c, WithWaitLimit(time.Minute))
 		time.Sleep(10 * time.Second)
 		if f.waiting() != 1 {
-			t.Fatal("nobody waits any more")
+			t.Fatal("the acquire did not rejoin the queue")
 		}
 		if err := h.Release(t.Context()); err != nil {
 			t.Fatal(err)
@@ -53,7 +53,7 @@ func TestDetachedWaitOutlivesItsConnection(t *testing.T) {
 			t.Error(first.GetNonce(), retry.GetNonce(), restarted.GetNonce())
 		}
 		if left := restarted.GetWait().AsDuration(); left > 59*time.Second || left < 50*time.Second {
-			t.Errorf("the wait has %v left of a minute", left)
+			t.Errorf("remaining wait limit = %v, want 50s to 59s", left)
 		}
 	})
 }
@@ -80,7 +80,7 @@ func TestDetachedWaitEndsWithItsContext(t *testing.T) {
 	})
 }
 
-// With a nonce of the caller it is one request, and that has its outcome.
+// The caller's nonce identifies a single request, so the client cannot queue again.
 func TestCallersNonceIsOneRequest(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -89,7 +89,7 @@ func TestCallersNonceIsOneRequest(t *testing.T) {
 	})
 }
 
-// HF-7.1: a release that is sent again after a lost answer counts once.
+// HF-7.1
 func TestDetachedReleaseCountsOnce(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		d := must[*Detached](t)(c.AcquireDetached(t.Context(), c.Lock("a")))
@@ -107,7 +107,7 @@ func TestDetachedReleaseCountsOnce(t *testing.T) {
 			t.Fatal(f.held(), f.count("Release"))
 		}
 		_, err := c.ReleaseDetached(t.Context(), d.Ref())
-		if err != nil { // its first answer was lost too, so nobody can tell
+		if err != nil { // the first response is lost again, so NOT_HOLDER counts as success
 			t.Fatal(err)
 		}
 		f.inject(nil)

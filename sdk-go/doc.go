@@ -1,9 +1,9 @@
-// Package holdfast is the Go client of Holdfast, a distributed lock service.
+// Package holdfast is the Go client for Holdfast, a distributed lock service.
 //
-// # Hold a lock
+// # Acquiring a lock
 //
-// A [Client] talks to one cluster. A [Lock] is a name, or several, to acquire; a [Handle] is a lock
-// that is held.
+// A [Client] connects to one cluster. A [Lock] describes what to acquire, and a [Handle] represents
+// a held lock.
 //
 //	c, err := holdfast.New(ctx, holdfast.Endpoints("http://127.0.0.1:7480"))
 //	defer c.Close(ctx)
@@ -12,48 +12,54 @@
 //	defer h.Release(ctx)
 //	work(h.Context(), h.Token())
 //
-// Locks are exclusive unless [Lock.Shared] says otherwise. A lock on a name covers all names below it:
-// nobody holds "orders/42" while somebody else holds "orders". [Client.LockAll] acquires several at
-// once or not at all. [Lock.TryAcquire] does not wait, [WithWaitLimit] bounds the wait, and the end
-// of the context cancels it.
+// Locks are exclusive by default; use [Lock.Shared] for readers. Names are hierarchical, so a lock
+// on "orders" also covers "orders/42". [Client.LockAll] acquires several locks atomically. Acquire
+// waits until its context is done or the [WithWaitLimit] expires; [Lock.TryAcquire] does not wait.
 //
-// # Lose a lock
+// # Losing a lock
 //
-// The client keeps one session with the service and renews it in the background, at a third of its
-// ttl. While that works, everything it holds stays held. When it does not, a handle is first at risk
-// ([Handle.AtRisk]: a renewal is overdue) and then lost ([Handle.Lost], with a [LostReason]), and its
-// context ends, before the service may give the lock to anybody else. A loss is final: nothing is
-// acquired again behind your back. Let the work run within [Handle.Context], and ask [Handle.Check]
-// before a step that cannot be undone.
+// Locks belong to a session, which the client renews in the background every third of its TTL. If
+// renewals fail, a handle first becomes at risk ([Handle.AtRisk]) and is then lost ([Handle.Lost]),
+// before the server can expire the session and grant the lock to another client. Loss is permanent:
+// the client never reacquires a lock automatically.
 //
-// # Fence a write
+// Run the protected work under [Handle.Context], which is cancelled on loss, and call
+// [Handle.Check] before each irreversible step.
 //
-// Neither this client nor any other can promise that a program which was stopped between Check and
-// its write does not write too late. The resource can refuse such a write: every grant has a token
-// greater than those before ([Handle.Token]). Package fence has the check for SQL, HTTP and
+// # Fencing
+//
+// A process can be paused between Check and a write, and lose its lock in the meantime. Only the
+// protected resource can reject such a write. For that purpose every grant has an increasing
+// fencing token ([Handle.Token]). Package fence checks tokens for SQL databases, HTTP handlers and
 // compare-and-set stores.
 //
 // # Scopes and owners
 //
-// An acquire within the context of a handle ([Handle.Context], [Handle.Bind], [Lock.Do]) is nested in that
-// handle. It does not wait for the enclosing handles, but it waits for every other holder, so goroutines that
-// share a context exclude each other. The exception is [Lock.Acquire] of a lock that the innermost handle
-// already holds, which re-enters it without a call; each handle is then released separately.
+// An acquire that uses the context of a handle ([Handle.Context], [Handle.Bind], [Lock.Do]) is
+// nested in that handle. It does not wait for the enclosing handles, but it waits for every other
+// holder, so goroutines that share a context exclude each other. The exception is [Lock.Acquire] of
+// a lock that the innermost handle already holds, which re-enters it without an RPC. Each handle is
+// then released separately.
 //
-// [WithOwner] lets several acquires share locks on purpose, and [WithoutReentry] makes an acquire wait even for
-// its enclosing handles. [Client.Run] releases a function's locks when it returns, and retries it after a deadlock.
+// [WithOwner] lets several acquires share locks on purpose, and [WithoutReentry] makes an acquire
+// wait even for its enclosing handles. [Client.Run] releases a function's locks when it returns,
+// and retries it after a deadlock.
 //
-// # Errors
+// # Errors and retries
 //
-// Contention is no failure: it shows as ok false from TryAcquire, or as [ErrHeld] and [ErrWaitLimit].
-// Everything else is an [*Error] with a [Reason]; use [errors.Is] with the sentinels. Calls are
-// retried, with the same request id, for as long as their context lasts; a request is carried out at
-// most once, however often it was sent. Calls whose context has no deadline and that do not wait for
-// a lock give up after [WithCallTimeout].
+// A failed call returns an [*Error], or a [*LostError] if the lock was lost. Match them with
+// [errors.Is] and the Err variables. Contention is reported as [ErrHeld] or [ErrWaitLimit], and by
+// TryAcquire as ok == false.
 //
-// # Time
+// The client retries transient failures until the context is done. Retries of a lock operation
+// reuse its request ID, so the server executes it at most once. If the context has no deadline,
+// calls that do not wait for a lock time out after 10s; see [WithCallTimeout].
 //
-// Deadlines are judged on a clock that runs while the machine sleeps (CLOCK_BOOTTIME on Linux).
-// Elsewhere a wall clock that runs ahead of the monotonic one is taken for a sleep, and what is held
-// counts as lost.
+// # System suspend
+//
+// On Linux, deadlines use CLOCK_BOOTTIME, which includes time spent suspended. On other systems, a
+// forward jump of the wall clock by more than a second is treated as a suspend, and all locks are
+// lost.
+//
+// References such as HF-11.5 are clauses of docs/reference/semantics.md in the repository.
 package holdfast

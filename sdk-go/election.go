@@ -7,33 +7,35 @@ import (
 	"sync"
 )
 
-// Election elects one leader among those who campaign under a name. The leader is the holder of the
-// lock of that name; what it announces is the metadata of its grant.
+// Election elects one leader among the candidates that campaign under a name. The leader is the
+// exclusive holder of the lock with that name, and its value is stored as the grant's metadata. An
+// Election is safe for concurrent use.
 type Election struct {
 	c    *Client
 	name string
 	opts []AcquireOption
 
 	mu     sync.Mutex
-	handle *Handle // held through this Election; nil if it is not
+	handle *Handle // from the last successful Campaign; nil after Resign
 }
 
-// Leader is who leads an election.
+// Leader describes the leader of an election.
 type Leader struct {
-	Value     string // what the leader gave to Campaign
-	Token     int64  // its fencing token; a later leader has a greater one
+	Value     string // the value passed to Campaign
+	Token     int64  // fencing token; increases with each new leader
 	SessionID uint64
 }
 
-// Election names an election. The options are those of its acquires.
+// Election returns the election with the given name. The options apply to each Campaign.
 func (c *Client) Election(name string, opts ...AcquireOption) *Election {
 	return &Election{c: c, name: name, opts: opts}
 }
 
-// Campaign waits until this client leads, and announces value. Do the leader's work within the
-// handle's context, which ends when leadership is lost. Every Campaign is a candidate of its own,
-// so one that is called while it leads waits for itself to resign. A campaign is never nested in the handles
-// that enclose ctx (see WithoutReentry).
+// Campaign blocks until this candidate is elected or ctx is done, and publishes value. Run the
+// leader's work under the handle's context, which is cancelled when leadership is lost.
+//
+// Each call is a separate candidate, so calling Campaign while leading blocks until Resign. A
+// campaign is never nested in the handles that enclose ctx; see [WithoutReentry].
 func (e *Election) Campaign(ctx context.Context, value string) (*Handle, error) {
 	opts := append(append([]AcquireOption(nil), e.opts...), WithMetadata(value), WithoutReentry())
 	h, err := e.c.Lock(e.name).Acquire(ctx, opts...)
@@ -46,7 +48,7 @@ func (e *Election) Campaign(ctx context.Context, value string) (*Handle, error) 
 	return h, nil
 }
 
-// Resign gives leadership up, if this client has it through this Election; the next candidate leads.
+// Resign releases the leadership won through this Election. It does nothing if there is none.
 func (e *Election) Resign(ctx context.Context) error {
 	e.mu.Lock()
 	h := e.handle
@@ -58,7 +60,7 @@ func (e *Election) Resign(ctx context.Context) error {
 	return h.Release(ctx)
 }
 
-// Leader tells who leads; ok is false if nobody does.
+// Leader returns the current leader. ok is false if there is none.
 func (e *Election) Leader(ctx context.Context, opts ...ReadOption) (leader Leader, ok bool, err error) {
 	info, err := e.c.GetLock(ctx, e.name, opts...)
 	if err != nil {
@@ -73,8 +75,8 @@ func (e *Election) Leader(ctx context.Context, opts ...ReadOption) (leader Leade
 	return Leader{Value: h.Metadata, Token: h.Grant.Token, SessionID: h.SessionID}, true, nil
 }
 
-// Observe yields the present leader and then each new one, until ctx ends, the loop is left or the client
-// is closed. While nobody leads it yields nothing. It may skip leaders that led for a very short time.
+// Observe yields the current leader, if any, and then each new one. It may skip leaders whose term
+// was very short. The sequence ends with an error when ctx is done or the client is closed.
 func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
 		var last int64
@@ -88,7 +90,7 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 			}
 			leader, ok, err := e.Leader(ctx)
 			if reasonOf(err).unavailable() && ctx.Err() == nil {
-				continue // the watch outlasts that, and its next sign of life is reason to look again
+				continue // the next event or heartbeat triggers another read
 			}
 			if err != nil {
 				yield(Leader{}, err)
@@ -105,8 +107,8 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 	}
 }
 
-// mayChangeLeader says whether somebody else may lead after an event: a grant of the name that is later than the last
-// leader's, or a place in the stream before which events may have been missed.
+// mayChangeLeader reports whether the leader must be read again after event. That is the case for a
+// grant newer than the last leader's token, and wherever events may have been missed.
 func (e *Election) mayChangeLeader(event LockEvent, last int64) bool {
 	switch event.Kind {
 	case EventProgress, "":

@@ -7,7 +7,6 @@ import (
 	"time"
 )
 
-// A text that is not UTF-8 cannot be sent. It is refused at once, and hinders nobody else.
 func TestTextsThatAreNotUTF8(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		held := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -69,7 +68,7 @@ func TestTextsThatAreNotUTF8(t *testing.T) {
 	})
 }
 
-// Whatever else there may be that cannot be sent fails alone, and says nothing about the service.
+// An operation that escapes validation but cannot be encoded does not fail the rest of its batch.
 func TestBatchThatCannotBeSent(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		held := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))

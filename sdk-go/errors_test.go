@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
 )
 
-// HF-11.10: every reason of the catalogue, and every outcome, has a native error.
+// HF-11.10
 func TestEveryReasonHasASentinel(t *testing.T) {
 	for n, text := range v1.ErrorReason_name {
 		r := v1.ErrorReason(n)
@@ -38,7 +38,7 @@ func TestEveryReasonHasASentinel(t *testing.T) {
 	for n, text := range v1.Outcome_name {
 		switch o := v1.Outcome(n); o {
 		case v1.Outcome_OUTCOME_UNSPECIFIED, v1.Outcome_OUTCOME_GRANTED, v1.Outcome_OUTCOME_QUEUED,
-			v1.Outcome_OUTCOME_SESSION_ENDED: // a SESSION_ENDED wait fails as its session does
+			v1.Outcome_OUTCOME_SESSION_ENDED: // reported as ErrSessionExpired
 		default:
 			if sentinels[outcomeFromProto(o)] == nil {
 				t.Errorf("%s has no sentinel", text)
@@ -80,10 +80,10 @@ func TestErrorsWithoutDetail(t *testing.T) {
 		}
 	}
 	if !retryable(callError(errors.New("dial: refused"))) {
-		t.Error("a transport error is worth another try")
+		t.Error("a network error is not retryable")
 	}
 	if retryable(callError(connect.NewError(connect.CodeUnimplemented, errors.New("m")))) {
-		t.Error("what is not implemented will not be in a second")
+		t.Error("CodeUnimplemented is retryable")
 	}
 }
 
@@ -95,7 +95,7 @@ func TestUnavailableIsAllOfItsKind(t *testing.T) {
 		}
 	}
 	if errors.Is(&Error{Reason: ReasonHeld}, ErrUnavailable) {
-		t.Error("contention is no failure")
+		t.Error("HELD matches ErrUnavailable")
 	}
 }
 
@@ -121,13 +121,13 @@ func TestModes(t *testing.T) {
 			}
 		}
 		if modeFromProto(modeToProto(m)) != m {
-			t.Errorf("%v does not survive the wire", m)
+			t.Errorf("%v does not round-trip through protobuf", m)
 		}
 	}
 	_, err := ParseMode("Q")
 	wantErr(t, err, ErrInvalidMode)
 
-	// HF-3.1: what covers what; a row covers the columns with a 1.
+	// HF-3.1: a 1 means that the row's mode covers the column's mode.
 	order := []Mode{IntentionShared, IntentionExclusive, Shared, SharedIntentionExclusive, Exclusive}
 	for i, row := range []string{"10000", "11000", "10100", "11110", "11111"} {
 		for j, m := range order {

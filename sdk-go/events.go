@@ -11,20 +11,26 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
-// maxStaleResponses is the answer STALE_REQUEST with which a request is not left to the events any more: streams may be
-// refused for ever.
+// maxStaleResponses is the number of STALE_REQUEST responses after which a wait stops relying on
+// the event stream. Without a limit, it would hang if the server kept rejecting streams.
 const maxStaleResponses = 10
 
-// eventState is how far the events of a session have been read.
+// eventState tracks the session's event stream, which delivers the outcomes of waits and the loss
+// of grants (HF-11.6). Its fields are guarded by session.mu.
+//
+// A broken stream resumes from its cursor and misses nothing. A stream without a cursor (the first,
+// or one after COMPACTED) starts at the current log index, so the session must resync. For example,
+// an acquire is queued at index 10 and granted at 12, and the stream starts at 15. No event will
+// report that grant. The session therefore resends the acquire with its original request ID, and
+// the server returns the grant from its deduplication cache.
 type eventState struct {
-	streamStarted bool   // a stream was begun, and what happened after from will be told
-	streamStart   uint64 // index from which the present chain of cursors goes on
+	streamStarted bool   // streamStart is valid
+	streamStart   uint64 // every event after this log index will be delivered
 	cursor        string
-	unverified    []*hold // to be looked at, the last one first; somebody does so unless it is empty
+	unverified    []*hold // stack of leased holds; verifyLeases runs while it is not empty
 }
 
-// eventLoop reads the events of the session, one stream after the other, each from where the last one
-// broke off.
+// eventLoop reads the event stream, reconnecting with backoff, until the session ends.
 func (s *session) eventLoop() {
 	for failures := 0; s.ctx.Err() == nil; {
 		received, err := s.readEvents()
@@ -45,12 +51,14 @@ func (s *session) eventLoop() {
 			return
 		}
 		if !received {
-			s.pollWaits() // calls may get through where streams do not; an answer before the pause would lead back to the same node
+			// Unary RPCs may work where streams do not. Poll only after the backoff: an earlier
+			// response could route the next stream back to the endpoint that just failed.
+			s.pollWaits()
 		}
 	}
 }
 
-// readEvents reads one stream until it breaks. heard says whether anything came.
+// readEvents reads one stream until it ends, and reports whether it delivered any message.
 func (s *session) readEvents() (received bool, err error) {
 	s.lock()
 	req := &v1.EventsRequest{SessionId: s.id, Cursor: s.cursor}
@@ -70,7 +78,8 @@ func (s *session) readEvents() (received bool, err error) {
 	return received, err
 }
 
-// handleEvent does what an event says.
+// handleEvent applies one event. restarted is true for the first event of a stream without a
+// cursor.
 func (s *session) handleEvent(e *v1.EventsResponse, restarted bool) {
 	s.lock()
 	defer s.unlock()
@@ -102,7 +111,7 @@ func (s *session) handleEvent(e *v1.EventsResponse, restarted bool) {
 			h.markLostLocked(lostReasonFromProto(e.GetEnded()), e.GetDetail())
 		}
 		delete(s.pendingReleases, e.GetGrant().GetId())
-		s.earlyLosses[e.GetGrant().GetId()] = e // it may be in an answer under way, as a new grant or one that is re-entered
+		s.earlyLosses[e.GetGrant().GetId()] = e // a response in flight may still report this grant
 	case v1.SessionEventKind_SESSION_EVENT_KIND_ENDED:
 		s.markLostLocked(lostReasonFromProto(e.GetEnded()), e.GetDetail(), false)
 	}
@@ -111,10 +120,8 @@ func (s *session) handleEvent(e *v1.EventsResponse, restarted bool) {
 	}
 }
 
-// resyncLocked is called when events begin anew at an index: whatever happened up to there was not
-// told. Requests that wait are repeated, which tells their outcome; grants are looked at with a
-// renewal, which an ended one refuses. A lease is for its holder alone to renew, so grants that have
-// one are looked at with a read.
+// resyncLocked recovers the events up to index, which the stream will not deliver. It resends older
+// waits and verifies that older grants are still held.
 func (s *session) resyncLocked(index uint64) {
 	s.streamStarted, s.streamStart = true, index
 	s.resendWaitsLocked(index)
@@ -126,7 +133,8 @@ func (s *session) resyncLocked(index uint64) {
 	s.flushLocked()
 }
 
-// resendWaitsLocked asks again for what was queued up to an index, by its request ids.
+// resendWaitsLocked resends the requests that were queued at or before index, to learn their
+// outcomes.
 func (s *session) resendWaitsLocked(index uint64) {
 	for o := s.unfinished.first; o != nil; o = s.unfinished.next(o) {
 		if o.waiting && o.queuedAt <= index {
@@ -135,31 +143,35 @@ func (s *session) resendWaitsLocked(index uint64) {
 	}
 }
 
-// pollWaits asks again for all that waits: nobody has told what became of it.
+// pollWaits resends all waiting requests. It substitutes for the event stream while none can be
+// opened.
 func (s *session) pollWaits() {
 	s.lock()
 	defer s.unlock()
 	for _, o := range s.staleOps {
-		o.staleCount++ // as it would be answered
+		o.staleCount++ // resending it would return STALE_REQUEST again
 	}
 	s.resendWaitsLocked(math.MaxUint64)
 	s.flushLocked()
 }
 
-// moveStreamLocked is called after an answer, and takes the events there if something waits. Thousands of sessions that
-// have no need of it would only add their connections to the work of a new leader.
+// moveStreamLocked moves the event stream to the endpoint that last responded, if a caller is
+// waiting. Other sessions stay where they are, so that they do not all reconnect to a new leader at
+// the same time.
 func (s *session) moveStreamLocked() {
 	if len(s.waits) > 0 {
 		s.transport.MoveEventStream()
 	}
 }
 
-// expectsEventLocked says whether an event is sure to tell the outcome of a request, should the service forget it.
+// expectsEventLocked reports whether the event stream can be relied on to deliver the outcome of o.
 func (s *session) expectsEventLocked(o *op) bool {
 	return o.waiting && s.cursor != "" && o.queuedAt > s.streamStart && o.staleCount < maxStaleResponses
 }
 
-// verifyHoldLocked has somebody look at a hold that may have ended before the place where the events begin.
+// verifyHoldLocked checks in the background whether h ended before the stream started. It normally
+// sends a renewal, which fails for an ended grant. A lease may be renewed only by its holder
+// (HF-11.1), so leased holds are checked with a read.
 func (s *session) verifyHoldLocked(h *hold) {
 	if h.leaseMS == 0 {
 		s.verifyByRenewalLocked(h)
@@ -174,15 +186,16 @@ func (s *session) verifyHoldLocked(h *hold) {
 	h.unverifiedUpTo = s.streamStart
 }
 
-// verifyByRenewalLocked renews a grant to hear whether it is still held.
+// verifyByRenewalLocked queues a renewal of h. If it fails with NOT_HOLDER, finishLocked marks h as
+// lost.
 func (s *session) verifyByRenewalLocked(h *hold) {
 	o := renewOp(h)
 	o.internal = true
 	s.enqueueLocked(o)
 }
 
-// verifyLeases looks, one by one, whether the grants with a lease whose end may not have been told
-// are still held. One that is not is renewed: that cannot succeed any more, and tells why it ended.
+// verifyLeases reads the lock of each unverified hold. If the grant is missing, it sends a renewal,
+// which can no longer succeed and returns the reason why the grant ended.
 func (s *session) verifyLeases() {
 	for failures := 0; ; {
 		h, index, name := s.nextUnverified()
@@ -193,7 +206,7 @@ func (s *session) verifyLeases() {
 		s.lock()
 		switch {
 		case err != nil, !held && (h.converting || !h.hasNameLocked(name)):
-			failures++ // no answer; or the name may have been dropped, and not the grant
+			failures++ // the read failed, or only this name may have been dropped
 		default:
 			failures = 0
 			if h.unverifiedUpTo == index {
@@ -211,8 +224,8 @@ func (s *session) verifyLeases() {
 	}
 }
 
-// nextUnverified is a hold to look at, with the index up to which its end may not have been told and
-// one of its names; nil if there is none, and then nobody looks any more.
+// nextUnverified returns the next hold to verify, its unverifiedUpTo and one of its names. If it
+// returns nil, verifyLeases must exit.
 func (s *session) nextUnverified() (h *hold, index uint64, name string) {
 	s.lock()
 	defer s.unlock()
@@ -225,8 +238,8 @@ func (s *session) nextUnverified() (h *hold, index uint64, name string) {
 	return nil, 0, ""
 }
 
-// mayBeHeld reads whether a grant holds a name. Where more hold it than are shown it may, and its
-// deadline decides.
+// mayBeHeld reports whether the grant is among the holders of name. If the list of holders is
+// truncated it returns true, and the hold's own deadline applies.
 func (s *session) mayBeHeld(name string, grant int64) (bool, error) {
 	lock, err := s.readLock(name)
 	for _, holder := range lock.GetHolders() {

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
-// HF-7.5, HF-11.6: a wait ends by an event.
+// HF-7.5, HF-11.6
 func TestWaitIsEndedByAnEvent(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -26,12 +26,12 @@ func TestWaitIsEndedByAnEvent(t *testing.T) {
 			t.Fatalf("%v", r.err)
 		}
 		if n := f.count("Execute"); n != calls+1 {
-			t.Fatalf("%d calls for one release: somebody polls", n-calls)
+			t.Fatalf("%d batches, want only the release", n-calls)
 		}
 	})
 }
 
-// A stream that breaks while a wait ends is resumed at its cursor.
+// A grant that occurs while the stream is down is delivered when it resumes from its cursor.
 func TestBrokenStreamIsResumed(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -48,7 +48,7 @@ func TestBrokenStreamIsResumed(t *testing.T) {
 	})
 }
 
-// After COMPACTED the ids that wait are repeated, and grants that ended meanwhile are found out.
+// After COMPACTED, the session resends its waits and detects grants that ended in the gap.
 func TestCompactedStreamIsRepaired(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -72,7 +72,6 @@ func TestCompactedStreamIsRepaired(t *testing.T) {
 	})
 }
 
-// A stream that goes silent without breaking is taken for dead.
 func TestSilentStreamIsReplaced(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -92,7 +91,8 @@ func TestSilentStreamIsReplaced(t *testing.T) {
 	})
 }
 
-// recordStreamHosts notes where streams of events are asked for from now on, and has the script say what goes wrong.
+// recordStreamHosts injects script, and returns a function that lists the hosts of all later Events
+// calls.
 func recordStreamHosts(f *fakeCluster, script func(fakeCall) fault) func() []string {
 	var hosts []string
 	synctest.Wait()
@@ -109,18 +109,18 @@ func recordStreamHosts(f *fakeCluster, script func(fakeCall) fault) func() []str
 	}
 }
 
-// HF-11.7: while something waits the events go to a leader that has answered, but not again and again.
+// HF-11.7: while a caller waits, the stream moves to a responsive leader, at a limited rate.
 func TestEventsFollowTheLeader(t *testing.T) {
 	for name, c := range map[string]struct {
 		leaders []string // each for a second
 		noWait  bool
 		want    []string
 	}{
-		"that answers":           {leaders: []string{"n2", "n2"}, want: []string{"n2"}},
-		"unless nothing waits":   {leaders: []string{"n2", "n2"}, noWait: true},
-		"that cannot be reached": {leaders: slices.Repeat([]string{"unreachable"}, 12)},
-		"not back at once":       {leaders: []string{"n2", "n1", "n2", "n2"}, want: []string{"n2", "n1"}},
-		"but later":              {leaders: append([]string{"n2", "n1"}, slices.Repeat([]string{"n2"}, 10)...), want: []string{"n2", "n1", "n2"}},
+		"responsive leader":                  {leaders: []string{"n2", "n2"}, want: []string{"n2"}},
+		"no waiters":                         {leaders: []string{"n2", "n2"}, noWait: true},
+		"unreachable leader":                 {leaders: slices.Repeat([]string{"unreachable"}, 12)},
+		"no second move within the interval": {leaders: []string{"n2", "n1", "n2", "n2"}, want: []string{"n2", "n1"}},
+		"second move after the interval":     {leaders: append([]string{"n2", "n1"}, slices.Repeat([]string{"n2"}, 10)...), want: []string{"n2", "n1", "n2"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withFakeCluster(t, func(t *testing.T, f *fakeCluster, client *Client) {
@@ -145,7 +145,7 @@ func TestEventsFollowTheLeader(t *testing.T) {
 	}
 }
 
-// HF-11.7: the events leave a node that has failed a call for one that answers, whoever leads.
+// HF-11.7: the stream moves from a failed node to a responsive one, even if that is not the leader.
 func TestEventsLeaveASilentNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
@@ -154,7 +154,7 @@ func TestEventsLeaveASilentNode(t *testing.T) {
 		_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		hosts := recordStreamHosts(f, func(k fakeCall) fault { return fault{hang: k.host == "n1"} })
 		acquireAsync(c, "a")
-		time.Sleep(transport.AttemptTimeout + 2*transport.InitialBackoff) // one pause before the batch, one before the stream
+		time.Sleep(transport.AttemptTimeout + 2*transport.InitialBackoff) // one backoff for the batch and one for the stream
 		synctest.Wait()
 		if got := hosts(); !slices.Equal(got, []string{"n2"}) {
 			t.Errorf("events were asked of %v", got)
@@ -162,7 +162,7 @@ func TestEventsLeaveASilentNode(t *testing.T) {
 	})
 }
 
-// Calls may get through where no stream does, as behind a proxy that holds answers back until they are whole.
+// Behind a proxy that buffers responses, unary RPCs work but streams do not.
 func TestWaitEndsWithoutEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
@@ -180,7 +180,6 @@ func TestWaitEndsWithoutEvents(t *testing.T) {
 	})
 }
 
-// The time that the reader of a watch takes over a message is no silence of its node.
 func TestSlowReaderIsNoSilence(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, _ *fakeCluster, c *Client) {
 		read := 0

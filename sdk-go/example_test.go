@@ -55,7 +55,7 @@ func ExampleLock_TryAcquire() {
 		log.Fatal(err)
 	}
 	if !ok {
-		return // somebody else does it
+		return // another process is already generating the report
 	}
 	defer h.Release(ctx)
 }
@@ -66,9 +66,9 @@ func ExampleLock_Acquire_waitLimit() {
 	switch {
 	case errors.Is(err, holdfast.ErrWaitLimit):
 		errors.As(err, &e)
-		fmt.Println("in the way:", e.Blockers)
+		fmt.Println("blocked by:", e.Blockers)
 	case errors.Is(err, holdfast.ErrUnavailable):
-		fmt.Println("no node could serve:", err)
+		fmt.Println("cluster unavailable:", err)
 	case err != nil:
 		log.Fatal(err)
 	default:
@@ -76,8 +76,8 @@ func ExampleLock_Acquire_waitLimit() {
 	}
 }
 
-// A lock is lost when it cannot be renewed in time, or when an operator revokes it. Work within the
-// handle's context stops then; a loop asks Check before each step.
+// A lock is lost when it cannot be renewed in time or an operator revokes it. Run the work under
+// the handle's context, and call Check before each step.
 func ExampleHandle_Lost() {
 	h, err := c.Lock("jobs/index").Acquire(ctx)
 	if err != nil {
@@ -106,8 +106,8 @@ func ExampleHandle_Lost() {
 	}
 }
 
-// The token goes with every write, and the database refuses one that is too old: the only thing that
-// helps against a program that was stopped for longer than its lease and does not know it.
+// Send the token with every write, so that the database can reject a process that lost its lock
+// while it was paused.
 func ExampleHandle_Token() {
 	h, err := c.Lock("accounts/7").Acquire(ctx)
 	if err != nil {
@@ -122,7 +122,7 @@ func ExampleHandle_Token() {
 	defer tx.Rollback()
 	guard := fence.SQL{Dollars: true}
 	if err := guard.Check(ctx, tx, "accounts/7", h.Token(), fence.Write); err != nil {
-		log.Fatal(err) // fence.ErrStale: somebody got the lock after us
+		log.Fatal(err) // fence.ErrStale: a newer holder has used the resource
 	}
 	if _, err := tx.ExecContext(ctx, `UPDATE accounts SET balance = 0 WHERE id = 7`); err != nil {
 		log.Fatal(err)
@@ -143,7 +143,7 @@ func ExampleHandle_Token_http() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fence.SetHeader(req.Header, h.Token()) // the server wraps itself in fence.Handler
+	fence.SetHeader(req.Header, h.Token()) // the server checks it with fence.Handler
 }
 
 // An acquire within a handle's context re-enters the lock that the handle holds.
@@ -154,7 +154,7 @@ func ExampleHandle_Context() {
 	}
 	defer outer.Release(ctx)
 
-	inner, err := c.Lock("orders/42").Acquire(outer.Context()) // at once, without a call
+	inner, err := c.Lock("orders/42").Acquire(outer.Context()) // returns immediately, without an RPC
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -191,7 +191,7 @@ func ExampleLock_Shared() {
 		log.Fatal(err)
 	}
 	defer h.Release(ctx)
-	if err := h.Upgrade(ctx); err != nil { // waits for the other readers to leave
+	if err := h.Upgrade(ctx); err != nil { // waits for the other readers to release the lock
 		log.Print(err)
 	}
 }
@@ -204,8 +204,8 @@ func ExampleClient_LockAll() {
 	defer h.Release(ctx)
 }
 
-// A timed lock ends unless the work itself renews it: a worker that hangs loses it, although its
-// program is alive.
+// A lease must be renewed by the work itself, so a hung worker loses the lock even though its
+// process is alive.
 func ExampleHandle_Renew() {
 	h, err := c.Lock("jobs/import").Acquire(ctx, holdfast.WithLease(10*time.Second))
 	if err != nil {
@@ -222,8 +222,8 @@ func ExampleHandle_Renew() {
 	}
 }
 
-// Locks taken one after the other may deadlock with somebody else's; the service finds that and ends
-// one of the waits. Run gives everything back and begins anew.
+// Acquiring locks one by one can deadlock. If the server aborts this function's wait, Run releases
+// its locks and calls it again.
 func ExampleClient_Run() {
 	err := c.Run(ctx, func(ctx context.Context) error {
 		if _, err := c.Lock("accounts/7").Acquire(ctx); err != nil {
@@ -246,7 +246,7 @@ func ExampleElection() {
 		log.Fatal(err)
 	}
 	defer e.Resign(ctx)
-	if err := work(h.Context()); err != nil { // ends when leadership is lost
+	if err := work(h.Context()); err != nil { // cancelled when leadership is lost
 		log.Print(err)
 	}
 }
@@ -263,7 +263,7 @@ func ExampleElection_Observe() {
 func ExampleClient_WatchLocks() {
 	for event, err := range c.WatchLocks(ctx, "orders") {
 		if errors.Is(err, holdfast.ErrCompacted) {
-			continue // something was missed: look at the present state
+			continue // events were missed; use ListLocks to resync
 		}
 		if err != nil {
 			log.Fatal(err)

@@ -10,9 +10,9 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// This file is what the fake does for calls that name no session.
+// This file implements the sessionless RPCs of fakeCluster.
 
-// Acquire opens a session of its own, or finds it by its nonce (HF-4.12).
+// Acquire uses an implicit session, which is identified by the nonce (HF-4.12).
 func (f *fakeCluster) Acquire(ctx context.Context, r *v1.AcquireRequest) (*v1.AcquireResponse, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -52,7 +52,6 @@ func (f *fakeCluster) Acquire(ctx context.Context, r *v1.AcquireRequest) (*v1.Ac
 	return resp, nil
 }
 
-// Release finds the session by the grant.
 func (f *fakeCluster) Release(_ context.Context, r *v1.ReleaseRequest) (*v1.ReleaseResponse, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -67,7 +66,6 @@ func (f *fakeCluster) Release(_ context.Context, r *v1.ReleaseRequest) (*v1.Rele
 	return resp.GetRelease(), nil
 }
 
-// GetLock shows who holds a lock.
 func (f *fakeCluster) GetLock(_ context.Context, r *v1.GetLockRequest) (*v1.GetLockResponse, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -15,21 +15,22 @@ func (f *fakeCluster) count(method string) int {
 	return f.calls[method]
 }
 
-// dialCount is how often a host was dialled, reachable or not.
+// dialCount returns the number of connection attempts to host, including failed ones.
 func (f *fakeCluster) dialCount(host string) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.dials[host]
 }
 
-// inject sets the script; it runs under the fake's lock.
+// inject sets the function that chooses the fault for each call. It runs with f.mu held; nil
+// disables faults.
 func (f *fakeCluster) inject(script func(fakeCall) fault) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.script = script
 }
 
-// delayBatches has every batch answered so late.
+// delayBatches delays the response to every batch.
 func (f *fakeCluster) delayBatches(by time.Duration) {
 	f.inject(func(k fakeCall) fault {
 		if k.method == "Execute" {
@@ -57,7 +58,7 @@ func (f *fakeCluster) waiting() int {
 	return len(f.queue)
 }
 
-// dedupEntries counts those that are kept for all sessions.
+// dedupEntries returns the number of cached results across all sessions.
 func (f *fakeCluster) dedupEntries() (n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -67,7 +68,7 @@ func (f *fakeCluster) dedupEntries() (n int) {
 	return n
 }
 
-// evictDedupEntries drops the answers of all sessions, as more than are kept would do.
+// evictDedupEntries drops all cached results, so that retries fail with STALE_REQUEST.
 func (f *fakeCluster) evictDedupEntries() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -85,8 +86,8 @@ func (f *fakeCluster) mode(grant int64) v1.Mode {
 	return f.grants[grant].claims[0].GetMode()
 }
 
-// endConversions ends the conversions that wait as a revocation of their grants does, and does not tell yet that
-// the grants have ended.
+// endConversions fails the waiting conversions as if their grants were revoked, but sends no LOST
+// event.
 func (f *fakeCluster) endConversions(detail string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -120,7 +121,7 @@ func requestID(o *v1.Operation) uint64 {
 		o.GetConvert().GetRequestId(), o.GetRenew().GetRequestId())
 }
 
-// maxRequestID is the greatest request id that was sent.
+// maxRequestID returns the highest request ID received.
 func (f *fakeCluster) maxRequestID() (maxID uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -132,8 +133,8 @@ func (f *fakeCluster) maxRequestID() (maxID uint64) {
 	return maxID
 }
 
-// checkWindow looks at all batches: none has more than 1,024 operations, and nothing is sent with an
-// id that is acknowledged, by its own batch or by one before.
+// checkWindow verifies that no batch was oversized or contained an ID that was already
+// acknowledged.
 func (f *fakeCluster) checkWindow() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -151,7 +152,7 @@ func (f *fakeCluster) checkWindow() {
 	}
 }
 
-// renewals are the renewals of grants that were sent.
+// renewals returns the grant renewals received.
 func (f *fakeCluster) renewals() (all []*v1.RenewRequest) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -165,7 +166,7 @@ func (f *fakeCluster) renewals() (all []*v1.RenewRequest) {
 	return all
 }
 
-// lastOperation is the last operation that was sent.
+// lastOperation returns the most recent operation received.
 func (f *fakeCluster) lastOperation() *v1.Operation {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// This file is the lock table of the fake.
+// This file implements the lock table of fakeCluster.
 
 func (f *fakeCluster) Execute(_ context.Context, r *v1.ExecuteRequest) (*v1.ExecuteResponse, error) {
 	f.mu.Lock()
@@ -62,7 +62,8 @@ func (f *fakeCluster) apply(session uint64, s *fakeSession, o *v1.Operation, sta
 	return resp
 }
 
-// replay is an answer as it is given again: of a grant that has ended only the ids are told.
+// replay returns a cached result. Like the real server, it reports only the ID and token of an
+// ended grant.
 func (f *fakeCluster) replay(cached *v1.OperationResult) *v1.OperationResult {
 	again := proto.CloneOf(cached)
 	if g := again.GetAcquire().GetGrant(); g != nil && f.grants[g.GetId()] == nil {
@@ -76,7 +77,7 @@ func (f *fakeCluster) replay(cached *v1.OperationResult) *v1.OperationResult {
 	return again
 }
 
-// applyNew does an operation that was not done before.
+// applyNew executes an operation that is not a retry.
 func (f *fakeCluster) applyNew(session uint64, s *fakeSession, id uint64, o *v1.Operation, stamp *v1.Stamp) *v1.OperationResult {
 	w := &fakeWait{session: session, request: id, acquire: o.GetAcquire(), convert: o.GetConvert()}
 	switch {
@@ -122,15 +123,15 @@ func (f *fakeCluster) applyNew(session uint64, s *fakeSession, id uint64, o *v1.
 
 func notHolder() *v1.OperationResult {
 	return &v1.OperationResult{Result: &v1.OperationResult_Error{Error: &v1.Error{
-		Reason: v1.ErrorReason_ERROR_REASON_NOT_HOLDER, Message: "not held"}}} // why is forgotten
+		Reason: v1.ErrorReason_ERROR_REASON_NOT_HOLDER, Message: "not held"}}} // without an end reason
 }
 
 func staleRequest() *v1.OperationResult {
 	return &v1.OperationResult{Result: &v1.OperationResult_Error{Error: &v1.Error{
-		Reason: v1.ErrorReason_ERROR_REASON_STALE_REQUEST, Message: "not kept"}}}
+		Reason: v1.ErrorReason_ERROR_REASON_STALE_REQUEST, Message: "result evicted"}}}
 }
 
-// claimsOf is what an acquire asks for, by its name or its claims.
+// claimsOf returns the claims of either form of an AcquireRequest.
 func claimsOf(r *v1.AcquireRequest) []*v1.Claim {
 	if r.GetName() == "" {
 		return r.GetClaims()
@@ -152,7 +153,7 @@ func (f *fakeCluster) covered(g *fakeGrant, r *v1.AcquireRequest) bool {
 	return true
 }
 
-// grantable says whether nobody else holds any of the names in an incompatible mode.
+// grantable reports whether w conflicts with no grant of another owner, apart from its parents.
 func (f *fakeCluster) grantable(w *fakeWait) bool {
 	claims := claimsOf(w.acquire)
 	owner := w.acquire.GetOwner()
@@ -194,7 +195,8 @@ func (f *fakeCluster) queueOrGrant(s *fakeSession, w *fakeWait, o *v1.Operation,
 	return queued(o, f.position(w), stamp)
 }
 
-// unrelated says whether no waiter names what the request names.
+// unrelated reports whether w can skip the queue: it is a conversion, or shares no name with a
+// waiter.
 func (f *fakeCluster) unrelated(w *fakeWait) bool {
 	if w.convert != nil {
 		return true
@@ -233,7 +235,7 @@ func queued(o *v1.Operation, position uint32, stamp *v1.Stamp) *v1.OperationResu
 		Blockers: blockers, BlockersTotal: 1}}}
 }
 
-// grant gives a request what it asks for.
+// grant creates or converts the grant that w requests.
 func (f *fakeCluster) grant(w *fakeWait, stamp *v1.Stamp) *v1.OperationResult {
 	f.lastGrant++
 	if w.convert != nil {
@@ -300,7 +302,7 @@ func (f *fakeCluster) result(w *fakeWait, out v1.Outcome, stamp *v1.Stamp) *v1.O
 		Acquire: &v1.AcquireResponse{Outcome: out, Stamp: stamp}}}
 }
 
-// grantNext grants whom it can, in order.
+// grantNext grants all grantable waiters in queue order.
 func (f *fakeCluster) grantNext() {
 	for i := 0; i < len(f.queue); i++ {
 		w := f.queue[i]
@@ -312,7 +314,7 @@ func (f *fakeCluster) grantNext() {
 	}
 }
 
-// finish takes a wait out of the queue and tells its outcome.
+// finish dequeues w and emits its outcome.
 func (f *fakeCluster) finish(w *fakeWait, r *v1.OperationResult) {
 	var rest []*fakeWait
 	for _, other := range f.queue {
@@ -335,7 +337,7 @@ func (f *fakeCluster) finish(w *fakeWait, r *v1.OperationResult) {
 	f.emit(w.session, e)
 }
 
-// endWaits ends every wait of a name with an outcome.
+// endWaits finishes all waits with the given outcome.
 func (f *fakeCluster) endWaits(out v1.Outcome) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -363,7 +365,7 @@ func (f *fakeCluster) cancel(s *fakeSession, id uint64, stamp *v1.Stamp) *v1.Ope
 	return &v1.OperationResult{Result: &v1.OperationResult_Cancel{Cancel: out}}
 }
 
-// held is how many grants there are.
+// held returns the number of grants.
 func (f *fakeCluster) held() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()

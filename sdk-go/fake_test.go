@@ -24,9 +24,9 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
 )
 
-// fakeCluster is a service for tests: one small lock table (names without hierarchy, modes S and X, first
-// come first served) behind any number of hosts, and faults by script. It talks over pipes, so it
-// works in a synctest bubble.
+// fakeCluster is an in-memory server with fault injection. All its hosts share one simplified lock
+// table: flat names, modes S and X, and a FIFO queue. It serves over net.Pipe, so it works in a
+// synctest bubble.
 type fakeCluster struct {
 	holdfastv1connect.UnimplementedLockServiceHandler
 	holdfastv1connect.UnimplementedSessionServiceHandler
@@ -37,7 +37,7 @@ type fakeCluster struct {
 	mu               sync.Mutex
 	clusterID        string
 	epoch            uint32
-	leader           string // told in every answer
+	leader           string // reported in every response
 	index            uint64
 	lastGrant        int64
 	lastSess         uint64
@@ -59,27 +59,27 @@ type fakeCluster struct {
 	script           func(fakeCall) fault
 	hosts            map[string]*pipeListener
 	down             map[string]bool
-	compacted        bool // the next resumed stream is refused
+	compacted        bool // the next resumed stream fails with COMPACTED
 	dials            map[string]int
-	watched          []*v1.WatchLocksResponse // what a watch begins with
-	muted            bool                     // streams that open say nothing after their first message
+	watched          []*v1.WatchLocksResponse // initial events of every watch
+	muted            bool                     // new streams stall after their first message
 }
 
-// fakeCall is one call that reached a host.
+// fakeCall identifies an RPC that has reached a host.
 type fakeCall struct {
 	host, method string
-	n            int // how many of this method there were, this one included
+	n            int // 1 for the first call of this method, 2 for the second, and so on
 }
 
-// fault is what goes wrong with a call; the zero value is nothing.
+// fault describes how to disrupt a call. The zero value serves it normally.
 type fault struct {
-	err             error         // answered instead of doing anything
-	dropResponse    bool          // done, but the answer is lost
-	hang            bool          // never answered, nothing done
-	requestDelay    time.Duration // delay before doing it
-	responseDelay   time.Duration // delay of the answer
-	onResponse      func()        // after the answer, under the fake's lock
-	disconnectAfter time.Duration // after which the connection breaks, if it was not answered
+	err             error // return this error without executing the call
+	dropResponse    bool  // execute the call, then break the connection
+	hang            bool  // neither execute nor respond
+	requestDelay    time.Duration
+	responseDelay   time.Duration
+	onResponse      func()        // runs after responseDelay, with fakeCluster.mu held
+	disconnectAfter time.Duration // break the connection if the call takes this long
 }
 
 type fakeSession struct {
@@ -87,7 +87,7 @@ type fakeSession struct {
 	deadline    int64
 	ended       v1.EndReason
 	results     map[uint64]*v1.OperationResult
-	evictedUpTo uint64 // up to which answers may have been dropped for room
+	evictedUpTo uint64 // requests up to this ID without a result are stale
 	waits       map[uint64]*fakeWait
 	events      []*v1.EventsResponse
 }
@@ -99,8 +99,8 @@ type fakeGrant struct {
 	token           int64
 	depth           uint32
 	lease           time.Duration
-	leaseDeadline   int64 // lease deadline
-	maxHoldDeadline int64 // deadline of the longest hold
+	leaseDeadline   int64
+	maxHoldDeadline int64
 	metadata        string
 }
 
@@ -120,14 +120,14 @@ func newFakeCluster(t *testing.T) *fakeCluster {
 		implicitSessions: make(map[string]uint64), hosts: make(map[string]*pipeListener), down: make(map[string]bool), dials: make(map[string]int)}
 }
 
-// fakeClock follows the time of the bubble.
+// fakeClock follows the virtual time of the synctest bubble.
 type fakeClock struct{ start time.Time }
 
 func (c fakeClock) Now() time.Duration { return time.Since(c.start) + time.Hour }
 
 func withClock(clk clock.Clock) Option { return func(c *config) { c.clock = clk } }
 
-// client makes a client of the hosts, "n1" unless others are named.
+// client starts the hosts (default: "n1") and returns a client that tries them in reverse order.
 func (f *fakeCluster) client(hosts []string, opts ...Option) *Client {
 	f.t.Helper()
 	if len(hosts) == 0 {
@@ -164,7 +164,7 @@ func (f *fakeCluster) serve(host string) {
 	f.t.Cleanup(func() { _ = srv.Close() })
 }
 
-// stop ends all hosts; synctest wants that within the bubble.
+// stop closes the clients and stops all hosts. It must be called inside the synctest bubble.
 func (f *fakeCluster) stop(c ...*Client) {
 	for _, one := range c {
 		if err := one.Close(context.Background()); err != nil {
@@ -223,7 +223,7 @@ func (l *pipeListener) Accept() (net.Conn, error) {
 func (l *pipeListener) Close() error   { l.once.Do(func() { close(l.closed) }); return nil }
 func (l *pipeListener) Addr() net.Addr { return &net.UnixAddr{Name: "pipe"} }
 
-// serveWithFaults runs a call through the script.
+// serveWithFaults serves one call with the fault that the script chooses.
 func (f *fakeCluster) serveWithFaults(host string, mux http.Handler, w http.ResponseWriter, r *http.Request) {
 	method := r.URL.Path[strings.LastIndex(r.URL.Path, "/")+1:]
 	f.mu.Lock()
@@ -243,7 +243,7 @@ func (f *fakeCluster) serveWithFaults(host string, mux http.Handler, w http.Resp
 		}
 		panic(http.ErrAbortHandler)
 	case ft.err != nil:
-		_, _ = io.Copy(io.Discard, r.Body) // or the caller's write may fail before it reads the answer
+		_, _ = io.Copy(io.Discard, r.Body) // otherwise the client may see a write error instead
 		_ = connect.NewErrorWriter().Write(w, r, ft.err)
 		return
 	case !ft.dropResponse && ft.responseDelay == 0 && ft.disconnectAfter == 0:
@@ -283,7 +283,7 @@ func (f *fakeCluster) delay(d time.Duration) {
 	}
 }
 
-// wireError is an error as the server sends it.
+// wireError returns a Connect error with e as its detail, as the real server does.
 func wireError(code connect.Code, e *v1.Error) error {
 	ce := connect.NewError(code, errors.New(e.GetMessage()))
 	if d, err := connect.NewErrorDetail(e); err == nil {
@@ -312,7 +312,7 @@ func (f *fakeCluster) advance() *v1.Stamp {
 
 func (f *fakeCluster) stamp() *v1.Stamp { return &v1.Stamp{Index: f.index, TimeMs: f.now()} }
 
-// expire ends what has passed its deadline.
+// expire ends the sessions and grants whose deadlines have passed.
 func (f *fakeCluster) expire() {
 	for id, s := range f.sessions {
 		if s.ended == 0 && s.deadline <= f.now() {
@@ -396,7 +396,7 @@ func (f *fakeCluster) OpenSession(_ context.Context, r *v1.OpenSessionRequest) (
 	return out, nil
 }
 
-// touchSession finds a session and renews it.
+// touchSession renews and returns a session, or fails if it is not live.
 func (f *fakeCluster) touchSession(id uint64) (*fakeSession, error) {
 	s := f.sessions[id]
 	if s == nil {
@@ -496,7 +496,7 @@ func (f *fakeCluster) Events(ctx context.Context, r *v1.EventsRequest, out *conn
 	}
 }
 
-// breakStreams ends all streams that are open.
+// breakStreams fails all open event streams with CodeUnavailable.
 func (f *fakeCluster) breakStreams() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -10,50 +10,49 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// hold is one grant of the session. Several handles may share it: an owner that acquires what it
-// holds already gets another handle of the same hold. Everything but the first group is guarded by
-// the session's mutex.
+// hold is the client's record of one grant. A re-entrant acquire creates another Handle for the
+// same hold. The first group of fields is immutable; the others are guarded by session.mu.
 type hold struct {
 	s     *session
 	owner *owner
 	id    int64
-	name  string // of its claims when it was granted, for messages
+	name  string // label for error messages, from the original claims
 
-	lossCtx       context.Context // ends when the lock is lost, and only then; nil until asked for
+	lossCtx       context.Context // cancelled on loss but not on release; created on demand
 	cancelLossCtx context.CancelCauseFunc
-	lostChans     []chan struct{}      // of the handles that have asked for Lost, and are not released
-	subscribers   map[*Handle]struct{} // whose contexts end with its loss: see context.go
-	convertPermit chan struct{}        // holds one token: who takes it may convert; nil until asked for
+	lostChans     []chan struct{}      // the Lost channels of unreleased handles
+	subscribers   map[*Handle]struct{} // handles whose contexts are cancelled on loss
+	convertPermit chan struct{}        // binary semaphore that serializes conversions; created on demand
 
 	token          int64
 	claims         []Claim
-	claimsAt       Stamp // of the answer that told them
-	refs           int   // handles that are not released
-	depth          int   // how many releases the server expects; never more than uses
-	released       bool  // given back, as far as this process is concerned
+	claimsAt       Stamp // stamp of the response that reported claims
+	refs           int   // number of unreleased handles
+	depth          int   // number of releases that the server expects; at most refs
+	released       bool  // the last handle was released; the RPC may still be in flight
 	converting     bool
-	reentered      bool  // by an answer, since the conversion began: somebody may rely on the new mode
-	heapPos        int32 // among the session's timed holds, from 1; 0 means none
-	leaseMS        int64 // deadlines in cluster time; 0 means none
+	reentered      bool  // the server granted a re-entry since the last conversion began
+	heapPos        int32 // 1-based position in session.timed; 0 if absent
+	leaseMS        int64 // this and maxHoldMS are deadlines in cluster time; 0 means none
 	maxHoldMS      int64
-	grantedAt      uint64 // index
-	unverifiedUpTo uint64 // index up to which its end may not have been told; 0 means it was looked at
+	grantedAt      uint64 // log index
+	unverifiedUpTo uint64 // loss events up to this log index may have been missed; 0 if none
 	lost           *LostError
-	indexed        []Claim // under whose names its owner finds it; nil if it is one of the few
+	indexed        []Claim // its keys in holdIndex.byName; nil if unindexed
 
 	inheritedFrom []*hold        // parents whose token it shares (HF-5.4)
 	inheritors    map[*hold]bool // held children that share its token
 }
 
-// acquireAlloc is what one acquire makes if it is granted, in one piece. If it is not a new grant, or
-// not for a new owner, some of it stays empty.
+// acquireAlloc combines the objects that an acquire may need into one allocation. owner and hold
+// stay unused if the acquire has an existing owner or re-enters a grant.
 type acquireAlloc struct {
 	owner  owner
 	hold   hold
 	handle Handle
 }
 
-// addGrantLocked takes a grant that an answer or event brought: a new hold, or one more use of one.
+// addGrantLocked records a grant for o. It creates a hold, or adds a reference to an existing one.
 func (s *session) addGrantLocked(o *op, g *v1.Grant, stamp *v1.Stamp) *hold {
 	if h := s.holds[g.GetId()]; h != nil {
 		h.refs++
@@ -64,7 +63,7 @@ func (s *session) addGrantLocked(o *op, g *v1.Grant, stamp *v1.Stamp) *hold {
 	}
 	h := o.hold
 	h.s, h.owner, h.id, h.name = s, o.owner, g.GetId(), o.label
-	h.claims = o.claims // a grant that has ended since comes without
+	h.claims = o.claims // the response omits the claims if the grant has already ended
 	h.refs, h.depth, h.grantedAt = 1, 1, stamp.GetIndex()
 	h.updateLocked(g, stamp)
 	s.holds[h.id] = h
@@ -83,7 +82,7 @@ func (s *session) addGrantLocked(o *op, g *v1.Grant, stamp *v1.Stamp) *hold {
 	return h
 }
 
-// lossContextLocked is the context that ends when the lock is lost.
+// lossContextLocked returns a context that is cancelled when the hold is lost.
 func (h *hold) lossContextLocked() context.Context {
 	if h.lossCtx == nil {
 		h.lossCtx, h.cancelLossCtx = context.WithCancelCause(context.Background())
@@ -94,7 +93,8 @@ func (h *hold) lossContextLocked() context.Context {
 	return h.lossCtx
 }
 
-// convertPermitLocked is the channel whose one token allows to convert.
+// convertPermitLocked returns the hold's conversion semaphore. Receive to acquire it; send to
+// release it.
 func (h *hold) convertPermitLocked() chan struct{} {
 	if h.convertPermit == nil {
 		h.convertPermit = make(chan struct{}, 1)
@@ -103,8 +103,8 @@ func (h *hold) convertPermitLocked() chan struct{} {
 	return h.convertPermit
 }
 
-// updateLocked takes what an answer says about the grant as it was then. Answers of two batches may come the
-// other way round.
+// updateLocked merges the state of the grant as of stamp. Concurrent batches can return out of
+// order, so older values never replace newer ones.
 func (h *hold) updateLocked(g *v1.Grant, stamp *v1.Stamp) {
 	if g == nil {
 		return
@@ -133,7 +133,8 @@ func sameClaims(have []Claim, received []*v1.Claim) bool {
 	})
 }
 
-// coversLocked says whether the hold makes every one of the claims superfluous.
+// coversLocked reports whether the hold has every one of the claims, in the same or a stronger
+// mode.
 func (h *hold) coversLocked(claims []Claim) bool {
 	for _, want := range claims {
 		covered := false
@@ -147,13 +148,12 @@ func (h *hold) coversLocked(claims []Claim) bool {
 	return true
 }
 
-// hasNameLocked says whether a name is one of those held.
 func (h *hold) hasNameLocked(name string) bool {
 	return slices.ContainsFunc(h.claims, func(c Claim) bool { return c.Name == name })
 }
 
-// validUntilLocked is until when the hold may be relied on: the earliest of its session, lease and
-// longest hold.
+// validUntilLocked returns the local time at which the session, the lease or the maximum hold time
+// expires, whichever is first.
 func (h *hold) validUntilLocked() time.Duration {
 	if deadline := h.deadlineLocked(); deadline > 0 {
 		return h.s.validUntilLocked(min(deadline, h.s.deadlineMS))
@@ -161,7 +161,7 @@ func (h *hold) validUntilLocked() time.Duration {
 	return h.s.validUntilLocked(h.s.deadlineMS)
 }
 
-// deadlineLocked is the earlier of its own deadlines, in cluster time; 0 if it has none.
+// deadlineLocked returns the earlier of leaseMS and maxHoldMS, or 0 if neither is set.
 func (h *hold) deadlineLocked() int64 {
 	if h.leaseMS > 0 && h.maxHoldMS > 0 {
 		return min(h.leaseMS, h.maxHoldMS)
@@ -169,8 +169,8 @@ func (h *hold) deadlineLocked() int64 {
 	return max(h.leaseMS, h.maxHoldMS)
 }
 
-// checkLocked is nil while the hold may be relied on; it looks at the clock, and a hold that has
-// passed its deadline is lost from that moment (HF-11.2).
+// checkLocked returns a *LostError if the hold is lost. It reads the clock, so it detects expiry
+// even if no timer has fired yet (HF-11.2).
 func (h *hold) checkLocked() error {
 	for _, parent := range h.inheritedFrom {
 		parent.expireLocked()
@@ -188,14 +188,15 @@ func (h *hold) expireLocked() {
 		now := h.s.clock.Now()
 		switch {
 		case h.s.validUntilLocked(h.s.deadlineMS) <= now:
-			h.s.markLostLocked(LostExpired, "no renewal got through in time", true)
+			h.s.markLostLocked(LostExpired, "the session could not be renewed in time", true)
 		case h.validUntilLocked() <= now:
-			h.markLostLocked(LostExpired, "its lease or longest hold ran out")
+			h.markLostLocked(LostExpired, "the lease or maximum hold time elapsed")
 		}
 	}
 }
 
-// markLostLocked makes the hold lost, for good.
+// markLostLocked permanently marks the hold as lost, and notifies its handles and the holds that
+// inherited its token.
 func (h *hold) markLostLocked(reason LostReason, detail string) {
 	if h.lost != nil || h.released {
 		return
@@ -218,8 +219,9 @@ func (h *hold) markLostLocked(reason LostReason, detail string) {
 	}
 }
 
-// notHeldLocked makes the hold lost since the service does not know it any more. Why it ended is mostly
-// forgotten there too; but what may still be relied on has not run out (HF-2.6): somebody took it away.
+// notHeldLocked marks the hold as lost after a NOT_HOLDER error. The server usually no longer knows
+// the reason. A hold that is still valid locally cannot have expired (HF-2.6), so it must have been
+// revoked.
 func (h *hold) notHeldLocked(ended EndReason) {
 	if ended == "" && h.checkLocked() == nil {
 		h.markLostLocked(LostRevoked, "")
@@ -228,7 +230,7 @@ func (h *hold) notHeldLocked(ended EndReason) {
 	h.markLostLocked(lostReasonOf(ended), "")
 }
 
-// removeLocked takes the hold out of the session.
+// removeLocked removes the hold from the indexes of its session, owner and parents.
 func (h *hold) removeLocked() {
 	delete(h.s.holds, h.id)
 	h.s.timed.remove(h)
@@ -239,7 +241,7 @@ func (h *hold) removeLocked() {
 	}
 }
 
-// newHandle makes a handle of a hold in its room.
+// newHandle completes the handle in alloc and registers it with its Run, if any.
 func newHandle(ctx context.Context, hd *hold, alloc *acquireAlloc) (*Handle, error) {
 	h := &alloc.handle
 	h.hold, h.acquireCtx = hd, ctx
@@ -249,13 +251,13 @@ func newHandle(ctx context.Context, hd *hold, alloc *acquireAlloc) (*Handle, err
 		h.startHoldSpan(t)
 	}
 	if h.run != nil && !h.run.add(h) {
-		_ = h.Release(ctx) // it goes on in the background
-		return nil, &Error{Reason: ReasonReleased, Message: hd.name + " was released, since its Run had ended"}
+		_ = h.Release(ctx) // on error, the release continues in the background
+		return nil, &Error{Reason: ReasonReleased, Message: hd.name + " was released because its Run had returned"}
 	}
 	return h, nil
 }
 
-// startHoldSpan begins the span of the hold, which ends with the handle's context.
+// startHoldSpan starts a span that lasts until the handle is released or lost.
 func (h *Handle) startHoldSpan(t *telemetry) {
 	base, span := t.startHold(context.WithoutCancel(h.acquireCtx), h.hold)
 	h.acquireCtx = base
@@ -269,7 +271,7 @@ func (h *Handle) startHoldSpan(t *telemetry) {
 	})
 }
 
-// markReleasedLocked is what a release does to the handle.
+// markReleasedLocked unsubscribes the handle from losses and cancels its contexts.
 func (h *Handle) markReleasedLocked() {
 	h.released, h.lostBeforeRelease = true, h.hold.lost != nil
 	h.hold.lostChans = slices.DeleteFunc(h.hold.lostChans, func(lost chan struct{}) bool { return lost == h.lost })
@@ -292,7 +294,6 @@ func releasedError(h *hold) error {
 	return &Error{Reason: ReasonReleased, Message: h.name + " was released"}
 }
 
-// release gives up this handle's use of the hold, and with the last use the grant.
 func (h *Handle) release(ctx context.Context) error {
 	s := h.hold.s
 	timeout := max(s.c.cfg.callTimeout, releaseGrace)
@@ -301,11 +302,13 @@ func (h *Handle) release(ctx context.Context) error {
 		s.unlock()
 		return nil
 	}
-	defer h.updateReservation() // only after the response, or a sibling could overtake the release and reuse the token
+	// Keep the names reserved until the response, or a sibling could overtake the release and reuse
+	// the token.
+	defer h.updateReservation()
 	h.markReleasedLocked()
 	o := h.hold.unrefLocked()
 	if o != nil && s.submitLocked(o, timeout) != nil {
-		o = nil // the session is over, and the grant with it
+		o = nil // the session has ended, and the grant with it
 	}
 	s.unlock()
 
@@ -329,8 +332,8 @@ func (h *Handle) release(ctx context.Context) error {
 	return err
 }
 
-// awaitRelease waits for the outcome of a release. If the caller goes, it waits until 5 s after the
-// beginning (HF-11.9). It returns nil if the outcome is known.
+// awaitRelease waits for a release to finish, and returns nil if it did. Even if ctx is done, it
+// waits until 5s after the release was submitted (HF-11.9).
 func (s *session) awaitRelease(ctx context.Context, o *op, timeout time.Duration) error {
 	if ctx.Done() == nil {
 		<-o.wake
@@ -343,7 +346,8 @@ func (s *session) awaitRelease(ctx context.Context, o *op, timeout time.Duration
 	return nil
 }
 
-// awaitGracePeriod waits on for the wake-up of a release whose caller has gone, and says whether it came.
+// awaitGracePeriod waits for the rest of the grace period, and reports whether the caller was
+// woken.
 func (s *session) awaitGracePeriod(o *op, timeout time.Duration) bool {
 	grace := time.NewTimer(o.deadline - timeout + releaseGrace - s.elapsed())
 	defer grace.Stop()
@@ -355,8 +359,8 @@ func (s *session) awaitGracePeriod(o *op, timeout time.Duration) bool {
 	}
 }
 
-// unrefLocked takes one use from the hold. It returns the release to send; nil if none is due,
-// because the grant is lost or because another handle of the same grant was counted here alone.
+// unrefLocked drops one reference and returns the release to send. It returns nil if the hold is
+// lost, or if the reference came from a local re-entry that the server never counted.
 func (h *hold) unrefLocked() *op {
 	h.refs--
 	if h.refs >= h.depth || h.lost != nil {
@@ -376,7 +380,6 @@ func releaseOp(own *owner, grantID int64, name string) *op {
 	return o
 }
 
-// renew renews the lease, and those of the parents whose token the handle inherited.
 func (h *Handle) renew(ctx context.Context) error {
 	if err := h.Check(); err != nil {
 		return err

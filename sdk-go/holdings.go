@@ -5,17 +5,18 @@ import (
 	"slices"
 )
 
-// A session may have 100,000 grants, and one owner all of them. So an acquire looks only at those with one of its
-// names, and a timer at the one that runs out first.
+// A session, and even a single owner, may have 100,000 holds. The two indexes in this file keep
+// acquires and deadline checks from scanning them all.
 
-// maxUnindexedHolds is how many holds of an owner are found without an index: most owners have one, and not for long.
+// maxUnindexedHolds is the number of holds that are searched linearly. Most owners have a single,
+// short-lived hold, for which a map would be wasteful.
 const maxUnindexedHolds = 8
 
-// holdIndex are the holds of one owner.
+// holdIndex finds the holds of one owner by lock name.
 type holdIndex struct {
 	unindexed []*hold
-	inline    [1]*hold
-	byName    map[string]map[*hold]struct{} // the others, under each name that they began with
+	inline    [1]*hold                      // initial backing array of unindexed
+	byName    map[string]map[*hold]struct{} // all other holds, under each of their original names
 }
 
 func (idx *holdIndex) add(h *hold) {
@@ -29,7 +30,7 @@ func (idx *holdIndex) add(h *hold) {
 	if idx.byName == nil {
 		idx.byName = make(map[string]map[*hold]struct{})
 	}
-	h.indexed = h.claims // a grant may drop names, but gets no others (HF-5.2)
+	h.indexed = h.claims // a grant can drop names but never gains any (HF-5.2)
 	for _, c := range h.indexed {
 		if idx.byName[c.Name] == nil {
 			idx.byName[c.Name] = make(map[*hold]struct{})
@@ -49,7 +50,7 @@ func (idx *holdIndex) remove(h *hold) {
 	}
 }
 
-// candidates appends to room the holds that may cover the claims, and not many others.
+// candidates appends to dst a small superset of the holds that cover claims.
 func (idx *holdIndex) candidates(dst []*hold, claims []Claim) []*hold {
 	rarest := idx.byName[claims[0].Name]
 	for _, c := range claims[1:] {
@@ -64,10 +65,11 @@ func (idx *holdIndex) candidates(dst []*hold, claims []Claim) []*hold {
 	return dst
 }
 
-// deadlineHeap are the holds that have deadlines of their own, as a heap: the first runs out first.
+// deadlineHeap is a min-heap of the holds that have a lease or a maximum hold time, ordered by
+// deadline.
 type deadlineHeap []*hold
 
-// put adds a hold, or moves one whose deadlines have changed.
+// put inserts h, or repositions it after its deadline has changed.
 func (t *deadlineHeap) put(h *hold) {
 	if h.heapPos == 0 {
 		heap.Push(t, h)

@@ -10,14 +10,15 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
 )
 
-// awaitEventStream opens the session and lets its events begin: grants from before that would be asked after.
+// awaitEventStream opens the session and its event stream, so that later grants need no
+// verification RPCs.
 func awaitEventStream(t *testing.T, c *Client) {
 	t.Helper()
 	must[uint64](t)(c.SessionID(t.Context()))
 	synctest.Wait()
 }
 
-// HF-11.5: an owner re-enters any of many grants without a call, and without a look at the others.
+// HF-11.5: re-entry needs neither an RPC nor a scan of the owner's other holds.
 func TestReentryAmongManyHolds(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		awaitEventStream(t, c)
@@ -40,7 +41,7 @@ func TestReentryAmongManyHolds(t *testing.T) {
 			reenter(row(i), h)
 			reenter(c.Lock(itemName(i)), h)
 			if n := len(holds.candidates(nil, row(i).claims)); n > maxUnindexedHolds+1 {
-				t.Fatalf("%d holds are looked at", n)
+				t.Fatalf("%d candidates were scanned", n)
 			}
 		}
 
@@ -49,10 +50,10 @@ func TestReentryAmongManyHolds(t *testing.T) {
 		}
 		dropped := must[*Handle](t)(c.Lock(itemName(99)).Acquire(ctx, WithOwner(first.Owner())))
 		if dropped.GrantID() == rows[99].GrantID() {
-			t.Error("a name that was dropped is re-entered")
+			t.Error("re-entered a dropped name")
 		}
 		wantErr(t, dropped.Release(ctx), nil)
-		for _, h := range rows { // the lowest id that is left
+		for _, h := range rows { // re-entry picks the lowest remaining grant ID
 			reenter(c.Lock("schema").Shared(), h)
 			if err := h.Release(ctx); err != nil {
 				t.Fatal(err)
@@ -75,8 +76,7 @@ func (c *countingClock) Now() time.Duration {
 	return c.Clock.Now()
 }
 
-// HF-11.2: each of many leases is lost at its own time, whatever became of the others, and they are not all looked
-// at each time.
+// HF-11.2: each lease expires on time, without a scan of all the others.
 func TestManyLeasesRunOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const leases = 300
@@ -97,7 +97,7 @@ func TestManyLeasesRunOut(t *testing.T) {
 				h.hold.s.lock()
 				defer h.hold.s.unlock()
 				if late := clk.Now() - h.hold.validUntilLocked(); late < 0 || late > time.Millisecond {
-					t.Errorf("%s is lost %v after its time", itemName(i), late)
+					t.Errorf("%s was lost %v after its deadline", itemName(i), late)
 				}
 			})
 			return h
@@ -115,12 +115,11 @@ func TestManyLeasesRunOut(t *testing.T) {
 		before := clk.reads.Load()
 		time.Sleep(5 * time.Second)
 		if reads := clk.reads.Load() - before; lost.Load() != leases*2/3 || reads > 10*leases {
-			t.Errorf("%d were lost, with %d looks at the clock", lost.Load(), reads)
+			t.Errorf("%d leases lost, %d clock reads", lost.Load(), reads)
 		}
 	})
 }
 
-// Every one of many leases is looked at once, each time that the events begin anew.
 func TestManyLeasesAreLookedAt(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		awaitEventStream(t, c)

@@ -12,7 +12,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// What is answered after a release or a loss brings nothing back.
+// A late response must not put a released hold back into the deadline heap.
 func TestRenewalAnsweredAfterTheRelease(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithLease(time.Minute)))
@@ -33,12 +33,12 @@ func TestRenewalAnsweredAfterTheRelease(t *testing.T) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if len(s.timed) != 0 {
-			t.Error("the session looks at the deadline of a lock that was released")
+			t.Error("the released hold is in the deadline heap")
 		}
 	})
 }
 
-// A proxy that refuses everything for a while, as when a route is missing, must not cost a release.
+// A release is retried even after non-retryable errors, such as a proxy's missing route.
 func TestReleaseOutlivesAProxyThatRefuses(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -57,7 +57,7 @@ func TestReleaseOutlivesAProxyThatRefuses(t *testing.T) {
 	})
 }
 
-// An acquire that may have been carried out before it was refused is cancelled.
+// The first attempt may have been granted, so a rejected retry must be followed by a cancel.
 func TestRefusedAfterALostAnswer(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context())).Release(t.Context())
@@ -84,7 +84,6 @@ func TestRefusedAfterALostAnswer(t *testing.T) {
 	})
 }
 
-// One that waits at the service, and is refused when it is asked again, is cancelled too.
 func TestRefusedWhileItWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
@@ -112,13 +111,12 @@ func TestRefusedWhileItWaits(t *testing.T) {
 		_ = a.Release(t.Context())
 		time.Sleep(time.Minute)
 		if f.held() != 1 {
-			t.Errorf("%d locks are held, one of them by nobody", f.held())
+			t.Errorf("%d grants, want 1", f.held())
 		}
 	})
 }
 
-// An acquire that waits is asked for again whenever events begin anew, and may be in two batches then. Its memory must not
-// be that of another one while the slower of them is away.
+// A resent wait can be in two batches. Its op must not be reused until both have returned.
 func TestAcquireThatIsInTwoBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
@@ -143,7 +141,7 @@ func TestAcquireThatIsInTwoBatches(t *testing.T) {
 		}
 		_ = a.Release(t.Context())
 		<-waited
-		for range 4 { // one of them has the memory, unless that is thrown away
+		for range 4 { // one of these would reuse the pooled op
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 			_, err := two.Lock("c").Acquire(ctx)
 			cancel()
@@ -152,23 +150,24 @@ func TestAcquireThatIsInTwoBatches(t *testing.T) {
 	})
 }
 
-// HF-2.6: while cluster time stands still the service ends nothing, and a lease that has run out here can be had again
-// by its owner: as one use of the old grant more. What was given up is released there, too.
+// HF-2.6: while cluster time is stalled, a lease can expire locally but not at the server.
+// Acquiring it again re-enters the old grant, so the lost handle's share of it must be released
+// too.
 func TestLeaseThatRanOutHereIsAcquiredAgain(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		other := must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
 		first := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(other.Owner()), WithLease(time.Hour)))
 		s := first.hold.s
 		s.lock()
-		first.hold.markLostLocked(LostExpired, "as the clock says here")
+		first.hold.markLostLocked(LostExpired, "expired locally")
 		s.unlock()
 		again := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(other.Owner()), WithLease(time.Hour)))
 		if again.GrantID() != first.GrantID() {
-			t.Fatal("the test wants the same grant")
+			t.Fatal("setup: the acquire must re-enter the grant")
 		}
 		time.Sleep(time.Second)
 		if f.held() != 2 || again.Check() != nil {
-			t.Fatal("it was given back", f.held(), again.Check())
+			t.Fatal("the re-entered grant was released", f.held(), again.Check())
 		}
 		if err := again.Release(t.Context()); err != nil || f.held() != 1 {
 			t.Fatalf("%d are held after the release: %v", f.held(), err)
@@ -176,14 +175,13 @@ func TestLeaseThatRanOutHereIsAcquiredAgain(t *testing.T) {
 	})
 }
 
-// Nor is it held for ever if who acquired it again has gone before the answer.
 func TestLeaseThatRanOutHereIsAcquiredInVain(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		other := must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
 		first := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(other.Owner()), WithLease(time.Hour)))
 		s := first.hold.s
 		s.lock()
-		first.hold.markLostLocked(LostExpired, "as the clock says here")
+		first.hold.markLostLocked(LostExpired, "expired locally")
 		s.unlock()
 		f.delayBatches(2 * time.Second)
 		ctx, cancel := context.WithTimeout(other.Context(), time.Second)
@@ -197,7 +195,7 @@ func TestLeaseThatRanOutHereIsAcquiredInVain(t *testing.T) {
 	})
 }
 
-// Answers of two batches may come the other way round.
+// The responses of concurrent batches can arrive out of order.
 func TestOlderAnswerTellsNoClaims(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -210,12 +208,12 @@ func TestOlderAnswerTellsNoClaims(t *testing.T) {
 		update(v1.Mode_MODE_SHARED, 1000)
 		update(v1.Mode_MODE_EXCLUSIVE, 999)
 		if h.Claims()[0].Mode != Shared {
-			t.Error("a shared lock is taken for an exclusive one")
+			t.Error("the older response overwrote the mode")
 		}
 	})
 }
 
-// An upgrade whose caller has gone is undone: the next one must not rely on it.
+// An upgrade must not be skipped because of a mode that is being rolled back.
 func TestUpgradeWhileOneIsUndone(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
@@ -225,7 +223,7 @@ func TestUpgradeWhileOneIsUndone(t *testing.T) {
 		wantErr(t, h.Upgrade(ctx), context.DeadlineExceeded)
 		time.Sleep(1500 * time.Millisecond)
 		if h.Claims()[0].Mode != Exclusive || f.mode(h.GrantID()) != v1.Mode_MODE_SHARED {
-			t.Fatal("the test wants the undoing to be under way")
+			t.Fatal("setup: the rollback must be in flight")
 		}
 		if err := h.Upgrade(t.Context()); err != nil {
 			t.Fatal(err)
@@ -237,7 +235,7 @@ func TestUpgradeWhileOneIsUndone(t *testing.T) {
 	})
 }
 
-// What an upgrade gives that is undone is nothing that another acquire of the same owner may rely on.
+// An acquire must not re-enter a grant on the strength of a mode that is being rolled back.
 func TestAcquireWhileAnUpgradeIsUndone(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
@@ -253,7 +251,7 @@ func TestAcquireWhileAnUpgradeIsUndone(t *testing.T) {
 		wantErr(t, h.Upgrade(ctx), context.DeadlineExceeded)
 		time.Sleep(time.Second)
 		if f.count("Execute") != rollback || f.mode(h.GrantID()) != v1.Mode_MODE_EXCLUSIVE {
-			t.Fatal("the test wants the undoing to be on its way")
+			t.Fatal("setup: the rollback must be in flight")
 		}
 		inner := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(h.Owner())))
 		time.Sleep(10 * time.Second)
@@ -262,12 +260,12 @@ func TestAcquireWhileAnUpgradeIsUndone(t *testing.T) {
 		}
 		_, _ = inner.Release(t.Context()), h.Release(t.Context())
 		if f.held() != 0 {
-			t.Error("a use is left")
+			t.Error("a re-entry was not released")
 		}
 	})
 }
 
-// It makes no difference if the lock is forgotten meanwhile, since the last who held it has released it.
+// The race with a rollback is detected even if the hold's last handle is released meanwhile.
 func TestReleaseWhileAnUpgradeIsUndone(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		other := must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
@@ -292,7 +290,6 @@ func TestReleaseWhileAnUpgradeIsUndone(t *testing.T) {
 	})
 }
 
-// An upgrade that another acquire relies on by now is not undone.
 func TestUpgradeThatSomebodyReliesOnIsKept(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
@@ -317,7 +314,7 @@ func TestUpgradeThatSomebodyReliesOnIsKept(t *testing.T) {
 	})
 }
 
-// Each client has a scope of its own, also within that of another one.
+// A client finds its own scope in a context even if another client's scope is nested in it.
 func TestScopesOfTwoClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
@@ -332,7 +329,7 @@ func TestScopesOfTwoClients(t *testing.T) {
 	})
 }
 
-// Bind takes the scope of a handle along, and leaves it as it is.
+// Bind must not modify the scope chain of the handle's own context.
 func TestBindWithinItsOwnContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
@@ -352,7 +349,8 @@ func TestBindWithinItsOwnContext(t *testing.T) {
 	})
 }
 
-// duringQueuedConversion converts a lock that another client shares, so that it has to wait, and lets it have it afterwards.
+// duringQueuedConversion calls fn while a conversion of h is blocked by another client's shared
+// lock.
 func duringQueuedConversion(t *testing.T, to Mode, fn func(c *Client, h *Handle)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
@@ -371,7 +369,7 @@ func duringQueuedConversion(t *testing.T, to Mode, fn func(c *Client, h *Handle)
 	})
 }
 
-// A downgrade of what is shared does not wait for somebody's upgrade.
+// Downgrading a lock that is already shared does not wait for a pending upgrade.
 func TestDowngradeBesideAnUpgradeThatWaits(t *testing.T) {
 	duringQueuedConversion(t, Exclusive, func(_ *Client, h *Handle) {
 		ctx, cancel := context.WithTimeout(h.Context(), time.Second)
@@ -382,7 +380,6 @@ func TestDowngradeBesideAnUpgradeThatWaits(t *testing.T) {
 	})
 }
 
-// A conversion between modes of which neither covers the other gives and takes.
 func TestWhatAConversionTakes(t *testing.T) {
 	for _, c := range []struct {
 		from, to             Mode
@@ -396,12 +393,12 @@ func TestWhatAConversionTakes(t *testing.T) {
 		o := convertOp(&hold{}, "a", c.to, false, acquireConfig{}, 0)
 		o.oldMode = c.from
 		if o.downgrades() != c.downgrades || o.upgrades() != c.upgrades {
-			t.Errorf("%s to %s: lowers %v, raises %v", c.from, c.to, o.downgrades(), o.upgrades())
+			t.Errorf("%s to %s: downgrades = %v, upgrades = %v", c.from, c.to, o.downgrades(), o.upgrades())
 		}
 	}
 }
 
-// What gives and takes is undone if its caller has gone; that is one lowering, for those who wait until it is over.
+// A second beginDowngradeLocked must not replace the downgrade that callers are waiting for.
 func TestLoweringThatIsUndone(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -414,21 +411,20 @@ func TestLoweringThatIsUndone(t *testing.T) {
 		undo := convertOp(h.hold, "a", Shared, false, acquireConfig{}, 0)
 		s.endDowngradeLocked(undo)
 		if !isClosed(waitedFor.done) {
-			t.Error("it never comes to its end")
+			t.Error("the first downgrade never completed")
 		}
 	})
 }
 
-// A conversion that waits takes nothing yet, even if it will.
+// A queued conversion has not weakened the grant yet, so the old mode can be re-entered.
 func TestAcquireWhileAConversionWaits(t *testing.T) {
 	duringQueuedConversion(t, IntentionExclusive, func(c *Client, h *Handle) {
 		if _, ok, err := c.Lock("a").Shared().TryAcquire(h.Context()); !ok || err != nil {
-			t.Errorf("what the owner holds is refused to it: %v", err)
+			t.Errorf("re-entry failed: %v", err)
 		}
 	})
 }
 
-// The session's own doubt about a lock outlives a proxy that refuses.
 func TestDoubtOutlivesAProxyThatRefuses(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -439,7 +435,7 @@ func TestDoubtOutlivesAProxyThatRefuses(t *testing.T) {
 			return fault{}
 		})
 		f.mu.Lock()
-		delete(f.grants, h.GrantID()) // and nobody tells
+		delete(f.grants, h.GrantID()) // without an event
 		f.mu.Unlock()
 		s := h.hold.s
 		s.lock()
@@ -450,7 +446,7 @@ func TestDoubtOutlivesAProxyThatRefuses(t *testing.T) {
 		f.inject(func(fakeCall) fault { return fault{} })
 		time.Sleep(time.Minute)
 		if h.Check() == nil {
-			t.Error("a lock that is gone is relied on")
+			t.Error("the handle is still valid although its grant has ended")
 		}
 	})
 }

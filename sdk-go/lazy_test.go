@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// What a handle makes only when it is asked for is as if it had been there all along.
+// Contexts and Lost channels are created on demand, but must reflect earlier events.
 func TestContextAskedForLate(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		released := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -25,7 +25,7 @@ func TestContextAskedForLate(t *testing.T) {
 		synctest.Wait()
 		_ = lost.Release(t.Context())
 		_ = inner.Release(t.Context())
-		for name, h := range map[string]*Handle{"lost": lost, "within the lost one": inner, "outer": outer} {
+		for name, h := range map[string]*Handle{"lost": lost, "nested in a lost handle": inner, "outer": outer} {
 			var lostErr *LostError
 			if !errors.As(context.Cause(h.Context()), &lostErr) || lostErr.Reason != LostRevoked {
 				t.Errorf("%s: %v", name, context.Cause(h.Context()))
@@ -34,17 +34,16 @@ func TestContextAskedForLate(t *testing.T) {
 		select {
 		case <-lost.Lost():
 		default:
-			t.Error("the loss is not told")
+			t.Error("Lost is not closed after a loss")
 		}
 		select {
 		case <-inner.Lost():
-			t.Error("a loss of the outer handle only")
+			t.Error("losing the outer handle closed the inner handle's Lost channel")
 		default:
 		}
 	})
 }
 
-// The values of the acquire's context are in the handle's, its deadline is not.
 func TestContextHasTheValuesOfTheAcquire(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, _ *fakeCluster, c *Client) {
 		type key struct{}
@@ -57,8 +56,7 @@ func TestContextHasTheValuesOfTheAcquire(t *testing.T) {
 	})
 }
 
-// Callers with a wait limit, and releases, wait no longer than the call timeout allows, each from its own
-// beginning on.
+// Each operation's timeout is measured from its own start.
 func TestPatienceEnds(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -85,7 +83,7 @@ func TestPatienceEnds(t *testing.T) {
 	})
 }
 
-// A release whose caller goes is tried for 5 s from its beginning, and goes on after that.
+// Release blocks for 5s from its start, and then continues in the background.
 func TestReleaseOfACallerWhoGoes(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))

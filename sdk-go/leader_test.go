@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// HF-11.7: NOT_LEADER with an address is followed at once, to an address that was not given.
+// HF-11.7: a NOT_LEADER redirect is followed without backoff, even to an unconfigured address.
 func TestLeaderIsFollowed(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.serve("n3")
@@ -25,7 +25,7 @@ func TestLeaderIsFollowed(t *testing.T) {
 			t.Errorf("took %v", d)
 		}
 		if calls["n1"] != 1 {
-			t.Errorf("n1 was asked %d times", calls["n1"])
+			t.Errorf("n1 received %d calls, want 1", calls["n1"])
 		}
 	})
 }
@@ -38,12 +38,12 @@ func TestLeaderFollowingCanBeTurnedOff(t *testing.T) {
 		}
 		synctest.Wait()
 		if n := f.dialCount("unreachable"); n > 0 {
-			t.Errorf("it was dialled %d times", n)
+			t.Errorf("dialled the leader %d times, want 0", n)
 		}
 	}, WithLeaderFollowing(false))
 }
 
-// HF-11.7: answers tell the leader's address too, and calls go there once it has answered a check.
+// HF-11.7: a leader named in a successful response is followed after a probe.
 func TestLeaderInAnAnswerIsFollowed(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.serve("n2")
@@ -61,8 +61,8 @@ func TestLeaderInAnAnswerIsFollowed(t *testing.T) {
 	})
 }
 
-// HF-11.7: behind a load balancer the address of the leader swallows calls. Every ten seconds one of the client's was lost
-// there, and whatever it held or waited for stood still for seconds.
+// HF-11.7: behind a load balancer, the leader's own address may drop packets. Only probes may go
+// there.
 func TestLeaderThatCannotBeReachedCostsNoCallAnyTime(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.serve("n2")
@@ -83,17 +83,16 @@ func TestLeaderThatCannotBeReachedCostsNoCallAnyTime(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 			if synctest.Wait(); c.transport.Timeouts.Level.Load() > 0 {
-				t.Fatal("the service is taken for slow")
+				t.Fatal("a probe raised the adaptive timeout")
 			}
 		}
 		f.inject(func(fakeCall) fault { return fault{} })
 		if n := calls["GetLock"]; len(calls) != 1 || n < 2 || n > 6 {
-			t.Errorf("in a minute it was asked %v", calls)
+			t.Errorf("calls to the leader in a minute: %v; want only 2 to 6 probes", calls)
 		}
 	})
 }
 
-// A leader that has answered is checked as well once a call has failed there.
 func TestLeaderThatHasFailedIsCheckedBeforeItIsFollowedAgain(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.serve("n2")

@@ -5,58 +5,61 @@ import (
 	"time"
 )
 
-// Handle is a lock that is held. It says when the lock is at risk and when it is lost, and it is
-// how the lock is given back. Its methods may be called by many goroutines.
+// Handle represents a held lock. It provides the fencing token, reports when the lock is at risk or
+// lost, and releases it. A Handle is safe for concurrent use.
 type Handle struct {
 	hold       *hold
-	acquireCtx context.Context // of the acquire, for its values
-	enclosing  *Handle         // within whose context this one was acquired
+	acquireCtx context.Context // used only for its values
+	enclosing  *Handle         // the handle whose context was passed to the acquire, or nil
 	nesting    nesting         // its parents
 	run        *runScope
-	acquiredAt time.Time // zero if nobody wants to know
+	acquiredAt time.Time // zero if telemetry is disabled
 	block      bool      // acquired by Do
 
-	// What follows is guarded by the session's mutex.
-	ctx               context.Context // nil until asked for
+	// The remaining fields are guarded by session.mu.
+	ctx               context.Context // created on demand
 	cancel            context.CancelCauseFunc
-	cancelBlock       context.CancelCauseFunc // while the function of Do runs
-	leaveRun          func() bool             // after it a loss does not end the Run; nil outside of one
-	lost              chan struct{}           // nil until asked for
+	cancelBlock       context.CancelCauseFunc // set while the function of Do runs
+	leaveRun          func() bool             // stops a loss from cancelling the Run; nil outside a Run
+	lost              chan struct{}           // created on demand
 	reserved          []Claim                 // its entries in owner.reserved
 	released          bool
-	lostBeforeRelease bool  // before the release
-	cancelCause       error // what has ended its contexts, or the loss before the release if it had none
+	lostBeforeRelease bool
+	cancelCause       error // also applies to a context that is created later
 }
 
-// Name is the first name that the handle holds.
+// Name returns the lock's name, or the first name if the handle holds several.
 func (h *Handle) Name() string { return h.Claims()[0].Name }
 
-// Claims are the names and modes that are held.
+// Claims returns a copy of the names and modes that the handle holds.
 func (h *Handle) Claims() []Claim {
 	h.hold.s.lock()
 	defer h.hold.s.unlock()
 	return append([]Claim(nil), h.hold.claims...)
 }
 
-// Token is the fencing token: hand it to the resource with every access, which refuses those that
-// are too old (package fence). It is greater than that of every earlier grant in the namespace, unless
-// it is inherited from an enclosing handle of the same lock (HF-5.4). A raised conversion brings a new one.
+// Token returns the fencing token. Send it with every access to the protected resource, so that the
+// resource can reject stale holders; see package fence.
+//
+// The token is greater than that of every earlier grant in the namespace (HF-6.1), unless it is
+// inherited from an enclosing handle of the same lock (HF-5.4). An upgrade assigns a new token.
 func (h *Handle) Token() int64 {
 	h.hold.s.lock()
 	defer h.hold.s.unlock()
 	return h.hold.token
 }
 
-// GrantID is the id of the grant, which never changes.
+// GrantID returns the ID of the grant. Unlike the token, it never changes.
 func (h *Handle) GrantID() int64 { return h.hold.id }
 
-// SessionID is the id of the session that holds the lock.
+// SessionID returns the ID of the session that holds the lock.
 func (h *Handle) SessionID() uint64 { return h.hold.s.id }
 
 // Ref returns the grant reference, which Admin.RevokeGrant and WithParents take (HF-5.3).
 func (h *Handle) Ref() GrantRef { return GrantRef{SessionID: h.SessionID(), GrantID: h.GrantID()} }
 
-// Lost is closed when the lock is lost. A release is no loss. Err and LostReason tell why.
+// Lost returns a channel that is closed when the lock is lost (HF-11.3). Release does not close it.
+// Use [Handle.Err] or [Handle.LostReason] for the reason.
 func (h *Handle) Lost() <-chan struct{} {
 	h.hold.s.lock()
 	defer h.hold.s.unlock()
@@ -71,7 +74,7 @@ func (h *Handle) Lost() <-chan struct{} {
 	return h.lost
 }
 
-// LostReason is why the lock was lost; empty if it was not.
+// LostReason returns why the lock was lost, or "" if it has not been lost.
 func (h *Handle) LostReason() LostReason {
 	h.hold.s.lock()
 	defer h.hold.s.unlock()
@@ -81,24 +84,28 @@ func (h *Handle) LostReason() LostReason {
 	return h.hold.lost.Reason
 }
 
-// AtRisk is closed while a renewal is overdue: half of the session's ttl has passed since the last
-// one. When renewals succeed again the next call returns a channel that is open again.
+// AtRisk returns a channel that is closed when the session has gone half its TTL without a renewal
+// (HF-11.3). The lock is still held at that point. After a successful renewal, AtRisk returns a
+// new, open channel.
 func (h *Handle) AtRisk() <-chan struct{} {
 	h.hold.s.lock()
 	defer h.hold.s.unlock()
 	return h.hold.s.atRisk
 }
 
-// Context ends when the lock is lost (its cause is then a *LostError) or released (ErrReleased). It
-// has the values of the context given to Acquire, but not its deadline, which was for the wait.
-// Acquires within it are nested in this handle; see Lock.Acquire.
+// Context returns a context that is cancelled when the lock is released, or when it or an enclosing
+// lock is lost. The cause is [ErrReleased] or a [*LostError].
+//
+// The context has the values of the one passed to Acquire, but not its deadline or cancellation.
+// Acquires that use it are nested in this handle; see [Lock.Acquire].
 func (h *Handle) Context() context.Context {
 	h.hold.s.lock()
 	defer h.hold.s.unlock()
 	return h.contextLocked()
 }
 
-// Bind is Context as a child of ctx: it also ends when ctx ends.
+// Bind is like [Handle.Context], but returns a child of ctx, which is also cancelled when ctx is
+// done. Call the returned function to free its resources; that does not release the lock.
 func (h *Handle) Bind(ctx context.Context) (context.Context, context.CancelFunc) {
 	handleCtx := h.Context()
 	child, cancel := h.newContext(ctx)
@@ -108,13 +115,13 @@ func (h *Handle) Bind(ctx context.Context) (context.Context, context.CancelFunc)
 	stop := context.AfterFunc(handleCtx, func() { cancel(context.Cause(handleCtx)) })
 	return child, func() {
 		stop()
-		cancel(context.Cause(handleCtx)) // that may still be on its way; nil stands for context.Canceled
+		cancel(context.Cause(handleCtx)) // the AfterFunc may not have run; nil means context.Canceled
 	}
 }
 
-// Check returns nil while the lock may be relied on: it looks at the clock at the time of the call,
-// so that a program that was stopped for a while finds out before its next write. Otherwise it
-// returns a *LostError, or ErrReleased.
+// Check returns nil if the lock is still valid, and otherwise a [*LostError] or [ErrReleased]. It
+// makes no RPC. It compares the deadline with the clock on every call, so it detects expiry
+// immediately after the process was paused (HF-11.2).
 func (h *Handle) Check() error {
 	h.hold.s.lock()
 	defer h.hold.s.unlock()
@@ -124,8 +131,8 @@ func (h *Handle) Check() error {
 	return h.hold.checkLocked()
 }
 
-// Err is why the handle does not hold the lock any more, as far as is known already; nil while it
-// does. Check looks closer.
+// Err returns a [*LostError] or [ErrReleased] if the handle is already known to be lost or
+// released, and otherwise nil. Unlike [Handle.Check], it does not read the clock.
 func (h *Handle) Err() error {
 	h.hold.s.lock()
 	defer h.hold.s.unlock()
@@ -138,7 +145,8 @@ func (h *Handle) Err() error {
 	return nil
 }
 
-// Remaining is how long the lock may be relied on without another renewal; 0 if it is lost.
+// Remaining returns how long the lock stays valid without another renewal, or 0 if it is lost or
+// released.
 func (h *Handle) Remaining() time.Duration {
 	h.hold.s.lock()
 	defer h.hold.s.unlock()
@@ -154,39 +162,47 @@ func (h *Handle) Remaining() time.Duration {
 	return validUntil - h.hold.s.clock.Now()
 }
 
-// Release gives the lock back. It may be called again, and on a lock that is lost: both do nothing.
-// If ctx has ended already, it is still tried, for up to 5 s. When it returns an error the
-// release goes on in the background until it succeeds or the session ends.
+// Release releases the lock. A re-entered lock stays held until all its handles are released.
+// Releasing a handle that is already released or lost has no effect.
+//
+// Release waits for the server for up to 5s even if ctx is done (HF-11.9). If it times out, the
+// client keeps retrying in the background until the release succeeds or the session ends.
 func (h *Handle) Release(ctx context.Context) error { return h.release(ctx) }
 
-// Renew raises the deadline of the lease (WithLease) to now + lease. Locks without a lease need no
-// Renew: their session is renewed by itself. A handle that inherited its token also renews its parent's lease.
+// Renew restarts the lease set by [WithLease]. Locks without a lease do not need it, because the
+// client renews their session. If the handle inherited its token, Renew also renews the parent's
+// lease. It returns a [*LostError] if the lease has already expired.
 func (h *Handle) Renew(ctx context.Context) error { return h.renew(ctx) }
 
-// Upgrade makes every name of the handle exclusive, waiting for the others to leave. Two holders of
-// a shared lock who both upgrade are a deadlock; one of them gets ErrDeadlockVictim and stays shared.
-// Like Convert, it waits for handles nested in this one unless they enclose ctx (HF-5.4).
+// Upgrade converts each of the handle's names to [Exclusive], waiting for other holders to release
+// it. It also waits for handles nested in this one, unless they enclose ctx (HF-5.4).
+//
+// If two shared holders both upgrade, they deadlock. One of them receives [ErrDeadlockVictim] and,
+// by default, keeps its shared lock.
 func (h *Handle) Upgrade(ctx context.Context, opts ...AcquireOption) error {
 	return h.convertAll(ctx, Exclusive, opts)
 }
 
-// Downgrade makes every name of the handle shared, at once, and lets other readers in. While other
-// handles of the owner share the lock, nothing is lowered: they rely on it. From the call on rely on the
-// shared mode alone, as after every lowering: one that returns an error may have happened all the same.
+// Downgrade converts each of the handle's names to [Shared], which admits other readers. It has no
+// effect while other handles share the grant through re-entry, because they rely on its mode.
+//
+// Stop relying on the old mode before the call: a downgrade that returns an error may still have
+// taken effect.
 func (h *Handle) Downgrade(ctx context.Context) error { return h.convertAll(ctx, Shared, nil) }
 
-// Convert changes the mode of one of the handle's names. It waits if others are in the way, keeping
-// the old mode meanwhile; WithWaitLimit, WithPriority and WithDeadlockAction apply. While other handles
-// of the owner share the lock, nothing is lowered: they rely on it.
+// Convert changes the mode of one of the handle's names (HF-5.2). If other holders conflict with
+// the new mode, it waits and keeps the old mode meanwhile. It accepts [WithWaitLimit],
+// [WithPriority] and [WithDeadlockAction]. The mode is never weakened while other handles share the
+// grant through re-entry.
 //
-// A conversion between Shared and IntentionExclusive goes through SharedIntentionExclusive, so the old mode is still
-// held if it fails or is cancelled (HF-11.5).
+// A conversion between [Shared] and [IntentionExclusive] goes through [SharedIntentionExclusive],
+// so the old mode is still held if it fails or is cancelled (HF-11.5).
 func (h *Handle) Convert(ctx context.Context, name string, mode Mode, opts ...AcquireOption) error {
 	return h.convert(ctx, name, mode, false, opts)
 }
 
-// Drop gives up one of several names of the handle and keeps the others. While other handles of the
-// owner share the lock, nothing is lowered: they rely on it.
+// Drop releases one of the handle's names and keeps the others. It has no effect while other
+// handles share the grant through re-entry.
 func (h *Handle) Drop(ctx context.Context, name string) error {
 	defer h.updateReservation()
 	return h.convert(ctx, name, Exclusive, true, nil)

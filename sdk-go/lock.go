@@ -15,31 +15,34 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
-// maxWaitLimit is the longest wait the service allows; a longer one is asked for again.
+// maxWaitLimit is the longest wait that the server allows. An unlimited wait is resubmitted when it
+// expires.
 const maxWaitLimit = 24 * time.Hour
 
-// maxRequestBytes is the most that a node takes in one call.
+// maxRequestBytes is the server's limit on the size of a request.
 const maxRequestBytes = 256 << 10
 
 // maxParents is the maximum number of parents of one acquire (HF-5.4).
 const maxParents = 256
 
-// Lock is one or more names to acquire together, each in a mode. It is a value to acquire with:
-// making one costs nothing and asks nobody. It may be used by many goroutines.
+// Lock describes one or more names to acquire together, each in a mode. Creating a Lock makes no
+// RPC. A Lock is immutable and safe for concurrent use.
 type Lock struct {
 	c      *Client
 	claims []Claim
 	opts   []AcquireOption
 }
 
-// Lock names a lock, exclusive unless Shared or Mode say otherwise. The options are the defaults of
-// its acquires.
+// Lock returns an exclusive lock on name. The options are defaults for its acquires.
+//
+// A name consists of segments separated by "/", and a lock covers all names below it. Use
+// [EscapeSegment] to embed an arbitrary string.
 func (c *Client) Lock(name string, defaults ...AcquireOption) *Lock {
 	return &Lock{c: c, claims: []Claim{{Name: name}}, opts: defaults}
 }
 
-// All puts several locks together: they are granted all at once or not at all, so that no order of
-// names can deadlock. The options of the locks are joined in order.
+// All combines locks into one that is granted atomically, so the order of the names cannot cause a
+// deadlock. The default options of the locks are applied in order.
 func (c *Client) All(locks ...*Lock) *Lock {
 	all := &Lock{c: c}
 	for _, l := range locks {
@@ -49,21 +52,21 @@ func (c *Client) All(locks ...*Lock) *Lock {
 	return all
 }
 
-// LockAll acquires several locks, all at once or not at all. It is All(locks...).Acquire(ctx).
+// LockAll acquires several locks atomically. It is shorthand for All(locks...).Acquire(ctx).
 func (c *Client) LockAll(ctx context.Context, locks ...*Lock) (*Handle, error) {
 	return c.All(locks...).Acquire(ctx)
 }
 
-// Claims are the names and modes that an acquire asks for.
+// Claims returns a copy of the lock's names and modes.
 func (l *Lock) Claims() []Claim { return append([]Claim(nil), l.claims...) }
 
-// Shared is the same lock for reading together with others.
+// Shared returns a copy of the lock in [Shared] mode.
 func (l *Lock) Shared() *Lock { return l.Mode(Shared) }
 
-// Exclusive is the same lock for oneself alone.
+// Exclusive returns a copy of the lock in [Exclusive] mode.
 func (l *Lock) Exclusive() *Lock { return l.Mode(Exclusive) }
 
-// Mode is the same lock in another mode.
+// Mode returns a copy of the lock with all names in mode m.
 func (l *Lock) Mode(m Mode) *Lock {
 	other := &Lock{c: l.c, claims: l.Claims(), opts: l.opts}
 	for i := range other.claims {
@@ -72,20 +75,25 @@ func (l *Lock) Mode(m Mode) *Lock {
 	return other
 }
 
-// Acquire waits until the lock is held, its context ends or its wait limit passes (ErrWaitLimit).
-// When the context ends first the wait is cancelled, and a grant that came meanwhile is released.
-// While nobody can be reached it goes on trying; but if there is no session yet and none can be
-// opened within the call timeout, it fails (ErrUnavailable).
+// Acquire blocks until the lock is granted or ctx is done. In the latter case the client cancels
+// the wait, and releases the lock if it was granted in the meantime (HF-7.5).
 //
-// Within the context of a Handle (Handle.Context, Handle.Bind, Do) the acquire is nested (HF-11.5): it does not wait for
-// the enclosing handles, but it waits for every other holder, including other acquires with the same context. The
-// exception is a lock that the innermost handle already holds in a sufficient mode: Acquire re-enters it, from any
-// goroutine. Use Do if those goroutines must exclude each other.
+// It returns [ErrWaitLimit] if the limit set by [WithWaitLimit] expires, and [ErrDeadlockVictim] if
+// the wait was aborted to break a deadlock (HF-8.4). While the cluster is unreachable, Acquire
+// keeps retrying until the session is lost. If there is no session yet and ctx has no deadline, it
+// returns [ErrUnavailable] after the call timeout.
+//
+// With the context of a handle ([Handle.Context], [Handle.Bind], [Lock.Do]), the acquire is nested
+// (HF-11.5). It does not wait for the enclosing handles, but it waits for every other holder,
+// including other acquires with the same context. The exception is a lock that the innermost handle
+// already holds in a sufficient mode: Acquire re-enters it, from any goroutine. Use Do if those
+// goroutines must exclude each other.
 func (l *Lock) Acquire(ctx context.Context, opts ...AcquireOption) (*Handle, error) {
 	return l.acquire(ctx, l.config(opts), false)
 }
 
-// TryAcquire takes the lock if it is free. ok is false if it is held; err is for everything else.
+// TryAcquire acquires the lock if that is possible without waiting. If the lock is not available,
+// it returns ok == false and a nil error.
 func (l *Lock) TryAcquire(ctx context.Context, opts ...AcquireOption) (h *Handle, ok bool, err error) {
 	cfg := *l.config(opts)
 	cfg.waitLimit, cfg.hasLimit = 0, true
@@ -96,12 +104,13 @@ func (l *Lock) TryAcquire(ctx context.Context, opts ...AcquireOption) (h *Handle
 	return h, err == nil, err
 }
 
-// Do acquires the lock, runs fn with the handle and its context, and releases the lock. The context
-// is a child of ctx that ends when the lock is lost. If it was lost while fn ran, Do returns that
-// even if fn returned nil; if it is lost already when the grant arrives, fn does not run.
+// Do acquires the lock, calls fn, and releases the lock. fn receives a child of ctx that is
+// cancelled when the lock is lost. If fn returns nil but the lock was lost, Do returns a
+// [*LostError]. If the lock is already lost when the grant arrives, fn is not called.
 //
-// Concurrent calls of Do exclude each other unless they share an explicit Owner. If an enclosing handle already holds
-// the lock, they run one at a time with that handle's fencing token, and lose the lock when it does (HF-11.5).
+// Concurrent calls of Do exclude each other unless they share an explicit [Owner]. If an enclosing
+// handle already holds the lock, they run one at a time with that handle's fencing token, and lose
+// the lock when it does (HF-11.5).
 func (l *Lock) Do(ctx context.Context, fn func(ctx context.Context, h *Handle) error,
 	opts ...AcquireOption) (err error) {
 	h, err := l.acquire(ctx, l.config(opts), true)
@@ -118,7 +127,7 @@ func (l *Lock) Do(ctx context.Context, fn func(ctx context.Context, h *Handle) e
 			err = released
 		}
 	}()
-	if h.run != nil && !h.run.remove(h) { // a Run that ends first must not take it from under fn
+	if h.run != nil && !h.run.remove(h) { // the Run must not release the lock while fn is running
 		return releasedError(h.hold)
 	}
 	if err := h.Check(); err != nil {
@@ -127,7 +136,7 @@ func (l *Lock) Do(ctx context.Context, fn func(ctx context.Context, h *Handle) e
 	return h.runBlock(ctx, fn)
 }
 
-// noOptions is what an acquire without options has; nobody changes it.
+// noOptions is shared by all acquires without options, and must not be modified.
 var noOptions acquireConfig
 
 func (l *Lock) config(opts []AcquireOption) *acquireConfig {
@@ -147,7 +156,7 @@ func (l *Lock) config(opts []AcquireOption) *acquireConfig {
 	return cfg
 }
 
-// label names the lock in messages.
+// label returns a short description of the lock for error messages and spans.
 func (l *Lock) label() string { return label(l.claims) }
 
 func label(claims []Claim) string {
@@ -164,6 +173,7 @@ func label(claims []Claim) string {
 	return strings.Join(names, ", ")
 }
 
+// acquire implements Acquire, TryAcquire and Do. block is true for Do.
 func (l *Lock) acquire(ctx context.Context, cfg *acquireConfig, block bool) (h *Handle, err error) {
 	if l.c.telemetry.enabled(ctx) {
 		finish := l.c.telemetry.startAcquire(ctx, l.claims)
@@ -212,18 +222,18 @@ func (l *Lock) request(ctx context.Context, own *owner, cfg *acquireConfig, allo
 		case errors.As(err, &pending):
 			pending.wait(ctx, l.c.responseTimeout(ctx, cfg))
 		case errors.Is(err, errGrantExpiring):
-			if expiredRetries++; expiredRetries > 1 { // it may be a stray, which is released only while its owner is idle
+			if expiredRetries++; expiredRetries > 1 { // an orphan is released only while its owner is idle
 				clock.Sleep(ctx, transport.Backoff(expiredRetries-1))
 			}
 		case reasonOf(err) == ReasonWaitLimitReached && !cfg.hasLimit && ctx.Err() == nil:
-			// the longest wait the service allows has passed, not one of the caller's
+			// The server's 24h limit expired, but the caller set none. Queue again.
 		default:
 			return nil, err
 		}
 	}
 }
 
-// validate refuses what cannot be sent.
+// validate rejects requests that cannot be sent. The server validates everything else.
 func (l *Lock) validate(cfg *acquireConfig) error {
 	if len(l.claims) == 0 {
 		return &Error{Reason: ReasonInvalidArgument, Field: "claims",
@@ -246,15 +256,17 @@ func (l *Lock) validate(cfg *acquireConfig) error {
 	if !utf8.ValidString(cfg.metadata) {
 		return invalidUTF8Error(ReasonInvalidArgument, "metadata")
 	}
-	if size > maxRequestBytes { // a proxy may refuse it like a failure, and it would be tried again before all others
+	// A proxy may reject an oversized request with a retryable error. Its retries would then block
+	// all other operations.
+	if size > maxRequestBytes {
 		return &Error{Reason: ReasonInvalidArgument, Field: "claims and metadata", Limit: "256 KiB",
-			Message: fmt.Sprintf("claims and metadata: %d bytes cannot be sent", size)}
+			Message: fmt.Sprintf("claims and metadata: %d bytes exceed the request size limit", size)}
 	}
 	return nil
 }
 
-// responseTimeout is how long a caller waits for the answer: a request with a wait limit must not hang
-// because no node can be reached; 0 means for ever.
+// responseTimeout returns the client-side timeout of a request, or 0 for none. The server enforces
+// the wait limit, so without this timeout the request would hang while the cluster is unreachable.
 func (c *Client) responseTimeout(ctx context.Context, cfg *acquireConfig) time.Duration {
 	if _, ok := ctx.Deadline(); ok || !cfg.hasLimit {
 		return 0
@@ -262,7 +274,8 @@ func (c *Client) responseTimeout(ctx context.Context, cfg *acquireConfig) time.D
 	return cfg.waitLimit + c.cfg.callTimeout
 }
 
-// serverWaitLimit is the wait limit that is sent: the caller's, or as long as its context can last.
+// serverWaitLimit returns the wait limit to send: the caller's, or else one that outlasts ctx by a
+// second.
 func serverWaitLimit(ctx context.Context, cfg *acquireConfig) time.Duration {
 	if cfg.hasLimit {
 		return cfg.waitLimit
@@ -280,7 +293,7 @@ func durationToProto(d time.Duration) *durationpb.Duration {
 	return durationpb.New(d)
 }
 
-// clampInt32 keeps a priority that does not fit from turning into one that does.
+// clampInt32 saturates n, so that an out-of-range priority cannot wrap around to a valid one.
 func clampInt32(n int) int32 {
 	return int32(max(math.MinInt32, min(math.MaxInt32, n)))
 }

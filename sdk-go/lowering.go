@@ -6,27 +6,34 @@ import (
 	"time"
 )
 
-// downgrade is a conversion that takes a mode from a grant, by its caller's wish or to undo an upgrade whose caller
-// has gone. The service may have let an acquire of the same owner re-enter the grant as it was before. So one whose
-// request may be older is given back and asked anew.
+// downgrade tracks a conversion that weakens a grant, whether requested by the caller or to roll
+// back a cancelled upgrade. It guards against this race:
+//
+//  1. An owner holds X and sends a downgrade to S.
+//  2. The same owner acquires X again, and that request reaches the server first.
+//  3. The server re-enters the grant, and then applies the downgrade.
+//
+// The second caller would believe that it holds X. So if an acquire with an ID up to lastID
+// re-enters the grant, the session releases that re-entry and fails the operation with the
+// *downgrade as its error. Lock.request then waits for the downgrade and tries again.
 type downgrade struct {
-	lastID uint64        // the latest request that may be older than its outcome
-	done   chan struct{} // closed when its outcome is known
+	lastID uint64        // last request ID that may have raced; MaxUint64 until done
+	done   chan struct{} // closed when the outcome is known
 }
 
-// downgrades says whether a conversion takes something from a claim, or drops it. One between modes of which neither
-// covers the other lowers and raises.
+// downgrades reports whether the conversion drops a claim or gives up part of its mode. A
+// conversion between S and IX both downgrades and upgrades.
 func (o *op) downgrades() bool {
 	return o.convert.GetDrop() || !modeFromProto(o.convert.GetMode()).covers(o.oldMode)
 }
 
-// upgrades says whether a conversion gives more than was held.
+// upgrades reports whether the conversion requests a mode that the old mode does not cover.
 func (o *op) upgrades() bool {
 	return !o.convert.GetDrop() && !o.oldMode.covers(modeFromProto(o.convert.GetMode()))
 }
 
-// skipDowngradeLocked notes the mode that a conversion begins with, and says whether it is left at that: while other handles
-// share the hold they rely on it, and nothing is taken from it.
+// skipDowngradeLocked records the claim's current mode in o.oldMode. It reports whether o is a pure
+// downgrade that must be skipped because other handles rely on that mode.
 func (o *op) skipDowngradeLocked() bool {
 	for _, c := range o.hold.claims {
 		if c.Name == o.convert.GetName() {
@@ -37,7 +44,7 @@ func (o *op) skipDowngradeLocked() bool {
 	return false
 }
 
-// beginDowngradeLocked notes that a grant is about to be lowered; it may be already, by what is now undone.
+// beginDowngradeLocked records that a downgrade of the grant is in progress, unless one already is.
 func (s *session) beginDowngradeLocked(grant int64) {
 	if d := s.downgrades[grant]; d != nil && d.lastID == math.MaxUint64 {
 		return
@@ -45,7 +52,8 @@ func (s *session) beginDowngradeLocked(grant int64) {
 	s.downgrades[grant] = &downgrade{lastID: math.MaxUint64, done: make(chan struct{})}
 }
 
-// endDowngradeLocked notes that the outcome of a conversion is known.
+// endDowngradeLocked is called when any conversion finishes. It completes the grant's downgrade, if
+// any, and prunes those that no unfinished request can have raced with.
 func (s *session) endDowngradeLocked(o *op) {
 	if o.downgrades() {
 		s.beginDowngradeLocked(o.hold.id)
@@ -54,7 +62,7 @@ func (s *session) endDowngradeLocked(o *op) {
 		d.lastID = s.lastID
 		close(d.done)
 	}
-	if len(s.downgrades) < s.pruneDowngradesAt { // a long wait may keep many from being forgotten
+	if len(s.downgrades) < s.pruneDowngradesAt { // amortizes the scan: a long wait can pin many entries
 		return
 	}
 	for id, d := range s.downgrades {
@@ -65,7 +73,7 @@ func (s *session) endDowngradeLocked(o *op) {
 	s.pruneDowngradesAt = 2*len(s.downgrades) + 1
 }
 
-// outdatedLocked gives the lowering of a grant by which the answer to an acquire is outdated; nil if there is none.
+// outdatedLocked returns the *downgrade that the acquire o may have raced with, or nil.
 func (s *session) outdatedLocked(o *op, grant int64) error {
 	if d := s.downgrades[grant]; d != nil && o.id <= d.lastID {
 		return d
@@ -73,7 +81,7 @@ func (s *session) outdatedLocked(o *op, grant int64) error {
 	return nil
 }
 
-// wait waits until the outcome is known, at most so long unless that is 0.
+// wait blocks until the downgrade finishes, ctx is done, or a non-zero timeout expires.
 func (d *downgrade) wait(ctx context.Context, timeout time.Duration) {
 	if timeout > 0 {
 		var cancel context.CancelFunc
@@ -86,4 +94,4 @@ func (d *downgrade) wait(ctx context.Context, timeout time.Duration) {
 	}
 }
 
-func (d *downgrade) Error() string { return "the grant has changed since" }
+func (d *downgrade) Error() string { return "the grant was downgraded concurrently" }

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
-// HF-11.7: after a failure the node's connections are made anew, which resolves its name again.
+// HF-11.7: a failure resets the connection pool, which resolves the host name again.
 func TestNamesAreResolvedAgainAfterFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
@@ -25,22 +25,21 @@ func TestNamesAreResolvedAgainAfterFailures(t *testing.T) {
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		synctest.Wait() // for the stream to be open
 		if n := made.Load(); n != 0 {
-			t.Fatalf("%d connections were given up without a failure", n)
+			t.Fatalf("%d pools were reset without a failure", n)
 		}
 		f.setDown("n1", true)
 		f.breakStreams()
 		time.Sleep(5 * time.Second)
 		f.setDown("n1", false)
 		time.Sleep(5 * time.Second)
-		if n := made.Load(); n < 2 || n > 12 { // two at a time, once a second at most
-			t.Fatalf("%d connections were made", n)
+		if n := made.Load(); n < 2 || n > 12 { // two pools, each at most once a second
+			t.Fatalf("%d pools were reset, want 2 to 12", n)
 		}
 	})
 }
 
-// A request whose outcome the service has forgotten does not hold up the acknowledged ones when its caller goes. If
-// an event tells later that it was granted, the lock is given back: one use only, since its owner may have acquired the
-// same again.
+// An abandoned stale request must not block acknowledgements. If an event later reports its grant,
+// the session sends exactly one release, because the owner may have re-entered the grant.
 func TestForgottenRequestIsLetGo(t *testing.T) {
 	for _, entered := range []bool{false, true} {
 		withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
@@ -64,7 +63,7 @@ func TestForgottenRequestIsLetGo(t *testing.T) {
 			s := h.hold.s
 			s.lock()
 			if s.unfinished.len != 0 || len(s.waits) != 0 || s.ackedLocked() != s.lastID {
-				t.Errorf("%d without a final answer", s.unfinished.len)
+				t.Errorf("%d operations are unfinished", s.unfinished.len)
 			}
 			s.unlock()
 			if f.held() != 2 {
@@ -85,10 +84,9 @@ func TestForgottenRequestIsLetGo(t *testing.T) {
 	}
 }
 
-// A wait that the service has forgotten goes on if the events do, since they tell its outcome. Otherwise that may be
-// lost; should it be told all the same, the lock is given back.
+// A stale wait succeeds if the stream resumes. Otherwise it fails, and a late grant is released.
 func TestForgottenWait(t *testing.T) {
-	const resumed, hanging, restarted = "events go on", "no events", "events begin anew"
+	const resumed, hanging, restarted = "stream resumes", "stream hangs", "stream restarts"
 	for _, events := range []string{resumed, hanging, restarted} {
 		t.Run(events, func(t *testing.T) {
 			withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
@@ -103,7 +101,7 @@ func TestForgottenWait(t *testing.T) {
 				calls := f.count("Execute")
 				time.Sleep(2 * transport.StreamOpenTimeout)
 				if f.count("Execute") == calls {
-					t.Error("the test wants it to be asked for again")
+					t.Error("setup: the wait must be resent")
 				}
 				if events != resumed {
 					f.compact()
@@ -113,7 +111,7 @@ func TestForgottenWait(t *testing.T) {
 					case events == hanging && k.method == "Events":
 						return fault{hang: !f.compacted}
 					case events == restarted && k.method == "Execute":
-						return fault{requestDelay: 2 * time.Second} // they have begun before the answer
+						return fault{requestDelay: 2 * time.Second} // the stream restarts before the response
 					}
 					return fault{}
 				})
@@ -139,7 +137,7 @@ func TestForgottenWait(t *testing.T) {
 	}
 }
 
-// A conversion that was forgotten has left the turn to the next, and is not undone: its event tells what is held.
+// A stale upgrade frees the conversion permit and is not rolled back. Its event updates the claims.
 func TestForgottenUpgrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
@@ -161,15 +159,15 @@ func TestForgottenUpgrade(t *testing.T) {
 		f.mute(false)
 		time.Sleep(2 * transport.StreamIdleTimeout)
 		if h.Claims()[0].Mode != Exclusive {
-			t.Error("nobody knows what is held")
+			t.Error("the event did not update the claims")
 		}
 		if err := h.Downgrade(t.Context()); err != nil || f.mode(h.GrantID()) != v1.Mode_MODE_SHARED {
-			t.Error("it cannot be lowered", err)
+			t.Error("downgrade failed:", err)
 		}
 	})
 }
 
-// A Run within a Run is the same owner, and leaves the retrying to the outer one.
+// A nested Run shares the outer Run's owner and leaves retries to it.
 func TestRunWithinRun(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		outer, inner := 0, 0
@@ -223,13 +221,13 @@ func TestDo(t *testing.T) {
 			synctest.Wait()
 			f.revoke(h.GrantID(), "")
 			<-ctx.Done()
-			return nil // it did not look, and must not be told that all is well
+			return nil // Do must report the loss even though fn ignores it
 		})
 		wantErr(t, err, ErrLost)
 	})
 }
 
-// Hand over hand: the outer lock may go before the inner one.
+// Hand-over-hand locking releases the outer lock while the inner one is held.
 func TestOuterLockMayBeReleasedFirst(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		a := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -244,7 +242,7 @@ func TestOuterLockMayBeReleasedFirst(t *testing.T) {
 	})
 }
 
-// A grant may be revoked before its answer arrives.
+// A LOST event can overtake the response that carries the grant.
 func TestLossBeforeTheAnswer(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_ = must[*Handle](t)(c.Lock("b").Acquire(t.Context())).Release(t.Context())
@@ -276,7 +274,6 @@ func TestCloseWhileOpening(t *testing.T) {
 	})
 }
 
-// Errors that are no fault of the node are told at once.
 func TestRefusedSessionIsNoRetry(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.inject(func(k fakeCall) fault {
@@ -287,7 +284,7 @@ func TestRefusedSessionIsNoRetry(t *testing.T) {
 		_, err := c.Lock("a").Acquire(t.Context())
 		wantErr(t, err, ErrInvalidTTL)
 		if time.Since(start) > 0 || f.count("OpenSession") != 1 {
-			t.Fatal("it was tried again")
+			t.Fatal("OpenSession was retried")
 		}
 		f.inject(nil)
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))

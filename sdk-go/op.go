@@ -17,64 +17,70 @@ const (
 	opCancel
 )
 
-// op is one operation on its way. What it asks for is not changed after it has an id. Everything from
-// id on is guarded by the session's mutex, and may be read by its caller after the wake-up. Once nobody
-// else has it the caller gives it back, to be used again.
+// op is one operation of a session, from submission to its final outcome:
+//
+//	newQueue -> batch in flight -> waiting at the server (optional) -> finished
+//	               |      ^
+//	               v      |
+//	              retryQueue
+//
+// The first group of fields is immutable once the op has an ID. The others are guarded by
+// session.mu, but the caller may read the result without it once the op has finished.
 type op struct {
 	kind    opKind
 	owner   *owner
-	label   string             // names it in messages
-	claims  []Claim            // of an acquire
-	cfg     *acquireConfig     // of an acquire
-	wait    time.Duration      // of an acquire: its wait limit
-	grant   int64              // of a release or renewal
-	convert *v1.ConvertRequest // of a conversion
-	target  *op                // of a cancel
+	label   string             // for error messages
+	claims  []Claim            // opAcquire
+	cfg     *acquireConfig     // opAcquire
+	wait    time.Duration      // opAcquire: the wait limit
+	grant   int64              // opRelease, opRenew
+	convert *v1.ConvertRequest // opConvert
+	target  *op                // opCancel
 
 	id        uint64
-	wake      chan struct{} // its caller waits here
-	awaited   bool          // and has not been woken yet
-	deadline  time.Duration // when its caller's patience ends; 0 means never
-	timedOut  bool          // the caller's patience has ended
-	solo      bool          // goes in a batch of its own, to find out whose fault a refusal is
-	enqueued  bool          // is in the queue
-	inFlight  int           // batches that have it and were not answered
-	waiting   bool          // was answered QUEUED
-	abandoned bool          // its caller has gone
-	internal  bool          // nobody but the session itself has asked for it, and it has to be done
-	// passesPermit is set on a conversion that a lowering follows: the lowering takes the hold's token to convert.
+	wake      chan struct{} // capacity 1; receives at most one wake-up per submission
+	awaited   bool          // the caller is waiting and has not been woken
+	deadline  time.Duration // the caller's timeout, in session.elapsed time; 0 means none
+	timedOut  bool          // the caller was woken because deadline passed
+	solo      bool          // is sent alone, to find the cause of a rejected batch
+	enqueued  bool          // is in newQueue or retryQueue
+	inFlight  int           // number of batches that contain it and have had no response
+	waiting   bool          // the server responded QUEUED
+	abandoned bool          // the caller has stopped waiting
+	internal  bool          // issued by the session itself, and retried even if its RPC is rejected
+	// passesPermit is set on a conversion whose permit passes to a chained downgrade.
 	passesPermit  bool
 	finished      bool
-	reusable      bool   // nobody but its caller has it any more
-	queuedAt      uint64 // index of the answer QUEUED
+	reusable      bool   // only the caller references it, so it may return to the pool
+	queuedAt      uint64 // log index of the QUEUED response
 	links         [2]link
-	position      uint32 // as last heard
+	position      uint32 // last known queue position
 	blockersTotal uint32
 	blockers      []*v1.Blocker
-	lastErr       error // of the last attempt to send it
-	rejections    int   // how often it was refused alone, with all of its call
-	staleCount    int   // how often it was answered STALE_REQUEST
+	lastErr       error // error of the last attempt; nil after a response
+	rejections    int   // number of calls of retryAloneLocked
+	staleCount    int   // number of STALE_REQUEST responses
 
-	hold       *hold      // where a grant goes; of the handle that is converted or renewed
-	oldMode    Mode       // of a conversion: the mode to go back to
-	viaSIX     bool       // a conversion between S and IX, which first raises the mode to SIX
+	hold       *hold      // opAcquire: receives the grant; opConvert, opRenew: the target
+	oldMode    Mode       // opConvert: the mode to roll back to
+	viaSIX     bool       // a conversion between S and IX, which first upgrades to SIX
 	targetMode Mode       // with viaSIX: the requested mode
 	downgrade  *downgrade // with viaSIX: the second step, once it has started
 	err        error
 }
 
-// link is the place of an operation in one list.
+// link is an operation's node in one opList.
 type link struct {
 	prev, next *op
 }
 
-// The lists that an operation can be in at the same time.
+// Indexes into op.links. An operation can be in both lists at the same time.
 const (
 	awaitingResponseLinks = iota
 	unfinishedLinks
 )
 
-// opList is a list of operations in order of their ids, with its links in the operations.
+// opList is an intrusive doubly linked list of operations, ordered by request ID.
 type opList struct {
 	links       int
 	first, last *op
@@ -92,7 +98,7 @@ func (l *opList) append(o *op) {
 	l.len++
 }
 
-// remove takes an operation out, if it is in.
+// remove unlinks o. It does nothing if o is not in the list.
 func (l *opList) remove(o *op) {
 	links := o.links[l.links]
 	if links.prev == nil && l.first != o {
@@ -114,7 +120,8 @@ func (l *opList) remove(o *op) {
 
 func (l *opList) next(o *op) *op { return o.links[l.links].next }
 
-// find looks for an id. The lists it is asked of are short: see windowIDs.
+// find returns the operation with the given ID, or nil. It is used only on a list that
+// requestIDWindow keeps short.
 func (l *opList) find(id uint64) *op {
 	for o := l.last; o != nil && o.id >= id; o = o.links[l.links].prev {
 		if o.id == id {
@@ -124,10 +131,11 @@ func (l *opList) find(id uint64) *op {
 	return nil
 }
 
-// elapsed is the time by which patience is measured.
+// elapsed returns the session's age on Go's monotonic clock. Call timeouts use it; lock deadlines
+// use s.clock.
 func (s *session) elapsed() time.Duration { return time.Since(s.start) }
 
-// submit puts an operation on its way, whose outcome is then waited for. A patience of 0 has no end.
+// submit queues o for sending; the caller must then wait for it. A timeout of 0 means none.
 func (s *session) submit(o *op, timeout time.Duration) error {
 	s.lock()
 	defer s.unlock()
@@ -150,7 +158,8 @@ func (s *session) submitLocked(o *op, timeout time.Duration) error {
 	return nil
 }
 
-// setTimeoutLocked has the caller woken when its patience ends.
+// setTimeoutLocked sets the deadline of o. checkDeadlines enforces it, which saves a timer per
+// operation.
 func (s *session) setTimeoutLocked(o *op, timeout time.Duration) {
 	o.deadline = s.elapsed() + timeout
 	if o.deadline < s.nextCheckElapsed {
@@ -158,7 +167,7 @@ func (s *session) setTimeoutLocked(o *op, timeout time.Duration) {
 	}
 }
 
-// timeOutOpsLocked wakes the callers whose patience has ended, and says when the next one's does.
+// timeOutOpsLocked wakes the callers whose deadline has passed. It returns the next deadline, or 0.
 func (s *session) timeOutOpsLocked(now time.Duration) (next time.Duration) {
 	visit := func(o *op) {
 		switch {
@@ -179,12 +188,12 @@ func (s *session) timeOutOpsLocked(now time.Duration) (next time.Duration) {
 	return next
 }
 
-// wait waits for the outcome of an operation. If ctx ends first, or patience runs out, it is
-// abandoned: the wait is cancelled, and a grant that came first is given back (HF-7.5).
+// wait returns nil once the result of o is in o.err. If ctx is done or the timeout expires first,
+// it abandons o and returns an error.
 func (s *session) wait(ctx context.Context, o *op) error {
 	woken := true
 	if ctx.Done() == nil {
-		<-o.wake // costs less than a select
+		<-o.wake // cheaper than a select
 	} else {
 		woken = awaitSignal(ctx, o.wake) || s.stopWaiting(o)
 	}
@@ -194,7 +203,8 @@ func (s *session) wait(ctx context.Context, o *op) error {
 	return s.abandon(ctx, o)
 }
 
-// abandon abandons an operation, unless its outcome has come meanwhile.
+// abandon abandons o and returns the error for its caller. It returns nil if o has finished in the
+// meantime.
 func (s *session) abandon(ctx context.Context, o *op) error {
 	s.lock()
 	defer s.unlock()
@@ -205,7 +215,7 @@ func (s *session) abandon(ctx context.Context, o *op) error {
 	if ctx.Err() != nil {
 		err = contextError(ctx, o.label, o.lastErr)
 	} else {
-		err = &Error{Reason: ReasonUnavailable, Message: o.label + ": no answer in time",
+		err = &Error{Reason: ReasonUnavailable, Message: o.label + ": timed out waiting for a response",
 			cause: o.lastErr}
 	}
 	if e := asError(err); e != nil && e.Reason == ReasonCancelled && o.waiting {
@@ -215,7 +225,7 @@ func (s *session) abandon(ctx context.Context, o *op) error {
 	return err
 }
 
-// awaitSignal waits for a wake-up, and says whether it came before the end of ctx.
+// awaitSignal reports whether it received from signal before ctx was done.
 func awaitSignal(ctx context.Context, signal <-chan struct{}) bool {
 	select {
 	case <-signal:
@@ -225,8 +235,8 @@ func awaitSignal(ctx context.Context, signal <-chan struct{}) bool {
 	}
 }
 
-// stopWaiting stops waiting for the wake-up, and says whether it came at the last moment. After it nobody
-// sends on the gate any more.
+// stopWaiting withdraws the caller of o and reports whether it had already been woken. Afterwards
+// o.wake is empty and stays so.
 func (s *session) stopWaiting(o *op) (woken bool) {
 	s.lock()
 	woken, o.awaited = !o.awaited, false
@@ -237,24 +247,25 @@ func (s *session) stopWaiting(o *op) (woken bool) {
 	return woken
 }
 
-// abandonLocked cancels an operation whose caller has gone.
+// abandonLocked cancels an operation whose caller has stopped waiting. If it is granted anyway,
+// applyGrantLocked undoes that (HF-7.5).
 func (s *session) abandonLocked(o *op) {
 	o.abandoned = true
 	switch {
-	case o.id == 0: // it was never sent
+	case o.id == 0: // never sent
 		s.finishLocked(o, &Error{Reason: ReasonCancelled, Message: o.label})
 	case o.kind == opAcquire || o.kind == opConvert:
 		if o.kind == opConvert && o.downgrades() {
-			s.beginDowngradeLocked(o.hold.id) // it will be known soon whether it did
+			s.beginDowngradeLocked(o.hold.id) // it may take effect before the cancel does
 		}
 		s.enqueueLocked(&op{kind: opCancel, owner: o.owner, label: o.label, target: o})
 		s.flushLocked()
 	}
 }
 
-// size is what an operation takes up in a batch at most.
+// size returns an upper bound on the encoded size of o, in bytes.
 func (o *op) size() int {
-	const fixedBytes = 256 // everything of bounded length
+	const fixedBytes = 256 // all fields of bounded size
 	switch o.kind {
 	case opAcquire:
 		size := fixedBytes + len(o.cfg.metadata) + parentBytes*len(o.cfg.parents)
@@ -268,7 +279,7 @@ func (o *op) size() int {
 	return 64
 }
 
-// claimOverheadBytes is what a claim takes up besides its name.
+// claimOverheadBytes is the maximum encoded size of a claim, excluding its name.
 const claimOverheadBytes = 16
 
 // parentBytes is the maximum encoded size of one parent.

@@ -10,7 +10,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// WatchLocks of the fake tells of nothing but progress.
+// WatchLocks sends f.watched, and then only heartbeats.
 func (f *fakeCluster) WatchLocks(ctx context.Context, _ *v1.WatchLocksRequest, out *connect.ServerStream[v1.WatchLocksResponse]) error {
 	for _, e := range f.watched {
 		if err := out.Send(e); err != nil {
@@ -29,7 +29,7 @@ func (f *fakeCluster) WatchLocks(ctx context.Context, _ *v1.WatchLocksRequest, o
 	}
 }
 
-// Two goroutines that campaigned under one handle both led.
+// Two campaigns must not both lead, even with the same owner and a nested context.
 func TestACampaignDoesNotEnterLeadershipAgain(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		e := c.Election("boss", WithOwner(c.NewOwner()))
@@ -58,11 +58,10 @@ func TestAnObserverOutlastsAnOutage(t *testing.T) {
 			}
 			return
 		}
-		t.Error("nothing was seen")
+		t.Error("Observe yielded nothing")
 	})
 }
 
-// An observer that had fallen behind read the lock once for each leader before the one that it knew.
 func TestAnObserverDoesNotLookForEarlierLeaders(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		e := c.Election("boss")
@@ -79,12 +78,12 @@ func TestAnObserverDoesNotLookForEarlierLeaders(t *testing.T) {
 			}
 		}
 		if n := f.count("GetLock"); n != 3 {
-			t.Errorf("%d reads, and not those for the first event, the last one, and the sign of life", n)
+			t.Errorf("%d reads, want 3: for the first event, the last event and the heartbeat", n)
 		}
 	})
 }
 
-// A revocation whose answer was lost was repeated, and failed because it had succeeded.
+// The retry finds that the first attempt has already ended the grant.
 func TestWhatIsGoneAfterALostAnswerWasRevoked(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.inject(func(k fakeCall) fault {

@@ -15,7 +15,6 @@ import (
 // Option configures a Client.
 type Option func(*config)
 
-// config is what the options fill in.
 type config struct {
 	endpoints    []string
 	namespace    string
@@ -32,63 +31,68 @@ type config struct {
 	clock        clock.Clock
 }
 
-// Endpoints names the nodes: base URLs such as "http://127.0.0.1:7480". A host may be a DNS name
-// with several addresses; it is resolved again after failures. Without a scheme, http is meant.
+// Endpoints adds the base URLs of cluster nodes, such as "http://127.0.0.1:7480". The scheme
+// defaults to http. A host name may resolve to several nodes, and is resolved again after failures.
 func Endpoints(urls ...string) Option {
 	return func(c *config) { c.endpoints = append(c.endpoints, urls...) }
 }
 
-// WithNamespace chooses the namespace; "default" unless given.
+// WithNamespace sets the namespace (default: "default"). Locks in different namespaces are
+// independent.
 func WithNamespace(name string) Option { return func(c *config) { c.namespace = name } }
 
-// WithTTL sets how long the session outlives its last renewal: 1 s to 24 h, 30 s unless given.
-// Renewal is automatic, at a third of it. Below 5 s locks do not survive a fail-over of the server.
+// WithTTL sets how long the session survives without a renewal, from 1s to 24h (default: 30s). The
+// client renews it every third of the TTL (HF-11.1). With less than 5s, locks may be lost during a
+// leader failover.
 func WithTTL(ttl time.Duration) Option { return func(c *config) { c.ttl = ttl } }
 
-// WithClientMetadata is shown to those who list sessions (program, host, version ...), at most 4 KiB.
+// WithClientMetadata attaches up to 4 KiB of text to the session, such as the program and host
+// name. It appears in [SessionInfo] and [HolderInfo].
 func WithClientMetadata(text string) Option { return func(c *config) { c.metadata = text } }
 
-// WithCallTimeout bounds calls whose context has no deadline of its own and that do not wait for a
-// lock (TryAcquire, reads, releases): 10 s unless given or 0. Calls of operators have 30 s at least.
+// WithCallTimeout sets the timeout, including retries, of calls that do not wait for a lock and
+// whose context has no deadline. Examples are TryAcquire, reads and opening the session. Zero
+// selects the default of 10s. Releases have at least 5s, and [Admin] calls at least 30s.
 func WithCallTimeout(d time.Duration) Option { return func(c *config) { c.callTimeout = d } }
 
-// WithSafetyMargin makes locks count as lost this much earlier than they would: time to stop the
-// work before the server may give the lock to somebody else. 0 unless given; it must leave room
-// below the ttl.
+// WithSafetyMargin makes locks expire locally d earlier (default: 0). This leaves time to stop the
+// work before the server can grant the lock to another client (HF-11.2). d must be less than half
+// the TTL.
 func WithSafetyMargin(d time.Duration) Option { return func(c *config) { c.safetyMargin = d } }
 
-// WithLeaderFollowing says whether to go to the leader's own address when the service tells it:
-// true unless given. One that is not among the endpoints is followed once it has answered a check.
-// Turn it off if all calls have to pass a proxy.
+// WithLeaderFollowing sets whether the client connects directly to the leader's advertised address
+// (default: true). An advertised address that is not among the endpoints is probed before it
+// replaces a working one (HF-11.7). Disable it if all traffic must pass through a proxy.
 func WithLeaderFollowing(follow bool) Option { return func(c *config) { c.followLeader = follow } }
 
 // WithTLS sets the TLS configuration (default: system roots, no client certificate). Unless conf is nil, every endpoint
 // must start with "https://", or New returns ErrInvalidArgument (HF-11.11).
 func WithTLS(conf *tls.Config) Option { return func(c *config) { c.tls = conf } }
 
-// WithTransport replaces the HTTP transports; make is called for each connection that the client
-// keeps apart (renewals never share one with waiting calls), so it must return a new one each time.
-// Without it plain http uses HTTP/2 with prior knowledge, and HTTP/1.1 for the batches of operations, which
-// costs less; https negotiates.
+// WithTransport replaces the default HTTP transports, which use HTTP/1.1 for batches of lock
+// operations and HTTP/2 for everything else. The replacement is responsible for its own TLS
+// configuration.
+//
+// newTransport is called for each connection pool, and again when a pool is reset after a failure.
+// It should return a new RoundTripper each time, so that renewals never share a connection with
+// slow calls.
 func WithTransport(newTransport func() http.RoundTripper) Option {
 	return func(c *config) { c.newTransport = newTransport }
 }
 
-// WithLogger sets where the client logs what a person may want to know; nowhere unless given. Renewals and
-// the news of a loss do not wait for it; Close does.
+// WithLogger sets the logger for overdue renewals, lost sessions and circuit breaker changes
+// (default: no logging). A blocked handler delays Close, but not renewals or loss notifications.
 func WithLogger(l *slog.Logger) Option { return func(c *config) { c.logger = l } }
 
-// WithTracerProvider sets the OpenTelemetry tracer provider; the global one unless given, which
-// does nothing until the program installs another.
+// WithTracerProvider sets the OpenTelemetry tracer provider (default: the global provider).
 func WithTracerProvider(p trace.TracerProvider) Option { return func(c *config) { c.tracer = p } }
 
-// WithMeterProvider sets the OpenTelemetry meter provider; the global one unless given.
+// WithMeterProvider sets the OpenTelemetry meter provider (default: the global provider).
 func WithMeterProvider(p metric.MeterProvider) Option { return func(c *config) { c.meter = p } }
 
 // AcquireOption configures one acquire or conversion.
 type AcquireOption func(*acquireConfig)
 
-// acquireConfig is what the acquire options fill in.
 type acquireConfig struct {
 	waitLimit   time.Duration
 	hasLimit    bool
@@ -105,30 +109,34 @@ type acquireConfig struct {
 	detachedTTL time.Duration
 }
 
-// WithWaitLimit bounds the wait in the queue, up to 24 h; 0 means: try once. Without it an acquire
-// waits until its context ends.
+// WithWaitLimit limits the time spent in the wait queue, up to 24h. When it expires, the call
+// returns [ErrWaitLimit]. With 0, the call returns [ErrHeld] instead of waiting. By default it
+// waits until its context is done.
 func WithWaitLimit(d time.Duration) AcquireOption {
 	return func(c *acquireConfig) { c.waitLimit, c.hasLimit = d, true }
 }
 
-// WithPriority orders waiters: -100 to 100, higher goes first, 0 unless given.
+// WithPriority sets the priority in the wait queue, from -100 to 100 (default: 0). Higher
+// priorities are granted first.
 func WithPriority(p int) AcquireOption { return func(c *acquireConfig) { c.priority = clampInt32(p) } }
 
-// WithLease makes a timed lock: the grant ends this long after it was given unless Handle.Renew is
-// called, whatever the session does; 100 ms to 30 d. Renew it from the work itself, and a worker
-// that hangs loses the lock.
+// WithLease makes the grant expire after d, from 100ms to 30 days, unless [Handle.Renew] is called
+// (HF-2.5). The client does not renew leases automatically. Call Renew from the work loop, so that
+// a hung worker loses the lock even though its process is alive.
 func WithLease(d time.Duration) AcquireOption { return func(c *acquireConfig) { c.lease = d } }
 
-// WithMaxHold ends the grant after this long, whatever is renewed; 100 ms to 30 d.
+// WithMaxHold makes the grant expire after d, from 100ms to 30 days, regardless of renewals. By
+// default there is no limit.
 func WithMaxHold(d time.Duration) AcquireOption { return func(c *acquireConfig) { c.maxHold = d } }
 
-// WithLockDelay keeps the names shut for this long if the grant ends uncleanly (the program died,
-// the lease passed), up to 60 s: time for a holder that does not know yet to find out.
+// WithLockDelay keeps the lock unavailable for d, up to 60s, if the grant ends uncleanly, for
+// example by expiry (default: 0). The delay gives the former holder time to notice the loss.
 func WithLockDelay(d time.Duration) AcquireOption {
 	return func(c *acquireConfig) { c.lockDelay = d }
 }
 
-// WithDeadlockAction says what else ends if this request is the victim of a deadlock.
+// WithDeadlockAction sets what happens if the request is chosen as a deadlock victim (default:
+// [AbortWait]).
 func WithDeadlockAction(a DeadlockAction) AcquireOption {
 	return func(c *acquireConfig) { c.onDeadlock = a }
 }
@@ -150,17 +158,18 @@ func WithParents(parents ...GrantRef) AcquireOption {
 	return func(c *acquireConfig) { c.parents = append(c.parents, parents...) }
 }
 
-// WithMetadata is shown to those who look at the lock, at most 4 KiB.
+// WithMetadata attaches up to 4 KiB of text to the request. It appears in [HolderInfo] and
+// [WaiterInfo].
 func WithMetadata(text string) AcquireOption { return func(c *acquireConfig) { c.metadata = text } }
 
-// WithDetachedTTL is for AcquireDetached: how long the grant lives without RenewDetached; 30 s
-// unless given.
+// WithDetachedTTL sets how long a grant from [Client.AcquireDetached] survives without a renewal
+// (default: 30s). Other acquires ignore it.
 func WithDetachedTTL(d time.Duration) AcquireOption {
 	return func(c *acquireConfig) { c.detachedTTL = d }
 }
 
-// WithNonce is for AcquireDetached: a retry with the same nonce is the same request, even from
-// another process.
+// WithNonce sets the idempotency key of [Client.AcquireDetached] (default: random). Calls with the
+// same nonce count as one request, even from different processes. Other acquires ignore it.
 func WithNonce(nonce string) AcquireOption { return func(c *acquireConfig) { c.nonce = nonce } }
 
 // ReadOption configures a read.
@@ -172,11 +181,12 @@ type readConfig struct {
 	cursor   string
 }
 
-// Stale lets the node asked answer at once from its own state, which may lag, and also when the
-// cluster has no quorum.
+// Stale lets a node serve the read from its local state, which may lag behind the leader. Stale
+// reads work without a quorum. By default, reads are linearizable.
 func Stale() ReadOption { return func(c *readConfig) { c.stale = true } }
 
-// PageSize sets how many entries a listing fetches at a time, 1 to 1000; 100 unless given.
+// PageSize sets the number of entries that a listing fetches per request, from 1 to 1000 (default:
+// 100).
 func PageSize(n int) ReadOption { return func(c *readConfig) { c.pageSize = n } }
 
 // FromCursor makes WatchLocks resume after the event that carried the cursor.

@@ -13,7 +13,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// acquireOptions are the options of an acquire, each with the one field that it fills in.
+// acquireOptions pairs each option with the request field that it sets.
 var acquireOptions = map[string]struct {
 	opt  AcquireOption
 	want *v1.AcquireRequest
@@ -22,7 +22,7 @@ var acquireOptions = map[string]struct {
 	"wait limit":   {WithWaitLimit(2 * time.Second), &v1.AcquireRequest{Wait: seconds(2)}},
 	"wait limit 0": {WithWaitLimit(0), &v1.AcquireRequest{}},
 	"priority":     {WithPriority(-7), &v1.AcquireRequest{Priority: -7}},
-	"priority that does not fit": {WithPriority(1 << 40),
+	"priority overflow": {WithPriority(1 << 40),
 		&v1.AcquireRequest{Priority: 1<<31 - 1}},
 	"lease":      {WithLease(3 * time.Second), &v1.AcquireRequest{Lease: seconds(3)}},
 	"max hold":   {WithMaxHold(4 * time.Second), &v1.AcquireRequest{MaxHold: seconds(4)}},
@@ -113,7 +113,7 @@ func TestSessionOptionsReachTheFieldTheyName(t *testing.T) {
 	}, WithNamespace("space"), WithTTL(20*time.Second), WithClientMetadata("who"))
 }
 
-// HF-11.3: the end of a grant at the server is told as a reason of a loss.
+// HF-11.3
 func TestReasonsOfALoss(t *testing.T) {
 	for ended, want := range map[v1.EndReason]LostReason{
 		v1.EndReason_END_REASON_REVOKED:          LostRevoked,
@@ -132,7 +132,7 @@ func TestReasonsOfALoss(t *testing.T) {
 				f.mu.Unlock()
 				<-h.Lost()
 				if h.LostReason() != want {
-					t.Errorf("%v is told as %q", ended, h.LostReason())
+					t.Errorf("%v was reported as %q", ended, h.LostReason())
 				}
 			})
 		})
@@ -155,7 +155,7 @@ func TestLeader(t *testing.T) {
 		}
 		reader := must[*Handle](t)(c.Lock("boss").Shared().Acquire(t.Context()))
 		if _, ok, err := e.Leader(t.Context()); ok || err != nil {
-			t.Fatal("who reads the name leads nobody", reader.Token(), err)
+			t.Fatal("a shared holder was reported as leader", reader.Token(), err)
 		}
 	})
 }

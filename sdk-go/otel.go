@@ -14,11 +14,10 @@ import (
 
 const instrumentation = "github.com/holdfast-dev/holdfast/sdk-go"
 
-// telemetry is what the client tells OpenTelemetry. With the providers that are there unless the
-// program installs others, it does nothing.
+// telemetry records the client's OpenTelemetry spans and metrics.
 type telemetry struct {
 	tracer       trace.Tracer
-	noopProvider reflect.Type // of the global provider that does nothing, if that is the one there is
+	noopProvider reflect.Type // type of the default global tracer provider; nil if another is used
 	acquires     metric.Int64Counter
 	losses       metric.Int64Counter
 	wait         metric.Float64Histogram
@@ -39,7 +38,7 @@ func newTelemetry(cfg *config) *telemetry {
 		kind.Elem().PkgPath() == "go.opentelemetry.io/otel/internal/global" {
 		t.noopProvider = kind
 	}
-	// An instrument that cannot be made is one that does nothing; names are constants, so it can.
+	// The names are valid constants, so creating the instruments does not fail.
 	t.acquires, _ = m.Int64Counter("holdfast.client.acquires",
 		metric.WithDescription("Acquires by outcome"))
 	t.losses, _ = m.Int64Counter("holdfast.client.losses",
@@ -51,14 +50,14 @@ func newTelemetry(cfg *config) *telemetry {
 	return t
 }
 
-// enabled says whether anybody would notice what is told. Spans and measurements for nobody would cost
-// more than the rest of an acquire.
+// enabled reports whether a tracer or meter provider is installed. Even no-op spans and
+// measurements would cost more CPU than the rest of an acquire.
 func (t *telemetry) enabled(ctx context.Context) bool {
 	return t.noopProvider == nil || reflect.TypeOf(otel.GetTracerProvider()) != t.noopProvider ||
 		t.acquires.Enabled(ctx) || t.wait.Enabled(ctx) || t.held.Enabled(ctx)
 }
 
-// startAcquire begins the span of an acquire; finish ends it with what came of it.
+// startAcquire starts the span of an acquire. finish ends it and records the outcome.
 func (t *telemetry) startAcquire(ctx context.Context, claims []Claim) (finish func(*Handle, error)) {
 	start := time.Now()
 	ctx, span := t.tracer.Start(ctx, "holdfast acquire", trace.WithSpanKind(trace.SpanKindClient))
@@ -78,7 +77,8 @@ func (t *telemetry) startAcquire(ctx context.Context, claims []Claim) (finish fu
 	}
 }
 
-// startHold begins the span of a hold; spans of the work within the handle's context are its children.
+// startHold starts the span of a held lock. Spans started under the handle's context are its
+// children.
 func (t *telemetry) startHold(ctx context.Context, h *hold) (context.Context, trace.Span) {
 	ctx, span := t.tracer.Start(ctx, "holdfast hold")
 	span.SetAttributes(attribute.String("holdfast.lock", h.name),
@@ -98,7 +98,6 @@ func (t *telemetry) recordLoss(reason LostReason) {
 		metric.WithAttributes(attribute.String("holdfast.reason", string(reason))))
 }
 
-// recordRelease ends the time that a handle was held.
 func (t *telemetry) recordRelease(ctx context.Context, held time.Duration) {
 	t.held.Record(ctx, held.Seconds())
 }

@@ -18,8 +18,7 @@ import (
 	tracenoop "go.opentelemetry.io/otel/trace/noop"
 )
 
-// recorder keeps what the client tells OpenTelemetry, one line for each span that ended and each
-// value that was recorded.
+// recorder collects one line for each finished span and each recorded measurement.
 type recorder struct {
 	mu    sync.Mutex
 	lines []string
@@ -31,7 +30,7 @@ func (r *recorder) add(format string, args ...any) {
 	r.lines = append(r.lines, strings.TrimSpace(fmt.Sprintf(format, args...)))
 }
 
-// take returns the lines so far, in order of their text, and forgets them.
+// take returns the sorted lines and clears them.
 func (r *recorder) take() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()

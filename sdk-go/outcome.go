@@ -8,8 +8,8 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// outcome is what an answer or an event says about an acquire or a conversion: the fields that
-// AcquireResponse, ConvertResponse, CancelResponse and EventsResponse have in common.
+// outcome is the state of an acquire or conversion. It has the fields that AcquireResponse,
+// ConvertResponse, CancelResponse and EventsResponse have in common.
 type outcome struct {
 	kind          v1.Outcome
 	grant         *v1.Grant
@@ -22,12 +22,12 @@ type outcome struct {
 	blockersTotal uint32
 }
 
-// applyResultLocked takes the result of one operation of a batch.
+// applyResultLocked applies one non-error result of a batch.
 func (s *session) applyResultLocked(o *op, r *v1.OperationResult) {
 	s.markRespondedLocked(o)
 	o.lastErr = nil
 	if o.finished {
-		return // an event was faster
+		return // an event delivered the outcome first
 	}
 	switch o.kind {
 	case opAcquire:
@@ -58,7 +58,8 @@ func (s *session) applyResultLocked(o *op, r *v1.OperationResult) {
 	}
 }
 
-// applyOutcomeLocked takes an outcome of an acquire or a conversion, final or not.
+// applyOutcomeLocked applies the outcome of an acquire or conversion. Every outcome except QUEUED
+// is final.
 func (s *session) applyOutcomeLocked(o *op, out outcome) {
 	switch out.kind {
 	case v1.Outcome_OUTCOME_QUEUED:
@@ -66,21 +67,22 @@ func (s *session) applyOutcomeLocked(o *op, out outcome) {
 		s.waits[o.id] = o
 		o.position, o.blockers, o.blockersTotal = out.position, out.blockers, out.blockersTotal
 		if s.streamStarted && o.queuedAt <= s.streamStart {
-			s.enqueueLocked(o) // its outcome may lie before the place where the events begin
+			s.enqueueLocked(o) // the wait may have ended before the event stream started
 		}
 	case v1.Outcome_OUTCOME_GRANTED:
 		s.applyGrantLocked(o, out)
 	case v1.Outcome_OUTCOME_SESSION_ENDED:
-		s.markLostLocked(lostReasonFromProto(out.ended), "the session ended while "+o.label+" waited", false)
+		s.markLostLocked(lostReasonFromProto(out.ended), "the session ended while waiting for "+o.label, false)
 	default:
 		if o.kind == opConvert && out.ended != v1.EndReason_END_REASON_UNSPECIFIED {
-			o.hold.markLostLocked(lostReasonFromProto(out.ended), out.detail) // the event that tells so comes later
+			o.hold.markLostLocked(lostReasonFromProto(out.ended), out.detail) // do not wait for the LOST event
 		}
 		s.finishLocked(o, o.outcomeError(out))
 	}
 }
 
-// applyGrantLocked takes a grant; one whose caller has gone, or is to ask anew, is given back.
+// applyGrantLocked delivers a grant to the caller. It releases the grant instead if the caller has
+// stopped waiting or has to retry.
 func (s *session) applyGrantLocked(o *op, out outcome) {
 	if o.kind == opConvert {
 		s.applyConversionLocked(o, out)
@@ -108,11 +110,12 @@ func (s *session) applyGrantLocked(o *op, out outcome) {
 	s.finishLocked(o, nil)
 }
 
-// errGrantExpiring has an acquire ask anew.
-var errGrantExpiring = errors.New("the grant is running out")
+// errGrantExpiring makes Lock.request retry the acquire.
+var errGrantExpiring = errors.New("the re-entered grant is about to expire")
 
-// reenteredExpiringLocked says whether an acquire has re-entered a grant that was lost here, as its time is up, and has not
-// prolonged it: the service will end it in a moment, and the new handle with it.
+// reenteredExpiringLocked reports whether o re-entered a grant that the client no longer tracks,
+// without extending its deadline. This happens because the client expires a grant slightly before
+// the server does. The new handle would be lost almost immediately.
 func (s *session) reenteredExpiringLocked(o *op, g *v1.Grant) bool {
 	if g.GetDepth() < 2 || s.holds[g.GetId()] != nil {
 		return false
@@ -120,8 +123,9 @@ func (s *session) reenteredExpiringLocked(o *op, g *v1.Grant) bool {
 	return g.GetDeadlines().GetMaxHoldMs() > 0 || g.GetDeadlines().GetLeaseMs() > 0 && o.cfg.lease == 0
 }
 
-// releasePendingLocked releases the uses of a grant that were given up here, and that the service has not ended as it was
-// expected to: the grant was renewed after all, or its owner has acquired the same again.
+// releasePendingLocked sends the releases that s.pendingReleases records for a grant. It is called
+// when the server turns out to hold the grant still, for example after a late renewal or a
+// re-entry.
 func (s *session) releasePendingLocked(own *owner, grant int64, name string) {
 	for range s.pendingReleases[grant] {
 		s.enqueueLocked(releaseOp(own, grant, name))
@@ -130,8 +134,8 @@ func (s *session) releasePendingLocked(own *owner, grant int64, name string) {
 	s.flushLocked()
 }
 
-// applyConversionLocked takes a conversion. A raised one whose caller has gone is undone, before the next
-// conversion of the same hold may begin, unless another acquire may rely on it by now.
+// applyConversionLocked applies a granted conversion. An abandoned upgrade is rolled back, unless
+// another acquire has re-entered the grant since and may rely on the stronger mode.
 func (s *session) applyConversionLocked(o *op, out outcome) {
 	o.hold.updateLocked(out.grant, out.stamp)
 	if out.ended != v1.EndReason_END_REASON_UNSPECIFIED {
@@ -148,7 +152,8 @@ func (s *session) applyConversionLocked(o *op, out outcome) {
 	s.finishLocked(o, nil) // from here on a caller that is still waiting cannot abandon it
 }
 
-// chainDowngradeLocked follows a granted conversion with a lowering, which precedes any other conversion of the hold.
+// chainDowngradeLocked follows a granted conversion with a downgrade, which precedes any other
+// conversion of the hold.
 func (s *session) chainDowngradeLocked(o *op, mode Mode) {
 	o.passesPermit = true
 	s.beginDowngradeLocked(o.hold.id)
@@ -158,7 +163,7 @@ func (s *session) chainDowngradeLocked(o *op, mode Mode) {
 	s.flushLocked()
 }
 
-// outcomeError is the error of an outcome that brought no grant.
+// outcomeError returns the error for a final outcome other than GRANTED.
 func (o *op) outcomeError(out outcome) *Error {
 	if len(out.blockers) > 0 {
 		o.position, o.blockers, o.blockersTotal = out.position, out.blockers, out.blockersTotal
@@ -168,14 +173,14 @@ func (o *op) outcomeError(out outcome) *Error {
 	case v1.Outcome_OUTCOME_HELD, v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED:
 		o.describeBlockers(e)
 		if out.kind == v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED {
-			e.Message += ", and the wait limit has passed"
+			e.Message += "; wait limit reached"
 		}
 	case v1.Outcome_OUTCOME_DEADLOCK_VICTIM:
 		e.Cycle = cycleFromProto(out.cycle)
-		e.Message = o.label + " was given up to resolve a deadlock: " + formatCycle(e.Cycle)
-		e.Hint = "release what you hold, and begin anew"
+		e.Message = o.label + ": wait aborted to break a deadlock: " + formatCycle(e.Cycle)
+		e.Hint = "release your locks and retry, or use Client.Run"
 	case v1.Outcome_OUTCOME_REVOKED:
-		e.Message = o.label + ": the wait was ended by an operator"
+		e.Message = o.label + ": wait aborted by an operator"
 		if out.detail != "" {
 			e.Message += ": " + out.detail
 		}
@@ -185,7 +190,7 @@ func (o *op) outcomeError(out outcome) *Error {
 	return e
 }
 
-// describeBlockers says who is in the way, as far as the last answer told.
+// describeBlockers adds the last known blockers of o to e, and names the first in the message.
 func (o *op) describeBlockers(e *Error) {
 	e.Position, e.Blockers, e.BlockersTotal = int(o.position), blockersFromProto(o.blockers), int(o.blockersTotal)
 	if len(e.Blockers) == 0 {
@@ -197,9 +202,9 @@ func (o *op) describeBlockers(e *Error) {
 	case BlockerHolder:
 		e.Message = fmt.Sprintf("%s is held by session %d (%s)", b.Name, b.SessionID, b.Mode)
 	case BlockerTombstone:
-		e.Message = fmt.Sprintf("%s is shut for its lock delay", b.Name)
+		e.Message = fmt.Sprintf("%s is blocked by a lock delay", b.Name)
 	case BlockerWaiter:
-		e.Message = fmt.Sprintf("%s: session %d waits ahead (%s)", b.Name, b.SessionID, b.Mode)
+		e.Message = fmt.Sprintf("%s is queued behind session %d (%s)", b.Name, b.SessionID, b.Mode)
 	}
 	if more := e.BlockersTotal - 1; more > 0 {
 		e.Message += fmt.Sprintf(" and %d more", more)
@@ -215,7 +220,8 @@ func formatCycle(cycle []CycleStep) string {
 	return strings.Join(steps, ", ")
 }
 
-// stripBatchPath drops the place in the batch from the field of a refusal: the caller sees no batch.
+// stripBatchPath rewrites a field path such as "operations[3].acquire.name" to "name", because
+// batches are invisible to the caller.
 func stripBatchPath(err error) error {
 	e := asError(err)
 	if e == nil || !strings.HasPrefix(e.Field, "operations[") {

@@ -61,7 +61,7 @@ func (b *ownerBinding) ownerLocked(s *session) *owner {
 // owner is an owner within one session (HF-2.4). It never waits for itself.
 type owner struct {
 	s      *session
-	number uint64    // its key, from a counter
+	number uint64    // unique within the session; see key
 	holds  holdIndex // guarded by s.mu
 	// reserved is nil except for the owner of a Run. It counts the names of acquires in flight and of unreleased handles.
 	// Lost handles count too: their work may still be running, and a sibling must not re-enter their grant.
@@ -74,7 +74,7 @@ type owner struct {
 // key returns the string that identifies the owner to the server.
 func (o *owner) key() string { return strconv.FormatUint(o.number, 36) }
 
-// initOwner gives the owner a key that is never reused (HF-11.5).
+// initOwner binds o to the session with a key that is never reused (HF-11.5).
 func (s *session) initOwner(o *owner) {
 	o.s, o.number = s, s.lastOwner.Add(1)
 }
@@ -82,7 +82,7 @@ func (s *session) initOwner(o *owner) {
 // coveringLocked returns a valid grant of the owner that covers the claims and is not being converted, or nil.
 func (o *owner) coveringLocked(claims []Claim) *hold {
 	var best *hold
-	for _, h := range o.holds.candidates(make([]*hold, 0, maxUnindexedHolds), claims) { // a look at the clock may take one away
+	for _, h := range o.holds.candidates(make([]*hold, 0, maxUnindexedHolds), claims) { // a copy, because checkLocked may remove holds
 		if h.converting || !h.coversLocked(claims) || h.checkLocked() != nil {
 			continue
 		}

@@ -19,7 +19,7 @@ func readConfigOf(opts []ReadOption) readConfig {
 	return cfg
 }
 
-// GetLock shows one lock: who holds it, who waits, what unclean ends left behind.
+// GetLock returns the holders, waiters and lock-delay tombstones of a lock.
 func (c *Client) GetLock(ctx context.Context, name string, opts ...ReadOption) (*LockInfo, error) {
 	cfg := readConfigOf(opts)
 	req := &v1.GetLockRequest{Name: name, Namespace: c.cfg.namespace, Stale: cfg.stale}
@@ -34,8 +34,8 @@ func (c *Client) GetLock(ctx context.Context, name string, opts ...ReadOption) (
 	return &lock, nil
 }
 
-// ListLocks lists the locks at and below a prefix in order of their names; an empty prefix lists
-// all. Pages are fetched as the loop goes on. An error ends the sequence.
+// ListLocks yields the locks at and below prefix, ordered by name. An empty prefix matches all
+// locks. Pages are fetched on demand, and an error ends the sequence.
 func (c *Client) ListLocks(ctx context.Context, prefix string, opts ...ReadOption) iter.Seq2[LockInfo, error] {
 	cfg := readConfigOf(opts)
 	return paginate(func(token string) ([]LockInfo, string, error) {
@@ -52,7 +52,8 @@ func (c *Client) ListLocks(ctx context.Context, prefix string, opts ...ReadOptio
 	})
 }
 
-// ListSessions lists the sessions of the namespace in order of their ids.
+// ListSessions yields the sessions of the namespace, ordered by ID. Pages are fetched on demand,
+// and an error ends the sequence.
 func (c *Client) ListSessions(ctx context.Context, opts ...ReadOption) iter.Seq2[SessionInfo, error] {
 	cfg := readConfigOf(opts)
 	return paginate(func(token string) ([]SessionInfo, string, error) {
@@ -69,7 +70,7 @@ func (c *Client) ListSessions(ctx context.Context, opts ...ReadOption) iter.Seq2
 	})
 }
 
-// paginate makes one sequence of pages that are fetched when they are needed.
+// paginate turns a function that fetches one page into a sequence of items.
 func paginate[T any](fetch func(token string) ([]T, string, error)) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		for token := ""; ; {
@@ -100,10 +101,13 @@ func mapSlice[A, B any](list []A, f func(A) B) []B {
 	return out
 }
 
-// WatchLocks streams what happens to the locks at and below a prefix until ctx ends or the loop is
-// left. It reconnects and resumes by itself and misses nothing, or says so: it yields ErrCompacted
-// once and goes on from the present if the loop does. The first event is a PROGRESS event, after
-// which nothing is missed. Other errors end the sequence, as ErrClosed does when the client is closed.
+// WatchLocks yields the events of the locks at and below prefix. The first event is
+// [EventProgress], which marks the start of the watch. After a disconnect, the watch resumes
+// without missing events.
+//
+// If the server has already discarded the next events, WatchLocks yields [ErrCompacted] once and
+// continues from the present. Any other error ends the sequence, as when ctx is done or the client
+// is closed.
 func (c *Client) WatchLocks(ctx context.Context, prefix string, opts ...ReadOption) iter.Seq2[LockEvent, error] {
 	return func(yield func(LockEvent, error) bool) {
 		ctx, done := c.cancelOnClose(ctx)
@@ -144,12 +148,12 @@ func (c *Client) WatchLocks(ctx context.Context, prefix string, opts ...ReadOpti
 	}
 }
 
-// ExplainLock tells what the last waiter in the lock's queue waits for.
+// ExplainLock returns the chain of blockers of the last waiter in the lock's queue.
 func (c *Client) ExplainLock(ctx context.Context, name string, opts ...ReadOption) (*Explanation, error) {
 	return c.explain(ctx, &v1.ExplainWaitRequest{Name: name, Namespace: c.cfg.namespace}, opts)
 }
 
-// ExplainRequest tells what one waiting request waits for.
+// ExplainRequest returns the chain of blockers of a waiting request. [WaiterInfo] provides its IDs.
 func (c *Client) ExplainRequest(ctx context.Context, sessionID, requestID uint64,
 	opts ...ReadOption) (*Explanation, error) {
 	return c.explain(ctx, &v1.ExplainWaitRequest{SessionId: sessionID, RequestId: requestID}, opts)

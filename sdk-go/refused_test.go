@@ -14,16 +14,16 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// rateLimited is the refusal of a node that wants to be asked again in a second.
+// rateLimited returns a RATE_LIMITED fault with a retry delay of one second.
 func rateLimited() fault {
 	return fault{err: wireError(connect.CodeResourceExhausted, &v1.Error{Message: "too many",
 		Reason: v1.ErrorReason_ERROR_REASON_RATE_LIMITED, RetryAfter: durationpb.New(time.Second)})}
 }
 
-// HF-11.6: a forgotten wait is left to the events for ten tries at a stream; then its grant is a stray.
+// HF-11.6: after ten failed streams, a stale wait fails and its grant is released as an orphan.
 func TestForgottenWaitWhileStreamsAreRefused(t *testing.T) {
 	for _, cancelled := range []bool{false, true} {
-		t.Run(fmt.Sprint("caller has gone: ", cancelled), func(t *testing.T) {
+		t.Run(fmt.Sprint("cancelled=", cancelled), func(t *testing.T) {
 			withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 				h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 				synctest.Wait()
@@ -51,7 +51,7 @@ func TestForgottenWaitWhileStreamsAreRefused(t *testing.T) {
 				} else {
 					wantErr(t, <-got, ErrStaleRequest)
 					if repeats := f.count("Execute") - calls; repeats != 10 {
-						t.Errorf("it was repeated %d times", repeats)
+						t.Errorf("the wait was resent %d times, want 10", repeats)
 					}
 				}
 				if f.held() != 1 {
@@ -66,7 +66,7 @@ func TestForgottenWaitWhileStreamsAreRefused(t *testing.T) {
 	}
 }
 
-// HF-11.7: who gives up is told of the rate limit that was in the way.
+// HF-11.7
 func TestRateLimitIsWhyNoSessionWasOpened(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.inject(func(fakeCall) fault { return rateLimited() })
@@ -74,12 +74,13 @@ func TestRateLimitIsWhyNoSessionWasOpened(t *testing.T) {
 		wantErr(t, err, ErrUnavailable)
 		wantErr(t, err, ErrRateLimited)
 		if f.dialCount("n1") > 1 && f.dialCount("n2") > 1 { // one each is the probe of HF-11.13
-			t.Error("another node was asked")
+			t.Error("the client failed over because of a rate limit")
 		}
 	}, Endpoints("http://n2"))
 }
 
-// Waits are repeated after the pause: an answer before it would name the leader, and lead the next stream back there.
+// Waits must be polled after the backoff. An earlier response would route the next stream back to
+// the leader.
 func TestEventsLeaveALeaderThatRefusesThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
@@ -94,7 +95,7 @@ func TestEventsLeaveALeaderThatRefusesThem(t *testing.T) {
 			}
 			return fault{requestDelay: 100 * time.Millisecond}
 		})
-		f.endStream <- struct{}{} // unlike a break, this is nothing against n1
+		f.endStream <- struct{}{} // unlike breakStreams, this does not mark n1 as failed
 		time.Sleep(5 * time.Second)
 		if got := hosts(); !slices.Equal(got, []string{"n1", "n2"}) {
 			t.Errorf("events were asked of %v", got)

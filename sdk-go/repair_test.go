@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
-// HF-7.2: no id 512 or more above the oldest that has had no answer.
+// HF-7.2: request IDs stay within 512 of the oldest one without a response.
 func TestWindow(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_ = must[*Handle](t)(c.Lock("b").Acquire(t.Context())).Release(t.Context())
@@ -21,16 +21,16 @@ func TestWindow(t *testing.T) {
 		for i := range 2000 {
 			wg.Go(func() { _, _ = c.Lock(itemName(i)).Acquire(t.Context()) })
 			if i == 0 {
-				synctest.Wait() // the one that is stuck goes alone
+				synctest.Wait() // the hanging batch contains only this operation
 			}
 		}
-		time.Sleep(time.Second) // less than an attempt may take
+		time.Sleep(time.Second) // less than the attempt timeout
 		s := c.current.s
 		s.mu.Lock()
 		oldest := s.awaitingResponse.first.id
 		s.mu.Unlock()
 		if maxID := f.maxRequestID(); maxID != oldest+requestIDWindow-1 {
-			t.Errorf("id %d was sent while %d had no answer", maxID, oldest)
+			t.Errorf("highest ID = %d while %d had no response", maxID, oldest)
 		}
 		wg.Wait()
 		f.checkWindow()
@@ -40,7 +40,7 @@ func TestWindow(t *testing.T) {
 	})
 }
 
-// The answer QUEUED may arrive after the events have begun behind the outcome of the wait.
+// The wait is granted before the stream starts, and its QUEUED response arrives after that.
 func TestQueuedAnswerFromBeforeTheEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
@@ -71,7 +71,6 @@ func TestQueuedAnswerFromBeforeTheEvents(t *testing.T) {
 	})
 }
 
-// A stream that says nothing any more is taken for dead after a while.
 func TestMutedStreamIsReplaced(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -100,7 +99,7 @@ func TestAbandonedUpgradeIsLowered(t *testing.T) {
 		defer cancel()
 		wantErr(t, a.Upgrade(ctx), context.DeadlineExceeded)
 		if f.mode(a.GrantID()) != v1.Mode_MODE_EXCLUSIVE {
-			t.Fatal("the test wants the conversion to come first")
+			t.Fatal("setup: the upgrade must precede the cancellation")
 		}
 		time.Sleep(10 * time.Second)
 		if f.mode(a.GrantID()) != v1.Mode_MODE_SHARED || a.Claims()[0].Mode != Shared {
@@ -109,7 +108,8 @@ func TestAbandonedUpgradeIsLowered(t *testing.T) {
 	})
 }
 
-// While a conversion is on its way nobody here knows what the grant covers.
+// The grant's mode is unknown while a conversion is in flight, so re-entry cannot be decided
+// locally.
 func TestReentryDuringAConversionAsksTheServer(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		outer := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -133,7 +133,7 @@ func TestReentryDuringAConversionAsksTheServer(t *testing.T) {
 	})
 }
 
-// HF-11.1: a lease is for its holder to renew. Events that begin anew do not renew it either.
+// HF-11.1: only the holder renews a lease.
 func TestNewEventsRenewNoLease(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		start := time.Now()
@@ -147,7 +147,7 @@ func TestNewEventsRenewNoLease(t *testing.T) {
 			t.Errorf("lost after %v", d)
 		}
 		if f.count("Events") < 2 || f.count("GetLock") == 0 {
-			t.Error("the test wants the events to begin anew before that")
+			t.Error("setup: the stream must restart before the lease expires")
 		}
 		for _, r := range f.renewals() {
 			if r.GetGrantId() != plain.GrantID() {
@@ -157,7 +157,6 @@ func TestNewEventsRenewNoLease(t *testing.T) {
 	})
 }
 
-// A timed lock that was revoked while nobody listened is found out before its deadline.
 func TestLeaseEndedWhileNobodyListened(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithLease(time.Hour)))
@@ -184,7 +183,7 @@ func TestLeaseEndedWhileNobodyListened(t *testing.T) {
 	})
 }
 
-// A name that is given up while its grant is looked at is no loss of the grant.
+// The name that verifyLeases reads is dropped concurrently, while the grant stays held.
 func TestDroppedNameIsNoLoss(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.All(c.Lock("a"), c.Lock("b")).Acquire(t.Context(), WithLease(time.Hour)))
@@ -208,7 +207,7 @@ func TestDroppedNameIsNoLoss(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		if f.count("GetLock") <= readCall {
-			t.Error("the test wants a look at the name before it was given up")
+			t.Error("setup: the read must race with the drop")
 		}
 		if h.Check() != nil || h.Name() != "b" || len(f.renewals()) > 0 {
 			t.Fatal(h.Check(), h.Claims(), f.renewals())
@@ -216,7 +215,7 @@ func TestDroppedNameIsNoLoss(t *testing.T) {
 	})
 }
 
-// An answer that is given again after the grant has ended tells no claims any more.
+// The server omits the claims when it replays the result for an ended grant.
 func TestGrantThatEndedBeforeItsAnswerHasItsNames(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_ = must[*Handle](t)(c.Lock("b").Acquire(t.Context())).Release(t.Context())

@@ -23,7 +23,7 @@ import (
 //
 // Goroutines inside a Run must use Do: plain handles are released when fn returns, even if a goroutine still uses them.
 //
-// A lock that is granted after fn has returned is released at once (ErrReleased). A Do that outlasts the Run keeps its
+// A lock that is granted after fn has returned is released immediately (ErrReleased). A Do that outlasts the Run keeps its
 // lock until its own function returns. Inside a handle's context or another Run, Run returns a deadlock error instead of
 // retrying, because it cannot release the enclosing locks.
 func (c *Client) Run(ctx context.Context, fn func(ctx context.Context) error) error {
@@ -57,8 +57,8 @@ type runScope struct {
 	done    bool
 }
 
-// wasVictim says whether the run failed as the victim of a deadlock. If that has cost it its locks, the news
-// of their loss may come before the answer to its request, and cancel it.
+// wasVictim reports whether the attempt failed because of a deadlock. With ReleaseOwner, the loss
+// of its locks can arrive first and cancel the wait, in which case err is ErrLost.
 func (r *runScope) wasVictim(err error) bool {
 	return errors.Is(err, ErrDeadlockVictim) || errors.Is(err, ErrLost) && r.victim.Load()
 }
@@ -82,7 +82,7 @@ func (r *runScope) attempt(ctx context.Context, fn func(context.Context) error) 
 	return fn(runCtx)
 }
 
-// releaseAll releases what was acquired within the run and not released yet, the last one first.
+// releaseAll releases the remaining handles in reverse order of acquisition.
 func (r *runScope) releaseAll(ctx context.Context) error {
 	r.mu.Lock()
 	handles := slices.SortedFunc(maps.Keys(r.handles), func(a, b *Handle) int { return r.handles[b] - r.handles[a] })
@@ -95,7 +95,7 @@ func (r *runScope) releaseAll(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// add notes a handle that was acquired within the run, unless that is over.
+// add registers h, so that its loss cancels the Run. It returns false if the Run has returned.
 func (r *runScope) add(h *Handle) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -115,7 +115,7 @@ func (r *runScope) add(h *Handle) bool {
 	return true
 }
 
-// remove forgets a handle that somebody else releases, and says whether that came before the end of the run.
+// remove stops the Run from releasing h. It returns false if the Run has returned.
 func (r *runScope) remove(h *Handle) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

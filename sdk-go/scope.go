@@ -38,18 +38,18 @@ func scopeOf(ctx context.Context, c *Client) scope {
 	return scope{}
 }
 
-// nesting is where the parents of an acquire come from.
+// nesting holds the sources of an acquire's parents.
 type nesting struct {
 	handle   *Handle    // the innermost parent; nil if there is none
 	external []GrantRef // from WithParents; shared, and therefore never modified
 }
 
-// acquirePlan says how to carry out an acquire.
+// acquirePlan is the owner and the parents chosen for an acquire.
 type acquirePlan struct {
 	owner     *owner
 	cfg       *acquireConfig // lists all parents
 	parents   []*hold        // the parents that this session holds
-	reentered *hold          // set if the acquire has re-entered a grant and needs no call
+	reentered *hold          // set if the acquire re-entered a grant locally and needs no RPC
 }
 
 // plan chooses the owner and the parents of an acquire, and links the future handle to its scope. block is true for Do.

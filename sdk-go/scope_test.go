@@ -14,12 +14,12 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// HF-11.3: no work begins under a lock that is known to be lost.
+// HF-11.3
 func TestDoDoesNotBeginWithALostLock(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.delayBatches(2 * time.Second)
 		err := c.Lock("a").Do(t.Context(), func(context.Context, *Handle) error {
-			t.Error("the work began")
+			t.Error("Do called its function")
 			return nil
 		}, WithLease(time.Second))
 		wantErr(t, err, ErrLost)
@@ -30,7 +30,7 @@ func TestBindOfALostLockHasEnded(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithLease(time.Second)))
 		<-h.Lost()
-		for range 100 { // another goroutine may be fast enough to hide it
+		for range 100 { // repeated, because asynchronous cancellation would often pass
 			ctx, cancel := h.Bind(t.Context())
 			wantErr(t, context.Cause(ctx), ErrLost)
 			cancel()
@@ -38,10 +38,10 @@ func TestBindOfALostLockHasEnded(t *testing.T) {
 	})
 }
 
-// HF-11.3: contexts were told of a loss by goroutines of their own, and a release that came before these gave them another cause.
+// HF-11.3: a release immediately after a loss must not change the cause of any context.
 func TestALossIsTheCauseThoughAReleaseFollowsAtOnce(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		for i := range 100 { // another goroutine may be fast enough to hide it
+		for i := range 100 { // repeated, because asynchronous cancellation would often pass
 			var all []context.Context
 			wantErr(t, c.Lock(strconv.Itoa(i)).Do(t.Context(), func(ctx context.Context, h *Handle) error {
 				bound, cancel := h.Bind(t.Context())
@@ -59,7 +59,8 @@ func TestALossIsTheCauseThoughAReleaseFollowsAtOnce(t *testing.T) {
 	})
 }
 
-// HF-11.2: the context of Do ends with its lock, with one around it, by a release, and with the work.
+// HF-11.2: the context is cancelled when its lock or an enclosing one is lost, on release, and when
+// fn returns.
 func TestWhatEndsTheContextOfDo(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		ended := func(ctx context.Context, _ *Handle) error {
@@ -67,7 +68,7 @@ func TestWhatEndsTheContextOfDo(t *testing.T) {
 			case <-ctx.Done():
 				return context.Cause(ctx)
 			case <-time.After(time.Minute):
-				return errors.New("it has not ended")
+				return errors.New("context was not cancelled")
 			}
 		}
 		wantErr(t, c.Lock("leased").Do(t.Context(), ended, WithLease(time.Second)), ErrLost)
@@ -82,7 +83,7 @@ func TestWhatEndsTheContextOfDo(t *testing.T) {
 		wantErr(t, context.Cause(<-left), context.Canceled)
 		outer.hold.s.lock()
 		if n := len(outer.hold.subscribers); n != 1 {
-			t.Errorf("the outer lock keeps %d handles, not only its own", n)
+			t.Errorf("the outer hold has %d subscribers, want 1", n)
 		}
 		outer.hold.s.unlock()
 		wantErr(t, c.Lock("a").Do(within, ended), ErrLost)
@@ -90,7 +91,7 @@ func TestWhatEndsTheContextOfDo(t *testing.T) {
 	})
 }
 
-// HF-11.2: a conversion is a use of the handle, even if it has nothing to change.
+// HF-11.2
 func TestConversionToTheModeThatWasLost(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		lost := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithLease(time.Second)))
@@ -112,7 +113,7 @@ func TestAcquireAfterItsRunFails(t *testing.T) {
 		h, err := c.Lock("a").Acquire(<-later)
 		wantErr(t, err, ErrReleased)
 		if h != nil || f.held() != 0 {
-			t.Error("something is held")
+			t.Error("the grant was leaked")
 		}
 	})
 }
@@ -142,7 +143,7 @@ func (f *fakeCluster) endAsVictim(grant int64) {
 	f.endGrant(grant, v1.EndReason_END_REASON_DEADLOCK_VICTIM, "")
 }
 
-// HF-11.7: a victim may hear that its locks were taken before it hears what became of its request.
+// HF-11.7: a victim can receive the LOST event before the outcome of its wait.
 func TestRunRetriesAVictimWhoseLossComesFirst(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		must[*Handle](t)(c.Lock("busy").Acquire(t.Context()))
@@ -180,7 +181,7 @@ func TestRunDoesNotRetryForTheLossOfAnother(t *testing.T) {
 	})
 }
 
-// A group of goroutines ends the context of all with the error of one.
+// An errgroup cancels its context with the error of another call.
 func TestCauseOfACancellationIsNotItsOutcome(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		ctx, cancel := context.WithCancelCause(t.Context())
@@ -203,13 +204,13 @@ func TestTimesWithoutEnd(t *testing.T) {
 	ctx, cancel := context.WithDeadline(t.Context(), time.Now().AddDate(1000, 0, 0))
 	defer cancel()
 	if wait := serverWaitLimit(ctx, &noOptions); wait != maxWaitLimit {
-		t.Errorf("a wait of %v is asked for", wait)
+		t.Errorf("wait limit = %v, want the maximum", wait)
 	}
 	_, err := New(t.Context(), Endpoints("http://n1"), WithCallTimeout(-time.Second))
 	wantErr(t, err, ErrInvalidArgument)
 }
 
-// HF-11.9: whoever closes may end the program next.
+// HF-11.9: the program may exit as soon as any call of Close returns.
 func TestEveryCloseWaitsForTheRelease(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -223,7 +224,7 @@ func TestEveryCloseWaitsForTheRelease(t *testing.T) {
 	})
 }
 
-// blockedLogHandler is a log whose reader has stopped.
+// blockedLogHandler blocks every record until unblock is closed.
 type blockedLogHandler struct {
 	slog.Handler
 
@@ -239,7 +240,7 @@ func (s blockedLogHandler) Handle(context.Context, slog.Record) error {
 	return nil
 }
 
-// HF-11.3: the loss is told even if the warning before it cannot be written.
+// HF-11.3
 func TestLossIsToldWhileTheLogIsStuck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, log := newFakeCluster(t), blockedLogHandler{unblock: make(chan struct{})}
@@ -253,12 +254,12 @@ func TestLossIsToldWhileTheLogIsStuck(t *testing.T) {
 		select {
 		case <-lost:
 		case <-time.After(defaultTTL):
-			t.Error("the lock counts as held after its ttl")
+			t.Error("the lock was not lost within the TTL")
 		}
 	})
 }
 
-// A client that is never idle must not keep the news of every lease that it has let run out.
+// earlyLosses must not grow without bound while batches are always in flight.
 func TestLossesAreForgottenByABusyClient(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		s := must[*Handle](t)(c.Lock("first").Acquire(t.Context())).hold.s
@@ -274,7 +275,7 @@ func TestLossesAreForgottenByABusyClient(t *testing.T) {
 	})
 }
 
-// HF-11.3: a release is no loss, nor is what becomes of the grant afterwards.
+// HF-11.3
 func TestReleasedHandleHearsOfNoLaterLoss(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		outer := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithLease(time.Second)))

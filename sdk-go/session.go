@@ -16,14 +16,18 @@ import (
 
 const (
 	minMargin = 50 * time.Millisecond
-	// nanosPerClusterMS is how many nanoseconds of the client's clock a millisecond of cluster time lasts at
-	// least: 0.99 of one, since the clocks may differ by 1 % (HF-2.9).
+	// nanosPerClusterMS is the minimum local duration of 1ms of cluster time, given that clock
+	// rates may differ by 1% (HF-2.9).
 	nanosPerClusterMS = 990_000
-	maxCheckInterval  = time.Second // how often deadlines are looked at, in case the machine slept
+	maxCheckInterval  = time.Second // timers stop during suspend, so deadlines are also polled
 )
 
-// session is one session: its life, what it holds and what it asks for. Everything behind mu may
-// be touched by any goroutine; those of its own are keepAlive, listen and sender, and a timer calls inspect.
+// session is the client side of one server session: its deadline, grants and operations. It runs
+// the goroutines keepAlive, eventLoop and up to two of sendLoop, and a timer calls checkDeadlines.
+//
+// mu guards the fields below it, and the session's ops, holds, owners and handles. It is locked
+// after Client.mu and runScope.mu and before the transport's mutexes, and is never held during an
+// RPC.
 type session struct {
 	c         *Client
 	transport *transport.Transport
@@ -33,39 +37,42 @@ type session struct {
 	epoch     uint32
 	start     time.Time
 
-	ctx    context.Context // ends with the session
+	ctx    context.Context // cancelled when the session ends
 	cancel context.CancelFunc
 
 	mu               sync.Mutex
-	ended            error       // why the session is over; nil while it lives
-	done             atomic.Bool // whether it is
+	ended            error       // the error for further operations; nil while the session is live
+	done             atomic.Bool // ended != nil, readable without mu
 	lost             LostReason
-	anchor           time.Duration // the greatest of sent - T x 0.99 over all anchors
-	deadlineMS       int64         // deadline in cluster time, ms
-	renewedAt        time.Duration // when the last command was sent that is known to have renewed it
-	rtt              time.Duration // smoothed round trip
+	anchor           time.Duration // maps cluster time to local time; see anchorLocked
+	deadlineMS       int64         // in cluster time; never decreases
+	renewedAt        time.Duration // send time of the last request known to have renewed the session
+	rtt              time.Duration // smoothed round-trip time
 	atRisk           chan struct{} // closed while a renewal is overdue
 	isAtRisk         bool
-	checkTimer       *time.Timer   // calls inspect
-	nextCheck        time.Duration // when it looks at the deadlines next
-	nextCheckElapsed time.Duration // the same by ticks
+	checkTimer       *time.Timer   // calls checkDeadlines
+	nextCheck        time.Duration // when lock deadlines are checked next, on s.clock
+	nextCheckElapsed time.Duration // when checkTimer fires, in s.elapsed time
 
-	lastOwner   atomic.Uint64
-	holds       map[int64]*hold
-	timed       deadlineHeap
+	lastOwner atomic.Uint64
+	holds     map[int64]*hold
+	timed     deadlineHeap
+	// earlyLosses holds, by grant ID, the LOST events that may have overtaken the response with the
+	// grant.
 	earlyLosses map[int64]*v1.EventsResponse
-	// pendingReleases are the uses of grants that nobody has any more, until the service says that it has ended them.
+	// pendingReleases counts, by grant ID, the releases owed for lost or abandoned grants. The
+	// entry is dropped when the server reports the grant's end; otherwise see releasePendingLocked.
 	pendingReleases map[int64]int
-	downgrades      map[int64]*downgrade // by grant
-	// pruneDowngradesAt is how many there may be before those are forgotten that no answer can be about any more.
+	downgrades      map[int64]*downgrade // by grant ID
+	// pruneDowngradesAt is the size of downgrades at which obsolete entries are next removed.
 	pruneDowngradesAt int
 
 	batcher
 	eventState
 }
 
-// openSession opens a session. It is retried with one nonce until ctx ends, so that a lost answer
-// leaves no second session behind.
+// openSession opens a session and starts its goroutines. All retries use the same nonce, so a lost
+// response does not create a second session (HF-7.4).
 func openSession(ctx context.Context, c *Client) (*session, error) {
 	req := &v1.OpenSessionRequest{Namespace: c.cfg.namespace, Ttl: durationToProto(c.cfg.ttl),
 		Metadata: c.cfg.metadata, Nonce: newNonce()}
@@ -95,14 +102,21 @@ func openSession(ctx context.Context, c *Client) (*session, error) {
 	s.lock()
 	s.checkTimer = time.AfterFunc(0, s.checkDeadlines)
 	s.unlock()
-	c.wg.Go(s.keepAlive) // Close waits for the goroutines of every session there was
+	c.wg.Go(s.keepAlive)
 	c.wg.Go(s.eventLoop)
 	return s, nil
 }
 
-// anchorLocked takes an answer to a command as an anchor: at the instant it was sent, cluster time
-// had not passed its stamp (HF-2.9). Every anchor bounds every deadline from below, so only the
-// greatest is kept.
+// anchorLocked uses a response to relate cluster time to the local clock (HF-2.9), and records the
+// renewal that the response implies.
+//
+// Suppose a request is sent at local time 10s and is stamped with cluster time 5s. When it was
+// sent, cluster time was at most 5s. A deadline of 35s is therefore safe until local time 10s +
+// (35s - 5s) * 0.99 = 39.7s. In general, deadline D is safe until
+//
+//	(sent - stamp*0.99) + D*0.99
+//
+// The first term is the anchor. Every response yields a safe one, so the session keeps the largest.
 func (s *session) anchorLocked(timing transport.Timing, stamp *v1.Stamp, d *v1.Deadlines) {
 	if stamp == nil {
 		return
@@ -119,12 +133,11 @@ func (s *session) anchorLocked(timing transport.Timing, stamp *v1.Stamp, d *v1.D
 	}
 }
 
-// extendDeadlineLocked notes a deadline of the session; deadlines only rise.
 func (s *session) extendDeadlineLocked(d *v1.Deadlines) {
 	s.deadlineMS = max(s.deadlineMS, d.GetSessionMs())
 }
 
-// validUntilLocked is until when a deadline in cluster time may be relied on.
+// validUntilLocked converts a deadline in cluster time to local time, minus the margin of HF-11.2.
 func (s *session) validUntilLocked(deadlineMS int64) time.Duration {
 	margin := max(minMargin, 2*s.rtt) + s.c.cfg.safetyMargin
 	return s.anchor + time.Duration(deadlineMS*nanosPerClusterMS) - margin
@@ -136,7 +149,7 @@ func (s *session) hasEnded() bool {
 	return s.ended != nil
 }
 
-// riskTimeLocked is when a renewal counts as overdue.
+// riskTimeLocked returns the local time at which the session becomes at risk unless it is renewed.
 func (s *session) riskTimeLocked() time.Duration { return s.renewedAt + s.ttl/2 }
 
 func (s *session) clearRiskLocked() {
@@ -146,8 +159,8 @@ func (s *session) clearRiskLocked() {
 	}
 }
 
-// keepAlive renews the session at a third of its ttl after the last command that renewed it, with
-// 10 % of jitter, and sooner again after a failure (HF-11.1).
+// keepAlive renews the session a third of its TTL after the last renewal, with 10% jitter, and
+// retries sooner after a failure (HF-11.1). Every batch also counts as a renewal.
 func (s *session) keepAlive() {
 	maxAttempt := max(100*time.Millisecond, s.ttl/6)
 	opts := transport.CallOptions{Pool: transport.ControlPool, BypassBreaker: true,
@@ -157,7 +170,7 @@ func (s *session) keepAlive() {
 			return
 		}
 		if s.untilRenewal(failures) > s.ttl/10 {
-			continue // another command has renewed it meanwhile
+			continue // a batch renewed the session in the meantime
 		}
 		s.lock()
 		req := &v1.RenewSessionRequest{SessionId: s.id, Acked: s.ackedLocked()}
@@ -183,8 +196,8 @@ func (s *session) keepAlive() {
 	}
 }
 
-// sleepUntilRenewal waits for the time of the next renewal, and says whether the session still lives. Its timer stands still while the
-// machine sleeps; inspect notices that.
+// sleepUntilRenewal waits until a renewal is due, and returns false if the session has ended. It
+// also wakes when the session becomes at risk, because its timer does not advance during suspend.
 func (s *session) sleepUntilRenewal(failures int) bool {
 	var overdue <-chan struct{}
 	if failures == 0 {
@@ -202,7 +215,7 @@ func (s *session) sleepUntilRenewal(failures int) bool {
 	return s.ctx.Err() == nil
 }
 
-// untilRenewal is how long to wait before the next renewal.
+// untilRenewal returns the delay before the next renewal attempt.
 func (s *session) untilRenewal(failures int) time.Duration {
 	if failures > 0 {
 		return min(transport.Backoff(failures), time.Duration(rand.Int64N(int64(s.ttl/10))))
@@ -214,8 +227,8 @@ func (s *session) untilRenewal(failures int) time.Duration {
 	return due - s.clock.Now()
 }
 
-// checkDeadlines raises the alarm when a renewal is overdue, and ends what has passed its deadline. It looks again
-// after a second at the latest, because timers stand still while the machine sleeps.
+// checkDeadlines marks the session as at risk or lost, expires holds, and times out operations. It
+// then schedules itself for the next deadline, or after maxCheckInterval.
 func (s *session) checkDeadlines() {
 	s.lock()
 	defer s.unlock()
@@ -224,7 +237,7 @@ func (s *session) checkDeadlines() {
 	}
 	now := s.clock.Now()
 	if s.validUntilLocked(s.deadlineMS) <= now {
-		s.markLostLocked(LostExpired, "no renewal got through in time", true)
+		s.markLostLocked(LostExpired, "the session could not be renewed in time", true)
 		return
 	}
 	if !s.isAtRisk && s.riskTimeLocked() <= now {
@@ -237,7 +250,7 @@ func (s *session) checkDeadlines() {
 		next = min(next, s.riskTimeLocked())
 	}
 	for len(s.timed) > 0 {
-		if first := s.timed[0]; first.checkLocked() == nil { // otherwise it is lost, and has left
+		if first := s.timed[0]; first.checkLocked() == nil { // otherwise checkLocked removed it from the heap
 			next = min(next, first.validUntilLocked())
 			break
 		}
@@ -252,12 +265,13 @@ func (s *session) checkDeadlines() {
 	s.checkTimer.Reset(wait)
 }
 
-// logLocked logs beside the session: a handler that blocks must not keep it from renewing, nor from telling a loss.
+// logLocked logs in a goroutine, so that a blocked handler cannot delay renewals or loss
+// notifications.
 func (s *session) logLocked(level slog.Level, message string, args ...any) {
 	s.c.wg.Go(func() { s.c.log.With("session", s.id).Log(context.Background(), level, message, args...) })
 }
 
-// checkSessionError looks at the error of any call of the session: some say that the session is over.
+// checkSessionError marks the session as lost if an RPC error shows that it no longer exists.
 func (s *session) checkSessionError(err error) {
 	e := asError(err)
 	if e == nil {
@@ -273,23 +287,24 @@ func (s *session) checkSessionError(err error) {
 	}
 }
 
-// checkEpoch ends the session if the cluster was restored since it was opened (HF-6.2).
+// checkEpoch marks the session as lost if the cluster has been restored since it was opened
+// (HF-6.2).
 func (s *session) checkEpoch(ref *v1.ClusterRef) {
 	if ref.GetClusterId() == "" || ref.GetEpoch() <= s.epoch {
 		return
 	}
 	s.lock()
 	defer s.unlock()
-	s.markLostLocked(LostForked, fmt.Sprintf("epoch %d began", ref.GetEpoch()), false)
+	s.markLostLocked(LostForked, fmt.Sprintf("the cluster was restored and is now in epoch %d", ref.GetEpoch()), false)
 }
 
-// lostReasonOf is why what the session held was lost, by the reason of its end.
+// lostReasonOf is lostReasonFromProto for the public EndReason.
 func lostReasonOf(ended EndReason) LostReason {
 	return lostReasonFromProto(v1.EndReason(v1.EndReason_value["END_REASON_"+string(ended)]))
 }
 
-// markLostLocked ends the session for good: what it held is lost, what it asked for fails, and if the
-// server may not know yet it is told, so that the next in line need not wait for the deadline.
+// markLostLocked ends the session permanently. With notifyServer it also abandons the session at
+// the server, so that waiters need not wait for its TTL (HF-11.3).
 func (s *session) markLostLocked(reason LostReason, detail string, notifyServer bool) {
 	if s.ended != nil {
 		return
@@ -302,14 +317,15 @@ func (s *session) markLostLocked(reason LostReason, detail string, notifyServer 
 	}
 	if notifyServer {
 		s.c.wg.Go(func() {
-			ctx, cancel := context.WithTimeout(context.Background(), releaseGrace) // Close waits for it
+			ctx, cancel := context.WithTimeout(context.Background(), releaseGrace) // not c.ctx: Close must let it finish
 			defer cancel()
-			_ = s.closeAtServer(ctx, true) // it ends by its deadline otherwise
+			_ = s.closeAtServer(ctx, true) // on failure, the session expires with its TTL
 		})
 	}
 }
 
-// endLocked stops everything of the session in this process.
+// endLocked ends the session locally: its holds are lost, its operations fail with err, and its
+// goroutines stop.
 func (s *session) endLocked(err error, reason LostReason, detail string) {
 	s.ended = err
 	s.done.Store(true)
@@ -321,7 +337,7 @@ func (s *session) endLocked(err error, reason LostReason, detail string) {
 	s.cancel()
 }
 
-// close ends the session and gives everything back.
+// close ends the session locally and at the server, which releases its grants.
 func (s *session) close(ctx context.Context) error {
 	s.lock()
 	ended := s.ended != nil
@@ -347,12 +363,13 @@ func (s *session) closeAtServer(ctx context.Context, abandon bool) error {
 		})
 	switch reasonOf(err) {
 	case ReasonSessionExpired, ReasonSessionNotFound:
-		return nil // it is over, which is what was wanted
+		return nil // already ended
 	}
 	return err
 }
 
-// withReleaseGrace is the context of a release: the caller's; but if that ends sooner, 5 s from now (HF-11.9).
+// withReleaseGrace returns a context for a release. It ignores the cancellation of ctx for the
+// first 5s (HF-11.9), and expires after timeout or 5s, whichever is longer.
 func withReleaseGrace(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(timeout, releaseGrace))
 	grace, expire := context.WithCancelCause(grace)

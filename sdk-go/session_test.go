@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
-// HF-11.1: a session is renewed at a third of its ttl, with 10 % jitter, and by nothing else.
+// HF-11.1: renewals occur every third of the TTL, with 10% jitter.
 func TestSessionIsRenewed(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -25,12 +25,11 @@ func TestSessionIsRenewed(t *testing.T) {
 			t.Fatalf("%d renewals in 10 minutes at a ttl of 30 s", n)
 		}
 		if n := f.dedupEntries(); n > 0 {
-			t.Errorf("%d answers are kept that the client has had", n)
+			t.Errorf("%d results were not acknowledged", n)
 		}
 	})
 }
 
-// Every command renews; a busy session needs no renewals of its own.
 func TestCommandsRenewToo(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		for range 100 {
@@ -44,7 +43,8 @@ func TestCommandsRenewToo(t *testing.T) {
 	})
 }
 
-// HF-11.3: first at risk, then lost, before the server ends the session; and that is final.
+// HF-11.3: the handle becomes at risk, and is then permanently lost before the server expires the
+// session.
 func TestLossWhenRenewalsFail(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithLockDelay(time.Second)))
@@ -59,7 +59,7 @@ func TestLossWhenRenewalsFail(t *testing.T) {
 			t.Errorf("at risk after %v", d)
 		}
 		if h.Check() != nil {
-			t.Errorf("at risk is not lost: %v", h.Check())
+			t.Errorf("Check failed while only at risk: %v", h.Check())
 		}
 		<-h.Lost()
 		usable := 30*time.Second*99/100 - minMargin
@@ -86,11 +86,11 @@ func TestLossWhenRenewalsFail(t *testing.T) {
 			t.Errorf("the session was not abandoned: %v", closed)
 		}
 		if h.Check() == nil {
-			t.Error("a loss is final")
+			t.Error("the lost handle became valid again")
 		}
 		again := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		if again.SessionID() == h.SessionID() {
-			t.Error("a new lock needs a new session")
+			t.Error("the lost session was reused")
 		}
 	})
 }
@@ -108,7 +108,7 @@ func TestRiskPasses(t *testing.T) {
 	})
 }
 
-// HF-11.2: the clock decides at every use, not only the timer.
+// HF-11.2
 func TestCheckLooksAtTheClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
@@ -116,10 +116,10 @@ func TestCheckLooksAtTheClock(t *testing.T) {
 		c := f.client(nil, withClock(clk))
 		defer f.stop(c)
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		clk.ahead = time.Minute // the machine slept, and no timer has fired yet
+		clk.ahead = time.Minute // simulates a suspend: no timer has fired yet
 		wantErr(t, h.Check(), ErrLost)
 		if h.Remaining() != 0 || !isClosed(h.Lost()) {
-			t.Fatal("lost is lost")
+			t.Fatal("Remaining or Lost does not reflect the loss")
 		}
 	})
 }
@@ -131,7 +131,7 @@ type jumpClock struct {
 
 func (c *jumpClock) Now() time.Duration { return c.fakeClock.Now() + c.ahead }
 
-// HF-2.9: an answer bounds deadlines from the instant its command was sent, not from its arrival.
+// HF-2.9
 func TestSlowAnswersAnchorAtTheirSending(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.inject(func(k fakeCall) fault {
@@ -146,7 +146,7 @@ func TestSlowAnswersAnchorAtTheirSending(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-s.ctx.Done()
-		// sent at 0, T taken at 1 s: 30 s x 0.99 from the sending on, less twice the round trip
+		// 99% of the TTL from the send time, minus twice the round trip of 2s.
 		want := 30*time.Second*99/100 - 2*2*time.Second
 		if d := time.Since(start); d > want || d < want-time.Second {
 			t.Fatalf("lost after %v, want %v", d, want)
@@ -163,21 +163,21 @@ func TestAnchors(t *testing.T) {
 	if got := s.validUntilLocked(35_000); got != 10*time.Second+29_700*time.Millisecond-minMargin {
 		t.Fatal(got)
 	}
-	at(11*time.Second, 0, 6_500) // cluster time ran ahead: the older anchor is the better one
+	at(11*time.Second, 0, 6_500) // cluster time ran fast, so the older anchor is larger
 	if got := s.validUntilLocked(35_000); got != 10*time.Second+29_700*time.Millisecond-minMargin {
 		t.Fatal(got)
 	}
-	at(21*time.Second, 0, 15_000) // cluster time stood still for a while: the newer one is
+	at(21*time.Second, 0, 15_000) // cluster time ran slow, so the newer anchor is larger
 	if got := s.validUntilLocked(35_000); got != 21*time.Second+19_800*time.Millisecond-minMargin {
 		t.Fatal(got)
 	}
-	s.anchorLocked(transport.Timing{Sent: time.Hour}, nil, &v1.Deadlines{SessionMs: 99_000}) // errors alone
+	s.anchorLocked(transport.Timing{Sent: time.Hour}, nil, &v1.Deadlines{SessionMs: 99_000}) // a batch with only errors
 	if got := s.validUntilLocked(35_000); got != 21*time.Second+19_800*time.Millisecond-minMargin {
-		t.Fatal("an answer without a stamp anchored", got)
+		t.Fatal("a response without a stamp changed the anchor", got)
 	}
 }
 
-// HF-2.5: a lease runs out unless it is renewed, and takes nothing else with it.
+// HF-2.5: a lease expires unless it is renewed, without affecting other locks.
 func TestTimedLock(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		other := must[*Handle](t)(c.Lock("other").Acquire(t.Context()))
@@ -201,8 +201,8 @@ func TestTimedLock(t *testing.T) {
 	})
 }
 
-// The service ends a grant a little later than its holder stops to rely on it. An owner that acquires the lock again in
-// between gets one that lasts.
+// The client expires a grant slightly before the server does. An acquire in that gap must not
+// inherit the old deadline.
 func TestOwnerAcquiresAgainWhatHasJustRunOut(t *testing.T) {
 	lease, maxHold, none := WithLease(4*time.Second), WithMaxHold(4*time.Second), WithPriority(0)
 	for _, limits := range [][2]AcquireOption{{lease, none}, {lease, lease}, {maxHold, maxHold}} {
@@ -211,7 +211,7 @@ func TestOwnerAcquiresAgainWhatHasJustRunOut(t *testing.T) {
 			first := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(other.Owner()), limits[0]))
 			<-first.Lost()
 			if f.held() != 2 {
-				t.Fatal("the test wants the service to hold it still")
+				t.Fatal("setup: the server must still hold the grant")
 			}
 			again := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(other.Owner()), limits[1]))
 			time.Sleep(3 * time.Second)
@@ -252,10 +252,10 @@ func TestRevokedLock(t *testing.T) {
 		if !errors.As(h.Err(), &lost) || lost.Detail != "maintenance" {
 			t.Fatal(h.Err())
 		}
-		<-other.Context().Done() // it was acquired within the work that h protected
+		<-other.Context().Done() // other is nested in h
 		wantErr(t, context.Cause(other.Context()), ErrLost)
 		if other.Check() != nil {
-			t.Fatal("the other lock is still held")
+			t.Fatal("the nested lock was lost too")
 		}
 		if err := h.Release(t.Context()); err != nil {
 			t.Fatalf("release of a lost lock: %v", err)
@@ -263,7 +263,7 @@ func TestRevokedLock(t *testing.T) {
 	})
 }
 
-// HF-11.3: a conversion that ends with its grant is a loss, though the event that tells so comes after it.
+// HF-11.3: the conversion reports the loss before the LOST event arrives.
 func TestConversionThatEndsWithItsGrantIsALoss(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
@@ -280,7 +280,7 @@ func TestConversionThatEndsWithItsGrantIsALoss(t *testing.T) {
 	})
 }
 
-// HF-6.2: a cluster that was restored has ended all sessions, and says so by its epoch.
+// HF-6.2: a higher epoch means that a restore has ended all sessions.
 func TestRestoredClusterIsAFork(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -311,7 +311,6 @@ func TestUnknownSessionIsAFork(t *testing.T) {
 	})
 }
 
-// The context of a handle does not end with the deadline of its wait.
 func TestHandleOutlivesTheWait(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -324,7 +323,6 @@ func TestHandleOutlivesTheWait(t *testing.T) {
 	})
 }
 
-// An acquire whose wait outlasts what the service allows is asked for again.
 func TestEndlessWaitOutlivesTheServersLimit(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -365,7 +363,7 @@ func TestCallersWaitForOneSession(t *testing.T) {
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_, err := c.Lock("a").Acquire(ctx) // gives up, and takes the attempt with it
+		_, err := c.Lock("a").Acquire(ctx) // its timeout also cancels the OpenSession call
 		wantErr(t, err, context.DeadlineExceeded)
 		one, two := acquireAsync(c, "a"), acquireAsync(c, "b")
 		a, b := <-one, <-two

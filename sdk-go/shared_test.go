@@ -9,7 +9,6 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// An inner handle takes nothing away from the outer one.
 func TestNothingIsLoweredThatAnotherHandleReliesOn(t *testing.T) {
 	for name, weaken := range map[string]func(context.Context, *Handle) error{
 		"downgrade":  func(ctx context.Context, h *Handle) error { return h.Downgrade(ctx) },
@@ -24,7 +23,7 @@ func TestNothingIsLoweredThatAnotherHandleReliesOn(t *testing.T) {
 				t.Fatalf("%s: %v", name, err)
 			}
 			if n := f.count("Execute"); n != calls || inner.Claims()[0] != (Claim{"a", Exclusive}) {
-				t.Errorf("%s: %d calls; the lock is shown as %v", name, n-calls, inner.Claims())
+				t.Errorf("%s: %d calls, claims = %v", name, n-calls, inner.Claims())
 			}
 			if err := inner.Release(t.Context()); err != nil {
 				t.Fatal(err)
@@ -33,13 +32,13 @@ func TestNothingIsLoweredThatAnotherHandleReliesOn(t *testing.T) {
 				t.Fatalf("%s: %v", name, err)
 			}
 			if n := f.count("Execute"); n == calls || outer.Claims()[0] == (Claim{"a", Exclusive}) {
-				t.Errorf("%s: the only handle changes nothing", name)
+				t.Errorf("%s: no effect on an unshared grant", name)
 			}
 		})
 	}
 }
 
-// What gives and takes only gives.
+// The outer handle relies on S, so a conversion to IX stops at SIX.
 func TestAnotherHandleKeepsItsModeInAConversion(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		outer := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
@@ -53,7 +52,6 @@ func TestAnotherHandleKeepsItsModeInAConversion(t *testing.T) {
 	})
 }
 
-// A handle that comes while a lowering waits for its turn keeps what it has.
 func TestLoweringThatWaitsForItsTurn(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		outer := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -71,15 +69,15 @@ func TestLoweringThatWaitsForItsTurn(t *testing.T) {
 			t.Fatal(err)
 		}
 		if inner.Claims()[0].Mode != Exclusive || f.mode(inner.GrantID()) != v1.Mode_MODE_EXCLUSIVE {
-			t.Error("it was taken from the one who came")
+			t.Error("the re-entered grant was downgraded")
 		}
 		if len(permit) != 1 {
-			t.Error("nobody may convert any more")
+			t.Error("the conversion permit was leaked")
 		}
 	})
 }
 
-// HF-11.5: the caller is told of success whenever the old mode may be gone.
+// HF-11.5: Convert reports success whenever the old mode may have been given up.
 func TestDeadlineDuringAConversionThroughSIX(t *testing.T) {
 	for _, test := range []struct {
 		timeout time.Duration

@@ -10,8 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
-// HF-11.7: a service that is slow is not asked the same again and again. Each attempt that runs out of time
-// gives the next one twice as long, up to 12 s; answers that come soon take that back.
+// HF-11.7: each timeout doubles the next one, up to 12s. Fast responses reverse that.
 func TestAttemptsGetLongerWhileTheServiceIsSlow(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -50,10 +49,9 @@ func TestAttemptsGetLongerWhileTheServiceIsSlow(t *testing.T) {
 		f.inject(nil)
 		wantGaps(3*time.Second, 6*time.Second)
 		<-got
-	}, WithTTL(10*time.Minute)) // no renewal comes between, whose answer would take one doubling back
+	}, WithTTL(10*time.Minute)) // avoids renewals, whose fast responses would lower the timeout
 }
 
-// A stream that is cut off while the service is slow is asked for again, and its node not trusted for a while.
 func TestStreamsHaveTimeToBeginWhileTheServiceIsSlow(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -69,12 +67,11 @@ func TestStreamsHaveTimeToBeginWhileTheServiceIsSlow(t *testing.T) {
 		f.breakStreams()
 		time.Sleep(9 * time.Second)
 		if calls := f.count("Events") - before; calls != 1 {
-			t.Errorf("the stream was asked for %d times", calls)
+			t.Errorf("opened %d streams, want 1", calls)
 		}
 	})
 }
 
-// A caller who leaves says nothing about the service.
 func TestCallersWhoLeaveDoNotCountAsQuickAnswers(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		c.transport.Timeouts.Level.Store(transport.MaxTimeoutLevel)
@@ -87,7 +84,7 @@ func TestCallersWhoLeaveDoNotCountAsQuickAnswers(t *testing.T) {
 	})
 }
 
-// A node that stands still after a slow time leaves a read the time to ask another one.
+// Even at the highest timeout level, a read has time to try a second endpoint.
 func TestReadsAskAnotherNodeInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
@@ -100,7 +97,7 @@ func TestReadsAskAnotherNodeInTime(t *testing.T) {
 			return fault{hang: k.host == firstHost}
 		})
 		if _, err := c.GetLock(t.Context(), "a"); err != nil {
-			t.Errorf("%s does not answer: %v", firstHost, err)
+			t.Errorf("no failover from %s: %v", firstHost, err)
 		}
 	})
 }

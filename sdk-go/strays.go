@@ -7,13 +7,18 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
 )
 
-// A stray is a grant of this session that nobody here knows: the service has forgotten the answer to its acquire, and
-// no event has told it. It would be held as long as the session lives, so it is looked for, and released (HF-11.6).
+// An orphan is a grant of this session for which the client has no handle. It would stay held for
+// as long as the session lives, so the session finds and releases it (HF-11.6). For example:
+//
+//  1. A waiting acquire is granted while the event stream is down.
+//  2. The server evicts the result from its deduplication cache.
+//  3. The client resends the acquire and receives STALE_REQUEST, so it never learns the grant ID.
+//  4. sweepOrphans reads the lock, finds an unknown grant of the acquire's owner, and releases it.
 
-// orphanSweepInterval is the time between two looks.
 const orphanSweepInterval = time.Second
 
-// trackStaleLocked notes a request whose outcome the service has forgotten.
+// trackStaleLocked records an operation that failed with STALE_REQUEST, and starts the sweep if it
+// is an acquire.
 func (s *session) trackStaleLocked(o *op) {
 	s.staleOps[o.id], o.reusable = o, false
 	if o.kind == opAcquire && !s.sweeping {
@@ -22,7 +27,7 @@ func (s *session) trackStaleLocked(o *op) {
 	}
 }
 
-// sweepOrphans looks at the locks of forgotten acquires until none of them can have left a stray.
+// sweepOrphans polls the locks of stale acquires until none of them can have left an orphan.
 func (s *session) sweepOrphans() {
 	var candidates []*op
 	for more := true; more && clock.Sleep(s.ctx, orphanSweepInterval); {
@@ -34,8 +39,8 @@ func (s *session) sweepOrphans() {
 	}
 }
 
-// takeOrphanCandidates takes the forgotten acquires whose outcome no event is sure to tell. One that does is not heeded any more,
-// or a grant could be released twice.
+// takeOrphanCandidates removes and returns the stale acquires for which no event is expected. If an
+// event arrives after all, it is ignored, so the grant is not released twice.
 func (s *session) takeOrphanCandidates() (candidates []*op) {
 	s.lock()
 	defer s.unlock()
@@ -48,8 +53,9 @@ func (s *session) takeOrphanCandidates() (candidates []*op) {
 	return candidates
 }
 
-// releaseOrphans releases one use of each stray that the owner of an acquire has on its lock. It says whether the owner is
-// sure to hold nothing there: a grant that is known may have a use more than is known, which shows when the others have ended.
+// releaseOrphans sends one release for each orphan that the owner of o has on its lock. It returns
+// true only if the owner holds nothing there. Even a known grant may hide an orphaned re-entry,
+// which becomes visible once its handles are released.
 func (s *session) releaseOrphans(o *op) (clean bool) {
 	lock, err := s.readLock(o.claims[0].Name)
 	key := o.owner.key()
@@ -70,8 +76,8 @@ func (s *session) releaseOrphans(o *op) (clean bool) {
 	return clean
 }
 
-// ownerIdleLocked says whether nothing of an owner is under way. Only then is a grant that is not known surely nobody's: it is
-// a stray, or it has ended since it was read, and then its release changes nothing.
+// ownerIdleLocked reports whether the owner has no outstanding operation. Only then is it safe to
+// release an unknown grant: it is either an orphan or has ended since the read.
 func (s *session) ownerIdleLocked(own *owner) bool {
 	sameOwner := func(o *op) bool { return o.owner == own }
 	for o := s.unfinished.first; o != nil; o = s.unfinished.next(o) {
@@ -82,7 +88,7 @@ func (s *session) ownerIdleLocked(own *owner) bool {
 	return !slices.ContainsFunc(s.newQueue, sameOwner) && !s.hasStaleAcquireLocked(sameOwner)
 }
 
-// hasStaleAcquireLocked says whether an acquire that fits is forgotten, and left to the events.
+// hasStaleAcquireLocked reports whether s.staleOps contains a matching acquire.
 func (s *session) hasStaleAcquireLocked(match func(*op) bool) bool {
 	for _, o := range s.staleOps {
 		if o.kind == opAcquire && match(o) {

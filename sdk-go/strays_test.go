@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// createOrphan has a wait for "a" granted, given up and forgotten, and no event tell of it. It returns a handle of its owner.
+// createOrphan leaves an orphaned grant on "a". It returns a handle on "b" with the same owner.
 func createOrphan(t *testing.T, f *fakeCluster, c *Client, opts ...AcquireOption) *Handle {
 	t.Helper()
 	f.inject(func(k fakeCall) fault { return fault{hang: k.method == "Events"} })
@@ -32,7 +32,7 @@ func createOrphan(t *testing.T, f *fakeCluster, c *Client, opts ...AcquireOption
 	return b
 }
 
-// HF-7.5, HF-11.6: a grant that nothing tells of is found by a read, though that fails at first; then the reading ends.
+// HF-7.5, HF-11.6: the sweep survives a failed read, and stops once the orphan is released.
 func TestStrayIsReleased(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		b := createOrphan(t, f, c)
@@ -44,12 +44,12 @@ func TestStrayIsReleased(t *testing.T) {
 		reads := f.count("GetLock")
 		time.Sleep(20 * orphanSweepInterval)
 		if more := f.count("GetLock") - reads; more > 0 {
-			t.Errorf("%d reads after it was found", more)
+			t.Errorf("%d reads after the orphan was released", more)
 		}
 	})
 }
 
-// A stray that its owner has re-entered is left alone while the answer is under way, and while the handle is held.
+// The sweep must not release the grant while the re-entry is in flight or its handle is held.
 func TestStrayThatIsReentered(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		b := createOrphan(t, f, c)
@@ -75,8 +75,8 @@ func TestStrayThatIsReentered(t *testing.T) {
 	})
 }
 
-// An acquire that re-enters a stray with a longest hold is given back and asked anew, but leaves its owner idle between
-// the tries: only then is the stray released.
+// An acquire that re-enters an expiring orphan is retried. It must back off, because the sweep
+// needs the owner to be idle.
 func TestStrayThatRunsOutIsNotAskedForWithoutEnd(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		b := createOrphan(t, f, c, WithMaxHold(time.Hour))

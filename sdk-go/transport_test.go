@@ -20,7 +20,6 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
-// With nobody left who wants a session, none is asked for.
 func TestNobodyWantsASession(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.setDown("n1", true)
@@ -31,7 +30,7 @@ func TestNobodyWantsASession(t *testing.T) {
 		before := f.dialCount("n1")
 		time.Sleep(time.Minute)
 		if n := f.dialCount("n1"); n != before {
-			t.Fatalf("dialled %d times for nobody", n-before)
+			t.Fatalf("dialled %d times after the last caller left", n-before)
 		}
 	})
 }
@@ -54,7 +53,7 @@ func TestAnotherEndpointIsTried(t *testing.T) {
 	})
 }
 
-// HF-11.7: an answer of an older epoch, or of another cluster, is refused.
+// HF-11.7
 func TestFallingEpochIsRefused(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.epoch = 5
@@ -64,7 +63,7 @@ func TestFallingEpochIsRefused(t *testing.T) {
 		f.mu.Unlock()
 		_, ok, err := c.Lock("b").TryAcquire(t.Context())
 		if ok {
-			t.Fatal("an answer of an older epoch was believed")
+			t.Fatal("accepted a response from an older epoch")
 		}
 		wantErr(t, err, ErrUnavailable)
 		wantErr(t, err, ErrForked)
@@ -91,7 +90,7 @@ func TestForeignClusterIsRefused(t *testing.T) {
 	})
 }
 
-// HF-11.1: calls that hang do not stand in the way of renewals.
+// HF-11.1
 func TestRenewalsPassHangingCalls(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -105,7 +104,6 @@ func TestRenewalsPassHangingCalls(t *testing.T) {
 	})
 }
 
-// A node that fails is skipped, and asked again with one probe after a while.
 func TestBreakerSkipsASickNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
@@ -123,7 +121,7 @@ func TestBreakerSkipsASickNode(t *testing.T) {
 		_, err := c.Lock("a").Acquire(ctx)
 		wantErr(t, err, context.DeadlineExceeded)
 		wantErr(t, err, ErrUnavailable)
-		// 5 to open it, then one probe every 2 s and a little
+		// Five failures open the breaker, which then admits one trial about every 2s.
 		if n := f.count("OpenSession"); n < 20 || n > 36 {
 			t.Fatalf("%d attempts in a minute", n)
 		}
@@ -157,7 +155,7 @@ func TestErrorsReadWell(t *testing.T) {
 	})
 }
 
-// The end of a call says nothing about why it had to end: an attempt that it cut short least of all.
+// The error names the earlier failure, not the attempt that the deadline interrupted.
 func TestWhatWentWrongBeforeTheEndIsTold(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		calls := 0
@@ -181,8 +179,8 @@ func TestWhatWentWrongBeforeTheEndIsTold(t *testing.T) {
 	})
 }
 
-// Without TLS batches go over HTTP/1.1, on connections that are used again and of which as many stay as there
-// may be batches in flight, and the rest over HTTP/2. A session that does nothing has one connection; reads have another.
+// Batches reuse at most two HTTP/1.1 connections. Session RPCs and events share one HTTP/2
+// connection, and reads use another.
 func TestBatchesHaveConnectionsOfTheirOwn(t *testing.T) {
 	f := newFakeCluster(t)
 	mux := http.NewServeMux()
@@ -233,7 +231,7 @@ func TestBatchesHaveConnectionsOfTheirOwn(t *testing.T) {
 	if _, err := c.GetLock(t.Context(), "a"); err != nil {
 		t.Fatal(err)
 	}
-	// A batch may find that the connection of the one before is not free yet, and make one more, which then closes.
+	// net/http may dial a surplus connection before the previous one is idle, and closes it later.
 	left := func() (n int) {
 		mu.Lock()
 		defer mu.Unlock()

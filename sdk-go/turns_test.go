@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
-// HF-11.12: five turns of a second are more than an attempt may take, and none is repeated.
+// HF-11.12: the last calls queue for longer than the attempt timeout, yet none is retried.
 func TestCallsTakeTurns(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.inject(func(fakeCall) fault { return fault{requestDelay: time.Second} })
@@ -42,12 +42,12 @@ func TestFullLanesHoldUpNobodyElseAndAreLeftWithOneReason(t *testing.T) {
 		synctest.Wait()
 		must[*Handle](t)(c.Lock("a").Acquire(ctx))
 		if reads, renewals := f.count("GetLock"), f.count("Renew"); reads != transport.ConcurrencyLimit || renewals != transport.ConcurrencyLimit {
-			t.Errorf("%d reads and %d renewals are under way", reads, renewals)
+			t.Errorf("%d reads and %d renewals are in flight", reads, renewals)
 		}
 		all.Wait()
 		for _, err := range errs {
 			if reasonOf(err) != ReasonUnavailable || !errors.Is(err, ctx.Err()) {
-				t.Fatalf("got %v (%v), with a turn or without", reasonOf(err), err)
+				t.Fatalf("got %v (%v), want UNAVAILABLE", reasonOf(err), err)
 			}
 		}
 		f.inject(nil)
@@ -55,7 +55,6 @@ func TestFullLanesHoldUpNobodyElseAndAreLeftWithOneReason(t *testing.T) {
 	})
 }
 
-// A caller who went away was told that the service is unavailable.
 func TestReadsThatAreCancelledBlameNobody(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.inject(func(fakeCall) fault { return fault{hang: true} })
@@ -71,13 +70,14 @@ func TestReadsThatAreCancelledBlameNobody(t *testing.T) {
 		f.inject(nil)
 		for _, err := range errs {
 			if reasonOf(err) != ReasonCancelled || !errors.Is(err, context.Canceled) || errors.Is(err, ErrUnavailable) {
-				t.Fatalf("got %v (%v), with a turn or without", reasonOf(err), err)
+				t.Fatalf("got %v (%v), want CANCELLED", reasonOf(err), err)
 			}
 		}
 	})
 }
 
-// HF-11.9, HF-11.12: a release outlasts its caller, so what ends it is the time.
+// HF-11.9, HF-11.12: a release ignores cancellation, so the end of its grace period counts as a
+// timeout.
 func TestReleasesWhoseGraceIsOverAreUnavailable(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.inject(func(fakeCall) fault { return fault{hang: true} })
@@ -92,7 +92,7 @@ func TestReleasesWhoseGraceIsOverAreUnavailable(t *testing.T) {
 		f.inject(nil)
 		for _, err := range errs {
 			if reasonOf(err) != ReasonUnavailable {
-				t.Fatalf("got %v (%v), with a turn or without", reasonOf(err), err)
+				t.Fatalf("got %v (%v), want UNAVAILABLE", reasonOf(err), err)
 			}
 		}
 	})

@@ -5,24 +5,25 @@ import (
 	"time"
 )
 
-// Mode is how a lock is held. Two owners may hold a name together only in compatible modes.
+// Mode is a lock mode. Two owners can hold the same name only in compatible modes (HF-3.1).
 type Mode uint8
 
-// Modes. The zero value is Exclusive, the mode a lock has unless another is chosen.
+// Lock modes. The zero value is Exclusive. The server takes intention modes on the ancestors of a
+// name automatically, so most programs need only the first two.
 const (
-	// Exclusive (X): nobody else may hold the name, nor anything below it.
+	// Exclusive (X) excludes all other holders of the name and of the names below it.
 	Exclusive Mode = iota
-	// Shared (S): many may hold it together, nobody exclusively meanwhile.
+	// Shared (S) admits other readers and excludes writers.
 	Shared
-	// IntentionShared (IS): a shared claim somewhere below.
+	// IntentionShared (IS) announces shared locks below the name.
 	IntentionShared
-	// IntentionExclusive (IX): an exclusive claim somewhere below.
+	// IntentionExclusive (IX) announces exclusive locks below the name.
 	IntentionExclusive
-	// SharedIntentionExclusive (SIX): shared here, exclusive claims below.
+	// SharedIntentionExclusive (SIX) combines Shared and IntentionExclusive.
 	SharedIntentionExclusive
 )
 
-// String is the mode in words.
+// String returns the mode's full name, such as "intention-shared".
 func (m Mode) String() string {
 	switch m {
 	case Exclusive:
@@ -39,7 +40,7 @@ func (m Mode) String() string {
 	return fmt.Sprintf("mode(%d)", uint8(m))
 }
 
-// Short is the mode as its usual letters: X, S, IS, IX, SIX.
+// Short returns the mode's abbreviation: X, S, IS, IX or SIX.
 func (m Mode) Short() string {
 	switch m {
 	case Exclusive:
@@ -56,7 +57,8 @@ func (m Mode) Short() string {
 	return m.String()
 }
 
-// ParseMode reads a mode in words or letters, as String and Short write it.
+// ParseMode parses the result of [Mode.String] or [Mode.Short]. It returns [ErrInvalidMode] for
+// anything else.
 func ParseMode(s string) (Mode, error) {
 	for m := Exclusive; m <= SharedIntentionExclusive; m++ {
 		if s == m.String() || s == m.Short() {
@@ -67,7 +69,7 @@ func ParseMode(s string) (Mode, error) {
 		Message: fmt.Sprintf("mode: %q is not a mode", s), Hint: "one of X, S, IS, IX, SIX"}
 }
 
-// covers says whether holding m makes a claim of other superfluous.
+// covers reports whether m is at least as strong as other.
 func (m Mode) covers(other Mode) bool {
 	switch m {
 	case Exclusive:
@@ -82,49 +84,50 @@ func (m Mode) covers(other Mode) bool {
 	return m == other
 }
 
-// Claim is one lock name with the mode in which it is asked for or held.
+// Claim is a lock name and the mode in which it is requested or held.
 type Claim struct {
 	Name string
 	Mode Mode
 }
 
-// DeadlockAction is what happens to a request that is chosen as the victim of a deadlock.
+// DeadlockAction determines what the server does to a deadlock victim.
 type DeadlockAction uint8
 
 // Deadlock actions.
 const (
-	// AbortWait ends the wait; what the owner holds stays held. It is the default.
+	// AbortWait fails the waiting request; its owner keeps its locks. This is the default.
 	AbortWait DeadlockAction = iota
-	// ReleaseOwner ends all waits and all grants of the owner.
+	// ReleaseOwner fails all waiting requests of the owner and releases all its locks.
 	ReleaseOwner
 )
 
-// EndReason is why a session or a grant ended, in the words of the contract ("SESSION_EXPIRED",
-// "LEASE_EXPIRED", "REVOKED", ...); empty if it has not ended.
+// EndReason is the server's reason for ending a session or grant, such as "SESSION_EXPIRED",
+// "LEASE_EXPIRED" or "REVOKED". It is empty if nothing has ended.
 type EndReason string
 
-// Stamp is the place in the log at which something happened, and the cluster time then.
+// Stamp is a position in the replicated log and the cluster time at that position.
 type Stamp struct {
 	Index  uint64        // index of the log entry
-	Offset uint32        // place within the entry
-	Time   time.Duration // cluster time: time elapsed, no date
+	Offset uint32        // position of the command within the entry
+	Time   time.Duration // cluster time, which is unrelated to the wall clock
 }
 
 func (s Stamp) before(other Stamp) bool {
 	return s.Index < other.Index || s.Index == other.Index && s.Offset < other.Offset
 }
 
-// BlockerKind tells what stands in the way of a request.
+// BlockerKind is the type of a [Blocker].
 type BlockerKind string
 
 // Kinds of blockers.
 const (
-	BlockerHolder    BlockerKind = "holder"    // holds the name
-	BlockerTombstone BlockerKind = "tombstone" // left behind by an unclean end, for the lock delay
-	BlockerWaiter    BlockerKind = "waiter"    // waits ahead
+	BlockerHolder    BlockerKind = "holder"    // holds the name in a conflicting mode
+	BlockerTombstone BlockerKind = "tombstone" // an ended grant whose lock delay is still running
+	BlockerWaiter    BlockerKind = "waiter"    // is ahead in the queue
 )
 
-// Blocker is one holder, tombstone or earlier waiter in the way of a request.
+// Blocker is a holder, lock-delay tombstone or earlier waiter that prevents a request from being
+// granted.
 type Blocker struct {
 	Kind      BlockerKind
 	Name      string
@@ -135,8 +138,8 @@ type Blocker struct {
 	RequestID uint64
 }
 
-// CycleStep is one owner of a deadlock and what it waits for. Each step waits for the next one,
-// the last for the first.
+// CycleStep is one waiting request in a deadlock cycle. Each step waits for the next, and the last
+// for the first.
 type CycleStep struct {
 	SessionID uint64
 	Owner     string
@@ -150,21 +153,21 @@ type GrantRef struct {
 	GrantID   int64
 }
 
-// GrantInfo shows a grant as the server has it.
+// GrantInfo describes a grant.
 type GrantInfo struct {
 	ID        int64
 	Token     int64
 	Claims    []Claim
-	Depth     int
-	ExpiresIn time.Duration // least time left on its deadlines unless renewed; 0 if not known
+	Depth     int           // re-entry count: the number of releases needed to end the grant
+	ExpiresIn time.Duration // time until its earliest deadline; 0 if unknown
 }
 
-// HolderInfo shows a grant on one name.
+// HolderInfo describes one holder of a lock.
 type HolderInfo struct {
 	SessionID       uint64
 	Owner           string
 	Mode            Mode
-	Implied         bool // implied by claims further down
+	Implied         bool // an intention lock that results from a claim below this name
 	Grant           GrantInfo
 	Metadata        string
 	SessionMetadata string
@@ -172,7 +175,7 @@ type HolderInfo struct {
 	ParentGrantIDs  []int64 // grants in which this one is nested, in ascending order (HF-5.4)
 }
 
-// WaiterInfo shows a waiting request on one name.
+// WaiterInfo describes one request in the wait queue of a lock.
 type WaiterInfo struct {
 	SessionID uint64
 	Owner     string
@@ -184,17 +187,17 @@ type WaiterInfo struct {
 	Age       time.Duration
 	WaitLeft  time.Duration
 	Metadata  string
-	Converts  int64 // grant that is being converted; 0 for an acquire
+	Converts  int64 // ID of the grant being converted; 0 for an acquire
 }
 
-// TombstoneInfo shows what an unclean end left on a name.
+// TombstoneInfo describes an ended grant that still blocks a lock; see [WithLockDelay].
 type TombstoneInfo struct {
 	GrantID   int64
 	Mode      Mode
 	ExpiresIn time.Duration
 }
 
-// LockInfo shows one lock.
+// LockInfo describes the state of a lock.
 type LockInfo struct {
 	Name         string
 	Holders      []HolderInfo // the first 1000, or as many as fit in 1 MiB
@@ -204,7 +207,7 @@ type LockInfo struct {
 	Tombstones   []TombstoneInfo
 }
 
-// SessionInfo shows one session.
+// SessionInfo describes a session.
 type SessionInfo struct {
 	ID        uint64
 	Namespace string
@@ -214,14 +217,13 @@ type SessionInfo struct {
 	Age       time.Duration
 	Grants    int
 	Waiting   int
-	Implicit  bool // lives and dies with one detached grant
+	Implicit  bool // the session exists only for one detached grant
 }
 
-// LockEventKind tells what happened to a lock, in the words of the contract: "PROGRESS", "GRANTED",
-// "QUEUED", "RELEASED", "EXPIRED", "REVOKED", "CANCELLED", "CONVERTED", "DEADLOCK".
+// LockEventKind is the type of a [LockEvent].
 type LockEventKind string
 
-// Lock events. A PROGRESS event says that nothing happened and brings a cursor that moves on.
+// Kinds of lock events. EventProgress is a heartbeat that only advances the cursor.
 const (
 	EventProgress  LockEventKind = "PROGRESS"
 	EventGranted   LockEventKind = "GRANTED"
@@ -234,7 +236,7 @@ const (
 	EventDeadlock  LockEventKind = "DEADLOCK"
 )
 
-// LockEvent is something that happened to a lock.
+// LockEvent is a change to a lock, reported by [Client.WatchLocks].
 type LockEvent struct {
 	Kind      LockEventKind
 	Claims    []Claim
@@ -243,27 +245,27 @@ type LockEvent struct {
 	RequestID uint64
 	GrantID   int64
 	Token     int64
-	Outcome   Reason    // of a wait that ended without a grant
-	Ended     EndReason // of a grant that ended
+	Outcome   Reason    // set if a wait ended without a grant
+	Ended     EndReason // set if a grant ended
 	Cycle     []CycleStep
 	Detail    string
 	Stamp     Stamp
-	Cursor    string // give it to FromCursor to resume after this event
+	Cursor    string // pass it to FromCursor to resume after this event
 
 	ParentGrantIDs []int64 // for EventGranted: grants in which the new one is nested (HF-5.4)
 }
 
-// WaitStep is one blocker in the chain that ExplainWait shows.
+// WaitStep is one blocker in an [Explanation].
 type WaitStep struct {
-	Distance         int // 1 blocks the request directly
+	Distance         int // 1 for a direct blocker, 2 for a blocker of that one, and so on
 	Blocker          Blocker
-	Age              time.Duration // how long it has held or waited
+	Age              time.Duration // how long the blocker has been holding or waiting
 	SessionMetadata  string
 	SessionExpiresIn time.Duration
-	SessionAtRisk    bool // its session seems to be without renewal
+	SessionAtRisk    bool // the blocker's session is overdue for renewal
 }
 
-// Explanation is why a request waits.
+// Explanation describes why a request is waiting.
 type Explanation struct {
 	Waiting bool
 	Waiter  WaiterInfo

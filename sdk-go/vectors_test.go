@@ -13,9 +13,9 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
-// The vectors of conformance/vectors are shared by all SDKs; breaker.json is run by TestBreakerVectors.
+// These tests run the vectors that all SDKs share. internal/transport runs breaker.json.
 
-// loadVectors reads a file of them.
+// loadVectors parses a file in conformance/vectors.
 func loadVectors[T any](t *testing.T, name string) T {
 	t.Helper()
 	data, err := os.ReadFile("../conformance/vectors/" + name)
@@ -31,7 +31,7 @@ func loadVectors[T any](t *testing.T, name string) T {
 
 func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 
-// checkRange draws often and sees that what came lies within the bounds, and nearly fills them.
+// checkRange verifies that samples from draw stay within the bounds and come within 5% of both.
 func checkRange(t *testing.T, draw func() time.Duration, lower, upper time.Duration) {
 	t.Helper()
 	low, high := draw(), time.Duration(0)
@@ -82,7 +82,6 @@ func TestRenewalVectors(t *testing.T) {
 	}
 }
 
-// frozenClock is a clock that stands still at 0.
 type frozenClock struct{}
 
 func (frozenClock) Now() time.Duration { return 0 }

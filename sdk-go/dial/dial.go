@@ -1,5 +1,5 @@
-// Package dial connects Go clients to a host that may have several addresses, one for each node. It is shared by the
-// SDK and the command line, and is no part of the contract.
+// Package dial connects to a host name that may resolve to several cluster nodes. It is exported so
+// that the CLI can share it with the SDK, and is not a stable API.
 package dial
 
 import (
@@ -13,14 +13,15 @@ import (
 )
 
 const (
-	rotationBudget    = 2 * time.Second        // in which all addresses of a name have their turn
-	minAddressTimeout = 300 * time.Millisecond // a round trip around the world
+	rotationBudget    = 2 * time.Second        // time within which every address should be tried
+	minAddressTimeout = 300 * time.Millisecond // enough for an intercontinental round trip
 	keepAlive         = 12 * time.Second
 )
 
-// Within gives a function that connects within a limit, like net.Dialer.DialContext. That would give most of the time to
-// the first address of a name, each time: a node that is gone or cut off would hide the others. Here they are tried in
-// an order of chance, each for its share of 2 s, and the last for all that is left of the limit (HF-11.7).
+// Within returns a replacement for net.Dialer.DialContext with the given timeout. It tries a host's
+// addresses in random order, each for a share of 2s, and the last for the rest of the timeout
+// (HF-11.7). net.Dialer would spend a whole attempt on the first address every time, so one
+// unreachable node would hide the others.
 func Within(timeout time.Duration) func(ctx context.Context, network, address string) (net.Conn, error) {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -59,7 +60,8 @@ func connect(ctx context.Context, network, address string,
 	return nil, firstErr
 }
 
-// shuffle keeps the family of addresses in front that the system prefers. A lookup never gives none.
+// shuffle randomizes ips, which must not be empty, but keeps the system's preferred address family
+// first.
 func shuffle(ips []netip.Addr) {
 	preferred := ips[0].Unmap().Is4()
 	rank := func(ip netip.Addr) int {

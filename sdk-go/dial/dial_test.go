@@ -20,7 +20,7 @@ func resolveTo(ips ...string) func(context.Context, string, string) ([]netip.Add
 	}
 }
 
-// HF-11.7: a client never got past the first address of a name, if that swallowed packets.
+// HF-11.7: an address that drops packets must not hide the others.
 func TestEveryAddressIsTried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		triedFirst := map[string]bool{}
@@ -38,7 +38,7 @@ func TestEveryAddressIsTried(t *testing.T) {
 				})
 			cancel()
 			if took := time.Since(start); err == nil || took != rotationBudget || len(tried) != 4 {
-				t.Fatalf("after %v and %v: %v", took, tried, err)
+				t.Fatalf("took %v, tried %v, got %v", took, tried, err)
 			}
 			triedFirst[tried[0]] = true
 			if slices.Sort(tried[:3]); !slices.Equal(tried, []string{"10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1", "[::1]:1"}) {
@@ -46,12 +46,12 @@ func TestEveryAddressIsTried(t *testing.T) {
 			}
 		}
 		if len(triedFirst) != 3 {
-			t.Errorf("it began only with %v", triedFirst)
+			t.Errorf("tried only %v first, want every IPv4 address", triedFirst)
 		}
 	})
 }
 
-// HF-11.7: thousands of clients gave their connections up after 2 s, dialled anew, and so kept them slow.
+// HF-11.7: clients that redial after 2s would add to the load of a node that is slow to accept.
 func TestLastAddressGetsRemainingTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, address := range []string{"10.0.0.1:1", "locks:1"} {
@@ -93,7 +93,7 @@ func TestTCP(t *testing.T) {
 		}
 		_ = conn.Close()
 	}
-	var op *net.OpError // by which callers know that nothing was sent
+	var op *net.OpError // callers rely on this type to conclude that nothing was sent
 	if _, err := Within(12*time.Second)(t.Context(), "tcp", "no..name:1"); !errors.As(err, &op) || op.Op != "dial" {
 		t.Errorf("got %v", err)
 	}

@@ -5,19 +5,21 @@ import (
 	"fmt"
 )
 
-// Store is a key-value store that replaces a value only if it is still the one that was read: an
-// object store with conditional writes, a database row with a version, a key with a revision.
+// Store is a key-value store with conditional writes, such as an object store with ETags or a table
+// with a version column.
 type Store interface {
-	// Get returns the value of a key and its version; a key that is not there has the value "".
+	// Get returns the value and version of a key. The value of a missing key is "".
 	Get(ctx context.Context, key string) (value, version string, err error)
-	// Put replaces the value if the version is still the present one, and says whether it did.
+	// Put stores value if the key still has the given version, and reports whether it did.
 	Put(ctx context.Context, key, value, version string) (done bool, err error)
 }
 
-// CompareAndSet admits an access by a mark that is kept under a key of a store, or returns a
-// *StaleError. It changes only the mark, so whoever pauses between it and a write elsewhere can still
-// be overtaken. To fence a write in that store, keep the mark inside the value that is written and
-// apply Mark.Admit yourself, so that the check and the write are one.
+// CompareAndSet checks token against the [Mark] stored under key and updates the mark. It returns a
+// [*StaleError] if the token is stale.
+//
+// The check is not atomic with a later write, so a caller that pauses in between can still be
+// overtaken. To fence a write to the store itself, embed the mark in the value and call
+// [Mark.Admit] before the conditional write.
 func CompareAndSet(ctx context.Context, store Store, key string, token int64, access Access) error {
 	for {
 		text, version, err := store.Get(ctx, key)

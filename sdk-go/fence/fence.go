@@ -1,14 +1,13 @@
 // Package fence checks fencing tokens at the resource that a lock protects.
 //
-// No lock service can keep a program that was paused from waking up and writing after its lock was
-// given to somebody else. The resource can: every grant has a token greater than that of every
-// earlier grant, the client sends it along, and the resource refuses what is too old. The rule is
-// always the same (HF-6.4): a resource keeps the greatest token it has seen, and the greatest it has
-// seen with a write; it refuses a write below the first and a read below the second.
+// A paused process can resume and write after its lock has been granted to another client. To
+// prevent that, the client sends its token with every access, and the resource remembers the
+// highest tokens it has seen (HF-6.4). It rejects a write whose token is lower than that of any
+// earlier access, and a read whose token is lower than that of any earlier write.
 //
-// Guard keeps the two numbers in memory, SQL in a table beside the data, and CompareAndSet in any
-// store that can replace a value only if nobody else did. The check and the access must be one step:
-// in one transaction, under one mutex, or in one value. Else a later holder may come between them.
+// [Guard] stores this state in memory, [SQL] in a database table, and [CompareAndSet] in a store
+// with conditional writes. The check and the access must be atomic, for example in one transaction
+// or under one mutex. Otherwise a newer holder can get in between.
 package fence
 
 import (
@@ -19,14 +18,14 @@ import (
 	"sync"
 )
 
-// ErrStale is returned for an access whose token is too old: the lock has been granted again since.
+// ErrStale means that the resource has already seen a newer token.
 var ErrStale = errors.New("the fencing token is stale")
 
-// StaleError says which access was refused.
+// StaleError describes a rejected access. It matches [ErrStale].
 type StaleError struct {
 	Resource string
-	Token    int64 // of the access
-	Newer    int64 // the token that has been seen; 0 if the store does not tell
+	Token    int64 // the rejected token
+	Newer    int64 // the highest token seen; 0 if the store does not report it
 }
 
 func (e *StaleError) Error() string {
@@ -39,7 +38,7 @@ func (e *StaleError) Error() string {
 // Is reports whether target is ErrStale.
 func (e *StaleError) Is(target error) bool { return target == ErrStale }
 
-// Access is what is done to the resource.
+// Access distinguishes reads from writes.
 type Access int
 
 // Kinds of access.
@@ -48,12 +47,12 @@ const (
 	Read
 )
 
-// Mark is what a resource keeps: the greatest token seen, and the greatest seen with a write. The
-// zero value is that of a resource that nobody has used.
+// Mark is the fencing state of one resource: the highest token of any access, and the highest token
+// of a write. The zero value is the state of an unused resource.
 type Mark struct{ Seen, Written int64 }
 
-// Admit applies the rule: it returns the mark after the access, or false if the access is refused. A
-// token that is not positive is none, and is refused.
+// Admit reports whether an access is allowed and returns the updated mark. Tokens that are not
+// positive are always rejected.
 func (m Mark) Admit(token int64, access Access) (Mark, bool) {
 	switch {
 	case token <= 0:
@@ -66,10 +65,10 @@ func (m Mark) Admit(token int64, access Access) (Mark, bool) {
 	return m, false
 }
 
-// String is the mark as text for a store; ParseMark reads it.
+// String encodes the mark for storage; see [ParseMark].
 func (m Mark) String() string { return fmt.Sprintf("%d %d", m.Seen, m.Written) }
 
-// ParseMark reads what String wrote; an empty text is the zero mark.
+// ParseMark parses the result of [Mark.String]. An empty string yields the zero Mark.
 func ParseMark(text string) (Mark, error) {
 	if text == "" {
 		return Mark{}, nil
@@ -83,14 +82,14 @@ func ParseMark(text string) (Mark, error) {
 	return Mark{Seen: s, Written: w}, nil
 }
 
-// Guard keeps marks in memory, for a resource that lives in this process and no longer than it. Its
-// zero value is ready.
+// Guard stores marks in memory, so it suits only resources that do not outlive the process. The
+// zero value is ready to use. A Guard is safe for concurrent use.
 type Guard struct {
 	mu    sync.Mutex
 	marks map[string]Mark
 }
 
-// Check admits an access to a resource, or returns a *StaleError.
+// Check records an access to resource, or returns a [*StaleError] if its token is stale.
 func (g *Guard) Check(resource string, token int64, access Access) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -19,18 +19,18 @@ type step struct {
 	ok     bool
 }
 
-// HF-6.4 and HF-11.4, access by access: the rule for every helper below.
+// accessSequence exercises the rule of HF-6.4.
 var accessSequence = []step{
 	{5, Write, true},
-	{5, Write, true},  // the holder goes on writing
-	{4, Write, false}, // somebody who held it before
+	{5, Write, true},  // the holder writes again
+	{4, Write, false}, // an earlier holder
 	{4, Read, false},
 	{6, Read, true},   // a reader that was granted later
-	{5, Write, false}, // the writer from before that reader is too old now
-	{5, Read, true},   // but it may read what it wrote itself
+	{5, Write, false}, // the reader has fenced off the earlier writer
+	{5, Read, true},   // which may still read, since there has been no newer write
 	{7, Write, true},
 	{6, Read, false},
-	{0, Write, false}, // no token at all
+	{0, Write, false}, // invalid tokens
 	{-1, Read, false},
 }
 
@@ -44,7 +44,7 @@ func checkSequence(t *testing.T, f func(token int64, access Access) error) {
 	}
 }
 
-// HF-11.4, HF-6.4: a resource refuses what is older than what it has seen.
+// HF-11.4, HF-6.4
 func TestGuard(t *testing.T) {
 	var g Guard
 	checkSequence(t, func(token int64, a Access) error { return g.Check("r", token, a) })
@@ -60,7 +60,7 @@ func TestMarkText(t *testing.T) {
 	}
 	for _, bad := range []string{"7", "a b", "1 2 3"} {
 		if _, err := ParseMark(bad); err == nil {
-			t.Errorf("%q was read", bad)
+			t.Errorf("ParseMark(%q) succeeded, want an error", bad)
 		}
 	}
 }
@@ -69,7 +69,7 @@ type memoryStore struct {
 	mu        sync.Mutex
 	value     string
 	version   int
-	conflicts int // so many puts lose a race
+	conflicts int // number of upcoming puts that lose a race
 }
 
 func (m *memoryStore) Get(context.Context, string) (value, version string, err error) {
@@ -100,7 +100,7 @@ func TestCompareAndSet(t *testing.T) {
 	})
 }
 
-// HF-11.4: the token travels in a header, and an access that is too old is refused.
+// HF-11.4
 func TestHandler(t *testing.T) {
 	var g Guard
 	h := Handler(&g, func(r *http.Request) string { return r.URL.Path },
@@ -132,7 +132,7 @@ func TestHandler(t *testing.T) {
 	}
 }
 
-// HF-11.4: one statement compares and raises the mark, so that nothing can come between.
+// HF-11.4: a single statement compares and updates the mark atomically.
 func TestStatements(t *testing.T) {
 	const want = "INSERT INTO f (resource, seen, written) VALUES ($1, $2, $3) ON CONFLICT (resource) " +
 		"DO UPDATE SET seen = excluded.seen, written = excluded.written WHERE f.seen <= excluded.seen"

@@ -6,13 +6,13 @@ import (
 	"strconv"
 )
 
-// Header carries the token of the lock under which a request is made, in decimal.
+// Header is the HTTP request header that carries the fencing token, in decimal.
 const Header = "Holdfast-Token"
 
-// SetHeader puts a token into the header of a request.
+// SetHeader sets the fencing token of a request.
 func SetHeader(h http.Header, token int64) { h.Set(Header, strconv.FormatInt(token, 10)) }
 
-// FromHeader reads the token of a request.
+// FromHeader returns the fencing token of a request, or an error if it is missing or malformed.
 func FromHeader(h http.Header) (int64, error) {
 	text := h.Get(Header)
 	token, err := strconv.ParseInt(text, 10, 64)
@@ -22,17 +22,19 @@ func FromHeader(h http.Header) (int64, error) {
 	return token, nil
 }
 
-// Checker is what Handler checks with; *Guard is one.
+// Checker checks fencing tokens for [Handler]. [*Guard] implements it.
 type Checker interface {
 	Check(resource string, token int64, access Access) error
 }
 
-// Handler lets requests through whose token is not stale. GET, HEAD and OPTIONS are reads, everything
-// else writes. It answers 428 Precondition Required without a token and 412 Precondition Failed with
-// a stale one. resource names what a request is about.
+// Handler returns middleware that checks fencing tokens (HF-11.4). It responds with 428
+// Precondition Required if the token is missing, and with 412 Precondition Failed if it is stale.
+// GET, HEAD and OPTIONS count as reads, and all other methods as writes. resource maps a request to
+// the name of its resource.
 //
-// It checks when a request begins. One whose sender pauses amid its body may be overtaken by the next holder's: so next must
-// check once more when it writes, and hold a mutex of its own from that check to the end of the write.
+// The check runs when the request starts, so a newer holder can overtake a client that pauses while
+// sending its body. next must therefore check again before it writes, and hold a mutex from that
+// check until the write completes.
 func Handler(guard Checker, resource func(*http.Request) string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		token, err := FromHeader(r.Header)

@@ -7,33 +7,33 @@ import (
 	"strings"
 )
 
-// SQL keeps marks in a table of the database that holds the data, so that the check and the write
-// are one transaction: check first, with the transaction that then writes, and commit both.
+// SQL stores marks in the same database as the protected data, so that the check and the write can
+// share a transaction:
 //
 //	tx, err := db.BeginTx(ctx, nil)
 //	err = guard.Check(ctx, tx, "accounts/7", h.Token(), fence.Write)
 //	_, err = tx.ExecContext(ctx, `UPDATE accounts SET ...`)
 //	err = tx.Commit()
 //
-// The statements are for SQLite and PostgreSQL. The zero value uses the table holdfast_fence and
-// question marks.
+// The statements use the syntax of SQLite and PostgreSQL. The zero value is ready to use with
+// SQLite.
 type SQL struct {
-	Table   string // holdfast_fence unless given; a name from your code, never from a user
-	Dollars bool   // $1, $2 instead of ? (PostgreSQL)
+	Table   string // default: holdfast_fence; not escaped, so never use untrusted input
+	Dollars bool   // use $1-style placeholders instead of ?, as PostgreSQL requires
 }
 
-// Execer is what *sql.DB, *sql.Tx and *sql.Conn have in common here.
+// Execer is implemented by *sql.DB, *sql.Tx and *sql.Conn.
 type Execer interface {
 	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
 }
 
-// CreateTable makes the table if it is not there.
+// CreateTable creates the table of marks if it does not exist.
 func (s SQL) CreateTable(ctx context.Context, db Execer) error {
 	_, err := db.ExecContext(ctx, s.Schema())
 	return err
 }
 
-// Schema is the statement that makes the table, for those who keep their migrations elsewhere.
+// Schema returns the CREATE TABLE statement, for use in a migration.
 func (s SQL) Schema() string {
 	return fmt.Sprintf(`CREATE TABLE IF NOT EXISTS %s (
 	resource TEXT PRIMARY KEY,
@@ -42,11 +42,11 @@ func (s SQL) Schema() string {
 )`, s.table())
 }
 
-// Check admits an access to a resource, or returns a *StaleError. Roll back if it returns an error.
-// It refuses a *sql.DB, with which the check would be committed before the write begins.
+// Check records an access to resource, or returns a [*StaleError] if its token is stale. Roll back
+// tx on any error. Check rejects a *sql.DB, which would commit the check separately from the write.
 func (s SQL) Check(ctx context.Context, tx Execer, resource string, token int64, access Access) error {
 	if _, pool := tx.(*sql.DB); pool {
-		return fmt.Errorf("fence %s: check with the transaction that writes, not with the database", resource)
+		return fmt.Errorf("fence %s: pass the transaction that performs the write, not the *sql.DB", resource)
 	}
 	if token <= 0 {
 		return &StaleError{Resource: resource, Token: token}
@@ -69,8 +69,9 @@ func (s SQL) Check(ctx context.Context, tx Execer, resource string, token int64,
 	return nil
 }
 
-// Statement is the upsert that applies the rule; it changes no row if the access is refused. Its
-// parameters are the resource, the token, and the token again for a write or 0 for a read.
+// Statement returns the upsert that Check executes. It affects no row if the token is stale. Its
+// parameters are the resource, the token, and either the token again (for a write) or 0 (for a
+// read).
 func (s SQL) Statement(access Access) string {
 	t := s.table()
 	insert := fmt.Sprintf("INSERT INTO %s (resource, seen, written) VALUES (%s) ON CONFLICT (resource) ",

@@ -13,8 +13,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 )
 
-// BenchmarkBatching is what batching brings: operations a second of one loop, and of 64 through one client.
-// Both are measured in turns, so that what else the machine does falls on both alike.
+// BenchmarkBatching compares the throughput of 1 and 64 goroutines on one client. The rounds
+// alternate, so that background load affects both equally.
 func BenchmarkBatching(b *testing.B) {
 	const loops, rounds, least = 64, 5, 5.0
 	c, err := holdfast.New(b.Context(), holdfast.Endpoints(holdfasttest.Start(b).URL()))
@@ -22,7 +22,7 @@ func BenchmarkBatching(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer c.Close(context.Background())
-	rate(b, c, loops) // everything is connected
+	rate(b, c, loops) // warm up the connections
 	for b.Loop() {
 		var one, many []float64
 		for range rounds {
@@ -33,14 +33,14 @@ func BenchmarkBatching(b *testing.B) {
 		times := many[rounds/2] / one[rounds/2]
 		b.ReportMetric(one[rounds/2], "operations/s-of-1")
 		b.ReportMetric(many[rounds/2], fmt.Sprintf("operations/s-of-%d", loops))
-		b.ReportMetric(times, "times")
+		b.ReportMetric(times, "speedup")
 		if times < least {
-			b.Errorf("%.1f times as many; at least %.0f are wanted", times, least)
+			b.Errorf("speedup = %.1f, want at least %.0f", times, least)
 		}
 	}
 }
 
-// rate is how many operations a second so many loops do together; acquire and release count one each.
+// rate returns the operations per second of concurrent acquire-release loops. A pair counts as two.
 func rate(b *testing.B, c *holdfast.Client, loops int) float64 {
 	var operations atomic.Int64
 	begun := time.Now()

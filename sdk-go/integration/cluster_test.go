@@ -14,8 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 )
 
-// HF-10.3, HF-11.7: sessions, grants and waits go on over a fail-over, and nobody notices more than
-// a pause.
+// HF-10.3, HF-11.7: sessions, grants and waits survive a leader failover without errors.
 func TestFailOver(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
 	c := client(t, holdfast.Endpoints(cluster.URLs()...))
@@ -74,7 +73,6 @@ func TestFailOver(t *testing.T) {
 	}
 }
 
-// A thousand goroutines of one client.
 func TestMany(t *testing.T) {
 	srv := holdfasttest.Start(t)
 	c := client(t, holdfast.Endpoints(srv.URL()))
@@ -102,7 +100,7 @@ func TestMany(t *testing.T) {
 	wg.Wait()
 }
 
-// Close leaves no goroutine behind.
+// This test must not run in parallel, because it inspects all goroutines of the process.
 func TestNothingIsLeftBehind(t *testing.T) {
 	srv := holdfasttest.Start(t)
 	before := goleak.IgnoreCurrent()
@@ -115,7 +113,7 @@ func TestNothingIsLeftBehind(t *testing.T) {
 	defer cancel()
 	_, err = c.Lock("a").Acquire(ctx)
 	want(t, err, context.DeadlineExceeded)
-	for _, err = range c.WatchLocks(soon(t), "a") { // its connection is in use meanwhile
+	for _, err = range c.WatchLocks(soon(t), "a") { // keeps a connection busy during Close
 		if err := c.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -30,7 +30,7 @@ func client(t *testing.T, opts ...holdfast.Option) *holdfast.Client {
 	return c
 }
 
-// soon is a context for what must not take long.
+// testContext returns a context that times out after 20s.
 func soon(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
@@ -66,7 +66,7 @@ func TestLocks(t *testing.T) {
 	c := client(t, holdfast.Endpoints(srv.URL()), holdfast.WithClientMetadata("integration"))
 	other := client(t, holdfast.Endpoints(srv.URL()))
 
-	t.Run("hand-off in order of arrival, with rising tokens", func(t *testing.T) {
+	t.Run("hand-off with increasing tokens", func(t *testing.T) {
 		h := acquire(t, c.Lock("order/1"))
 		got := make(chan *holdfast.Handle)
 		go func() {
@@ -118,7 +118,7 @@ func TestLocks(t *testing.T) {
 			t.Fatal(err)
 		}
 		if a.Token() <= b.Token() {
-			t.Errorf("a raised conversion brings a new token: %d", a.Token())
+			t.Errorf("the upgrade did not assign a new token: %d", a.Token())
 		}
 		if err := a.Downgrade(soon(t)); err != nil {
 			t.Fatal(err)
@@ -127,7 +127,7 @@ func TestLocks(t *testing.T) {
 		release(t, a)
 	})
 
-	t.Run("several at once, and below", func(t *testing.T) {
+	t.Run("multiple names and hierarchy", func(t *testing.T) {
 		h, err := c.LockAll(soon(t), c.Lock("tree/a"), c.Lock("tree/b").Shared())
 		if err != nil {
 			t.Fatal(err)
@@ -163,7 +163,7 @@ func TestLocks(t *testing.T) {
 		release(t, outer)
 		release(t, inner)
 		if _, ok, _ := other.Lock("again").TryAcquire(soon(t)); ok {
-			t.Fatal("one use is left")
+			t.Fatal("the lock was freed before its last handle was released")
 		}
 		release(t, leased)
 		release(t, acquire(t, other.Lock("again")))
@@ -181,7 +181,7 @@ func TestLocks(t *testing.T) {
 			t.Errorf("granted again after %v", took)
 		}
 		if h.LostReason() != holdfast.LostExpired {
-			t.Errorf("granted again while its holder trusts it: %q", h.LostReason())
+			t.Errorf("the lock was granted again before its holder lost it: %q", h.LostReason())
 		}
 		want(t, h.Check(), holdfast.ErrLost)
 		release(t, next)
@@ -196,7 +196,7 @@ func TestLocks(t *testing.T) {
 		select {
 		case <-h.Lost():
 		case <-soon(t).Done():
-			t.Fatal("its holder was not told")
+			t.Fatal("the holder was not notified")
 		}
 		var lost *holdfast.LostError
 		if !errors.As(h.Err(), &lost) || lost.Reason != holdfast.LostRevoked || lost.Detail != "maintenance" {
@@ -213,14 +213,14 @@ func TestLocks(t *testing.T) {
 		release(t, acquire(t, c.Lock("good")))
 	})
 
-	t.Run("seeing", func(t *testing.T) { testSeeing(t, c, other) })
+	t.Run("reads", func(t *testing.T) { testSeeing(t, c, other) })
 	t.Run("election", func(t *testing.T) { testElection(t, c, other) })
 	t.Run("detached", func(t *testing.T) { testDetached(t, c) })
 	t.Run("detached wait", func(t *testing.T) { testDetachedWait(t, srv.URL(), c) })
 }
 
-// testDeadlock makes two lines of work meet crosswise: on its first run each holds its first lock
-// before either asks for its second.
+// testDeadlock makes two Runs acquire the same two locks in opposite order. A barrier forces a
+// deadlock on the first attempt.
 func testDeadlock(t *testing.T, c, other *holdfast.Client) {
 	before, err := c.Admin().Deadlocks(soon(t), 10)
 	if err != nil {
@@ -236,7 +236,7 @@ func testDeadlock(t *testing.T, c, other *holdfast.Client) {
 			select {
 			case <-holds[1-i]:
 			case <-soon(t).Done():
-				t.Error("the other did not get its first lock")
+				t.Error("the other Run did not acquire its first lock")
 			}
 		})
 		wg.Go(func() {
@@ -292,7 +292,7 @@ func testSeeing(t *testing.T, c, other *holdfast.Client) {
 			names++
 		}
 	}
-	if names != 2 { // seen, by its implied claim, and seen/1
+	if names != 2 { // "seen/1", and "seen" for its intention lock
 		t.Errorf("%d locks", names)
 	}
 	sessions := 0
@@ -407,7 +407,7 @@ func (w *wires) cut() {
 	w.conns = nil
 }
 
-// testDetachedWait breaks the connection over which a wait goes (HF-4.12).
+// testDetachedWait breaks the connection of a waiting detached acquire (HF-4.12).
 func testDetachedWait(t *testing.T, url string, c *holdfast.Client) {
 	h := acquire(t, c.Lock("alone"))
 	w := &wires{}
@@ -420,7 +420,7 @@ func testDetachedWait(t *testing.T, url string, c *holdfast.Client) {
 		}
 		got <- d
 	}()
-	var waits uint64 // the session of who waits
+	var waits uint64
 	another := func() bool {
 		info, err := c.GetLock(soon(t), "alone")
 		if err != nil {
@@ -446,7 +446,7 @@ func testDetachedWait(t *testing.T, url string, c *holdfast.Client) {
 	}
 }
 
-// waiters is how many wait for a name.
+// waiters returns the length of the lock's wait queue.
 func waiters(t *testing.T, c *holdfast.Client, name string) int {
 	t.Helper()
 	info, err := c.GetLock(soon(t), name)
@@ -456,12 +456,12 @@ func waiters(t *testing.T, c *holdfast.Client, name string) int {
 	return info.WaitersTotal
 }
 
-// waitFor waits until a condition holds; each look is a call that goes through the log.
+// waitFor polls ok until it returns true. It does not sleep, because most conditions make an RPC.
 func waitFor(t *testing.T, ok func() bool) {
 	t.Helper()
 	for ctx := soon(t); !ok(); {
 		if ctx.Err() != nil {
-			t.Fatal("it did not come to that in time")
+			t.Fatal("timed out waiting for the condition")
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 )
 
-// HF-1.1, HF-1.2: the server judges, and the SDK hands names on as they are.
+// HF-1.1, HF-1.2: the SDK passes names through unchanged, and the server validates them.
 func TestNameVectors(t *testing.T) {
 	data, err := os.ReadFile("../../conformance/vectors/names.json")
 	if err != nil {

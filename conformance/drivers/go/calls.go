@@ -17,7 +17,7 @@ import (
 
 const unsupported = "UNSUPPORTED"
 
-// answer carries out one command.
+// execute runs one command and returns its result.
 func (t *driver) answer(ctx context.Context, c *pb.Command) *pb.Result {
 	switch a := c.GetAction().(type) {
 	case *pb.Command_Hello:
@@ -82,12 +82,12 @@ func (t *driver) proceed(command uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	select {
-	case t.steps[command] <- struct{}{}: // blocks for ever, so is not chosen, if there is no such Run
+	case t.steps[command] <- struct{}{}: // a nil channel, and thus skipped, for an unknown command
 	default:
 	}
 }
 
-// withHandle calls f and tells the handle as it is then.
+// withHandle calls f on the named handle, and adds the handle's state afterwards to the result.
 func (t *driver) withHandle(name string, f func(*held) error) *pb.Result {
 	t.mu.Lock()
 	h := t.handles[name]
@@ -292,7 +292,8 @@ func convert(ctx context.Context, h *held, c *pb.Convert) error {
 	return h.Convert(ctx, c.GetName(), mode, options(&pb.Acquire{WaitMs: c.WaitMs, Priority: c.Priority})...)
 }
 
-// run acquires one lock after the other within Run, and lets others in between in its first attempt.
+// run acquires the claims in order inside Client.Run. In the first attempt it pauses after the
+// first lock until the runner sends Proceed, so that a scenario can set up a deadlock.
 func (t *driver) run(ctx context.Context, id uint64, a *pb.Run) *pb.Result {
 	c := t.client(a.GetClient())
 	attempts := uint32(0)
@@ -333,7 +334,7 @@ func (t *driver) extra(x *pb.Extra) *pb.Result {
 	return r
 }
 
-// result is how a call ended.
+// result converts the error of an SDK call, which may be nil, to a protocol result.
 func result(err error) *pb.Result {
 	if err == nil {
 		return &pb.Result{}
@@ -365,7 +366,7 @@ func result(err error) *pb.Result {
 	return r
 }
 
-// row makes a row of cell names and values.
+// row builds a row from alternating names and values, omitting zero values.
 func row(cells ...any) *pb.Row {
 	r := &pb.Row{Cells: map[string]string{}}
 	for i := 0; i < len(cells); i += 2 {

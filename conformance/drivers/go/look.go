@@ -9,7 +9,7 @@ import (
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
-// look reads something of the service.
+// read performs the read that l describes and returns the result as rows.
 func look(ctx context.Context, c *holdfast.Client, l *pb.Look) ([]*pb.Row, error) {
 	var opts []holdfast.ReadOption
 	if l.GetStale() {
@@ -99,7 +99,7 @@ func leaderRow(l holdfast.Leader) *pb.Row {
 	return row("what", "leader", "value", l.Value, "token", l.Token, "session", l.SessionID)
 }
 
-// watch pushes events until it is cancelled.
+// watch reports lock events or leaders to the runner until ctx is cancelled.
 func (t *driver) watch(ctx context.Context, id uint64, w *pb.Watch) error {
 	c := t.client(w.GetClient())
 	push := func(r *pb.Row) {

@@ -1,5 +1,5 @@
-// Command go is the driver of the Go SDK: it carries out what the conformance runner says, by the
-// public API of the SDK only. See conformance/PROTOCOL.md.
+// Command go is the conformance driver for the Go SDK. It reads commands from the runner on stdin,
+// executes them through the SDK's public API, and reports on stdout. See conformance/PROTOCOL.md.
 package main
 
 import (
@@ -18,7 +18,8 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/fence"
 )
 
-// driver is what the runner has made so far, by its names.
+// driver holds the objects that the runner has created, keyed by the runner's names and command
+// IDs.
 type driver struct {
 	guard fence.Guard
 	wg    sync.WaitGroup
@@ -34,7 +35,7 @@ type driver struct {
 	steps   map[uint64]chan struct{}
 }
 
-// held is a handle with the line of work it was acquired in.
+// namedHandle is a handle and the driver's state for it.
 type held struct {
 	*holdfast.Handle
 	name     string
@@ -43,7 +44,8 @@ type held struct {
 	released bool   // guarded by driver.mu
 }
 
-// line is a line of work: its commands run one after the other, in the scope of the newest handle.
+// worker is the goroutine for one value of Command.line. It runs its commands sequentially, and
+// nests each acquire in its newest held handle.
 type line struct {
 	todo    chan func()
 	handles []*held // guarded by driver.mu
@@ -60,7 +62,7 @@ func main() {
 	}
 }
 
-// serve carries out commands until stdin ends.
+// serve executes commands until EOF.
 func (t *driver) serve(in io.Reader) error {
 	for {
 		c := &pb.Command{}
@@ -89,7 +91,7 @@ func (t *driver) serve(in io.Reader) error {
 	}
 }
 
-// lineOf finds a line of work, or begins it.
+// workerFor returns the named worker, starting it on first use.
 func (t *driver) lineOf(name string) *line {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -106,7 +108,7 @@ func (t *driver) lineOf(name string) *line {
 	return l
 }
 
-// closeAll is the clean end.
+// closeAll cancels all commands and closes all clients.
 func (t *driver) closeAll() {
 	ctx, stop := context.WithTimeout(context.Background(), 4*time.Second)
 	defer stop()
@@ -122,7 +124,7 @@ func (t *driver) closeAll() {
 	t.mu.Unlock()
 	var wg sync.WaitGroup
 	for _, c := range clients {
-		wg.Go(func() { _ = c.Close(ctx) }) // the session ends by its ttl otherwise
+		wg.Go(func() { _ = c.Close(ctx) }) // on failure, the session expires with its TTL
 	}
 	wg.Wait()
 }
@@ -131,7 +133,7 @@ func (t *driver) say(r *pb.Report) {
 	t.out.Lock()
 	defer t.out.Unlock()
 	if err := wire.Write(os.Stdout, r); err != nil {
-		os.Exit(1) // the runner has gone
+		os.Exit(1) // the runner has exited
 	}
 }
 
@@ -139,7 +141,7 @@ func (t *driver) push(e *pb.Event) {
 	t.say(&pb.Report{Report: &pb.Report_Event{Event: e}})
 }
 
-// follow pushes what happens to a handle. A release ends the context, but is no loss.
+// watchHandle reports when h becomes at risk, when it is lost, and when a loss cancels its context.
 func (t *driver) follow(h *held) {
 	risk := h.AtRisk()
 	go func() {
@@ -161,7 +163,8 @@ func (t *driver) follow(h *held) {
 	})
 }
 
-// within is the context for a new acquire in a line: that of its parent, or of the line's newest handle that is held, if any.
+// acquireContext nests ctx in the parent handle if one is named, and otherwise in the worker's
+// newest held handle, if any.
 func (t *driver) within(ctx context.Context, name, parent string) (context.Context, context.CancelFunc) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

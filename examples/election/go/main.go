@@ -1,4 +1,4 @@
-// Election lets three candidates lead one after the other, while an observer watches.
+// Election runs three candidates that lead in turn, and an observer that reports each leader.
 //
 //	go run ./election/go              against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
 package main
@@ -35,7 +35,7 @@ func run(ctx context.Context, endpoints []string, out io.Writer) error {
 	}
 	defer c.Close(ctx)
 
-	// Each leader goes on leading until the observer has seen it.
+	// Each leader resigns once the observer has seen it.
 	seen := make(map[string]chan struct{})
 	for i := range candidates {
 		seen[fmt.Sprintf("candidate-%d", i)] = make(chan struct{})
@@ -68,7 +68,7 @@ func run(ctx context.Context, endpoints []string, out io.Writer) error {
 	return nil
 }
 
-// campaign waits until it leads, does the leader's work within the handle's context, and resigns.
+// campaign waits to be elected, leads until done is closed or leadership is lost, and resigns.
 func campaign(ctx context.Context, endpoints []string, name string, done <-chan struct{}) error {
 	c, err := holdfast.New(ctx, holdfast.Endpoints(endpoints...))
 	if err != nil {

@@ -1,6 +1,5 @@
-// Fencing writes to a SQL database under a lock, and shows what the token is for: a worker that was
-// paused while it held the lock wakes up after somebody else got it, and its write is refused by the
-// database.
+// Fencing shows how a fencing token protects a SQL database. A worker pauses, loses its lock to
+// another worker and then tries to write. The database rejects the write.
 //
 //	go run ./fencing/go               against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
 package main
@@ -51,7 +50,7 @@ func run(ctx context.Context, endpoints []string, out io.Writer) error {
 	}
 	defer brisk.Close(ctx)
 
-	// A short lease stands for a pause that outlasts a session: the lock ends while its holder sleeps.
+	// The short lease simulates a pause that is longer than the session TTL.
 	paused, err := sleepy.Lock(resource).Acquire(ctx, holdfast.WithLease(300*time.Millisecond))
 	if err != nil {
 		return err
@@ -68,11 +67,11 @@ func run(ctx context.Context, endpoints []string, out io.Writer) error {
 	}
 	fmt.Fprintln(out, "brisk got the lock, and deposits 100")
 
-	// Sleepy wakes up. It does not look at paused.Check(), as a program that is in the middle of a
-	// write cannot; the database looks at the token.
+	// The first worker resumes in the middle of its write, too late to call Check. Only the token
+	// can stop it now.
 	err = deposit(ctx, db, paused.Token(), 999)
 	if !errors.Is(err, fence.ErrStale) {
-		return fmt.Errorf("a stale write went through: %w", err)
+		return fmt.Errorf("the stale write was not rejected: %w", err)
 	}
 	fmt.Fprintln(out, "sleepy wakes up and deposits 999: refused, its token is stale")
 
@@ -101,7 +100,7 @@ func deposit(ctx context.Context, db *sql.DB, token int64, amount int) error {
 	return tx.Commit()
 }
 
-// openDatabase makes a SQLite database in a directory of its own.
+// openDatabase creates a SQLite database in a temporary directory.
 func openDatabase(ctx context.Context) (db *sql.DB, remove func(), err error) {
 	dir, err := os.MkdirTemp("", "holdfast-fencing-")
 	if err != nil {

@@ -30,7 +30,7 @@ func run(ctx context.Context, endpoints []string, out io.Writer) error {
 	}
 	defer c.Close(ctx)
 
-	// Two files of one project do not disturb each other: all at once or not at all.
+	// LockAll acquires both files atomically.
 	files, err := c.LockAll(ctx, c.Lock("projects/7/a.txt"), c.Lock("projects/7/b.txt"))
 	if err != nil {
 		return err
@@ -71,7 +71,7 @@ func run(ctx context.Context, endpoints []string, out io.Writer) error {
 
 func expectHeld(_ *holdfast.Handle, ok bool, err error) error {
 	if ok {
-		return errors.New("it should be held")
+		return errors.New("acquired a lock that should have been blocked")
 	}
 	return err
 }

@@ -1,4 +1,4 @@
-// Quickstart holds a lock while it works, and gives it back.
+// Quickstart acquires a lock, does some work and releases the lock.
 //
 //	go run ./quickstart/go            against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
 package main
@@ -39,8 +39,8 @@ func run(ctx context.Context, endpoints []string, out io.Writer) error {
 	return work(h.Context(), h.Token(), out)
 }
 
-// work stops when its context ends, which it does if the lock is lost, and hands the token to
-// whatever it writes to: see the fencing example.
+// work stands in for the critical section. ctx is cancelled if the lock is lost. Real code would
+// send token with each write; see the fencing example.
 func work(ctx context.Context, token int64, out io.Writer) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)

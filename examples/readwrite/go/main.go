@@ -1,4 +1,4 @@
-// Readwrite shares a lock between readers and keeps writers alone.
+// Readwrite shows shared and exclusive locks, and conversions between them.
 //
 //	go run ./readwrite/go             against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
 package main
@@ -41,7 +41,7 @@ func run(ctx context.Context, endpoints []string, out io.Writer) error {
 	fmt.Fprintln(out, "two readers hold it together")
 
 	if _, ok, err := catalog.TryAcquire(ctx); err != nil || ok {
-		return fmt.Errorf("a writer beside readers: %t, %w", ok, err)
+		return fmt.Errorf("expected the readers to block the writer: acquired = %t, err = %w", ok, err)
 	}
 	fmt.Fprintln(out, "a writer has to wait")
 

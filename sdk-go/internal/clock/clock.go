@@ -1,3 +1,5 @@
+// Package clock provides a monotonic clock that accounts for system suspend. Go's monotonic clock
+// may stop while the machine is suspended, but a lease on the server keeps running (HF-11.2).
 package clock
 
 import (
@@ -6,19 +8,20 @@ import (
 	"time"
 )
 
-// clock tells time elapsed since some fixed instant, suspend included. Deadlines are judged by it.
+// Clock reports the time elapsed since an arbitrary fixed instant, including time spent suspended.
+// Implementations are safe for concurrent use.
 type Clock interface{ Now() time.Duration }
 
-// suspendJump is how far leapClock jumps when it suspects a suspend: past every session, lease and
-// longest hold that there can be.
+// suspendJump is how far fallbackClock jumps after a suspend. It exceeds every TTL, lease and
+// maximum hold time.
 const suspendJump = 31 * 24 * time.Hour
 
-// maxDrift is more than a wall clock that is being corrected gains in a minute.
+// maxDrift is an upper bound on what NTP slewing adds to the wall clock in a minute.
 const maxDrift = 100 * time.Millisecond
 
-// fallbackClock is for systems without a clock that runs during suspend. It follows the monotonic clock;
-// if the wall clock has run more than a second ahead of that, the machine may have slept for any
-// length of time, so it leaps ahead and whatever was held counts as lost (HF-11.2).
+// fallbackClock is for systems without CLOCK_BOOTTIME. It follows the monotonic clock. If the wall
+// clock gains more than a second on it, the machine may have been suspended for an unknown time, so
+// the clock jumps past every deadline and all locks are lost.
 type fallbackClock struct {
 	monotonic func() time.Duration
 	wall      func() time.Time
@@ -42,8 +45,8 @@ func (c *fallbackClock) Now() time.Duration {
 	case ahead > time.Second:
 		c.jumped += suspendJump
 		c.lastMono, c.lastWall = mono, wall
-	case ahead < 0, // the wall clock was set back, or runs slowly: measure from here
-		ahead < maxDrift && mono-c.lastMono > time.Minute: // or quickly, which adds up
+	case ahead < 0, // the wall clock was set back or runs slow
+		ahead < maxDrift && mono-c.lastMono > time.Minute: // do not let drift accumulate
 		c.lastMono, c.lastWall = mono, wall
 	}
 	return mono + c.jumped

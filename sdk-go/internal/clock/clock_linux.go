@@ -7,18 +7,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// System is CLOCK_BOOTTIME, which runs while the machine is suspended.
+// System follows CLOCK_BOOTTIME, which keeps running during suspend.
 var System Clock = &bootClock{start: time.Now()}
 
-// bootClock asks the kernel for CLOCK_BOOTTIME only when it may have run ahead of the monotonic clock: that is a
-// system call, and Check should cost next to nothing. It does so when the machine was suspended, and the wall clock
-// runs ahead too then. Setting the wall clock looks the same, so the kernel is asked.
+// bootClock computes CLOCK_BOOTTIME as the monotonic clock plus a cached offset, which saves a
+// system call in every Handle.Check. The offset changes only during suspend, when the wall clock
+// also gains on the monotonic clock. It is therefore measured again whenever the wall clock's
+// offset changes.
 type bootClock struct {
 	start   time.Time
 	offsets atomic.Pointer[offsets]
 }
 
-// offsets is by how much other clocks are ahead of the monotonic one.
+// offsets holds how far the wall clock and CLOCK_BOOTTIME are ahead of the monotonic clock.
 type offsets struct{ wall, boot time.Duration }
 
 func (c *bootClock) Now() time.Duration {
@@ -32,21 +33,22 @@ func (c *bootClock) Now() time.Duration {
 	return mono + cached.boot
 }
 
-// read gives the monotonic clock, and by how much the wall clock is ahead of it.
+// read returns the monotonic time and the wall clock's offset from it.
 func (c *bootClock) read() (mono, wall time.Duration) {
 	now := time.Now()
 	mono = now.Sub(c.start)
 	return mono, time.Duration(now.UnixNano()) - mono
 }
 
-// measureOffsets reads all clocks at the same time, as nearly as that can be.
+// measureOffsets reads all three clocks, and repeats until the readings are within 1ms of each
+// other.
 func (c *bootClock) measureOffsets() *offsets {
 	const tolerance = time.Millisecond
 	for {
 		var ts unix.Timespec
 		mono, wall := c.read()
 		if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts); err != nil {
-			panic("holdfast: no CLOCK_BOOTTIME: " + err.Error()) // Linux has it since 2.6.39
+			panic("holdfast: no CLOCK_BOOTTIME: " + err.Error()) // available since Linux 2.6.39
 		}
 		later, wallLater := c.read()
 		if later-mono < tolerance && (wallLater-wall).Abs() < tolerance {

@@ -7,8 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// HF-11.2: time in which the machine was suspended counts. Afterwards the wall clock is further ahead of the
-// monotonic one than it was.
+// HF-11.2. The test simulates a suspend by making the cached offsets an hour too small.
 func TestBootClockCountsASuspend(t *testing.T) {
 	c := &bootClock{start: time.Now()}
 	c.Now()
@@ -20,6 +19,6 @@ func TestBootClockCountsASuspend(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, kernel := c.Now(), time.Duration(ts.Nano()); got < kernel-time.Millisecond || got > kernel+time.Minute {
-		t.Errorf("the clock says %v, the kernel %v", got, kernel)
+		t.Errorf("Now() = %v, CLOCK_BOOTTIME = %v", got, kernel)
 	}
 }

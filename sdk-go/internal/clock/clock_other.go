@@ -6,7 +6,7 @@ import "time"
 
 var processStart = time.Now()
 
-// System follows the monotonic clock and takes a wall clock that runs ahead for a suspend.
+// System follows the monotonic clock, and treats a forward jump of the wall clock as a suspend.
 var System Clock = newLeapClock(
 	func() time.Duration { return time.Since(processStart) },
 	func() time.Time { return time.Now().Round(0) })

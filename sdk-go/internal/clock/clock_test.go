@@ -13,8 +13,7 @@ func TestSystemClockRuns(t *testing.T) {
 	}
 }
 
-// HF-11.2: where no clock runs during suspend, a wall clock that ran more than 1 s ahead of the
-// monotonic one means lost.
+// HF-11.2
 func TestFallbackClock(t *testing.T) {
 	mono, wall := time.Hour, time.Unix(1_000_000, 0)
 	c := newFallbackClock(func() time.Duration { return mono }, func() time.Time { return wall })
@@ -28,13 +27,13 @@ func TestFallbackClock(t *testing.T) {
 		m, w, want time.Duration
 		name       string
 	}{
-		{time.Minute, time.Minute, time.Minute, "both run"},
-		{time.Minute, time.Minute + 900*time.Millisecond, time.Minute, "the wall clock runs ahead a little"},
-		{0, 200 * time.Millisecond, suspendJump, "and a little more"},
-		{time.Minute, time.Minute, time.Minute, "both run again"},
+		{time.Minute, time.Minute, time.Minute, "both clocks advance"},
+		{time.Minute, time.Minute + 900*time.Millisecond, time.Minute, "wall clock gains less than 1s"},
+		{0, 200 * time.Millisecond, suspendJump, "accumulated gain exceeds 1s"},
+		{time.Minute, time.Minute, time.Minute, "both clocks advance after the jump"},
 		{time.Second, -time.Hour, time.Second, "the wall clock is set back"},
-		{time.Second, time.Second + 500*time.Millisecond, time.Second, "which is forgotten"},
-		{time.Second, 8 * time.Hour, suspendJump + time.Second, "the machine slept"},
+		{time.Second, time.Second + 500*time.Millisecond, time.Second, "gain is measured from the new wall time"},
+		{time.Second, 8 * time.Hour, suspendJump + time.Second, "suspend"},
 	} {
 		if got := run(s.m, s.w); got != s.want {
 			t.Errorf("%s: %v, want %v", s.name, got, s.want)
