@@ -3,7 +3,6 @@ package holdfast
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -141,22 +140,6 @@ func (a *Admin) StatusOf(ctx context.Context, endpoint string) (*Status, error) 
 
 func getStatus(ctx context.Context, svc *transport.Services) (*v1.GetStatusResponse, error) {
 	return svc.Cluster().GetStatus(ctx, &v1.GetStatusRequest{})
-}
-
-func statusFromProto(s *v1.GetStatusResponse) *Status {
-	return &Status{ClusterID: s.GetCluster().GetClusterId(), Epoch: s.GetCluster().GetEpoch(),
-		NodeID: s.GetNodeId(), LeaderID: s.GetLeaderId(), Term: s.GetTerm(),
-		Members: mapSlice(s.GetMembers(), memberFromProto), Stamp: stampFromProto(s.GetStamp()),
-		StateHash: s.GetStateHash(), SemanticsVersion: int(s.GetSemanticsVersion()),
-		Sessions: s.GetSessions(), Grants: s.GetGrants(), Waiting: s.GetWaiting(),
-		ServerVersion: s.GetServerVersion(), Uptime: s.GetUptime().AsDuration(),
-		Healthy: s.GetHealthy()}
-}
-
-func memberFromProto(m *v1.Member) Member {
-	return Member{NodeID: m.GetNodeId(), PeerAddress: m.GetPeerAddress(), ClientURL: m.GetClientUrl(),
-		Role:      Role(strings.ToLower(strings.TrimPrefix(m.GetRole().String(), "MEMBER_ROLE_"))),
-		Reachable: m.GetReachable(), AppliedIndex: m.GetAppliedIndex()}
 }
 
 // AddMember adds a running node to the cluster. The node joins as a learner and becomes a voter

@@ -15,7 +15,7 @@ func TestEndpointsOfDifferentClusters(t *testing.T) {
 		foreign.clusterID = "c2"
 		foreign.serve("n2")
 		f.hosts["n2"] = foreign.hosts["n2"]
-		f.inject(func(k fakeCall) fault { return fault{hang: k.host == "n3"} })
+		f.inject(func(call fakeCall) fault { return fault{hang: call.host == "n3"} })
 		c := f.client([]string{"n1", "n2", "n3"})
 		defer f.stop(c)
 

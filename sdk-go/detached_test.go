@@ -19,8 +19,8 @@ func acquireDetachedAsync(ctx context.Context, c *Client, opts ...AcquireOption)
 
 // disconnectAcquires breaks the connections of the first calls of Acquire, each after a second.
 func disconnectAcquires(f *fakeCluster, calls int) {
-	f.inject(func(k fakeCall) fault {
-		if k.method == "Acquire" && k.n <= calls {
+	f.inject(func(call fakeCall) fault {
+		if call.method == "Acquire" && call.n <= calls {
 			return fault{disconnectAfter: time.Second}
 		}
 		return fault{}
@@ -81,7 +81,7 @@ func TestDetachedWaitEndsWithItsContext(t *testing.T) {
 }
 
 // The caller's nonce identifies a single request, so the client cannot queue again.
-func TestCallersNonceIsOneRequest(t *testing.T) {
+func TestDetachedWaitWithNonceIsNotRequeued(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		disconnectAcquires(f, 1)
@@ -90,13 +90,13 @@ func TestCallersNonceIsOneRequest(t *testing.T) {
 }
 
 // HF-7.1
-func TestDetachedReleaseCountsOnce(t *testing.T) {
+func TestDetachedReleaseIsIdempotent(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		d := must[*Detached](t)(c.AcquireDetached(t.Context(), c.Lock("a")))
 		f.mu.Lock()
 		f.grants[d.ID].depth = 2
 		f.mu.Unlock()
-		f.inject(func(k fakeCall) fault { return fault{dropResponse: k.method == "Release" && k.n%2 == 1} })
+		f.inject(func(call fakeCall) fault { return fault{dropResponse: call.method == "Release" && call.n%2 == 1} })
 		for _, want := range []int{1, 0} {
 			depth, err := c.ReleaseDetached(t.Context(), d.Ref())
 			if err != nil || depth != want {

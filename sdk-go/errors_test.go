@@ -47,7 +47,7 @@ func TestEveryReasonHasASentinel(t *testing.T) {
 	}
 }
 
-func TestEveryEndReasonIsALoss(t *testing.T) {
+func TestEveryEndReasonMapsToLostReason(t *testing.T) {
 	want := map[string]LostReason{
 		"RELEASED": LostClosed, "CLOSED": LostClosed, "ABANDONED": LostExpired,
 		"SESSION_EXPIRED": LostExpired, "LEASE_EXPIRED": LostExpired, "MAX_HOLD_REACHED": LostExpired,
@@ -87,7 +87,7 @@ func TestErrorsWithoutDetail(t *testing.T) {
 	}
 }
 
-func TestUnavailableIsAllOfItsKind(t *testing.T) {
+func TestErrUnavailableMatchesSpecificReasons(t *testing.T) {
 	for _, r := range []Reason{ReasonNotLeader, ReasonNoQuorum, ReasonOutcomeUnknown,
 		ReasonShuttingDown, ReasonCircuitOpen} {
 		if !errors.Is(&Error{Reason: r}, ErrUnavailable) {
@@ -110,31 +110,6 @@ func TestErrorText(t *testing.T) {
 	l := &LostError{Name: "a", Token: 7, Reason: LostRevoked, Detail: "maintenance"}
 	if got, want := l.Error(), "a (token 7) was lost: revoked: maintenance"; got != want {
 		t.Errorf("%q", got)
-	}
-}
-
-func TestModes(t *testing.T) {
-	for m := Exclusive; m <= SharedIntentionExclusive; m++ {
-		for _, text := range []string{m.String(), m.Short()} {
-			if got, err := ParseMode(text); got != m || err != nil {
-				t.Errorf("%q: %v, %v", text, got, err)
-			}
-		}
-		if modeFromProto(modeToProto(m)) != m {
-			t.Errorf("%v does not round-trip through protobuf", m)
-		}
-	}
-	_, err := ParseMode("Q")
-	wantErr(t, err, ErrInvalidMode)
-
-	// HF-3.1: a 1 means that the row's mode covers the column's mode.
-	order := []Mode{IntentionShared, IntentionExclusive, Shared, SharedIntentionExclusive, Exclusive}
-	for i, row := range []string{"10000", "11000", "10100", "11110", "11111"} {
-		for j, m := range order {
-			if got := order[i].covers(m); got != (row[j] == '1') {
-				t.Errorf("%v covers %v: %v", order[i], m, got)
-			}
-		}
 	}
 }
 

@@ -283,20 +283,6 @@ func (f *fakeCluster) delay(d time.Duration) {
 	}
 }
 
-// wireError returns a Connect error with e as its detail, as the real server does.
-func wireError(code connect.Code, e *v1.Error) error {
-	ce := connect.NewError(code, errors.New(e.GetMessage()))
-	if d, err := connect.NewErrorDetail(e); err == nil {
-		ce.AddDetail(d)
-	}
-	return ce
-}
-
-func notLeader(leader string) error {
-	return wireError(connect.CodeUnavailable, &v1.Error{
-		Reason: v1.ErrorReason_ERROR_REASON_NOT_LEADER, Leader: leader, Message: "not the leader"})
-}
-
 func (f *fakeCluster) now() int64 { return 1_000_000 + time.Since(f.start).Milliseconds() }
 func (f *fakeCluster) ref() *v1.ClusterRef {
 	return &v1.ClusterRef{ClusterId: f.clusterID, Epoch: f.epoch, Leader: f.leader}
@@ -360,14 +346,6 @@ func (f *fakeCluster) endGrant(id int64, reason v1.EndReason, detail string) {
 	f.emit(g.session, &v1.EventsResponse{Kind: v1.SessionEventKind_SESSION_EVENT_KIND_LOST,
 		Grant: &v1.Grant{Id: id, Token: g.token}, Ended: reason, Detail: detail})
 	f.grantNext()
-}
-
-// revoke ends a grant as an operator would.
-func (f *fakeCluster) revoke(id int64, detail string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.advance()
-	f.endGrant(id, v1.EndReason_END_REASON_REVOKED, detail)
 }
 
 func (f *fakeCluster) emit(session uint64, e *v1.EventsResponse) {
@@ -494,12 +472,4 @@ func (f *fakeCluster) Events(ctx context.Context, r *v1.EventsRequest, out *conn
 			return ctx.Err()
 		}
 	}
-}
-
-// breakStreams fails all open event streams with CodeUnavailable.
-func (f *fakeCluster) breakStreams() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	close(f.breaks)
-	f.breaks = make(chan struct{})
 }

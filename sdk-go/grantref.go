@@ -6,6 +6,12 @@ import (
 	"strings"
 )
 
+// GrantRef identifies a grant and the session that holds it. See Handle.Ref and Detached.Ref.
+type GrantRef struct {
+	SessionID uint64
+	GrantID   int64
+}
+
 // String returns the reference as GRANT-SESSION, the form that all SDKs and the CLI accept (HF-5.3).
 func (r GrantRef) String() string { return fmt.Sprintf("%d-%d", r.GrantID, r.SessionID) }
 

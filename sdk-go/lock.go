@@ -9,8 +9,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"google.golang.org/protobuf/types/known/durationpb"
-
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
@@ -284,13 +282,6 @@ func serverWaitLimit(ctx context.Context, cfg *acquireConfig) time.Duration {
 		return min(time.Until(deadline), maxWaitLimit-time.Second) + time.Second
 	}
 	return maxWaitLimit
-}
-
-func durationToProto(d time.Duration) *durationpb.Duration {
-	if d == 0 {
-		return nil
-	}
-	return durationpb.New(d)
 }
 
 // clampInt32 saturates n, so that an out-of-range priority cannot wrap around to a valid one.

@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -33,12 +32,12 @@ var acquireOptions = map[string]struct {
 	"without reentry": {WithoutReentry(), &v1.AcquireRequest{}},
 	"parents": {WithParents(GrantRef{SessionID: 3, GrantID: 4}),
 		&v1.AcquireRequest{Parents: []*v1.GrantRef{{SessionId: 3, GrantId: 4}}}},
-	"metadata": {WithMetadata("who"), &v1.AcquireRequest{Metadata: "who"}},
+	"metadata": {WithMetadata("worker-1"), &v1.AcquireRequest{Metadata: "worker-1"}},
 }
 
 func seconds(n int64) *durationpb.Duration { return &durationpb.Duration{Seconds: n} }
 
-func TestAcquireOptionsReachTheFieldTheyName(t *testing.T) {
+func TestAcquireOptionsSetRequestFields(t *testing.T) {
 	for name, test := range acquireOptions {
 		t.Run(name, func(t *testing.T) {
 			withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
@@ -57,16 +56,16 @@ func TestAcquireOptionsReachTheFieldTheyName(t *testing.T) {
 				must[*Detached](t)(c.AcquireDetached(t.Context(),
 					c.Lock("a", WithWaitLimit(0), test.opt).Shared(),
 					WithNonce("n-1"), WithDetachedTTL(6*time.Second)))
-				want.Nonce, want.Ttl, want.Namespace = "n-1", seconds(6), "space"
+				want.Nonce, want.Ttl, want.Namespace = "n-1", seconds(6), "team-a"
 				if got := f.acquired[0]; !proto.Equal(got, want) {
 					t.Errorf("got  %v\nwant %v", got, want)
 				}
-			}, WithNamespace("space"))
+			}, WithNamespace("team-a"))
 		})
 	}
 }
 
-func TestConversionsReachTheFieldTheyName(t *testing.T) {
+func TestConvertOptionsSetRequestFields(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.All(c.Lock("a"), c.Lock("b")).Acquire(t.Context()))
 		id := h.GrantID()
@@ -88,7 +87,7 @@ func TestConversionsReachTheFieldTheyName(t *testing.T) {
 			}
 			got := f.lastOperation().GetConvert()
 			if got.GetRequestId() == 0 {
-				t.Error("no request id")
+				t.Error("no request ID")
 			}
 			got.RequestId = 0
 			if !proto.Equal(got, test.want) {
@@ -98,7 +97,7 @@ func TestConversionsReachTheFieldTheyName(t *testing.T) {
 	})
 }
 
-func TestSessionOptionsReachTheFieldTheyName(t *testing.T) {
+func TestSessionOptionsSetRequestFields(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		must[uint64](t)(c.SessionID(t.Context()))
 		got := f.opened[0]
@@ -106,58 +105,11 @@ func TestSessionOptionsReachTheFieldTheyName(t *testing.T) {
 			t.Error("no nonce")
 		}
 		got.Nonce = ""
-		want := &v1.OpenSessionRequest{Namespace: "space", Ttl: seconds(20), Metadata: "who"}
+		want := &v1.OpenSessionRequest{Namespace: "team-a", Ttl: seconds(20), Metadata: "worker-1"}
 		if !proto.Equal(got, want) {
 			t.Errorf("got  %v\nwant %v", got, want)
 		}
-	}, WithNamespace("space"), WithTTL(20*time.Second), WithClientMetadata("who"))
-}
-
-// HF-11.3
-func TestReasonsOfALoss(t *testing.T) {
-	for ended, want := range map[v1.EndReason]LostReason{
-		v1.EndReason_END_REASON_REVOKED:          LostRevoked,
-		v1.EndReason_END_REASON_DEADLOCK_VICTIM:  LostVictim,
-		v1.EndReason_END_REASON_LEASE_EXPIRED:    LostExpired,
-		v1.EndReason_END_REASON_MAX_HOLD_REACHED: LostExpired,
-		v1.EndReason_END_REASON_RESTORED:         LostForked,
-	} {
-		t.Run(ended.String(), func(t *testing.T) {
-			withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-				h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-				synctest.Wait()
-				f.mu.Lock()
-				f.advance()
-				f.endGrant(h.GrantID(), ended, "")
-				f.mu.Unlock()
-				<-h.Lost()
-				if h.LostReason() != want {
-					t.Errorf("%v was reported as %q", ended, h.LostReason())
-				}
-			})
-		})
-	}
-}
-
-func TestLeader(t *testing.T) {
-	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		e := c.Election("boss")
-		if _, ok, err := e.Leader(t.Context()); ok || err != nil {
-			t.Fatal(ok, err)
-		}
-		h := must[*Handle](t)(e.Campaign(t.Context(), "one"))
-		got, ok, err := e.Leader(t.Context())
-		if want := (Leader{"one", h.Token(), h.SessionID()}); err != nil || !ok || got != want {
-			t.Fatal(got, ok, err)
-		}
-		if err := e.Resign(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		reader := must[*Handle](t)(c.Lock("boss").Shared().Acquire(t.Context()))
-		if _, ok, err := e.Leader(t.Context()); ok || err != nil {
-			t.Fatal("a shared holder was reported as leader", reader.Token(), err)
-		}
-	})
+	}, WithNamespace("team-a"), WithTTL(20*time.Second), WithClientMetadata("worker-1"))
 }
 
 func TestInvalidAcquireNamesTheField(t *testing.T) {

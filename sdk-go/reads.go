@@ -93,14 +93,6 @@ func paginate[T any](fetch func(token string) ([]T, string, error)) iter.Seq2[T,
 	}
 }
 
-func mapSlice[A, B any](list []A, f func(A) B) []B {
-	out := make([]B, 0, len(list))
-	for _, a := range list {
-		out = append(out, f(a))
-	}
-	return out
-}
-
 // WatchLocks yields the events of the locks at and below prefix. The first event is
 // [EventProgress], which marks the start of the watch. After a disconnect, the watch resumes
 // without missing events.

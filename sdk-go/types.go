@@ -147,12 +147,6 @@ type CycleStep struct {
 	Claim     Claim
 }
 
-// GrantRef identifies a grant and the session that holds it. See Handle.Ref and Detached.Ref.
-type GrantRef struct {
-	SessionID uint64
-	GrantID   int64
-}
-
 // GrantInfo describes a grant.
 type GrantInfo struct {
 	ID        int64

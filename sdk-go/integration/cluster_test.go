@@ -16,6 +16,7 @@ import (
 
 // HF-10.3, HF-11.7: sessions, grants and waits survive a leader failover without errors.
 func TestFailOver(t *testing.T) {
+	t.Parallel()
 	cluster := holdfasttest.StartCluster(t, 3)
 	c := client(t, holdfast.Endpoints(cluster.URLs()...))
 	other := client(t, holdfast.Endpoints(cluster.URLs()...))

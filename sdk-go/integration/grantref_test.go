@@ -10,6 +10,7 @@ import (
 
 // HF-5.3: a wrong reference or namespace does not reach a grant.
 func TestWrongGrantRef(t *testing.T) {
+	t.Parallel()
 	endpoint := holdfast.Endpoints(holdfasttest.Start(t).URL())
 	a := client(t, endpoint, holdfast.WithNamespace("team-a"))
 	b := client(t, endpoint, holdfast.WithNamespace("team-b"))

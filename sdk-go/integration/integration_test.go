@@ -62,6 +62,7 @@ func want(t *testing.T, err, target error) {
 }
 
 func TestLocks(t *testing.T) {
+	t.Parallel()
 	srv := holdfasttest.Start(t)
 	c := client(t, holdfast.Endpoints(srv.URL()), holdfast.WithClientMetadata("integration"))
 	other := client(t, holdfast.Endpoints(srv.URL()))

@@ -42,6 +42,7 @@ func nest(outer, inner section) section {
 
 // HF-11.5
 func TestGoroutinesInOneScopeExcludeEachOther(t *testing.T) {
+	t.Parallel()
 	c := client(t, holdfast.Endpoints(holdfasttest.Start(t).URL()))
 	job, n := c.Lock("job"), c.Lock("n")
 	for name, test := range map[string]struct {
@@ -95,6 +96,7 @@ func tryIn(ctx context.Context, t *testing.T, l *holdfast.Lock, target error, op
 
 // HF-5.4, HF-11.5
 func TestParents(t *testing.T) {
+	t.Parallel()
 	url := holdfasttest.Start(t).URL()
 	c, other := client(t, holdfast.Endpoints(url)), client(t, holdfast.Endpoints(url))
 
@@ -160,6 +162,7 @@ func TestParents(t *testing.T) {
 
 // HF-8.4, HF-11.7
 func TestRunRetriesWhenANestedScopeIsTheVictim(t *testing.T) {
+	t.Parallel()
 	c := client(t, holdfast.Endpoints(holdfasttest.Start(t).URL()))
 	for _, action := range []holdfast.DeadlockAction{holdfast.AbortWait, holdfast.ReleaseOwner} {
 		rival, attempts := make(chan error, 1), 0
@@ -185,6 +188,7 @@ func TestRunRetriesWhenANestedScopeIsTheVictim(t *testing.T) {
 
 // HF-11.5
 func TestNestingBeyondTheLimitIsRejected(t *testing.T) {
+	t.Parallel()
 	lock := client(t, holdfast.Endpoints(holdfasttest.Start(t).URL())).Lock("a", holdfast.WithWaitLimit(0))
 	var recurse func(context.Context, *holdfast.Handle) error
 	recurse = func(ctx context.Context, _ *holdfast.Handle) error { return lock.Do(ctx, recurse) }
@@ -193,6 +197,7 @@ func TestNestingBeyondTheLimitIsRejected(t *testing.T) {
 
 // HF-11.5: one goroutine holds "a" and another waits for "b". A rival that holds "b" can wait for "a".
 func TestConcurrentBlocksInRunAreNotADeadlock(t *testing.T) {
+	t.Parallel()
 	c := client(t, holdfast.Endpoints(holdfasttest.Start(t).URL()))
 	a, b := c.Lock("a"), c.Lock("b")
 	rival, done := acquire(t, b), make(chan error, 1)
@@ -213,6 +218,7 @@ func TestConcurrentBlocksInRunAreNotADeadlock(t *testing.T) {
 
 // HF-11.5, HF-11.7
 func TestRunRetriesDeadlocksOfBlocksAndPlainAcquires(t *testing.T) {
+	t.Parallel()
 	c := client(t, holdfast.Endpoints(holdfasttest.Start(t).URL()))
 	a, b := c.Lock("a"), c.Lock("b")
 	noop := func(context.Context) error { return nil }

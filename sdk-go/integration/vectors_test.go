@@ -13,6 +13,7 @@ import (
 
 // HF-1.1, HF-1.2: the SDK passes names through unchanged, and the server validates them.
 func TestNameVectors(t *testing.T) {
+	t.Parallel()
 	data, err := os.ReadFile("../../conformance/vectors/names.json")
 	if err != nil {
 		t.Fatal(err)

@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 )
 
-func TestPrintsWhatIsExpected(t *testing.T) {
+func TestOutput(t *testing.T) {
 	srv := holdfasttest.Start(t)
 	var out bytes.Buffer
 	if err := run(t.Context(), []string{srv.URL()}, &out); err != nil {
@@ -19,6 +19,6 @@ func TestPrintsWhatIsExpected(t *testing.T) {
 		t.Fatal(err)
 	}
 	if out.String() != string(want) {
-		t.Errorf("it printed\n%s\ninstead of\n%s", out.String(), want)
+		t.Errorf("output:\n%s\nwant:\n%s", out.String(), want)
 	}
 }

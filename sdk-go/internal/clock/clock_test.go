@@ -41,7 +41,7 @@ func TestFallbackClock(t *testing.T) {
 	}
 }
 
-// HF-11.2: corrections of a wall clock add up, and are no suspend.
+// HF-11.2: accumulated NTP corrections must not be mistaken for a suspend.
 func TestFallbackClockIgnoresDrift(t *testing.T) {
 	mono, wall := time.Hour, time.Unix(1_000_000, 0)
 	c := newFallbackClock(func() time.Duration { return mono }, func() time.Time { return wall })
@@ -52,6 +52,6 @@ func TestFallbackClockIgnoresDrift(t *testing.T) {
 		c.Now()
 	}
 	if got := c.Now() - start; got >= suspendJump {
-		t.Errorf("the clock has leapt: %v", got)
+		t.Errorf("the clock jumped by %v", got)
 	}
 }

@@ -1,0 +1,86 @@
+package holdfast
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+)
+
+// Two campaigns must not both lead, even with the same owner and a nested context.
+func TestCampaignIsNotReentrant(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		e := c.Election("scheduler", WithOwner(c.NewOwner()))
+		h := must[*Handle](t)(e.Campaign(t.Context(), "one"))
+		ctx, cancel := context.WithTimeout(h.Context(), time.Second)
+		defer cancel()
+		_, err := e.Campaign(ctx, "two")
+		wantErr(t, err, context.DeadlineExceeded)
+	})
+}
+
+func TestObserveSurvivesOutage(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		e := c.Election("scheduler")
+		must[*Handle](t)(e.Campaign(t.Context(), "one"))
+		outageEnd := time.Now().Add(time.Minute)
+		f.inject(func(call fakeCall) fault {
+			if call.method == "GetLock" && time.Now().Before(outageEnd) {
+				return fault{err: wireError(connect.CodeUnavailable, &v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NO_QUORUM})}
+			}
+			return fault{}
+		})
+		for leader, err := range e.Observe(t.Context()) {
+			if err != nil || leader.Value != "one" {
+				t.Error(leader, err)
+			}
+			return
+		}
+		t.Error("Observe yielded nothing")
+	})
+}
+
+func TestObserveIgnoresEarlierLeaders(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		e := c.Election("scheduler")
+		leaderToken := must[*Handle](t)(e.Campaign(t.Context(), "one")).Token()
+		for _, token := range []int64{leaderToken - 2, leaderToken - 1, leaderToken, leaderToken + 1} {
+			f.watched = append(f.watched, &v1.WatchLocksResponse{
+				Kind: v1.LockEventKind_LOCK_EVENT_KIND_GRANTED, Claims: []*v1.Claim{{Name: "scheduler"}}, Token: token})
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		for leader, err := range e.Observe(ctx) {
+			if err == nil && leader.Token != leaderToken {
+				t.Error(leader)
+			}
+		}
+		if n := f.count("GetLock"); n != 3 {
+			t.Errorf("%d reads, want 3: for the first event, the last event and the heartbeat", n)
+		}
+	})
+}
+
+func TestLeader(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		e := c.Election("scheduler")
+		if _, ok, err := e.Leader(t.Context()); ok || err != nil {
+			t.Fatal(ok, err)
+		}
+		h := must[*Handle](t)(e.Campaign(t.Context(), "one"))
+		got, ok, err := e.Leader(t.Context())
+		if want := (Leader{"one", h.Token(), h.SessionID()}); err != nil || !ok || got != want {
+			t.Fatal(got, ok, err)
+		}
+		if err := e.Resign(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		reader := must[*Handle](t)(c.Lock("scheduler").Shared().Acquire(t.Context()))
+		if _, ok, err := e.Leader(t.Context()); ok || err != nil {
+			t.Fatal("a shared holder was reported as leader", reader.Token(), err)
+		}
+	})
+}

@@ -1,0 +1,271 @@
+package holdfast
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+)
+
+// This file converts between protobuf messages and the types of this package.
+
+var protoModes = [...]v1.Mode{
+	Exclusive:                v1.Mode_MODE_EXCLUSIVE,
+	Shared:                   v1.Mode_MODE_SHARED,
+	IntentionShared:          v1.Mode_MODE_INTENTION_SHARED,
+	IntentionExclusive:       v1.Mode_MODE_INTENTION_EXCLUSIVE,
+	SharedIntentionExclusive: v1.Mode_MODE_SHARED_INTENTION_EXCLUSIVE,
+}
+
+// modeToProto maps an invalid mode to an undefined enum value, which the server rejects.
+func modeToProto(m Mode) v1.Mode {
+	if int(m) < len(protoModes) {
+		return protoModes[m]
+	}
+	return v1.Mode(100 + int32(m))
+}
+
+func modeFromProto(m v1.Mode) Mode {
+	for mode, wire := range protoModes {
+		if wire == m {
+			return Mode(mode)
+		}
+	}
+	return Exclusive
+}
+
+func (b *batch) toProto() *v1.ExecuteRequest {
+	return &v1.ExecuteRequest{SessionId: b.session, Acked: b.acked, Operations: mapSlice(b.ops, (*op).toProto)}
+}
+
+// toProto runs without the session's mutex, and o may be in two batches, so it must not modify o.
+func (o *op) toProto() *v1.Operation {
+	switch o.kind {
+	case opAcquire:
+		req := newAcquireRequest(o.claims, o.cfg, o.wait)
+		req.RequestId, req.Owner = o.id, o.owner.key()
+		return &v1.Operation{Operation: &v1.Operation_Acquire{Acquire: req}}
+	case opRelease:
+		req := &v1.ReleaseRequest{GrantId: o.grant, RequestId: o.id}
+		return &v1.Operation{Operation: &v1.Operation_Release{Release: req}}
+	case opConvert:
+		req := proto.CloneOf(o.convert)
+		req.RequestId = o.id
+		return &v1.Operation{Operation: &v1.Operation_Convert{Convert: req}}
+	case opRenew:
+		req := &v1.RenewRequest{GrantId: o.grant, RequestId: o.id}
+		return &v1.Operation{Operation: &v1.Operation_Renew{Renew: req}}
+	case opCancel:
+		req := &v1.CancelRequest{RequestId: o.target.id}
+		return &v1.Operation{Operation: &v1.Operation_Cancel{Cancel: req}}
+	}
+	panic(fmt.Sprintf("holdfast: unknown operation kind %d", o.kind))
+}
+
+// newAcquireRequest sets the fields that batched and detached acquires have in common.
+func newAcquireRequest(claims []Claim, cfg *acquireConfig, wait time.Duration) *v1.AcquireRequest {
+	req := &v1.AcquireRequest{
+		Wait:       durationToProto(wait),
+		Priority:   cfg.priority,
+		Lease:      durationToProto(cfg.lease),
+		MaxHold:    durationToProto(cfg.maxHold),
+		LockDelay:  durationToProto(cfg.lockDelay),
+		OnDeadlock: deadlockActionToProto(cfg.onDeadlock),
+		Metadata:   cfg.metadata,
+		Parents:    grantRefsToProto(cfg.parents),
+	}
+	if len(claims) == 1 { // the common case needs no nested message
+		req.Name, req.Mode = claims[0].Name, modeToProto(claims[0].Mode)
+	} else {
+		req.Claims = mapSlice(claims, func(c Claim) *v1.Claim { return &v1.Claim{Name: c.Name, Mode: modeToProto(c.Mode)} })
+	}
+	return req
+}
+
+// nameField returns the field path of the name of claims[i] in an AcquireRequest.
+func nameField(claims []Claim, i int) string {
+	if len(claims) == 1 {
+		return "name"
+	}
+	return fmt.Sprintf("claims[%d].name", i)
+}
+
+func claimsFromProto(claims []*v1.Claim) []Claim {
+	out := make([]Claim, 0, len(claims))
+	for _, c := range claims {
+		out = append(out, Claim{Name: c.GetName(), Mode: modeFromProto(c.GetMode())})
+	}
+	return out
+}
+
+func grantRefsToProto(refs []GrantRef) (out []*v1.GrantRef) {
+	for _, r := range refs {
+		out = append(out, &v1.GrantRef{SessionId: r.SessionID, GrantId: r.GrantID})
+	}
+	return out
+}
+
+func deadlockActionToProto(a DeadlockAction) v1.DeadlockAction {
+	switch a {
+	case AbortWait:
+		return v1.DeadlockAction_DEADLOCK_ACTION_UNSPECIFIED
+	case ReleaseOwner:
+		return v1.DeadlockAction_DEADLOCK_ACTION_RELEASE_OWNER
+	}
+	return v1.DeadlockAction(100 + int32(a))
+}
+
+func endReasonFromProto(r v1.EndReason) EndReason {
+	if r == v1.EndReason_END_REASON_UNSPECIFIED {
+		return ""
+	}
+	return EndReason(strings.TrimPrefix(r.String(), "END_REASON_"))
+}
+
+// lostReasonFromProto maps the server's reason for ending a grant or session to a LostReason.
+func lostReasonFromProto(r v1.EndReason) LostReason {
+	switch r {
+	case v1.EndReason_END_REASON_REVOKED:
+		return LostRevoked
+	case v1.EndReason_END_REASON_DEADLOCK_VICTIM:
+		return LostVictim
+	case v1.EndReason_END_REASON_CLOSED, v1.EndReason_END_REASON_RELEASED:
+		return LostClosed
+	case v1.EndReason_END_REASON_RESTORED:
+		return LostForked
+	}
+	return LostExpired
+}
+
+func outcomeFromProto(o v1.Outcome) Reason { return Reason(strings.TrimPrefix(o.String(), "OUTCOME_")) }
+
+func stampFromProto(s *v1.Stamp) Stamp {
+	return Stamp{Index: s.GetIndex(), Offset: s.GetOffset(),
+		Time: time.Duration(s.GetTimeMs()) * time.Millisecond}
+}
+
+func blockersFromProto(blockers []*v1.Blocker) []Blocker {
+	out := make([]Blocker, 0, len(blockers))
+	for _, b := range blockers {
+		out = append(out, blockerFromProto(b))
+	}
+	return out
+}
+
+func blockerFromProto(b *v1.Blocker) Blocker {
+	kind := strings.TrimPrefix(b.GetKind().String(), "BLOCKER_KIND_")
+	return Blocker{Kind: BlockerKind(strings.ToLower(kind)), Name: b.GetName(),
+		Mode: modeFromProto(b.GetMode()), SessionID: b.GetSessionId(), Owner: b.GetOwner(),
+		GrantID: b.GetGrantId(), RequestID: b.GetRequestId()}
+}
+
+func cycleFromProto(c *v1.Cycle) []CycleStep {
+	var out []CycleStep
+	for _, s := range c.GetSteps() {
+		out = append(out, stepFromProto(s))
+	}
+	return out
+}
+
+func stepFromProto(s *v1.CycleStep) CycleStep {
+	return CycleStep{SessionID: s.GetSessionId(), Owner: s.GetOwner(), RequestID: s.GetRequestId(),
+		Claim: Claim{Name: s.GetName(), Mode: modeFromProto(s.GetMode())}}
+}
+
+func grantFromProto(g *v1.Grant) GrantInfo {
+	return GrantInfo{ID: g.GetId(), Token: g.GetToken(), Claims: claimsFromProto(g.GetClaims()),
+		Depth: int(g.GetDepth()), ExpiresIn: g.GetExpiresIn().AsDuration()}
+}
+
+func lockFromProto(l *v1.Lock) LockInfo {
+	out := LockInfo{Name: l.GetName(), HoldersTotal: int(l.GetHoldersTotal()),
+		WaitersTotal: int(l.GetWaitersTotal())}
+	for _, h := range l.GetHolders() {
+		out.Holders = append(out.Holders, HolderInfo{SessionID: h.GetSessionId(), Owner: h.GetOwner(),
+			Mode: modeFromProto(h.GetMode()), Implied: h.GetImplied(), Grant: grantFromProto(h.GetGrant()),
+			Metadata: h.GetMetadata(), SessionMetadata: h.GetSessionMetadata(),
+			Age: h.GetAge().AsDuration(), ParentGrantIDs: h.GetParentGrantIds()})
+	}
+	for _, w := range l.GetWaiters() {
+		out.Waiters = append(out.Waiters, waiterFromProto(w))
+	}
+	for _, g := range l.GetTombstones() {
+		out.Tombstones = append(out.Tombstones, TombstoneInfo{GrantID: g.GetGrantId(), Mode: modeFromProto(g.GetMode()),
+			ExpiresIn: g.GetExpiresIn().AsDuration()})
+	}
+	return out
+}
+
+func waiterFromProto(w *v1.Waiter) WaiterInfo {
+	return WaiterInfo{SessionID: w.GetSessionId(), Owner: w.GetOwner(), RequestID: w.GetRequestId(),
+		Mode: modeFromProto(w.GetMode()), Claims: claimsFromProto(w.GetClaims()), Position: int(w.GetPosition()),
+		Priority: int(w.GetPriority()), Age: w.GetAge().AsDuration(),
+		WaitLeft: w.GetWaitLeft().AsDuration(), Metadata: w.GetMetadata(), Converts: w.GetConverts()}
+}
+
+func sessionFromProto(s *v1.SessionInfo) SessionInfo {
+	return SessionInfo{ID: s.GetSessionId(), Namespace: s.GetNamespace(), Metadata: s.GetMetadata(),
+		TTL: s.GetTtl().AsDuration(), ExpiresIn: s.GetExpiresIn().AsDuration(),
+		Age: s.GetAge().AsDuration(), Grants: int(s.GetGrants()), Waiting: int(s.GetWaiting()),
+		Implicit: s.GetImplicit()}
+}
+
+func lockEventFromProto(e *v1.WatchLocksResponse) LockEvent {
+	out := LockEvent{Kind: LockEventKind(strings.TrimPrefix(e.GetKind().String(), "LOCK_EVENT_KIND_")),
+		Claims: claimsFromProto(e.GetClaims()), SessionID: e.GetSessionId(), Owner: e.GetOwner(),
+		RequestID: e.GetRequestId(), GrantID: e.GetGrantId(), Token: e.GetToken(),
+		Ended: endReasonFromProto(e.GetEnded()), Cycle: cycleFromProto(e.GetCycle()), Detail: e.GetDetail(),
+		Stamp: stampFromProto(e.GetStamp()), Cursor: e.GetCursor(), ParentGrantIDs: e.GetParentGrantIds()}
+	if e.GetOutcome() != v1.Outcome_OUTCOME_UNSPECIFIED {
+		out.Outcome = outcomeFromProto(e.GetOutcome())
+	}
+	return out
+}
+
+func explanationFromProto(r *v1.ExplainWaitResponse) *Explanation {
+	out := &Explanation{Waiting: r.GetWaiting(), Waiter: waiterFromProto(r.GetWaiter()),
+		Stamp: stampFromProto(r.GetStamp())}
+	for _, s := range r.GetSteps() {
+		out.Steps = append(out.Steps, WaitStep{Distance: int(s.GetDistance()),
+			Blocker: blockerFromProto(s.GetBlocker()), Age: s.GetAge().AsDuration(),
+			SessionMetadata:  s.GetSessionMetadata(),
+			SessionExpiresIn: s.GetSessionExpiresIn().AsDuration(),
+			SessionAtRisk:    s.GetSessionAtRisk()})
+	}
+	return out
+}
+
+func statusFromProto(s *v1.GetStatusResponse) *Status {
+	return &Status{ClusterID: s.GetCluster().GetClusterId(), Epoch: s.GetCluster().GetEpoch(),
+		NodeID: s.GetNodeId(), LeaderID: s.GetLeaderId(), Term: s.GetTerm(),
+		Members: mapSlice(s.GetMembers(), memberFromProto), Stamp: stampFromProto(s.GetStamp()),
+		StateHash: s.GetStateHash(), SemanticsVersion: int(s.GetSemanticsVersion()),
+		Sessions: s.GetSessions(), Grants: s.GetGrants(), Waiting: s.GetWaiting(),
+		ServerVersion: s.GetServerVersion(), Uptime: s.GetUptime().AsDuration(),
+		Healthy: s.GetHealthy()}
+}
+
+func memberFromProto(m *v1.Member) Member {
+	return Member{NodeID: m.GetNodeId(), PeerAddress: m.GetPeerAddress(), ClientURL: m.GetClientUrl(),
+		Role:      Role(strings.ToLower(strings.TrimPrefix(m.GetRole().String(), "MEMBER_ROLE_"))),
+		Reachable: m.GetReachable(), AppliedIndex: m.GetAppliedIndex()}
+}
+
+func durationToProto(d time.Duration) *durationpb.Duration {
+	if d == 0 {
+		return nil
+	}
+	return durationpb.New(d)
+}
+
+func mapSlice[A, B any](list []A, f func(A) B) []B {
+	out := make([]B, 0, len(list))
+	for _, a := range list {
+		out = append(out, f(a))
+	}
+	return out
+}

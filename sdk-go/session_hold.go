@@ -1,0 +1,303 @@
+package holdfast
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+)
+
+// hold is the client's record of one grant. A re-entrant acquire creates another Handle for the
+// same hold. The first group of fields is immutable; the others are guarded by session.mu.
+type hold struct {
+	s     *session
+	owner *owner
+	id    int64
+	name  string // label for error messages, from the original claims
+
+	lossCtx       context.Context // cancelled on loss but not on release; created on demand
+	cancelLossCtx context.CancelCauseFunc
+	lostChans     []chan struct{}      // the Lost channels of unreleased handles
+	subscribers   map[*Handle]struct{} // handles whose contexts are cancelled on loss
+	convertPermit chan struct{}        // binary semaphore that serializes conversions; created on demand
+
+	token          int64
+	claims         []Claim
+	claimsAt       Stamp // stamp of the response that reported claims
+	refs           int   // number of unreleased handles
+	depth          int   // number of releases that the server expects; at most refs
+	released       bool  // the last handle was released; the RPC may still be in flight
+	converting     bool
+	reentered      bool  // the server granted a re-entry since the last conversion began
+	heapPos        int32 // 1-based position in session.timed; 0 if absent
+	leaseMS        int64 // this and maxHoldMS are deadlines in cluster time; 0 means none
+	maxHoldMS      int64
+	grantedAt      uint64 // log index
+	unverifiedUpTo uint64 // loss events up to this log index may have been missed; 0 if none
+	lost           *LostError
+	indexed        []Claim // its keys in holdIndex.byName; nil if unindexed
+
+	inheritedFrom []*hold        // parents whose token it shares (HF-5.4)
+	inheritors    map[*hold]bool // held children that share its token
+}
+
+// acquireAlloc combines the objects that an acquire may need into one allocation. owner and hold
+// stay unused if the acquire has an existing owner or re-enters a grant.
+type acquireAlloc struct {
+	owner  owner
+	hold   hold
+	handle Handle
+}
+
+// addGrantLocked records a grant for o. It creates a hold, or adds a reference to an existing one.
+func (s *session) addGrantLocked(o *op, g *v1.Grant, stamp *v1.Stamp) *hold {
+	if h := s.holds[g.GetId()]; h != nil {
+		h.refs++
+		h.depth++
+		h.reentered = true
+		h.updateLocked(g, stamp)
+		return h
+	}
+	h := o.hold
+	h.s, h.owner, h.id, h.name = s, o.owner, g.GetId(), o.label
+	h.claims = o.claims // the response omits the claims if the grant has already ended
+	h.refs, h.depth, h.grantedAt = 1, 1, stamp.GetIndex()
+	h.updateLocked(g, stamp)
+	s.holds[h.id] = h
+	o.owner.holds.add(h)
+	if len(s.earlyLosses) > 0 {
+		if e := s.earlyLosses[h.id]; e != nil {
+			h.markLostLocked(lostReasonFromProto(e.GetEnded()), e.GetDetail())
+		}
+	}
+	if s.pendingReleases[h.id] > 0 && h.lost == nil {
+		s.releasePendingLocked(h.owner, h.id, h.name)
+	}
+	if s.streamStarted && h.grantedAt < s.streamStart && h.lost == nil {
+		s.verifyHoldLocked(h)
+	}
+	return h
+}
+
+// lossContextLocked returns a context that is cancelled when the hold is lost.
+func (h *hold) lossContextLocked() context.Context {
+	if h.lossCtx == nil {
+		h.lossCtx, h.cancelLossCtx = context.WithCancelCause(context.Background())
+		if h.lost != nil {
+			h.cancelLossCtx(h.lost)
+		}
+	}
+	return h.lossCtx
+}
+
+// convertPermitLocked returns the hold's conversion semaphore. Receive to acquire it; send to
+// release it.
+func (h *hold) convertPermitLocked() chan struct{} {
+	if h.convertPermit == nil {
+		h.convertPermit = make(chan struct{}, 1)
+		h.convertPermit <- struct{}{}
+	}
+	return h.convertPermit
+}
+
+// updateLocked merges the state of the grant as of stamp. Concurrent batches can return out of
+// order, so older values never replace newer ones.
+func (h *hold) updateLocked(g *v1.Grant, stamp *v1.Stamp) {
+	if g == nil {
+		return
+	}
+	h.token = max(h.token, g.GetToken())
+	if asOf := stampFromProto(stamp); len(g.GetClaims()) > 0 && !asOf.before(h.claimsAt) {
+		h.claimsAt = asOf
+		if !sameClaims(h.claims, g.GetClaims()) {
+			h.claims = claimsFromProto(g.GetClaims())
+		}
+	}
+	h.leaseMS = max(h.leaseMS, g.GetDeadlines().GetLeaseMs())
+	h.maxHoldMS = max(h.maxHoldMS, g.GetDeadlines().GetMaxHoldMs())
+	h.s.extendDeadlineLocked(g.GetDeadlines())
+	if h.deadlineLocked() > 0 && h.lost == nil && !h.released {
+		h.s.timed.put(h)
+		if h.validUntilLocked() < h.s.nextCheck {
+			h.s.checkTimer.Reset(0)
+		}
+	}
+}
+
+func sameClaims(have []Claim, received []*v1.Claim) bool {
+	return slices.EqualFunc(have, received, func(h Claim, t *v1.Claim) bool {
+		return h.Name == t.GetName() && modeToProto(h.Mode) == t.GetMode()
+	})
+}
+
+// coversLocked reports whether the hold has every one of the claims, in the same or a stronger
+// mode.
+func (h *hold) coversLocked(claims []Claim) bool {
+	for _, want := range claims {
+		covered := false
+		for _, have := range h.claims {
+			covered = covered || have.Name == want.Name && have.Mode.covers(want.Mode)
+		}
+		if !covered {
+			return false
+		}
+	}
+	return true
+}
+
+func (h *hold) hasNameLocked(name string) bool {
+	return slices.ContainsFunc(h.claims, func(c Claim) bool { return c.Name == name })
+}
+
+// validUntilLocked returns the local time at which the session, the lease or the maximum hold time
+// expires, whichever is first.
+func (h *hold) validUntilLocked() time.Duration {
+	if deadline := h.deadlineLocked(); deadline > 0 {
+		return h.s.validUntilLocked(min(deadline, h.s.deadlineMS))
+	}
+	return h.s.validUntilLocked(h.s.deadlineMS)
+}
+
+// deadlineLocked returns the earlier of leaseMS and maxHoldMS, or 0 if neither is set.
+func (h *hold) deadlineLocked() int64 {
+	if h.leaseMS > 0 && h.maxHoldMS > 0 {
+		return min(h.leaseMS, h.maxHoldMS)
+	}
+	return max(h.leaseMS, h.maxHoldMS)
+}
+
+// checkLocked returns a *LostError if the hold is lost. It reads the clock, so it detects expiry
+// even if no timer has fired yet (HF-11.2).
+func (h *hold) checkLocked() error {
+	for _, parent := range h.inheritedFrom {
+		parent.expireLocked()
+	}
+	h.expireLocked()
+	if h.lost != nil {
+		return h.lost
+	}
+	return nil
+}
+
+// expireLocked marks the hold as lost if its own deadline, or that of the session, has passed.
+func (h *hold) expireLocked() {
+	if h.lost == nil && !h.released && h.s.ended == nil {
+		now := h.s.clock.Now()
+		switch {
+		case h.s.validUntilLocked(h.s.deadlineMS) <= now:
+			h.s.markLostLocked(LostExpired, "the session could not be renewed in time", true)
+		case h.validUntilLocked() <= now:
+			h.markLostLocked(LostExpired, "the lease or maximum hold time elapsed")
+		}
+	}
+}
+
+// markLostLocked permanently marks the hold as lost, and notifies its handles and the holds that
+// inherited its token.
+func (h *hold) markLostLocked(reason LostReason, detail string) {
+	if h.lost != nil || h.released {
+		return
+	}
+	h.lost = &LostError{Name: h.name, Token: h.token, Reason: reason, Detail: detail}
+	h.s.pendingReleases[h.id] = h.depth
+	h.removeLocked()
+	for subscriber := range h.subscribers {
+		subscriber.cancelLocked(h.lost)
+	}
+	for _, lost := range h.lostChans {
+		close(lost)
+	}
+	if h.cancelLossCtx != nil {
+		h.cancelLossCtx(h.lost)
+	}
+	h.s.c.telemetry.recordLoss(reason)
+	for child := range h.inheritors {
+		child.inheritLossLocked(h)
+	}
+}
+
+// notHeldLocked marks the hold as lost after a NOT_HOLDER error. The server usually no longer knows
+// the reason. A hold that is still valid locally cannot have expired (HF-2.6), so it must have been
+// revoked.
+func (h *hold) notHeldLocked(ended EndReason) {
+	if ended == "" && h.checkLocked() == nil {
+		h.markLostLocked(LostRevoked, "")
+		return
+	}
+	h.markLostLocked(lostReasonOf(ended), "")
+}
+
+// removeLocked removes the hold from the indexes of its session, owner and parents.
+func (h *hold) removeLocked() {
+	delete(h.s.holds, h.id)
+	h.s.timed.remove(h)
+	h.owner.holds.remove(h)
+	h.unverifiedUpTo = 0
+	for _, parent := range h.inheritedFrom {
+		delete(parent.inheritors, h)
+	}
+}
+
+// awaitRelease waits for a release to finish, and returns nil if it did. Even if ctx is done, it
+// waits until 5s after the release was submitted (HF-11.9).
+func (s *session) awaitRelease(ctx context.Context, o *op, timeout time.Duration) error {
+	if ctx.Done() == nil {
+		<-o.wake
+	} else if !awaitSignal(ctx, o.wake) && !s.awaitGracePeriod(o, timeout) {
+		return context.Canceled
+	}
+	if o.timedOut {
+		return context.DeadlineExceeded
+	}
+	return nil
+}
+
+// awaitGracePeriod waits for the rest of the grace period, and reports whether the caller was
+// woken.
+func (s *session) awaitGracePeriod(o *op, timeout time.Duration) bool {
+	grace := time.NewTimer(o.deadline - timeout + releaseGrace - s.elapsed())
+	defer grace.Stop()
+	select {
+	case <-o.wake:
+		return true
+	case <-grace.C:
+		return s.stopWaiting(o)
+	}
+}
+
+// unrefLocked drops one reference and returns the release to send. It returns nil if the hold is
+// lost, or if the reference came from a local re-entry that the server never counted.
+func (h *hold) unrefLocked() *op {
+	h.refs--
+	if h.refs >= h.depth || h.lost != nil {
+		return nil
+	}
+	h.depth--
+	if h.refs == 0 {
+		h.released = true
+		h.removeLocked()
+	}
+	return releaseOp(h.owner, h.id, h.name)
+}
+
+func releaseOp(own *owner, grantID int64, name string) *op {
+	o := own.s.c.ops.get()
+	o.kind, o.owner, o.label, o.grant = opRelease, own, name, grantID
+	return o
+}
+
+func (h *hold) renew(ctx context.Context) error {
+	o, s := renewOp(h), h.s
+	if err := s.submit(o, s.c.responseTimeout(ctx, &acquireConfig{hasLimit: true})); err != nil {
+		return err
+	}
+	if err := s.wait(ctx, o); err != nil {
+		return err
+	}
+	return o.err
+}
+
+func renewOp(hd *hold) *op {
+	return &op{kind: opRenew, owner: hd.owner, label: hd.name, hold: hd, grant: hd.id}
+}

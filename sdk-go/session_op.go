@@ -1,0 +1,362 @@
+package holdfast
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+)
+
+type opKind uint8
+
+const (
+	opAcquire opKind = iota
+	opRelease
+	opConvert
+	opRenew
+	opCancel
+)
+
+// op is one operation of a session, from submission to its final outcome:
+//
+//	newQueue -> batch in flight -> waiting at the server (optional) -> finished
+//	               |      ^
+//	               v      |
+//	              retryQueue
+//
+// The first group of fields is immutable once the op has an ID. The others are guarded by
+// session.mu, but the caller may read the result without it once the op has finished.
+type op struct {
+	kind    opKind
+	owner   *owner
+	label   string             // for error messages
+	claims  []Claim            // opAcquire
+	cfg     *acquireConfig     // opAcquire
+	wait    time.Duration      // opAcquire: the wait limit
+	grant   int64              // opRelease, opRenew
+	convert *v1.ConvertRequest // opConvert
+	target  *op                // opCancel
+
+	id        uint64
+	wake      chan struct{} // capacity 1; receives at most one wake-up per submission
+	awaited   bool          // the caller is waiting and has not been woken
+	deadline  time.Duration // the caller's timeout, in session.elapsed time; 0 means none
+	timedOut  bool          // the caller was woken because deadline passed
+	solo      bool          // is sent alone, to find the cause of a rejected batch
+	enqueued  bool          // is in newQueue or retryQueue
+	inFlight  int           // number of batches that contain it and have had no response
+	waiting   bool          // the server responded QUEUED
+	abandoned bool          // the caller has stopped waiting
+	internal  bool          // issued by the session itself, and retried even if its RPC is rejected
+	// passesPermit is set on a conversion whose permit passes to a chained downgrade.
+	passesPermit  bool
+	finished      bool
+	reusable      bool   // only the caller references it, so it may return to the pool
+	queuedAt      uint64 // log index of the QUEUED response
+	links         [2]link
+	position      uint32 // last known queue position
+	blockersTotal uint32
+	blockers      []*v1.Blocker
+	lastErr       error // error of the last attempt; nil after a response
+	rejections    int   // number of calls of retryAloneLocked
+	staleCount    int   // number of STALE_REQUEST responses
+
+	hold       *hold      // opAcquire: receives the grant; opConvert, opRenew: the target
+	oldMode    Mode       // opConvert: the mode to roll back to
+	viaSIX     bool       // a conversion between S and IX, which first upgrades to SIX
+	targetMode Mode       // with viaSIX: the requested mode
+	downgrade  *downgrade // with viaSIX: the second step, once it has started
+	err        error
+}
+
+// link is an operation's node in one opList.
+type link struct {
+	prev, next *op
+}
+
+// Indexes into op.links. An operation can be in both lists at the same time.
+const (
+	awaitingResponseLinks = iota
+	unfinishedLinks
+)
+
+// opList is an intrusive doubly linked list of operations, ordered by request ID.
+type opList struct {
+	links       int
+	first, last *op
+	len         int
+}
+
+func (l *opList) append(o *op) {
+	o.links[l.links] = link{prev: l.last}
+	if l.last == nil {
+		l.first = o
+	} else {
+		l.last.links[l.links].next = o
+	}
+	l.last = o
+	l.len++
+}
+
+// remove unlinks o. It does nothing if o is not in the list.
+func (l *opList) remove(o *op) {
+	links := o.links[l.links]
+	if links.prev == nil && l.first != o {
+		return
+	}
+	if links.prev == nil {
+		l.first = links.next
+	} else {
+		links.prev.links[l.links].next = links.next
+	}
+	if links.next == nil {
+		l.last = links.prev
+	} else {
+		links.next.links[l.links].prev = links.prev
+	}
+	o.links[l.links] = link{}
+	l.len--
+}
+
+func (l *opList) next(o *op) *op { return o.links[l.links].next }
+
+// find returns the operation with the given ID, or nil. It is used only on a list that
+// requestIDWindow keeps short.
+func (l *opList) find(id uint64) *op {
+	for o := l.last; o != nil && o.id >= id; o = o.links[l.links].prev {
+		if o.id == id {
+			return o
+		}
+	}
+	return nil
+}
+
+// elapsed returns the session's age on Go's monotonic clock. Call timeouts use it; lock deadlines
+// use s.clock.
+func (s *session) elapsed() time.Duration { return time.Since(s.start) }
+
+// submit queues o for sending; the caller must then wait for it. A timeout of 0 means none.
+func (s *session) submit(o *op, timeout time.Duration) error {
+	s.lock()
+	defer s.unlock()
+	return s.submitLocked(o, timeout)
+}
+
+func (s *session) submitLocked(o *op, timeout time.Duration) error {
+	if s.ended != nil {
+		return s.ended
+	}
+	if o.wake == nil {
+		o.wake = make(chan struct{}, 1)
+	}
+	o.awaited = true
+	if timeout > 0 {
+		s.setTimeoutLocked(o, timeout)
+	}
+	s.enqueueLocked(o)
+	s.flushLocked()
+	return nil
+}
+
+// setTimeoutLocked sets the deadline of o. checkDeadlines enforces it, which saves a timer per
+// operation.
+func (s *session) setTimeoutLocked(o *op, timeout time.Duration) {
+	o.deadline = s.elapsed() + timeout
+	if o.deadline < s.nextCheckElapsed {
+		s.checkTimer.Reset(0)
+	}
+}
+
+// timeOutOpsLocked wakes the callers whose deadline has passed. It returns the next deadline, or 0.
+func (s *session) timeOutOpsLocked(now time.Duration) (next time.Duration) {
+	visit := func(o *op) {
+		switch {
+		case o.deadline == 0 || !o.awaited:
+		case o.deadline <= now:
+			o.timedOut = true
+			s.wakeLocked(o)
+		case next == 0 || o.deadline < next:
+			next = o.deadline
+		}
+	}
+	for o := s.unfinished.first; o != nil; o = s.unfinished.next(o) {
+		visit(o)
+	}
+	for _, o := range s.newQueue {
+		visit(o)
+	}
+	return next
+}
+
+// wait returns nil once the result of o is in o.err. If ctx is done or the timeout expires first,
+// it abandons o and returns an error.
+func (s *session) wait(ctx context.Context, o *op) error {
+	woken := true
+	if ctx.Done() == nil {
+		<-o.wake // cheaper than a select
+	} else {
+		woken = awaitSignal(ctx, o.wake) || s.stopWaiting(o)
+	}
+	if woken && !o.timedOut {
+		return nil
+	}
+	return s.abandon(ctx, o)
+}
+
+// abandon abandons o and returns the error for its caller. It returns nil if o has finished in the
+// meantime.
+func (s *session) abandon(ctx context.Context, o *op) error {
+	s.lock()
+	defer s.unlock()
+	if o.finished {
+		return nil
+	}
+	var err error
+	if ctx.Err() != nil {
+		err = contextError(ctx, o.label, o.lastErr)
+	} else {
+		err = &Error{Reason: ReasonUnavailable, Message: o.label + ": timed out waiting for a response",
+			cause: o.lastErr}
+	}
+	if e := asError(err); e != nil && e.Reason == ReasonCancelled && o.waiting {
+		o.describeBlockers(e)
+	}
+	s.abandonLocked(o)
+	return err
+}
+
+// awaitSignal reports whether it received from signal before ctx was done.
+func awaitSignal(ctx context.Context, signal <-chan struct{}) bool {
+	select {
+	case <-signal:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// stopWaiting withdraws the caller of o and reports whether it had already been woken. Afterwards
+// o.wake is empty and stays so.
+func (s *session) stopWaiting(o *op) (woken bool) {
+	s.lock()
+	woken, o.awaited = !o.awaited, false
+	s.unlock()
+	if woken {
+		<-o.wake
+	}
+	return woken
+}
+
+// abandonLocked cancels an operation whose caller has stopped waiting. If it is granted anyway,
+// applyGrantLocked undoes that (HF-7.5).
+func (s *session) abandonLocked(o *op) {
+	o.abandoned = true
+	switch {
+	case o.id == 0: // never sent
+		s.finishLocked(o, &Error{Reason: ReasonCancelled, Message: o.label})
+	case o.kind == opAcquire || o.kind == opConvert:
+		if o.kind == opConvert && o.downgrades() {
+			s.beginDowngradeLocked(o.hold.id) // it may take effect before the cancel does
+		}
+		s.enqueueLocked(&op{kind: opCancel, owner: o.owner, label: o.label, target: o})
+		s.flushLocked()
+	}
+}
+
+// size returns an upper bound on the encoded size of o, in bytes.
+func (o *op) size() int {
+	const fixedBytes = 256 // all fields of bounded size
+	switch o.kind {
+	case opAcquire:
+		size := fixedBytes + len(o.cfg.metadata) + parentBytes*len(o.cfg.parents)
+		for _, c := range o.claims {
+			size += claimOverheadBytes + len(c.Name)
+		}
+		return size
+	case opConvert:
+		return fixedBytes + len(o.convert.GetName()) + parentBytes*len(o.convert.GetParents())
+	}
+	return 64
+}
+
+// claimOverheadBytes is the maximum encoded size of a claim, excluding its name.
+const claimOverheadBytes = 16
+
+// parentBytes is the maximum encoded size of one parent.
+const parentBytes = 25
+
+// opPool reuses operations and their channels. Each client has its own pool, because a channel must
+// not leave the synctest bubble in which it was created.
+type opPool struct{ pool sync.Pool }
+
+func (p *opPool) get() *op {
+	if o, ok := p.pool.Get().(*op); ok {
+		return o
+	}
+	return &op{}
+}
+
+// recycle returns the result of a finished operation, which the caller must not use afterwards.
+func (p *opPool) recycle(o *op) (*hold, error) {
+	hold, err := o.hold, o.err
+	if o.reusable {
+		*o = op{wake: o.wake}
+		p.pool.Put(o)
+	}
+	return hold, err
+}
+
+// wakeLocked schedules the caller of o to be woken, at most once.
+func (s *session) wakeLocked(o *op) {
+	if o.awaited {
+		s.wakeups = append(s.wakeups, o.wake)
+		o.awaited = false
+	}
+}
+
+// markRespondedLocked records that o has had a response, which may advance the ID window.
+func (s *session) markRespondedLocked(o *op) { s.awaitingResponse.remove(o) }
+
+// finishLocked records the final outcome of o and wakes its caller. Later calls do nothing.
+func (s *session) finishLocked(o *op, err error) {
+	if o.finished {
+		return
+	}
+	o.finished = true
+	if !o.abandoned { // otherwise the caller has already received an error
+		o.err, o.reusable = err, !o.enqueued && o.inFlight == 0
+	}
+	s.markRespondedLocked(o)
+	s.unfinished.remove(o)
+	if o.waiting {
+		delete(s.waits, o.id)
+	}
+	if err != nil && (o.waiting || o.kind == opAcquire) && reasonOf(err) == ReasonStaleRequest {
+		s.trackStaleLocked(o)
+	}
+	if o.kind == opRenew && reasonOf(err) == ReasonNotHolder {
+		o.hold.notHeldLocked(asError(err).Ended)
+	}
+	if o.kind == opCancel && err != nil {
+		s.finishLocked(o.target, err) // the target's outcome can no longer be determined
+	}
+	if o.kind == opConvert && !o.passesPermit {
+		o.hold.converting = false
+		s.endDowngradeLocked(o)
+		o.hold.convertPermit <- struct{}{}
+	}
+	s.wakeLocked(o)
+}
+
+// failAllLocked finishes every queued and unfinished operation with err.
+func (s *session) failAllLocked(err error) {
+	queue := append(s.retryQueue, s.newQueue...)
+	s.retryQueue, s.newQueue = nil, nil
+	for _, o := range queue {
+		s.finishLocked(o, err)
+	}
+	for o := s.unfinished.first; o != nil; o = s.unfinished.first {
+		s.finishLocked(o, err)
+	}
+}

@@ -1,0 +1,117 @@
+package holdfast
+
+import (
+	"context"
+	"reflect"
+	"time"
+
+	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/codes"
+	"go.opentelemetry.io/otel/metric"
+	"go.opentelemetry.io/otel/trace"
+)
+
+const instrumentation = "github.com/holdfast-dev/holdfast/sdk-go"
+
+// telemetry records the client's OpenTelemetry spans and metrics.
+type telemetry struct {
+	tracer       trace.Tracer
+	noopProvider reflect.Type // type of the default global tracer provider; nil if another is used
+	acquires     metric.Int64Counter
+	losses       metric.Int64Counter
+	wait         metric.Float64Histogram
+	held         metric.Float64Histogram
+}
+
+func newTelemetry(cfg *config) *telemetry {
+	tracers, meters := cfg.tracer, cfg.meter
+	if tracers == nil {
+		tracers = otel.GetTracerProvider()
+	}
+	if meters == nil {
+		meters = otel.GetMeterProvider()
+	}
+	m := meters.Meter(instrumentation)
+	t := &telemetry{tracer: tracers.Tracer(instrumentation)}
+	if kind := reflect.TypeOf(tracers); cfg.tracer == nil && kind.Kind() == reflect.Pointer &&
+		kind.Elem().PkgPath() == "go.opentelemetry.io/otel/internal/global" {
+		t.noopProvider = kind
+	}
+	// The names are valid constants, so creating the instruments does not fail.
+	t.acquires, _ = m.Int64Counter("holdfast.client.acquires",
+		metric.WithDescription("Acquires by outcome"))
+	t.losses, _ = m.Int64Counter("holdfast.client.losses",
+		metric.WithDescription("Locks lost while they were held, by reason"))
+	t.wait, _ = m.Float64Histogram("holdfast.client.acquire.duration", metric.WithUnit("s"),
+		metric.WithDescription("Time from the call to the outcome of an acquire"))
+	t.held, _ = m.Float64Histogram("holdfast.client.hold.duration", metric.WithUnit("s"),
+		metric.WithDescription("Time from the grant to the release by its holder"))
+	return t
+}
+
+// enabled reports whether a tracer or meter provider is installed. Even no-op spans and
+// measurements would cost more CPU than the rest of an acquire.
+func (t *telemetry) enabled(ctx context.Context) bool {
+	return t.noopProvider == nil || reflect.TypeOf(otel.GetTracerProvider()) != t.noopProvider ||
+		t.acquires.Enabled(ctx) || t.wait.Enabled(ctx) || t.held.Enabled(ctx)
+}
+
+// startAcquire starts the span of an acquire. finish ends it and records the outcome.
+func (t *telemetry) startAcquire(ctx context.Context, claims []Claim) (finish func(*Handle, error)) {
+	start := time.Now()
+	ctx, span := t.tracer.Start(ctx, "holdfast acquire", trace.WithSpanKind(trace.SpanKindClient))
+	setLockAttributes(span, claims)
+	return func(h *Handle, err error) {
+		outcome := "GRANTED"
+		if err != nil {
+			outcome = string(reasonOf(err))
+			span.SetStatus(codes.Error, outcome)
+		} else if span.IsRecording() {
+			span.SetAttributes(attribute.Int64("holdfast.token", h.Token()))
+		}
+		attrs := metric.WithAttributes(attribute.String("holdfast.outcome", outcome))
+		t.acquires.Add(ctx, 1, attrs)
+		t.wait.Record(ctx, time.Since(start).Seconds(), attrs)
+		span.End()
+	}
+}
+
+// startHold starts the span of a held lock. Spans started under the handle's context are its
+// children.
+func (t *telemetry) startHold(ctx context.Context, h *hold) (context.Context, trace.Span) {
+	ctx, span := t.tracer.Start(ctx, "holdfast hold")
+	span.SetAttributes(attribute.String("holdfast.lock", h.name),
+		attribute.Int64("holdfast.grant", h.id))
+	return ctx, span
+}
+
+func setLockAttributes(span trace.Span, claims []Claim) {
+	if span.IsRecording() && len(claims) > 0 {
+		span.SetAttributes(attribute.String("holdfast.lock", label(claims)),
+			attribute.String("holdfast.mode", claims[0].Mode.String()))
+	}
+}
+
+func (t *telemetry) recordLoss(reason LostReason) {
+	t.losses.Add(context.Background(), 1,
+		metric.WithAttributes(attribute.String("holdfast.reason", string(reason))))
+}
+
+func (t *telemetry) recordRelease(ctx context.Context, held time.Duration) {
+	t.held.Record(ctx, held.Seconds())
+}
+
+// startHoldSpan starts a span that lasts until the handle is released or lost.
+func (h *Handle) startHoldSpan(t *telemetry) {
+	base, span := t.startHold(context.WithoutCancel(h.acquireCtx), h.hold)
+	h.acquireCtx = base
+	if !span.IsRecording() {
+		return
+	}
+	ctx := h.Context()
+	context.AfterFunc(ctx, func() {
+		span.SetAttributes(attribute.String("holdfast.end", context.Cause(ctx).Error()))
+		span.End()
+	})
+}
