@@ -101,7 +101,7 @@ func recordStreamHosts(f *fakeCluster, script func(fakeCall) fault) func() []str
 		if call.method == "Events" {
 			hosts = append(hosts, call.host)
 		}
-		return script(k)
+		return script(call)
 	})
 	return func() []string {
 		f.mu.Lock()

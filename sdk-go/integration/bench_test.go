@@ -16,7 +16,7 @@ import (
 // BenchmarkBatching compares the throughput of 1 and 64 goroutines on one client. The rounds
 // alternate, so that background load affects both equally.
 func BenchmarkBatching(b *testing.B) {
-	const loops, rounds, least = 64, 5, 5.0
+	const loops, rounds, minSpeedup = 64, 5, 5.0
 	c, err := holdfast.New(b.Context(), holdfast.Endpoints(holdfasttest.Start(b).URL()))
 	if err != nil {
 		b.Fatal(err)
@@ -30,12 +30,12 @@ func BenchmarkBatching(b *testing.B) {
 		}
 		slices.Sort(one)
 		slices.Sort(many)
-		times := many[rounds/2] / one[rounds/2]
+		speedup := many[rounds/2] / one[rounds/2]
 		b.ReportMetric(one[rounds/2], "operations/s-of-1")
 		b.ReportMetric(many[rounds/2], fmt.Sprintf("operations/s-of-%d", loops))
-		b.ReportMetric(times, "speedup")
-		if times < least {
-			b.Errorf("speedup = %.1f, want at least %.0f", times, least)
+		b.ReportMetric(speedup, "speedup")
+		if speedup < minSpeedup {
+			b.Errorf("speedup = %.1f, want at least %.0f", speedup, minSpeedup)
 		}
 	}
 }
@@ -43,11 +43,11 @@ func BenchmarkBatching(b *testing.B) {
 // rate returns the operations per second of concurrent acquire-release loops. A pair counts as two.
 func rate(b *testing.B, c *holdfast.Client, loops int) float64 {
 	var operations atomic.Int64
-	begun := time.Now()
+	started := time.Now()
 	var all sync.WaitGroup
 	for i := range loops {
 		all.Go(func() {
-			for time.Since(begun) < time.Second {
+			for time.Since(started) < time.Second {
 				h, err := c.Lock(fmt.Sprintf("bench/%d", i)).Acquire(b.Context())
 				if err == nil {
 					err = h.Release(b.Context())
@@ -61,5 +61,5 @@ func rate(b *testing.B, c *holdfast.Client, loops int) float64 {
 		})
 	}
 	all.Wait()
-	return float64(operations.Load()) / time.Since(begun).Seconds()
+	return float64(operations.Load()) / time.Since(started).Seconds()
 }

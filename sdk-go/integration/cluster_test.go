@@ -18,13 +18,13 @@ import (
 func TestFailOver(t *testing.T) {
 	t.Parallel()
 	cluster := holdfasttest.StartCluster(t, 3)
-	c := client(t, holdfast.Endpoints(cluster.URLs()...))
-	other := client(t, holdfast.Endpoints(cluster.URLs()...))
+	c := newClient(t, holdfast.Endpoints(cluster.URLs()...))
+	other := newClient(t, holdfast.Endpoints(cluster.URLs()...))
 
 	held := acquire(t, c.Lock("kept"))
 	next := make(chan *holdfast.Handle, 1)
 	go func() {
-		h, err := other.Lock("kept").Acquire(soon(t))
+		h, err := other.Lock("kept").Acquire(testContext(t))
 		if err != nil {
 			t.Error(err)
 		}
@@ -39,7 +39,7 @@ func TestFailOver(t *testing.T) {
 	for i, cl := range []*holdfast.Client{c, other, c, other} {
 		wg.Go(func() {
 			for ctx.Err() == nil {
-				h, err := cl.Lock("contended").Acquire(soon(t))
+				h, err := cl.Lock("contended").Acquire(testContext(t))
 				if err != nil {
 					t.Errorf("worker %d: %v", i, err)
 					return
@@ -49,7 +49,7 @@ func TestFailOver(t *testing.T) {
 				}
 				inside.Add(-1)
 				rounds.Add(1)
-				if err := h.Release(soon(t)); err != nil {
+				if err := h.Release(testContext(t)); err != nil {
 					t.Errorf("worker %d: %v", i, err)
 				}
 			}
@@ -74,9 +74,9 @@ func TestFailOver(t *testing.T) {
 	}
 }
 
-func TestMany(t *testing.T) {
+func TestThousandGoroutinesShareClient(t *testing.T) {
 	srv := holdfasttest.Start(t)
-	c := client(t, holdfast.Endpoints(srv.URL()))
+	c := newClient(t, holdfast.Endpoints(srv.URL()))
 	var wg sync.WaitGroup
 	var inside [10]atomic.Int32
 	for i := range 1000 {
@@ -102,7 +102,7 @@ func TestMany(t *testing.T) {
 }
 
 // This test must not run in parallel, because it inspects all goroutines of the process.
-func TestNothingIsLeftBehind(t *testing.T) {
+func TestCloseLeaksNoGoroutines(t *testing.T) {
 	srv := holdfasttest.Start(t)
 	before := goleak.IgnoreCurrent()
 	c, err := holdfast.New(t.Context(), holdfast.Endpoints(srv.URL()))
@@ -113,14 +113,14 @@ func TestNothingIsLeftBehind(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	_, err = c.Lock("a").Acquire(ctx)
-	want(t, err, context.DeadlineExceeded)
-	for _, err = range c.WatchLocks(soon(t), "a") { // keeps a connection busy during Close
+	wantErr(t, err, context.DeadlineExceeded)
+	for _, err = range c.WatchLocks(testContext(t), "a") { // keeps a connection busy during Close
 		if err := c.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
-	want(t, err, holdfast.ErrClosed)
-	want(t, h.Check(), holdfast.ErrLost)
+	wantErr(t, err, holdfast.ErrClosed)
+	wantErr(t, h.Check(), holdfast.ErrLost)
 	goleak.VerifyNone(t, before, goleak.IgnoreAnyFunction("net/http.(*http2serverConn).serve"),
 		goleak.IgnoreAnyFunction("net/http.(*conn).serve"))
 }

@@ -12,10 +12,10 @@ import (
 func TestWrongGrantRef(t *testing.T) {
 	t.Parallel()
 	endpoint := holdfast.Endpoints(holdfasttest.Start(t).URL())
-	a := client(t, endpoint, holdfast.WithNamespace("team-a"))
-	b := client(t, endpoint, holdfast.WithNamespace("team-b"))
+	a := newClient(t, endpoint, holdfast.WithNamespace("team-a"))
+	b := newClient(t, endpoint, holdfast.WithNamespace("team-b"))
 	detach := func(name string) holdfast.GrantRef {
-		d, err := a.AcquireDetached(soon(t), a.Lock(name))
+		d, err := a.AcquireDetached(testContext(t), a.Lock(name))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -32,16 +32,16 @@ func TestWrongGrantRef(t *testing.T) {
 		{a, holdfast.GrantRef{GrantID: theirs.GrantID, SessionID: mine.SessionID - 1}, holdfast.ErrSessionNotFound},
 		{b, theirs, holdfast.ErrSessionNotFound},
 	} {
-		_, err := test.client.RenewDetached(soon(t), test.ref)
-		want(t, err, test.want)
-		_, err = test.client.ReleaseDetached(soon(t), test.ref)
-		want(t, err, test.want)
+		_, err := test.client.RenewDetached(testContext(t), test.ref)
+		wantErr(t, err, test.want)
+		_, err = test.client.ReleaseDetached(testContext(t), test.ref)
+		wantErr(t, err, test.want)
 	}
-	want(t, a.Admin().RevokeGrant(soon(t), holdfast.GrantRef{GrantID: theirs.GrantID}, ""), holdfast.ErrInvalidArgument)
-	want(t, a.Admin().RevokeGrant(soon(t), holdfast.GrantRef{GrantID: theirs.GrantID, SessionID: mine.SessionID}, ""), holdfast.ErrNotHolder)
-	want(t, b.Admin().RevokeGrant(soon(t), theirs, ""), holdfast.ErrNotHolder)
-	want(t, b.Admin().RevokeSession(soon(t), theirs.SessionID, ""), holdfast.ErrSessionNotFound)
-	if err := a.Admin().RevokeGrant(soon(t), theirs, ""); err != nil {
+	wantErr(t, a.Admin().RevokeGrant(testContext(t), holdfast.GrantRef{GrantID: theirs.GrantID}, ""), holdfast.ErrInvalidArgument)
+	wantErr(t, a.Admin().RevokeGrant(testContext(t), holdfast.GrantRef{GrantID: theirs.GrantID, SessionID: mine.SessionID}, ""), holdfast.ErrNotHolder)
+	wantErr(t, b.Admin().RevokeGrant(testContext(t), theirs, ""), holdfast.ErrNotHolder)
+	wantErr(t, b.Admin().RevokeSession(testContext(t), theirs.SessionID, ""), holdfast.ErrSessionNotFound)
+	if err := a.Admin().RevokeGrant(testContext(t), theirs, ""); err != nil {
 		t.Fatal(err)
 	}
 
@@ -50,6 +50,6 @@ func TestWrongGrantRef(t *testing.T) {
 	}
 	for _, bad := range []string{"", "35", "35-", "0-1", "01-1", "1-2-3", "1-9223372036854775808"} {
 		_, err := holdfast.ParseGrantRef(bad)
-		want(t, err, holdfast.ErrInvalidArgument)
+		wantErr(t, err, holdfast.ErrInvalidArgument)
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 )
 
-func client(t *testing.T, opts ...holdfast.Option) *holdfast.Client {
+func newClient(t *testing.T, opts ...holdfast.Option) *holdfast.Client {
 	t.Helper()
 	c, err := holdfast.New(t.Context(), opts...)
 	if err != nil {
@@ -31,7 +31,7 @@ func client(t *testing.T, opts ...holdfast.Option) *holdfast.Client {
 }
 
 // testContext returns a context that times out after 20s.
-func soon(t *testing.T) context.Context {
+func testContext(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	t.Cleanup(cancel)
@@ -40,7 +40,7 @@ func soon(t *testing.T) context.Context {
 
 func acquire(t *testing.T, l *holdfast.Lock, opts ...holdfast.AcquireOption) *holdfast.Handle {
 	t.Helper()
-	h, err := l.Acquire(soon(t), opts...)
+	h, err := l.Acquire(testContext(t), opts...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,12 +49,12 @@ func acquire(t *testing.T, l *holdfast.Lock, opts ...holdfast.AcquireOption) *ho
 
 func release(t *testing.T, h *holdfast.Handle) {
 	t.Helper()
-	if err := h.Release(soon(t)); err != nil {
+	if err := h.Release(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func want(t *testing.T, err, target error) {
+func wantErr(t *testing.T, err, target error) {
 	t.Helper()
 	if !errors.Is(err, target) {
 		t.Fatalf("got %v, want %v", err, target)
@@ -64,14 +64,14 @@ func want(t *testing.T, err, target error) {
 func TestLocks(t *testing.T) {
 	t.Parallel()
 	srv := holdfasttest.Start(t)
-	c := client(t, holdfast.Endpoints(srv.URL()), holdfast.WithClientMetadata("integration"))
-	other := client(t, holdfast.Endpoints(srv.URL()))
+	c := newClient(t, holdfast.Endpoints(srv.URL()), holdfast.WithClientMetadata("integration"))
+	other := newClient(t, holdfast.Endpoints(srv.URL()))
 
 	t.Run("hand-off with increasing tokens", func(t *testing.T) {
 		h := acquire(t, c.Lock("order/1"))
 		got := make(chan *holdfast.Handle)
 		go func() {
-			next, err := other.Lock("order/1").Acquire(soon(t))
+			next, err := other.Lock("order/1").Acquire(testContext(t))
 			if err != nil {
 				t.Error(err)
 			}
@@ -88,12 +88,12 @@ func TestLocks(t *testing.T) {
 
 	t.Run("try, wait limit, cancel", func(t *testing.T) {
 		h := acquire(t, c.Lock("try"))
-		if _, ok, err := other.Lock("try").TryAcquire(soon(t)); ok || err != nil {
+		if _, ok, err := other.Lock("try").TryAcquire(testContext(t)); ok || err != nil {
 			t.Fatal(ok, err)
 		}
 		start := time.Now()
-		_, err := other.Lock("try").Acquire(soon(t), holdfast.WithWaitLimit(300*time.Millisecond))
-		want(t, err, holdfast.ErrWaitLimit)
+		_, err := other.Lock("try").Acquire(testContext(t), holdfast.WithWaitLimit(300*time.Millisecond))
+		wantErr(t, err, holdfast.ErrWaitLimit)
 		var e *holdfast.Error
 		if errors.As(err, &e); len(e.Blockers) != 1 || e.Blockers[0].GrantID != h.GrantID() {
 			t.Errorf("blockers: %+v", e.Blockers)
@@ -104,7 +104,7 @@ func TestLocks(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
 		_, err = other.Lock("try").Acquire(ctx)
-		want(t, err, context.DeadlineExceeded)
+		wantErr(t, err, context.DeadlineExceeded)
 		waitFor(t, func() bool { return waiters(t, c, "try") == 0 })
 		release(t, h)
 	})
@@ -112,7 +112,7 @@ func TestLocks(t *testing.T) {
 	t.Run("shared, upgrade, downgrade", func(t *testing.T) {
 		a, b := acquire(t, c.Lock("rw").Shared()), acquire(t, other.Lock("rw").Shared())
 		done := make(chan error, 1)
-		go func() { done <- a.Upgrade(soon(t)) }()
+		go func() { done <- a.Upgrade(testContext(t)) }()
 		waitFor(t, func() bool { return waiters(t, c, "rw") == 1 })
 		release(t, b)
 		if err := <-done; err != nil {
@@ -121,7 +121,7 @@ func TestLocks(t *testing.T) {
 		if a.Token() <= b.Token() {
 			t.Errorf("the upgrade did not assign a new token: %d", a.Token())
 		}
-		if err := a.Downgrade(soon(t)); err != nil {
+		if err := a.Downgrade(testContext(t)); err != nil {
 			t.Fatal(err)
 		}
 		release(t, acquire(t, other.Lock("rw").Shared()))
@@ -129,12 +129,12 @@ func TestLocks(t *testing.T) {
 	})
 
 	t.Run("multiple names and hierarchy", func(t *testing.T) {
-		h, err := c.LockAll(soon(t), c.Lock("tree/a"), c.Lock("tree/b").Shared())
+		h, err := c.LockAll(testContext(t), c.Lock("tree/a"), c.Lock("tree/b").Shared())
 		if err != nil {
 			t.Fatal(err)
 		}
 		for name, free := range map[string]bool{"tree": false, "tree/a/x": false, "tree/c": true} {
-			got, ok, err := other.Lock(name).TryAcquire(soon(t))
+			got, ok, err := other.Lock(name).TryAcquire(testContext(t))
 			if err != nil || ok != free {
 				t.Errorf("%s: %v, %v", name, ok, err)
 			}
@@ -142,7 +142,7 @@ func TestLocks(t *testing.T) {
 				release(t, got)
 			}
 		}
-		if err := h.Drop(soon(t), "tree/b"); err != nil {
+		if err := h.Drop(testContext(t), "tree/b"); err != nil {
 			t.Fatal(err)
 		}
 		release(t, acquire(t, other.Lock("tree/b")))
@@ -160,10 +160,10 @@ func TestLocks(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = c.Lock("again").Acquire(outer.Context(), holdfast.WithoutReentry(), holdfast.WithWaitLimit(0))
-		want(t, err, holdfast.ErrHeld)
+		wantErr(t, err, holdfast.ErrHeld)
 		release(t, outer)
 		release(t, inner)
-		if _, ok, _ := other.Lock("again").TryAcquire(soon(t)); ok {
+		if _, ok, _ := other.Lock("again").TryAcquire(testContext(t)); ok {
 			t.Fatal("the lock was freed before its last handle was released")
 		}
 		release(t, leased)
@@ -174,7 +174,7 @@ func TestLocks(t *testing.T) {
 		const lease = 5 * time.Second
 		start := time.Now()
 		h := acquire(t, c.Lock("leased"), holdfast.WithLease(lease))
-		if err := h.Renew(soon(t)); err != nil {
+		if err := h.Renew(testContext(t)); err != nil {
 			t.Fatal(err)
 		}
 		next := acquire(t, other.Lock("leased"))
@@ -184,19 +184,19 @@ func TestLocks(t *testing.T) {
 		if h.LostReason() != holdfast.LostExpired {
 			t.Errorf("the lock was granted again before its holder lost it: %q", h.LostReason())
 		}
-		want(t, h.Check(), holdfast.ErrLost)
+		wantErr(t, h.Check(), holdfast.ErrLost)
 		release(t, next)
 		release(t, h)
 	})
 
 	t.Run("revoked", func(t *testing.T) {
 		h := acquire(t, c.Lock("revoked"))
-		if err := other.Admin().RevokeGrant(soon(t), h.Ref(), "maintenance"); err != nil {
+		if err := other.Admin().RevokeGrant(testContext(t), h.Ref(), "maintenance"); err != nil {
 			t.Fatal(err)
 		}
 		select {
 		case <-h.Lost():
-		case <-soon(t).Done():
+		case <-testContext(t).Done():
 			t.Fatal("the holder was not notified")
 		}
 		var lost *holdfast.LostError
@@ -208,13 +208,13 @@ func TestLocks(t *testing.T) {
 	t.Run("deadlock", func(t *testing.T) { testDeadlock(t, c, other) })
 	t.Run("bad names", func(t *testing.T) {
 		for _, name := range []string{"", "a//b", "/a", "a/../b"} {
-			_, err := c.Lock(name).Acquire(soon(t))
-			want(t, err, holdfast.ErrInvalidName)
+			_, err := c.Lock(name).Acquire(testContext(t))
+			wantErr(t, err, holdfast.ErrInvalidName)
 		}
 		release(t, acquire(t, c.Lock("good")))
 	})
 
-	t.Run("reads", func(t *testing.T) { testSeeing(t, c, other) })
+	t.Run("reads", func(t *testing.T) { testReads(t, c, other) })
 	t.Run("election", func(t *testing.T) { testElection(t, c, other) })
 	t.Run("detached", func(t *testing.T) { testDetached(t, c) })
 	t.Run("detached wait", func(t *testing.T) { testDetachedWait(t, srv.URL(), c) })
@@ -223,7 +223,7 @@ func TestLocks(t *testing.T) {
 // testDeadlock makes two Runs acquire the same two locks in opposite order. A barrier forces a
 // deadlock on the first attempt.
 func testDeadlock(t *testing.T, c, other *holdfast.Client) {
-	before, err := c.Admin().Deadlocks(soon(t), 10)
+	before, err := c.Admin().Deadlocks(testContext(t), 10)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -232,21 +232,21 @@ func testDeadlock(t *testing.T, c, other *holdfast.Client) {
 	holds := []chan struct{}{make(chan struct{}), make(chan struct{})}
 	for i, cl := range []*holdfast.Client{c, other} {
 		first, second := fmt.Sprint("dead/", i), fmt.Sprint("dead/", 1-i)
-		meet := sync.OnceFunc(func() {
+		barrier := sync.OnceFunc(func() {
 			close(holds[i])
 			select {
 			case <-holds[1-i]:
-			case <-soon(t).Done():
+			case <-testContext(t).Done():
 				t.Error("the other Run did not acquire its first lock")
 			}
 		})
 		wg.Go(func() {
-			err := cl.Run(soon(t), func(ctx context.Context) error {
+			err := cl.Run(testContext(t), func(ctx context.Context) error {
 				runs.Add(1)
 				if _, err := cl.Lock(first).Acquire(ctx); err != nil {
 					return err
 				}
-				meet()
+				barrier()
 				_, err := cl.Lock(second).Acquire(ctx)
 				if errors.Is(err, holdfast.ErrDeadlockVictim) {
 					victims.Add(1)
@@ -259,33 +259,33 @@ func testDeadlock(t *testing.T, c, other *holdfast.Client) {
 		})
 	}
 	wg.Wait()
-	resolved, err := c.Admin().Deadlocks(soon(t), 10)
+	resolved, err := c.Admin().Deadlocks(testContext(t), 10)
 	if err != nil || runs.Load() != 3 || victims.Load() != 1 || len(resolved) != len(before)+1 {
 		t.Errorf("%d runs, %d victims, resolved %+v, %v", runs.Load(), victims.Load(), resolved, err)
 	}
 }
 
-func testSeeing(t *testing.T, c, other *holdfast.Client) {
-	h := acquire(t, c.Lock("seen/1"), holdfast.WithMetadata("who"))
+func testReads(t *testing.T, c, other *holdfast.Client) {
+	h := acquire(t, c.Lock("seen/1"), holdfast.WithMetadata("worker-1"))
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		if next, err := other.Lock("seen/1").Acquire(soon(t)); err == nil {
+		if next, err := other.Lock("seen/1").Acquire(testContext(t)); err == nil {
 			_ = next.Release(context.Background())
 		}
 	}()
 	waitFor(t, func() bool { return waiters(t, c, "seen/1") == 1 })
-	info, err := c.GetLock(soon(t), "seen/1")
-	if err != nil || len(info.Holders) != 1 || info.Holders[0].Metadata != "who" ||
+	info, err := c.GetLock(testContext(t), "seen/1")
+	if err != nil || len(info.Holders) != 1 || info.Holders[0].Metadata != "worker-1" ||
 		info.Holders[0].Grant.Token != h.Token() || info.Holders[0].SessionMetadata != "integration" {
 		t.Fatalf("%+v %v", info, err)
 	}
-	why, err := c.ExplainLock(soon(t), "seen/1")
+	why, err := c.ExplainLock(testContext(t), "seen/1")
 	if err != nil || !why.Waiting || len(why.Steps) == 0 || why.Steps[0].Blocker.GrantID != h.GrantID() {
 		t.Fatalf("%+v %v", why, err)
 	}
 	names := 0
-	for info, err := range c.ListLocks(soon(t), "seen", holdfast.PageSize(1)) {
+	for info, err := range c.ListLocks(testContext(t), "seen", holdfast.PageSize(1)) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -297,7 +297,7 @@ func testSeeing(t *testing.T, c, other *holdfast.Client) {
 		t.Errorf("%d locks", names)
 	}
 	sessions := 0
-	for s, err := range c.ListSessions(soon(t)) {
+	for s, err := range c.ListSessions(testContext(t)) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -308,13 +308,13 @@ func testSeeing(t *testing.T, c, other *holdfast.Client) {
 	if sessions != 1 {
 		t.Errorf("%d sessions", sessions)
 	}
-	begun := false
-	for e, err := range c.WatchLocks(soon(t), "seen") {
+	started := false
+	for e, err := range c.WatchLocks(testContext(t), "seen") {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if e.Kind == holdfast.EventProgress && !begun {
-			begun = true
+		if e.Kind == holdfast.EventProgress && !started {
+			started = true
 			release(t, h)
 		}
 		if e.Kind == holdfast.EventGranted && e.Token > h.Token() {
@@ -326,19 +326,19 @@ func testSeeing(t *testing.T, c, other *holdfast.Client) {
 
 func testElection(t *testing.T, c, other *holdfast.Client) {
 	first, second := c.Election("leader"), other.Election("leader")
-	if _, ok, err := first.Leader(soon(t)); ok || err != nil {
+	if _, ok, err := first.Leader(testContext(t)); ok || err != nil {
 		t.Fatal(ok, err)
 	}
-	if _, err := first.Campaign(soon(t), "one"); err != nil {
+	if _, err := first.Campaign(testContext(t), "one"); err != nil {
 		t.Fatal(err)
 	}
 	led := make(chan error, 1)
 	go func() {
-		_, err := second.Campaign(soon(t), "two")
+		_, err := second.Campaign(testContext(t), "two")
 		led <- err
 	}()
 	var values []string
-	for leader, err := range c.Election("leader").Observe(soon(t)) {
+	for leader, err := range c.Election("leader").Observe(testContext(t)) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -346,48 +346,48 @@ func testElection(t *testing.T, c, other *holdfast.Client) {
 		if leader.Value == "two" {
 			break
 		}
-		if err := first.Resign(soon(t)); err != nil {
+		if err := first.Resign(testContext(t)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if err := <-led; err != nil || fmt.Sprint(values) != "[one two]" {
 		t.Fatal(values, err)
 	}
-	if err := second.Resign(soon(t)); err != nil {
+	if err := second.Resign(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func testDetached(t *testing.T, c *holdfast.Client) {
-	d, err := c.AcquireDetached(soon(t), c.Lock("detached"), holdfast.WithNonce("n-1"),
+	d, err := c.AcquireDetached(testContext(t), c.Lock("detached"), holdfast.WithNonce("n-1"),
 		holdfast.WithDetachedTTL(time.Minute))
 	if err != nil {
 		t.Fatal(err)
 	}
-	again, err := c.AcquireDetached(soon(t), c.Lock("detached"), holdfast.WithNonce("n-1"),
+	again, err := c.AcquireDetached(testContext(t), c.Lock("detached"), holdfast.WithNonce("n-1"),
 		holdfast.WithDetachedTTL(time.Minute))
 	if err != nil || again.ID != d.ID || again.Token != d.Token {
 		t.Fatalf("%+v %v", again, err)
 	}
-	_, err = c.AcquireDetached(soon(t), c.Lock("detached"), holdfast.WithWaitLimit(0))
-	want(t, err, holdfast.ErrHeld)
-	if _, err := c.RenewDetached(soon(t), d.Ref()); err != nil {
+	_, err = c.AcquireDetached(testContext(t), c.Lock("detached"), holdfast.WithWaitLimit(0))
+	wantErr(t, err, holdfast.ErrHeld)
+	if _, err := c.RenewDetached(testContext(t), d.Ref()); err != nil {
 		t.Fatal(err)
 	}
-	if depth, err := c.ReleaseDetached(soon(t), d.Ref()); err != nil || depth != 0 {
+	if depth, err := c.ReleaseDetached(testContext(t), d.Ref()); err != nil || depth != 0 {
 		t.Fatal(depth, err)
 	}
-	_, err = c.ReleaseDetached(soon(t), d.Ref())
-	want(t, err, holdfast.ErrSessionExpired)
+	_, err = c.ReleaseDetached(testContext(t), d.Ref())
+	wantErr(t, err, holdfast.ErrSessionExpired)
 }
 
-// wires is a dialer that can break the connections it made.
-type wires struct {
+// breakableDialer is a dialer that can break the connections it made.
+type breakableDialer struct {
 	mu    sync.Mutex
 	conns []net.Conn
 }
 
-func (w *wires) transport() http.RoundTripper {
+func (w *breakableDialer) transport() http.RoundTripper {
 	return &http.Transport{DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
 		w.mu.Lock()
@@ -397,7 +397,7 @@ func (w *wires) transport() http.RoundTripper {
 	}}
 }
 
-func (w *wires) cut() {
+func (w *breakableDialer) disconnect() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, conn := range w.conns {
@@ -410,38 +410,38 @@ func (w *wires) cut() {
 
 // testDetachedWait breaks the connection of a waiting detached acquire (HF-4.12).
 func testDetachedWait(t *testing.T, url string, c *holdfast.Client) {
-	h := acquire(t, c.Lock("alone"))
-	w := &wires{}
-	cl := client(t, holdfast.Endpoints(url), holdfast.WithTransport(w.transport))
+	h := acquire(t, c.Lock("detached-wait"))
+	w := &breakableDialer{}
+	cl := newClient(t, holdfast.Endpoints(url), holdfast.WithTransport(w.transport))
 	got := make(chan *holdfast.Detached, 1)
 	go func() {
-		d, err := cl.AcquireDetached(soon(t), cl.Lock("alone"))
+		d, err := cl.AcquireDetached(testContext(t), cl.Lock("detached-wait"))
 		if err != nil {
 			t.Error(err)
 		}
 		got <- d
 	}()
-	var waits uint64
-	another := func() bool {
-		info, err := c.GetLock(soon(t), "alone")
+	var waiterSession uint64
+	hasNewWaiter := func() bool {
+		info, err := c.GetLock(testContext(t), "detached-wait")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(info.Waiters) == 0 || info.Waiters[0].SessionID == waits {
+		if len(info.Waiters) == 0 || info.Waiters[0].SessionID == waiterSession {
 			return false
 		}
-		waits = info.Waiters[0].SessionID
+		waiterSession = info.Waiters[0].SessionID
 		return true
 	}
-	waitFor(t, another)
-	w.cut()
-	waitFor(t, another)
+	waitFor(t, hasNewWaiter)
+	w.disconnect()
+	waitFor(t, hasNewWaiter)
 	release(t, h)
 	if d := <-got; d != nil {
-		if d.SessionID != waits {
-			t.Errorf("granted to session %d, and %d waited", d.SessionID, waits)
+		if d.SessionID != waiterSession {
+			t.Errorf("granted to session %d, and %d waited", d.SessionID, waiterSession)
 		}
-		if _, err := cl.ReleaseDetached(soon(t), d.Ref()); err != nil {
+		if _, err := cl.ReleaseDetached(testContext(t), d.Ref()); err != nil {
 			t.Error(err)
 		}
 	}
@@ -450,7 +450,7 @@ func testDetachedWait(t *testing.T, url string, c *holdfast.Client) {
 // waiters returns the length of the lock's wait queue.
 func waiters(t *testing.T, c *holdfast.Client, name string) int {
 	t.Helper()
-	info, err := c.GetLock(soon(t), name)
+	info, err := c.GetLock(testContext(t), name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -460,7 +460,7 @@ func waiters(t *testing.T, c *holdfast.Client, name string) int {
 // waitFor polls ok until it returns true. It does not sleep, because most conditions make an RPC.
 func waitFor(t *testing.T, ok func() bool) {
 	t.Helper()
-	for ctx := soon(t); !ok(); {
+	for ctx := testContext(t); !ok(); {
 		if ctx.Err() != nil {
 			t.Fatal("timed out waiting for the condition")
 		}

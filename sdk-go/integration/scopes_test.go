@@ -43,7 +43,7 @@ func nest(outer, inner section) section {
 // HF-11.5
 func TestGoroutinesInOneScopeExcludeEachOther(t *testing.T) {
 	t.Parallel()
-	c := client(t, holdfast.Endpoints(holdfasttest.Start(t).URL()))
+	c := newClient(t, holdfast.Endpoints(holdfasttest.Start(t).URL()))
 	job, n := c.Lock("job"), c.Lock("n")
 	for name, test := range map[string]struct {
 		outer section
@@ -67,7 +67,7 @@ func TestGoroutinesInOneScopeExcludeEachOther(t *testing.T) {
 				counter.Store(value + 1)
 				return nil
 			}
-			want(t, test.outer(soon(t), func(ctx context.Context) error {
+			wantErr(t, test.outer(testContext(t), func(ctx context.Context) error {
 				var wg sync.WaitGroup
 				for i := range 10 {
 					wg.Go(func() {
@@ -90,7 +90,7 @@ func TestGoroutinesInOneScopeExcludeEachOther(t *testing.T) {
 func tryIn(ctx context.Context, t *testing.T, l *holdfast.Lock, target error, opts ...holdfast.AcquireOption) *holdfast.Handle {
 	t.Helper()
 	h, err := l.Acquire(ctx, append(opts, holdfast.WithWaitLimit(0))...)
-	want(t, err, target)
+	wantErr(t, err, target)
 	return h
 }
 
@@ -98,20 +98,20 @@ func tryIn(ctx context.Context, t *testing.T, l *holdfast.Lock, target error, op
 func TestParents(t *testing.T) {
 	t.Parallel()
 	url := holdfasttest.Start(t).URL()
-	c, other := client(t, holdfast.Endpoints(url)), client(t, holdfast.Endpoints(url))
+	c, other := newClient(t, holdfast.Endpoints(url)), newClient(t, holdfast.Endpoints(url))
 
 	t.Run("held by another client", func(t *testing.T) {
 		parent := acquire(t, other.Lock("a"))
 		nested := holdfast.WithParents(holdfast.GrantRef{SessionID: parent.SessionID(), GrantID: parent.GrantID()})
-		child := tryIn(soon(t), t, c.Lock("a/1"), nil, nested)
-		tryIn(soon(t), t, c.Lock("a/1"), holdfast.ErrHeld, nested)
-		tryIn(soon(t), t, c.Lock("a/2"), holdfast.ErrHeld, nested, holdfast.WithoutReentry())
+		child := tryIn(testContext(t), t, c.Lock("a/1"), nil, nested)
+		tryIn(testContext(t), t, c.Lock("a/1"), holdfast.ErrHeld, nested)
+		tryIn(testContext(t), t, c.Lock("a/2"), holdfast.ErrHeld, nested, holdfast.WithoutReentry())
 		tryIn(child.Context(), t, c.Lock("a/2"), nil)
-		tryIn(soon(t), t, c.Lock("a/3"), nil, holdfast.WithOwner(child.Owner()))
-		_, err := c.AcquireDetached(soon(t), c.Lock("a/4"), nested, holdfast.WithWaitLimit(0))
-		want(t, err, nil)
-		info, err := c.GetLock(soon(t), "a/4")
-		want(t, err, nil)
+		tryIn(testContext(t), t, c.Lock("a/3"), nil, holdfast.WithOwner(child.Owner()))
+		_, err := c.AcquireDetached(testContext(t), c.Lock("a/4"), nested, holdfast.WithWaitLimit(0))
+		wantErr(t, err, nil)
+		info, err := c.GetLock(testContext(t), "a/4")
+		wantErr(t, err, nil)
 		if got := info.Holders[0].ParentGrantIDs; !slices.Equal(got, []int64{parent.GrantID()}) {
 			t.Errorf("parents are %v", got)
 		}
@@ -119,7 +119,7 @@ func TestParents(t *testing.T) {
 
 	t.Run("kept by the owner of a handle", func(t *testing.T) {
 		step := tryIn(acquire(t, c.Lock("b")).Context(), t, c.Lock("step"), nil)
-		elsewhere := tryIn(soon(t), t, c.Lock("b/1"), nil, holdfast.WithOwner(step.Owner()))
+		elsewhere := tryIn(testContext(t), t, c.Lock("b/1"), nil, holdfast.WithOwner(step.Owner()))
 		tryIn(elsewhere.Context(), t, c.Lock("b/1/x"), nil)
 	})
 
@@ -135,8 +135,8 @@ func TestParents(t *testing.T) {
 	t.Run("of an upgrade from an inner scope", func(t *testing.T) {
 		outer := acquire(t, c.Lock("d").Shared())
 		inner := tryIn(outer.Context(), t, c.Lock("d/1").Shared(), nil)
-		want(t, outer.Upgrade(outer.Context(), holdfast.WithWaitLimit(0)), holdfast.ErrHeld)
-		want(t, outer.Upgrade(inner.Context(), holdfast.WithWaitLimit(0)), nil)
+		wantErr(t, outer.Upgrade(outer.Context(), holdfast.WithWaitLimit(0)), holdfast.ErrHeld)
+		wantErr(t, outer.Upgrade(inner.Context(), holdfast.WithWaitLimit(0)), nil)
 	})
 
 	t.Run("more than the limit", func(t *testing.T) {
@@ -148,9 +148,9 @@ func TestParents(t *testing.T) {
 
 	t.Run("a leader that re-enters is still the leader", func(t *testing.T) {
 		e := c.Election("boss")
-		h, err := e.Campaign(soon(t), "me")
-		want(t, err, nil)
-		want(t, withDo(c.Lock("boss"))(h.Context(), func(ctx context.Context) error {
+		h, err := e.Campaign(testContext(t), "me")
+		wantErr(t, err, nil)
+		wantErr(t, withDo(c.Lock("boss"))(h.Context(), func(ctx context.Context) error {
 			leader, _, err := e.Leader(ctx)
 			if leader.Value != "me" {
 				t.Errorf("leader is %+v", leader)
@@ -163,11 +163,11 @@ func TestParents(t *testing.T) {
 // HF-8.4, HF-11.7
 func TestRunRetriesWhenANestedScopeIsTheVictim(t *testing.T) {
 	t.Parallel()
-	c := client(t, holdfast.Endpoints(holdfasttest.Start(t).URL()))
+	c := newClient(t, holdfast.Endpoints(holdfasttest.Start(t).URL()))
 	for _, action := range []holdfast.DeadlockAction{holdfast.AbortWait, holdfast.ReleaseOwner} {
 		rival, attempts := make(chan error, 1), 0
 		right := acquire(t, c.Lock("right"))
-		want(t, nest(c.Run, withDo(c.Lock("left")))(soon(t), func(ctx context.Context) error {
+		wantErr(t, nest(c.Run, withDo(c.Lock("left")))(testContext(t), func(ctx context.Context) error {
 			if attempts++; attempts == 1 {
 				go func() {
 					defer right.Release(t.Context())
@@ -179,7 +179,7 @@ func TestRunRetriesWhenANestedScopeIsTheVictim(t *testing.T) {
 			_, err := c.All(c.Lock("left/1"), c.Lock("right")).Acquire(ctx, holdfast.WithDeadlockAction(action))
 			return err
 		}), nil)
-		want(t, <-rival, nil)
+		wantErr(t, <-rival, nil)
 		if attempts != 2 {
 			t.Errorf("action %d: %d attempts, want 2", action, attempts)
 		}
@@ -189,23 +189,23 @@ func TestRunRetriesWhenANestedScopeIsTheVictim(t *testing.T) {
 // HF-11.5
 func TestNestingBeyondTheLimitIsRejected(t *testing.T) {
 	t.Parallel()
-	lock := client(t, holdfast.Endpoints(holdfasttest.Start(t).URL())).Lock("a", holdfast.WithWaitLimit(0))
+	lock := newClient(t, holdfast.Endpoints(holdfasttest.Start(t).URL())).Lock("a", holdfast.WithWaitLimit(0))
 	var recurse func(context.Context, *holdfast.Handle) error
 	recurse = func(ctx context.Context, _ *holdfast.Handle) error { return lock.Do(ctx, recurse) }
-	want(t, recurse(soon(t), nil), holdfast.ErrInvalidArgument)
+	wantErr(t, recurse(testContext(t), nil), holdfast.ErrInvalidArgument)
 }
 
 // HF-11.5: one goroutine holds "a" and another waits for "b". A rival that holds "b" can wait for "a".
 func TestConcurrentBlocksInRunAreNotADeadlock(t *testing.T) {
 	t.Parallel()
-	c := client(t, holdfast.Endpoints(holdfasttest.Start(t).URL()))
+	c := newClient(t, holdfast.Endpoints(holdfasttest.Start(t).URL()))
 	a, b := c.Lock("a"), c.Lock("b")
 	rival, done := acquire(t, b), make(chan error, 1)
-	want(t, c.Run(soon(t), func(ctx context.Context) error {
+	wantErr(t, c.Run(testContext(t), func(ctx context.Context) error {
 		// Plain acquires that were released or failed have no effect on later blocks.
 		release(t, tryIn(ctx, t, a, nil))
 		tryIn(ctx, t, b, holdfast.ErrHeld)
-		want(t, withDo(a)(ctx, func(context.Context) error {
+		wantErr(t, withDo(a)(ctx, func(context.Context) error {
 			go func() { done <- withDo(b)(ctx, func(context.Context) error { return nil }) }()
 			waitFor(t, func() bool { return waiters(t, c, "b") == 1 })
 			_, err := a.Acquire(rival.Context(), holdfast.WithWaitLimit(50*time.Millisecond))
@@ -219,7 +219,7 @@ func TestConcurrentBlocksInRunAreNotADeadlock(t *testing.T) {
 // HF-11.5, HF-11.7
 func TestRunRetriesDeadlocksOfBlocksAndPlainAcquires(t *testing.T) {
 	t.Parallel()
-	c := client(t, holdfast.Endpoints(holdfasttest.Start(t).URL()))
+	c := newClient(t, holdfast.Endpoints(holdfasttest.Start(t).URL()))
 	a, b := c.Lock("a"), c.Lock("b")
 	noop := func(context.Context) error { return nil }
 	var runOwner *holdfast.Owner
@@ -237,7 +237,7 @@ func TestRunRetriesDeadlocksOfBlocksAndPlainAcquires(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			rival, done, attempts := acquire(t, b), make(chan error, 1), 0
-			want(t, c.Run(soon(t), func(ctx context.Context) error {
+			wantErr(t, c.Run(testContext(t), func(ctx context.Context) error {
 				runOwner = c.RunOwner(ctx)
 				return steps[0](ctx, func(ctx context.Context) error {
 					if attempts++; attempts == 1 {
@@ -247,7 +247,7 @@ func TestRunRetriesDeadlocksOfBlocksAndPlainAcquires(t *testing.T) {
 					return steps[1](ctx, noop)
 				})
 			}), nil)
-			want(t, <-done, nil)
+			wantErr(t, <-done, nil)
 			if attempts != 2 {
 				t.Errorf("%d attempts, want 2", attempts)
 			}

@@ -32,25 +32,25 @@ func TestNameVectors(t *testing.T) {
 		t.Fatal("there are no vectors")
 	}
 	srv := holdfasttest.Start(t)
-	try := func(c text, refusal error, ask func(string) error) {
+	try := func(c text, invalidErr error, use func(string) error) {
 		t.Helper()
-		whole := strings.Repeat(c.Text, max(1, c.Repeat)) + c.Tail
-		err := ask(whole)
-		if errors.Is(err, refusal) == c.Valid || c.Valid && err != nil {
-			t.Errorf("%.80q: %v", whole, err)
+		name := strings.Repeat(c.Text, max(1, c.Repeat)) + c.Tail
+		err := use(name)
+		if errors.Is(err, invalidErr) == c.Valid || c.Valid && err != nil {
+			t.Errorf("%.80q: %v", name, err)
 		}
 	}
-	named := client(t, holdfast.Endpoints(srv.URL()), holdfast.WithNamespace("names"))
+	named := newClient(t, holdfast.Endpoints(srv.URL()), holdfast.WithNamespace("names"))
 	for _, c := range all.Names {
 		try(c, holdfast.ErrInvalidName, func(name string) error {
-			_, _, err := named.Lock(name).TryAcquire(soon(t))
+			_, _, err := named.Lock(name).TryAcquire(testContext(t))
 			return err
 		})
 	}
 	for _, c := range all.Namespaces {
 		try(c, holdfast.ErrInvalidArgument, func(namespace string) error {
-			in := client(t, holdfast.Endpoints(srv.URL()), holdfast.WithNamespace(namespace))
-			_, _, err := in.Lock("a").TryAcquire(soon(t))
+			in := newClient(t, holdfast.Endpoints(srv.URL()), holdfast.WithNamespace(namespace))
+			_, _, err := in.Lock("a").TryAcquire(testContext(t))
 			return err
 		})
 	}

@@ -18,101 +18,101 @@ import (
 const unsupported = "UNSUPPORTED"
 
 // execute runs one command and returns its result.
-func (t *driver) answer(ctx context.Context, c *pb.Command) *pb.Result {
+func (d *driver) execute(ctx context.Context, c *pb.Command) *pb.Result {
 	switch a := c.GetAction().(type) {
 	case *pb.Command_Hello:
 		return &pb.Result{Driver: &pb.Driver{Sdk: "go", Version: "dev", Flavors: []string{"sync"},
 			Features: []string{"deadline", "election", "explain", "run", "fence", "tls", "context", "context-cause"}}}
 	case *pb.Command_Open:
-		return t.open(ctx, a.Open)
+		return d.open(ctx, a.Open)
 	case *pb.Command_Close:
-		return result(t.client(a.Close.GetClient()).Close(ctx))
+		return result(d.client(a.Close.GetClient()).Close(ctx))
 	case *pb.Command_Acquire:
-		return t.acquire(ctx, c.GetLine(), a.Acquire)
+		return d.acquire(ctx, c.GetLine(), a.Acquire)
 	case *pb.Command_Release:
-		return t.withHandle(a.Release.GetHandle(), func(h *held) error { return t.release(ctx, h, a.Release) })
+		return d.withHandle(a.Release.GetHandle(), func(h *namedHandle) error { return d.release(ctx, h, a.Release) })
 	case *pb.Command_Renew:
-		return t.withHandle(a.Renew.GetHandle(), func(h *held) error { return h.Renew(ctx) })
+		return d.withHandle(a.Renew.GetHandle(), func(h *namedHandle) error { return h.Renew(ctx) })
 	case *pb.Command_Convert:
-		return t.withHandle(a.Convert.GetHandle(), func(h *held) error { return convert(ctx, h, a.Convert) })
+		return d.withHandle(a.Convert.GetHandle(), func(h *namedHandle) error { return convert(ctx, h, a.Convert) })
 	case *pb.Command_Check:
-		return t.withHandle(a.Check.GetHandle(), func(*held) error { return nil })
+		return d.withHandle(a.Check.GetHandle(), func(*namedHandle) error { return nil })
 	case *pb.Command_Cancel:
-		t.cancel(a.Cancel.GetCommand())
+		d.cancel(a.Cancel.GetCommand())
 		return &pb.Result{}
 	case *pb.Command_Look:
-		rows, err := look(ctx, t.client(a.Look.GetClient()), a.Look)
+		rows, err := read(ctx, d.client(a.Look.GetClient()), a.Look)
 		r := result(err)
 		r.Rows = rows
 		return r
 	case *pb.Command_Watch:
-		return result(t.watch(ctx, c.GetId(), a.Watch))
+		return result(d.watch(ctx, c.GetId(), a.Watch))
 	case *pb.Command_Run:
-		return t.run(ctx, c.GetId(), a.Run)
+		return d.run(ctx, c.GetId(), a.Run)
 	case *pb.Command_Proceed:
-		t.proceed(a.Proceed.GetCommand())
+		d.proceed(a.Proceed.GetCommand())
 		return &pb.Result{}
 	case *pb.Command_Fence:
 		access := fence.Write
 		if a.Fence.GetRead() {
 			access = fence.Read
 		}
-		return result(t.guard.Check(a.Fence.GetResource(), a.Fence.GetToken(), access))
+		return result(d.guard.Check(a.Fence.GetResource(), a.Fence.GetToken(), access))
 	case *pb.Command_Extra:
-		return t.extra(a.Extra)
+		return d.extra(a.Extra)
 	}
 	return &pb.Result{Reason: unsupported}
 }
 
-func (t *driver) client(name string) *holdfast.Client {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.clients[name]
+func (d *driver) client(name string) *holdfast.Client {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.clients[name]
 }
 
-func (t *driver) cancel(command uint64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if stop := t.stops[command]; stop != nil {
+func (d *driver) cancel(command uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if stop := d.cancels[command]; stop != nil {
 		stop()
 	}
 }
 
-func (t *driver) proceed(command uint64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (d *driver) proceed(command uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	select {
-	case t.steps[command] <- struct{}{}: // a nil channel, and thus skipped, for an unknown command
+	case d.steps[command] <- struct{}{}: // a nil channel, and thus skipped, for an unknown command
 	default:
 	}
 }
 
 // withHandle calls f on the named handle, and adds the handle's state afterwards to the result.
-func (t *driver) withHandle(name string, f func(*held) error) *pb.Result {
-	t.mu.Lock()
-	h := t.handles[name]
-	t.mu.Unlock()
+func (d *driver) withHandle(name string, f func(*namedHandle) error) *pb.Result {
+	d.mu.Lock()
+	h := d.handles[name]
+	d.mu.Unlock()
 	if h == nil {
 		return &pb.Result{Reason: unsupported, Message: "no handle " + name}
 	}
 	r := result(f(h))
-	r.Handle = show(h)
+	r.Handle = handleToProto(h)
 	return r
 }
 
-func show(h *held) *pb.Handle {
-	risky := false
+func handleToProto(h *namedHandle) *pb.Handle {
+	atRisk := false
 	select {
 	case <-h.AtRisk():
-		risky = true
+		atRisk = true
 	default:
 	}
 	return &pb.Handle{Held: h.Check() == nil, Lost: string(h.LostReason()), Token: h.Token(),
-		GrantId: h.GrantID(), SessionId: h.SessionID(), Claims: claimsOut(h.Claims()),
-		RemainingMs: uint32(h.Remaining().Milliseconds()), AtRisk: risky, Ended: h.Context().Err() != nil}
+		GrantId: h.GrantID(), SessionId: h.SessionID(), Claims: claimsToProto(h.Claims()),
+		RemainingMs: uint32(h.Remaining().Milliseconds()), AtRisk: atRisk, Ended: h.Context().Err() != nil}
 }
 
-func (t *driver) open(ctx context.Context, o *pb.Open) *pb.Result {
+func (d *driver) open(ctx context.Context, o *pb.Open) *pb.Result {
 	opts := []holdfast.Option{holdfast.Endpoints(o.GetEndpoints()...), holdfast.WithNamespace(o.GetNamespace()),
 		holdfast.WithClientMetadata(o.GetMetadata())}
 	if o.TtlMs != nil {
@@ -134,32 +134,32 @@ func (t *driver) open(ctx context.Context, o *pb.Open) *pb.Result {
 	if err != nil {
 		return result(err)
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.clients[o.GetClient()] = c
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.clients[o.GetClient()] = c
 	return &pb.Result{}
 }
 
 func tlsOf(o *pb.Open) *tls.Config {
 	config := &tls.Config{RootCAs: x509.NewCertPool()}
 	config.RootCAs.AppendCertsFromPEM([]byte(o.GetAuthority()))
-	if own, err := tls.X509KeyPair([]byte(o.GetIdentity()), []byte(o.GetIdentity())); err == nil {
-		config.Certificates = []tls.Certificate{own}
+	if cert, err := tls.X509KeyPair([]byte(o.GetIdentity()), []byte(o.GetIdentity())); err == nil {
+		config.Certificates = []tls.Certificate{cert}
 	}
 	return config
 }
 
-func (t *driver) acquire(ctx context.Context, line string, a *pb.Acquire) *pb.Result {
-	c := t.client(a.GetClient())
-	ctx, end := t.within(ctx, line, a.GetParent())
+func (d *driver) acquire(ctx context.Context, line string, a *pb.Acquire) *pb.Result {
+	c := d.client(a.GetClient())
+	ctx, end := d.acquireContext(ctx, line, a.GetParent())
 	defer end()
 	if a.DeadlineMs != nil {
 		var stop context.CancelFunc
 		ctx, stop = context.WithTimeout(ctx, ms(a.GetDeadlineMs()))
 		defer stop()
 	}
-	h := &held{name: a.GetHandle()}
-	opts := append(options(a), holdfast.WithOwner(t.owner(c, a)))
+	h := &namedHandle{name: a.GetHandle()}
+	opts := append(options(a), holdfast.WithOwner(d.owner(c, a)))
 	var err error
 	switch lock := lockOf(c, a.GetClaims()); {
 	case a.GetCampaign():
@@ -182,29 +182,29 @@ func (t *driver) acquire(ctx context.Context, line string, a *pb.Acquire) *pb.Re
 	if err != nil {
 		return result(err)
 	}
-	t.mu.Lock()
-	t.handles[h.name] = h
-	if l := t.lines[line]; l != nil {
-		l.handles = append(l.handles, h)
+	d.mu.Lock()
+	d.handles[h.name] = h
+	if w := d.workers[line]; w != nil {
+		w.handles = append(w.handles, h)
 	}
-	t.mu.Unlock()
-	t.follow(h)
-	return &pb.Result{Handle: show(h)}
+	d.mu.Unlock()
+	d.watchHandle(h)
+	return &pb.Result{Handle: handleToProto(h)}
 }
 
 // owner returns the explicit owner that an acquire names, or nil.
-func (t *driver) owner(c *holdfast.Client, a *pb.Acquire) *holdfast.Owner {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (d *driver) owner(c *holdfast.Client, a *pb.Acquire) *holdfast.Owner {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	key := [2]string{a.GetClient(), a.GetOwner()}
-	if a.GetOwner() != "" && t.owners[key] == nil {
-		t.owners[key] = c.NewOwner()
+	if a.GetOwner() != "" && d.owners[key] == nil {
+		d.owners[key] = c.NewOwner()
 	}
-	return t.owners[key]
+	return d.owners[key]
 }
 
 // enter starts a Do block in a goroutine, which stays in the block until h.leave is called.
-func (h *held) enter(ctx context.Context, lock *holdfast.Lock, opts []holdfast.AcquireOption) (*holdfast.Handle, error) {
+func (h *namedHandle) enter(ctx context.Context, lock *holdfast.Lock, opts []holdfast.AcquireOption) (*holdfast.Handle, error) {
 	entered, failed, leave := make(chan *holdfast.Handle), make(chan error, 1), make(chan struct{})
 	h.leave = sync.OnceFunc(func() { close(leave) })
 	go func() {
@@ -263,10 +263,10 @@ func options(a *pb.Acquire) []holdfast.AcquireOption {
 	return opts
 }
 
-func (t *driver) release(ctx context.Context, h *held, r *pb.Release) error {
-	t.mu.Lock()
+func (d *driver) release(ctx context.Context, h *namedHandle, r *pb.Release) error {
+	d.mu.Lock()
 	h.released = true
-	t.mu.Unlock()
+	d.mu.Unlock()
 	if r.DeadlineMs != nil {
 		var stop context.CancelFunc
 		ctx, stop = context.WithTimeout(ctx, ms(r.GetDeadlineMs()))
@@ -281,7 +281,7 @@ func (t *driver) release(ctx context.Context, h *held, r *pb.Release) error {
 	return h.Release(ctx)
 }
 
-func convert(ctx context.Context, h *held, c *pb.Convert) error {
+func convert(ctx context.Context, h *namedHandle, c *pb.Convert) error {
 	if c.GetMode() == "" {
 		return h.Drop(ctx, c.GetName())
 	}
@@ -294,8 +294,8 @@ func convert(ctx context.Context, h *held, c *pb.Convert) error {
 
 // run acquires the claims in order inside Client.Run. In the first attempt it pauses after the
 // first lock until the runner sends Proceed, so that a scenario can set up a deadlock.
-func (t *driver) run(ctx context.Context, id uint64, a *pb.Run) *pb.Result {
-	c := t.client(a.GetClient())
+func (d *driver) run(ctx context.Context, id uint64, a *pb.Run) *pb.Result {
+	c := d.client(a.GetClient())
 	attempts := uint32(0)
 	err := c.Run(ctx, func(ctx context.Context) error {
 		attempts++
@@ -306,10 +306,10 @@ func (t *driver) run(ctx context.Context, id uint64, a *pb.Run) *pb.Result {
 			if i > 0 || attempts > 1 {
 				continue
 			}
-			t.push(&pb.Event{Kind: pb.EventKind_EVENT_KIND_STEP, Command: id})
-			t.mu.Lock()
-			step := t.steps[id]
-			t.mu.Unlock()
+			d.emit(&pb.Event{Kind: pb.EventKind_EVENT_KIND_STEP, Command: id})
+			d.mu.Lock()
+			step := d.steps[id]
+			d.mu.Unlock()
 			<-step
 		}
 		return nil
@@ -319,12 +319,12 @@ func (t *driver) run(ctx context.Context, id uint64, a *pb.Run) *pb.Result {
 	return r
 }
 
-func (t *driver) extra(x *pb.Extra) *pb.Result {
+func (d *driver) extra(x *pb.Extra) *pb.Result {
 	if x.GetName() != "context-cause" {
 		return &pb.Result{Reason: unsupported}
 	}
 	cells := map[string]string{}
-	r := t.withHandle(x.GetHandle(), func(h *held) error {
+	r := d.withHandle(x.GetHandle(), func(h *namedHandle) error {
 		cause := context.Cause(h.Context())
 		cells["cause"] = result(cause).GetReason()
 		cells["lost"] = result(cause).GetFailure().GetLost()
@@ -377,7 +377,7 @@ func row(cells ...any) *pb.Row {
 	return r
 }
 
-func claimsOut(claims []holdfast.Claim) []*pb.Claim {
+func claimsToProto(claims []holdfast.Claim) []*pb.Claim {
 	var out []*pb.Claim
 	for _, c := range claims {
 		out = append(out, &pb.Claim{Name: c.Name, Mode: c.Mode.Short()})
@@ -385,7 +385,7 @@ func claimsOut(claims []holdfast.Claim) []*pb.Claim {
 	return out
 }
 
-func claimsText(claims []holdfast.Claim) string {
+func formatClaims(claims []holdfast.Claim) string {
 	var out []string
 	for _, c := range claims {
 		out = append(out, c.Name+":"+c.Mode.Short())

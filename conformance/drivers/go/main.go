@@ -24,19 +24,19 @@ type driver struct {
 	guard fence.Guard
 	wg    sync.WaitGroup
 
-	out sync.Mutex
+	stdoutMu sync.Mutex
 
 	mu      sync.Mutex
 	clients map[string]*holdfast.Client
-	handles map[string]*held
+	handles map[string]*namedHandle
 	owners  map[[2]string]*holdfast.Owner // by client and name
-	lines   map[string]*line
-	stops   map[uint64]context.CancelFunc
+	workers map[string]*worker
+	cancels map[uint64]context.CancelFunc
 	steps   map[uint64]chan struct{}
 }
 
 // namedHandle is a handle and the driver's state for it.
-type held struct {
+type namedHandle struct {
 	*holdfast.Handle
 	name     string
 	election *holdfast.Election
@@ -46,16 +46,16 @@ type held struct {
 
 // worker is the goroutine for one value of Command.line. It runs its commands sequentially, and
 // nests each acquire in its newest held handle.
-type line struct {
-	todo    chan func()
-	handles []*held // guarded by driver.mu
+type worker struct {
+	queue   chan func()
+	handles []*namedHandle // guarded by driver.mu
 }
 
 func main() {
-	t := &driver{clients: map[string]*holdfast.Client{}, handles: map[string]*held{}, owners: map[[2]string]*holdfast.Owner{},
-		lines: map[string]*line{}, stops: map[uint64]context.CancelFunc{}, steps: map[uint64]chan struct{}{}}
-	err := t.serve(bufio.NewReader(os.Stdin))
-	t.closeAll()
+	d := &driver{clients: map[string]*holdfast.Client{}, handles: map[string]*namedHandle{}, owners: map[[2]string]*holdfast.Owner{},
+		workers: map[string]*worker{}, cancels: map[uint64]context.CancelFunc{}, steps: map[uint64]chan struct{}{}}
+	err := d.serve(bufio.NewReader(os.Stdin))
+	d.closeAll()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "driver:", err)
 		os.Exit(1)
@@ -63,7 +63,7 @@ func main() {
 }
 
 // serve executes commands until EOF.
-func (t *driver) serve(in io.Reader) error {
+func (d *driver) serve(in io.Reader) error {
 	for {
 		c := &pb.Command{}
 		if err := wire.Read(in, c); err != nil {
@@ -73,55 +73,55 @@ func (t *driver) serve(in io.Reader) error {
 			return err
 		}
 		ctx, stop := context.WithCancel(context.Background())
-		t.mu.Lock()
-		t.stops[c.GetId()] = stop
-		t.steps[c.GetId()] = make(chan struct{}, 1)
-		t.mu.Unlock()
+		d.mu.Lock()
+		d.cancels[c.GetId()] = stop
+		d.steps[c.GetId()] = make(chan struct{}, 1)
+		d.mu.Unlock()
 		do := func() {
 			defer stop()
-			r := t.answer(ctx, c)
+			r := d.execute(ctx, c)
 			r.Command = c.GetId()
-			t.say(&pb.Report{Report: &pb.Report_Result{Result: r}})
+			d.report(&pb.Report{Report: &pb.Report_Result{Result: r}})
 		}
 		if c.GetLine() == "" {
-			t.wg.Go(do)
+			d.wg.Go(do)
 			continue
 		}
-		t.lineOf(c.GetLine()).todo <- do
+		d.workerFor(c.GetLine()).queue <- do
 	}
 }
 
 // workerFor returns the named worker, starting it on first use.
-func (t *driver) lineOf(name string) *line {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	l := t.lines[name]
-	if l == nil {
-		l = &line{todo: make(chan func(), 1024)}
-		t.lines[name] = l
-		t.wg.Go(func() {
-			for do := range l.todo {
+func (d *driver) workerFor(name string) *worker {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	w := d.workers[name]
+	if w == nil {
+		w = &worker{queue: make(chan func(), 1024)}
+		d.workers[name] = w
+		d.wg.Go(func() {
+			for do := range w.queue {
 				do()
 			}
 		})
 	}
-	return l
+	return w
 }
 
 // closeAll cancels all commands and closes all clients.
-func (t *driver) closeAll() {
+func (d *driver) closeAll() {
 	ctx, stop := context.WithTimeout(context.Background(), 4*time.Second)
 	defer stop()
-	t.mu.Lock()
-	for _, stop := range t.stops {
+	d.mu.Lock()
+	for _, stop := range d.cancels {
 		stop()
 	}
-	for _, l := range t.lines {
-		close(l.todo)
+	for _, w := range d.workers {
+		close(w.queue)
 	}
-	clients := t.clients
-	t.clients = nil
-	t.mu.Unlock()
+	clients := d.clients
+	d.clients = nil
+	d.mu.Unlock()
 	var wg sync.WaitGroup
 	for _, c := range clients {
 		wg.Go(func() { _ = c.Close(ctx) }) // on failure, the session expires with its TTL
@@ -129,54 +129,54 @@ func (t *driver) closeAll() {
 	wg.Wait()
 }
 
-func (t *driver) say(r *pb.Report) {
-	t.out.Lock()
-	defer t.out.Unlock()
+func (d *driver) report(r *pb.Report) {
+	d.stdoutMu.Lock()
+	defer d.stdoutMu.Unlock()
 	if err := wire.Write(os.Stdout, r); err != nil {
 		os.Exit(1) // the runner has exited
 	}
 }
 
-func (t *driver) push(e *pb.Event) {
-	t.say(&pb.Report{Report: &pb.Report_Event{Event: e}})
+func (d *driver) emit(e *pb.Event) {
+	d.report(&pb.Report{Report: &pb.Report_Event{Event: e}})
 }
 
 // watchHandle reports when h becomes at risk, when it is lost, and when a loss cancels its context.
-func (t *driver) follow(h *held) {
+func (d *driver) watchHandle(h *namedHandle) {
 	risk := h.AtRisk()
 	go func() {
 		select {
 		case <-risk:
-			t.push(&pb.Event{Kind: pb.EventKind_EVENT_KIND_AT_RISK, Handle: h.name})
+			d.emit(&pb.Event{Kind: pb.EventKind_EVENT_KIND_AT_RISK, Handle: h.name})
 		case <-h.Lost():
 		}
 	}()
 	go func() {
 		<-h.Lost()
-		t.push(&pb.Event{Kind: pb.EventKind_EVENT_KIND_LOST, Handle: h.name, Lost: string(h.LostReason())})
+		d.emit(&pb.Event{Kind: pb.EventKind_EVENT_KIND_LOST, Handle: h.name, Lost: string(h.LostReason())})
 	}()
 	context.AfterFunc(h.Context(), func() {
 		var lost *holdfast.LostError
 		if errors.As(context.Cause(h.Context()), &lost) {
-			t.push(&pb.Event{Kind: pb.EventKind_EVENT_KIND_ENDED, Handle: h.name, Lost: string(lost.Reason)})
+			d.emit(&pb.Event{Kind: pb.EventKind_EVENT_KIND_ENDED, Handle: h.name, Lost: string(lost.Reason)})
 		}
 	})
 }
 
 // acquireContext nests ctx in the parent handle if one is named, and otherwise in the worker's
 // newest held handle, if any.
-func (t *driver) within(ctx context.Context, name, parent string) (context.Context, context.CancelFunc) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (d *driver) acquireContext(ctx context.Context, name, parent string) (context.Context, context.CancelFunc) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	if parent != "" {
-		return t.handles[parent].Bind(ctx)
+		return d.handles[parent].Bind(ctx)
 	}
-	l := t.lines[name]
-	if l == nil {
+	w := d.workers[name]
+	if w == nil {
 		return context.WithCancel(ctx)
 	}
-	for i := len(l.handles) - 1; i >= 0; i-- {
-		if h := l.handles[i]; !h.released && h.Err() == nil {
+	for i := len(w.handles) - 1; i >= 0; i-- {
+		if h := w.handles[i]; !h.released && h.Err() == nil {
 			return h.Bind(ctx)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // read performs the read that l describes and returns the result as rows.
-func look(ctx context.Context, c *holdfast.Client, l *pb.Look) ([]*pb.Row, error) {
+func read(ctx context.Context, c *holdfast.Client, l *pb.Look) ([]*pb.Row, error) {
 	var opts []holdfast.ReadOption
 	if l.GetStale() {
 		opts = append(opts, holdfast.Stale())
@@ -26,9 +26,9 @@ func look(ctx context.Context, c *holdfast.Client, l *pb.Look) ([]*pb.Row, error
 		}
 		return lockRows(*info), nil
 	case pb.LookKind_LOOK_KIND_LOCKS:
-		return all(c.ListLocks(ctx, l.GetName(), opts...), lockRows)
+		return collectRows(c.ListLocks(ctx, l.GetName(), opts...), lockRows)
 	case pb.LookKind_LOOK_KIND_SESSIONS:
-		return all(c.ListSessions(ctx, opts...), func(s holdfast.SessionInfo) []*pb.Row {
+		return collectRows(c.ListSessions(ctx, opts...), func(s holdfast.SessionInfo) []*pb.Row {
 			return []*pb.Row{row("what", "session", "session", s.ID, "namespace", s.Namespace,
 				"metadata", s.Metadata, "ttl_ms", s.TTL.Milliseconds(), "grants", s.Grants, "waiting", s.Waiting)}
 		})
@@ -51,7 +51,7 @@ func look(ctx context.Context, c *holdfast.Client, l *pb.Look) ([]*pb.Row, error
 	return nil, nil
 }
 
-func all[T any](seq iter.Seq2[T, error], rows func(T) []*pb.Row) ([]*pb.Row, error) {
+func collectRows[T any](seq iter.Seq2[T, error], rows func(T) []*pb.Row) ([]*pb.Row, error) {
 	var out []*pb.Row
 	for item, err := range seq {
 		if err != nil {
@@ -100,10 +100,10 @@ func leaderRow(l holdfast.Leader) *pb.Row {
 }
 
 // watch reports lock events or leaders to the runner until ctx is cancelled.
-func (t *driver) watch(ctx context.Context, id uint64, w *pb.Watch) error {
-	c := t.client(w.GetClient())
+func (d *driver) watch(ctx context.Context, id uint64, w *pb.Watch) error {
+	c := d.client(w.GetClient())
 	push := func(r *pb.Row) {
-		t.push(&pb.Event{Kind: pb.EventKind_EVENT_KIND_ROW, Command: id, Row: r})
+		d.emit(&pb.Event{Kind: pb.EventKind_EVENT_KIND_ROW, Command: id, Row: r})
 	}
 	if w.GetKind() == pb.WatchKind_WATCH_KIND_LEADERS {
 		for leader, err := range c.Election(w.GetName()).Observe(ctx) {
@@ -125,7 +125,7 @@ func (t *driver) watch(ctx context.Context, id uint64, w *pb.Watch) error {
 		case err != nil:
 			return err
 		default:
-			push(row("what", "event", "kind", e.Kind, "claims", claimsText(e.Claims), "session", e.SessionID,
+			push(row("what", "event", "kind", e.Kind, "claims", formatClaims(e.Claims), "session", e.SessionID,
 				"grant", e.GrantID, "token", e.Token, "outcome", e.Outcome, "ended", e.Ended, "cursor", e.Cursor))
 		}
 	}
