@@ -32,9 +32,8 @@ type session struct {
 	cancel context.CancelFunc
 
 	mu               sync.Mutex
-	ended            error       // the error for further operations; nil while the session is live
-	done             atomic.Bool // ended != nil, readable without mu
-	lost             LostReason
+	ended            error         // the error for further operations; nil while the session is live
+	done             atomic.Bool   // ended != nil, readable without mu
 	anchor           time.Duration // maps cluster time to local time; see anchorLocked
 	deadlineMS       int64         // in cluster time; never decreases
 	renewedAt        time.Duration // send time of the last request known to have renewed the session
@@ -161,7 +160,6 @@ func (s *session) markLostLocked(reason LostReason, detail string, notifyServer 
 	if s.ended != nil {
 		return
 	}
-	s.lost = reason
 	s.endLocked(&Error{Reason: ReasonSessionExpired,
 		Message: fmt.Sprintf("session %d is lost: %s: %s", s.id, reason, detail)}, reason, detail)
 	if reason != LostClosed {
