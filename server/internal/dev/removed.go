@@ -5,7 +5,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 )
 
 // removed reports whether a stopped node's directory is marked as removed from the cluster.
@@ -13,12 +13,12 @@ func (n *Node) removed() bool {
 	if !hasData(n.Dir) {
 		return false
 	}
-	dir, err := raftnode.OpenDir(n.Dir)
+	dir, err := datadir.Open(n.Dir)
 	if err == nil {
 		_ = dir.Close()
 	}
-	var refused *raftnode.StartError
-	return errors.As(err, &refused) && refused.Failure == raftnode.Removed
+	var refused *datadir.StartError
+	return errors.As(err, &refused) && refused.Failure == datadir.Removed
 }
 
 // resetRemoved deletes the data of removed nodes, which can never start again, so that they join

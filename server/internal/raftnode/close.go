@@ -7,47 +7,50 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 )
 
-// Done is closed when the node has ended: closed, failed, or removed from the cluster.
+// Done returns a channel that is closed when the node is closed, fails or is removed.
 func (n *Node) Done() <-chan struct{} { return n.stopped }
 
-// Err is the reason why the node has ended by itself.
+// Err returns the error that stopped the node. It is nil while the node runs and after a normal
+// Close.
 func (n *Node) Err() error {
 	select {
 	case <-n.stopped:
-		return n.endErr
+		return n.stopErr
 	default:
 		return nil
 	}
 }
 
-// end marks the node as ended; the first reason stays.
-func (n *Node) end(err error) {
-	n.endOnce.Do(func() {
-		n.endErr = err
+// stop marks the node as stopped. Only the first call has an effect.
+func (n *Node) stop(err error) {
+	n.stopOnce.Do(func() {
+		n.stopErr = err
 		close(n.stopped)
 	})
 }
 
-// watchEnd stops Raft when something below has failed.
-func (n *Node) watchEnd() {
+// shutdownWhenStopped shuts Raft down once the node fails or is marked as stopped.
+func (n *Node) shutdownWhenStopped() {
 	select {
-	case <-n.stop.failed:
-		n.end(n.stop.Err())
+	case <-n.failStop.Failed():
+		n.stop(n.failStop.Err())
 	case <-n.stopped:
 	}
 	_ = n.shutdown()
 }
 
-// once does something once, and makes all who ask for it wait until it is done. They wait for a channel
-// and not for a mutex, as with sync.OnceValue: virtual time goes on only while nobody waits for a mutex.
-func once(do func() error) func() error {
-	var begin sync.Once
+// onceFunc is like sync.OnceValue, but callers block on a channel. A goroutine blocked on a mutex
+// would keep the virtual clock of testing/synctest from advancing.
+func onceFunc(do func() error) func() error {
+	var once sync.Once
 	var err error
 	done := make(chan struct{})
 	return func() error {
-		begin.Do(func() {
+		once.Do(func() {
 			go func() {
 				err = do()
 				close(done)
@@ -58,64 +61,74 @@ func once(do func() error) func() error {
 	}
 }
 
-// stuckClose is how long Close waits after the proposals: the disk may hang for ever.
-const stuckClose = 3 * time.Second
+// closeGracePeriod bounds how long Close waits for the disk, which may hang forever.
+const closeGracePeriod = 3 * time.Second
 
-// shutdownRaft waits for what Raft has not answered yet: of entries that are committed but not applied when
-// it is shut down it never tells anybody anything. A leader without a majority answers when its lease is
-// over, so a node that is well does not wait for longer.
+// shutdownRaft drains outstanding futures and stops Raft. The library never resolves the future of
+// an entry that is committed but not yet applied at shutdown, which would leak the waiting
+// goroutine. A leader without a quorum fails its futures when its lease expires, so a healthy node
+// drains within two leases.
 func (n *Node) shutdownRaft() error {
-	late := time.NewTimer(2 * n.timing.Lease)
-	defer late.Stop()
-	for waiting := true; waiting && !n.gate.empty() && n.raft.State() != raft.Shutdown; {
-		select {
-		case <-time.After(lookAgain):
-		case <-n.stop.failed:
-			waiting = false
-		case <-late.C:
-			waiting = false
-		}
-	}
+	n.drain(&n.gate, 2*n.timing.Lease)
 	n.fsm.halted.Store(true)
+	// A barrier may be queued behind a long log, but the halted FSM skips those entries quickly.
+	n.drain(&n.barriers, n.timing.Lease)
 	down := n.raft.Shutdown()
-	_ = n.trans.NetworkTransport.Close() // Raft would first wait for each dial of a silent node
+	_ = n.transport.NetworkTransport.Close() // otherwise Raft waits for pending dials to time out
 	return down.Error()
 }
 
-// Close stops the node, after what it has proposed is answered or its lease is over. If its disk hangs it gives up some
-// seconds later, which is an error and loses no more than a crash: nothing. It hands nothing over: see TransferLeadership.
+// drain waits until g is empty, the node fails or the timeout expires.
+func (n *Node) drain(g *gate, timeout time.Duration) {
+	timer := time.NewTimer(timeout)
+	defer timer.Stop()
+	for !g.empty() && n.raft.State() != raft.Shutdown {
+		select {
+		case <-time.After(pollInterval):
+		case <-n.failStop.Failed():
+			return
+		case <-timer.C:
+			return
+		}
+	}
+}
+
+// Close waits for outstanding proposals and stops the node. If the disk hangs, Close returns an
+// error after two leases plus 3s; as with a crash, no acknowledged entry is lost. Close does not
+// transfer leadership: call TransferLeadership first.
 func (n *Node) Close() error {
 	n.closeOnce.Do(func() {
-		n.end(nil)
+		n.stop(nil)
 		closed := make(chan error, 1)
 		go func() {
 			err := n.shutdown()
-			n.running.Wait()
-			closed <- errors.Join(err, n.settleLog(), n.release())
+			n.goroutines.Wait()
+			closed <- errors.Join(err, n.checkpointLog(), n.closeResources())
 		}()
-		limit := 2*n.timing.Lease + stuckClose
+		limit := 2*n.timing.Lease + closeGracePeriod
 		select {
 		case n.closeErr = <-closed:
 		case <-time.After(limit):
-			n.closeErr = fmt.Errorf("the node does not close within %v", limit)
+			n.closeErr = fmt.Errorf("node did not close within %v", limit)
 		}
 	})
 	return n.closeErr
 }
 
-// settleLog gives the database what only the journal has, whose last block would be dropped without a word if it were
-// damaged. A node that has ended by itself writes nothing more.
-func (n *Node) settleLog() error {
-	if failed := n.Err() != nil || n.stop.Err() != nil; failed {
+// checkpointLog flushes the WAL to the database on a clean shutdown. Otherwise later corruption of
+// the last WAL block would look like a torn write and be ignored. A node that failed or was removed
+// writes nothing.
+func (n *Node) checkpointLog() error {
+	if failed := n.Err() != nil || n.failStop.Err() != nil; failed {
 		return nil
 	}
-	return n.stop.note(guarded("settle the log", n.store.Sync))
+	return n.failStop.Report(datadir.Guard("checkpoint the WAL", n.store.Sync))
 }
 
-// release closes what was opened, and the directory last.
-func (n *Node) release() error {
-	n.stop.over.Store(true)
-	err := n.trans.Close()
+// closeResources closes the transport and the store, and then unlocks the data directory.
+func (n *Node) closeResources() error {
+	n.failStop.BeginClose()
+	err := n.transport.Close()
 	if n.store != nil {
 		err = errors.Join(err, n.store.Close())
 	}

@@ -12,18 +12,21 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
+
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/transport"
 )
 
-// BenchmarkCommit compares a node with bare Raft: three voters each, all in this process, on sockets
-// and files, fsync on, one entry of about 100 bytes outstanding. They take turns every few entries, so
-// that both see the same machine. An op is one entry of each.
+// BenchmarkCommit compares the serial commit latency of Node with plain hashicorp/raft. Each has
+// three in-process voters with real sockets and fsync, and commits entries of about 100 bytes. The
+// two alternate every 32 entries to share machine noise. One op is one entry on each.
 func BenchmarkCommit(b *testing.B) {
 	contenders := []struct {
 		name   string
 		commit func(n uint64) error
 		times  []time.Duration
 		cpu    time.Duration
-	}{{name: "bare", commit: bareRaft(b)}, {name: "node", commit: threeForBench(b)}}
+	}{{name: "baseline", commit: startBaselineCluster(b)}, {name: "node", commit: startBenchCluster(b)}}
 	const block = 32
 	number := uint64(1)
 	for done := 0; done < b.N; done += block {
@@ -33,7 +36,7 @@ func BenchmarkCommit(b *testing.B) {
 			for range block {
 				number++
 				start := time.Now()
-				for c.commit(number) != nil { // a machine with much else to do costs leaders their followers
+				for c.commit(number) != nil { // a busy machine can cause an election
 					number++
 				}
 				c.times = append(c.times, time.Since(start))
@@ -49,7 +52,7 @@ func BenchmarkCommit(b *testing.B) {
 		b.ReportMetric(float64(c.cpu.Microseconds())/float64(len(c.times)), c.name+"-cpu-us")
 	}
 	b.ReportMetric(float64(contenders[1].times[len(contenders[1].times)/2])/
-		float64(contenders[0].times[len(contenders[0].times)/2]), "node/bare")
+		float64(contenders[0].times[len(contenders[0].times)/2]), "node/baseline")
 }
 
 func processTime() time.Duration {
@@ -58,11 +61,11 @@ func processTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// threeForBench is a cluster of nodes with the timing of production.
-func threeForBench(b *testing.B) func(n uint64) error {
-	members := []*member{newMember(b), newMember(b), newMember(b)}
+// startBenchCluster starts three nodes with production timing.
+func startBenchCluster(b *testing.B) func(n uint64) error {
+	members := []*testNode{newTestNode(b), newTestNode(b), newTestNode(b)}
 	for i, m := range members {
-		m.time = LAN
+		m.startTiming = LAN
 		if i == 0 {
 			m.mustStart(true)
 			m.waitLeading()
@@ -71,36 +74,36 @@ func threeForBench(b *testing.B) func(n uint64) error {
 		m.join(members[0])
 	}
 	for _, m := range members {
-		m.seen.forget()
+		m.recorder.disable()
 	}
-	return func(n uint64) error { return leaderOf(b, members).propose(n) }
+	return func(n uint64) error { return waitForLeader(b, members).propose(n) }
 }
 
-// bareRaft is a cluster of nothing but the libraries, with the settings that a node gives them.
-func bareRaft(b *testing.B) func(n uint64) error {
+// startBaselineCluster starts three unwrapped Raft instances with a Node's Raft configuration.
+func startBaselineCluster(b *testing.B) func(n uint64) error {
 	var all []*raft.Raft
 	var first raft.Configuration
 	for i := range 3 {
 		store, err := raftboltdb.New(raftboltdb.Options{
-			Path: filepath.Join(b.TempDir(), "raft.db"),
-			BoltOptions: &bbolt.Options{
-				NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, InitialMmapSize: boltInitialMmap},
+			Path:        filepath.Join(b.TempDir(), "raft.db"),
+			BoltOptions: &bbolt.Options{NoFreelistSync: true},
 		})
 		if err != nil {
 			b.Fatal(err)
 		}
-		logs, err := raft.NewLogCache(logCacheEntries, store)
+		logs, err := raft.NewLogCache(128, store)
 		if err != nil {
 			b.Fatal(err)
 		}
 		trans, err := raft.NewTCPTransportWithConfig("127.0.0.1:0", nil, &raft.NetworkTransportConfig{
-			MaxPool: transportPool, Timeout: transportTimeout, MaxRPCsInFlight: 1, Logger: newHCLog(quiet())})
+			MaxPool: transport.PoolSize, Timeout: transport.Timeout, MaxRPCsInFlight: 1, Logger: newHCLog(discardLogger())})
 		if err != nil {
 			b.Fatal(err)
 		}
-		conf := (&Node{timing: LAN, log: quiet(), dir: &Dir{id: identity{NodeID: fmt.Sprint("bare-", i)}}}).raftConfig()
+		conf := (&Node{timing: LAN, log: discardLogger(), dir: &datadir.Dir{}}).raftConfig()
+		conf.LocalID = raft.ServerID(fmt.Sprint("baseline-", i))
 		conf.NotifyCh = nil
-		r, err := raft.NewRaft(conf, bareFSM{}, logs, store, raft.NewInmemSnapshotStore(), trans)
+		r, err := raft.NewRaft(conf, nopFSM{}, logs, store, raft.NewInmemSnapshotStore(), trans)
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -119,7 +122,7 @@ func bareRaft(b *testing.B) func(n uint64) error {
 	entry := make([]byte, 100)
 	return func(uint64) error {
 		var leader *raft.Raft
-		eventually(b, "bare Raft has a leader", func() bool {
+		eventually(b, "baseline elects a leader", func() bool {
 			i := slices.IndexFunc(all, func(r *raft.Raft) bool { return r.State() == raft.Leader })
 			if i >= 0 {
 				leader = all[i]
@@ -130,8 +133,8 @@ func bareRaft(b *testing.B) func(n uint64) error {
 	}
 }
 
-type bareFSM struct{}
+type nopFSM struct{}
 
-func (bareFSM) Apply(*raft.Log) any                 { return nil }
-func (bareFSM) Snapshot() (raft.FSMSnapshot, error) { return nil, io.EOF }
-func (bareFSM) Restore(io.ReadCloser) error         { return nil }
+func (nopFSM) Apply(*raft.Log) any                 { return nil }
+func (nopFSM) Snapshot() (raft.FSMSnapshot, error) { return nil, io.EOF }
+func (nopFSM) Restore(io.ReadCloser) error         { return nil }

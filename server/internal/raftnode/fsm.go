@@ -12,80 +12,84 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/logcodec"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/snapshot"
 )
 
-// Applied is what one entry of the log did, or the state that a snapshot brought.
+// Applied describes an applied log entry or a restored snapshot.
 type Applied struct {
-	// Proposal is the number that the proposer gave the entry.
+	// Proposal is the ID that the proposer assigned to the entry.
 	Proposal uint64
-	// Commands of the entry; Effects.Results has one result for each. Like those they are good until the
-	// next entry is applied.
+	// Commands are the entry's commands, and Effects.Results has one result for each. Both are
+	// valid only until the next entry is applied.
 	Commands []locktable.Command
-	// Effects of the entry.
+	// Effects are the results and events that the entry produced.
 	Effects locktable.Effects
-	// SkipBlockers says that another process proposed it, and results do not say who is in the way of a waiter.
+	// SkipBlockers is set if another process proposed the entry. The results then omit blockers.
 	SkipBlockers bool
-	// Restored says that the whole state was replaced by a snapshot: what happened in between is
-	// not told. Effects has Index and Time only.
+	// Restored is set if a snapshot replaced the state. The entries that it covers are not
+	// reported, and Effects has only Index and Time.
 	Restored bool
-	// ClusterID and Epoch are those of a restored state.
+	// ClusterID and Epoch are set only if Restored is.
 	ClusterID string
 	Epoch     uint32
 }
 
-// fsm is the thin layer between Raft and the lock table: decode, apply, publish. It runs on one
-// goroutine of Raft.
+// fsm adapts the lock table to raft.FSM. Raft calls its methods from a single goroutine.
 type fsm struct {
-	stop       *failStop
-	stopped    <-chan struct{}
-	observer   Observer
-	checkpoint func(index, hash uint64)
-	grown      func(bytes int)
-	configured func(index uint64, c raft.Configuration)
-	installing func() error // called before the state is replaced by a snapshot of the leader
+	failStop        *datadir.FailStop
+	stopped         <-chan struct{}
+	observer        Observer
+	checkpoint      func(index, hash uint64)
+	onApplied       func(bytes int)
+	onConfiguration func(index uint64, c raft.Configuration)
+	beforeInstall   func() error // called before the leader's snapshot replaces the state
 
-	mu    sync.RWMutex // held for writing while an entry is applied
+	mu    sync.RWMutex // guards table and index
 	table *locktable.Table
-	index uint64 // of the last entry in table
+	index uint64 // last entry applied to table
 
 	// halted is set before Raft is shut down. From then on Raft may drop a batch of committed entries
 	// and still deliver a later one, so nothing is applied any more. A restart replays the log.
 	halted atomic.Bool
 
-	own      ownProposals
-	applied  waitIndex
-	commands slabs   // of the entry at hand
-	pause    longest // for which a snapshot has kept Apply waiting
+	own     ownProposals
+	applied waitIndex
+	decoder logcodec.Decoder
+	pause   maxDuration // longest time that a snapshot has blocked Apply
 }
 
-// done is the answer to an entry that was applied; Raft answers nil if the entry was not reached.
-type done struct{}
+// appliedResponse is returned by Apply to distinguish an applied entry from one that was skipped or
+// interrupted, for which Raft also reports success.
+type appliedResponse struct{}
 
 // Apply implements raft.FSM.
 func (f *fsm) Apply(l *raft.Log) any {
 	if f.halted.Load() {
 		return nil
 	}
-	entry, err := f.commands.decode(l.Data)
+	entry, err := f.decoder.Decode(l.Data)
 	if err != nil {
-		return f.stop.check(fmt.Errorf("log entry %d: %w", l.Index, err))
+		return f.failStop.Check(fmt.Errorf("log entry %d: %w", l.Index, err))
 	}
 	failpoint.Reach("before-apply")
-	unheard := !f.own.has(entry.Proposal)
-	effects, err := f.apply(l.Index, entry, unheard)
+	skipBlockers := !f.own.contains(entry.Proposal)
+	effects, err := f.apply(l.Index, entry, skipBlockers)
 	if err != nil {
-		return f.stop.check(err)
+		return f.failStop.Check(err)
 	}
 	failpoint.Reach("after-apply")
-	f.observer.Applied(Applied{Proposal: entry.Proposal, Commands: entry.Commands, Effects: effects, SkipBlockers: unheard})
+	f.observer.Applied(Applied{Proposal: entry.Proposal, Commands: entry.Commands, Effects: effects, SkipBlockers: skipBlockers})
 	failpoint.Reach("after-telling")
-	f.applied.rise(l.Index)
-	f.grown(len(l.Data) + commandCost*len(entry.Commands))
-	return done{}
+	f.applied.advance(l.Index)
+	f.onApplied(len(l.Data) + commandCost*len(entry.Commands))
+	return appliedResponse{}
 }
 
-// apply holds the lock of the table. A panic stops the node: its state is half changed.
-func (f *fsm) apply(index uint64, e Entry, unheard bool) (effects locktable.Effects, err error) {
+// apply runs the entry under the table lock. A panic leaves the table inconsistent, so it becomes
+// an error that stops the node.
+func (f *fsm) apply(index uint64, e logcodec.Entry, skipBlockers bool) (effects locktable.Effects, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	defer func() {
@@ -94,10 +98,10 @@ func (f *fsm) apply(index uint64, e Entry, unheard bool) (effects locktable.Effe
 		}
 	}()
 	effects = f.table.Apply(locktable.Batch{
-		Index: index, Stamp: e.Stamp, Version: e.Version, Commands: e.Commands, SkipBlockers: unheard,
+		Index: index, Stamp: e.Stamp, Version: e.Version, Commands: e.Commands, SkipBlockers: skipBlockers,
 	})
 	f.index = index
-	if index%checkpointEvery == 0 {
+	if index%checkpointInterval == 0 {
 		f.checkpoint(index, f.table.Hash())
 	}
 	return effects, nil
@@ -109,21 +113,22 @@ func (f *fsm) StoreConfiguration(index uint64, c raft.Configuration) {
 	if f.halted.Load() {
 		return
 	}
-	f.configured(index, c)
-	f.applied.rise(index)
+	f.onConfiguration(index, c)
+	f.applied.advance(index)
 }
 
-// Snapshot implements raft.FSM. It is short; Persist runs beside Apply.
+// Snapshot implements raft.FSM. It starts a copy-on-write snapshot, which Persist writes
+// concurrently with Apply.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if f.halted.Load() {
-		return nil, errSnapshotLeft // Raft would label it with the index of an entry that was ignored
+		return nil, errSnapshotAborted // Raft would label it with the index of an entry that was ignored
 	}
 	failpoint.Reach("before-freeze")
-	defer f.pause.since(time.Now())
+	defer f.pause.observeSince(time.Now())
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return &fsmSnapshot{
-		info:    snapshotInfo{index: f.index},
+		header:  snapshot.Header{Index: f.index},
 		table:   f.table.Snapshot(),
 		lock:    &f.mu,
 		pause:   &f.pause,
@@ -132,28 +137,29 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 }
 
 // Restore implements raft.FSM.
-func (f *fsm) Restore(from io.ReadCloser) error {
+func (f *fsm) Restore(src io.ReadCloser) error {
 	failpoint.Reach("before-restore")
-	info, table, err := restoreTable(from)
+	header, table, err := snapshot.ReadTable(src)
 	if err != nil {
-		return f.stop.check(err)
+		return f.failStop.Check(err)
 	}
-	if f.stop.running.Load() {
-		if info.index < f.index { // Raft would go back and tell nobody, and reads would be stale meanwhile
-			return fmt.Errorf("the snapshot at %d comes too late: %d has been applied", info.index, f.index)
+	if f.failStop.Armed() {
+		// A delayed snapshot would silently roll the state back and make reads stale.
+		if header.Index < f.index {
+			return fmt.Errorf("stale snapshot at index %d: index %d is already applied", header.Index, f.index)
 		}
-		if err := f.installing(); err != nil {
-			return f.stop.check(err)
+		if err := f.beforeInstall(); err != nil {
+			return f.failStop.Check(err)
 		}
 	}
 	f.mu.Lock()
-	f.table, f.index = table, info.index
+	f.table, f.index = table, header.Index
 	f.mu.Unlock()
 	f.observer.Applied(Applied{
 		Restored: true, ClusterID: table.ClusterID(), Epoch: table.Epoch(),
-		Effects: locktable.Effects{Index: info.index, Time: table.Time()},
+		Effects: locktable.Effects{Index: header.Index, Time: table.Time()},
 	})
 	failpoint.Reach("after-restore")
-	f.applied.rise(info.index)
+	f.applied.advance(header.Index)
 	return nil
 }

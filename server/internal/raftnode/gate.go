@@ -2,23 +2,22 @@ package raftnode
 
 import "sync"
 
-// gate is what everything passes that is to become an entry of the log. It knows how much of it Raft has
-// not answered yet. While leadership is handed over it is shut, and what comes waits before it: then it
-// is taken after all, or refused because another node leads.
+// gate counts operations that were submitted to Raft and have not completed. A leadership transfer
+// closes it to hold back new log entries. The zero value is an open gate.
 type gate struct {
-	mu      sync.Mutex
-	inside  int
-	waiting int
-	opened  chan struct{} // closed when the gate is opened again; nil if it is open
+	mu       sync.Mutex
+	inFlight int
+	waiting  int
+	opened   chan struct{} // nil while the gate is open; closed by open
 }
 
-// enter waits until the gate is open, and tells whether the node goes on: nothing enters after it has
-// stopped. Whoever has entered leaves with Raft's answer.
+// enter blocks while the gate is closed, and returns false if the node has stopped. After a true
+// result the caller must call leave once Raft has completed the operation.
 func (g *gate) enter(stopped <-chan struct{}) bool {
 	g.mu.Lock()
 	opened := g.opened
 	if opened == nil {
-		g.inside++
+		g.inFlight++
 	} else {
 		g.waiting++
 	}
@@ -31,7 +30,9 @@ func (g *gate) enter(stopped <-chan struct{}) bool {
 		}
 	}
 	select {
-	case <-stopped: // asked when counted: nothing enters once a stopped node has found the gate empty
+	// Checking after the increment ensures that nothing enters once shutdown has seen an empty
+	// gate.
+	case <-stopped:
 		g.leave()
 		return false
 	default:
@@ -42,31 +43,31 @@ func (g *gate) enter(stopped <-chan struct{}) bool {
 func (g *gate) leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.inside--
+	g.inFlight--
 }
 
-// empty tells whether Raft has answered all that has entered.
+// empty reports whether no operation is in flight.
 func (g *gate) empty() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.inside == 0
+	return g.inFlight == 0
 }
 
-// shut lets nothing enter until open is called. Only one may shut it at a time.
-func (g *gate) shut() {
+// close blocks new callers of enter until open is called. The gate must be open.
+func (g *gate) close() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.opened = make(chan struct{})
 }
 
-// open lets in all who wait, even if the gate is shut again at once: a transfer may be tried several times.
+// open admits all waiting callers, even if a retried transfer closes the gate again immediately.
 func (g *gate) open() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.opened != nil {
 		close(g.opened)
 		g.opened = nil
-		g.inside += g.waiting
+		g.inFlight += g.waiting
 		g.waiting = 0
 	}
 }

@@ -6,15 +6,17 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 )
 
 const (
-	// checkpointEvery so many indexes every node notes the hash of its state.
-	checkpointEvery = 64
-	checkpointsMax  = 256
+	// checkpointInterval is the number of log indexes between recorded state hashes.
+	checkpointInterval = 64
+	maxCheckpoints     = 256
 )
 
-// Checkpoint is the hash of the state after an index. All nodes have the same at the same index.
+// Checkpoint is the state hash after applying Index. It must be equal on all replicas.
 type Checkpoint struct{ Index, Hash uint64 }
 
 // hashRing keeps the latest checkpoints.
@@ -26,7 +28,7 @@ type hashRing struct {
 func (r *hashRing) add(index, hash uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.points) == checkpointsMax {
+	if len(r.points) == maxCheckpoints {
 		r.points = slices.Delete(r.points, 0, 1)
 	}
 	r.points = append(r.points, Checkpoint{index, hash})
@@ -38,25 +40,25 @@ func (r *hashRing) list() []Checkpoint {
 	return slices.Clone(r.points)
 }
 
-// StateHashes gives the latest checkpoints, the oldest first.
+// StateHashes returns up to 256 recent checkpoints, oldest first.
 func (n *Node) StateHashes() []Checkpoint { return n.hashes.list() }
 
-// StateHash is the hash of the state now, and the index it belongs to.
+// StateHash returns the hash and index of the current state.
 func (n *Node) StateHash() Checkpoint {
 	n.fsm.mu.Lock()
 	defer n.fsm.mu.Unlock()
 	return Checkpoint{n.fsm.index, n.fsm.table.Hash()}
 }
 
-// AskHashes asks another member for its checkpoints.
-type AskHashes func(ctx context.Context, m Member) ([]Checkpoint, error)
+// FetchHashes fetches another member's StateHashes.
+type FetchHashes func(ctx context.Context, m Member) ([]Checkpoint, error)
 
-// CheckHashes compares this node's state with that of the other members again and again until ctx
-// or the node ends (HF-10.5). A node whose state differs from that of a majority stops and marks
-// its directory; so does every node if all voters answer and no majority agrees, since then
-// nobody can tell who is right.
-func (n *Node) CheckHashes(ctx context.Context, every time.Duration, ask AskHashes) {
-	tick := time.NewTicker(every)
+// CheckHashes periodically compares checkpoints with the other members until ctx is done or the
+// node stops (HF-10.5). If a majority agrees on a different hash, this node stops and marks its
+// directory as corrupt. It does the same if all voters respond and no hash has a majority, because
+// the correct state is then unknown.
+func (n *Node) CheckHashes(ctx context.Context, interval time.Duration, fetch FetchHashes) {
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
 		select {
@@ -66,13 +68,13 @@ func (n *Node) CheckHashes(ctx context.Context, every time.Duration, ask AskHash
 		case <-n.stopped:
 			return
 		}
-		round, cancel := context.WithTimeout(ctx, max(every, time.Second))
-		n.checkHashes(round, ask)
+		round, cancel := context.WithTimeout(ctx, max(interval, time.Second))
+		n.checkHashes(round, fetch)
 		cancel()
 	}
 }
 
-func (n *Node) checkHashes(ctx context.Context, ask AskHashes) {
+func (n *Node) checkHashes(ctx context.Context, fetch FetchHashes) {
 	var others []Member
 	voters := 0
 	for _, m := range n.Members() {
@@ -83,68 +85,69 @@ func (n *Node) checkHashes(ctx context.Context, ask AskHashes) {
 			others = append(others, m)
 		}
 	}
-	answers := make([][]Checkpoint, len(others))
-	var asking sync.WaitGroup
+	responses := make([][]Checkpoint, len(others))
+	var wg sync.WaitGroup
 	for i, m := range others {
-		asking.Go(func() {
-			points, err := ask(ctx, m)
+		wg.Go(func() {
+			points, err := fetch(ctx, m)
 			if err != nil {
-				n.log.Debug("no state hashes", "of", m.ID, "error", err)
+				n.log.Debug("failed to fetch state hashes", "peer", m.ID, "error", err)
 				return
 			}
-			answers[i] = points
+			responses[i] = points
 		})
 	}
-	asking.Wait()
+	wg.Wait()
 	votes := map[string][]Checkpoint{}
 	for i, m := range others {
 		if m.Voter {
-			votes[m.ID] = answers[i]
+			votes[m.ID] = responses[i]
 		}
 	}
 	self, _ := n.member(n.ID())
 	v := compareHashes(n.StateHashes(), votes, voters, isVoter(self))
 	switch v.kind {
-	case hashOdd, hashSplit:
-		n.stop.fatal(damage{v.err()})
-	case hashDiffers:
+	case hashMinority, hashNoMajority:
+		n.failStop.Fatal(datadir.Corruptionf("%w", v.err()))
+	case hashInconclusive:
 		n.log.Error("state hashes differ", "reason", v.err())
 	}
 }
 
-// hashVerdict is what a comparison found at an index.
-type hashVerdict struct {
+// hashComparison is the result of comparing the replicas' hashes at one index.
+type hashComparison struct {
 	kind   hashKind
 	index  uint64
 	ours   uint64
 	theirs map[string]uint64
 }
 
+// hashKind classifies a comparison, in order of increasing severity.
 type hashKind int
 
 const (
-	hashEqual   hashKind = iota
-	hashDiffers          // some differ, but it is not known yet who is right
-	hashOdd              // a majority agrees on another hash than ours
-	hashSplit            // every voter has answered and no majority agrees
+	hashEqual        hashKind = iota
+	hashInconclusive          // hashes differ, but too few voters responded to decide
+	hashMinority              // a majority agrees on a hash other than ours
+	hashNoMajority            // all voters responded, and no hash has a majority
 )
 
-func (v hashVerdict) err() error {
-	what := "a majority has another state"
-	if v.kind == hashSplit {
-		what = "no majority of members has the same state"
+func (v hashComparison) err() error {
+	problem := "state diverged from the majority"
+	if v.kind == hashNoMajority {
+		problem = "no majority agrees on the state"
 	}
-	return fmt.Errorf("%s at index %d: hash here %016x, elsewhere %016x", what, v.index, v.ours, v.theirs)
+	return fmt.Errorf("%s at index %d: local hash %016x, peer hashes %016x", problem, v.index, v.ours, v.theirs)
 }
 
-// compareHashes looks at every index that this node and another voter have, and returns the worst
-// it finds. A learner is compared, but has no voice.
-func compareHashes(ours []Checkpoint, votes map[string][]Checkpoint, voters int, voice bool) hashVerdict {
-	worst := hashVerdict{}
+// compareHashes compares each local checkpoint with the other voters' and returns the most severe
+// result. A learner's own hash does not count towards a majority.
+func compareHashes(ours []Checkpoint, votes map[string][]Checkpoint, voters int, selfIsVoter bool) hashComparison {
+	worst := hashComparison{}
 	for _, own := range ours {
 		theirs := map[string]uint64{}
 		count := map[uint64]int{}
-		if voice {
+		if selfIsVoter {
 			count[own.Hash]++
 		}
 		for id, points := range votes {
@@ -155,29 +158,29 @@ func compareHashes(ours []Checkpoint, votes map[string][]Checkpoint, voters int,
 				}
 			}
 		}
-		if kind := judgeHashes(own.Hash, count, voters); kind > worst.kind {
-			worst = hashVerdict{kind, own.Index, own.Hash, theirs}
+		if kind := classifyHashes(own.Hash, count, voters); kind > worst.kind {
+			worst = hashComparison{kind, own.Index, own.Hash, theirs}
 		}
 	}
 	return worst
 }
 
-func judgeHashes(own uint64, count map[uint64]int, voters int) hashKind {
-	answered, others := 0, 0
+func classifyHashes(own uint64, count map[uint64]int, voters int) hashKind {
+	responded, others := 0, 0
 	for hash, n := range count {
-		answered += n
+		responded += n
 		if hash != own {
 			others += n
 		}
 		if n > voters/2 && hash != own {
-			return hashOdd
+			return hashMinority
 		}
 	}
 	switch {
 	case others == 0 || count[own] > voters/2:
 		return hashEqual
-	case answered == voters:
-		return hashSplit
+	case responded == voters:
+		return hashNoMajority
 	}
-	return hashDiffers
+	return hashInconclusive
 }

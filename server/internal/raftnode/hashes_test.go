@@ -7,60 +7,62 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 )
 
-func TestHashesAreJudgedByMajority(t *testing.T) {
+func TestCompareHashes(t *testing.T) {
 	at := func(h ...uint64) []Checkpoint {
 		var points []Checkpoint
 		for i, hash := range h {
-			points = append(points, Checkpoint{uint64(i+1) * checkpointEvery, hash})
+			points = append(points, Checkpoint{uint64(i+1) * checkpointInterval, hash})
 		}
 		return points
 	}
 	for _, c := range []struct {
-		name   string
-		ours   []Checkpoint
-		votes  map[string][]Checkpoint
-		voters int
-		voice  bool
-		want   hashKind
-		index  uint64
+		name        string
+		ours        []Checkpoint
+		votes       map[string][]Checkpoint
+		voters      int
+		selfIsVoter bool
+		want        hashKind
+		index       uint64
 	}{
 		{"alone", at(1), nil, 1, true, hashEqual, 0},
 		{"all equal", at(1, 2), map[string][]Checkpoint{"b": at(1, 2), "c": at(1, 2)}, 3, true, hashEqual, 0},
 		{"others are behind", at(1, 2), map[string][]Checkpoint{"b": at(1), "c": nil}, 3, true, hashEqual, 0},
-		{"we are odd", at(1, 9), map[string][]Checkpoint{"b": at(1, 2), "c": at(1, 2)}, 3, true, hashOdd, 128},
-		{"another is odd", at(1, 2), map[string][]Checkpoint{"b": at(1, 9), "c": at(1, 2)}, 3, true, hashEqual, 0},
-		{"one differs, one is silent", at(1), map[string][]Checkpoint{"b": at(2), "c": nil}, 3, true, hashDiffers, 64},
-		{"all differ", at(1), map[string][]Checkpoint{"b": at(2), "c": at(3)}, 3, true, hashSplit, 64},
-		{"two nodes differ", at(1), map[string][]Checkpoint{"b": at(2)}, 2, true, hashSplit, 64},
-		{"an odd learner", at(9), map[string][]Checkpoint{"b": at(1), "c": at(1)}, 3, false, hashOdd, 64},
-		{"a learner has no voice", at(9), map[string][]Checkpoint{"b": at(1), "c": at(9)}, 2, false, hashSplit, 64},
-		{"two of five against us", at(1), map[string][]Checkpoint{"b": at(2), "c": at(2)}, 5, true, hashDiffers, 64},
+		{"this node diverged", at(1, 9), map[string][]Checkpoint{"b": at(1, 2), "c": at(1, 2)}, 3, true, hashMinority, 128},
+		{"a peer diverged", at(1, 2), map[string][]Checkpoint{"b": at(1, 9), "c": at(1, 2)}, 3, true, hashEqual, 0},
+		{"one differs, one is unreachable", at(1), map[string][]Checkpoint{"b": at(2), "c": nil}, 3, true, hashInconclusive, 64},
+		{"all differ", at(1), map[string][]Checkpoint{"b": at(2), "c": at(3)}, 3, true, hashNoMajority, 64},
+		{"two nodes differ", at(1), map[string][]Checkpoint{"b": at(2)}, 2, true, hashNoMajority, 64},
+		{"this learner diverged", at(9), map[string][]Checkpoint{"b": at(1), "c": at(1)}, 3, false, hashMinority, 64},
+		{"a learner does not break a tie", at(9), map[string][]Checkpoint{"b": at(1), "c": at(9)}, 2, false, hashNoMajority, 64},
+		{"two of five against us", at(1), map[string][]Checkpoint{"b": at(2), "c": at(2)}, 5, true, hashInconclusive, 64},
 		{"three of five against us", at(1),
-			map[string][]Checkpoint{"b": at(2), "c": at(2), "d": at(2), "e": at(1)}, 5, true, hashOdd, 64},
+			map[string][]Checkpoint{"b": at(2), "c": at(2), "d": at(2), "e": at(1)}, 5, true, hashMinority, 64},
 	} {
-		v := compareHashes(c.ours, c.votes, c.voters, c.voice)
+		v := compareHashes(c.ours, c.votes, c.voters, c.selfIsVoter)
 		if v.kind != c.want || v.index != c.index {
 			t.Errorf("%s: got kind %d at %d, want %d at %d", c.name, v.kind, v.index, c.want, c.index)
 		}
 	}
 }
 
-func TestRingKeepsTheLatestCheckpoints(t *testing.T) {
+func TestHashRingKeepsLatestCheckpoints(t *testing.T) {
 	var r hashRing
-	for i := range uint64(checkpointsMax + 10) {
+	for i := range uint64(maxCheckpoints + 10) {
 		r.add(i, i)
 	}
 	got := r.list()
-	if len(got) != checkpointsMax || got[0].Index != 10 || got[len(got)-1].Index != checkpointsMax+9 {
+	if len(got) != maxCheckpoints || got[0].Index != 10 || got[len(got)-1].Index != maxCheckpoints+9 {
 		t.Errorf("got %d points, %d to %d", len(got), got[0].Index, got[len(got)-1].Index)
 	}
 }
 
-// HF-10.5 The replica whose state is not that of the others stops, with an alarm and a mark.
-func TestTheOddReplicaStops(t *testing.T) {
-	members := threeNodes(t, nil)
+// HF-10.5: a replica that diverges from the majority stops and marks its directory.
+func TestDivergentReplicaStops(t *testing.T) {
+	members := startCluster(t, nil)
 	leader := members[0]
 	nodes := map[string]*Node{}
 	for _, m := range members {
@@ -74,35 +76,35 @@ func TestTheOddReplicaStops(t *testing.T) {
 	for _, n := range nodes {
 		checking.Go(func() { n.CheckHashes(ctx, 5*time.Millisecond, ask) })
 	}
-	odd := members[2]
-	if err := odd.WaitApplied(ctx, leader.raft.LastIndex()); err != nil { // nothing is under way
+	divergent := members[2]
+	if err := divergent.WaitApplied(ctx, leader.raft.LastIndex()); err != nil { // no entry may be in flight
 		t.Fatal(err)
 	}
-	odd.fsm.mu.Lock()
-	odd.fsm.table.Apply(corruption)
-	odd.fsm.mu.Unlock()
-	for i := range uint64(2 * checkpointEvery) {
+	divergent.fsm.mu.Lock()
+	divergent.fsm.table.Apply(divergentBatch)
+	divergent.fsm.mu.Unlock()
+	for i := range uint64(2 * checkpointInterval) {
 		if err := leader.propose(i + 1); err != nil {
 			t.Fatal(err)
 		}
 	}
-	err := odd.fatal()
-	if !isDamage(err) || !strings.Contains(err.Error(), "a majority has another state") {
-		t.Errorf("stopped because of %v", err)
+	err := divergent.waitFatal()
+	if !datadir.IsCorruption(err) || !strings.Contains(err.Error(), "state diverged from the majority") {
+		t.Errorf("unexpected fatal error: %v", err)
 	}
-	odd.kill()
-	var start *StartError
-	if err := odd.start(false); !errors.As(err, &start) || start.Failure != Damaged {
-		t.Errorf("starts again: %v", err)
+	divergent.kill()
+	var start *datadir.StartError
+	if err := divergent.start(false); !errors.As(err, &start) || start.Failure != datadir.Corrupt {
+		t.Errorf("restart was not rejected as expected: %v", err)
 	}
 	for _, m := range members[:2] {
 		select {
-		case err := <-m.died:
+		case err := <-m.fatalErr:
 			t.Errorf("a good replica stopped: %v", err)
 		default:
 		}
 	}
 	if err := leader.propose(1000); err != nil {
-		t.Errorf("the others do not go on: %v", err)
+		t.Errorf("proposal on the remaining nodes failed: %v", err)
 	}
 }

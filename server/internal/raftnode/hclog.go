@@ -13,91 +13,92 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/transport"
 )
 
-// hclogger is the logger that Raft wants.
-type hclogger = hclog.Logger
+// repeatInterval rate-limits identical Raft messages about one peer. While a peer is down, the
+// leader would log about a dozen failures per second.
+const repeatInterval = 10 * time.Second
 
-// sayAgainAfter is how long a message of Raft about the same peer is not repeated. While a peer is
-// down the leader fails to reach it a dozen times a second, and says so each time.
-const sayAgainAfter = 10 * time.Second
-
-// newHCLog passes warnings and errors of Raft on to slog.
-func newHCLog(log *slog.Logger) hclogger {
+// newHCLog returns a logger for Raft that forwards warnings and errors to log.
+func newHCLog(log *slog.Logger) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Level: hclog.Off, Output: io.Discard})
-	l.RegisterSink(&slogSink{log: log, said: map[aboutPeer]*said{}})
+	l.RegisterSink(&slogSink{log: log, history: map[messageKey]*logHistory{}})
 	return l
 }
 
 type slogSink struct {
 	log *slog.Logger
 
-	mu   sync.Mutex
-	said map[aboutPeer]*said // as many as Raft has messages and the cluster has had members
+	mu      sync.Mutex
+	history map[messageKey]*logHistory // bounded by distinct messages times peers
 }
 
-// aboutPeer is a message about a peer; the peer is empty if it is about none.
-type aboutPeer struct{ msg, peer string }
+// messageKey identifies a message for rate limiting. peer may be empty.
+type messageKey struct{ msg, peer string }
 
-type said struct {
-	at      time.Time
-	leftOut int // since then
+type logHistory struct {
+	lastLogged time.Time
+	suppressed int // since lastLogged
 }
 
 // Accept implements hclog.SinkAdapter.
 func (s *slogSink) Accept(_ string, level hclog.Level, msg string, args ...any) {
-	if level < hclog.Warn || slices.ContainsFunc(args, isOwnDoing) || seeksFirstLeader(args) {
+	if level < hclog.Warn || slices.ContainsFunc(args, isExpectedError) || isFirstElection(args) {
 		return
 	}
-	leftOut, say := s.due(aboutPeer{msg, peerIn(args)})
-	if !say {
+	suppressed, emit := s.shouldLog(messageKey{msg, findPeer(args)})
+	if !emit {
 		return
 	}
-	if leftOut > 0 {
-		args = append(args[:len(args):len(args)], "left out before", leftOut)
+	if suppressed > 0 {
+		args = append(args[:len(args):len(args)], "suppressed", suppressed)
 	}
-	to := slog.LevelWarn
+	slogLevel := slog.LevelWarn
 	if level >= hclog.Error {
-		to = slog.LevelError
+		slogLevel = slog.LevelError
 	}
-	s.log.Log(context.Background(), to, "raft: "+msg, args...)
+	s.log.Log(context.Background(), slogLevel, "raft: "+msg, args...)
 }
 
-// isOwnDoing tells an error that is none: Raft reads from a connection that this node has closed, when it stops, or is kept
-// from sending what it must not, or from finishing a snapshot; of the last it keeps only the text.
-func isOwnDoing(arg any) bool {
+// isExpectedError reports whether arg is an error that this node caused on purpose, by shutting
+// down or withholding a request. Raft does not wrap snapshot errors, so that one is matched by
+// text.
+func isExpectedError(arg any) bool {
 	err, ok := arg.(error)
-	return ok && (errors.Is(err, net.ErrClosed) || errors.Is(err, errWithheld) || errors.Is(err, errReignOver) ||
-		strings.Contains(err.Error(), errSnapshotLeft.Error()))
+	return ok && (errors.Is(err, net.ErrClosed) || errors.Is(err, transport.ErrWithheld) || errors.Is(err, transport.ErrStaleTerm) ||
+		strings.Contains(err.Error(), errSnapshotAborted.Error()))
 }
 
-// seeksFirstLeader tells a node that misses no leader because it has not known one, as after each start.
-func seeksFirstLeader(args []any) bool {
+// isFirstElection recognizes the heartbeat timeout that is normal after startup, before any leader
+// is known.
+func isFirstElection(args []any) bool {
 	i := slices.Index(args, any("last-leader-id"))
 	return i >= 0 && i+1 < len(args) && args[i+1] == raft.ServerID("")
 }
 
-// due tells whether to say something now, and how often it was left out since it was said last.
-func (s *slogSink) due(what aboutPeer) (leftOut int, say bool) {
+// shouldLog reports whether to log a message now, and how many repeats were suppressed before it.
+func (s *slogSink) shouldLog(key messageKey) (suppressed int, emit bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	last := s.said[what]
+	last := s.history[key]
 	switch {
 	case last == nil:
-		s.said[what] = &said{at: now}
+		s.history[key] = &logHistory{lastLogged: now}
 		return 0, true
-	case now.Sub(last.at) < sayAgainAfter:
-		last.leftOut++
+	case now.Sub(last.lastLogged) < repeatInterval:
+		last.suppressed++
 		return 0, false
 	}
-	leftOut = last.leftOut
-	*last = said{at: now}
-	return leftOut, true
+	suppressed = last.suppressed
+	*last = logHistory{lastLogged: now}
+	return suppressed, true
 }
 
-// peerIn finds the peer among the keys and values of a message, whatever Raft calls it there.
-func peerIn(args []any) string {
+// findPeer finds the peer in a message's arguments by type, because Raft's key names vary.
+func findPeer(args []any) string {
 	for _, arg := range args {
 		switch peer := arg.(type) {
 		case raft.ServerAddress:

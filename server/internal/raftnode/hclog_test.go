@@ -13,8 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A peer that is down does not fill the log.
-func TestRaftDoesNotRepeatItself(t *testing.T) {
+func TestRaftLogIsFilteredAndRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var text strings.Builder
 		log := newHCLog(slog.New(slog.NewTextHandler(&text, &slog.HandlerOptions{
@@ -35,9 +34,9 @@ func TestRaftDoesNotRepeatItself(t *testing.T) {
 				log.Warn("failed to contact", "server-id", raft.ServerID("a"))
 				log.Warn("failed to contact quorum of nodes, stepping down")
 				log.Info("entering follower state")
-				log.Warn("heartbeat timeout reached", "last-leader-id", raft.ServerID("")) // it has just started
+				log.Warn("heartbeat timeout reached", "last-leader-id", raft.ServerID("")) // normal at startup
 				log.Warn("heartbeat timeout reached", "last-leader-id", raft.ServerID("a"))
-				log.Error("failed to decode incoming command", "error", fmt.Errorf("read: %w", net.ErrClosed)) // as it stops
+				log.Error("failed to decode incoming command", "error", fmt.Errorf("read: %w", net.ErrClosed)) // normal at shutdown
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
@@ -46,10 +45,10 @@ func TestRaftDoesNotRepeatItself(t *testing.T) {
 			`level=WARN msg="raft: failed to contact" server-id=a`,
 			`level=WARN msg="raft: failed to contact quorum of nodes, stepping down"`,
 			`level=WARN msg="raft: heartbeat timeout reached" last-leader-id=a`,
-			`level=ERROR msg="raft: failed to heartbeat to" peer=a:1 "backoff time"=10 error="connection refused" "left out before"=99`,
+			`level=ERROR msg="raft: failed to heartbeat to" peer=a:1 "backoff time"=10 error="connection refused" suppressed=99`,
 			`level=ERROR msg="raft: failed to heartbeat to" peer=b:1 "backoff time"=10 error="connection refused"`,
-			`level=ERROR msg="raft: failed to heartbeat to" peer=a:1 "backoff time"=10 error="connection refused" "left out before"=99`,
-			`level=ERROR msg="raft: failed to heartbeat to" peer=b:1 "backoff time"=10 error="connection refused" "left out before"=99`,
+			`level=ERROR msg="raft: failed to heartbeat to" peer=a:1 "backoff time"=10 error="connection refused" suppressed=99`,
+			`level=ERROR msg="raft: failed to heartbeat to" peer=b:1 "backoff time"=10 error="connection refused" suppressed=99`,
 			"",
 		}, "\n")
 		if got := text.String(); got != want {

@@ -4,30 +4,31 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/binary"
-	"reflect"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/logcodec"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/transport"
 )
 
-// runLeadership tells the observer when the node leads. Raft blocks when notify is full, so
-// nothing here may wait for Raft's main loop while changes pile up: a barrier ends at the latest
-// when the leadership that it belongs to does.
+// runLeadership reports leadership changes to the observer. Raft's main loop blocks when
+// leadershipCh is full, so this goroutine must not wait for Raft across several changes. Waiting
+// for a barrier is safe, because losing leadership fails it.
 func (n *Node) runLeadership() {
 	leading := false
 	for {
 		select {
-		case won := <-n.notify:
+		case won := <-n.leadershipCh:
 			switch {
-			case won && !leading && n.takeOver():
+			case won && !leading && n.establishLeadership():
 				leading = true
 			case !won:
 				leading = false
 				n.observer.Following()
-				n.news.tell()
+				n.leaderChanged.broadcast()
 			}
 		case <-n.stopped:
 			n.observer.Following()
@@ -36,18 +37,20 @@ func (n *Node) runLeadership() {
 	}
 }
 
-// takeOver makes sure that everything committed before is applied, and that the history has begun.
-func (n *Node) takeOver() bool {
+// establishLeadership prepares a newly elected leader to serve: it waits until all earlier entries
+// are applied and the table is bootstrapped. It returns false if leadership is lost first.
+func (n *Node) establishLeadership() bool {
 	term := n.raft.CurrentTerm()
 	failpoint.Reach("before-barrier")
 	if err := n.barrier(); err != nil {
-		n.log.Debug("leadership lost before it began", "error", err)
+		n.log.Debug("lost leadership before it was established", "error", err)
 		return false
 	}
 	failpoint.Reach("after-barrier")
-	for !n.beginHistory() { // a node that is alone would lead on and never serve
+	// Retry here, because a single node never steps down and would get no second chance.
+	for !n.ensureBootstrapped() {
 		select {
-		case <-time.After(retryEvery):
+		case <-time.After(retryInterval):
 		case <-n.stopped:
 			return false
 		}
@@ -55,37 +58,44 @@ func (n *Node) takeOver() bool {
 			return false
 		}
 	}
-	n.moved()
+	n.updateOwnAddress()
 	failpoint.Reach("before-reign")
 	n.observer.Leading(term)
-	n.reign.Store(term)
-	n.news.tell()
+	n.leaderTerm.Store(term)
+	n.leaderChanged.broadcast()
 	return true
 }
 
-// barrier waits until all that is in the log has been applied, or the node ends.
+// barrier waits until the whole log is applied or the node stops.
 //
-// Raft never answers an entry that is committed but not applied when it is shut down. Its futures have a channel that ends
-// the wait, which it sets for some of its own only, and which only reflection reaches.
+// Raft futures cannot be canceled, so a separate goroutine waits for this one. That goroutine leaks
+// if Raft drops the barrier at shutdown, which shutdownRaft avoids unless the node failed or hangs.
 func (n *Node) barrier() error {
-	future := n.raft.Barrier(0)
-	if waits := reflect.ValueOf(future); waits.Kind() == reflect.Pointer { // the other kind is a refusal
-		waits.Elem().FieldByName("ShutdownCh").Set(reflect.ValueOf(n.stopped))
+	if !n.barriers.enter(n.stopped) {
+		return ErrStopped
 	}
-	return future.Error()
+	err := n.await(context.Background(), func() error {
+		defer n.barriers.leave()
+		return n.raft.Barrier(0).Error()
+	})
+	if n.fsm.halted.Load() {
+		return ErrStopped // the FSM may have skipped entries before the barrier
+	}
+	return err
 }
 
-// beginHistory writes the first command of the log, if nobody has: it names the cluster. A second one changes nothing.
-func (n *Node) beginHistory() bool {
-	begun := false
-	n.View(func(t *locktable.Table) { begun = t.ClusterID() != "" })
-	if begun {
+// ensureBootstrapped proposes the Bootstrap command if the table has no cluster ID yet. A duplicate
+// Bootstrap has no effect.
+func (n *Node) ensureBootstrapped() bool {
+	bootstrapped := false
+	n.View(func(t *locktable.Table) { bootstrapped = t.ClusterID() != "" })
+	if bootstrapped {
 		return true
 	}
 	first := &locktable.Bootstrap{ClusterID: n.ClusterID(), SessionKey: newSessionKey()}
-	err := n.Propose(Entry{Version: locktable.MaxSemanticsVersion, Commands: []locktable.Command{first}}).Err()
+	err := n.Propose(logcodec.Entry{Version: locktable.MaxSemanticsVersion, Commands: []locktable.Command{first}}).Err()
 	if err != nil {
-		n.log.Warn("cannot begin the history of the cluster", "error", err)
+		n.log.Warn("failed to commit the bootstrap command", "error", err)
 	}
 	return err == nil
 }
@@ -97,23 +107,40 @@ func newSessionKey() uint64 {
 	return binary.BigEndian.Uint64(b[:]) | 1
 }
 
-// moved tells the others if this node's address has changed since it last led.
-func (n *Node) moved() {
+// updateOwnAddress proposes a configuration change if this node restarted at a new address.
+func (n *Node) updateOwnAddress() {
 	s, ok := n.member(n.ID())
-	if !ok || s.Address == n.trans.LocalAddr() || s.Suffrage != raft.Voter {
+	if !ok || s.Address == n.transport.LocalAddr() || s.Suffrage != raft.Voter {
 		return
 	}
-	n.log.Warn("the address of this node has changed", "from", s.Address, "to", n.trans.LocalAddr())
-	n.raft.AddVoter(s.ID, n.trans.LocalAddr(), 0, memberTimeout)
+	n.log.Warn("peer address changed", "from", s.Address, "to", n.transport.LocalAddr())
+	n.raft.AddVoter(s.ID, n.transport.LocalAddr(), 0, membershipTimeout)
 }
 
-// diskIsSlow hands leadership over, if the disk comes back to let it.
-func (n *Node) diskIsSlow() {
-	n.log.Error("a write to the disk hangs", "for", n.timing.DiskSlow)
-	if n.trans.leads.Load() == nil {
-		return // Raft has not started yet
+// onSlowDisk tries to transfer leadership away from a node whose disk hangs.
+func (n *Node) onSlowDisk() {
+	n.log.Error("disk write is stalled", "for", n.timing.DiskSlow)
+	if !n.started.Load() {
+		return
 	}
 	if err := n.TransferLeadership(context.Background(), ""); err != nil {
-		n.log.Warn("cannot hand leadership over", "error", err)
+		n.log.Warn("failed to transfer leadership", "error", err)
+	}
+}
+
+// Announce sends the commit index to all followers now, instead of with the next entry or after
+// Timing.Commit. Call it when a client is waiting on a follower. It does not block, and does
+// nothing unless this node is the leader.
+func (n *Node) Announce() {
+	// Load the term first: once it is set, the last committed entry belongs to that term.
+	term := n.leaderTerm.Load()
+	committed := transport.Position{Index: n.raft.CommitIndex(), Term: term}
+	if n.raft.State() != raft.Leader || n.raft.CurrentTerm() != term {
+		return
+	}
+	for _, s := range n.configuration().Servers {
+		if s.ID != n.members.self {
+			n.transport.SendCommit(s, committed)
+		}
 	}
 }

@@ -9,68 +9,68 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/logcodec"
 )
 
-// The promise is less than one change of leader in ten minutes.
+// The target is less than one leader change in ten minutes.
 var leaderLoad = flag.Duration("leader-load", 10*time.Minute, "how long TestLeaderStaysUnderFullLoad writes")
 
-// pairsOfEntry acquires, each with its release, are in an entry: about what a busy proposer puts
-// into one.
-const pairsOfEntry = 256
+// pairsPerEntry is the number of acquire/release pairs per entry, typical of a busy proposer.
+const pairsPerEntry = 256
 
-func fullEntry(n uint64, session locktable.SessionID) Entry {
-	e := Entry{Proposal: n, Version: locktable.MaxSemanticsVersion, Stamp: locktable.Millis(n)}
-	request := n * pairsOfEntry * 2
-	for i := range uint64(pairsOfEntry) {
+func fullEntry(n uint64, session locktable.SessionID) logcodec.Entry {
+	e := logcodec.Entry{Proposal: n, Version: locktable.MaxSemanticsVersion, Stamp: locktable.Millis(n)}
+	request := n * pairsPerEntry * 2
+	for i := range uint64(pairsPerEntry) {
 		caller := locktable.Caller{Principal: "load", Session: session, Request: request + i*2, Acked: request - 1}
 		e.Commands = append(e.Commands, &locktable.Acquire{
 			Caller: caller, Owner: fmt.Sprint(i),
 			Claims: []locktable.Claim{{Name: fmt.Sprintf("orders/%d", i), Mode: locktable.X}},
 		})
 		caller.Request++
-		e.Commands = append(e.Commands, &locktable.Release{Caller: caller, Grant: grantOf(n, i)})
+		e.Commands = append(e.Commands, &locktable.Release{Caller: caller, Grant: expectedGrant(n, i)})
 	}
 	return e
 }
 
-// grantOf is the grant that an acquire of fullEntry is given: tokens are counted through.
-func grantOf(entry, i uint64) locktable.GrantID {
-	return locktable.GrantID((entry-1)*pairsOfEntry + i + 1)
+// expectedGrant predicts the grant ID of an acquire in fullEntry. IDs are sequential.
+func expectedGrant(entry, i uint64) locktable.GrantID {
+	return locktable.GrantID((entry-1)*pairsPerEntry + i + 1)
 }
 
-// Heartbeats wait behind writes, so a leader could lose its followers under load. It wants a machine
-// that does nothing else: a process that is not given a processor misses heartbeats, too.
+// Heartbeats queue behind writes, so load could cause an election. Run this test on an idle
+// machine, since CPU starvation also delays heartbeats.
 func TestLeaderStaysUnderFullLoad(t *testing.T) {
 	if !writeAtFullLoad(t, *leaderLoad) {
 		t.Fatal("the leader was replaced")
 	}
 }
 
-// writeAtFullLoad keeps two entries in flight, as the proposer does, on three nodes that share the
-// machine's disk, and tells whether the leader stayed.
+// writeAtFullLoad keeps two entries in flight, like the proposer, on three nodes that share one
+// disk. It reports whether the leader kept its term.
 func writeAtFullLoad(t *testing.T, d time.Duration) bool {
 	t.Helper()
-	members := threeNodes(t, func(c *Config) { c.Timing = LAN; c.SnapshotBytes = 16 << 20 })
+	members := startCluster(t, func(c *Config) { c.Timing = LAN; c.SnapshotBytes = 16 << 20 })
 	defer func() {
 		for _, m := range members {
 			m.kill()
 		}
 	}()
-	leader := leaderOf(t, members)
+	leader := waitForLeader(t, members)
 	term := leader.Term()
 	const first = 1 << 40
-	err := leader.Propose(Entry{Proposal: first, Version: locktable.MaxSemanticsVersion, Commands: []locktable.Command{
+	err := leader.Propose(logcodec.Entry{Proposal: first, Version: locktable.MaxSemanticsVersion, Commands: []locktable.Command{
 		&locktable.OpenSession{Principal: "load", Namespace: "default", TTL: 86_400_000, Nonce: "load"}}}).Err()
 	if err != nil {
 		return false
 	}
-	opened, _ := leader.seen.find(first)
+	opened, _ := leader.recorder.find(first)
 	session := opened.Effects.Results[0].Session
 	for _, m := range members {
-		m.seen.forget()
+		m.recorder.disable()
 	}
 	deadline := time.Now().Add(d)
-	inFlight := make(chan *Future, 1) // and one in the hand
+	inFlight := make(chan *Future, 1) // the receiver holds a second future
 	answered := make(chan int)
 	go func() {
 		n := 0
@@ -85,12 +85,12 @@ func writeAtFullLoad(t *testing.T, d time.Duration) bool {
 		inFlight <- leader.Propose(fullEntry(i, session))
 	}
 	close(inFlight)
-	t.Logf("%d entries of %d commands in %v", <-answered, pairsOfEntry*2, d)
+	t.Logf("%d entries of %d commands in %v", <-answered, pairsPerEntry*2, d)
 	stayed := leader.State() == Leader && leader.Term() == term
-	agree(t, members)
+	waitForConvergence(t, members)
 	leader.View(func(table *locktable.Table) {
 		if n := table.Status().Grants; n != 0 {
-			t.Errorf("%d grants are left: the releases have missed them", n)
+			t.Errorf("%d grants were not released", n)
 		}
 	})
 	return stayed

@@ -11,12 +11,14 @@ import (
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	if path := os.Getenv(flippedDir); path != "" {
-		err := useFlipped(path)
+	if path := os.Getenv(flippedDirEnv); path != "" {
+		err := exerciseDir(path)
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(exitCodeOf(err))
 	}
 	goleak.VerifyTestMain(m,
-		// The database leaves it behind when it panics over a damaged file.
+		// Some tests block the FSM or Raft's main loop during shutdown; see Node.barrier.
+		goleak.IgnoreAnyFunction("github.com/holdfast-dev/holdfast/server/internal/raftnode.(*Node).barrier.func1"),
+		// bbolt leaks this goroutine when it panics on a corrupt file.
 		goleak.IgnoreAnyFunction("go.etcd.io/bbolt.(*DB).freepages.func2"))
 }

@@ -8,12 +8,13 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/logcodec"
 )
 
-// proposalsMax bounds the entries that wait for Raft to take them.
-const proposalsMax = 64
+// maxQueuedProposals bounds the proposals waiting to be submitted to Raft.
+const maxQueuedProposals = 64
 
-// Future is the fate of a proposed entry.
+// Future is the outcome of a proposal. It is safe for concurrent use.
 type Future struct {
 	entry    []byte
 	deadline time.Time
@@ -22,14 +23,15 @@ type Future struct {
 	err      error
 }
 
-// Err blocks until the entry was applied (nil), surely has no effect (ErrNotDone, ErrNotLeader),
-// or its fate is unknown (ErrUnknown), which it is after Timing.Propose (but see the end of hand).
+// Err blocks until the proposal resolves. It returns nil if the entry was applied, ErrNotDone if it
+// never will be, and ErrUnknown otherwise. It normally returns within Timing.Propose; see submit
+// for the exception.
 func (f *Future) Err() error {
 	<-f.done
 	return f.err
 }
 
-// Done is closed when Err does not block any more.
+// Done returns a channel that is closed when the proposal resolves.
 func (f *Future) Done() <-chan struct{} { return f.done }
 
 func (f *Future) resolve(err error) {
@@ -39,44 +41,45 @@ func (f *Future) resolve(err error) {
 	})
 }
 
-func resolved(err error) *Future {
+func resolvedFuture(err error) *Future {
 	f := &Future{done: make(chan struct{})}
 	f.resolve(err)
 	return f
 }
 
-// ownProposals knows the entries that this process has proposed: only of those is anybody told the results.
+// ownProposals tracks the range of proposal IDs that this process has used. Only their results are
+// sent to clients, so other entries can skip computing blockers.
 type ownProposals struct {
-	mu          sync.Mutex
-	some        bool
-	least, most uint64 // of their numbers, which rise from a random one
+	mu              sync.Mutex
+	nonEmpty        bool
+	lowest, highest uint64 // IDs increase from a random start
 }
 
-func (p *ownProposals) add(number uint64) {
+func (p *ownProposals) add(id uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.some {
-		p.some, p.least, p.most = true, number, number
+	if !p.nonEmpty {
+		p.nonEmpty, p.lowest, p.highest = true, id, id
 	}
-	p.least, p.most = min(p.least, number), max(p.most, number)
+	p.lowest, p.highest = min(p.lowest, id), max(p.highest, id)
 }
 
-// has may take that of another for one of ours, which costs only time.
-func (p *ownProposals) has(number uint64) bool {
+// contains may return false positives, which only cost CPU time.
+func (p *ownProposals) contains(id uint64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.some && p.least <= number && number <= p.most
+	return p.nonEmpty && p.lowest <= id && id <= p.highest
 }
 
-// Propose puts an entry into the log, after those proposed before it. It does not block. Results
-// come through Observer.Applied, before Err returns.
-func (n *Node) Propose(e Entry) *Future {
-	frame, err := Encode(e)
+// Propose appends an entry to the log, in call order, without blocking. Observer.Applied receives
+// the results before the future succeeds.
+func (n *Node) Propose(e logcodec.Entry) *Future {
+	frame, err := logcodec.Encode(e)
 	if err != nil {
-		return resolved(fmt.Errorf("%w: %w", ErrNotDone, err))
+		return resolvedFuture(fmt.Errorf("%w: %w", ErrNotDone, err))
 	}
 	if n.raft.State() != raft.Leader {
-		return resolved(ErrNotLeader)
+		return resolvedFuture(ErrNotLeader)
 	}
 	n.fsm.own.add(e.Proposal)
 	f := &Future{entry: frame, deadline: time.Now().Add(n.timing.Propose), done: make(chan struct{})}
@@ -85,64 +88,66 @@ func (n *Node) Propose(e Entry) *Future {
 		f.resolve(fmt.Errorf("%w: %w", ErrNotDone, ErrStopped))
 	case n.proposals <- f:
 		select {
-		case <-n.stopped: // nobody may be left to take it
-			n.refuseProposals()
+		case <-n.stopped: // runProposals may already have exited
+			n.rejectQueuedProposals()
 		default:
 		}
 	default:
-		f.resolve(fmt.Errorf("%w: %d entries are waiting", ErrNotDone, proposalsMax))
+		f.resolve(fmt.Errorf("%w: proposal queue is full (%d entries)", ErrNotDone, maxQueuedProposals))
 	}
 	return f
 }
 
-// runProposals hands entries to Raft one after the other, which keeps their order, and lets
-// somebody else wait for each.
+// runProposals submits proposals from a single goroutine to preserve their order.
 func (n *Node) runProposals() {
 	for {
 		select {
 		case f := <-n.proposals:
-			n.hand(f)
+			n.submit(f)
 		case <-n.stopped:
-			n.refuseProposals()
+			n.rejectQueuedProposals()
 			return
 		}
 	}
 }
 
-func (n *Node) hand(f *Future) {
+// submit passes a proposal to Raft and starts the goroutines that resolve its future.
+func (n *Node) submit(f *Future) {
 	if !n.gate.enter(n.stopped) {
 		f.resolve(fmt.Errorf("%w: %w", ErrNotDone, ErrStopped))
 		return
 	}
-	left := time.Until(f.deadline)
-	if left <= 0 {
+	remaining := time.Until(f.deadline)
+	if remaining <= 0 {
 		n.gate.leave()
 		f.resolve(fmt.Errorf("%w: %w", ErrNotDone, raft.ErrEnqueueTimeout))
 		return
 	}
 	failpoint.Reach("before-propose")
-	applying := n.raft.Apply(f.entry, left)
+	applying := n.raft.Apply(f.entry, remaining)
 	f.entry = nil
 	go func() {
 		err := applying.Error()
 		failpoint.Reach("after-commit")
 		n.gate.leave()
-		if _, ok := applying.Response().(done); err == nil && !ok {
+		if _, ok := applying.Response().(appliedResponse); err == nil && !ok {
 			err = ErrStopped // committed, but this node stopped before it applied it
 		}
 		f.resolve(classify(err))
 	}()
-	if left = time.Until(f.deadline); left <= 0 {
-		// Raft has not taken it in time, and says so at once. "Unknown" must not come first: the proposer would wait for the
-		// entry for as long as the node leads. One that it took in the very last moment ends with its commit or the reign.
+	if remaining = time.Until(f.deadline); remaining <= 0 {
+		// The enqueue timed out, and the goroutine above is about to report ErrNotDone. A timer
+		// could win the race with ErrUnknown, and the proposer would then wait for this entry for
+		// the rest of the term. If Raft accepted the entry at the last moment, the future resolves
+		// on commit or on loss of leadership.
 		return
 	}
-	n.running.Go(func() {
-		late := time.NewTimer(left)
-		defer late.Stop()
+	n.goroutines.Go(func() {
+		timer := time.NewTimer(remaining)
+		defer timer.Stop()
 		select {
 		case <-f.done:
-		case <-late.C:
+		case <-timer.C:
 			f.resolve(fmt.Errorf("%w: not committed within %v", ErrUnknown, n.timing.Propose))
 		case <-n.stopped:
 			f.resolve(fmt.Errorf("%w: %w", ErrUnknown, ErrStopped))
@@ -150,7 +155,7 @@ func (n *Node) hand(f *Future) {
 	})
 }
 
-func (n *Node) refuseProposals() {
+func (n *Node) rejectQueuedProposals() {
 	for {
 		select {
 		case f := <-n.proposals:

@@ -10,39 +10,41 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// snapshotTrigger counts the bytes of entries since the last snapshot.
+// snapshotTrigger schedules snapshots by log size. Counting entries would not work, since they
+// range from 50 bytes to 256 KiB.
 type snapshotTrigger struct {
-	least    int64
-	limit    atomic.Int64
-	due      chan struct{}
-	bytes    atomic.Int64
-	trailing uint64 // entries that stay in the log at least
-	kept     retention
+	minBytes  int64
+	threshold atomic.Int64
+	due       chan struct{}
+	bytes     atomic.Int64
+	trailing  uint64 // see Config.Trailing
+	retention retention
 
-	turn chan struct{} // see Node.alone
-	last uint64        // index of the last snapshot
+	lock      chan struct{} // see Node.withSnapshotLock
+	lastIndex uint64        // index of the last snapshot; guarded by lock
 }
 
-// entryCost is what an entry costs besides its bytes, in the database and at a restart: without it a
-// quiet cluster, whose entries are tiny, would replay millions of them.
+// entryCost is the fixed cost of storing and replaying an entry, in bytes. Without it, a quiet
+// cluster would accumulate millions of tiny entries between snapshots.
 const entryCost = 512
 
-// commandCost is the same for a command: one of a batch may have ten bytes, and takes as long to apply as any.
+// commandCost is the fixed cost of applying a command, in bytes.
 const commandCost = 16
 
-// follows sets how much log comes after a snapshot of this size: half as much. A restart reads both, and a byte of the
-// log takes it as long as one of the snapshot, which is written in a fifth of that time.
+// setThreshold schedules the next snapshot after a log of half the given size, within bounds. At a
+// restart, a byte of log costs about as much as a byte of snapshot, while writing the snapshot
+// takes a fifth of that time.
 //
-// By chance it is up to a quarter more or less. All nodes count the same bytes, and would else write their snapshots
-// together: a majority need not wait for one node that is busy, but it must for all.
-func (t *snapshotTrigger) follows(snapshot int64) {
-	t.kept.follows(snapshot)
-	mean := min(max(snapshot/2, t.least), snapshotBytesMost*t.least)
-	t.limit.Store(int64(float64(mean) * (0.75 + rand.Float64()/2))) //nolint:gosec // no secret
+// The threshold has 25% jitter. All nodes count the same bytes, and commits would slow down if a
+// majority wrote snapshots at the same time.
+func (t *snapshotTrigger) setThreshold(snapshotSize int64) {
+	t.retention.setSnapshotSize(snapshotSize)
+	mean := min(max(snapshotSize/2, t.minBytes), maxThresholdFactor*t.minBytes)
+	t.threshold.Store(int64(float64(mean) * (0.75 + rand.Float64()/2))) //nolint:gosec // jitter
 }
 
-func (t *snapshotTrigger) grow(bytes int) {
-	if t.bytes.Add(int64(bytes)+entryCost) < t.limit.Load() {
+func (t *snapshotTrigger) addEntry(bytes int) {
+	if t.bytes.Add(int64(bytes)+entryCost) < t.threshold.Load() {
 		return
 	}
 	select {
@@ -54,24 +56,24 @@ func (t *snapshotTrigger) grow(bytes int) {
 func (n *Node) runSnapshots() {
 	for {
 		select {
-		case <-n.snapshots.due:
+		case <-n.trigger.due:
 		case <-n.stopped:
 			return
 		}
-		if n.snapshots.bytes.Load() < n.snapshots.limit.Load() {
-			continue // one was taken meanwhile
+		if n.trigger.bytes.Load() < n.trigger.threshold.Load() {
+			continue // a snapshot was taken since the signal
 		}
 		if err := n.Snapshot(context.Background()); err != nil && !errors.Is(err, ErrStopped) {
-			n.log.Warn("snapshot not taken", "error", err)
+			n.log.Warn("failed to take a snapshot", "error", err)
 		}
 	}
 }
 
-// Snapshot writes a snapshot and cuts the log. It leaves the entries since the snapshot before in
-// the log, so that a follower that is not far behind needs no snapshot.
+// Snapshot writes a snapshot and compacts the log. It keeps the entries since the previous
+// snapshot, so that a slightly lagging follower can catch up from the log.
 func (n *Node) Snapshot(ctx context.Context) error {
 	done := make(chan error, 1)
-	go n.alone(func() { done <- n.snapshot() })
+	go n.withSnapshotLock(func() { done <- n.takeSnapshot() })
 	select {
 	case err := <-done:
 		return err
@@ -82,28 +84,28 @@ func (n *Node) Snapshot(ctx context.Context) error {
 	}
 }
 
-// alone takes or installs a snapshot when no other one is, unless the node ends first. Raft goes by the one that was finished last,
-// also if that is the older.
-func (n *Node) alone(do func()) {
+// withSnapshotLock serializes taking and installing snapshots, because Raft treats the one that
+// finishes last as the newest even if it is older. It may skip do if the node stops.
+func (n *Node) withSnapshotLock(do func()) {
 	select {
-	case n.snapshots.turn <- struct{}{}:
-		defer func() { <-n.snapshots.turn }()
+	case n.trigger.lock <- struct{}{}:
+		defer func() { <-n.trigger.lock }()
 		do()
 	case <-n.stopped:
 	}
 }
 
-func (n *Node) snapshot() error {
-	taken := n.snapshots.bytes.Load()
+func (n *Node) takeSnapshot() error {
+	logBytes := n.trigger.bytes.Load()
 	index := n.AppliedIndex()
-	trailing := n.snapshots.trailing
-	if last := n.raft.LastIndex(); last > n.snapshots.last {
-		trailing = max(trailing, last-n.snapshots.last)
+	trailing := n.trigger.trailing
+	if last := n.raft.LastIndex(); last > n.trigger.lastIndex {
+		trailing = max(trailing, last-n.trigger.lastIndex)
 	}
 	if err := n.reload(func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing }); err != nil {
 		return err
 	}
-	n.snapshots.kept.add(span{n.snapshots.last, taken})
+	n.trigger.retention.add(span{n.trigger.lastIndex, logBytes})
 	err := n.raft.Snapshot().Error()
 	if errors.Is(err, raft.ErrRaftShutdown) {
 		return ErrStopped
@@ -111,47 +113,51 @@ func (n *Node) snapshot() error {
 	if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return err
 	}
-	n.snapshots.bytes.Add(-taken)
-	n.snapshots.last = index
-	newest, err := n.snaps.List()
+	n.trigger.bytes.Add(-logBytes)
+	n.trigger.lastIndex = index
+	newest, err := n.snapshots.List()
 	if len(newest) > 0 {
-		n.snapshots.follows(newest[0].Size)
+		n.trigger.setThreshold(newest[0].Size)
 	}
 	return err
 }
 
-// installing makes the log fit the newest snapshot, which the leader has sent, while Raft waits for it to be
-// restored. Raft leaves the log as it is, which may have lost to another leader's. Below the snapshot nobody would
-// compare it any more, and this node, once it leads, would send it to a node that lacks these entries, as committed.
-// What is beyond the snapshot stays, since Raft knows where the log ends; the leader's next append replaces it. Where
-// the trailing entries reach back to the first one, those that were applied stay too: they are committed.
-func (n *Node) installing() error {
-	metas, err := n.snaps.List()
+// truncateForInstall deletes the entries covered by a snapshot from the leader. It runs while
+// Raft's main loop waits for the restore.
+//
+// Raft would keep them, although they may never have been committed. For example, a follower has
+// entries 1 to 20 of term 5, of which 10 are committed, and installs a snapshot at index 30 of term
+// 6. No append compares entries 11 to 20 again, so as a later leader this node would replicate them
+// as committed.
+//
+// Entries after the snapshot stay, because Raft caches the last index; the next append replaces
+// them. If Config.Trailing covers the whole log, the applied entries stay too.
+func (n *Node) truncateForInstall() error {
+	metas, err := n.snapshots.List()
 	if err != nil || len(metas) == 0 {
 		return err
 	}
-	n.logChanges()
+	n.abandonElection()
 	end := metas[0].Index
 	last, err := n.logs.LastIndex()
 	if err != nil {
 		return err
 	}
 	from := uint64(0)
-	if last < end && end <= n.snapshots.trailing {
+	if last < end && end <= n.trigger.trailing {
 		from = n.AppliedIndex() + 1
 	}
 	return n.logs.DeleteRange(from, end)
 }
 
-// reload changes settings of Raft.
+// reload updates Raft's runtime configuration.
 func (n *Node) reload(change func(*raft.ReloadableConfig)) error {
-	n.reloading.Lock()
-	defer n.reloading.Unlock()
+	n.reloadMu.Lock()
+	defer n.reloadMu.Unlock()
 	c := n.raft.ReloadableConfig()
 	change(&c)
 	return n.raft.ReloadConfig(c)
 }
 
-// SnapshotPause is the longest time for which a snapshot has kept entries from being applied since the
-// node started.
+// SnapshotPause returns the longest time that a snapshot has blocked Apply since startup.
 func (n *Node) SnapshotPause() time.Duration { return n.fsm.pause.load() }

@@ -6,23 +6,25 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Timing of a node. All nodes of a cluster have the same.
+// Timing holds a node's timeouts. All nodes of a cluster should use the same values.
 type Timing struct {
-	// Heartbeat: a follower that has heard nothing for so long looks for a new leader, at the latest
-	// after one and a half times this. A leader whose process has ended is replaced at once.
+	// Heartbeat is how long a leader may be silent. Followers start an election after about 1 to
+	// 1.5 times this, or immediately if the leader's process exits.
 	Heartbeat time.Duration
-	// Election is how long a candidate waits for votes; not less than Heartbeat.
+	// Election is how long a candidate waits for votes. It must be at least Heartbeat.
 	Election time.Duration
-	// Lease: a leader that has heard of no majority for so long steps down; not more than Heartbeat.
+	// Lease is how long a leader may lack contact with a quorum before it steps down. It must be at
+	// most Heartbeat.
 	Lease time.Duration
-	// Commit: after so long without an entry a follower is told what is committed.
+	// Commit is how long an idle leader waits before sending followers the commit index.
 	Commit time.Duration
-	// Propose: after so long the fate of a proposed entry is unknown.
+	// Propose is how long a proposal may take before its outcome is reported as unknown.
 	Propose time.Duration
-	// Stall: a request of another node of which nothing more has come for so long is given up.
+	// Stall is how long a partly received peer request may make no progress before it is dropped.
 	Stall time.Duration
-	// DiskSlow and DiskStuck: a write that takes so long ends the leadership, or the node.
-	DiskSlow  time.Duration
+	// DiskSlow is how long a write may take before the node gives up leadership.
+	DiskSlow time.Duration
+	// DiskStuck is how long a write may take before the node stops.
 	DiskStuck time.Duration
 }
 
@@ -50,7 +52,7 @@ var WAN = Timing{
 	DiskStuck: 8 * time.Second,
 }
 
-// orDefault fills what is not given from LAN.
+// orDefault replaces zero fields with the values in LAN.
 func (t Timing) orDefault() Timing {
 	for _, f := range []struct{ to, from *time.Duration }{
 		{&t.Heartbeat, &LAN.Heartbeat}, {&t.Election, &LAN.Election}, {&t.Lease, &LAN.Lease},
@@ -65,21 +67,21 @@ func (t Timing) orDefault() Timing {
 }
 
 const (
-	// appendMax entries travel together to a follower that is behind. Entries are batches, so this
-	// is plenty; more would make single requests too long for the heartbeats that wait behind them.
-	appendMax       = 64
-	logCacheEntries = 128
-	// notifyBuffer changes of leadership may wait while one is being dealt with; Raft blocks when
-	// it is full.
-	notifyBuffer = 64
-	// Raft's own trigger of snapshots is off; snapshotTrigger counts bytes. No threshold would do that: Raft takes an empty log
-	// after a snapshot for an endless one.
-	raftSnapshotEvery    = 100 * 365 * 24 * time.Hour
+	// maxAppendEntries limits the entries per append. Entries are already batches, and larger
+	// requests would delay the heartbeats queued behind them.
+	maxAppendEntries = 64
+	// retryInterval is the delay between attempts to commit the Bootstrap command.
+	retryInterval = 50 * time.Millisecond
+	// leadershipBuffer is the capacity of Node.leadershipCh. Raft blocks when the channel is full.
+	leadershipBuffer = 64
+	// raftSnapshotInterval disables Raft's own trigger in favor of snapshotTrigger. A high
+	// SnapshotThreshold would not, because Raft's entry count underflows when the log is empty.
+	raftSnapshotInterval = 100 * 365 * 24 * time.Hour
 	defaultSnapshotBytes = 16 << 20
-	snapshotBytesMost    = 4 // times as many, after a large snapshot
-	// trailingMin entries stay in the log after a snapshot in any case. They may have 256 KiB each; what
-	// a follower that was away for a while needs are the entries since the snapshot before, which stay.
-	trailingMin = 256
+	maxThresholdFactor   = 4 // caps the threshold at this multiple of Config.SnapshotBytes
+	// defaultTrailing is small because an entry can be 256 KiB. Lagging followers rely instead on
+	// the entries kept since the previous snapshot.
+	defaultTrailing = 256
 )
 
 func (n *Node) raftConfig() *raft.Config {
@@ -89,15 +91,14 @@ func (n *Node) raftConfig() *raft.Config {
 	c.ElectionTimeout = n.timing.Election
 	c.LeaderLeaseTimeout = n.timing.Lease
 	c.CommitTimeout = n.timing.Commit
-	c.MaxAppendEntries = appendMax
-	// Off: entries that wait in its buffer when Raft stops would get no answer. They are batches
-	// already.
+	c.MaxAppendEntries = maxAppendEntries
+	// Futures still buffered at shutdown would never resolve, and entries are already batches.
 	c.BatchApplyCh = false
 	c.ShutdownOnRemove = false        // see Node.Remove
 	c.NoSnapshotRestoreOnStart = true // see Node.restore
-	c.TrailingLogs = n.snapshots.trailing
-	c.SnapshotInterval = raftSnapshotEvery
-	c.NotifyCh = n.notify
+	c.TrailingLogs = n.trigger.trailing
+	c.SnapshotInterval = raftSnapshotInterval
+	c.NotifyCh = n.leadershipCh
 	c.Logger = newHCLog(n.log)
 	c.NoLegacyTelemetry = true
 	return c

@@ -11,35 +11,38 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 )
 
-// Raft's own transfer of leadership waits for ever if the member does not answer while it has not got
-// everything: a second attempt fills a channel that nobody reads, and until the node is started anew it
-// refuses every command, whenever it leads. So a transfer is made by hand, in the same three steps: the
-// member gets what there is, nothing more is proposed, and it is told to stand for election.
+// Leadership transfer
 //
-// The order matters. An entry that is written after the member was told is one that the member lacks and
-// its voters have: they refuse it, and nobody leads until an election has timed out. So the gate is shut
-// first, and then Raft has to answer whatever has passed it. What comes meanwhile waits: nobody is
-// refused who could be served a moment later.
+// Raft's own LeadershipTransfer can block forever if a lagging target stops responding, and the
+// node then rejects all commands until it restarts. This file implements the transfer instead:
+//
+//  1. Wait until the target is at most maxTransferLag entries behind.
+//  2. Close the gate, and wait until the target has acknowledged every entry.
+//  3. Send the target the commit index, and then TimeoutNow.
+//
+// No entry may be appended after step 2. If other voters received an entry that the target lacks,
+// they would reject the target, and the cluster would be leaderless for an election timeout.
+// Proposals wait at the gate meanwhile. They proceed if the transfer fails, and return ErrNotLeader
+// if it succeeds.
 
 const (
-	transferTries = 3
-	lookAgain     = time.Millisecond
-	// nearly is how many entries a member may be behind when the gate is shut for its sake.
-	nearly = earlyMax
+	transferAttempts = 3
+	pollInterval     = time.Millisecond
+	// maxTransferLag is how many entries the target may be behind when the gate closes.
+	maxTransferLag = 8
 )
 
-// TransferLeadership hands leadership to a voter, or to the one that is furthest if id is empty, and
-// returns when another node is known to lead. It can fail while a member is behind, or if the voters do not
-// answer in time and choose this node again, so it is tried a few times. One that comes while another is
-// under way waits for its turn.
+// TransferLeadership transfers leadership to the voter id, or to the most up-to-date voter if id is
+// empty. It returns once another node is known to lead. It makes up to three attempts, since the
+// target may lag or this node may be reelected. Concurrent calls are serialized.
 func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 	if n.raft.State() != raft.Leader {
 		return ErrNotLeader
 	}
 	return n.await(ctx, func() error {
 		select {
-		case n.handing <- struct{}{}:
-			defer func() { <-n.handing }()
+		case n.transferLock <- struct{}{}:
+			defer func() { <-n.transferLock }()
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", ErrNotDone, context.Cause(ctx))
 		case <-n.stopped:
@@ -49,9 +52,9 @@ func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 			return ErrNotLeader
 		}
 		var err error
-		for range transferTries {
+		for range transferAttempts {
 			if err = n.transfer(id); err == nil {
-				err = n.succeeded()
+				err = n.waitForNewLeader()
 			}
 			if err == nil || ctx.Err() != nil || errors.Is(err, ErrNotDone) {
 				return err
@@ -61,130 +64,132 @@ func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 	})
 }
 
-// transfer tries once to end this node's reign. No step takes longer than an election, and the gate is shut
-// for at most two: less than what a proposal may take.
+// transfer makes one attempt. Each step takes at most one election timeout, and the gate stays
+// closed for at most two, which is less than Timing.Propose.
 func (n *Node) transfer(id string) error {
 	term := n.raft.CurrentTerm()
 	failpoint.Reach("before-hand-over")
-	to, err := n.successor(id)
+	target, err := n.transferTarget(id)
 	if err != nil {
 		return err
 	}
-	ended := func() bool { return n.raft.State() != raft.Leader || n.raft.CurrentTerm() != term }
-	behind := func() uint64 {
+	deposed := func() bool { return n.raft.State() != raft.Leader || n.raft.CurrentTerm() != term }
+	lag := func() uint64 {
 		last := n.raft.LastIndex()
-		return last - min(n.trans.follower(to.ID).confirmed(term), last)
+		return last - min(n.transport.Progress(target.ID).Match(term), last)
 	}
-	lacks := fmt.Errorf("%w: node %s does not have all entries", ErrUnknown, to.ID)
-	begun := func() bool { return n.reign.Load() == term }
-	if !n.waitFor(n.timing.Election, func() bool { return ended() || begun() && behind() <= nearly }) {
-		return lacks
+	errLagging := fmt.Errorf("%w: node %s has not caught up", ErrUnknown, target.ID)
+	established := func() bool { return n.leaderTerm.Load() == term }
+	if !n.waitFor(n.timing.Election, func() bool { return deposed() || established() && lag() <= maxTransferLag }) {
+		return errLagging
 	}
-	n.gate.shut() // for as short as can be
+	n.gate.close()
 	defer n.gate.open()
-	end := time.Now().Add(2 * n.timing.Election)
-	step := func() time.Duration { return min(n.timing.Election, time.Until(end)) }
-	// A leader whose disk hangs gets no answers from Raft, and hands over all the same what the member has.
-	whole := func() bool { return n.gate.empty() && behind() == 0 }
-	if !n.waitFor(step(), func() bool { return ended() || whole() }) && behind() > 0 {
-		return lacks
+	deadline := time.Now().Add(2 * n.timing.Election)
+	stepTimeout := func() time.Duration { return min(n.timing.Election, time.Until(deadline)) }
+	// If the leader's disk hangs, the gate never drains. Proceed as long as the target has caught
+	// up.
+	drained := func() bool { return n.gate.empty() && lag() == 0 }
+	if !n.waitFor(stepTimeout(), func() bool { return deposed() || drained() }) && lag() > 0 {
+		return errLagging
 	}
-	if ended() {
+	if deposed() {
 		return nil
 	}
-	err = n.tellCommitted(to, term, step())
+	err = n.sendCommitIndex(target, term, stepTimeout())
 	if err == nil {
-		err = n.callToLead(to, step())
+		err = n.sendTimeoutNow(target, stepTimeout())
 	}
-	if err != nil && !ended() {
-		return fmt.Errorf("%w: node %s cannot be told to lead: %w", ErrUnknown, to.ID, err)
+	if err != nil && !deposed() {
+		return fmt.Errorf("%w: failed to ask node %s to campaign: %w", ErrUnknown, target.ID, err)
 	}
-	if !n.waitFor(step(), ended) {
-		return fmt.Errorf("%w: node %s was not elected", ErrUnknown, to.ID)
+	if !n.waitFor(stepTimeout(), deposed) {
+		return fmt.Errorf("%w: node %s was not elected", ErrUnknown, target.ID)
 	}
 	return nil
 }
 
-// succeeded waits until it is known who leads after this node. There may have been several elections.
-func (n *Node) succeeded() error {
+// waitForNewLeader waits up to three election timeouts for a leader, which must be another node.
+func (n *Node) waitForNewLeader() error {
 	var leader string
 	known := func() bool {
 		leader, _ = n.Leader()
 		return leader != ""
 	}
 	switch {
-	case !n.waitFor(transferTries*n.timing.Election, known):
-		return fmt.Errorf("%w: nobody leads yet", ErrUnknown)
+	case !n.waitFor(transferAttempts*n.timing.Election, known):
+		return fmt.Errorf("%w: no leader has been elected yet", ErrUnknown)
 	case leader == n.ID():
-		return fmt.Errorf("%w: the voters have chosen this node again", ErrUnknown)
+		return fmt.Errorf("%w: this node was reelected", ErrUnknown)
 	}
 	return nil
 }
 
-// tellCommitted tells a member that has everything that all of it is committed, so that it applies that
-// while it is elected, and not after. One that does not answer is not called to lead either.
-func (n *Node) tellCommitted(to raft.Server, term uint64, limit time.Duration) error {
+// sendCommitIndex lets a caught-up target apply the log during its election instead of afterwards.
+// It also checks that the target is responsive.
+func (n *Node) sendCommitIndex(target raft.Server, term uint64, timeout time.Duration) error {
 	request := &raft.AppendEntriesRequest{Term: term, PrevLogEntry: n.raft.LastIndex(), PrevLogTerm: term}
-	n.fillHeader(request)
-	if n.raft.State() != raft.Leader || n.raft.CurrentTerm() != term { // see transport.sendEarly
+	n.transport.FillHeader(request)
+	if n.raft.State() != raft.Leader || n.raft.CurrentTerm() != term { // required after FillHeader
 		return ErrNotLeader
 	}
-	return inTime(limit, func() error {
+	return callWithTimeout(timeout, func() error {
 		var resp raft.AppendEntriesResponse
-		return n.trans.NetworkTransport.AppendEntries(to.ID, at(to.ID, to.Address), request, &resp)
+		return n.transport.AppendOnce(target, request, &resp)
 	})
 }
 
-// callToLead tells a member to stand for election.
-func (n *Node) callToLead(to raft.Server, limit time.Duration) error {
-	return inTime(limit, func() error { return n.trans.standForElection(n.members.self, to.ID, to.Address) })
+// sendTimeoutNow asks target to start an election.
+func (n *Node) sendTimeoutNow(target raft.Server, timeout time.Duration) error {
+	return callWithTimeout(timeout, func() error { return n.transport.SendTimeoutNow(target.ID, target.Address) })
 }
 
-// inTime makes a request that may block, and waits for its answer for so long.
-func inTime(limit time.Duration, request func() error) error {
-	answer := make(chan error, 1)
-	go func() { answer <- request() }()
+// callWithTimeout runs request in a goroutine and waits at most timeout for its result.
+func callWithTimeout(timeout time.Duration, request func() error) error {
+	response := make(chan error, 1)
+	go func() { response <- request() }()
 	select {
-	case err := <-answer:
+	case err := <-response:
 		return err
-	case <-time.After(limit):
-		return errors.New("no answer")
+	case <-time.After(timeout):
+		return errors.New("request timed out")
 	}
 }
 
-// successor is the voter that is to lead: of those that answer the one that has most.
-func (n *Node) successor(id string) (to raft.Server, err error) {
+// transferTarget returns the voter id. If id is empty, it prefers voters that responded recently,
+// and among those the one with the highest match index.
+func (n *Node) transferTarget(id string) (target raft.Server, err error) {
 	if id != "" {
 		s, ok := n.member(id)
 		if !ok || !isVoter(s) {
-			return to, fmt.Errorf("%w: %w: no voter %s", ErrNotDone, ErrNotMember, id)
+			return target, fmt.Errorf("%w: %w: %s is not a voter", ErrNotDone, ErrNotMember, id)
 		}
 		return s, nil
 	}
-	lives, furthest := false, uint64(0)
+	bestIsRecent, bestMatch := false, uint64(0)
 	for _, s := range n.configuration().Servers {
 		if !isVoter(s) || s.ID == n.members.self {
 			continue
 		}
-		f := n.trans.follower(s.ID)
-		recent, has := time.Since(f.lastAnswer()) < n.timing.Heartbeat, f.confirmed(n.raft.CurrentTerm())
-		if to.ID == "" || recent && !lives || recent == lives && has > furthest {
-			to, lives, furthest = s, recent, has
+		f := n.transport.Progress(s.ID)
+		recent, match := time.Since(f.LastResponse()) < n.timing.Heartbeat, f.Match(n.raft.CurrentTerm())
+		if target.ID == "" || recent && !bestIsRecent || recent == bestIsRecent && match > bestMatch {
+			target, bestIsRecent, bestMatch = s, recent, match
 		}
 	}
-	if to.ID == "" {
-		return to, fmt.Errorf("%w: there is no other voter", ErrNotDone)
+	if target.ID == "" {
+		return target, fmt.Errorf("%w: there is no other voter", ErrNotDone)
 	}
-	return to, nil
+	return target, nil
 }
 
-// waitFor waits until something is so, the node ends, or time is up.
+// waitFor polls ok until it returns true. It returns false after d, or if the node stops.
 func (n *Node) waitFor(d time.Duration, ok func() bool) bool {
-	late := time.After(d)
+	timeout := time.After(d)
 	for !ok() {
 		select {
-		case <-time.After(lookAgain):
-		case <-late:
+		case <-time.After(pollInterval):
+		case <-timeout:
 			return false
 		case <-n.stopped:
 			return false

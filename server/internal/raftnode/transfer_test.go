@@ -8,46 +8,30 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-func TestGateKeepsOutWhatComesWhileItIsShut(t *testing.T) {
-	var g gate
-	stopped := make(chan struct{})
-	g.enter(stopped)
-	g.shut()
-	if g.empty() {
-		t.Error("empty, though one is inside")
+func TestTransferLeadership(t *testing.T) {
+	members := startCluster(t, nil)
+	ctx, cancel := members[0].timeoutContext(testTimeout)
+	defer cancel()
+	if err := members[0].TransferLeadership(ctx, members[2].ID()); err != nil {
+		t.Fatal(err)
 	}
-	entered := make(chan struct{})
-	go func() {
-		g.enter(stopped)
-		close(entered)
-	}()
-	eventually(t, "one waits", func() bool {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		return g.waiting == 1
-	})
-	g.leave()
-	if !g.empty() {
-		t.Error("not empty")
+	members[2].waitLeading()
+	eventually(t, "the old leader follows", func() bool { return !members[0].recorder.isLeading() })
+	if err := members[2].TransferLeadership(ctx, "n-unknown"); !errors.Is(err, ErrNotMember) {
+		t.Errorf("unexpected error value: %v", err)
 	}
-	g.open()
-	g.shut() // at once, and who has waited is inside all the same
-	<-entered
-	if g.empty() {
-		t.Error("who has waited is outside")
+	if err := members[2].TransferLeadership(ctx, ""); err != nil {
+		t.Fatal(err)
 	}
-	g.leave()
-	g.open()
-	g.shut()
-	close(stopped)
-	g.enter(stopped) // Raft refuses it
+	if waitForLeader(t, members) == members[2] {
+		t.Error("leader did not change")
+	}
 }
 
-// A member that is to lead applies what it has while it is elected.
-func TestMemberThatIsToLeadIsToldWhatIsCommitted(t *testing.T) {
-	members := newMembers(t)
+func TestSendCommitIndexLetsTargetApply(t *testing.T) {
+	members := newTestNodes(t)
 	for i, m := range members {
-		m.time.Commit = time.Hour // by itself Raft tells it with the next entry
+		m.startTiming.Commit = time.Hour // Raft then sends the commit index only with the next entry
 		if i == 0 {
 			m.mustStart(true)
 			m.waitLeading()
@@ -63,43 +47,41 @@ func TestMemberThatIsToLeadIsToldWhatIsCommitted(t *testing.T) {
 	}
 	server, _ := leader.member(to.ID())
 	term := leader.Term()
-	eventually(t, "it has everything", func() bool {
-		return leader.trans.follower(server.ID).confirmed(term) == leader.raft.LastIndex()
+	eventually(t, "the target catches up", func() bool {
+		return leader.transport.Progress(server.ID).Match(term) == leader.raft.LastIndex()
 	})
-	if err := leader.tellCommitted(server, term, patience); err != nil {
+	if err := leader.sendCommitIndex(server, term, testTimeout); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "it has applied everything", func() bool { return to.AppliedIndex() == leader.AppliedIndex() })
+	eventually(t, "the target applies all entries", func() bool { return to.AppliedIndex() == leader.AppliedIndex() })
 	if to.raft.State() != raft.Follower || to.Term() != term {
 		t.Error("there was an election")
 	}
 }
 
-// A reign that has ended was not handed over if the same node is elected again.
-func TestTransferIsDoneWhenAnotherNodeLeads(t *testing.T) {
-	members := threeNodes(t, nil)
-	if err := members[0].succeeded(); !errors.Is(err, ErrUnknown) {
-		t.Errorf("the leader itself: %v", err)
+func TestWaitForNewLeaderFailsIfStillLeader(t *testing.T) {
+	members := startCluster(t, nil)
+	if err := members[0].waitForNewLeader(); !errors.Is(err, ErrUnknown) {
+		t.Errorf("on the leader: got %v, want ErrUnknown", err)
 	}
-	eventually(t, "a follower knows the leader", func() bool { return members[1].succeeded() == nil })
+	eventually(t, "a follower knows the leader", func() bool { return members[1].waitForNewLeader() == nil })
 }
 
-// News comes with every change of what Leader says, and when a node begins to lead.
-func TestNewsOfTheLeader(t *testing.T) {
-	members := threeNodes(t, nil)
+func TestLeaderChangedFiresOnNewLeader(t *testing.T) {
+	members := startCluster(t, nil)
 	watched := members[1]
-	news := watched.News()
-	ctx, cancel := members[0].in(patience)
+	changed := watched.LeaderChanged()
+	ctx, cancel := members[0].timeoutContext(testTimeout)
 	defer cancel()
 	if err := members[0].TransferLeadership(ctx, watched.ID()); err != nil {
 		t.Fatal(err)
 	}
-	for !watched.seen.isLeading() {
+	for !watched.recorder.isLeading() {
 		select {
-		case <-news:
-			news = watched.News()
+		case <-changed:
+			changed = watched.LeaderChanged()
 		case <-ctx.Done():
-			t.Fatal("no news of its own leadership")
+			t.Fatal("LeaderChanged did not fire")
 		}
 	}
 }

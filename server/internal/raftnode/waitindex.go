@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// waitIndex is an index that rises, and those who wait for it.
+// waitIndex is a monotonic index that goroutines can wait for. The zero value is ready to use.
 type waitIndex struct {
 	mu      sync.Mutex
 	index   uint64
@@ -37,17 +37,17 @@ func (w *waitIndex) load() uint64 {
 	return w.index
 }
 
-func (w *waitIndex) rise(to uint64) {
+func (w *waitIndex) advance(index uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.index = max(w.index, to)
+	w.index = max(w.index, index)
 	for len(w.waiters) > 0 && w.waiters[0].index <= w.index {
 		close(heap.Pop(&w.waiters).(indexWaiter).done)
 	}
 }
 
-// wait returns when the index has been reached, or ctx or stop has ended. Those who give up stay
-// in the heap until the index passes; there is at most one for each read.
+// wait blocks until index is reached, ctx is done or stop is closed. A canceled waiter stays in the
+// heap until its index is reached.
 func (w *waitIndex) wait(ctx context.Context, index uint64, stop <-chan struct{}) error {
 	w.mu.Lock()
 	if w.index >= index {

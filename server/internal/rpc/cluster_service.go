@@ -85,7 +85,7 @@ func (s clusterService) routeChange(ctx context.Context, req *peerv1.AdminReques
 
 // AwaitLeader reads only local Raft state, so it works while the leader is unresponsive (HF-10.3).
 func (s clusterService) AwaitLeader(ctx context.Context, req *v1.AwaitLeaderRequest) (*v1.AwaitLeaderResponse, error) {
-	changed := s.Node.News()
+	changed := s.Node.LeaderChanged()
 	if ref := s.leaderAfter(req.GetAfterTerm()); ref != nil {
 		return &v1.AwaitLeaderResponse{Cluster: ref}, nil
 	}
@@ -97,7 +97,7 @@ func (s clusterService) AwaitLeader(ctx context.Context, req *v1.AwaitLeaderRequ
 	for {
 		select {
 		case <-changed:
-			changed = s.Node.News()
+			changed = s.Node.LeaderChanged()
 			if ref := s.leaderAfter(req.GetAfterTerm()); ref != nil {
 				return &v1.AwaitLeaderResponse{Cluster: ref}, nil
 			}

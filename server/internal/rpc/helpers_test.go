@@ -65,11 +65,11 @@ func (panickingNode) Announce()                   { panic("unexpected commit ann
 func (panickingNode) WaitApplied(context.Context, uint64) error {
 	panic("unexpected wait for an index")
 }
-func (panickingNode) Leader() (id, addr string) { panic("unexpected leader lookup") }
-func (panickingNode) Term() uint64              { return 1 }
-func (panickingNode) Leaderless() time.Duration { return 0 }
-func (panickingNode) News() <-chan struct{}     { panic("unexpected leader lookup") }
-func (panickingNode) Leads() bool               { panic("unexpected leadership check") }
+func (panickingNode) Leader() (id, addr string)      { panic("unexpected leader lookup") }
+func (panickingNode) Term() uint64                   { return 1 }
+func (panickingNode) Leaderless() time.Duration      { return 0 }
+func (panickingNode) LeaderChanged() <-chan struct{} { panic("unexpected leader lookup") }
+func (panickingNode) Leads() bool                    { panic("unexpected leadership check") }
 func (panickingNode) Submit(context.Context, proposer.Batch) (proposer.Answer, error) {
 	panic("unexpected proposal")
 }

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 )
 
 // Discovery is how a node without state gets a cluster (HF-10.9, ADR 38). In each round it asks
@@ -34,7 +34,7 @@ type survey struct {
 }
 
 // discover blocks until dir belongs to a cluster or ctx is done.
-func (s *Server) discover(ctx context.Context, dir *raftnode.Dir) error {
+func (s *Server) discover(ctx context.Context, dir *datadir.Dir) error {
 	state := discoveryState{nodeID: dir.NodeID(), waitingFor: errors.New("contacting the nodes in --join")}
 	s.discovery.Store(new(state))
 	s.serveDuringDiscovery()
@@ -69,15 +69,15 @@ func (s *Server) discover(ctx context.Context, dir *raftnode.Dir) error {
 }
 
 // decide returns the step that records this node's cluster, or the reason to keep waiting.
-func (s *Server) decide(ctx context.Context, dir *raftnode.Dir, found survey) (enter func() error, wait error) {
+func (s *Server) decide(ctx context.Context, dir *datadir.Dir, found survey) (enter func() error, wait error) {
 	clusterID, founders, err := found.existingCluster()
 	if err != nil {
 		return nil, err
 	}
 	if clusterID != "" {
 		s.log.Info("joining", "cluster", clusterID)
-		if slices.ContainsFunc(founders, func(f raftnode.Founder) bool { return f.ID == dir.NodeID() }) {
-			return func() error { return dir.Found(clusterID, founders) }, nil
+		if slices.ContainsFunc(founders, func(f datadir.InitialMember) bool { return f.ID == dir.NodeID() }) {
+			return func() error { return dir.BootstrapWith(clusterID, founders) }, nil
 		}
 		return func() error { return dir.Join(clusterID) }, nil
 	}
@@ -95,9 +95,9 @@ func (s *Server) decide(ctx context.Context, dir *raftnode.Dir, found survey) (e
 			return nil, fmt.Errorf("node %s is not reachable at %s; check its --advertise: %w", f.ID, f.Address, err)
 		}
 	}
-	clusterID = raftnode.NewClusterID()
+	clusterID = datadir.NewClusterID()
 	s.log.Info("founding a cluster", "cluster", clusterID, "voters", founders)
-	return func() error { return dir.Found(clusterID, founders) }, nil
+	return func() error { return dir.BootstrapWith(clusterID, founders) }, nil
 }
 
 func (v survey) nodeIDs() []string { return slices.Sorted(maps.Keys(v.nodes)) }
@@ -113,7 +113,7 @@ func (v survey) candidates() []string {
 
 // existingCluster returns the cluster that the surveyed nodes belong to, if any, and its founders
 // if one of the nodes knows them.
-func (v survey) existingCluster() (clusterID string, founders []raftnode.Founder, err error) {
+func (v survey) existingCluster() (clusterID string, founders []datadir.InitialMember, err error) {
 	var member *peerv1.DescribeResponse
 	for _, id := range v.nodeIDs() {
 		switch node := v.nodes[id]; {
@@ -126,14 +126,14 @@ func (v survey) existingCluster() (clusterID string, founders []raftnode.Founder
 		}
 	}
 	for _, f := range member.GetFounders() {
-		founders = append(founders, raftnode.Founder{ID: f.GetNodeId(), Address: f.GetPeerAddress()})
+		founders = append(founders, datadir.InitialMember{ID: f.GetNodeId(), Address: f.GetPeerAddress()})
 	}
 	return member.GetClusterId(), founders, nil
 }
 
 // founders returns the voters of a new cluster, sorted by ID, or the reason why none may be founded.
 // The caller has checked that no surveyed node has a cluster.
-func (v survey) founders(expect int) ([]raftnode.Founder, error) {
+func (v survey) founders(expect int) ([]datadir.InitialMember, error) {
 	ids := v.nodeIDs()
 	if v.unreachable != nil {
 		return nil, fmt.Errorf("found %d of %d nodes, and every address in --join must respond: %w", len(ids), expect, v.unreachable)
@@ -141,17 +141,17 @@ func (v survey) founders(expect int) ([]raftnode.Founder, error) {
 	if len(ids) != expect {
 		return nil, fmt.Errorf("--bootstrap-expect is %d, but --join leads to %d distinct nodes, counting this one", expect, len(ids))
 	}
-	var founders []raftnode.Founder
+	var founders []datadir.InitialMember
 	for _, id := range ids {
 		node := v.nodes[id]
 		address := node.GetPeerAddress()
 		if theirs := int(node.GetBootstrapExpect()); theirs != expect {
 			return nil, fmt.Errorf("--bootstrap-expect is %d here, but %d on the node at %s", expect, theirs, address)
 		}
-		if slices.ContainsFunc(founders, func(f raftnode.Founder) bool { return f.Address == address }) {
+		if slices.ContainsFunc(founders, func(f datadir.InitialMember) bool { return f.Address == address }) {
 			return nil, fmt.Errorf("two nodes advertise %s; each needs its own --advertise", address)
 		}
-		founders = append(founders, raftnode.Founder{ID: id, Address: address})
+		founders = append(founders, datadir.InitialMember{ID: id, Address: address})
 	}
 	for _, f := range founders {
 		if !slices.Equal(v.nodes[f.ID].GetCandidateIds(), ids) {

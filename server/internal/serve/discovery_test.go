@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/ports"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 )
 
 // testNode is a node that starts in the background, because Start blocks during discovery.
@@ -248,15 +249,15 @@ func TestUnlistedNodesJoinAfterTheFounding(t *testing.T) {
 // tells one other node and is then lost for good.
 func TestFoundingSurvivesCrashes(t *testing.T) {
 	nodes := expecting(t, 3)
-	var founders []raftnode.Founder
+	var founders []datadir.InitialMember
 	for i, n := range slices.Backward(nodes) {
-		dir, err := raftnode.OpenDir(n.Dir)
+		dir, err := datadir.Open(n.Dir)
 		if err != nil {
 			t.Fatal(err)
 		}
-		founders = append(founders, raftnode.Founder{ID: dir.NodeID(), Address: n.PeerAddr})
+		founders = append(founders, datadir.InitialMember{ID: dir.NodeID(), Address: n.PeerAddr})
 		if i == 0 {
-			err = dir.Found("c-founded", founders)
+			err = dir.BootstrapWith("c-founded", founders)
 		}
 		if err := errors.Join(err, dir.Close()); err != nil {
 			t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 )
 
 // A node joins a cluster in three steps, each of which is found again after a restart: it learns
@@ -33,7 +34,7 @@ func (e *JoinError) Hint() string {
 }
 
 // findCluster learns which cluster the node joins, if it has none.
-func (s *Server) findCluster(ctx context.Context, dir *raftnode.Dir) error {
+func (s *Server) findCluster(ctx context.Context, dir *datadir.Dir) error {
 	if s.config.Bootstrap {
 		return s.checkUnexpected(ctx, dir)
 	}
@@ -45,7 +46,7 @@ func (s *Server) findCluster(ctx context.Context, dir *raftnode.Dir) error {
 
 // checkUnexpected refuses to make a second cluster where clients expect the first: it would grant them what others hold.
 // The directory remembers who has called, since they cease to when the old member is removed.
-func (s *Server) checkUnexpected(ctx context.Context, dir *raftnode.Dir) error {
+func (s *Server) checkUnexpected(ctx context.Context, dir *datadir.Dir) error {
 	if dir.ClusterID() == "" && s.config.BootstrapWait > 0 {
 		select {
 		case cluster := <-s.port.Expected():
@@ -57,7 +58,7 @@ func (s *Server) checkUnexpected(ctx context.Context, dir *raftnode.Dir) error {
 			return context.Cause(ctx)
 		}
 	}
-	if !dir.YetToJoin() {
+	if !dir.JoinPending() {
 		return nil
 	}
 	return &ConfigError{
@@ -70,7 +71,7 @@ func (s *Server) checkUnexpected(ctx context.Context, dir *raftnode.Dir) error {
 // checkCluster compares the cluster of a restarted node with those of the nodes in Config.Join. A node
 // that knows other members only logs a foreign node (HF-10.9). One that knows none refuses to start,
 // since it would serve as a second cluster beside the one it was told to join.
-func (s *Server) checkCluster(ctx context.Context, dir *raftnode.Dir) error {
+func (s *Server) checkCluster(ctx context.Context, dir *datadir.Dir) error {
 	if len(s.addresses()) > 0 {
 		if s.config.Bootstrap {
 			s.log.Warn("--bootstrap can found a second cluster if this node loses its data; use --bootstrap-expect with --join")

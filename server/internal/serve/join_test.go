@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/ports"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 )
 
 // startNodes starts the first node of a cluster, and others that join it.
@@ -74,7 +75,7 @@ func TestANodeWhoseAdditionWasLostIsAddedAgain(t *testing.T) {
 func beginAddition(t *testing.T, leader *Server) (dir, peerAddr string) {
 	t.Helper()
 	path := t.TempDir()
-	d, err := raftnode.OpenDir(path)
+	d, err := datadir.Open(path)
 	if err == nil {
 		err = d.Join(leader.ClusterID())
 	}
@@ -148,8 +149,8 @@ func TestANodeThatWasRemovedWhileItWasDownStops(t *testing.T) {
 				t.Errorf("members after the removal: %v", got)
 			}
 			config.ClientAddr, config.Logger = "127.0.0.1:0", slog.New(slog.DiscardHandler)
-			var refused *raftnode.StartError
-			if _, err := Start(t.Context(), config); !errors.As(err, &refused) || refused.Failure != raftnode.Removed {
+			var refused *datadir.StartError
+			if _, err := Start(t.Context(), config); !errors.As(err, &refused) || refused.Failure != datadir.Removed {
 				t.Errorf("starts again: %v", err)
 			}
 		})
@@ -275,7 +276,7 @@ func TestAForeignDirectoryIsNoticedBehindAFrozenNode(t *testing.T) {
 	if err == nil {
 		started.Kill()
 	}
-	if refused := new(raftnode.StartError); !errors.As(err, &refused) || refused.Failure != raftnode.ForeignCluster {
+	if refused := new(datadir.StartError); !errors.As(err, &refused) || refused.Failure != datadir.WrongCluster {
 		t.Errorf("got %v", err)
 	}
 }

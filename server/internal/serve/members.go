@@ -129,9 +129,9 @@ func (m members) failure(err error, nodeID string) error {
 		return rpc.InvalidFieldError("node_id", nodeID+" is no member of this cluster", "`holdfast cluster status` lists the members")
 	case errors.Is(err, raftnode.ErrLastVoter):
 		return rpc.InvalidFieldError("node_id", nodeID+" is the last voter", "a cluster needs at least one")
-	case errors.Is(err, raftnode.ErrStillLeads):
+	case errors.Is(err, raftnode.ErrStillLeader):
 		return rpc.InvalidFieldError("node_id", fmt.Sprintf("%s was not removed: %v", nodeID, err), "try again when the other voters have caught up")
-	case errors.Is(err, raftnode.ErrNoAnswer):
+	case errors.Is(err, raftnode.ErrUnresponsive):
 		return rpc.InvalidFieldError("node_id", nodeID+" does not answer the leader", "start it, or remove it if it is gone")
 	case errors.As(err, &behind):
 		return rpc.InvalidFieldError("node_id", fmt.Sprintf("%s is %d entries behind", nodeID, behind.Behind),
@@ -193,7 +193,7 @@ func (m members) Describe(asker *peerv1.DescribeRequest) *peerv1.DescribeRespons
 	m.heardOf(asker.GetNodeId(), asker.GetPeerAddress())
 	leader, address := m.node.Leader()
 	var founders []*peerv1.Founder
-	for _, f := range m.node.Founders() {
+	for _, f := range m.node.InitialMembers() {
 		founders = append(founders, &peerv1.Founder{NodeId: f.ID, PeerAddress: f.Address})
 	}
 	return &peerv1.DescribeResponse{

@@ -8,6 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/metrics"
 	"github.com/holdfast-dev/holdfast/server/internal/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/logcodec"
 	"github.com/holdfast-dev/holdfast/server/internal/waiters"
 	"github.com/holdfast-dev/holdfast/server/internal/watch"
 )
@@ -74,7 +75,7 @@ func (o *observers) Following() {
 type raftLog struct{ node *raftnode.Node }
 
 func (l raftLog) Propose(e proposer.Entry) proposer.Future {
-	return future{l.node.Propose(raftnode.Entry(e))}
+	return future{l.node.Propose(logcodec.Entry(e))}
 }
 
 func (l raftLog) View(f func(proposer.Table)) {

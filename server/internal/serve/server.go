@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/waiters"
@@ -108,7 +109,7 @@ func (s *Server) open(ctx context.Context) error {
 	if s.clientURL, err = advertisedURL(s.config.AdvertiseClient, s.clients.Addr()); err != nil {
 		return err
 	}
-	dir, err := raftnode.OpenNamedDir(s.config.Dir, s.config.Name)
+	dir, err := datadir.OpenNamed(s.config.Dir, s.config.Name)
 	if err != nil {
 		return err
 	}
@@ -129,7 +130,7 @@ func (s *Server) open(ctx context.Context) error {
 	return s.checkCluster(ctx, dir)
 }
 
-func (s *Server) openPeerPort(dir *raftnode.Dir) error {
+func (s *Server) openPeerPort(dir *datadir.Dir) error {
 	port, err := peerport.Listen(peerport.Config{
 		Listen:    s.config.PeerAddr,
 		Advertise: s.config.AdvertisePeer,
@@ -146,7 +147,7 @@ func (s *Server) openPeerPort(dir *raftnode.Dir) error {
 }
 
 // openNode opens the Raft node and puts on top of it what turns it into a lock service.
-func (s *Server) openNode(dir *raftnode.Dir) error {
+func (s *Server) openNode(dir *datadir.Dir) error {
 	s.proposer = proposer.New(proposer.Config{NodeID: dir.NodeID()})
 	s.waiters = waiters.New(s.proposer, waiters.Config{})
 	s.hub = watch.New(watch.Config{})

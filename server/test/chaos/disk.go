@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/snapshot"
 )
 
 // diskFull fills a node's file system.
@@ -223,13 +223,13 @@ func cutFile(f *os.File, size int64, c *rand.Rand) error {
 func damageSnapshot(r *round) (func() error, error) {
 	i := len(r.cluster.Nodes) - 1 // it makes many
 	n := r.node(i)
-	hasSnapshot := func() bool { newest, _ := raftnode.NewestSnapshot(n.Dir); return newest != "" }
+	hasSnapshot := func() bool { newest, _ := snapshot.Newest(n.Dir); return newest != "" }
 	if !within(patience, hasSnapshot) {
 		return nil, fmt.Errorf("%s has no snapshot after %v", n.Name, patience)
 	}
 	n.Kill()
 	r.keepLog(i)
-	newest, _ := raftnode.NewestSnapshot(n.Dir)
+	newest, _ := snapshot.Newest(n.Dir)
 	files, err := os.ReadDir(newest)
 	if err != nil {
 		return nil, err

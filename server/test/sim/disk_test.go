@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/logstore/wal"
 )
 
 // disk is the database of a host, in memory. A write takes time, like an fsync; if the process or the
@@ -49,7 +49,7 @@ var errOff = fmt.Errorf("the process has ended: %w", syscall.ENOSPC)
 
 // open gives the database to a process, until that ends. The empty files are for raftnode, which takes
 // a directory that has lost its log for damaged.
-func (d *disk) open(dir string, off chan struct{}) (raftnode.Store, error) {
+func (d *disk) open(dir string, off chan struct{}) (wal.Store, error) {
 	for _, file := range []string{"raft.db", "journal"} {
 		if err := os.WriteFile(filepath.Join(dir, file), nil, 0o600); err != nil {
 			return nil, err

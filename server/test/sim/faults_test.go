@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 )
 
 // fault is one kind of trouble. It chooses its victims, and returns what ends it and what it has done,
@@ -286,8 +287,8 @@ func (w *world) mustNotStart(h *host, why string) {
 	h.doomed.Store(false)
 	err := h.start(false)
 	h.doomed.Store(true)
-	var start *raftnode.StartError
-	if !errors.As(err, &start) || start.Failure != raftnode.Damaged {
+	var start *datadir.StartError
+	if !errors.As(err, &start) || start.Failure != datadir.Corrupt {
 		w.tape.fail("%s starts with %s: %v", h.name, why, err)
 	}
 }

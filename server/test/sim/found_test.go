@@ -154,7 +154,7 @@ func TestALearnerDoesNotStandForElection(t *testing.T) {
 		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
 		err := newBallot(t, w.newHost()).trans.TimeoutNow(raft.ServerID(learner.id()), raft.ServerAddress(learner.id()+"@"+learner.addr),
 			&raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{})
-		if w.within(time.Second, learner.leads) || err == nil || !strings.Contains(err.Error(), "no voter") {
+		if w.within(time.Second, learner.leads) || err == nil || !strings.Contains(err.Error(), "not a voter") {
 			t.Errorf("it is %s, and says %v", learner.process().node.State(), err)
 		}
 	})
@@ -180,7 +180,7 @@ func TestALeaderThatCannotHandOverSaysSoAndStays(t *testing.T) {
 		leader := w.leader()
 		_, _ = leader.process().submit(openSession("nobody else gets this"), 10*time.Millisecond)
 		err := isRemoved(t.Context(), w, leader)
-		if !errors.Is(err, raftnode.ErrStillLeads) || !strings.Contains(err.Error(), "does not have all entries") {
+		if !errors.Is(err, raftnode.ErrStillLeader) || !strings.Contains(err.Error(), "has not caught up") {
 			t.Errorf("got %v", err)
 		}
 		if members := leader.process().node.Members(); len(members) != 3 {
@@ -195,7 +195,7 @@ func TestALearnerThatIsGoneIsNotPromoted(t *testing.T) {
 		learner := change{adds: true, prepare: learns}.begin(t, w)
 		learner.kill()
 		time.Sleep(time.Second)
-		if err := isPromoted(t.Context(), w, learner); !errors.Is(err, raftnode.ErrNoAnswer) || !w.works() {
+		if err := isPromoted(t.Context(), w, learner); !errors.Is(err, raftnode.ErrUnresponsive) || !w.works() {
 			t.Errorf("got %v; %s", err, w.states())
 		}
 	})

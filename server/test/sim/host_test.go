@@ -15,6 +15,9 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/logcodec"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/logstore/wal"
 )
 
 // host is a machine: a disk, a clock, a place in the network, and at most one process.
@@ -85,7 +88,7 @@ func (h *host) start(bootstrap bool) error {
 		return nil
 	}
 	h.awaitEnd()
-	dir, err := raftnode.OpenDir(h.path)
+	dir, err := datadir.Open(h.path)
 	if err != nil {
 		return err
 	}
@@ -102,7 +105,7 @@ func (h *host) start(bootstrap bool) error {
 	config := h.world.config
 	config.Dir, config.Streams, config.Bootstrap, config.Observer = dir, p.streams, bootstrap, p
 	config.Logger, config.OnFatal = h.logger(), func(error) {}
-	config.Seams.Store = func(dir string) (raftnode.Store, error) { return h.disk.open(dir, p.off) }
+	config.OpenStore = func(dir string) (wal.Store, error) { return h.disk.open(dir, p.off) }
 	p.node, err = raftnode.Open(config)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -246,7 +249,7 @@ func (p *process) submit(command locktable.Command, limit time.Duration) (propos
 type raftLog struct{ node *raftnode.Node }
 
 func (l raftLog) Propose(e proposer.Entry) proposer.Future {
-	return future{l.node.Propose(raftnode.Entry(e))}
+	return future{l.node.Propose(logcodec.Entry(e))}
 }
 
 func (l raftLog) View(f func(proposer.Table)) { l.node.View(func(t *locktable.Table) { f(t) }) }

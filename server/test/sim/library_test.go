@@ -16,8 +16,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
 )
 
-// What hashicorp/raft does by itself, and what our wrappers make of it. Each test takes a wrapper away
-// through raftnode.Seams and shows the damage, then shows that there is none with it.
+// These tests reproduce hazards in hashicorp/raft that raftnode works around. Mutants in
+// server/test/mutants/cluster remove the workarounds, to show that the tests detect the hazards.
 
 // bubble runs a test with a cluster of three that works, in a world without faults of its own.
 func bubble(t *testing.T, config func(*raftnode.Config), test func(t *testing.T, w *world)) {
@@ -120,9 +120,9 @@ func logsDiffer(hosts []*host) bool {
 // hashicorp/raft 695: a heartbeat of a newer term, handled beside the main loop, changes the term under
 // a leader, which then writes an entry of its own in the term of another. Whatever is proposed without a
 // look at the state first will do; here it is a new member.
-func TestHeartbeatsBesideTheMainLoopMakeLogsDiverge(t *testing.T) {
-	try := func(t *testing.T, aside bool) (diverged bool) {
-		bubble(t, func(c *raftnode.Config) { c.Seams.HeartbeatsAside = aside }, func(t *testing.T, w *world) {
+func TestHeartbeatFromNewTermDoesNotMakeLogsDiverge(t *testing.T) {
+	try := func(t *testing.T) (diverged bool) {
+		bubble(t, nil, func(t *testing.T, w *world) {
 			old, next := coup(w, isAppend, nil)
 			if next == nil {
 				return
@@ -139,15 +139,8 @@ func TestHeartbeatsBesideTheMainLoopMakeLogsDiverge(t *testing.T) {
 		return diverged
 	}
 	const tries = 20
-	found := false
-	for i := 0; i < tries && !found; i++ {
-		found = try(t, true)
-	}
-	if !found {
-		t.Errorf("not reproduced in %d tries: is the wrapper still needed?", tries)
-	}
 	for range tries {
-		if try(t, false) {
+		if try(t) {
 			t.Fatal("logs diverge although heartbeats go through the main loop")
 		}
 	}
@@ -202,114 +195,108 @@ func TestVerifyLeaderIsSatisfiedByAnOldAnswer(t *testing.T) {
 // A leader is elected, and its first write takes its time. Until then it tries to reach a follower that has an
 // entry of the leader before, and waits longer after each failure. What it then sends ends where its log did
 // when it began to wait, and says how much is committed by now: the follower applies its own entry.
-func TestCommitIndexAheadOfARequestCommitsWhatAnotherLeaderLeft(t *testing.T) {
-	for _, ahead := range []bool{true, false} {
-		bubble(t, func(c *raftnode.Config) { c.Seams.CommitsAhead = ahead }, func(t *testing.T, w *world) {
-			old := w.leader()
-			var others []*host
-			writing := make(chan struct{})
-			written := sync.OnceFunc(func() { close(writing) })
-			defer written()
-			for _, h := range w.all() {
-				if h == old {
-					continue
-				}
-				others = append(others, h)
-				h.disk.fails(func(what string) error {
-					if what == "append" && h.process().node.State() == raftnode.Leader {
-						<-writing
-					}
-					return nil
-				})
+func TestCommitIndexDoesNotCommitStaleEntry(t *testing.T) {
+	bubble(t, nil, func(t *testing.T, w *world) {
+		old := w.leader()
+		var others []*host
+		writing := make(chan struct{})
+		written := sync.OnceFunc(func() { close(writing) })
+		defer written()
+		for _, h := range w.all() {
+			if h == old {
+				continue
 			}
-			heal := w.net.cuts(ways([]*host{old}, others, true))
-			if _, err := old.process().submit(openSession("left behind"), time.Second); err == nil {
-				t.Fatal("an entry is committed by one of three")
-			}
-			sent := make(chan struct{}, 1)
-			w.net.hold(func(_, to string, message []byte) bool {
-				held := to == old.name && isAppend(message)
-				if held {
-					select {
-					case sent <- struct{}{}:
-					default:
-					}
+			others = append(others, h)
+			h.disk.fails(func(what string) error {
+				if what == "append" && h.process().node.State() == raftnode.Leader {
+					<-writing
 				}
-				return held
+				return nil
 			})
-			var next *host
-			w.within(5*time.Second, func() bool {
-				for _, h := range others {
-					if h.process().node.State() == raftnode.Leader {
-						next = h
-					}
-				}
-				return next != nil
-			})
-			heal()
-			// Raft looks where its log ends at most 30 ms after a failure, and then waits: 40 ms after the fourth, 80 ms
-			// after the fifth.
-			for waits := false; !waits; {
+		}
+		heal := w.net.cuts(ways([]*host{old}, others, true))
+		if _, err := old.process().submit(openSession("left behind"), time.Second); err == nil {
+			t.Fatal("an entry is committed by one of three")
+		}
+		sent := make(chan struct{}, 1)
+		w.net.hold(func(_, to string, message []byte) bool {
+			held := to == old.name && isAppend(message)
+			if held {
 				select {
-				case <-sent:
-					w.net.separate(old.name, next.name)
-				case <-time.After(75 * time.Millisecond):
-					waits = true
+				case sent <- struct{}{}:
+				default:
 				}
 			}
-			written()
-			w.within(5*time.Second, next.leads)
-			w.net.hold(nil)
-			time.Sleep(time.Second) // for what was held
-			applied := false
-			old.process().node.View(func(table *locktable.Table) { applied = table.Status().Sessions > 0 })
-			if applied != ahead {
-				t.Errorf("told of commits ahead of the request: %v; an entry that was never committed is applied: %v", ahead, applied)
-			}
+			return held
 		})
-	}
+		var next *host
+		w.within(5*time.Second, func() bool {
+			for _, h := range others {
+				if h.process().node.State() == raftnode.Leader {
+					next = h
+				}
+			}
+			return next != nil
+		})
+		heal()
+		// Raft looks where its log ends at most 30 ms after a failure, and then waits: 40 ms after the fourth, 80 ms
+		// after the fifth.
+		for waits := false; !waits; {
+			select {
+			case <-sent:
+				w.net.separate(old.name, next.name)
+			case <-time.After(75 * time.Millisecond):
+				waits = true
+			}
+		}
+		written()
+		w.within(5*time.Second, next.leads)
+		w.net.hold(nil)
+		time.Sleep(time.Second) // for what was held
+		applied := false
+		old.process().node.View(func(table *locktable.Table) { applied = table.Status().Sessions > 0 })
+		if applied {
+			t.Error("the follower applied an entry that was never committed")
+		}
+	})
 }
 
 // A leader whose disk hangs keeps its followers with heartbeats, which pass no disk, and serves nobody
 // for as long as the disk hangs. With the wrapper another one leads soon.
 func TestLeaderWhoseDiskHangsIsReplaced(t *testing.T) {
-	for _, wrapped := range []bool{false, true} {
-		bubble(t, func(c *raftnode.Config) { c.Seams.DiskMayHang = !wrapped }, func(t *testing.T, w *world) {
-			leader := w.leader()
-			leader.excused()
-			resume := leader.disk.stalls()
-			defer resume()
-			go func() { _, _ = leader.process().submit(openSession("stuck"), time.Minute) }() // it has to be written
-			// A node stops for good after 5 s; before that it hands over, or falls silent.
-			served := w.within(4500*time.Millisecond, func() bool {
-				for _, h := range w.all() {
-					if p := h.process(); h != leader && h.leads() && p != nil {
-						_, err := p.submit(openSession("served"), time.Second)
-						return err == nil
-					}
+	bubble(t, nil, func(t *testing.T, w *world) {
+		leader := w.leader()
+		leader.excused()
+		resume := leader.disk.stalls()
+		defer resume()
+		go func() { _, _ = leader.process().submit(openSession("stuck"), time.Minute) }() // it has to be written
+		// A node stops for good after 5 s; before that it hands over, or falls silent.
+		served := w.within(4500*time.Millisecond, func() bool {
+			for _, h := range w.all() {
+				if p := h.process(); h != leader && h.leads() && p != nil {
+					_, err := p.submit(openSession("served"), time.Second)
+					return err == nil
 				}
-				return false
-			})
-			if served != wrapped {
-				t.Errorf("wrapped: %v; served by another leader: %v", wrapped, served)
 			}
+			return false
 		})
-	}
+		if !served {
+			t.Error("no other node took over from the stalled leader")
+		}
+	})
 }
 
 // A vote that is written as two records is torn by a crash between them. The node then believes that it
 // has voted for the old candidate in the new term, and votes for it again without a look at its log.
-func TestTornVoteIsGivenToACandidateWithAnOldLog(t *testing.T) {
-	for _, torn := range []bool{false, true} {
-		given := false
-		for writes := 1; writes <= 3; writes++ {
-			bubble(t, func(c *raftnode.Config) { c.Seams.VotesInTwo = torn }, func(t *testing.T, w *world) {
-				given = given || votesForAnOldLog(t, w, writes)
-			})
-		}
-		if given != torn {
-			t.Errorf("term and candidate written apart: %v; vote for an old log given: %v", torn, given)
-		}
+func TestTornVoteIsNotGrantedToStaleCandidate(t *testing.T) {
+	given := false
+	for writes := 1; writes <= 3; writes++ {
+		bubble(t, nil, func(t *testing.T, w *world) {
+			given = given || votesForAnOldLog(t, w, writes)
+		})
+	}
+	if given {
+		t.Error("a candidate with an empty log was granted a vote")
 	}
 }
 

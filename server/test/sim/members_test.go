@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 )
 
 // lot is what happens to a node while the members are changed.
@@ -158,8 +159,8 @@ func (c change) breakOff(t *testing.T, fate []lot) {
 		heal()
 		if !fate[0].lost {
 			back[0]()
-			var refused *raftnode.StartError
-			if err := hosts[0].start(false); err != nil && (!errors.As(err, &refused) || refused.Failure != raftnode.Removed) {
+			var refused *datadir.StartError
+			if err := hosts[0].start(false); err != nil && (!errors.As(err, &refused) || refused.Failure != datadir.Removed) {
 				t.Fatal(err)
 			}
 		}

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// streams is the peer port of a process: what raftnode.Streams asks for, over the network of the world.
+// streams is the peer port of a process: what transport.Streams asks for, over the network of the world.
 type streams struct {
 	host   *host
 	accept chan net.Conn
@@ -114,7 +114,7 @@ func (s *streams) reach(node, addr string, stop <-chan struct{}) (*host, *stream
 	return h, port, nil
 }
 
-// Dial implements raftnode.Streams, as those below.
+// Dial implements transport.Streams, as those below.
 func (s *streams) Dial(node, addr string, timeout time.Duration) (conn net.Conn, err error) {
 	err = s.within(timeout, addr, func(stop <-chan struct{}) error {
 		h, port, err := s.reach(node, addr, stop)

@@ -9,7 +9,8 @@ import (
 )
 
 // These are the settings of server/internal/raftnode, which cannot be imported from here. A test
-// compares them with its source: timing.go, logstore.go and transport.go.
+// compares them with its source. The log cache, the map freelist and the initial mmap size are
+// exceptions: the server's WAL makes them unnecessary, but the baseline can run without a WAL.
 const (
 	heartbeat        = 600 * time.Millisecond
 	election         = 600 * time.Millisecond

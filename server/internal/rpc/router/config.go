@@ -38,9 +38,9 @@ type Node interface {
 	Term() uint64
 	// Leaderless returns how long the node has been without a leader, or 0 if it has one.
 	Leaderless() time.Duration
-	// News returns a channel that is closed when the known leader changes, or when this node starts
+	// LeaderChanged returns a channel that is closed when the known leader changes, or when this node starts
 	// or stops leading.
-	News() <-chan struct{}
+	LeaderChanged() <-chan struct{}
 }
 
 // Proposer appends commands to the Raft log while this node is the leader.

@@ -56,7 +56,7 @@ func (r *Router) SetLeaderHint(ref *v1.ClusterRef) {
 // yet. Followers already forward to it during that time and would otherwise have to retry.
 func (r *Router) waitUntilLeaderReady(ctx context.Context) {
 	for {
-		changed := r.Node.News()
+		changed := r.Node.LeaderChanged()
 		if id, _ := r.Node.Leader(); id != r.NodeID || r.Proposer.Leads() {
 			return
 		}
@@ -76,7 +76,7 @@ func (r *Router) cancelOnLeaderChange(ctx context.Context, addr string) context.
 	// Start watching after a delay, by which time most RPCs have finished.
 	time.AfterFunc(oldLeaderGracePeriod, func() {
 		for ctx.Err() == nil {
-			changed := r.Node.News()
+			changed := r.Node.LeaderChanged()
 			if current := r.remoteLeaderAddr(); current != "" && current != addr || r.Proposer.Leads() {
 				time.AfterFunc(oldLeaderGracePeriod, cancel)
 				return

@@ -38,7 +38,7 @@ func (r *Router) newRetrier(commands ...locktable.Command) retrier {
 		router:        r,
 		commands:      commands,
 		deadline:      time.Now().Add(RequestTimeout),
-		leaderChanged: r.Node.News(),
+		leaderChanged: r.Node.LeaderChanged(),
 	}
 }
 
@@ -71,12 +71,12 @@ func (r *retrier) next(ctx context.Context, err *v1.Error) bool {
 	for {
 		select {
 		case <-r.leaderChanged:
-			r.leaderChanged = r.router.Node.News()
+			r.leaderChanged = r.router.Node.LeaderChanged()
 			if r.router.hasLeader() {
 				return true
 			}
 		case <-timer.C:
-			r.leaderChanged = r.router.Node.News()
+			r.leaderChanged = r.router.Node.LeaderChanged()
 			return true
 		case <-ctx.Done():
 			return false

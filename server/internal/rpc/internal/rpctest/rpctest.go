@@ -51,7 +51,7 @@ func (n *Node) Notify() {
 	}
 }
 
-func (n *Node) News() <-chan struct{} {
+func (n *Node) LeaderChanged() <-chan struct{} {
 	for {
 		if changed := n.changed.Load(); changed != nil {
 			return *changed

@@ -25,10 +25,6 @@ const (
 )
 
 // Entry is one Raft entry: a batch of commands, applied at one cluster time.
-//
-// In a frame of format 2, fields 1 to 3 of Acquire, Release, Convert, Renew and Cancel (session, request id, acked)
-// have only the bits in which these differ (exclusive or) from those of the last such command of the entry, its request
-// id raised by one. The first such command has them as they are, and so have all in a frame of format 1.
 type Entry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Semantics version under which it is applied.

@@ -1,0 +1,146 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"runtime/debug"
+	"slices"
+	"syscall"
+
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+)
+
+// StartFailure classifies a StartError.
+type StartFailure int
+
+// Reasons why a node cannot start on a data directory.
+const (
+	Inaccessible      StartFailure = iota + 1 // cannot be read or written
+	InUse                                     // locked by another process
+	WrongCluster                              // belongs to another cluster
+	WrongNode                                 // contains files of another node
+	Corrupt                                   // has corrupt or missing data
+	NotInitialized                            // neither bootstrapped nor joined
+	Removed                                   // the node was removed from its cluster
+	UnsupportedFormat                         // written by a newer version
+	ForeignFiles                              // contains files of another program
+)
+
+// StartError reports why a node cannot start on a data directory.
+type StartError struct {
+	Failure StartFailure
+	Dir     string
+	Problem string // completes the sentence "data directory DIR ..."
+	Err     error
+}
+
+func (e *StartError) Error() string {
+	if e.Err != nil {
+		return fmt.Sprintf("data directory %s %s: %v", e.Dir, e.Problem, e.Err)
+	}
+	return fmt.Sprintf("data directory %s %s", e.Dir, e.Problem)
+}
+
+func (e *StartError) Unwrap() error { return e.Err }
+
+const rejoinHint = "move the data directory aside, and rejoin with an empty one"
+
+// Hint returns advice for the operator.
+func (e *StartError) Hint() string {
+	switch e.Failure {
+	case InUse:
+		return "stop the other process, or use a different data directory"
+	case WrongCluster:
+		return "use an empty data directory to join this cluster, or omit --join to stay in the old one"
+	case WrongNode:
+		return "use this node's own data directory, and never mix files from different nodes"
+	case Corrupt:
+		return "remove this node from the cluster (holdfast cluster remove), " + rejoinHint
+	case Removed:
+		return rejoinHint
+	case ForeignFiles:
+		return "use an empty directory or this node's existing data directory"
+	case NotInitialized:
+		return "start every node with --bootstrap-expect N and --join listing all peer addresses, or a single node with --bootstrap"
+	case UnsupportedFormat:
+		return "start it with the version of holdfast that wrote it, or a newer one"
+	}
+	return "check that the directory exists, that this user can write to it, and that the disk is not full"
+}
+
+// CorruptionError wraps an error that casts doubt on stored data. Test for it with IsCorruption,
+// which excludes recoverable causes.
+type CorruptionError struct{ error }
+
+func (e CorruptionError) Unwrap() error { return e.error }
+
+// UnsupportedVersionError reports data that only a newer version of Holdfast can read.
+type UnsupportedVersionError struct{ error }
+
+func (e UnsupportedVersionError) Unwrap() error { return e.error }
+
+// Corruptionf formats a CorruptionError, like fmt.Errorf.
+func Corruptionf(format string, args ...any) error {
+	return CorruptionError{fmt.Errorf(format, args...)}
+}
+
+// UnsupportedVersionf formats an UnsupportedVersionError, like fmt.Errorf.
+func UnsupportedVersionf(format string, args ...any) error {
+	return UnsupportedVersionError{fmt.Errorf(format, args...)}
+}
+
+// recoverableErrors leave stored data intact, unless a sync returns them.
+var recoverableErrors = []error{syscall.ENOSPC, syscall.EDQUOT, syscall.EMFILE, syscall.ENFILE, fs.ErrPermission}
+
+// IsCorruption reports whether stored data can no longer be trusted after err.
+func IsCorruption(err error) bool {
+	var d CorruptionError
+	return errors.As(err, &d) &&
+		(isSyncError(err) || !slices.ContainsFunc(recoverableErrors, func(h error) bool { return errors.Is(err, h) }))
+}
+
+// isSyncError reports whether err came from fsync or fdatasync. After a failed sync the page cache
+// may hold data that the disk lacks, and a restarted node would take that data for durable.
+func isSyncError(err error) bool {
+	var call *os.SyscallError
+	var file *fs.PathError
+	return errors.As(err, &call) || errors.As(err, &file) && file.Op == "sync"
+}
+
+// Guard runs the storage operation f and wraps its failure in a CorruptionError. This includes
+// panics and memory faults, which is how bbolt reacts to invalid pages. Not-found errors and
+// already classified errors are returned unchanged.
+func Guard(op string, f func() error) (err error) {
+	old := debug.SetPanicOnFault(true)
+	defer func() {
+		debug.SetPanicOnFault(old)
+		if p := recover(); p != nil {
+			err = Corruptionf("%s: %v", op, p)
+		}
+	}()
+	err = f()
+	if _, bare := err.(syscall.Errno); bare { //nolint:errorlint // bbolt returns sync errors as a bare errno
+		return Corruptionf("%s: %v", op, err) // %v, so that ENOSPC does not count as recoverable
+	}
+	if err == nil || errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, raftboltdb.ErrKeyNotFound) ||
+		IsClassified(err) {
+		return err
+	}
+	return Corruptionf("%s: %w", op, err)
+}
+
+// IsClassified reports whether err is a CorruptionError, UnsupportedVersionError or WrongNodeError.
+func IsClassified(err error) bool {
+	var d CorruptionError
+	var n UnsupportedVersionError
+	var o WrongNodeError
+	return errors.As(err, &d) || errors.As(err, &n) || errors.As(err, &o)
+}
+
+// WrongNodeError reports a log that another node wrote.
+type WrongNodeError struct{ Owner string }
+
+func (e WrongNodeError) Error() string { return "the log belongs to node " + e.Owner }

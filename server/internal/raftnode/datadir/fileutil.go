@@ -1,0 +1,86 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
+)
+
+// makeDir durably creates a directory.
+func makeDir(path string) error {
+	if _, err := os.Stat(path); err == nil {
+		return os.MkdirAll(path, 0o700) // fails if path is a file
+	}
+	if err := os.MkdirAll(path, 0o700); err != nil {
+		return err
+	}
+	return SyncDir(filepath.Dir(path))
+}
+
+// lockDir locks a directory. If another process has the lock, holder describes that process.
+func lockDir(path string) (lock *os.File, holder string, err error) {
+	f, err := os.OpenFile(filepath.Join(path, LockFile), os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, "", err
+	}
+	err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+	if errors.Is(err, syscall.EWOULDBLOCK) {
+		pid, _ := os.ReadFile(f.Name())
+		_ = f.Close()
+		return nil, "process " + strings.TrimSpace(string(pid)), nil
+	}
+	if err == nil {
+		err = f.Truncate(0)
+	}
+	if err == nil {
+		_, err = fmt.Fprintln(f, os.Getpid())
+	}
+	if err != nil {
+		_ = f.Close()
+		return nil, "", err
+	}
+	return f, "", nil
+}
+
+// WriteFileAtomic durably replaces a file. A crash leaves either the old or the new content.
+func WriteFileAtomic(dir, name string, content []byte) error {
+	tmp := filepath.Join(dir, name+TempSuffix)
+	f, err := os.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	if err == nil {
+		err = f.Sync()
+	}
+	if cerr := f.Close(); err == nil {
+		err = cerr
+	}
+	if err == nil {
+		failpoint.Reach("before-rename")
+		err = os.Rename(tmp, filepath.Join(dir, name))
+	}
+	if err != nil {
+		return err
+	}
+	failpoint.Reach("after-rename")
+	return SyncDir(dir)
+}
+
+// SyncDir makes the creation, renaming and removal of files in dir durable.
+func SyncDir(dir string) error {
+	f, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	err = f.Sync()
+	if cerr := f.Close(); err == nil {
+		err = cerr
+	}
+	return err
+}
