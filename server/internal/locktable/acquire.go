@@ -1,7 +1,5 @@
 package locktable
 
-import "strings"
-
 // implicitRequest is the request id of an acquire in the session that it opened (HF-4.12).
 const implicitRequest = 1
 
@@ -15,7 +13,7 @@ func (t *Table) acquire(c *Acquire) {
 	if s == nil {
 		return
 	}
-	digest := digestOf(c)
+	digest := t.digest(c)
 	if t.seen(s, &c.Caller, digest, waitAnswer) {
 		return
 	}
@@ -25,7 +23,7 @@ func (t *Table) acquire(c *Acquire) {
 // acquireAlone opens an implicit session for an acquire, or finds it by its nonce (HF-4.12).
 func (t *Table) acquireAlone(c *Acquire) {
 	key := c.nonceKey()
-	digest := digestOf(c)
+	digest := t.digest(c)
 	if n := t.nonces[key]; c.Nonce != "" && n != nil {
 		t.acquireAgain(n, digest)
 		return
@@ -87,11 +85,8 @@ func (t *Table) arrive(s *session, c *Acquire, digest uint64) {
 	named := sortClaims(c.Claims)
 	claims := t.expand(named)
 	at := sp.findAll(claims)
-	o, freeToAll := &stranger, isFree(&stranger, claims, at)
-	if !freeToAll || !s.wouldBeLone(c.Owner, claims) {
-		o = s.owner(c.Owner)
-		defer o.leave()
-	}
+	o := s.owner(c.Owner)
+	defer o.leave()
 
 	if g := o.covering(claims, at); g != nil {
 		t.arriveCovered(s, c, g, digest)
@@ -104,11 +99,10 @@ func (t *Table) arrive(s *session, c *Acquire, digest uint64) {
 		return
 	}
 	what := terms{
-		session: s, ownerKey: c.Owner, owner: o, named: named, expanded: claims, at: at,
-		lease: c.Lease, maxHold: c.MaxHold, lockDelay: c.LockDelay, metadata: c.Metadata,
+		GrantOptions: c.GrantOptions.clone(), owner: o, named: named, expanded: claims, at: at,
 		parents: t.resolveParents(s, c.Owner, c.Parents),
 	}
-	if freeToAll || isFree(o, claims, at) {
+	if isFree(o, claims, at) {
 		t.grantAtOnce(s, c, &what, digest)
 		t.settleCommand(sp)
 		return
@@ -116,8 +110,8 @@ func (t *Table) arrive(s *session, c *Acquire, digest uint64) {
 	r := &request{
 		arrival: t.at, arrivedAt: t.g.time, session: s, id: c.Request, digest: digest,
 		ownerKey: o.key, until: t.g.time + c.WaitLimit, priority: c.Priority,
-		lease: c.Lease, maxHold: c.MaxHold, lockDelay: c.LockDelay, onDeadlock: c.OnDeadlock,
-		noReentry: c.NoReentry, metadata: strings.Clone(c.Metadata), parents: what.parents, space: sp, owner: o,
+		GrantOptions: what.GrantOptions, onDeadlock: c.OnDeadlock,
+		noReentry: c.NoReentry, parents: what.parents, space: sp, owner: o,
 	}
 	r.conversion = sp.isPureConversion(o, named)
 	r.setPlaces(claims, at)
@@ -128,18 +122,6 @@ func (t *Table) arrive(s *session, c *Acquire, digest uint64) {
 	})
 }
 
-// isFree tells whether an acquire finds nothing in its way, and no waiter in conflict with it where it goes. Then it needs no
-// place in the order to be judged there: it is grantable, passes nobody, and nobody waits for it (HF-4.3, HF-4.6, HF-8.1).
-func isFree(o *owner, claims []Claim, at []*lock) bool {
-	for i, c := range claims {
-		l := at[i]
-		if l != nil && (l.waiting.against(c.Mode) > 0 || l.isShut(o, c.Mode) && (l.overlapped || !l.coverOf(o).Covers(c.Mode))) {
-			return false
-		}
-	}
-	return true
-}
-
 // grantAtOnce answers an acquire with its grant.
 func (t *Table) grantAtOnce(s *session, c *Acquire, what *terms, digest uint64) {
 	g := t.newGrant(what)
@@ -147,25 +129,9 @@ func (t *Table) grantAtOnce(s *session, c *Acquire, what *terms, digest uint64) 
 	t.granted(g)
 	t.keep(s, &c.Caller, digest, waitAnswer)
 	t.emit(Event{
-		Kind: EventGranted, Namespace: s.namespace, Session: s.id, Owner: t.showKey(g), Request: c.Request,
+		Kind: EventGranted, Namespace: s.namespace, Session: s.id, Owner: g.owner.key, Request: c.Request,
 		Claims: t.result.Grant.Claims, Grant: t.result.Grant,
 	})
-}
-
-// arriveCovered answers an acquire that one grant of its owner covers (HF-5.1).
-func (t *Table) arriveCovered(s *session, c *Acquire, g *grant, digest uint64) {
-	if c.NoReentry {
-		held := heldBy(g, sortClaims(c.Claims))
-		t.result.Outcome, t.result.Blockers, t.result.BlockersTotal = Held, held.Blockers, held.BlockersTotal
-	} else {
-		t.reenter(g, c.Lease)
-		t.granted(g)
-		t.emit(Event{
-			Kind: EventGranted, Namespace: s.namespace, Session: s.id, Owner: g.ownerKey(), Request: c.Request,
-			Claims: ownClaims(sortClaims(c.Claims)), Grant: t.result.Grant,
-		})
-	}
-	t.keep(s, &c.Caller, digest, waitAnswer)
 }
 
 // started sets the deadline of an implicit session when its grant comes: the only time a deadline
@@ -184,18 +150,6 @@ func (t *Table) granted(g *grant) {
 	t.sessionIs(g.session())
 }
 
-// heldBy is the answer to an acquire that its owner's own grant forbids.
-func heldBy(g *grant, named []Claim) Result {
-	r := Result{Outcome: Held, BlockersTotal: len(named)}
-	for _, c := range named[:min(len(named), blockersShown)] {
-		r.Blockers = append(r.Blockers, Blocker{
-			Kind: Holder, Name: c.Name, Mode: g.modeOn(c.Name),
-			Session: g.session().id, Owner: g.ownerKey(), Grant: g.id,
-		})
-	}
-	return r
-}
-
 // isPureConversion tells whether every named claim strengthens a name that the owner holds (HF-4.4).
 func (sp *space) isPureConversion(o *owner, named []Claim) bool {
 	if o.grants == 0 {
@@ -211,15 +165,6 @@ func (sp *space) isPureConversion(o *owner, named []Claim) bool {
 		}
 	}
 	return true
-}
-
-// ownClaims gives claims with names of their own: those of a command belong to its entry.
-func ownClaims(claims []Claim) []Claim {
-	own := make([]Claim, len(claims))
-	for i, c := range claims {
-		own[i] = Claim{strings.Clone(c.Name), c.Mode}
-	}
-	return own
 }
 
 // setPlaces gives a request its places, at the locks of the claims, nil for those that there are not.
@@ -270,19 +215,6 @@ func (t *Table) request(r *request, wait Millis, grant func()) {
 	t.leave(r)
 	t.tidyPlaces(r)
 	t.keep(r.session, &Caller{Request: r.id}, r.digest, waitAnswer)
-}
-
-// isFull refuses a wait where too many wait already (HF-12).
-func (t *Table) isFull(r *request) bool {
-	limit := t.effectiveLimits().WaitersPerName
-	for i := range r.places {
-		if l := r.places[i].lock; uint32(l.queued-1) >= limit {
-			t.refuse(QueueFull)
-			t.result.Name, t.result.Limit = l.name, limit
-			return true
-		}
-	}
-	return false
 }
 
 // wait makes a request that stands in the order a waiter.

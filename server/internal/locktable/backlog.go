@@ -1,10 +1,5 @@
 package locktable
 
-import (
-	"slices"
-	"strings"
-)
-
 // Bounded work (HF-2.3a): ends and grants beyond those of a batch's own commands are carried out
 // from one backlog, oldest first, as far as the budget of the batch goes.
 
@@ -30,60 +25,6 @@ func (b *backlog) pop() {
 	if b.head == len(b.items) {
 		b.items, b.head = b.items[:0], 0
 	}
-}
-
-// rise raises T and lets every deadline take hold that it passes (HF-2.8): the ends themselves
-// follow from the backlog.
-func (t *Table) rise(stamp Millis, commands []Command) {
-	t.g.time = max(t.g.time, stamp)
-	for _, c := range commands {
-		if c.MinVersion() <= t.batchVersion {
-			c.keepAlive(t)
-		}
-	}
-	t.forget()
-	for len(t.deadlines) > 0 && t.deadlines[0].at <= t.g.time {
-		t.pass(t.deadlines[0].timer)
-	}
-}
-
-// pass lets one deadline take hold.
-func (t *Table) pass(d *timer) {
-	switch d.kind {
-	case sessionTimer:
-		s := t.sessions[SessionID(d.id.Entry)]
-		if s.deadline != d.at { // it was raised since the timer was set, and has its turn later
-			t.deadlines.set(d, s.deadline)
-			return
-		}
-		t.endSession(s, SessionTTLExpired, "")
-		t.putOff(&backlogItem{kind: endSession, session: s.id, s: s})
-	case leaseTimer, maxHoldTimer:
-		why := LeaseExpired
-		if d.kind == maxHoldTimer {
-			why = MaxHoldExpired
-		}
-		t.deadlines.remove(d)
-		if g := t.grant(GrantID(d.id.Entry)); !g.isEnding() {
-			t.condemn(g, why, "")
-		}
-	case tombstoneTimer:
-		t.deadlines.remove(d)
-		h := t.tombstones[GrantID(d.id.Entry)]
-		t.es.touch(h.node())
-		h.passed = true
-		t.putOff(&backlogItem{kind: endTombstone, grant: h.grant, h: h})
-	case waitTimer:
-		r := d.request
-		t.decide(r, WaitLimitReached, NotEnded, "")
-		t.putOff(&backlogItem{kind: endWait, wait: r.arrival, r: r})
-	}
-}
-
-// condemn decides the end of a grant; it comes from the backlog.
-func (t *Table) condemn(g *grant, why EndReason, detail string) {
-	t.setEnding(g, why, detail)
-	t.putOff(&backlogItem{kind: endGrant, grant: g.id})
 }
 
 // putOff puts an end behind all that are waiting.
@@ -137,6 +78,7 @@ func (t *Table) workOff() {
 		if t.budget <= 0 {
 			return
 		}
+		t.readAheadOfBacklog(it)
 		sp := t.carryOut(it)
 		if t.settle(sp) {
 			t.owe(sp, true)
@@ -146,6 +88,7 @@ func (t *Table) workOff() {
 
 // isVoid tells whether there is nothing left to do for an item.
 func (t *Table) isVoid(it *backlogItem) bool {
+	//exhaustive:enforce
 	switch it.kind {
 	case endSession:
 		return it.announced && it.s.waits.size == 0 && it.s.grants.size == 0
@@ -155,13 +98,15 @@ func (t *Table) isVoid(it *backlogItem) bool {
 		return t.grant(it.grant) == nil
 	case endTombstone:
 		return it.h.gone
-	default:
+	case owedGrants:
 		return it.done
 	}
+	panic("locktable: unknown backlog item kind")
 }
 
 // carryOut does one unit of work and tells in which namespace.
 func (t *Table) carryOut(it *backlogItem) *space {
+	//exhaustive:enforce
 	switch it.kind {
 	case endSession:
 		t.budget--
@@ -171,13 +116,9 @@ func (t *Table) carryOut(it *backlogItem) *space {
 			t.es.touch(it.node())
 			it.announced = true
 			t.announceEnd(s)
-			t.readAheadOfEnds(s)
 		case s.waits.size > 0:
 			t.conclude(s.waits.first)
 		default:
-			if s.grants.size%aheadCommands == 0 {
-				t.readAheadOfEnds(s)
-			}
 			t.endGrant(t.es.grants.at(s.grants.first), s.ended, s.detail)
 		}
 		return s.space
@@ -187,9 +128,6 @@ func (t *Table) carryOut(it *backlogItem) *space {
 		return it.r.space
 	case endGrant:
 		t.budget--
-		if it.seq%aheadCommands == 0 {
-			t.readAheadOfBacklog()
-		}
 		g := t.grant(it.grant)
 		sp := g.session().space
 		t.endGrant(g, g.ending, g.detail)
@@ -198,86 +136,13 @@ func (t *Table) carryOut(it *backlogItem) *space {
 		t.budget--
 		t.dropTombstone(it.h)
 		return it.h.space
-	default:
+	case owedGrants:
 		sp := t.space(it.namespace)
 		t.settled(sp)
 		return sp
 	}
+	panic("locktable: unknown backlog item kind")
 }
 
 // hasBacklog tells whether an empty batch would have something to do now.
 func (t *Table) hasBacklog() bool { return len(t.backlog.all()) > 0 }
-
-// resolveRest resolves the deadlocks that the rise has closed where the backlog did not come, for
-// want of room: after no index does the graph hold a cycle (HF-8.2).
-func (t *Table) resolveRest() {
-	spaces := slices.DeleteFunc(t.touched, func(sp *space) bool {
-		sp.listed = false
-		return len(sp.touched) == 0
-	})
-	t.touched = nil
-	slices.SortFunc(spaces, func(a, b *space) int { return strings.Compare(a.name, b.name) })
-	for _, sp := range spaces {
-		if t.resolve(sp) {
-			t.settleCommand(sp)
-		}
-	}
-}
-
-// settleCommand makes the grants that a command allows.
-func (t *Table) settleCommand(sp *space) {
-	if t.settle(sp) {
-		t.owe(sp, false)
-	}
-}
-
-// settle makes grants until none can be made, then resolves one deadlock, and again until there is
-// neither (HF-4.3, HF-8.2). It tells whether the budget cut it short.
-func (t *Table) settle(sp *space) (cut bool) {
-	for {
-		cut = false
-		if r := sp.firstGrantable(); r != nil {
-			if t.budget > 0 {
-				t.budget--
-				t.give(r)
-				continue
-			}
-			cut = true
-		}
-		if !t.resolve(sp) {
-			if !cut {
-				t.settled(sp)
-			}
-			return cut
-		}
-	}
-}
-
-func (t *Table) raiseIfAlive(id SessionID, principal string) {
-	if s := t.session(id); s != nil && s.alive() && s.principal == principal {
-		t.raise(s)
-	}
-}
-
-// raiseNamed renews the caller's session if it is in the expected namespace.
-func (t *Table) raiseNamed(c *Caller, namespace string) {
-	if t.session(c.Session).inNamespace(namespace) {
-		t.raiseIfAlive(c.Session, c.Principal)
-	}
-}
-
-// renewEarly renews the lease that an authorised first Renew names.
-func (t *Table) renewEarly(c *Renew) {
-	s := t.session(c.Session)
-	if !s.inNamespace(c.Namespace) || !s.alive() || s.principal != c.Principal {
-		return
-	}
-	if id := c.Request; id != 0 {
-		if id <= max(s.floor, c.Acked) || t.answer(s, id) != nil || s.waiting[id] != nil {
-			return
-		}
-	}
-	if g := t.grant(c.Grant); g != nil && g.session() == s && !g.isEnding() {
-		t.renewLease(g)
-	}
-}

@@ -110,13 +110,6 @@ func withMillions(b *testing.B, run func(b *testing.B, table func() *world)) {
 	}
 }
 
-func (t *Table) mustHold(tb testing.TB, grants int) {
-	tb.Helper()
-	if t.live != grants {
-		tb.Fatalf("%d grants are held, not %d", t.live, grants)
-	}
-}
-
 // BenchmarkSnapshot shows how long a snapshot of a million locks takes, and how long Apply is kept waiting by it: for the
 // longest of its parts.
 func BenchmarkSnapshot(b *testing.B) {
@@ -141,15 +134,6 @@ func BenchmarkSnapshot(b *testing.B) {
 		}
 		parts.report(b)
 	})
-}
-
-// file is a whole snapshot.
-func (w *world) file() (file []byte) {
-	s := w.Snapshot()
-	for more := true; more; {
-		file, more, _ = s.Next(file)
-	}
-	return file
 }
 
 // BenchmarkRestore shows how long a million locks take to be read back.

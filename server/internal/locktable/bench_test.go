@@ -6,61 +6,9 @@ import (
 	"slices"
 	"strconv"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 )
-
-const day = 86_400_000
-
-// world is a table under load. Each of its sessions sends commands with request ids and
-// acknowledgements, as an SDK does.
-type world struct {
-	*Table
-	index    uint64
-	requests []uint64 // the last id of each session
-	busy     int      // the first of the sessions, which do what is measured
-}
-
-// opened makes a table with n sessions of a day.
-func opened(n int) *world {
-	w := &world{Table: New(), index: 1, requests: make([]uint64, n+1), busy: min(n, 1000)}
-	commands := []Command{&Bootstrap{ClusterID: "bench"}}
-	for range n {
-		commands = append(commands, &OpenSession{Namespace: DefaultNamespace, TTL: day})
-	}
-	w.apply(commands)
-	return w
-}
-
-func (w *world) apply(commands []Command) Effects {
-	w.index++
-	return w.Apply(Batch{Index: w.index, Stamp: Millis(w.index), Version: 1, Commands: commands})
-}
-
-// caller names a session, which has its answers to all commands but the last n.
-func (w *world) caller(s SessionID, n uint64) Caller {
-	w.requests[s]++
-	id := w.requests[s]
-	return Caller{Session: s, Request: id, Acked: id - min(id, n+1)}
-}
-
-// holding makes a table in which so many sessions hold so many locks, three names deep, with answers that are not
-// acknowledged.
-func holding(sessions, locks int) *world {
-	w := opened(sessions)
-	for at := 0; at < locks; {
-		var commands []Command
-		for ; at < locks && len(commands) < 1000; at++ {
-			commands = append(commands, &Acquire{
-				Caller: w.caller(SessionID(at%sessions+1), 1000),
-				Claims: []Claim{{fmt.Sprintf("tenants/%d/rows/%d", at%1000, at), X}},
-			})
-		}
-		w.apply(commands)
-	}
-	return w
-}
 
 const (
 	batchCommands = 128
@@ -119,15 +67,6 @@ func (w *world) worker(b *testing.B, name func(i int) []Claim) worker {
 		}
 		return float64((cpu() - used).Nanoseconds()) / float64(n)
 	}
-}
-
-// cpu is the time that this process has used, which other processes do not add to.
-func cpu() time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		panic(err)
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 // BenchmarkApplyUncontended is the acquire or release of a free lock beside others that are held.
@@ -301,12 +240,6 @@ func BenchmarkMemory(b *testing.B) {
 			}
 		})
 	}
-}
-
-func heap() uint64 {
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return m.HeapAlloc
 }
 
 // BenchmarkApplyQueues is the hand-off as a cluster sees it: 10,000 workers of 50 sessions take turns at 1,000 locks,

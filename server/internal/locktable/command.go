@@ -74,14 +74,6 @@ type Caller struct {
 	Acked     uint64    // the client has the final results of all requests up to this ID (HF-7.2)
 }
 
-// GrantOptions are the settings that an acquire passes on to its grant. A zero field disables the option.
-type GrantOptions struct {
-	Lease     Millis // the grant expires unless it is renewed within this duration (HF-2.5)
-	MaxHold   Millis // the grant expires after this duration regardless of renewals
-	LockDelay Millis // how long the claims stay blocked after an unclean end (HF-4.11)
-	Metadata  string // opaque; returned by reads
-}
-
 type (
 	// Bootstrap initializes a cluster. It is the first command in every log.
 	Bootstrap struct {

@@ -1,7 +1,6 @@
 package locktable
 
 import (
-	"slices"
 	"strings"
 )
 
@@ -11,7 +10,7 @@ func (t *Table) convert(c *Convert) {
 	if s == nil {
 		return
 	}
-	digest := digestOf(c)
+	digest := t.digest(c)
 	if t.seen(s, &c.Caller, digest, waitAnswer) {
 		return
 	}
@@ -60,7 +59,7 @@ func (t *Table) lower(s *session, c *Convert, g *grant, to Claim, same bool, dig
 	if !same {
 		t.setClaim(g, to)
 		t.emit(Event{
-			Kind: EventConverted, Namespace: s.namespace, Session: s.id, Owner: g.ownerKey(), Request: c.Request,
+			Kind: EventConverted, Namespace: s.namespace, Session: s.id, Owner: g.owner.key, Request: c.Request,
 			Claims: []Claim{to}, Grant: t.info(g),
 		})
 	}
@@ -73,8 +72,7 @@ func (t *Table) lower(s *session, c *Convert, g *grant, to Claim, same bool, dig
 
 // arriveConversion judges a conversion that raises a claim.
 func (t *Table) arriveConversion(s *session, c *Convert, g *grant, to Claim, digest uint64) {
-	o := s.owner(g.ownerKey())
-	defer o.leave()
+	o := g.owner
 	r := &request{
 		arrival: t.at, arrivedAt: t.g.time, session: s, id: c.Request, digest: digest,
 		ownerKey: o.key, named: []Claim{to}, converts: g.id, until: t.g.time + c.WaitLimit,
@@ -88,7 +86,7 @@ func (t *Table) arriveConversion(s *session, c *Convert, g *grant, to Claim, dig
 		t.granted(g)
 		t.keep(s, &c.Caller, digest, waitAnswer)
 		t.emit(Event{
-			Kind: EventConverted, Namespace: s.namespace, Session: s.id, Owner: g.ownerKey(), Request: c.Request,
+			Kind: EventConverted, Namespace: s.namespace, Session: s.id, Owner: g.owner.key, Request: c.Request,
 			Claims: []Claim{to}, Grant: t.info(g),
 		})
 	})
@@ -155,16 +153,9 @@ func (t *Table) setClaim(g *grant, to Claim) {
 		case h.mode:
 		case None:
 			*end = h.next
-			t.dropHold(n, h, t.holderOf(g))
+			t.dropHold(n, h, g.owner)
 		default:
 			t.setHold(h, mode, h.ending)
 		}
 	}
-}
-
-// search finds the claim on a name among claims in order of their names.
-func search(claims []Claim, name string) (at int, found bool) {
-	return slices.BinarySearchFunc(claims, name, func(c Claim, name string) int {
-		return strings.Compare(c.Name, name)
-	})
 }

@@ -1,10 +1,10 @@
 package locktable
 
 import (
-	"cmp"
 	"slices"
+	"strings"
 
-	"github.com/holdfast-dev/holdfast/server/internal/waitgraph"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/waitgraph"
 )
 
 // Deadlocks (HF-8). Before a batch there is no cycle, so one can only have closed through an owner that was touched since.
@@ -13,82 +13,6 @@ const (
 	reportsKept = 1000 // resolved deadlocks (HF-8.5)
 	stepsShown  = 100  // of a cycle
 )
-
-// isWaitedFor tells whether somebody may wait for an owner: if nobody does, no search is needed
-// (HF-8.6). It looks for its grants among the newest of its session, no longer than a search of its queues would take.
-func (o *owner) isWaitedFor() bool {
-	looks := 64
-	for _, r := range o.requests {
-		if r.parentHasWaiters() {
-			return true
-		}
-		for i := range r.places {
-			if next := r.places[i].next; next != nil && next.request.owner != o { // else its next wait has them behind it
-				return true
-			}
-			looks += r.places[i].lock.queued
-		}
-	}
-	grants := &o.session.space.t.es.grants
-	n := cmp.Or(o.grants.sole(), o.session.grants.last)
-	for left := o.grants.count(); left > 0 && n != 0; looks-- {
-		g := grants.at(n)
-		if n = g.links.prev; looks == 0 {
-			return true
-		}
-		if g.owner != o.self {
-			continue
-		}
-		left--
-		for h := range g.eachHold() {
-			if l := g.table().lockOf(h); l.waiting.against(h.mode) > 0 || l.overlapped && l.queued > 0 {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// isBehindAllJunctions tells whether an owner is no junction, and stands behind all waits of those. Then it is on no cycle: only those
-// behind it wait for it, and only those further behind for them. So a wait with a priority needs no search, as long as nobody holds and waits.
-// It looks no longer than a search of its queues would take.
-func (o *owner) isBehindAllJunctions() bool {
-	if o.among != 0 || o.session.space.hasNesting() {
-		return false
-	}
-	looks := 0
-	for p := range o.contested {
-		looks += p.lock.queued
-	}
-	for _, junction := range o.session.space.junctions {
-		for _, r := range junction.requests {
-			if looks--; looks < 0 || r.label > o.requests[0].label {
-				return false
-			}
-		}
-	}
-	return true
-}
-
-// addsEdges tells whether a new waiter may be behind somebody who waits, or ahead of somebody. If not, it closes no cycle, and
-// the other waits of its owner need not be gone through.
-func (r *request) addsEdges() (adds bool) {
-	adds = r.space.hasNesting()
-	for i := 0; i < len(r.places) && !adds; i++ {
-		switch p := &r.places[i]; {
-		case !p.isContested():
-		case p.next != nil:
-			return true
-		case p.prev != nil && p.prev.request.owner == r.owner && p.prev.mode == p.mode: // that wait has the same edges
-		default:
-			if first := p.lock.firstAgainst(p.mode, &p.lock.firstOf); first != nil && first.isAheadOf(p) && !p.mayPassOver() {
-				return true
-			}
-			p.lock.holdersAgainst(p.mode, r.owner, func(*owner) { adds = true })
-		}
-	}
-	return adds
-}
 
 // resolve resolves one cycle, and tells whether there was one (HF-8.2).
 func (t *Table) resolve(sp *space) bool {
@@ -251,7 +175,7 @@ func (t *Table) releaseOwner(o *owner) {
 		t.decide(r, Cancelled, VictimReleased, "")
 		t.conclude(r)
 	}
-	for g := range o.session.eachGrantOf(o.key) {
+	for g := range o.eachGrant() {
 		if !g.isEnding() {
 			t.condemn(g, VictimReleased, "")
 		}
@@ -270,4 +194,36 @@ func (t *Table) report(sp *space, steps []CycleStep, victim Index) {
 		t.es.drop(t.reports.pop())
 	}
 	t.emit(Event{Kind: EventDeadlock, Namespace: sp.name, Cycle: steps, Victim: victim})
+}
+
+// touch notes that a cycle through an owner may have closed (HF-8.2). None goes through one that does not wait.
+func (sp *space) touch(o *owner) {
+	if len(o.requests) == 0 {
+		return
+	}
+	sp.fan.Spokes = nil
+	if !o.touched {
+		o.touched = true
+		sp.touched = append(sp.touched, o)
+	}
+	if !sp.listed {
+		sp.listed = true
+		sp.t.touched = append(sp.t.touched, sp)
+	}
+}
+
+// resolveRest resolves the deadlocks that the rise has closed where the backlog did not come, for
+// want of room: after no index does the graph hold a cycle (HF-8.2).
+func (t *Table) resolveRest() {
+	spaces := slices.DeleteFunc(t.touched, func(sp *space) bool {
+		sp.listed = false
+		return len(sp.touched) == 0
+	})
+	t.touched = nil
+	slices.SortFunc(spaces, func(a, b *space) int { return strings.Compare(a.name, b.name) })
+	for _, sp := range spaces {
+		if t.resolve(sp) {
+			t.settleCommand(sp)
+		}
+	}
 }

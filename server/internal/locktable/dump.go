@@ -38,7 +38,7 @@ func (l *lock) print(b *strings.Builder) {
 	var held, tombstones, queue []string
 	for h := range l.eachHold() {
 		g := l.space.t.grantOf(h)
-		line := fmt.Sprintf("%s %s #%d", who(g.session().id, g.ownerKey()), h.mode, g.id)
+		line := fmt.Sprintf("%s %s #%d", who(g.session().id, g.owner.key), h.mode, g.id)
 		if g.depth > 1 {
 			line += fmt.Sprintf(" x%d", g.depth)
 		}
@@ -86,8 +86,8 @@ func (t *Table) Dump() string {
 	for _, g := range t.grantsByID() {
 		why, _ := g.endsBy()
 		fmt.Fprintf(&b, "grant #%d token=%d %s depth=%d claims=%v lease=%d,%d max-hold=%d delay=%d ending=%d\n",
-			g.id, g.token(), who(g.session().id, g.ownerKey()), g.depth, g.named(nil), g.lease, g.leaseEnd, g.maxHold,
-			g.lockDelay, why)
+			g.id, g.token(), who(g.session().id, g.owner.key), g.depth, g.named(nil), g.Lease, g.leaseEnd, g.maxHoldEnd(),
+			g.LockDelay, why)
 	}
 	for _, h := range t.tombstonesByGrant() {
 		fmt.Fprintf(&b, "tombstone #%d in %s claims=%v until=%d passed=%v\n", h.grant, h.namespace, h.claims,
@@ -155,15 +155,6 @@ func (i Index) compare(j Index) int {
 	default:
 		return 0
 	}
-}
-
-func (t *Table) spacesByName() []*space {
-	all := make([]*space, 0, len(t.spaces))
-	for _, sp := range t.spaces {
-		all = append(all, sp)
-	}
-	sort.Slice(all, func(i, j int) bool { return all[i].name < all[j].name })
-	return all
 }
 
 func (t *Table) grantsByID() []*grant {

@@ -2,120 +2,7 @@ package locktable
 
 import (
 	"iter"
-	"slices"
-	"strings"
 )
-
-// expand gives every name a request has a claim on, with the join of what it names and implies
-// there (HF-3.3, HF-4.2), in byte order of the names. It appends to room.
-func expand(room, named []Claim) []Claim {
-	all := room
-	for _, c := range named {
-		implied := c.Mode.Implied()
-		ancestors(c.Name, func(ancestor string) { all = append(all, Claim{ancestor, implied}) })
-		all = append(all, c)
-	}
-	if len(named) == 1 { // it comes behind its ancestors by itself
-		return all
-	}
-	sortByName(all)
-	joined := all[:0]
-	for _, c := range all {
-		if n := len(joined); n > 0 && joined[n-1].Name == c.Name {
-			joined[n-1].Mode = joined[n-1].Mode.Join(c.Mode)
-		} else {
-			joined = append(joined, c)
-		}
-	}
-	return joined
-}
-
-// sortClaims gives claims in byte order of their names.
-func sortClaims(claims []Claim) []Claim {
-	if len(claims) == 1 {
-		return claims
-	}
-	sorted := append([]Claim(nil), claims...)
-	sortByName(sorted)
-	return sorted
-}
-
-func sortByName(claims []Claim) {
-	slices.SortFunc(claims, func(a, b Claim) int { return strings.Compare(a.Name, b.Name) })
-}
-
-// expand is expand in room that lasts until the next call.
-func (t *Table) expand(named []Claim) []Claim {
-	t.expanded = expand(t.expanded[:0], named)
-	return t.expanded
-}
-
-// covering finds the grant of an owner that covers all these claims by itself, the lowest id if
-// several do (HF-5.1). At are the locks of the claims.
-func (o *owner) covering(claims []Claim, at []*lock) *grant {
-	if o.grants == 0 {
-		return nil
-	}
-	for _, l := range at {
-		if l == nil {
-			return nil
-		}
-	}
-	var least *lock // the name on which the owner has the fewest grants, and then others
-	fewest := int32(0)
-	for i, c := range claims {
-		l := at[i]
-		s, holds := l.stanceOf(o)
-		if holds == 0 || !s.cover.Covers(c.Mode) {
-			return nil
-		}
-		if least == nil || holds < fewest || holds == fewest && l.holders() < least.holders() {
-			least, fewest = l, holds
-		}
-	}
-	if least == nil {
-		return nil
-	}
-	for g := range least.candidates(o, fewest) {
-		if !g.isEnding() && g.covers(claims) {
-			return g
-		}
-	}
-	return nil
-}
-
-// candidates goes by id through grants of an owner among which are all that hold this name, which are so many. They are
-// looked for among its holders or among the grants of the session, whichever are fewer.
-func (l *lock) candidates(o *owner, holds int32) iter.Seq[*grant] {
-	return func(yield func(*grant) bool) {
-		t := l.space.t
-		if h := l.onlyHoldOf(o); h != nil {
-			yield(t.grantOf(h))
-			return
-		}
-		if int(o.session.grants.size) < l.holders() {
-			o.session.eachGrantOf(o.key)(yield)
-			return
-		}
-		for h := range l.eachHold() {
-			if g := t.grantOf(h); g.owner == o.self {
-				if holds--; !yield(g) || holds == 0 {
-					return
-				}
-			}
-		}
-	}
-}
-
-// covers takes claims in the order of their names.
-func (g *grant) covers(claims []Claim) bool {
-	for h := range g.eachHold() {
-		if len(claims) > 0 && g.table().lockOf(h).name == claims[0].Name && h.mode.Covers(claims[0].Mode) {
-			claims = claims[1:]
-		}
-	}
-	return len(claims) == 0
-}
 
 // modeOn is the grant's mode on a name, implied ones too.
 func (g *grant) modeOn(name string) Mode {
@@ -127,7 +14,7 @@ func (g *grant) modeOn(name string) Mode {
 	return None
 }
 
-func (g *grant) table() *Table { return g.of.space.t }
+func (g *grant) table() *Table { return g.session().space.t }
 
 // eachHold goes through what a grant holds, by name. A hold may be dropped as it is visited.
 func (g *grant) eachHold() iter.Seq[*hold] {
@@ -158,57 +45,42 @@ func (g *grant) named(to []Claim) []Claim {
 
 // terms are what an acquire lays down for its grant.
 type terms struct {
-	session   *session
-	ownerKey  string
-	owner     *owner // may be the stranger
-	named     []Claim
-	expanded  []Claim
-	at        []*lock // of the expanded claims, nil for those that there are not
-	lease     Millis
-	maxHold   Millis // length
-	lockDelay Millis
-	metadata  string
-	parents   []GrantID
+	GrantOptions
+	owner    *owner
+	named    []Claim
+	expanded []Claim
+	at       []*lock // of the expanded claims, nil for those that there are not
+	parents  []GrantID
 }
 
 // newGrant makes a grant (HF-5.1).
 func (t *Table) newGrant(a *terms) *grant {
 	g := t.es.newGrant()
 	g.id, g.depth, g.grantedAt = GrantID(t.nextToken()), 1, t.g.time
-	g.belongTo(a.session, a.ownerKey)
-	if a.lease > 0 {
-		g.own().lease, g.own().leaseEnd = a.lease, t.g.time+a.lease
+	g.owner, g.grantTerms = a.owner, &noTerms
+	if a.GrantOptions != (GrantOptions{}) {
+		g.own().GrantOptions = a.GrantOptions
 	}
-	if a.maxHold > 0 {
-		g.own().maxHold = t.g.time + a.maxHold
-	}
-	if a.lockDelay > 0 {
-		g.own().lockDelay = a.lockDelay
-	}
-	if a.metadata != "" {
-		g.own().metadata = strings.Clone(a.metadata)
+	if a.Lease > 0 {
+		g.own().leaseEnd = t.g.time + a.Lease
 	}
 	if a.parents != nil {
 		t.nest(g, a.parents, a.expanded)
 	}
-	t.attachGrant(g, a.owner, a.named, a.expanded, a.at)
+	t.attachGrant(g, a.named, a.expanded, a.at)
 	t.es.join(g.node())
 	return g
 }
 
 // attachGrant sets what is derived of a grant that lives, from its named claims and what they come
 // to, and the locks of these.
-func (t *Table) attachGrant(g *grant, o *owner, named, expanded []Claim, at []*lock) {
-	t.indexGrant(g)
+func (t *Table) attachGrant(g *grant, named, expanded []Claim, at []*lock) {
+	t.grantIndex.add(grantHash(g.id), g.place)
 	t.live++
 	s := g.session()
 	s.grants.push(grantRef(g.place), &g.links, t.grantLinks(s.grants.last))
-	if o == &stranger {
-		s.owners.add(g.key.hash(s), g.place, s.hashOfOwner)
-	} else {
-		t.ownGrant(o, g, len(expanded))
-		o.noteJunction()
-	}
+	g.owner.addGrant(g, len(expanded))
+	g.owner.noteJunction()
 	end := &g.holds
 	for i, c := range expanded {
 		claimed := None
@@ -221,7 +93,7 @@ func (t *Table) attachGrant(g *grant, o *owner, named, expanded []Claim, at []*l
 		}
 		n, h := t.holds.take()
 		h.grant, h.named = grantRef(g.place), claimed
-		t.addHold(n, h, o, l, c.Mode)
+		t.addHold(n, h, g.owner, l, c.Mode)
 		*end, end = n, &h.next
 	}
 	if g.ending == NotEnded {
@@ -233,7 +105,7 @@ func (t *Table) grantLinks(n grantRef) *chainLinks[grantRef] { return &t.es.gran
 
 // setTimers sets the timers of lease and max_hold; most grants have none.
 func (t *Table) setTimers(g *grant) {
-	if g.leaseEnd == 0 && g.maxHold == 0 {
+	if g.leaseEnd == 0 && g.maxHoldEnd() == 0 {
 		return
 	}
 	if g.timers == nil {
@@ -243,8 +115,8 @@ func (t *Table) setTimers(g *grant) {
 	if g.leaseEnd > 0 {
 		t.deadlines.set(&g.timers[0], g.leaseEnd)
 	}
-	if g.maxHold > 0 {
-		t.deadlines.set(&g.timers[1], g.maxHold)
+	if g.maxHoldEnd() > 0 {
+		t.deadlines.set(&g.timers[1], g.maxHoldEnd())
 	}
 }
 
@@ -255,21 +127,10 @@ func (t *Table) stopTimers(g *grant) {
 	}
 }
 
-// reenter counts one more acquire on a grant (HF-5.1).
-func (t *Table) reenter(g *grant, lease Millis) {
-	t.es.touch(g.node())
-	g.depth++
-	if g.lease > 0 && lease > 0 { // then its terms are its own
-		g.lease = max(g.lease, lease)
-		g.leaseEnd = max(g.leaseEnd, t.g.time+lease)
-		t.setTimers(g)
-	}
-}
-
 func (t *Table) renewLease(g *grant) {
-	if g.lease > 0 && t.g.time+g.lease > g.leaseEnd {
+	if g.Lease > 0 && t.g.time+g.Lease > g.leaseEnd {
 		t.es.touch(g.node())
-		g.leaseEnd = t.g.time + g.lease
+		g.leaseEnd = t.g.time + g.Lease
 		t.setTimers(g)
 	}
 }
@@ -320,16 +181,15 @@ func (t *Table) endShown(g *grant, info GrantInfo, why EndReason, detail string)
 	g.ended = why
 	g.tell(detail)
 	t.stopTimers(g)
-	t.unindexGrant(g)
+	t.grantIndex.remove(grantHash(g.id), g.place)
 	t.live--
 	s.grants.remove(&g.links, t.grantLinks(g.links.prev), t.grantLinks(g.links.next))
-	if g.lockDelay > 0 && why.unclean() {
+	if g.LockDelay > 0 && why.unclean() {
 		t.leaveTombstone(g)
 	}
-	key := t.showKey(g)
 	t.dropHolds(g)
 	t.emit(Event{
-		Kind: EventGrantEnded, Namespace: s.namespace, Session: s.id, Owner: key,
+		Kind: EventGrantEnded, Namespace: s.namespace, Session: s.id, Owner: g.owner.key,
 		Claims: info.Claims, Grant: info, Ended: why, Detail: detail,
 	})
 	t.bury(g)
@@ -347,7 +207,7 @@ func (t *Table) bury(g *grant) {
 func (g *grant) info(named []Claim) GrantInfo {
 	return GrantInfo{
 		ID: g.id, Token: g.token(), Claims: named, Depth: g.depth, Parents: g.parents,
-		Deadlines: Deadlines{Session: g.session().deadline, Lease: g.leaseEnd, MaxHold: g.maxHold},
+		Deadlines: Deadlines{Session: g.session().deadline, Lease: g.leaseEnd, MaxHold: g.maxHoldEnd()},
 	}
 }
 
@@ -365,3 +225,17 @@ func (t *Table) show(claims func(room []Claim) []Claim) []Claim {
 }
 
 const shownRoom = 256 // claims, of which a grant has 64 at most
+
+// grant returns the grant with the given ID, or nil if it does not exist or has ended.
+func (t *Table) grant(id GrantID) *grant {
+	if id == 0 {
+		return nil
+	}
+	n := t.grantIndex.find(grantHash(id), func(n uint32) bool { return t.es.grants.at(grantRef(n)).id == id })
+	if n == 0 {
+		return nil
+	}
+	return t.es.grants.at(grantRef(n))
+}
+
+func grantHash(id GrantID) uint32 { return hashSequential(uint64(id), 0) }

@@ -1,20 +1,38 @@
 package locktable
 
-// What grants hold on locks, and how owners stand there by it (HF-3.2).
+// hold is a grant's mode on one name.
+type hold struct {
+	grant  grantRef
+	on     uint32              // the number of its lock, or of its stake
+	links  chainLinks[holdRef] // on the lock, by grant id
+	next   holdRef             // of the grant, by name
+	staked bool                // its owner has other holds here
+	mode   Mode
+	named  Mode // None: implied by other claims of the grant
+	ending bool
+}
+
+// stake is what an owner has on a lock where it has several holds: the join of them (HF-3.2).
+type stake struct {
+	owner  *owner
+	lock   lockRef
+	live   modeCounts // grants that cover
+	ending modeCounts // grants that only exclude others
+	stance            // the joins
+	holds  int32
+}
+
+// stance is how an owner stands on a lock.
+type stance struct {
+	cover Mode // join of what covers
+	shuts Mode // join of all: how it excludes others
+}
 
 func (t *Table) holdLinks(n holdRef) *chainLinks[holdRef] { return &t.holds.at(n).links }
 
 func (t *Table) grantOf(h *hold) *grant { return t.es.grants.at(h.grant) }
 
-func (t *Table) ownerOf(h *hold) *owner { return t.holderOf(t.grantOf(h)) }
-
-// holderOf gives loneOwner for a lone grant.
-func (t *Table) holderOf(g *grant) *owner {
-	if g.owner != 0 {
-		return *t.owners.at(g.owner)
-	}
-	return &loneOwner
-}
+func (t *Table) ownerOf(h *hold) *owner { return t.grantOf(h).owner }
 
 func (t *Table) lockOf(h *hold) *lock { return t.locks.at(t.lockRefOf(h)) }
 
@@ -51,7 +69,7 @@ func (t *Table) stanceRef(l *lock, o *owner) uint32 {
 	if o.grants == 0 {
 		return 0
 	}
-	if sole := o.grants.sole(); sole != 0 {
+	if sole := o.soleGrant; sole != 0 {
 		n := t.es.grants.at(sole).holds
 		for n != 0 && t.lockRefOf(t.holds.at(n)) != l.self {
 			n = t.holds.at(n).next
@@ -64,57 +82,38 @@ func (t *Table) stanceRef(l *lock, o *owner) uint32 {
 			return s.owner == o && s.lock == l.self
 		}
 		h := t.holds.at(holdRef(n))
-		return t.lockRefOf(h) == l.self && t.grantOf(h).owner == o.self
+		return t.lockRefOf(h) == l.self && t.grantOf(h).owner == o
 	})
 }
 
 func (t *Table) addStance(l *lock, o *owner, n uint32) {
-	if o.grants.areCounted() {
+	if o.isIndexed() {
 		t.stances.add(l.stanceHash(o), n)
 	}
 }
 
 func (t *Table) removeStance(l *lock, o *owner, n uint32) {
-	if o.grants.areCounted() {
+	if o.isIndexed() {
 		t.stances.remove(l.stanceHash(o), n)
-	}
-}
-
-// ownGrant notes that an owner is about to have one more grant, with so many holds.
-func (t *Table) ownGrant(o *owner, g *grant, holds int) {
-	g.owner = o.self
-	if o.grants == 0 && holds <= soleHolds {
-		o.grants = soleBit | owned(g.place)
-		return
-	}
-	before := o.grants.sole()
-	o.grants = o.grants.count() + 1
-	if before == 0 {
-		return
-	}
-	for n := t.es.grants.at(before).holds; n != 0; n = t.holds.at(n).next {
-		if l := t.lockOf(t.holds.at(n)); l.crowded() {
-			t.addStance(l, o, uint32(n))
-		}
 	}
 }
 
 // dropHolds takes a grant off all its names, and from its owner.
 func (t *Table) dropHolds(g *grant) {
-	o := t.holderOf(g)
+	o := g.owner
 	for n := g.holds; n != 0; n = g.holds {
 		h := t.holds.at(n)
 		g.holds = h.next
 		t.dropHold(n, h, o)
 	}
-	t.disown(g)
+	o.removeGrant()
 }
 
 // stanceOf tells how an owner stands here, and how many holds it has.
 func (l *lock) stanceOf(o *owner) (s stance, holds int32) {
 	t := l.space.t
 	if !l.crowded() {
-		if h := l.sole(); h != nil && t.grantOf(h).owner == o.self {
+		if h := l.sole(); h != nil && t.grantOf(h).owner == o {
 			return h.alone(), 1
 		}
 		return stance{}, 0
@@ -180,10 +179,6 @@ func (t *Table) addHold(n holdRef, h *hold, o *owner, l *lock, mode Mode) {
 		return
 	}
 	l.gather()
-	if o == &stranger {
-		l.admit(n, h)
-		return
-	}
 	l.holds.push(n, &h.links, t.holdLinks(l.holds.last))
 	l.held[mode]++
 	l.touchNested(t.grantOf(h), o)

@@ -205,3 +205,13 @@ func hashNumbers(a, b uint64) uint32 {
 	high, low = bits.Mul64(high^low, seedNumber)
 	return uint32((high ^ low) >> 32)
 }
+
+// sequentialRun is the number of consecutive IDs that share a bucket. Longer runs would overflow
+// too many buckets.
+const sequentialRun = 4
+
+// hashSequential hashes an ID that comes from a counter. Consecutive IDs share a bucket and differ in
+// their tags, so values that are created together can be found with fewer cache misses.
+func hashSequential(id, salt uint64) uint32 {
+	return hashNumbers(id/sequentialRun, salt) ^ uint32(id)%sequentialRun<<tagShift
+}

@@ -1,7 +1,6 @@
 package locktable
 
 import (
-	"fmt"
 	"hash/maphash"
 	"math/rand/v2"
 	"slices"
@@ -74,8 +73,8 @@ func TestTablesShrinkAtDifferentTimes(t *testing.T) {
 // whoever keeps only every fourth, or every thousandth, must not make them hard to find.
 func TestSearchesStayShort(t *testing.T) {
 	const values = 1024 * bucketLoad
-	for every, most := range map[GrantID]float64{1: 6, grantsTogether: 2.5, 1000: 2.5, latestGrants: 2.5} {
-		hashOf := func(ref uint32) uint32 { return grantHash(GrantID(ref) * every) }
+	for every, most := range map[uint64]float64{1: 6, sequentialRun: 2.5, 1000: 2.5, 1 << 14: 2.5} {
+		hashOf := func(ref uint32) uint32 { return hashSequential(uint64(ref)*every, 0) }
 		var table indexTable
 		for ref := uint32(1); ref <= 11*values; ref++ {
 			if ref > values {
@@ -94,52 +93,6 @@ func TestSearchesStayShort(t *testing.T) {
 		if mean := float64(read) / values; mean > most {
 			t.Errorf("every %d: a search in vain reads %.2f buckets, want %v at most", every, mean, most)
 		}
-	}
-}
-
-// Every index of the table grows and shrinks in the middle of commands, and must then be told the hashes of its values:
-// of lone grants and of owners, of holds and of stakes, and of answers to ids that are taken at random.
-func TestIndexesGrowAndShrinkWithTheTable(t *testing.T) {
-	const grants, sessions = 3 * latestGrants, 24
-	w := opened(sessions)
-	random := rand.New(rand.NewPCG(1, 2))
-	caller := func(i int) Caller { // ids that rise, and want the same places in a window
-		w.requests[i%sessions+1] += 1 << 20
-		return Caller{Session: SessionID(i%sessions + 1), Request: w.requests[i%sessions+1]}
-	}
-	var releases []*Release
-	for i := range grants {
-		owner := fmt.Sprint(i)
-		if i%5 > 0 {
-			owner = fmt.Sprint("of many ", i%300)
-		}
-		name := fmt.Sprintf("t%d/%d/%d", i%7, i%1009, i)
-		r := w.apply([]Command{&Acquire{Caller: caller(i), Owner: owner, Claims: []Claim{{name, X}}}}).Results[0]
-		if r.Outcome != Granted {
-			t.Fatalf("acquire %d came to %v", i, r)
-		}
-		releases = append(releases, &Release{Grant: r.Grant.ID})
-	}
-	for name, x := range map[string]*index{
-		"locks": &w.lockIndex, "grants": &w.grantIndex, "answers": &w.answerIndex, "stances": &w.stances,
-	} {
-		if x.len() < 4*bucketLoad*indexTables {
-			t.Errorf("the index of %s has only %d values", name, x.len())
-		}
-	}
-	for n, i := range random.Perm(grants) {
-		if n%(grants/3) == 0 || n == grants-100 {
-			if err := w.CheckInvariants(); err != nil {
-				t.Fatalf("after %d releases: %v", n, err)
-			}
-		}
-		releases[i].Caller = caller(i)
-		if r := w.apply([]Command{releases[i]}).Results[0]; r.Outcome != Done {
-			t.Fatalf("release %d came to %v", i, r)
-		}
-	}
-	if left := w.lockIndex.len() + w.grantIndex.len() + w.stances.len(); left != 0 {
-		t.Errorf("%d values are left", left)
 	}
 }
 

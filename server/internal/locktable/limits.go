@@ -19,3 +19,26 @@ func (t *Table) effectiveLimits() Limits {
 	}
 	return limits
 }
+
+// mayOpen refuses what would be one session too many (HF-12).
+func (t *Table) mayOpen(principal string) bool {
+	if limit := t.effectiveLimits().SessionsPerPrincipal; t.principals[principal] >= limit {
+		t.refuse(QuotaExceeded)
+		t.result.Limit = limit
+		return false
+	}
+	return true
+}
+
+// isFull refuses a wait where too many wait already (HF-12).
+func (t *Table) isFull(r *request) bool {
+	limit := t.effectiveLimits().WaitersPerName
+	for i := range r.places {
+		if l := r.places[i].lock; uint32(l.queued-1) >= limit {
+			t.refuse(QueueFull)
+			t.result.Name, t.result.Limit = l.name, limit
+			return true
+		}
+	}
+	return false
+}

@@ -2,88 +2,48 @@ package locktable
 
 import (
 	"iter"
-	"slices"
-	"strings"
 )
 
-func (t *Table) space(name string) *space {
-	sp := t.spaces[name]
-	if sp == nil {
-		name = strings.Clone(name)
-		t.spacesMade++
-		sp = &space{name: name, number: t.spacesMade, t: t, sorted: sortedLocks{locks: &t.locks}}
-		sp.order.links = func(r *request) *links[*request] { return &r.order }
-		sp.noCrowd = &crowd{space: sp}
-		t.spaces[name] = sp
-	}
-	return sp
+// lock is all that stands on one name (HF-1.4); it is derived. Most locks are held by one grant and
+// that is all: then the hold says everything.
+type lock struct {
+	name string
+	self lockRef
+	hash uint32  // of the name
+	spot spot    // among the sorted locks of its space
+	only holdRef // if it has no crowd; 0: none
+	*crowd
 }
 
-// tidy forgets a namespace of which nothing is left.
-func (sp *space) tidy() {
-	if sp.sessions == 0 && sp.sorted.len() == 0 && sp.owed == nil {
-		delete(sp.t.spaces, sp.name)
-	}
-}
+// crowd is what a lock has beyond a single hold. The locks of a space that have none share one that says only
+// where they are: see gather.
+type crowd struct {
+	space      *space
+	lock       *lock              // nil: it is the shared one, or has scattered
+	holds      chain[holdRef]     // by grant id
+	parent     *lock              // once it was looked for; it lasts as long, since all that stands here has a claim there
+	owners     modeCounts         // owners by the mode in which they exclude others
+	held       modeCounts         // grants by their mode here
+	tombstones *tombstonesByGrant // nil if there is none
+	shut       modeCounts         // tombstones by their mode here
 
-// find finds the lock of a name, nil if nothing stands there.
-func (sp *space) find(name string) *lock {
-	locks := &sp.t.locks
-	n := sp.t.lockIndex.find(hashText(name, sp.number), func(n uint32) bool {
-		l := locks.at(lockRef(n))
-		return l.space == sp && l.name == name
-	})
-	if n == 0 {
-		return nil
-	}
-	return locks.at(lockRef(n))
-}
+	first, last *place
+	firstOf     [modeCount]*place // by mode: nobody needs to pass ten thousand others to find who is in the way
+	lastOf      [modeCount]*place
+	queued      int        // places
+	plain       int        // of them, those of plain waiters: see plain.go
+	within      int        // and those of waiters who want nothing else but what is here and below
+	waiting     modeCounts // places that are not satisfied, by mode
 
-// lock finds or makes the lock of a name.
-func (sp *space) lock(name string) *lock {
-	if l := sp.find(name); l != nil {
-		return l
-	}
-	return sp.newLock(name)
-}
+	nested     int32 // places of requests that have parents
+	overlapped bool  // different owners hold incompatible modes: see nested.go
 
-// newLock makes the lock of a name on which nothing stands.
-func (sp *space) newLock(name string) *lock {
-	n, l := sp.t.locks.take()
-	l.name, l.self, l.crowd = strings.Clone(name), n, sp.noCrowd
-	l.hash = hashText(name, sp.number)
-	sp.t.lockIndex.add(l.hash, uint32(n))
-	if !sp.t.restoring {
-		sp.sorted.add(l)
-	}
-	return l
-}
+	// Who may have become grantable by a change here: those of these modes, from that place on.
+	woken   [modeCount]bool
+	isDirty bool
+	from    *place
 
-// findAll finds the locks of all claims, nil for those that there are not. They are in room that is
-// used again by the next call.
-func (sp *space) findAll(claims []Claim) []*lock {
-	found := slices.Grow(sp.t.found[:0], len(claims))[:len(claims)]
-	var after *lock
-	for i, c := range slices.Backward(claims) {
-		if after != nil && after.parent != nil && after.parent.name == c.Name {
-			after = after.parent
-		} else {
-			after = sp.findBefore(c.Name, after)
-		}
-		found[i] = after
-	}
-	sp.t.found = found
-	return found
-}
-
-// findBefore is find. The lock of the next claim remembers what was found, if that is its parent and it has a crowd,
-// as those have through which many come.
-func (sp *space) findBefore(name string, next *lock) *lock {
-	l := sp.find(name)
-	if next != nil && next.crowded() && parentOf(next.name) == name {
-		next.parent = l
-	}
-	return l
+	searched uint32 // its place among the lines of a search, from 1; 0 between searches
 }
 
 // tidy forgets a lock on which nothing stands any more (HF-1.4), and the crowd of one where a single
@@ -119,17 +79,11 @@ func (l *lock) gather() {
 	l.crowd, l.only = &crowd{space: l.space, lock: l}, 0
 	if n != 0 {
 		h := t.holds.at(n)
-		l.admit(n, h)
+		l.holds.push(n, &h.links, t.holdLinks(l.holds.last))
+		l.held[h.mode]++
+		l.owners[h.mode]++
 		t.addStance(l, t.ownerOf(h), uint32(n))
 	}
-}
-
-// admit adds a hold whose owner has no other here, and no wait.
-func (l *crowd) admit(n holdRef, h *hold) {
-	l.holds.push(n, &h.links, l.space.t.holdLinks(l.holds.last))
-	l.held[h.mode]++
-	l.owners[h.mode]++
-	l.lock.updateOverlap()
 }
 
 // scatter takes the crowd away when at most one hold is left.
@@ -137,7 +91,7 @@ func (l *lock) scatter() {
 	t := l.space.t
 	if l.only = l.holds.first; l.only != 0 {
 		h := t.holds.at(l.only)
-		if o := t.ownerOf(h); o.grants.areCounted() {
+		if o := t.ownerOf(h); o.isIndexed() {
 			t.removeStance(l, o, t.stanceRef(l, o))
 		}
 		if h.staked {
@@ -190,223 +144,4 @@ func (l *lock) eachHold() iter.Seq[*hold] {
 			}
 		}
 	}
-}
-
-// blockers yields the holds that the place waits for, by grant ID; left is their number. It scans from both ends,
-// because a few recent writers often follow thousands of readers.
-func (p *place) blockers(left int32) iter.Seq[*hold] {
-	return func(yield func(*hold) bool) {
-		l, t := p.lock, p.lock.space.t
-		against := func(h *hold) bool { return !compatible[p.mode][h.mode] && !p.request.ignores(t.grantOf(h)) }
-		front, back := l.firstHold(), l.holds.last
-		behind, earliest := int32(0), back // of those that were found from the back
-		for left > 0 {
-			if back != 0 && behind == left {
-				front, back = earliest, 0
-			}
-			h := t.holds.at(front)
-			if front = h.links.next; against(h) {
-				if left--; !yield(h) {
-					return
-				}
-			}
-			if back != 0 && behind < left {
-				if h = t.holds.at(back); against(h) {
-					behind, earliest = behind+1, back
-				}
-				back = h.links.prev
-			}
-		}
-	}
-}
-
-// wake notes that waiters whose claims are not compatible with mode may have become grantable.
-func (l *lock) wake(mode Mode) {
-	if l.waiting.against(mode) == 0 {
-		return
-	}
-	for m := range l.woken {
-		l.woken[m] = l.woken[m] || !compatible[mode][m]
-	}
-	if first := l.firstAgainst(mode, &l.firstOf); l.from == nil || first.isAheadOf(l.from) {
-		l.from = first
-	}
-	if !l.isDirty {
-		l.isDirty = true
-		l.space.dirty = append(l.space.dirty, l.crowd)
-	}
-}
-
-// wakeBehind notes that a waiter goes, or moves, and that others may have waited for it.
-func (t *Table) wakeBehind(r *request) {
-	for i := range r.places {
-		if p := &r.places[i]; !p.satisfied {
-			p.lock.wake(p.mode)
-		}
-	}
-}
-
-// touch notes that a cycle through an owner may have closed (HF-8.2). None goes through one that does not wait.
-func (sp *space) touch(o *owner) {
-	if len(o.requests) == 0 {
-		return
-	}
-	sp.fan.Spokes = nil
-	if !o.touched {
-		o.touched = true
-		sp.touched = append(sp.touched, o)
-	}
-	if !sp.listed {
-		sp.listed = true
-		sp.t.touched = append(sp.t.touched, sp)
-	}
-}
-
-// isShut tells whether other owners or tombstones keep an owner from a mode here (HF-4.3 a, c).
-func (l *lock) isShut(o *owner, mode Mode) bool {
-	if l.shut.against(mode) > 0 {
-		return true
-	}
-	against := l.ownersAgainst(mode)
-	if against > 0 {
-		if s, _ := l.stanceOf(o); !compatible[mode][s.shuts] {
-			against--
-		}
-	}
-	return against > 0
-}
-
-// isBlocked tells whether a place must wait: shut out, or behind a waiter in conflict (HF-4.3).
-func (p *place) isBlocked() bool {
-	l := p.lock
-	if p.satisfied {
-		return l.overlapped && p.blockingHolds() > 0
-	}
-	if l.shut.against(p.mode) > 0 || p.blockingHolds() > 0 {
-		return true
-	}
-	for range p.conflictsAhead() {
-		return true
-	}
-	return false
-}
-
-// isGrantable tells whether every claim of a waiter may be held now (HF-4.3).
-func (r *request) isGrantable() bool {
-	for i := range r.places {
-		if r.places[i].isBlocked() {
-			return false
-		}
-	}
-	return true
-}
-
-// firstGrantable finds the first waiter in the order that is grantable (HF-4.3). Only those can
-// have become so that wait where something changed.
-func (sp *space) firstGrantable() *request {
-	noted := len(sp.dirty) + len(sp.ready)
-	if noted == 0 && sp.sweep == nil {
-		return nil
-	}
-	if noted*noted > sp.order.size+notedFew*notedFew { // they would all be looked at for each grant
-		sp.sweepAll()
-	}
-	for sp.sweep != nil && !sp.sweep.isGrantable() {
-		sp.sweep = sp.sweep.order.next
-	}
-	first := sp.sweep
-	consider := func(r *request) {
-		if r != nil && (first == nil || r.label < first.label) {
-			first = r
-		}
-	}
-	locks := sp.dirty[:0]
-	for _, c := range sp.dirty {
-		r := c.firstGrantable()
-		if r == nil {
-			c.rest()
-			continue
-		}
-		consider(r)
-		locks = append(locks, c)
-	}
-	clear(sp.dirty[len(locks):])
-	sp.dirty = locks
-	ready := sp.ready[:0]
-	for _, r := range sp.ready {
-		if r.inOrder() && !r.gone && r.isGrantable() {
-			consider(r)
-			ready = append(ready, r)
-		}
-	}
-	clear(sp.ready[len(ready):])
-	sp.ready = ready
-	return first
-}
-
-// notedFew changes are always followed one by one.
-const notedFew = 64
-
-// sweepAll has all waiters looked at once, instead of those that were noted.
-func (sp *space) sweepAll() {
-	for _, c := range sp.dirty {
-		c.rest()
-	}
-	sp.dirty, sp.ready, sp.sweep = nil, nil, sp.order.first
-}
-
-// rest forgets who was woken here.
-func (l *crowd) rest() { l.isDirty, l.woken, l.from = false, [modeCount]bool{}, nil }
-
-// firstGrantable finds the first grantable waiter that this lock may have kept waiting, and goes on there the next time. It stops
-// where nobody further back can be: behind the last that was woken, and behind waiters that keep out all who were.
-func (l *crowd) firstGrantable() *request {
-	if l.from == nil {
-		return nil
-	}
-	var left modeCounts // at most so many further back may get in
-	for m := range modeCount {
-		if l.waiting[m] == 0 {
-			continue
-		}
-		l.woken[m] = l.woken[m] && (l.owners.against(m) <= 1 || l.nested > 0) && l.shut.against(m) == 0 // else nobody gets in
-		if l.woken[m] {
-			left[m] = l.waiting[m]
-		}
-	}
-	var closed *owner // it alone may get past
-	if l.owners[X] > 0 && l.nested == 0 && !l.overlapped {
-		closed = l.lock.exclusive()
-		if len(closed.requests) == 0 {
-			return nil
-		}
-	}
-	for p := l.from; p != nil && left != (modeCounts{}); p = p.next {
-		if p.satisfied {
-			continue
-		}
-		o := p.request.owner
-		mayPass := closed == nil || o == closed
-		if left[p.mode] > 0 {
-			if left[p.mode]--; mayPass && p.request.isGrantable() {
-				l.from = p
-				return p.request
-			}
-		}
-		switch {
-		case len(o.requests) == 1: // all behind it have other owners
-			left.keepWith(p.mode)
-		case p.mode == X && mayPass:
-			closed = o
-		case p.mode == X:
-			return nil
-		}
-	}
-	return nil
-}
-
-// exclusive is the owner that holds X here: nobody else holds anything.
-func (l *lock) exclusive() *owner {
-	t := l.space.t
-	return t.ownerOf(t.holds.at(l.holds.first))
 }

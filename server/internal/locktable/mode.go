@@ -1,7 +1,5 @@
 package locktable
 
-import "strings"
-
 // Mode says how a name is held (HF-3.1).
 type Mode uint8
 
@@ -104,28 +102,6 @@ func (c *modeCounts) join() Mode {
 		}
 	}
 	return m
-}
-
-// ancestors calls visit with every ancestor of name, the nearest last (HF-1.3).
-func ancestors(name string, visit func(ancestor string)) {
-	for at := 0; ; {
-		next := strings.IndexByte(name[at:], '/')
-		if next < 0 {
-			return
-		}
-		at += next
-		visit(name[:at])
-		at++
-	}
-}
-
-// parentOf gives the nearest ancestor of a name; it is empty if there is none.
-func parentOf(name string) string { return name[:max(0, strings.LastIndexByte(name, '/'))] }
-
-// isBelow tells whether name is prefix or below it; everything is below the empty prefix.
-func isBelow(name, prefix string) bool {
-	return prefix == "" || name == prefix ||
-		len(name) > len(prefix) && name[len(prefix)] == '/' && strings.HasPrefix(name, prefix)
 }
 
 // keepWith forgets those whose mode is not compatible with m.

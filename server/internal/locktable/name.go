@@ -103,3 +103,25 @@ func ValidateNamespace(namespace string) error {
 	}
 	return nil
 }
+
+// ancestors calls visit with every ancestor of name, the nearest last (HF-1.3).
+func ancestors(name string, visit func(ancestor string)) {
+	for at := 0; ; {
+		next := strings.IndexByte(name[at:], '/')
+		if next < 0 {
+			return
+		}
+		at += next
+		visit(name[:at])
+		at++
+	}
+}
+
+// parentOf gives the nearest ancestor of a name; it is empty if there is none.
+func parentOf(name string) string { return name[:max(0, strings.LastIndexByte(name, '/'))] }
+
+// isBelow tells whether name is prefix or below it; everything is below the empty prefix.
+func isBelow(name, prefix string) bool {
+	return prefix == "" || name == prefix ||
+		len(name) > len(prefix) && name[len(prefix)] == '/' && strings.HasPrefix(name, prefix)
+}

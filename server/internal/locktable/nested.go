@@ -31,9 +31,9 @@ func (t *Table) resolveParents(s *session, ownerKey string, refs []GrantRef) []G
 		}
 		g := t.grant(ref.Grant)
 		switch {
-		case g == nil || g.isEnding() || g.of.id != ref.Session:
-		case g.of.principal != s.principal || g.of.space != s.space:
-		case g.of == s && g.hasOwner(ownerKey):
+		case g == nil || g.isEnding() || g.session().id != ref.Session:
+		case g.session().principal != s.principal || g.session().space != s.space:
+		case g.session() == s && g.owner.key == ownerKey:
 		default:
 			parents = append(parents, g.id)
 		}
@@ -45,7 +45,7 @@ func (t *Table) resolveParents(s *session, ownerKey string, refs []GrantRef) []G
 // conversionParents returns the parents of g followed by the listed grants that are nested in g.
 // The result is in ascending order, because a grant is always newer than its parents.
 func (t *Table) conversionParents(g *grant, refs []GrantRef) []GrantID {
-	return slices.Concat(g.parents, slices.DeleteFunc(t.resolveParents(g.of, g.ownerKey(), refs), func(id GrantID) bool {
+	return slices.Concat(g.parents, slices.DeleteFunc(t.resolveParents(g.session(), g.owner.key, refs), func(id GrantID) bool {
 		return !slices.Contains(t.grant(id).parents, g.id)
 	}))
 }
@@ -73,7 +73,7 @@ func (t *Table) nest(g *grant, parents []GrantID, claims []Claim) {
 
 // ignores reports whether g is a grant of the request's own owner or one of its live parents.
 func (r *request) ignores(g *grant) bool {
-	if g.owner == r.owner.self {
+	if g.owner == r.owner {
 		return true
 	}
 	_, isParent := slices.BinarySearch(r.parents, g.id)
@@ -193,7 +193,7 @@ func (r *request) firstBlockedByParents() *request {
 // are cancelled immediately, because one of them may be the command that is being applied.
 func (t *Table) releaseParents(victim *request) {
 	for g := range t.liveGrants(victim.parents) {
-		if g.of != victim.session {
+		if g.session() != victim.session {
 			continue
 		}
 		if r := g.convert; r != nil && r.inOrder() {

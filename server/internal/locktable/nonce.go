@@ -1,5 +1,7 @@
 package locktable
 
+import "strings"
+
 // A nonce deduplicates a command that opens a session and so cannot have a request ID yet (HF-7.4).
 
 func (c *OpenSession) nonceKey() nonceKey {
@@ -19,4 +21,17 @@ func (t *Table) extendByNonce(key nonceKey) {
 	if n := t.nonces[key]; n != nil {
 		t.raiseIfAlive(n.session, key.principal)
 	}
+}
+
+// own gives the key with texts of its own: those of a command belong to its entry.
+func (k nonceKey) own() nonceKey {
+	k.principal, k.namespace = strings.Clone(k.principal), strings.Clone(k.namespace)
+	k.nonce = strings.Clone(k.nonce)
+	return k
+}
+
+func (t *Table) remember(key nonceKey, s *session, digest uint64) {
+	n := &nonce{nonceKey: key.own(), session: s.id, digest: digest}
+	t.nonces[n.nonceKey] = n
+	t.es.add(n)
 }

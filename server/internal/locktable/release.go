@@ -23,7 +23,7 @@ func (t *Table) release(c *Release) {
 		t.replayFinalRelease(c)
 		return
 	}
-	digest := digestOf(c)
+	digest := t.digest(c)
 	if t.seen(s, &c.Caller, digest, otherAnswer) {
 		return
 	}
@@ -59,7 +59,7 @@ func (t *Table) replayFinalRelease(c *Release) {
 	if t.result.Rejection != SessionExpired || !s.implicit || c.Request == 0 {
 		return
 	}
-	if a := t.answer(s, c.Request); a != nil && a.digest == digestOf(c) {
+	if a := t.answer(s, c.Request); a != nil && a.digest == t.digest(c) {
 		t.replay(a)
 	}
 }
@@ -70,7 +70,7 @@ func (t *Table) renew(c *Renew) {
 	if s == nil {
 		return
 	}
-	digest := digestOf(c)
+	digest := t.digest(c)
 	if t.seen(s, &c.Caller, digest, otherAnswer) {
 		return
 	}

@@ -10,7 +10,7 @@ import (
 // openSession opens a session, or finds it by its nonce (HF-2.1, HF-7.4).
 func (t *Table) openSession(c *OpenSession) {
 	key := c.nonceKey()
-	digest := digestOf(c)
+	digest := t.digest(c)
 	if n := t.nonces[key]; c.Nonce != "" && n != nil {
 		s := t.sessions[n.session]
 		if s.alive() {
@@ -42,16 +42,6 @@ func (t *Table) openSession(c *OpenSession) {
 	t.done()
 }
 
-// mayOpen refuses what would be one session too many (HF-12).
-func (t *Table) mayOpen(principal string) bool {
-	if limit := t.effectiveLimits().SessionsPerPrincipal; t.principals[principal] >= limit {
-		t.refuse(QuotaExceeded)
-		t.result.Limit = limit
-		return false
-	}
-	return true
-}
-
 func (t *Table) newSession(principal, namespace string, ttl Millis, metadata, nonce string) *session {
 	t.g.lastSession++
 	s := &session{
@@ -67,26 +57,12 @@ func (t *Table) newSession(principal, namespace string, ttl Millis, metadata, no
 func (t *Table) attachSession(s *session) {
 	s.space = t.space(s.namespace)
 	s.space.sessions++
-	s.noTerms = &grantTerms{of: s}
 	s.waits.links = func(r *request) *links[*request] { return &r.mine }
 	s.timer = timer{kind: sessionTimer, id: Index{Entry: uint64(s.id)}}
 	t.sessions[s.id] = s
 	if s.alive() {
 		t.principals[s.principal]++
 	}
-}
-
-// own gives the key with texts of its own: those of a command belong to its entry.
-func (k nonceKey) own() nonceKey {
-	k.principal, k.namespace = strings.Clone(k.principal), strings.Clone(k.namespace)
-	k.nonce = strings.Clone(k.nonce)
-	return k
-}
-
-func (t *Table) remember(key nonceKey, s *session, digest uint64) {
-	n := &nonce{nonceKey: key.own(), session: s.id, digest: digest}
-	t.nonces[n.nonceKey] = n
-	t.es.add(n)
 }
 
 // raise renews a session that lives: its deadline is never lowered by this (HF-2.2).
@@ -300,4 +276,16 @@ func (s *session) eachGrant() iter.Seq[*grant] {
 			}
 		}
 	}
+}
+
+// session finds the session that a command names; commands of one session often come together.
+func (t *Table) session(id SessionID) *session {
+	if s := t.recent; s != nil && s.id == id && !s.gone {
+		return s
+	}
+	s := t.sessions[id]
+	if s != nil {
+		t.recent = s
+	}
+	return s
 }

@@ -124,14 +124,3 @@ func (s *slab[R, T]) next(n R) (value *T, after R, more bool) {
 		return s.at(n), n + 1, true
 	}
 }
-
-// Numbers of the values in slabs.
-type (
-	lockRef   uint32
-	holdRef   uint32
-	stakeRef  uint32
-	grantRef  uint32
-	answerRef uint32
-	ownerRef  uint32
-	placeRef  uint32 // of an entity that is in no slab of its own
-)

@@ -3,7 +3,7 @@ package locktable
 import (
 	"strings"
 
-	"github.com/holdfast-dev/holdfast/server/internal/waitgraph"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/waitgraph"
 )
 
 // memory is how long ended sessions and nonces are remembered (HF-4.12, HF-7.4).
@@ -36,7 +36,6 @@ type Table struct {
 	holds      slab[holdRef, hold]
 	stakes     slab[stakeRef, stake]
 	owners     slab[ownerRef, *owner]
-	spare      *owner            // one that has left, for the next that comes
 	principals map[string]uint32 // live sessions
 	deadlines  timers
 	emptying   fifo[*session] // ended sessions that have kept answers, in the same order
@@ -45,11 +44,10 @@ type Table struct {
 	backlog    backlog
 	reports    fifo[*report]
 
-	lockIndex   index                  // by namespace and name
-	latest      [latestGrants]grantRef // by the low bits of their ids; ended ones not
-	grantIndex  index                  // by id; those that later ones have driven out of latest
-	answerIndex index                  // by session and request id; those that the windows of sessions have no place for
-	stances     index                  // by lock and owner: see lock.go
+	lockIndex   index // by namespace and name
+	grantIndex  index // by id; those that later ones have driven out of latest
+	answerIndex index // by session and request id; those that the windows of sessions have no place for
+	stances     index // by lock and owner: see lock.go
 
 	// The batch that is being applied.
 	at           Index
@@ -58,16 +56,16 @@ type Table struct {
 	unheard      bool
 	results      []Result // in room that the next batch uses again
 	result       *Result
-	answering    *request        // the new waiter whose outcome is the result, if it comes in this command
-	events       []Event         // in room that the next batch uses again
-	expanded     []Claim         // room for the claims of the command at hand
-	found        []*lock         // room for their locks
-	shown        []Claim         // of grants in results and events
-	shownKeys    strings.Builder // of the owners in events
-	live         int             // grants that are held
-	recent       *session        // that a command named last
-	waits        int             // requests in the order
-	touched      []*space        // where an owner was touched since the last rise
+	answering    *request // the new waiter whose outcome is the result, if it comes in this command
+	events       []Event  // in room that the next batch uses again
+	expanded     []Claim  // room for the claims of the command at hand
+	found        []*lock  // room for their locks
+	digestBuf    encoder
+	shown        []Claim  // of grants in results and events
+	live         int      // grants that are held
+	recent       *session // that a command named last
+	waits        int      // requests in the order
+	touched      []*space // where an owner was touched since the last rise
 	edges        edges
 	search       waitgraph.Search[*owner]
 	ahead        ahead
@@ -119,9 +117,7 @@ func (t *Table) Apply(b Batch) Effects {
 	t.resolveRest()
 	results := t.resultsFor(len(b.Commands))
 	for i, c := range b.Commands {
-		if i%aheadCommands == 0 {
-			t.readAhead(b.Commands[i:])
-		}
+		t.readAhead(b.Commands, i)
 		t.at.Offset = uint32(i)
 		results[i] = Result{}
 		t.result = &results[i]
@@ -226,70 +222,3 @@ func (t *Table) Index() uint64 { return t.g.index }
 
 // SemanticsVersion is the version in force.
 func (t *Table) SemanticsVersion() uint32 { return t.g.version }
-
-// Hash is the hash of the whole state (HF-10.5). It is no view: what changed since the last time is
-// brought in now.
-func (t *Table) Hash() uint64 {
-	t.es.settle(0)
-	return t.es.hash
-}
-
-// session finds the session that a command names; commands of one session often come together.
-func (t *Table) session(id SessionID) *session {
-	if s := t.recent; s != nil && s.id == id && !s.gone {
-		return s
-	}
-	s := t.sessions[id]
-	if s != nil {
-		t.recent = s
-	}
-	return s
-}
-
-// NextDeadline is the first point of T at which something could end; there may be nothing to end
-// then, if it was renewed.
-func (t *Table) NextDeadline() (at Millis, ok bool) {
-	switch {
-	case len(t.deadlines) > 0:
-		return t.deadlines[0].at, true
-	case t.g.memoryFull: // perhaps of sessions that have ended, which only time takes away
-		return t.g.time + memory, true
-	}
-	return 0, false
-}
-
-// freshen sets the first timer anew if it is that of a session that was renewed since.
-func (t *Table) freshen() {
-	for len(t.deadlines) > 0 && t.deadlines[0].kind == sessionTimer {
-		d := t.deadlines[0].timer
-		s := t.sessions[SessionID(d.id.Entry)]
-		if s.deadline == d.at {
-			return
-		}
-		t.deadlines.set(d, s.deadline)
-	}
-}
-
-// fifo is a queue that gives its room back.
-type fifo[T any] struct {
-	items []T
-	head  int
-}
-
-func (q *fifo[T]) len() int { return len(q.items) - q.head }
-
-func (q *fifo[T]) all() []T { return q.items[q.head:] }
-
-func (q *fifo[T]) push(e T) { q.items = append(q.items, e) }
-
-func (q *fifo[T]) pop() T {
-	var none T
-	e := q.items[q.head]
-	q.items[q.head] = none
-	q.head++
-	if q.head > 64 && q.head*2 > len(q.items) {
-		q.items = append([]T(nil), q.items[q.head:]...)
-		q.head = 0
-	}
-	return e
-}

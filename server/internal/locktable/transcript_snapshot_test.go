@@ -50,13 +50,16 @@ func (k *reloaded) between(t *locktable.Table) (*locktable.Table, error) {
 }
 
 func (k *reloaded) restore(s *locktable.Snapshot) (*locktable.Table, error) {
-	hash, more, _ := s.Hash()
+	hash, more, err := s.Hash()
 	for more {
-		hash, more, _ = s.Hash()
+		hash, more, err = s.Hash()
 	}
-	var out []byte
-	for more = true; more; {
-		out, more, _ = s.Next(out)
+	if err != nil {
+		return nil, err
+	}
+	out, err := s.ReadAll()
+	if err != nil {
+		return nil, err
 	}
 	back, err := locktable.RestoreWithTuning(k.tuning, bytes.NewReader(out))
 	if err == nil && back.Hash() != hash {

@@ -100,13 +100,12 @@ func (t *Table) giveAcquire(r *request) Result {
 		if r.noReentry {
 			return heldBy(g, r.named)
 		}
-		t.reenter(g, r.lease)
+		t.reenter(g, r.Lease)
 		return Result{Outcome: Granted, Grant: t.info(g)}
 	}
 	s := r.session
 	g = t.newGrant(&terms{
-		session: s, ownerKey: r.ownerKey, owner: r.owner, named: r.named, expanded: claims, at: at,
-		lease: r.lease, maxHold: r.maxHold, lockDelay: r.lockDelay, metadata: r.metadata,
+		GrantOptions: r.GrantOptions, owner: r.owner, named: r.named, expanded: claims, at: at,
 		parents: r.parents,
 	})
 	t.started(s, r.id)
@@ -121,109 +120,4 @@ func (t *Table) standing(r *request) ([]Claim, []*lock) {
 		t.expanded, t.found = append(t.expanded, Claim{p.lock.name, p.mode}), append(t.found, p.lock)
 	}
 	return t.expanded, t.found
-}
-
-// blockersShown is how many blockers an answer names (HF-4.2).
-const blockersShown = 16
-
-// inTheWay gives a request's position and those in its way (HF-4.2): holders by name and grant,
-// tombstones likewise, waiters by name and place.
-func (r *request) inTheWay() (position int, shown []Blocker, total int) {
-	shown = make([]Blocker, 0, min(r.blockersMost(), blockersShown))
-	for i := range r.places {
-		p := &r.places[i]
-		l := p.lock
-		left := p.blockingHolds()
-		total += int(left)
-		for h := range p.blockers(left) {
-			if len(shown) == blockersShown { // the rest need not be walked
-				break
-			}
-			g := l.space.t.grantOf(h)
-			shown = append(shown, Blocker{
-				Kind: Holder, Name: l.name, Mode: h.mode, Session: g.session().id,
-				Owner: g.ownerKey(), Grant: g.id,
-			})
-		}
-	}
-	for i := range r.places {
-		p := &r.places[i]
-		if p.satisfied {
-			continue
-		}
-		tombstones := p.lock.tombstonesAgainst(p.mode)
-		shown = append(shown, tombstones[:min(len(tombstones), blockersShown-len(shown))]...)
-		total += int(p.lock.shut.against(p.mode))
-	}
-	most := 0
-	for i := range r.places {
-		p := &r.places[i]
-		ahead := 0
-		if p.satisfied {
-			continue
-		}
-		for q := range p.conflictsAhead() {
-			if p.next == nil && len(shown) == blockersShown { // the rest need not be walked
-				rest := p.aheadOfLast() - ahead
-				ahead, total = ahead+rest, total+rest
-				break
-			}
-			ahead, total = ahead+1, total+1
-			if len(shown) < blockersShown {
-				shown = append(shown, q.blocker())
-			}
-		}
-		most = max(most, ahead)
-	}
-	return 1 + most, shown, total
-}
-
-// blockersMost counts those in the way of a request, and those behind it that would be if they were not.
-func (r *request) blockersMost() int {
-	most := int32(0)
-	for i := range r.places {
-		if p := &r.places[i]; !p.satisfied {
-			most += p.lock.heldAgainst(p.mode) + p.lock.shut.against(p.mode) + p.lock.waiting.against(p.mode)
-		}
-	}
-	return int(most)
-}
-
-// aheadOfLast counts the waiters that conflict with the last one of a queue.
-func (p *place) aheadOfLast() int {
-	n := int(p.lock.waiting.against(p.mode))
-	if !compatible[p.mode][p.mode] {
-		n-- // itself
-	}
-	for _, r := range p.request.owner.requests {
-		if q := r.placeAt(p.lock); q != nil && q != p && !q.satisfied && !compatible[p.mode][q.mode] {
-			n--
-		}
-	}
-	return n
-}
-
-func (p *place) blocker() Blocker {
-	r := p.request
-	return Blocker{
-		Kind: WaiterAhead, Name: p.lock.name, Mode: p.mode, Session: r.session.id, Owner: r.ownerKey,
-		Request: r.id, Arrival: r.arrival,
-	}
-}
-
-// tombstonesAgainst lists the first tombstones that are not compatible with mode, by the grant that left them.
-func (l *lock) tombstonesAgainst(mode Mode) []Blocker {
-	if l.shut.against(mode) == 0 {
-		return nil
-	}
-	var all []Blocker
-	for h := range l.eachTombstone() {
-		if len(all) == blockersShown {
-			break
-		}
-		if at, _ := search(h.claims, l.name); !compatible[mode][h.claims[at].Mode] {
-			all = append(all, Blocker{Kind: Tombstone, Name: l.name, Mode: h.claims[at].Mode, Grant: h.grant})
-		}
-	}
-	return all
 }

@@ -1,0 +1,25 @@
+package locktable
+
+// fifo is a queue that gives its room back.
+type fifo[T any] struct {
+	items []T
+	head  int
+}
+
+func (q *fifo[T]) len() int { return len(q.items) - q.head }
+
+func (q *fifo[T]) all() []T { return q.items[q.head:] }
+
+func (q *fifo[T]) push(e T) { q.items = append(q.items, e) }
+
+func (q *fifo[T]) pop() T {
+	var none T
+	e := q.items[q.head]
+	q.items[q.head] = none
+	q.head++
+	if q.head > 64 && q.head*2 > len(q.items) {
+		q.items = append([]T(nil), q.items[q.head:]...)
+		q.head = 0
+	}
+	return e
+}

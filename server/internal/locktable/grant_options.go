@@ -1,0 +1,50 @@
+package locktable
+
+import "strings"
+
+// GrantOptions are the settings that an acquire passes on to its grant. A zero field disables the option.
+type GrantOptions struct {
+	Lease     Millis // the grant expires unless it is renewed within this duration (HF-2.5)
+	MaxHold   Millis // the grant expires after this duration regardless of renewals
+	LockDelay Millis // how long the claims stay blocked after an unclean end (HF-4.11)
+	Metadata  string // opaque; returned by reads
+}
+
+// clone returns a copy that shares no memory with the log entry.
+func (o GrantOptions) clone() GrantOptions {
+	o.Metadata = strings.Clone(o.Metadata)
+	return o
+}
+
+// grantOptions encodes the options of a grant, a waiting request or a request digest. It writes
+// extensions, so it must follow all fixed fields.
+func (e *encoder) grantOptions(o *GrantOptions) {
+	if e.extension(extLease, o.Lease != 0) {
+		e.int(o.Lease)
+	}
+	if e.extension(extMaxHold, o.MaxHold != 0) {
+		e.int(o.MaxHold)
+	}
+	if e.extension(extLockDelay, o.LockDelay != 0) {
+		e.int(o.LockDelay)
+	}
+	if e.extension(extMetadata, o.Metadata != "") {
+		e.text(o.Metadata)
+	}
+}
+
+func (d *decoder) grantOptions() (o GrantOptions) {
+	if d.extension(extLease) {
+		o.Lease = d.int()
+	}
+	if d.extension(extMaxHold) {
+		o.MaxHold = d.int()
+	}
+	if d.extension(extLockDelay) {
+		o.LockDelay = d.int()
+	}
+	if d.extension(extMetadata) {
+		o.Metadata = d.text()
+	}
+	return o
+}

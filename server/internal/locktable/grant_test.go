@@ -1,0 +1,61 @@
+package locktable
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+)
+
+// HF-5.3: a grant is found by its id, however many have come after it, and not once it has ended.
+func TestGrantsAreFoundAfterManyOthers(t *testing.T) {
+	table := New()
+	index := uint64(0)
+	apply := func(commands ...Command) []Result {
+		index++
+		return table.Apply(Batch{Index: index, Version: 1, Commands: commands}).Results
+	}
+	apply(&OpenSession{Namespace: DefaultNamespace, TTL: day})
+	caller := Caller{Session: 1}
+	release := func(id GrantID) Result { return apply(&Release{Caller: caller, Grant: id})[0] }
+	var old []GrantID
+	for i := range 3 {
+		name := fmt.Sprintf("old/%d", i)
+		old = append(old, apply(&Acquire{Caller: caller, Claims: []Claim{{name, X}}})[0].Grant.ID)
+	}
+	last := GrantID(0)
+	for last < old[2]+2*manyGrants { // every place has been taken again, those of the old ones too
+		young := apply(&Acquire{Caller: caller, Claims: []Claim{{"young", X}}})[0]
+		last = young.Grant.ID
+		if r := release(last); young.Outcome != Granted || r.Outcome != Done {
+			t.Fatalf("grant %d was %v, its release came to %v", last, young, r)
+		}
+	}
+	if err := table.CheckInvariants(); err != nil {
+		t.Fatal(err)
+	}
+	if n := table.grantIndex.len(); n != len(old) {
+		t.Errorf("index has %d grants, want %d", n, len(old))
+	}
+	file := table.file()
+	hash := table.Hash()
+	table, err := Restore(bytes.NewReader(file))
+	if err != nil || table.Hash() != hash {
+		t.Fatalf("restored: %v", err)
+	}
+	if n := table.grantIndex.len(); n != len(old) {
+		t.Errorf("index has %d grants, want %d", n, len(old))
+	}
+	for _, id := range old {
+		if r := release(id); r.Outcome != Done {
+			t.Errorf("release of old grant %d came to %v", id, r)
+		}
+		for _, gone := range []GrantID{id, id + manyGrants, -id, last} {
+			if r := release(gone); r.Rejection != NotHolder {
+				t.Errorf("release of %d, which nobody has, came to %v", gone, r)
+			}
+		}
+	}
+	if err := table.CheckInvariants(); err != nil {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,68 @@
+package locktable
+
+import "fmt"
+
+// Extensions let the replicated state gain fields without breaking upgrades (HF-10.7).
+//
+// A record consists of its kind, its fixed fields, and any number of extensions. The fixed fields
+// never change. An extension is a tag followed by a value, and is omitted when the value is zero:
+//
+//	grant without options:   04 <fixed fields>
+//	grant with a 5 s lease:  04 <fixed fields> 01 90 4e    (extLease, then 5000 as a zigzag varint)
+//
+// State that does not use a new field therefore has the same bytes, and the same hash, in old and
+// new builds. Request digests use the same scheme.
+//
+// To add a field:
+//
+//  1. Append a tag below.
+//  2. Write and read it after the record's fixed fields, at the same point in encode and decode.
+//     Do not reorder existing extensions.
+//  3. Increase MaxSemanticsVersion and keep the field zero under older versions, usually by
+//     returning the new version from Command.MinVersion when the command sets the field.
+//
+// TestGoldenSnapshot must keep passing without changes to its data.
+
+// extensionTag identifies an optional field. Tags are shared by all record kinds. They are stored on
+// disk, so they must never be renumbered or reused.
+type extensionTag byte
+
+const (
+	extLease extensionTag = iota + 1
+	extMaxHold
+	extLockDelay
+	extMetadata
+	extParents
+	extMemoryFull // has no value
+
+	firstUnknownTag
+)
+
+// extension writes tag if present is true, and returns present. The caller then writes the value.
+func (e *encoder) extension(tag extensionTag, present bool) bool {
+	if present {
+		*e = append(*e, byte(tag))
+	}
+	return present
+}
+
+// extension consumes tag and returns true if it is next in the record. The caller then reads the value.
+func (d *decoder) extension(tag extensionTag) bool {
+	if d.rest == "" || extensionTag(d.rest[0]) != tag {
+		return false
+	}
+	d.rest = d.rest[1:]
+	return true
+}
+
+// end returns an error unless the whole record was decoded. An unknown extension cannot be skipped,
+// because the replica would diverge from those that understand it.
+func (d *decoder) end(record string) error {
+	switch {
+	case d.rest != "" && !d.bad && extensionTag(d.rest[0]) >= firstUnknownTag:
+		return fmt.Errorf("%w: unknown extension %d in a record of kind %d", ErrUnsupportedVersion, d.rest[0], record[0])
+	case d.rest != "" || d.bad:
+		return fmt.Errorf("%w: malformed record of kind %d", ErrCorrupt, record[0])
+	}
+	return nil
+}
