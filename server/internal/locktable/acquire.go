@@ -1,162 +1,166 @@
 package locktable
 
-// implicitRequest is the request id of an acquire in the session that it opened (HF-4.12).
+// implicitRequest is the request ID of a sessionless acquire in its implicit session (HF-4.12).
 const implicitRequest = 1
 
-// acquire asks for claims (HF-4).
+// acquire authorizes and deduplicates an Acquire, and executes it if it is new (HF-4).
 func (t *Table) acquire(c *Acquire) {
 	if c.Session == 0 {
-		t.acquireAlone(c)
+		t.acquireSessionless(c)
 		return
 	}
-	s := t.named(c.Session, c.Principal)
+	s := t.authorize(c.Session, c.Principal)
 	if s == nil {
 		return
 	}
 	digest := t.digest(c)
-	if t.seen(s, &c.Caller, digest, waitAnswer) {
+	if t.deduplicate(s, &c.Caller, digest, dedupWaitable) {
 		return
 	}
-	t.arrive(s, c, digest)
+	t.processAcquire(s, c, digest)
 }
 
-// acquireAlone opens an implicit session for an acquire, or finds it by its nonce (HF-4.12).
-func (t *Table) acquireAlone(c *Acquire) {
+// acquireSessionless runs an acquire in a new implicit session, unless its nonce marks it as a
+// retry (HF-4.12).
+func (t *Table) acquireSessionless(c *Acquire) {
 	key := c.nonceKey()
 	digest := t.digest(c)
 	if n := t.nonces[key]; c.Nonce != "" && n != nil {
-		t.acquireAgain(n, digest)
+		t.retrySessionless(n, digest)
 		return
 	}
-	if !t.mayOpen(c.Principal) {
+	if !t.checkSessionQuota(c.Principal) {
 		return
 	}
 	s := t.newSession(c.Principal, c.Namespace, c.TTL, "", c.Nonce)
 	s.implicit = true
-	s.deadline = t.g.time + c.WaitLimit + c.TTL
+	s.deadline = t.globals.time + c.WaitLimit + c.TTL
 	t.deadlines.set(&s.timer, s.deadline)
 	if c.Nonce != "" {
-		t.remember(key, s, digest)
+		t.recordNonce(key, s, digest)
 	}
-	named := *c
-	named.Session, named.Request, named.Acked = s.id, implicitRequest, 0
-	t.arrive(s, &named, digest)
+	bound := *c
+	bound.Session, bound.Request, bound.Acked = s.id, implicitRequest, 0
+	t.processAcquire(s, &bound, digest)
 	t.endImplicit(s, Closed, "")
-	t.sessionIs(s)
+	t.setResultSession(s)
 	if !s.alive() {
 		t.result.SessionDeadline = 0
 	}
 }
 
-// acquireAgain answers a retry by its nonce.
-func (t *Table) acquireAgain(n *nonce, digest uint64) {
+// retrySessionless returns the current result of the acquire that first used the nonce.
+func (t *Table) retrySessionless(n *nonce, digest uint64) {
 	if n.session == 0 {
-		t.result.Outcome, t.result.First = Cancelled, n.cancelled
+		t.result.Outcome, t.result.First = Cancelled, n.cancelIndex
 		return
 	}
 	s := t.sessions[n.session]
 	if s.alive() {
-		t.raise(s)
+		t.extendSession(s)
 	}
-	t.sessionIs(s)
+	t.setResultSession(s)
 	if n.digest != digest {
-		t.refuse(RequestIDReused)
+		t.reject(RequestIDReused)
 		return
 	}
-	if a := t.answer(s, implicitRequest); a != nil {
-		t.replay(a)
+	if entry := t.findDedupEntry(s, implicitRequest); entry != nil {
+		t.replay(entry)
 		return
 	}
-	if r := s.waiting[implicitRequest]; r != nil {
-		if r.inOrder() {
-			t.queuedIs(r)
+	if r := s.waitsByID[implicitRequest]; r != nil {
+		if r.isQueued() {
+			t.setQueued(r)
 		} else {
-			t.concludeNow(r)
+			t.finishAbortedNow(r)
 		}
 		return
 	}
-	t.refuse(StaleRequest) // its answer was acknowledged, or went for room
+	t.reject(StaleRequest) // the result was acknowledged or evicted
 	t.result.Floor = s.floor
 }
 
-// arrive judges a new acquire: re-entry, an immediate grant, a place in the queue, or HELD.
-func (t *Table) arrive(s *session, c *Acquire, digest uint64) {
-	sp := s.space
+// processAcquire executes a new acquire. In the order of HF-4.3, it checks for re-entry, checks the
+// quota, and then grants or queues the request.
+func (t *Table) processAcquire(s *session, c *Acquire, digest uint64) {
+	ns := s.ns
 	named := sortClaims(c.Claims)
-	claims := t.expand(named)
-	at := sp.findAll(claims)
-	o := s.owner(c.Owner)
-	defer o.leave()
+	claims := t.expandClaims(named)
+	locks := ns.findAll(claims)
+	o := s.ensureOwner(c.Owner)
+	defer o.removeIfIdle()
 
-	if g := o.covering(claims, at); g != nil {
-		t.arriveCovered(s, c, g, digest)
+	if g := o.coveringGrant(claims, locks); g != nil {
+		t.acquireCovered(s, c, g, digest)
 		return
 	}
-	if limit := t.effectiveLimits().GrantsPerSession; s.grants.size+uint32(s.acquiring) >= limit {
-		t.refuse(QuotaExceeded)
+	if limit := t.effectiveLimits().GrantsPerSession; s.grants.Len+uint32(s.queuedAcquires) >= limit {
+		t.reject(QuotaExceeded)
 		t.result.Limit = limit
-		t.keep(s, &c.Caller, digest, waitAnswer)
+		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}
-	what := terms{
-		GrantOptions: c.GrantOptions.clone(), owner: o, named: named, expanded: claims, at: at,
+	spec := grantSpec{
+		GrantOptions: c.GrantOptions.clone(), owner: o, named: named, expanded: claims, locks: locks,
 		parents: t.resolveParents(s, c.Owner, c.Parents),
 	}
-	if isFree(o, claims, at) {
-		t.grantAtOnce(s, c, &what, digest)
-		t.settleCommand(sp)
+	if isUncontended(o, claims, locks) {
+		t.grantImmediately(s, c, &spec, digest)
+		t.grantWaitersOrDefer(ns)
 		return
 	}
 	r := &request{
-		arrival: t.at, arrivedAt: t.g.time, session: s, id: c.Request, digest: digest,
-		ownerKey: o.key, until: t.g.time + c.WaitLimit, priority: c.Priority,
-		GrantOptions: what.GrantOptions, onDeadlock: c.OnDeadlock,
-		noReentry: c.NoReentry, parents: what.parents, space: sp, owner: o,
+		arrival: t.at, arrivedAt: t.globals.time, session: s, id: c.Request, digest: digest,
+		ownerKey: o.key, deadline: t.globals.time + c.WaitLimit, priority: c.Priority,
+		GrantOptions: spec.GrantOptions, onDeadlock: c.OnDeadlock,
+		noReentry: c.NoReentry, parents: spec.parents, ns: ns, owner: o,
 	}
-	r.conversion = sp.isPureConversion(o, named)
-	r.setPlaces(claims, at)
-	r.setNamed(named)
-	t.request(r, c.WaitLimit, func() {
-		what.at = sp.findAll(claims)
-		t.grantAtOnce(s, c, &what, digest)
+	r.pureConversion = ns.isPureConversion(o, named)
+	r.initEntries(claims, locks)
+	r.initNamedClaims(named)
+	t.grantOrQueue(r, c.WaitLimit, func() {
+		spec.locks = ns.findAll(claims)
+		t.grantImmediately(s, c, &spec, digest)
 	})
 }
 
-// grantAtOnce answers an acquire with its grant.
-func (t *Table) grantAtOnce(s *session, c *Acquire, what *terms, digest uint64) {
-	g := t.newGrant(what)
-	t.started(s, c.Request)
-	t.granted(g)
-	t.keep(s, &c.Caller, digest, waitAnswer)
+// grantImmediately creates the grant for an acquire that does not have to wait.
+func (t *Table) grantImmediately(s *session, c *Acquire, spec *grantSpec, digest uint64) {
+	g := t.newGrant(spec)
+	t.startImplicitTTL(s, c.Request)
+	t.setGranted(g)
+	t.recordResult(s, &c.Caller, digest, dedupWaitable)
 	t.emit(Event{
 		Kind: EventGranted, Namespace: s.namespace, Session: s.id, Owner: g.owner.key, Request: c.Request,
 		Claims: t.result.Grant.Claims, Grant: t.result.Grant,
 	})
 }
 
-// started sets the deadline of an implicit session when its grant comes: the only time a deadline
-// is lowered (HF-4.12). The holder of another grant in it relies on the deadline as it is (HF-2.6).
-func (t *Table) started(s *session, request uint64) {
-	if s.implicit && request == implicitRequest && s.grants.size == 1 {
-		t.es.touch(s.node())
-		s.deadline = t.g.time + s.ttl
+// startImplicitTTL resets an implicit session's deadline, which included the wait limit, to one TTL
+// from now. No other operation can shorten a deadline (HF-4.12). It is skipped if the session has
+// another grant, because that holder relies on the current deadline (HF-2.6).
+func (t *Table) startImplicitTTL(s *session, request uint64) {
+	if s.implicit && request == implicitRequest && s.grants.Len == 1 {
+		t.store.touch(s.header())
+		s.deadline = t.globals.time + s.ttl
 		t.deadlines.set(&s.timer, s.deadline)
 	}
 }
 
-func (t *Table) granted(g *grant) {
+func (t *Table) setGranted(g *grant) {
 	t.result.Outcome = Granted
-	t.result.Grant = t.info(g)
-	t.sessionIs(g.session())
+	t.result.Grant = t.grantInfo(g)
+	t.setResultSession(g.session())
 }
 
-// isPureConversion tells whether every named claim strengthens a name that the owner holds (HF-4.4).
-func (sp *space) isPureConversion(o *owner, named []Claim) bool {
+// isPureConversion reports whether every named claim upgrades a lock that the owner already holds
+// (HF-4.4).
+func (ns *namespace) isPureConversion(o *owner, named []Claim) bool {
 	if o.grants == 0 {
 		return false
 	}
 	for _, c := range named {
-		l := sp.find(c.Name)
+		l := ns.find(c.Name)
 		if l == nil {
 			return false
 		}
@@ -167,112 +171,116 @@ func (sp *space) isPureConversion(o *owner, named []Claim) bool {
 	return true
 }
 
-// setPlaces gives a request its places, at the locks of the claims, nil for those that there are not.
-func (r *request) setPlaces(claims []Claim, at []*lock) {
-	r.places = make([]place, len(claims))
+// initEntries creates an unlinked queue entry for each claim. locks[i] is the lock of claims[i], or
+// nil if it must be created.
+func (r *request) initEntries(claims []Claim, locks []*lock) {
+	r.entries = make([]queueEntry, len(claims))
 	for i, c := range claims {
-		l := at[i]
+		l := locks[i]
 		if l == nil {
-			l = r.space.newLock(c.Name)
+			l = r.ns.newLock(c.Name)
 		}
-		l.gather()
-		r.places[i] = place{request: r, lock: l, mode: c.Mode}
+		l.inflate()
+		r.entries[i] = queueEntry{request: r, lock: l, mode: c.Mode}
 	}
 }
 
-// setNamed gives a request its named claims, under the names of the locks where it stands.
-func (r *request) setNamed(named []Claim) {
+// initNamedClaims stores the named claims. It reuses the locks' name strings instead of copying the
+// command's.
+func (r *request) initNamedClaims(named []Claim) {
 	r.named = make([]Claim, 0, len(named))
-	for i := range r.places {
-		if name := r.places[i].lock.name; len(named) > 0 && named[0].Name == name {
+	for i := range r.entries {
+		if name := r.entries[i].lock.name; len(named) > 0 && named[0].Name == name {
 			r.named, named = append(r.named, Claim{name, named[0].Mode}), named[1:]
 		}
 	}
 }
 
-// request gives a new acquire or conversion its place and tests it there: it is granted at once,
-// answered HELD if it may not wait, or stays (HF-4.3).
-func (t *Table) request(r *request, wait Millis, grant func()) {
+// grantOrQueue inserts a new acquire or upgrade into the wait order and applies the grant rule at
+// that position (HF-4.3). If the request is grantable, it calls grant. Otherwise the request waits,
+// unless its wait limit is 0 or a queue is full.
+func (t *Table) grantOrQueue(r *request, wait Millis, grant func()) {
 	t.enqueue(r)
 	if r.isGrantable() {
-		t.countPasses(r, nil)
-		t.leave(r)
+		t.countOvertakes(r, nil)
+		t.dequeue(r)
 		grant()
-		t.tidyPlaces(r)
-		r.space.touch(r.owner)
-		t.placeFull(r.space)
-		t.settleCommand(r.space)
+		t.compactLocks(r)
+		r.ns.markSuspect(r.owner)
+		t.promoteStarved(r.ns)
+		t.grantWaitersOrDefer(r.ns)
 		return
 	}
 	switch {
 	case wait == 0:
 		t.result.Outcome = Held
-		_, t.result.Blockers, t.result.BlockersTotal = r.inTheWay()
-	case !t.isFull(r):
-		t.wait(r)
+		_, t.result.Blockers, t.result.BlockersTotal = r.blockers()
+	case !t.rejectIfQueueFull(r):
+		t.startWait(r)
 		return
 	}
-	t.leave(r)
-	t.tidyPlaces(r)
-	t.keep(r.session, &Caller{Request: r.id}, r.digest, waitAnswer)
+	t.dequeue(r)
+	t.compactLocks(r)
+	t.recordResult(r.session, &Caller{Request: r.id}, r.digest, dedupWaitable)
 }
 
-// wait makes a request that stands in the order a waiter.
-func (t *Table) wait(r *request) {
+// startWait adds an enqueued request to the replicated state and resolves any deadlock that it
+// causes.
+func (t *Table) startWait(r *request) {
 	t.attachWait(r)
-	t.es.add(r)
+	t.store.add(r)
 	if r.grant != nil {
-		r.grant.own().convert = r
+		r.grant.mutableExtras().pendingConvert = r
 	}
 	t.emit(Event{
-		Kind: EventQueued, Namespace: r.space.name, Session: r.session.id, Owner: r.ownerKey, Request: r.id,
+		Kind: EventQueued, Namespace: r.ns.name, Session: r.session.id, Owner: r.ownerKey, Request: r.id,
 		Arrival: r.arrival, Converts: r.converts, Claims: r.named,
 	})
-	t.countPasses(r, nil)
+	t.countOvertakes(r, nil)
 	if (len(r.owner.requests) == 1 || r.addsEdges()) && !r.duplicatesSibling() {
-		r.space.touch(r.owner)
+		r.ns.markSuspect(r.owner)
 	}
-	t.placeFull(r.space)
-	t.answering = r
-	t.settleCommand(r.space)
+	t.promoteStarved(r.ns)
+	t.currentRequest = r
+	t.grantWaitersOrDefer(r.ns)
 }
 
-// attachWait sets what is derived of a waiter, but for its place.
+// attachWait links a request to its session, owner and timer. It does not enqueue the request.
 func (t *Table) attachWait(r *request) {
 	s := r.session
-	s.waits.pushBack(r)
+	s.waits.PushBack(r)
 	if r.id != 0 {
-		if s.waiting == nil {
-			s.waiting = map[uint64]*request{}
+		if s.waitsByID == nil {
+			s.waitsByID = map[uint64]*request{}
 		}
-		s.waiting[r.id] = r
+		s.waitsByID[r.id] = r
 	}
-	if !r.inOrder() {
+	if !r.isQueued() {
 		return
 	}
-	t.waits++
+	t.waiterCount++
 	if r.converts == 0 {
-		s.acquiring++
+		s.queuedAcquires++
 	}
-	r.owner.awaits(r)
-	r.space.addChild(r)
+	r.owner.addWait(r)
+	r.ns.addChild(r)
 	r.timer = timer{kind: waitTimer, id: r.arrival, request: r}
-	t.deadlines.set(&r.timer, r.until)
+	t.deadlines.set(&r.timer, r.deadline)
 }
 
-// queuedIs answers with the present place of a waiter (HF-4.2).
-func (t *Table) queuedIs(r *request) {
+// setQueued fills in a Queued result with the waiter's current position (HF-4.2).
+func (t *Table) setQueued(r *request) {
 	t.result.Outcome = Queued
 	t.result.Arrival = r.arrival
-	t.sessionIs(r.session)
-	if !t.unheard {
-		t.result.Position, t.result.Blockers, t.result.BlockersTotal = r.inTheWay()
+	t.setResultSession(r.session)
+	if !t.skipBlockers {
+		t.result.Position, t.result.Blockers, t.result.BlockersTotal = r.blockers()
 	}
 }
 
-// tidyPlaces forgets the locks on which a request that is gone stood alone.
-func (t *Table) tidyPlaces(r *request) {
-	for i := range r.places {
-		r.places[i].lock.tidy()
+// compactLocks compacts the locks of a request that has left their queues.
+func (t *Table) compactLocks(r *request) {
+	for i := range r.entries {
+		r.entries[i].lock.compact()
 	}
 }

@@ -1,8 +1,13 @@
 package locktable
 
-// Bounded work (HF-2.3a): ends and grants beyond those of a batch's own commands are carried out
-// from one backlog, oldest first, as far as the budget of the batch goes.
+// The backlog bounds the work of one Apply (HF-2.3a). An expiry takes effect immediately, but
+// removing the grants and waits, emitting events and granting the next waiters are deferred to this
+// queue. Each batch performs up to Tuning.BatchWork units of that work, oldest first.
+//
+// For example, when a session with 3,000 grants expires, all of them become unusable in that batch.
+// They are removed over three batches, and keep excluding other owners until then.
 
+// backlog is a double-ended queue of items, sorted by seq.
 type backlog struct {
 	items []*backlogItem
 	head  int
@@ -10,13 +15,13 @@ type backlog struct {
 
 func (b *backlog) all() []*backlogItem { return b.items[b.head:] }
 
-func (b *backlog) pushFront(it *backlogItem) {
+func (b *backlog) pushFront(item *backlogItem) {
 	if b.head == 0 {
-		b.items = append([]*backlogItem{it}, b.items...)
+		b.items = append([]*backlogItem{item}, b.items...)
 		return
 	}
 	b.head--
-	b.items[b.head] = it
+	b.items[b.head] = item
 }
 
 func (b *backlog) pop() {
@@ -27,122 +32,123 @@ func (b *backlog) pop() {
 	}
 }
 
-// putOff puts an end behind all that are waiting.
-func (t *Table) putOff(it *backlogItem) {
-	t.g.backSeq++
-	it.seq = t.g.backSeq
-	if it.kind == endSession {
-		it.s = t.sessions[it.session]
-		it.s.item = it
+// enqueueBacklog appends an item to the backlog.
+func (t *Table) enqueueBacklog(item *backlogItem) {
+	t.globals.backSeq++
+	item.seq = t.globals.backSeq
+	if item.kind == itemEndSession {
+		item.session = t.sessions[item.sessionID]
+		item.session.endItem = item
 	}
-	t.backlog.items = append(t.backlog.items, it)
-	t.es.add(it)
+	t.backlog.items = append(t.backlog.items, item)
+	t.store.add(item)
 }
 
-// owe notes that grants are still to be made in a namespace. It stands in the backlog once.
-func (t *Table) owe(sp *space, front bool) {
-	if sp.owed != nil && !front {
+// deferGrants records that a namespace still has grantable waiters. A namespace has at most one
+// such item pending. If front is true, the item goes to the head of the backlog.
+func (t *Table) deferGrants(ns *namespace, front bool) {
+	if ns.pendingGrants != nil && !front {
 		return
 	}
-	t.settled(sp)
-	it := &backlogItem{kind: owedGrants, namespace: sp.name}
-	sp.owed = it
+	t.clearPendingGrants(ns)
+	item := &backlogItem{kind: itemPendingGrants, namespace: ns.name}
+	ns.pendingGrants = item
 	if !front {
-		t.putOff(it)
+		t.enqueueBacklog(item)
 		return
 	}
-	t.g.frontSeq--
-	it.seq = t.g.frontSeq
-	t.backlog.pushFront(it)
-	t.es.add(it)
+	t.globals.frontSeq--
+	item.seq = t.globals.frontSeq
+	t.backlog.pushFront(item)
+	t.store.add(item)
 }
 
-// settled notes that nothing is owed in a namespace any more.
-func (t *Table) settled(sp *space) {
-	if it := sp.owed; it != nil {
-		t.es.touch(it.node())
-		it.done, sp.owed = true, nil
+// clearPendingGrants marks the namespace's deferred grants as done.
+func (t *Table) clearPendingGrants(ns *namespace) {
+	if item := ns.pendingGrants; item != nil {
+		t.store.touch(item.header())
+		item.done, ns.pendingGrants = true, nil
 	}
 }
 
-// workOff carries out ends from the backlog while the budget lasts, each followed by the grants it
-// allows.
-func (t *Table) workOff() {
+// drainBacklog processes the backlog until the batch's budget is spent. After each unit of work it
+// grants the waiters that became grantable.
+func (t *Table) drainBacklog() {
 	for len(t.backlog.all()) > 0 {
-		it := t.backlog.all()[0]
-		if t.isVoid(it) {
+		item := t.backlog.all()[0]
+		if t.isItemDone(item) {
 			t.backlog.pop()
-			t.es.drop(it)
+			t.store.drop(item)
 			continue
 		}
 		if t.budget <= 0 {
 			return
 		}
-		t.readAheadOfBacklog(it)
-		sp := t.carryOut(it)
-		if t.settle(sp) {
-			t.owe(sp, true)
+		t.prefetchBacklog(item)
+		ns := t.processItem(item)
+		if t.grantWaiters(ns) {
+			t.deferGrants(ns, true)
 		}
 	}
 }
 
-// isVoid tells whether there is nothing left to do for an item.
-func (t *Table) isVoid(it *backlogItem) bool {
+// isItemDone reports whether an item has no work left.
+func (t *Table) isItemDone(item *backlogItem) bool {
 	//exhaustive:enforce
-	switch it.kind {
-	case endSession:
-		return it.announced && it.s.waits.size == 0 && it.s.grants.size == 0
-	case endWait:
-		return it.r.gone
-	case endGrant:
-		return t.grant(it.grant) == nil
-	case endTombstone:
-		return it.h.gone
-	case owedGrants:
-		return it.done
+	switch item.kind {
+	case itemEndSession:
+		return item.announced && item.session.waits.Len == 0 && item.session.grants.Len == 0
+	case itemEndWait:
+		return item.request.dropped
+	case itemEndGrant:
+		return t.grant(item.grant) == nil
+	case itemEndTombstone:
+		return item.tombstone.dropped
+	case itemPendingGrants:
+		return item.done
 	}
 	panic("locktable: unknown backlog item kind")
 }
 
-// carryOut does one unit of work and tells in which namespace.
-func (t *Table) carryOut(it *backlogItem) *space {
+// processItem performs one unit of an item's work and returns the affected namespace.
+func (t *Table) processItem(item *backlogItem) *namespace {
 	//exhaustive:enforce
-	switch it.kind {
-	case endSession:
+	switch item.kind {
+	case itemEndSession:
 		t.budget--
-		s := it.s
+		s := item.session
 		switch {
-		case !it.announced:
-			t.es.touch(it.node())
-			it.announced = true
-			t.announceEnd(s)
-		case s.waits.size > 0:
-			t.conclude(s.waits.first)
+		case !item.announced:
+			t.store.touch(item.header())
+			item.announced = true
+			t.emitSessionEnded(s)
+		case s.waits.Len > 0:
+			t.finishAborted(s.waits.First)
 		default:
-			t.endGrant(t.es.grants.at(s.grants.first), s.ended, s.detail)
+			t.endGrant(t.store.grants.At(s.grants.First), s.ended, s.detail)
 		}
-		return s.space
-	case endWait:
+		return s.ns
+	case itemEndWait:
 		t.budget--
-		t.conclude(it.r)
-		return it.r.space
-	case endGrant:
+		t.finishAborted(item.request)
+		return item.request.ns
+	case itemEndGrant:
 		t.budget--
-		g := t.grant(it.grant)
-		sp := g.session().space
+		g := t.grant(item.grant)
+		ns := g.session().ns
 		t.endGrant(g, g.ending, g.detail)
-		return sp
-	case endTombstone:
+		return ns
+	case itemEndTombstone:
 		t.budget--
-		t.dropTombstone(it.h)
-		return it.h.space
-	case owedGrants:
-		sp := t.space(it.namespace)
-		t.settled(sp)
-		return sp
+		t.dropTombstone(item.tombstone)
+		return item.tombstone.ns
+	case itemPendingGrants:
+		ns := t.ensureNamespace(item.namespace)
+		t.clearPendingGrants(ns)
+		return ns
 	}
 	panic("locktable: unknown backlog item kind")
 }
 
-// hasBacklog tells whether an empty batch would have something to do now.
+// hasBacklog reports whether deferred work remains.
 func (t *Table) hasBacklog() bool { return len(t.backlog.all()) > 0 }

@@ -7,120 +7,120 @@ import (
 	"testing"
 )
 
-// least is memory like that of a lock table, in which an acquire and its release touch only what any table with these
-// promises must touch. It decides nothing, and what a table could put off or leave out is not here: texts of names,
-// owners, claims further up than the parent, order, hashes of the state, results.
-type least struct {
+// baseline is a minimal stand-in for a lock table. It performs only the memory accesses that any
+// implementation needs for an acquire and a release: the session, a deduplication entry, the lock
+// and its parent. It has no lock logic.
+type baseline struct {
 	seed     maphash.Seed
-	slots    []leastSlot // a power of two; a name is at the place its hash says or in the next free one
-	locks    []leastLock
-	free     []uint32 // places among the locks, the last used first
-	sessions []leastSession
+	slots    []baselineSlot // linear probing; the length is a power of two
+	locks    []baselineLock
+	free     []uint32 // stack of free indexes into locks
+	sessions []baselineSession
 }
 
-type leastSlot struct {
+type baselineSlot struct {
 	hash uint32
-	ref  uint32 // 0: free
+	ref  uint32 // 0 if the slot is free
 }
 
-// leastLock is a lock with its only grant. Without a parent it has none.
-type leastLock struct {
-	session uint32 // its holder: nobody else can release it
+// baselineLock is a lock together with its only grant. Parent locks have no grant.
+type baselineLock struct {
+	session uint32 // the holder
 	parent  uint32
-	below   uint32 // how many are held below: whoever wants this one must see them
+	below   uint32 // number of held children
 	slot    uint32
 	token   uint64
 }
 
-type leastSession struct {
-	deadline Millis        // it must live
-	answers  []leastAnswer // the latest, by request id: a repeated request gets what the first one got
+type baselineSession struct {
+	deadline Millis
+	results  []baselineResult // ring buffer indexed by request ID
 }
 
-type leastAnswer struct {
+type baselineResult struct {
 	request uint64
-	digest  uint64 // of the request: another one with its id is refused
+	digest  uint64
 	token   uint64
 }
 
-func newLeast(held, sessions int) *least {
+func newBaseline(held, sessions int) *baseline {
 	const parents = 1000
-	room := 1 // three quarters of it are taken at most
-	for 3*room < 4*(held+parents+batchCommands) {
-		room *= 2
+	capacity := 1 // keep the load factor at or below 75%
+	for 3*capacity < 4*(held+parents+batchCommands) {
+		capacity *= 2
 	}
-	l := &least{seed: maphash.MakeSeed(), slots: make([]leastSlot, room), locks: make([]leastLock, 1),
-		sessions: make([]leastSession, sessions)}
-	for i := range l.sessions {
-		l.sessions[i] = leastSession{day, make([]leastAnswer, 2*batchCommands)}
+	m := &baseline{seed: maphash.MakeSeed(), slots: make([]baselineSlot, capacity), locks: make([]baselineLock, 1),
+		sessions: make([]baselineSession, sessions)}
+	for i := range m.sessions {
+		m.sessions[i] = baselineSession{day, make([]baselineResult, 2*batchCommands)}
 	}
 	for i := range parents {
-		l.add(fmt.Sprintf("tenants/%d/rows", i), leastLock{})
+		m.add(fmt.Sprintf("tenants/%d/rows", i), baselineLock{})
 	}
 	for i := range held {
-		l.acquire(i%sessions, 0, fmt.Sprintf("tenants/%d/rows/%d", i%parents, i))
+		m.acquire(i%sessions, 0, fmt.Sprintf("tenants/%d/rows/%d", i%parents, i))
 	}
-	return l
+	return m
 }
 
-// find gives the place of a name, or the one where it would be.
-func (l *least) find(name string) (slot, hash uint32) {
-	sum := maphash.String(l.seed, name)
-	slot, hash = uint32(sum)&uint32(len(l.slots)-1), uint32(sum>>32)
-	for l.slots[slot].ref != 0 && l.slots[slot].hash != hash {
-		slot = (slot + 1) & uint32(len(l.slots)-1)
+// find returns the slot of a name, or the free slot where it belongs.
+func (m *baseline) find(name string) (slot, hash uint32) {
+	sum := maphash.String(m.seed, name)
+	slot, hash = uint32(sum)&uint32(len(m.slots)-1), uint32(sum>>32)
+	for m.slots[slot].ref != 0 && m.slots[slot].hash != hash {
+		slot = (slot + 1) & uint32(len(m.slots)-1)
 	}
 	return slot, hash
 }
 
-// add puts a name into the index, and gives it room. It gives 0 if the name is there.
-func (l *least) add(name string, lock leastLock) uint32 {
-	slot, hash := l.find(name)
-	if l.slots[slot].ref != 0 {
+// add inserts a lock and returns its index, or 0 if the name exists.
+func (m *baseline) add(name string, lock baselineLock) uint32 {
+	slot, hash := m.find(name)
+	if m.slots[slot].ref != 0 {
 		return 0
 	}
-	if len(l.free) == 0 {
-		l.free, l.locks = append(l.free, uint32(len(l.locks))), append(l.locks, leastLock{})
+	if len(m.free) == 0 {
+		m.free, m.locks = append(m.free, uint32(len(m.locks))), append(m.locks, baselineLock{})
 	}
-	ref := l.free[len(l.free)-1]
-	l.free = l.free[:len(l.free)-1]
+	ref := m.free[len(m.free)-1]
+	m.free = m.free[:len(m.free)-1]
 	lock.slot = slot
-	l.locks[ref], l.slots[slot] = lock, leastSlot{hash, ref}
+	m.locks[ref], m.slots[slot] = lock, baselineSlot{hash, ref}
 	return ref
 }
 
-func (l *least) acquire(session int, request uint64, name string) uint32 {
-	s := &l.sessions[session]
-	answer := &s.answers[request%uint64(len(s.answers))]
-	if s.deadline == 0 || request != 0 && answer.request == request {
+func (m *baseline) acquire(session int, request uint64, name string) uint32 {
+	s := &m.sessions[session]
+	entry := &s.results[request%uint64(len(s.results))]
+	if s.deadline == 0 || request != 0 && entry.request == request {
 		return 0
 	}
-	up, _ := l.find(name[:strings.LastIndexByte(name, '/')])
-	parent := l.slots[up].ref
-	l.locks[parent].below++
-	ref := l.add(name, leastLock{session: uint32(session), parent: parent, token: request})
-	*answer = leastAnswer{request, uint64(ref), request}
+	up, _ := m.find(name[:strings.LastIndexByte(name, '/')])
+	parent := m.slots[up].ref
+	m.locks[parent].below++
+	ref := m.add(name, baselineLock{session: uint32(session), parent: parent, token: request})
+	*entry = baselineResult{request, uint64(ref), request}
 	return ref
 }
 
-func (l *least) release(session int, request uint64, ref uint32) {
-	s := &l.sessions[session]
-	answer, lock := &s.answers[request%uint64(len(s.answers))], &l.locks[ref]
-	if s.deadline == 0 || answer.request == request || lock.session != uint32(session) {
+func (m *baseline) release(session int, request uint64, ref uint32) {
+	s := &m.sessions[session]
+	entry, lock := &s.results[request%uint64(len(s.results))], &m.locks[ref]
+	if s.deadline == 0 || entry.request == request || lock.session != uint32(session) {
 		return
 	}
-	l.locks[lock.parent].below--
-	l.slots[lock.slot] = leastSlot{}
-	*answer = leastAnswer{request, uint64(ref), lock.token}
-	l.free = append(l.free, ref)
+	m.locks[lock.parent].below--
+	m.slots[lock.slot] = baselineSlot{}
+	*entry = baselineResult{request, uint64(ref), lock.token}
+	m.free = append(m.free, ref)
 }
 
-// BenchmarkLeast is BenchmarkApplyUncontended for a table that only touches what it must: the same names and sessions, in
-// the same batches. What it needs more with more locks, any table does.
-func BenchmarkLeast(b *testing.B) {
+// BenchmarkBaseline runs the workload of BenchmarkApplyUncontended on the baseline. Its slowdown
+// with more locks estimates the unavoidable cost of cache misses.
+func BenchmarkBaseline(b *testing.B) {
 	for _, held := range []int{1000, 1_000_000} {
 		b.Run(fmt.Sprintf("held=%d", held), func(b *testing.B) {
-			l := newLeast(held, 10_000)
+			m := newBaseline(held, 10_000)
 			var names [batchSets][batchCommands]string
 			for i := range batchSets * batchCommands {
 				names[i/batchCommands][i%batchCommands] = freeName(i)
@@ -131,13 +131,13 @@ func BenchmarkLeast(b *testing.B) {
 				session := round % 1000
 				for i, name := range &names[round%batchSets] {
 					request++
-					if refs[i] = l.acquire(session, request, name); refs[i] == 0 {
-						b.Fatalf("%s is taken", name)
+					if refs[i] = m.acquire(session, request, name); refs[i] == 0 {
+						b.Fatalf("%s is already held", name)
 					}
 				}
 				for _, ref := range refs {
 					request++
-					l.release(session, request, ref)
+					m.release(session, request, ref)
 				}
 				round++
 			}
@@ -145,11 +145,11 @@ func BenchmarkLeast(b *testing.B) {
 				pair()
 			}
 			b.ResetTimer()
-			used := cpu()
+			used := cpuTime()
 			for n := 0; n < b.N; n += 2 * batchCommands {
 				pair()
 			}
-			b.ReportMetric(float64((cpu()-used).Nanoseconds())/float64(b.N), "cpu-ns/op")
+			b.ReportMetric(float64((cpuTime()-used).Nanoseconds())/float64(b.N), "cpu-ns/op")
 		})
 	}
 }

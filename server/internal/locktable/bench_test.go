@@ -12,22 +12,21 @@ import (
 
 const (
 	batchCommands = 128
-	batchSets     = 64 // of names, so that they are not all in the cache
+	batchSets     = 64 // distinct sets of names, so that they do not all stay cached
 )
 
-// pairs acquires and releases free locks, a batch of the one and a batch of the other. An operation
-// of the benchmark is one of the commands.
-func (w *world) pairs(b *testing.B, name func(i int) []Claim) {
-	work := w.worker(b, name)
+// benchPairs alternates batches of uncontended acquires and releases. One operation is one command.
+func (f *fixture) benchPairs(b *testing.B, name func(i int) []Claim) {
+	work := f.worker(b, name)
 	b.ReportAllocs()
 	b.ResetTimer()
 	b.ReportMetric(work(b.N), "cpu-ns/op")
 }
 
-// worker applies so many commands, and tells the nanoseconds of a processor for each.
+// worker applies about the given number of commands and returns the CPU nanoseconds per command.
 type worker func(commands int) float64
 
-func (w *world) worker(b *testing.B, name func(i int) []Claim) worker {
+func (f *fixture) worker(b *testing.B, name func(i int) []Claim) worker {
 	var sets [batchSets][batchCommands][]Claim
 	runtime.GC()
 	for i := range batchSets * batchCommands {
@@ -37,61 +36,60 @@ func (w *world) worker(b *testing.B, name func(i int) []Claim) worker {
 	commands := make([]Command, batchCommands)
 	round := 0
 	pair := func() {
-		session := SessionID(round%w.busy + 1)
+		session := SessionID(round%f.activeSessions + 1)
 		for i := range commands {
-			acquires[i] = Acquire{Caller: w.caller(session, batchCommands), Claims: sets[round%batchSets][i]}
+			acquires[i] = Acquire{Caller: f.caller(session, batchCommands), Claims: sets[round%batchSets][i]}
 			commands[i] = &acquires[i]
 		}
-		results := w.apply(commands).Results
+		results := f.apply(commands).Results
 		for i := range commands {
 			if results[i].Outcome != Granted || results[i].Grant.Depth != 1 {
-				b.Fatalf("an acquire came to %v", results[i])
+				b.Fatalf("acquire returned %v", results[i])
 			}
-			releases[i] = Release{Caller: w.caller(session, batchCommands), Grant: results[i].Grant.ID}
+			releases[i] = Release{Caller: f.caller(session, batchCommands), Grant: results[i].Grant.ID}
 			commands[i] = &releases[i]
 		}
-		for _, r := range w.apply(commands).Results {
+		for _, r := range f.apply(commands).Results {
 			if r.Outcome != Done {
-				b.Fatalf("a release came to %v", r)
+				b.Fatalf("release returned %v", r)
 			}
 		}
 		round++
 	}
-	for range w.busy { // each session keeps the answers of its last batch from now on
+	for range f.activeSessions { // warm up the deduplication caches
 		pair()
 	}
 	return func(commands int) float64 {
-		used, n := cpu(), 0
+		used, n := cpuTime(), 0
 		for ; n < commands; n += 2 * batchCommands {
 			pair()
 		}
-		return float64((cpu() - used).Nanoseconds()) / float64(n)
+		return float64((cpuTime() - used).Nanoseconds()) / float64(n)
 	}
 }
 
-// BenchmarkApplyUncontended is the acquire or release of a free lock beside others that are held.
+// BenchmarkApplyUncontended measures uncontended acquires and releases at several table sizes.
 func BenchmarkApplyUncontended(b *testing.B) {
 	for _, held := range []int{1000, 100_000, 1_000_000} {
-		filled := sync.OnceValue(func() *world { return holding(10_000, held) })
-		b.Run(fmt.Sprintf("held=%d", held), func(b *testing.B) { filled().pairs(b, besideHeld) })
+		filled := sync.OnceValue(func() *fixture { return newFixtureWithLocks(10_000, held) })
+		b.Run(fmt.Sprintf("held=%d", held), func(b *testing.B) { filled().benchPairs(b, freeClaims) })
 	}
 }
 
-func besideHeld(i int) []Claim { return []Claim{{freeName(i), X}} }
+func freeClaims(i int) []Claim { return []Claim{{freeName(i), X}} }
 
-// freeName is one beside those that are held.
+// freeName returns an unused name among those of newFixtureWithLocks.
 func freeName(i int) string { return fmt.Sprintf("tenants/%d/rows/free-%d", i*7919%1000, i) }
 
-// BenchmarkApplyCluster is the acquire or release of free locks as a cluster sees it: 50 sessions with
-// 128 workers each, every one with a name of its own, whose commands come mixed and are acknowledged
-// a round later. Each acquire has an owner of its own, as with an SDK. Several tables take turns, since
-// a node shares its caches with others.
+// BenchmarkApplyCluster imitates uncontended SDK traffic: 50 sessions with 128 workers each, mixed
+// batches, delayed acknowledgements and a new owner per acquire.
 func BenchmarkApplyCluster(b *testing.B) {
-	amongOthers(b, 8, func() func(*testing.B) { return newCrew(b, 50, 128).batch })
+	benchInterleaved(b, 8, func() func(*testing.B) { return newClientLoad(b, 50, 128).batch })
 }
 
-// amongOthers has so many tables take turns, with a batch of operations each.
-func amongOthers(b *testing.B, tables int, table func() (batch func(*testing.B))) {
+// benchInterleaved applies batches to several tables in rotation. This imitates a real node, where
+// other work evicts the table from the CPU cache between batches.
+func benchInterleaved(b *testing.B, tables int, table func() (batch func(*testing.B))) {
 	var all []func(*testing.B)
 	for range tables {
 		all = append(all, table())
@@ -99,36 +97,36 @@ func amongOthers(b *testing.B, tables int, table func() (batch func(*testing.B))
 	runtime.GC()
 	b.ReportAllocs()
 	b.ResetTimer()
-	used := cpu()
+	used := cpuTime()
 	for n := 0; n < b.N; n += batchCommands {
 		all[n/batchCommands%tables](b)
 	}
-	b.ReportMetric(float64((cpu()-used).Nanoseconds())/float64(b.N), "cpu-ns/op")
+	b.ReportMetric(float64((cpuTime()-used).Nanoseconds())/float64(b.N), "cpu-ns/op")
 }
 
-// crew is workers that acquire and release, each a name of its own.
-type crew struct {
-	*world
+// clientLoad is a set of workers that each acquire and release their own lock.
+type clientLoad struct {
+	*fixture
 	names []string
 	held  []GrantID // by worker
-	next  int       // of the workers in turn
+	next  int       // position in the rotation of workers
 	step  int
 }
 
-func newCrew(b *testing.B, sessions, each int) *crew {
-	c := &crew{world: opened(sessions), held: make([]GrantID, sessions*each), step: 2}
+func newClientLoad(b *testing.B, sessions, each int) *clientLoad {
+	c := &clientLoad{fixture: newFixture(sessions), held: make([]GrantID, sessions*each), step: 2}
 	for i := range c.held {
 		c.names = append(c.names, fmt.Sprintf("bench-2q7ahs4k/%d-%d", i%sessions, i/sessions))
 	}
-	for range len(c.held) / batchCommands / c.step { // half of them hold their locks
+	for range len(c.held) / batchCommands / c.step { // start with half of the locks held
 		c.batch(b)
 	}
 	c.next, c.step = 0, 1
 	return c
 }
 
-// batch applies the commands of the next workers, of which a few come from the same session.
-func (c *crew) batch(b *testing.B) {
+// batch applies one command for each of the next workers, in runs of four per session.
+func (c *clientLoad) batch(b *testing.B) {
 	const run = 4
 	sessions := len(c.requests) - 1
 	acquires, releases := make([]Acquire, batchCommands), make([]Release, batchCommands)
@@ -156,7 +154,7 @@ func (c *crew) batch(b *testing.B) {
 			want = Done
 		}
 		if r.Outcome != want {
-			b.Fatalf("a command of worker %d came to %v", workers[i], r)
+			b.Fatalf("worker %d: unexpected result %v", workers[i], r)
 		}
 		if c.held[workers[i]] = r.Grant.ID; want == Done {
 			c.held[workers[i]] = 0
@@ -164,27 +162,27 @@ func (c *crew) batch(b *testing.B) {
 	}
 }
 
-// queue makes sessions wait for names that the last of them holds.
-func (w *world) queue(waiters int, name func(i int) string) {
+// queue makes the last session hold the given names and queues one other session on each.
+func (f *fixture) queue(waiters int, name func(i int) string) {
 	var commands []Command
 	for i := range waiters {
 		commands = append(commands, &Acquire{
-			Caller: w.caller(SessionID(len(w.requests)-1), 0), Claims: []Claim{{name(i), X}},
+			Caller: f.caller(SessionID(len(f.requests)-1), 0), Claims: []Claim{{name(i), X}},
 		})
 	}
 	for i := range waiters {
 		commands = append(commands, &Acquire{
-			Caller: w.caller(SessionID(len(w.requests)-2-i), 0), Claims: []Claim{{name(i), X}}, WaitLimit: day,
+			Caller: f.caller(SessionID(len(f.requests)-2-i), 0), Claims: []Claim{{name(i), X}}, WaitLimit: day,
 		})
 	}
 	for len(commands) > 0 {
 		n := min(len(commands), 1000)
-		w.apply(commands[:n])
+		f.apply(commands[:n])
 		commands = commands[n:]
 	}
 }
 
-// samples are times of single calls of Apply.
+// samples is a list of latencies.
 type samples []time.Duration
 
 func (s samples) report(b *testing.B) {
@@ -197,20 +195,19 @@ func (s samples) report(b *testing.B) {
 	b.ReportMetric(us(1), "max-us")
 }
 
-// BenchmarkMemory shows what a held lock of one named and three implied claims costs, with all that
-// belongs to it: its name, its answer while that is not acknowledged, and, with owners, an owner of
-// its own.
+// BenchmarkMemory measures the live heap per held lock with one named and three implied claims. The
+// variants add an unacknowledged deduplication entry and a separate owner per lock.
 func BenchmarkMemory(b *testing.B) {
 	const held = 1_000_000
 	for _, shape := range []struct {
-		name            string
-		answers, owners bool
-	}{{"plain", false, false}, {"answers", true, false}, {"answers+owners", true, true}} {
+		name          string
+		dedup, owners bool
+	}{{"plain", false, false}, {"dedup", true, false}, {"dedup+owners", true, true}} {
 		b.Run(shape.name, func(b *testing.B) {
 			for range b.N {
 				runtime.GC()
-				before := heap()
-				w := opened(10_000)
+				before := heapBytes()
+				f := newFixture(10_000)
 				var commands []Command
 				for at := 0; at < held; {
 					commands = commands[:0]
@@ -219,59 +216,59 @@ func BenchmarkMemory(b *testing.B) {
 							Caller: Caller{Session: SessionID(at%10_000 + 1)},
 							Claims: []Claim{{fmt.Sprintf("tenants/%d/rows/%d", at%1000, at), X}},
 						}
-						if shape.answers {
-							a.Caller = w.caller(a.Session, 1000)
+						if shape.dedup {
+							a.Caller = f.caller(a.Session, 1000)
 						}
 						if shape.owners {
 							a.Owner = fmt.Sprint(at)
 						}
 						commands = append(commands, a)
 					}
-					w.apply(commands)
+					f.apply(commands)
 				}
 				commands = nil
 				start := time.Now()
 				runtime.GC()
 				b.ReportMetric(float64(time.Since(start).Microseconds())/1000, "gc-ms")
-				used := float64(heap() - before)
+				used := float64(heapBytes() - before)
 				b.ReportMetric(used/held, "B/lock")
 				b.ReportMetric(used/(4*held), "B/claim")
-				runtime.KeepAlive(w)
+				runtime.KeepAlive(f)
 			}
 		})
 	}
 }
 
-// BenchmarkApplyQueues is the hand-off as a cluster sees it: 10,000 workers of 50 sessions take turns at 1,000 locks,
-// each acquire with an owner of its own.
+// BenchmarkApplyQueues imitates contended SDK traffic: 10,000 workers in 50 sessions compete for
+// 1,000 locks.
 func BenchmarkApplyQueues(b *testing.B) {
-	amongOthers(b, 4, func() func(*testing.B) { return newQueues(50, 1000, 10).handOff })
+	benchInterleaved(b, 4, func() func(*testing.B) { return newQueueLoad(50, 1000, 10).handOff })
 }
 
-// queues is workers that release a lock when they have got it, and queue for it again.
-type queues struct {
-	*world
-	holders []Event // their grants, the oldest first
+// queueLoad is a set of workers that repeatedly release a lock and queue for it again.
+type queueLoad struct {
+	*fixture
+	holders []Event // grant events of the current holders, oldest first
 }
 
-func newQueues(sessions, locks, each int) *queues {
-	q := &queues{world: opened(sessions)}
-	for turn := range each {
+func newQueueLoad(sessions, locks, each int) *queueLoad {
+	q := &queueLoad{fixture: newFixture(sessions)}
+	for round := range each {
 		var commands []Command
 		for i := range locks {
-			commands = append(commands, q.ask(SessionID((i+turn*7)%sessions+1), fmt.Sprintf("bench-2q7ahs4k/hot-%d", i)))
+			commands = append(commands, q.newAcquire(SessionID((i+round*7)%sessions+1), fmt.Sprintf("bench-2q7ahs4k/hot-%d", i)))
 		}
-		q.note(q.apply(commands))
+		q.collectGrants(q.apply(commands))
 	}
 	return q
 }
 
-func (q *queues) ask(s SessionID, name string) *Acquire {
+func (q *queueLoad) newAcquire(s SessionID, name string) *Acquire {
 	caller := q.caller(s, 400)
 	return &Acquire{Caller: caller, Owner: strconv.FormatUint(caller.Request, 36), Claims: []Claim{{name, X}}, WaitLimit: day}
 }
 
-func (q *queues) note(effects Effects) {
+func (q *queueLoad) collectGrants(effects Effects) {
 	for _, e := range effects.Events {
 		if e.Kind == EventGranted || e.Outcome == Granted {
 			q.holders = append(q.holders, e)
@@ -279,16 +276,16 @@ func (q *queues) note(effects Effects) {
 	}
 }
 
-// handOff applies the releases of as many holders as a batch has, and their next acquires.
-func (q *queues) handOff(b *testing.B) {
-	going, held := q.holders[:batchCommands], len(q.holders)
-	slices.SortFunc(going, func(a, b Event) int { return int(a.Session) - int(b.Session) })
+// handOff makes the oldest holders release their locks and queue again, in one batch.
+func (q *queueLoad) handOff(b *testing.B) {
+	releasing, held := q.holders[:batchCommands], len(q.holders)
+	slices.SortFunc(releasing, func(a, b Event) int { return int(a.Session) - int(b.Session) })
 	commands := make([]Command, 0, 2*batchCommands)
-	for _, e := range going {
-		commands = append(commands, &Release{Caller: q.caller(e.Session, 400), Grant: e.Grant.ID}, q.ask(e.Session, e.Claims[0].Name))
+	for _, e := range releasing {
+		commands = append(commands, &Release{Caller: q.caller(e.Session, 400), Grant: e.Grant.ID}, q.newAcquire(e.Session, e.Claims[0].Name))
 	}
 	q.holders = q.holders[batchCommands:]
-	if q.note(q.apply(commands)); len(q.holders) != held {
+	if q.collectGrants(q.apply(commands)); len(q.holders) != held {
 		b.Fatalf("%d of %d locks are held", len(q.holders), held)
 	}
 }

@@ -9,19 +9,20 @@ import (
 	"time"
 )
 
-// BenchmarkApplyTransactions is owners who each take three rows of a table in turn, to read or to write, and give them back; some take the
-// whole table instead. The victim of a deadlock gives back what it has, and begins again. An operation is 15,000 Applies
-// of one command each; the state hash after them is the same for every build that resolves deadlocks as promised.
+// BenchmarkApplyTransactions runs transactions that lock three random rows one at a time, or
+// sometimes the whole table. A deadlock victim releases its locks and starts a new transaction. One
+// operation is 15,000 single-command batches. The reported hash shows whether an optimization
+// changed any outcome.
 func BenchmarkApplyTransactions(b *testing.B) {
 	for _, shape := range []transactionShape{
 		{name: "1000/rows", owners: 1000, rows: 300},
-		{name: "1000/table", owners: 1000, rows: 3000, whole: 0.01},
-		{name: "1000/at-once", owners: 1000, rows: 100, atOnce: 0.5},
+		{name: "1000/table", owners: 1000, rows: 3000, tableShare: 0.01},
+		{name: "1000/combined", owners: 1000, rows: 100, combined: 0.5},
 		{name: "10000/priorities", owners: 10_000, rows: 1000, priorities: 3},
-		{name: "10000/table-seldom", owners: 10_000, rows: 30_000, whole: 0.001},
-		{name: "10000/table-often", owners: 10_000, rows: 30_000, whole: 0.05},
-		{name: "10000/table-small", owners: 10_000, rows: 1000, whole: 0.01},
-		{name: "10000/table-read", owners: 10_000, rows: 30_000, whole: 0.02, onlyRead: true},
+		{name: "10000/table-rare", owners: 10_000, rows: 30_000, tableShare: 0.001},
+		{name: "10000/table-often", owners: 10_000, rows: 30_000, tableShare: 0.05},
+		{name: "10000/table-small", owners: 10_000, rows: 1000, tableShare: 0.01},
+		{name: "10000/table-read", owners: 10_000, rows: 30_000, tableShare: 0.02, readOnly: true},
 	} {
 		b.Run(shape.name, func(b *testing.B) {
 			var times samples
@@ -41,19 +42,19 @@ func BenchmarkApplyTransactions(b *testing.B) {
 type transactionShape struct {
 	name         string
 	owners, rows int
-	whole        float64 // share of the transactions that take the table
-	onlyRead     bool    // none of them writes it
-	atOnce       float64 // share of the others that ask for their rows in one request
-	priorities   int32   // that there are above 0
+	tableShare   float64 // fraction of transactions that lock the whole table
+	readOnly     bool    // table locks are always shared
+	combined     float64 // probability of requesting all rows in one acquire
+	priorities   int32   // highest priority
 }
 
-// transactions are owners at work; each has its number for a key.
+// transactions is the running workload. Each transaction's index is its owner key.
 type transactions struct {
-	*world
+	*fixture
 	transactionShape
-	random    *rand.Rand
+	rng       *rand.Rand
 	all       []transaction
-	running   fifo[int] // those that do not wait, in turn
+	running   fifo[int] // transactions that are not blocked
 	deadlocks int
 }
 
@@ -65,30 +66,30 @@ type transaction struct {
 const transactionSessions = 100
 
 func newTransactions(shape transactionShape) *transactions {
-	ts := &transactions{world: opened(transactionSessions), transactionShape: shape,
-		random: rand.New(rand.NewPCG(1, 2)), all: make([]transaction, shape.owners)}
+	ts := &transactions{fixture: newFixture(transactionSessions), transactionShape: shape,
+		rng: rand.New(rand.NewPCG(1, 2)), all: make([]transaction, shape.owners)}
 	for i := range ts.all {
 		ts.running.push(i)
 	}
 	return ts
 }
 
-// plan gives the claims of a new transaction.
+// plan returns the claims of a new transaction.
 func (ts *transactions) plan() (claims []Claim) {
-	mode := func() Mode { return []Mode{S, X}[ts.random.IntN(2)] }
-	if ts.random.Float64() < ts.whole {
-		if ts.onlyRead {
+	mode := func() Mode { return []Mode{S, X}[ts.rng.IntN(2)] }
+	if ts.rng.Float64() < ts.tableShare {
+		if ts.readOnly {
 			return []Claim{{"table", S}}
 		}
 		return []Claim{{"table", mode()}}
 	}
 	for range 3 {
-		claims = append(claims, Claim{fmt.Sprint("table/", ts.random.IntN(ts.rows)), mode()})
+		claims = append(claims, Claim{fmt.Sprint("table/", ts.rng.IntN(ts.rows)), mode()})
 	}
 	return claims
 }
 
-// next gives the next command of an owner.
+// next returns a transaction's next command.
 func (ts *transactions) next(number int) Command {
 	t, session := &ts.all[number], SessionID(number%transactionSessions+1)
 	if len(t.wanted) == 0 && len(t.held) > 0 {
@@ -100,16 +101,16 @@ func (ts *transactions) next(number int) Command {
 	if len(t.wanted) == 0 {
 		t.wanted = ts.plan()
 	}
-	acquire := ts.wantsIn(t.wanted[0].Mode, session, strconv.Itoa(number), t.wanted[0].Name)
-	acquire.Priority = ts.random.Int32N(ts.priorities + 1)
-	if t.wanted = t.wanted[1:]; len(t.held) == 0 && ts.atOnce > 0 && ts.random.Float64() < ts.atOnce {
+	acquire := ts.acquireIn(t.wanted[0].Mode, session, strconv.Itoa(number), t.wanted[0].Name)
+	acquire.Priority = ts.rng.Int32N(ts.priorities + 1)
+	if t.wanted = t.wanted[1:]; len(t.held) == 0 && ts.combined > 0 && ts.rng.Float64() < ts.combined {
 		all := sortClaims(append(acquire.Claims, t.wanted...))
 		acquire.Claims, t.wanted = slices.CompactFunc(all, func(c, d Claim) bool { return c.Name == d.Name }), nil
 	}
 	return acquire
 }
 
-// step applies the command of the owner whose turn it is, and tells how long that took.
+// step runs one command of the next runnable transaction and returns the latency of Apply.
 func (ts *transactions) step() time.Duration {
 	commands := []Command{ts.next(ts.running.pop())}
 	start := time.Now()
@@ -117,7 +118,7 @@ func (ts *transactions) step() time.Duration {
 	took := time.Since(start)
 	for {
 		for i := range effects.Events {
-			ts.note(&effects.Events[i])
+			ts.handleEvent(&effects.Events[i])
 		}
 		if !effects.Backlog {
 			return took
@@ -126,7 +127,7 @@ func (ts *transactions) step() time.Duration {
 	}
 }
 
-func (ts *transactions) note(e *Event) {
+func (ts *transactions) handleEvent(e *Event) {
 	if e.Kind == EventDeadlock {
 		ts.deadlocks++
 	}

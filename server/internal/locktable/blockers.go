@@ -2,134 +2,137 @@ package locktable
 
 import "iter"
 
-// blockersShown is how many blockers an answer names (HF-4.2).
-const blockersShown = 16
+// maxBlockers is the maximum length of Result.Blockers (HF-4.2).
+const maxBlockers = 16
 
-// inTheWay gives a request's position and those in its way (HF-4.2): holders by name and grant,
-// tombstones likewise, waiters by name and place.
-func (r *request) inTheWay() (position int, shown []Blocker, total int) {
-	shown = make([]Blocker, 0, min(r.blockersMost(), blockersShown))
-	for i := range r.places {
-		p := &r.places[i]
-		l := p.lock
-		left := p.blockingHolds()
-		total += int(left)
-		for h := range p.blockers(left) {
-			if len(shown) == blockersShown { // the rest need not be walked
+// blockers returns a request's queue position, its first maxBlockers blockers, and their total
+// number (HF-4.2). Holders come first, then tombstones, then waiters. Each group is sorted by lock
+// name, then by grant ID or queue order.
+func (r *request) blockers() (position int, blockers []Blocker, total int) {
+	blockers = make([]Blocker, 0, min(r.blockerUpperBound(), maxBlockers))
+	for i := range r.entries {
+		qe := &r.entries[i]
+		l := qe.lock
+		remaining := qe.blockingHolds()
+		total += int(remaining)
+		for h := range qe.eachBlockingHold(remaining) {
+			if len(blockers) == maxBlockers {
 				break
 			}
-			g := l.space.t.grantOf(h)
-			shown = append(shown, Blocker{
+			g := l.ns.t.grantOf(h)
+			blockers = append(blockers, Blocker{
 				Kind: Holder, Name: l.name, Mode: h.mode, Session: g.session().id,
 				Owner: g.owner.key, Grant: g.id,
 			})
 		}
 	}
-	for i := range r.places {
-		p := &r.places[i]
-		if p.satisfied {
+	for i := range r.entries {
+		qe := &r.entries[i]
+		if qe.satisfied {
 			continue
 		}
-		tombstones := p.lock.tombstonesAgainst(p.mode)
-		shown = append(shown, tombstones[:min(len(tombstones), blockersShown-len(shown))]...)
-		total += int(p.lock.shut.against(p.mode))
+		tombstones := qe.lock.tombstoneBlockers(qe.mode)
+		blockers = append(blockers, tombstones[:min(len(tombstones), maxBlockers-len(blockers))]...)
+		total += int(qe.lock.delayed.conflicting(qe.mode))
 	}
-	most := 0
-	for i := range r.places {
-		p := &r.places[i]
+	maxAhead := 0
+	for i := range r.entries {
+		qe := &r.entries[i]
 		ahead := 0
-		if p.satisfied {
+		if qe.satisfied {
 			continue
 		}
-		for q := range p.conflictsAhead() {
-			if p.next == nil && len(shown) == blockersShown { // the rest need not be walked
-				rest := p.aheadOfLast() - ahead
+		for other := range qe.conflictsAhead() {
+			if qe.next == nil && len(blockers) == maxBlockers { // count the rest without scanning
+				rest := qe.conflictsAheadOfTail() - ahead
 				ahead, total = ahead+rest, total+rest
 				break
 			}
 			ahead, total = ahead+1, total+1
-			if len(shown) < blockersShown {
-				shown = append(shown, q.blocker())
+			if len(blockers) < maxBlockers {
+				blockers = append(blockers, other.blocker())
 			}
 		}
-		most = max(most, ahead)
+		maxAhead = max(maxAhead, ahead)
 	}
-	return 1 + most, shown, total
+	return 1 + maxAhead, blockers, total
 }
 
-// blockersMost counts those in the way of a request, and those behind it that would be if they were not.
-func (r *request) blockersMost() int {
-	most := int32(0)
-	for i := range r.places {
-		if p := &r.places[i]; !p.satisfied {
-			most += p.lock.heldAgainst(p.mode) + p.lock.shut.against(p.mode) + p.lock.waiting.against(p.mode)
+// blockerUpperBound estimates the number of blockers from the per-mode counts, for sizing a slice.
+func (r *request) blockerUpperBound() int {
+	n := int32(0)
+	for i := range r.entries {
+		if qe := &r.entries[i]; !qe.satisfied {
+			n += qe.lock.conflictingHolds(qe.mode) + qe.lock.delayed.conflicting(qe.mode) + qe.lock.waiting.conflicting(qe.mode)
 		}
 	}
-	return int(most)
+	return int(n)
 }
 
-// blockers yields the holds that the place waits for, by grant ID; left is their number. It scans from both ends,
-// because a few recent writers often follow thousands of readers.
-func (p *place) blockers(left int32) iter.Seq[*hold] {
+// eachBlockingHold yields the holds that block the entry, in grant ID order. remaining must be
+// qe.blockingHolds(). It scans from both ends, because a few recent writers often follow thousands
+// of readers.
+func (qe *queueEntry) eachBlockingHold(remaining int32) iter.Seq[*hold] {
 	return func(yield func(*hold) bool) {
-		l, t := p.lock, p.lock.space.t
-		against := func(h *hold) bool { return !compatible[p.mode][h.mode] && !p.request.ignores(t.grantOf(h)) }
-		front, back := l.firstHold(), l.holds.last
-		behind, earliest := int32(0), back // of those that were found from the back
-		for left > 0 {
-			if back != 0 && behind == left {
+		l, t := qe.lock, qe.lock.ns.t
+		blocks := func(h *hold) bool { return !compatible[qe.mode][h.mode] && !qe.request.ignores(t.grantOf(h)) }
+		front, back := l.firstHold(), l.holds.Last
+		behind, earliest := int32(0), back // count and first of the matches found from the back
+		for remaining > 0 {
+			if back != 0 && behind == remaining {
 				front, back = earliest, 0
 			}
-			h := t.holds.at(front)
-			if front = h.links.next; against(h) {
-				if left--; !yield(h) {
+			h := t.holds.At(front)
+			if front = h.links.Next; blocks(h) {
+				if remaining--; !yield(h) {
 					return
 				}
 			}
-			if back != 0 && behind < left {
-				if h = t.holds.at(back); against(h) {
+			if back != 0 && behind < remaining {
+				if h = t.holds.At(back); blocks(h) {
 					behind, earliest = behind+1, back
 				}
-				back = h.links.prev
+				back = h.links.Prev
 			}
 		}
 	}
 }
 
-// aheadOfLast counts the waiters that conflict with the last one of a queue.
-func (p *place) aheadOfLast() int {
-	n := int(p.lock.waiting.against(p.mode))
-	if !compatible[p.mode][p.mode] {
-		n-- // itself
+// conflictsAheadOfTail counts the waiters that conflict with qe, which must be last in its queue.
+func (qe *queueEntry) conflictsAheadOfTail() int {
+	n := int(qe.lock.waiting.conflicting(qe.mode))
+	if !compatible[qe.mode][qe.mode] {
+		n-- // exclude qe itself
 	}
-	for _, r := range p.request.owner.requests {
-		if q := r.placeAt(p.lock); q != nil && q != p && !q.satisfied && !compatible[p.mode][q.mode] {
+	for _, r := range qe.request.owner.requests {
+		if other := r.entryAt(qe.lock); other != nil && other != qe && !other.satisfied && !compatible[qe.mode][other.mode] {
 			n--
 		}
 	}
 	return n
 }
 
-func (p *place) blocker() Blocker {
-	r := p.request
+func (qe *queueEntry) blocker() Blocker {
+	r := qe.request
 	return Blocker{
-		Kind: WaiterAhead, Name: p.lock.name, Mode: p.mode, Session: r.session.id, Owner: r.ownerKey,
+		Kind: WaiterAhead, Name: qe.lock.name, Mode: qe.mode, Session: r.session.id, Owner: r.ownerKey,
 		Request: r.id, Arrival: r.arrival,
 	}
 }
 
-// tombstonesAgainst lists the first tombstones that are not compatible with mode, by the grant that left them.
-func (l *lock) tombstonesAgainst(mode Mode) []Blocker {
-	if l.shut.against(mode) == 0 {
+// tombstoneBlockers returns up to maxBlockers tombstones that conflict with mode, in grant ID
+// order.
+func (l *lock) tombstoneBlockers(mode Mode) []Blocker {
+	if l.delayed.conflicting(mode) == 0 {
 		return nil
 	}
 	var all []Blocker
-	for h := range l.eachTombstone() {
-		if len(all) == blockersShown {
+	for ts := range l.eachTombstone() {
+		if len(all) == maxBlockers {
 			break
 		}
-		if at, _ := search(h.claims, l.name); !compatible[mode][h.claims[at].Mode] {
-			all = append(all, Blocker{Kind: Tombstone, Name: l.name, Mode: h.claims[at].Mode, Grant: h.grant})
+		if at, _ := findClaim(ts.claims, l.name); !compatible[mode][ts.claims[at].Mode] {
+			all = append(all, Blocker{Kind: Tombstone, Name: l.name, Mode: ts.claims[at].Mode, Grant: ts.grant})
 		}
 	}
 	return all

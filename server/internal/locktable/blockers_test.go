@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// HF-4.2: position and total count all that stand in the way, in queues longer than what is listed
-// and walked, and with owners that wait more than once.
-func TestLongQueuesAreCountedWhole(t *testing.T) {
+// HF-4.2: the position and total are exact even when the queue is longer than the blocker list and
+// owners have several waits.
+func TestBlockerCountsInLongQueues(t *testing.T) {
 	table := New()
 	commands := []Command{&Bootstrap{ClusterID: "c"}, &OpenSession{Namespace: DefaultNamespace, TTL: day}}
 	for i := range 60 {
@@ -25,32 +25,32 @@ func TestLongQueuesAreCountedWhole(t *testing.T) {
 			continue
 		}
 		queued++
-		position, total := table.sessions[1].waiting[uint64(at-1)].countAll()
-		if result.Position != position || result.BlockersTotal != total || len(result.Blockers) != min(total, blockersShown) {
-			t.Errorf("request %d has position %d, %d of %d blockers; there are %d, the position is %d",
+		position, total := table.sessions[1].waitsByID[uint64(at-1)].countBlockersNaively()
+		if result.Position != position || result.BlockersTotal != total || len(result.Blockers) != min(total, maxBlockers) {
+			t.Errorf("request %d: got position %d and %d of %d blockers, want %d blockers and position %d",
 				at-1, result.Position, len(result.Blockers), result.BlockersTotal, total, position)
 		}
 	}
-	if queued < 2*blockersShown {
-		t.Fatalf("only %d requests wait", queued)
+	if queued < 2*maxBlockers {
+		t.Fatalf("only %d requests were queued", queued)
 	}
 }
 
-// countAll counts one by one what inTheWay counts.
-func (r *request) countAll() (position, total int) {
-	for i := range r.places {
-		p := &r.places[i]
-		if p.satisfied {
+// countBlockersNaively is a reference implementation of the counts in request.blockers.
+func (r *request) countBlockersNaively() (position, total int) {
+	for i := range r.entries {
+		qe := &r.entries[i]
+		if qe.satisfied {
 			continue
 		}
-		for h := range p.lock.eachHold() {
-			if p.lock.space.t.ownerOf(h) != r.owner && !compatible[p.mode][h.mode] {
+		for h := range qe.lock.eachHold() {
+			if qe.lock.ns.t.ownerOf(h) != r.owner && !compatible[qe.mode][h.mode] {
 				total++
 			}
 		}
 		ahead := 0
-		for q := p.lock.first; q != p; q = q.next {
-			if q.conflicts(p) {
+		for q := qe.lock.first; q != qe; q = q.next {
+			if q.conflicts(qe) {
 				ahead++
 			}
 		}
@@ -60,8 +60,8 @@ func (r *request) countAll() (position, total int) {
 	return position + 1, total
 }
 
-// HF-10.5 A replica that answers nobody leaves out who is in the way of a waiter, and nothing else.
-func TestUnheardBatchDoesTheSame(t *testing.T) {
+// HF-10.5: a follower that skips blockers has the same state and events as the leader.
+func TestSkipBlockersOnlyOmitsBlockers(t *testing.T) {
 	commands := []Command{&Bootstrap{ClusterID: "c"}, &OpenSession{Namespace: DefaultNamespace, TTL: day}}
 	for _, request := range []uint64{1, 2, 3, 3} { // the last is a retry
 		commands = append(commands, &Acquire{
@@ -72,13 +72,13 @@ func TestUnheardBatchDoesTheSame(t *testing.T) {
 	want := leader.Apply(Batch{Index: 1, Version: 1, Commands: commands})
 	got := follower.Apply(Batch{Index: 1, Version: 1, Commands: commands, SkipBlockers: true})
 	if last := want.Results[len(commands)-1]; last.Position != 2 || len(last.Blockers) != 2 {
-		t.Errorf("who is heard is told %+v", last)
+		t.Errorf("leader's result = %+v, want position 2 and 2 blockers", last)
 	}
 	for i := range want.Results {
 		r := &want.Results[i]
 		r.Position, r.Blockers, r.BlockersTotal = 0, nil, 0
 	}
 	if !reflect.DeepEqual(got, want) || follower.Hash() != leader.Hash() {
-		t.Errorf("it did\n%+v, hash %x; want\n%+v, hash %x", got, follower.Hash(), want, leader.Hash())
+		t.Errorf("got\n%+v, hash %x; want\n%+v, hash %x", got, follower.Hash(), want, leader.Hash())
 	}
 }

@@ -1,12 +1,13 @@
 package locktable
 
-// cancel ends a wait (HF-4.9). If it never came it will be cancelled when it comes.
+// cancel ends a wait (HF-4.9). If the request has not arrived yet, the cancellation is recorded and
+// applies when it does.
 func (t *Table) cancel(c *Cancel) {
 	if c.Session == 0 {
 		t.cancelByNonce(c)
 		return
 	}
-	s := t.named(c.Session, c.Principal)
+	s := t.authorize(c.Session, c.Principal)
 	if s == nil {
 		return
 	}
@@ -15,45 +16,45 @@ func (t *Table) cancel(c *Cancel) {
 }
 
 func (t *Table) cancelRequest(s *session, id uint64) {
-	a, r := t.answer(s, id), s.waiting[id]
+	entry, r := t.findDedupEntry(s, id), s.waitsByID[id]
 	switch {
-	case a != nil && a.kind == otherAnswer:
-		t.refuse(RequestIDReused)
-	case a != nil:
-		t.replay(a)
-	case r != nil && !r.inOrder():
-		t.concludeNow(r)
+	case entry != nil && entry.kind == dedupImmediate:
+		t.reject(RequestIDReused)
+	case entry != nil:
+		t.replay(entry)
+	case r != nil && !r.isQueued():
+		t.finishAbortedNow(r)
 	case r != nil:
-		t.decide(r, Cancelled, NotEnded, "")
-		t.concludeNow(r)
+		t.abortWait(r, Cancelled, NotEnded, "")
+		t.finishAbortedNow(r)
 	case id <= s.floor:
-		t.refuse(StaleRequest)
+		t.reject(StaleRequest)
 		t.result.Floor = s.floor
 	default:
 		t.result.Outcome = Cancelled
-		t.keep(s, &Caller{Request: id}, 0, cancelledMark)
+		t.recordResult(s, &Caller{Request: id}, 0, dedupEarlyCancel)
 	}
 }
 
-// cancelByNonce cancels an acquire without a session (HF-4.12).
+// cancelByNonce cancels a sessionless acquire (HF-4.12).
 func (t *Table) cancelByNonce(c *Cancel) {
 	key := c.nonceKey()
 	n := t.nonces[key]
 	switch {
 	case n == nil:
-		n = &nonce{nonceKey: key.own(), cancelled: t.at.Entry, digest: uint64(t.at.Offset), until: t.g.time + memory}
+		n = &nonce{nonceKey: key.clone(), cancelIndex: t.at.Entry, digest: uint64(t.at.Offset), expiresAt: t.globals.time + endedSessionRetention}
 		t.nonces[n.nonceKey] = n
-		t.fading.push(n)
-		t.es.add(n)
+		t.cancelledNonces.push(n)
+		t.store.add(n)
 		t.result.Outcome = Cancelled
 	case n.session == 0:
-		t.result.Outcome, t.result.First = Cancelled, n.cancelled
+		t.result.Outcome, t.result.First = Cancelled, n.cancelIndex
 	default:
 		s := t.sessions[n.session]
 		if s.alive() {
-			t.raise(s)
+			t.extendSession(s)
 		}
-		t.sessionIs(s)
+		t.setResultSession(s)
 		t.cancelRequest(s, implicitRequest)
 	}
 }

@@ -5,16 +5,17 @@ import (
 	"strings"
 )
 
-// expand gives every name a request has a claim on, with the join of what it names and implies
-// there (HF-3.3, HF-4.2), in byte order of the names. It appends to room.
-func expand(room, named []Claim) []Claim {
-	all := room
+// expandClaims returns the named claims together with the claims that they imply on their
+// ancestors, sorted by name. Claims on the same name are joined (HF-3.3, HF-4.2). For example,
+// {a/b: X, a: S} expands to {a: SIX, a/b: X}. buf must be empty; its capacity is reused.
+func expandClaims(buf, named []Claim) []Claim {
+	all := buf
 	for _, c := range named {
 		implied := c.Mode.Implied()
 		ancestors(c.Name, func(ancestor string) { all = append(all, Claim{ancestor, implied}) })
 		all = append(all, c)
 	}
-	if len(named) == 1 { // it comes behind its ancestors by itself
+	if len(named) == 1 { // already sorted: ancestors come first
 		return all
 	}
 	sortByName(all)
@@ -29,13 +30,13 @@ func expand(room, named []Claim) []Claim {
 	return joined
 }
 
-// expand is expand in room that lasts until the next call.
-func (t *Table) expand(named []Claim) []Claim {
-	t.expanded = expand(t.expanded[:0], named)
-	return t.expanded
+// expandClaims expands claims into a scratch buffer. The result is valid until the next call.
+func (t *Table) expandClaims(named []Claim) []Claim {
+	t.claimBuf = expandClaims(t.claimBuf[:0], named)
+	return t.claimBuf
 }
 
-// sortClaims gives claims in byte order of their names.
+// sortClaims returns the claims sorted by name. It does not modify its argument, but may return it.
 func sortClaims(claims []Claim) []Claim {
 	if len(claims) == 1 {
 		return claims
@@ -49,15 +50,15 @@ func sortByName(claims []Claim) {
 	slices.SortFunc(claims, func(a, b Claim) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// search finds the claim on a name among claims in order of their names.
-func search(claims []Claim, name string) (at int, found bool) {
+// findClaim looks up a name in sorted claims.
+func findClaim(claims []Claim, name string) (at int, found bool) {
 	return slices.BinarySearchFunc(claims, name, func(c Claim, name string) int {
 		return strings.Compare(c.Name, name)
 	})
 }
 
-// ownClaims gives claims with names of their own: those of a command belong to its entry.
-func ownClaims(claims []Claim) []Claim {
+// cloneClaims returns a copy that shares no memory with the log entry.
+func cloneClaims(claims []Claim) []Claim {
 	own := make([]Claim, len(claims))
 	for i, c := range claims {
 		own[i] = Claim{strings.Clone(c.Name), c.Mode}

@@ -39,7 +39,7 @@ func (c *RenewSession) Subject() Subject   { return Subject{Session: c.Session} 
 func (c *RenewSession) Idempotent() bool   { return true }
 func (c *RenewSession) Size() int          { return commandOverhead + len(c.Principal) }
 func (c *RenewSession) MinVersion() uint32 { return initialVersion }
-func (c *RenewSession) keepAlive(t *Table) { t.raiseIfAlive(c.Session, c.Principal) }
+func (c *RenewSession) keepAlive(t *Table) { t.extendIfAlive(c.Session, c.Principal) }
 func (c *RenewSession) apply(t *Table)     { t.renewSession(c) }
 
 func (c *CloseSession) Kind() string       { return "close_session" }
@@ -47,7 +47,7 @@ func (c *CloseSession) Subject() Subject   { return Subject{Session: c.Session} 
 func (c *CloseSession) Idempotent() bool   { return false }
 func (c *CloseSession) Size() int          { return commandOverhead + len(c.Principal) }
 func (c *CloseSession) MinVersion() uint32 { return initialVersion }
-func (c *CloseSession) keepAlive(t *Table) { t.raiseIfAlive(c.Session, c.Principal) }
+func (c *CloseSession) keepAlive(t *Table) { t.extendIfAlive(c.Session, c.Principal) }
 func (c *CloseSession) apply(t *Table)     { t.closeSession(c) }
 
 func (c *Acquire) Kind() string       { return "acquire" }
@@ -76,7 +76,7 @@ func (c *Acquire) Size() int {
 
 func (c *Acquire) keepAlive(t *Table) {
 	if c.Session != 0 {
-		t.raiseIfAlive(c.Session, c.Principal)
+		t.extendIfAlive(c.Session, c.Principal)
 	} else if c.Nonce != "" {
 		t.extendByNonce(c.nonceKey())
 	}
@@ -85,7 +85,7 @@ func (c *Acquire) keepAlive(t *Table) {
 func (c *Release) Kind() string       { return "release" }
 func (c *Release) Idempotent() bool   { return c.Request != 0 }
 func (c *Release) MinVersion() uint32 { return initialVersion }
-func (c *Release) keepAlive(t *Table) { t.raiseNamed(&c.Caller, c.Namespace) }
+func (c *Release) keepAlive(t *Table) { t.extendCaller(&c.Caller, c.Namespace) }
 func (c *Release) apply(t *Table)     { t.release(c) }
 
 func (c *Release) Subject() Subject {
@@ -99,7 +99,7 @@ func (c *Release) Size() int {
 func (c *Convert) Kind() string       { return "convert" }
 func (c *Convert) Idempotent() bool   { return c.Request != 0 }
 func (c *Convert) MinVersion() uint32 { return initialVersion }
-func (c *Convert) keepAlive(t *Table) { t.raiseNamed(&c.Caller, c.Namespace) }
+func (c *Convert) keepAlive(t *Table) { t.extendCaller(&c.Caller, c.Namespace) }
 func (c *Convert) apply(t *Table)     { t.convert(c) }
 
 func (c *Convert) Subject() Subject {
@@ -125,8 +125,8 @@ func (c *Renew) Size() int {
 }
 
 func (c *Renew) keepAlive(t *Table) {
-	t.raiseNamed(&c.Caller, c.Namespace)
-	t.renewEarly(c)
+	t.extendCaller(&c.Caller, c.Namespace)
+	t.renewBeforeExpiry(c)
 }
 
 func (c *Cancel) Kind() string       { return "cancel" }
@@ -144,7 +144,7 @@ func (c *Cancel) Size() int {
 
 func (c *Cancel) keepAlive(t *Table) {
 	if c.Session != 0 {
-		t.raiseIfAlive(c.Session, c.Principal)
+		t.extendIfAlive(c.Session, c.Principal)
 	} else {
 		t.extendByNonce(c.nonceKey())
 	}

@@ -8,129 +8,130 @@ import (
 	"testing"
 )
 
-// Commands that each stopped all nodes for seconds, since their work grew with the square of something. The memory that they
-// allocate grew with it, and is the same on any machine.
+// Regression tests for commands with quadratic cost, which would stall every node. They limit
+// allocated bytes, which unlike time do not depend on the machine.
 
-// applyWithin applies a batch, which may allocate so many bytes.
-func (w *world) applyWithin(t *testing.T, most int, commands ...Command) Effects {
+// applyWithAllocLimit applies a batch and fails the test if it allocates more than limit bytes.
+func (f *fixture) applyWithAllocLimit(t *testing.T, limit int, commands ...Command) Effects {
 	t.Helper()
 	before := allocated()
-	effects := w.apply(commands)
-	if bytes := allocated() - before; bytes > uint64(most) {
-		t.Errorf("%d bytes were allocated, not %d at most", bytes, most)
+	effects := f.apply(commands)
+	if bytes := allocated() - before; bytes > uint64(limit) {
+		t.Errorf("allocated %d bytes, want at most %d", bytes, limit)
 	}
 	return effects
 }
 
-// HF-8.2, HF-8.6 One asks with priority for a table, whose rows are held by many who wait for it, perhaps by way of another.
-func TestManyVictimsOfOneRequest(t *testing.T) {
+// HF-8.2, HF-8.6: a high-priority table request deadlocks with 1,000 row holders that wait for its
+// owner directly or indirectly.
+func TestOneRequestCausesManyVictims(t *testing.T) {
 	const rows = 1000
 	for _, wanted := range []string{"a", "b"} {
-		w := opened(1)
-		w.do(t, w.wants(1, "0500 asks", "a"), Granted)
-		w.do(t, w.wants(1, "between", "b"), Granted)
+		f := newFixture(1)
+		f.mustApply(t, f.acquireX(1, "0500 requester", "a"), Granted)
+		f.mustApply(t, f.acquireX(1, "between", "b"), Granted)
 		if wanted == "b" {
-			w.do(t, w.wants(1, "between", "a"), Queued)
+			f.mustApply(t, f.acquireX(1, "between", "a"), Queued)
 		}
 		var want, victims []string
 		for i := range rows {
 			want = append(want, fmt.Sprintf("%04d", i))
 			owner := fmt.Sprintf("%04d", i*7%rows)
-			w.do(t, w.wants(1, owner, "table/"+owner), Granted)
-			w.do(t, w.wantsIn(S, 1, owner, wanted), Queued)
+			f.mustApply(t, f.acquireX(1, owner, "table/"+owner), Granted)
+			f.mustApply(t, f.acquireIn(S, 1, owner, wanted), Queued)
 		}
-		table := w.wants(1, "0500 asks", "table")
+		table := f.acquireX(1, "0500 requester", "table")
 		table.Priority = 1
-		for _, e := range w.applyWithin(t, rows*10_000, table).Events {
+		for _, e := range f.applyWithAllocLimit(t, rows*10_000, table).Events {
 			if e.Outcome != DeadlockVictim {
 				continue
 			}
 			if victims = append(victims, e.Owner); e.Cycle[0].Owner != min(e.Owner, table.Owner) {
-				t.Errorf("a cycle is written %v", e.Cycle)
+				t.Errorf("cycle does not start at its smallest owner: %v", e.Cycle)
 			}
 		}
 		if !slices.Equal(victims, want) {
-			t.Errorf("the victims are %v", victims)
+			t.Errorf("wrong victims or order: %v", victims)
 		}
 	}
 }
 
-// HF-8.3, HF-8.6 A reader of a row goes on to write another, behind many who wait to read the table, behind one who waits for its row.
-// Each of them is turned, and each turn took two searches through all waiters.
-func TestManyTurnsOfOneRequest(t *testing.T) {
+// HF-8.3, HF-8.6: a row reader requests another row behind 200 table readers that indirectly wait
+// for it. The resulting reorders must not each search all waiters.
+func TestOneRequestCausesManyReorders(t *testing.T) {
 	const readers, writers = 200, 1000
-	w := opened(1)
-	w.do(t, w.wantsIn(S, 1, "goes on", "table/read"), Granted)
-	w.do(t, w.wants(1, "writes", "table/written"), Granted)
-	w.do(t, w.wants(1, "waits", "table/read"), Queued)
+	f := newFixture(1)
+	f.mustApply(t, f.acquireIn(S, 1, "active", "table/read"), Granted)
+	f.mustApply(t, f.acquireX(1, "writer", "table/written"), Granted)
+	f.mustApply(t, f.acquireX(1, "waiter", "table/read"), Queued)
 	for i := range writers {
 		if i%(writers/readers) == 0 {
-			w.do(t, w.wantsIn(S, 1, fmt.Sprint("reader ", i), "table"), Queued)
+			f.mustApply(t, f.acquireIn(S, 1, fmt.Sprint("reader ", i), "table"), Queued)
 		}
-		w.do(t, w.wants(1, fmt.Sprint("writer ", i), "table/written"), Queued)
+		f.mustApply(t, f.acquireX(1, fmt.Sprint("writer ", i), "table/written"), Queued)
 	}
-	turns := 0
-	for _, e := range w.applyWithin(t, 20_000_000, w.wants(1, "goes on", "table/next")).Events {
+	reorders := 0
+	for _, e := range f.applyWithAllocLimit(t, 20_000_000, f.acquireX(1, "active", "table/next")).Events {
 		if e.Kind == EventDeadlock && e.Victim == (Index{}) {
-			turns++
+			reorders++
 		}
 	}
-	if turns < readers {
-		t.Errorf("%d turns", turns)
+	if reorders < readers {
+		t.Errorf("got %d reorders, want at least one per reader", reorders)
 	}
 }
 
-// HF-8.3, HF-8.6 All pairs were listed, to try 64 of them.
-func TestACycleOfOwnersWithManyWaits(t *testing.T) {
+// HF-8.3, HF-8.6: choosing 64 soft edges must not enumerate all pairs of waits.
+func TestCycleOfOwnersWithManyWaits(t *testing.T) {
 	const waits = 300
-	w := opened(3)
-	w.do(t, w.wants(1, "", "a"), Granted)
-	w.do(t, w.wants(3, "", "b"), Granted)
+	f := newFixture(3)
+	f.mustApply(t, f.acquireX(1, "", "a"), Granted)
+	f.mustApply(t, f.acquireX(3, "", "b"), Granted)
 	for i := range 2 * waits {
-		w.do(t, w.wants(SessionID(2+i/waits), "", "a"), Queued)
+		f.mustApply(t, f.acquireX(SessionID(2+i/waits), "", "a"), Queued)
 	}
-	if got := w.applyWithin(t, waits*2000, w.wants(2, "", "b")).Results[0]; got.Outcome != DeadlockVictim {
-		t.Errorf("%+v", got)
+	if got := f.applyWithAllocLimit(t, waits*2000, f.acquireX(2, "", "b")).Results[0]; got.Outcome != DeadlockVictim {
+		t.Errorf("got %+v, want DeadlockVictim", got)
 	}
 }
 
-// HF-5.2 Only the name of a conversion and its ancestors change, of the two thousand that a grant may hold.
-func TestAConversionOfOneDeepClaimAmongMany(t *testing.T) {
-	w := opened(1)
-	all := w.wants(1, "", "")
+// HF-5.2: a conversion updates only one path among the grant's roughly 2,000 holds.
+func TestConvertOneOfManyDeepClaims(t *testing.T) {
+	f := newFixture(1)
+	all := f.acquireX(1, "", "")
 	all.Claims = nil
 	for i := range 64 {
 		all.Claims = append(all.Claims, Claim{fmt.Sprint("root/", i, strings.Repeat("/a", 30)), S})
 	}
-	grant := w.do(t, all, Granted).Grant.ID
+	grant := f.mustApply(t, all, Granted).Grant.ID
 	for _, mode := range []Mode{X, S, None} {
-		convert := &Convert{Caller: w.caller(1, 1000), Grant: grant, Name: all.Claims[1].Name, Mode: mode}
-		if got := w.applyWithin(t, 80_000, convert).Results[0]; got.Outcome != Granted {
-			t.Errorf("%+v", got)
+		convert := &Convert{Caller: f.caller(1, 1000), Grant: grant, Name: all.Claims[1].Name, Mode: mode}
+		if got := f.applyWithAllocLimit(t, 80_000, convert).Results[0]; got.Outcome != Granted {
+			t.Errorf("got %+v, want Granted", got)
 		}
 	}
-	if err := w.CheckInvariants(); err != nil {
+	if err := f.CheckInvariants(); err != nil {
 		t.Error(err)
 	}
 }
 
-// HF-2.3a Each batch that left a backlog sorted all namespaces.
-func TestABacklogBesideManyNamespaces(t *testing.T) {
+// HF-2.3a: a batch that leaves a backlog must not visit every namespace.
+func TestBacklogCostIsIndependentOfNamespaces(t *testing.T) {
 	const namespaces = 20_000
-	w := &world{Table: NewWithTuning(Tuning{BatchWork: 1, PassLimit: 1, DedupEntries: 1, RetainedSessions: 1})}
+	f := &fixture{Table: NewWithTuning(Tuning{BatchWork: 1, OvertakeLimit: 1, DedupEntries: 1, RetainedSessions: 1})}
 	for i := range namespaces {
-		w.apply([]Command{&OpenSession{Namespace: fmt.Sprint("n", i), TTL: day}})
+		f.apply([]Command{&OpenSession{Namespace: fmt.Sprint("n", i), TTL: day}})
 	}
 	for i := range 10 {
-		w.do(t, &Acquire{Caller: Caller{Session: 1}, Claims: []Claim{{fmt.Sprint(i), X}}}, Granted)
+		f.mustApply(t, &Acquire{Caller: Caller{Session: 1}, Claims: []Claim{{fmt.Sprint(i), X}}}, Granted)
 	}
-	w.apply([]Command{&CloseSession{Session: 1}})
-	if !w.applyWithin(t, namespaces).Backlog {
-		t.Error("no backlog is left")
+	f.apply([]Command{&CloseSession{Session: 1}})
+	if !f.applyWithAllocLimit(t, namespaces).Backlog {
+		t.Error("backlog is empty")
 	}
 }
 
-// timed measures one step in a table that is made anew for it each time.
+// timed returns a benchmark that measures step and excludes prepare.
 func timed(prepare func(b *testing.B) (step func())) func(*testing.B) {
 	return func(b *testing.B) {
 		for range b.N {
@@ -142,45 +143,46 @@ func timed(prepare func(b *testing.B) (step func())) func(*testing.B) {
 	}
 }
 
-// Work by the square that allocates nothing.
-func BenchmarkSquares(b *testing.B) {
+// BenchmarkWorstCases covers potentially quadratic operations that an allocation limit cannot
+// detect.
+func BenchmarkWorstCases(b *testing.B) {
 	b.Run("victims that lose their locks", timed(func(b *testing.B) func() {
-		w := opened(1)
-		w.do(b, w.wants(1, "asks", "a"), Granted)
+		f := newFixture(1)
+		f.mustApply(b, f.acquireX(1, "requester", "a"), Granted)
 		for i := range 10_000 {
 			owner := strconv.Itoa(i)
-			w.do(b, w.wants(1, owner, "table/"+owner), Granted)
-			waits := w.wantsIn(S, 1, owner, "a")
+			f.mustApply(b, f.acquireX(1, owner, "table/"+owner), Granted)
+			waits := f.acquireIn(S, 1, owner, "a")
 			waits.OnDeadlock = ReleaseOwner
-			w.do(b, waits, Queued)
+			f.mustApply(b, waits, Queued)
 		}
-		table := w.wants(1, "asks", "table")
+		table := f.acquireX(1, "requester", "table")
 		table.Priority = 1
-		return func() { w.apply([]Command{table}) }
+		return func() { f.apply([]Command{table}) }
 	}))
-	b.Run("re-entries of a crowded name", func(b *testing.B) { // they take far less time than their table
-		w := opened(101)
+	b.Run("re-entries of a widely held name", func(b *testing.B) { // setup is slow, so the table is reused
+		f := newFixture(101)
 		for i := range 100_000 {
-			w.do(b, w.wants(SessionID(2+i%100), "", "table/"+strconv.Itoa(i)), Granted)
+			f.mustApply(b, f.acquireX(SessionID(2+i%100), "", "table/"+strconv.Itoa(i)), Granted)
 		}
-		w.do(b, w.wants(1, "", "table/x"), Granted)
-		w.do(b, w.wants(1, "", "table/y"), Granted)
+		f.mustApply(b, f.acquireX(1, "", "table/x"), Granted)
+		f.mustApply(b, f.acquireX(1, "", "table/y"), Granted)
 		for b.Loop() {
 			for range 1024 {
-				w.do(b, w.wantsIn(IX, 1, "", "table"), Granted)
+				f.mustApply(b, f.acquireIn(IX, 1, "", "table"), Granted)
 			}
 		}
 	})
 	b.Run("tombstones below one name", timed(func(b *testing.B) func() {
-		w := opened(100)
+		f := newFixture(100)
 		for i := range 100_000 {
-			row := w.wants(SessionID(1+i%100), "", "table/"+strconv.Itoa(i))
+			row := f.acquireX(SessionID(1+i%100), "", "table/"+strconv.Itoa(i))
 			row.LockDelay = 1000
-			w.do(b, row, Granted)
+			f.mustApply(b, row, Granted)
 		}
 		return func() {
-			for w.index += uint64(day); w.live > 0 || len(w.tombstones) > 0; {
-				w.apply(nil)
+			for f.index += uint64(day); f.grantCount > 0 || len(f.tombstones) > 0; {
+				f.apply(nil)
 			}
 		}
 	}))

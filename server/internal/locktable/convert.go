@@ -4,45 +4,47 @@ import (
 	"strings"
 )
 
-// convert changes one claim of a grant in place (HF-5.2).
+// convert changes the mode of one claim (HF-5.2). A downgrade takes effect immediately, while an
+// upgrade is queued like an acquire.
 func (t *Table) convert(c *Convert) {
-	s := t.namedIn(c.Namespace, &c.Caller)
+	s := t.authorizeIn(c.Namespace, &c.Caller)
 	if s == nil {
 		return
 	}
 	digest := t.digest(c)
-	if t.seen(s, &c.Caller, digest, waitAnswer) {
+	if t.deduplicate(s, &c.Caller, digest, dedupWaitable) {
 		return
 	}
 	g := t.heldGrant(s, c.Grant)
 	if g == nil {
-		t.keep(s, &c.Caller, digest, waitAnswer)
+		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}
-	if g.convert != nil && g.convert.inOrder() {
-		t.refuse(ConversionWaiting)
-		t.keep(s, &c.Caller, digest, waitAnswer)
+	if g.pendingConvert != nil && g.pendingConvert.isQueued() {
+		t.reject(ConversionWaiting)
+		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}
-	claim, refusal := g.claimToConvert(c.Name)
-	if refusal == NoRejection && c.Mode == None && len(g.named(nil)) == 1 {
-		refusal = LastClaim
+	claim, rejection := g.claimToConvert(c.Name)
+	if rejection == NoRejection && c.Mode == None && len(g.namedClaims(nil)) == 1 {
+		rejection = LastClaim
 	}
-	if refusal != NoRejection {
-		t.refuse(refusal)
-		t.keep(s, &c.Caller, digest, waitAnswer)
+	if rejection != NoRejection {
+		t.reject(rejection)
+		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}
 	if claim.Mode.Covers(c.Mode) {
-		t.lower(s, c, g, Claim{claim.Name, c.Mode}, claim.Mode == c.Mode, digest)
+		t.downgrade(s, c, g, Claim{claim.Name, c.Mode}, claim.Mode == c.Mode, digest)
 		return
 	}
-	t.arriveConversion(s, c, g, Claim{claim.Name, c.Mode}, digest)
+	t.requestUpgrade(s, c, g, Claim{claim.Name, c.Mode}, digest)
 }
 
-// claimToConvert finds the named claim that a conversion is about.
+// claimToConvert returns the named claim on name. An empty name selects the grant's only named
+// claim.
 func (g *grant) claimToConvert(name string) (Claim, Rejection) {
-	named := g.named(nil)
+	named := g.namedClaims(nil)
 	if name == "" && len(named) == 1 {
 		return named[0], NoRejection
 	}
@@ -54,49 +56,49 @@ func (g *grant) claimToConvert(name string) (Claim, Rejection) {
 	return Claim{}, NoSuchClaim
 }
 
-// lower weakens a claim at once, with the same token.
-func (t *Table) lower(s *session, c *Convert, g *grant, to Claim, same bool, digest uint64) {
-	if !same {
+// downgrade weakens or drops a claim. The fencing token does not change.
+func (t *Table) downgrade(s *session, c *Convert, g *grant, to Claim, unchanged bool, digest uint64) {
+	if !unchanged {
 		t.setClaim(g, to)
 		t.emit(Event{
 			Kind: EventConverted, Namespace: s.namespace, Session: s.id, Owner: g.owner.key, Request: c.Request,
-			Claims: []Claim{to}, Grant: t.info(g),
+			Claims: []Claim{to}, Grant: t.grantInfo(g),
 		})
 	}
-	t.granted(g)
-	t.keep(s, &c.Caller, digest, waitAnswer)
-	if !same {
-		t.settleCommand(s.space)
+	t.setGranted(g)
+	t.recordResult(s, &c.Caller, digest, dedupWaitable)
+	if !unchanged {
+		t.grantWaitersOrDefer(s.ns)
 	}
 }
 
-// arriveConversion judges a conversion that raises a claim.
-func (t *Table) arriveConversion(s *session, c *Convert, g *grant, to Claim, digest uint64) {
+// requestUpgrade grants or queues a conversion to a mode that the claim does not cover.
+func (t *Table) requestUpgrade(s *session, c *Convert, g *grant, to Claim, digest uint64) {
 	o := g.owner
 	r := &request{
-		arrival: t.at, arrivedAt: t.g.time, session: s, id: c.Request, digest: digest,
-		ownerKey: o.key, named: []Claim{to}, converts: g.id, until: t.g.time + c.WaitLimit,
-		priority: c.Priority, conversion: true, onDeadlock: c.OnDeadlock,
-		parents: t.conversionParents(g, c.Parents), space: s.space, owner: o, grant: g,
+		arrival: t.at, arrivedAt: t.globals.time, session: s, id: c.Request, digest: digest,
+		ownerKey: o.key, named: []Claim{to}, converts: g.id, deadline: t.globals.time + c.WaitLimit,
+		priority: c.Priority, pureConversion: true, onDeadlock: c.OnDeadlock,
+		parents: t.conversionParents(g, c.Parents), ns: s.ns, owner: o, grant: g,
 	}
-	changed := g.raised(to)
-	r.setPlaces(changed, s.space.findAll(changed))
-	t.request(r, c.WaitLimit, func() {
-		t.raiseMode(g, to)
-		t.granted(g)
-		t.keep(s, &c.Caller, digest, waitAnswer)
+	changed := g.upgradeClaims(to)
+	r.initEntries(changed, s.ns.findAll(changed))
+	t.grantOrQueue(r, c.WaitLimit, func() {
+		t.upgrade(g, to)
+		t.setGranted(g)
+		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		t.emit(Event{
 			Kind: EventConverted, Namespace: s.namespace, Session: s.id, Owner: g.owner.key, Request: c.Request,
-			Claims: []Claim{to}, Grant: t.info(g),
+			Claims: []Claim{to}, Grant: t.grantInfo(g),
 		})
 	})
 }
 
-// raised gives the claims that a conversion waits for: the names whose mode in the grant changes,
-// with the mode it would have there.
-func (g *grant) raised(to Claim) []Claim {
+// upgradeClaims returns the claims that an upgrade must wait for: each name on which the grant's
+// mode changes, with its new mode.
+func (g *grant) upgradeClaims(to Claim) []Claim {
 	var changed []Claim
-	path := g.pathWith(to)
+	path := g.pathAfterConvert(to)
 	for h := range g.eachHold() {
 		if len(path) > 0 && g.table().lockOf(h).name == path[0].Name {
 			if h.mode != path[0].Mode {
@@ -108,11 +110,11 @@ func (g *grant) raised(to Claim) []Claim {
 	return changed
 }
 
-// pathWith gives the modes that a grant would have on a name and its ancestors with its claim there changed, or dropped; None
-// where nothing would be left. No other name changes.
-func (g *grant) pathWith(to Claim) []Claim {
-	path := expand(nil, []Claim{to})
-	for _, c := range g.named(nil) {
+// pathAfterConvert returns the modes that the grant would hold on to.Name and its ancestors after
+// the conversion. The mode is None where the hold would be dropped.
+func (g *grant) pathAfterConvert(to Claim) []Claim {
+	path := expandClaims(nil, []Claim{to})
+	for _, c := range g.namedClaims(nil) {
 		if c.Name == to.Name {
 			continue
 		}
@@ -128,19 +130,19 @@ func (g *grant) pathWith(to Claim) []Claim {
 	return path
 }
 
-// raiseMode carries out a raising conversion; it brings a new token (HF-6.1).
-func (t *Table) raiseMode(g *grant, to Claim) {
+// upgrade applies a granted upgrade and issues a new fencing token (HF-6.1).
+func (t *Table) upgrade(g *grant, to Claim) {
 	t.setClaim(g, to)
-	g.own().newToken = t.nextToken()
+	g.mutableExtras().newToken = t.nextToken()
 }
 
-// setClaim changes one claim of a grant, and what it implies.
+// setClaim changes one named claim and updates the holds on its ancestors.
 func (t *Table) setClaim(g *grant, to Claim) {
-	t.es.touch(g.node())
-	path := g.pathWith(to)
+	t.store.touch(g.header())
+	path := g.pathAfterConvert(to)
 	for end := &g.holds; len(path) > 0; {
 		n := *end
-		h := t.holds.at(n)
+		h := t.holds.At(n)
 		if t.lockOf(h).name != path[0].Name {
 			end = &h.next
 			continue

@@ -7,223 +7,252 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/waitgraph"
 )
 
-// Deadlocks (HF-8). Before a batch there is no cycle, so one can only have closed through an owner that was touched since.
+// Deadlock detection and resolution (HF-8).
+//
+// The nodes of the wait-for graph are owners. A queued request gives its owner a hard edge to each
+// conflicting holder and a soft edge to each conflicting waiter ahead of it (HF-8.1).
+//
+// Invariants:
+//   - The graph has no cycle between batches (HF-8.2).
+//   - Within a batch, every cycle passes through an owner in namespace.suspects. Code that may
+//     close a cycle must therefore call markSuspect for one end of the new edge.
+//
+// For example, A holds a, B holds b, and A waits for b. Now B requests a:
+//
+//	lock   holders   queue   edge
+//	a      A X       B X     B -> A (hard)
+//	b      B X       A X     A -> B (hard)
+//
+// startWait marks B as a suspect. findCycle searches breadth first from B and finds A -> B -> A.
+// The cycle has no soft edge, so reordering a queue cannot break it (see deadlock_reorder.go).
+// abortVictim aborts B's request, because the priorities are equal and it arrived last.
+// grantWaiters then alternates between granting and searching until neither finds anything.
+//
+// If there are several cycles, the shortest is resolved first. Ties are broken by owner order, so
+// all replicas choose the same victim.
 
 const (
-	reportsKept = 1000 // resolved deadlocks (HF-8.5)
-	stepsShown  = 100  // of a cycle
+	maxDeadlockReports = 1000 // reports retained across all namespaces (HF-8.5)
+	maxCycleSteps      = 100  // longer cycles are truncated in reports
 )
 
-// resolve resolves one cycle, and tells whether there was one (HF-8.2).
-func (t *Table) resolve(sp *space) bool {
-	if len(sp.touched) == 0 {
+// resolveDeadlock breaks one cycle and reports whether it found one (HF-8.2).
+func (t *Table) resolveDeadlock(ns *namespace) bool {
+	if len(ns.suspects) == 0 {
 		return false
 	}
-	cycle := sp.fan.next()
+	cycle := ns.cycles.next()
 	if cycle == nil {
-		cycle = t.findCycle(sp)
+		cycle = t.findCycle(ns)
 	}
 	if cycle == nil {
 		return false
 	}
-	bearers := bearersOf(cycle)
-	steps := stepsOf(bearers)
-	if !t.turn(sp, cycle, steps) {
-		t.abort(sp, bearers, steps)
+	edges := cycleEdges(cycle)
+	steps := cycleSteps(edges)
+	if !t.reorderQueue(ns, cycle, steps) {
+		t.abortVictim(ns, edges, steps)
 	}
 	return true
 }
 
-// fan is shortest cycles that differ in one owner, as when one asks for a table whose rows are held by thousands who wait for it.
-// As long as no cycle comes, those that are left are the shortest still, and nobody needs to search for each.
-type fan waitgraph.Fan[*owner]
+// cycleFamily caches shortest cycles that differ in a single owner. Such a family arises when one
+// owner requests a table whose rows are held by thousands of owners that wait for it. Breaking one
+// cycle cannot create a shorter one without a call to markSuspect, which clears the cache, so one
+// search serves the whole family.
+type cycleFamily waitgraph.CycleFamily[*owner]
 
-// next gives the least of them that is still a cycle, nil if none is.
-func (f *fan) next() []*owner {
-	for ; len(f.Spokes) > 0; f.Spokes = f.Spokes[1:] {
-		f.Cycle[f.At] = f.Spokes[0]
+// next returns the first cached cycle that still exists, starting at its smallest owner, or nil.
+func (f *cycleFamily) next() []*owner {
+	for ; len(f.Alternatives) > 0; f.Alternatives = f.Alternatives[1:] {
+		f.Cycle[f.Pos] = f.Alternatives[0]
 		if isCycle(f.Cycle) {
 			least := slices.Index(f.Cycle, slices.MinFunc(f.Cycle, (*owner).compare))
 			return slices.Concat(f.Cycle[least:], f.Cycle[:least])
 		}
 	}
-	*f = fan{}
+	*f = cycleFamily{}
 	return nil
 }
 
 func isCycle(owners []*owner) bool {
 	for i, o := range owners {
-		if !o.pointsAt(owners[(i+1)%len(owners)]) {
+		if !o.waitsFor(owners[(i+1)%len(owners)]) {
 			return false
 		}
 	}
 	return true
 }
 
-// findCycle gives the cycle that is to be resolved first. If there is none, nobody counts as touched any more.
-func (t *Table) findCycle(sp *space) []*owner {
-	through := slices.DeleteFunc(sp.touched, func(o *owner) bool {
-		o.touched = false
-		return len(o.requests) == 0 || !o.isWaitedFor() || o.isBehindAllJunctions()
+// findCycle returns the cycle to resolve next, or nil. It keeps only the suspects that are needed
+// to find the remaining cycles.
+func (t *Table) findCycle(ns *namespace) []*owner {
+	suspects := slices.DeleteFunc(ns.suspects, func(o *owner) bool {
+		o.isSuspect = false
+		return len(o.requests) == 0 || !o.mayBeWaitedFor() || o.isBehindAllBranching()
 	})
-	shortest, needed := t.search.Shortest(through)
+	shortest, needed := t.search.Shortest(suspects)
 	for _, o := range needed {
-		o.touched = true
+		o.isSuspect = true
 	}
-	clear(through)
-	sp.touched, sp.fan = append(through[:0], needed...), fan(shortest)
+	clear(suspects)
+	ns.suspects, ns.cycles = append(suspects[:0], needed...), cycleFamily(shortest)
 	return shortest.Cycle
 }
 
-// bearer is a wait that makes an edge of a cycle, and the first name at which it does.
-type bearer struct {
+// cycleEdge is the request that causes an edge of a cycle, and its first queue entry that does so.
+type cycleEdge struct {
 	*request
-	at *place
+	entry *queueEntry
 }
 
-// bearersOf gives for each edge of a cycle its bearer, the worst if there are several.
-func bearersOf(cycle []*owner) []bearer {
-	bearers := make([]bearer, len(cycle))
+// cycleEdges returns the request behind each edge. If several requests cause the same edge, it
+// picks the preferred victim.
+func cycleEdges(cycle []*owner) []cycleEdge {
+	edges := make([]cycleEdge, len(cycle))
 	for i, o := range cycle {
 		next := cycle[(i+1)%len(cycle)]
 		for _, r := range o.requests {
-			if bearers[i].request != nil && !r.worse(bearers[i].request) {
+			if edges[i].request != nil && !r.isPreferredVictim(edges[i].request) {
 				continue
 			}
-			if p := r.pointsAt(next); p != nil {
-				bearers[i] = bearer{r, p}
+			if qe := r.edgeTo(next); qe != nil {
+				edges[i] = cycleEdge{r, qe}
 			}
 		}
 	}
-	return bearers
+	return edges
 }
 
-// pointsAt gives the first place at which a request waits for an owner, nil if it does not (HF-8.1).
-func (r *request) pointsAt(o *owner) *place {
-	for i := range r.places {
-		p := &r.places[i]
-		if !p.isContested() {
+// edgeTo returns the first entry at which r waits for o, or nil (HF-8.1).
+func (r *request) edgeTo(o *owner) *queueEntry {
+	for i := range r.entries {
+		qe := &r.entries[i]
+		if !qe.isContested() {
 			continue
 		}
-		if p.hasHardEdgeTo(o) {
-			return p
+		if qe.hasHardEdgeTo(o) {
+			return qe
 		}
-		for range p.behind(o) {
-			return p
+		for range qe.waitsAheadBy(o) {
+			return qe
 		}
 	}
 	return nil
 }
 
-// conflictsAt tells whether a waiter conflicts with a place of another on that place's name.
-func (r *request) conflictsAt(p *place) bool {
-	q := r.placeAt(p.lock)
-	return q != nil && q.conflicts(p)
+// conflictsAt reports whether r has an entry in qe's queue that conflicts with qe.
+func (r *request) conflictsAt(qe *queueEntry) bool {
+	other := r.entryAt(qe.lock)
+	return other != nil && other.conflicts(qe)
 }
 
-func (o *owner) pointsAt(p *owner) bool {
+func (o *owner) waitsFor(other *owner) bool {
 	for _, r := range o.requests {
-		if r.pointsAt(p) != nil {
+		if r.edgeTo(other) != nil {
 			return true
 		}
 	}
 	return false
 }
 
-// worse tells whether r is the victim rather than s: lowest priority, then latest arrival.
-func (r *request) worse(s *request) bool {
+// isPreferredVictim reports whether r should be aborted rather than s. The lower priority loses,
+// then the later arrival (HF-8.3).
+func (r *request) isPreferredVictim(s *request) bool {
 	if r.priority != s.priority {
 		return r.priority < s.priority
 	}
 	return s.arrival.before(r.arrival)
 }
 
-// stepsOf spells out a cycle, and of one that was made to be long its beginning.
-func stepsOf(bearers []bearer) []CycleStep {
-	steps := make([]CycleStep, min(len(bearers), stepsShown))
-	for i, b := range bearers[:len(steps)] {
+// cycleSteps describes up to maxCycleSteps edges for results and reports.
+func cycleSteps(edges []cycleEdge) []CycleStep {
+	steps := make([]CycleStep, min(len(edges), maxCycleSteps))
+	for i, b := range edges[:len(steps)] {
 		steps[i] = CycleStep{
 			Session: b.session.id, Owner: b.owner.key, Request: b.id, Arrival: b.arrival,
-			Name: b.at.lock.name, Mode: b.at.mode,
+			Name: b.entry.lock.name, Mode: b.entry.mode,
 		}
 	}
 	return steps
 }
 
-// abort ends the wait of exactly one request that bears an edge of the cycle (HF-8.3, HF-8.4).
-func (t *Table) abort(sp *space, bearers []bearer, steps []CycleStep) {
-	victim := bearers[0].request
-	for _, b := range bearers {
-		if b.worse(victim) {
+// abortVictim breaks a cycle by aborting exactly one of its requests (HF-8.3, HF-8.4).
+func (t *Table) abortVictim(ns *namespace, edges []cycleEdge, steps []CycleStep) {
+	victim := edges[0].request
+	for _, b := range edges {
+		if b.isPreferredVictim(victim) {
 			victim = b.request
 		}
 	}
-	t.report(sp, steps, victim.arrival)
+	t.reportDeadlock(ns, steps, victim.arrival)
 	o := victim.owner
-	t.decide(victim, DeadlockVictim, NotEnded, "")
-	t.finish(victim, Result{Outcome: DeadlockVictim, Cycle: steps})
+	t.abortWait(victim, DeadlockVictim, NotEnded, "")
+	t.finishWait(victim, Result{Outcome: DeadlockVictim, Cycle: steps})
 	if victim.onDeadlock == ReleaseOwner {
 		t.releaseOwner(o)
 		t.releaseParents(victim)
 	}
 }
 
-// releaseOwner ends all waits of a victim's owner at once, and decides the end of its grants
+// releaseOwner cancels the remaining waits of a victim's owner and schedules the end of its grants
 // (HF-8.4).
 func (t *Table) releaseOwner(o *owner) {
 	for _, r := range slices.Clone(o.requests) {
-		t.decide(r, Cancelled, VictimReleased, "")
-		t.conclude(r)
+		t.abortWait(r, Cancelled, VictimReleased, "")
+		t.finishAborted(r)
 	}
 	for g := range o.eachGrant() {
 		if !g.isEnding() {
-			t.condemn(g, VictimReleased, "")
+			t.scheduleEnd(g, VictimReleased, "")
 		}
 	}
 }
 
-// report keeps a resolved deadlock for those who ask (HF-8.5).
-func (t *Table) report(sp *space, steps []CycleStep, victim Index) {
-	d := &report{namespace: sp.name, at: t.at, time: t.g.time, cycle: steps, victim: victim}
+// reportDeadlock stores a report of a resolved deadlock and emits its event (HF-8.5).
+func (t *Table) reportDeadlock(ns *namespace, steps []CycleStep, victim Index) {
+	d := &deadlockReport{namespace: ns.name, at: t.at, time: t.globals.time, cycle: steps, victim: victim}
 	if t.reports.len() > 0 {
 		d.seq = t.reports.all()[t.reports.len()-1].seq + 1
 	}
 	t.reports.push(d)
-	t.es.add(d)
-	if t.reports.len() > reportsKept {
-		t.es.drop(t.reports.pop())
+	t.store.add(d)
+	if t.reports.len() > maxDeadlockReports {
+		t.store.drop(t.reports.pop())
 	}
-	t.emit(Event{Kind: EventDeadlock, Namespace: sp.name, Cycle: steps, Victim: victim})
+	t.emit(Event{Kind: EventDeadlock, Namespace: ns.name, Cycle: steps, Victim: victim})
 }
 
-// touch notes that a cycle through an owner may have closed (HF-8.2). None goes through one that does not wait.
-func (sp *space) touch(o *owner) {
+// markSuspect schedules a search for cycles through o (HF-8.2). An owner without a queued request
+// has no outgoing edges and is ignored.
+func (ns *namespace) markSuspect(o *owner) {
 	if len(o.requests) == 0 {
 		return
 	}
-	sp.fan.Spokes = nil
-	if !o.touched {
-		o.touched = true
-		sp.touched = append(sp.touched, o)
+	ns.cycles.Alternatives = nil
+	if !o.isSuspect {
+		o.isSuspect = true
+		ns.suspects = append(ns.suspects, o)
 	}
-	if !sp.listed {
-		sp.listed = true
-		sp.t.touched = append(sp.t.touched, sp)
+	if !ns.isSuspect {
+		ns.isSuspect = true
+		ns.t.suspectNamespaces = append(ns.t.suspectNamespaces, ns)
 	}
 }
 
-// resolveRest resolves the deadlocks that the rise has closed where the backlog did not come, for
-// want of room: after no index does the graph hold a cycle (HF-8.2).
-func (t *Table) resolveRest() {
-	spaces := slices.DeleteFunc(t.touched, func(sp *space) bool {
-		sp.listed = false
-		return len(sp.touched) == 0
+// resolveRemainingDeadlocks handles the namespaces in which an expiry may have closed a cycle but
+// which the backlog did not reach within its budget. Deadlock resolution is never deferred
+// (HF-8.2).
+func (t *Table) resolveRemainingDeadlocks() {
+	namespaces := slices.DeleteFunc(t.suspectNamespaces, func(ns *namespace) bool {
+		ns.isSuspect = false
+		return len(ns.suspects) == 0
 	})
-	t.touched = nil
-	slices.SortFunc(spaces, func(a, b *space) int { return strings.Compare(a.name, b.name) })
-	for _, sp := range spaces {
-		if t.resolve(sp) {
-			t.settleCommand(sp)
+	t.suspectNamespaces = nil
+	slices.SortFunc(namespaces, func(a, b *namespace) int { return strings.Compare(a.name, b.name) })
+	for _, ns := range namespaces {
+		if t.resolveDeadlock(ns) {
+			t.grantWaitersOrDefer(ns)
 		}
 	}
 }

@@ -2,87 +2,89 @@ package locktable
 
 import "slices"
 
-// edges is the wait-for graph as a search sees it (HF-8.1). It is not stored: an owner's edges follow from the places of its waits. Each
-// search goes through a queue once at most, and only through its waiters of the modes that are asked for (HF-8.6).
-type edges struct {
-	lines []line
-	aims  []*owner
-	aim   uint64 // counts how often they were set
+// waitForGraph implements [waitgraph.Graph] by reading edges from the lock queues (HF-8.1). It
+// keeps a cursor for each lock and mode, so one search visits a queue entry at most once and never
+// visits entries in compatible modes (HF-8.6).
+type waitForGraph struct {
+	scans     []lockScan
+	targets   []*owner
+	targetGen uint64 // incremented by SetTargets
 }
 
-// line is what a search knows of a lock that somebody waits for.
-type line struct {
-	*crowd
-	unseen  [modeCount]*place          // the first waiter of each mode that was not visited
-	passed  *place                     // nobody ahead of it needs to be
-	holders [modeCount]bool            // those against a mode were visited
-	pending *[modeCount]pendingHolders // see visitNested
+// lockScan is the current search's state for one lock.
+type lockScan struct {
+	*contention
+	unvisited      [modeCount]*queueEntry     // first unvisited entry in each mode
+	prunedUpTo     *queueEntry                // entries ahead of this one need no visit
+	holdersVisited [modeCount]bool            // the holders that conflict with the mode were visited
+	pending        *[modeCount]pendingHolders // see visitNested
 
-	aim   uint64            // of which the rest tells
-	aimed [modeCount]*place // the first of each mode that is aimed at
-	cover Mode              // the join of what those hold that are aimed at
+	targetGen   uint64                 // the target set that the fields below describe
+	firstTarget [modeCount]*queueEntry // first entry in each mode that belongs to a target
+	targetCover Mode                   // join of the modes in which targets hold the lock
 
-	aimedParents [][]*grant // the targets' parents that hold the lock, by mode; nil if there are none
+	targetParents [][]*grant // the targets' parents that hold the lock, by mode; nil if there are none
 }
 
-// lineOf gives the line of a lock. It is good until the next call.
-func (e *edges) lineOf(l *lock) *line {
-	if l.searched == 0 {
-		e.lines = append(e.lines, line{crowd: l.crowd, unseen: l.firstOf})
-		l.searched = uint32(len(e.lines))
+// scanOf returns the search state of an inflated lock. The pointer is valid until the next call.
+func (wg *waitForGraph) scanOf(l *lock) *lockScan {
+	if l.scanPos == 0 {
+		wg.scans = append(wg.scans, lockScan{contention: l.contention, unvisited: l.firstOf})
+		l.scanPos = uint32(len(wg.scans))
 	}
-	ln := &e.lines[l.searched-1]
-	if ln.aim != e.aim {
-		ln.aim, ln.aimed, ln.cover = e.aim, [modeCount]*place{}, e.coverAt(l)
-		ln.aimedParents = nil
+	scan := &wg.scans[l.scanPos-1]
+	if scan.targetGen != wg.targetGen {
+		scan.targetGen, scan.firstTarget, scan.targetCover = wg.targetGen, [modeCount]*queueEntry{}, wg.targetCover(l)
+		scan.targetParents = nil
 	}
-	return ln
+	return scan
 }
 
-// coverAt looks for the aims among the holders of a lock, or for the lock among what the aims hold, whichever are fewer.
-func (e *edges) coverAt(l *lock) (cover Mode) {
-	if len(e.aims) < l.holders() {
-		for _, o := range e.aims {
+// targetCover returns the join of the targets' modes on l. It scans the targets or the holders,
+// whichever are fewer.
+func (wg *waitForGraph) targetCover(l *lock) (cover Mode) {
+	if len(wg.targets) < l.holders() {
+		for _, o := range wg.targets {
 			cover = cover.Join(l.coverOf(o))
 		}
 		return cover
 	}
 	for h := range l.eachHold() {
-		if o := l.space.t.ownerOf(h); o.aim == e.aim {
+		if o := l.ns.t.ownerOf(h); o.targetGen == wg.targetGen {
 			cover = cover.Join(l.coverOf(o))
 		}
 	}
 	return cover
 }
 
-// Aim is for [waitgraph.Graph], as are the methods after it.
-func (e *edges) Aim(at []*owner) {
-	e.aims = at
-	e.aim++
-	for _, o := range at {
-		o.aim = e.aim
+// SetTargets indexes the targets by lock, so that HasEdgeToTarget does not have to scan queues.
+func (wg *waitForGraph) SetTargets(targets []*owner) {
+	wg.targets = targets
+	wg.targetGen++
+	for _, o := range targets {
+		o.targetGen = wg.targetGen
 	}
-	e.aimAtParents(at)
-	for _, o := range at {
-		for p := range o.contested {
-			if p.next == nil || p.satisfied { // as at most rows: nobody points at it there
+	wg.markTargetParents(targets)
+	for _, o := range targets {
+		for qe := range o.contestedEntries {
+			if qe.next == nil || qe.satisfied { // no soft edge can lead to this entry
 				continue
 			}
-			if first := &e.lineOf(p.lock).aimed[p.mode]; *first == nil || p.isAheadOf(*first) {
-				*first = p
+			if first := &wg.scanOf(qe.lock).firstTarget[qe.mode]; *first == nil || qe.isAheadOf(*first) {
+				*first = qe
 			}
 		}
 	}
 }
 
-func (e *edges) Hits(o *owner) bool {
-	for p := range o.contested {
-		ln := e.lineOf(p.lock)
-		if e.hitsHolder(p, ln) {
+func (wg *waitForGraph) HasEdgeToTarget(o *owner) bool {
+	for qe := range o.contestedEntries {
+		scan := wg.scanOf(qe.lock)
+		if wg.hasHardEdgeToTarget(qe, scan) {
 			return true
 		}
-		for m, q := range ln.aimed {
-			if q != nil && !p.satisfied && !compatible[p.mode][m] && q.isAheadOf(p) {
+		for m, other := range scan.firstTarget {
+			if other != nil && !qe.satisfied && !compatible[qe.mode][m] && other.isAheadOf(qe) {
 				return true
 			}
 		}
@@ -90,108 +92,112 @@ func (e *edges) Hits(o *owner) bool {
 	return false
 }
 
-// hitsHolder reports whether a place has a hard edge to one of the search's targets.
-func (e *edges) hitsHolder(p *place, ln *line) bool {
-	if !compatible[p.mode][ln.cover] && (p.request.parents == nil || slices.ContainsFunc(e.aims, p.waitsForHolder)) {
+// hasHardEdgeToTarget reports whether the entry has a hard edge to one of the search's targets.
+func (wg *waitForGraph) hasHardEdgeToTarget(qe *queueEntry, scan *lockScan) bool {
+	if !compatible[qe.mode][scan.targetCover] && (qe.request.parents == nil || slices.ContainsFunc(wg.targets, qe.waitsForHolder)) {
 		return true
 	}
-	for m, parents := range ln.aimedParents {
-		if !compatible[p.mode][m] && slices.ContainsFunc(parents, p.isBlockedBy) {
+	for m, parents := range scan.targetParents {
+		if !compatible[qe.mode][m] && slices.ContainsFunc(parents, qe.isBlockedBy) {
 			return true
 		}
 	}
 	return false
 }
 
-func (e *edges) Next(o *owner, visit func(*owner)) {
-	for p := range o.contested {
-		ln := e.lineOf(p.lock)
-		ln.waitersAgainst(p, visit)
-		if p.lock.space.hasNesting() {
-			ln.visitNested(p, visit)
-		} else if !ln.holders[p.mode] {
-			ln.holders[p.mode] = true
-			p.lock.holdersAgainst(p.mode, nil, visit)
+func (wg *waitForGraph) VisitSuccessors(o *owner, visit func(*owner)) {
+	for qe := range o.contestedEntries {
+		scan := wg.scanOf(qe.lock)
+		scan.visitWaitersAhead(qe, visit)
+		if qe.lock.ns.hasNesting() {
+			scan.visitNested(qe, visit)
+		} else if !scan.holdersVisited[qe.mode] {
+			scan.holdersVisited[qe.mode] = true
+			qe.lock.visitWaitingHolders(qe.mode, nil, visit)
 		}
 	}
 }
 
-func (e *edges) Forget() {
-	for i := range e.lines {
-		e.lines[i].searched = 0
+func (wg *waitForGraph) Reset() {
+	for i := range wg.scans {
+		wg.scans[i].scanPos = 0
 	}
-	clear(e.lines)
-	e.lines, e.aims = e.lines[:0], nil
+	clear(wg.scans)
+	wg.scans, wg.targets = wg.scans[:0], nil
 }
 
-func (*edges) Seen(o *owner) *bool { return &o.seen }
+func (*waitForGraph) Visited(o *owner) *bool { return &o.visited }
 
-func (*edges) Compare(o, p *owner) int { return o.compare(p) }
+func (*waitForGraph) Compare(o, other *owner) int { return o.compare(other) }
 
-// leaveOut has the next search go on to nobody at whom a place points.
-func (e *edges) leaveOut(p *place) {
-	ln := e.lineOf(p.lock)
+// excludeSuccessors makes the next search treat the holders and waiters that block qe as already
+// visited on that lock. See mayReach.
+func (wg *waitForGraph) excludeSuccessors(qe *queueEntry) {
+	scan := wg.scanOf(qe.lock)
 	for m := range modeCount {
-		ln.holders[m] = p.mode.Covers(m)
-		if !compatible[p.mode][m] {
-			_, ln.unseen[m] = p.among(m)
+		scan.holdersVisited[m] = qe.mode.Covers(m)
+		if !compatible[qe.mode][m] {
+			_, scan.unvisited[m] = qe.neighborsInMode(m)
 		}
 	}
 }
 
-// waitersAgainst visits the owners of the conflicting waiters ahead of a place. Those for X come first: they may stand for the others.
-func (ln *line) waitersAgainst(p *place, visit func(*owner)) {
-	if p.prev == nil || p.satisfied || ln.passed != nil && !ln.passed.isAheadOf(p) {
+// visitWaitersAhead visits the owners of the conflicting entries ahead of qe. It starts with mode
+// X, because expanding such a waiter first may prune the others (see dominatesSubtree).
+func (scan *lockScan) visitWaitersAhead(qe *queueEntry, visit func(*owner)) {
+	if qe.prev == nil || qe.satisfied || scan.prunedUpTo != nil && !scan.prunedUpTo.isAheadOf(qe) {
 		return
 	}
-	isAhead := func(q *place) bool { return q != nil && q.isAheadOf(p) }
-	if (p.standsForAll() || p.mayPassOver()) && !slices.ContainsFunc(ln.aimed[:], isAhead) {
-		ln.passed = p
+	isAhead := func(other *queueEntry) bool { return other != nil && other.isAheadOf(qe) }
+	if (qe.dominatesSubtree() || qe.canSkipQueue()) && !slices.ContainsFunc(scan.firstTarget[:], isAhead) {
+		scan.prunedUpTo = qe
 		return
 	}
-	for m, q := range slices.Backward(ln.unseen[:]) {
-		if q == nil || compatible[p.mode][m] {
+	for m, other := range slices.Backward(scan.unvisited[:]) {
+		if other == nil || compatible[qe.mode][m] {
 			continue
 		}
-		if ln.passed != nil && q.isAheadOf(ln.passed) {
-			_, q = ln.passed.among(q.mode)
+		if scan.prunedUpTo != nil && other.isAheadOf(scan.prunedUpTo) {
+			_, other = scan.prunedUpTo.neighborsInMode(other.mode)
 		}
-		for ; isAhead(q); q = q.nextAlike {
-			if !q.satisfied {
-				visit(q.request.owner)
+		for ; isAhead(other); other = other.nextInMode {
+			if !other.satisfied {
+				visit(other.request.owner)
 			}
 		}
-		ln.unseen[m] = q
+		scan.unvisited[m] = other
 	}
 }
 
-// contested goes through the places of an owner's waits that may have edges.
-func (o *owner) contested(yield func(*place) bool) {
+// contestedEntries yields the owner's queue entries that may have edges.
+func (o *owner) contestedEntries(yield func(*queueEntry) bool) {
 	for _, r := range o.requests {
-		for i := range r.places {
-			if p := &r.places[i]; p.isContested() && !yield(p) {
+		for i := range r.entries {
+			if qe := &r.entries[i]; qe.isContested() && !yield(qe) {
 				return
 			}
 		}
 	}
 }
 
-// isContested tells whether a place may have edges, from it or to it. A thousand that wait below a name have none there.
-func (p *place) isContested() bool {
-	return (!p.satisfied || p.lock.overlapped) && (p.mode == X || p.lock.isContested(p.mode))
+// isContested returns false only if no edge starts or ends at the entry. That is typical for
+// intention claims on ancestors.
+func (qe *queueEntry) isContested() bool {
+	return (!qe.satisfied || qe.lock.overlapped) && (qe.mode == X || qe.lock.isContested(qe.mode))
 }
 
-// isContested tells whether anybody holds or wants a name against a mode.
-func (l *lock) isContested(m Mode) bool { return l.waiting.against(m)+l.owners.against(m) > 0 }
+// isContested reports whether any holder or waiter conflicts with m.
+func (l *lock) isContested(m Mode) bool { return l.waiting.conflicting(m)+l.owners.conflicting(m) > 0 }
 
-// holdersAgainst visits the owners but o that hold the name against a mode, as far as they wait
-// themselves: nobody else can be on a cycle.
-func (l *lock) holdersAgainst(mode Mode, o *owner, visit func(*owner)) {
-	if l.owners.against(mode) == 0 {
+// visitWaitingHolders visits the holders other than o that conflict with mode and are waiting
+// themselves. No other holder can be on a cycle. It scans the holders or the namespace's branching
+// owners, whichever are fewer.
+func (l *lock) visitWaitingHolders(mode Mode, o *owner, visit func(*owner)) {
+	if l.owners.conflicting(mode) == 0 {
 		return
 	}
-	if l.holders() > len(l.space.junctions) {
-		for _, w := range l.space.junctions {
+	if l.holders() > len(l.ns.branching) {
+		for _, w := range l.ns.branching {
 			if w != o && !compatible[mode][l.coverOf(w)] {
 				visit(w)
 			}
@@ -199,7 +205,7 @@ func (l *lock) holdersAgainst(mode Mode, o *owner, visit func(*owner)) {
 		return
 	}
 	for h := range l.eachHold() {
-		if w := l.space.t.ownerOf(h); w != o && len(w.requests) > 0 && !compatible[mode][l.coverOf(w)] {
+		if w := l.ns.t.ownerOf(h); w != o && len(w.requests) > 0 && !compatible[mode][l.coverOf(w)] {
 			visit(w)
 		}
 	}

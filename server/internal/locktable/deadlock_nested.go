@@ -11,24 +11,24 @@ import "slices"
 
 // hasNesting reports whether hard edges depend on individual grants. If so, two waiters with the
 // same claim can have different edges, and the shortcuts that assume otherwise do not apply.
-func (sp *space) hasNesting() bool { return len(sp.children) > 0 || sp.overlaps > 0 }
+func (ns *namespace) hasNesting() bool { return len(ns.children) > 0 || ns.overlaps > 0 }
 
-// isBlockedBy reports whether the place has to wait for a live grant.
-func (p *place) isBlockedBy(g *grant) bool {
-	return !p.request.ignores(g) && !compatible[p.mode][g.modeOn(p.lock.name)]
+// isBlockedBy reports whether the entry has to wait for a live grant.
+func (qe *queueEntry) isBlockedBy(g *grant) bool {
+	return !qe.request.ignores(g) && !compatible[qe.mode][g.modeOn(qe.lock.name)]
 }
 
-// waitsForHolder reports whether another owner has a live grant that blocks the place.
-func (p *place) waitsForHolder(o *owner) bool {
-	l := p.lock
-	if compatible[p.mode][l.coverOf(o)] {
+// waitsForHolder reports whether another owner has a live grant that blocks the entry.
+func (qe *queueEntry) waitsForHolder(o *owner) bool {
+	l := qe.lock
+	if compatible[qe.mode][l.coverOf(o)] {
 		return false
 	}
 	conflicts := int32(1)
-	if t := l.space.t; l.onlyHoldOf(o) == nil {
-		conflicts = t.stakes.at(stakeRef(t.stanceRef(l, o) &^ stakeBit)).live.against(p.mode)
+	if t := l.ns.t; l.onlyHoldOf(o) == nil {
+		conflicts = t.holdGroups.At(ownerHoldsRef(t.findHolds(l, o) &^ groupBit)).live.conflicting(qe.mode)
 	}
-	for g := range p.conflictingParents {
+	for g := range qe.conflictingParents {
 		if g.owner == o {
 			conflicts--
 		}
@@ -36,17 +36,17 @@ func (p *place) waitsForHolder(o *owner) bool {
 	return conflicts > 0
 }
 
-// hasHardEdgeTo reports whether the place is blocked by a grant of o or by a parent of one of o's requests.
-func (p *place) hasHardEdgeTo(o *owner) bool {
-	if p.waitsForHolder(o) {
+// hasHardEdgeTo reports whether the entry is blocked by a grant of o or by a parent of one of o's requests.
+func (qe *queueEntry) hasHardEdgeTo(o *owner) bool {
+	if qe.waitsForHolder(o) {
 		return true
 	}
-	if len(p.lock.space.children) == 0 {
+	if len(qe.lock.ns.children) == 0 {
 		return false
 	}
 	for _, r := range o.requests {
-		for g := range r.space.t.liveGrants(r.parents) {
-			if p.isBlockedBy(g) {
+		for g := range r.ns.t.liveGrants(r.parents) {
+			if qe.isBlockedBy(g) {
 				return true
 			}
 		}
@@ -57,29 +57,29 @@ func (p *place) hasHardEdgeTo(o *owner) bool {
 // parentsOfWaiters returns the live grants on the lock that have waiting children, by ID. It scans
 // the lock's holders or the namespace's parents, whichever are fewer.
 func (l *lock) parentsOfWaiters() (parents []*grant) {
-	sp := l.space
+	ns := l.ns
 	var ids []GrantID
-	if len(sp.children) < l.holders() {
-		for id := range sp.children {
+	if len(ns.children) < l.holders() {
+		for id := range ns.children {
 			ids = append(ids, id)
 		}
 		slices.Sort(ids)
 	} else {
 		for h := range l.eachHold() {
-			ids = append(ids, sp.t.grantOf(h).id)
+			ids = append(ids, ns.t.grantOf(h).id)
 		}
 	}
-	for g := range sp.t.liveGrants(ids) {
-		if sp.children[g.id] != nil && g.modeOn(l.name) != None {
+	for g := range ns.t.liveGrants(ids) {
+		if ns.children[g.id] != nil && g.modeOn(l.name) != None {
 			parents = append(parents, g)
 		}
 	}
 	return parents
 }
 
-// aimAtParents records the parents of a search's targets on the locks that they hold.
-func (e *edges) aimAtParents(targets []*owner) {
-	if len(targets) == 0 || len(targets[0].session.space.children) == 0 {
+// markTargetParents records the parents of a search's targets on the locks that they hold.
+func (wg *waitForGraph) markTargetParents(targets []*owner) {
+	if len(targets) == 0 || len(targets[0].session.ns.children) == 0 {
 		return
 	}
 	var ids []GrantID
@@ -89,49 +89,49 @@ func (e *edges) aimAtParents(targets []*owner) {
 		}
 	}
 	slices.Sort(ids)
-	t := targets[0].session.space.t
+	t := targets[0].session.ns.t
 	for g := range t.liveGrants(slices.Compact(ids)) {
 		for h := range g.eachHold() {
 			if l := t.lockOf(h); l.queued > 0 {
-				ln := e.lineOf(l)
-				if ln.aimedParents == nil {
-					ln.aimedParents = make([][]*grant, modeCount)
+				scan := wg.scanOf(l)
+				if scan.targetParents == nil {
+					scan.targetParents = make([][]*grant, modeCount)
 				}
-				ln.aimedParents[h.mode] = append(ln.aimedParents[h.mode], g)
+				scan.targetParents[h.mode] = append(scan.targetParents[h.mode], g)
 			}
 		}
 	}
 }
 
-// visitNested visits the waiting owners to which a place has a hard edge. Within one search, each
+// visitNested visits the waiting owners to which an entry has a hard edge. Within one search, each
 // holder and parent of the lock is visited at most once per mode.
-func (ln *line) visitNested(p *place, visit func(*owner)) {
-	if p.blockingHolds() == 0 {
+func (scan *lockScan) visitNested(qe *queueEntry, visit func(*owner)) {
+	if qe.blockingHolds() == 0 {
 		return
 	}
-	if ln.pending == nil {
-		ln.pending = new([modeCount]pendingHolders)
+	if scan.pending == nil {
+		scan.pending = new([modeCount]pendingHolders)
 	}
-	l, pending := p.lock, &ln.pending[p.mode]
-	if !ln.holders[p.mode] {
-		ln.holders[p.mode] = true
-		l.holdersAgainst(p.mode, nil, func(o *owner) { pending.owners = append(pending.owners, o) })
+	l, pending := qe.lock, &scan.pending[qe.mode]
+	if !scan.holdersVisited[qe.mode] {
+		scan.holdersVisited[qe.mode] = true
+		l.visitWaitingHolders(qe.mode, nil, func(o *owner) { pending.owners = append(pending.owners, o) })
 		pending.parents = slices.DeleteFunc(l.parentsOfWaiters(), func(g *grant) bool {
-			return compatible[p.mode][g.modeOn(l.name)]
+			return compatible[qe.mode][g.modeOn(l.name)]
 		})
 	}
 	pending.owners = slices.DeleteFunc(pending.owners, func(o *owner) bool {
-		if !p.waitsForHolder(o) {
+		if !qe.waitsForHolder(o) {
 			return false
 		}
 		visit(o)
 		return true
 	})
 	pending.parents = slices.DeleteFunc(pending.parents, func(g *grant) bool {
-		if p.request.ignores(g) {
+		if qe.request.ignores(g) {
 			return false
 		}
-		for _, child := range l.space.children[g.id] {
+		for _, child := range l.ns.children[g.id] {
 			visit(child.owner)
 		}
 		return true
@@ -149,8 +149,8 @@ type pendingHolders struct {
 // apart from the edge to that sibling. Any cycle through it would imply an older cycle through the
 // sibling, so thousands of tasks can queue for one lock without a search for each.
 func (r *request) duplicatesSibling() bool {
-	prev := r.places[len(r.places)-1].prev
-	if len(r.parents) == 0 || prev == nil || len(r.space.touched) > 0 {
+	prev := r.entries[len(r.entries)-1].prev
+	if len(r.parents) == 0 || prev == nil || len(r.ns.suspects) > 0 {
 		return false
 	}
 	sibling := prev.request
@@ -158,15 +158,15 @@ func (r *request) duplicatesSibling() bool {
 		!slices.Equal(r.parents, sibling.parents) || !slices.Equal(r.named, sibling.named) {
 		return false
 	}
-	for i := range r.places {
-		p := &r.places[i]
+	for i := range r.entries {
+		qe := &r.entries[i]
 		for m := range modeCount {
-			if compatible[p.mode][m] {
+			if compatible[qe.mode][m] {
 				continue
 			}
-			ahead, _ := p.among(m)
-			if ahead == p {
-				ahead = p.prevAlike
+			ahead, _ := qe.neighborsInMode(m)
+			if ahead == qe {
+				ahead = qe.prevInMode
 			}
 			if ahead != nil && ahead.request.label > sibling.label {
 				return false
@@ -176,15 +176,15 @@ func (r *request) duplicatesSibling() bool {
 	return true
 }
 
-// touchNested schedules a cycle search after a hold was added or strengthened. It covers the new
-// edges that restand would miss: those to the grant's children, and those from nested waiters to
+// markNestedSuspects schedules a cycle search after a hold was added or strengthened. It covers the new
+// edges that ownerModeChanged would miss: those to the grant's children, and those from nested waiters to
 // an owner whose combined mode has not changed.
-func (l *lock) touchNested(g *grant, o *owner) {
-	if l.queued == 0 || !l.space.hasNesting() {
+func (l *lock) markNestedSuspects(g *grant, o *owner) {
+	if l.queued == 0 || !l.ns.hasNesting() {
 		return
 	}
-	l.space.touch(o)
-	for _, child := range l.space.children[g.id] {
-		l.space.touch(child.owner)
+	l.ns.markSuspect(o)
+	for _, child := range l.ns.children[g.id] {
+		l.ns.markSuspect(child.owner)
 	}
 }

@@ -5,112 +5,134 @@ import (
 	"slices"
 )
 
-// A plain waiter is an owner with one wait, for one name: most are. A search for cycles seldom needs to go through a queue of
-// those (HF-8.6), however long it is. They wait for each other and for the holders. If the last waits for these holders itself, a
-// way through the others is shorter without them, and only the shortest cycle is resolved (HF-8.2).
+// Pruning keeps the deadlock search from walking long queues (HF-8.6). It never changes which cycle
+// is resolved; the tests compare it with an unpruned search.
+//
+// A search is skipped entirely if the new wait adds no edge to or from a waiting owner (addsEdges),
+// if no edge can lead to the suspect (mayBeWaitedFor), or if the wait order rules out a cycle
+// (isBehindAllBranching).
+//
+// Within a search, the waiters ahead of an entry are skipped if every path through them reaches an
+// owner to which the entry has a direct edge. Such a path cannot be part of a shortest cycle. For
+// example:
+//
+//	lock   holders   queue
+//	a      H X       W1 X, W2 X, ... W9999 X, N X
+//
+// Each W is a simple waiter: an owner with one request for one name. It waits only for H and for
+// other Ws. Any cycle N -> W -> H -> ... -> N is therefore longer than N -> H -> ... -> N, and the
+// search goes from N directly to H (canSkipQueue). Likewise, a waiter for a whole table can skip
+// the waiters for its rows (dominatesSubtree). Neither shortcut is used if a target of the search
+// is among the waiters ahead.
 
-// plainAt gives the lock that a plain waiter waits for; nil if the owner is none.
-func (o *owner) plainAt() *lock {
+// simpleWaitLock returns the lock that the owner waits for if it is a simple waiter, or else nil.
+func (o *owner) simpleWaitLock() *lock {
 	if len(o.requests) != 1 || len(o.requests[0].named) != 1 {
 		return nil
 	}
-	places := o.requests[0].places
-	return places[len(places)-1].lock // the others are at its ancestors
+	entries := o.requests[0].entries
+	return entries[len(entries)-1].lock // the earlier entries are on ancestors
 }
 
-// countPlain adds an owner to the plain waiters of its lock, or takes it from them, if it is one; and likewise where it waits within.
-func (o *owner) countPlain(n int) {
-	if l := o.plainAt(); l != nil {
-		l.plain += n
+// updatePruneCounts adds n to the contention.simple and contention.within counts that include the
+// owner. Call it with -1 before changing o.requests and with +1 afterwards.
+func (o *owner) updatePruneCounts(n int) {
+	if l := o.simpleWaitLock(); l != nil {
+		l.simple += n
 	}
 	if len(o.requests) != 1 {
 		return
 	}
 	r := o.requests[0]
-	for i := range r.places {
-		if l := r.places[i].lock; r.isWithin(l) {
+	for i := range r.entries {
+		if l := r.entries[i].lock; r.isWithin(l) {
 			l.within += n
 		}
 	}
 }
 
-// isWithin tells whether all that a request names is a lock at which it stands, or below that.
+// isWithin reports whether all of r's named claims are in the subtree of l. r must be queued on l.
 func (r *request) isWithin(l *lock) bool {
-	return len(r.named) == 1 || !slices.ContainsFunc(r.named, func(c Claim) bool { return !isBelow(c.Name, l.name) })
+	return len(r.named) == 1 || !slices.ContainsFunc(r.named, func(c Claim) bool { return !inSubtree(c.Name, l.name) })
 }
 
-// standsForAll tells whether a waiter for X points at all to whom those ahead lead. It does if these wait for nothing but this name and what is
-// below it, as for the rows of a table: whoever is in their way there is in its way here, and above it stands behind them.
-func (p *place) standsForAll() bool {
-	l, r := p.lock, p.request
-	if p.mode != X || l.within < l.queued || len(r.named) > 1 || r.space.hasNesting() {
+// dominatesSubtree reports whether qe requests X on a lock whose waiters wait only within its
+// subtree. Any owner that blocks them there also has a claim on this lock and so blocks qe
+// directly. On the ancestors, qe is queued behind them and has the same blockers.
+func (qe *queueEntry) dominatesSubtree() bool {
+	l, r := qe.lock, qe.request
+	if qe.mode != X || l.within < l.queued || len(r.named) > 1 || r.ns.hasNesting() {
 		return false
 	}
-	for i := range r.places { // where its owner holds something the others may wait for that, or where it need not
-		if at := r.places[i].lock; at.isContested(IX) && at.coverOf(r.owner) != None {
+	// This fails if qe's owner holds a contested lock on the path: the others may then be waiting
+	// for that owner, or on a lock where its own claim is satisfied.
+	for i := range r.entries {
+		if at := r.entries[i].lock; at.isContested(IX) && at.coverOf(r.owner) != None {
 			return false
 		}
 	}
 	return true
 }
 
-// manyHolders are not looked through to save a walk.
-const manyHolders = 16
+// maxHoldersToScan bounds the cost of canSkipQueue.
+const maxHoldersToScan = 16
 
-// mayPassOver tells whether all others in the queue of a place are plain, and lead to nobody that it does not point at itself.
-func (p *place) mayPassOver() bool {
-	l, o := p.lock, p.request.owner
-	others := l.queued - l.plain
-	if p.prev == nil || others > 1 || others == 1 && o.plainAt() == l || l.holders() > manyHolders || l.overlapped {
+// canSkipQueue reports whether all other entries in the queue belong to simple waiters that lead
+// only to owners for which qe waits directly.
+func (qe *queueEntry) canSkipQueue() bool {
+	l, o := qe.lock, qe.request.owner
+	others := l.queued - l.simple
+	if qe.prev == nil || others > 1 || others == 1 && o.simpleWaitLock() == l || l.holders() > maxHoldersToScan || l.overlapped {
 		return false
 	}
 	for above := parentOf(l.name); above != ""; above = parentOf(above) {
-		if l.space.find(above).isContested(IX) {
+		if l.ns.find(above).isContested(IX) {
 			return false
 		}
 	}
 	for h := range l.eachHold() {
-		switch holder := l.space.t.ownerOf(h); {
-		case l.space.children[l.space.t.grantOf(h).id] != nil: // only some of the waiters may be nested in it
+		switch holder := l.ns.t.ownerOf(h); {
+		case l.ns.children[l.ns.t.grantOf(h).id] != nil: // only some of the waiters may be nested in it
 			return false
-		case len(holder.requests) == 0: // it is on no cycle
-		case holder == o: // it has one with each who is ahead of it
+		case len(holder.requests) == 0: // this holder cannot be on a cycle
+		case holder == o: // the waiters ahead may form cycles with qe's owner
 			return false
-		case int(l.waiting.against(h.mode)) < l.queued: // some reach it only through others
+		case int(l.waiting.conflicting(h.mode)) < l.queued: // some waiters reach this holder only indirectly
 			return false
 		}
 	}
 	return true
 }
 
-// isWaitedFor tells whether somebody may wait for an owner: if nobody does, no search is needed
-// (HF-8.6). It looks for its grants among the newest of its session, no longer than a search of its queues would take.
-func (o *owner) isWaitedFor() bool {
-	looks := 64
+// mayBeWaitedFor returns false only if no edge leads to the owner (HF-8.6). It looks for the
+// owner's grants among the newest of its session, and gives up when that would cost more than the
+// search it might save.
+func (o *owner) mayBeWaitedFor() bool {
+	budget := 64
 	for _, r := range o.requests {
 		if r.parentHasWaiters() {
 			return true
 		}
-		for i := range r.places {
-			if next := r.places[i].next; next != nil && next.request.owner != o { // else its next wait has them behind it
+		for i := range r.entries {
+			if next := r.entries[i].next; next != nil && next.request.owner != o { // A following entry of the same owner is checked with its own request.
 				return true
 			}
-			looks += r.places[i].lock.queued
+			budget += r.entries[i].lock.queued
 		}
 	}
-	grants := &o.session.space.t.es.grants
-	n := cmp.Or(o.soleGrant, o.session.grants.last)
-	for left := o.grants; left > 0 && n != 0; looks-- {
-		g := grants.at(n)
-		if n = g.links.prev; looks == 0 {
+	grants := &o.session.ns.t.store.grants
+	n := cmp.Or(o.soleGrant, o.session.grants.Last)
+	for remaining := o.grants; remaining > 0 && n != 0; budget-- {
+		g := grants.At(n)
+		if n = g.links.Prev; budget == 0 {
 			return true
 		}
 		if g.owner != o {
 			continue
 		}
-		left--
+		remaining--
 		for h := range g.eachHold() {
-			if l := g.table().lockOf(h); l.waiting.against(h.mode) > 0 || l.overlapped && l.queued > 0 {
+			if l := g.table().lockOf(h); l.waiting.conflicting(h.mode) > 0 || l.overlapped && l.queued > 0 {
 				return true
 			}
 		}
@@ -118,20 +140,21 @@ func (o *owner) isWaitedFor() bool {
 	return false
 }
 
-// isBehindAllJunctions tells whether an owner is no junction, and stands behind all waits of those. Then it is on no cycle: only those
-// behind it wait for it, and only those further behind for them. So a wait with a priority needs no search, as long as nobody holds and waits.
-// It looks no longer than a search of its queues would take.
-func (o *owner) isBehindAllJunctions() bool {
-	if o.among != 0 || o.session.space.hasNesting() {
+// isBehindAllBranching reports whether o is not a branching owner and is queued behind every
+// request of one. Such an owner cannot be on a cycle: it holds nothing, so only waiters behind it
+// wait for it, and the same is true of each of them. The check gives up when it would cost more
+// than scanning o's queues.
+func (o *owner) isBehindAllBranching() bool {
+	if o.branchingPos != 0 || o.session.ns.hasNesting() {
 		return false
 	}
-	looks := 0
-	for p := range o.contested {
-		looks += p.lock.queued
+	budget := 0
+	for qe := range o.contestedEntries {
+		budget += qe.lock.queued
 	}
-	for _, junction := range o.session.space.junctions {
-		for _, r := range junction.requests {
-			if looks--; looks < 0 || r.label > o.requests[0].label {
+	for _, branching := range o.session.ns.branching {
+		for _, r := range branching.requests {
+			if budget--; budget < 0 || r.label > o.requests[0].label {
 				return false
 			}
 		}
@@ -139,21 +162,21 @@ func (o *owner) isBehindAllJunctions() bool {
 	return true
 }
 
-// addsEdges tells whether a new waiter may be behind somebody who waits, or ahead of somebody. If not, it closes no cycle, and
-// the other waits of its owner need not be gone through.
+// addsEdges returns false only if a new request adds no edge that could close a cycle. This saves
+// an owner with many waits from a search through all of them for each new one.
 func (r *request) addsEdges() (adds bool) {
-	adds = r.space.hasNesting()
-	for i := 0; i < len(r.places) && !adds; i++ {
-		switch p := &r.places[i]; {
-		case !p.isContested():
-		case p.next != nil:
+	adds = r.ns.hasNesting()
+	for i := 0; i < len(r.entries) && !adds; i++ {
+		switch qe := &r.entries[i]; {
+		case !qe.isContested():
+		case qe.next != nil:
 			return true
-		case p.prev != nil && p.prev.request.owner == r.owner && p.prev.mode == p.mode: // that wait has the same edges
+		case qe.prev != nil && qe.prev.request.owner == r.owner && qe.prev.mode == qe.mode: // same edges as qe.prev
 		default:
-			if first := p.lock.firstAgainst(p.mode, &p.lock.firstOf); first != nil && first.isAheadOf(p) && !p.mayPassOver() {
+			if first := qe.lock.firstConflicting(qe.mode, &qe.lock.firstOf); first != nil && first.isAheadOf(qe) && !qe.canSkipQueue() {
 				return true
 			}
-			p.lock.holdersAgainst(p.mode, r.owner, func(*owner) { adds = true })
+			qe.lock.visitWaitingHolders(qe.mode, r.owner, func(*owner) { adds = true })
 		}
 	}
 	return adds

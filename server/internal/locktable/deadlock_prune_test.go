@@ -10,226 +10,227 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/waitgraph"
 )
 
-// HF-8.6 Each wait of an owner for whom somebody waits went through all who were ahead of it: a millisecond behind 10,000.
-func TestASearchPassesOverPlainWaiters(t *testing.T) {
+// HF-8.6: the search goes directly to the holder, past 1,000 simple waiters.
+func TestSearchSkipsSimpleWaiters(t *testing.T) {
 	for _, mode := range []Mode{X, S} {
-		w := queueAndWaitedFor(t, 1000)
-		w.do(t, w.wants(3, "last", "rows/c"), Granted)
-		w.do(t, w.wants(1, "", "rows/c"), Queued) // so the holder may be on a cycle
-		w.do(t, w.wantsIn(mode, 2, "", "rows/a"), Queued)
+		f := newFixtureWithQueue(t, 1000)
+		f.mustApply(t, f.acquireX(3, "last", "rows/c"), Granted)
+		f.mustApply(t, f.acquireX(1, "", "rows/c"), Queued) // so the holder may be on a cycle
+		f.mustApply(t, f.acquireIn(mode, 2, "", "rows/a"), Queued)
 		var visited []SessionID
-		w.search.Graph.Next(w.sessions[2].waits.first.owner, func(o *owner) { visited = append(visited, o.session.id) })
+		f.search.Graph.VisitSuccessors(f.sessions[2].waits.First.owner, func(o *owner) { visited = append(visited, o.session.id) })
 		if !slices.Equal(visited, []SessionID{1}) {
-			t.Errorf("from %s the search goes on to the sessions %v, not only to the holder", mode, visited)
+			t.Errorf("mode %s: search visited sessions %v, want only the holder", mode, visited)
 		}
 	}
 }
 
-// HF-8.6 But not over whom it looks for.
-func TestASearchFindsAPlainWaiter(t *testing.T) {
-	w := opened(1)
-	w.do(t, w.wants(1, "holds", "a"), Granted)
+// HF-8.6: a simple waiter is not skipped if it is the target.
+func TestSearchDoesNotSkipTarget(t *testing.T) {
+	f := newFixture(1)
+	f.mustApply(t, f.acquireX(1, "holder", "a"), Granted)
 	for i, mode := range []Mode{S, X, S} {
-		w.do(t, w.wantsIn(mode, 1, fmt.Sprint(i), "a"), Queued)
+		f.mustApply(t, f.acquireIn(mode, 1, fmt.Sprint(i), "a"), Queued)
 	}
-	if order := &w.sessions[1].waits; !w.search.Reaches([]*owner{order.last.owner}, []*owner{order.first.owner}) {
-		t.Error("a reader does not reach the reader ahead of a writer")
+	if order := &f.sessions[1].waits; !f.search.Reaches([]*owner{order.Last.owner}, []*owner{order.First.owner}) {
+		t.Error("no path from the last reader through the writer to the first reader")
 	}
 }
 
-// HF-8.6 A search that came to a waiter for a table went on through all who wait for its rows.
-func TestASearchPassesOverWaitersForRows(t *testing.T) {
-	w := opened(1)
-	w.do(t, w.wants(1, "holds", "table/row"), Granted)
+// HF-8.6: the search does not continue from a table waiter to the row waiters ahead of it.
+func TestSearchSkipsRowWaiters(t *testing.T) {
+	f := newFixture(1)
+	f.mustApply(t, f.acquireX(1, "holder", "table/row"), Granted)
 	for i := range 1000 {
-		w.do(t, w.wants(1, fmt.Sprint(i), "table/row"), Queued)
+		f.mustApply(t, f.acquireX(1, fmt.Sprint(i), "table/row"), Queued)
 	}
-	w.do(t, w.wants(1, "whole", "table"), Queued)
-	w.search.Graph.Next(w.sessions[1].waits.last.owner, func(o *owner) { t.Fatalf("the search goes on to %s", o.key) })
+	f.mustApply(t, f.acquireX(1, "whole", "table"), Queued)
+	f.search.Graph.VisitSuccessors(f.sessions[1].waits.Last.owner, func(o *owner) { t.Fatalf("search visited %s", o.key) })
 }
 
-// looks counts the owners that searches come to, or aim at.
-type looks struct {
+// countingGraph counts the owners that searches visit or target.
+type countingGraph struct {
 	waitgraph.Graph[*owner]
 	n int
 }
 
-func (l *looks) Aim(at []*owner) {
-	l.n += len(at)
-	l.Graph.Aim(at)
+func (l *countingGraph) SetTargets(targets []*owner) {
+	l.n += len(targets)
+	l.Graph.SetTargets(targets)
 }
 
-func (l *looks) Seen(o *owner) *bool {
+func (l *countingGraph) Visited(o *owner) *bool {
 	l.n++
-	return l.Graph.Seen(o)
+	return l.Graph.Visited(o)
 }
 
-// HF-8.6 While one waits for a table, all who wait for its rows reach each other through it, and each deadlock was two searches through all of
-// them: 20 ms among 10,000.
-func TestDeadlocksOfTablesAndRowsLeaveOutWhoOnlyWaits(t *testing.T) {
-	w := opened(1)
-	w.do(t, w.wants(1, "goes on", "table/first"), Granted)
-	w.do(t, w.wants(1, "elsewhere", "other"), Granted)
-	for i := range 500 { // nor do those count who hold a row and wait elsewhere
-		w.do(t, w.wants(1, fmt.Sprint("holder ", i), fmt.Sprint("table/held-", i)), Granted)
-		w.do(t, w.wants(1, fmt.Sprint("holder ", i), "other"), Queued)
+// HF-8.6: a table waiter connects all row waiters in the graph, but resolving a deadlock must not
+// visit them.
+func TestTableDeadlockVisitsFewOwners(t *testing.T) {
+	f := newFixture(1)
+	f.mustApply(t, f.acquireX(1, "active", "table/first"), Granted)
+	f.mustApply(t, f.acquireX(1, "elsewhere", "other"), Granted)
+	for i := range 500 { // row holders that wait elsewhere must be skipped too
+		f.mustApply(t, f.acquireX(1, fmt.Sprint("holder ", i), fmt.Sprint("table/held-", i)), Granted)
+		f.mustApply(t, f.acquireX(1, fmt.Sprint("holder ", i), "other"), Queued)
 	}
 	for i := range 2000 {
 		if i%500 == 0 {
-			w.do(t, w.wants(1, fmt.Sprintf("whole %04d", 2000-i), "table"), Queued)
+			f.mustApply(t, f.acquireX(1, fmt.Sprintf("whole %04d", 2000-i), "table"), Queued)
 		}
-		w.do(t, w.wants(1, fmt.Sprint(i), fmt.Sprint("table/", i)), Queued)
+		f.mustApply(t, f.acquireX(1, fmt.Sprint(i), fmt.Sprint("table/", i)), Queued)
 	}
-	counted := &looks{Graph: w.search.Graph}
-	w.search.Graph = counted
-	turns := 0
-	for _, e := range w.apply([]Command{w.wants(1, "goes on", "table/1999")}).Events {
+	counted := &countingGraph{Graph: f.search.Graph}
+	f.search.Graph = counted
+	reorders := 0
+	for _, e := range f.apply([]Command{f.acquireX(1, "active", "table/1999")}).Events {
 		if e.Kind == EventDeadlock && e.Victim == (Index{}) {
-			turns++
+			reorders++
 		}
 	}
-	if turns != 4 || counted.n > 100 {
-		t.Errorf("%d turns took %d looks at owners", turns, counted.n)
+	if reorders != 4 || counted.n > 100 {
+		t.Errorf("got %d reorders and %d owner visits, want 4 and at most 100", reorders, counted.n)
 	}
 }
 
-// HF-8.3, HF-8.6 A waiter that is passed on all its names counts once, or a turn would take seconds.
-func TestATurnPastWaitersWithManyNames(t *testing.T) {
-	w := opened(1)
+// HF-8.3, HF-8.6: a waiter that is overtaken on 64 names is examined only once.
+func TestReorderVisitsEachWaiterOnce(t *testing.T) {
+	f := newFixture(1)
 	all := func(mode Mode, owner string) *Acquire {
-		acquire := w.wantsIn(mode, 1, owner, "0")
+		acquire := f.acquireIn(mode, 1, owner, "0")
 		for i := 1; i < 64; i++ {
 			acquire.Claims = append(acquire.Claims, Claim{fmt.Sprint(i), mode})
 		}
 		return acquire
 	}
-	w.do(t, w.wants(1, "goes on", "a"), Granted)
-	w.do(t, w.wantsIn(S, 1, "reads", "0"), Granted)
-	w.do(t, w.wants(1, "reads", "a"), Queued)
+	f.mustApply(t, f.acquireX(1, "active", "a"), Granted)
+	f.mustApply(t, f.acquireIn(S, 1, "reader", "0"), Granted)
+	f.mustApply(t, f.acquireX(1, "reader", "a"), Queued)
 	for i := range 100 {
-		w.do(t, all(X, fmt.Sprint(i)), Queued)
+		f.mustApply(t, all(X, fmt.Sprint(i)), Queued)
 	}
-	counted := &looks{Graph: w.search.Graph}
-	w.search.Graph = counted
-	if w.do(t, all(S, "goes on"), Granted); counted.n > 10_000 {
-		t.Errorf("%d looks at owners", counted.n)
+	counted := &countingGraph{Graph: f.search.Graph}
+	f.search.Graph = counted
+	if f.mustApply(t, all(S, "active"), Granted); counted.n > 10_000 {
+		t.Errorf("got %d owner visits, want at most 10,000", counted.n)
 	}
 }
 
-// HF-4.4, HF-8.6 Each wait that went ahead of others was a search through all before it, although owners who hold nothing and wait
-// once cannot deadlock: half a millisecond among 3,000.
-func TestAWaitWithAPriorityNeedsNoSearch(t *testing.T) {
-	w := opened(1)
-	w.do(t, w.wants(1, "holds", "table/row"), Granted)
-	counted := &looks{Graph: w.search.Graph}
-	w.search.Graph = counted
+// HF-4.4, HF-8.6: owners with one wait and no grants cannot deadlock, so overtaking them needs no
+// search.
+func TestPriorityWaitNeedsNoSearch(t *testing.T) {
+	f := newFixture(1)
+	f.mustApply(t, f.acquireX(1, "holder", "table/row"), Granted)
+	counted := &countingGraph{Graph: f.search.Graph}
+	f.search.Graph = counted
 	for i := range 100 {
-		wait := w.wantsIn([]Mode{S, X}[i%2], 1, fmt.Sprint(i), []string{"table", "table/row", "table/row"}[i%3])
+		wait := f.acquireIn([]Mode{S, X}[i%2], 1, fmt.Sprint(i), []string{"table", "table/row", "table/row"}[i%3])
 		wait.Priority = int32(i % 5)
-		w.do(t, wait, Queued)
+		f.mustApply(t, wait, Queued)
 	}
 	if counted.n > 0 {
-		t.Errorf("%d looks at owners", counted.n)
+		t.Errorf("got %d owner visits, want 0", counted.n)
 	}
 }
 
-// HF-8.6 But to find that out must not take longer than the search, in a short queue beside thousands who hold and wait elsewhere.
-func TestTheLookAtJunctionsIsNoLongerThanTheQueue(t *testing.T) {
-	for junctions, want := range map[int]bool{1: true, 100: false} {
-		w := opened(2)
-		w.do(t, w.wants(1, "holds", "far"), Granted)
-		w.do(t, w.wants(1, "holds", "near"), Granted)
-		for i := range junctions {
-			w.do(t, w.wants(1, fmt.Sprint(i), fmt.Sprint(i)), Granted)
-			w.do(t, w.wants(1, fmt.Sprint(i), "far"), Queued)
+// HF-8.6: the check that avoids a search must not cost more than the search.
+func TestBranchingCheckIsBoundedByQueueLength(t *testing.T) {
+	for branching, want := range map[int]bool{1: true, 100: false} {
+		f := newFixture(2)
+		f.mustApply(t, f.acquireX(1, "holder", "far"), Granted)
+		f.mustApply(t, f.acquireX(1, "holder", "near"), Granted)
+		for i := range branching {
+			f.mustApply(t, f.acquireX(1, fmt.Sprint(i), fmt.Sprint(i)), Granted)
+			f.mustApply(t, f.acquireX(1, fmt.Sprint(i), "far"), Queued)
 		}
-		w.do(t, w.wants(2, "", "near"), Queued)
-		if got := w.sessions[2].waits.first.owner.isBehindAllJunctions(); got != want {
-			t.Errorf("beside %d junctions it is known to be behind all: %v", junctions, got)
+		f.mustApply(t, f.acquireX(2, "", "near"), Queued)
+		if got := f.sessions[2].waits.First.owner.isBehindAllBranching(); got != want {
+			t.Errorf("with %d branching owners: isBehindAllBranching() = %v", branching, got)
 		}
 	}
 }
 
-// HF-8.6 A further wait of an owner went through all holders of a name, although a waiter ahead of it had settled that it adds edges.
-func TestAFurtherWaitBehindAWaiterLooksAtNoHolder(t *testing.T) {
-	w := opened(2)
-	w.do(t, w.wantsIn(S, 1, "reads", "a"), Granted)
-	w.do(t, w.wantsIn(S, 1, "reads too", "a"), Granted)
-	w.do(t, w.wants(1, "holds", "b"), Granted)
-	w.do(t, w.wants(1, "ahead", "b"), Queued)
-	w.do(t, w.wants(1, "ahead", "a"), Queued)
-	w.do(t, w.wants(2, "", "a"), Queued)
-	r := w.sessions[2].waits.first
-	r.space.junctions = []*owner{nil} // whoever looks for holders among these fails
+// HF-8.6: after finding a conflicting waiter ahead, addsEdges must not scan the holders.
+func TestAddsEdgesStopsAtConflictingWaiter(t *testing.T) {
+	f := newFixture(2)
+	f.mustApply(t, f.acquireIn(S, 1, "reader", "a"), Granted)
+	f.mustApply(t, f.acquireIn(S, 1, "reader too", "a"), Granted)
+	f.mustApply(t, f.acquireX(1, "holder", "b"), Granted)
+	f.mustApply(t, f.acquireX(1, "ahead", "b"), Queued)
+	f.mustApply(t, f.acquireX(1, "ahead", "a"), Queued)
+	f.mustApply(t, f.acquireX(2, "", "a"), Queued)
+	r := f.sessions[2].waits.First
+	r.ns.branching = []*owner{nil} // a scan of the holders would panic
 	if !r.addsEdges() {
-		t.Error("it adds no edges")
+		t.Error("addsEdges() = false, want true")
 	}
 }
 
-// HF-8.1, HF-8.6 Whatever a search leaves out, it reaches those who are reached edge by edge.
-func TestASearchReachesWhatTheEdgesDo(t *testing.T) {
-	chance := rand.New(rand.NewPCG(1, 2))
+// HF-8.1, HF-8.6: pruning does not change reachability.
+func TestReachabilityMatchesNaiveGraph(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
 	reached := 0
 	for range 300 {
-		w := opened(1)
-		for command := range w.crowding(chance) {
-			w.apply([]Command{command})
+		f := newFixture(1)
+		for command := range f.randomAcquires(rng) {
+			f.apply([]Command{command})
 		}
-		if err := w.CheckInvariants(); err != nil {
+		if err := f.CheckInvariants(); err != nil {
 			t.Fatal(err)
 		}
-		order := &w.spaces[DefaultNamespace].order
-		for from := order.first; from != nil; from = from.order.next {
-			all := reachedFrom(from.owner, map[*owner]bool{})
+		order := &f.namespaces[DefaultNamespace].order
+		for from := order.First; from != nil; from = from.order.Next {
+			all := reachable(from.owner, map[*owner]bool{})
 			reached += len(all)
-			for to := order.first; to != nil; to = to.order.next {
-				if to.owner != from.owner && w.search.Reaches([]*owner{from.owner}, []*owner{to.owner}) != all[to.owner] {
-					t.Fatalf("%s reaches %s: %v, but not by a search:\n%s", from.ownerKey, to.ownerKey, all[to.owner], w)
+			for to := order.First; to != nil; to = to.order.Next {
+				if to.owner != from.owner && f.search.Reaches([]*owner{from.owner}, []*owner{to.owner}) != all[to.owner] {
+					t.Fatalf("path from %s to %s: naive graph returns %v, but the pruned search disagrees:\n%s", from.ownerKey, to.ownerKey, all[to.owner], f)
 				}
 			}
 		}
 	}
 	if reached < 10_000 {
-		t.Errorf("only %d were reached", reached)
+		t.Errorf("insufficient coverage: %d reachable pairs", reached)
 	}
 }
 
-// HF-8.3, HF-8.6 Nor do the same commands come to anything else if a search leaves out nobody.
-func TestDeadlocksAreResolvedAsEdgeByEdge(t *testing.T) {
-	chance := rand.New(rand.NewPCG(1, 2))
+// HF-8.3, HF-8.6: pruning does not change how deadlocks are resolved.
+func TestResolutionMatchesNaiveGraph(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
 	deadlocks := 0
 	for range 800 {
-		w, plain := opened(1), opened(1)
-		plain.search.Graph = edgeByEdge{&plain.edges}
-		for command := range w.crowding(chance) {
-			w.apply([]Command{command})
-			plain.apply([]Command{command})
+		f, naive := newFixture(1), newFixture(1)
+		naive.search.Graph = naiveGraph{&naive.graph}
+		for command := range f.randomAcquires(rng) {
+			f.apply([]Command{command})
+			naive.apply([]Command{command})
 		}
-		if w.Hash() != plain.Hash() {
-			t.Fatalf("the table is\n%s\nand not\n%s", w.Dump(), plain.Dump())
+		if f.Hash() != naive.Hash() {
+			t.Fatalf("got state\n%s\nwant\n%s", f.Dump(), naive.Dump())
 		}
-		deadlocks += w.reports.len()
+		deadlocks += f.reports.len()
 	}
 	if deadlocks < 2000 {
-		t.Errorf("only %d deadlocks", deadlocks)
+		t.Errorf("insufficient coverage: %d deadlocks", deadlocks)
 	}
 }
 
-// crowding has a few owners ask for a few names by chance. In most tables most have one wait at most, for one name.
-func (w *world) crowding(chance *rand.Rand) iter.Seq[Command] {
+// randomAcquires yields acquires from 15 owners on a few names. In most runs, most waiters are
+// simple.
+func (f *fixture) randomAcquires(rng *rand.Rand) iter.Seq[Command] {
 	names := []string{"d/t/a", "d/t/b", "d/t", "d/t/c", "d/t/d", "d/t", "d/u", "o", "d"}
 	modes := []Mode{X, S, S, IX, IS, SIX}
-	names, modes = names[:1+chance.IntN(len(names))], modes[:2+chance.IntN(len(modes)-1)]
-	claim := func() Claim { return Claim{names[chance.IntN(len(names))], modes[chance.IntN(len(modes))]} }
-	seldom := []int{3, 20, 20}[chance.IntN(3)]
+	names, modes = names[:1+rng.IntN(len(names))], modes[:2+rng.IntN(len(modes)-1)]
+	claim := func() Claim { return Claim{names[rng.IntN(len(names))], modes[rng.IntN(len(modes))]} }
+	rarity := []int{3, 20, 20}[rng.IntN(3)]
 	return func(yield func(Command) bool) {
-		for s := w.sessions[1]; w.index < 40; {
-			acquire := w.wants(1, fmt.Sprint(chance.IntN(15)), "")
-			if o := s.findOwner(acquire.Owner); o != nil && len(o.requests) > 0 && chance.IntN(seldom) > 0 {
+		for s := f.sessions[1]; f.index < 40; {
+			acquire := f.acquireX(1, fmt.Sprint(rng.IntN(15)), "")
+			if o := s.findOwner(acquire.Owner); o != nil && len(o.requests) > 0 && rng.IntN(rarity) > 0 {
 				continue
 			}
-			acquire.Claims, acquire.Priority = []Claim{claim()}, chance.Int32N(8)/7
-			if other := claim(); chance.IntN(seldom) == 0 && other.Name != acquire.Claims[0].Name {
+			acquire.Claims, acquire.Priority = []Claim{claim()}, rng.Int32N(8)/7
+			if other := claim(); rng.IntN(rarity) == 0 && other.Name != acquire.Claims[0].Name {
 				acquire.Claims = append(acquire.Claims, other)
 			}
 			if !yield(acquire) {
@@ -239,20 +240,20 @@ func (w *world) crowding(chance *rand.Rand) iter.Seq[Command] {
 	}
 }
 
-// edgeByEdge is the graph by a look at each holder and waiter of each name (HF-8.1).
-type edgeByEdge struct{ *edges }
+// naiveGraph computes successors by scanning all holders and waiters (HF-8.1).
+type naiveGraph struct{ *waitForGraph }
 
-func (edgeByEdge) Next(o *owner, visit func(*owner)) {
+func (naiveGraph) VisitSuccessors(o *owner, visit func(*owner)) {
 	for _, r := range o.requests {
-		for i := range r.places {
-			p := &r.places[i]
-			for h := range p.lock.eachHold() {
-				if holder := r.space.t.ownerOf(h); !p.satisfied && !compatible[p.mode][h.mode] && len(holder.requests) > 0 {
+		for i := range r.entries {
+			qe := &r.entries[i]
+			for h := range qe.lock.eachHold() {
+				if holder := r.ns.t.ownerOf(h); !qe.satisfied && !compatible[qe.mode][h.mode] && len(holder.requests) > 0 {
 					visit(holder)
 				}
 			}
-			for q := p.prev; q != nil; q = q.prev {
-				if q.conflicts(p) {
+			for q := qe.prev; q != nil; q = q.prev {
+				if q.conflicts(qe) {
 					visit(q.request.owner)
 				}
 			}
@@ -260,12 +261,12 @@ func (edgeByEdge) Next(o *owner, visit func(*owner)) {
 	}
 }
 
-// reachedFrom adds those whom an owner reaches.
-func reachedFrom(o *owner, all map[*owner]bool) map[*owner]bool {
-	edgeByEdge{}.Next(o, func(next *owner) {
+// reachable adds the owners that are reachable from o to all.
+func reachable(o *owner, all map[*owner]bool) map[*owner]bool {
+	naiveGraph{}.VisitSuccessors(o, func(next *owner) {
 		if !all[next] {
 			all[next] = true
-			reachedFrom(next, all)
+			reachable(next, all)
 		}
 	})
 	return all

@@ -6,22 +6,38 @@ import (
 	"slices"
 )
 
-// turnsTried is how many soft edges of a cycle are tried (HF-8.3).
-const turnsTried = 64
+// A cycle that contains a soft edge can often be broken without a victim, by moving a waiter ahead
+// of the one that it waits behind (HF-8.3). PostgreSQL's deadlock detector does the same.
+//
+// For example:
+//
+//	lock   holders   queue       edges
+//	a      A S       B X, C S    B -> A (hard), C -> B (soft)
+//	b      C X       A X         A -> C (hard)
+//
+// C is compatible with the holder of a and waits only because B is ahead of it. Moving C ahead of B
+// replaces the edge C -> B with B -> C. C can then be granted, and no request is aborted.
+//
+// Invariant: a move is kept only if it removes the edge between the two owners and none of the edges
+// that it adds is on a cycle. Reordering therefore never creates a cycle and marks no suspects.
 
-// softEdge is a waiter that waits behind another on some name.
-type softEdge struct{ bearer, ahead *request }
+// maxReorderAttempts is the maximum number of soft edges that are tried per cycle (HF-8.3).
+const maxReorderAttempts = 64
 
-// softEdges gives those of a cycle that are tried, by the place of their bearers and then of those ahead.
+// softEdge is a waiter and a conflicting request that is queued ahead of it.
+type softEdge struct{ waiter, ahead *request }
+
+// softEdges returns up to maxReorderAttempts soft edges of a cycle, sorted by the position of the
+// waiter and then by that of the request ahead.
 func softEdges(cycle []*owner) (edges []softEdge) {
 	type wait struct {
 		*request
-		next *owner // on the cycle
+		next *owner // successor on the cycle
 	}
 	var waits []wait
 	for i, o := range cycle {
 		for _, r := range o.requests {
-			if r.mayBeBehind() {
+			if r.mayHaveSoftEdges() {
 				waits = append(waits, wait{r, cycle[(i+1)%len(cycle)]})
 			}
 		}
@@ -29,12 +45,12 @@ func softEdges(cycle []*owner) (edges []softEdge) {
 	slices.SortFunc(waits, func(a, b wait) int { return byLabel(a.request, b.request) })
 	for _, w := range waits {
 		var ahead []*request
-		for i := range w.places {
-			ahead = slices.AppendSeq(ahead, w.places[i].behind(w.next))
+		for i := range w.entries {
+			ahead = slices.AppendSeq(ahead, w.entries[i].waitsAheadBy(w.next))
 		}
 		slices.SortFunc(ahead, byLabel)
 		for _, r := range slices.Compact(ahead) {
-			if edges = append(edges, softEdge{w.request, r}); len(edges) == turnsTried {
+			if edges = append(edges, softEdge{w.request, r}); len(edges) == maxReorderAttempts {
 				return edges
 			}
 		}
@@ -42,10 +58,10 @@ func softEdges(cycle []*owner) (edges []softEdge) {
 	return edges
 }
 
-// mayBeBehind tells whether a waiter may have soft edges.
-func (r *request) mayBeBehind() bool {
-	for i := range r.places {
-		if p := &r.places[i]; p.prev != nil && p.isContested() {
+// mayHaveSoftEdges returns false only if no conflicting waiter is ahead of r.
+func (r *request) mayHaveSoftEdges() bool {
+	for i := range r.entries {
+		if qe := &r.entries[i]; qe.prev != nil && qe.isContested() {
 			return true
 		}
 	}
@@ -54,113 +70,120 @@ func (r *request) mayBeBehind() bool {
 
 func byLabel(a, b *request) int { return cmp.Compare(a.label, b.label) }
 
-// behind goes through the waits of an owner that are ahead of a place and conflict with it. It looks among that owner's waits
-// or in the queue, whichever are fewer.
-func (p *place) behind(o *owner) iter.Seq[*request] {
+// waitsAheadBy yields the requests of o that are ahead of qe and conflict with it. It scans o's
+// requests or the queue, whichever is shorter.
+func (qe *queueEntry) waitsAheadBy(o *owner) iter.Seq[*request] {
 	return func(yield func(*request) bool) {
-		if p.lock.queued < len(o.requests) {
-			for q := range p.conflictsAhead() {
-				if q.request.owner == o && !yield(q.request) {
+		if qe.lock.queued < len(o.requests) {
+			for other := range qe.conflictsAhead() {
+				if other.request.owner == o && !yield(other.request) {
 					return
 				}
 			}
 			return
 		}
 		for _, w := range o.requests {
-			if w.label < p.request.label && w.conflictsAt(p) && !yield(w) {
+			if w.label < qe.request.label && w.conflictsAt(qe) && !yield(w) {
 				return
 			}
 		}
 	}
 }
 
-// turn tries to resolve a cycle without a victim: a waiter of it goes just ahead of one that it
-// waits behind (HF-8.3).
-func (t *Table) turn(sp *space, cycle []*owner, steps []CycleStep) bool {
+// reorderQueue tries to break a cycle by reversing one soft edge, and reports whether it succeeded.
+func (t *Table) reorderQueue(ns *namespace, cycle []*owner, steps []CycleStep) bool {
 	for _, e := range softEdges(cycle) {
-		if t.tryTurn(e, cycle) {
-			t.report(sp, steps, Index{})
-			t.placeFull(sp)
+		if t.tryReorder(e, cycle) {
+			t.reportDeadlock(ns, steps, Index{})
+			t.promoteStarved(ns)
 			return true
 		}
 	}
 	return false
 }
 
-// passed gives those that a turn would pass and of which something is true; of each owner one. An owner may have thousands of
-// waits there, and a wait thousands of names.
-func (e softEdge) passed(matters func(*request) bool) (waits []*request) {
-	for i := range e.bearer.places {
-		p := &e.bearer.places[i]
+// overtaken returns the conflicting requests that the waiter would overtake and that satisfy
+// include. It returns at most one per owner, because an owner may have thousands of entries in
+// these queues.
+func (e softEdge) overtaken(include func(*request) bool) (waits []*request) {
+	for i := range e.waiter.entries {
+		qe := &e.waiter.entries[i]
 		for m := range modeCount {
-			if compatible[p.mode][m] {
+			if compatible[qe.mode][m] {
 				continue
 			}
-			for q, _ := p.among(m); q != nil && q.request.label >= e.ahead.label; q = q.prevAlike {
-				if u := q.request; !u.owner.seen && q.conflicts(p) && matters(u) {
-					u.owner.seen, waits = true, append(waits, u)
+			for other, _ := qe.neighborsInMode(m); other != nil && other.request.label >= e.ahead.label; other = other.prevInMode {
+				if u := other.request; !u.owner.visited && other.conflicts(qe) && include(u) {
+					u.owner.visited, waits = true, append(waits, u)
 				}
 			}
 		}
 	}
 	for _, u := range waits {
-		u.owner.seen = false
+		u.owner.visited = false
 	}
 	return waits
 }
 
-// tryTurn makes a turn if it ends the edge and closes nothing else, and undoes it otherwise. So nobody is touched by it.
-func (t *Table) tryTurn(e softEdge, cycle []*owner) bool {
-	w := e.bearer
-	for _, u := range e.passed(func(u *request) bool { return u.atLimit }) {
-		if !slices.Contains(cycle, u.owner) && !t.search.Reaches([]*owner{u.owner}, cycle) { // who reaches one of the cycle reaches all
+// tryReorder moves the waiter directly in front of e.ahead. It undoes the move and returns false if
+// that violates the invariant above.
+func (t *Table) tryReorder(e softEdge, cycle []*owner) bool {
+	w := e.waiter
+	for _, u := range e.overtaken(func(u *request) bool { return u.starved }) {
+		// A starved waiter may be overtaken only if it already waits for w's owner, directly or
+		// indirectly. Reaching any owner on the cycle is enough for that.
+		if !slices.Contains(cycle, u.owner) && !t.search.Reaches([]*owner{u.owner}, cycle) {
 			return false
 		}
 	}
-	gains := e.passed(func(*request) bool { return true }) // their owners would wait for w's, and did not
-	gains = slices.DeleteFunc(gains, func(u *request) bool { return u.owner.pointsAt(w.owner) })
-	before, behind := w.order.prev, w.order.next
-	t.leave(w)
-	t.insertAfter(w, e.ahead.order.prev)
-	if w.owner.pointsAt(e.ahead.owner) || t.closesCycle(e, gains) {
-		t.leave(w)
-		t.insertAfter(w, before) // where it is not grantable, so nothing needs to find it
+	// Collect the requests whose owners do not wait for w's owner yet but will after the move.
+	newWaiters := e.overtaken(func(*request) bool { return true })
+	newWaiters = slices.DeleteFunc(newWaiters, func(u *request) bool { return u.owner.waitsFor(w.owner) })
+	before, behind := w.order.Prev, w.order.Next
+	t.dequeue(w)
+	t.insertAfter(w, e.ahead.order.Prev)
+	if w.owner.waitsFor(e.ahead.owner) || t.closesCycle(e, newWaiters) {
+		t.dequeue(w)
+		t.insertAfter(w, before) // w is blocked here, so no wakeup is needed
 		return false
 	}
-	t.es.touch(w.node())
-	t.countPasses(w, behind)
-	w.space.ready = append(w.space.ready, w)
+	t.store.touch(w.header())
+	t.countOvertakes(w, behind)
+	w.ns.wokenRequests = append(w.ns.wokenRequests, w)
 	return true
 }
 
-// closesCycle tells whether the owner of a wait that has been turned reaches one of those that have come to wait for it.
-func (t *Table) closesCycle(e softEdge, gains []*request) bool {
-	aims := make([]*owner, len(gains))
-	for i, u := range gains {
-		aims[i] = u.owner
+// closesCycle reports whether the moved waiter's owner can reach an owner that now waits for it.
+func (t *Table) closesCycle(e softEdge, newWaiters []*request) bool {
+	targets := make([]*owner, len(newWaiters))
+	for i, u := range newWaiters {
+		targets[i] = u.owner
 	}
-	return len(aims) > 0 && t.mayReach(e, gains, aims) && t.search.Reaches([]*owner{e.bearer.owner}, aims)
+	return len(targets) > 0 && t.mayReach(e, newWaiters, targets) && t.search.Reaches([]*owner{e.waiter.owner}, targets)
 }
 
-// mayReach is false only if that search would find nothing, and is much shorter where thousands hold rows of a table.
+// mayReach is a cheap filter for the search in closesCycle. It returns false only if that search
+// would find nothing, and avoids visiting the thousands of owners that may hold rows of a table.
 //
-// It leaves out the owners at whom the waiter ahead points, as far as all aims reach these too. A way from one of them back to an aim
-// is a cycle, so somebody on it was touched. Unless that is the aim or the waiter ahead, the last part of any way that the search could find
-// begins at the bearer or at one who was touched, and has none of these owners.
-func (t *Table) mayReach(e softEdge, gains []*request, aims []*owner) bool {
-	if e.bearer.space.hasNesting() || e.ahead.owner.touched || slices.ContainsFunc(aims, func(o *owner) bool { return o.touched }) {
+// It excludes the direct successors of e.ahead on each lock where all targets reach them too. A
+// path from an excluded owner to a target would complete a cycle that existed before the move, and
+// every such cycle contains a suspect. If neither e.ahead nor a target is a suspect, the suspect
+// lies on that path. So any path to a target ends with a segment that avoids the excluded owners
+// and starts at the moved waiter or at a suspect. It is enough to search from those.
+func (t *Table) mayReach(e softEdge, newWaiters []*request, targets []*owner) bool {
+	if e.waiter.ns.hasNesting() || e.ahead.owner.isSuspect || slices.ContainsFunc(targets, func(o *owner) bool { return o.isSuspect }) {
 		return true
 	}
-	for i := range e.ahead.places {
-		if q := &e.ahead.places[i]; q.isContested() && !slices.ContainsFunc(gains, q.isMissedBy) {
-			t.edges.leaveOut(q)
+	for i := range e.ahead.entries {
+		if other := &e.ahead.entries[i]; other.isContested() && !slices.ContainsFunc(newWaiters, other.notDominatedBy) {
+			t.graph.excludeSuccessors(other)
 		}
 	}
-	return t.search.Reaches(append([]*owner{e.bearer.owner}, e.bearer.space.touched...), aims)
+	return t.search.Reaches(append([]*owner{e.waiter.owner}, e.waiter.ns.suspects...), targets)
 }
 
-// isMissedBy tells whether a waiter that is not ahead of a place may fail to reach all at whom that points.
-func (p *place) isMissedBy(r *request) bool {
-	q := r.placeAt(p.lock)
-	return q == nil || q.satisfied || compatible[q.mode][p.mode] && !q.mode.Covers(p.mode)
+// notDominatedBy reports whether r might not reach all successors of qe. r must not be ahead of qe.
+func (qe *queueEntry) notDominatedBy(r *request) bool {
+	other := r.entryAt(qe.lock)
+	return other == nil || other.satisfied || compatible[other.mode][qe.mode] && !other.mode.Covers(qe.mode)
 }

@@ -4,240 +4,254 @@ import (
 	"iter"
 	"math"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
 )
 
-// Exactly once (HF-7): a request id has one answer, given again to whoever asks again.
+// Request deduplication (HF-7). Each session caches the final results of its recent requests and
+// replays them to retries. An entry is dropped when the client acknowledges it or the cache is
+// full. The session's floor then rises to its ID, so a late retry is rejected instead of executed
+// again.
 
-// seen handles the request id of a command. It tells whether the command is answered by that: as
-// a replay, or because the id cannot be used. Acknowledged answers are dropped first.
-func (t *Table) seen(s *session, c *Caller, digest uint64, kind answerKind) bool {
+// deduplicate applies the caller's acknowledgement and looks up its request ID. It returns true if
+// that has determined the result, because the command is a retry or its ID is stale or reused.
+func (t *Table) deduplicate(s *session, c *Caller, digest uint64, kind dedupKind) bool {
 	t.acknowledge(s, c.Acked)
 	if c.Request == 0 {
 		return false
 	}
-	if a := t.answer(s, c.Request); a != nil {
+	if entry := t.findDedupEntry(s, c.Request); entry != nil {
 		switch {
-		case a.kind == cancelledMark && kind == waitAnswer:
-			t.replay(a)
-		case a.digest != digest || a.kind == cancelledMark:
-			t.refuse(RequestIDReused)
+		case entry.kind == dedupEarlyCancel && kind == dedupWaitable:
+			t.replay(entry)
+		case entry.digest != digest || entry.kind == dedupEarlyCancel:
+			t.reject(RequestIDReused)
 		default:
-			t.replay(a)
+			t.replay(entry)
 		}
 		return true
 	}
-	if r := s.waiting[c.Request]; r != nil {
+	if r := s.waitsByID[c.Request]; r != nil {
 		switch {
 		case r.digest != digest:
-			t.refuse(RequestIDReused)
-		case !r.inOrder():
-			t.concludeNow(r)
+			t.reject(RequestIDReused)
+		case !r.isQueued():
+			t.finishAbortedNow(r)
 		default:
-			t.queuedIs(r)
+			t.setQueued(r)
 		}
 		return true
 	}
 	if c.Request <= s.floor {
-		t.refuse(StaleRequest)
+		t.reject(StaleRequest)
 		t.result.Floor = s.floor
 		return true
 	}
 	return false
 }
 
-// replay gives a kept answer again; its deadlines are the present ones (HF-7.2, HF-2.9).
-func (t *Table) replay(a *answer) {
+// replay fills in the result from a deduplication entry. The grant's deadlines and end reason
+// reflect the current state (HF-7.2, HF-2.9).
+func (t *Table) replay(entry *dedupEntry) {
 	r := t.result
-	r.First, r.Outcome, r.Rejection = a.first, a.outcome, a.refusal
-	r.Ended, r.Detail = a.ended, a.detail()
-	if a.grantID == 0 {
+	r.First, r.Outcome, r.Rejection = entry.firstIndex, entry.outcome, entry.refusal
+	r.Ended, r.Detail = entry.ended, entry.detail()
+	if entry.grantID == 0 {
 		return
 	}
-	r.Grant = GrantInfo{ID: a.grantID, Token: a.token()}
-	if a.grant == 0 {
+	r.Grant = GrantInfo{ID: entry.grantID, Token: entry.token()}
+	if entry.grant == 0 {
 		return
 	}
-	switch g := t.es.grants.at(a.grant); {
+	switch g := t.store.grants.At(entry.grant); {
 	case g.ended != NotEnded:
 		r.Ended, r.Detail = g.ended, g.detail
 	case g.isEnding():
-		r.Ended, r.Detail = g.endsBy()
+		r.Ended, r.Detail = g.endReason()
 	default:
-		r.Grant = t.info(g)
-		r.Grant.Token = a.token()
+		r.Grant = t.grantInfo(g)
+		r.Grant.Token = entry.token()
 	}
 }
 
-func (a *answer) token() Token {
-	if a.more != nil {
-		return a.more.token
+func (entry *dedupEntry) token() Token {
+	if entry.details != nil {
+		return entry.details.token
 	}
-	return Token(a.grantID)
+	return Token(entry.grantID)
 }
 
-func (a *answer) detail() string {
-	if a.more != nil {
-		return a.more.detail
+func (entry *dedupEntry) detail() string {
+	if entry.details != nil {
+		return entry.details.detail
 	}
 	return ""
 }
 
-// tell sets the token and the operator's words, which are rarely worth the room.
-func (a *answer) tell(token Token, detail string) {
-	if token != Token(a.grantID) || detail != "" {
-		a.more = &answerDetails{token, strings.Clone(detail)}
+// setDetails stores the token and the revocation reason. It allocates only if one of them differs
+// from the default.
+func (entry *dedupEntry) setDetails(token Token, detail string) {
+	if token != Token(entry.grantID) || detail != "" {
+		entry.details = &dedupDetails{token, strings.Clone(detail)}
 	}
 }
 
-// keep keeps the present result as the answer of a request id (HF-7.2).
-func (t *Table) keep(s *session, c *Caller, digest uint64, kind answerKind) {
+// recordResult caches the current result if the command has a request ID (HF-7.2).
+func (t *Table) recordResult(s *session, c *Caller, digest uint64, kind dedupKind) {
 	if c.Request == 0 {
 		return
 	}
-	t.keepAnswer(s, c.Request, digest, kind, t.result)
+	t.addDedupEntry(s, c.Request, digest, kind, t.result)
 }
 
-// keepAnswer adds an answer; the oldest goes if there are too many, and the floor rises to it.
-func (t *Table) keepAnswer(s *session, request, digest uint64, kind answerKind, r *Result) {
-	a := t.es.newAnswer()
-	a.session, a.request, a.digest, a.kind = s, request, digest, kind
-	a.outcome, a.refusal, a.ended = r.Outcome, r.Rejection, r.Ended
-	a.grantID, a.first = r.Grant.ID, t.at.Entry
-	a.tell(r.Grant.Token, r.Detail)
-	if s.kept.last != 0 {
-		a.completed = t.es.answers.at(s.kept.last).completed + 1
+// addDedupEntry caches a result. If the session's cache is full, it evicts the oldest entry and
+// raises the floor to that ID.
+func (t *Table) addDedupEntry(s *session, request, digest uint64, kind dedupKind, r *Result) {
+	entry := t.store.newDedupEntry()
+	entry.session, entry.request, entry.digest, entry.kind = s, request, digest, kind
+	entry.outcome, entry.refusal, entry.ended = r.Outcome, r.Rejection, r.Ended
+	entry.grantID, entry.firstIndex = r.Grant.ID, t.at.Entry
+	entry.setDetails(r.Grant.Token, r.Detail)
+	if s.dedup.Last != 0 {
+		entry.seq = t.store.dedup.At(s.dedup.Last).seq + 1
 	}
-	if a.tellsOfGrant() {
-		if g := t.grant(a.grantID); g != nil {
-			t.refer(a, g)
+	if entry.tracksGrant() {
+		if g := t.grant(entry.grantID); g != nil {
+			t.retainGrant(entry, g)
 		}
 	}
-	t.attachAnswer(s, a)
-	t.es.join(a.node())
-	if s.kept.size > uint32(t.tuning.DedupEntries) {
-		oldest := t.es.answers.at(s.kept.first)
-		t.es.touch(s.node())
+	t.attachDedupEntry(s, entry)
+	t.store.register(entry.header())
+	if s.dedup.Len > uint32(t.tuning.DedupEntries) {
+		oldest := t.store.dedup.At(s.dedup.First)
+		t.store.touch(s.header())
 		s.floor = max(s.floor, oldest.request)
-		t.dropAnswer(s, oldest)
+		t.dropDedupEntry(s, oldest)
 	}
 }
 
-// attachAnswer sets what is derived of an answer, but for its grant.
-func (t *Table) attachAnswer(s *session, a *answer) {
-	if s.kept.size == 0 || a.request < s.lowest {
-		s.lowest = a.request
+// attachDedupEntry adds an entry to its session's list and to the index.
+func (t *Table) attachDedupEntry(s *session, entry *dedupEntry) {
+	if s.dedup.Len == 0 || entry.request < s.minDedupID {
+		s.minDedupID = entry.request
 	}
-	s.kept.push(answerRef(a.place), &a.links, t.answerLinks(s.kept.last))
-	t.answerIndex.add(answerHash(s, a.request), a.place)
+	s.dedup.PushBack(dedupRef(entry.slot), &entry.links, t.dedupLinks(s.dedup.Last))
+	t.dedupIndex.Add(dedupHash(s, entry.request), entry.slot)
 }
 
-func (t *Table) answerLinks(n answerRef) *chainLinks[answerRef] { return &t.es.answers.at(n).links }
+func (t *Table) dedupLinks(n dedupRef) *list.ChainLinks[dedupRef] { return &t.store.dedup.At(n).links }
 
-// tellsOfGrant tells whether a replay shows how the grant of an answer stands then. That of the release which
-// ended it says so itself.
-func (a *answer) tellsOfGrant() bool { return a.grantID != 0 && a.ended == NotEnded }
+// tracksGrant reports whether a replay needs the grant's current state. The entry of a final
+// release does not, because it stores the end reason itself.
+func (entry *dedupEntry) tracksGrant() bool { return entry.grantID != 0 && entry.ended == NotEnded }
 
-// refer notes that an answer tells of a grant, which is remembered as long.
-func (t *Table) refer(a *answer, g *grant) {
-	a.grant = grantRef(g.place)
+// retainGrant keeps g allocated for as long as the entry exists.
+func (t *Table) retainGrant(entry *dedupEntry, g *grant) {
+	entry.grant = grantRef(g.slot)
 	g.refs++
 }
 
-// eachAnswer goes through the kept answers of a session, in order of completion. The one that is
-// visited may be dropped.
-func (t *Table) eachAnswer(s *session) iter.Seq[*answer] {
-	return func(yield func(*answer) bool) {
-		for n := s.kept.first; n != 0; {
-			a := t.es.answers.at(n)
-			n = a.links.next
-			if !yield(a) {
+// eachDedupEntry yields a session's entries in completion order. The current entry may be dropped
+// during the iteration.
+func (t *Table) eachDedupEntry(s *session) iter.Seq[*dedupEntry] {
+	return func(yield func(*dedupEntry) bool) {
+		for n := s.dedup.First; n != 0; {
+			entry := t.store.dedup.At(n)
+			n = entry.links.Next
+			if !yield(entry) {
 				return
 			}
 		}
 	}
 }
 
-// dropAnswer forgets an answer.
-func (t *Table) dropAnswer(s *session, a *answer) {
-	grant := a.grant
-	s.kept.remove(&a.links, t.answerLinks(a.links.prev), t.answerLinks(a.links.next))
-	t.answerIndex.remove(answerHash(s, a.request), a.place)
-	t.es.dropAnswer(a)
+// dropDedupEntry frees an entry and releases its reference to the grant.
+func (t *Table) dropDedupEntry(s *session, entry *dedupEntry) {
+	grant := entry.grant
+	s.dedup.Remove(&entry.links, t.dedupLinks(entry.links.Prev), t.dedupLinks(entry.links.Next))
+	t.dedupIndex.Remove(dedupHash(s, entry.request), entry.slot)
+	t.store.dropDedupEntry(entry)
 	if grant != 0 {
-		g := t.es.grants.at(grant)
+		g := t.store.grants.At(grant)
 		g.refs--
-		t.bury(g)
+		t.freeIfUnreferenced(g)
 	}
 }
 
-// acknowledge drops the answers up to an id and raises the floor to it (HF-7.2).
+// acknowledge drops the entries with IDs up to acked and raises the floor to it (HF-7.2).
 func (t *Table) acknowledge(s *session, acked uint64) {
-	if acked == 0 || acked <= s.floor && s.kept.size == 0 {
+	if acked == 0 || acked <= s.floor && s.dedup.Len == 0 {
 		return
 	}
 	if acked > s.floor {
-		t.es.touch(s.node())
+		t.store.touch(s.header())
 		s.floor = acked
 	}
-	if acked < s.lowest {
+	if acked < s.minDedupID {
 		return
 	}
-	if acked-s.lowest < uint64(s.kept.size) { // few ids are new
-		for n := range acked - s.lowest + 1 {
-			if a := t.answer(s, s.lowest+n); a != nil {
-				t.dropAnswer(s, a)
+	if acked-s.minDedupID < uint64(s.dedup.Len) { // lookups are cheaper than a full scan
+		for n := range acked - s.minDedupID + 1 {
+			if entry := t.findDedupEntry(s, s.minDedupID+n); entry != nil {
+				t.dropDedupEntry(s, entry)
 			}
 		}
-		s.lowest = acked + 1
+		s.minDedupID = acked + 1
 		return
 	}
-	s.lowest = math.MaxUint64
-	for a := range t.eachAnswer(s) {
-		if a.request <= acked {
-			t.dropAnswer(s, a)
+	s.minDedupID = math.MaxUint64
+	for entry := range t.eachDedupEntry(s) {
+		if entry.request <= acked {
+			t.dropDedupEntry(s, entry)
 		} else {
-			s.lowest = min(s.lowest, a.request)
+			s.minDedupID = min(s.minDedupID, entry.request)
 		}
 	}
 }
 
-// dropsPerBatch bounds how many answers of ended sessions a batch drops: nobody asks for them any
-// more, and ten thousand sessions that end together may have millions.
-const dropsPerBatch = 4096
+// maxPurgesPerBatch limits how many deduplication entries of ended sessions one batch drops. Ten
+// thousand sessions that expire together can leave millions.
+const maxPurgesPerBatch = 4096
 
-func (t *Table) dropEnded() {
-	for left := dropsPerBatch; left > 0 && t.emptying.len() > 0; {
-		s := t.emptying.all()[0]
-		if s.kept.size == 0 { // it costs nothing: a table that was restored does not have it here
-			t.emptying.pop()
+// purgeEndedSessions drops deduplication entries that no retry can reach anymore.
+func (t *Table) purgeEndedSessions() {
+	for remaining := maxPurgesPerBatch; remaining > 0 && t.purgeQueue.len() > 0; {
+		s := t.purgeQueue.all()[0]
+		// This step must not use the budget: a restored table does not have the session in its
+		// queue, and must purge at the same rate.
+		if s.dedup.Len == 0 {
+			t.purgeQueue.pop()
 			continue
 		}
-		t.dropAnswer(s, t.es.answers.at(s.kept.first))
-		left--
+		t.dropDedupEntry(s, t.store.dedup.At(s.dedup.First))
+		remaining--
 	}
 }
 
-func (t *Table) dropAnswers(s *session) {
-	for a := range t.eachAnswer(s) {
-		t.dropAnswer(s, a)
+func (t *Table) dropDedupEntries(s *session) {
+	for entry := range t.eachDedupEntry(s) {
+		t.dropDedupEntry(s, entry)
 	}
 }
 
-// answer finds the kept answer of a request id, nil if there is none.
-func (t *Table) answer(s *session, request uint64) *answer {
-	n := t.answerIndex.find(answerHash(s, request), func(n uint32) bool {
-		a := t.es.answers.at(answerRef(n))
-		return a.request == request && a.session == s
+// findDedupEntry returns the entry for a request ID, or nil.
+func (t *Table) findDedupEntry(s *session, request uint64) *dedupEntry {
+	n := t.dedupIndex.Find(dedupHash(s, request), func(n uint32) bool {
+		entry := t.store.dedup.At(dedupRef(n))
+		return entry.request == request && entry.session == s
 	})
 	if n == 0 {
 		return nil
 	}
-	return t.es.answers.at(answerRef(n))
+	return t.store.dedup.At(dedupRef(n))
 }
 
-func (t *Table) hashOfAnswer(n uint32) uint32 {
-	a := t.es.answers.at(answerRef(n))
-	return answerHash(a.session, a.request)
+func (t *Table) hashOfDedupEntry(n uint32) uint32 {
+	entry := t.store.dedup.At(dedupRef(n))
+	return dedupHash(entry.session, entry.request)
 }
 
-func answerHash(s *session, request uint64) uint32 { return hashSequential(request, uint64(s.id)) }
+func dedupHash(s *session, request uint64) uint32 {
+	return hashindex.HashSequential(request, uint64(s.id))
+}

@@ -20,18 +20,18 @@ func (t *Table) digest(c deduplicated) uint64 {
 func (c *OpenSession) encodeDigest(e *encoder) {
 	e.uint('o')
 	e.int(c.TTL)
-	e.text(c.Metadata)
+	e.string(c.Metadata)
 }
 
 func (c *Acquire) encodeDigest(e *encoder) {
 	e.uint('a')
-	e.text(c.Owner)
+	e.string(c.Owner)
 	e.claims(sortClaims(c.Claims))
 	e.int(c.WaitLimit)
 	e.int(int64(c.Priority))
 	e.uint(uint64(c.OnDeadlock))
-	e.flag(c.NoReentry)
-	e.flag(c.Session == 0)
+	e.bool(c.NoReentry)
+	e.bool(c.Session == 0)
 	if c.Session == 0 {
 		e.int(c.TTL)
 	}
@@ -47,7 +47,7 @@ func (c *Release) encodeDigest(e *encoder) {
 func (c *Convert) encodeDigest(e *encoder) {
 	e.uint('c')
 	e.int(int64(c.Grant))
-	e.text(c.Name)
+	e.string(c.Name)
 	e.uint(uint64(c.Mode))
 	e.int(c.WaitLimit)
 	e.int(int64(c.Priority))

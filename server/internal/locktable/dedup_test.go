@@ -7,36 +7,35 @@ import (
 	"testing"
 )
 
-// HF-7.1, HF-7.2: a retry gets the answer that is kept, whatever numbers a client takes for its
-// request ids, and however late it acknowledges them.
-func TestAnswersAreFoundByAnyRequestIDs(t *testing.T) {
-	const kept = 40
-	random := rand.New(rand.NewPCG(7, 7))
-	table := NewWithTuning(Tuning{BatchWork: 1024, PassLimit: 64, DedupEntries: kept, RetainedSessions: 10})
+// HF-7.1, HF-7.2: deduplication matches a simple model for random request IDs and acknowledgements.
+func TestDedupWithArbitraryRequestIDs(t *testing.T) {
+	const entries = 40
+	rng := rand.New(rand.NewPCG(7, 7))
+	table := NewWithTuning(Tuning{BatchWork: 1024, OvertakeLimit: 64, DedupEntries: entries, RetainedSessions: 10})
 	table.Apply(Batch{Index: 1, Version: 1, Commands: []Command{
 		&OpenSession{Namespace: DefaultNamespace, TTL: day}, &OpenSession{Namespace: DefaultNamespace, TTL: day},
 	}})
-	first := map[uint64]uint64{} // index of the first answer
-	var order []uint64           // ids, by completion
+	first := map[uint64]uint64{} // Raft index of each original result
+	var order []uint64           // cached IDs in completion order
 	var last, floor uint64
 	for index := uint64(2); index < 20_000; index++ {
-		id := last + 1 + random.Uint64N(2) // the next, with gaps
-		switch random.IntN(12) {
+		id := last + 1 + rng.Uint64N(2) // usually the next ID, with gaps
+		switch rng.IntN(12) {
 		case 0:
-			id += random.Uint64N(4) << (2 + random.IntN(14)) // beside one that there may be
+			id += rng.Uint64N(4) << (2 + rng.IntN(14)) // far ahead, with the same low bits
 		case 1:
-			id = 1 + random.Uint64N(id) // an old one
+			id = 1 + rng.Uint64N(id) // an earlier ID
 		case 2:
 			if len(order) > 0 {
-				id = order[random.IntN(len(order))]
+				id = order[rng.IntN(len(order))]
 			}
 		}
 		if id < last+100 {
 			last = max(last, id)
 		}
 		acked := uint64(0)
-		if random.IntN(10) == 0 {
-			acked = min(id-1, last-min(last, random.Uint64N(3*kept)))
+		if rng.IntN(10) == 0 {
+			acked = min(id-1, last-min(last, rng.Uint64N(3*entries)))
 		}
 		floor = max(floor, acked)
 		order = slices.DeleteFunc(order, func(id uint64) bool { return id <= acked })
@@ -48,18 +47,18 @@ func TestAnswersAreFoundByAnyRequestIDs(t *testing.T) {
 		switch at := slices.Index(order, id); {
 		case at >= 0:
 			if got.Rejection != NotHolder || got.First != first[id] {
-				t.Fatalf("index %d: request %d, first answered at %d, got %+v", index, id, first[id], got)
+				t.Fatalf("index %d: request %d should replay the result from index %d, got %+v", index, id, first[id], got)
 			}
 		case id <= floor:
 			if got.Rejection != StaleRequest || got.Floor != floor {
-				t.Fatalf("index %d: request %d, at or below the floor %d, got %+v", index, id, floor, got)
+				t.Fatalf("index %d: request %d should be stale with floor %d, got %+v", index, id, floor, got)
 			}
 		default:
 			if got.Rejection != NotHolder || got.First != 0 {
 				t.Fatalf("index %d: request %d is new, got %+v", index, id, got)
 			}
 			first[id], order = index, append(order, id)
-			if len(order) > kept {
+			if len(order) > entries {
 				floor, order = max(floor, order[0]), order[1:]
 			}
 		}
@@ -71,27 +70,27 @@ func TestAnswersAreFoundByAnyRequestIDs(t *testing.T) {
 	}
 }
 
-// A snapshot may be taken while the answers of ended sessions are dropped, some in each batch: a table that is made of it
-// drops as many.
-func TestRestoredTableDropsAnswersAtTheSamePace(t *testing.T) {
-	w := opened(5000)
+// A table restored in the middle of a purge must drop the same deduplication entries in each batch
+// as the original.
+func TestRestoredTablePurgesAtSameRate(t *testing.T) {
+	f := newFixture(5000)
 	for n := range 5000 {
 		try := func() Command {
-			return &Acquire{Caller: w.caller(SessionID(n+1), day), Claims: []Claim{{"a", X}}}
+			return &Acquire{Caller: f.caller(SessionID(n+1), day), Claims: []Claim{{"a", X}}}
 		}
-		w.apply([]Command{try(), try()})
+		f.apply([]Command{try(), try()})
 	}
-	w.index = 2 * day
+	f.index = 2 * day
 	for range 12 {
-		file := w.file()
-		restored, err := Restore(bytes.NewReader(file))
+		data := f.snapshotBytes()
+		restored, err := Restore(bytes.NewReader(data))
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.apply(nil)
-		restored.Apply(Batch{Index: w.index, Stamp: Millis(w.index), Version: 1})
-		if restored.Hash() != w.Hash() {
-			t.Fatal("a restored table differs")
+		f.apply(nil)
+		restored.Apply(Batch{Index: f.index, Stamp: Millis(f.index), Version: 1})
+		if restored.Hash() != f.Hash() {
+			t.Fatal("restored table diverged")
 		}
 	}
 }

@@ -11,22 +11,22 @@ func (i Index) String() string { return fmt.Sprintf("%d.%d", i.Entry, i.Offset) 
 
 func (c Claim) String() string { return c.Name + ":" + c.Mode.String() }
 
-// who names an owner: s1, or s1/key.
-func who(s SessionID, key string) string {
+// formatOwner formats an owner as "s1" or "s1/key".
+func formatOwner(s SessionID, key string) string {
 	if key == "" {
 		return fmt.Sprintf("s%d", s)
 	}
 	return fmt.Sprintf("s%d/%s", s, key)
 }
 
-// String shows the locks as people think of them: who holds, what tombstones shut, who waits.
+// String lists the holders, tombstones and waiters of every lock, for tests and debugging.
 func (t *Table) String() string {
 	var b strings.Builder
-	for _, sp := range t.spacesByName() {
-		if sp.name != DefaultNamespace && sp.sorted.len() > 0 {
-			fmt.Fprintf(&b, "namespace %s\n", sp.name)
+	for _, ns := range t.namespacesByName() {
+		if ns.name != DefaultNamespace && ns.names.len() > 0 {
+			fmt.Fprintf(&b, "namespace %s\n", ns.name)
 		}
-		for l := range sp.sorted.from("", "") {
+		for l := range ns.names.ascend("", "") {
 			l.print(&b)
 		}
 	}
@@ -37,8 +37,8 @@ func (l *lock) print(b *strings.Builder) {
 	fmt.Fprintln(b, l.name)
 	var held, tombstones, queue []string
 	for h := range l.eachHold() {
-		g := l.space.t.grantOf(h)
-		line := fmt.Sprintf("%s %s #%d", who(g.session().id, g.owner.key), h.mode, g.id)
+		g := l.ns.t.grantOf(h)
+		line := fmt.Sprintf("%s %s #%d", formatOwner(g.session().id, g.owner.key), h.mode, g.id)
 		if g.depth > 1 {
 			line += fmt.Sprintf(" x%d", g.depth)
 		}
@@ -57,8 +57,8 @@ func (l *lock) print(b *strings.Builder) {
 			}
 		}
 	}
-	for p := l.first; p != nil; p = p.next {
-		queue = append(queue, who(p.request.session.id, p.request.ownerKey)+" "+p.mode.String())
+	for qe := l.first; qe != nil; qe = qe.next {
+		queue = append(queue, formatOwner(qe.request.session.id, qe.request.ownerKey)+" "+qe.mode.String())
 	}
 	for _, row := range []struct {
 		name  string
@@ -70,12 +70,13 @@ func (l *lock) print(b *strings.Builder) {
 	}
 }
 
-// Dump shows the whole state, one entity a line.
+// Dump formats the state with one entity per line. The model comparison requires the reference
+// model to produce the same text.
 func (t *Table) Dump() string {
 	var b strings.Builder
-	g := &t.g
+	g := &t.globals
 	fmt.Fprintf(&b, "T=%d epoch=%d counter=%d last-session=%d version=%d limits=%d,%d,%d\n", g.time, g.epoch,
-		g.counter, g.lastSession, g.version, g.limits.WaitersPerName, g.limits.GrantsPerSession,
+		g.tokenCounter, g.sessionsOpened, g.version, g.limits.WaitersPerName, g.limits.GrantsPerSession,
 		g.limits.SessionsPerPrincipal)
 	if g.memoryFull {
 		b.WriteString("memory full\n")
@@ -84,31 +85,31 @@ func (t *Table) Dump() string {
 		t.dumpSession(&b, s)
 	}
 	for _, g := range t.grantsByID() {
-		why, _ := g.endsBy()
+		reason, _ := g.endReason()
 		fmt.Fprintf(&b, "grant #%d token=%d %s depth=%d claims=%v lease=%d,%d max-hold=%d delay=%d ending=%d\n",
-			g.id, g.token(), who(g.session().id, g.owner.key), g.depth, g.named(nil), g.Lease, g.leaseEnd, g.maxHoldEnd(),
-			g.LockDelay, why)
+			g.id, g.token(), formatOwner(g.session().id, g.owner.key), g.depth, g.namedClaims(nil), g.Lease, g.leaseEnd, g.maxHoldEnd(),
+			g.LockDelay, reason)
 	}
-	for _, h := range t.tombstonesByGrant() {
-		fmt.Fprintf(&b, "tombstone #%d in %s claims=%v until=%d passed=%v\n", h.grant, h.namespace, h.claims,
-			h.until, h.passed)
+	for _, ts := range t.tombstonesByGrant() {
+		fmt.Fprintf(&b, "tombstone #%d in %s claims=%v until=%d passed=%v\n", ts.grant, ts.namespace, ts.claims,
+			ts.deadline, ts.expired)
 	}
-	for _, sp := range t.spacesByName() {
-		for r := sp.order.first; r != nil; r = r.order.next {
-			fmt.Fprintf(&b, "waiter %s in %s %s\n", r.arrival, sp.name, r.dump())
+	for _, ns := range t.namespacesByName() {
+		for r := ns.order.First; r != nil; r = r.order.Next {
+			fmt.Fprintf(&b, "waiter %s in %s %s\n", r.arrival, ns.name, r.dump())
 		}
 	}
 	for _, s := range t.sessionsByID() {
-		for r := s.waits.first; r != nil; r = r.mine.next {
-			if !r.inOrder() {
-				fmt.Fprintf(&b, "decided %s %s outcome=%d ended=%d\n", r.arrival, who(s.id, r.ownerKey), r.decided, r.ended)
+		for r := s.waits.First; r != nil; r = r.sessionLinks.Next {
+			if !r.isQueued() {
+				fmt.Fprintf(&b, "decided %s %s outcome=%d ended=%d\n", r.arrival, formatOwner(s.id, r.ownerKey), r.abortOutcome, r.ended)
 			}
 		}
 	}
 	for _, d := range t.reports.all() {
 		fmt.Fprintf(&b, "deadlock at %s T=%d in %s victim=%s", d.at, d.time, d.namespace, d.victim)
 		for _, c := range d.cycle {
-			fmt.Fprintf(&b, " %s:%s:%s", who(c.Session, c.Owner), c.Name, c.Mode)
+			fmt.Fprintf(&b, " %s:%s:%s", formatOwner(c.Session, c.Owner), c.Name, c.Mode)
 		}
 		b.WriteByte('\n')
 	}
@@ -131,7 +132,7 @@ func (t *Table) dumpSession(b *strings.Builder, s *session) {
 	}
 	fmt.Fprintf(b, " floor=%d kept=", s.floor)
 	separator := ""
-	for a := range t.eachAnswer(s) {
+	for a := range t.eachDedupEntry(s) {
 		fmt.Fprintf(b, "%s%d", separator, a.request)
 		separator = ","
 	}
@@ -139,10 +140,10 @@ func (t *Table) dumpSession(b *strings.Builder, s *session) {
 }
 
 func (r *request) dump() string {
-	passers := slices.Clone(r.passers)
+	passers := slices.Clone(r.overtakers)
 	slices.SortFunc(passers, Index.compare)
 	return fmt.Sprintf("%s id=%d claims=%v converts=%d until=%d prio=%d conversion=%v limit=%v passers=%v",
-		who(r.session.id, r.ownerKey), r.id, r.named, r.converts, r.until, r.priority, r.conversion, r.atLimit,
+		formatOwner(r.session.id, r.ownerKey), r.id, r.named, r.converts, r.deadline, r.priority, r.pureConversion, r.starved,
 		passers)
 }
 
@@ -158,7 +159,7 @@ func (i Index) compare(j Index) int {
 }
 
 func (t *Table) grantsByID() []*grant {
-	all := make([]*grant, 0, t.live)
+	all := make([]*grant, 0, t.grantCount)
 	for _, s := range t.sessions {
 		all = slices.AppendSeq(all, s.eachGrant())
 	}
@@ -168,8 +169,8 @@ func (t *Table) grantsByID() []*grant {
 
 func (t *Table) tombstonesByGrant() []*tombstone {
 	all := make([]*tombstone, 0, len(t.tombstones))
-	for _, h := range t.tombstones {
-		all = append(all, h)
+	for _, ts := range t.tombstones {
+		all = append(all, ts)
 	}
 	sort.Slice(all, func(i, j int) bool { return all[i].grant < all[j].grant })
 	return all

@@ -1,81 +1,82 @@
 package locktable
 
-// rise raises T and lets every deadline take hold that it passes (HF-2.8): the ends themselves
-// follow from the backlog.
-func (t *Table) rise(stamp Millis, commands []Command) {
-	t.g.time = max(t.g.time, stamp)
+// advanceTime advances cluster time and fires the timers that are due. The batch's renewals are
+// applied first, so they win over an expiry in the same batch (HF-2.8).
+func (t *Table) advanceTime(stamp Millis, commands []Command) {
+	t.globals.time = max(t.globals.time, stamp)
 	for _, c := range commands {
 		if c.MinVersion() <= t.batchVersion {
 			c.keepAlive(t)
 		}
 	}
-	t.forget()
-	for len(t.deadlines) > 0 && t.deadlines[0].at <= t.g.time {
-		t.pass(t.deadlines[0].timer)
+	t.evictEnded()
+	for len(t.deadlines) > 0 && t.deadlines[0].at <= t.globals.time {
+		t.fireTimer(t.deadlines[0].timer)
 	}
 }
 
-// pass lets one deadline take hold.
-func (t *Table) pass(d *timer) {
+// fireTimer applies one expiry and schedules its cleanup in the backlog.
+func (t *Table) fireTimer(d *timer) {
 	//exhaustive:enforce
 	switch d.kind {
 	case sessionTimer:
 		s := t.sessions[SessionID(d.id.Entry)]
-		if s.deadline != d.at { // it was raised since the timer was set, and has its turn later
+		if s.deadline != d.at { // renewed since the timer was set
 			t.deadlines.set(d, s.deadline)
 			return
 		}
 		t.endSession(s, SessionTTLExpired, "")
-		t.putOff(&backlogItem{kind: endSession, session: s.id, s: s})
+		t.enqueueBacklog(&backlogItem{kind: itemEndSession, sessionID: s.id, session: s})
 	case leaseTimer, maxHoldTimer:
-		why := LeaseExpired
+		reason := LeaseExpired
 		if d.kind == maxHoldTimer {
-			why = MaxHoldExpired
+			reason = MaxHoldExpired
 		}
 		t.deadlines.remove(d)
 		if g := t.grant(GrantID(d.id.Entry)); !g.isEnding() {
-			t.condemn(g, why, "")
+			t.scheduleEnd(g, reason, "")
 		}
 	case tombstoneTimer:
 		t.deadlines.remove(d)
-		h := t.tombstones[GrantID(d.id.Entry)]
-		t.es.touch(h.node())
-		h.passed = true
-		t.putOff(&backlogItem{kind: endTombstone, grant: h.grant, h: h})
+		ts := t.tombstones[GrantID(d.id.Entry)]
+		t.store.touch(ts.header())
+		ts.expired = true
+		t.enqueueBacklog(&backlogItem{kind: itemEndTombstone, grant: ts.grant, tombstone: ts})
 	case waitTimer:
 		r := d.request
-		t.decide(r, WaitLimitReached, NotEnded, "")
-		t.putOff(&backlogItem{kind: endWait, wait: r.arrival, r: r})
+		t.abortWait(r, WaitLimitReached, NotEnded, "")
+		t.enqueueBacklog(&backlogItem{kind: itemEndWait, arrival: r.arrival, request: r})
 	}
 }
 
-// condemn decides the end of a grant; it comes from the backlog.
-func (t *Table) condemn(g *grant, why EndReason, detail string) {
-	t.setEnding(g, why, detail)
-	t.putOff(&backlogItem{kind: endGrant, grant: g.id})
+// scheduleEnd marks a grant as ending and schedules its removal in the backlog.
+func (t *Table) scheduleEnd(g *grant, reason EndReason, detail string) {
+	t.setEnding(g, reason, detail)
+	t.enqueueBacklog(&backlogItem{kind: itemEndGrant, grant: g.id})
 }
 
-func (t *Table) raiseIfAlive(id SessionID, principal string) {
+func (t *Table) extendIfAlive(id SessionID, principal string) {
 	if s := t.session(id); s != nil && s.alive() && s.principal == principal {
-		t.raise(s)
+		t.extendSession(s)
 	}
 }
 
-// raiseNamed renews the caller's session if it is in the expected namespace.
-func (t *Table) raiseNamed(c *Caller, namespace string) {
+// extendCaller renews the caller's session if it is in the expected namespace.
+func (t *Table) extendCaller(c *Caller, namespace string) {
 	if t.session(c.Session).inNamespace(namespace) {
-		t.raiseIfAlive(c.Session, c.Principal)
+		t.extendIfAlive(c.Session, c.Principal)
 	}
 }
 
-// renewEarly renews the lease that an authorised first Renew names.
-func (t *Table) renewEarly(c *Renew) {
+// renewBeforeExpiry extends a lease before the batch's timers fire, provided that the Renew is
+// authorized and is not a retry.
+func (t *Table) renewBeforeExpiry(c *Renew) {
 	s := t.session(c.Session)
 	if !s.inNamespace(c.Namespace) || !s.alive() || s.principal != c.Principal {
 		return
 	}
 	if id := c.Request; id != 0 {
-		if id <= max(s.floor, c.Acked) || t.answer(s, id) != nil || s.waiting[id] != nil {
+		if id <= max(s.floor, c.Acked) || t.findDedupEntry(s, id) != nil || s.waitsByID[id] != nil {
 			return
 		}
 	}
@@ -84,20 +85,21 @@ func (t *Table) renewEarly(c *Renew) {
 	}
 }
 
-// NextDeadline is the first point of T at which something could end; there may be nothing to end
-// then, if it was renewed.
+// NextDeadline returns the earliest cluster time at which something may expire. ok is false if
+// nothing depends on time advancing.
 func (t *Table) NextDeadline() (at Millis, ok bool) {
 	switch {
 	case len(t.deadlines) > 0:
 		return t.deadlines[0].at, true
-	case t.g.memoryFull: // perhaps of sessions that have ended, which only time takes away
-		return t.g.time + memory, true
+	case t.globals.memoryFull: // time must advance so that ended sessions are evicted
+		return t.globals.time + endedSessionRetention, true
 	}
 	return 0, false
 }
 
-// freshen sets the first timer anew if it is that of a session that was renewed since.
-func (t *Table) freshen() {
+// refreshFirstTimer reschedules renewed sessions at the top of the timer heap, which keeps
+// NextDeadline accurate.
+func (t *Table) refreshFirstTimer() {
 	for len(t.deadlines) > 0 && t.deadlines[0].kind == sessionTimer {
 		d := t.deadlines[0].timer
 		s := t.sessions[SessionID(d.id.Entry)]

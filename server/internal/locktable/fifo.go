@@ -1,6 +1,6 @@
 package locktable
 
-// fifo is a queue that gives its room back.
+// fifo is a first-in, first-out queue that frees memory as it drains. The zero value is empty.
 type fifo[T any] struct {
 	items []T
 	head  int

@@ -2,9 +2,12 @@ package locktable
 
 import (
 	"iter"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
 )
 
-// modeOn is the grant's mode on a name, implied ones too.
+// modeOn returns the grant's named or implied mode on a name, or None.
 func (g *grant) modeOn(name string) Mode {
 	for h := range g.eachHold() {
 		if g.table().lockOf(h).name == name {
@@ -14,14 +17,15 @@ func (g *grant) modeOn(name string) Mode {
 	return None
 }
 
-func (g *grant) table() *Table { return g.session().space.t }
+func (g *grant) table() *Table { return g.session().ns.t }
 
-// eachHold goes through what a grant holds, by name. A hold may be dropped as it is visited.
+// eachHold yields the grant's holds in name order. The current hold may be dropped during the
+// iteration.
 func (g *grant) eachHold() iter.Seq[*hold] {
 	return func(yield func(*hold) bool) {
 		t := g.table()
 		for n := g.holds; n != 0; {
-			h := t.holds.at(n)
+			h := t.holds.At(n)
 			n = h.next
 			if !yield(h) {
 				return
@@ -30,11 +34,11 @@ func (g *grant) eachHold() iter.Seq[*hold] {
 	}
 }
 
-// named appends the named claims of a grant, in byte order of their names.
-func (g *grant) named(to []Claim) []Claim {
+// namedClaims appends the grant's named claims, in name order.
+func (g *grant) namedClaims(to []Claim) []Claim {
 	t := g.table()
 	for n := g.holds; n != 0; {
-		h := t.holds.at(n)
+		h := t.holds.At(n)
 		if h.named != None {
 			to = append(to, Claim{t.lockOf(h).name, h.named})
 		}
@@ -43,56 +47,57 @@ func (g *grant) named(to []Claim) []Claim {
 	return to
 }
 
-// terms are what an acquire lays down for its grant.
-type terms struct {
+// grantSpec holds the arguments of newGrant. Its options and parents are stored without copying.
+type grantSpec struct {
 	GrantOptions
 	owner    *owner
 	named    []Claim
 	expanded []Claim
-	at       []*lock // of the expanded claims, nil for those that there are not
+	locks    []*lock // parallel to expanded; nil where the lock does not exist yet
 	parents  []GrantID
 }
 
-// newGrant makes a grant (HF-5.1).
-func (t *Table) newGrant(a *terms) *grant {
-	g := t.es.newGrant()
-	g.id, g.depth, g.grantedAt = GrantID(t.nextToken()), 1, t.g.time
-	g.owner, g.grantTerms = a.owner, &noTerms
-	if a.GrantOptions != (GrantOptions{}) {
-		g.own().GrantOptions = a.GrantOptions
+// newGrant creates a grant with the next fencing token (HF-5.1). The caller has checked the grant
+// rule.
+func (t *Table) newGrant(spec *grantSpec) *grant {
+	g := t.store.newGrant()
+	g.id, g.depth, g.grantedAt = GrantID(t.nextToken()), 1, t.globals.time
+	g.owner, g.grantExtras = spec.owner, &noExtras
+	if spec.GrantOptions != (GrantOptions{}) {
+		g.mutableExtras().GrantOptions = spec.GrantOptions
 	}
-	if a.Lease > 0 {
-		g.own().leaseEnd = t.g.time + a.Lease
+	if spec.Lease > 0 {
+		g.mutableExtras().leaseEnd = t.globals.time + spec.Lease
 	}
-	if a.parents != nil {
-		t.nest(g, a.parents, a.expanded)
+	if spec.parents != nil {
+		t.nest(g, spec.parents, spec.expanded)
 	}
-	t.attachGrant(g, a.named, a.expanded, a.at)
-	t.es.join(g.node())
+	t.attachGrant(g, spec.named, spec.expanded, spec.locks)
+	t.store.register(g.header())
 	return g
 }
 
-// attachGrant sets what is derived of a grant that lives, from its named claims and what they come
-// to, and the locks of these.
-func (t *Table) attachGrant(g *grant, named, expanded []Claim, at []*lock) {
-	t.grantIndex.add(grantHash(g.id), g.place)
-	t.live++
+// attachGrant builds the derived state of a grant: its index entries, holds and timers. The
+// arguments are as in grantSpec.
+func (t *Table) attachGrant(g *grant, named, expanded []Claim, locks []*lock) {
+	t.grantIndex.Add(grantHash(g.id), g.slot)
+	t.grantCount++
 	s := g.session()
-	s.grants.push(grantRef(g.place), &g.links, t.grantLinks(s.grants.last))
+	s.grants.PushBack(grantRef(g.slot), &g.links, t.grantLinks(s.grants.Last))
 	g.owner.addGrant(g, len(expanded))
-	g.owner.noteJunction()
+	g.owner.updateBranching()
 	end := &g.holds
 	for i, c := range expanded {
 		claimed := None
 		if len(named) > 0 && named[0].Name == c.Name {
 			claimed, named = named[0].Mode, named[1:]
 		}
-		l := at[i]
+		l := locks[i]
 		if l == nil {
-			l = s.space.newLock(c.Name)
+			l = s.ns.newLock(c.Name)
 		}
-		n, h := t.holds.take()
-		h.grant, h.named = grantRef(g.place), claimed
+		n, h := t.holds.Alloc()
+		h.grant, h.named = grantRef(g.slot), claimed
 		t.addHold(n, h, g.owner, l, c.Mode)
 		*end, end = n, &h.next
 	}
@@ -101,9 +106,9 @@ func (t *Table) attachGrant(g *grant, named, expanded []Claim, at []*lock) {
 	}
 }
 
-func (t *Table) grantLinks(n grantRef) *chainLinks[grantRef] { return &t.es.grants.at(n).links }
+func (t *Table) grantLinks(n grantRef) *list.ChainLinks[grantRef] { return &t.store.grants.At(n).links }
 
-// setTimers sets the timers of lease and max_hold; most grants have none.
+// setTimers schedules the grant's lease and max-hold deadlines, if it has any.
 func (t *Table) setTimers(g *grant) {
 	if g.leaseEnd == 0 && g.maxHoldEnd() == 0 {
 		return
@@ -128,82 +133,82 @@ func (t *Table) stopTimers(g *grant) {
 }
 
 func (t *Table) renewLease(g *grant) {
-	if g.Lease > 0 && t.g.time+g.Lease > g.leaseEnd {
-		t.es.touch(g.node())
-		g.leaseEnd = t.g.time + g.Lease
+	if g.Lease > 0 && t.globals.time+g.Lease > g.leaseEnd {
+		t.store.touch(g.header())
+		g.leaseEnd = t.globals.time + g.Lease
 		t.setTimers(g)
 	}
 }
 
-// setEnding decides the end of a grant: from now on it only excludes others (HF-2.3a), and a
-// conversion of it waits no longer.
-func (t *Table) setEnding(g *grant, why EndReason, detail string) {
-	t.es.touch(g.node())
-	g.ending = why
-	g.tell(detail)
+// setEnding marks a grant as ending and aborts its waiting conversion (HF-2.3a). See isEnding.
+func (t *Table) setEnding(g *grant, reason EndReason, detail string) {
+	t.store.touch(g.header())
+	g.ending = reason
+	g.setDetail(detail)
 	t.stopTimers(g)
-	if r := g.convert; r != nil && r.inOrder() {
-		t.decide(r, Cancelled, why, detail)
+	if r := g.pendingConvert; r != nil && r.isQueued() {
+		t.abortWait(r, Cancelled, reason, detail)
 	}
 	for h := range g.eachHold() {
 		t.setHold(h, h.mode, true)
 	}
 }
 
-// tell keeps the operator's words about the end of a grant.
-func (g *grant) tell(detail string) {
+// setDetail stores the operator's reason for a revocation.
+func (g *grant) setDetail(detail string) {
 	if detail != g.detail {
-		g.own().detail = detail
+		g.mutableExtras().detail = detail
 	}
 }
 
-// unclean tells which ends leave a tombstone (HF-4.11).
-func (why EndReason) unclean() bool { return why != Released && why != Closed }
+// unclean reports whether an end for this reason triggers the lock delay (HF-4.11).
+func (reason EndReason) unclean() bool { return reason != Released && reason != Closed }
 
-// endGrant carries out the end of a grant: what it held is free, unless it leaves a tombstone.
-func (t *Table) endGrant(g *grant, why EndReason, detail string) {
-	t.endShown(g, t.info(g), why, detail)
+// endGrant removes a grant from its locks and leaves a tombstone if a lock delay applies. It may
+// free g, so the caller must not use g afterwards.
+func (t *Table) endGrant(g *grant, reason EndReason, detail string) {
+	t.endGrantWithInfo(g, t.grantInfo(g), reason, detail)
 }
 
-// endShown is endGrant with what the grant shows of itself.
-func (t *Table) endShown(g *grant, info GrantInfo, why EndReason, detail string) {
-	if r := g.convert; r != nil {
-		if r.inOrder() {
-			t.decide(r, Cancelled, why, detail)
+// endGrantWithInfo is endGrant for callers that already have the GrantInfo.
+func (t *Table) endGrantWithInfo(g *grant, info GrantInfo, reason EndReason, detail string) {
+	if r := g.pendingConvert; r != nil {
+		if r.isQueued() {
+			t.abortWait(r, Cancelled, reason, detail)
 		}
-		if r.decided == Cancelled {
-			t.conclude(r)
+		if r.abortOutcome == Cancelled {
+			t.finishAborted(r)
 		}
 	}
-	t.es.touch(g.node())
+	t.store.touch(g.header())
 	s := g.session()
 	info.Deadlines = Deadlines{}
-	g.ended = why
-	g.tell(detail)
+	g.ended = reason
+	g.setDetail(detail)
 	t.stopTimers(g)
-	t.grantIndex.remove(grantHash(g.id), g.place)
-	t.live--
-	s.grants.remove(&g.links, t.grantLinks(g.links.prev), t.grantLinks(g.links.next))
-	if g.LockDelay > 0 && why.unclean() {
-		t.leaveTombstone(g)
+	t.grantIndex.Remove(grantHash(g.id), g.slot)
+	t.grantCount--
+	s.grants.Remove(&g.links, t.grantLinks(g.links.Prev), t.grantLinks(g.links.Next))
+	if g.LockDelay > 0 && reason.unclean() {
+		t.addTombstone(g)
 	}
 	t.dropHolds(g)
 	t.emit(Event{
 		Kind: EventGrantEnded, Namespace: s.namespace, Session: s.id, Owner: g.owner.key,
-		Claims: info.Claims, Grant: info, Ended: why, Detail: detail,
+		Claims: info.Claims, Grant: info, Ended: reason, Detail: detail,
 	})
-	t.bury(g)
-	t.endImplicit(s, why, detail)
+	t.freeIfUnreferenced(g)
+	t.endImplicit(s, reason, detail)
 }
 
-// bury forgets an ended grant that no answer refers to. It must not be used after that.
-func (t *Table) bury(g *grant) {
+// freeIfUnreferenced frees an ended grant once no deduplication entry refers to it.
+func (t *Table) freeIfUnreferenced(g *grant) {
 	if g.ended != NotEnded && g.refs == 0 {
-		t.es.dropGrant(g)
+		t.store.dropGrant(g)
 	}
 }
 
-// info shows the grant with its present deadlines.
+// info describes the grant with its current deadlines.
 func (g *grant) info(named []Claim) GrantInfo {
 	return GrantInfo{
 		ID: g.id, Token: g.token(), Claims: named, Depth: g.depth, Parents: g.parents,
@@ -211,31 +216,33 @@ func (g *grant) info(named []Claim) GrantInfo {
 	}
 }
 
-// info shows a grant in results and events.
-func (t *Table) info(g *grant) GrantInfo { return g.info(t.show(g.named)) }
+// grantInfo describes a grant for a result or event. It writes to the table, so views must use
+// grant.info instead.
+func (t *Table) grantInfo(g *grant) GrantInfo { return g.info(t.allocClaims(g.namedClaims)) }
 
-// show gives claims that results and events may keep, in room that is not used again.
-func (t *Table) show(claims func(room []Claim) []Claim) []Claim {
-	if cap(t.shown)-len(t.shown) < shownRoom/4 {
-		t.shown = make([]Claim, 0, shownRoom)
+// allocClaims lets claims append to a shared arena and returns what was appended. Arena memory is
+// never reused, so consumers may retain the slice.
+func (t *Table) allocClaims(claims func(buf []Claim) []Claim) []Claim {
+	if cap(t.claimArena)-len(t.claimArena) < claimArenaSize/4 {
+		t.claimArena = make([]Claim, 0, claimArenaSize)
 	}
-	start := len(t.shown)
-	t.shown = claims(t.shown)
-	return t.shown[start:len(t.shown):len(t.shown)]
+	start := len(t.claimArena)
+	t.claimArena = claims(t.claimArena)
+	return t.claimArena[start:len(t.claimArena):len(t.claimArena)]
 }
 
-const shownRoom = 256 // claims, of which a grant has 64 at most
+const claimArenaSize = 256 // in claims; a grant has at most 64 named claims
 
 // grant returns the grant with the given ID, or nil if it does not exist or has ended.
 func (t *Table) grant(id GrantID) *grant {
 	if id == 0 {
 		return nil
 	}
-	n := t.grantIndex.find(grantHash(id), func(n uint32) bool { return t.es.grants.at(grantRef(n)).id == id })
+	n := t.grantIndex.Find(grantHash(id), func(n uint32) bool { return t.store.grants.At(grantRef(n)).id == id })
 	if n == 0 {
 		return nil
 	}
-	return t.es.grants.at(grantRef(n))
+	return t.store.grants.At(grantRef(n))
 }
 
-func grantHash(id GrantID) uint32 { return hashSequential(uint64(id), 0) }
+func grantHash(id GrantID) uint32 { return hashindex.HashSequential(uint64(id), 0) }

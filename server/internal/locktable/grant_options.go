@@ -29,7 +29,7 @@ func (e *encoder) grantOptions(o *GrantOptions) {
 		e.int(o.LockDelay)
 	}
 	if e.extension(extMetadata, o.Metadata != "") {
-		e.text(o.Metadata)
+		e.string(o.Metadata)
 	}
 }
 
@@ -44,7 +44,7 @@ func (d *decoder) grantOptions() (o GrantOptions) {
 		o.LockDelay = d.int()
 	}
 	if d.extension(extMetadata) {
-		o.Metadata = d.text()
+		o.Metadata = d.string()
 	}
 	return o
 }

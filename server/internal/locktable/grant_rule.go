@@ -1,219 +1,258 @@
 package locktable
 
-// RULE
+// The grant rule (HF-4.3).
+//
+// A request has one queue entry for each name that it claims, including ancestors. It is grantable
+// when every entry is compatible with:
+//
+//   (a) the holds of other owners on that name,
+//   (b) the entries of other owners ahead of it in that queue, and
+//   (c) the lock-delay tombstones on that name.
+//
+// An entry that its owner's holds already cover is "satisfied". It neither waits nor blocks others.
+// nested.go describes the exceptions for nested scopes.
+//
+// For example, A holds t/1 in X. Then B requests t in S, C requests t/2 in X, and D requests t/3 in
+// S:
+//
+//	lock   holders      queue
+//	t      A IX, D IS   B S, C IX
+//	t/1    A X
+//	t/2                 C X
+//	t/3    D S
+//
+// B waits for A by (a). C waits for B by (b), although t/2 is free; otherwise a stream of row
+// writers could starve B. D is granted immediately, because IS is compatible with both IX and S.
+//
+// The specification grants the first grantable request in the wait order and starts over. To get
+// the same result without scanning all waiters, the table maintains two invariants:
+//
+//   - Every grantable waiter can be found through namespace.wokenLocks, wokenRequests or sweep.
+//     Code that removes or weakens a hold, entry or tombstone must wake the waiters it blocked.
+//   - Between batches, no waiter is grantable unless the backlog has work left.
+//
+// When A releases t/1 in the example, the modes that conflict with IX are woken on t.
+// firstGrantable scans only that queue and finds B. C now waits for B by (a).
 
-// isGrantable tells whether every claim of a waiter may be held now (HF-4.3).
+// isGrantable reports whether all claims of an enqueued request can be granted now.
 func (r *request) isGrantable() bool {
-	for i := range r.places {
-		if r.places[i].isBlocked() {
+	for i := range r.entries {
+		if r.entries[i].isBlocked() {
 			return false
 		}
 	}
 	return true
 }
 
-// isBlocked tells whether a place must wait: shut out, or behind a waiter in conflict (HF-4.3).
-func (p *place) isBlocked() bool {
-	l := p.lock
-	if p.satisfied {
-		return l.overlapped && p.blockingHolds() > 0
+// isBlocked reports whether a hold, a tombstone or a waiter ahead conflicts with the entry.
+func (qe *queueEntry) isBlocked() bool {
+	l := qe.lock
+	if qe.satisfied {
+		return l.overlapped && qe.blockingHolds() > 0
 	}
-	if l.shut.against(p.mode) > 0 || p.blockingHolds() > 0 {
+	if l.delayed.conflicting(qe.mode) > 0 || qe.blockingHolds() > 0 {
 		return true
 	}
-	for range p.conflictsAhead() {
+	for range qe.conflictsAhead() {
 		return true
 	}
 	return false
 }
 
-// isFree tells whether an acquire finds nothing in its way, and no waiter in conflict with it where it goes. Then it needs no
-// place in the order to be judged there: it is grantable, passes nobody, and nobody waits for it (HF-4.3, HF-4.6, HF-8.1).
-func isFree(o *owner, claims []Claim, at []*lock) bool {
+// isUncontended is the fast path of the grant rule. It reports whether no hold, tombstone or waiter
+// conflicts with the claims. Such an acquire is grantable at any queue position, overtakes no
+// waiter and adds no wait-for edge, so it need not be enqueued (HF-4.3, HF-4.6, HF-8.1).
+func isUncontended(o *owner, claims []Claim, locks []*lock) bool {
 	for i, c := range claims {
-		l := at[i]
-		if l != nil && (l.waiting.against(c.Mode) > 0 || l.isShut(o, c.Mode) && (l.overlapped || !l.coverOf(o).Covers(c.Mode))) {
+		l := locks[i]
+		if l != nil && (l.waiting.conflicting(c.Mode) > 0 || l.excludes(o, c.Mode) && (l.overlapped || !l.coverOf(o).Covers(c.Mode))) {
 			return false
 		}
 	}
 	return true
 }
 
-// isShut tells whether other owners or tombstones keep an owner from a mode here (HF-4.3 a, c).
-func (l *lock) isShut(o *owner, mode Mode) bool {
-	if l.shut.against(mode) > 0 {
+// excludes reports whether a tombstone or a holder other than o conflicts with mode (HF-4.3 a, c).
+func (l *lock) excludes(o *owner, mode Mode) bool {
+	if l.delayed.conflicting(mode) > 0 {
 		return true
 	}
-	against := l.ownersAgainst(mode)
-	if against > 0 {
-		if s, _ := l.stanceOf(o); !compatible[mode][s.shuts] {
-			against--
+	conflicts := l.conflictingOwners(mode)
+	if conflicts > 0 {
+		if s, _ := l.modeOf(o); !compatible[mode][s.exclude] {
+			conflicts--
 		}
 	}
-	return against > 0
+	return conflicts > 0
 }
 
-// settleCommand makes the grants that a command allows.
-func (t *Table) settleCommand(sp *space) {
-	if t.settle(sp) {
-		t.owe(sp, false)
+// grantWaitersOrDefer runs grantWaiters after a command and defers to the backlog whatever exceeds
+// the budget.
+func (t *Table) grantWaitersOrDefer(ns *namespace) {
+	if t.grantWaiters(ns) {
+		t.deferGrants(ns, false)
 	}
 }
 
-// settle makes grants until none can be made, then resolves one deadlock, and again until there is
-// neither (HF-4.3, HF-8.2). It tells whether the budget cut it short.
-func (t *Table) settle(sp *space) (cut bool) {
+// grantWaiters grants every grantable waiter, resolves one deadlock, and repeats until neither is
+// left (HF-4.3, HF-8.2). It returns true if the batch's budget ran out while a waiter was still
+// grantable.
+func (t *Table) grantWaiters(ns *namespace) (exhausted bool) {
 	for {
-		cut = false
-		if r := sp.firstGrantable(); r != nil {
+		exhausted = false
+		if r := ns.firstGrantable(); r != nil {
 			if t.budget > 0 {
 				t.budget--
-				t.give(r)
+				t.grantWaiter(r)
 				continue
 			}
-			cut = true
+			exhausted = true
 		}
-		if !t.resolve(sp) {
-			if !cut {
-				t.settled(sp)
+		if !t.resolveDeadlock(ns) {
+			if !exhausted {
+				t.clearPendingGrants(ns)
 			}
-			return cut
+			return exhausted
 		}
 	}
 }
 
-// wake notes that waiters whose claims are not compatible with mode may have become grantable.
+// wake records that the waiters that conflict with mode may have become grantable.
 func (l *lock) wake(mode Mode) {
-	if l.waiting.against(mode) == 0 {
+	if l.waiting.conflicting(mode) == 0 {
 		return
 	}
 	for m := range l.woken {
 		l.woken[m] = l.woken[m] || !compatible[mode][m]
 	}
-	if first := l.firstAgainst(mode, &l.firstOf); l.from == nil || first.isAheadOf(l.from) {
-		l.from = first
+	if first := l.firstConflicting(mode, &l.firstOf); l.scanFrom == nil || first.isAheadOf(l.scanFrom) {
+		l.scanFrom = first
 	}
-	if !l.isDirty {
-		l.isDirty = true
-		l.space.dirty = append(l.space.dirty, l.crowd)
+	if !l.isWoken {
+		l.isWoken = true
+		l.ns.wokenLocks = append(l.ns.wokenLocks, l.contention)
 	}
 }
 
-// wakeBehind notes that a waiter goes, or moves, and that others may have waited for it.
+// wakeBehind wakes the waiters that r may be blocking. Call it before r leaves its position.
 func (t *Table) wakeBehind(r *request) {
-	for i := range r.places {
-		if p := &r.places[i]; !p.satisfied {
-			p.lock.wake(p.mode)
+	for i := range r.entries {
+		if qe := &r.entries[i]; !qe.satisfied {
+			qe.lock.wake(qe.mode)
 		}
 	}
 }
 
-// firstGrantable finds the first waiter in the order that is grantable (HF-4.3). Only those can
-// have become so that wait where something changed.
-func (sp *space) firstGrantable() *request {
-	noted := len(sp.dirty) + len(sp.ready)
-	if noted == 0 && sp.sweep == nil {
+// firstGrantable returns the first grantable waiter in the wait order, or nil. It examines only
+// woken waiters, and discards the wakeups that turn out to be blocked.
+func (ns *namespace) firstGrantable() *request {
+	woken := len(ns.wokenLocks) + len(ns.wokenRequests)
+	if woken == 0 && ns.sweep == nil {
 		return nil
 	}
-	if noted*noted > sp.order.size+notedFew*notedFew { // they would all be looked at for each grant
-		sp.sweepAll()
+	// Every grant rechecks all remaining wakeups, which is quadratic. Beyond this point, one sweep
+	// over the wait order is cheaper.
+	if woken*woken > ns.order.Len+sweepThreshold*sweepThreshold {
+		ns.sweepAll()
 	}
-	for sp.sweep != nil && !sp.sweep.isGrantable() {
-		sp.sweep = sp.sweep.order.next
+	for ns.sweep != nil && !ns.sweep.isGrantable() {
+		ns.sweep = ns.sweep.order.Next
 	}
-	first := sp.sweep
+	first := ns.sweep
 	consider := func(r *request) {
 		if r != nil && (first == nil || r.label < first.label) {
 			first = r
 		}
 	}
-	locks := sp.dirty[:0]
-	for _, c := range sp.dirty {
+	locks := ns.wokenLocks[:0]
+	for _, c := range ns.wokenLocks {
 		r := c.firstGrantable()
 		if r == nil {
-			c.rest()
+			c.clearWakeups()
 			continue
 		}
 		consider(r)
 		locks = append(locks, c)
 	}
-	clear(sp.dirty[len(locks):])
-	sp.dirty = locks
-	ready := sp.ready[:0]
-	for _, r := range sp.ready {
-		if r.inOrder() && !r.gone && r.isGrantable() {
+	clear(ns.wokenLocks[len(locks):])
+	ns.wokenLocks = locks
+	ready := ns.wokenRequests[:0]
+	for _, r := range ns.wokenRequests {
+		if r.isQueued() && !r.dropped && r.isGrantable() {
 			consider(r)
 			ready = append(ready, r)
 		}
 	}
-	clear(sp.ready[len(ready):])
-	sp.ready = ready
+	clear(ns.wokenRequests[len(ready):])
+	ns.wokenRequests = ready
 	return first
 }
 
-// notedFew changes are always followed one by one.
-const notedFew = 64
+// sweepThreshold is the number of wakeups up to which a sweep is never used.
+const sweepThreshold = 64
 
-// sweepAll has all waiters looked at once, instead of those that were noted.
-func (sp *space) sweepAll() {
-	for _, c := range sp.dirty {
-		c.rest()
+// sweepAll replaces the individual wakeups with one scan of the whole wait order.
+func (ns *namespace) sweepAll() {
+	for _, c := range ns.wokenLocks {
+		c.clearWakeups()
 	}
-	sp.dirty, sp.ready, sp.sweep = nil, nil, sp.order.first
+	ns.wokenLocks, ns.wokenRequests, ns.sweep = nil, nil, ns.order.First
 }
 
-// rest forgets who was woken here.
-func (l *crowd) rest() { l.isDirty, l.woken, l.from = false, [modeCount]bool{}, nil }
+func (l *contention) clearWakeups() { l.isWoken, l.woken, l.scanFrom = false, [modeCount]bool{}, nil }
 
-// firstGrantable finds the first grantable waiter that this lock may have kept waiting, and goes on there the next time. It stops
-// where nobody further back can be: behind the last that was woken, and behind waiters that keep out all who were.
-func (l *crowd) firstGrantable() *request {
-	if l.from == nil {
+// firstGrantable returns the first woken waiter on this lock that is grantable, or nil. The next
+// call resumes at that entry. The scan stops as soon as all woken entries were examined or are
+// blocked by an entry that it has passed.
+func (l *contention) firstGrantable() *request {
+	if l.scanFrom == nil {
 		return nil
 	}
-	var left modeCounts // at most so many further back may get in
+	var remaining modeCounts // upper bound on the candidates further back
 	for m := range modeCount {
 		if l.waiting[m] == 0 {
 			continue
 		}
-		l.woken[m] = l.woken[m] && (l.owners.against(m) <= 1 || l.nested > 0) && l.shut.against(m) == 0 // else nobody gets in
+		// One conflicting holder may be the waiter's own owner. Two block every waiter that is not
+		// nested.
+		l.woken[m] = l.woken[m] && (l.owners.conflicting(m) <= 1 || l.nested > 0) && l.delayed.conflicting(m) == 0
 		if l.woken[m] {
-			left[m] = l.waiting[m]
+			remaining[m] = l.waiting[m]
 		}
 	}
-	var closed *owner // it alone may get past
+	var onlyOwner *owner // if set, it holds or awaits X and blocks all other owners
 	if l.owners[X] > 0 && l.nested == 0 && !l.overlapped {
-		closed = l.lock.exclusive()
-		if len(closed.requests) == 0 {
+		onlyOwner = l.lock.exclusiveOwner()
+		if len(onlyOwner.requests) == 0 {
 			return nil
 		}
 	}
-	for p := l.from; p != nil && left != (modeCounts{}); p = p.next {
-		if p.satisfied {
+	for qe := l.scanFrom; qe != nil && remaining != (modeCounts{}); qe = qe.next {
+		if qe.satisfied {
 			continue
 		}
-		o := p.request.owner
-		mayPass := closed == nil || o == closed
-		if left[p.mode] > 0 {
-			if left[p.mode]--; mayPass && p.request.isGrantable() {
-				l.from = p
-				return p.request
+		o := qe.request.owner
+		mayPass := onlyOwner == nil || o == onlyOwner
+		if remaining[qe.mode] > 0 {
+			if remaining[qe.mode]--; mayPass && qe.request.isGrantable() {
+				l.scanFrom = qe
+				return qe.request
 			}
 		}
 		switch {
-		case len(o.requests) == 1: // all behind it have other owners
-			left.keepWith(p.mode)
-		case p.mode == X && mayPass:
-			closed = o
-		case p.mode == X:
+		case len(o.requests) == 1: // every later entry belongs to another owner
+			remaining.keepCompatible(qe.mode)
+		case qe.mode == X && mayPass:
+			onlyOwner = o
+		case qe.mode == X:
 			return nil
 		}
 	}
 	return nil
 }
 
-// exclusive is the owner that holds X here: nobody else holds anything.
-func (l *lock) exclusive() *owner {
-	t := l.space.t
-	return t.ownerOf(t.holds.at(l.holds.first))
+// exclusiveOwner returns the only holder of a lock that is held in X and is not overlapped.
+func (l *lock) exclusiveOwner() *owner {
+	t := l.ns.t
+	return t.ownerOf(t.holds.At(l.holds.First))
 }

@@ -5,61 +5,61 @@ import (
 	"testing"
 )
 
-// One waiter anywhere below a name gave each acquire below it a place in the order for a moment, which doubled its cost.
-func TestAWaiterForAnotherRowCostsAnAcquireNothing(t *testing.T) {
-	w := opened(2)
-	w.do(t, w.wants(1, "", "rows/busy"), Granted)
+// An acquire is not enqueued just because a compatible waiter shares one of its ancestors.
+func TestUnrelatedWaiterDoesNotDisableFastPath(t *testing.T) {
+	f := newFixture(2)
+	f.mustApply(t, f.acquireX(1, "", "rows/busy"), Granted)
 	pair := func() {
-		grant := w.do(t, w.wants(2, "", "rows/free"), Granted).Grant.ID
-		w.do(t, &Release{Caller: w.caller(2, 1), Grant: grant}, Done)
+		grant := f.mustApply(t, f.acquireX(2, "", "rows/free"), Granted).Grant.ID
+		f.mustApply(t, &Release{Caller: f.caller(2, 1), Grant: grant}, Done)
 	}
 	alone := testing.AllocsPerRun(1000, pair)
-	w.do(t, w.wants(1, "other", "rows/busy"), Queued)
+	f.mustApply(t, f.acquireX(1, "other", "rows/busy"), Queued)
 	if beside := testing.AllocsPerRun(1000, pair); beside > alone {
-		t.Errorf("an acquire and its release allocate %v times beside a waiter, %v times alone", beside, alone)
+		t.Errorf("acquire and release made %v allocations with an unrelated waiter, %v without", beside, alone)
 	}
 }
 
-// HF-4.3 Where more has changed than is followed one by one, all get their grants all the same, and in order.
-func TestGrantsAfterManyChanges(t *testing.T) {
+// HF-4.3: when many wakeups are replaced by a sweep, all waiters are still granted in order.
+func TestSweepGrantsInOrder(t *testing.T) {
 	const locks = 2000
-	w := opened(3)
+	f := newFixture(3)
 	for i := range locks {
-		w.do(t, w.wantsIn(S, 1, "", fmt.Sprint(i)), Granted)
-		w.do(t, w.wants(2, fmt.Sprint(i), fmt.Sprint(i)), Queued)
+		f.mustApply(t, f.acquireIn(S, 1, "", fmt.Sprint(i)), Granted)
+		f.mustApply(t, f.acquireX(2, fmt.Sprint(i), fmt.Sprint(i)), Queued)
 	}
 	for i := range locks {
-		w.do(t, w.wantsIn(S, 3, fmt.Sprint(i), fmt.Sprint(locks-1-i)), Queued)
+		f.mustApply(t, f.acquireIn(S, 3, fmt.Sprint(i), fmt.Sprint(locks-1-i)), Queued)
 	}
 	granted := 0
-	for commands := []Command{&CloseSession{Session: 2}}; commands != nil || w.hasBacklog(); commands = nil {
-		for _, e := range w.apply(commands).Events {
+	for commands := []Command{&CloseSession{Session: 2}}; commands != nil || f.hasBacklog(); commands = nil {
+		for _, e := range f.apply(commands).Events {
 			if e.Outcome != Granted {
 				continue
 			}
 			if e.Owner != fmt.Sprint(granted) {
-				t.Fatalf("grant %d goes to %s", granted, e.Owner)
+				t.Fatalf("expected a grant to owner %d, got owner %s", granted, e.Owner)
 			}
 			granted++
 		}
 	}
 	if granted != locks {
-		t.Errorf("%d were granted", granted)
+		t.Errorf("only %d waiters were granted", granted)
 	}
 }
 
-// HF-4.3 When a writer had gone, all readers of the queue were asked whether they may get in, behind the next writer too.
-func TestAHandOffEndsAtWhoKeepsTheRestOut(t *testing.T) {
+// HF-4.3: after a writer releases, readers behind the next writer are not examined.
+func TestGrantScanStopsAtBlockingWaiter(t *testing.T) {
 	for _, writer := range []Mode{X, IX} {
-		w := opened(1)
-		grant := w.do(t, w.wantsIn(writer, 1, "", "a"), Granted).Grant.ID
+		f := newFixture(1)
+		grant := f.mustApply(t, f.acquireIn(writer, 1, "", "a"), Granted).Grant.ID
 		for i, mode := range []Mode{S, S, S, writer, S, S} {
-			w.do(t, w.wantsIn(mode, 1, fmt.Sprint(i), "a"), Queued)
+			f.mustApply(t, f.acquireIn(mode, 1, fmt.Sprint(i), "a"), Queued)
 		}
-		w.spaces[DefaultNamespace].find("a").last.request = nil // who looks at the last one panics
-		w.do(t, &Release{Caller: w.caller(1, 1000), Grant: grant}, Done)
-		if got := w.Status().Grants; got != 3 {
-			t.Errorf("%d readers hold it after %v", got, writer)
+		f.namespaces[DefaultNamespace].find("a").last.request = nil // examining the last entry would panic
+		f.mustApply(t, &Release{Caller: f.caller(1, 1000), Grant: grant}, Done)
+		if got := f.Status().Grants; got != 3 {
+			t.Errorf("got %d holders after releasing %v, want 3", got, writer)
 		}
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// HF-5.3: a grant is found by its id, however many have come after it, and not once it has ended.
-func TestGrantsAreFoundAfterManyOthers(t *testing.T) {
+// HF-5.3: an old grant is found after many later grants and after a restore. An ended grant is not.
+func TestOldGrantLookup(t *testing.T) {
 	table := New()
 	index := uint64(0)
 	apply := func(commands ...Command) []Result {
@@ -23,35 +23,35 @@ func TestGrantsAreFoundAfterManyOthers(t *testing.T) {
 		old = append(old, apply(&Acquire{Caller: caller, Claims: []Claim{{name, X}}})[0].Grant.ID)
 	}
 	last := GrantID(0)
-	for last < old[2]+2*manyGrants { // every place has been taken again, those of the old ones too
+	for last < old[2]+2*manyGrants {
 		young := apply(&Acquire{Caller: caller, Claims: []Claim{{"young", X}}})[0]
 		last = young.Grant.ID
 		if r := release(last); young.Outcome != Granted || r.Outcome != Done {
-			t.Fatalf("grant %d was %v, its release came to %v", last, young, r)
+			t.Fatalf("grant %d: acquire returned %v, release returned %v", last, young, r)
 		}
 	}
 	if err := table.CheckInvariants(); err != nil {
 		t.Fatal(err)
 	}
-	if n := table.grantIndex.len(); n != len(old) {
+	if n := table.grantIndex.Len(); n != len(old) {
 		t.Errorf("index has %d grants, want %d", n, len(old))
 	}
-	file := table.file()
+	data := table.snapshotBytes()
 	hash := table.Hash()
-	table, err := Restore(bytes.NewReader(file))
+	table, err := Restore(bytes.NewReader(data))
 	if err != nil || table.Hash() != hash {
-		t.Fatalf("restored: %v", err)
+		t.Fatalf("restore failed or changed the hash: %v", err)
 	}
-	if n := table.grantIndex.len(); n != len(old) {
+	if n := table.grantIndex.Len(); n != len(old) {
 		t.Errorf("index has %d grants, want %d", n, len(old))
 	}
 	for _, id := range old {
 		if r := release(id); r.Outcome != Done {
-			t.Errorf("release of old grant %d came to %v", id, r)
+			t.Errorf("release of old grant %d returned %v", id, r)
 		}
 		for _, gone := range []GrantID{id, id + manyGrants, -id, last} {
 			if r := release(gone); r.Rejection != NotHolder {
-				t.Errorf("release of %d, which nobody has, came to %v", gone, r)
+				t.Errorf("release of unknown grant %d returned %v, want NotHolder", gone, r)
 			}
 		}
 	}

@@ -14,79 +14,80 @@ const (
 	manyGrants = 1 << 14
 )
 
-// world is a table under load. Each of its sessions sends commands with request ids and
-// acknowledgements, as an SDK does.
-type world struct {
+// fixture wraps a table and assigns log indexes and request IDs. Cluster time equals the log index.
+type fixture struct {
 	*Table
-	index    uint64
-	requests []uint64 // the last id of each session
-	busy     int      // the first of the sessions, which do what is measured
+	index          uint64
+	requests       []uint64 // last request ID of each session
+	activeSessions int      // benchmark workers use sessions 1 to activeSessions
 }
 
-// opened makes a table with n sessions of a day.
-func opened(n int) *world {
-	w := &world{Table: New(), index: 1, requests: make([]uint64, n+1), busy: min(n, 1000)}
+// newFixture returns a fixture with sessions 1 to n, each with a TTL of one day.
+func newFixture(n int) *fixture {
+	f := &fixture{Table: New(), index: 1, requests: make([]uint64, n+1), activeSessions: min(n, 1000)}
 	commands := []Command{&Bootstrap{ClusterID: "bench"}}
 	for range n {
 		commands = append(commands, &OpenSession{Namespace: DefaultNamespace, TTL: day})
 	}
-	w.apply(commands)
-	return w
+	f.apply(commands)
+	return f
 }
 
-// holding makes a table in which so many sessions hold so many locks, three names deep, with answers that are not
-// acknowledged.
-func holding(sessions, locks int) *world {
-	w := opened(sessions)
+// newFixtureWithLocks returns a fixture whose sessions hold locks with three ancestors. The results
+// are left unacknowledged.
+func newFixtureWithLocks(sessions, locks int) *fixture {
+	f := newFixture(sessions)
 	for at := 0; at < locks; {
 		var commands []Command
 		for ; at < locks && len(commands) < 1000; at++ {
 			commands = append(commands, &Acquire{
-				Caller: w.caller(SessionID(at%sessions+1), 1000),
+				Caller: f.caller(SessionID(at%sessions+1), 1000),
 				Claims: []Claim{{fmt.Sprintf("tenants/%d/rows/%d", at%1000, at), X}},
 			})
 		}
-		w.apply(commands)
+		f.apply(commands)
 	}
-	return w
+	return f
 }
 
-func (w *world) apply(commands []Command) Effects {
-	w.index++
-	return w.Apply(Batch{Index: w.index, Stamp: Millis(w.index), Version: 1, Commands: commands})
+func (f *fixture) apply(commands []Command) Effects {
+	f.index++
+	return f.Apply(Batch{Index: f.index, Stamp: Millis(f.index), Version: 1, Commands: commands})
 }
 
-// caller names a session, which has its answers to all commands but the last n.
-func (w *world) caller(s SessionID, n uint64) Caller {
-	w.requests[s]++
-	id := w.requests[s]
+// caller assigns a session's next request ID and acknowledges all but the n previous ones.
+func (f *fixture) caller(s SessionID, n uint64) Caller {
+	f.requests[s]++
+	id := f.requests[s]
 	return Caller{Session: s, Request: id, Acked: id - min(id, n+1)}
 }
 
-// do applies a command of a session, which has to come to an outcome.
-func (w *world) do(b testing.TB, command Command, want Outcome) Result {
-	r := w.apply([]Command{command}).Results[0]
+// mustApply applies one command and fails the test unless it has the wanted outcome.
+func (f *fixture) mustApply(b testing.TB, command Command, want Outcome) Result {
+	r := f.apply([]Command{command}).Results[0]
 	if r.Outcome != want {
-		b.Fatalf("%+v came to %+v", command, r)
+		b.Fatalf("%+v returned %+v", command, r)
 	}
 	return r
 }
 
-func (w *world) wants(s SessionID, owner, name string) *Acquire { return w.wantsIn(X, s, owner, name) }
+func (f *fixture) acquireX(s SessionID, owner, name string) *Acquire {
+	return f.acquireIn(X, s, owner, name)
+}
 
-func (w *world) wantsIn(mode Mode, s SessionID, owner, name string) *Acquire {
-	return &Acquire{Caller: w.caller(s, 1000), Owner: owner, Claims: []Claim{{name, mode}}, WaitLimit: day}
+func (f *fixture) acquireIn(mode Mode, s SessionID, owner, name string) *Acquire {
+	return &Acquire{Caller: f.caller(s, 1000), Owner: owner, Claims: []Claim{{name, mode}}, WaitLimit: day}
 }
 
 func (t *Table) mustHold(tb testing.TB, grants int) {
 	tb.Helper()
-	if t.live != grants {
-		tb.Fatalf("%d grants are held, not %d", t.live, grants)
+	if t.grantCount != grants {
+		tb.Fatalf("got %d grants, want %d", t.grantCount, grants)
 	}
 }
 
-// file returns a complete snapshot of the table.
-func (t *Table) file() []byte {
+// snapshotBytes returns a complete snapshot of the table.
+func (t *Table) snapshotBytes() []byte {
 	data, err := t.Snapshot().ReadAll()
 	if err != nil {
 		panic(err)
@@ -94,9 +95,9 @@ func (t *Table) file() []byte {
 	return data
 }
 
-func (w *world) restored(t *testing.T) *Table {
+func (f *fixture) restored(t *testing.T) *Table {
 	t.Helper()
-	restored, err := Restore(bytes.NewReader(w.file()))
+	restored, err := Restore(bytes.NewReader(f.snapshotBytes()))
 	if err == nil {
 		err = restored.CheckInvariants()
 	}
@@ -106,8 +107,8 @@ func (w *world) restored(t *testing.T) *Table {
 	return restored
 }
 
-// cpu is the time that this process has used, which other processes do not add to.
-func cpu() time.Duration {
+// cpuTime returns the CPU time that the process has used.
+func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
 		panic(err)
@@ -115,13 +116,13 @@ func cpu() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-func heap() uint64 {
+func heapBytes() uint64 {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return m.HeapAlloc
 }
 
-// allocated is how many bytes this process has allocated so far, freed or not.
+// allocated returns the cumulative number of bytes that the process has allocated.
 func allocated() uint64 {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)

@@ -1,138 +1,146 @@
 package locktable
 
-// hold is a grant's mode on one name.
+import (
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
+)
+
+// hold links a grant to one lock. It contains no pointers, so the garbage collector does not scan
+// the slab of holds.
 type hold struct {
-	grant  grantRef
-	on     uint32              // the number of its lock, or of its stake
-	links  chainLinks[holdRef] // on the lock, by grant id
-	next   holdRef             // of the grant, by name
-	staked bool                // its owner has other holds here
-	mode   Mode
-	named  Mode // None: implied by other claims of the grant
-	ending bool
+	grant   grantRef
+	target  uint32                   // an ownerHoldsRef if grouped, otherwise a lockRef
+	links   list.ChainLinks[holdRef] // in contention.holds
+	next    holdRef                  // the grant's next hold in name order
+	grouped bool                     // the hold is counted in an ownerHolds
+	mode    Mode
+	named   Mode // the requested mode; None if the hold is only implied
+	ending  bool
 }
 
-// stake is what an owner has on a lock where it has several holds: the join of them (HF-3.2).
-type stake struct {
-	owner  *owner
-	lock   lockRef
-	live   modeCounts // grants that cover
-	ending modeCounts // grants that only exclude others
-	stance            // the joins
-	holds  int32
+// ownerHolds groups the holds of one owner on one lock (HF-3.2). It is created when the owner gets
+// a second hold there.
+type ownerHolds struct {
+	owner         *owner
+	lock          lockRef
+	live          modeCounts // holds that are not ending
+	ending        modeCounts // holds of ending grants
+	effectiveMode            // cached joins of the counts
+	holds         int32
 }
 
-// stance is how an owner stands on a lock.
-type stance struct {
-	cover Mode // join of what covers
-	shuts Mode // join of all: how it excludes others
+// effectiveMode is the combined mode of an owner's holds on a lock. The fields differ only while a
+// grant is ending.
+type effectiveMode struct {
+	cover   Mode // join of the live holds; satisfies the owner's own claims
+	exclude Mode // join of all holds; blocks other owners
 }
 
-func (t *Table) holdLinks(n holdRef) *chainLinks[holdRef] { return &t.holds.at(n).links }
+func (t *Table) holdLinks(n holdRef) *list.ChainLinks[holdRef] { return &t.holds.At(n).links }
 
-func (t *Table) grantOf(h *hold) *grant { return t.es.grants.at(h.grant) }
+func (t *Table) grantOf(h *hold) *grant { return t.store.grants.At(h.grant) }
 
 func (t *Table) ownerOf(h *hold) *owner { return t.grantOf(h).owner }
 
-func (t *Table) lockOf(h *hold) *lock { return t.locks.at(t.lockRefOf(h)) }
+func (t *Table) lockOf(h *hold) *lock { return t.locks.At(t.lockRefOf(h)) }
 
 func (t *Table) lockRefOf(h *hold) lockRef {
-	if h.staked {
-		return t.stakes.at(stakeRef(h.on)).lock
+	if h.grouped {
+		return t.holdGroups.At(ownerHoldsRef(h.target)).lock
 	}
-	return lockRef(h.on)
+	return lockRef(h.target)
 }
 
-// What owners have on locks with a crowd is found by owner and lock: a hold if it is the only one,
-// a stake if there are several. They share one space of numbers. Most owners have one small grant: then
-// its holds are looked through, and there is nothing to be found in the index.
-const stakeBit = 1 << 31
+// Table.holdIndex maps an inflated lock and an owner to a holdRef, or to an ownerHoldsRef with
+// groupBit set. It contains only owners for which isIndexed is true.
+const groupBit = 1 << 31
 
-// soleHolds bounds what is looked through.
-const soleHolds = 16
+// maxUnindexedHolds is the largest number of holds that findHolds scans linearly.
+const maxUnindexedHolds = 16
 
-func (l *lock) stanceHash(o *owner) uint32 { return stanceHash(l.self, o.hash) }
+func (l *lock) holdHash(o *owner) uint32 { return holdHash(l.self, o.hash) }
 
-func stanceHash(l lockRef, owner uint32) uint32 { return hashNumbers(uint64(l), uint64(owner)) }
+func holdHash(l lockRef, owner uint32) uint32 { return hashindex.HashPair(uint64(l), uint64(owner)) }
 
-func (t *Table) hashOfStance(n uint32) uint32 {
-	if n&stakeBit != 0 {
-		s := t.stakes.at(stakeRef(n &^ stakeBit))
-		return stanceHash(s.lock, s.owner.hash)
+func (t *Table) hashOfHold(n uint32) uint32 {
+	if n&groupBit != 0 {
+		s := t.holdGroups.At(ownerHoldsRef(n &^ groupBit))
+		return holdHash(s.lock, s.owner.hash)
 	}
-	h := t.holds.at(holdRef(n))
-	return stanceHash(t.lockRefOf(h), t.ownerOf(h).hash)
+	h := t.holds.At(holdRef(n))
+	return holdHash(t.lockRefOf(h), t.ownerOf(h).hash)
 }
 
-// stanceRef finds what an owner has on a lock with a crowd; 0 if nothing.
-func (t *Table) stanceRef(l *lock, o *owner) uint32 {
+// findHolds returns the owner's hold or group on an inflated lock, encoded as in Table.holdIndex.
+// It returns 0 if the owner holds nothing there.
+func (t *Table) findHolds(l *lock, o *owner) uint32 {
 	if o.grants == 0 {
 		return 0
 	}
 	if sole := o.soleGrant; sole != 0 {
-		n := t.es.grants.at(sole).holds
-		for n != 0 && t.lockRefOf(t.holds.at(n)) != l.self {
-			n = t.holds.at(n).next
+		n := t.store.grants.At(sole).holds
+		for n != 0 && t.lockRefOf(t.holds.At(n)) != l.self {
+			n = t.holds.At(n).next
 		}
 		return uint32(n)
 	}
-	return t.stances.find(l.stanceHash(o), func(n uint32) bool {
-		if n&stakeBit != 0 {
-			s := t.stakes.at(stakeRef(n &^ stakeBit))
+	return t.holdIndex.Find(l.holdHash(o), func(n uint32) bool {
+		if n&groupBit != 0 {
+			s := t.holdGroups.At(ownerHoldsRef(n &^ groupBit))
 			return s.owner == o && s.lock == l.self
 		}
-		h := t.holds.at(holdRef(n))
+		h := t.holds.At(holdRef(n))
 		return t.lockRefOf(h) == l.self && t.grantOf(h).owner == o
 	})
 }
 
-func (t *Table) addStance(l *lock, o *owner, n uint32) {
+func (t *Table) indexHold(l *lock, o *owner, n uint32) {
 	if o.isIndexed() {
-		t.stances.add(l.stanceHash(o), n)
+		t.holdIndex.Add(l.holdHash(o), n)
 	}
 }
 
-func (t *Table) removeStance(l *lock, o *owner, n uint32) {
+func (t *Table) unindexHold(l *lock, o *owner, n uint32) {
 	if o.isIndexed() {
-		t.stances.remove(l.stanceHash(o), n)
+		t.holdIndex.Remove(l.holdHash(o), n)
 	}
 }
 
-// dropHolds takes a grant off all its names, and from its owner.
+// dropHolds removes a grant from all its locks and from its owner.
 func (t *Table) dropHolds(g *grant) {
 	o := g.owner
 	for n := g.holds; n != 0; n = g.holds {
-		h := t.holds.at(n)
+		h := t.holds.At(n)
 		g.holds = h.next
 		t.dropHold(n, h, o)
 	}
 	o.removeGrant()
 }
 
-// stanceOf tells how an owner stands here, and how many holds it has.
-func (l *lock) stanceOf(o *owner) (s stance, holds int32) {
-	t := l.space.t
-	if !l.crowded() {
-		if h := l.sole(); h != nil && t.grantOf(h).owner == o {
-			return h.alone(), 1
+// modeOf returns the owner's effective mode and its number of holds on the lock.
+func (l *lock) modeOf(o *owner) (s effectiveMode, holds int32) {
+	t := l.ns.t
+	if !l.inflated() {
+		if h := l.soleHold(); h != nil && t.grantOf(h).owner == o {
+			return h.effective(), 1
 		}
-		return stance{}, 0
+		return effectiveMode{}, 0
 	}
-	n := t.stanceRef(l, o)
+	n := t.findHolds(l, o)
 	switch {
 	case n == 0:
-		return stance{}, 0
-	case n&stakeBit != 0:
-		s := t.stakes.at(stakeRef(n &^ stakeBit))
-		return s.stance, s.holds
+		return effectiveMode{}, 0
+	case n&groupBit != 0:
+		s := t.holdGroups.At(ownerHoldsRef(n &^ groupBit))
+		return s.effectiveMode, s.holds
 	default:
-		return t.holds.at(holdRef(n)).alone(), 1
+		return t.holds.At(holdRef(n)).effective(), 1
 	}
 }
 
-// ownAgainst counts an owner's holds here whose mode is not compatible with m.
-func (l *lock) ownAgainst(o *owner, m Mode) int32 {
-	if _, holds := l.stanceOf(o); holds == 0 {
+// ownConflicts counts the owner's holds on the lock that conflict with m.
+func (l *lock) ownConflicts(o *owner, m Mode) int32 {
+	if _, holds := l.modeOf(o); holds == 0 {
 		return 0
 	}
 	if h := l.onlyHoldOf(o); h != nil {
@@ -141,180 +149,183 @@ func (l *lock) ownAgainst(o *owner, m Mode) int32 {
 		}
 		return 1
 	}
-	s := l.space.t.stakes.at(stakeRef(l.space.t.stanceRef(l, o) &^ stakeBit))
-	return s.live.against(m) + s.ending.against(m)
+	s := l.ns.t.holdGroups.At(ownerHoldsRef(l.ns.t.findHolds(l, o) &^ groupBit))
+	return s.live.conflicting(m) + s.ending.conflicting(m)
 }
 
-// alone is the stance of an owner that has no other hold.
-func (h *hold) alone() stance {
+// effective returns the effective mode of an owner whose only hold on the lock is h.
+func (h *hold) effective() effectiveMode {
 	if h.ending {
-		return stance{shuts: h.mode}
+		return effectiveMode{exclude: h.mode}
 	}
-	return stance{cover: h.mode, shuts: h.mode}
+	return effectiveMode{cover: h.mode, exclude: h.mode}
 }
 
-// onlyHoldOf gives the hold of an owner that has one here.
+// onlyHoldOf returns the owner's hold, or nil if its holds are grouped. The owner must hold the
+// lock.
 func (l *lock) onlyHoldOf(o *owner) *hold {
-	t := l.space.t
-	if !l.crowded() {
-		return l.sole()
+	t := l.ns.t
+	if !l.inflated() {
+		return l.soleHold()
 	}
-	if n := t.stanceRef(l, o); n&stakeBit == 0 {
-		return t.holds.at(holdRef(n))
+	if n := t.findHolds(l, o); n&groupBit == 0 {
+		return t.holds.At(holdRef(n))
 	}
 	return nil
 }
 
-// coverOf is an owner's mode here (HF-3.2).
+// coverOf returns the join of the owner's live holds on the lock (HF-3.2).
 func (l *lock) coverOf(o *owner) Mode {
-	s, _ := l.stanceOf(o)
+	s, _ := l.modeOf(o)
 	return s.cover
 }
 
-// addHold puts a new hold of an owner on a name.
+// addHold adds a newly allocated hold to a lock.
 func (t *Table) addHold(n holdRef, h *hold, o *owner, l *lock, mode Mode) {
-	h.on, h.mode = uint32(l.self), mode
-	if l.only == 0 && !l.crowded() { // nobody waits here, and nothing is counted
-		l.only = n
+	h.target, h.mode = uint32(l.self), mode
+	if l.soleRef == 0 && !l.inflated() { // the lock is unused
+		l.soleRef = n
 		return
 	}
-	l.gather()
-	l.holds.push(n, &h.links, t.holdLinks(l.holds.last))
+	l.inflate()
+	l.holds.PushBack(n, &h.links, t.holdLinks(l.holds.Last))
 	l.held[mode]++
-	l.touchNested(t.grantOf(h), o)
-	beside := t.stanceRef(l, o)
-	if beside == 0 {
-		t.addStance(l, o, uint32(n))
-		l.restand(o, stance{}, h.alone())
+	l.markNestedSuspects(t.grantOf(h), o)
+	existing := t.findHolds(l, o)
+	if existing == 0 {
+		t.indexHold(l, o, uint32(n))
+		l.ownerModeChanged(o, effectiveMode{}, h.effective())
 		return
 	}
-	if beside&stakeBit == 0 {
-		beside = uint32(t.newStake(l, o, holdRef(beside)))
+	if existing&groupBit == 0 {
+		existing = uint32(t.newHoldGroup(l, o, holdRef(existing)))
 	}
-	h.on, h.staked = beside&^stakeBit, true
-	s := t.stakes.at(stakeRef(h.on))
-	was := s.stance
+	h.target, h.grouped = existing&^groupBit, true
+	s := t.holdGroups.At(ownerHoldsRef(h.target))
+	before := s.effectiveMode
 	s.count(h, +1)
-	l.restand(o, was, s.stance)
+	l.ownerModeChanged(o, before, s.effectiveMode)
 }
 
-// newStake joins an owner's only hold on a lock with one that comes to it.
-func (t *Table) newStake(l *lock, o *owner, only holdRef) stakeRef {
-	n, s := t.stakes.take()
-	h := t.holds.at(only)
+// newHoldGroup replaces an owner's only hold on a lock with a group that contains it.
+func (t *Table) newHoldGroup(l *lock, o *owner, only holdRef) ownerHoldsRef {
+	n, s := t.holdGroups.Alloc()
+	h := t.holds.At(only)
 	s.owner, s.lock = o, l.self
 	s.count(h, +1)
-	h.on, h.staked = uint32(n), true
-	t.stances.replace(l.stanceHash(o), uint32(only), uint32(n)|stakeBit)
+	h.target, h.grouped = uint32(n), true
+	t.holdIndex.Replace(l.holdHash(o), uint32(only), uint32(n)|groupBit)
 	return n
 }
 
-// dropHold takes a hold of an owner off its name. The caller takes it out of the grant.
+// dropHold removes a hold from its lock and frees it. The caller must unlink it from the grant.
 func (t *Table) dropHold(n holdRef, h *hold, o *owner) {
 	l := t.lockOf(h)
-	if l.crowded() {
-		t.dismiss(n, h, o, l)
+	if l.inflated() {
+		t.unlinkHold(n, h, o, l)
 	} else {
-		l.only = 0
+		l.soleRef = 0
 	}
-	t.holds.give(n)
-	l.tidy()
+	t.holds.Free(n)
+	l.compact()
 }
 
-// dismiss takes a hold out of a crowd.
-func (t *Table) dismiss(n holdRef, h *hold, o *owner, l *lock) {
+// unlinkHold removes a hold from an inflated lock.
+func (t *Table) unlinkHold(n holdRef, h *hold, o *owner, l *lock) {
 	l.wakeNested(h.mode)
-	l.holds.remove(&h.links, t.holdLinks(h.links.prev), t.holdLinks(h.links.next))
+	l.holds.Remove(&h.links, t.holdLinks(h.links.Prev), t.holdLinks(h.links.Next))
 	l.held[h.mode]--
-	if !h.staked {
-		l.restand(o, h.alone(), stance{})
-		t.removeStance(l, o, uint32(n))
+	if !h.grouped {
+		l.ownerModeChanged(o, h.effective(), effectiveMode{})
+		t.unindexHold(l, o, uint32(n))
 		return
 	}
-	s := t.stakes.at(stakeRef(h.on))
-	was := s.stance
+	s := t.holdGroups.At(ownerHoldsRef(h.target))
+	before := s.effectiveMode
 	s.count(h, -1)
-	l.restand(o, was, s.stance)
+	l.ownerModeChanged(o, before, s.effectiveMode)
 	if s.holds == 0 {
-		t.removeStance(l, o, h.on|stakeBit)
-		t.stakes.give(stakeRef(h.on))
+		t.unindexHold(l, o, h.target|groupBit)
+		t.holdGroups.Free(ownerHoldsRef(h.target))
 	}
 }
 
-// setHold changes the mode of a hold, or whether it is ending, and all that follows from it.
+// setHold changes a hold's mode or ending flag and updates the lock's counts and waiters.
 func (t *Table) setHold(h *hold, mode Mode, ending bool) {
-	l, before := t.lockOf(h), *h
+	l, old := t.lockOf(h), *h
 	if !mode.Covers(h.mode) {
 		l.wakeNested(h.mode)
 	}
 	if !h.mode.Covers(mode) {
-		l.touchNested(t.grantOf(h), t.ownerOf(h))
+		l.markNestedSuspects(t.grantOf(h), t.ownerOf(h))
 	}
 	h.mode, h.ending = mode, ending
-	if !l.crowded() {
+	if !l.inflated() {
 		return
 	}
-	l.held[before.mode]--
+	l.held[old.mode]--
 	l.held[mode]++
-	was, is := before.alone(), h.alone()
-	if h.staked {
-		s := t.stakes.at(stakeRef(h.on))
-		was = s.stance
+	before, after := old.effective(), h.effective()
+	if h.grouped {
+		s := t.holdGroups.At(ownerHoldsRef(h.target))
+		before = s.effectiveMode
 		s.count(h, +1)
-		s.count(&before, -1)
-		is = s.stance
+		s.count(&old, -1)
+		after = s.effectiveMode
 	}
-	l.restand(t.ownerOf(h), was, is)
+	l.ownerModeChanged(t.ownerOf(h), before, after)
 }
 
-// count adds a hold to a stake, or takes it away.
-func (s *stake) count(h *hold, n int32) {
+// count adds a hold to the group if n is +1, and removes it if n is -1.
+func (s *ownerHolds) count(h *hold, n int32) {
 	counts := &s.live
 	if h.ending {
 		counts = &s.ending
 	}
 	s.holds += n
-	was := counts[h.mode]
-	if counts[h.mode] += n; was == 0 || counts[h.mode] == 0 { // other modes occur than before
+	before := counts[h.mode]
+	if counts[h.mode] += n; before == 0 || counts[h.mode] == 0 { // the set of modes changed
 		s.cover = s.live.join()
-		s.shuts = s.cover.Join(s.ending.join())
+		s.exclude = s.cover.Join(s.ending.join())
 	}
 }
 
-// restand notes that an owner stands otherwise on a lock with a crowd.
-func (l *lock) restand(o *owner, was, is stance) {
-	l.owners[was.shuts]--
-	l.owners[is.shuts]++
+// ownerModeChanged updates an inflated lock after an owner's effective mode has changed. It wakes
+// waiters and schedules a deadlock search as needed.
+func (l *lock) ownerModeChanged(o *owner, before, after effectiveMode) {
+	l.owners[before.exclude]--
+	l.owners[after.exclude]++
 	l.updateOverlap()
 	if l.queued == 0 {
 		return
 	}
-	if !is.shuts.Covers(was.shuts) {
-		l.wake(was.shuts)
+	if !after.exclude.Covers(before.exclude) {
+		l.wake(before.exclude)
 	}
-	if is.shuts != was.shuts { // edges by a hold come from those who wait here
-		l.space.touch(o)
+	if after.exclude != before.exclude { // the waiters' hard edges to o changed
+		l.ns.markSuspect(o)
 	}
-	if is.cover != was.cover {
-		l.recover(o, is.cover)
+	if after.cover != before.cover {
+		l.updateSatisfied(o, after.cover)
 	}
 }
 
-// recover judges anew which claims of an owner's waits its mode here satisfies (HF-4.3).
-func (l *lock) recover(o *owner, cover Mode) {
+// updateSatisfied recomputes which of the owner's entries on this lock its new mode satisfies
+// (HF-4.3).
+func (l *lock) updateSatisfied(o *owner, cover Mode) {
 	for _, r := range o.requests {
-		p := r.placeAt(l)
-		if p == nil || p.satisfied == cover.Covers(p.mode) {
+		qe := r.entryAt(l)
+		if qe == nil || qe.satisfied == cover.Covers(qe.mode) {
 			continue
 		}
-		p.satisfied = !p.satisfied
-		if p.satisfied {
-			l.waiting[p.mode]--
-			l.wake(p.mode)
-			l.space.ready = append(l.space.ready, r)
+		qe.satisfied = !qe.satisfied
+		if qe.satisfied {
+			l.waiting[qe.mode]--
+			l.wake(qe.mode)
+			l.ns.wokenRequests = append(l.ns.wokenRequests, r)
 		} else {
-			l.waiting[p.mode]++
-			l.space.touch(o)
+			l.waiting[qe.mode]++
+			l.ns.markSuspect(o)
 		}
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// CheckInvariants restates every invariant of the table from scratch, without its indexes, and tells the
-// first that does not hold. It is for tests: it costs the whole state.
+// CheckInvariants recomputes the derived state and returns the first violated invariant. It reads
+// the whole table and is intended for tests.
 func (t *Table) CheckInvariants() error {
 	for _, check := range []func() error{
 		t.checkHash, t.checkSessions, t.checkGrants, t.checkLocks, t.checkOrder, t.checkGraph, t.checkTimers,
@@ -21,12 +21,12 @@ func (t *Table) CheckInvariants() error {
 	return nil
 }
 
-// checkHash: the sum that is kept up to date is that of all entities, each with the hash of what it is
-// now, or dirty (HF-10.5).
+// checkHash verifies that the state hash is the sum of the entity hashes, and that every modified
+// entity is marked dirty (HF-10.5).
 func (t *Table) checkHash() error {
 	sum, n, dirty := uint64(0), 0, 0
-	for p := (entityPlace{}); ; {
-		e, more := t.es.next(&p)
+	for cursor := (entityCursor{}); ; {
+		e, more := t.store.next(&cursor)
 		if !more {
 			break
 		}
@@ -34,75 +34,76 @@ func (t *Table) checkHash() error {
 			continue
 		}
 		n++
-		node := e.node()
-		if node.gone || !node.member || t.es.at(node.ref()) != e {
-			return fmt.Errorf("entity %T is in the list and gone", e)
+		node := e.header()
+		if node.dropped || !node.registered || t.store.at(node.ref()) != e {
+			return fmt.Errorf("entity %T is stored but not registered", e)
 		}
-		if node.counted {
+		if node.hashed {
 			sum += node.hash
 		}
 		switch {
-		case node.dirty == 0 && (!node.counted || node.hash != xxhash.Sum64(e.encode(nil))):
-			return fmt.Errorf("entity %T has changed and is not dirty: %+v", e, e)
-		case node.dirty != 0 && t.es.dirty.refs[node.dirty-t.es.dirty.first] != node.ref():
-			return fmt.Errorf("entity %T is not in the queue of dirty ones", e)
-		case node.dirty != 0:
+		case node.dirtySeq == 0 && (!node.hashed || node.hash != xxhash.Sum64(e.encode(nil))):
+			return fmt.Errorf("entity %T was modified without touch: %+v", e, e)
+		case node.dirtySeq != 0 && t.store.dirty.refs[node.dirtySeq-t.store.dirty.baseSeq] != node.ref():
+			return fmt.Errorf("dirty entity %T is not in the dirty queue", e)
+		case node.dirtySeq != 0:
 			dirty++
 		}
 	}
-	if sum != t.es.hash {
-		return fmt.Errorf("hash is %x, that of all %d entities is %x", t.es.hash, n, sum)
+	if sum != t.store.hash {
+		return fmt.Errorf("state hash is %x, but the %d entities sum to %x", t.store.hash, n, sum)
 	}
-	for _, r := range t.es.dirty.refs[t.es.dirty.head:] {
+	for _, r := range t.store.dirty.refs[t.store.dirty.head:] {
 		if r != 0 {
 			dirty--
 		}
 	}
-	if dirty != 0 || t.es.dirty.len() > dirtyMost {
-		return fmt.Errorf("of %d in the queue of dirty entities, %d are not", t.es.dirty.len(), -dirty)
+	if dirty != 0 || t.store.dirty.len() > maxDirty {
+		return fmt.Errorf("dirty queue has %d entries, of which %d are clean", t.store.dirty.len(), -dirty)
 	}
 	return nil
 }
 
-// checkSessions: what lives has a deadline ahead; kept answers and floor fit (HF-2.3, HF-7.2).
+// checkSessions verifies session deadlines, counts, owners and deduplication entries (HF-2.3,
+// HF-7.2).
 func (t *Table) checkSessions() error {
-	live, kept, owners := map[string]uint32{}, uint32(0), 0
-	next := t.NthSessionID(t.g.lastSession + 1)
+	live, entries, owners := map[string]uint32{}, uint32(0), 0
+	next := t.NthSessionID(t.globals.sessionsOpened + 1)
 	for _, s := range t.sessionsByID() {
 		if s.id == next {
 			return fmt.Errorf("session ID %d would be assigned again", s.id)
 		}
 		if s.alive() {
 			live[s.principal]++
-			if s.deadline <= t.g.time {
-				return fmt.Errorf("session %d lives past its deadline %d, T is %d", s.id, s.deadline, t.g.time)
+			if s.deadline <= t.globals.time {
+				return fmt.Errorf("session %d is alive past its deadline %d at time %d", s.id, s.deadline, t.globals.time)
 			}
 		}
-		if err := t.checkAnswers(s); err != nil {
+		if err := t.checkDedup(s); err != nil {
 			return fmt.Errorf("session %d: %w", s.id, err)
 		}
-		kept += s.kept.size
+		entries += s.dedup.Len
 		if err := s.checkOwners(); err != nil {
 			return err
 		}
-		owners += s.owners.used
+		owners += s.owners.Len()
 	}
-	if t.owners.used != owners {
-		return fmt.Errorf("slab has %d owners, want %d", t.owners.used, owners)
+	if t.owners.Len() != owners {
+		return fmt.Errorf("slab has %d owners, want %d", t.owners.Len(), owners)
 	}
-	if !noTerms.isDefault() {
-		return fmt.Errorf("shared grant extras were modified: %v", noTerms)
+	if !noExtras.isDefault() {
+		return fmt.Errorf("shared grant extras were modified: %v", noExtras)
 	}
-	if t.es.answers.used != int(kept) || t.answerIndex.len() != int(kept) {
+	if t.store.dedup.Len() != int(entries) || t.dedupIndex.Len() != int(entries) {
 		return fmt.Errorf("slab has %d deduplication entries and index has %d, want %d",
-			t.es.answers.used, t.answerIndex.len(), kept)
+			t.store.dedup.Len(), t.dedupIndex.Len(), entries)
 	}
-	if w := &noWaits; w.requests != nil || w.aim != 0 || w.among != 0 || w.seen || w.touched {
-		return fmt.Errorf("the waits that owners share are %v", noWaits)
+	if w := &noWaits; w.requests != nil || w.targetGen != 0 || w.branchingPos != 0 || w.visited || w.isSuspect {
+		return fmt.Errorf("shared noWaits was modified: %v", noWaits)
 	}
-	for principal, n := range t.principals {
+	for principal, n := range t.sessionCounts {
 		if live[principal] != n {
-			return fmt.Errorf("principal %q: %d sessions are counted, %d live", principal, n, live[principal])
+			return fmt.Errorf("principal %q has a session count of %d, want %d", principal, n, live[principal])
 		}
 	}
 	return nil
@@ -115,12 +116,12 @@ func (s *session) checkOwners() error {
 	for g := range s.eachGrant() {
 		o := g.owner
 		grants[o.key]++
-		if o.session != s || s.findOwner(o.key) != o || o.soleGrant != 0 && o.soleGrant != grantRef(g.place) {
+		if o.session != s || s.findOwner(o.key) != o || o.soleGrant != 0 && o.soleGrant != grantRef(g.slot) {
 			return fmt.Errorf("grant %d is not linked to its owner", g.id)
 		}
 	}
-	for r := s.waits.first; r != nil; r = r.mine.next {
-		if !r.inOrder() {
+	for r := s.waits.First; r != nil; r = r.sessionLinks.Next {
+		if !r.isQueued() {
 			continue
 		}
 		grants[r.ownerKey] += 0
@@ -128,63 +129,63 @@ func (s *session) checkOwners() error {
 			return fmt.Errorf("owner of waiter %s is not registered", r.arrival)
 		}
 	}
-	if s.owners.used != len(grants) {
-		return fmt.Errorf("session %d has %d registered owners, want %d", s.id, s.owners.used, len(grants))
+	if s.owners.Len() != len(grants) {
+		return fmt.Errorf("session %d has %d registered owners, want %d", s.id, s.owners.Len(), len(grants))
 	}
 	for _, key := range slices.Sorted(maps.Keys(grants)) {
 		if o := s.findOwner(key); o.grants != grants[key] {
-			return fmt.Errorf("owner %s has a grant count of %d, want %d", who(s.id, key), o.grants, grants[key])
+			return fmt.Errorf("owner %s has a grant count of %d, want %d", formatOwner(s.id, key), o.grants, grants[key])
 		}
 	}
 	return nil
 }
 
-// checkAnswers: kept answers are in order of completion and found by their ids (HF-7.2).
-func (t *Table) checkAnswers(s *session) error {
-	if int(s.kept.size) > t.tuning.DedupEntries {
-		return fmt.Errorf("%d answers are kept", s.kept.size)
+// checkDedup verifies that a session's entries are indexed and in completion order (HF-7.2).
+func (t *Table) checkDedup(s *session) error {
+	if int(s.dedup.Len) > t.tuning.DedupEntries {
+		return fmt.Errorf("too many deduplication entries: %d", s.dedup.Len)
 	}
 	n, last := uint32(0), uint64(0)
-	for a := range t.eachAnswer(s) {
+	for entry := range t.eachDedupEntry(s) {
 		switch {
-		case n > 0 && a.completed <= last:
-			return fmt.Errorf("answers out of order")
-		case t.answer(s, a.request) != a || s.waiting[a.request] != nil || a.session != s || a.request < s.lowest:
-			return fmt.Errorf("answer %d", a.request)
-		case a.grant != 0 && t.es.grants.at(a.grant).id != a.grantID:
-			return fmt.Errorf("answer %d tells of another grant", a.request)
+		case n > 0 && entry.seq <= last:
+			return fmt.Errorf("deduplication entries are out of order")
+		case t.findDedupEntry(s, entry.request) != entry || s.waitsByID[entry.request] != nil || entry.session != s || entry.request < s.minDedupID:
+			return fmt.Errorf("deduplication entry %d is indexed incorrectly", entry.request)
+		case entry.grant != 0 && t.store.grants.At(entry.grant).id != entry.grantID:
+			return fmt.Errorf("deduplication entry %d refers to the wrong grant", entry.request)
 		}
-		n, last = n+1, a.completed
+		n, last = n+1, entry.seq
 	}
-	if n != s.kept.size {
-		return fmt.Errorf("%d answers, %d are counted", n, s.kept.size)
+	if n != s.dedup.Len {
+		return fmt.Errorf("found %d deduplication entries, but the count is %d", n, s.dedup.Len)
 	}
 	return nil
 }
 
-// checkGrants: tokens were given, claims are sorted, each hold is what the named claims imply, and
-// nothing lives past its deadline but what is ending (HF-3.3, HF-5.1, HF-6.1).
+// checkGrants verifies that tokens are valid, that holds match the named claims, and that expired
+// grants are ending (HF-3.3, HF-5.1, HF-6.1).
 func (t *Table) checkGrants() error {
 	tokens, holds := map[Token]bool{}, 0
-	all, found := t.grantsByID(), t.grantIndex.len()
-	if found != len(all) || t.live != len(all) {
-		return fmt.Errorf("%d grants, %d found by id, %d counted", len(all), found, t.live)
+	all, found := t.grantsByID(), t.grantIndex.Len()
+	if found != len(all) || t.grantCount != len(all) {
+		return fmt.Errorf("found %d grants, but the index has %d and the count is %d", len(all), found, t.grantCount)
 	}
 	for _, g := range all {
 		token := g.token()
 		inherited := GrantID(token) < g.id
 		switch {
 		case t.grant(g.id) != g:
-			return fmt.Errorf("grant %d is not found", g.id)
+			return fmt.Errorf("grant %d is not indexed", g.id)
 		case tokens[token] && !inherited:
-			return fmt.Errorf("token %d twice", token)
-		case inherited && g.parents == nil || uint64(token)&(1<<counterBits-1) > t.g.counter:
-			return fmt.Errorf("grant %d has token %d", g.id, token)
+			return fmt.Errorf("duplicate token %d", token)
+		case inherited && g.parents == nil || uint64(token)&(1<<counterBits-1) > t.globals.tokenCounter:
+			return fmt.Errorf("grant %d has invalid token %d", g.id, token)
 		case g.depth < 1 || g.ended != NotEnded:
 			return fmt.Errorf("grant %d has depth %d, ended %d", g.id, g.depth, g.ended)
-		case !g.isEnding() && (g.leaseEnd != 0 && g.leaseEnd <= t.g.time || g.maxHoldEnd() != 0 && g.maxHoldEnd() <= t.g.time):
-			return fmt.Errorf("grant %d lives past its deadline", g.id)
-		case g.ending != NotEnded && !t.isPutOff(endGrant, g.id) && g.session().alive():
+		case !g.isEnding() && (g.leaseEnd != 0 && g.leaseEnd <= t.globals.time || g.maxHoldEnd() != 0 && g.maxHoldEnd() <= t.globals.time):
+			return fmt.Errorf("grant %d is live past its deadline", g.id)
+		case g.ending != NotEnded && !t.inBacklog(itemEndGrant, g.id) && g.session().alive():
 			return fmt.Errorf("grant %d is ending and not in the backlog", g.id)
 		}
 		tokens[token] = true
@@ -192,155 +193,155 @@ func (t *Table) checkGrants() error {
 		for h := range g.eachHold() {
 			held = append(held, Claim{t.lockOf(h).name, h.mode})
 			if t.grantOf(h) != g {
-				return fmt.Errorf("grant %d has a hold of another", g.id)
+				return fmt.Errorf("grant %d lists a hold of another grant", g.id)
 			}
 		}
-		if want := expand(nil, g.named(nil)); !slices.Equal(held, want) {
-			return fmt.Errorf("grant %d holds %v, its claims come to %v", g.id, held, want)
+		if want := expandClaims(nil, g.namedClaims(nil)); !slices.Equal(held, want) {
+			return fmt.Errorf("grant %d holds %v, want %v", g.id, held, want)
 		}
 		holds += len(held)
 	}
-	if t.holds.used != holds {
-		return fmt.Errorf("%d holds, %d in their slab", holds, t.holds.used)
+	if t.holds.Len() != holds {
+		return fmt.Errorf("found %d holds, but the slab has %d", holds, t.holds.Len())
 	}
 	return nil
 }
 
-func (t *Table) isPutOff(kind backlogKind, id GrantID) bool {
-	for _, it := range t.backlog.all() {
-		if it.kind == kind && it.grant == id {
+func (t *Table) inBacklog(kind backlogKind, id GrantID) bool {
+	for _, item := range t.backlog.all() {
+		if item.kind == kind && item.grant == id {
 			return true
 		}
 	}
 	return false
 }
 
-// checkLocks: counts and joins are those of what stands on the name, and holders are compatible
-// (HF-3.1, HF-3.2).
+// checkLocks verifies the lock indexes and checks every lock (HF-3.1, HF-3.2).
 func (t *Table) checkLocks() error {
-	locks, stances := 0, 0
-	for _, sp := range t.spacesByName() {
-		if c := sp.noCrowd; c.queued != 0 || c.first != nil || c.tombstones != nil || c.isDirty || c.lock != nil || c.parent != nil ||
-			c.holds.size != 0 || c.owners != (modeCounts{}) || c.held != (modeCounts{}) || c.waiting != (modeCounts{}) {
-			return fmt.Errorf("the crowd that the locks of %s share is %v", sp.name, *c)
+	locks, indexed := 0, 0
+	for _, ns := range t.namespacesByName() {
+		if c := ns.noContention; c.queued != 0 || c.first != nil || c.tombstones != nil || c.isWoken || c.lock != nil || c.parent != nil ||
+			c.holds.Len != 0 || c.owners != (modeCounts{}) || c.held != (modeCounts{}) || c.waiting != (modeCounts{}) {
+			return fmt.Errorf("shared contention of namespace %s was modified: %v", ns.name, *c)
 		}
-		locks += sp.sorted.len()
+		locks += ns.names.len()
 		last, seen := "", 0
-		for l := range sp.sorted.from("", "") {
+		for l := range ns.names.ascend("", "") {
 			switch {
 			case seen > 0 && l.name <= last:
-				return fmt.Errorf("lock %s is listed behind %s", l.name, last)
-			case sp.find(l.name) != l || l.space != sp || t.locks.at(l.self) != l:
-				return fmt.Errorf("lock %s is not found", l.name)
-			case l.parent != nil && l.parent != sp.find(parentOf(l.name)):
-				return fmt.Errorf("lock %s has another parent", l.name)
-			case !sp.sorted.has(l):
-				return fmt.Errorf("lock %s is not at its spot", l.name)
+				return fmt.Errorf("lock %s is listed after %s", l.name, last)
+			case ns.find(l.name) != l || l.ns != ns || t.locks.At(l.self) != l:
+				return fmt.Errorf("lock %s is not indexed", l.name)
+			case l.parent != nil && l.parent != ns.find(parentOf(l.name)):
+				return fmt.Errorf("lock %s has the wrong cached parent", l.name)
+			case !ns.names.has(l):
+				return fmt.Errorf("lock %s has the wrong name index slot", l.name)
 			case l.holders() == 0 && l.queued == 0 && l.tombstones == nil:
-				return fmt.Errorf("lock %s is empty and kept", l.name)
+				return fmt.Errorf("unused lock %s was not freed", l.name)
 			}
 			n, err := l.check()
 			if err != nil {
 				return fmt.Errorf("lock %s: %w", l.name, err)
 			}
-			last, seen, stances = l.name, seen+1, stances+n
+			last, seen, indexed = l.name, seen+1, indexed+n
 		}
-		if seen != sp.sorted.len() {
-			return fmt.Errorf("%d locks are listed, there are %d", seen, sp.sorted.len())
+		if seen != ns.names.len() {
+			return fmt.Errorf("listed %d locks, want %d", seen, ns.names.len())
 		}
 	}
-	if t.lockIndex.len() != locks || t.locks.used != locks {
-		return fmt.Errorf("%d locks, %d found by name, %d in their slab", locks, t.lockIndex.len(), t.locks.used)
+	if t.lockIndex.Len() != locks || t.locks.Len() != locks {
+		return fmt.Errorf("found %d locks, but the index has %d and the slab has %d", locks, t.lockIndex.Len(), t.locks.Len())
 	}
-	if t.stances.len() != stances {
-		return fmt.Errorf("owners have %d stances, %d are found", stances, t.stances.len())
+	if t.holdIndex.Len() != indexed {
+		return fmt.Errorf("hold index should have %d entries, but has %d", indexed, t.holdIndex.Len())
 	}
 	return nil
 }
 
-// has tells whether a lock stands where it says, and where its name belongs.
-func (s *sortedLocks) has(l *lock) bool {
-	if l.spot.isFresh() {
-		return s.fresh[l.spot] == l.self
+// has reports whether l is stored at l.slot and that slot is valid for its name.
+func (x *nameIndex) has(l *lock) bool {
+	if l.slot.isRecent() {
+		return x.recent[l.slot] == l.self
 	}
-	shelf := s.ranges[s.rangeOf(l.name)].shelf
-	return l.spot.shelf() == shelf && slices.Index(s.shelves[shelf], l.self) == l.spot.place()
+	bucketID := x.ranges[x.rangeOf(l.name)].bucket
+	return l.slot.bucket() == bucketID && slices.Index(x.buckets[bucketID], l.self) == l.slot.offset()
 }
 
-// check checks a lock, and counts the owners that are to be found by it.
-func (l *lock) check() (stances int, err error) {
-	covers, shuts, counts := map[*owner]Mode{}, map[*owner]Mode{}, map[*owner]int32{}
+// check verifies a lock's counts, holders and queue. It returns how many entries the lock should
+// have in Table.holdIndex.
+func (l *lock) check() (indexed int, err error) {
+	covers, excludes, counts := map[*owner]Mode{}, map[*owner]Mode{}, map[*owner]int32{}
 	var held, owners, waiting modeCounts
 	last, holds := GrantID(0), 0
 	for h := range l.eachHold() {
-		g := l.space.t.grantOf(h)
+		g := l.ns.t.grantOf(h)
 		if g.id <= last {
 			return 0, fmt.Errorf("holds out of order")
 		}
 		last = g.id
 		holds++
 		held[h.mode]++
-		o := l.space.t.ownerOf(h)
+		o := l.ns.t.ownerOf(h)
 		counts[o]++
-		shuts[o] = shuts[o].Join(h.mode)
+		excludes[o] = excludes[o].Join(h.mode)
 		if g.ending == NotEnded {
 			covers[o] = covers[o].Join(h.mode)
 		}
-		if l.space.t.lockOf(h) != l || h.staked != (l.space.t.stanceRef(l, o)&stakeBit != 0) {
-			return 0, fmt.Errorf("hold of grant %d is astray", g.id)
+		if l.ns.t.lockOf(h) != l || h.grouped != (l.ns.t.findHolds(l, o)&groupBit != 0) {
+			return 0, fmt.Errorf("hold of grant %d has the wrong target", g.id)
 		}
 	}
-	if holds != l.holders() || l.crowded() && l.only != 0 {
-		return 0, fmt.Errorf("%d holds, %d counted", holds, l.holders())
+	if holds != l.holders() || l.inflated() && l.soleRef != 0 {
+		return 0, fmt.Errorf("found %d holds, but the count is %d", holds, l.holders())
 	}
-	for o, mode := range shuts {
+	for o, mode := range excludes {
 		owners[mode]++
-		if s, n := l.stanceOf(o); s != (stance{covers[o], mode}) || n != counts[o] {
-			return 0, fmt.Errorf("stance of %s", who(o.session.id, o.key))
+		if s, n := l.modeOf(o); s != (effectiveMode{covers[o], mode}) || n != counts[o] {
+			return 0, fmt.Errorf("wrong effective mode for owner %s", formatOwner(o.session.id, o.key))
 		}
 	}
 	if err := l.checkExclusion(); err != nil {
 		return 0, err
 	}
-	queued, plain, within := 0, 0, 0
-	for p := l.first; p != nil; p = p.next {
+	queued, simple, within := 0, 0, 0
+	for qe := l.first; qe != nil; qe = qe.next {
 		queued++
-		if r := p.request; len(r.owner.requests) == 1 && len(r.named) == 1 && p == &r.places[len(r.places)-1] {
-			plain++
+		if r := qe.request; len(r.owner.requests) == 1 && len(r.named) == 1 && qe == &r.entries[len(r.entries)-1] {
+			simple++
 		}
-		if len(p.request.owner.requests) == 1 && p.request.isWithin(l) {
+		if len(qe.request.owner.requests) == 1 && qe.request.isWithin(l) {
 			within++
 		}
-		if p.next != nil && p.next.request.label <= p.request.label {
+		if qe.next != nil && qe.next.request.label <= qe.request.label {
 			return 0, fmt.Errorf("queue out of order")
 		}
-		if p.satisfied != covers[p.request.owner].Covers(p.mode) {
-			return 0, fmt.Errorf("place of %s", p.request.arrival)
+		if qe.satisfied != covers[qe.request.owner].Covers(qe.mode) {
+			return 0, fmt.Errorf("wrong satisfied flag for waiter %s", qe.request.arrival)
 		}
-		if !p.satisfied {
-			waiting[p.mode]++
+		if !qe.satisfied {
+			waiting[qe.mode]++
 		}
 	}
-	if !l.crowded() {
+	if !l.inflated() {
 		return 0, nil
 	}
 	owners[None], l.owners[None], held[None], l.held[None] = 0, 0, 0, 0
-	if l.holds.size == 0 && l.queued == 0 && l.tombstones == nil {
-		return 0, fmt.Errorf("a crowd of nobody")
+	if l.holds.Len == 0 && l.queued == 0 && l.tombstones == nil {
+		return 0, fmt.Errorf("lock is inflated but unused")
 	}
-	if err := l.checkAlike(); err != nil {
+	if err := l.checkModeLists(); err != nil {
 		return 0, err
 	}
-	if held != l.held || owners != l.owners || waiting != l.waiting || queued != l.queued || plain != l.plain || within != l.within {
-		return 0, fmt.Errorf("counts: held %v, owners %v, waiting %v, queued %d, plain %d, within %d",
-			l.held, l.owners, l.waiting, l.queued, l.plain, l.within)
+	if held != l.held || owners != l.owners || waiting != l.waiting || queued != l.queued || simple != l.simple || within != l.within {
+		return 0, fmt.Errorf("wrong counts: held %v, owners %v, waiting %v, queued %d, simple %d, within %d",
+			l.held, l.owners, l.waiting, l.queued, l.simple, l.within)
 	}
-	for o := range shuts {
+	for o := range excludes {
 		if o.isIndexed() {
-			stances++
+			indexed++
 		}
 	}
-	return stances, nil
+	return indexed, nil
 }
 
 // checkExclusion verifies that grants of different owners conflict only if one is a parent of the
@@ -349,7 +350,7 @@ func (l *lock) checkExclusion() error {
 	var earlier [modeCount][]*grant
 	overlapped := false
 	for h := range l.eachHold() {
-		g := l.space.t.grantOf(h)
+		g := l.ns.t.grantOf(h)
 		for mode := range modeCount {
 			if compatible[h.mode][mode] {
 				continue
@@ -359,7 +360,7 @@ func (l *lock) checkExclusion() error {
 					continue
 				}
 				if !slices.Contains(g.parents, other.id) {
-					return fmt.Errorf("grants %d and %d hold it in %s and %s", other.id, g.id, mode, h.mode)
+					return fmt.Errorf("grants %d and %d hold conflicting modes %s and %s", other.id, g.id, mode, h.mode)
 				}
 				overlapped = true
 			}

@@ -5,118 +5,118 @@ import (
 	"slices"
 )
 
-// checkAlike: the waiters of each mode are linked in the order of the queue.
-func (l *crowd) checkAlike() error {
-	next, last := l.firstOf, [modeCount]*place{}
-	for p := l.first; p != nil; p = p.next {
-		if next[p.mode] != p || p.prevAlike != last[p.mode] {
-			return fmt.Errorf("the place of %s is not among those of its mode", p.request.arrival)
+// checkModeLists verifies that the per-mode lists agree with the queue.
+func (l *contention) checkModeLists() error {
+	next, last := l.firstOf, [modeCount]*queueEntry{}
+	for qe := l.first; qe != nil; qe = qe.next {
+		if next[qe.mode] != qe || qe.prevInMode != last[qe.mode] {
+			return fmt.Errorf("waiter %s is misplaced in its per-mode list", qe.request.arrival)
 		}
-		next[p.mode], last[p.mode] = p.nextAlike, p
+		next[qe.mode], last[qe.mode] = qe.nextInMode, qe
 	}
-	if next != [modeCount]*place{} || last != l.lastOf || l.searched != 0 {
-		return fmt.Errorf("other waiters are the last of their modes, or a search has not ended")
+	if next != [modeCount]*queueEntry{} || last != l.lastOf || l.scanPos != 0 {
+		return fmt.Errorf("a per-mode list has the wrong tail, or search state was not reset")
 	}
 	return nil
 }
 
-// checkOrder: one order, the same on every name; nobody waits past a limit or could be granted
-// unless grants are owed (HF-4.3, HF-4.4, HF-4.7).
+// checkOrder verifies the wait order, and that no waiter is expired or needlessly left waiting
+// (HF-4.3, HF-4.4, HF-4.7).
 func (t *Table) checkOrder() error {
 	waits := 0
-	for _, sp := range t.spacesByName() {
+	for _, ns := range t.namespacesByName() {
 		var ahead Index
 		label := uint64(0)
-		for r := sp.order.first; r != nil; r = r.order.next {
+		for r := ns.order.First; r != nil; r = r.order.Next {
 			waits++
 			switch {
-			case r.ahead != ahead:
-				return fmt.Errorf("waiter %s says it stands behind %s, it stands behind %s", r.arrival, r.ahead, ahead)
+			case r.predecessor != ahead:
+				return fmt.Errorf("waiter %s has predecessor %s, want %s", r.arrival, r.predecessor, ahead)
 			case r.label <= label:
-				return fmt.Errorf("waiter %s: labels do not rise", r.arrival)
-			case !r.inOrder() || !r.session.alive() || r.until <= t.g.time:
-				return fmt.Errorf("waiter %s should have left", r.arrival)
-			case r.atLimit != (len(r.passers) >= t.tuning.PassLimit):
-				return fmt.Errorf("waiter %s was passed %d times, at its limit: %v", r.arrival, len(r.passers), r.atLimit)
+				return fmt.Errorf("waiter %s: labels are not increasing", r.arrival)
+			case !r.isQueued() || !r.session.alive() || r.deadline <= t.globals.time:
+				return fmt.Errorf("waiter %s should have been dequeued", r.arrival)
+			case r.starved != (len(r.overtakers) >= t.tuning.OvertakeLimit):
+				return fmt.Errorf("waiter %s was overtaken %d times, but starved is %v", r.arrival, len(r.overtakers), r.starved)
 			case r.isGrantable() && !t.hasBacklog():
-				return fmt.Errorf("waiter %s is grantable and waits", r.arrival)
-			case slices.ContainsFunc(sp.marks, r.belies):
-				return fmt.Errorf("waiter %s stands behind the mark of its rank", r.arrival)
-			case (r.owner.grants != 0 || len(r.owner.requests) > 1) && (r.owner.among == 0 || sp.junctions[r.owner.among-1] != r.owner):
-				return fmt.Errorf("the owner of waiter %s is not among the junctions", r.arrival)
+				return fmt.Errorf("waiter %s is grantable but still queued", r.arrival)
+			case slices.ContainsFunc(ns.rankHints, r.violates):
+				return fmt.Errorf("waiter %s violates a rank hint", r.arrival)
+			case (r.owner.grants != 0 || len(r.owner.requests) > 1) && (r.owner.branchingPos == 0 || ns.branching[r.owner.branchingPos-1] != r.owner):
+				return fmt.Errorf("owner of waiter %s is not listed as branching", r.arrival)
 			case !slices.Contains(r.owner.requests, r):
-				return fmt.Errorf("waiter %s is not with its owner", r.arrival)
+				return fmt.Errorf("waiter %s is not listed by its owner", r.arrival)
 			}
 			ahead, label = r.arrival, r.label
 		}
-		if slices.ContainsFunc(sp.junctions, func(o *owner) bool { return len(o.requests) == 0 }) {
-			return fmt.Errorf("an owner that does not wait is among the junctions")
+		if slices.ContainsFunc(ns.branching, func(o *owner) bool { return len(o.requests) == 0 }) {
+			return fmt.Errorf("an owner without waits is listed as branching")
 		}
-		if len(sp.full) > 0 {
-			return fmt.Errorf("waiters at their limit were not moved")
+		if len(ns.starving) > 0 {
+			return fmt.Errorf("starving waiters were not promoted")
 		}
 	}
-	if waits != t.waits {
-		return fmt.Errorf("%d wait, %d are counted", waits, t.waits)
+	if waits != t.waiterCount {
+		return fmt.Errorf("found %d waiters, but the count is %d", waits, t.waiterCount)
 	}
 	return nil
 }
 
-// eachEdge visits all owners that a waiter points at, leaving out none (HF-8.1).
+// eachEdge visits every owner that r waits for, without pruning (HF-8.1).
 func (r *request) eachEdge(visit func(*owner)) {
-	for i := range r.places {
-		p, t := &r.places[i], r.space.t
-		for h := range p.blockers(p.blockingHolds()) {
+	for i := range r.entries {
+		qe, t := &r.entries[i], r.ns.t
+		for h := range qe.eachBlockingHold(qe.blockingHolds()) {
 			if g := t.grantOf(h); !g.isEnding() {
 				visit(g.owner)
-				for _, child := range r.space.children[g.id] {
+				for _, child := range r.ns.children[g.id] {
 					if child.owner != r.owner {
 						visit(child.owner)
 					}
 				}
 			}
 		}
-		for q := range p.conflictsAhead() {
+		for q := range qe.conflictsAhead() {
 			visit(q.request.owner)
 		}
 	}
 }
 
-// checkGraph: after no index does the wait-for graph hold a cycle (HF-8.2). Owners nobody of whom
-// waits are taken away again and again; on a cycle somebody is left.
+// checkGraph verifies that the wait-for graph is acyclic (HF-8.2). It repeatedly removes owners
+// without edges to the remaining ones, which empties the graph unless there is a cycle.
 func (t *Table) checkGraph() error {
-	for _, sp := range t.spacesByName() {
-		left := map[*owner][]*owner{}
-		for r := sp.order.first; r != nil; r = r.order.next {
-			r.eachEdge(func(o *owner) { left[r.owner] = append(left[r.owner], o) })
-			if left[r.owner] == nil {
-				left[r.owner] = []*owner{}
+	for _, ns := range t.namespacesByName() {
+		remaining := map[*owner][]*owner{}
+		for r := ns.order.First; r != nil; r = r.order.Next {
+			r.eachEdge(func(o *owner) { remaining[r.owner] = append(remaining[r.owner], o) })
+			if remaining[r.owner] == nil {
+				remaining[r.owner] = []*owner{}
 			}
 		}
 		for shrunk := true; shrunk; {
 			shrunk = false
-			for o, edges := range left {
-				if !slices.ContainsFunc(edges, func(p *owner) bool { _, waits := left[p]; return waits }) {
-					delete(left, o)
+			for o, edges := range remaining {
+				if !slices.ContainsFunc(edges, func(other *owner) bool { _, waits := remaining[other]; return waits }) {
+					delete(remaining, o)
 					shrunk = true
 				}
 			}
 		}
-		if len(left) > 0 {
-			return fmt.Errorf("the wait-for graph of %s holds a cycle among %d owners", sp.name, len(left))
+		if len(remaining) > 0 {
+			return fmt.Errorf("wait-for graph of namespace %s has a cycle among %d owners", ns.name, len(remaining))
 		}
 	}
 	return nil
 }
 
-// checkTimers: the heap is one, and everything that time can end is in it.
+// checkTimers verifies the heap order and that every deadline has a timer.
 func (t *Table) checkTimers() error {
 	for i, d := range t.deadlines {
 		if d.pos != i+1 || i > 0 && d.before(t.deadlines[(i-1)/4]) {
-			return fmt.Errorf("heap of deadlines at %d", i)
+			return fmt.Errorf("timer heap is invalid at index %d", i)
 		}
 	}
-	want := t.waits
+	want := t.waiterCount
 	for _, s := range t.sessions {
 		if s.alive() {
 			want++
@@ -131,16 +131,16 @@ func (t *Table) checkTimers() error {
 			want++
 		}
 	}
-	for _, h := range t.tombstones {
-		if !h.passed {
+	for _, ts := range t.tombstones {
+		if !ts.expired {
 			want++
 		}
 	}
-	// A grant of a session that has ended may have timers until it goes.
+	// The grants of an ended session keep their timers until the backlog removes them.
 	for _, d := range t.deadlines {
 		if d.kind == leaseTimer || d.kind == maxHoldTimer {
 			if g := t.grant(GrantID(d.id.Entry)); g == nil {
-				return fmt.Errorf("timer of a grant that is gone")
+				return fmt.Errorf("an ended grant still has a timer")
 			}
 		}
 	}
@@ -148,13 +148,13 @@ func (t *Table) checkTimers() error {
 		if g.timers != nil && g.ending == NotEnded && !g.session().alive() {
 			for i := range g.timers {
 				if g.timers[i].pos == 0 && g.timers[i].at != 0 {
-					want-- // it passed after its session
+					want-- // the timer fired after the session ended
 				}
 			}
 		}
 	}
 	if len(t.deadlines) != want {
-		return fmt.Errorf("%d deadlines, %d things that time can end", len(t.deadlines), want)
+		return fmt.Errorf("heap has %d timers, want %d", len(t.deadlines), want)
 	}
 	return nil
 }

@@ -2,143 +2,151 @@ package locktable
 
 import (
 	"iter"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
 )
 
-// lock is all that stands on one name (HF-1.4); it is derived. Most locks are held by one grant and
-// that is all: then the hold says everything.
+// lock is the derived state of one name. It exists only while the name has a hold, a waiter or a
+// tombstone (HF-1.4).
+//
+// Most locks have a single hold and nothing else. They store it in soleRef and share their
+// namespace's empty contention. Like a JVM monitor, a lock is inflated when it needs more. The
+// contention fields may always be read, but may be written only after inflate.
 type lock struct {
-	name string
-	self lockRef
-	hash uint32  // of the name
-	spot spot    // among the sorted locks of its space
-	only holdRef // if it has no crowd; 0: none
-	*crowd
+	name    string
+	self    lockRef
+	hash    uint32   // of namespace and name
+	slot    nameSlot // position in namespace.names
+	soleRef holdRef  // the only hold; always 0 while the lock is inflated
+	*contention
 }
 
-// crowd is what a lock has beyond a single hold. The locks of a space that have none share one that says only
-// where they are: see gather.
-type crowd struct {
-	space      *space
-	lock       *lock              // nil: it is the shared one, or has scattered
-	holds      chain[holdRef]     // by grant id
-	parent     *lock              // once it was looked for; it lasts as long, since all that stands here has a claim there
-	owners     modeCounts         // owners by the mode in which they exclude others
-	held       modeCounts         // grants by their mode here
-	tombstones *tombstonesByGrant // nil if there is none
-	shut       modeCounts         // tombstones by their mode here
+// contention holds the holder list, the wait queue and the tombstones of an inflated lock. Its
+// per-mode counts make a compatibility check independent of the number of holders.
+type contention struct {
+	ns         *namespace
+	lock       *lock               // nil in the shared value and after deflate
+	holds      list.Chain[holdRef] // in grant ID order
+	parent     *lock               // cached; valid because every claim here implies one on the parent
+	owners     modeCounts          // owners by effectiveMode.exclude
+	held       modeCounts          // holds by mode
+	tombstones *tombstonesByGrant  // nil if empty
+	delayed    modeCounts          // tombstones by mode
 
-	first, last *place
-	firstOf     [modeCount]*place // by mode: nobody needs to pass ten thousand others to find who is in the way
-	lastOf      [modeCount]*place
-	queued      int        // places
-	plain       int        // of them, those of plain waiters: see plain.go
-	within      int        // and those of waiters who want nothing else but what is here and below
-	waiting     modeCounts // places that are not satisfied, by mode
+	first, last *queueEntry
+	firstOf     [modeCount]*queueEntry // per-mode lists, which let scans skip compatible entries
+	lastOf      [modeCount]*queueEntry
+	queued      int        // queue length
+	simple      int        // entries of simple waiters for this name; see deadlock_prune.go
+	within      int        // entries of owners whose only request is within this subtree
+	waiting     modeCounts // unsatisfied entries by mode
 
-	nested     int32 // places of requests that have parents
+	nested     int32 // entries of requests that have parents
 	overlapped bool  // different owners hold incompatible modes: see nested.go
 
-	// Who may have become grantable by a change here: those of these modes, from that place on.
-	woken   [modeCount]bool
-	isDirty bool
-	from    *place
+	// Entries in the woken modes, starting at scanFrom, may have become grantable. isWoken is true
+	// while the lock is in namespace.wokenLocks.
+	woken    [modeCount]bool
+	isWoken  bool
+	scanFrom *queueEntry
 
-	searched uint32 // its place among the lines of a search, from 1; 0 between searches
+	scanPos uint32 // one-based index into waitForGraph.scans; 0 between searches
 }
 
-// tidy forgets a lock on which nothing stands any more (HF-1.4), and the crowd of one where a single
-// hold is left that names it. Where that is implied, others will come to the names below.
-func (l *lock) tidy() {
-	if l.crowd == nil { // it is forgotten already
+// compact frees an unused lock (HF-1.4) and deflates a lock that has only one named hold left. A
+// lock with one implied hold stays inflated, because ancestors are usually shared again soon.
+func (l *lock) compact() {
+	if l.contention == nil { // already freed
 		return
 	}
-	if l.holds.size > 1 || l.queued > 0 || l.tombstones != nil {
+	if l.holds.Len > 1 || l.queued > 0 || l.tombstones != nil {
 		return
 	}
-	if l.crowded() {
-		if l.holds.size == 1 && l.space.t.holds.at(l.holds.first).named == None {
+	if l.inflated() {
+		if l.holds.Len == 1 && l.ns.t.holds.At(l.holds.First).named == None {
 			return
 		}
-		l.scatter()
+		l.deflate()
 	}
-	if sp := l.space; l.only == 0 {
-		sp.t.lockIndex.remove(l.hash, uint32(l.self))
-		sp.sorted.remove(l)
-		sp.t.locks.give(l.self)
+	if ns := l.ns; l.soleRef == 0 {
+		ns.t.lockIndex.Remove(l.hash, uint32(l.self))
+		ns.names.remove(l)
+		ns.t.locks.Free(l.self)
 	}
 }
 
-func (l *lock) crowded() bool { return l.lock != nil }
+func (l *lock) inflated() bool { return l.lock != nil }
 
-// gather gives a lock a crowd of its own, before anything comes to stand beside its only hold.
-func (l *lock) gather() {
-	if l.crowded() {
+// inflate gives the lock its own contention. It must be called before adding a second hold, a
+// waiter or a tombstone.
+func (l *lock) inflate() {
+	if l.inflated() {
 		return
 	}
-	t, n := l.space.t, l.only
-	l.crowd, l.only = &crowd{space: l.space, lock: l}, 0
+	t, n := l.ns.t, l.soleRef
+	l.contention, l.soleRef = &contention{ns: l.ns, lock: l}, 0
 	if n != 0 {
-		h := t.holds.at(n)
-		l.holds.push(n, &h.links, t.holdLinks(l.holds.last))
+		h := t.holds.At(n)
+		l.holds.PushBack(n, &h.links, t.holdLinks(l.holds.Last))
 		l.held[h.mode]++
 		l.owners[h.mode]++
-		t.addStance(l, t.ownerOf(h), uint32(n))
+		t.indexHold(l, t.ownerOf(h), uint32(n))
 	}
 }
 
-// scatter takes the crowd away when at most one hold is left.
-func (l *lock) scatter() {
-	t := l.space.t
-	if l.only = l.holds.first; l.only != 0 {
-		h := t.holds.at(l.only)
+// deflate undoes inflate. The lock must have at most one hold and no waiters or tombstones.
+func (l *lock) deflate() {
+	t := l.ns.t
+	if l.soleRef = l.holds.First; l.soleRef != 0 {
+		h := t.holds.At(l.soleRef)
 		if o := t.ownerOf(h); o.isIndexed() {
-			t.removeStance(l, o, t.stanceRef(l, o))
+			t.unindexHold(l, o, t.findHolds(l, o))
 		}
-		if h.staked {
-			t.stakes.give(stakeRef(h.on))
-			h.on, h.staked = uint32(l.self), false
+		if h.grouped {
+			t.holdGroups.Free(ownerHoldsRef(h.target))
+			h.target, h.grouped = uint32(l.self), false
 		}
 	}
-	l.crowd.lock = nil
-	l.crowd = l.space.noCrowd
+	l.contention.lock = nil
+	l.contention = l.ns.noContention
 }
 
-// sole is the only hold of a lock without a crowd, nil if there is none.
-func (l *lock) sole() *hold {
-	if l.only == 0 {
+// soleHold returns the hold of a lock that is not inflated, or nil.
+func (l *lock) soleHold() *hold {
+	if l.soleRef == 0 {
 		return nil
 	}
-	return l.space.t.holds.at(l.only)
+	return l.ns.t.holds.At(l.soleRef)
 }
 
-// firstHold is that of the oldest grant, 0 if there is none.
-func (l *lock) firstHold() holdRef { return max(l.only, l.holds.first) }
+// firstHold returns the hold of the oldest grant, or 0.
+func (l *lock) firstHold() holdRef { return max(l.soleRef, l.holds.First) }
 
-// holders counts the grants that hold it.
-func (l *lock) holders() int { return int(l.holds.size + uint32(min(l.only, 1))) }
+// holders returns the number of grants that hold the lock.
+func (l *lock) holders() int { return int(l.holds.Len + uint32(min(l.soleRef, 1))) }
 
-// ownersAgainst counts the owners whose mode here is not compatible with m.
-func (l *lock) ownersAgainst(m Mode) int32 {
-	if h := l.sole(); h != nil && !compatible[m][h.mode] {
+// conflictingOwners counts the owners whose effective mode conflicts with m.
+func (l *lock) conflictingOwners(m Mode) int32 {
+	if h := l.soleHold(); h != nil && !compatible[m][h.mode] {
 		return 1
 	}
-	return l.owners.against(m)
+	return l.owners.conflicting(m)
 }
 
-// heldAgainst counts the grants whose mode here is not compatible with m.
-func (l *lock) heldAgainst(m Mode) int32 {
-	if h := l.sole(); h != nil && !compatible[m][h.mode] {
+// conflictingHolds counts the holds that conflict with m.
+func (l *lock) conflictingHolds(m Mode) int32 {
+	if h := l.soleHold(); h != nil && !compatible[m][h.mode] {
 		return 1
 	}
-	return l.held.against(m)
+	return l.held.conflicting(m)
 }
 
-// eachHold goes through the holds on a lock, by grant id.
+// eachHold yields the lock's holds in grant ID order.
 func (l *lock) eachHold() iter.Seq[*hold] {
 	return func(yield func(*hold) bool) {
 		for n := l.firstHold(); n != 0; {
-			h := l.space.t.holds.at(n)
-			n = h.links.next
+			h := l.ns.t.holds.At(n)
+			n = h.links.Next
 			if !yield(h) {
 				return
 			}

@@ -6,58 +6,59 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// tombstonesByGrant are those on one name, in the same order on every replica. On an ancestor they are as many as all locks
-// below it that have expired together, and come and go in any order.
+// tombstonesByGrant holds a lock's tombstones in a deterministic order. It is a B-tree because an
+// ancestor has one tombstone for each delayed grant below it, and they expire in any order.
 type tombstonesByGrant = btree.Map[GrantID, *tombstone]
 
-// leaveTombstone leaves behind what an unclean end shuts for the lock delay (HF-4.11).
-func (t *Table) leaveTombstone(g *grant) {
-	h := &tombstone{grant: g.id, namespace: g.session().namespace, until: t.g.time + g.LockDelay}
+// addTombstone blocks the claims of a grant that ended uncleanly until its lock delay expires
+// (HF-4.11).
+func (t *Table) addTombstone(g *grant) {
+	ts := &tombstone{grant: g.id, namespace: g.session().namespace, deadline: t.globals.time + g.LockDelay}
 	for held := range g.eachHold() {
-		h.claims = append(h.claims, Claim{t.lockOf(held).name, held.mode})
+		ts.claims = append(ts.claims, Claim{t.lockOf(held).name, held.mode})
 	}
-	t.attachTombstone(h)
-	t.es.add(h)
+	t.attachTombstone(ts)
+	t.store.add(ts)
 }
 
-func (t *Table) attachTombstone(h *tombstone) {
-	t.tombstones[h.grant] = h
-	h.space = t.space(h.namespace)
-	for _, c := range h.claims {
-		l := h.space.lock(c.Name)
-		l.gather()
+func (t *Table) attachTombstone(ts *tombstone) {
+	t.tombstones[ts.grant] = ts
+	ts.ns = t.ensureNamespace(ts.namespace)
+	for _, c := range ts.claims {
+		l := ts.ns.ensureLock(c.Name)
+		l.inflate()
 		if l.tombstones == nil {
 			l.tombstones = new(tombstonesByGrant)
 		}
-		l.tombstones.Set(h.grant, h)
-		l.shut[c.Mode]++
+		l.tombstones.Set(ts.grant, ts)
+		l.delayed[c.Mode]++
 	}
-	h.timer = timer{kind: tombstoneTimer, id: Index{Entry: uint64(h.grant)}}
-	if !h.passed {
-		t.deadlines.set(&h.timer, h.until)
+	ts.timer = timer{kind: tombstoneTimer, id: Index{Entry: uint64(ts.grant)}}
+	if !ts.expired {
+		t.deadlines.set(&ts.timer, ts.deadline)
 	}
 }
 
-func (t *Table) dropTombstone(h *tombstone) {
-	delete(t.tombstones, h.grant)
-	for _, c := range h.claims {
-		l := h.space.find(c.Name)
-		if l.tombstones.Delete(h.grant); l.tombstones.Len() == 0 {
+func (t *Table) dropTombstone(ts *tombstone) {
+	delete(t.tombstones, ts.grant)
+	for _, c := range ts.claims {
+		l := ts.ns.find(c.Name)
+		if l.tombstones.Delete(ts.grant); l.tombstones.Len() == 0 {
 			l.tombstones = nil
 		}
-		l.shut[c.Mode]--
+		l.delayed[c.Mode]--
 		l.wake(c.Mode)
-		l.tidy()
+		l.compact()
 	}
-	h.space.tidy()
-	t.es.drop(h)
+	ts.ns.removeIfEmpty()
+	t.store.drop(ts)
 }
 
-// eachTombstone goes through the tombstones on a name, by the grants that left them.
+// eachTombstone yields the lock's tombstones in grant ID order.
 func (l *lock) eachTombstone() iter.Seq[*tombstone] {
 	return func(yield func(*tombstone) bool) {
 		if l.tombstones != nil {
-			l.tombstones.Scan(func(_ GrantID, h *tombstone) bool { return yield(h) })
+			l.tombstones.Scan(func(_ GrantID, ts *tombstone) bool { return yield(ts) })
 		}
 	}
 }

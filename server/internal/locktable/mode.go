@@ -1,9 +1,10 @@
 package locktable
 
-// Mode says how a name is held (HF-3.1).
+// Mode is a multiple-granularity lock mode (HF-3.1).
 type Mode uint8
 
-// The modes. None is the absence of a claim.
+// The modes are intention shared, intention exclusive, shared, shared with intention exclusive, and
+// exclusive. None is the absence of a claim.
 const (
 	None Mode = iota
 	IS
@@ -14,7 +15,7 @@ const (
 	modeCount
 )
 
-// compatible tells whether two owners may hold a name together (HF-3.1).
+// compatible is the compatibility matrix of HF-3.1.
 var compatible = [modeCount][modeCount]bool{
 	None: {true, true, true, true, true, true},
 	IS:   {true, true, true, true, true, false},
@@ -24,22 +25,22 @@ var compatible = [modeCount][modeCount]bool{
 	X:    {true, false, false, false, false, false},
 }
 
-// Compatible tells whether two owners may hold a name together in these modes (HF-3.1).
+// Compatible reports whether two owners may hold the same name in these modes (HF-3.1).
 func (m Mode) Compatible(other Mode) bool { return compatible[m][other] }
 
-// Join is the weakest mode that covers both (HF-3.2).
+// Join returns the weakest mode that covers both m and other (HF-3.2).
 func (m Mode) Join(other Mode) Mode {
 	switch {
 	case m.Covers(other):
 		return m
 	case other.Covers(m):
 		return other
-	default: // only S and IX have no order between them
+	default: // S and IX are the only incomparable pair
 		return SIX
 	}
 }
 
-// Covers tells whether who holds m needs nothing more to have other.
+// Covers reports whether m is at least as strong as other.
 func (m Mode) Covers(other Mode) bool {
 	switch other {
 	case None:
@@ -53,7 +54,7 @@ func (m Mode) Covers(other Mode) bool {
 	}
 }
 
-// Implied is the mode that a claim of m on a name implies on each of its ancestors (HF-3.3).
+// Implied returns the intention mode that a claim in mode m needs on each ancestor (HF-3.3).
 func (m Mode) Implied() Mode {
 	switch m {
 	case X, SIX, IX:
@@ -65,18 +66,19 @@ func (m Mode) Implied() Mode {
 	}
 }
 
-// Valid tells whether m is one of the five modes.
+// Valid reports whether m is a defined mode other than None.
 func (m Mode) Valid() bool { return m > None && m < modeCount }
 
 func (m Mode) String() string {
 	return [...]string{"none", "IS", "IX", "S", "SIX", "X", "?"}[min(m, modeCount)]
 }
 
-// modeCounts counts something by mode.
+// modeCounts holds one counter per mode.
 type modeCounts [modeCount]int32
 
-// against counts what is not compatible with m. Searches for deadlocks ask it for every step.
-func (c *modeCounts) against(m Mode) int32 {
+// conflicting sums the counters of the modes that conflict with m. It unrolls the compatibility
+// matrix because it runs at every step of a deadlock search.
+func (c *modeCounts) conflicting(m Mode) int32 {
 	switch m {
 	case IS:
 		return c[X]
@@ -93,7 +95,7 @@ func (c *modeCounts) against(m Mode) int32 {
 	}
 }
 
-// join is the join of all modes that occur.
+// join returns the join of the modes with a positive count.
 func (c *modeCounts) join() Mode {
 	m := None
 	for other := IS; other < modeCount; other++ {
@@ -104,8 +106,8 @@ func (c *modeCounts) join() Mode {
 	return m
 }
 
-// keepWith forgets those whose mode is not compatible with m.
-func (c *modeCounts) keepWith(m Mode) {
+// keepCompatible zeroes the counters of the modes that conflict with m.
+func (c *modeCounts) keepCompatible(m Mode) {
 	for other := range c {
 		if !compatible[m][other] {
 			c[other] = 0

@@ -2,14 +2,14 @@ package locktable
 
 import "testing"
 
-// against spells out what compatible says, for speed.
-func TestCountsAgainstAModeFollowCompatibility(t *testing.T) {
+// modeCounts.conflicting duplicates the compatibility matrix for speed.
+func TestConflictCountsMatchCompatibilityMatrix(t *testing.T) {
 	for other := None; other < modeCount; other++ {
 		var counts modeCounts
 		counts[other] = 1
 		for m := None; m < modeCount; m++ {
-			if got := counts.against(m) == 0; got != compatible[m][other] {
-				t.Errorf("%v beside %v: compatible is %v, and nothing counts against it is %v", m, other, compatible[m][other], got)
+			if got := counts.conflicting(m) == 0; got != compatible[m][other] {
+				t.Errorf("compatibility of %v and %v: matrix has %v, counts imply %v", m, other, compatible[m][other], got)
 			}
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// Limits of names (HF-1.1, HF-1.2).
+// Limits and defaults for lock names and namespaces (HF-1.1, HF-1.2).
 const (
 	MaxNameBytes      = 512
 	MaxNameSegments   = 32
@@ -14,10 +14,10 @@ const (
 	DefaultNamespace  = "default"
 )
 
-// NameError says what is wrong with a name, and by which limit, if it is one.
+// NameError describes an invalid lock name or namespace.
 type NameError struct {
-	Problem string // what is wrong, lower case: "empty segment at byte 7"
-	Limit   string // what is allowed, in words; empty if no limit was passed
+	Problem string // for example, "empty segment at byte 7"
+	Limit   string // the allowed range or characters; may be empty
 }
 
 func (e *NameError) Error() string {
@@ -27,8 +27,7 @@ func (e *NameError) Error() string {
 	return e.Problem + "; " + e.Limit + " allowed"
 }
 
-// ValidateName tells whether name is a lock name that callers may use (HF-1.1). The error is a
-// *NameError.
+// ValidateName returns a *NameError unless name is a valid, unreserved lock name (HF-1.1).
 func ValidateName(name string) error {
 	switch {
 	case name == "":
@@ -42,7 +41,7 @@ func ValidateName(name string) error {
 		return &NameError{Problem: fmt.Sprintf("%d segments", n), Limit: "at most 32 segments"}
 	}
 	for at, r := range name {
-		if r < ' ' || r >= 0x7f && r < 0xa0 { // what unicode.Cc has
+		if r < ' ' || r >= 0x7f && r < 0xa0 { // Unicode category Cc
 			return &NameError{Problem: fmt.Sprintf("control character %U at byte %d", r, at)}
 		}
 		if r == utf8.RuneError {
@@ -75,8 +74,7 @@ func segmentProblem(segment string) string {
 	return ""
 }
 
-// ValidateNamespace tells whether namespace is one that callers may use (HF-1.2). The error is a
-// *NameError.
+// ValidateNamespace returns a *NameError unless namespace is valid and unreserved (HF-1.2).
 func ValidateNamespace(namespace string) error {
 	if namespace == "" {
 		return &NameError{Problem: "empty"}
@@ -104,7 +102,7 @@ func ValidateNamespace(namespace string) error {
 	return nil
 }
 
-// ancestors calls visit with every ancestor of name, the nearest last (HF-1.3).
+// ancestors calls visit for each ancestor of name, from the root down (HF-1.3).
 func ancestors(name string, visit func(ancestor string)) {
 	for at := 0; ; {
 		next := strings.IndexByte(name[at:], '/')
@@ -117,11 +115,12 @@ func ancestors(name string, visit func(ancestor string)) {
 	}
 }
 
-// parentOf gives the nearest ancestor of a name; it is empty if there is none.
+// parentOf returns the parent of name, or "" for a top-level name.
 func parentOf(name string) string { return name[:max(0, strings.LastIndexByte(name, '/'))] }
 
-// isBelow tells whether name is prefix or below it; everything is below the empty prefix.
-func isBelow(name, prefix string) bool {
+// inSubtree reports whether name is prefix or one of its descendants. The empty prefix matches
+// every name.
+func inSubtree(name, prefix string) bool {
 	return prefix == "" || name == prefix ||
 		len(name) > len(prefix) && name[len(prefix)] == '/' && strings.HasPrefix(name, prefix)
 }

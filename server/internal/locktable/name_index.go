@@ -7,211 +7,222 @@ import (
 	"slices"
 	"sort"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/slab"
 )
 
-// sortedLocks is the locks of a namespace in byte order of their names, for those who list them. That is seldom, and to keep a million
-// names in order would cost several times as much as all the rest of an acquire and its release. So they are in order only roughly: on
-// shelves, each for a range of names. Who lists sorts the shelves that it shows. A lock knows where it stands, and goes without a search.
+// nameIndex lists the locks of a namespace in name order (ADR 30).
 //
-// Most locks are gone again soon. The newest are fresh: they stand apart, whatever their names.
-type sortedLocks struct {
-	locks *slab[lockRef, lock]
-	size  int
-	read  uint32 // see ahead.sum
+// Listing is rare, and a fully sorted tree would dominate the cost of acquire and release. The
+// index is therefore only partly sorted: each bucket covers a range of names and is unordered
+// inside, and a reader sorts a copy of the buckets it visits. A lock stores its slot, so removal
+// needs no search.
+//
+// Most locks are short-lived. New locks go into an unordered array of recent locks and move to a
+// bucket only when that array is full.
+type nameIndex struct {
+	locks        *slab.Slab[lockRef, lock]
+	size         int
+	prefetchSink uint32 // see prefetcher.sink
 
-	fresh []lockRef // 0 where one was forgotten
-	holes []spot
-	hand  int // the next of the fresh ones that gives way to a new one
+	recent    []lockRef // 0 marks a free slot
+	freeSlots []nameSlot
+	evictPos  int // next slot of recent to evict
 
-	ranges  []nameRange     // in order; the first is from ""
-	shelves [][]lockRef     // by their numbers
-	unused  []uint32        // of those numbers
-	bounds  strings.Builder // the latest names at which ranges begin
+	ranges      []nameRange     // sorted; the first starts at ""
+	buckets     [][]lockRef     // by bucket ID
+	freeBuckets []uint32        // unused bucket IDs
+	bounds      strings.Builder // arena for nameRange.from
 }
 
-// nameRange is the names from one on, up to those of the next range.
+// nameRange assigns a bucket to the names between from and the start of the next range.
 type nameRange struct {
-	from  string
-	shelf uint32
+	from   string
+	bucket uint32
 }
 
 const (
-	freshLocks    = 4096
-	evictionBatch = 32  // x
-	shelfMost     = 512 // locks; a shelf that has so many is split
-	shelfLeast    = 64  // one that has fewer gives them to its neighbour
+	maxRecentLocks = 4096
+	evictionBatch  = 32  // must divide maxRecentLocks
+	maxBucketSize  = 512 // a bucket is split when it reaches this size
+	minBucketSize  = 64  // a smaller bucket is merged into its neighbor
 )
 
-// spot is where a lock stands: first come the places of the fresh ones, then those of shelf after shelf.
-type spot uint32
+// nameSlot is a lock's position in the index. Values below maxRecentLocks refer to the recent
+// array, and larger values encode a bucket and an offset.
+type nameSlot uint32
 
-func spotOn(shelf uint32, place int) spot { return freshLocks + spot(shelf)*shelfMost + spot(place) }
-
-func (p spot) isFresh() bool { return p < freshLocks }
-func (p spot) shelf() uint32 { return uint32(p-freshLocks) / shelfMost }
-func (p spot) place() int    { return int((p - freshLocks) % shelfMost) }
-
-func (s *sortedLocks) len() int { return s.size }
-
-func (s *sortedLocks) add(l *lock) {
-	s.size++
-	if len(s.holes) == 0 {
-		s.makeHoles()
-	}
-	last := len(s.holes) - 1
-	l.spot, s.holes = s.holes[last], s.holes[:last]
-	s.fresh[l.spot] = l.self
+func bucketSlot(bucketID uint32, pos int) nameSlot {
+	return maxRecentLocks + nameSlot(bucketID)*maxBucketSize + nameSlot(pos)
 }
 
-// makeHoles makes room among the fresh ones. A few give way together, so that they can be read ahead.
-func (s *sortedLocks) makeHoles() {
-	if len(s.fresh) < freshLocks {
-		s.holes, s.fresh = append(s.holes, spot(len(s.fresh))), append(s.fresh, 0)
+func (s nameSlot) isRecent() bool { return s < maxRecentLocks }
+func (s nameSlot) bucket() uint32 { return uint32(s-maxRecentLocks) / maxBucketSize }
+func (s nameSlot) offset() int    { return int((s - maxRecentLocks) % maxBucketSize) }
+
+func (x *nameIndex) len() int { return x.size }
+
+func (x *nameIndex) add(l *lock) {
+	x.size++
+	if len(x.freeSlots) == 0 {
+		x.freeRecentSlots()
+	}
+	last := len(x.freeSlots) - 1
+	l.slot, x.freeSlots = x.freeSlots[last], x.freeSlots[:last]
+	x.recent[l.slot] = l.self
+}
+
+// freeRecentSlots grows the recent array or, if it is full, moves a batch of its locks to buckets.
+func (x *nameIndex) freeRecentSlots() {
+	if len(x.recent) < maxRecentLocks {
+		x.freeSlots, x.recent = append(x.freeSlots, nameSlot(len(x.recent))), append(x.recent, 0)
 		return
 	}
-	old := s.fresh[s.hand : s.hand+evictionBatch]
-	s.shelve(old)
+	old := x.recent[x.evictPos : x.evictPos+evictionBatch]
+	x.addToBuckets(old)
 	for i := range old {
-		old[i], s.holes = 0, append(s.holes, spot(s.hand+i))
+		old[i], x.freeSlots = 0, append(x.freeSlots, nameSlot(x.evictPos+i))
 	}
-	s.hand = (s.hand + len(old)) % freshLocks
+	x.evictPos = (x.evictPos + len(old)) % maxRecentLocks
 }
 
-// addAll is for the locks of a snapshot, which come before any other. It leaves room on the shelves.
-func (s *sortedLocks) addAll(locks []keyed[lockRef]) {
-	s.sort(locks, 0)
+// bulkLoad fills an empty index during a restore. It leaves buckets about three quarters full.
+func (x *nameIndex) bulkLoad(locks []keyed[lockRef]) {
+	x.sort(locks, 0)
 	for from := ""; len(locks) > 0; {
 		n := len(locks)
-		if n >= shelfMost {
-			n = shelfMost * 3 / 4
+		if n >= maxBucketSize {
+			n = maxBucketSize * 3 / 4
 		}
-		s.fill(s.newShelf(len(s.ranges), from), locks[:n])
-		if s.size, locks = s.size+n, locks[n:]; len(locks) > 0 {
-			from = s.locks.at(locks[0].value).name
+		x.fill(x.newBucket(len(x.ranges), from), locks[:n])
+		if x.size, locks = x.size+n, locks[n:]; len(locks) > 0 {
+			from = x.locks.At(locks[0].value).name
 		}
 	}
 }
 
-func (s *sortedLocks) remove(l *lock) {
-	s.size--
-	if l.spot.isFresh() {
-		s.fresh[l.spot] = 0
-		s.holes = append(s.holes, l.spot)
+func (x *nameIndex) remove(l *lock) {
+	x.size--
+	if l.slot.isRecent() {
+		x.recent[l.slot] = 0
+		x.freeSlots = append(x.freeSlots, l.slot)
 		return
 	}
-	shelf := s.shelves[l.spot.shelf()]
-	left := len(shelf) - 1
-	shelf[l.spot.place()], s.locks.at(shelf[left]).spot = shelf[left], l.spot
-	s.shelves[l.spot.shelf()] = shelf[:left]
-	if left < shelfLeast && len(s.ranges) > 1 {
-		s.dissolve(s.rangeOf(l.name))
+	bucketID := x.buckets[l.slot.bucket()]
+	remaining := len(bucketID) - 1
+	bucketID[l.slot.offset()], x.locks.At(bucketID[remaining]).slot = bucketID[remaining], l.slot
+	x.buckets[l.slot.bucket()] = bucketID[:remaining]
+	if remaining < minBucketSize && len(x.ranges) > 1 {
+		x.merge(x.rangeOf(l.name))
 	}
 }
 
-// rangeOf tells in which of the ranges a name is.
-func (s *sortedLocks) rangeOf(name string) int {
-	return sort.Search(len(s.ranges)-1, func(i int) bool { return name < s.ranges[i+1].from })
+// rangeOf returns the index of the range that contains name.
+func (x *nameIndex) rangeOf(name string) int {
+	return sort.Search(len(x.ranges)-1, func(i int) bool { return name < x.ranges[i+1].from })
 }
 
-// shelve puts locks on the shelves for their names.
-func (s *sortedLocks) shelve(locks []lockRef) {
-	if len(s.ranges) == 0 {
-		s.newShelf(0, "")
+// addToBuckets inserts locks into their buckets and splits the buckets that become full.
+func (x *nameIndex) addToBuckets(locks []lockRef) {
+	if len(x.ranges) == 0 {
+		x.newBucket(0, "")
 	}
-	s.read += readNames(s.locks, locks)
+	x.prefetchSink += prefetchNames(x.locks, locks)
 	for _, n := range locks {
-		at := s.rangeOf(s.locks.at(n).name)
-		shelf := s.ranges[at].shelf
-		if s.put(shelf, n); len(s.shelves[shelf]) == shelfMost {
-			s.split(at)
+		at := x.rangeOf(x.locks.At(n).name)
+		bucketID := x.ranges[at].bucket
+		if x.put(bucketID, n); len(x.buckets[bucketID]) == maxBucketSize {
+			x.split(at)
 		}
 	}
 }
 
-func (s *sortedLocks) put(shelf uint32, n lockRef) {
-	s.locks.at(n).spot = spotOn(shelf, len(s.shelves[shelf]))
-	s.shelves[shelf] = append(s.shelves[shelf], n)
+func (x *nameIndex) put(bucketID uint32, n lockRef) {
+	x.locks.At(n).slot = bucketSlot(bucketID, len(x.buckets[bucketID]))
+	x.buckets[bucketID] = append(x.buckets[bucketID], n)
 }
 
-// fill makes these the locks of a shelf.
-func (s *sortedLocks) fill(shelf uint32, locks []keyed[lockRef]) {
-	s.shelves[shelf] = slices.Grow(s.shelves[shelf][:0], len(locks))
+// fill replaces the contents of a bucket.
+func (x *nameIndex) fill(bucketID uint32, locks []keyed[lockRef]) {
+	x.buckets[bucketID] = slices.Grow(x.buckets[bucketID][:0], len(locks))
 	for _, l := range locks {
-		s.put(shelf, l.value)
+		x.put(bucketID, l.value)
 	}
 }
 
-// newShelf makes an empty one, and its range at a place among the others.
-func (s *sortedLocks) newShelf(at int, from string) (shelf uint32) {
-	if last := len(s.unused) - 1; last >= 0 {
-		shelf, s.unused = s.unused[last], s.unused[:last]
+// newBucket creates an empty bucket and inserts its range at index at.
+func (x *nameIndex) newBucket(at int, from string) (bucketID uint32) {
+	if last := len(x.freeBuckets) - 1; last >= 0 {
+		bucketID, x.freeBuckets = x.freeBuckets[last], x.freeBuckets[:last]
 	} else {
-		shelf, s.shelves = uint32(len(s.shelves)), append(s.shelves, nil)
+		bucketID, x.buckets = uint32(len(x.buckets)), append(x.buckets, nil)
 	}
-	s.ranges = slices.Insert(s.ranges, at, nameRange{s.bound(from), shelf})
-	return shelf
+	x.ranges = slices.Insert(x.ranges, at, nameRange{x.internBound(from), bucketID})
+	return bucketID
 }
 
-// bound gives a copy of a name that lies beside those of other ranges: a search reads a dozen of them.
-func (s *sortedLocks) bound(name string) string {
-	const piece = 4 << 10
-	if s.bounds.Cap()-s.bounds.Len() < len(name) {
-		s.bounds.Reset()
-		s.bounds.Grow(piece)
+// internBound copies a range boundary into an arena, which improves the locality of the binary
+// search in rangeOf.
+func (x *nameIndex) internBound(name string) string {
+	const chunkSize = 4 << 10
+	if x.bounds.Cap()-x.bounds.Len() < len(name) {
+		x.bounds.Reset()
+		x.bounds.Grow(chunkSize)
 	}
-	s.bounds.WriteString(name)
-	return s.bounds.String()[s.bounds.Len()-len(name):]
+	x.bounds.WriteString(name)
+	return x.bounds.String()[x.bounds.Len()-len(name):]
 }
 
-// split makes two of a range, each with half of its locks.
-func (s *sortedLocks) split(at int) {
-	var room [shelfMost]keyed[lockRef]
-	locks := s.inOrder(room[:0], s.ranges[at])
+// split divides a range at its median name.
+func (x *nameIndex) split(at int) {
+	var buf [maxBucketSize]keyed[lockRef]
+	locks := x.sortedBucket(buf[:0], x.ranges[at])
 	lower, upper := locks[:len(locks)/2], locks[len(locks)/2:]
-	s.fill(s.ranges[at].shelf, lower)
-	s.fill(s.newShelf(at+1, s.locks.at(upper[0].value).name), upper)
+	x.fill(x.ranges[at].bucket, lower)
+	x.fill(x.newBucket(at+1, x.locks.At(upper[0].value).name), upper)
 }
 
-// dissolve leaves a range and its locks to the one before it, the first to the second.
-func (s *sortedLocks) dissolve(at int) {
-	shelf := s.ranges[at].shelf
-	locks := s.shelves[shelf]
-	s.shelves[shelf], s.unused = nil, append(s.unused, shelf)
-	s.ranges = slices.Delete(s.ranges, at, at+1)
-	s.ranges[0].from = ""
-	s.shelve(locks)
+// merge removes a range and moves its locks to the preceding range, or to the following one if it
+// is the first.
+func (x *nameIndex) merge(at int) {
+	bucketID := x.ranges[at].bucket
+	locks := x.buckets[bucketID]
+	x.buckets[bucketID], x.freeBuckets = nil, append(x.freeBuckets, bucketID)
+	x.ranges = slices.Delete(x.ranges, at, at+1)
+	x.ranges[0].from = ""
+	x.addToBuckets(locks)
 }
 
-// inOrder gives the locks of a range, in room that is empty.
-func (s *sortedLocks) inOrder(room []keyed[lockRef], r nameRange) []keyed[lockRef] {
-	for _, n := range s.shelves[r.shelf] {
-		room = append(room, keyed[lockRef]{value: n})
+// sortedBucket returns a sorted copy of a range's bucket. buf must be empty.
+func (x *nameIndex) sortedBucket(buf []keyed[lockRef], r nameRange) []keyed[lockRef] {
+	for _, n := range x.buckets[r.bucket] {
+		buf = append(buf, keyed[lockRef]{value: n})
 	}
-	s.sort(room, 0)
-	return room
+	x.sort(buf, 0)
+	return buf
 }
 
-// sort sorts locks whose names are equal before a place, by what comes from there on, eight bytes at a time. To compare
-// these needs no look at the names, which are all over the memory.
-func (s *sortedLocks) sort(locks []keyed[lockRef], place int) {
+// sort orders locks whose names share their first pos bytes. It sorts by the next eight bytes and
+// recurses on ties, so comparisons do not dereference the names.
+func (x *nameIndex) sort(locks []keyed[lockRef], pos int) {
 	for i := range locks {
-		locks[i].key = firstBytes(s.locks.at(locks[i].value).name[place:])
+		locks[i].key = prefixKey(x.locks.At(locks[i].value).name[pos:])
 	}
-	for same := range byKey(locks) {
+	for same := range groupByKey(locks) {
 		switch {
 		case len(same) == 1:
-		case byte(same[0].key) != 0: // none has ended within these eight
-			s.sort(same, place+8)
-		default: // valid names have no zeros, but one that had must not stop every node
+		case byte(same[0].key) != 0: // all tied names have these eight bytes
+			x.sort(same, pos+8)
+		default: // names with NUL bytes are invalid, but must not cause a panic
 			slices.SortFunc(same, func(a, b keyed[lockRef]) int {
-				return strings.Compare(s.locks.at(a.value).name, s.locks.at(b.value).name)
+				return strings.Compare(x.locks.At(a.value).name, x.locks.At(b.value).name)
 			})
 		}
 	}
 }
 
-// firstBytes gives eight as a number, with zeros for those that a text lacks.
-func firstBytes(text string) uint64 {
+// prefixKey returns the first eight bytes of text as a big-endian integer, padded with zeros.
+func prefixKey(text string) uint64 {
 	if len(text) >= 8 {
 		return binary.BigEndian.Uint64([]byte(text[:8]))
 	}
@@ -220,23 +231,23 @@ func firstBytes(text string) uint64 {
 	return binary.BigEndian.Uint64(padded[:])
 }
 
-// from goes through the locks with names from the given one on, of the fresh ones only those that
-// are below prefix. It changes nothing, since many may list at a time.
-func (s *sortedLocks) from(name, prefix string) iter.Seq[*lock] {
+// ascend yields locks in name order, starting at name. It may omit locks outside the subtree of
+// prefix. It does not modify the index, so concurrent readers are safe.
+func (x *nameIndex) ascend(name, prefix string) iter.Seq[*lock] {
 	return func(yield func(*lock) bool) {
-		var fresh []keyed[lockRef]
-		for _, n := range s.fresh {
+		var recent []keyed[lockRef]
+		for _, n := range x.recent {
 			if n == 0 {
 				continue
 			}
-			if l := s.locks.at(n); l.name >= name && isBelow(l.name, prefix) {
-				fresh = append(fresh, keyed[lockRef]{value: l.self})
+			if l := x.locks.At(n); l.name >= name && inSubtree(l.name, prefix) {
+				recent = append(recent, keyed[lockRef]{value: l.self})
 			}
 		}
-		s.sort(fresh, 0)
-		for l := range s.shelvedFrom(name) {
-			for ; len(fresh) > 0 && s.locks.at(fresh[0].value).name < l.name; fresh = fresh[1:] {
-				if !yield(s.locks.at(fresh[0].value)) {
+		x.sort(recent, 0)
+		for l := range x.ascendBuckets(name) {
+			for ; len(recent) > 0 && x.locks.At(recent[0].value).name < l.name; recent = recent[1:] {
+				if !yield(x.locks.At(recent[0].value)) {
 					return
 				}
 			}
@@ -244,21 +255,21 @@ func (s *sortedLocks) from(name, prefix string) iter.Seq[*lock] {
 				return
 			}
 		}
-		for _, f := range fresh {
-			if !yield(s.locks.at(f.value)) {
+		for _, f := range recent {
+			if !yield(x.locks.At(f.value)) {
 				return
 			}
 		}
 	}
 }
 
-// shelvedFrom goes through the locks on the shelves from a name on.
-func (s *sortedLocks) shelvedFrom(name string) iter.Seq[*lock] {
+// ascendBuckets is ascend without the recent locks.
+func (x *nameIndex) ascendBuckets(name string) iter.Seq[*lock] {
 	return func(yield func(*lock) bool) {
-		var room [shelfMost]keyed[lockRef]
-		for _, r := range s.ranges[s.rangeOf(name):] {
-			for _, k := range s.inOrder(room[:0], r) {
-				if l := s.locks.at(k.value); l.name >= name && !yield(l) {
+		var buf [maxBucketSize]keyed[lockRef]
+		for _, r := range x.ranges[x.rangeOf(name):] {
+			for _, k := range x.sortedBucket(buf[:0], r) {
+				if l := x.locks.At(k.value); l.name >= name && !yield(l) {
 					return
 				}
 			}
@@ -266,14 +277,14 @@ func (s *sortedLocks) shelvedFrom(name string) iter.Seq[*lock] {
 	}
 }
 
-// keyed is a value with the number by which it is sorted.
+// keyed is a value with a precomputed sort key.
 type keyed[V any] struct {
 	key   uint64
 	value V
 }
 
-// byKey sorts values, and goes through the runs of those with the same key.
-func byKey[V any](all []keyed[V]) iter.Seq[[]keyed[V]] {
+// groupByKey sorts all in place and yields each run of equal keys.
+func groupByKey[V any](all []keyed[V]) iter.Seq[[]keyed[V]] {
 	sortByKey(all)
 	return func(yield func([]keyed[V]) bool) {
 		for rest := all; len(rest) > 0; {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// HF-1.1: which names are allowed, and what is said of those that are not.
+// HF-1.1: valid names, and the error messages for invalid ones.
 func TestValidateName(t *testing.T) {
 	for name, want := range map[string]string{
 		"a":                                   "",
@@ -45,7 +45,7 @@ func TestValidateName(t *testing.T) {
 	}
 }
 
-// HF-1.2: which namespaces are allowed.
+// HF-1.2: valid namespaces, and the error messages for invalid ones.
 func TestValidateNamespace(t *testing.T) {
 	for name, want := range map[string]string{
 		"default":               "",

@@ -4,118 +4,123 @@ import (
 	"slices"
 	"sort"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
 )
 
-// space is what one namespace has of its own (HF-1.2); it is derived.
-type space struct {
-	name      string
-	number    uint64 // tells spaces apart in hashes
-	t         *Table
-	sessions  int // remembered ones too
-	sorted    sortedLocks
-	noCrowd   *crowd         // of its locks that have none
-	order     list[*request] // all waiters (HF-4.4)
-	marks     []mark         // in the order, for the ranks that have had to pass others
-	junctions []*owner       // in no order: see noteJunction
-	owed      *backlogItem   // its place in the backlog if grants are owed here
+// namespace is the derived state of one namespace (HF-1.2). Waiters and deadlocks never span
+// namespaces.
+type namespace struct {
+	name          string
+	id            uint64 // hash salt; not replicated
+	t             *Table
+	sessions      int // includes retained ended sessions
+	names         nameIndex
+	noContention  *contention         // shared by the locks that are not inflated; read-only
+	order         list.List[*request] // the wait order (HF-4.4)
+	rankHints     []rankHint          // at most one per rank
+	branching     []*owner            // unordered; see updateBranching
+	pendingGrants *backlogItem        // see deferGrants
 
 	children map[GrantID][]*request // waiters by parent grant, in order of arrival
 	overlaps int                    // number of overlapped locks
 
-	// What the present command left to be looked at.
-	full    []*request // passed as often as may be, to be moved (HF-4.6)
-	dirty   []*crowd   // where something may have become grantable
-	ready   []*request // requests that may have become grantable
-	sweep   *request   // from which on all may have, if there were too many to note
-	touched []*owner   // through whom a cycle may have closed
-	listed  bool       // in Table.touched
-	fan     fan        // cycles that are next, if nobody was touched since they were found
+	// Pending work for promoteStarved, grantWaiters and resolveDeadlock.
+	starving      []*request    // reached the overtake limit and must be promoted (HF-4.6)
+	wokenLocks    []*contention // locks whose waiters may have become grantable
+	wokenRequests []*request    // requests that may have become grantable
+	sweep         *request      // if set, any waiter from here on may be grantable
+	suspects      []*owner      // every cycle passes through one of these
+	isSuspect     bool          // the namespace is in Table.suspectNamespaces
+	cycles        cycleFamily   // cached result of the last search
 }
 
-func (t *Table) space(name string) *space {
-	sp := t.spaces[name]
-	if sp == nil {
+func (t *Table) ensureNamespace(name string) *namespace {
+	ns := t.namespaces[name]
+	if ns == nil {
 		name = strings.Clone(name)
-		t.spacesMade++
-		sp = &space{name: name, number: t.spacesMade, t: t, sorted: sortedLocks{locks: &t.locks}}
-		sp.order.links = func(r *request) *links[*request] { return &r.order }
-		sp.noCrowd = &crowd{space: sp}
-		t.spaces[name] = sp
+		t.namespaceSeq++
+		ns = &namespace{name: name, id: t.namespaceSeq, t: t, names: nameIndex{locks: &t.locks}}
+		ns.order.LinksOf = func(r *request) *list.Links[*request] { return &r.order }
+		ns.noContention = &contention{ns: ns}
+		t.namespaces[name] = ns
 	}
-	return sp
+	return ns
 }
 
-// tidy forgets a namespace of which nothing is left.
-func (sp *space) tidy() {
-	if sp.sessions == 0 && sp.sorted.len() == 0 && sp.owed == nil {
-		delete(sp.t.spaces, sp.name)
+// removeIfEmpty deletes a namespace that has no sessions, locks or deferred grants.
+func (ns *namespace) removeIfEmpty() {
+	if ns.sessions == 0 && ns.names.len() == 0 && ns.pendingGrants == nil {
+		delete(ns.t.namespaces, ns.name)
 	}
 }
 
-// find finds the lock of a name, nil if nothing stands there.
-func (sp *space) find(name string) *lock {
-	locks := &sp.t.locks
-	n := sp.t.lockIndex.find(hashText(name, sp.number), func(n uint32) bool {
-		l := locks.at(lockRef(n))
-		return l.space == sp && l.name == name
+// find returns the lock with the given name, or nil.
+func (ns *namespace) find(name string) *lock {
+	locks := &ns.t.locks
+	n := ns.t.lockIndex.Find(hashindex.HashString(name, ns.id), func(n uint32) bool {
+		l := locks.At(lockRef(n))
+		return l.ns == ns && l.name == name
 	})
 	if n == 0 {
 		return nil
 	}
-	return locks.at(lockRef(n))
+	return locks.At(lockRef(n))
 }
 
-// lock finds or makes the lock of a name.
-func (sp *space) lock(name string) *lock {
-	if l := sp.find(name); l != nil {
+// ensureLock returns the lock with the given name and creates it if necessary.
+func (ns *namespace) ensureLock(name string) *lock {
+	if l := ns.find(name); l != nil {
 		return l
 	}
-	return sp.newLock(name)
+	return ns.newLock(name)
 }
 
-// newLock makes the lock of a name on which nothing stands.
-func (sp *space) newLock(name string) *lock {
-	n, l := sp.t.locks.take()
-	l.name, l.self, l.crowd = strings.Clone(name), n, sp.noCrowd
-	l.hash = hashText(name, sp.number)
-	sp.t.lockIndex.add(l.hash, uint32(n))
-	if !sp.t.restoring {
-		sp.sorted.add(l)
+// newLock creates a lock. The name must not be in use.
+func (ns *namespace) newLock(name string) *lock {
+	n, l := ns.t.locks.Alloc()
+	l.name, l.self, l.contention = strings.Clone(name), n, ns.noContention
+	l.hash = hashindex.HashString(name, ns.id)
+	ns.t.lockIndex.Add(l.hash, uint32(n))
+	if !ns.t.restoring {
+		ns.names.add(l)
 	}
 	return l
 }
 
-// findAll finds the locks of all claims, nil for those that there are not. They are in room that is
-// used again by the next call.
-func (sp *space) findAll(claims []Claim) []*lock {
-	found := slices.Grow(sp.t.found[:0], len(claims))[:len(claims)]
+// findAll returns the lock of each expanded claim, or nil where it does not exist. It follows
+// cached parent pointers, so a deep name usually takes two index lookups. The result is valid until
+// the next call.
+func (ns *namespace) findAll(claims []Claim) []*lock {
+	found := slices.Grow(ns.t.lockBuf[:0], len(claims))[:len(claims)]
 	var after *lock
 	for i, c := range slices.Backward(claims) {
 		if after != nil && after.parent != nil && after.parent.name == c.Name {
 			after = after.parent
 		} else {
-			after = sp.findBefore(c.Name, after)
+			after = ns.findAndCacheParent(c.Name, after)
 		}
 		found[i] = after
 	}
-	sp.t.found = found
+	ns.t.lockBuf = found
 	return found
 }
 
-// findBefore is find. The lock of the next claim remembers what was found, if that is its parent and it has a crowd,
-// as those have through which many come.
-func (sp *space) findBefore(name string, next *lock) *lock {
-	l := sp.find(name)
-	if next != nil && next.crowded() && parentOf(next.name) == name {
+// findAndCacheParent is like find, and also caches the result in next if that is an inflated child
+// of name.
+func (ns *namespace) findAndCacheParent(name string, next *lock) *lock {
+	l := ns.find(name)
+	if next != nil && next.inflated() && parentOf(next.name) == name {
 		next.parent = l
 	}
 	return l
 }
 
-func (t *Table) spacesByName() []*space {
-	all := make([]*space, 0, len(t.spaces))
-	for _, sp := range t.spaces {
-		all = append(all, sp)
+func (t *Table) namespacesByName() []*namespace {
+	all := make([]*namespace, 0, len(t.namespaces))
+	for _, ns := range t.namespaces {
+		all = append(all, ns)
 	}
 	sort.Slice(all, func(i, j int) bool { return all[i].name < all[j].name })
 	return all

@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// Namespaces come and go: one of which nothing is left takes no room.
-func TestNamespacesAreForgotten(t *testing.T) {
+func TestEmptyNamespacesAreRemoved(t *testing.T) {
 	table := New()
 	index, now := uint64(0), Millis(0)
 	apply := func(c Command) Result {
@@ -20,15 +19,15 @@ func TestNamespacesAreForgotten(t *testing.T) {
 			GrantOptions: GrantOptions{LockDelay: 60_000},
 		})
 	}
-	now += 100_000 // the sessions have ended, and left tombstones
+	now += 100_000 // the sessions expire and leave tombstones
 	apply(&Bootstrap{})
-	if got := len(table.spaces); got != 100 {
-		t.Fatalf("%d namespaces, want those of the sessions that are remembered", got)
+	if got := len(table.namespaces); got != 100 {
+		t.Fatalf("got %d namespaces, want 100 while their sessions are retained", got)
 	}
-	now += memory + 100_000
+	now += endedSessionRetention + 100_000
 	apply(&Bootstrap{})
-	if got := len(table.spaces); got != 0 {
-		t.Errorf("%d namespaces are left, and nothing in them", got)
+	if got := len(table.namespaces); got != 0 {
+		t.Errorf("%d empty namespaces remain", got)
 	}
 	if err := table.CheckInvariants(); err != nil {
 		t.Error(err)

@@ -32,7 +32,7 @@ func (t *Table) resolveParents(s *session, ownerKey string, refs []GrantRef) []G
 		g := t.grant(ref.Grant)
 		switch {
 		case g == nil || g.isEnding() || g.session().id != ref.Session:
-		case g.session().principal != s.principal || g.session().space != s.space:
+		case g.session().principal != s.principal || g.session().ns != s.ns:
 		case g.session() == s && g.owner.key == ownerKey:
 		default:
 			parents = append(parents, g.id)
@@ -63,7 +63,7 @@ func (t *Table) liveGrants(ids []GrantID) iter.Seq[*grant] {
 
 // nest records the parents of a new grant. If a parent covers the claims, the grant inherits its token.
 func (t *Table) nest(g *grant, parents []GrantID, claims []Claim) {
-	g.own().parents = parents
+	g.mutableExtras().parents = parents
 	for parent := range t.liveGrants(parents) {
 		if parent.covers(claims) {
 			g.newToken = max(g.newToken, parent.token())
@@ -80,25 +80,25 @@ func (r *request) ignores(g *grant) bool {
 	return isParent && !g.isEnding()
 }
 
-// conflictingParents yields the live parents whose hold on the place's lock is incompatible with it.
-func (p *place) conflictingParents(yield func(*grant) bool) {
-	for g := range p.lock.space.t.liveGrants(p.request.parents) {
-		if !compatible[p.mode][g.modeOn(p.lock.name)] && !yield(g) {
+// conflictingParents yields the live parents whose hold on the entry's lock is incompatible with it.
+func (qe *queueEntry) conflictingParents(yield func(*grant) bool) {
+	for g := range qe.lock.ns.t.liveGrants(qe.request.parents) {
+		if !compatible[qe.mode][g.modeOn(qe.lock.name)] && !yield(g) {
 			return
 		}
 	}
 }
 
-// blockingHolds counts the holds that the place has to wait for, including those that are ending.
-func (p *place) blockingHolds() int32 {
-	n := p.lock.heldAgainst(p.mode)
+// blockingHolds counts the holds that the entry has to wait for, including those that are ending.
+func (qe *queueEntry) blockingHolds() int32 {
+	n := qe.lock.conflictingHolds(qe.mode)
 	if n == 0 {
 		return 0
 	}
-	for range p.conflictingParents {
+	for range qe.conflictingParents {
 		n--
 	}
-	return n - p.lock.ownAgainst(p.request.owner, p.mode)
+	return n - qe.lock.ownConflicts(qe.request.owner, qe.mode)
 }
 
 // parentBlocks reports whether waiter w has to wait for one of r's parents.
@@ -106,13 +106,13 @@ func (r *request) parentBlocks(w *request) bool {
 	if slices.Equal(r.parents, w.parents) { // the common case of siblings
 		return false
 	}
-	t := r.space.t
+	t := r.ns.t
 	for g := range t.liveGrants(r.parents) {
 		if w.ignores(g) {
 			continue
 		}
 		for h := range g.eachHold() {
-			if q := w.placeAt(t.lockOf(h)); q != nil && !compatible[q.mode][h.mode] {
+			if other := w.entryAt(t.lockOf(h)); other != nil && !compatible[other.mode][h.mode] {
 				return true
 			}
 		}
@@ -122,7 +122,7 @@ func (r *request) parentBlocks(w *request) bool {
 
 // parentHasWaiters reports whether any request may be waiting for one of r's parents.
 func (r *request) parentHasWaiters() bool {
-	for g := range r.space.t.liveGrants(r.parents) {
+	for g := range r.ns.t.liveGrants(r.parents) {
 		if g.mayBlockWaiters() {
 			return true
 		}
@@ -146,23 +146,23 @@ func (g *grant) mayBlockWaiters() bool {
 // of the conflicting waiters that their parents block. The opposite order would be a deadlock.
 func (t *Table) adjustForNesting(r *request) {
 	if last := r.lastChildOfBlockers(); last != r {
-		t.leave(r)
+		t.dequeue(r)
 		t.insertAfter(r, last)
 	}
 	if first := r.firstBlockedByParents(); first != r {
-		t.leave(r)
-		t.insertAfter(r, first.order.prev)
+		t.dequeue(r)
+		t.insertAfter(r, first.order.Prev)
 	}
 }
 
 // lastChildOfBlockers returns the last conflicting waiter behind r whose parent blocks r, or else r.
 func (r *request) lastChildOfBlockers() *request {
 	last := r
-	for i := range r.places {
-		if p := &r.places[i]; p.lock.nested > 0 {
-			for q := range p.conflictsBehind(nil) {
-				if q.request.label > last.label && q.request.parentBlocks(r) {
-					last = q.request
+	for i := range r.entries {
+		if qe := &r.entries[i]; qe.lock.nested > 0 {
+			for other := range qe.conflictsBehind(nil) {
+				if other.request.label > last.label && other.request.parentBlocks(r) {
+					last = other.request
 				}
 			}
 		}
@@ -176,13 +176,13 @@ func (r *request) firstBlockedByParents() *request {
 	if !r.parentHasWaiters() {
 		return first
 	}
-	for i := range r.places {
-		for q := range r.places[i].conflictsAhead() {
-			if q.request.label >= first.label {
+	for i := range r.entries {
+		for other := range r.entries[i].conflictsAhead() {
+			if other.request.label >= first.label {
 				break
 			}
-			if r.parentBlocks(q.request) {
-				first = q.request
+			if r.parentBlocks(other.request) {
+				first = other.request
 			}
 		}
 	}
@@ -196,31 +196,31 @@ func (t *Table) releaseParents(victim *request) {
 		if g.session() != victim.session {
 			continue
 		}
-		if r := g.convert; r != nil && r.inOrder() {
-			t.decide(r, Cancelled, VictimReleased, "")
-			t.conclude(r)
+		if r := g.pendingConvert; r != nil && r.isQueued() {
+			t.abortWait(r, Cancelled, VictimReleased, "")
+			t.finishAborted(r)
 		}
-		t.condemn(g, VictimReleased, "")
+		t.scheduleEnd(g, VictimReleased, "")
 	}
 }
 
 // addChild indexes a waiter under each of its parents.
-func (sp *space) addChild(r *request) {
+func (ns *namespace) addChild(r *request) {
 	for _, id := range r.parents {
-		if sp.children == nil {
-			sp.children = map[GrantID][]*request{}
+		if ns.children == nil {
+			ns.children = map[GrantID][]*request{}
 		}
-		sp.children[id] = append(sp.children[id], r)
+		ns.children[id] = append(ns.children[id], r)
 	}
 }
 
 // removeChild undoes addChild.
-func (sp *space) removeChild(r *request) {
+func (ns *namespace) removeChild(r *request) {
 	for _, id := range r.parents {
-		if rest := removeRequest(sp.children[id], r); len(rest) > 0 {
-			sp.children[id] = rest
+		if rest := removeRequest(ns.children[id], r); len(rest) > 0 {
+			ns.children[id] = rest
 		} else {
-			delete(sp.children, id)
+			delete(ns.children, id)
 		}
 	}
 }
@@ -238,24 +238,24 @@ func removeRequest(requests []*request, r *request) []*request {
 // updateOverlap recomputes l.overlapped after l.owners has changed.
 func (l *lock) updateOverlap() {
 	n := &l.owners
-	overlapped := n[X] > 0 && n.against(X) > 1 || n[SIX] > 0 && n.against(SIX) > 1 || n[S] > 0 && n[IX] > 0
+	overlapped := n[X] > 0 && n.conflicting(X) > 1 || n[SIX] > 0 && n.conflicting(SIX) > 1 || n[S] > 0 && n[IX] > 0
 	switch {
 	case overlapped && !l.overlapped:
-		l.space.overlaps++
+		l.ns.overlaps++
 	case !overlapped && l.overlapped:
-		l.space.overlaps--
+		l.ns.overlaps--
 	}
 	l.overlapped = overlapped
 }
 
 // wakeNested is called before a hold in the given mode is dropped or converted. It wakes the waiters
-// that restand would miss: nested ones, which depend on individual grants and not on an owner's
+// that ownerModeChanged would miss: nested ones, which depend on individual grants and not on an owner's
 // combined mode, and those that wait on a satisfied claim.
 func (l *lock) wakeNested(mode Mode) {
 	if l.nested > 0 {
 		l.wake(mode)
 	}
 	if l.overlapped && l.queued > 0 {
-		l.holdersAgainst(mode, nil, func(o *owner) { l.space.ready = append(l.space.ready, o.requests...) })
+		l.visitWaitingHolders(mode, nil, func(o *owner) { l.ns.wokenRequests = append(l.ns.wokenRequests, o.requests...) })
 	}
 }

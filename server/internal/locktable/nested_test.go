@@ -20,16 +20,16 @@ type block struct {
 
 // randomBlock builds a tree of blocks. An ordered tree cannot deadlock: each child stays within its
 // parent's lock or moves on to a later top-level name.
-func randomBlock(random *rand.Rand, parent *block, depth int, ordered bool) *block {
-	root, mode := string(rune('a'+random.IntN(2))), []Mode{X, X, S}[random.IntN(3)]
+func randomBlock(rng *rand.Rand, parent *block, depth int, ordered bool) *block {
+	root, mode := string(rune('a'+rng.IntN(2))), []Mode{X, X, S}[rng.IntN(3)]
 	if ordered && parent != nil {
-		if root = string(rune(parent.claim.Name[0] + 1)); random.IntN(3) > 0 {
+		if root = string(rune(parent.claim.Name[0] + 1)); rng.IntN(3) > 0 {
 			root, mode = parent.claim.Name, min(mode, parent.claim.Mode)
 		}
 	}
-	b := &block{claim: Claim{root + []string{"", "/x", "/y"}[random.IntN(3)], mode}, parent: parent}
-	for range random.IntN(depth + 1) {
-		b.children = append(b.children, randomBlock(random, b, depth-1, ordered))
+	b := &block{claim: Claim{root + []string{"", "/x", "/y"}[rng.IntN(3)], mode}, parent: parent}
+	for range rng.IntN(depth + 1) {
+		b.children = append(b.children, randomBlock(rng, b, depth-1, ordered))
 	}
 	b.running = len(b.children)
 	return b
@@ -44,8 +44,8 @@ func (b *block) parents() (refs []GrantRef) {
 
 // program runs blocks against a table in a random interleaving.
 type program struct {
-	*world
-	random   *rand.Rand
+	*fixture
+	rng      *rand.Rand
 	runnable []*block
 	byOwner  map[string]*block
 	victims  int
@@ -60,7 +60,7 @@ func (p *program) finish(b *block) {
 }
 
 func (p *program) step() {
-	i := p.random.IntN(len(p.runnable))
+	i := p.rng.IntN(len(p.runnable))
 	b := p.runnable[i]
 	p.runnable = slices.Delete(p.runnable, i, i+1)
 	var command Command = &Release{Caller: Caller{Session: 1}, Grant: b.grant}
@@ -69,7 +69,7 @@ func (p *program) step() {
 		p.byOwner[owner] = b
 		command = &Acquire{
 			Caller: Caller{Session: 1}, Owner: owner, Claims: []Claim{b.claim}, WaitLimit: day,
-			Priority: int32(p.random.IntN(5) / 4), Parents: b.parents(),
+			Priority: int32(p.rng.IntN(5) / 4), Parents: b.parents(),
 		}
 	}
 	for _, e := range p.apply([]Command{command}).Events {
@@ -94,15 +94,15 @@ func TestNestedProgramsFinish(t *testing.T) {
 	victims := 0
 	for seed := range uint64(2000) {
 		ordered := seed%4 != 0
-		p := &program{world: opened(1), random: rand.New(rand.NewPCG(seed, 0)), byOwner: map[string]*block{}}
+		p := &program{fixture: newFixture(1), rng: rand.New(rand.NewPCG(seed, 0)), byOwner: map[string]*block{}}
 		for range 5 {
-			p.runnable = append(p.runnable, randomBlock(p.random, nil, 4, ordered))
+			p.runnable = append(p.runnable, randomBlock(p.rng, nil, 4, ordered))
 		}
 		for len(p.runnable) > 0 {
 			p.step()
 		}
-		if left := p.String(); left != "" {
-			t.Fatalf("seed %d: undetected deadlock:\n%s", seed, left)
+		if remaining := p.String(); remaining != "" {
+			t.Fatalf("seed %d: undetected deadlock:\n%s", seed, remaining)
 		}
 		if ordered && p.victims > 0 {
 			t.Errorf("seed %d: %d victims in a program that cannot deadlock", seed, p.victims)
@@ -121,17 +121,17 @@ func BenchmarkApplySiblings(b *testing.B) {
 	for _, name := range []string{"other", "job/x", "job"} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
-				w := opened(2)
-				w.do(b, w.wants(1, "", "job"), Granted)
-				w.do(b, w.wants(2, "", "job"), Queued)
+				f := newFixture(2)
+				f.mustApply(b, f.acquireX(1, "", "job"), Granted)
+				f.mustApply(b, f.acquireX(2, "", "job"), Queued)
 				for i := range tasks {
-					w.apply([]Command{&Acquire{
+					f.apply([]Command{&Acquire{
 						Caller: Caller{Session: 1}, Owner: fmt.Sprint(i), Claims: []Claim{{name, X}}, WaitLimit: day,
 						Parents: []GrantRef{{Grant: 1}},
 					}})
 				}
 				for i := range tasks {
-					w.do(b, &Release{Caller: Caller{Session: 1}, Grant: GrantID(2 + i)}, Done)
+					f.mustApply(b, &Release{Caller: Caller{Session: 1}, Grant: GrantID(2 + i)}, Done)
 				}
 			}
 		})

@@ -19,19 +19,19 @@ func (c *Cancel) nonceKey() nonceKey {
 // extendByNonce renews the session that was opened with a nonce, if it is still alive.
 func (t *Table) extendByNonce(key nonceKey) {
 	if n := t.nonces[key]; n != nil {
-		t.raiseIfAlive(n.session, key.principal)
+		t.extendIfAlive(n.session, key.principal)
 	}
 }
 
-// own gives the key with texts of its own: those of a command belong to its entry.
-func (k nonceKey) own() nonceKey {
+// clone returns a copy that shares no memory with the log entry.
+func (k nonceKey) clone() nonceKey {
 	k.principal, k.namespace = strings.Clone(k.principal), strings.Clone(k.namespace)
 	k.nonce = strings.Clone(k.nonce)
 	return k
 }
 
-func (t *Table) remember(key nonceKey, s *session, digest uint64) {
-	n := &nonce{nonceKey: key.own(), session: s.id, digest: digest}
+func (t *Table) recordNonce(key nonceKey, s *session, digest uint64) {
+	n := &nonce{nonceKey: key.clone(), session: s.id, digest: digest}
 	t.nonces[n.nonceKey] = n
-	t.es.add(n)
+	t.store.add(n)
 }

@@ -5,6 +5,8 @@ import (
 	"iter"
 	"slices"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
 )
 
 // owner is the unit of mutual exclusion: a session and an owner key (HF-2.4). It is derived state,
@@ -24,14 +26,14 @@ type owner struct {
 	*ownerWaits
 }
 
-// ownerWaits is what an owner has that waits. All that never did share one that is empty: see awaits.
+// ownerWaits is allocated when an owner first waits.
 type ownerWaits struct {
-	requests []*request  // in the order, by arrival
-	first    [1]*request // room for requests: mostly there is one
-	aim      uint64      // with which a search has last aimed at it: see edges
-	among    int32       // its place in space.junctions, from 1; 0: none
-	seen     bool        // by the search or the turn at hand
-	touched  bool        // in space.touched
+	requests     []*request  // queued requests in arrival order
+	inline       [1]*request // initial backing array of requests
+	targetGen    uint64      // equals waitForGraph.targetGen while the owner is a target
+	branchingPos int32       // one-based index into namespace.branching, or 0
+	visited      bool        // scratch flag for searches and softEdge.overtaken
+	isSuspect    bool        // the owner is in namespace.suspects
 }
 
 // noWaits is shared by all owners that have never waited. It must not be modified.
@@ -49,15 +51,15 @@ func (o *owner) compare(other *owner) int {
 // are found by scanning that grant, which saves the typical acquire an index update per ancestor.
 func (o *owner) isIndexed() bool { return o.soleGrant == 0 }
 
-func (s *session) ownerHash(key string) uint32 { return hashText(key, uint64(s.id)) }
+func (s *session) ownerHash(key string) uint32 { return hashindex.HashString(key, uint64(s.id)) }
 
-func (s *session) ownerAt(n uint32) *owner { return *s.space.t.owners.at(ownerRef(n)) }
+func (s *session) ownerAt(n uint32) *owner { return *s.ns.t.owners.At(ownerRef(n)) }
 
 func (s *session) hashOfOwner(n uint32) uint32 { return s.ownerAt(n).hash }
 
 // findOwner returns the registered owner with the given key, or nil.
 func (s *session) findOwner(key string) *owner {
-	n := s.owners.find(s.ownerHash(key), func(n uint32) bool { return s.ownerAt(n).key == key })
+	n := s.owners.Find(s.ownerHash(key), func(n uint32) bool { return s.ownerAt(n).key == key })
 	if n == 0 {
 		return nil
 	}
@@ -69,27 +71,27 @@ func (s *session) newOwner(key string) *owner {
 	return &owner{session: s, key: strings.Clone(key), hash: s.ownerHash(key), ownerWaits: &noWaits}
 }
 
-// owner returns the owner with the given key and registers it if necessary. The caller
+// ensureOwner returns the owner with the given key and registers it if necessary. The caller
 // must give it a grant or a wait, or else call removeIfIdle.
-func (s *session) owner(key string) *owner {
+func (s *session) ensureOwner(key string) *owner {
 	if o := s.findOwner(key); o != nil {
 		return o
 	}
 	o := s.newOwner(key)
-	n, slot := s.space.t.owners.take()
+	n, slot := s.ns.t.owners.Alloc()
 	o.self, *slot = n, o
-	s.owners.add(o.hash, uint32(n), s.hashOfOwner)
+	s.owners.Add(o.hash, uint32(n), s.hashOfOwner)
 	return o
 }
 
-// leave unregisters an owner that neither holds nor waits. The pointer remains valid.
-func (o *owner) leave() {
+// removeIfIdle unregisters an owner that neither holds nor waits. The pointer remains valid.
+func (o *owner) removeIfIdle() {
 	if o.self == 0 || o.grants > 0 || len(o.requests) > 0 {
 		return
 	}
 	s := o.session
-	s.owners.remove(o.hash, uint32(o.self), s.hashOfOwner)
-	s.space.t.owners.give(o.self)
+	s.owners.Remove(o.hash, uint32(o.self), s.hashOfOwner)
+	s.ns.t.owners.Free(o.self)
 	o.self = 0
 }
 
@@ -99,15 +101,15 @@ func (o *owner) addGrant(g *grant, holds int) {
 	t, previous := g.table(), o.soleGrant
 	o.grants++
 	o.soleGrant = 0
-	if o.grants == 1 && holds <= soleHolds {
-		o.soleGrant = grantRef(g.place)
+	if o.grants == 1 && holds <= maxUnindexedHolds {
+		o.soleGrant = grantRef(g.slot)
 	}
 	if previous == 0 {
 		return
 	}
-	for n := t.es.grants.at(previous).holds; n != 0; n = t.holds.at(n).next {
-		if l := t.lockOf(t.holds.at(n)); l.crowded() {
-			t.addStance(l, o, uint32(n))
+	for n := t.store.grants.At(previous).holds; n != 0; n = t.holds.At(n).next {
+		if l := t.lockOf(t.holds.At(n)); l.inflated() {
+			t.indexHold(l, o, uint32(n))
 		}
 	}
 }
@@ -116,7 +118,7 @@ func (o *owner) addGrant(g *grant, holds int) {
 func (o *owner) removeGrant() {
 	o.grants--
 	o.soleGrant = 0
-	o.leave()
+	o.removeIfIdle()
 }
 
 // eachGrant yields the owner's grants in ID order. Unless the owner has a sole grant, it scans the
@@ -124,7 +126,7 @@ func (o *owner) removeGrant() {
 func (o *owner) eachGrant() iter.Seq[*grant] {
 	return func(yield func(*grant) bool) {
 		if o.soleGrant != 0 {
-			yield(o.session.space.t.es.grants.at(o.soleGrant))
+			yield(o.session.ns.t.store.grants.At(o.soleGrant))
 			return
 		}
 		remaining := o.grants
@@ -141,36 +143,40 @@ func (o *owner) eachGrant() iter.Seq[*grant] {
 	}
 }
 
-// awaits notes one more wait of an owner.
-func (o *owner) awaits(r *request) {
+// addWait records a queued request.
+func (o *owner) addWait(r *request) {
 	if o.ownerWaits == &noWaits {
 		o.ownerWaits = &ownerWaits{}
-		o.requests = o.first[:0]
+		o.requests = o.inline[:0]
 	}
-	o.countPlain(-1)
+	o.updatePruneCounts(-1)
 	o.requests = append(o.requests, r)
-	o.countPlain(+1)
-	o.noteJunction()
+	o.updatePruneCounts(+1)
+	o.updateBranching()
 }
 
-// awaitsNoMore notes that one has left the order.
-func (o *owner) awaitsNoMore(r *request) {
-	o.countPlain(-1)
+// removeWait undoes addWait.
+func (o *owner) removeWait(r *request) {
+	o.updatePruneCounts(-1)
 	o.requests = removeRequest(o.requests, r)
-	o.countPlain(+1)
-	o.noteJunction()
+	o.updatePruneCounts(+1)
+	o.updateBranching()
 }
 
-// noteJunction lists an owner that waits, and holds something or has another wait, until it waits no more. Every cycle goes through
-// such a one (HF-4.4). A table may have thousands of holders and thousands of waiters, and a few of both.
-func (o *owner) noteJunction() {
-	switch sp := o.session.space; {
-	case o.among == 0 && (len(o.requests) > 1 || len(o.requests) == 1 && o.grants != 0):
-		sp.junctions = append(sp.junctions, o)
-		o.among = int32(len(sp.junctions))
-	case o.among != 0 && len(o.requests) == 0:
-		last := len(sp.junctions) - 1
-		sp.junctions[o.among-1], sp.junctions[last].among = sp.junctions[last], o.among
-		sp.junctions, o.among = slices.Delete(sp.junctions, last, last+1), 0
+// updateBranching maintains namespace.branching. A branching owner waits and also has a grant or a
+// second request. It stays listed until it stops waiting.
+//
+// Without nested grants, every cycle contains a branching owner, because soft edges only point
+// toward the front of the wait order (HF-4.4). There are usually few, even among thousands of
+// holders and waiters.
+func (o *owner) updateBranching() {
+	switch ns := o.session.ns; {
+	case o.branchingPos == 0 && (len(o.requests) > 1 || len(o.requests) == 1 && o.grants != 0):
+		ns.branching = append(ns.branching, o)
+		o.branchingPos = int32(len(ns.branching))
+	case o.branchingPos != 0 && len(o.requests) == 0:
+		last := len(ns.branching) - 1
+		ns.branching[o.branchingPos-1], ns.branching[last].branchingPos = ns.branching[last], o.branchingPos
+		ns.branching, o.branchingPos = slices.Delete(ns.branching, last, last+1), 0
 	}
 }

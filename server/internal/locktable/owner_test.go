@@ -7,28 +7,28 @@ import (
 	"testing"
 )
 
-// HF-2.4: owners are told apart by their whole keys, whether a grant has room for these or not: while they hold, in the
-// events of their ends, and in a snapshot, which has the ended grants that answers tell of.
-func TestOwnersOfEveryKey(t *testing.T) {
+// HF-2.4: owner keys are preserved exactly in blockers, in events, and in ended grants across a
+// restore.
+func TestSimilarOwnerKeysAreDistinct(t *testing.T) {
 	keys := []string{"", "\x00", "a", "a\x00", "a\x00b", "12345678", "123456789", "12345678\x00"}
-	w := opened(1)
+	f := newFixture(1)
 	one := func(c Command) Effects {
 		t.Helper()
-		effects := w.apply([]Command{c})
-		if err := w.CheckInvariants(); err != nil {
+		effects := f.apply([]Command{c})
+		if err := f.CheckInvariants(); err != nil {
 			t.Fatal(err)
 		}
 		return effects
 	}
 	acquire := func(key string, name int) Result {
-		return one(&Acquire{Caller: w.caller(1, 1000), Owner: key, Claims: []Claim{{fmt.Sprint("a/", name), X}}}).Results[0]
+		return one(&Acquire{Caller: f.caller(1, 1000), Owner: key, Claims: []Claim{{fmt.Sprint("a/", name), X}}}).Results[0]
 	}
 	var grants []GrantID
 	for i, key := range keys {
 		grants = append(grants, acquire(key, i).Grant.ID)
 	}
-	if w.owners.used != len(keys) {
-		t.Errorf("got %d owners, want %d", w.owners.used, len(keys))
+	if f.owners.Len() != len(keys) {
+		t.Errorf("got %d owners, want %d", f.owners.Len(), len(keys))
 	}
 	for i, holder := range keys {
 		for _, key := range keys {
@@ -36,74 +36,74 @@ func TestOwnersOfEveryKey(t *testing.T) {
 			case key == holder && r.Grant.Depth != 2:
 				t.Errorf("%q did not re-enter: %v", key, r)
 			case key != holder && (r.Outcome != Held || r.Blockers[0].Owner != holder):
-				t.Errorf("%q asked for what %q holds: %v", key, holder, r)
+				t.Errorf("%q was not blocked by holder %q: %v", key, holder, r)
 			}
 		}
-		one(&Release{Caller: w.caller(1, 1000), Grant: grants[i]})
+		one(&Release{Caller: f.caller(1, 1000), Grant: grants[i]})
 	}
 	var encodings []string
 	for i, key := range keys {
-		g := w.grant(grants[i])
-		if ended := one(&Release{Caller: w.caller(1, 1000), Grant: g.id}).Events[0]; ended.Owner != key || g.owner.key != key {
-			t.Errorf("the grant of %q has ended as one of %q, and is remembered as one of %q", key, ended.Owner, g.owner.key)
+		g := f.grant(grants[i])
+		if ended := one(&Release{Caller: f.caller(1, 1000), Grant: g.id}).Events[0]; ended.Owner != key || g.owner.key != key {
+			t.Errorf("grant of owner %q ended with owner %q in the event and %q in the table", key, ended.Owner, g.owner.key)
 		}
 		encodings = append(encodings, string(g.encode(nil)))
 	}
-	restored := w.restored(t)
-	for a := range restored.eachAnswer(restored.sessions[1]) {
-		if a.grant != 0 && !slices.Contains(encodings, string(restored.es.grants.at(a.grant).encode(nil))) {
-			t.Errorf("grant %d came back as one of %q", a.grantID, restored.es.grants.at(a.grant).owner.key)
+	restored := f.restored(t)
+	for a := range restored.eachDedupEntry(restored.sessions[1]) {
+		if a.grant != 0 && !slices.Contains(encodings, string(restored.store.grants.At(a.grant).encode(nil))) {
+			t.Errorf("restored grant %d differs; its owner is %q", a.grantID, restored.store.grants.At(a.grant).owner.key)
 		}
 	}
 }
 
-// HF-5.1: the owner of one free lock is never made, neither by its acquire nor by a restore, and is known when it comes again.
-func TestStrangersBecomeOwnersWhenTheyComeAgain(t *testing.T) {
-	w := opened(1)
+// HF-5.1: re-entry and exclusion work the same before and after a restore.
+func TestOwnersSurviveRestore(t *testing.T) {
+	f := newFixture(1)
 	acquire := func(key string, mode Mode) Result {
-		return w.apply([]Command{&Acquire{Caller: w.caller(1, 0), Owner: key, Claims: []Claim{{"a/b", mode}}}}).Results[0]
+		return f.apply([]Command{&Acquire{Caller: f.caller(1, 0), Owner: key, Claims: []Claim{{"a/b", mode}}}}).Results[0]
 	}
 	first := acquire("1", S).Grant.ID
 	acquire("2", S)
-	for _, table := range []*Table{w.Table, w.restored(t)} {
-		w.Table = table
-		if w.live != 2 || w.owners.used != 2 {
-			t.Errorf("got %d grants and %d owners, want 2 of each", w.live, w.owners.used)
+	for _, table := range []*Table{f.Table, f.restored(t)} {
+		f.Table = table
+		if f.grantCount != 2 || f.owners.Len() != 2 {
+			t.Errorf("got %d grants and %d owners, want 2 of each", f.grantCount, f.owners.Len())
 		}
 		if r := acquire("3", X); r.Outcome != Held || r.BlockersTotal != 2 {
-			t.Errorf("a stranger asked for what two share: %v", r)
+			t.Errorf("new owner got %v, want Held with 2 blockers", r)
 		}
 		if r := acquire("1", S); r.Grant.ID != first || r.Grant.Depth != 2 {
-			t.Errorf("the first did not re-enter: %v", r)
+			t.Errorf("existing owner did not re-enter: %v", r)
 		}
-		if err := w.CheckInvariants(); err != nil {
+		if err := f.CheckInvariants(); err != nil {
 			t.Error(err)
 		}
 	}
 }
 
-// The events of an acquire and of its release each took memory for the key of its owner.
-func TestAFreeLockTakesMemoryOnlyForItsName(t *testing.T) {
+// An uncontended acquire and release allocate only the lock name, the owner and its key.
+func TestUncontendedAcquireAllocations(t *testing.T) {
 	const many = 1000
-	w := opened(1)
+	f := newFixture(1)
 	acquires, releases := make([]Command, many), make([]Command, many)
 	for i := range many {
 		caller, key := Caller{Session: 1}, strconv.Itoa(many+i)
 		acquires[i], releases[i] = &Acquire{Caller: caller, Owner: key, Claims: []Claim{{key, X}}}, &Release{Caller: caller}
 	}
 	allocations := testing.AllocsPerRun(10, func() {
-		for i, r := range w.apply(acquires).Results {
+		for i, r := range f.apply(acquires).Results {
 			releases[i].(*Release).Grant = r.Grant.ID
 		}
-		w.mustHold(t, many)
-		for i, e := range w.apply(releases).Events {
+		f.mustHold(t, many)
+		for i, e := range f.apply(releases).Events {
 			if key := acquires[i].(*Acquire).Owner; e.Owner != key {
-				t.Fatalf("the grant of %q has ended as one of %q", key, e.Owner)
+				t.Fatalf("grant of owner %q ended with owner %q", key, e.Owner)
 			}
 		}
-		w.mustHold(t, 0)
+		f.mustHold(t, 0)
 	})
 	if allocations > 3.5*many {
-		t.Errorf("%d locks come and go with %v allocations, want about one for each", many, allocations)
+		t.Errorf("%d acquire/release pairs made %v allocations, want about 3 each", many, allocations)
 	}
 }

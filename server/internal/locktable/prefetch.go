@@ -1,148 +1,165 @@
 package locktable
 
-// A command spends much of its time waiting for memory, one place after the other, since each says where the next is. A
-// processor waits for many places at once if it is asked for them in a row. So the ways of the next commands are gone
-// beforehand, side by side: one step of all of them, then the next step of all. Nothing depends on it but the time.
+import "github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
+
+// Software prefetching.
+//
+// In a large table, a command spends much of its time on a chain of dependent cache misses: index
+// bucket, grant, hold, lock, name. A CPU can overlap misses only if they are independent. This code
+// therefore walks the chains of 32 commands together, loading all buckets, then all grants, and so
+// on. The commands then run on a warm cache. Go has no public prefetch instruction, so the code
+// uses ordinary loads and sums them into a sink.
+//
+// Prefetching affects only speed. It never changes replicated state, and a new command or field
+// does not have to be added here. Its entry points are the functions named prefetch*.
 
 // prefetchEnabled can be set to false to measure what prefetching gains.
 const prefetchEnabled = true
 
 const (
-	aheadCommands = 32      // that are gone together
-	aheadLeast    = 4       // fewer gain nothing
-	aheadHolds    = 16      // of a grant, which may have two thousand
-	aheadLarge    = 1 << 14 // locks; among fewer what is above and beside a lock is in the cache
+	prefetchWindow      = 32      // commands or grants loaded together
+	minPrefetchCommands = 4       // fewer are not worth the overhead
+	maxPrefetchHolds    = 16      // per grant
+	largeTableSize      = 1 << 14 // locks; smaller tables mostly stay in the cache
 )
 
-func (t *Table) isLarge() bool { return t.locks.used >= aheadLarge }
+func (t *Table) isLarge() bool { return t.locks.Len() >= largeTableSize }
 
 // isOld reports whether a grant is old enough that its neighbors have probably left the CPU cache.
-func (t *Table) isOld(id GrantID) bool { return uint32(t.g.counter)-uint32(id) >= aheadLarge }
+func (t *Table) isOld(id GrantID) bool {
+	return uint32(t.globals.tokenCounter)-uint32(id) >= largeTableSize
+}
 
-// ahead is where those ways have come to, in room that is used again. A snapshot writes to it while others look at the table, so no view may.
-type ahead struct {
-	names   []asked
+// prefetcher holds the buffers that carry references from one step to the next. Snapshot.Next
+// writes to it while views may be running, so views must not use it.
+type prefetcher struct {
+	names   []nameHashes
 	locks   []lockRef
-	places  []*place
+	entries []*queueEntry
 	ids     []GrantID
 	grants  []grantRef
 	holds   []holdRef
-	buckets []*bucket
-	sum     uint32 // of what was read; it keeps the compiler from leaving that out
+	buckets hashindex.Prefetcher
+	sink    uint32 // keeps the compiler from removing the loads
 }
 
-// asked is the hash of a name; and, if that is a parent, of the owner that asks below it.
-type asked struct{ name, owner uint32 }
+// nameHashes is the hash of a lock name. For the parent of a requested name it also has the owner's
+// hash.
+type nameHashes struct{ name, owner uint32 }
 
-// readAhead brings into the cache what the next acquires and releases will need.
-func (t *Table) readAhead(commands []Command, next int) {
-	if !prefetchEnabled || next%aheadCommands != 0 || len(commands)-next < aheadLeast {
+// prefetchCommands is called before commands[next] runs. At the start of each window, it loads the
+// data for that window's acquires and releases.
+func (t *Table) prefetchCommands(commands []Command, next int) {
+	if !prefetchEnabled || next%prefetchWindow != 0 || len(commands)-next < minPrefetchCommands {
 		return
 	}
-	a := &t.ahead
-	a.names, a.ids = a.names[:0], a.ids[:0]
-	newGrant := GrantID(uint64(t.g.epoch)<<counterBits | t.g.counter)
-	for _, command := range commands[next:min(len(commands), next+aheadCommands)] {
+	pf := &t.prefetch
+	pf.names, pf.ids = pf.names[:0], pf.ids[:0]
+	newGrant := GrantID(uint64(t.globals.epoch)<<counterBits | t.globals.tokenCounter)
+	for _, command := range commands[next:min(len(commands), next+prefetchWindow)] {
 		if c, ok := command.(*Acquire); ok {
 			newGrant++
-			a.noteIn(&t.grantIndex, grantHash(newGrant))
-			a.name(t.session(c.Session), c.Owner, c.Claims)
+			pf.addIndexBucket(&t.grantIndex, grantHash(newGrant))
+			pf.addAcquire(t.session(c.Session), c.Owner, c.Claims)
 			t.addDedupBucket(&c.Caller)
 		} else if c, ok := command.(*Release); ok {
-			a.ids = append(a.ids, c.Grant)
+			pf.ids = append(pf.ids, c.Grant)
 			t.addDedupBucket(&c.Caller)
 		}
 	}
-	a.readBuckets()
-	t.readLocks()
-	t.readQueues()
-	t.noteAbove()
-	t.findGrants()
-	t.readGrants()
+	pf.loadBuckets()
+	t.loadLocks()
+	t.loadQueues()
+	t.addAncestorBuckets()
+	t.loadGrantRefs()
+	t.loadEndingGrants()
 }
 
-// readAheadOfRenewals is readAhead for all leases that a batch renews, since they come before its other commands (HF-2.8).
-func (t *Table) readAheadOfRenewals(commands []Command) {
+// prefetchRenewals loads all leases that a batch renews, because renewals run before its commands
+// (HF-2.8).
+func (t *Table) prefetchRenewals(commands []Command) {
 	if !prefetchEnabled || !t.isLarge() {
 		return
 	}
-	a := &t.ahead
-	a.ids = a.ids[:0]
+	pf := &t.prefetch
+	pf.ids = pf.ids[:0]
 	for _, c := range commands {
 		if c, ok := c.(*Renew); ok {
-			a.ids = append(a.ids, c.Grant)
+			pf.ids = append(pf.ids, c.Grant)
 		}
 	}
-	t.findGrants()
-	t.readClaims()
-	t.readTimers()
+	t.loadGrantRefs()
+	t.loadClaims()
+	t.loadTimers()
 }
 
-// readAheadOfBacklog loads the next grants that will end from the backlog. It is called before each
+// prefetchBacklog loads the next grants that will end from the backlog. It is called before each
 // unit of work and acts once per window.
-func (t *Table) readAheadOfBacklog(it *backlogItem) {
+func (t *Table) prefetchBacklog(item *backlogItem) {
 	if !prefetchEnabled {
 		return
 	}
-	a := &t.ahead
+	pf := &t.prefetch
 	switch {
-	case it.kind == endSession && it.s.grants.size >= aheadLeast &&
-		(!it.announced || it.s.waits.size == 0 && it.s.grants.size%aheadCommands == 0):
-		a.grants = a.grants[:0]
-		for n := it.s.grants.first; n != 0 && len(a.grants) < aheadCommands; n = t.grantLinks(n).next {
-			a.grants = append(a.grants, n)
-			a.noteIn(&t.grantIndex, grantHash(t.es.grants.at(n).id))
+	case item.kind == itemEndSession && item.session.grants.Len >= minPrefetchCommands &&
+		(!item.announced || item.session.waits.Len == 0 && item.session.grants.Len%prefetchWindow == 0):
+		pf.grants = pf.grants[:0]
+		for n := item.session.grants.First; n != 0 && len(pf.grants) < prefetchWindow; n = t.grantLinks(n).Next {
+			pf.grants = append(pf.grants, n)
+			pf.addIndexBucket(&t.grantIndex, grantHash(t.store.grants.At(n).id))
 		}
-		t.readGrants()
-	case it.kind == endGrant && it.seq%aheadCommands == 0:
-		a.ids = a.ids[:0]
+		t.loadEndingGrants()
+	case item.kind == itemEndGrant && item.seq%prefetchWindow == 0:
+		pf.ids = pf.ids[:0]
 		items := t.backlog.all()
-		for _, next := range items[:min(len(items), aheadCommands)] {
-			if next.kind == endGrant {
-				a.ids = append(a.ids, next.grant)
+		for _, next := range items[:min(len(items), prefetchWindow)] {
+			if next.kind == itemEndGrant {
+				pf.ids = append(pf.ids, next.grant)
 			}
 		}
-		t.findGrants()
-		t.readGrants()
+		t.loadGrantRefs()
+		t.loadEndingGrants()
 	}
 }
 
-// readAheadOfGrants is readAhead for grants that are restored.
-func (t *Table) readAheadOfGrants(grants []loadedGrant) {
+// prefetchRestore loads the sessions, index buckets and locks that restored grants will be linked
+// to.
+func (t *Table) prefetchRestore(grants []loadedGrant) {
 	if !prefetchEnabled {
 		return
 	}
-	a := &t.ahead
-	a.names = a.names[:0]
+	pf := &t.prefetch
+	pf.names = pf.names[:0]
 	for i := range grants {
 		s := grants[i].holder
-		if a.sum += uint32(s.id) + uint32(s.owners.used); s.grants.last != 0 {
-			a.sum += uint32(t.grantLinks(s.grants.last).next)
+		if pf.sink += uint32(s.id) + uint32(s.owners.Len()); s.grants.Last != 0 {
+			pf.sink += uint32(t.grantLinks(s.grants.Last).Next)
 		}
 	}
 	for i := range grants {
-		a.name(grants[i].holder, grants[i].ownerKey, grants[i].named)
-		a.noteIn(&t.grantIndex, grantHash(grants[i].id))
+		pf.addAcquire(grants[i].holder, grants[i].ownerKey, grants[i].named)
+		pf.addIndexBucket(&t.grantIndex, grantHash(grants[i].id))
 	}
-	a.readBuckets()
-	t.readLocks()
+	pf.loadBuckets()
+	t.loadLocks()
 }
 
-// readAheadOfRecords is readAhead for entities that are about to be encoded.
-func (t *Table) readAheadOfRecords(next []entityRef) {
+// prefetchRecords loads entities that are about to be encoded for the hash or a snapshot.
+func (t *Table) prefetchRecords(next []entityRef) {
 	if !prefetchEnabled {
 		return
 	}
-	a := &t.ahead
-	a.grants = a.grants[:0]
+	pf := &t.prefetch
+	pf.grants = pf.grants[:0]
 	for _, r := range next {
-		switch kind, place := r.split(); kind {
+		switch kind, slot := r.split(); kind {
 		case grantSlab:
-			a.grants = append(a.grants, grantRef(place))
-		case answerSlab:
-			answer := t.es.answers.at(answerRef(place))
-			a.sum += answer.dirty + uint32(answer.kind)
+			pf.grants = append(pf.grants, grantRef(slot))
+		case dedupSlab:
+			entry := t.store.dedup.At(dedupRef(slot))
+			pf.sink += entry.dirtySeq + uint32(entry.kind)
+		case otherSlab: // too few to matter
 		}
 	}
-	t.readClaims()
+	t.loadClaims()
 }

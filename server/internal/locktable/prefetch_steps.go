@@ -1,247 +1,244 @@
 package locktable
 
-import "cmp"
+import (
+	"cmp"
 
-// The steps of reading ahead. Each takes from Table.ahead what the one before has left there.
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/slab"
+)
 
-// name notes the first name of a request, and in a large table its parent.
-func (a *ahead) name(s *session, owner string, claims []Claim) {
+// The steps used by prefetch.go. Each step reads the buffers that the previous one filled. Loops
+// over the same buffer are deliberately separate, so that the loads in each loop are independent.
+
+// addAcquire queues the index buckets of an acquire's owner and first name. In a large table it
+// also queues the name's parent.
+func (pf *prefetcher) addAcquire(s *session, owner string, claims []Claim) {
 	if s == nil || len(claims) == 0 {
 		return
 	}
-	sp, its := s.space, s.ownerHash(owner)
-	ask := func(name string, owner uint32) {
-		hash := hashText(name, sp.number)
-		a.names = append(a.names, asked{hash, owner})
-		a.noteIn(&sp.t.lockIndex, hash)
+	ns, ownerHash := s.ns, s.ownerHash(owner)
+	add := func(name string, owner uint32) {
+		hash := hashindex.HashString(name, ns.id)
+		pf.names = append(pf.names, nameHashes{hash, owner})
+		pf.addIndexBucket(&ns.t.lockIndex, hash)
 	}
-	a.note(&s.owners, its)
-	ask(claims[0].Name, 0)
-	if sp.t.isLarge() {
-		ask(parentOf(claims[0].Name), its)
+	pf.buckets.Add(&s.owners, ownerHash)
+	add(claims[0].Name, 0)
+	if ns.t.isLarge() {
+		add(parentOf(claims[0].Name), ownerHash)
 	}
 }
 
 // addDedupBucket queues the index bucket of a command's request ID.
 func (t *Table) addDedupBucket(c *Caller) {
 	if s := t.session(c.Session); s != nil {
-		t.ahead.noteIn(&t.answerIndex, answerHash(s, c.Request))
+		t.prefetch.addIndexBucket(&t.dedupIndex, dedupHash(s, c.Request))
 	}
 }
 
-// note notes the bucket in which a value with this hash would be.
-func (a *ahead) note(in *indexTable, hash uint32) {
-	if len(in.buckets) > 0 {
-		a.buckets = append(a.buckets, in.on(hash, 0))
-	}
+func (pf *prefetcher) addIndexBucket(x *hashindex.Index, hash uint32) {
+	pf.buckets.Add(x.Shard(hash), hash)
 }
 
-func (a *ahead) noteIn(x *index, hash uint32) { a.note(x.table(hash), hash) }
+func (pf *prefetcher) loadBuckets() { pf.sink += pf.buckets.Load() }
 
-// readBuckets reads those that were noted.
-func (a *ahead) readBuckets() {
-	for _, b := range a.buckets {
-		a.sum += b.passed
-	}
-	clear(a.buckets) // they would keep their tables
-	a.buckets = a.buckets[:0]
-}
+// acceptAny matches the first index entry with the right tag. A false match only wastes a load.
+func acceptAny(uint32) bool { return true }
 
-// anyone takes the first value with the tag of a hash, unseen: nearly always it is the one.
-func anyone(uint32) bool { return true }
-
-// readLocks goes from the names to the locks that there are of them, and leaves out the other names.
-func (t *Table) readLocks() {
-	a := &t.ahead
-	found := a.names[:0]
-	a.locks = a.locks[:0]
-	for _, asked := range a.names {
-		if n := t.lockIndex.find(asked.name, anyone); n != 0 {
-			found, a.locks = append(found, asked), append(a.locks, lockRef(n))
+// loadLocks resolves pf.names into pf.locks and drops the names that have no lock.
+func (t *Table) loadLocks() {
+	pf := &t.prefetch
+	found := pf.names[:0]
+	pf.locks = pf.locks[:0]
+	for _, hashes := range pf.names {
+		if n := t.lockIndex.Find(hashes.name, acceptAny); n != 0 {
+			found, pf.locks = append(found, hashes), append(pf.locks, lockRef(n))
 		}
 	}
-	a.names = found
-	for _, n := range a.locks {
-		l := t.locks.at(n)
-		a.sum += l.hash + uint32(len(l.name))
+	pf.names = found
+	for _, n := range pf.locks {
+		l := t.locks.At(n)
+		pf.sink += l.hash + uint32(len(l.name))
 	}
-	for _, n := range a.locks {
-		l := t.locks.at(n)
-		a.sum += readText(l.name) + uint32(l.owners[X]+l.waiting[X])
-		if last := max(l.only, l.holds.last); last != 0 {
-			a.sum += uint32(t.holds.at(last).next)
+	for _, n := range pf.locks {
+		l := t.locks.At(n)
+		pf.sink += loadString(l.name) + uint32(l.owners[X]+l.waiting[X])
+		if last := max(l.soleRef, l.holds.Last); last != 0 {
+			pf.sink += uint32(t.holds.At(last).next)
 		}
 	}
 }
 
-// noteAbove notes what the owners may have on the parents, and above them.
-func (t *Table) noteAbove() {
-	a := &t.ahead
-	for i, asked := range a.names {
-		for l := t.locks.at(a.locks[i]); l != nil && asked.owner != 0; l = l.parent {
-			a.noteIn(&t.stances, stanceHash(l.self, asked.owner))
+// addAncestorBuckets queues the hold index buckets of each owner on the ancestors of its name.
+func (t *Table) addAncestorBuckets() {
+	pf := &t.prefetch
+	for i, hashes := range pf.names {
+		for l := t.locks.At(pf.locks[i]); l != nil && hashes.owner != 0; l = l.parent {
+			pf.addIndexBucket(&t.holdIndex, holdHash(l.self, hashes.owner))
 		}
 	}
 }
 
-// readQueues goes from the locks to the waiter behind whom a newcomer stands, and to those that its answer may name.
-func (t *Table) readQueues() {
-	a := &t.ahead
-	places := a.places[:0]
-	for _, n := range a.locks {
-		if last := t.locks.at(n).last; last != nil {
-			places = append(places, last)
+// loadQueues loads the last waiter on each of pf.locks, and the waiters that a result may list as
+// blockers.
+func (t *Table) loadQueues() {
+	pf := &t.prefetch
+	entries := pf.entries[:0]
+	for _, n := range pf.locks {
+		if last := t.locks.At(n).last; last != nil {
+			entries = append(entries, last)
 		}
 	}
-	a.places = places
-	for step := 0; step < blockersShown && len(places) > 0; step++ {
-		for _, p := range places {
-			a.sum += uint32(p.mode)
+	pf.entries = entries
+	for step := 0; step < maxBlockers && len(entries) > 0; step++ {
+		for _, qe := range entries {
+			pf.sink += uint32(qe.mode)
 		}
-		before := places[:0]
-		for _, p := range places {
-			r := p.request
-			if a.sum += uint32(r.label); !t.unheard && p.prev != nil {
-				a.sum += uint32(r.id) + uint32(len(r.ownerKey)+len(r.places))
-				before = append(before, p.prev)
+		before := entries[:0]
+		for _, qe := range entries {
+			r := qe.request
+			if pf.sink += uint32(r.label); !t.skipBlockers && qe.prev != nil {
+				pf.sink += uint32(r.id) + uint32(len(r.ownerKey)+len(r.entries))
+				before = append(before, qe.prev)
 			}
 		}
-		places = before
+		entries = before
 	}
-	clear(a.places) // they would keep their requests
+	clear(pf.entries) // do not keep finished requests alive
 }
 
-// findGrants looks up p.ids and stores the grants in p.grants.
-func (t *Table) findGrants() {
-	a := &t.ahead
-	for _, id := range a.ids {
-		a.noteIn(&t.grantIndex, grantHash(id))
+// loadGrantRefs resolves pf.ids into pf.grants.
+func (t *Table) loadGrantRefs() {
+	pf := &t.prefetch
+	for _, id := range pf.ids {
+		pf.addIndexBucket(&t.grantIndex, grantHash(id))
 	}
-	a.readBuckets()
-	a.grants = a.grants[:0]
-	for _, id := range a.ids {
-		if n := t.grantIndex.find(grantHash(id), anyone); n != 0 {
-			a.grants = append(a.grants, grantRef(n))
+	pf.loadBuckets()
+	pf.grants = pf.grants[:0]
+	for _, id := range pf.ids {
+		if n := t.grantIndex.Find(grantHash(id), acceptAny); n != 0 {
+			pf.grants = append(pf.grants, grantRef(n))
 		}
 	}
 }
 
-// readClaims goes from the grants to their terms, and through their holds to the last lock of each, and its name.
-func (t *Table) readClaims() {
-	a := &t.ahead
-	a.holds, a.locks = a.holds[:0], a.locks[:0]
-	for _, n := range a.grants {
-		g := t.es.grants.at(n)
-		if a.sum += g.place; g.holds != 0 {
-			a.holds = append(a.holds, g.holds)
+// loadClaims loads pf.grants, their holds into pf.holds, and the last lock of each into pf.locks.
+func (t *Table) loadClaims() {
+	pf := &t.prefetch
+	pf.holds, pf.locks = pf.holds[:0], pf.locks[:0]
+	for _, n := range pf.grants {
+		g := t.store.grants.At(n)
+		if pf.sink += g.slot; g.holds != 0 {
+			pf.holds = append(pf.holds, g.holds)
 		}
 	}
-	for _, n := range a.grants {
-		g := t.es.grants.at(n)
-		a.sum += uint32(g.newToken) + uint32(len(g.detail)) + g.owner.hash
+	for _, n := range pf.grants {
+		g := t.store.grants.At(n)
+		pf.sink += uint32(g.newToken) + uint32(len(g.detail)) + g.owner.hash
 	}
-	for depth, step := 0, a.holds; len(step) > 0 && depth < aheadHolds; depth++ {
+	for depth, step := 0, pf.holds; len(step) > 0 && depth < maxPrefetchHolds; depth++ {
 		for _, n := range step {
-			h := t.holds.at(n)
-			a.sum += uint32(h.grant) + uint32(h.named)
+			h := t.holds.At(n)
+			pf.sink += uint32(h.grant) + uint32(h.named)
 		}
-		done := len(a.holds)
+		done := len(pf.holds)
 		for _, n := range step {
-			if h := t.holds.at(n); h.next == 0 {
-				a.locks = append(a.locks, t.lockRefOf(h))
+			if h := t.holds.At(n); h.next == 0 {
+				pf.locks = append(pf.locks, t.lockRefOf(h))
 			} else {
-				a.holds = append(a.holds, h.next)
+				pf.holds = append(pf.holds, h.next)
 			}
 		}
-		step = a.holds[done:]
+		step = pf.holds[done:]
 	}
-	a.sum += readNames(&t.locks, a.locks)
+	pf.sink += prefetchNames(&t.locks, pf.locks)
 }
 
-// readNames reads locks, and then their names.
-func readNames(locks *slab[lockRef, lock], some []lockRef) (sum uint32) {
+// prefetchNames loads locks and their names. The caller must store the result.
+func prefetchNames(locks *slab.Slab[lockRef, lock], refs []lockRef) (sum uint32) {
 	if !prefetchEnabled {
 		return 0
 	}
-	for _, n := range some {
-		l := locks.at(n)
-		sum += uint32(len(l.name)) + uint32(l.only)
+	for _, n := range refs {
+		l := locks.At(n)
+		sum += uint32(len(l.name)) + uint32(l.soleRef)
 	}
-	for _, n := range some {
-		sum += readText(locks.at(n).name)
+	for _, n := range refs {
+		sum += loadString(locks.At(n).name)
 	}
 	return sum
 }
 
-// readGrants reads grants that may be about to end, and where they, their owners and their locks are found.
-func (t *Table) readGrants() {
-	a := &t.ahead
-	t.readClaims()
+// loadEndingGrants loads pf.grants and the index buckets that ending them will update.
+func (t *Table) loadEndingGrants() {
+	pf := &t.prefetch
+	t.loadClaims()
 	old := false
-	for _, n := range a.grants {
-		g := t.es.grants.at(n)
+	for _, n := range pf.grants {
+		g := t.store.grants.At(n)
 		o := g.owner
 		old = old || t.isOld(g.id)
-		a.note(&o.session.owners, o.hash)
+		pf.buckets.Add(&o.session.owners, o.hash)
 		if o.isIndexed() {
-			for depth, h := 0, t.holds.at(g.holds); h.next != 0 && depth < aheadHolds; depth, h = depth+1, t.holds.at(h.next) {
-				a.noteIn(&t.stances, stanceHash(t.lockRefOf(h), o.hash))
+			for depth, h := 0, t.holds.At(g.holds); h.next != 0 && depth < maxPrefetchHolds; depth, h = depth+1, t.holds.At(h.next) {
+				pf.addIndexBucket(&t.holdIndex, holdHash(t.lockRefOf(h), o.hash))
 			}
 		}
 	}
-	for _, n := range a.locks {
-		l := t.locks.at(n)
-		a.sum += uint32(l.queued)
-		a.noteIn(&t.lockIndex, l.hash)
+	for _, n := range pf.locks {
+		l := t.locks.At(n)
+		pf.sink += uint32(l.queued)
+		pf.addIndexBucket(&t.lockIndex, l.hash)
 	}
-	a.readBuckets()
+	pf.loadBuckets()
 	if old && t.isLarge() {
-		t.readNeighbours()
-		t.readTimers()
+		t.loadNeighbors()
+		t.loadTimers()
 	}
 }
 
-// readNeighbours reads who closes the gaps that the grants, their holds and their locks leave.
-func (t *Table) readNeighbours() {
-	a := &t.ahead
-	for _, n := range a.grants {
+// loadNeighbors loads the list and bucket neighbors that removing the grants, holds and locks will
+// update.
+func (t *Table) loadNeighbors() {
+	pf := &t.prefetch
+	for _, n := range pf.grants {
 		k := t.grantLinks(n)
-		a.sum += uint32(t.grantLinks(cmp.Or(k.prev, n)).next + t.grantLinks(cmp.Or(k.next, n)).prev)
+		pf.sink += uint32(t.grantLinks(cmp.Or(k.Prev, n)).Next + t.grantLinks(cmp.Or(k.Next, n)).Prev)
 	}
-	for _, n := range a.holds {
+	for _, n := range pf.holds {
 		k := t.holdLinks(n)
-		a.sum += uint32(t.holdLinks(cmp.Or(k.prev, n)).next + t.holdLinks(cmp.Or(k.next, n)).prev)
+		pf.sink += uint32(t.holdLinks(cmp.Or(k.Prev, n)).Next + t.holdLinks(cmp.Or(k.Next, n)).Prev)
 	}
-	last := a.locks[:0]
-	for _, n := range a.locks {
-		if l := t.locks.at(n); !l.spot.isFresh() {
-			shelf := l.space.sorted.shelves[l.spot.shelf()]
-			a.sum += uint32(shelf[l.spot.place()])
-			last = append(last, shelf[len(shelf)-1])
+	last := pf.locks[:0]
+	for _, n := range pf.locks {
+		if l := t.locks.At(n); !l.slot.isRecent() {
+			bucketID := l.ns.names.buckets[l.slot.bucket()]
+			pf.sink += uint32(bucketID[l.slot.offset()])
+			last = append(last, bucketID[len(bucketID)-1])
 		}
 	}
 	for _, n := range last {
-		a.sum += uint32(t.locks.at(n).spot)
+		pf.sink += uint32(t.locks.At(n).slot)
 	}
 }
 
-// readTimers goes from the grants to where their leases stand among the deadlines.
-func (t *Table) readTimers() {
-	a := &t.ahead
-	for _, n := range a.grants {
-		if timers := t.es.grants.at(n).timers; timers != nil {
-			a.sum += uint32(timers[0].pos)
+// loadTimers loads the lease timers of pf.grants and their heap entries.
+func (t *Table) loadTimers() {
+	pf := &t.prefetch
+	for _, n := range pf.grants {
+		if timers := t.store.grants.At(n).timers; timers != nil {
+			pf.sink += uint32(timers[0].pos)
 		}
 	}
-	for _, n := range a.grants {
-		if timers := t.es.grants.at(n).timers; timers != nil && timers[0].pos > 0 {
+	for _, n := range pf.grants {
+		if timers := t.store.grants.At(n).timers; timers != nil && timers[0].pos > 0 {
 			i := timers[0].pos - 1
-			a.sum += uint32(t.deadlines[i].at + t.deadlines[(i-1)/4].at)
+			pf.sink += uint32(t.deadlines[i].at + t.deadlines[(i-1)/4].at)
 		}
 	}
 }
 
-func readText(s string) uint32 {
+func loadString(s string) uint32 {
 	if s == "" {
 		return 0
 	}

@@ -6,77 +6,75 @@ import (
 	"testing"
 )
 
-// The tables of other tests are too small for parents to be read ahead.
-func TestLargeTableAnswersAsOthersDo(t *testing.T) {
-	w := holding(10, aheadLarge)
+// Some prefetch steps run only in large tables, so most other tests do not reach them.
+func TestLargeTableResults(t *testing.T) {
+	f := newFixtureWithLocks(10, largeTableSize)
 	free, held := []Claim{{"free", X}}, []Claim{{"tenants/0/rows/0", X}}
-	results := w.apply([]Command{
+	results := f.apply([]Command{
 		&Acquire{Caller: Caller{Session: 99}, Claims: free},
 		&Acquire{Namespace: DefaultNamespace, TTL: day, Claims: free},
-		&Acquire{Caller: w.caller(2, 0), Claims: held},
+		&Acquire{Caller: f.caller(2, 0), Claims: held},
 		&CloseSession{Session: 3},
-		&Acquire{Caller: w.caller(2, 0), Claims: []Claim{{"tenants/0/rows/free", X}}},
-		&Release{Caller: w.caller((aheadLarge-1)%10+1, 0), Grant: aheadLarge}, // the latest
-		&Release{Caller: w.caller(1, 0), Grant: 1},                            // another has its place among those
+		&Acquire{Caller: f.caller(2, 0), Claims: []Claim{{"tenants/0/rows/free", X}}},
+		&Release{Caller: f.caller((largeTableSize-1)%10+1, 0), Grant: largeTableSize}, // the newest grant
+		&Release{Caller: f.caller(1, 0), Grant: 1},                                    // the oldest grant
 	}).Results
 	for i, want := range []Outcome{Rejected, Granted, Held, Done, Granted, Done, Done} {
 		if results[i].Outcome != want {
-			t.Errorf("command %d came to %v, want %v", i, results[i], want)
+			t.Errorf("command %d returned %v, want %v", i, results[i], want)
 		}
 	}
 }
 
-// Whatever grants the commands name, to read ahead for them changes nothing.
-func TestReadingAheadOnlyReads(t *testing.T) {
-	w := newTurnover(100, aheadLarge+4000, day/2)
-	w.replace(2 * aheadLarge)
-	file, names := w.file(), w.names("")
+func TestPrefetchDoesNotChangeState(t *testing.T) {
+	f := newTurnover(100, largeTableSize+4000, day/2)
+	f.replace(2 * largeTableSize)
+	data, names := f.snapshotBytes(), f.listNames("")
 	for range 300 {
 		var commands []Command
-		for len(commands) < aheadCommands {
-			id := GrantID(w.random.IntN(int(w.g.counter)+2000) - 1000) // old, young, ended, or never given
-			commands = append(commands, &Renew{Grant: id}, &Release{Grant: id}, w.another(1))
+		for len(commands) < prefetchWindow {
+			id := GrantID(f.rng.IntN(int(f.globals.tokenCounter)+2000) - 1000) // held, ended or never issued
+			commands = append(commands, &Renew{Grant: id}, &Release{Grant: id}, f.randomAcquire(1))
 		}
-		w.readAheadOfRenewals(commands)
-		w.readAhead(commands, 0)
+		f.prefetchRenewals(commands)
+		f.prefetchCommands(commands, 0)
 	}
-	if !bytes.Equal(w.file(), file) || !slices.Equal(w.names(""), names) {
-		t.Error("the table has changed")
+	if !bytes.Equal(f.snapshotBytes(), data) || !slices.Equal(f.listNames(""), names) {
+		t.Error("prefetching changed the table")
 	}
 }
 
-// The place of an old grant among the latest is another's, and that one was read ahead instead.
-func TestOldGrantsAreReadAhead(t *testing.T) {
-	w := newTurnover(1, aheadLarge+aheadCommands, 0)
+func TestPrefetchLoadsOldGrants(t *testing.T) {
+	f := newTurnover(1, largeTableSize+prefetchWindow, 0)
 	var releases []Command
-	for _, id := range w.held[1][:aheadCommands] {
+	for _, id := range f.held[1][:prefetchWindow] {
 		releases = append(releases, &Release{Grant: id})
 	}
-	w.readAhead(releases, 0)
-	read := slices.DeleteFunc(w.ahead.grants, func(n grantRef) bool { return w.es.grants.at(n).id > aheadCommands })
-	if len(read) < aheadCommands/2 { // by chance some share their tags
-		t.Errorf("%d of %d were read", len(read), aheadCommands)
+	f.prefetchCommands(releases, 0)
+	read := slices.DeleteFunc(f.prefetch.grants, func(n grantRef) bool { return f.store.grants.At(n).id > prefetchWindow })
+	if len(read) < prefetchWindow/2 { // allow for tag collisions
+		t.Errorf("only %d of %d grants were prefetched", len(read), prefetchWindow)
 	}
 }
 
-// A table that was restored with nothing but a tombstone has a lock, and no memory for holds yet.
-func TestLockWithoutHoldsIsReadAhead(t *testing.T) {
-	w, shut := opened(aheadLeast), []Claim{{"shut", X}}
-	w.apply([]Command{
-		&Acquire{Caller: w.caller(1, 0), Claims: shut, GrantOptions: GrantOptions{LockDelay: 60_000}},
+// A table restored with only a tombstone has a lock, but its hold slab has no pages.
+func TestPrefetchHandlesLockWithoutHolds(t *testing.T) {
+	f, delayed := newFixture(minPrefetchCommands), []Claim{{"delayed", X}}
+	f.apply([]Command{
+		&Acquire{Caller: f.caller(1, 0), Claims: delayed, GrantOptions: GrantOptions{LockDelay: 60_000}},
 		&CloseSession{Session: 1, Abandon: true},
 	})
 	var err error
-	if w.Table, err = Restore(bytes.NewReader(w.file())); err != nil {
+	if f.Table, err = Restore(bytes.NewReader(f.snapshotBytes())); err != nil {
 		t.Fatal(err)
 	}
 	var commands []Command
-	for range aheadLeast {
-		commands = append(commands, &Acquire{Caller: w.caller(2, 0), Claims: shut})
+	for range minPrefetchCommands {
+		commands = append(commands, &Acquire{Caller: f.caller(2, 0), Claims: delayed})
 	}
-	for i, r := range w.apply(commands).Results {
+	for i, r := range f.apply(commands).Results {
 		if r.Outcome != Held {
-			t.Errorf("command %d came to %v", i, r)
+			t.Errorf("command %d returned %v, want Held", i, r)
 		}
 	}
 }

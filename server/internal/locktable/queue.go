@@ -2,185 +2,194 @@ package locktable
 
 import "iter"
 
-// place is where a request stands in the queue of one name.
-type place struct {
+// queueEntry is a request's entry in the wait queue of one lock. A queue is always sorted by
+// request.label, so all queues agree with the namespace's wait order (HF-4.4).
+type queueEntry struct {
 	request    *request
 	lock       *lock
 	mode       Mode
-	satisfied  bool // its owner's mode covers it: it neither waits nor makes others wait (HF-4.3)
-	prev, next *place
+	satisfied  bool // covered by the owner's own holds; see grant_rule.go
+	prev, next *queueEntry
 
-	prevAlike, nextAlike *place // of the same mode
+	prevInMode, nextInMode *queueEntry // the sublist of entries with the same mode
 }
 
-// findAhead finds the place behind which one belongs, nil if it is the first. It looks from both ends of the queue, and
-// back along the order: at a name through which most come, the waiter before it in the order is there too.
-func (p *place) findAhead() *place {
-	l, before := p.lock, p.request.order.prev
-	for front, back := l.first, l.last; ; front, back, before = front.next, back.prev, before.order.prev {
-		if back == nil || back.isAheadOf(p) {
+// findPredecessor returns the entry after which qe belongs, or nil for the front. It scans from
+// both ends of the queue and backward through the wait order in lockstep. The third scan is the
+// quickest on an ancestor that most waiters share.
+func (qe *queueEntry) findPredecessor() *queueEntry {
+	l, before := qe.lock, qe.request.order.Prev
+	for front, back := l.first, l.last; ; front, back, before = front.next, back.prev, before.order.Prev {
+		if back == nil || back.isAheadOf(qe) {
 			return back
 		}
-		if p.isAheadOf(front) {
+		if qe.isAheadOf(front) {
 			return front.prev
 		}
-		if q := before.placeAt(l); q != nil {
-			return q
+		if other := before.entryAt(l); other != nil {
+			return other
 		}
 	}
 }
 
-// insert puts a place into the queue of its lock, by the order.
-func (p *place) insert() {
-	l, at := p.lock, p.findAhead()
-	p.prev = at
+// insert links the entry into its lock's queue. The request must already be in the wait order.
+func (qe *queueEntry) insert() {
+	l, at := qe.lock, qe.findPredecessor()
+	qe.prev = at
 	if at == nil {
-		p.next, l.first = l.first, p
+		qe.next, l.first = l.first, qe
 	} else {
-		p.next, at.next = at.next, p
+		qe.next, at.next = at.next, qe
 	}
-	if p.next == nil {
-		l.last = p
+	if qe.next == nil {
+		l.last = qe
 	} else {
-		p.next.prev = p
+		qe.next.prev = qe
 	}
-	p.prevAlike, p.nextAlike = p.findAmong(p.mode)
-	p.linkAlike(p, p)
+	qe.prevInMode, qe.nextInMode = qe.findNeighborsInMode(qe.mode)
+	qe.relinkMode(qe, qe)
 	l.queued++
-	if p.request.parents != nil {
+	if qe.request.parents != nil {
 		l.nested++
 	}
-	p.satisfied = l.coverOf(p.request.owner).Covers(p.mode)
-	if !p.satisfied {
-		l.waiting[p.mode]++
+	qe.satisfied = l.coverOf(qe.request.owner).Covers(qe.mode)
+	if !qe.satisfied {
+		l.waiting[qe.mode]++
 	}
 }
 
-func (p *place) remove() {
-	l := p.lock
-	if p.prev == nil {
-		l.first = p.next
+func (qe *queueEntry) remove() {
+	l := qe.lock
+	if qe.prev == nil {
+		l.first = qe.next
 	} else {
-		p.prev.next = p.next
+		qe.prev.next = qe.next
 	}
-	if p.next == nil {
-		l.last = p.prev
+	if qe.next == nil {
+		l.last = qe.prev
 	} else {
-		p.next.prev = p.prev
+		qe.next.prev = qe.prev
 	}
-	p.linkAlike(p.nextAlike, p.prevAlike)
-	if l.from == p {
-		l.from = p.next
+	qe.relinkMode(qe.nextInMode, qe.prevInMode)
+	if l.scanFrom == qe {
+		l.scanFrom = qe.next
 	}
-	p.prev, p.next, p.prevAlike, p.nextAlike = nil, nil, nil, nil
+	qe.prev, qe.next, qe.prevInMode, qe.nextInMode = nil, nil, nil, nil
 	l.queued--
-	if p.request.parents != nil {
+	if qe.request.parents != nil {
 		l.nested--
 	}
-	if !p.satisfied {
-		l.waiting[p.mode]--
+	if !qe.satisfied {
+		l.waiting[qe.mode]--
 	}
 }
 
-// linkAlike tells the neighbours of a place in its mode who is behind the one and who is ahead of the other.
-func (p *place) linkAlike(behind, ahead *place) {
-	if p.prevAlike == nil {
-		p.lock.firstOf[p.mode] = behind
+// relinkMode points qe's predecessor in the per-mode list at behind, and its successor at ahead.
+func (qe *queueEntry) relinkMode(behind, ahead *queueEntry) {
+	if qe.prevInMode == nil {
+		qe.lock.firstOf[qe.mode] = behind
 	} else {
-		p.prevAlike.nextAlike = behind
+		qe.prevInMode.nextInMode = behind
 	}
-	if p.nextAlike == nil {
-		p.lock.lastOf[p.mode] = ahead
+	if qe.nextInMode == nil {
+		qe.lock.lastOf[qe.mode] = ahead
 	} else {
-		p.nextAlike.prevAlike = ahead
+		qe.nextInMode.prevInMode = ahead
 	}
 }
 
-// among gives the waiters of a mode between whom a place stands: the last that is not behind it, and the first that is.
-func (p *place) among(m Mode) (ahead, behind *place) {
-	if m == p.mode {
-		return p, p.nextAlike
+// neighborsInMode returns the last entry in mode m at or before qe, and the first one after qe.
+func (qe *queueEntry) neighborsInMode(m Mode) (ahead, behind *queueEntry) {
+	if m == qe.mode {
+		return qe, qe.nextInMode
 	}
-	return p.findAmong(m)
+	return qe.findNeighborsInMode(m)
 }
 
-// findAmong is among for a place that is not linked with these. It looks both ways along the queue, where a common mode is soon
-// found, and from both ends of that mode, of which there are few otherwise.
-func (p *place) findAmong(m Mode) (ahead, behind *place) {
-	front, back := p.lock.firstOf[m], p.lock.lastOf[m]
-	if p.next == nil || back == nil {
+// findNeighborsInMode is neighborsInMode for an entry that is not in the list of mode m. It scans
+// outward from qe, which is quick for a common mode, and inward from the ends of that list, which
+// is quick for a rare one.
+func (qe *queueEntry) findNeighborsInMode(m Mode) (ahead, behind *queueEntry) {
+	front, back := qe.lock.firstOf[m], qe.lock.lastOf[m]
+	if qe.next == nil || back == nil {
 		return back, nil
 	}
-	for prev, next := p.prev, p.next; ; prev, next, front, back = prev.prev, next.next, front.nextAlike, back.prevAlike {
+	for prev, next := qe.prev, qe.next; ; prev, next, front, back = prev.prev, next.next, front.nextInMode, back.prevInMode {
 		switch {
-		case back.isAheadOf(p):
-			return back, back.nextAlike
-		case p.isAheadOf(front):
-			return front.prevAlike, front
+		case back.isAheadOf(qe):
+			return back, back.nextInMode
+		case qe.isAheadOf(front):
+			return front.prevInMode, front
 		case prev.mode == m:
-			return prev, prev.nextAlike
+			return prev, prev.nextInMode
 		case next.mode == m:
-			return next.prevAlike, next
+			return next.prevInMode, next
 		}
 	}
 }
 
-// placeAt gives the place of a request at a lock, nil if it has none. It may have two thousand, by name.
-func (r *request) placeAt(l *lock) *place {
-	places := r.places
-	for len(places) > 8 {
-		if half := len(places) / 2; l.name < places[half].lock.name {
-			places = places[:half]
+// entryAt returns r's entry on l, or nil. It uses binary search, because a request can have 2,048
+// entries.
+func (r *request) entryAt(l *lock) *queueEntry {
+	entries := r.entries
+	for len(entries) > 8 {
+		if half := len(entries) / 2; l.name < entries[half].lock.name {
+			entries = entries[:half]
 		} else {
-			places = places[half:]
+			entries = entries[half:]
 		}
 	}
-	for i := range places {
-		if places[i].lock == l {
-			return &places[i]
+	for i := range entries {
+		if entries[i].lock == l {
+			return &entries[i]
 		}
 	}
 	return nil
 }
 
-func (p *place) isAheadOf(q *place) bool { return p.request.label < q.request.label }
+func (qe *queueEntry) isAheadOf(other *queueEntry) bool {
+	return qe.request.label < other.request.label
+}
 
-// firstAgainst gives the first of some places, one of each mode, from which on waiters may conflict with a mode; nil if none does.
-func (l *crowd) firstAgainst(mode Mode, among *[modeCount]*place) (first *place) {
-	for m, p := range among {
-		if p != nil && l.waiting[m] > 0 && !compatible[mode][m] && (first == nil || p.isAheadOf(first)) {
-			first = p
+// firstConflicting returns the earliest of the per-mode heads whose mode conflicts with mode, or
+// nil.
+func (l *contention) firstConflicting(mode Mode, heads *[modeCount]*queueEntry) (first *queueEntry) {
+	for m, qe := range heads {
+		if qe != nil && l.waiting[m] > 0 && !compatible[mode][m] && (first == nil || qe.isAheadOf(first)) {
+			first = qe
 		}
 	}
 	return first
 }
 
-// conflictsAhead goes through the waiters ahead that conflict with a place, from the first on.
-func (p *place) conflictsAhead() iter.Seq[*place] {
-	return func(yield func(*place) bool) {
-		l, rest := p.lock, p.lock.firstOf
-		for q := l.firstAgainst(p.mode, &rest); q != nil && q.isAheadOf(p); {
-			if q.conflicts(p) && !yield(q) {
+// conflictsAhead yields the conflicting entries ahead of qe in queue order, by merging the per-mode
+// lists.
+func (qe *queueEntry) conflictsAhead() iter.Seq[*queueEntry] {
+	return func(yield func(*queueEntry) bool) {
+		l, rest := qe.lock, qe.lock.firstOf
+		for other := l.firstConflicting(qe.mode, &rest); other != nil && other.isAheadOf(qe); {
+			if other.conflicts(qe) && !yield(other) {
 				return
 			}
-			if rest[q.mode] = q.nextAlike; q.next == q.nextAlike {
-				q = q.next
+			if rest[other.mode] = other.nextInMode; other.next == other.nextInMode {
+				other = other.next
 			} else {
-				q = l.firstAgainst(p.mode, &rest)
+				other = l.firstConflicting(qe.mode, &rest)
 			}
 		}
 	}
 }
 
-// conflictsBehind goes through the waiters behind a place that conflict with it, mode by mode, and no further than to one, if that is given.
-func (p *place) conflictsBehind(until *request) iter.Seq[*place] {
-	return func(yield func(*place) bool) {
+// conflictsBehind yields the conflicting entries behind qe, grouped by mode. If until is not nil,
+// it yields only those ahead of that request.
+func (qe *queueEntry) conflictsBehind(until *request) iter.Seq[*queueEntry] {
+	return func(yield func(*queueEntry) bool) {
 		for m := range modeCount {
-			if compatible[p.mode][m] {
+			if compatible[qe.mode][m] {
 				continue
 			}
-			for _, q := p.among(m); q != nil && (until == nil || q.request.label < until.label); q = q.nextAlike {
-				if q.conflicts(p) && !yield(q) {
+			for _, other := qe.neighborsInMode(m); other != nil && (until == nil || other.request.label < until.label); other = other.nextInMode {
+				if other.conflicts(qe) && !yield(other) {
 					return
 				}
 			}
@@ -188,8 +197,9 @@ func (p *place) conflictsBehind(until *request) iter.Seq[*place] {
 	}
 }
 
-// conflicts tells whether two waiters stand in each other's way on a name (HF-4.3 b).
-func (p *place) conflicts(q *place) bool {
-	return p.request.owner != q.request.owner && !p.satisfied && !q.satisfied &&
-		!compatible[p.mode][q.mode]
+// conflicts reports whether one of two entries in the same queue must wait for the other (HF-4.3
+// b).
+func (qe *queueEntry) conflicts(other *queueEntry) bool {
+	return qe.request.owner != other.request.owner && !qe.satisfied && !other.satisfied &&
+		!compatible[qe.mode][other.mode]
 }

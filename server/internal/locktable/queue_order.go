@@ -4,127 +4,141 @@ import (
 	"slices"
 )
 
-// The order of waiters (HF-4.4): one list for a namespace, and on each name a queue that is the
-// part of it with a claim there. A waiter's label rises along the list, so that two waiters can be
-// compared without walking it.
+// The wait order (HF-4.4) is one list of all waiters in a namespace. Each lock's queue is the
+// subsequence of waiters that claim it, so two requests cannot be in opposite orders on two locks.
+// Labels increase along the list, which makes comparing two positions a constant-time operation.
+//
+// A new request is inserted after the last waiter of equal or higher rank. To prevent starvation, a
+// waiter that has been overtaken by Tuning.OvertakeLimit conflicting requests is marked as starved
+// and gets the highest rank (HF-4.6). For example, with a limit of 2, W at priority 0, and P1 to P3
+// at priority 1:
+//
+//	P1 arrives   P1 W         W has been overtaken once
+//	P2 arrives   W P1 P2      the second overtake promotes W
+//	P3 arrives   W P1 P2 P3
 
 const (
 	labelGap  = 1 << 32
-	labelStep = 1 << 16 // into a gap: those of one rank come one behind the other, and must leave room for the next
+	labelStep = 1 << 16 // small, to leave room for more inserts of the same rank
 )
 
-// rank is higher for those who go first (HF-4.4): waiters at their limit, then conversions, then by priority.
+// rank returns a higher value for requests that go first: starved waiters, then pure conversions,
+// then all others. The last two groups are ordered by priority (HF-4.4).
 func (r *request) rank() int64 {
 	const aboveAnyPriority = 1 << 32
 	switch {
-	case r.atLimit:
+	case r.starved:
 		return 2 * aboveAnyPriority
-	case r.conversion:
+	case r.pureConversion:
 		return aboveAnyPriority + int64(r.priority)
 	}
 	return int64(r.priority)
 }
 
-// outranks tells whether r may not be passed by a newcomer q: its rank is not lower, and if it is the same it came first.
-func (r *request) outranks(q *request) bool {
-	return r.rank() > q.rank() || r.rank() == q.rank() && !q.arrival.before(r.arrival)
+// outranks reports whether r stays ahead of other. Equal ranks are ordered by arrival.
+func (r *request) outranks(other *request) bool {
+	return r.rank() > other.rank() || r.rank() == other.rank() && !other.arrival.before(r.arrival)
 }
 
-// enqueue puts a request at its place as a newcomer: after the last waiter whose rank is not lower.
+// enqueue inserts a request after the last waiter that outranks it, and then adjusts for nested
+// scopes.
 func (t *Table) enqueue(r *request) {
-	at := r.space.lastOf(r.rank())
+	at := r.ns.lastWithRank(r.rank())
 	for at != nil && !at.outranks(r) {
-		at = at.order.prev
+		at = at.order.Prev
 	}
 	t.insertAfter(r, at)
 	t.adjustForNesting(r)
 }
 
-// mark spares a newcomer of a high rank the way past all waiters of the namespace.
-type mark struct {
+// rankHint caches where a rank ends in the wait order, so that a high-priority request does not
+// have to scan past all other waiters.
+type rankHint struct {
 	rank int64
-	at   *request // all behind it have a lower rank; nil: all have
+	at   *request // all later waiters have a lower rank; nil means all waiters do
 }
 
-// belies tells whether a waiter stands behind a mark that says that none of its rank does.
-func (r *request) belies(m mark) bool {
+// violates reports whether r's position contradicts the hint.
+func (r *request) violates(m rankHint) bool {
 	return r.rank() >= m.rank && (m.at == nil || m.at.label < r.label)
 }
 
-// lastOf gives the last waiter that has at least this rank, nil if none has.
-func (sp *space) lastOf(rank int64) *request {
-	last := sp.order.last
+// lastWithRank returns the last waiter with at least the given rank, or nil.
+func (ns *namespace) lastWithRank(rank int64) *request {
+	last := ns.order.Last
 	if last == nil {
-		sp.marks = nil
+		ns.rankHints = nil
 	}
 	if last == nil || last.rank() >= rank {
 		return last
 	}
-	i := slices.IndexFunc(sp.marks, func(m mark) bool { return m.rank == rank })
+	i := slices.IndexFunc(ns.rankHints, func(m rankHint) bool { return m.rank == rank })
 	if i < 0 {
-		i, sp.marks = len(sp.marks), append(sp.marks, mark{rank, last})
+		i, ns.rankHints = len(ns.rankHints), append(ns.rankHints, rankHint{rank, last})
 	}
-	m := &sp.marks[i]
+	m := &ns.rankHints[i]
 	for m.at != nil && m.at.rank() < rank {
-		m.at = m.at.order.prev
+		m.at = m.at.order.Prev
 	}
 	return m.at
 }
 
-// insertAfter puts a request into the order behind at (first, if nil), and into its queues.
+// insertAfter inserts r into the wait order after at, or at the front if at is nil, and links its
+// queue entries.
 func (t *Table) insertAfter(r, at *request) {
-	order := &r.space.order
-	order.insertAfter(at, r)
-	r.label = r.space.label(r)
-	for i, m := range r.space.marks {
-		if r.belies(m) {
-			r.space.marks[i].at = r
+	order := &r.ns.order
+	order.InsertAfter(at, r)
+	r.label = r.ns.assignLabel(r)
+	for i, m := range r.ns.rankHints {
+		if r.violates(m) {
+			r.ns.rankHints[i].at = r
 		}
 	}
-	t.linkAhead(r)
-	if next := r.order.next; next != nil {
-		t.linkAhead(next)
+	t.updatePredecessor(r)
+	if next := r.order.Next; next != nil {
+		t.updatePredecessor(next)
 	}
-	for i := range r.places {
-		r.places[i].insert()
+	for i := range r.entries {
+		r.entries[i].insert()
 	}
 }
 
-// leave takes a request out of the order and its queues.
-func (t *Table) leave(r *request) {
-	next := r.order.next
-	for i, m := range r.space.marks {
+// dequeue removes r from the wait order and its queues. It does not wake other waiters.
+func (t *Table) dequeue(r *request) {
+	next := r.order.Next
+	for i, m := range r.ns.rankHints {
 		if m.at == r {
-			r.space.marks[i].at = r.order.prev
+			r.ns.rankHints[i].at = r.order.Prev
 		}
 	}
-	if r.space.sweep == r {
-		r.space.sweep = next
+	if r.ns.sweep == r {
+		r.ns.sweep = next
 	}
-	r.space.order.remove(r)
+	r.ns.order.Remove(r)
 	if next != nil {
-		t.linkAhead(next)
+		t.updatePredecessor(next)
 	}
-	for i := range r.places {
-		r.places[i].remove()
+	for i := range r.entries {
+		r.entries[i].remove()
 	}
 }
 
-// linkAhead notes in the state who stands before r.
-func (t *Table) linkAhead(r *request) {
+// updatePredecessor records r's position in the replicated state.
+func (t *Table) updatePredecessor(r *request) {
 	var ahead Index
-	if r.order.prev != nil {
-		ahead = r.order.prev.arrival
+	if r.order.Prev != nil {
+		ahead = r.order.Prev.arrival
 	}
-	if r.ahead != ahead {
-		t.es.touch(r.node())
-		r.ahead = ahead
+	if r.predecessor != ahead {
+		t.store.touch(r.header())
+		r.predecessor = ahead
 	}
 }
 
-// label finds a label between those of r's neighbours, relabelling all if there is no room.
-func (sp *space) label(r *request) uint64 {
-	prev, next := r.order.prev, r.order.next
+// assignLabel returns a label between those of r's neighbors. If none is free, it relabels all
+// waiters.
+func (ns *namespace) assignLabel(r *request) uint64 {
+	prev, next := r.order.Prev, r.order.Next
 	low := uint64(0)
 	if prev != nil {
 		low = prev.label
@@ -137,77 +151,77 @@ func (sp *space) label(r *request) uint64 {
 		return low + min((next.label-low)/2, labelStep)
 	}
 	label := uint64(0)
-	for q := sp.order.first; q != nil; q = q.order.next {
+	for other := ns.order.First; other != nil; other = other.order.Next {
 		label += labelGap
-		q.label = label
+		other.label = label
 	}
 	return r.label
 }
 
-// countPasses counts r against the waiters it went ahead of (HF-4.6): on each name the
-// earliest-arrived of those that conflict with it. A newcomer passed all that stand behind it; one
-// that moved passed those between its new place and its old, which began before until.
-func (t *Table) countPasses(r *request, until *request) {
-	for i := range r.places {
-		p := &r.places[i]
-		if p.next == nil {
+// countOvertakes records that r has overtaken other waiters (HF-4.6). On each lock, only the
+// earliest conflicting arrival behind r is charged. If r has moved, until is its former successor;
+// waiters from there on were already behind it.
+func (t *Table) countOvertakes(r *request, until *request) {
+	for i := range r.entries {
+		qe := &r.entries[i]
+		if qe.next == nil {
 			continue
 		}
-		var passed *request
-		for q := range p.conflictsBehind(until) {
-			w := q.request
-			if w.arrival.before(r.arrival) && (passed == nil || w.arrival.before(passed.arrival)) {
-				passed = w
+		var overtaken *request
+		for other := range qe.conflictsBehind(until) {
+			w := other.request
+			if w.arrival.before(r.arrival) && (overtaken == nil || w.arrival.before(overtaken.arrival)) {
+				overtaken = w
 			}
 		}
-		if passed != nil && !r.parentBlocks(passed) {
-			t.countPasser(passed, r.arrival)
+		if overtaken != nil && !r.parentBlocks(overtaken) {
+			t.addOvertaker(overtaken, r.arrival)
 		}
 	}
 }
 
-func (t *Table) countPasser(w *request, by Index) {
-	for _, i := range w.passers {
+func (t *Table) addOvertaker(w *request, by Index) {
+	for _, i := range w.overtakers {
 		if i == by {
 			return
 		}
 	}
-	t.es.touch(w.node())
-	w.passers = append(w.passers, by)
-	if len(w.passers) == t.tuning.PassLimit && !w.atLimit {
-		w.space.full = append(w.space.full, w)
+	t.store.touch(w.header())
+	w.overtakers = append(w.overtakers, by)
+	if len(w.overtakers) == t.tuning.OvertakeLimit && !w.starved {
+		w.ns.starving = append(w.ns.starving, w)
 	}
 }
 
-// placeFull gives waiters that may be passed no more their new places, the earliest-arrived first;
-// this may count against others in turn (HF-4.6).
-func (t *Table) placeFull(sp *space) {
-	for len(sp.full) > 0 {
+// promoteStarved requeues the waiters that have reached the overtake limit, in arrival order. A
+// promotion can bring other waiters to the limit (HF-4.6).
+func (t *Table) promoteStarved(ns *namespace) {
+	for len(ns.starving) > 0 {
 		first := 0
-		for i, w := range sp.full {
-			if w.arrival.before(sp.full[first].arrival) {
+		for i, w := range ns.starving {
+			if w.arrival.before(ns.starving[first].arrival) {
 				first = i
 			}
 		}
-		w := sp.full[first]
-		sp.full = append(sp.full[:first], sp.full[first+1:]...)
-		if !w.inOrder() || w.atLimit || w.gone {
+		w := ns.starving[first]
+		ns.starving = append(ns.starving[:first], ns.starving[first+1:]...)
+		if !w.isQueued() || w.starved || w.dropped {
 			continue
 		}
-		t.es.touch(w.node())
-		w.atLimit = true
+		t.store.touch(w.header())
+		w.starved = true
 		t.move(w, func() { t.enqueue(w) })
 	}
 }
 
-// move takes a waiter out and lets place put it in again; what it passes by that is counted.
-func (t *Table) move(w *request, place func()) {
-	behind := w.order.next // what stood behind it before was not passed
+// move dequeues w, calls reinsert, and handles the resulting overtakes, wakeups and new edges.
+func (t *Table) move(w *request, reinsert func()) {
+	behind := w.order.Next
 	t.wakeBehind(w)
-	t.leave(w)
-	place()
-	t.es.touch(w.node())
-	t.countPasses(w, behind)
-	w.space.ready = append(w.space.ready, w)
-	w.space.touch(w.owner)
+	t.dequeue(w)
+	reinsert()
+	t.store.touch(w.header())
+	t.countOvertakes(w, behind)
+	w.ns.wokenRequests = append(w.ns.wokenRequests, w)
+	w.ns.markSuspect(w.owner)
 }

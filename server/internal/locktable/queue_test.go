@@ -5,39 +5,39 @@ import (
 	"testing"
 )
 
-// Among many places one is found by halves.
-func TestPlacesOfALargeRequestAreFound(t *testing.T) {
-	w := opened(2)
-	w.do(t, w.wants(1, "", "0"), Granted)
-	w.do(t, w.wants(1, "", "10a"), Granted)
-	all := w.wants(2, "", "0")
+// With more than eight entries, entryAt uses binary search.
+func TestEntryLookupInLargeRequest(t *testing.T) {
+	f := newFixture(2)
+	f.mustApply(t, f.acquireX(1, "", "0"), Granted)
+	f.mustApply(t, f.acquireX(1, "", "10a"), Granted)
+	all := f.acquireX(2, "", "0")
 	for i := range 40 {
 		all.Claims = append(all.Claims, Claim{fmt.Sprint(i+1, "/a"), X})
 	}
-	w.do(t, all, Queued)
-	sp := w.session(2).space
-	r := sp.order.first
-	for i := range r.places {
-		if p := &r.places[i]; r.placeAt(p.lock) != p {
-			t.Errorf("that at %s is not", p.lock.name)
+	f.mustApply(t, all, Queued)
+	ns := f.session(2).ns
+	r := ns.order.First
+	for i := range r.entries {
+		if qe := &r.entries[i]; r.entryAt(qe.lock) != qe {
+			t.Errorf("entry for %s not found", qe.lock.name)
 		}
 	}
-	if r.placeAt(sp.find("10a")) != nil {
-		t.Error("one is found where it has none")
+	if r.entryAt(ns.find("10a")) != nil {
+		t.Error("found an entry on a lock that the request does not claim")
 	}
 }
 
-// HF-8.6 A place just behind one of its mode went through the queue behind it, and through all of its mode from both ends.
-func TestAPlaceFindsItsModeJustAheadOfIt(t *testing.T) {
-	w := opened(1)
-	w.do(t, w.wants(1, "holds", "a"), Granted)
+// HF-8.6: if the previous entry has the wanted mode, the lookup takes one step.
+func TestFindNeighborsStopsAtAdjacentEntry(t *testing.T) {
+	f := newFixture(1)
+	f.mustApply(t, f.acquireX(1, "holder", "a"), Granted)
 	for i, mode := range []Mode{S, S, S, X, X, X, S, S, S} {
-		w.do(t, w.wantsIn(mode, 1, fmt.Sprint(i), "a"), Queued)
+		f.mustApply(t, f.acquireIn(mode, 1, fmt.Sprint(i), "a"), Queued)
 	}
-	l := w.session(1).space.find("a")
-	p := l.firstOf[X]
-	p.next.next, l.firstOf[S].nextAlike, l.lastOf[S].prevAlike = nil, nil, nil // whoever takes a second step, in any way, fails
-	if ahead, behind := p.findAmong(S); ahead != p.prev || behind != p.prev.nextAlike {
-		t.Errorf("it stands between %v and %v", ahead, behind)
+	l := f.session(1).ns.find("a")
+	qe := l.firstOf[X]
+	qe.next.next, l.firstOf[S].nextInMode, l.lastOf[S].prevInMode = nil, nil, nil // a second step would panic
+	if ahead, behind := qe.findNeighborsInMode(S); ahead != qe.prev || behind != qe.prev.nextInMode {
+		t.Errorf("wrong neighbors: %v and %v", ahead, behind)
 	}
 }

@@ -2,37 +2,39 @@ package locktable
 
 import "iter"
 
-// arriveCovered answers an acquire that one grant of its owner covers (HF-5.1).
-func (t *Table) arriveCovered(s *session, c *Acquire, g *grant, digest uint64) {
+// acquireCovered handles an acquire that its owner's grant g already covers. It re-enters g, or
+// returns Held if re-entry is disabled (HF-5.1).
+func (t *Table) acquireCovered(s *session, c *Acquire, g *grant, digest uint64) {
 	if c.NoReentry {
-		held := heldBy(g, sortClaims(c.Claims))
+		held := heldByOwnGrant(g, sortClaims(c.Claims))
 		t.result.Outcome, t.result.Blockers, t.result.BlockersTotal = Held, held.Blockers, held.BlockersTotal
 	} else {
 		t.reenter(g, c.Lease)
-		t.granted(g)
+		t.setGranted(g)
 		t.emit(Event{
 			Kind: EventGranted, Namespace: s.namespace, Session: s.id, Owner: g.owner.key, Request: c.Request,
-			Claims: ownClaims(sortClaims(c.Claims)), Grant: t.result.Grant,
+			Claims: cloneClaims(sortClaims(c.Claims)), Grant: t.result.Grant,
 		})
 	}
-	t.keep(s, &c.Caller, digest, waitAnswer)
+	t.recordResult(s, &c.Caller, digest, dedupWaitable)
 }
 
-// reenter counts one more acquire on a grant (HF-5.1).
+// reenter increments a grant's depth. It can extend an existing lease but never shortens it
+// (HF-5.1).
 func (t *Table) reenter(g *grant, lease Millis) {
-	t.es.touch(g.node())
+	t.store.touch(g.header())
 	g.depth++
-	if g.Lease > 0 && lease > 0 { // then its terms are its own
+	if g.Lease > 0 && lease > 0 { // a grant with a lease has its own extras
 		g.Lease = max(g.Lease, lease)
-		g.leaseEnd = max(g.leaseEnd, t.g.time+lease)
+		g.leaseEnd = max(g.leaseEnd, t.globals.time+lease)
 		t.setTimers(g)
 	}
 }
 
-// heldBy is the answer to an acquire that its owner's own grant forbids.
-func heldBy(g *grant, named []Claim) Result {
+// heldByOwnGrant returns the result of a non-reentrant acquire that g covers.
+func heldByOwnGrant(g *grant, named []Claim) Result {
 	r := Result{Outcome: Held, BlockersTotal: len(named)}
-	for _, c := range named[:min(len(named), blockersShown)] {
+	for _, c := range named[:min(len(named), maxBlockers)] {
 		r.Blockers = append(r.Blockers, Blocker{
 			Kind: Holder, Name: c.Name, Mode: g.modeOn(c.Name),
 			Session: g.session().id, Owner: g.owner.key, Grant: g.id,
@@ -41,33 +43,33 @@ func heldBy(g *grant, named []Claim) Result {
 	return r
 }
 
-// covering finds the grant of an owner that covers all these claims by itself, the lowest id if
-// several do (HF-5.1). At are the locks of the claims.
-func (o *owner) covering(claims []Claim, at []*lock) *grant {
+// coveringGrant returns the owner's oldest live grant that covers all claims by itself, or nil
+// (HF-5.1). locks[i] is the lock of claims[i], or nil.
+func (o *owner) coveringGrant(claims []Claim, locks []*lock) *grant {
 	if o.grants == 0 {
 		return nil
 	}
-	for _, l := range at {
+	for _, l := range locks {
 		if l == nil {
 			return nil
 		}
 	}
-	var least *lock // the name on which the owner has the fewest grants, and then others
+	var best *lock // the lock with the fewest candidates
 	fewest := int32(0)
 	for i, c := range claims {
-		l := at[i]
-		s, holds := l.stanceOf(o)
+		l := locks[i]
+		s, holds := l.modeOf(o)
 		if holds == 0 || !s.cover.Covers(c.Mode) {
 			return nil
 		}
-		if least == nil || holds < fewest || holds == fewest && l.holders() < least.holders() {
-			least, fewest = l, holds
+		if best == nil || holds < fewest || holds == fewest && l.holders() < best.holders() {
+			best, fewest = l, holds
 		}
 	}
-	if least == nil {
+	if best == nil {
 		return nil
 	}
-	for g := range least.candidates(o, fewest) {
+	for g := range best.candidateGrants(o, fewest) {
 		if !g.isEnding() && g.covers(claims) {
 			return g
 		}
@@ -75,16 +77,16 @@ func (o *owner) covering(claims []Claim, at []*lock) *grant {
 	return nil
 }
 
-// candidates goes by id through grants of an owner among which are all that hold this name, which are so many. They are
-// looked for among its holders or among the grants of the session, whichever are fewer.
-func (l *lock) candidates(o *owner, holds int32) iter.Seq[*grant] {
+// candidateGrants yields grants of o in ID order, including all that hold l. holds is the number of
+// o's holds on l. It scans the lock's holders or the session's grants, whichever are fewer.
+func (l *lock) candidateGrants(o *owner, holds int32) iter.Seq[*grant] {
 	return func(yield func(*grant) bool) {
-		t := l.space.t
+		t := l.ns.t
 		if h := l.onlyHoldOf(o); h != nil {
 			yield(t.grantOf(h))
 			return
 		}
-		if int(o.session.grants.size) < l.holders() {
+		if int(o.session.grants.Len) < l.holders() {
 			o.eachGrant()(yield)
 			return
 		}
@@ -98,7 +100,8 @@ func (l *lock) candidates(o *owner, holds int32) iter.Seq[*grant] {
 	}
 }
 
-// covers takes claims in the order of their names.
+// covers reports whether g holds every claim in at least the given mode. The claims must be sorted
+// by name.
 func (g *grant) covers(claims []Claim) bool {
 	for h := range g.eachHold() {
 		if len(claims) > 0 && g.table().lockOf(h).name == claims[0].Name && h.mode.Covers(claims[0].Mode) {

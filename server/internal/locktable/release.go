@@ -2,54 +2,55 @@ package locktable
 
 import "strings"
 
-// held finds a grant that a command of a session names and that its session holds; it refuses the
-// command otherwise (HF-5.3).
+// heldGrant returns a live grant of the session. Otherwise it rejects the command with NotHolder
+// and returns nil (HF-5.3).
 func (t *Table) heldGrant(s *session, id GrantID) *grant {
 	g := t.grant(id)
 	if g == nil || g.session() != s || g.isEnding() {
-		t.refuse(NotHolder)
+		t.reject(NotHolder)
 		if g != nil && g.session() == s {
-			t.result.Ended, t.result.Detail = g.endsBy()
+			t.result.Ended, t.result.Detail = g.endReason()
 		}
 		return nil
 	}
 	return g
 }
 
-// release takes one from the depth of a grant; at 0 it ends (HF-5.3).
+// release decrements a grant's depth. At depth 0 it ends the grant and grants the next waiters
+// (HF-5.3).
 func (t *Table) release(c *Release) {
-	s := t.namedIn(c.Namespace, &c.Caller)
+	s := t.authorizeIn(c.Namespace, &c.Caller)
 	if s == nil {
 		t.replayFinalRelease(c)
 		return
 	}
 	digest := t.digest(c)
-	if t.seen(s, &c.Caller, digest, otherAnswer) {
+	if t.deduplicate(s, &c.Caller, digest, dedupImmediate) {
 		return
 	}
 	g := t.heldGrant(s, c.Grant)
 	if g == nil {
-		t.keep(s, &c.Caller, digest, otherAnswer)
+		t.recordResult(s, &c.Caller, digest, dedupImmediate)
 		return
 	}
-	t.done()
-	t.es.touch(g.node())
+	t.succeed()
+	t.store.touch(g.header())
 	g.depth--
-	t.result.Grant = t.info(g)
+	t.result.Grant = t.grantInfo(g)
 	if g.depth == 0 {
-		t.result.Ended = Released // for replays
+		t.result.Ended = Released // only for the deduplication entry
 	}
-	t.keep(s, &c.Caller, digest, otherAnswer)
+	t.recordResult(s, &c.Caller, digest, dedupImmediate)
 	t.result.Ended = NotEnded
 	if g.depth > 0 {
 		return
 	}
-	t.endShown(g, t.result.Grant, Released, "")
-	t.sessionIs(s)
+	t.endGrantWithInfo(g, t.result.Grant, Released, "")
+	t.setResultSession(s)
 	if !s.alive() {
 		t.result.SessionDeadline = 0
 	}
-	t.settleCommand(s.space)
+	t.grantWaitersOrDefer(s.ns)
 }
 
 // replayFinalRelease handles the retry of a release that ended an implicit session: it gets the first
@@ -59,47 +60,47 @@ func (t *Table) replayFinalRelease(c *Release) {
 	if t.result.Rejection != SessionExpired || !s.implicit || c.Request == 0 {
 		return
 	}
-	if a := t.answer(s, c.Request); a != nil && a.digest == t.digest(c) {
-		t.replay(a)
+	if entry := t.findDedupEntry(s, c.Request); entry != nil && entry.digest == t.digest(c) {
+		t.replay(entry)
 	}
 }
 
-// renew raises the deadline of a lease (HF-2.5).
+// renew extends a grant's lease (HF-2.5).
 func (t *Table) renew(c *Renew) {
-	s := t.namedIn(c.Namespace, &c.Caller)
+	s := t.authorizeIn(c.Namespace, &c.Caller)
 	if s == nil {
 		return
 	}
 	digest := t.digest(c)
-	if t.seen(s, &c.Caller, digest, otherAnswer) {
+	if t.deduplicate(s, &c.Caller, digest, dedupImmediate) {
 		return
 	}
 	if g := t.heldGrant(s, c.Grant); g != nil {
 		t.renewLease(g)
-		t.done()
-		t.result.Grant = t.info(g)
+		t.succeed()
+		t.result.Grant = t.grantInfo(g)
 	}
-	t.keep(s, &c.Caller, digest, otherAnswer)
+	t.recordResult(s, &c.Caller, digest, dedupImmediate)
 }
 
-// revokeGrant ends a grant on behalf of an operator, whoever holds it.
+// revokeGrant ends a grant on behalf of an operator, regardless of its depth and principal.
 func (t *Table) revokeGrant(c *RevokeGrant) {
 	g := t.grant(c.Grant)
 	if g == nil || !g.session().inNamespace(c.Namespace) || c.Session != 0 && c.Session != g.session().id {
-		t.refuse(NotHolder)
+		t.reject(NotHolder)
 		t.result.Session = c.Session
 		return
 	}
 	if g.isEnding() {
-		t.refuse(NotHolder)
-		t.sessionIs(g.session())
-		t.result.Ended, t.result.Detail = g.endsBy()
+		t.reject(NotHolder)
+		t.setResultSession(g.session())
+		t.result.Ended, t.result.Detail = g.endReason()
 		return
 	}
-	t.done()
-	t.result.Grant = t.info(g)
+	t.succeed()
+	t.result.Grant = t.grantInfo(g)
 	s := g.session()
 	t.endGrant(g, RevokedByOperator, strings.Clone(c.Reason))
-	t.sessionIs(s)
-	t.settleCommand(s.space)
+	t.setResultSession(s)
+	t.grantWaitersOrDefer(s.ns)
 }

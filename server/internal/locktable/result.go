@@ -1,44 +1,44 @@
 package locktable
 
-// Outcome is what came of a command.
+// Outcome classifies the result of a command.
 type Outcome uint8
 
-// Outcomes of acquire and convert (HF-4.2), and two for the other commands.
+// Outcomes. Those from Granted onward apply to Acquire, Convert and Cancel (HF-4.2).
 const (
 	OutcomeNone      Outcome = iota
-	Done                     // the command was carried out (all but acquire, convert, cancel)
-	Rejected                 // it was refused; Result.Refusal says why
-	Granted                  // the whole request is held
-	Queued                   // the request waits
-	Held                     // wait limit 0, and not grantable
-	WaitLimitReached         //
-	Cancelled                //
-	DeadlockVictim           //
-	SessionEnded             //
-	Revoked                  //
+	Done                     // any other command succeeded
+	Rejected                 // see Result.Rejection
+	Granted                  // all claims are held
+	Queued                   // the request waits; an EventOutcome will follow
+	Held                     // not grantable with a wait limit of 0, or re-entry is disabled
+	WaitLimitReached         // the wait timed out
+	Cancelled                // by a Cancel, or for the reason in Result.Ended
+	DeadlockVictim           // the wait was aborted to break a deadlock
+	SessionEnded             // the session ended during the wait
+	Revoked                  // an operator revoked the session during the wait
 )
 
-// Rejection says why a command had no effect. Each is one reason of the error catalogue.
+// Rejection is the reason why a command was not executed. Package rpc maps it to an API error.
 type Rejection uint8
 
 const (
 	NoRejection       Rejection = iota
-	SessionExpired              // the session has ended; Result.Ended says why
-	SessionNotFound             // there is no such session
-	NotHolder                   // the grant is not held, or not by this session
-	StaleRequest                // the request id is at or below the floor and its answer is gone
-	RequestIDReused             // the request id names another command
-	ConversionWaiting           // the grant has a conversion that waits
-	LastClaim                   // a conversion would drop the last name
-	NoSuchClaim                 // a conversion names no named claim of the grant
-	QueueFull                   // Result.Limit waiters stand at Result.Name
-	QuotaExceeded               // Result.Limit grants or sessions exist
+	SessionExpired              // the session has ended; see Result.Ended
+	SessionNotFound             // the session is unknown
+	NotHolder                   // the session does not hold the grant
+	StaleRequest                // the request ID is at or below Result.Floor and is not cached
+	RequestIDReused             // the request ID or nonce was used for a different command
+	ConversionWaiting           // the grant already has a waiting conversion
+	LastClaim                   // the conversion would drop the grant's last claim
+	NoSuchClaim                 // the grant has no named claim on that name
+	QueueFull                   // Result.Name already has Result.Limit waiters
+	QuotaExceeded               // the grant or session quota, Result.Limit, is reached
 	PermissionDenied            // the session belongs to another principal
-	InvalidEpoch                // the epoch would not rise, or passes 15 bits
-	InvalidVersion              // the semantics version is not known
+	InvalidEpoch                // the epoch does not increase or exceeds 15 bits
+	InvalidVersion              // the semantics version is unsupported or not active
 )
 
-// EndReason says why a session or a grant ended.
+// EndReason is the reason why a session or grant ended.
 type EndReason uint8
 
 const (
@@ -51,50 +51,50 @@ const (
 	MaxHoldExpired
 	RevokedByOperator
 	VictimReleased // its owner was a deadlock victim with ReleaseOwner
-	Restored       // RaiseEpoch
+	Restored       // the epoch was raised
 )
 
 // Deadlines are points in cluster time; 0 means none.
 type Deadlines struct{ Session, Lease, MaxHold Millis }
 
-// GrantInfo shows a grant.
+// GrantInfo describes a grant.
 type GrantInfo struct {
-	ID        GrantID // 0: no grant
+	ID        GrantID // 0 if there is no grant
 	Token     Token
-	Claims    []Claim // named ones, in byte order of their names
+	Claims    []Claim // named claims, sorted by name
 	Depth     uint32
 	Deadlines Deadlines
 	Parents   []GrantID // ascending; shared with the table, so read-only (HF-5.4)
 }
 
-// Result is the answer to one command. The zero value of a field means that it does not apply.
+// Result is the result of one command. Fields that do not apply are zero.
 type Result struct {
-	At        Index  // where this command was applied
-	First     uint64 // replays: Raft index of the first answer
+	At        Index  // log position of this command
+	First     uint64 // in a replay, the Raft index of the original result
 	Outcome   Outcome
 	Rejection Rejection
 
-	Session         SessionID // the session it belongs to; of OpenSession and of Acquire without one: the new one
-	TTL             Millis    // OpenSession
+	Session         SessionID // the session that the command used or opened
+	TTL             Millis    // set by OpenSession
 	SessionDeadline Millis    // deadline of Session after this command, 0 if it has ended
 
-	Arrival Index // Queued: names the waiting request; its final Event carries the same
+	Arrival Index // if Queued, identifies the request in later events
 
-	Grant  GrantInfo // Granted, Renew, Convert, Release (depth that is left, 0 when it has ended)
-	Ended  EndReason // SessionExpired, NotHolder if known, SessionEnded, and replayed grants that have ended
-	Detail string    // an operator's reason
+	Grant  GrantInfo // after a Release, Depth is the remaining depth
+	Ended  EndReason // why the session or grant ended, if known
+	Detail string    // the operator's reason for a revocation
 
-	Position      int       // Queued
-	Blockers      []Blocker // Queued, Held: the first 16, holders and tombstones first
+	Position      int       // if Queued, the one-based position among conflicting waiters
+	Blockers      []Blocker // if Queued or Held, the first 16 blockers
 	BlockersTotal int
-	Cycle         []CycleStep // DeadlockVictim
+	Cycle         []CycleStep // set for DeadlockVictim
 
-	Name  string // QueueFull
-	Limit uint32 // QueueFull, QuotaExceeded
-	Floor uint64 // StaleRequest
+	Name  string // set for QueueFull
+	Limit uint32 // set for QueueFull and QuotaExceeded
+	Floor uint64 // set for StaleRequest
 }
 
-// BlockerKind tells what stands in the way.
+// BlockerKind distinguishes holders, tombstones and waiters.
 type BlockerKind uint8
 
 const (
@@ -103,42 +103,42 @@ const (
 	WaiterAhead
 )
 
-// Blocker is one holder, tombstone or waiter in the way of a request.
+// Blocker is a holder, lock-delay tombstone or earlier waiter that blocks a request.
 type Blocker struct {
 	Kind    BlockerKind
 	Name    string
 	Mode    Mode
 	Session SessionID // 0 for a tombstone
 	Owner   string
-	Grant   GrantID // holder or tombstone
-	Request uint64  // waiter
-	Arrival Index   // waiter
+	Grant   GrantID // set for a holder or tombstone
+	Request uint64  // set for a waiter
+	Arrival Index   // set for a waiter
 }
 
-// CycleStep is one owner of a cycle and the wait by which it is in it.
+// CycleStep is an owner on a deadlock cycle and the request with which it waits for the next owner.
 type CycleStep struct {
 	Session SessionID
 	Owner   string
 	Request uint64
 	Arrival Index
-	Name    string // contended name, the first in byte order if several are
-	Mode    Mode   // asked for there
+	Name    string // the first name on which it waits for that owner
+	Mode    Mode   // the mode requested on Name
 }
 
-// EventKind tells what happened.
+// EventKind is the type of an Event.
 type EventKind uint8
 
 const (
-	EventQueued       EventKind = iota + 1 // a request began to wait
-	EventOutcome                           // a waiting request got its final outcome (granted ones too)
-	EventGranted                           // an acquire was granted at once or re-entered
-	EventConverted                         // a conversion took effect at once
-	EventGrantEnded                        // a grant ended; Ended says why
-	EventSessionEnded                      // a session ended; Ended says why
-	EventDeadlock                          // a cycle was resolved
+	EventQueued       EventKind = iota + 1 // a request started to wait
+	EventOutcome                           // a waiting request was granted or aborted
+	EventGranted                           // an acquire was granted without waiting
+	EventConverted                         // a conversion took effect without waiting
+	EventGrantEnded                        // a grant ended; see Event.Ended
+	EventSessionEnded                      // a session ended; see Event.Ended
+	EventDeadlock                          // a deadlock was resolved
 )
 
-// Event is something that happened, for those who watch and those who wait.
+// Event describes a state change. The server uses events to notify waiters and watchers.
 type Event struct {
 	Kind      EventKind
 	At        Index
@@ -146,22 +146,23 @@ type Event struct {
 	Session   SessionID
 	Owner     string
 	Request   uint64
-	Arrival   Index   // EventQueued, EventOutcome
-	Outcome   Outcome // EventOutcome
-	Converts  GrantID // EventOutcome, EventQueued: the grant that was to be converted
+	Arrival   Index   // identifies the request in EventQueued and EventOutcome
+	Outcome   Outcome // set in EventOutcome
+	Converts  GrantID // the grant to convert, if the waiting request is a conversion
 	Claims    []Claim // named claims
 	Grant     GrantInfo
 	Ended     EndReason
 	Detail    string
-	Cycle     []CycleStep // EventDeadlock, and the outcome of its victim
-	Victim    Index       // EventDeadlock: arrival of the victim; zero if an edge was turned
+	Cycle     []CycleStep // set in EventDeadlock and in the victim's EventOutcome
+	Victim    Index       // in EventDeadlock, the victim's arrival; zero after a reorder
 }
 
-// Effects is all that a batch did.
+// Effects is the output of one batch. The Results and Events slices are overwritten by the next
+// Apply; copies of their elements remain valid.
 type Effects struct {
 	Index   uint64
-	Time    Millis   // T after the batch rose it
-	Results []Result // one for each command; good until the next batch is applied
-	Events  []Event  // in the order in which they happened; likewise
-	Backlog bool     // ends or grants were left over: propose an empty batch at once (HF-2.3a)
+	Time    Millis   // cluster time at which the batch was applied
+	Results []Result // one per command
+	Events  []Event  // in order of occurrence
+	Backlog bool     // work remains, so the leader should propose another batch (HF-2.3a)
 }

@@ -5,107 +5,111 @@ import (
 	"math"
 	"sort"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
 )
 
-// openSession opens a session, or finds it by its nonce (HF-2.1, HF-7.4).
+// openSession opens a session, or returns the one that was opened with the same nonce (HF-2.1,
+// HF-7.4).
 func (t *Table) openSession(c *OpenSession) {
 	key := c.nonceKey()
 	digest := t.digest(c)
 	if n := t.nonces[key]; c.Nonce != "" && n != nil {
 		s := t.sessions[n.session]
 		if s.alive() {
-			t.raise(s)
+			t.extendSession(s)
 		}
-		t.sessionIs(s)
+		t.setResultSession(s)
 		switch {
 		case n.digest != digest:
-			t.refuse(RequestIDReused)
+			t.reject(RequestIDReused)
 		case !s.alive():
-			t.sessionEnded(s)
+			t.rejectExpired(s)
 		default:
 			t.result.TTL = s.ttl
-			t.done()
+			t.succeed()
 		}
 		return
 	}
-	if !t.mayOpen(c.Principal) {
+	if !t.checkSessionQuota(c.Principal) {
 		return
 	}
 	s := t.newSession(c.Principal, c.Namespace, c.TTL, c.Metadata, c.Nonce)
-	s.deadline = t.g.time + c.TTL
+	s.deadline = t.globals.time + c.TTL
 	t.deadlines.set(&s.timer, s.deadline)
 	if c.Nonce != "" {
-		t.remember(key, s, digest)
+		t.recordNonce(key, s, digest)
 	}
-	t.sessionIs(s)
+	t.setResultSession(s)
 	t.result.TTL = s.ttl
-	t.done()
+	t.succeed()
 }
 
 func (t *Table) newSession(principal, namespace string, ttl Millis, metadata, nonce string) *session {
-	t.g.lastSession++
+	t.globals.sessionsOpened++
 	s := &session{
-		id: t.NthSessionID(t.g.lastSession), principal: strings.Clone(principal), namespace: t.space(namespace).name,
-		metadata: strings.Clone(metadata), nonce: strings.Clone(nonce), ttl: ttl, openedAt: t.g.time,
+		id: t.NthSessionID(t.globals.sessionsOpened), principal: strings.Clone(principal), namespace: t.ensureNamespace(namespace).name,
+		metadata: strings.Clone(metadata), nonce: strings.Clone(nonce), ttl: ttl, openedAt: t.globals.time,
 	}
 	t.attachSession(s)
-	t.es.add(s)
+	t.store.add(s)
 	return s
 }
 
-// attachSession sets what is derived of a session.
+// attachSession initializes a session's derived state and indexes it.
 func (t *Table) attachSession(s *session) {
-	s.space = t.space(s.namespace)
-	s.space.sessions++
-	s.waits.links = func(r *request) *links[*request] { return &r.mine }
+	s.ns = t.ensureNamespace(s.namespace)
+	s.ns.sessions++
+	s.waits.LinksOf = func(r *request) *list.Links[*request] { return &r.sessionLinks }
 	s.timer = timer{kind: sessionTimer, id: Index{Entry: uint64(s.id)}}
 	t.sessions[s.id] = s
 	if s.alive() {
-		t.principals[s.principal]++
+		t.sessionCounts[s.principal]++
 	}
 }
 
-// raise renews a session that lives: its deadline is never lowered by this (HF-2.2).
-func (t *Table) raise(s *session) {
-	if deadline := t.g.time + s.ttl; deadline > s.deadline {
-		t.es.touch(s.node())
-		s.deadline = deadline // the timer follows when it goes off
+// extendSession moves a live session's deadline to one TTL from now, unless it is already later
+// (HF-2.2).
+func (t *Table) extendSession(s *session) {
+	if deadline := t.globals.time + s.ttl; deadline > s.deadline {
+		t.store.touch(s.header())
+		s.deadline = deadline // fireTimer reschedules the timer lazily
 	}
 }
 
-// sessionIs says in the result which session it is about.
-func (t *Table) sessionIs(s *session) {
+// setResultSession stores the session's ID in the result, and its deadline if it is alive.
+func (t *Table) setResultSession(s *session) {
 	t.result.Session = s.id
 	if s.alive() {
 		t.result.SessionDeadline = s.deadline
 	}
 }
 
-func (t *Table) sessionEnded(s *session) {
-	t.refuse(SessionExpired)
+func (t *Table) rejectExpired(s *session) {
+	t.reject(SessionExpired)
 	t.result.Ended, t.result.Detail = s.ended, s.detail
 }
 
-// named finds the session that a command names, renews it, and refuses the command if the session
-// does not live or is somebody else's (HF-2.2, HF-2.3).
-func (t *Table) named(id SessionID, principal string) *session {
+// authorize returns and renews the session of a command. If the session is unknown, has ended or
+// belongs to another principal, it rejects the command and returns nil (HF-2.2, HF-2.3).
+func (t *Table) authorize(id SessionID, principal string) *session {
 	s := t.session(id)
 	switch {
 	case s == nil:
-		t.refuse(SessionNotFound)
+		t.reject(SessionNotFound)
 		t.result.Session = id
 		return nil
 	case s.principal != principal:
-		t.refuse(PermissionDenied)
+		t.reject(PermissionDenied)
 		t.result.Session = id
 		return nil
 	}
 	if s.alive() {
-		t.raise(s)
+		t.extendSession(s)
 	}
-	t.sessionIs(s)
+	t.setResultSession(s)
 	if !s.alive() {
-		t.sessionEnded(s)
+		t.rejectExpired(s)
 		return nil
 	}
 	return s
@@ -117,34 +121,34 @@ func (s *session) inNamespace(namespace string) bool {
 	return s != nil && (namespace == "" || namespace == s.namespace)
 }
 
-// namedIn is like named, but treats a session of another namespace as unknown (HF-5.3).
-func (t *Table) namedIn(namespace string, c *Caller) *session {
+// authorizeIn is like authorize, but treats a session in another namespace as unknown (HF-5.3).
+func (t *Table) authorizeIn(namespace string, c *Caller) *session {
 	if !t.session(c.Session).inNamespace(namespace) {
-		t.refuse(SessionNotFound)
+		t.reject(SessionNotFound)
 		t.result.Session = c.Session
 		return nil
 	}
-	return t.named(c.Session, c.Principal)
+	return t.authorize(c.Session, c.Principal)
 }
 
 func (t *Table) renewSession(c *RenewSession) {
-	if s := t.named(c.Session, c.Principal); s != nil {
+	if s := t.authorize(c.Session, c.Principal); s != nil {
 		t.acknowledge(s, c.Acked)
-		t.done()
+		t.succeed()
 	}
 }
 
 // closeSession ends a session on behalf of its client (HF-2.3).
 func (t *Table) closeSession(c *CloseSession) {
-	s := t.named(c.Session, c.Principal)
+	s := t.authorize(c.Session, c.Principal)
 	if s == nil {
 		return
 	}
-	why := Closed
+	reason := Closed
 	if c.Abandon {
-		why = Abandoned
+		reason = Abandoned
 	}
-	t.endByCommand(s, why, "")
+	t.endByCommand(s, reason, "")
 }
 
 // revokeSession ends a session on behalf of an operator.
@@ -153,105 +157,106 @@ func (t *Table) revokeSession(c *RevokeSession) {
 	t.result.Session = c.Session
 	switch {
 	case !s.inNamespace(c.Namespace):
-		t.refuse(SessionNotFound)
+		t.reject(SessionNotFound)
 	case !s.alive():
-		t.sessionEnded(s)
+		t.rejectExpired(s)
 	default:
 		t.endByCommand(s, RevokedByOperator, strings.Clone(c.Reason))
 	}
 }
 
-// endByCommand ends a session; what follows from it comes after what is in the backlog already.
-func (t *Table) endByCommand(s *session, why EndReason, detail string) {
-	t.done()
-	t.endSession(s, why, detail)
-	t.announceEnd(s)
+// endByCommand ends a session and emits its event. Its waits and grants are removed after the work
+// that is already in the backlog.
+func (t *Table) endByCommand(s *session, reason EndReason, detail string) {
+	t.succeed()
+	t.endSession(s, reason, detail)
+	t.emitSessionEnded(s)
 	t.result.SessionDeadline = 0
-	t.putOff(&backlogItem{kind: endSession, session: s.id, announced: true})
-	t.settleCommand(s.space)
+	t.enqueueBacklog(&backlogItem{kind: itemEndSession, sessionID: s.id, announced: true})
+	t.grantWaitersOrDefer(s.ns)
 }
 
-// endSession lets the end of a session take hold: from now on no command of it has effect, its
-// waits are in neither order nor graph, and its grants only exclude others (HF-2.3, HF-2.3a). That
-// its waits and grants end follows from the backlog.
-func (t *Table) endSession(s *session, why EndReason, detail string) {
-	t.es.touch(s.node())
-	s.ended, s.detail, s.endedAt = why, detail, t.g.time
+// endSession marks a session as ended. From then on its commands are rejected, its waits are
+// aborted and its grants are ending (HF-2.3, HF-2.3a). The caller must schedule the removal of any
+// waits and grants.
+func (t *Table) endSession(s *session, reason EndReason, detail string) {
+	t.store.touch(s.header())
+	s.ended, s.detail, s.endedAt = reason, detail, t.globals.time
 	t.deadlines.remove(&s.timer)
-	t.principals[s.principal]--
-	if t.principals[s.principal] == 0 {
-		delete(t.principals, s.principal)
+	t.sessionCounts[s.principal]--
+	if t.sessionCounts[s.principal] == 0 {
+		delete(t.sessionCounts, s.principal)
 	}
 	outcome := SessionEnded
-	if why == RevokedByOperator {
+	if reason == RevokedByOperator {
 		outcome = Revoked
 	}
-	for r := s.waits.first; r != nil; r = r.mine.next {
-		if r.inOrder() {
-			t.decide(r, outcome, why, detail)
+	for r := s.waits.First; r != nil; r = r.sessionLinks.Next {
+		if r.isQueued() {
+			t.abortWait(r, outcome, reason, detail)
 		}
 	}
-	if last := t.forgetting.all(); len(last) > 0 {
+	if last := t.endedSessions.all(); len(last) > 0 {
 		s.endedSeq = last[len(last)-1].endedSeq + 1
 	}
-	t.forgetting.push(s)
-	if !s.implicit && s.kept.size > 0 {
-		t.emptying.push(s)
+	t.endedSessions.push(s)
+	if !s.implicit && s.dedup.Len > 0 {
+		t.purgeQueue.push(s)
 	}
 }
 
-func (t *Table) announceEnd(s *session) {
+func (t *Table) emitSessionEnded(s *session) {
 	t.emit(Event{Kind: EventSessionEnded, Namespace: s.namespace, Session: s.id, Ended: s.ended, Detail: s.detail})
 }
 
-// endImplicit ends an implicit session with its grant or another final outcome (HF-4.12).
-func (t *Table) endImplicit(s *session, why EndReason, detail string) {
-	if !s.implicit || !s.alive() || s.grants.size > 0 || s.waits.size > 0 {
+// endImplicit ends an implicit session that has no grants or waits left (HF-4.12).
+func (t *Table) endImplicit(s *session, reason EndReason, detail string) {
+	if !s.implicit || !s.alive() || s.grants.Len > 0 || s.waits.Len > 0 {
 		return
 	}
-	t.endSession(s, why, detail)
-	t.announceEnd(s)
+	t.endSession(s, reason, detail)
+	t.emitSessionEnded(s)
 }
 
-// forget drops sessions and nonces whose time of memory has passed, or after which too many others ended. A session
-// with an end in the backlog is remembered until that has been carried out.
-func (t *Table) forget() {
-	most := t.tuning.RetainedSessions
-	if t.hasBacklog() { // many have just ended
-		most = math.MaxInt
+// evictEnded deletes the ended sessions and cancelled nonces that exceed the retention time or
+// count. A session is kept until the backlog has finished with it.
+func (t *Table) evictEnded() {
+	limit := t.tuning.RetainedSessions
+	if t.hasBacklog() { // suspend the count limit during a mass expiry
+		limit = math.MaxInt
 	}
-	var stuck []*session
-	for t.forgetting.len() > 0 {
-		s := t.forgetting.all()[0]
-		if s.endedAt+memory > t.g.time && t.forgetting.len() <= most {
+	var pinned []*session
+	for t.endedSessions.len() > 0 {
+		s := t.endedSessions.all()[0]
+		if s.endedAt+endedSessionRetention > t.globals.time && t.endedSessions.len() <= limit {
 			break
 		}
-		t.forgetting.pop()
-		if s.item != nil && !t.isVoid(s.item) || s.waits.size > 0 || s.grants.size > 0 {
-			stuck = append(stuck, s)
+		t.endedSessions.pop()
+		if s.endItem != nil && !t.isItemDone(s.endItem) || s.waits.Len > 0 || s.grants.Len > 0 {
+			pinned = append(pinned, s)
 			continue
 		}
-		t.dropAnswers(s)
+		t.dropDedupEntries(s)
 		if s.nonce != "" {
 			key := nonceKey{acquire: s.implicit, principal: s.principal, namespace: s.namespace, nonce: s.nonce}
 			if n := t.nonces[key]; n != nil {
 				delete(t.nonces, key)
-				t.es.drop(n)
+				t.store.drop(n)
 			}
 		}
 		delete(t.sessions, s.id)
-		t.es.drop(s)
-		s.space.sessions--
-		s.space.tidy()
+		t.store.drop(s)
+		s.ns.sessions--
+		s.ns.removeIfEmpty()
 	}
-	if stuck != nil {
-		t.forgetting.items = append(stuck, t.forgetting.all()...)
-		t.forgetting.head = 0
+	if pinned != nil {
+		t.endedSessions.items = append(pinned, t.endedSessions.all()...)
+		t.endedSessions.head = 0
 	}
-	for t.fading.len() > 0 && (t.fading.all()[0].until <= t.g.time || t.fading.len() > most) {
-		n := t.fading.pop()
+	for t.cancelledNonces.len() > 0 && (t.cancelledNonces.all()[0].expiresAt <= t.globals.time || t.cancelledNonces.len() > limit) {
+		n := t.cancelledNonces.pop()
 		delete(t.nonces, n.nonceKey)
-		t.es.drop(n)
+		t.store.drop(n)
 	}
 }
 
@@ -264,13 +269,13 @@ func (t *Table) sessionsByID() []*session {
 	return all
 }
 
-// eachGrant goes through the grants of a session, by id, ending ones too.
+// eachGrant yields the session's grants in ID order, including ending ones.
 func (s *session) eachGrant() iter.Seq[*grant] {
 	return func(yield func(*grant) bool) {
-		grants := &s.space.t.es.grants
-		for n := s.grants.first; n != 0; {
-			g := grants.at(n)
-			n = g.links.next
+		grants := &s.ns.t.store.grants
+		for n := s.grants.First; n != 0; {
+			g := grants.At(n)
+			n = g.links.Next
 			if !yield(g) {
 				return
 			}
@@ -278,14 +283,15 @@ func (s *session) eachGrant() iter.Seq[*grant] {
 	}
 }
 
-// session finds the session that a command names; commands of one session often come together.
+// session returns a live or retained session, or nil. It caches the last lookup, so views must not
+// call it.
 func (t *Table) session(id SessionID) *session {
-	if s := t.recent; s != nil && s.id == id && !s.gone {
+	if s := t.cachedSession; s != nil && s.id == id && !s.dropped {
 		return s
 	}
 	s := t.sessions[id]
 	if s != nil {
-		t.recent = s
+		t.cachedSession = s
 	}
 	return s
 }

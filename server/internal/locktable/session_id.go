@@ -13,12 +13,12 @@ import (
 //
 // A table without a key numbers its sessions 1, 2, 3, which keeps tests readable. Servers always set a key.
 func (t *Table) NthSessionID(n uint64) SessionID {
-	if t.g.sessionKey == 0 {
+	if t.globals.sessionKey == 0 {
 		return SessionID(n)
 	}
 	const halfBits, halfMask = 31, 1<<31 - 1
 	var block [16]byte
-	binary.BigEndian.PutUint64(block[:], t.g.sessionKey)
+	binary.BigEndian.PutUint64(block[:], t.globals.sessionKey)
 	left, right := n>>halfBits&halfMask, n&halfMask
 	for round := range uint64(4) {
 		binary.BigEndian.PutUint64(block[8:], round<<32|right)

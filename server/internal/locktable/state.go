@@ -1,27 +1,36 @@
 package locktable
 
-// The state. A field marked `derived` can be rebuilt from the others and is in no encoding.
+import (
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
+)
 
-// globals is what belongs to no session.
+// This file declares the entities that make up the replicated state. Fields marked as derived are
+// rebuilt by Restore. All other fields are encoded, hashed and included in snapshots. See
+// state_extension.go before adding one. The numeric values of enums are encoded, so append new
+// values at the end.
+
+// globals is the cluster-wide state.
 type globals struct {
-	entityNode
-	clusterID   string
-	index       uint64 // of the last batch
-	time        Millis // T
-	epoch       uint32
-	counter     uint64 // of the last token
-	lastSession uint64 // number of sessions ever opened
-	sessionKey  uint64 // see NthSessionID
-	limits      Limits
-	memoryFull  bool
-	version     uint32 // semantics version
-	frontSeq    int64  // of the last backlog item put before the others
-	backSeq     int64  // of the last one put behind them
+	entityHeader
+	clusterID      string
+	index          uint64 // Raft index of the last batch
+	time           Millis // cluster time; never decreases
+	epoch          uint32
+	tokenCounter   uint64 // counter part of the last token; never decreases
+	sessionsOpened uint64 // number of sessions ever opened
+	sessionKey     uint64 // see NthSessionID
+	limits         Limits
+	memoryFull     bool
+	version        uint32 // active semantics version
+	frontSeq       int64  // lowest backlog sequence number assigned so far
+	backSeq        int64  // highest backlog sequence number assigned so far
 }
 
-// session is a client's liveness (HF-2.1). When it has ended it is remembered for a while.
+// session tracks the liveness of a client (HF-2.1). An ended session is retained for a while, so
+// that its client can learn why it ended.
 type session struct {
-	entityNode
+	entityHeader
 	id        SessionID
 	principal string
 	namespace string
@@ -30,106 +39,111 @@ type session struct {
 	ttl       Millis
 	deadline  Millis
 	openedAt  Millis
-	implicit  bool   // opened by an acquire, ends with it (HF-4.12)
-	floor     uint64 // request ids up to it have no kept answer unless they completed late (HF-7.2)
+	implicit  bool   // opened by a sessionless acquire (HF-4.12)
+	floor     uint64 // new requests need a higher ID; never decreases (HF-7.2)
 
-	ended    EndReason // NotEnded while it lives
+	ended    EndReason // NotEnded while the session is alive
 	detail   string
 	endedAt  Millis
-	endedSeq uint64 // place among the ended ones, which are forgotten in that order
+	endedSeq uint64 // position in Table.endedSessions
 
-	space     *space              // derived
-	owners    indexTable          // derived: those that hold or wait, by their keys: see owner.go
-	kept      chain[answerRef]    // derived: kept answers, in order of completion
-	lowest    uint64              // derived: no kept answer has a lower request id
-	waiting   map[uint64]*request // derived: waits by request id, those without one left out
-	waits     list[*request]      // derived: all waits, by arrival; decided ones too
-	grants    chain[grantRef]     // derived: by id, ending ones too
-	item      *backlogItem        // derived: its end in the backlog, carried out or not
-	timer     timer               // derived
-	acquiring int                 // derived: acquires among the waits that are in the order
+	// Derived.
+	ns             *namespace
+	owners         hashindex.Table      // registered owners by key
+	dedup          list.Chain[dedupRef] // in completion order
+	minDedupID     uint64               // lower bound on the request IDs in dedup
+	waitsByID      map[uint64]*request  // the waits that have a request ID
+	waits          list.List[*request]  // in arrival order, including aborted waits
+	grants         list.Chain[grantRef] // in ID order, including ending grants
+	endItem        *backlogItem         // the item that cleans up after the session
+	timer          timer                // may be earlier than deadline
+	queuedAcquires int                  // these count toward the grant quota
 }
 
 func (s *session) alive() bool { return s.ended == NotEnded }
 
-// answer is a kept answer (HF-7.2).
-type answer struct {
-	entityNode
-	session   *session
-	request   uint64
-	completed uint64 // number of its completion in the session; orders the kept answers
-	digest    uint64
-	first     uint64 // index of the first answer
-	grantID   GrantID
-	more      *answerDetails // nil: they follow from the rest
-	kind      answerKind
-	outcome   Outcome
-	refusal   Rejection
-	ended     EndReason
+// dedupEntry is the cached final result of a request (HF-7.2).
+type dedupEntry struct {
+	entityHeader
+	session    *session
+	request    uint64
+	seq        uint64 // completion order within the session
+	digest     uint64
+	firstIndex uint64 // Raft index of the original result
+	grantID    GrantID
+	details    *dedupDetails // nil if the token equals grantID and there is no detail
+	kind       dedupKind
+	outcome    Outcome
+	refusal    Rejection
+	ended      EndReason
 
-	grant grantRef              // derived: counted in its refs
-	links chainLinks[answerRef] // derived: its neighbours among those of the session
+	// Derived.
+	grant grantRef                  // counted in grant.refs
+	links list.ChainLinks[dedupRef] // in session.dedup
 }
 
-// answerDetails is what few answers have.
-type answerDetails struct {
-	token  Token // if it is not the first of the grant
+// dedupDetails holds the rarely used fields of a dedupEntry.
+type dedupDetails struct {
+	token  Token
 	detail string
 }
 
-// answerKind says what kind of command an answer belongs to, as far as Cancel must know.
-type answerKind uint8
+// dedupKind tells Cancel what kind of command created an entry.
+type dedupKind uint8
 
 const (
-	otherAnswer   answerKind = iota
-	waitAnswer               // of an acquire or a conversion
-	cancelledMark            // of a Cancel that came before its request (HF-4.9)
+	dedupImmediate   dedupKind = iota // Release or Renew
+	dedupWaitable                     // Acquire or Convert
+	dedupEarlyCancel                  // a Cancel that arrived before its request (HF-4.9)
 )
 
-// grant is what an owner holds (HF-5.1): its claims are the holds. When it has ended it is kept as
-// long as an answer refers to it, so that a replay can say why it ended (HF-2.9).
+// grant is a set of claims that an owner holds (HF-5.1). An ended grant stays allocated while
+// deduplication entries refer to it, so that a replay can report why it ended (HF-2.9).
 type grant struct {
-	entityNode
+	entityHeader
 	id        GrantID
-	owner     *owner // x
+	owner     *owner // encoded as session ID and key; never nil
 	grantedAt Millis
-	*grantTerms
+	*grantExtras
 	depth  uint32
-	ending EndReason // its end is decided and stands in the backlog (HF-2.3a)
-	ended  EndReason // it is gone
+	ending EndReason // set once the grant's removal is scheduled (HF-2.3a)
+	ended  EndReason // set once the grant is removed from its locks
 
-	refs  uint16               // derived: answers that refer to it
-	holds holdRef              // derived from the named claims: one for each name, implied ones too
-	links chainLinks[grantRef] // derived: its neighbours among those of the session
+	// Derived.
+	refs  uint16                    // deduplication entries that refer to the grant
+	holds holdRef                   // first hold; the named claims are encoded from this list
+	links list.ChainLinks[grantRef] // in session.grants
 }
 
-// grantTerms is what few grants have. All others of a session share one that says only whose they are: see own.
-type grantTerms struct {
+// grantExtras holds the fields that most grants do not use. Call mutableExtras before writing to
+// them.
+type grantExtras struct {
 	GrantOptions
-	newToken Token // from a raised conversion or inherited from a parent; 0: the grant ID
+	newToken Token // from an upgrade or a parent; 0 means the grant ID
 	leaseEnd Millis
 	detail   string
 	parents  []GrantID // ascending, never modified; may include grants that have ended (HF-5.4)
 
-	convert *request  // derived: its waiting conversion
-	timers  *[2]timer // derived: lease, max_hold
+	// Derived.
+	pendingConvert *request  // the grant's waiting conversion, if any
+	timers         *[2]timer // lease and max hold
 }
 
-// noTerms is shared by all grants that have no extras. It must not be modified.
-var noTerms grantTerms
+// noExtras is shared by all grants that have no extras. It must not be modified.
+var noExtras grantExtras
 
 // isDefault reports whether no field is set.
-func (x *grantTerms) isDefault() bool {
+func (x *grantExtras) isDefault() bool {
 	return x.GrantOptions == GrantOptions{} && x.newToken == 0 && x.leaseEnd == 0 && x.detail == "" &&
-		x.parents == nil && x.convert == nil && x.timers == nil
+		x.parents == nil && x.pendingConvert == nil && x.timers == nil
 }
 
-// own makes sure that the terms of a grant are its own, to be changed.
-func (g *grant) own() *grantTerms {
-	if g.grantTerms == &noTerms {
-		g.grantTerms = &grantTerms{}
+// mutableExtras returns the grant's own extras and allocates them if necessary.
+func (g *grant) mutableExtras() *grantExtras {
+	if g.grantExtras == &noExtras {
+		g.grantExtras = &grantExtras{}
 	}
-	return g.grantTerms
+	return g.grantExtras
 }
 
 func (g *grant) session() *session { return g.owner.session }
@@ -142,7 +156,7 @@ func (g *grant) maxHoldEnd() Millis {
 	return g.grantedAt + g.MaxHold
 }
 
-// token is the present one (HF-6.1).
+// token returns the current fencing token (HF-6.1).
 func (g *grant) token() Token {
 	if g.newToken != 0 {
 		return g.newToken
@@ -150,77 +164,82 @@ func (g *grant) token() Token {
 	return Token(g.id)
 }
 
-// isEnding tells whether the grant's end is decided: it only excludes others (HF-2.3a).
+// isEnding reports whether the grant is awaiting removal by the backlog. An ending grant still
+// excludes other owners, but its own owner can no longer use it (HF-2.3a).
 func (g *grant) isEnding() bool { return g.ending != NotEnded || !g.session().alive() }
 
-// endsBy tells why a grant is ending.
-func (g *grant) endsBy() (EndReason, string) {
+// endReason returns why an ending grant ends, and the operator's reason if it was revoked.
+func (g *grant) endReason() (EndReason, string) {
 	if g.ending == NotEnded {
 		return g.session().ended, g.session().detail
 	}
 	return g.ending, g.detail
 }
 
-// request is an acquire or a conversion that waits (HF-4.1).
+// request is a waiting acquire or upgrade (HF-4.1). Its arrival, the log position of its command,
+// identifies it.
 type request struct {
-	entityNode
+	entityHeader
 	GrantOptions
-	arrival    Index
-	arrivedAt  Millis
-	session    *session
-	id         uint64
-	digest     uint64
-	ownerKey   string
-	named      []Claim // of an acquire: asked for; of a conversion: its one claim
-	converts   GrantID // 0: an acquire
-	until      Millis  // its wait limit
-	priority   int32
-	conversion bool // a pure conversion (HF-4.4)
-	onDeadlock DeadlockAction
-	noReentry  bool
-	parents    []GrantID // as in grantTerms
-	ahead      Index     // arrival of the one before it in the order; zero: none
-	atLimit    bool      // it may not be passed any more (HF-4.6)
-	passers    []Index   // distinct later requests that were counted against it
+	arrival        Index
+	arrivedAt      Millis
+	session        *session
+	id             uint64
+	digest         uint64
+	ownerKey       string
+	named          []Claim // sorted by name; an upgrade has exactly one
+	converts       GrantID // the grant to upgrade; 0 for an acquire
+	deadline       Millis  // when the wait limit expires
+	priority       int32
+	pureConversion bool // fixed on arrival (HF-4.4)
+	onDeadlock     DeadlockAction
+	noReentry      bool
+	parents        []GrantID // as in grantExtras
+	predecessor    Index     // arrival of the previous waiter in the wait order, or zero
+	starved        bool      // promoted after reaching the overtake limit (HF-4.6)
+	overtakers     []Index   // arrivals of the distinct requests that overtook it
 
-	decided Outcome   // its end is decided and stands in the backlog; it is out of the order
-	ended   EndReason // why, with decided
-	detail  string
+	abortOutcome Outcome // set by abortWait, along with the next two fields
+	ended        EndReason
+	detail       string
 
-	space  *space          // derived
-	owner  *owner          // derived: while the request is in the order
-	grant  *grant          // derived: the one that is converted, while the request is in the order
-	places []place         // derived: one for each name, implied ones too
-	order  links[*request] // derived
-	label  uint64          // derived: rises along the order
-	mine   links[*request] // derived: among the waits of its session
-	timer  timer           // derived
+	// Derived. The owner, grant, entries and label are valid only while the request is queued.
+	ns           *namespace
+	owner        *owner
+	grant        *grant               // the grant to upgrade
+	entries      []queueEntry         // one per name, including ancestors; sorted by name
+	order        list.Links[*request] // in namespace.order
+	label        uint64               // strictly increasing along namespace.order
+	sessionLinks list.Links[*request] // in session.waits
+	timer        timer
 }
 
-// inOrder tells whether the request still stands in the order.
-func (r *request) inOrder() bool { return r.decided == OutcomeNone }
+// isQueued reports whether an unfinished request is still in the wait order, as opposed to aborted.
+func (r *request) isQueued() bool { return r.abortOutcome == OutcomeNone }
 
-// tombstone is what an unclean end leaves for the lock delay (HF-4.11).
+// tombstone blocks the claims of a grant that ended uncleanly until its lock delay expires
+// (HF-4.11).
 type tombstone struct {
-	entityNode
+	entityHeader
 	grant     GrantID
 	namespace string
-	claims    []Claim // implied ones too, in byte order of their names
-	until     Millis
-	passed    bool // its end stands in the backlog
+	claims    []Claim // including implied claims; sorted by name
+	deadline  Millis
+	expired   bool // its removal is in the backlog
 
-	space *space // derived
-	timer timer  // derived
+	// Derived.
+	ns    *namespace
+	timer timer
 }
 
-// nonce remembers which session a nonce led to (HF-7.4, HF-4.12).
+// nonce maps a client's nonce to the session that it opened (HF-7.4, HF-4.12).
 type nonce struct {
-	entityNode
+	entityHeader
 	nonceKey
-	session   SessionID // 0: the request was cancelled before it came
-	digest    uint64    // of what opened the session; else the place of that cancel in its entry
-	cancelled uint64    // index of that cancel
-	until     Millis    // of a cancelled one: kept until then
+	session     SessionID // 0 if a Cancel arrived before the acquire
+	digest      uint64    // of the opening command; if session is 0, the Cancel's batch offset
+	cancelIndex uint64    // if session is 0, the Raft index of the Cancel
+	expiresAt   Millis    // if session is 0, the eviction time
 }
 
 type nonceKey struct {
@@ -230,51 +249,52 @@ type nonceKey struct {
 	nonce     string
 }
 
-// backlogItem is an end that is decided and not carried out, or grants that are owed (HF-2.3a).
+// backlogItem is a piece of deferred work (HF-2.3a). Its kind determines which fields are set.
 type backlogItem struct {
-	entityNode
+	entityHeader
 	seq       int64
 	kind      backlogKind
-	session   SessionID // endSession
-	wait      Index     // endWait
-	grant     GrantID   // endGrant, endTombstone
-	namespace string    // owedGrants
-	announced bool      // endSession: its event is out
-	done      bool      // owedGrants: they have been made
+	sessionID SessionID // itemEndSession
+	arrival   Index     // itemEndWait
+	grant     GrantID   // itemEndGrant, itemEndTombstone
+	namespace string    // itemPendingGrants
+	announced bool      // itemEndSession: EventSessionEnded was emitted
+	done      bool      // itemPendingGrants: completed or superseded
 
-	s *session   // derived
-	r *request   // derived
-	h *tombstone // derived
+	// Derived.
+	session   *session
+	request   *request
+	tombstone *tombstone
 }
 
 type backlogKind uint8
 
 const (
-	endSession backlogKind = iota + 1 // the session's event, then its waits, then its grants
-	endWait
-	endGrant
-	endTombstone
-	owedGrants
+	itemEndSession backlogKind = iota + 1 // emit the event, finish the waits, then end the grants
+	itemEndWait
+	itemEndGrant
+	itemEndTombstone
+	itemPendingGrants
 )
 
-// report is a resolved deadlock (HF-8.5).
-type report struct {
-	entityNode
+// deadlockReport records a resolved deadlock (HF-8.5).
+type deadlockReport struct {
+	entityHeader
 	seq       uint64
 	namespace string
 	at        Index
 	time      Millis
 	cycle     []CycleStep
-	victim    Index // arrival; zero: an edge was turned
+	victim    Index // the victim's arrival; zero if the queue was reordered
 }
 
-// Numbers of the values in slabs.
+// Slab references. 0 is the null reference.
 type (
-	lockRef   uint32
-	holdRef   uint32
-	stakeRef  uint32
-	grantRef  uint32
-	answerRef uint32
-	ownerRef  uint32
-	placeRef  uint32 // of an entity that is in no slab of its own
+	lockRef       uint32
+	holdRef       uint32
+	ownerHoldsRef uint32
+	grantRef      uint32
+	dedupRef      uint32
+	ownerRef      uint32
+	otherRef      uint32 // index into entityStore.others
 )

@@ -2,14 +2,14 @@ package locktable
 
 import "strings"
 
-// decoder takes fields off the front of a record; after the first fault all it gives is zero.
+// decoder reads the fields of one record. Errors are sticky, and are reported by end.
 type decoder struct {
-	rest string
-	bad  bool
+	rest   string
+	failed bool
 }
 
 func (d *decoder) fail() uint64 {
-	d.bad, d.rest = true, ""
+	d.failed, d.rest = true, ""
 	return 0
 }
 
@@ -31,17 +31,18 @@ func (d *decoder) int() int64 {
 	return int64(v>>1) ^ -int64(v&1)
 }
 
-func (d *decoder) text() string { return strings.Clone(d.part()) }
+func (d *decoder) string() string { return strings.Clone(d.borrowString()) }
 
-// part is a text that is still part of the record, and keeps its memory.
-func (d *decoder) part() string {
+// borrowString reads a string without copying it. The result keeps the snapshot's buffer alive.
+func (d *decoder) borrowString() string {
 	size := d.size()
 	s := d.rest[:size]
 	d.rest = d.rest[size:]
 	return s
 }
 
-// size reads the number of elements of a list, or of the bytes of a text; each takes a byte at least.
+// size reads the length of a list or string. It fails if the length exceeds the remaining bytes,
+// which bounds allocations.
 func (d *decoder) size() int {
 	n := d.uint()
 	if n > uint64(len(d.rest)) {
@@ -50,13 +51,13 @@ func (d *decoder) size() int {
 	return int(n)
 }
 
-func (d *decoder) flag() bool   { return d.uint() != 0 }
+func (d *decoder) bool() bool   { return d.uint() != 0 }
 func (d *decoder) index() Index { return Index{d.uint(), uint32(d.uint())} }
 
 func (d *decoder) mode() Mode {
 	m := d.uint()
 	if m >= uint64(modeCount) {
-		d.bad = true
+		d.failed = true
 		return None
 	}
 	return Mode(m)
@@ -65,7 +66,7 @@ func (d *decoder) mode() Mode {
 func (d *decoder) claims() []Claim {
 	claims := make([]Claim, d.size())
 	for i := range claims {
-		claims[i] = Claim{d.text(), d.mode()}
+		claims[i] = Claim{d.string(), d.mode()}
 	}
 	return claims
 }
@@ -83,18 +84,18 @@ func (d *decoder) parents() (ids []GrantID) {
 func (d *decoder) steps() []CycleStep {
 	steps := make([]CycleStep, d.size())
 	for i := range steps {
-		steps[i] = CycleStep{SessionID(d.uint()), d.text(), d.uint(), d.index(), d.text(), d.mode()}
+		steps[i] = CycleStep{SessionID(d.uint()), d.string(), d.uint(), d.index(), d.string(), d.mode()}
 	}
 	return steps
 }
 
 func (g *globals) decode(d *decoder) {
-	g.clusterID = d.text()
+	g.clusterID = d.string()
 	g.index = d.uint()
 	g.time = d.int()
 	g.epoch = uint32(d.uint())
-	g.counter = d.uint()
-	g.lastSession = d.uint()
+	g.tokenCounter = d.uint()
+	g.sessionsOpened = d.uint()
 	g.limits = Limits{uint32(d.uint()), uint32(d.uint()), uint32(d.uint())}
 	g.version = uint32(d.uint())
 	g.frontSeq = d.int()
@@ -105,43 +106,42 @@ func (g *globals) decode(d *decoder) {
 
 func (s *session) decode(d *decoder) {
 	s.id = SessionID(d.uint())
-	s.principal = d.text()
-	s.namespace = d.text()
-	s.metadata = d.text()
-	s.nonce = d.text()
+	s.principal = d.string()
+	s.namespace = d.string()
+	s.metadata = d.string()
+	s.nonce = d.string()
 	s.ttl = d.int()
 	s.deadline = d.int()
 	s.openedAt = d.int()
-	s.implicit = d.flag()
+	s.implicit = d.bool()
 	s.floor = d.uint()
 	s.ended = EndReason(d.uint())
-	s.detail = d.text()
+	s.detail = d.string()
 	s.endedAt = d.int()
 	s.endedSeq = d.uint()
 }
 
-// decode gives the session too, which is still to be found.
-func (a *answer) decode(d *decoder) SessionID {
-	of := SessionID(d.uint())
-	a.request = d.uint()
-	a.completed = d.uint()
-	a.digest = d.uint()
-	a.kind = answerKind(d.uint())
-	a.outcome = Outcome(d.uint())
-	a.refusal = Rejection(d.uint())
-	a.grantID = GrantID(d.int())
+// decode returns the session ID, which the loader resolves after it has read all records.
+func (entry *dedupEntry) decode(d *decoder) SessionID {
+	sessionID := SessionID(d.uint())
+	entry.request = d.uint()
+	entry.seq = d.uint()
+	entry.digest = d.uint()
+	entry.kind = dedupKind(d.uint())
+	entry.outcome = Outcome(d.uint())
+	entry.refusal = Rejection(d.uint())
+	entry.grantID = GrantID(d.int())
 	token := Token(d.int())
-	a.first = d.uint()
-	a.ended = EndReason(d.uint())
-	a.tell(token, d.text())
-	return of
+	entry.firstIndex = d.uint()
+	entry.ended = EndReason(d.uint())
+	entry.setDetails(token, d.string())
+	return sessionID
 }
 
-// loadedGrant is a grant with what is still to be found, and to be made of its claims. Their texts are parts of
-// its record.
+// loadedGrant is a decoded grant that is not linked yet. ownerKey and named borrow from the record.
 type loadedGrant struct {
 	*grant
-	terms    grantTerms
+	extras   grantExtras
 	holder   *session
 	ownerKey string
 	named    []Claim
@@ -149,93 +149,93 @@ type loadedGrant struct {
 
 func (g *loadedGrant) decode(d *decoder) SessionID {
 	g.id = GrantID(d.int())
-	terms := &g.terms
-	*terms = grantTerms{}
+	terms := &g.extras
+	*terms = grantExtras{}
 	if token := Token(d.int()); token != Token(g.id) {
-		d.bad = d.bad || token == 0
+		d.failed = d.failed || token == 0
 		terms.newToken = token
 	}
-	of := SessionID(d.uint())
-	g.ownerKey = d.part()
+	sessionID := SessionID(d.uint())
+	g.ownerKey = d.borrowString()
 	g.named = g.named[:0]
 	for range d.size() {
-		g.named = append(g.named, Claim{d.part(), d.mode()})
+		g.named = append(g.named, Claim{d.borrowString(), d.mode()})
 	}
 	g.depth = uint32(d.uint())
 	terms.leaseEnd = d.int()
 	g.grantedAt = d.int()
 	g.ending = EndReason(d.uint())
 	g.ended = EndReason(d.uint())
-	terms.detail = d.text()
+	terms.detail = d.string()
 	terms.GrantOptions = d.grantOptions()
 	terms.parents = d.parents()
-	return of
+	return sessionID
 }
 
 func (r *request) decode(d *decoder) SessionID {
 	r.arrival = d.index()
 	r.arrivedAt = d.int()
-	of := SessionID(d.uint())
+	sessionID := SessionID(d.uint())
 	r.id = d.uint()
 	r.digest = d.uint()
-	r.ownerKey = d.text()
+	r.ownerKey = d.string()
 	r.named = d.claims()
 	r.converts = GrantID(d.int())
-	r.until = d.int()
+	r.deadline = d.int()
 	r.priority = int32(d.int())
-	r.conversion = d.flag()
+	r.pureConversion = d.bool()
 	r.onDeadlock = DeadlockAction(d.uint())
-	r.noReentry = d.flag()
-	r.ahead = d.index()
-	r.atLimit = d.flag()
+	r.noReentry = d.bool()
+	r.predecessor = d.index()
+	r.starved = d.bool()
 	if n := d.size(); n > 0 {
-		r.passers = make([]Index, n)
-		for i := range r.passers {
-			r.passers[i] = d.index()
+		r.overtakers = make([]Index, n)
+		for i := range r.overtakers {
+			r.overtakers[i] = d.index()
 		}
 	}
-	r.decided = Outcome(d.uint())
+	r.abortOutcome = Outcome(d.uint())
 	r.ended = EndReason(d.uint())
-	r.detail = d.text()
+	r.detail = d.string()
 	r.GrantOptions = d.grantOptions()
 	r.parents = d.parents()
-	return of
+	return sessionID
 }
 
-func (h *tombstone) decode(d *decoder) {
-	h.grant = GrantID(d.int())
-	h.namespace = d.text()
-	h.claims = d.claims()
-	h.until = d.int()
-	h.passed = d.flag()
+func (ts *tombstone) decode(d *decoder) {
+	ts.grant = GrantID(d.int())
+	ts.namespace = d.string()
+	ts.claims = d.claims()
+	ts.deadline = d.int()
+	ts.expired = d.bool()
 }
 
 func (n *nonce) decode(d *decoder) {
-	n.acquire = d.flag()
-	n.principal = d.text()
-	n.namespace = d.text()
-	n.nonce = d.text()
+	n.acquire = d.bool()
+	n.principal = d.string()
+	n.namespace = d.string()
+	n.nonce = d.string()
 	n.session = SessionID(d.uint())
 	n.digest = d.uint()
-	n.cancelled = d.uint()
-	n.until = d.int()
+	n.cancelIndex = d.uint()
+	n.expiresAt = d.int()
 }
 
-func (it *backlogItem) decode(d *decoder) {
-	it.seq = d.int()
-	it.kind = backlogKind(d.uint())
-	d.bad = d.bad || it.kind < endSession || it.kind > owedGrants
-	it.session = SessionID(d.uint())
-	it.wait = d.index()
-	it.grant = GrantID(d.int())
-	it.namespace = d.text()
-	it.announced = d.flag()
-	it.done = d.flag()
+func (item *backlogItem) decode(d *decoder) {
+	item.seq = d.int()
+	item.kind = backlogKind(d.uint())
+	d.failed = d.failed || item.kind < itemEndSession || item.kind > itemPendingGrants
+	item.sessionID = SessionID(d.uint())
+	item.arrival = d.index()
+	item.grant = GrantID(d.int())
+	item.namespace = d.string()
+	item.announced = d.bool()
+	item.done = d.bool()
 }
 
-func (r *report) decode(d *decoder) {
+func (r *deadlockReport) decode(d *decoder) {
 	r.seq = d.uint()
-	r.namespace = d.text()
+	r.namespace = d.string()
 	r.at = d.index()
 	r.time = d.int()
 	r.cycle = d.steps()

@@ -4,15 +4,16 @@ import (
 	"encoding/binary"
 )
 
-// The canonical encoding of entities: what replicas hash and what snapshots hold. Each begins with
-// its kind. Derived fields are not in it.
+// The canonical encoding of entities, used for both the state hash and snapshots. A record starts
+// with its kind. The fixed fields written here must never change; add new fields as described in
+// state_extension.go.
 
 type recordKind byte
 
 const (
 	recordGlobals recordKind = iota + 1
 	recordSession
-	recordAnswer
+	recordDedup
 	recordGrant
 	recordRequest
 	recordTombstone
@@ -21,23 +22,24 @@ const (
 	recordReport
 )
 
-// encoder appends fields; integers take as few bytes as they need.
+// encoder appends fields to a record. Integers are varints, with zigzag encoding if they are
+// signed.
 type encoder []byte
 
 func (e *encoder) kind(k recordKind) { *e = append(*e, byte(k)) }
 func (e *encoder) int(v int64)       { e.uint(uint64(v)<<1 ^ uint64(v>>63)) }
-func (e *encoder) text(s string)     { e.uint(uint64(len(s))); *e = append(*e, s...) }
+func (e *encoder) string(s string)   { e.uint(uint64(len(s))); *e = append(*e, s...) }
 func (e *encoder) index(i Index)     { e.uint(i.Entry); e.uint(uint64(i.Offset)) }
 
 func (e *encoder) uint(v uint64) {
-	if v < 0x80 { // most are
+	if v < 0x80 {
 		*e = append(*e, byte(v))
 	} else {
 		*e = binary.AppendUvarint(*e, v)
 	}
 }
 
-func (e *encoder) flag(b bool) {
+func (e *encoder) bool(b bool) {
 	if b {
 		*e = append(*e, 1)
 	} else {
@@ -48,7 +50,7 @@ func (e *encoder) flag(b bool) {
 func (e *encoder) claims(claims []Claim) {
 	e.uint(uint64(len(claims)))
 	for _, c := range claims {
-		e.text(c.Name)
+		e.string(c.Name)
 		e.uint(uint64(c.Mode))
 	}
 }
@@ -63,24 +65,24 @@ func (e *encoder) parents(ids []GrantID) {
 	}
 }
 
-// named appends the named claims of a grant; one that has ended has none.
-func (e *encoder) named(g *grant) {
+// namedClaims writes a grant's named claims in the same format as claims. An ended grant has none.
+func (e *encoder) namedClaims(g *grant) {
 	if g.holds == 0 {
 		e.uint(0)
 		return
 	}
 	t, count := g.table(), 0
 	for n := g.holds; n != 0; {
-		h := t.holds.at(n)
+		h := t.holds.At(n)
 		if n = h.next; h.named != None {
 			count++
 		}
 	}
 	e.uint(uint64(count))
 	for n := g.holds; n != 0; {
-		h := t.holds.at(n)
+		h := t.holds.At(n)
 		if n = h.next; h.named != None {
-			e.text(t.lockOf(h).name)
+			e.string(t.lockOf(h).name)
 			e.uint(uint64(h.named))
 		}
 	}
@@ -90,10 +92,10 @@ func (e *encoder) steps(steps []CycleStep) {
 	e.uint(uint64(len(steps)))
 	for _, s := range steps {
 		e.uint(uint64(s.Session))
-		e.text(s.Owner)
+		e.string(s.Owner)
 		e.uint(s.Request)
 		e.index(s.Arrival)
-		e.text(s.Name)
+		e.string(s.Name)
 		e.uint(uint64(s.Mode))
 	}
 }
@@ -101,12 +103,12 @@ func (e *encoder) steps(steps []CycleStep) {
 func (g *globals) encode(to []byte) []byte {
 	e := encoder(to)
 	e.kind(recordGlobals)
-	e.text(g.clusterID)
+	e.string(g.clusterID)
 	e.uint(g.index)
 	e.int(g.time)
 	e.uint(uint64(g.epoch))
-	e.uint(g.counter)
-	e.uint(g.lastSession)
+	e.uint(g.tokenCounter)
+	e.uint(g.sessionsOpened)
 	e.uint(uint64(g.limits.WaitersPerName))
 	e.uint(uint64(g.limits.GrantsPerSession))
 	e.uint(uint64(g.limits.SessionsPerPrincipal))
@@ -122,37 +124,37 @@ func (s *session) encode(to []byte) []byte {
 	e := encoder(to)
 	e.kind(recordSession)
 	e.uint(uint64(s.id))
-	e.text(s.principal)
-	e.text(s.namespace)
-	e.text(s.metadata)
-	e.text(s.nonce)
+	e.string(s.principal)
+	e.string(s.namespace)
+	e.string(s.metadata)
+	e.string(s.nonce)
 	e.int(s.ttl)
 	e.int(s.deadline)
 	e.int(s.openedAt)
-	e.flag(s.implicit)
+	e.bool(s.implicit)
 	e.uint(s.floor)
 	e.uint(uint64(s.ended))
-	e.text(s.detail)
+	e.string(s.detail)
 	e.int(s.endedAt)
 	e.uint(s.endedSeq)
 	return e
 }
 
-func (a *answer) encode(to []byte) []byte {
+func (entry *dedupEntry) encode(to []byte) []byte {
 	e := encoder(to)
-	e.kind(recordAnswer)
-	e.uint(uint64(a.session.id))
-	e.uint(a.request)
-	e.uint(a.completed)
-	e.uint(a.digest)
-	e.uint(uint64(a.kind))
-	e.uint(uint64(a.outcome))
-	e.uint(uint64(a.refusal))
-	e.int(int64(a.grantID))
-	e.int(int64(a.token()))
-	e.uint(a.first)
-	e.uint(uint64(a.ended))
-	e.text(a.detail())
+	e.kind(recordDedup)
+	e.uint(uint64(entry.session.id))
+	e.uint(entry.request)
+	e.uint(entry.seq)
+	e.uint(entry.digest)
+	e.uint(uint64(entry.kind))
+	e.uint(uint64(entry.outcome))
+	e.uint(uint64(entry.refusal))
+	e.int(int64(entry.grantID))
+	e.int(int64(entry.token()))
+	e.uint(entry.firstIndex)
+	e.uint(uint64(entry.ended))
+	e.string(entry.detail())
 	return e
 }
 
@@ -162,14 +164,14 @@ func (g *grant) encode(to []byte) []byte {
 	e.int(int64(g.id))
 	e.int(int64(g.token()))
 	e.uint(uint64(g.session().id))
-	e.text(g.owner.key)
-	e.named(g)
+	e.string(g.owner.key)
+	e.namedClaims(g)
 	e.uint(uint64(g.depth))
 	e.int(g.leaseEnd)
 	e.int(g.grantedAt)
 	e.uint(uint64(g.ending))
 	e.uint(uint64(g.ended))
-	e.text(g.detail)
+	e.string(g.detail)
 	e.grantOptions(&g.GrantOptions)
 	e.parents(g.parents)
 	return e
@@ -183,72 +185,72 @@ func (r *request) encode(to []byte) []byte {
 	e.uint(uint64(r.session.id))
 	e.uint(r.id)
 	e.uint(r.digest)
-	e.text(r.ownerKey)
+	e.string(r.ownerKey)
 	e.claims(r.named)
 	e.int(int64(r.converts))
-	e.int(r.until)
+	e.int(r.deadline)
 	e.int(int64(r.priority))
-	e.flag(r.conversion)
+	e.bool(r.pureConversion)
 	e.uint(uint64(r.onDeadlock))
-	e.flag(r.noReentry)
-	e.index(r.ahead)
-	e.flag(r.atLimit)
-	e.uint(uint64(len(r.passers)))
-	for _, i := range r.passers {
+	e.bool(r.noReentry)
+	e.index(r.predecessor)
+	e.bool(r.starved)
+	e.uint(uint64(len(r.overtakers)))
+	for _, i := range r.overtakers {
 		e.index(i)
 	}
-	e.uint(uint64(r.decided))
+	e.uint(uint64(r.abortOutcome))
 	e.uint(uint64(r.ended))
-	e.text(r.detail)
+	e.string(r.detail)
 	e.grantOptions(&r.GrantOptions)
 	e.parents(r.parents)
 	return e
 }
 
-func (h *tombstone) encode(to []byte) []byte {
+func (ts *tombstone) encode(to []byte) []byte {
 	e := encoder(to)
 	e.kind(recordTombstone)
-	e.int(int64(h.grant))
-	e.text(h.namespace)
-	e.claims(h.claims)
-	e.int(h.until)
-	e.flag(h.passed)
+	e.int(int64(ts.grant))
+	e.string(ts.namespace)
+	e.claims(ts.claims)
+	e.int(ts.deadline)
+	e.bool(ts.expired)
 	return e
 }
 
 func (n *nonce) encode(to []byte) []byte {
 	e := encoder(to)
 	e.kind(recordNonce)
-	e.flag(n.acquire)
-	e.text(n.principal)
-	e.text(n.namespace)
-	e.text(n.nonce)
+	e.bool(n.acquire)
+	e.string(n.principal)
+	e.string(n.namespace)
+	e.string(n.nonce)
 	e.uint(uint64(n.session))
 	e.uint(n.digest)
-	e.uint(n.cancelled)
-	e.int(n.until)
+	e.uint(n.cancelIndex)
+	e.int(n.expiresAt)
 	return e
 }
 
-func (it *backlogItem) encode(to []byte) []byte {
+func (item *backlogItem) encode(to []byte) []byte {
 	e := encoder(to)
 	e.kind(recordBacklog)
-	e.int(it.seq)
-	e.uint(uint64(it.kind))
-	e.uint(uint64(it.session))
-	e.index(it.wait)
-	e.int(int64(it.grant))
-	e.text(it.namespace)
-	e.flag(it.announced)
-	e.flag(it.done)
+	e.int(item.seq)
+	e.uint(uint64(item.kind))
+	e.uint(uint64(item.sessionID))
+	e.index(item.arrival)
+	e.int(int64(item.grant))
+	e.string(item.namespace)
+	e.bool(item.announced)
+	e.bool(item.done)
 	return e
 }
 
-func (r *report) encode(to []byte) []byte {
+func (r *deadlockReport) encode(to []byte) []byte {
 	e := encoder(to)
 	e.kind(recordReport)
 	e.uint(r.seq)
-	e.text(r.namespace)
+	e.string(r.namespace)
 	e.index(r.at)
 	e.int(r.time)
 	e.steps(r.cycle)

@@ -2,116 +2,118 @@ package locktable
 
 import (
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/slab"
 )
 
-// entity is one piece of the state. Everything that replicas must agree on is in some entity;
-// everything else (indexes, counts, heaps) is derived from entities and can be rebuilt.
+// entity is a unit of replicated state that is hashed and written to snapshots as one record.
+// Indexes, counts and timers are derived from entities.
 //
-// The rule that the hash (HF-10.5) and the snapshots rest on: touch comes before the first change of
-// an entity in a batch, add after it is made, drop before it goes.
+// The state hash (HF-10.5) and snapshots depend on three rules. Call entityStore.add or register
+// after creating an entity, touch before modifying it, and drop when deleting it.
 type entity interface {
-	node() *entityNode
-	encode(to []byte) []byte // canonical: equal states give equal bytes
+	header() *entityHeader
+	encode(to []byte) []byte // must produce equal bytes for equal state
 }
 
-// entityNode is embedded in every entity.
-type entityNode struct {
-	hash    uint64 // as counted in the hash of the state
-	place   uint32 // its number in the slab of its kind
-	era     uint32 // of the snapshot that holds it, or after whose start it was made
-	dirty   uint32 // its number in the queue of dirty ones; 0: its hash is up to date
-	slab    slabKind
-	counted bool // hash is counted
-	gone    bool // dropped
-	member  bool // added and not dropped
+// entityHeader is embedded in every entity.
+type entityHeader struct {
+	hash        uint64 // the entity's contribution to entityStore.hash
+	slot        uint32 // reference within its slab
+	snapshotGen uint32 // if this is current, the open snapshot does not need the entity
+	dirtySeq    uint32 // sequence number in the dirty queue; 0 if hash is up to date
+	slab        slabKind
+	hashed      bool // hash is included in entityStore.hash
+	dropped     bool // the entity was deleted
+	registered  bool // the entity is part of the state
 }
 
-func (n *entityNode) node() *entityNode { return n }
+func (n *entityHeader) header() *entityHeader { return n }
 
-// slabKind says in which slab an entity is.
+// slabKind identifies the slab that stores an entity.
 type slabKind uint8
 
 const (
 	otherSlab slabKind = iota
 	grantSlab
-	answerSlab
+	dedupSlab
 )
 
-// entities is all entities, with the hash over them. Grants and answers, of which there are many,
-// are in slabs; of the others the slab has pointers.
-type entities struct {
-	grants  slab[grantRef, grant]
-	answers slab[answerRef, answer]
-	others  slab[placeRef, entity]
-	hash    uint64 // sum over all entities; dirty ones with their old hash
-	dirty   dirtyQueue
-	era     uint32
-	open    *Snapshot
-	scratch []byte
+// entityStore owns all entities and maintains the state hash. Grants and deduplication entries,
+// which are numerous, are stored by value. Other entities are stored as pointers.
+type entityStore struct {
+	grants      slab.Slab[grantRef, grant]
+	dedup       slab.Slab[dedupRef, dedupEntry]
+	others      slab.Slab[otherRef, entity]
+	hash        uint64 // sum of entityHeader.hash over all hashed entities
+	dirty       dirtyQueue
+	snapshotGen uint32
+	snapshot    *Snapshot
+	scratch     []byte
 
-	readAhead func(next []entityRef) // of those that are about to be encoded
+	prefetch func(next []entityRef) // called before entities are encoded
 }
 
-// at gives the entity that a reference stands for.
-func (es *entities) at(r entityRef) entity {
-	kind, place := r.split()
+// at resolves an entity reference.
+func (st *entityStore) at(r entityRef) entity {
+	kind, slot := r.split()
 	//exhaustive:enforce
 	switch kind {
 	case grantSlab:
-		return es.grants.at(grantRef(place))
-	case answerSlab:
-		return es.answers.at(answerRef(place))
+		return st.grants.At(grantRef(slot))
+	case dedupSlab:
+		return st.dedup.At(dedupRef(slot))
 	case otherSlab:
-		return *es.others.at(placeRef(place))
+		return *st.others.At(otherRef(slot))
 	}
 	panic("locktable: unknown slab kind")
 }
 
-// newGrant makes room for a grant, which is to be added.
-func (es *entities) newGrant() *grant {
-	n, g := es.grants.take()
-	g.place, g.slab = uint32(n), grantSlab
+// newGrant allocates a grant. The caller must initialize and register it.
+func (st *entityStore) newGrant() *grant {
+	n, g := st.grants.Alloc()
+	g.slot, g.slab = uint32(n), grantSlab
 	return g
 }
 
-// newAnswer makes room for an answer, which is to be added.
-func (es *entities) newAnswer() *answer {
-	n, a := es.answers.take()
-	a.place, a.slab = uint32(n), answerSlab
-	return a
+// newDedupEntry allocates an entry. The caller must initialize and register it.
+func (st *entityStore) newDedupEntry() *dedupEntry {
+	n, entry := st.dedup.Alloc()
+	entry.slot, entry.slab = uint32(n), dedupSlab
+	return entry
 }
 
-// entityPlace goes through all entities: by kind, then by number.
-type entityPlace struct {
+// entityCursor is a position in an iteration over all slabs.
+type entityCursor struct {
 	kind slabKind
-	at   uint32
+	slot uint32
 }
 
-// next gives the entity at a place, nil if there is none, and moves on. It tells whether the place
-// was before the end.
-func (es *entities) next(p *entityPlace) (e entity, more bool) {
-	for ; p.kind <= answerSlab; p.kind, p.at = p.kind+1, 0 {
+// next returns the entity at the cursor, or nil for a free slot, and advances the cursor. more is
+// false at the end.
+func (st *entityStore) next(cursor *entityCursor) (e entity, more bool) {
+	for ; cursor.kind <= dedupSlab; cursor.kind, cursor.slot = cursor.kind+1, 0 {
 		//exhaustive:enforce
-		switch p.kind {
+		switch cursor.kind {
 		case grantSlab:
-			g, after, more := es.grants.next(grantRef(p.at))
-			if p.at = uint32(after); g != nil && g.member {
+			g, after, more := st.grants.Next(grantRef(cursor.slot))
+			if cursor.slot = uint32(after); g != nil && g.registered {
 				e = g
 			}
 			if more {
 				return e, true
 			}
-		case answerSlab:
-			a, after, more := es.answers.next(answerRef(p.at))
-			if p.at = uint32(after); a != nil && a.member {
-				e = a
+		case dedupSlab:
+			entry, after, more := st.dedup.Next(dedupRef(cursor.slot))
+			if cursor.slot = uint32(after); entry != nil && entry.registered {
+				e = entry
 			}
 			if more {
 				return e, true
 			}
 		case otherSlab:
-			o, after, more := es.others.next(placeRef(p.at))
-			if p.at = uint32(after); o != nil {
+			o, after, more := st.others.Next(otherRef(cursor.slot))
+			if cursor.slot = uint32(after); o != nil {
 				e = *o
 			}
 			if more {
@@ -122,77 +124,79 @@ func (es *entities) next(p *entityPlace) (e entity, more bool) {
 	return nil, false
 }
 
-// add takes in an entity of which the slab has a pointer.
-func (es *entities) add(e entity) {
-	n := e.node()
-	place, other := es.others.take()
-	n.place, *other = uint32(place), e
-	es.join(n)
+// add stores and registers an entity other than a grant or deduplication entry.
+func (st *entityStore) add(e entity) {
+	n := e.header()
+	slot, other := st.others.Alloc()
+	n.slot, *other = uint32(slot), e
+	st.register(n)
 }
 
-// join takes in an entity that has its room.
-func (es *entities) join(n *entityNode) {
-	n.era, n.member = es.era, true
-	es.mark(n)
+// register makes an allocated entity part of the state. An open snapshot does not include it.
+func (st *entityStore) register(n *entityHeader) {
+	n.snapshotGen, n.registered = st.snapshotGen, true
+	st.markDirty(n)
 }
 
-// restore takes in an entity that was made from its encoding.
-func (es *entities) restore(n *entityNode, encoded string) {
-	n.era, n.member = es.era, true
-	n.hash, n.counted = xxhash.Sum64String(encoded), true
-	es.hash += n.hash
+// restore registers a decoded entity. It hashes the record directly, which saves encoding it again.
+func (st *entityStore) restore(n *entityHeader, encoded string) {
+	n.snapshotGen, n.registered = st.snapshotGen, true
+	n.hash, n.hashed = xxhash.Sum64String(encoded), true
+	st.hash += n.hash
 }
 
-func (es *entities) touch(n *entityNode) {
-	if !n.member {
-		return // it is being made, or gone
+// touch must be called before an entity is modified. It preserves the old value for an open
+// snapshot and marks the hash as stale.
+func (st *entityStore) touch(n *entityHeader) {
+	if !n.registered {
+		return // under construction or already dropped
 	}
-	if n.era != es.era {
-		es.save(n)
+	if n.snapshotGen != st.snapshotGen {
+		st.copyOnWrite(n)
 	}
-	es.mark(n)
+	st.markDirty(n)
 }
 
-// drop takes out an entity of which the slab has a pointer.
-func (es *entities) drop(e entity) {
-	n := e.node()
-	es.part(n)
-	n.counted, n.gone, n.member, n.dirty = false, true, false, 0
-	es.others.give(placeRef(n.place))
+// drop undoes add. The entity remains readable.
+func (st *entityStore) drop(e entity) {
+	n := e.header()
+	st.unregister(n)
+	n.hashed, n.dropped, n.registered, n.dirtySeq = false, true, false, 0
+	st.others.Free(otherRef(n.slot))
 }
 
-// dropGrant takes out a grant. Nothing is left of it: its room is used again.
-func (es *entities) dropGrant(g *grant) {
-	es.part(&g.entityNode)
-	es.grants.give(grantRef(g.place))
+// dropGrant deletes a grant. Its memory is reused, so g becomes invalid.
+func (st *entityStore) dropGrant(g *grant) {
+	st.unregister(&g.entityHeader)
+	st.grants.Free(grantRef(g.slot))
 }
 
-// dropAnswer takes out an answer, likewise.
-func (es *entities) dropAnswer(a *answer) {
-	es.part(&a.entityNode)
-	es.answers.give(answerRef(a.place))
+// dropDedupEntry deletes an entry. Its memory is reused, so entry becomes invalid.
+func (st *entityStore) dropDedupEntry(entry *dedupEntry) {
+	st.unregister(&entry.entityHeader)
+	st.dedup.Free(dedupRef(entry.slot))
 }
 
-// part takes an entity that goes out of the hash.
-func (es *entities) part(n *entityNode) {
-	if n.era != es.era {
-		es.save(n)
+// unregister preserves an entity for an open snapshot and subtracts it from the hash.
+func (st *entityStore) unregister(n *entityHeader) {
+	if n.snapshotGen != st.snapshotGen {
+		st.copyOnWrite(n)
 	}
-	if n.counted {
-		es.hash -= n.hash
+	if n.hashed {
+		st.hash -= n.hash
 	}
-	if n.dirty != 0 {
-		es.dirty.remove(n.dirty)
+	if n.dirtySeq != 0 {
+		st.dirty.remove(n.dirtySeq)
 	}
 }
 
-// entityRef names an entity: the slab it is in, and its number there.
+// entityRef packs an entity's slab kind and slot into 32 bits.
 type entityRef uint32
 
-const placeBits = 30
+const slotBits = 30
 
-func (n *entityNode) ref() entityRef { return entityRef(uint32(n.slab)<<placeBits | n.place) }
+func (n *entityHeader) ref() entityRef { return entityRef(uint32(n.slab)<<slotBits | n.slot) }
 
-func (r entityRef) split() (kind slabKind, place uint32) {
-	return slabKind(r >> placeBits), uint32(r) & (1<<placeBits - 1)
+func (r entityRef) split() (kind slabKind, slot uint32) {
+	return slabKind(r >> slotBits), uint32(r) & (1<<slotBits - 1)
 }

@@ -59,9 +59,9 @@ func (d *decoder) extension(tag extensionTag) bool {
 // because the replica would diverge from those that understand it.
 func (d *decoder) end(record string) error {
 	switch {
-	case d.rest != "" && !d.bad && extensionTag(d.rest[0]) >= firstUnknownTag:
+	case d.rest != "" && !d.failed && extensionTag(d.rest[0]) >= firstUnknownTag:
 		return fmt.Errorf("%w: unknown extension %d in a record of kind %d", ErrUnsupportedVersion, d.rest[0], record[0])
-	case d.rest != "" || d.bad:
+	case d.rest != "" || d.failed:
 		return fmt.Errorf("%w: malformed record of kind %d", ErrCorrupt, record[0])
 	}
 	return nil

@@ -2,89 +2,90 @@ package locktable
 
 import "github.com/cespare/xxhash/v2"
 
-// Hash is the hash of the whole state (HF-10.5). It is no view: what changed since the last time is
-// brought in now.
+// Hash returns the state hash, which replicas compare to detect divergence (HF-10.5). It is the sum
+// of the xxHash of every record. Hash rehashes recently modified entities, so it needs the same
+// exclusive access as Apply.
 func (t *Table) Hash() uint64 {
-	t.es.settle(0)
-	return t.es.hash
+	t.store.flushDirty(0)
+	return t.store.hash
 }
 
-func (es *entities) mark(n *entityNode) {
-	if n.dirty == 0 {
-		n.dirty = es.dirty.push(n.ref())
+func (st *entityStore) markDirty(n *entityHeader) {
+	if n.dirtySeq == 0 {
+		n.dirtySeq = st.dirty.push(n.ref())
 	}
 }
 
-// settle brings the hash up to date with what was touched, the first touched first, until no more
-// than so many entities are left.
-func (es *entities) settle(left int) {
-	for es.dirty.len() > left || es.dirty.long() {
-		if es.dirty.taken()%aheadCommands == 0 {
-			es.readAhead(es.dirty.next(aheadCommands))
+// flushDirty rehashes dirty entities, oldest first, until at most keep remain.
+func (st *entityStore) flushDirty(keep int) {
+	for st.dirty.len() > keep || st.dirty.hasTooManyHoles() {
+		if st.dirty.headSeq()%prefetchWindow == 0 {
+			st.prefetch(st.dirty.peek(prefetchWindow))
 		}
-		if r := es.dirty.pop(); r != 0 {
-			es.count(r)
+		if r := st.dirty.pop(); r != 0 {
+			st.rehash(r)
 		}
 	}
 }
 
-// count counts the present hash of an entity instead of that it had; also in the open snapshot, if the
-// entity is still as it was when that began.
-func (es *entities) count(r entityRef) {
-	e := es.at(r)
-	n := e.node()
-	es.scratch = e.encode(es.scratch[:0])
-	is, was := xxhash.Sum64(es.scratch), uint64(0)
-	if n.counted {
-		was = n.hash
+// rehash updates an entity's contribution to the state hash. If the entity is unchanged since the
+// open snapshot began, it also updates the snapshot's hash.
+func (st *entityStore) rehash(r entityRef) {
+	e := st.at(r)
+	n := e.header()
+	st.scratch = e.encode(st.scratch[:0])
+	after, before := xxhash.Sum64(st.scratch), uint64(0)
+	if n.hashed {
+		before = n.hash
 	}
-	n.hash, n.counted, n.dirty = is, true, 0
-	es.hash += is - was
-	if es.open != nil && n.era != es.era {
-		es.open.hash += is - was
+	n.hash, n.hashed, n.dirtySeq = after, true, 0
+	st.hash += after - before
+	if st.snapshot != nil && n.snapshotGen != st.snapshotGen {
+		st.snapshot.hash += after - before
 	}
 }
 
-// dirtyMost is how many entities may be dirty after a batch. Most grants and answers are gone again
-// soon, and what goes while it is dirty is never encoded. It bounds how long Hash takes: 3 ms.
-const dirtyMost = 16384
+// maxDirty is the number of entities that may stay dirty after a batch, which bounds the cost of
+// Hash. Hashing is deferred because most grants and deduplication entries are deleted soon and then
+// never need to be encoded.
+const maxDirty = 16384
 
-// dirtyQueue is the entities whose hash is not up to date, in the order in which they were touched.
-// Their numbers in it rise and come round again, and leave 0 out.
+// dirtyQueue lists the entities with a stale hash in the order in which they became dirty. Sequence
+// numbers wrap around and skip 0.
 type dirtyQueue struct {
-	refs  []entityRef // 0: it was dropped since
-	head  int         // those before it are taken
-	first uint32      // number of refs[0]
-	holes int         // of those that are not taken, how many were dropped
+	refs    []entityRef // 0 is a hole left by remove
+	head    int         // index of the next element to pop
+	baseSeq uint32      // sequence number of refs[0]
+	holes   int         // number of holes in refs[head:]
 }
 
-// len counts the entities.
+// len returns the number of dirty entities.
 func (q *dirtyQueue) len() int { return len(q.refs) - q.head - q.holes }
 
-// taken is the number of the next entity to be taken; end is that of the next one to come.
-func (q *dirtyQueue) taken() uint32 { return q.first + uint32(q.head) }
-func (q *dirtyQueue) end() uint32   { return q.first + uint32(len(q.refs)) }
+// headSeq and endSeq return the sequence numbers of the next pop and the next push.
+func (q *dirtyQueue) headSeq() uint32 { return q.baseSeq + uint32(q.head) }
+func (q *dirtyQueue) endSeq() uint32  { return q.baseSeq + uint32(len(q.refs)) }
 
-// next gives so many of the first, or all; 0 stands for one that was dropped.
-func (q *dirtyQueue) next(n int) []entityRef { return q.refs[q.head:min(len(q.refs), q.head+n)] }
+// peek returns up to n elements from the front, including holes.
+func (q *dirtyQueue) peek(n int) []entityRef { return q.refs[q.head:min(len(q.refs), q.head+n)] }
 
-// long tells whether the queue is mostly holes: they go with those before them.
-func (q *dirtyQueue) long() bool { return q.holes > 4*dirtyMost }
+// hasTooManyHoles reports whether the queue must be drained to bound its memory.
+func (q *dirtyQueue) hasTooManyHoles() bool { return q.holes > 4*maxDirty }
 
-func (q *dirtyQueue) push(r entityRef) (number uint32) {
-	number = q.end()
-	if number == 0 {
+func (q *dirtyQueue) push(r entityRef) (seq uint32) {
+	seq = q.endSeq()
+	if seq == 0 {
 		q.refs = append(q.refs, 0)
 		q.holes++
-		number++
+		seq++
 	}
 	q.refs = append(q.refs, r)
-	return number
+	return seq
 }
 
-// remove takes out the entity with a number; its place stays until its turn comes.
-func (q *dirtyQueue) remove(number uint32) {
-	q.refs[number-q.first] = 0
+// remove replaces the element with the given sequence number by a hole.
+func (q *dirtyQueue) remove(seq uint32) {
+	q.refs[seq-q.baseSeq] = 0
 	q.holes++
 }
 
@@ -95,10 +96,10 @@ func (q *dirtyQueue) pop() entityRef {
 		q.holes--
 	}
 	switch {
-	case q.head == len(q.refs) && cap(q.refs) > 16*dirtyMost: // after a restore
-		*q = dirtyQueue{first: q.first + uint32(q.head)}
-	case 2*q.head > len(q.refs) && q.head >= dirtyMost, q.head == len(q.refs):
-		q.first += uint32(q.head)
+	case q.head == len(q.refs) && cap(q.refs) > 16*maxDirty: // free the large buffer left by a restore
+		*q = dirtyQueue{baseSeq: q.baseSeq + uint32(q.head)}
+	case 2*q.head > len(q.refs) && q.head >= maxDirty, q.head == len(q.refs):
+		q.baseSeq += uint32(q.head)
 		q.refs = q.refs[:copy(q.refs, q.refs[q.head:])]
 		q.head = 0
 	}

@@ -9,37 +9,38 @@ import (
 	"unsafe"
 )
 
-// derived names, for each kind of entity, the fields that can be rebuilt and are in no encoding.
-// Every other field must be in the encoding, and so in the state hash and in snapshots.
-var derived = map[string][]string{
-	"globals":     {},
-	"session":     {"space", "owners", "kept", "lowest", "waiting", "waits", "grants", "timer", "acquiring", "item"},
-	"answer":      {"grant", "links"},
-	"grant":       {"holds", "refs", "links"},
-	"grantTerms":  {"convert", "timers"},
-	"request":     {"space", "owner", "grant", "places", "order", "label", "mine", "timer"},
-	"tombstone":   {"space", "timer"},
-	"nonce":       {},
-	"report":      {},
-	"backlogItem": {"s", "r", "h"},
+// derivedFields lists the fields that are rebuilt on restore. All other fields must be encoded.
+var derivedFields = map[string][]string{
+	"globals": {},
+	"session": {
+		"ns", "owners", "dedup", "minDedupID", "waitsByID", "waits", "grants", "timer", "queuedAcquires", "endItem",
+	},
+	"dedupEntry":     {"grant", "links"},
+	"grant":          {"holds", "refs", "links"},
+	"grantExtras":    {"pendingConvert", "timers"},
+	"request":        {"ns", "owner", "grant", "entries", "order", "label", "sessionLinks", "timer"},
+	"tombstone":      {"ns", "timer"},
+	"nonce":          {},
+	"deadlockReport": {},
+	"backlogItem":    {"session", "request", "tombstone"},
 }
 
-// HF-10.5: a change of any field of the state changes the state hash.
+// HF-10.5: changing any replicated field changes the record, and therefore the hash.
 func TestHashCoversEveryField(t *testing.T) {
 	for _, e := range []entity{
-		&globals{}, &session{}, &answer{session: &session{}, more: &answerDetails{}},
-		&grant{id: 100, owner: &owner{session: &session{}}, grantTerms: &grantTerms{}}, &request{session: &session{}},
-		&tombstone{}, &nonce{}, &report{}, &backlogItem{},
+		&globals{}, &session{}, &dedupEntry{session: &session{}, details: &dedupDetails{}},
+		&grant{id: 100, owner: &owner{session: &session{}}, grantExtras: &grantExtras{}}, &request{session: &session{}},
+		&tombstone{}, &nonce{}, &deadlockReport{}, &backlogItem{},
 	} {
 		v := reflect.ValueOf(e).Elem()
 		name := v.Type().Name()
-		left := map[string]bool{}
-		for _, field := range derived[name] {
-			left[field] = true
+		skip := map[string]bool{}
+		for _, field := range derivedFields[name] {
+			skip[field] = true
 		}
 		for i := range v.NumField() {
 			field := v.Type().Field(i)
-			if field.Name == "entityNode" || left[field.Name] {
+			if field.Name == "entityHeader" || skip[field.Name] {
 				continue
 			}
 			t.Run(name+"."+field.Name, func(t *testing.T) {
@@ -47,7 +48,7 @@ func TestHashCoversEveryField(t *testing.T) {
 					before := e.encode(nil)
 					leaf.change()
 					if bytes.Equal(before, e.encode(nil)) {
-						t.Errorf("a change of %s is in no encoding", leaf.path)
+						t.Errorf("changing %s does not change the encoding", leaf.path)
 					}
 				}
 			})
@@ -55,7 +56,7 @@ func TestHashCoversEveryField(t *testing.T) {
 	}
 }
 
-// HF-10.5: the claims of a grant, which are its holds, are in the state hash.
+// HF-10.5: a grant's claims are stored in its holds, which TestHashCoversEveryField does not reach.
 func TestHashCoversClaims(t *testing.T) {
 	hash := func(claims ...Claim) uint64 {
 		table := New()
@@ -76,7 +77,7 @@ func TestHashCoversClaims(t *testing.T) {
 	}
 }
 
-// writable opens a field that is not exported.
+// writable makes an unexported field settable.
 func writable(v reflect.Value) reflect.Value {
 	return reflect.NewAt(v.Type(), unsafe.Pointer(v.UnsafeAddr())).Elem()
 }
@@ -86,7 +87,7 @@ type leaf struct {
 	change func()
 }
 
-// leaves gives every plain value within a field, with a way to change it.
+// leaves returns a mutation for every scalar within v.
 func leaves(t *testing.T, v reflect.Value, path string) []leaf {
 	t.Helper()
 	switch v.Kind() {
@@ -116,22 +117,22 @@ func leaves(t *testing.T, v reflect.Value, path string) []leaf {
 		return append(leaves(t, v.Index(0), path+"[0]"), grow)
 	case reflect.Pointer:
 		switch p := v.Interface().(type) {
-		case *session: // encoded by its id
+		case *session: // encoded as its ID
 			return []leaf{{path, func() { p.id++ }}}
 		case *owner:
 			return []leaf{{path + ".session", func() { p.session.id++ }}, {path + ".key", func() { p.key += "x" }}}
-		case *answerDetails:
+		case *dedupDetails:
 			return leaves(t, v.Elem(), path)
-		case *grantTerms:
+		case *grantExtras:
 			var all []leaf
 			for i := range v.Elem().NumField() {
-				if name := v.Elem().Type().Field(i).Name; !slices.Contains(derived["grantTerms"], name) {
+				if name := v.Elem().Type().Field(i).Name; !slices.Contains(derivedFields["grantExtras"], name) {
 					all = append(all, leaves(t, writable(v.Elem().Field(i)), path+"."+name)...)
 				}
 			}
 			return all
 		}
 	}
-	t.Fatalf("%s is a %s: say how it is encoded", path, v.Kind())
+	t.Fatalf("%s has unsupported kind %s: add a case to leaves or list it in derivedFields", path, v.Kind())
 	return nil
 }

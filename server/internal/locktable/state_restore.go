@@ -11,25 +11,29 @@ import (
 	"maps"
 	"slices"
 	"sort"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/slab"
 )
 
-// ErrCorrupt says that bytes given to Restore are not a snapshot.
-var ErrCorrupt = errors.New("not a snapshot of a lock table")
+// ErrCorrupt is returned by Restore for a truncated, malformed or inconsistent snapshot.
+var ErrCorrupt = errors.New("corrupt lock table snapshot")
 
-// recordMax bounds one record, so that damaged lengths do not take all memory.
-const recordMax = 64 << 20
+// maxRecordSize keeps a corrupt length prefix from exhausting memory.
+const maxRecordSize = 64 << 20
 
 // restoreChunk is the number of grants that are decoded and linked together.
 const restoreChunk = 32
 
-// Restore makes a table of what Snapshot gave.
+// Restore builds a table from the output of a Snapshot. Its errors wrap ErrCorrupt or
+// ErrUnsupportedVersion. It checks only the structure, so the caller should also compare the
+// table's Hash with that of the snapshot.
 func Restore(from io.Reader) (*Table, error) { return RestoreWithTuning(DefaultTuning, from) }
 
-// RestoreWithTuning is Restore with other constants, for tests.
+// RestoreWithTuning is like Restore with custom tuning. It is intended for tests.
 func RestoreWithTuning(tuning Tuning, from io.Reader) (table *Table, err error) {
-	l := loader{t: newTable(tuning), answers: map[SessionID][]answerRef{}, of: map[*request]SessionID{}}
+	l := loader{t: newTable(tuning), dedup: map[SessionID][]dedupRef{}, sessionOf: map[*request]SessionID{}}
 	l.t.restoring = true
-	for record, err := range records(from) {
+	for record, err := range readRecords(from) {
 		if err == nil {
 			err = l.load(record)
 		}
@@ -43,36 +47,37 @@ func RestoreWithTuning(tuning Tuning, from io.Reader) (table *Table, err error) 
 	return l.t, nil
 }
 
-// records gives the records of a snapshot. Many share a piece of memory, as long as one of them is needed; a large one
-// is the last of its piece.
-func records(from io.Reader) iter.Seq2[string, error] {
-	const piece, large = 64 << 10, 512
-	in := bufio.NewReaderSize(from, piece)
+// readRecords yields the records of a snapshot. Small records share a buffer of about 64 KiB to
+// save allocations. A large record ends its buffer, so that large records can be freed
+// individually.
+func readRecords(from io.Reader) iter.Seq2[string, error] {
+	const chunkSize, large = 64 << 10, 512
+	in := bufio.NewReaderSize(from, chunkSize)
 	return func(yield func(string, error) bool) {
-		var room []byte
+		var buf []byte
 		var ends []int
 		for size := uint64(1); size > 0; {
-			room, ends = room[:0], ends[:0]
-			for len(ends) == 0 || size > 0 && size < large && len(room) < piece {
+			buf, ends = buf[:0], ends[:0]
+			for len(ends) == 0 || size > 0 && size < large && len(buf) < chunkSize {
 				var err error
-				if size, err = binary.ReadUvarint(in); err == nil && size > recordMax {
-					err = fmt.Errorf("record of %d bytes", size)
+				if size, err = binary.ReadUvarint(in); err == nil && size > maxRecordSize {
+					err = fmt.Errorf("record of %d bytes is too large", size)
 				}
 				if err == nil {
-					room = slices.Grow(room, int(size))
-					room = room[:len(room)+int(size)]
-					_, err = io.ReadFull(in, room[len(room)-int(size):])
+					buf = slices.Grow(buf, int(size))
+					buf = buf[:len(buf)+int(size)]
+					_, err = io.ReadFull(in, buf[len(buf)-int(size):])
 				}
 				if err != nil {
 					yield("", fmt.Errorf("%w: %w", ErrCorrupt, err))
 					return
 				}
-				ends = append(ends, len(room))
+				ends = append(ends, len(buf))
 			}
-			if size == 0 { // an empty record ends it
+			if size == 0 { // end marker
 				ends = ends[:len(ends)-1]
 			}
-			all, start := string(room), 0
+			all, start := string(buf), 0
 			for _, end := range ends {
 				if !yield(all[start:end], nil) {
 					return
@@ -83,19 +88,20 @@ func records(from io.Reader) iter.Seq2[string, error] {
 	}
 }
 
-// loader collects entities, then links them.
+// loader restores a table in two phases. load collects the records in any order, and build links
+// them.
 type loader struct {
 	t          *Table
-	globals    bool
+	hasGlobals bool
 	sessions   []*session
-	answers    map[SessionID][]answerRef
-	grants     slab[uint32, string] // their records: each is made when its turn comes
+	dedup      map[SessionID][]dedupRef
+	grants     slab.Slab[uint32, string] // raw records, decoded later in ID order
 	requests   []*request
 	tombstones []*tombstone
 	nonces     []*nonce
 	backlog    []*backlogItem
-	reports    []*report
-	of         map[*request]SessionID
+	reports    []*deadlockReport
+	sessionOf  map[*request]SessionID
 }
 
 func (l *loader) load(record string) error {
@@ -103,44 +109,44 @@ func (l *loader) load(record string) error {
 	//exhaustive:enforce
 	switch recordKind(record[0]) {
 	case recordGlobals:
-		l.globals = true
-		l.t.g.decode(d)
-		if version := l.t.g.version; version > MaxSemanticsVersion {
+		l.hasGlobals = true
+		l.t.globals.decode(d)
+		if version := l.t.globals.version; version > MaxSemanticsVersion {
 			return fmt.Errorf("%w: semantics version %d, but this build supports up to %d",
 				ErrUnsupportedVersion, version, MaxSemanticsVersion)
 		}
-		l.t.es.add(&l.t.g)
+		l.t.store.add(&l.t.globals)
 	case recordSession:
 		s := &session{}
 		s.decode(d)
 		l.sessions = append(l.sessions, s)
-	case recordAnswer:
-		a := l.t.es.newAnswer()
-		of := a.decode(d)
-		l.answers[of] = append(l.answers[of], answerRef(a.place))
-		l.t.es.restore(a.node(), record)
+	case recordDedup:
+		entry := l.t.store.newDedupEntry()
+		sessionID := entry.decode(d)
+		l.dedup[sessionID] = append(l.dedup[sessionID], dedupRef(entry.slot))
+		l.t.store.restore(entry.header(), record)
 	case recordGrant:
-		_, kept := l.grants.take()
-		*kept = record
+		_, slot := l.grants.Alloc()
+		*slot = record
 		return nil
 	case recordRequest:
 		r := &request{}
-		l.of[r] = r.decode(d)
+		l.sessionOf[r] = r.decode(d)
 		l.requests = append(l.requests, r)
 	case recordTombstone:
-		h := &tombstone{}
-		h.decode(d)
-		l.tombstones = append(l.tombstones, h)
+		ts := &tombstone{}
+		ts.decode(d)
+		l.tombstones = append(l.tombstones, ts)
 	case recordNonce:
 		n := &nonce{}
 		n.decode(d)
 		l.nonces = append(l.nonces, n)
 	case recordBacklog:
-		it := &backlogItem{}
-		it.decode(d)
-		l.backlog = append(l.backlog, it)
+		item := &backlogItem{}
+		item.decode(d)
+		l.backlog = append(l.backlog, item)
 	case recordReport:
-		r := &report{}
+		r := &deadlockReport{}
 		r.decode(d)
 		l.reports = append(l.reports, r)
 	default:
@@ -149,42 +155,43 @@ func (l *loader) load(record string) error {
 	return d.end(record)
 }
 
-// grantsByID gives the records of the grants, a few at a time, and forgets them: a table that fills the memory must be restored in it too.
+// grantsByID yields chunks of grant records in ID order. It frees the records as it goes, so that a
+// table that nearly fills memory can still be restored.
 func (l *loader) grantsByID() iter.Seq[[]string] {
-	byID := make([]keyed[uint32], l.grants.used)
+	byID := make([]keyed[uint32], l.grants.Len())
 	for i := range byID {
 		n := uint32(i + 1)
-		d := decoder{rest: (*l.grants.at(n))[1:]}
+		d := decoder{rest: (*l.grants.At(n))[1:]}
 		byID[i] = keyed[uint32]{uint64(d.int()), n}
 	}
 	sortByKey(byID)
 	return func(yield func([]string) bool) {
 		var records [restoreChunk]string
-		for few := range slices.Chunk(byID, len(records)) {
-			for i, k := range few {
-				records[i] = *l.grants.at(k.value)
+		for chunk := range slices.Chunk(byID, len(records)) {
+			for i, k := range chunk {
+				records[i] = *l.grants.At(k.value)
 			}
-			for _, k := range few {
-				l.grants.give(k.value)
+			for _, k := range chunk {
+				l.grants.Free(k.value)
 			}
-			if !yield(records[:len(few)]) {
+			if !yield(records[:len(chunk)]) {
 				return
 			}
 		}
 	}
 }
 
-// build links the entities and makes all that is derived. It takes them in the orders in which
-// the table would have made them, and refuses what does not fit together.
+// build links the entities in their original order and rebuilds the derived state. It returns
+// ErrCorrupt for a dangling reference.
 func (l *loader) build() error {
-	if !l.globals {
-		return fmt.Errorf("%w: no globals", ErrCorrupt)
+	if !l.hasGlobals {
+		return fmt.Errorf("%w: globals record is missing", ErrCorrupt)
 	}
 	t := l.t
 	sort.Slice(l.sessions, func(i, j int) bool { return l.sessions[i].id < l.sessions[j].id })
 	for _, s := range l.sessions {
 		t.attachSession(s)
-		t.es.add(s)
+		t.store.add(s)
 		if s.alive() {
 			t.deadlines.set(&s.timer, s.deadline)
 		}
@@ -193,56 +200,56 @@ func (l *loader) build() error {
 	sort.SliceStable(ended, func(i, j int) bool { return ended[i].endedSeq < ended[j].endedSeq })
 	for _, s := range ended {
 		if !s.alive() {
-			t.forgetting.push(s)
+			t.endedSessions.push(s)
 		}
 	}
-	buried, err := l.buildGrants()
+	endedGrants, err := l.buildGrants()
 	if err != nil {
 		return err
 	}
 	if err := l.buildRequests(); err != nil {
 		return err
 	}
-	for _, h := range l.tombstones {
-		t.attachTombstone(h)
-		t.es.add(h)
+	for _, ts := range l.tombstones {
+		t.attachTombstone(ts)
+		t.store.add(ts)
 	}
-	t.sortLocks() // all are there
-	if err := l.buildAnswers(buried); err != nil {
+	t.buildNameIndexes() // all locks exist now
+	if err := l.buildDedup(endedGrants); err != nil {
 		return err
 	}
-	for _, s := range t.forgetting.all() {
-		if !s.implicit && s.kept.size > 0 {
-			t.emptying.push(s)
+	for _, s := range t.endedSessions.all() {
+		if !s.implicit && s.dedup.Len > 0 {
+			t.purgeQueue.push(s)
 		}
 	}
 	l.buildNonces()
 	sort.Slice(l.reports, func(i, j int) bool { return l.reports[i].seq < l.reports[j].seq })
 	for _, r := range l.reports {
 		t.reports.push(r)
-		t.es.add(r)
+		t.store.add(r)
 	}
 	if err := l.buildBacklog(); err != nil {
 		return err
 	}
-	for _, sp := range t.spaces { // grants may be owed: all waiters are looked at
-		sp.sweep = sp.order.first
+	for _, ns := range t.namespaces { // wakeups are not in the snapshot, so recheck every waiter
+		ns.sweep = ns.order.First
 	}
-	t.es.settle(0)
-	t.expanded = nil // its names are parts of the snapshot
+	t.store.flushDirty(0)
+	t.claimBuf = nil // it borrows from the snapshot's buffers
 	return nil
 }
 
-// sortLocks sorts the locks that came together.
-func (t *Table) sortLocks() {
+// buildNameIndexes bulk-loads the name index of every namespace.
+func (t *Table) buildNameIndexes() {
 	t.restoring = false
-	all := make([]keyed[lockRef], t.locks.used)
+	all := make([]keyed[lockRef], t.locks.Len())
 	for i := range all {
-		n := lockRef(i + 1) // none has gone
-		all[i] = keyed[lockRef]{t.locks.at(n).space.number, n}
+		n := lockRef(i + 1) // references are dense because no lock was freed
+		all[i] = keyed[lockRef]{t.locks.At(n).ns.id, n}
 	}
-	for ofSpace := range byKey(all) {
-		t.locks.at(ofSpace[0].value).space.sorted.addAll(ofSpace)
+	for group := range groupByKey(all) {
+		t.locks.At(group[0].value).ns.names.bulkLoad(group)
 	}
 }
 
@@ -250,59 +257,60 @@ func (l *loader) missing(what string, id any) error {
 	return fmt.Errorf("%w: %s %v is missing", ErrCorrupt, what, id)
 }
 
-// buildGrants links the grants that live, and gives those that are remembered only.
-func (l *loader) buildGrants() (buried map[GrantID]*grant, err error) {
+// buildGrants restores all grants. It returns the ended ones, which only deduplication entries
+// refer to.
+func (l *loader) buildGrants() (endedGrants map[GrantID]*grant, err error) {
 	t := l.t
-	buried = map[GrantID]*grant{}
-	t.grantIndex.reserve(l.grants.used)
-	t.lockIndex.reserve(l.grants.used) // most have a lock of their own
-	var room [restoreChunk]loadedGrant
+	endedGrants = map[GrantID]*grant{}
+	t.grantIndex.Reserve(l.grants.Len())
+	t.lockIndex.Reserve(l.grants.Len()) // roughly one lock per grant
+	var buf [restoreChunk]loadedGrant
 	for records := range l.grantsByID() {
-		few := room[:len(records)]
+		chunk := buf[:len(records)]
 		for i, record := range records {
-			if err := l.makeGrant(&few[i], record); err != nil {
+			if err := l.decodeGrant(&chunk[i], record); err != nil {
 				return nil, err
 			}
 		}
-		t.readAheadOfGrants(few)
-		for i := range few {
-			l.linkGrant(&few[i], buried)
+		t.prefetchRestore(chunk)
+		for i := range chunk {
+			l.linkGrant(&chunk[i], endedGrants)
 		}
 	}
-	return buried, nil
+	return endedGrants, nil
 }
 
-// makeGrant makes the grant of a record, and finds its session.
-func (l *loader) makeGrant(g *loadedGrant, record string) error {
+// decodeGrant allocates the grant for a record and resolves its session.
+func (l *loader) decodeGrant(g *loadedGrant, record string) error {
 	d := &decoder{rest: record[1:]}
-	g.grant = l.t.es.newGrant()
-	of := g.decode(d)
+	g.grant = l.t.store.newGrant()
+	sessionID := g.decode(d)
 	if err := d.end(record); err != nil {
 		return err
 	}
-	l.t.es.restore(g.node(), record)
-	s := l.t.session(of)
+	l.t.store.restore(g.header(), record)
+	s := l.t.session(sessionID)
 	if s == nil {
-		return l.missing("session", of)
+		return l.missing("session", sessionID)
 	}
-	g.holder, g.grantTerms = s, &noTerms
-	if !g.terms.isDefault() {
-		*g.own() = g.terms
+	g.holder, g.grantExtras = s, &noExtras
+	if !g.extras.isDefault() {
+		*g.mutableExtras() = g.extras
 	}
 	return nil
 }
 
-// linkGrant gives a grant its owner and its holds, or puts it among the buried.
-func (l *loader) linkGrant(g *loadedGrant, buried map[GrantID]*grant) {
+// linkGrant attaches a grant to its owner and locks, or adds it to endedGrants.
+func (l *loader) linkGrant(g *loadedGrant, endedGrants map[GrantID]*grant) {
 	t, s := l.t, g.holder
 	if g.ended != NotEnded {
 		g.owner = s.newOwner(g.ownerKey)
-		buried[g.id] = g.grant
+		endedGrants[g.id] = g.grant
 		return
 	}
-	g.owner = s.owner(g.ownerKey)
-	claims := t.expand(g.named)
-	t.attachGrant(g.grant, g.named, claims, s.space.findAll(claims))
+	g.owner = s.ensureOwner(g.ownerKey)
+	claims := t.expandClaims(g.named)
+	t.attachGrant(g.grant, g.named, claims, s.ns.findAll(claims))
 	if g.ending != NotEnded {
 		for h := range g.eachHold() {
 			t.setHold(h, h.mode, true)
@@ -310,48 +318,50 @@ func (l *loader) linkGrant(g *loadedGrant, buried map[GrantID]*grant) {
 	}
 }
 
-// buildRequests links the waits, and puts those in the order that stand there.
+// buildRequests attaches the requests and rebuilds each wait order from their predecessor fields.
 func (l *loader) buildRequests() error {
 	t := l.t
 	sort.Slice(l.requests, func(i, j int) bool { return l.requests[i].arrival.before(l.requests[j].arrival) })
-	behind := map[*space]map[Index]*request{}
+	behind := map[*namespace]map[Index]*request{}
 	for _, r := range l.requests {
-		s := t.sessions[l.of[r]]
+		s := t.sessions[l.sessionOf[r]]
 		if s == nil {
-			return l.missing("session", l.of[r])
+			return l.missing("session", l.sessionOf[r])
 		}
-		r.session, r.space = s, s.space
-		claims := t.expand(r.named)
+		r.session, r.ns = s, s.ns
+		claims := t.expandClaims(r.named)
 		if r.grant = t.grant(r.converts); r.grant != nil && len(r.named) == 1 {
-			if r.inOrder() || r.decided == Cancelled { // of others the outcome alone is left to tell
-				r.grant.own().convert = r
+			// A cancelled conversion is finished together with its grant. Other aborted ones do not
+			// need the link.
+			if r.isQueued() || r.abortOutcome == Cancelled {
+				r.grant.mutableExtras().pendingConvert = r
 			}
-			claims = r.grant.raised(r.named[0])
-		} else if r.converts != 0 && r.inOrder() {
+			claims = r.grant.upgradeClaims(r.named[0])
+		} else if r.converts != 0 && r.isQueued() {
 			return l.missing("grant", r.converts)
 		}
-		if r.inOrder() {
+		if r.isQueued() {
 			if len(claims) == 0 {
-				return fmt.Errorf("%w: waiter %s waits for nothing", ErrCorrupt, r.arrival)
+				return fmt.Errorf("%w: waiter %s has no claims", ErrCorrupt, r.arrival)
 			}
-			r.owner = s.owner(r.ownerKey)
-			r.setPlaces(claims, r.space.findAll(claims))
-			if behind[r.space] == nil {
-				behind[r.space] = map[Index]*request{}
+			r.owner = s.ensureOwner(r.ownerKey)
+			r.initEntries(claims, r.ns.findAll(claims))
+			if behind[r.ns] == nil {
+				behind[r.ns] = map[Index]*request{}
 			}
-			behind[r.space][r.ahead] = r
+			behind[r.ns][r.predecessor] = r
 		}
 		t.attachWait(r)
-		t.es.add(r)
+		t.store.add(r)
 	}
-	for _, sp := range t.spacesByName() {
+	for _, ns := range t.namespacesByName() {
 		var at *request
-		for place := (Index{}); len(behind[sp]) > 0; place = at.arrival {
-			r := behind[sp][place]
+		for pos := (Index{}); len(behind[ns]) > 0; pos = at.arrival {
+			r := behind[ns][pos]
 			if r == nil {
-				return l.missing("the waiter behind", place)
+				return l.missing("successor of waiter", pos)
 			}
-			delete(behind[sp], place)
+			delete(behind[ns], pos)
 			t.insertAfter(r, at)
 			at = r
 		}
@@ -359,28 +369,28 @@ func (l *loader) buildRequests() error {
 	return nil
 }
 
-// buildAnswers goes session by session, since the answers of one, and their grants, mostly lie together.
-func (l *loader) buildAnswers(buried map[GrantID]*grant) error {
+// buildDedup attaches the deduplication entries. It works session by session for memory locality.
+func (l *loader) buildDedup(endedGrants map[GrantID]*grant) error {
 	t := l.t
-	for _, id := range slices.Sorted(maps.Keys(l.answers)) {
-		s, kept := t.sessions[id], l.answers[id]
+	for _, id := range slices.Sorted(maps.Keys(l.dedup)) {
+		s, entries := t.sessions[id], l.dedup[id]
 		if s == nil {
 			return l.missing("session", id)
 		}
-		slices.SortFunc(kept, func(a, b answerRef) int {
-			return cmp.Compare(t.es.answers.at(a).completed, t.es.answers.at(b).completed)
+		slices.SortFunc(entries, func(entry, other dedupRef) int {
+			return cmp.Compare(t.store.dedup.At(entry).seq, t.store.dedup.At(other).seq)
 		})
-		for _, n := range kept {
-			a := t.es.answers.at(n)
-			a.session = s
-			t.attachAnswer(s, a)
-			if !a.tellsOfGrant() {
+		for _, n := range entries {
+			entry := t.store.dedup.At(n)
+			entry.session = s
+			t.attachDedupEntry(s, entry)
+			if !entry.tracksGrant() {
 				continue
 			}
-			if g := t.grant(a.grantID); g != nil {
-				t.refer(a, g)
-			} else if g := buried[a.grantID]; g != nil {
-				t.refer(a, g)
+			if g := t.grant(entry.grantID); g != nil {
+				t.retainGrant(entry, g)
+			} else if g := endedGrants[entry.grantID]; g != nil {
+				t.retainGrant(entry, g)
 			}
 		}
 	}
@@ -388,14 +398,15 @@ func (l *loader) buildAnswers(buried map[GrantID]*grant) error {
 }
 
 func (l *loader) buildNonces() {
-	slices.SortFunc(l.nonces, func(a, b *nonce) int { // those of sessions are in no order
-		return cmp.Or(cmp.Compare(a.cancelled, b.cancelled), cmp.Compare(a.digest, b.digest))
+	// Sort the cancelled nonces by log position. The order of the other nonces does not matter.
+	slices.SortFunc(l.nonces, func(a, b *nonce) int {
+		return cmp.Or(cmp.Compare(a.cancelIndex, b.cancelIndex), cmp.Compare(a.digest, b.digest))
 	})
 	for _, n := range l.nonces {
 		l.t.nonces[n.nonceKey] = n
-		l.t.es.add(n)
+		l.t.store.add(n)
 		if n.session == 0 {
-			l.t.fading.push(n)
+			l.t.cancelledNonces.push(n)
 		}
 	}
 }
@@ -407,24 +418,24 @@ func (l *loader) buildBacklog() error {
 		waits[r.arrival] = r
 	}
 	sort.Slice(l.backlog, func(i, j int) bool { return l.backlog[i].seq < l.backlog[j].seq })
-	for _, it := range l.backlog {
-		it.s, it.r, it.h = t.sessions[it.session], waits[it.wait], t.tombstones[it.grant]
+	for _, item := range l.backlog {
+		item.session, item.request, item.tombstone = t.sessions[item.sessionID], waits[item.arrival], t.tombstones[item.grant]
 		switch {
-		case it.kind == endSession && it.s == nil && it.announced:
-			it.s = &session{}
-		case it.kind == endSession && it.s == nil:
-			return l.missing("session", it.session)
-		case it.kind == endSession:
-			it.s.item = it
-		case it.kind == owedGrants && !it.done:
-			t.space(it.namespace).owed = it
-		case it.kind == endWait && it.r == nil:
-			it.r = &request{entityNode: entityNode{gone: true}}
-		case it.kind == endTombstone && it.h == nil:
-			it.h = &tombstone{entityNode: entityNode{gone: true}}
+		case item.kind == itemEndSession && item.session == nil && item.announced:
+			item.session = &session{}
+		case item.kind == itemEndSession && item.session == nil:
+			return l.missing("session", item.sessionID)
+		case item.kind == itemEndSession:
+			item.session.endItem = item
+		case item.kind == itemPendingGrants && !item.done:
+			t.ensureNamespace(item.namespace).pendingGrants = item
+		case item.kind == itemEndWait && item.request == nil:
+			item.request = &request{entityHeader: entityHeader{dropped: true}}
+		case item.kind == itemEndTombstone && item.tombstone == nil:
+			item.tombstone = &tombstone{entityHeader: entityHeader{dropped: true}}
 		}
-		t.backlog.items = append(t.backlog.items, it)
-		t.es.add(it)
+		t.backlog.items = append(t.backlog.items, item)
+		t.store.add(item)
 	}
 	return nil
 }

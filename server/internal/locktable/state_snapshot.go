@@ -8,79 +8,85 @@ import (
 // ErrSnapshotClosed is returned when a snapshot is read after it was closed or superseded.
 var ErrSnapshotClosed = errors.New("snapshot was closed or superseded by a newer one")
 
-// Snapshot is the state as it was when it was taken, on its way out. Its Next may be called
-// between later calls of Apply; what they change is set aside as it was (HF-10.1).
+// Snapshot is a copy-on-write image of the table that is read in small chunks, so Apply can
+// continue between them (HF-10.1). When Apply modifies or deletes an entity that has not been read
+// yet, the old record is saved first. Entities created later are skipped.
+//
+// The output is a sequence of length-prefixed records, terminated by a zero length.
+//
+// The methods may run concurrently with views, but not with each other, Apply or Table.Hash.
 type Snapshot struct {
-	es     *entities
-	cursor entityPlace // all up to it are written
-	part   []entityRef // room for those of one call
-	before []byte      // records of entities that changed before they were written
-	hash   uint64      // of the state as it was; dirty ones with their old hash
-	dirty  uint32      // number of the first entity in the queue of dirty ones that was not when it began
+	store     *entityStore
+	cursor    entityCursor // next slot to read
+	chunk     []entityRef  // scratch buffer for Next
+	preimages []byte       // records saved by copyOnWrite and not yet returned
+	hash      uint64       // final once the dirty queue is drained up to dirtyEnd
+	dirtyEnd  uint32       // end of the dirty queue when the snapshot began
 }
 
-// Entities in one call: a fraction of a millisecond.
+// The number of entities per call, which bounds how long Apply is blocked.
 const (
-	snapshotChunk = 200 // of Next
-	hashChunk     = 500 // of Hash
+	snapshotChunk = 200 // for Next
+	hashChunk     = 500 // for Hash
 )
 
-// Snapshot begins a snapshot; it costs nothing of the state's size. There is one at a time: a new
-// one ends the one before.
+// Snapshot starts a snapshot in constant time. A table has one open snapshot at most: reading an
+// earlier one now returns ErrSnapshotClosed.
 func (t *Table) Snapshot() *Snapshot {
-	t.es.era++
-	s := &Snapshot{es: &t.es, hash: t.es.hash, dirty: t.es.dirty.end()}
-	t.es.open = s
+	t.store.snapshotGen++
+	s := &Snapshot{store: &t.store, hash: t.store.hash, dirtyEnd: t.store.dirty.endSeq()}
+	t.store.snapshot = s
 	return s
 }
 
-// Hash brings the next part of what was dirty into the hash of the state as it was, and tells whether
-// more follows; if not, that is the hash. It comes before Next, and its caller holds the same lock.
+// Hash computes the snapshot's state hash incrementally. Call it until more is false, and before
+// the first call to Next. It returns ErrSnapshotClosed if the snapshot was closed or superseded.
 func (s *Snapshot) Hash() (hash uint64, more bool, err error) {
-	if s.es.open != s {
+	if s.store.snapshot != s {
 		return 0, false, ErrSnapshotClosed
 	}
-	q := &s.es.dirty
-	for n := 0; int32(s.dirty-q.taken()) > 0; n++ {
+	q := &s.store.dirty
+	for n := 0; int32(s.dirtyEnd-q.headSeq()) > 0; n++ {
 		if n == hashChunk {
 			return 0, true, nil
 		}
 		if r := q.pop(); r != 0 {
-			s.es.count(r)
+			s.store.rehash(r)
 		}
 	}
 	return s.hash, false, nil
 }
 
-// Next appends the next part to dst and tells whether more follows. The caller holds a lock that
-// keeps Apply out.
+// Next appends the next chunk to dst and may take ownership of an empty dst. After the last chunk,
+// more is false and the snapshot is closed. It returns ErrSnapshotClosed if the snapshot was
+// already closed or was superseded.
 func (s *Snapshot) Next(dst []byte) (out []byte, more bool, err error) {
-	if s.es.open != s {
+	if s.store.snapshot != s {
 		return dst, false, ErrSnapshotClosed
 	}
-	if len(dst) == 0 { // there may be megabytes, and Apply waits
-		dst, s.before = s.before, dst
+	if len(dst) == 0 { // swap buffers instead of copying megabytes while Apply waits
+		dst, s.preimages = s.preimages, dst
 	} else {
-		dst, s.before = append(dst, s.before...), s.before[:0]
+		dst, s.preimages = append(dst, s.preimages...), s.preimages[:0]
 	}
-	s.part, more = s.part[:0], true
+	s.chunk, more = s.chunk[:0], true
 	for i := 0; i < snapshotChunk && more; i++ {
 		var e entity
-		if e, more = s.es.next(&s.cursor); e == nil {
+		if e, more = s.store.next(&s.cursor); e == nil {
 			continue
 		}
-		if n := e.node(); n.era != s.es.era {
-			n.era = s.es.era
-			s.part = append(s.part, n.ref())
+		if n := e.header(); n.snapshotGen != s.store.snapshotGen {
+			n.snapshotGen = s.store.snapshotGen
+			s.chunk = append(s.chunk, n.ref())
 		}
 	}
-	s.es.readAhead(s.part)
-	for _, r := range s.part {
-		dst = appendRecord(dst, s.es.at(r))
+	s.store.prefetch(s.chunk)
+	for _, r := range s.chunk {
+		dst = appendRecord(dst, s.store.at(r))
 	}
 	if !more {
 		s.Close()
-		dst = append(dst, 0) // an empty record ends it
+		dst = append(dst, 0) // end marker
 	}
 	return dst, more, nil
 }
@@ -96,17 +102,17 @@ func (s *Snapshot) ReadAll() (data []byte, err error) {
 	return data, nil
 }
 
-// Close ends the snapshot, finished or not.
+// Close stops copy-on-write for the snapshot. It is idempotent.
 func (s *Snapshot) Close() {
-	if s.es.open == s {
-		s.es.open = nil
+	if s.store.snapshot == s {
+		s.store.snapshot = nil
 	}
 }
 
-// appendRecord appends the encoding of an entity with its length before it.
+// appendRecord appends an entity's record with a varint length prefix.
 func appendRecord(to []byte, e entity) []byte {
 	start := len(to)
-	to = append(to, 0, 0, 0, 0) // room for the length
+	to = append(to, 0, 0, 0, 0) // placeholder for the length
 	to = e.encode(to)
 	size := len(to) - start - 4
 	var length [binary.MaxVarintLen64]byte
@@ -116,14 +122,14 @@ func appendRecord(to []byte, e entity) []byte {
 	return to[:start+n+size]
 }
 
-// save keeps the entity as it was when the open snapshot began.
-func (es *entities) save(n *entityNode) {
-	if es.open != nil {
-		if n.dirty != 0 { // the hash of the snapshot lacks it
-			es.dirty.remove(n.dirty)
-			es.count(n.ref())
+// copyOnWrite saves an entity's record for the open snapshot, if there is one.
+func (st *entityStore) copyOnWrite(n *entityHeader) {
+	if st.snapshot != nil {
+		if n.dirtySeq != 0 { // include the old value in the snapshot's hash
+			st.dirty.remove(n.dirtySeq)
+			st.rehash(n.ref())
 		}
-		es.open.before = appendRecord(es.open.before, es.at(n.ref()))
+		st.snapshot.preimages = appendRecord(st.snapshot.preimages, st.at(n.ref()))
 	}
-	n.era = es.era
+	n.snapshotGen = st.snapshotGen
 }

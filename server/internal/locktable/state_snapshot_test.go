@@ -2,12 +2,13 @@ package locktable
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"testing"
 )
 
-// A snapshot holds the state of the moment it was begun, whatever is applied while it is written.
-func TestSnapshotBesideApply(t *testing.T) {
+// A snapshot contains the state at its start, even if batches are applied between its chunks.
+func TestSnapshotIsIsolatedFromApply(t *testing.T) {
 	table := New()
 	index := uint64(0)
 	apply := func(commands ...Command) Effects {
@@ -30,7 +31,7 @@ func TestSnapshotBesideApply(t *testing.T) {
 	dump := table.Dump()
 
 	s := table.Snapshot()
-	var file []byte
+	var data []byte
 	var hash uint64
 	var err error
 	parts := 0
@@ -40,7 +41,7 @@ func TestSnapshotBesideApply(t *testing.T) {
 			hashed, more = !more, true
 			parts++
 		} else {
-			file, more, err = s.Next(file)
+			data, more, err = s.Next(data)
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -53,26 +54,50 @@ func TestSnapshotBesideApply(t *testing.T) {
 			&CloseSession{Session: SessionID(10 - i%3)},
 		)
 		if i == 1 {
-			table.Hash() // which brings in all that is dirty
+			table.Hash() // flush the dirty queue while the snapshot is hashing
 		}
 		if err := table.CheckInvariants(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	restored, err := Restore(bytes.NewReader(file))
+	restored, err := Restore(bytes.NewReader(data))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if restored.Hash() != hash || restored.Dump() != dump {
-		t.Errorf("the snapshot holds another state than that of its beginning")
+		t.Errorf("snapshot differs from the state when it was started")
 	}
 	if parts < 3 {
-		t.Errorf("the hash came in %d parts", parts)
+		t.Errorf("hash was computed in %d chunks, want at least 3", parts)
 	}
 	if err := restored.CheckInvariants(); err != nil {
 		t.Error(err)
 	}
 	if table.Hash() == hash {
-		t.Error("nothing was applied beside the snapshot")
+		t.Error("table did not change during the snapshot")
+	}
+}
+
+// A superseded snapshot must fail instead of ending early, which would look like a complete one.
+func TestSupersededSnapshotReturnsError(t *testing.T) {
+	f := newFixtureWithLocks(1, 2*snapshotChunk)
+	first := f.Snapshot()
+	if _, more, err := first.Next(nil); err != nil || !more {
+		t.Fatalf("first chunk: more = %v, err = %v", more, err)
+	}
+	second := f.Snapshot()
+	if _, _, err := first.Next(nil); !errors.Is(err, ErrSnapshotClosed) {
+		t.Errorf("Next returned %v, want ErrSnapshotClosed", err)
+	}
+	if _, _, err := first.Hash(); !errors.Is(err, ErrSnapshotClosed) {
+		t.Errorf("Hash returned %v, want ErrSnapshotClosed", err)
+	}
+	first.Close() // must not close the second snapshot
+	data, err := second.ReadAll()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if restored, err := Restore(bytes.NewReader(data)); err != nil || restored.Hash() != f.Hash() {
+		t.Errorf("second snapshot did not restore to the same hash: %v", err)
 	}
 }

@@ -3,143 +3,157 @@ package locktable
 import (
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/slab"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/waitgraph"
 )
 
-// memory is how long ended sessions and nonces are remembered (HF-4.12, HF-7.4).
-const memory Millis = 600_000
+// endedSessionRetention is how long ended sessions and their nonces are retained: 10 minutes
+// (HF-4.12, HF-7.4).
+const endedSessionRetention Millis = 600_000
 
-// Tuning are the constants of the semantics. They differ from Standard in tests only.
+// Tuning holds constants of the specification. All replicas must use the same values; only tests
+// change them.
 type Tuning struct {
-	BatchWork        int // ends and grants a batch may carry out besides those of its commands (HF-2.3a)
-	PassLimit        int // how often a waiter may be passed (HF-4.6)
-	DedupEntries     int // answers kept for a session (HF-7.2)
-	RetainedSessions int // ended sessions, and nonces that were cancelled unseen (HF-2.3)
+	BatchWork        int // units of backlog work and grants to waiters per batch (HF-2.3a)
+	OvertakeLimit    int // overtakes after which a waiter is promoted (HF-4.6)
+	DedupEntries     int // cached results per session (HF-7.2)
+	RetainedSessions int // limit on ended sessions, and on cancelled nonces (HF-2.3)
 }
 
-// DefaultTuning is what SEMANTICS says.
-var DefaultTuning = Tuning{BatchWork: 1024, PassLimit: 64, DedupEntries: 1024, RetainedSessions: 200_000}
+// DefaultTuning has the values that the specification prescribes.
+var DefaultTuning = Tuning{BatchWork: 1024, OvertakeLimit: 64, DedupEntries: 1024, RetainedSessions: 200_000}
 
-// Table is the state machine. It is not safe for concurrent use.
+// Table is the lock state machine. It has no internal locking. Apply, Hash and Snapshot need
+// exclusive access, while views and simple accessors may run concurrently with each other.
 type Table struct {
-	tuning Tuning
-	es     entities
-	g      globals
+	tuning  Tuning
+	store   entityStore
+	globals globals
 
-	sessions   map[SessionID]*session // ended ones too, while they are remembered
-	nonces     map[nonceKey]*nonce
-	tombstones map[GrantID]*tombstone
-	spaces     map[string]*space
-	spacesMade uint64
-	restoring  bool // the locks of a snapshot are being made, and will be sorted together
-	locks      slab[lockRef, lock]
-	holds      slab[holdRef, hold]
-	stakes     slab[stakeRef, stake]
-	owners     slab[ownerRef, *owner]
-	principals map[string]uint32 // live sessions
-	deadlines  timers
-	emptying   fifo[*session] // ended sessions that have kept answers, in the same order
-	forgetting fifo[*session] // ended sessions, in the order in which they are forgotten
-	fading     fifo[*nonce]   // nonces of cancelled requests, likewise
-	backlog    backlog
-	reports    fifo[*report]
+	sessions        map[SessionID]*session // includes retained ended sessions
+	nonces          map[nonceKey]*nonce
+	tombstones      map[GrantID]*tombstone
+	namespaces      map[string]*namespace
+	namespaceSeq    uint64
+	restoring       bool // new locks are added to the name index in bulk later
+	locks           slab.Slab[lockRef, lock]
+	holds           slab.Slab[holdRef, hold]
+	holdGroups      slab.Slab[ownerHoldsRef, ownerHolds]
+	owners          slab.Slab[ownerRef, *owner]
+	sessionCounts   map[string]uint32 // live sessions per principal
+	deadlines       timerHeap
+	purgeQueue      fifo[*session] // ended sessions that still have deduplication entries
+	endedSessions   fifo[*session] // in eviction order
+	cancelledNonces fifo[*nonce]   // in eviction order
+	backlog         backlog
+	reports         fifo[*deadlockReport]
 
-	lockIndex   index // by namespace and name
-	grantIndex  index // by id; those that later ones have driven out of latest
-	answerIndex index // by session and request id; those that the windows of sessions have no place for
-	stances     index // by lock and owner: see lock.go
+	lockIndex  hashindex.Index // by namespace and name
+	grantIndex hashindex.Index // by ID; excludes ended grants
+	dedupIndex hashindex.Index // by session and request ID
+	holdIndex  hashindex.Index // by lock and owner; see groupBit
 
-	// The batch that is being applied.
-	at           Index
-	budget       int
-	batchVersion uint32
-	unheard      bool
-	results      []Result // in room that the next batch uses again
-	result       *Result
-	answering    *request // the new waiter whose outcome is the result, if it comes in this command
-	events       []Event  // in room that the next batch uses again
-	expanded     []Claim  // room for the claims of the command at hand
-	found        []*lock  // room for their locks
-	digestBuf    encoder
-	shown        []Claim  // of grants in results and events
-	live         int      // grants that are held
-	recent       *session // that a command named last
-	waits        int      // requests in the order
-	touched      []*space // where an owner was touched since the last rise
-	edges        edges
-	search       waitgraph.Search[*owner]
-	ahead        ahead
+	grantCount  int // including ending grants
+	waiterCount int // queued requests
+
+	// State of the current batch.
+	at                Index  // position of the current command
+	budget            int    // remaining units of Tuning.BatchWork
+	batchVersion      uint32 // see versionFor
+	skipBlockers      bool
+	results           []Result
+	events            []Event
+	result            *Result      // result of the current command
+	currentRequest    *request     // if this request finishes, its outcome becomes the result
+	suspectNamespaces []*namespace // see resolveRemainingDeadlocks
+
+	// Caches and scratch space.
+	claimBuf      []Claim // see expandClaims
+	lockBuf       []*lock // see findAll
+	digestBuf     encoder
+	claimArena    []Claim // see allocClaims
+	cachedSession *session
+	graph         waitForGraph
+	search        waitgraph.Search[*owner]
+	prefetch      prefetcher
 }
 
-// New makes an empty table.
+// New returns an empty table.
 func New() *Table { return NewWithTuning(DefaultTuning) }
 
-// NewWithTuning makes an empty table with other constants, for tests.
+// NewWithTuning returns an empty table with custom tuning. It is intended for tests.
 func NewWithTuning(tuning Tuning) *Table {
 	t := newTable(tuning)
-	t.g.limits = DefaultLimits
-	t.g.version = initialVersion
-	t.es.add(&t.g)
-	t.es.settle(0)
+	t.globals.limits = DefaultLimits
+	t.globals.version = initialVersion
+	t.store.add(&t.globals)
+	t.store.flushDirty(0)
 	return t
 }
 
 func newTable(tuning Tuning) *Table {
 	t := &Table{
-		tuning:     tuning,
-		sessions:   map[SessionID]*session{},
-		nonces:     map[nonceKey]*nonce{},
-		tombstones: map[GrantID]*tombstone{},
-		spaces:     map[string]*space{},
-		principals: map[string]uint32{},
+		tuning:        tuning,
+		sessions:      map[SessionID]*session{},
+		nonces:        map[nonceKey]*nonce{},
+		tombstones:    map[GrantID]*tombstone{},
+		namespaces:    map[string]*namespace{},
+		sessionCounts: map[string]uint32{},
 	}
-	t.lockIndex.hashOf = func(n uint32) uint32 { return t.locks.at(lockRef(n)).hash }
-	t.grantIndex.hashOf = func(n uint32) uint32 { return grantHash(t.es.grants.at(grantRef(n)).id) }
-	t.answerIndex.hashOf = t.hashOfAnswer
-	t.search.Graph = &t.edges
-	t.es.readAhead = t.readAheadOfRecords
-	t.stances.hashOf = t.hashOfStance
+	t.lockIndex.HashOf = func(n uint32) uint32 { return t.locks.At(lockRef(n)).hash }
+	t.grantIndex.HashOf = func(n uint32) uint32 { return grantHash(t.store.grants.At(grantRef(n)).id) }
+	t.dedupIndex.HashOf = t.hashOfDedupEntry
+	t.search.Graph = &t.graph
+	t.store.prefetch = t.prefetchRecords
+	t.holdIndex.HashOf = t.hashOfHold
 	return t
 }
 
-// Apply applies one batch (HF-2.8): time rises, what the batch names is renewed, the backlog and
-// the deadlines that have passed are worked off as far as the budget goes, then come the commands.
+// Apply executes one batch in the order of HF-2.8:
+//
+//  1. Advance cluster time and renew the sessions and leases that the commands refer to.
+//  2. Fire the timers that are due, and drain the backlog as far as the budget allows.
+//  3. Execute the commands. A rejected command does not affect the others (HF-7.6).
+//
+// The caller must have validated names, modes and ranges, and must not pass a batch whose Version
+// exceeds MaxSemanticsVersion.
 func (t *Table) Apply(b Batch) Effects {
 	t.at = Index{Entry: b.Index}
 	t.batchVersion = t.versionFor(&b)
 	t.budget = t.tuning.BatchWork
-	t.events, t.unheard = t.events[:0], b.SkipBlockers
-	t.readAheadOfRenewals(b.Commands)
-	t.es.touch(t.g.node())
-	t.g.index = b.Index
-	t.rise(b.Stamp, b.Commands)
-	t.workOff()
-	t.resolveRest()
-	results := t.resultsFor(len(b.Commands))
+	t.events, t.skipBlockers = t.events[:0], b.SkipBlockers
+	t.prefetchRenewals(b.Commands)
+	t.store.touch(t.globals.header())
+	t.globals.index = b.Index
+	t.advanceTime(b.Stamp, b.Commands)
+	t.drainBacklog()
+	t.resolveRemainingDeadlocks()
+	results := t.resultBuffer(len(b.Commands))
 	for i, c := range b.Commands {
-		t.readAhead(b.Commands, i)
+		t.prefetchCommands(b.Commands, i)
 		t.at.Offset = uint32(i)
 		results[i] = Result{}
 		t.result = &results[i]
 		if c.MinVersion() <= t.batchVersion {
 			c.apply(t)
 		} else {
-			t.refuse(InvalidVersion)
+			t.reject(InvalidVersion)
 		}
 		t.result.At = t.at
-		t.workOff()
-		t.complete()
+		t.drainBacklog()
+		t.finalizeResult()
 	}
 	t.result = nil
-	t.freshen()
-	t.dropEnded()
-	t.es.settle(dirtyMost)
-	return Effects{Index: b.Index, Time: t.g.time, Results: results, Events: t.events, Backlog: t.hasBacklog()}
+	t.refreshFirstTimer()
+	t.purgeEndedSessions()
+	t.store.flushDirty(maxDirty)
+	return Effects{Index: b.Index, Time: t.globals.time, Results: results, Events: t.events, Backlog: t.hasBacklog()}
 }
 
-// resultsFor gives the room of the batch before. Each result is emptied when its command comes, while
-// its memory is at hand.
-func (t *Table) resultsFor(n int) []Result {
+// resultBuffer returns a reused slice of n results. Apply clears each one just before filling it
+// in.
+func (t *Table) resultBuffer(n int) []Result {
 	if cap(t.results) < n {
 		t.results = make([]Result, n)
 	}
@@ -147,60 +161,60 @@ func (t *Table) resultsFor(n int) []Result {
 	return t.results
 }
 
-// complete completes the answer to a command by what followed from it: where its waiter stands, if
-// it made one, and whether its session still lives.
-func (t *Table) complete() {
-	if r := t.answering; r != nil && !r.gone {
-		t.queuedIs(r)
+// finalizeResult updates the queue position and session deadline in the result, because the grants
+// and deadlock resolution that followed the command may have changed them.
+func (t *Table) finalizeResult() {
+	if r := t.currentRequest; r != nil && !r.dropped {
+		t.setQueued(r)
 	}
-	t.answering = nil
+	t.currentRequest = nil
 	if t.result.SessionDeadline > 0 {
 		t.result.SessionDeadline = 0
-		t.sessionIs(t.session(t.result.Session))
+		t.setResultSession(t.session(t.result.Session))
 	}
 }
 
-func (t *Table) done() { t.result.Outcome = Done }
+func (t *Table) succeed() { t.result.Outcome = Done }
 
-func (t *Table) refuse(why Rejection) {
-	t.result.Outcome, t.result.Rejection = Rejected, why
+func (t *Table) reject(reason Rejection) {
+	t.result.Outcome, t.result.Rejection = Rejected, reason
 }
 
-// bootstrap names the history; a second one changes nothing.
+// bootstrap sets the cluster's identity. Later Bootstrap commands have no effect.
 func (t *Table) bootstrap(c *Bootstrap) {
-	if t.g.clusterID == "" {
-		t.g.clusterID = strings.Clone(c.ClusterID)
-		t.g.sessionKey = c.SessionKey
+	if t.globals.clusterID == "" {
+		t.globals.clusterID = strings.Clone(c.ClusterID)
+		t.globals.sessionKey = c.SessionKey
 	}
-	t.done()
+	t.succeed()
 }
 
 const (
 	counterBits = 48
-	epochMax    = 1<<15 - 1
+	maxEpoch    = 1<<15 - 1
 )
 
-// raiseEpoch puts every later token above every earlier one of any history, and ends all sessions
+// raiseEpoch ends all sessions and makes future tokens greater than all tokens of earlier epochs
 // (HF-6.2).
 func (t *Table) raiseEpoch(c *RaiseEpoch) {
-	if c.Epoch <= t.g.epoch || c.Epoch > epochMax {
-		t.refuse(InvalidEpoch)
+	if c.Epoch <= t.globals.epoch || c.Epoch > maxEpoch {
+		t.reject(InvalidEpoch)
 		return
 	}
-	t.g.epoch = c.Epoch
-	t.done()
+	t.globals.epoch = c.Epoch
+	t.succeed()
 	for _, s := range t.sessionsByID() {
 		if s.alive() {
 			t.endSession(s, Restored, "")
-			t.putOff(&backlogItem{kind: endSession, session: s.id})
+			t.enqueueBacklog(&backlogItem{kind: itemEndSession, sessionID: s.id})
 		}
 	}
 }
 
-// nextToken is greater than every token before it (HF-6.1).
+// nextToken returns a token that is greater than all earlier ones (HF-6.1).
 func (t *Table) nextToken() Token {
-	t.g.counter++
-	return Token(uint64(t.g.epoch)<<counterBits | t.g.counter)
+	t.globals.tokenCounter++
+	return Token(uint64(t.globals.epoch)<<counterBits | t.globals.tokenCounter)
 }
 
 func (t *Table) emit(e Event) {
@@ -208,17 +222,17 @@ func (t *Table) emit(e Event) {
 	t.events = append(t.events, e)
 }
 
-// ClusterID is the name of the history; empty before Bootstrap.
-func (t *Table) ClusterID() string { return t.g.clusterID }
+// ClusterID returns the ID of the cluster incarnation, or "" before Bootstrap.
+func (t *Table) ClusterID() string { return t.globals.clusterID }
 
-// Epoch is the upper part of every token.
-func (t *Table) Epoch() uint32 { return t.g.epoch }
+// Epoch returns the epoch of newly issued fencing tokens.
+func (t *Table) Epoch() uint32 { return t.globals.epoch }
 
-// Time is T.
-func (t *Table) Time() Millis { return t.g.time }
+// Time returns the cluster time of the last batch.
+func (t *Table) Time() Millis { return t.globals.time }
 
-// Index is that of the last batch.
-func (t *Table) Index() uint64 { return t.g.index }
+// Index returns the Raft index of the last batch.
+func (t *Table) Index() uint64 { return t.globals.index }
 
-// SemanticsVersion is the version in force.
-func (t *Table) SemanticsVersion() uint32 { return t.g.version }
+// SemanticsVersion returns the active semantics version.
+func (t *Table) SemanticsVersion() uint32 { return t.globals.version }

@@ -5,15 +5,16 @@ import (
 	"math/rand/v2"
 	"testing"
 	"unsafe"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
 )
 
-// A command's texts are pieces of its whole entry: the table keeps copies, or a name of a few bytes
-// would keep megabytes.
-func TestNoTextOfACommandIsKept(t *testing.T) {
+// A command's strings may point into its log entry, so retaining a short name could pin megabytes.
+func TestApplyCopiesCommandStrings(t *testing.T) {
 	table := New()
 	text := []byte("principal,namespace,metadata,nonce,owner,a/b,granted,cluster,queue,reason")
 	at := 0
-	next := func() string { // the next word, in the memory of text
+	next := func() string { // returns the next word, aliasing text
 		start := at
 		for at < len(text) && text[at] != ',' {
 			at++
@@ -42,10 +43,10 @@ func TestNoTextOfACommandIsKept(t *testing.T) {
 		text[i] = '!'
 	}
 	if now := table.Dump() + table.String(); now != dump {
-		t.Errorf("the state changed with the text of the commands:\n%s\nis\n%s", dump, now)
+		t.Errorf("overwriting the command strings changed the state from\n%s\nto\n%s", dump, now)
 	}
 	if now := fmt.Sprint(effects.Events); now != events {
-		t.Errorf("events changed with the text of the commands:\n%s\nare\n%s", events, now)
+		t.Errorf("overwriting the command strings changed the events from\n%s\nto\n%s", events, now)
 	}
 	if err := table.CheckInvariants(); err != nil {
 		t.Error(err)
@@ -55,48 +56,47 @@ func TestNoTextOfACommandIsKept(t *testing.T) {
 	}
 }
 
-// Every index of the table grows and shrinks in the middle of commands, and must then be told the hashes of its values:
-// of lone grants and of owners, of holds and of stakes, and of answers to ids that are taken at random.
+// Indexes can resize in the middle of a command, so the hash callbacks must be valid at all times.
 func TestIndexesGrowAndShrinkWithTheTable(t *testing.T) {
 	const grants, sessions = 3 * manyGrants, 24
-	w := opened(sessions)
-	random := rand.New(rand.NewPCG(1, 2))
-	caller := func(i int) Caller { // ids that rise, and want the same places in a window
-		w.requests[i%sessions+1] += 1 << 20
-		return Caller{Session: SessionID(i%sessions + 1), Request: w.requests[i%sessions+1]}
+	f := newFixture(sessions)
+	rng := rand.New(rand.NewPCG(1, 2))
+	caller := func(i int) Caller { // sparse request IDs
+		f.requests[i%sessions+1] += 1 << 20
+		return Caller{Session: SessionID(i%sessions + 1), Request: f.requests[i%sessions+1]}
 	}
 	var releases []*Release
 	for i := range grants {
 		owner := fmt.Sprint(i)
 		if i%5 > 0 {
-			owner = fmt.Sprint("of many ", i%300)
+			owner = fmt.Sprint("shared ", i%300)
 		}
 		name := fmt.Sprintf("t%d/%d/%d", i%7, i%1009, i)
-		r := w.apply([]Command{&Acquire{Caller: caller(i), Owner: owner, Claims: []Claim{{name, X}}}}).Results[0]
+		r := f.apply([]Command{&Acquire{Caller: caller(i), Owner: owner, Claims: []Claim{{name, X}}}}).Results[0]
 		if r.Outcome != Granted {
-			t.Fatalf("acquire %d came to %v", i, r)
+			t.Fatalf("acquire %d returned %v", i, r)
 		}
 		releases = append(releases, &Release{Grant: r.Grant.ID})
 	}
-	for name, x := range map[string]*index{
-		"locks": &w.lockIndex, "grants": &w.grantIndex, "answers": &w.answerIndex, "stances": &w.stances,
+	for name, x := range map[string]*hashindex.Index{
+		"locks": &f.lockIndex, "grants": &f.grantIndex, "dedup": &f.dedupIndex, "holds": &f.holdIndex,
 	} {
-		if x.len() < 4*bucketLoad*indexTables {
-			t.Errorf("the index of %s has only %d values", name, x.len())
+		if x.Len() < 9216 { // enough to grow each of the 256 shards twice
+			t.Errorf("%s index has only %d entries", name, x.Len())
 		}
 	}
-	for n, i := range random.Perm(grants) {
+	for n, i := range rng.Perm(grants) {
 		if n%(grants/3) == 0 || n == grants-100 {
-			if err := w.CheckInvariants(); err != nil {
+			if err := f.CheckInvariants(); err != nil {
 				t.Fatalf("after %d releases: %v", n, err)
 			}
 		}
 		releases[i].Caller = caller(i)
-		if r := w.apply([]Command{releases[i]}).Results[0]; r.Outcome != Done {
-			t.Fatalf("release %d came to %v", i, r)
+		if r := f.apply([]Command{releases[i]}).Results[0]; r.Outcome != Done {
+			t.Fatalf("release %d returned %v", i, r)
 		}
 	}
-	if left := w.lockIndex.len() + w.grantIndex.len() + w.stances.len(); left != 0 {
-		t.Errorf("%d values are left", left)
+	if remaining := f.lockIndex.Len() + f.grantIndex.Len() + f.holdIndex.Len(); remaining != 0 {
+		t.Errorf("%d index entries remain", remaining)
 	}
 }

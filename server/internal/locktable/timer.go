@@ -1,17 +1,17 @@
 package locktable
 
-// timer is the place of one deadline in the heap of deadlines; pos is 1 more than its index there,
-// 0 when it is not in it.
+// timer is a deadline in a timerHeap. pos is its one-based heap index, or 0 if it is not scheduled.
 type timer struct {
 	at   Millis
 	kind timerKind
-	id   Index // session, grant: number in Entry; wait limit: arrival
+	id   Index // a request's arrival, or a session or grant ID in Entry
 	pos  int
 
-	request *request // of a wait limit
+	request *request // set for waitTimer
 }
 
-// timerKind orders deadlines of the same time (HF-2.8).
+// timerKind identifies what expires. Timers with the same deadline fire in order of kind, then ID
+// (HF-2.8).
 type timerKind uint8
 
 const (
@@ -26,13 +26,13 @@ func (i Index) before(j Index) bool {
 	return i.Entry < j.Entry || i.Entry == j.Entry && i.Offset < j.Offset
 }
 
-// due is a deadline as it stands in the heap, with its time at hand.
-type due struct {
+// heapEntry duplicates the deadline, so that most comparisons do not dereference the timer.
+type heapEntry struct {
 	at Millis
 	*timer
 }
 
-func (a due) before(b due) bool {
+func (a heapEntry) before(b heapEntry) bool {
 	switch {
 	case a.at != b.at:
 		return a.at < b.at
@@ -43,34 +43,34 @@ func (a due) before(b due) bool {
 	}
 }
 
-// timers is a heap of deadlines, the earliest first. Each has four below it, which lie side by side.
-type timers []due
+// timerHeap is a 4-ary min-heap.
+type timerHeap []heapEntry
 
-func (h *timers) set(t *timer, at Millis) {
+func (h *timerHeap) set(t *timer, at Millis) {
 	t.at = at
 	if t.pos == 0 {
-		*h = append(*h, due{})
+		*h = append(*h, heapEntry{})
 		t.pos = len(*h)
 	}
-	h.put(t.pos-1, due{at, t})
+	h.sift(t.pos-1, heapEntry{at, t})
 }
 
-func (h *timers) remove(t *timer) {
+func (h *timerHeap) remove(t *timer) {
 	if t.pos == 0 {
 		return
 	}
 	at, last := t.pos-1, len(*h)-1
 	moved := (*h)[last]
-	(*h)[last] = due{}
+	(*h)[last] = heapEntry{}
 	*h = (*h)[:last]
 	t.pos = 0
 	if at < last {
-		h.put(at, moved)
+		h.sift(at, moved)
 	}
 }
 
-// put finds the place of a deadline up or down from one that is free.
-func (h timers) put(i int, d due) {
+// sift stores d in the heap, moving up or down from the vacant index i.
+func (h timerHeap) sift(i int, d heapEntry) {
 	for i > 0 && d.before(h[(i-1)/4]) {
 		h.move((i-1)/4, i)
 		i = (i - 1) / 4
@@ -91,4 +91,4 @@ func (h timers) put(i int, d due) {
 	h[i], d.pos = d, i+1
 }
 
-func (h timers) move(from, to int) { h[to], h[from].pos = h[from], to+1 }
+func (h timerHeap) move(from, to int) { h[to], h[from].pos = h[from], to+1 }

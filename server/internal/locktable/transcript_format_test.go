@@ -10,13 +10,13 @@ import (
 )
 
 var outcomes = map[locktable.Outcome]string{
-	locktable.Done: "done", locktable.Rejected: "refused", locktable.Granted: "granted",
+	locktable.Done: "done", locktable.Rejected: "rejected", locktable.Granted: "granted",
 	locktable.Queued: "queued", locktable.Held: "held", locktable.WaitLimitReached: "wait limit reached",
 	locktable.Cancelled: "cancelled", locktable.DeadlockVictim: "deadlock victim",
 	locktable.SessionEnded: "session ended", locktable.Revoked: "revoked",
 }
 
-var refusals = map[locktable.Rejection]string{
+var rejections = map[locktable.Rejection]string{
 	locktable.SessionExpired: "session expired", locktable.SessionNotFound: "session not found",
 	locktable.NotHolder: "not holder", locktable.StaleRequest: "stale request",
 	locktable.RequestIDReused: "request id reused", locktable.ConversionWaiting: "conversion waiting",
@@ -28,43 +28,43 @@ var refusals = map[locktable.Rejection]string{
 
 var reasons = map[locktable.EndReason]string{
 	locktable.Released: "released", locktable.Closed: "closed", locktable.Abandoned: "abandoned",
-	locktable.SessionTTLExpired: "ttl passed", locktable.LeaseExpired: "lease passed",
-	locktable.MaxHoldExpired: "max hold passed", locktable.RevokedByOperator: "revoked",
+	locktable.SessionTTLExpired: "ttl expired", locktable.LeaseExpired: "lease expired",
+	locktable.MaxHoldExpired: "max hold expired", locktable.RevokedByOperator: "revoked",
 	locktable.VictimReleased: "victim released", locktable.Restored: "restored",
 }
 
-// sentence tells the answer to a command.
-func sentence(c locktable.Command, r locktable.Result) string {
-	s := word(outcomes, r.Outcome)
+// formatResult formats a command's result as one output line.
+func formatResult(c locktable.Command, r locktable.Result) string {
+	s := nameOf(outcomes, r.Outcome)
 	switch r.Outcome {
 	case locktable.Done:
-		s = doneSentence(c, r)
+		s = formatDone(c, r)
 	case locktable.Granted:
-		s += grantWords(c, r)
+		s += formatGrant(c, r)
 	case locktable.Queued:
-		s += fmt.Sprintf(" position=%d%s", r.Position, blockers(" behind ", r))
+		s += fmt.Sprintf(" position=%d%s", r.Position, formatBlockers(" behind ", r))
 	case locktable.Held:
-		s += blockers(" by ", r)
+		s += formatBlockers(" by ", r)
 	case locktable.DeadlockVictim:
-		s += cycle(": ", r.Cycle)
+		s += formatCycle(": ", r.Cycle)
 	case locktable.Rejected:
-		s += ": " + word(refusals, r.Rejection) + numbers(r)
+		s += ": " + nameOf(rejections, r.Rejection) + formatLimit(r)
 	}
-	s += ended(r.Ended, r.Detail)
+	s += formatEnd(r.Ended, r.Detail)
 	if r.First != 0 {
-		s += fmt.Sprintf(", as first answered by entry %d", r.First)
+		s += fmt.Sprintf(", replayed from entry %d", r.First)
 	}
 	return s
 }
 
-func doneSentence(c locktable.Command, r locktable.Result) string {
-	switch c.(type) {
+func formatDone(c locktable.Command, r locktable.Result) string {
+	switch c.(type) { //nolint:gochecksumtype // other commands print "done"
 	case *locktable.OpenSession:
-		return fmt.Sprintf("opened s%d for %s until %s", r.Session, span(r.TTL), span(r.SessionDeadline))
+		return fmt.Sprintf("opened s%d for %s until %s", r.Session, formatMillis(r.TTL), formatMillis(r.SessionDeadline))
 	case *locktable.RenewSession:
-		return "renewed until " + span(r.SessionDeadline)
+		return "renewed until " + formatMillis(r.SessionDeadline)
 	case *locktable.Renew:
-		return "renewed #" + token(int64(r.Grant.ID)) + deadlineWords(r.Grant)
+		return "renewed #" + formatToken(int64(r.Grant.ID)) + formatDeadlines(r.Grant)
 	case *locktable.Release:
 		if r.Grant.Depth > 0 {
 			return fmt.Sprintf("released, depth %d is left", r.Grant.Depth)
@@ -74,19 +74,19 @@ func doneSentence(c locktable.Command, r locktable.Result) string {
 	return "done"
 }
 
-// grantWords tells of a grant what the command does not say already.
-func grantWords(c locktable.Command, r locktable.Result) string {
+// formatGrant describes a grant, omitting what is obvious from the command.
+func formatGrant(c locktable.Command, r locktable.Result) string {
 	g := r.Grant
-	s := " #" + token(int64(g.ID))
+	s := " #" + formatToken(int64(g.ID))
 	if int64(g.Token) != int64(g.ID) {
-		s += " token=#" + token(int64(g.Token))
+		s += " token=#" + formatToken(int64(g.Token))
 	}
 	if r.Ended != locktable.NotEnded {
-		return s // a replay: it is held no more
+		return s // a replay of a grant that has ended
 	}
 	asked, isAcquire := c.(*locktable.Acquire)
 	if !isAcquire || !sameClaims(asked.Claims, g.Claims) {
-		s += " of " + claimWords(g.Claims)
+		s += " of " + formatClaims(g.Claims)
 	}
 	if isAcquire && asked.Session == 0 {
 		s += fmt.Sprintf(" in s%d", r.Session)
@@ -94,23 +94,23 @@ func grantWords(c locktable.Command, r locktable.Result) string {
 	if g.Depth != 1 {
 		s += fmt.Sprintf(" depth=%d", g.Depth)
 	}
-	return s + deadlineWords(g)
+	return s + formatDeadlines(g)
 }
 
-func deadlineWords(g locktable.GrantInfo) string {
+func formatDeadlines(g locktable.GrantInfo) string {
 	s := ""
 	if g.Deadlines.Lease != 0 {
-		s += " lease until " + span(g.Deadlines.Lease)
+		s += " lease until " + formatMillis(g.Deadlines.Lease)
 	}
 	if g.Deadlines.MaxHold != 0 {
-		s += " max hold until " + span(g.Deadlines.MaxHold)
+		s += " max hold until " + formatMillis(g.Deadlines.MaxHold)
 	}
 	return s
 }
 
-func numbers(r locktable.Result) string {
+func formatLimit(r locktable.Result) string {
 	if r.First != 0 {
-		return "" // a replay does not tell them (HF-7.2)
+		return "" // replays omit these fields (HF-7.2)
 	}
 	switch r.Rejection {
 	case locktable.QueueFull:
@@ -123,26 +123,26 @@ func numbers(r locktable.Result) string {
 	return ""
 }
 
-func ended(reason locktable.EndReason, detail string) string {
+func formatEnd(reason locktable.EndReason, detail string) string {
 	if reason == locktable.NotEnded && detail == "" {
 		return ""
 	}
-	s := word(reasons, reason)
+	s := nameOf(reasons, reason)
 	if detail != "" {
 		s += ": " + detail
 	}
 	return " (" + s + ")"
 }
 
-func blockers(before string, r locktable.Result) string {
+func formatBlockers(before string, r locktable.Result) string {
 	var all []string
 	for _, b := range r.Blockers {
 		var s string
 		switch b.Kind {
 		case locktable.Holder:
-			s = fmt.Sprintf("%s (%s %s #%s)", owner(b.Session, b.Owner), b.Name, b.Mode, token(int64(b.Grant)))
+			s = fmt.Sprintf("%s (%s %s #%s)", owner(b.Session, b.Owner), b.Name, b.Mode, formatToken(int64(b.Grant)))
 		case locktable.Tombstone:
-			s = fmt.Sprintf("tombstone (%s %s #%s)", b.Name, b.Mode, token(int64(b.Grant)))
+			s = fmt.Sprintf("tombstone (%s %s #%s)", b.Name, b.Mode, formatToken(int64(b.Grant)))
 		case locktable.WaiterAhead:
 			s = fmt.Sprintf("%s (%s %s waiting)", request(b.Session, b.Owner, b.Request), b.Name, b.Mode)
 		}
@@ -157,7 +157,7 @@ func blockers(before string, r locktable.Result) string {
 	return before + strings.Join(all, ", ")
 }
 
-func cycle(before string, steps []locktable.CycleStep) string {
+func formatCycle(before string, steps []locktable.CycleStep) string {
 	var all []string
 	for _, c := range steps {
 		all = append(all, fmt.Sprintf("%s waits for %s %s", request(c.Session, c.Owner, c.Request), c.Name, c.Mode))
@@ -168,33 +168,33 @@ func cycle(before string, steps []locktable.CycleStep) string {
 	return before + strings.Join(all, ", ")
 }
 
-// happening tells an event.
-func happening(e locktable.Event) string {
+// formatEvent formats an event as one output line.
+func formatEvent(e locktable.Event) string {
 	who := request(e.Session, e.Owner, e.Request)
-	g := "#" + token(int64(e.Grant.ID))
+	g := "#" + formatToken(int64(e.Grant.ID))
 	switch e.Kind {
 	case locktable.EventOutcome:
 		s := who
 		if e.Converts != 0 {
-			s += " conversion of #" + token(int64(e.Converts))
+			s += " conversion of #" + formatToken(int64(e.Converts))
 		}
-		s += " " + word(outcomes, e.Outcome)
+		s += " " + nameOf(outcomes, e.Outcome)
 		if e.Outcome == locktable.Granted {
-			s += eventGrant(e)
+			s += formatEventGrant(e)
 		}
-		return s + cycle(": ", e.Cycle) + ended(e.Ended, e.Detail)
+		return s + formatCycle(": ", e.Cycle) + formatEnd(e.Ended, e.Detail)
 	case locktable.EventQueued:
 		return who + " queued"
 	case locktable.EventGranted, locktable.EventConverted:
-		return who + " granted" + eventGrant(e)
+		return who + " granted" + formatEventGrant(e)
 	case locktable.EventGrantEnded:
-		return fmt.Sprintf("%s of %s ended%s", g, owner(e.Session, e.Owner), ended(e.Ended, e.Detail))
+		return fmt.Sprintf("%s of %s ended%s", g, owner(e.Session, e.Owner), formatEnd(e.Ended, e.Detail))
 	case locktable.EventSessionEnded:
-		return owner(e.Session, "") + " ended" + ended(e.Ended, e.Detail)
+		return owner(e.Session, "") + " ended" + formatEnd(e.Ended, e.Detail)
 	case locktable.EventDeadlock:
-		s := "deadlock" + cycle(": ", e.Cycle)
+		s := "deadlock" + formatCycle(": ", e.Cycle)
 		if e.Victim == (locktable.Index{}) {
-			return s + "; solved by a turn"
+			return s + "; resolved by reordering"
 		}
 		at := slices.IndexFunc(e.Cycle, func(c locktable.CycleStep) bool { return c.Arrival == e.Victim })
 		if at < 0 {
@@ -206,18 +206,18 @@ func happening(e locktable.Event) string {
 	return fmt.Sprintf("unknown kind %d", e.Kind)
 }
 
-func eventGrant(e locktable.Event) string {
-	s := " #" + token(int64(e.Grant.ID))
+func formatEventGrant(e locktable.Event) string {
+	s := " #" + formatToken(int64(e.Grant.ID))
 	if int64(e.Grant.Token) != int64(e.Grant.ID) {
-		s += " token=#" + token(int64(e.Grant.Token))
+		s += " token=#" + formatToken(int64(e.Grant.Token))
 	}
 	if e.Converts != 0 {
-		s += " of " + claimWords(e.Grant.Claims)
+		s += " of " + formatClaims(e.Grant.Claims)
 	}
 	if e.Grant.Depth != 1 {
 		s += fmt.Sprintf(" depth=%d", e.Grant.Depth)
 	}
-	return s + deadlineWords(e.Grant)
+	return s + formatDeadlines(e.Grant)
 }
 
 func owner(session locktable.SessionID, key string) string {
@@ -234,7 +234,7 @@ func request(session locktable.SessionID, key string, id uint64) string {
 	return fmt.Sprintf("%s id=%d", owner(session, key), id)
 }
 
-func claimWords(claims []locktable.Claim) string {
+func formatClaims(claims []locktable.Claim) string {
 	var all []string
 	for _, c := range claims {
 		all = append(all, c.Name+" "+c.Mode.String())
@@ -253,11 +253,11 @@ func sessionDeadline(r locktable.Result) string {
 	if r.SessionDeadline == 0 {
 		return fmt.Sprintf(" [s%d has ended]", r.Session)
 	}
-	return fmt.Sprintf(" [s%d until %s]", r.Session, span(r.SessionDeadline))
+	return fmt.Sprintf(" [s%d until %s]", r.Session, formatMillis(r.SessionDeadline))
 }
 
-// token shows a token of epoch 0 as its counter, one of epoch 2 as 2.7.
-func token(t int64) string {
+// formatToken formats a token as "epoch.counter", or as just the counter in epoch 0.
+func formatToken(t int64) string {
 	epoch, counter := t>>48, t&(1<<48-1)
 	if epoch == 0 {
 		return fmt.Sprint(counter)
@@ -265,8 +265,8 @@ func token(t int64) string {
 	return fmt.Sprintf("%d.%d", epoch, counter)
 }
 
-// span shows milliseconds as 90s, 1m30s or 250ms.
-func span(ms locktable.Millis) string {
+// formatMillis formats a duration without trailing zero units, such as 1m, 1m30s or 250ms.
+func formatMillis(ms locktable.Millis) string {
 	s := (time.Duration(ms) * time.Millisecond).String()
 	for _, zero := range []string{"m0s", "h0m"} {
 		if strings.HasSuffix(s, zero) {
@@ -276,8 +276,8 @@ func span(ms locktable.Millis) string {
 	return s
 }
 
-func word[K comparable](of map[K]string, key K) string {
-	if w, ok := of[key]; ok {
+func nameOf[K comparable](names map[K]string, key K) string {
+	if w, ok := names[key]; ok {
 		return w
 	}
 	return fmt.Sprintf("%T(%v)", key, key)

@@ -8,43 +8,43 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// rules are promises about every entry, whatever the transcript is about.
-type rules struct {
+// effectChecker verifies properties of results and events that must hold in every transcript.
+type effectChecker struct {
 	waiting map[locktable.Index]locktable.Event // HF-4.2: requests without a final outcome
 	granted map[locktable.GrantID]bool          // grants that have not ended
-	ended   map[locktable.SessionID]bool        // sessions that have
+	ended   map[locktable.SessionID]bool        // sessions that have ended
 	highest locktable.Token                     // HF-6.1
 }
 
-func newRules() rules {
-	return rules{
+func newEffectChecker() effectChecker {
+	return effectChecker{
 		waiting: map[locktable.Index]locktable.Event{},
 		granted: map[locktable.GrantID]bool{},
 		ended:   map[locktable.SessionID]bool{},
 	}
 }
 
-// keep checks the effects of a batch that was applied when cluster time was before.
-func (r rules) check(batch locktable.Batch, before locktable.Millis, effects locktable.Effects) error {
+// checkResults verifies the results of a batch. before is the cluster time before the batch.
+func (r effectChecker) checkResults(batch locktable.Batch, before locktable.Millis, effects locktable.Effects) error {
 	if effects.Index != batch.Index || effects.Time != max(before, batch.Stamp) {
-		return fmt.Errorf("effects of index %d at %d", effects.Index, effects.Time)
+		return fmt.Errorf("effects have the wrong index or time: %d, %d", effects.Index, effects.Time)
 	}
 	if len(effects.Results) != len(batch.Commands) {
-		return fmt.Errorf("%d results", len(effects.Results))
+		return fmt.Errorf("wrong number of results: %d", len(effects.Results))
 	}
 	for i, result := range effects.Results {
 		if at := (locktable.Index{Entry: batch.Index, Offset: uint32(i)}); result.At != at {
 			return fmt.Errorf("result %d is at %v (HF-2.9)", i, result.At)
 		}
-		if err := r.answer(batch.Commands[i], result, effects.Events); err != nil {
+		if err := r.checkHasEvent(batch.Commands[i], result, effects.Events); err != nil {
 			return fmt.Errorf("result %d: %w", i, err)
 		}
 	}
 	return nil
 }
 
-func (r *rules) keep(batch locktable.Batch, before locktable.Millis, effects locktable.Effects) error {
-	if err := r.check(batch, before, effects); err != nil {
+func (r *effectChecker) check(batch locktable.Batch, before locktable.Millis, effects locktable.Effects) error {
+	if err := r.checkResults(batch, before, effects); err != nil {
 		return err
 	}
 	last := locktable.Index{Entry: batch.Index}
@@ -53,15 +53,15 @@ func (r *rules) keep(batch locktable.Batch, before locktable.Millis, effects loc
 			return fmt.Errorf("event %d is at %v after %v (HF-2.9)", i, e.At, last)
 		}
 		last = e.At
-		if err := r.event(e); err != nil {
-			return fmt.Errorf("event %d, %s: %w", i, happening(e), err)
+		if err := r.checkEvent(e); err != nil {
+			return fmt.Errorf("event %d, %s: %w", i, formatEvent(e), err)
 		}
 	}
 	return nil
 }
 
-// answer sees that an answer which began or changed something has its event.
-func (r rules) answer(c locktable.Command, result locktable.Result, events []locktable.Event) error {
+// checkHasEvent verifies that a new Queued or Granted result has a matching event.
+func (r effectChecker) checkHasEvent(c locktable.Command, result locktable.Result, events []locktable.Event) error {
 	kinds := map[locktable.Outcome][]locktable.EventKind{
 		locktable.Queued: {locktable.EventQueued},
 		locktable.Granted: {
@@ -73,7 +73,7 @@ func (r rules) answer(c locktable.Command, result locktable.Result, events []loc
 	}
 	if convert, ok := c.(*locktable.Convert); ok && result.Outcome == locktable.Granted {
 		if same := result.Grant.ID == convert.Grant; !same {
-			return errors.New("a conversion granted another grant")
+			return errors.New("conversion returned a different grant")
 		}
 		return nil
 	}
@@ -83,12 +83,12 @@ func (r rules) answer(c locktable.Command, result locktable.Result, events []loc
 	})
 	_, known := r.waiting[result.Arrival]
 	if !found && !known {
-		return fmt.Errorf("no event tells of %s", sentence(c, result))
+		return fmt.Errorf("no event for result %q", formatResult(c, result))
 	}
 	return nil
 }
 
-func (r *rules) event(e locktable.Event) error {
+func (r *effectChecker) checkEvent(e locktable.Event) error {
 	switch e.Kind {
 	case locktable.EventQueued:
 		for arrival, w := range r.waiting {
@@ -99,23 +99,23 @@ func (r *rules) event(e locktable.Event) error {
 		r.waiting[e.Arrival] = e
 		return nil
 	case locktable.EventOutcome:
-		was, ok := r.waiting[e.Arrival]
+		queued, ok := r.waiting[e.Arrival]
 		if !ok {
-			return errors.New("an outcome of nothing that waits (HF-4.2)")
+			return errors.New("outcome for a request that is not waiting (HF-4.2)")
 		}
 		delete(r.waiting, e.Arrival)
-		if was.Session != e.Session || was.Owner != e.Owner || was.Request != e.Request ||
-			was.Converts != e.Converts || !slices.Equal(was.Claims, e.Claims) {
-			return fmt.Errorf("the request was %+v", was)
+		if queued.Session != e.Session || queued.Owner != e.Owner || queued.Request != e.Request ||
+			queued.Converts != e.Converts || !slices.Equal(queued.Claims, e.Claims) {
+			return fmt.Errorf("outcome does not match the queued request %+v", queued)
 		}
 		if e.Outcome == locktable.Granted {
-			return r.grant(e)
+			return r.checkGrant(e)
 		}
 	case locktable.EventGranted, locktable.EventConverted:
-		return r.grant(e)
+		return r.checkGrant(e)
 	case locktable.EventGrantEnded:
 		if !r.granted[e.Grant.ID] {
-			return errors.New("a grant ended that was not there")
+			return errors.New("an unknown grant ended")
 		}
 		delete(r.granted, e.Grant.ID)
 	case locktable.EventSessionEnded:
@@ -127,25 +127,26 @@ func (r *rules) event(e locktable.Event) error {
 	return nil
 }
 
-// grant checks a grant that is new, re-entered or converted (HF-6.1, HF-6.3).
-func (r *rules) grant(e locktable.Event) error {
+// checkGrant checks a grant that is new, re-entered or converted (HF-6.1, HF-6.3).
+func (r *effectChecker) checkGrant(e locktable.Event) error {
 	g := e.Grant
-	fresh := int64(g.Token) == int64(g.ID) && !r.granted[g.ID]
+	isNew := int64(g.Token) == int64(g.ID) && !r.granted[g.ID]
 	switch {
 	case g.ID <= 0 || g.Token <= 0:
-		return fmt.Errorf("grant %d with token %d", g.ID, g.Token)
-	case !fresh && !r.granted[g.ID] && len(g.Parents) == 0:
-		return errors.New("a new grant whose token is not its id")
-	case fresh && g.Token <= r.highest:
-		return fmt.Errorf("a new token at or below %d", r.highest)
+		return fmt.Errorf("grant ID %d or token %d is not positive", g.ID, g.Token)
+	case !isNew && !r.granted[g.ID] && len(g.Parents) == 0:
+		return errors.New("token of a new grant differs from its ID")
+	case isNew && g.Token <= r.highest:
+		return fmt.Errorf("new token is not greater than %d", r.highest)
 	}
 	r.granted[g.ID] = true
 	r.highest = max(r.highest, g.Token)
 	return nil
 }
 
-// told tells whether an event says no more than the answer to the command that caused it.
-func told(results []locktable.Result, commands []locktable.Command, e locktable.Event) bool {
+// impliedByResult reports whether an event only repeats its command's result. Transcripts omit such
+// events.
+func impliedByResult(results []locktable.Result, commands []locktable.Command, e locktable.Event) bool {
 	if int(e.At.Offset) >= len(results) {
 		return false
 	}

@@ -13,249 +13,251 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// words is one line of a transcript: a verb, things in their order, options by name.
-type words struct {
+// inputLine is a parsed transcript line: a verb, positional arguments and named options. Its
+// accessors consume what they return.
+type inputLine struct {
 	verb    string
-	things  []string
+	args    []string
 	options map[string]string
-	err     error // the first that reading met
+	err     error // first parse error
 }
 
-func parse(line string) (*words, error) {
+func parse(line string) (*inputLine, error) {
 	fields := strings.Fields(line)
 	if len(fields) == 0 {
 		return nil, errors.New("empty line")
 	}
-	w := &words{verb: fields[0], options: map[string]string{}}
+	in := &inputLine{verb: fields[0], options: map[string]string{}}
 	for _, field := range fields[1:] {
 		name, value, isOption := strings.Cut(field, "=")
-		switch _, twice := w.options[name]; {
+		switch _, duplicate := in.options[name]; {
 		case !isOption && strings.HasPrefix(field, "no-"), !isOption && field == "abandon":
-			w.options[field] = ""
+			in.options[field] = ""
 		case !isOption:
-			w.things = append(w.things, field)
-		case twice:
-			return nil, fmt.Errorf("%s stands twice", name)
+			in.args = append(in.args, field)
+		case duplicate:
+			return nil, fmt.Errorf("duplicate option %s", name)
 		default:
-			w.options[name] = value
+			in.options[name] = value
 		}
 	}
-	return w, nil
+	return in, nil
 }
 
-// next takes the next thing; "" if there is none.
-func (w *words) next() string {
-	if len(w.things) == 0 {
+// next consumes a positional argument. It returns "" if none is left.
+func (in *inputLine) next() string {
+	if len(in.args) == 0 {
 		return ""
 	}
-	thing := w.things[0]
-	w.things = w.things[1:]
-	return thing
+	arg := in.args[0]
+	in.args = in.args[1:]
+	return arg
 }
 
-func (w *words) has(option string) bool { _, ok := w.options[option]; return ok }
+func (in *inputLine) has(option string) bool { _, ok := in.options[option]; return ok }
 
-func (w *words) text(option, otherwise string) string {
-	value, ok := w.options[option]
-	delete(w.options, option)
+func (in *inputLine) text(option, fallback string) string {
+	value, ok := in.options[option]
+	delete(in.options, option)
 	if !ok {
-		return otherwise
+		return fallback
 	}
 	return value
 }
 
-func (w *words) flag(option string) bool {
-	ok := w.has(option)
-	delete(w.options, option)
+func (in *inputLine) flag(option string) bool {
+	ok := in.has(option)
+	delete(in.options, option)
 	return ok
 }
 
-func (w *words) number(option string, otherwise int64) int64 {
-	value := w.text(option, "")
+func (in *inputLine) number(option string, fallback int64) int64 {
+	value := in.text(option, "")
 	if value == "" {
-		return otherwise
+		return fallback
 	}
 	n, err := strconv.ParseInt(value, 10, 64)
-	w.err = cmp.Or(w.err, err)
+	in.err = cmp.Or(in.err, err)
 	return n
 }
 
-func (w *words) span(option string) locktable.Millis {
-	value := w.text(option, "")
+func (in *inputLine) millis(option string) locktable.Millis {
+	value := in.text(option, "")
 	if value == "" {
 		return 0
 	}
-	return parseSpan(value, &w.err)
+	return parseMillis(value, &in.err)
 }
 
-// unread is the error of a line that was read: a bad value, or a word that nobody asked for.
-func (w *words) unread() error {
-	if w.err == nil && len(w.things)+len(w.options) > 0 {
-		return fmt.Errorf("unknown words %q", append(w.things, slices.Sorted(maps.Keys(w.options))...))
+// checkConsumed returns an error for an invalid value or an unused argument.
+func (in *inputLine) checkConsumed() error {
+	if in.err == nil && len(in.args)+len(in.options) > 0 {
+		return fmt.Errorf("unexpected arguments %q", append(in.args, slices.Sorted(maps.Keys(in.options))...))
 	}
-	return w.err
+	return in.err
 }
 
-func parseSpan(text string, err *error) locktable.Millis {
-	d, wrong := time.ParseDuration(text)
-	*err = cmp.Or(*err, wrong)
+func parseMillis(text string, err *error) locktable.Millis {
+	d, parseErr := time.ParseDuration(text)
+	*err = cmp.Or(*err, parseErr)
 	return d.Milliseconds()
 }
 
-// command reads a command of the table.
-func (s *script) command(w *words) (locktable.Command, error) {
-	c := s.read(w)
+// command converts a line into a lock table command.
+func (s *script) command(in *inputLine) (locktable.Command, error) {
+	c := s.read(in)
 	if c == nil {
-		return nil, fmt.Errorf("unknown verb %q", w.verb)
+		return nil, fmt.Errorf("unknown verb %q", in.verb)
 	}
-	return c, w.err
+	return c, in.err
 }
 
-func (s *script) read(w *words) locktable.Command {
-	switch w.verb {
+func (s *script) read(in *inputLine) locktable.Command {
+	switch in.verb {
 	case "open":
-		w.next() // the name that the next session will have, for readers
+		in.next() // the session name is only documentation
 		return &locktable.OpenSession{
-			Principal: w.text("principal", "alice"), Namespace: w.text("ns", locktable.DefaultNamespace),
-			TTL: cmp.Or(w.span("ttl"), 30_000), Metadata: w.text("meta", ""), Nonce: w.text("nonce", ""),
+			Principal: in.text("principal", "alice"), Namespace: in.text("ns", locktable.DefaultNamespace),
+			TTL: cmp.Or(in.millis("ttl"), 30_000), Metadata: in.text("meta", ""), Nonce: in.text("nonce", ""),
 		}
 	case "renew":
-		id := s.session(w, w.next())
-		return &locktable.RenewSession{Principal: s.principal(w, id), Session: id, Acked: uint64(w.number("acked", 0))}
+		id := s.session(in, in.next())
+		return &locktable.RenewSession{Principal: s.principal(in, id), Session: id, Acked: uint64(in.number("acked", 0))}
 	case "close":
-		id := s.session(w, w.next())
+		id := s.session(in, in.next())
 		return &locktable.CloseSession{
-			Principal: s.principal(w, id), Session: id, Abandon: w.flag("abandon"),
+			Principal: s.principal(in, id), Session: id, Abandon: in.flag("abandon"),
 		}
 	case "acquire":
-		return s.acquire(w)
+		return s.acquire(in)
 	case "release":
-		caller, _ := s.caller(w)
-		return &locktable.Release{Caller: caller, Grant: grant(w), Namespace: w.text("ns", "")}
+		caller, _ := s.caller(in)
+		return &locktable.Release{Caller: caller, Grant: grant(in), Namespace: in.text("ns", "")}
 	case "renew-lease":
-		caller, _ := s.caller(w)
-		return &locktable.Renew{Caller: caller, Grant: grant(w), Namespace: w.text("ns", "")}
+		caller, _ := s.caller(in)
+		return &locktable.Renew{Caller: caller, Grant: grant(in), Namespace: in.text("ns", "")}
 	case "convert":
-		return s.convert(w)
+		return s.convert(in)
 	case "cancel":
-		caller, _ := s.caller(w)
+		caller, _ := s.caller(in)
 		c := &locktable.Cancel{Caller: caller}
-		if w.has("nonce") {
-			c.Namespace, c.Nonce = w.text("ns", locktable.DefaultNamespace), w.text("nonce", "")
+		if in.has("nonce") {
+			c.Namespace, c.Nonce = in.text("ns", locktable.DefaultNamespace), in.text("nonce", "")
 		}
 		return c
 	case "revoke":
 		return &locktable.RevokeGrant{
-			Grant: grant(w), Session: locktable.SessionID(w.number("session", 0)), Namespace: w.text("ns", ""), Reason: w.rest(),
+			Grant: grant(in), Session: locktable.SessionID(in.number("session", 0)), Namespace: in.text("ns", ""), Reason: in.rest(),
 		}
 	case "revoke-session":
-		return &locktable.RevokeSession{Session: s.session(w, w.next()), Namespace: w.text("ns", ""), Reason: w.rest()}
+		return &locktable.RevokeSession{Session: s.session(in, in.next()), Namespace: in.text("ns", ""), Reason: in.rest()}
 	case "limits":
 		d := locktable.DefaultLimits
 		return &locktable.SetLimits{Limits: locktable.Limits{
-			WaitersPerName:       uint32(w.number("waiters", int64(d.WaitersPerName))),
-			GrantsPerSession:     uint32(w.number("grants", int64(d.GrantsPerSession))),
-			SessionsPerPrincipal: uint32(w.number("sessions", int64(d.SessionsPerPrincipal))),
+			WaitersPerName:       uint32(in.number("waiters", int64(d.WaitersPerName))),
+			GrantsPerSession:     uint32(in.number("grants", int64(d.GrantsPerSession))),
+			SessionsPerPrincipal: uint32(in.number("sessions", int64(d.SessionsPerPrincipal))),
 		}}
 	case "memory":
-		return &locktable.SetMemoryFull{Full: w.next() == "full"}
+		return &locktable.SetMemoryFull{Full: in.next() == "full"}
 	case "semantics":
-		return &locktable.SetSemantics{Version: uint32(w.count(w.next()))}
+		return &locktable.SetSemantics{Version: uint32(in.parseInt(in.next()))}
 	case "epoch":
-		return &locktable.RaiseEpoch{Epoch: uint32(w.count(w.next()))}
+		return &locktable.RaiseEpoch{Epoch: uint32(in.parseInt(in.next()))}
 	}
 	return nil
 }
 
-func (s *script) acquire(w *words) locktable.Command {
-	caller, owner := s.caller(w)
+func (s *script) acquire(in *inputLine) locktable.Command {
+	caller, owner := s.caller(in)
 	c := &locktable.Acquire{
-		Caller: caller, Owner: owner, Claims: claims(w),
-		WaitLimit: w.span("wait"), Priority: int32(w.number("prio", 0)),
-		GrantOptions: locktable.GrantOptions{Lease: w.span("lease"), MaxHold: w.span("max-hold"), LockDelay: w.span("delay"), Metadata: w.text("meta", "")},
-		OnDeadlock:   onDeadlock(w), NoReentry: w.flag("no-reentry"),
+		Caller: caller, Owner: owner, Claims: claims(in),
+		WaitLimit: in.millis("wait"), Priority: int32(in.number("prio", 0)),
+		GrantOptions: locktable.GrantOptions{Lease: in.millis("lease"), MaxHold: in.millis("max-hold"), LockDelay: in.millis("delay"), Metadata: in.text("meta", "")},
+		OnDeadlock:   onDeadlock(in), NoReentry: in.flag("no-reentry"),
 	}
-	c.Parents = s.parents(w)
+	c.Parents = s.parents(in)
 	if caller.Session == 0 {
-		c.Namespace = w.text("ns", locktable.DefaultNamespace)
-		c.TTL = cmp.Or(w.span("ttl"), 30_000)
-		c.Nonce = w.text("nonce", "")
+		c.Namespace = in.text("ns", locktable.DefaultNamespace)
+		c.TTL = cmp.Or(in.millis("ttl"), 30_000)
+		c.Nonce = in.text("nonce", "")
 	}
 	return c
 }
 
 // convert reads "convert s1 #1 [name] mode"; the mode none drops the name.
-func (s *script) convert(w *words) locktable.Command {
-	caller, _ := s.caller(w)
+func (s *script) convert(in *inputLine) locktable.Command {
+	caller, _ := s.caller(in)
 	c := &locktable.Convert{
-		Caller: caller, Grant: grant(w), Parents: s.parents(w), Namespace: w.text("ns", ""),
-		WaitLimit: w.span("wait"), Priority: int32(w.number("prio", 0)), OnDeadlock: onDeadlock(w),
+		Caller: caller, Grant: grant(in), Parents: s.parents(in), Namespace: in.text("ns", ""),
+		WaitLimit: in.millis("wait"), Priority: int32(in.number("prio", 0)), OnDeadlock: onDeadlock(in),
 	}
-	if len(w.things) == 2 {
-		c.Name = w.next()
+	if len(in.args) == 2 {
+		c.Name = in.next()
 	}
-	switch word := w.next(); {
+	switch word := in.next(); {
 	case word == "none":
 	case isMode(word):
 		c.Mode = modes[word]
 	default:
-		w.err = cmp.Or(w.err, fmt.Errorf("%q is no mode", word))
+		in.err = cmp.Or(in.err, fmt.Errorf("invalid mode %q", word))
 	}
 	return c
 }
 
-// caller reads "s1", "s1/owner" or "-" for no session, and the options that say which request it is.
-func (s *script) caller(w *words) (locktable.Caller, string) {
-	who, owner, _ := strings.Cut(w.next(), "/")
+// caller reads "s1", "s1/owner" or "-" (sessionless), and the id, acked and principal options.
+func (s *script) caller(in *inputLine) (locktable.Caller, string) {
+	who, owner, _ := strings.Cut(in.next(), "/")
 	c := locktable.Caller{
-		Request: uint64(w.number("id", 0)), Acked: uint64(w.number("acked", 0)),
+		Request: uint64(in.number("id", 0)), Acked: uint64(in.number("acked", 0)),
 	}
 	if who != "-" {
-		c.Session = s.session(w, who)
+		c.Session = s.session(in, who)
 	}
-	c.Principal = s.principal(w, c.Session)
+	c.Principal = s.principal(in, c.Session)
 	return c, owner
 }
 
-// session reads "s7", and opens the sessions up to s7 for an acquire. "s7!" is taken as it is.
-func (s *script) session(w *words, word string) locktable.SessionID {
-	word, asItIs := strings.CutSuffix(word, "!")
-	id := locktable.SessionID(w.count(strings.TrimPrefix(word, "s")))
+// session reads "s7". For an acquire, it first opens any missing sessions up to s7, unless the name
+// ends in "!".
+func (s *script) session(in *inputLine, word string) locktable.SessionID {
+	word, literal := strings.CutSuffix(word, "!")
+	id := locktable.SessionID(in.parseInt(strings.TrimPrefix(word, "s")))
 	if !strings.HasPrefix(word, "s") {
-		w.err = cmp.Or(w.err, fmt.Errorf("%q is no session", word))
+		in.err = cmp.Or(in.err, fmt.Errorf("invalid session %q", word))
 	}
-	if w.err == nil && w.verb == "acquire" && !asItIs {
-		w.err = s.open(id)
+	if in.err == nil && in.verb == "acquire" && !literal {
+		in.err = s.open(id)
 	}
 	return id
 }
 
-func (s *script) principal(w *words, id locktable.SessionID) string {
-	return w.text("principal", cmp.Or(s.principals[id], "alice"))
+func (s *script) principal(in *inputLine, id locktable.SessionID) string {
+	return in.text("principal", cmp.Or(s.principals[id], "alice"))
 }
 
-// grant reads "#7", or "#2.7" of epoch 2.
-func grant(w *words) locktable.GrantID {
-	word, ok := strings.CutPrefix(w.next(), "#")
+// grant reads "#7", or "#2.7" for epoch 2.
+func grant(in *inputLine) locktable.GrantID {
+	word, ok := strings.CutPrefix(in.next(), "#")
 	if !ok {
-		w.err = cmp.Or(w.err, errors.New("no grant id"))
+		in.err = cmp.Or(in.err, errors.New("missing grant ID"))
 	}
 	epoch, counter, both := strings.Cut(word, ".")
 	if !both {
 		epoch, counter = "0", word
 	}
-	return locktable.GrantID(w.count(epoch)<<48 | w.count(counter))
+	return locktable.GrantID(in.parseInt(epoch)<<48 | in.parseInt(counter))
 }
 
-func (w *words) count(word string) int64 {
+func (in *inputLine) parseInt(word string) int64 {
 	n, err := strconv.ParseInt(word, 10, 64)
-	w.err = cmp.Or(w.err, err)
+	in.err = cmp.Or(in.err, err)
 	return n
 }
 
-func (w *words) rest() string {
-	text := strings.Join(w.things, " ")
-	w.things = nil
+func (in *inputLine) rest() string {
+	text := strings.Join(in.args, " ")
+	in.args = nil
 	return text
 }
 
@@ -265,33 +267,33 @@ var modes = map[string]locktable.Mode{
 
 func isMode(word string) bool { _, ok := modes[word]; return ok }
 
-// claims reads "a S b c IX": a name without a mode is asked for exclusively.
-func claims(w *words) []locktable.Claim {
+// claims reads "a S b c IX". The default mode is X.
+func claims(in *inputLine) []locktable.Claim {
 	var all []locktable.Claim
-	for len(w.things) > 0 {
-		claim := locktable.Claim{Name: w.next(), Mode: locktable.X}
-		if len(w.things) > 0 && isMode(w.things[0]) {
-			claim.Mode = modes[w.next()]
+	for len(in.args) > 0 {
+		claim := locktable.Claim{Name: in.next(), Mode: locktable.X}
+		if len(in.args) > 0 && isMode(in.args[0]) {
+			claim.Mode = modes[in.next()]
 		}
 		all = append(all, claim)
 	}
 	return all
 }
 
-func onDeadlock(w *words) locktable.DeadlockAction {
-	if w.text("deadlock", "abort") == "release" {
+func onDeadlock(in *inputLine) locktable.DeadlockAction {
+	if in.text("deadlock", "abort") == "release" {
 		return locktable.ReleaseOwner
 	}
 	return locktable.AbortWait
 }
 
 // parents reads "in=#1,s2#5".
-func (s *script) parents(w *words) (refs []locktable.GrantRef) {
-	for _, ref := range strings.FieldsFunc(w.text("in", ""), func(r rune) bool { return r == ',' }) {
+func (s *script) parents(in *inputLine) (refs []locktable.GrantRef) {
+	for _, ref := range strings.FieldsFunc(in.text("in", ""), func(r rune) bool { return r == ',' }) {
 		session, id, _ := strings.Cut(ref, "#")
-		parent := locktable.GrantRef{Grant: locktable.GrantID(w.count(id))}
+		parent := locktable.GrantRef{Grant: locktable.GrantID(in.parseInt(id))}
 		if session != "" {
-			parent.Session = s.session(w, session)
+			parent.Session = s.session(in, session)
 		}
 		refs = append(refs, parent)
 	}

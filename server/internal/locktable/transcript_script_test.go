@@ -8,32 +8,32 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// script is the table of one case and what the words of the language need to know about it.
+// script interprets one transcript.
 type script struct {
-	under  keeper
-	tuning locktable.Tuning
-	table  *locktable.Table // nil until the first entry
-	twin   *locktable.Table // is given the same entries; must stay the same
+	mode    runMode
+	tuning  locktable.Tuning
+	table   *locktable.Table // nil until the first entry
+	replica *locktable.Table // applies the same entries and must have the same hash
 
-	clock      locktable.Millis // of the next entry
-	index      uint64           // of the last entry
+	clock      locktable.Millis // stamp of the next entry
+	index      uint64           // index of the last entry
 	opened     locktable.SessionID
 	principals map[locktable.SessionID]string
-	deadlines  bool // results show the deadline of their session
-	quiet      bool // many entries that nobody looks at: nothing is done between them
-	rules      rules
+	deadlines  bool // print the session deadline with each result
+	quiet      bool // skip mode.afterEntry, to speed up bulk setup
+	checker    effectChecker
 }
 
-func newScript(under keeper) *script {
+func newScript(mode runMode) *script {
 	return &script{
-		under:      under,
+		mode:       mode,
 		tuning:     locktable.DefaultTuning,
 		principals: map[locktable.SessionID]string{},
-		rules:      newRules(),
+		checker:    newEffectChecker(),
 	}
 }
 
-// block runs the input lines that stand above one "----".
+// block runs the input lines before a "----" separator and returns their output.
 func (s *script) block(lines []string) ([]string, error) {
 	var out []string
 	for len(lines) > 0 {
@@ -42,7 +42,7 @@ func (s *script) block(lines []string) ([]string, error) {
 		if verb, _, _ := strings.Cut(line, " "); verb == "batch" {
 			end := slices.Index(lines, "end")
 			if end < 0 {
-				return out, fmt.Errorf("%q has no end", line)
+				return out, fmt.Errorf("%q has no matching end line", line)
 			}
 			got, err := s.batch(line, lines[:end])
 			if err != nil {
@@ -70,32 +70,32 @@ func (s *script) line(line string) ([]string, error) {
 		return nil, err
 	}
 	if rest, ok := strings.CutPrefix(line, "for "); ok {
-		return s.each(rest)
+		return s.runLoop(rest)
 	}
-	w, err := parse(line)
+	in, err := parse(line)
 	if err != nil {
 		return nil, err
 	}
-	if out, ok, err := s.look(w); ok || err != nil {
+	if out, ok, err := s.runQuery(in); ok || err != nil {
 		return out, err
 	}
-	if w.verb == "advance" {
-		stamp, err := s.stamp(w)
+	if in.verb == "advance" {
+		stamp, err := s.stamp(in)
 		if err != nil {
 			return nil, err
 		}
 		out, err := s.apply(stamp, nil)
-		return append([]string{"time " + span(s.table.Time())}, out...), err
+		return append([]string{"time " + formatMillis(s.table.Time())}, out...), err
 	}
-	command, err := s.command(w)
+	command, err := s.command(in)
 	if err != nil {
 		return nil, err
 	}
-	stamp, err := s.stamp(w)
+	stamp, err := s.stamp(in)
 	if err != nil {
 		return nil, err
 	}
-	if err := w.unread(); err != nil {
+	if err := in.checkConsumed(); err != nil {
 		return nil, err
 	}
 	return s.apply(stamp, []locktable.Command{command})
@@ -103,37 +103,37 @@ func (s *script) line(line string) ([]string, error) {
 
 // batch runs the commands between "batch" and "end" in one entry.
 func (s *script) batch(first string, lines []string) ([]string, error) {
-	w, err := parse(first)
+	in, err := parse(first)
 	if err != nil {
 		return nil, err
 	}
 	var commands []locktable.Command
 	for _, line := range lines {
-		w, err := parse(line)
+		in, err := parse(line)
 		if err != nil {
 			return nil, err
 		}
-		command, err := s.command(w)
+		command, err := s.command(in)
 		if err == nil {
-			err = w.unread()
+			err = in.checkConsumed()
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%q: %w", line, err)
 		}
 		commands = append(commands, command)
 	}
-	stamp, err := s.stamp(w)
+	stamp, err := s.stamp(in)
 	if err != nil {
 		return nil, err
 	}
-	if err := w.unread(); err != nil {
+	if err := in.checkConsumed(); err != nil {
 		return nil, err
 	}
 	return s.apply(stamp, commands)
 }
 
-// each runs "for 3..20 LINE" with {i} replaced by the number.
-func (s *script) each(rest string) ([]string, error) {
+// runLoop runs "for 3..20 LINE" with {i} replaced by the number.
+func (s *script) runLoop(rest string) ([]string, error) {
 	var from, to int
 	span, line, _ := strings.Cut(rest, " ")
 	if _, err := fmt.Sscanf(span, "%d..%d", &from, &to); err != nil {
@@ -150,21 +150,21 @@ func (s *script) each(rest string) ([]string, error) {
 	return out, nil
 }
 
-// look runs the words that change nothing in the table.
-func (s *script) look(w *words) (out []string, ok bool, err error) {
-	switch w.verb {
+// runQuery runs a directive or query. ok is false if the line is neither.
+func (s *script) runQuery(in *inputLine) (out []string, ok bool, err error) {
+	switch in.verb {
 	case "tuning":
 		if s.table != nil {
-			return nil, true, fmt.Errorf("tuning comes first")
+			return nil, true, fmt.Errorf("tuning must precede the first entry")
 		}
-		s.tuning.BatchWork = int(w.number("batch-work", int64(s.tuning.BatchWork)))
-		s.tuning.PassLimit = int(w.number("pass-limit", int64(s.tuning.PassLimit)))
-		s.tuning.DedupEntries = int(w.number("kept", int64(s.tuning.DedupEntries)))
-		s.tuning.RetainedSessions = int(w.number("remembered", int64(s.tuning.RetainedSessions)))
+		s.tuning.BatchWork = int(in.number("batch-work", int64(s.tuning.BatchWork)))
+		s.tuning.OvertakeLimit = int(in.number("overtake-limit", int64(s.tuning.OvertakeLimit)))
+		s.tuning.DedupEntries = int(in.number("dedup-entries", int64(s.tuning.DedupEntries)))
+		s.tuning.RetainedSessions = int(in.number("retained-sessions", int64(s.tuning.RetainedSessions)))
 	case "show":
-		s.deadlines = w.next() == "deadlines"
+		s.deadlines = in.next() == "deadlines"
 	case "print":
-		for line := range strings.SplitSeq(s.begun().String(), "\n") {
+		for line := range strings.SplitSeq(s.ensureTable().String(), "\n") {
 			if strings.TrimSpace(line) != "" {
 				out = append(out, strings.TrimRight(line, " "))
 			}
@@ -174,34 +174,34 @@ func (s *script) look(w *words) (out []string, ok bool, err error) {
 		}
 	case "next":
 		out = []string{"none"}
-		if at, ok := s.begun().NextDeadline(); ok {
-			out = []string{span(at)}
+		if at, ok := s.ensureTable().NextDeadline(); ok {
+			out = []string{formatMillis(at)}
 		}
 	default:
-		if out, ok = s.view(w); !ok {
+		if out, ok = s.view(in); !ok {
 			return nil, false, nil
 		}
 	}
-	return out, true, w.unread()
+	return out, true, in.checkConsumed()
 }
 
-// stamp reads when an entry is applied: at the clock, "after=5s" later, or at "stamp=5s", which
-// leaves the clock alone. The line "advance 5s" is an entry without commands.
-func (s *script) stamp(w *words) (locktable.Millis, error) {
-	if w.has("stamp") {
-		return w.span("stamp"), w.err
+// stamp returns the stamp for a line's entry. "advance 5s" and "after=5s" move the script's clock,
+// while "stamp=5s" overrides it for one entry.
+func (s *script) stamp(in *inputLine) (locktable.Millis, error) {
+	if in.has("stamp") {
+		return in.millis("stamp"), in.err
 	}
-	if w.verb == "advance" {
-		s.clock += parseSpan(w.next(), &w.err)
+	if in.verb == "advance" {
+		s.clock += parseMillis(in.next(), &in.err)
 	}
-	s.clock += w.span("after")
-	return s.clock, w.err
+	s.clock += in.millis("after")
+	return s.clock, in.err
 }
 
-// begun returns the table; the first entry of every log is a Bootstrap.
-func (s *script) begun() *locktable.Table {
+// ensureTable returns the table, creating and bootstrapping it on first use.
+func (s *script) ensureTable() *locktable.Table {
 	if s.table == nil {
-		s.table, s.twin = s.under.make(s.tuning), s.under.make(s.tuning)
+		s.table, s.replica = s.mode.make(s.tuning), s.mode.make(s.tuning)
 		boot := []locktable.Command{&locktable.Bootstrap{ClusterID: "transcript"}}
 		if out, err := s.apply(0, boot); err != nil || len(out) != 1 || out[0] != "done" {
 			panic(fmt.Sprintf("bootstrap: %v, %v", out, err))
@@ -210,7 +210,7 @@ func (s *script) begun() *locktable.Table {
 	return s.table
 }
 
-// open opens sessions so that there is one of this number.
+// open opens default sessions until the given one exists.
 func (s *script) open(number locktable.SessionID) error {
 	for s.opened < number {
 		c := &locktable.OpenSession{
@@ -223,29 +223,29 @@ func (s *script) open(number locktable.SessionID) error {
 	return nil
 }
 
-// apply gives an entry to the table and tells what it did: a line for each command, then a line
-// for each event that tells more than the answers do.
+// apply applies and checks one entry. It returns a line for each result, followed by the events
+// that the results do not imply.
 func (s *script) apply(stamp locktable.Millis, commands []locktable.Command) ([]string, error) {
-	s.begun()
+	s.ensureTable()
 	s.index++
 	batch := locktable.Batch{Index: s.index, Stamp: stamp, Version: 1, Commands: commands}
 	before := s.table.Time()
 	effects := s.table.Apply(batch)
-	s.twin.Apply(batch)
-	if err := s.rules.keep(batch, before, effects); err != nil {
+	s.replica.Apply(batch)
+	if err := s.checker.check(batch, before, effects); err != nil {
 		return nil, fmt.Errorf("entry %d: %w", s.index, err)
 	}
 	if !s.quiet {
 		var err error
-		if s.table, err = s.under.between(s.table); err != nil {
+		if s.table, err = s.mode.afterEntry(s.table); err != nil {
 			return nil, fmt.Errorf("after entry %d: %w\n%s", s.index, err, s.table)
 		}
 	}
-	if a, b := s.table.Hash(), s.twin.Hash(); a != b {
-		return nil, fmt.Errorf("entry %d: two tables with the same entries have hashes %x and %x", s.index, a, b)
+	if a, b := s.table.Hash(), s.replica.Hash(); a != b {
+		return nil, fmt.Errorf("entry %d: replicas diverged with hashes %x and %x", s.index, a, b)
 	}
 	if got := s.table.Time(); got != effects.Time {
-		return nil, fmt.Errorf("entry %d: time %d after effects at %d", s.index, got, effects.Time)
+		return nil, fmt.Errorf("entry %d: table time is %d, but effects report %d", s.index, got, effects.Time)
 	}
 
 	var out []string
@@ -254,15 +254,15 @@ func (s *script) apply(stamp locktable.Millis, commands []locktable.Command) ([]
 			s.opened = r.Session
 			s.principals[r.Session] = principal(commands[i])
 		}
-		line := sentence(commands[i], r)
+		line := formatResult(commands[i], r)
 		if s.deadlines && r.Session != 0 {
 			line += sessionDeadline(r)
 		}
 		out = append(out, line)
 	}
 	for _, e := range effects.Events {
-		if !told(effects.Results, commands, e) {
-			out = append(out, "event: "+happening(e))
+		if !impliedByResult(effects.Results, commands, e) {
+			out = append(out, "event: "+formatEvent(e))
 		}
 	}
 	if effects.Backlog {
@@ -272,7 +272,7 @@ func (s *script) apply(stamp locktable.Millis, commands []locktable.Command) ([]
 }
 
 func principal(c locktable.Command) string {
-	switch c := c.(type) {
+	switch c := c.(type) { //nolint:gochecksumtype // only these commands open sessions
 	case *locktable.OpenSession:
 		return c.Principal
 	case *locktable.Acquire:

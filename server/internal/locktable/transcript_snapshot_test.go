@@ -7,9 +7,9 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// reloaded goes on after every entry with a table read back from a snapshot. While the next entry
-// is applied another snapshot is open, which must still give the state before that entry.
-type reloaded struct {
+// snapshotMode replaces the table with a restored copy after every entry. It also keeps a snapshot
+// open across each entry and checks that it still has the earlier state.
+type snapshotMode struct {
 	tuning locktable.Tuning
 	open   map[*locktable.Table]pending
 }
@@ -19,12 +19,12 @@ type pending struct {
 	hash     uint64
 }
 
-func (k *reloaded) make(tuning locktable.Tuning) *locktable.Table {
+func (k *snapshotMode) make(tuning locktable.Tuning) *locktable.Table {
 	k.tuning, k.open = tuning, map[*locktable.Table]pending{}
 	return locktable.NewWithTuning(tuning)
 }
 
-func (k *reloaded) between(t *locktable.Table) (*locktable.Table, error) {
+func (k *snapshotMode) afterEntry(t *locktable.Table) (*locktable.Table, error) {
 	if err := t.CheckInvariants(); err != nil {
 		return t, err
 	}
@@ -32,10 +32,10 @@ func (k *reloaded) between(t *locktable.Table) (*locktable.Table, error) {
 		delete(k.open, t)
 		before, err := k.restore(p.snapshot)
 		if err != nil {
-			return t, fmt.Errorf("restore what was before: %w", err)
+			return t, fmt.Errorf("restore snapshot taken before the entry: %w", err)
 		}
 		if before.Hash() != p.hash {
-			return t, fmt.Errorf("the open snapshot shows later changes:\n%s", before.Dump())
+			return t, fmt.Errorf("open snapshot contains later changes:\n%s", before.Dump())
 		}
 	}
 	back, err := k.restore(t.Snapshot())
@@ -43,13 +43,13 @@ func (k *reloaded) between(t *locktable.Table) (*locktable.Table, error) {
 		return t, fmt.Errorf("restore: %w", err)
 	}
 	if a, b := t.Dump(), back.Dump(); a != b || t.Hash() != back.Hash() {
-		return t, fmt.Errorf("read back with hash %x, not %x:\n%s\nof\n%s", back.Hash(), t.Hash(), b, a)
+		return t, fmt.Errorf("restored hash is %x, want %x; got state\n%s\nwant\n%s", back.Hash(), t.Hash(), b, a)
 	}
 	k.open[back] = pending{back.Snapshot(), back.Hash()}
 	return back, back.CheckInvariants()
 }
 
-func (k *reloaded) restore(s *locktable.Snapshot) (*locktable.Table, error) {
+func (k *snapshotMode) restore(s *locktable.Snapshot) (*locktable.Table, error) {
 	hash, more, err := s.Hash()
 	for more {
 		hash, more, err = s.Hash()
@@ -63,7 +63,7 @@ func (k *reloaded) restore(s *locktable.Snapshot) (*locktable.Table, error) {
 	}
 	back, err := locktable.RestoreWithTuning(k.tuning, bytes.NewReader(out))
 	if err == nil && back.Hash() != hash {
-		err = fmt.Errorf("it has hash %x, the snapshot %x", back.Hash(), hash)
+		err = fmt.Errorf("restored hash is %x, want %x", back.Hash(), hash)
 	}
 	return back, err
 }

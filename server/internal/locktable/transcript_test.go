@@ -15,17 +15,18 @@ import (
 var update = flag.Bool("update", false, "rewrite the outputs in testdata; review the difference")
 
 // TestTranscripts runs testdata/*.txt. Their language is described in testdata/README.md.
-func TestTranscripts(t *testing.T) { runTranscripts(t, &plain{}) }
+func TestTranscripts(t *testing.T) { runTranscripts(t, &directMode{}) }
 
-// HF-6.2, HF-10.5: a table that is written and read back after every entry answers the same.
+// HF-6.2, HF-10.5: the output is the same if the table is restored from a snapshot after every
+// entry.
 func TestTranscriptsThroughSnapshots(t *testing.T) {
 	if *update {
 		return // TestTranscripts writes them
 	}
-	runTranscripts(t, &reloaded{})
+	runTranscripts(t, &snapshotMode{})
 }
 
-func runTranscripts(t *testing.T, under keeper) {
+func runTranscripts(t *testing.T, mode runMode) {
 	paths, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(paths) == 0 {
 		t.Fatalf("no transcripts in testdata: %v", err)
@@ -38,8 +39,8 @@ func runTranscripts(t *testing.T, under keeper) {
 				t.Fatal(err)
 			}
 			var rewritten strings.Builder
-			for _, c := range cases(string(text)) {
-				t.Run(c.name(), func(t *testing.T) { c.run(t, path, under, &rewritten) })
+			for _, c := range splitCases(string(text)) {
+				t.Run(c.name(), func(t *testing.T) { c.run(t, path, mode, &rewritten) })
 			}
 			if *update && !t.Failed() && rewritten.String() != string(text) {
 				if err := os.WriteFile(path, []byte(rewritten.String()), 0o644); err != nil {
@@ -50,16 +51,15 @@ func runTranscripts(t *testing.T, under keeper) {
 	}
 }
 
-// A transcript is one case of a file: it begins with a line "# HF-x.y sentence" and has a table of
-// its own.
+// transcript is one test case. It starts with a "# HF-x.y title" line and runs on a new table.
 type transcript struct {
-	line  int // of the header
+	line  int // line number of the title
 	lines []string
 }
 
 var header = regexp.MustCompile(`^# HF-\d+(\.\d+[a-z]?)?\b`)
 
-func cases(text string) []transcript {
+func splitCases(text string) []transcript {
 	var all []transcript
 	for at, line := range strings.Split(strings.TrimRight(text, "\n"), "\n") {
 		if header.MatchString(line) || len(all) == 0 {
@@ -73,9 +73,10 @@ func cases(text string) []transcript {
 
 func (c transcript) name() string { return strings.TrimPrefix(c.lines[0], "# ") }
 
-// run copies a case to the builder with the outputs that the table gives, and compares.
-func (c transcript) run(t *testing.T, path string, under keeper, rewritten *strings.Builder) {
-	s := newScript(under)
+// run compares the actual and expected output, and appends the case with its actual output to
+// rewritten.
+func (c transcript) run(t *testing.T, path string, mode runMode, rewritten *strings.Builder) {
+	s := newScript(mode)
 	var input []string
 	for at := 0; at < len(c.lines); at++ {
 		line := c.lines[at]
@@ -108,14 +109,18 @@ func (c transcript) run(t *testing.T, path string, under keeper, rewritten *stri
 	}
 }
 
-// A keeper makes the tables of a run and does with them what lies between two entries.
-type keeper interface {
+// runMode creates a script's tables, and checks or replaces the table after each entry.
+type runMode interface {
 	make(locktable.Tuning) *locktable.Table
-	between(*locktable.Table) (*locktable.Table, error)
+	afterEntry(*locktable.Table) (*locktable.Table, error)
 }
 
-type plain struct{}
+type directMode struct{}
 
-func (*plain) make(tuning locktable.Tuning) *locktable.Table { return locktable.NewWithTuning(tuning) }
+func (*directMode) make(tuning locktable.Tuning) *locktable.Table {
+	return locktable.NewWithTuning(tuning)
+}
 
-func (*plain) between(t *locktable.Table) (*locktable.Table, error) { return t, t.CheckInvariants() }
+func (*directMode) afterEntry(t *locktable.Table) (*locktable.Table, error) {
+	return t, t.CheckInvariants()
+}

@@ -7,41 +7,41 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// view runs the words that show what those see who look (HF-9.1, HF-9.2, HF-8.5).
-func (s *script) view(w *words) (out []string, ok bool) {
-	t := s.begun()
-	switch w.verb {
-	case "look":
-		ns := w.text("ns", locktable.DefaultNamespace)
-		out = lockWords(t.Lock(ns, w.next()))
+// view runs a query that calls one of the table's views (HF-9.1, HF-9.2, HF-8.5).
+func (s *script) view(in *inputLine) (out []string, ok bool) {
+	t := s.ensureTable()
+	switch in.verb {
+	case "view":
+		ns := in.text("ns", locktable.DefaultNamespace)
+		out = formatLock(t.Lock(ns, in.next()))
 	case "list":
-		ns, after := w.text("ns", locktable.DefaultNamespace), w.text("after", "")
-		locks, more := t.Locks(ns, w.next(), after, int(w.number("limit", 1000)))
+		ns, after := in.text("ns", locktable.DefaultNamespace), in.text("after", "")
+		locks, more := t.Locks(ns, in.next(), after, int(in.number("limit", 1000)))
 		for _, l := range locks {
 			out = append(out, fmt.Sprintf("%s: %d held, %d waiting, %d tombstones",
 				l.Name, l.HoldersTotal, l.WaitersTotal, len(l.Tombstones)))
 		}
 		out = andMore(out, more)
 	case "sessions":
-		ns, after := w.text("ns", locktable.DefaultNamespace), locktable.SessionID(w.number("after", 0))
-		sessions, more := t.Sessions(ns, after, int(w.number("limit", 1000)))
+		ns, after := in.text("ns", locktable.DefaultNamespace), locktable.SessionID(in.number("after", 0))
+		sessions, more := t.Sessions(ns, after, int(in.number("limit", 1000)))
 		for _, v := range sessions {
-			out = append(out, sessionWords(v))
+			out = append(out, formatSession(v))
 		}
 		out = andMore(out, more)
 	case "explain":
-		limit := int(w.number("limit", 100))
-		if id := uint64(w.number("id", 0)); id != 0 {
-			out = explanationWords(t.ExplainRequest(s.session(w, w.next()), id, limit))
+		limit := int(in.number("limit", 100))
+		if id := uint64(in.number("id", 0)); id != 0 {
+			out = formatExplanation(t.ExplainRequest(s.session(in, in.next()), id, limit))
 		} else {
-			ns := w.text("ns", locktable.DefaultNamespace)
-			out = explanationWords(t.ExplainLock(ns, w.next(), limit))
+			ns := in.text("ns", locktable.DefaultNamespace)
+			out = formatExplanation(t.ExplainLock(ns, in.next(), limit))
 		}
 	case "deadlocks":
-		ns := w.text("ns", locktable.DefaultNamespace)
-		for _, d := range t.Deadlocks(ns, int(w.number("limit", 1000))) {
+		ns := in.text("ns", locktable.DefaultNamespace)
+		for _, d := range t.Deadlocks(ns, int(in.number("limit", 1000))) {
 			e := locktable.Event{Kind: locktable.EventDeadlock, Cycle: d.Cycle, Victim: d.Victim}
-			out = append(out, "at "+span(d.Time)+" "+happening(e))
+			out = append(out, "at "+formatMillis(d.Time)+" "+formatEvent(e))
 		}
 	default:
 		return nil, false
@@ -59,19 +59,19 @@ func andMore(lines []string, more bool) []string {
 	return lines
 }
 
-func lockWords(l locktable.LockView) (out []string) {
+func formatLock(l locktable.LockView) (out []string) {
 	for _, h := range l.Holders {
 		line := fmt.Sprintf("held by %s %s #%s token=#%s depth=%d since %s of %s", owner(h.Session, h.Owner),
-			h.Mode, token(int64(h.Grant.ID)), token(int64(h.Grant.Token)), h.Grant.Depth,
-			span(h.GrantedAt), claimWords(h.Grant.Claims))
-		line += deadlineWords(h.Grant) + flagWord(h.Implied, "implied") + flagWord(h.Ending, "ending")
-		out = append(out, line+metaWord("meta", h.Metadata)+metaWord("session-meta", h.SessionMetadata))
+			h.Mode, formatToken(int64(h.Grant.ID)), formatToken(int64(h.Grant.Token)), h.Grant.Depth,
+			formatMillis(h.GrantedAt), formatClaims(h.Grant.Claims))
+		line += formatDeadlines(h.Grant) + formatFlag(h.Implied, "implied") + formatFlag(h.Ending, "ending")
+		out = append(out, line+formatMeta("meta", h.Metadata)+formatMeta("session-meta", h.SessionMetadata))
 	}
 	for _, g := range l.Tombstones {
-		out = append(out, fmt.Sprintf("tombstone of #%s %s until %s", token(int64(g.Grant)), g.Mode, span(g.Until)))
+		out = append(out, fmt.Sprintf("tombstone of #%s %s until %s", formatToken(int64(g.Grant)), g.Mode, formatMillis(g.Until)))
 	}
 	for _, v := range l.Waiters {
-		out = append(out, waiterWords(v))
+		out = append(out, formatWaiter(v))
 	}
 	if l.HoldersTotal != len(l.Holders) || l.WaitersTotal != len(l.Waiters) {
 		out = append(out, fmt.Sprintf("in all %d held, %d waiting", l.HoldersTotal, l.WaitersTotal))
@@ -79,47 +79,47 @@ func lockWords(l locktable.LockView) (out []string) {
 	return out
 }
 
-func waiterWords(v locktable.WaiterView) string {
+func formatWaiter(v locktable.WaiterView) string {
 	line := fmt.Sprintf("%d. %s %s for %s since %s until %s", v.Position, request(v.Session, v.Owner, v.Request),
-		v.Mode, claimWords(v.Claims), span(v.ArrivedAt), span(v.Until))
+		v.Mode, formatClaims(v.Claims), formatMillis(v.ArrivedAt), formatMillis(v.Until))
 	if v.Priority != 0 {
 		line += fmt.Sprintf(" prio=%d", v.Priority)
 	}
 	if v.Converts != 0 {
-		line += " converts #" + token(int64(v.Converts))
+		line += " converts #" + formatToken(int64(v.Converts))
 	}
-	return line + metaWord("meta", v.Metadata)
+	return line + formatMeta("meta", v.Metadata)
 }
 
-func sessionWords(v locktable.SessionView) string {
+func formatSession(v locktable.SessionView) string {
 	line := fmt.Sprintf("s%d of %s in %s for %s until %s since %s: %d held, %d waiting", v.ID, v.Principal,
-		v.Namespace, span(v.TTL), span(v.Deadline), span(v.OpenedAt), v.Grants, v.Waiting)
-	return line + flagWord(v.Implicit, "implicit") + metaWord("meta", v.Metadata)
+		v.Namespace, formatMillis(v.TTL), formatMillis(v.Deadline), formatMillis(v.OpenedAt), v.Grants, v.Waiting)
+	return line + formatFlag(v.Implicit, "implicit") + formatMeta("meta", v.Metadata)
 }
 
-func explanationWords(e locktable.Explanation) []string {
+func formatExplanation(e locktable.Explanation) []string {
 	if !e.Waiting {
 		return []string{"does not wait"}
 	}
-	out := []string{waiterWords(e.Waiter)}
+	out := []string{formatWaiter(e.Waiter)}
 	for _, step := range e.Steps {
 		one := locktable.Result{Blockers: []locktable.Blocker{step.Blocker}, BlockersTotal: 1}
-		line := strings.Repeat("  ", step.Distance) + blockers("behind ", one) + " since " + span(step.Since)
+		line := strings.Repeat("  ", step.Distance) + formatBlockers("behind ", one) + " since " + formatMillis(step.Since)
 		if step.Blocker.Session != 0 {
-			line += " session until " + span(step.SessionDeadline)
+			line += " session until " + formatMillis(step.SessionDeadline)
 		}
-		out = append(out, line+flagWord(step.SessionEnded, "ended")+metaWord("session-meta", step.SessionMetadata))
+		out = append(out, line+formatFlag(step.SessionEnded, "ended")+formatMeta("session-meta", step.SessionMetadata))
 	}
 	return out
 }
 
-func flagWord(set bool, word string) string {
+func formatFlag(set bool, word string) string {
 	if !set {
 		return ""
 	}
 	return " " + word
 }
 
-func metaWord(name, value string) string {
-	return flagWord(value != "", name+"="+value)
+func formatMeta(name, value string) string {
+	return formatFlag(value != "", name+"="+value)
 }

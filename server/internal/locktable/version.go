@@ -17,15 +17,15 @@ var ErrUnsupportedVersion = errors.New("snapshot was written by a newer version 
 // in the table and also declared by the entry, because an older node relies on the entry's version
 // to detect that it cannot apply it.
 func (t *Table) versionFor(b *Batch) uint32 {
-	return min(max(b.Version, initialVersion), t.g.version)
+	return min(max(b.Version, initialVersion), t.globals.version)
 }
 
 // setSemantics activates a version. The leader proposes it once every member supports it (HF-10.7).
 func (t *Table) setSemantics(c *SetSemantics) {
-	if c.Version < t.g.version || c.Version > MaxSemanticsVersion {
-		t.refuse(InvalidVersion)
+	if c.Version < t.globals.version || c.Version > MaxSemanticsVersion {
+		t.reject(InvalidVersion)
 		return
 	}
-	t.g.version = c.Version
-	t.done()
+	t.globals.version = c.Version
+	t.succeed()
 }

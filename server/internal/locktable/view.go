@@ -6,16 +6,17 @@ import (
 	"slices"
 )
 
-// Views for those who look (HF-9.1, HF-9.2). They change nothing, but the log waits while they are taken.
+// Views are read-only queries (HF-9.1, HF-9.2). They may run concurrently with each other. Apply is
+// blocked while they run, so their output is bounded.
 
 const (
-	// shownMax is how many holders, waiters or tombstones of one lock a view lists.
-	shownMax = 1000
-	// pageEntriesMax is after how many of these, each counted once for every claim, a page of locks ends early.
-	pageEntriesMax = 5_000
+	// maxViewEntries limits each list in a LockView.
+	maxViewEntries = 1000
+	// maxPageEntries ends a page of locks early. See LockView.entries.
+	maxPageEntries = 5_000
 )
 
-// Status is the state in numbers.
+// Status summarizes the table.
 type Status struct {
 	ClusterID        string
 	Index            uint64
@@ -29,35 +30,35 @@ type Status struct {
 	MemoryFull       bool
 }
 
-// Status gives the state in numbers.
+// Status returns the table's counters and settings.
 func (t *Table) Status() Status {
 	sessions := 0
-	for _, n := range t.principals {
+	for _, n := range t.sessionCounts {
 		sessions += int(n)
 	}
 	return Status{
-		ClusterID: t.g.clusterID, Index: t.g.index, Time: t.g.time, Epoch: t.g.epoch,
-		SemanticsVersion: t.g.version, Sessions: sessions, Grants: t.live, Waiting: t.waits,
-		Limits: t.g.limits, MemoryFull: t.g.memoryFull,
+		ClusterID: t.globals.clusterID, Index: t.globals.index, Time: t.globals.time, Epoch: t.globals.epoch,
+		SemanticsVersion: t.globals.version, Sessions: sessions, Grants: t.grantCount, Waiting: t.waiterCount,
+		Limits: t.globals.limits, MemoryFull: t.globals.memoryFull,
 	}
 }
 
-// MustWait tells whether an acquire that may wait would certainly do so now: another owner holds what
-// keeps it out. False may also mean that it is not known.
+// MustWait is a batching hint. It returns true if the acquire has a wait limit and another owner
+// currently holds a conflicting lock. It can return false for an acquire that would wait.
 func (t *Table) MustWait(c *Acquire) bool {
-	sp := t.spaces[c.Namespace]
+	ns := t.namespaces[c.Namespace]
 	if s := t.sessions[c.Session]; s != nil {
-		sp = s.space
+		ns = s.ns
 	}
-	if sp == nil || c.WaitLimit == 0 || len(c.Parents) > 0 {
+	if ns == nil || c.WaitLimit == 0 || len(c.Parents) > 0 {
 		return false
 	}
 	for _, claim := range c.Claims {
-		l := sp.find(claim.Name)
+		l := ns.find(claim.Name)
 		if l == nil || l.holders() == 0 || l.overlapped {
 			continue
 		}
-		h := t.holds.at(l.firstHold())
+		h := t.holds.At(l.firstHold())
 		g := t.grantOf(h)
 		other := g.session().id != c.Session || g.owner.key != c.Owner
 		if other && !compatible[claim.Mode][h.mode] {
@@ -67,17 +68,17 @@ func (t *Table) MustWait(c *Acquire) bool {
 	return false
 }
 
-// LockView shows one lock.
+// LockView describes one lock.
 type LockView struct {
 	Name         string
-	Holders      []HolderView // by grant id, the first 1,000
+	Holders      []HolderView // the first 1,000 by grant ID
 	HoldersTotal int
-	Waiters      []WaiterView // in order, the first 1,000
+	Waiters      []WaiterView // the first 1,000 in queue order
 	WaitersTotal int
-	Tombstones   []TombstoneView // by the grant that left them, the first 1,000
+	Tombstones   []TombstoneView // the first 1,000 by grant ID
 }
 
-// entries counts what is shown, for pageEntriesMax.
+// entries measures the view's size as its number of claims and tombstones.
 func (v *LockView) entries() int {
 	n := len(v.Tombstones)
 	for i := range v.Holders {
@@ -89,21 +90,21 @@ func (v *LockView) entries() int {
 	return n
 }
 
-// HolderView shows a grant on one name.
+// HolderView describes a grant's hold on one lock.
 type HolderView struct {
 	Grant     GrantInfo
 	Session   SessionID
 	Owner     string
 	Mode      Mode
-	Implied   bool // no named claim of the grant
-	Ending    bool // its end is decided
+	Implied   bool // held only as an ancestor of a named claim
+	Ending    bool // the grant is awaiting removal (HF-2.3a)
 	Metadata  string
 	GrantedAt Millis
 
 	SessionMetadata string
 }
 
-// WaiterView shows a waiting request on one name.
+// WaiterView describes a request in the queue of one lock.
 type WaiterView struct {
 	Arrival   Index
 	Session   SessionID
@@ -119,51 +120,51 @@ type WaiterView struct {
 	Converts  GrantID
 }
 
-// TombstoneView shows a tombstone on one name.
+// TombstoneView describes a lock-delay tombstone on one lock.
 type TombstoneView struct {
 	Grant GrantID
 	Mode  Mode
 	Until Millis
 }
 
-// Lock shows the lock of a name; an empty one if nothing stands there.
+// Lock describes one lock. The view of an unused name has only Name set.
 func (t *Table) Lock(namespace, name string) LockView {
-	if sp := t.spaces[namespace]; sp != nil {
-		if l := sp.find(name); l != nil {
+	if ns := t.namespaces[namespace]; ns != nil {
+		if l := ns.find(name); l != nil {
 			return l.view()
 		}
 	}
 	return LockView{Name: name}
 }
 
-// Locks shows the locks at and below prefix with names after the given one, in byte order of
-// their names; more tells whether there are others.
+// Locks returns up to limit locks in the subtree of prefix whose names sort after the given one, in
+// name order. more reports whether another page follows.
 func (t *Table) Locks(namespace, prefix, after string, limit int) (locks []LockView, more bool) {
-	sp := t.spaces[namespace]
-	if sp == nil {
+	ns := t.namespaces[namespace]
+	if ns == nil {
 		return nil, false
 	}
 	entries := 0
-	show := func(l *lock) {
+	add := func(l *lock) {
 		v := l.view()
 		locks, entries = append(locks, v), entries+v.entries()
 	}
 	below := ""
 	if prefix != "" {
 		below = prefix + "/"
-		if l := sp.find(prefix); l != nil && after < prefix {
-			show(l)
+		if l := ns.find(prefix); l != nil && after < prefix {
+			add(l)
 		}
 	}
-	for l := range sp.sorted.from(max(below, after), prefix) {
+	for l := range ns.names.ascend(max(below, after), prefix) {
 		switch {
-		case !isBelow(l.name, prefix):
+		case !inSubtree(l.name, prefix):
 			return locks, false
 		case l.name <= after:
-		case len(locks) == limit || entries >= pageEntriesMax:
+		case len(locks) == limit || entries >= maxPageEntries:
 			return locks, true
 		default:
-			show(l)
+			add(l)
 		}
 	}
 	return locks, false
@@ -172,46 +173,46 @@ func (t *Table) Locks(namespace, prefix, after string, limit int) (locks []LockV
 func (l *lock) view() LockView {
 	v := LockView{Name: l.name, HoldersTotal: l.holders(), Waiters: l.waiterViews(), WaitersTotal: l.queued}
 	for h := range l.eachHold() {
-		if len(v.Holders) == shownMax {
+		if len(v.Holders) == maxViewEntries {
 			break
 		}
-		g := l.space.t.grantOf(h)
+		g := l.ns.t.grantOf(h)
 		s := g.session()
 		v.Holders = append(v.Holders, HolderView{
-			Grant: g.info(g.named(nil)), Session: s.id, Owner: g.owner.key, Mode: h.mode, Implied: h.named == None,
+			Grant: g.info(g.namedClaims(nil)), Session: s.id, Owner: g.owner.key, Mode: h.mode, Implied: h.named == None,
 			Ending: g.isEnding(), Metadata: g.Metadata, GrantedAt: g.grantedAt,
 			SessionMetadata: s.metadata,
 		})
 	}
 	for h := range l.eachTombstone() {
-		if len(v.Tombstones) == shownMax {
+		if len(v.Tombstones) == maxViewEntries {
 			break
 		}
 		for _, c := range h.claims {
 			if c.Name == l.name {
-				v.Tombstones = append(v.Tombstones, TombstoneView{Grant: h.grant, Mode: c.Mode, Until: h.until})
+				v.Tombstones = append(v.Tombstones, TombstoneView{Grant: h.grant, Mode: c.Mode, Until: h.deadline})
 			}
 		}
 	}
 	return v
 }
 
-// waiterViews shows the first waiters. A position counts those ahead on this name that conflict (see place.conflicts), in
-// one pass: Apply waits meanwhile.
+// waiterViews describes the front of the queue in a single pass. A waiter's position counts only
+// the conflicting entries ahead of it on this lock.
 func (l *lock) waiterViews() (views []WaiterView) {
-	shown := min(l.queued, shownMax)
-	views = slices.Grow(views, shown)
+	count := min(l.queued, maxViewEntries)
+	views = slices.Grow(views, count)
 	var ahead modeCounts
-	aheadOf := make(map[*owner]modeCounts, shown)
-	for p := l.first; p != nil && len(views) < shown; p = p.next {
-		v := p.request.view()
-		v.Mode, v.Position = p.mode, 1
-		if !p.satisfied {
-			own := aheadOf[p.request.owner]
-			v.Position += int(ahead.against(p.mode) - own.against(p.mode))
-			ahead[p.mode]++
-			own[p.mode]++
-			aheadOf[p.request.owner] = own
+	aheadOf := make(map[*owner]modeCounts, count)
+	for qe := l.first; qe != nil && len(views) < count; qe = qe.next {
+		v := qe.request.view()
+		v.Mode, v.Position = qe.mode, 1
+		if !qe.satisfied {
+			own := aheadOf[qe.request.owner]
+			v.Position += int(ahead.conflicting(qe.mode) - own.conflicting(qe.mode))
+			ahead[qe.mode]++
+			own[qe.mode]++
+			aheadOf[qe.request.owner] = own
 		}
 		views = append(views, v)
 	}
@@ -221,11 +222,11 @@ func (l *lock) waiterViews() (views []WaiterView) {
 func (r *request) view() WaiterView {
 	return WaiterView{
 		Arrival: r.arrival, Session: r.session.id, Owner: r.ownerKey, Request: r.id, Claims: r.named,
-		Priority: r.priority, ArrivedAt: r.arrivedAt, Until: r.until, Metadata: r.Metadata, Converts: r.converts,
+		Priority: r.priority, ArrivedAt: r.arrivedAt, Until: r.deadline, Metadata: r.Metadata, Converts: r.converts,
 	}
 }
 
-// SessionView shows a session that lives.
+// SessionView describes a live session.
 type SessionView struct {
 	ID        SessionID
 	Principal string
@@ -239,7 +240,7 @@ type SessionView struct {
 	Waiting   int
 }
 
-// Session shows a session that lives.
+// Session describes a session. ok is false if it is unknown or has ended.
 func (t *Table) Session(id SessionID) (v SessionView, ok bool) {
 	s := t.sessions[id]
 	if s == nil || !s.alive() {
@@ -248,8 +249,9 @@ func (t *Table) Session(id SessionID) (v SessionView, ok bool) {
 	return s.view(), true
 }
 
-// SessionEnd tells why a session ended, while that is remembered.
-func (t *Table) SessionEnd(id SessionID) (why EndReason, detail string, known bool) {
+// SessionEnd returns why a session ended, or NotEnded if it is alive. known is false if the session
+// never existed or is no longer retained.
+func (t *Table) SessionEnd(id SessionID) (reason EndReason, detail string, known bool) {
 	s := t.sessions[id]
 	if s == nil {
 		return NotEnded, "", false
@@ -257,17 +259,18 @@ func (t *Table) SessionEnd(id SessionID) (why EndReason, detail string, known bo
 	return s.ended, s.detail, true
 }
 
-// Sessions shows the sessions of a namespace that live, by id, from the one after the given one.
+// Sessions returns up to limit live sessions of a namespace with IDs greater than after, in ID
+// order. more reports whether another page follows.
 func (t *Table) Sessions(namespace string, after SessionID, limit int) (sessions []SessionView, more bool) {
 	var first []*session
-	last := SessionID(math.MaxUint64) // none after it is on the page
+	last := SessionID(math.MaxUint64) // exclusive upper bound on the IDs in this page
 	keepFirst := func() {
 		slices.SortFunc(first, func(a, b *session) int { return cmp.Compare(a.id, b.id) })
 		if len(first) > limit {
 			first, last, more = first[:limit], first[limit].id, true
 		}
 	}
-	for id, s := range t.sessions { // without sorting them all
+	for id, s := range t.sessions { // keeps at most about 2*limit candidates
 		if id > after && id < last && s.alive() && s.namespace == namespace {
 			if first = append(first, s); len(first)/2 > limit {
 				keepFirst()
@@ -284,27 +287,27 @@ func (t *Table) Sessions(namespace string, after SessionID, limit int) (sessions
 func (s *session) view() SessionView {
 	return SessionView{
 		ID: s.id, Principal: s.principal, Namespace: s.namespace, Metadata: s.metadata, TTL: s.ttl,
-		Deadline: s.deadline, OpenedAt: s.openedAt, Implicit: s.implicit, Grants: int(s.grants.size),
-		Waiting: s.waits.size,
+		Deadline: s.deadline, OpenedAt: s.openedAt, Implicit: s.implicit, Grants: int(s.grants.Len),
+		Waiting: s.waits.Len,
 	}
 }
 
-// DeadlockView shows a resolved deadlock.
+// DeadlockView describes a resolved deadlock.
 type DeadlockView struct {
 	At     Index
 	Time   Millis
 	Cycle  []CycleStep
-	Victim Index // arrival; zero if an edge was turned
+	Victim Index // the victim's arrival; zero if the queue was reordered
 }
 
-// Deadlocks shows the resolved deadlocks of a namespace, the newest first (HF-8.5).
+// Deadlocks returns up to limit recent deadlocks of a namespace, newest first (HF-8.5).
 func (t *Table) Deadlocks(namespace string, limit int) []DeadlockView {
-	var shown []DeadlockView
+	var views []DeadlockView
 	all := t.reports.all()
-	for i := len(all) - 1; i >= 0 && len(shown) < limit; i-- {
+	for i := len(all) - 1; i >= 0 && len(views) < limit; i-- {
 		if d := all[i]; d.namespace == namespace {
-			shown = append(shown, DeadlockView{At: d.at, Time: d.time, Cycle: d.cycle, Victim: d.victim})
+			views = append(views, DeadlockView{At: d.at, Time: d.time, Cycle: d.cycle, Victim: d.victim})
 		}
 	}
-	return shown
+	return views
 }

@@ -1,43 +1,43 @@
 package locktable
 
-// WaitStep is one blocker of a chain.
+// WaitStep is a direct or indirect blocker of a request. Distance is 1 for a direct blocker.
 type WaitStep struct {
 	Distance        int
 	Blocker         Blocker
-	Since           Millis // granted, or arrived
+	Since           Millis // time of the grant or arrival; for a tombstone, its expiry
 	SessionMetadata string
 	SessionTTL      Millis
 	SessionDeadline Millis
 	SessionEnded    bool
 }
 
-// Explanation is why a request waits (HF-9.2).
+// Explanation describes why a request waits (HF-9.2). It is zero if the request is not queued.
 type Explanation struct {
 	Waiting bool
 	Waiter  WaiterView
-	Steps   []WaitStep // breadth first
+	Steps   []WaitStep // in breadth-first order
 }
 
-// ExplainRequest tells why a request waits: those in its way, those in their way, and so on.
+// ExplainRequest returns up to limit direct and indirect blockers of a request.
 func (t *Table) ExplainRequest(session SessionID, request uint64, limit int) Explanation {
 	s := t.sessions[session]
 	if s == nil {
 		return Explanation{}
 	}
-	r := s.waiting[request]
-	if r == nil || !r.inOrder() {
+	r := s.waitsByID[request]
+	if r == nil || !r.isQueued() {
 		return Explanation{}
 	}
 	return t.explain(r, limit)
 }
 
-// ExplainLock tells what the last waiter on a name waits for.
+// ExplainLock is ExplainRequest for the last waiter on a lock.
 func (t *Table) ExplainLock(namespace, name string, limit int) Explanation {
-	sp := t.spaces[namespace]
-	if sp == nil {
+	ns := t.namespaces[namespace]
+	if ns == nil {
 		return Explanation{}
 	}
-	l := sp.find(name)
+	l := ns.find(name)
 	if l == nil || l.last == nil {
 		return Explanation{}
 	}
@@ -48,7 +48,7 @@ func (t *Table) ExplainLock(namespace, name string, limit int) Explanation {
 
 func (t *Table) explain(r *request, limit int) Explanation {
 	e := Explanation{Waiting: true, Waiter: r.view()}
-	position, _, _ := r.inTheWay()
+	position, _, _ := r.blockers()
 	e.Waiter.Position = position
 	e.Waiter.Mode = r.named[0].Mode
 	type reached struct {
@@ -74,15 +74,15 @@ func (t *Table) explain(r *request, limit int) Explanation {
 			if len(e.Steps) == limit {
 				break
 			}
-			_, blockers, _ := q.inTheWay()
+			_, blockers, _ := q.blockers()
 			for _, b := range blockers {
 				if len(e.Steps) == limit {
 					break
 				}
-				step, next := t.step(b, at.distance)
+				step, next := t.explainBlocker(b, at.distance)
 				e.Steps = append(e.Steps, step)
 				follow(next, at.distance+1)
-				if children := r.space.children[b.Grant]; b.Kind == Holder {
+				if children := r.ns.children[b.Grant]; b.Kind == Holder {
 					for _, child := range children[:min(len(children), limit)] {
 						follow(child.owner, at.distance+1)
 					}
@@ -93,13 +93,13 @@ func (t *Table) explain(r *request, limit int) Explanation {
 	return e
 }
 
-// step describes a blocker, and gives its owner, unless that is lone.
-func (t *Table) step(b Blocker, distance int) (WaitStep, *owner) {
+// explainBlocker describes a blocker and returns its owner, which is nil for a tombstone.
+func (t *Table) explainBlocker(b Blocker, distance int) (WaitStep, *owner) {
 	step := WaitStep{Distance: distance, Blocker: b}
 	s := t.sessions[b.Session]
 	if s == nil {
-		if h := t.tombstones[b.Grant]; h != nil {
-			step.Since = h.until
+		if ts := t.tombstones[b.Grant]; ts != nil {
+			step.Since = ts.deadline
 		}
 		return step, nil
 	}

@@ -1,123 +1,126 @@
 package locktable
 
-// decide takes a waiter out of order and graph: how it ends is certain from here on, and stands in
-// its place until conclude gives the outcome (HF-2.3, HF-2.3a).
-func (t *Table) decide(r *request, outcome Outcome, ended EndReason, detail string) {
-	t.es.touch(r.node())
+// abortWait removes a waiter from the queues and fixes its outcome. The request stays in the state
+// until finishAborted delivers that outcome, possibly from the backlog (HF-2.3, HF-2.3a).
+func (t *Table) abortWait(r *request, outcome Outcome, ended EndReason, detail string) {
+	t.store.touch(r.header())
 	t.wakeBehind(r)
-	t.leaveOrder(r)
-	r.decided, r.ended, r.detail = outcome, ended, detail
-	t.tidyPlaces(r)
-	r.owner.leave()
+	t.detachWait(r)
+	r.abortOutcome, r.ended, r.detail = outcome, ended, detail
+	t.compactLocks(r)
+	r.owner.removeIfIdle()
 }
 
-// leaveOrder takes a waiter out of the order and of what is derived from it.
-func (t *Table) leaveOrder(r *request) {
-	t.leave(r)
+// detachWait dequeues a request and unlinks it from its owner, parents and timer.
+func (t *Table) detachWait(r *request) {
+	t.dequeue(r)
 	t.deadlines.remove(&r.timer)
-	t.waits--
+	t.waiterCount--
 	if r.converts == 0 {
-		r.session.acquiring--
+		r.session.queuedAcquires--
 	}
-	r.owner.awaitsNoMore(r)
-	r.space.removeChild(r)
-	r.ahead = Index{}
+	r.owner.removeWait(r)
+	r.ns.removeChild(r)
+	r.predecessor = Index{}
 }
 
-// conclude gives a decided waiter its outcome.
-func (t *Table) conclude(r *request) {
-	t.finish(r, Result{Outcome: r.decided, Ended: r.ended, Detail: r.detail})
+// finishAborted delivers the outcome that abortWait recorded.
+func (t *Table) finishAborted(r *request) {
+	t.finishWait(r, Result{Outcome: r.abortOutcome, Ended: r.ended, Detail: r.detail})
 }
 
-// concludeNow gives the outcome of a decided waiter as the result of this command, too. Its end does not come up in
-// the backlog any more, so those behind it are looked at now.
-func (t *Table) concludeNow(r *request) {
-	t.answering = r
-	t.conclude(r)
-	t.answering = nil
-	t.settleCommand(r.space)
+// finishAbortedNow delivers an aborted request's outcome as the result of the current command. The
+// backlog will skip the request, so the waiters behind it are granted here.
+func (t *Table) finishAbortedNow(r *request) {
+	t.currentRequest = r
+	t.finishAborted(r)
+	t.currentRequest = nil
+	t.grantWaitersOrDefer(r.ns)
 }
 
-// finish ends a waiting request with its one final outcome (HF-4.2).
-func (t *Table) finish(r *request, final Result) {
+// finishWait deletes a detached request, caches its final result and emits its only EventOutcome
+// (HF-4.2).
+func (t *Table) finishWait(r *request, final Result) {
 	s := r.session
 	if r.id != 0 {
-		delete(s.waiting, r.id)
+		delete(s.waitsByID, r.id)
 	}
-	s.waits.remove(r)
-	if g := t.grant(r.converts); g != nil && g.convert == r {
-		g.convert = nil
+	s.waits.Remove(r)
+	if g := t.grant(r.converts); g != nil && g.pendingConvert == r {
+		g.pendingConvert = nil
 	}
-	t.es.drop(r)
+	t.store.drop(r)
 	if r.id != 0 && (s.alive() || s.implicit) {
-		t.keepAnswer(s, r.id, r.digest, waitAnswer, &final)
+		t.addDedupEntry(s, r.id, r.digest, dedupWaitable, &final)
 	}
 	t.emit(Event{
 		Kind: EventOutcome, Namespace: s.namespace, Session: s.id, Owner: r.ownerKey, Request: r.id,
 		Arrival: r.arrival, Outcome: final.Outcome, Converts: r.converts, Claims: r.named,
 		Grant: final.Grant, Ended: final.Ended, Detail: final.Detail, Cycle: final.Cycle,
 	})
-	if t.answering == r {
+	if t.currentRequest == r {
 		res := t.result
 		res.Outcome, res.Grant, res.Cycle = final.Outcome, final.Grant, final.Cycle
 		res.Ended, res.Detail = final.Ended, final.Detail
 		res.Blockers, res.BlockersTotal = final.Blockers, final.BlockersTotal
 	}
 	t.endImplicit(s, Closed, "")
-	if t.answering == r {
+	if t.currentRequest == r {
 		t.result.SessionDeadline = 0
-		t.sessionIs(s)
+		t.setResultSession(s)
 	}
 }
 
-// give grants a waiter: it re-enters, is converted, or gets a new grant (HF-4.3, HF-5.1, HF-5.2). That closes no cycle:
-// whoever waits for its owner by the grant has done so by the wait.
-func (t *Table) give(r *request) {
-	t.es.touch(r.node())
+// grantWaiter completes a grantable request with an upgrade, a re-entry or a new grant (HF-4.3,
+// HF-5.1, HF-5.2). It does not mark the owner as a suspect itself, because the waiters that the
+// grant blocks were already waiting for the request.
+func (t *Table) grantWaiter(r *request) {
+	t.store.touch(r.header())
 	o := r.owner
 	var final Result
 	if r.grant != nil {
 		t.wakeBehind(r) // children of the grant wait for the conversion, but not for the grant
-		t.leaveOrder(r)
-		t.raiseMode(r.grant, r.named[0])
-		final = Result{Outcome: Granted, Grant: t.info(r.grant)}
+		t.detachWait(r)
+		t.upgrade(r.grant, r.named[0])
+		final = Result{Outcome: Granted, Grant: t.grantInfo(r.grant)}
 	} else {
-		final = t.giveAcquire(r)
+		final = t.grantQueuedAcquire(r)
 	}
-	t.finish(r, final)
-	t.tidyPlaces(r)
-	o.leave()
+	t.finishWait(r, final)
+	t.compactLocks(r)
+	o.removeIfIdle()
 }
 
-func (t *Table) giveAcquire(r *request) Result {
-	claims, at := t.standing(r)
-	g := r.owner.covering(claims, at)
+func (t *Table) grantQueuedAcquire(r *request) Result {
+	claims, locks := t.claimsAndLocks(r)
+	g := r.owner.coveringGrant(claims, locks)
 	if g != nil {
-		t.wakeBehind(r) // otherwise its claims stay in the way, as holds
+		t.wakeBehind(r) // a re-entry adds no holds to replace its queue entries
 	}
-	t.leaveOrder(r)
+	t.detachWait(r)
 	if g != nil {
 		if r.noReentry {
-			return heldBy(g, r.named)
+			return heldByOwnGrant(g, r.named)
 		}
 		t.reenter(g, r.Lease)
-		return Result{Outcome: Granted, Grant: t.info(g)}
+		return Result{Outcome: Granted, Grant: t.grantInfo(g)}
 	}
 	s := r.session
-	g = t.newGrant(&terms{
-		GrantOptions: r.GrantOptions, owner: r.owner, named: r.named, expanded: claims, at: at,
+	g = t.newGrant(&grantSpec{
+		GrantOptions: r.GrantOptions, owner: r.owner, named: r.named, expanded: claims, locks: locks,
 		parents: r.parents,
 	})
-	t.started(s, r.id)
-	return Result{Outcome: Granted, Grant: t.info(g)}
+	t.startImplicitTTL(s, r.id)
+	return Result{Outcome: Granted, Grant: t.grantInfo(g)}
 }
 
-// standing gives the claims of a waiter and their locks, in the room of expand and findAll.
-func (t *Table) standing(r *request) ([]Claim, []*lock) {
-	t.expanded, t.found = t.expanded[:0], t.found[:0]
-	for i := range r.places {
-		p := &r.places[i]
-		t.expanded, t.found = append(t.expanded, Claim{p.lock.name, p.mode}), append(t.found, p.lock)
+// claimsAndLocks returns a waiter's expanded claims and their locks. It reuses the buffers of
+// expandClaims and findAll.
+func (t *Table) claimsAndLocks(r *request) ([]Claim, []*lock) {
+	t.claimBuf, t.lockBuf = t.claimBuf[:0], t.lockBuf[:0]
+	for i := range r.entries {
+		qe := &r.entries[i]
+		t.claimBuf, t.lockBuf = append(t.claimBuf, Claim{qe.lock.name, qe.mode}), append(t.lockBuf, qe.lock)
 	}
-	return t.expanded, t.found
+	return t.claimBuf, t.lockBuf
 }

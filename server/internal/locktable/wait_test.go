@@ -5,32 +5,32 @@ import (
 	"time"
 )
 
-// An owner may wait a thousand times for one thing, as threads do that share a session and give no owner. Each wait is
-// looked through for cycles, which must not take longer with the square of those before: that would be minutes here.
+// Threads that share a session and an owner key can queue thousands of requests for one lock. A
+// quadratic deadlock check for each would make this test take minutes.
 func TestManyWaitsOfOneOwner(t *testing.T) {
 	const waits, each = 8000, 1000
-	w := opened(2)
-	w.apply([]Command{&Acquire{Caller: w.caller(1, 0), Claims: []Claim{{"a", X}}}})
-	before := cpu()
+	f := newFixture(2)
+	f.apply([]Command{&Acquire{Caller: f.caller(1, 0), Claims: []Claim{{"a", X}}}})
+	before := cpuTime()
 	for range waits / each {
 		var commands []Command
 		for range each {
-			commands = append(commands, &Acquire{Caller: w.caller(2, 0), Claims: []Claim{{"a", X}}, WaitLimit: day})
+			commands = append(commands, &Acquire{Caller: f.caller(2, 0), Claims: []Claim{{"a", X}}, WaitLimit: day})
 		}
-		for _, r := range w.apply(commands).Results {
+		for _, r := range f.apply(commands).Results {
 			if r.Outcome != Queued {
-				t.Fatalf("got %v", r)
+				t.Fatalf("got %v, want Queued", r)
 			}
 		}
-		if used := cpu() - before; used > 30*time.Second {
-			t.Fatalf("it takes %v of the processor already", used)
+		if used := cpuTime() - before; used > 30*time.Second {
+			t.Fatalf("CPU time limit exceeded: %v", used)
 		}
 	}
 }
 
-// HF-2.3a: a wait whose end stands in the backlog may be asked for before its turn comes. Those behind it are not
-// forgotten then.
-func TestWhoWaitsBehindADecidedWait(t *testing.T) {
+// HF-2.3a: if a Cancel delivers the outcome of a timed-out wait before the backlog does, the
+// waiters behind it must still be granted.
+func TestCancelOfAbortedWaitWakesQueue(t *testing.T) {
 	tuning := DefaultTuning
 	tuning.BatchWork = 1
 	table := NewWithTuning(tuning)
@@ -41,18 +41,18 @@ func TestWhoWaitsBehindADecidedWait(t *testing.T) {
 	}
 	apply(1, &Bootstrap{ClusterID: "c"}, &OpenSession{Namespace: "full", TTL: 1000},
 		&OpenSession{Namespace: "b", TTL: day}, &OpenSession{Namespace: "b", TTL: day}, &OpenSession{Namespace: "b", TTL: day})
-	ask := func(s SessionID, mode Mode, wait Millis) *Acquire {
+	acquire := func(s SessionID, mode Mode, wait Millis) *Acquire {
 		return &Acquire{Caller: Caller{Session: s, Request: 1}, Claims: []Claim{{"n", mode}}, WaitLimit: wait}
 	}
-	apply(1, ask(1, X, 0), ask(2, S, 0), ask(3, X, 1001), ask(4, S, day))
+	apply(1, acquire(1, X, 0), acquire(2, S, 0), acquire(3, X, 1001), acquire(4, S, day))
 	effects := apply(2000, &Cancel{Caller: Caller{Session: 3, Request: 1}})
 	if got := effects.Results[0].Outcome; got != WaitLimitReached {
-		t.Fatalf("the wait ended with %v", got)
+		t.Fatalf("got outcome %v, want WaitLimitReached", got)
 	}
 	for range 5 {
 		effects = apply(2000)
 	}
-	if got := apply(2000, ask(4, S, day)).Results[0].Outcome; got != Granted {
-		t.Errorf("who waited behind it: %v, backlog %v", got, effects.Backlog)
+	if got := apply(2000, acquire(4, S, day)).Results[0].Outcome; got != Granted {
+		t.Errorf("next waiter has outcome %v, want Granted (backlog: %v)", got, effects.Backlog)
 	}
 }

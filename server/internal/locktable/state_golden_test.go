@@ -1,0 +1,178 @@
+package locktable
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var recordNames = map[recordKind]string{
+	recordGlobals: "globals", recordSession: "session", recordDedup: "dedup", recordGrant: "grant",
+	recordRequest: "request", recordTombstone: "tombstone", recordNonce: "nonce", recordBacklog: "backlog",
+	recordReport: "report",
+}
+
+// goldenTuning is small enough that a short log leaves a backlog and a starved waiter.
+var goldenTuning = Tuning{BatchWork: 1, OvertakeLimit: 1, DedupEntries: 100, RetainedSessions: 100}
+
+// replayGoldenLog applies a log of semantics version 1. The resulting state has every record kind,
+// extension and request digest of that version.
+func replayGoldenLog(t *testing.T) *Table {
+	t.Helper()
+	table := NewWithTuning(goldenTuning)
+	apply := func(want Outcome, c Command) Result {
+		t.Helper()
+		batch := Batch{Index: table.Index() + 1, Stamp: table.Time() + 10, Version: 1, Commands: []Command{c}}
+		r := table.Apply(batch).Results[0]
+		if r.Outcome != want {
+			t.Fatalf("%+v returned %+v", c, r)
+		}
+		return r
+	}
+	open := func(nonce string) SessionID {
+		return apply(Done, &OpenSession{Principal: "alice", Namespace: "prod", TTL: day, Metadata: "host", Nonce: nonce}).Session
+	}
+	caller := func(s SessionID) Caller { return Caller{Principal: "alice", Session: s, Request: table.Index()} }
+	acquire := func(s SessionID, name string, mode Mode) *Acquire {
+		return &Acquire{Caller: caller(s), Owner: "main", Claims: []Claim{{name, mode}}, WaitLimit: day}
+	}
+	options := GrantOptions{Lease: 5000, MaxHold: 60_000, LockDelay: 3000, Metadata: "job"}
+
+	apply(Done, &Bootstrap{ClusterID: "golden", SessionKey: 42})
+	apply(Done, &RaiseEpoch{Epoch: 2})
+	apply(Done, &SetLimits{Limits{WaitersPerName: 10, GrantsPerSession: 20, SessionsPerPrincipal: 30}})
+	s1, s2, s3 := open("n1"), open(""), open("")
+
+	// A re-entered and upgraded grant with one granted and one waiting child.
+	parent := apply(Granted, acquire(s1, "a", S)).Grant.ID
+	apply(Granted, acquire(s1, "a", S))
+	apply(Granted, &Convert{Caller: caller(s1), Grant: parent, Name: "a", Mode: X})
+	child := func(owner string) *Acquire {
+		return &Acquire{
+			Caller: caller(s1), GrantOptions: options, Owner: owner, Claims: []Claim{{"a/y", S}, {"a/x", X}},
+			WaitLimit: day, Priority: -1, OnDeadlock: ReleaseOwner, NoReentry: true, Parents: []GrantRef{{parent, s1}},
+		}
+	}
+	leased := apply(Granted, child("task1")).Grant.ID
+	apply(Queued, child("task2"))
+	apply(Done, &Renew{Caller: caller(s1), Grant: leased})
+
+	// A deadlock, and a waiter that is promoted ahead of a conversion.
+	shared := apply(Granted, acquire(s2, "b", S)).Grant.ID
+	apply(Granted, acquire(s3, "b", S))
+	apply(Queued, acquire(s1, "b", X))
+	apply(DeadlockVictim, acquire(s2, "a", X))
+	apply(Queued, &Convert{Caller: caller(s2), Grant: shared, Mode: X, WaitLimit: day, Priority: 3})
+
+	// A release, a rejection and two early cancels.
+	released := apply(Granted, acquire(s2, "c", X)).Grant.ID
+	apply(Done, &Release{Caller: caller(s2), Grant: released})
+	apply(Rejected, &Release{Caller: caller(s2), Grant: released})
+	apply(Cancelled, &Cancel{Caller: caller(s2)})
+	apply(Cancelled, &Cancel{Namespace: "prod", Nonce: "n2"})
+	apply(Done, &RenewSession{Principal: "alice", Session: s2, Acked: 3})
+
+	// An implicit session whose revoked grant leaves a tombstone.
+	sessionless := &Acquire{GrantOptions: options, Claims: []Claim{{"d/e", X}}, Namespace: "dev", TTL: 9000, Nonce: "n3"}
+	apply(Done, &RevokeGrant{Grant: apply(Granted, sessionless).Grant.ID, Reason: "stuck"})
+
+	// A revoked session whose cleanup is still in the backlog.
+	s4 := open("")
+	apply(Queued, acquire(s4, "a", X))
+	apply(Queued, acquire(s4, "b", X))
+	apply(Done, &SetMemoryFull{Full: true})
+	apply(Done, &RevokeSession{Session: s4, Reason: "gone"})
+	return table
+}
+
+// formatGolden returns the state hash and the sorted records of a snapshot, in hexadecimal.
+func formatGolden(t *testing.T, table *Table) string {
+	t.Helper()
+	var lines []string
+	for _, record := range recordsOf(t, table) {
+		lines = append(lines, fmt.Sprintf("%s %x\n", recordNames[recordKind(record[0])], record))
+	}
+	slices.Sort(lines)
+	return fmt.Sprintf("hash %016x\n%s", table.Hash(), strings.Join(lines, ""))
+}
+
+func recordsOf(t *testing.T, table *Table) (records [][]byte) {
+	t.Helper()
+	for record, err := range readRecords(bytes.NewReader(table.snapshotBytes())) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		records = append(records, []byte(record))
+	}
+	return records
+}
+
+func restoreRecords(records [][]byte) (*Table, error) {
+	var data []byte
+	for _, record := range records {
+		data = append(binary.AppendUvarint(data, uint64(len(record))), record...)
+	}
+	return RestoreWithTuning(goldenTuning, bytes.NewReader(append(data, 0)))
+}
+
+// HF-10.5, HF-10.7: every build must restore this snapshot and reproduce it from the log. A failure
+// means that a change would break upgrades. Do not edit the golden file; see state_extension.go.
+func TestGoldenSnapshot(t *testing.T) {
+	data, err := os.ReadFile("testdata/snapshot_v1.golden")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := string(data)
+	if got := formatGolden(t, replayGoldenLog(t)); got != want {
+		t.Fatalf("replaying the log produced a different state:\n%s", got)
+	}
+	for _, name := range recordNames {
+		if !strings.Contains(want, "\n"+name+" ") {
+			t.Errorf("golden snapshot has no %s record", name)
+		}
+	}
+
+	var records [][]byte
+	for _, line := range strings.Split(strings.TrimSpace(want), "\n")[1:] {
+		record, err := hex.DecodeString(strings.Fields(line)[1])
+		if err != nil {
+			t.Fatal(err)
+		}
+		records = append(records, record)
+	}
+	restored, err := restoreRecords(records)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := restored.CheckInvariants(); err != nil {
+		t.Error(err)
+	}
+	if got := formatGolden(t, restored); got != want {
+		t.Errorf("restoring the snapshot produced a different state:\n%s", got)
+	}
+}
+
+// HF-10.7: data from a newer build is neither ignored nor reported as corruption.
+func TestRestoreRejectsNewerSnapshots(t *testing.T) {
+	check := func(name string, records [][]byte) {
+		t.Helper()
+		if _, err := restoreRecords(records); !errors.Is(err, ErrUnsupportedVersion) || errors.Is(err, ErrCorrupt) {
+			t.Errorf("%s: got %v, want ErrUnsupportedVersion", name, err)
+		}
+	}
+	table := replayGoldenLog(t)
+	for i, record := range recordsOf(t, table) {
+		records := recordsOf(t, table)
+		records[i] = append(record, byte(firstUnknownTag), 1)
+		check("unknown extension in "+recordNames[recordKind(record[0])], records)
+	}
+	check("unknown record kind", append(recordsOf(t, table), []byte{200}))
+	table.globals.version = MaxSemanticsVersion + 1
+	check("unknown semantics version", recordsOf(t, table))
+}
