@@ -118,7 +118,7 @@ func TestConvertOneOfManyDeepClaims(t *testing.T) {
 // HF-2.3a: a batch that leaves a backlog must not visit every namespace.
 func TestBacklogCostIsIndependentOfNamespaces(t *testing.T) {
 	const namespaces = 20_000
-	f := &fixture{Table: NewWithTuning(Tuning{BatchWork: 1, OvertakeLimit: 1, DedupEntries: 1, RetainedSessions: 1})}
+	f := &fixture{Table: NewWithTuning(Tuning{BatchWork: 1, PassLimit: 1, DedupEntries: 1, RetainedSessions: 1})}
 	for i := range namespaces {
 		f.apply([]Command{&OpenSession{Namespace: fmt.Sprint("n", i), TTL: day}})
 	}

@@ -55,7 +55,7 @@ func (t *Table) deduplicate(s *session, c *Caller, digest uint64, kind dedupKind
 // reflect the current state (HF-7.2, HF-2.9).
 func (t *Table) replay(entry *dedupEntry) {
 	r := t.result
-	r.First, r.Outcome, r.Rejection = entry.firstIndex, entry.outcome, entry.refusal
+	r.First, r.Outcome, r.Rejection = entry.firstIndex, entry.outcome, entry.rejection
 	r.Ended, r.Detail = entry.ended, entry.detail()
 	if entry.grantID == 0 {
 		return
@@ -110,7 +110,7 @@ func (t *Table) recordResult(s *session, c *Caller, digest uint64, kind dedupKin
 func (t *Table) addDedupEntry(s *session, request, digest uint64, kind dedupKind, r *Result) {
 	entry := t.store.newDedupEntry()
 	entry.session, entry.request, entry.digest, entry.kind = s, request, digest, kind
-	entry.outcome, entry.refusal, entry.ended = r.Outcome, r.Rejection, r.Ended
+	entry.outcome, entry.rejection, entry.ended = r.Outcome, r.Rejection, r.Ended
 	entry.grantID, entry.firstIndex = r.Grant.ID, t.at.Entry
 	entry.setDetails(r.Grant.Token, r.Detail)
 	if s.dedup.Last != 0 {

@@ -11,7 +11,7 @@ import (
 func TestDedupWithArbitraryRequestIDs(t *testing.T) {
 	const entries = 40
 	rng := rand.New(rand.NewPCG(7, 7))
-	table := NewWithTuning(Tuning{BatchWork: 1024, OvertakeLimit: 64, DedupEntries: entries, RetainedSessions: 10})
+	table := NewWithTuning(Tuning{BatchWork: 1024, PassLimit: 64, DedupEntries: entries, RetainedSessions: 10})
 	table.Apply(Batch{Index: 1, Version: 1, Commands: []Command{
 		&OpenSession{Namespace: DefaultNamespace, TTL: day}, &OpenSession{Namespace: DefaultNamespace, TTL: day},
 	}})

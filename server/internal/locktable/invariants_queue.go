@@ -36,7 +36,7 @@ func (t *Table) checkOrder() error {
 				return fmt.Errorf("waiter %s: labels are not increasing", r.arrival)
 			case !r.isQueued() || !r.session.alive() || r.deadline <= t.globals.time:
 				return fmt.Errorf("waiter %s should have been dequeued", r.arrival)
-			case r.starved != (len(r.overtakers) >= t.tuning.OvertakeLimit):
+			case r.starved != (len(r.overtakers) >= t.tuning.PassLimit):
 				return fmt.Errorf("waiter %s was overtaken %d times, but starved is %v", r.arrival, len(r.overtakers), r.starved)
 			case r.isGrantable() && !t.hasBacklog():
 				return fmt.Errorf("waiter %s is grantable but still queued", r.arrival)

@@ -27,7 +27,7 @@ type namespace struct {
 	overlaps int                    // number of overlapped locks
 
 	// Pending work for promoteStarved, grantWaiters and resolveDeadlock.
-	starving      []*request    // reached the overtake limit and must be promoted (HF-4.6)
+	starving      []*request    // reached the pass limit and must be promoted (HF-4.6)
 	wokenLocks    []*contention // locks whose waiters may have become grantable
 	wokenRequests []*request    // requests that may have become grantable
 	sweep         *request      // if set, any waiter from here on may be grantable

@@ -9,13 +9,15 @@ import (
 // Labels increase along the list, which makes comparing two positions a constant-time operation.
 //
 // A new request is inserted after the last waiter of equal or higher rank. To prevent starvation, a
-// waiter that has been overtaken by Tuning.OvertakeLimit conflicting requests is marked as starved
+// waiter that has been overtaken by Tuning.PassLimit conflicting requests is marked as starved
 // and gets the highest rank (HF-4.6). For example, with a limit of 2, W at priority 0, and P1 to P3
 // at priority 1:
 //
 //	P1 arrives   P1 W         W has been overtaken once
 //	P2 arrives   W P1 P2      the second overtake promotes W
 //	P3 arrives   W P1 P2 P3
+//
+// The specification calls an overtake a "pass", and says that a starved waiter is at its pass limit.
 
 const (
 	labelGap  = 1 << 32
@@ -188,12 +190,12 @@ func (t *Table) addOvertaker(w *request, by Index) {
 	}
 	t.store.touch(w.header())
 	w.overtakers = append(w.overtakers, by)
-	if len(w.overtakers) == t.tuning.OvertakeLimit && !w.starved {
+	if len(w.overtakers) == t.tuning.PassLimit && !w.starved {
 		w.ns.starving = append(w.ns.starving, w)
 	}
 }
 
-// promoteStarved requeues the waiters that have reached the overtake limit, in arrival order. A
+// promoteStarved requeues the waiters that have reached the pass limit, in arrival order. A
 // promotion can bring other waiters to the limit (HF-4.6).
 func (t *Table) promoteStarved(ns *namespace) {
 	for len(ns.starving) > 0 {

@@ -74,7 +74,7 @@ type dedupEntry struct {
 	details    *dedupDetails // nil if the token equals grantID and there is no detail
 	kind       dedupKind
 	outcome    Outcome
-	refusal    Rejection
+	rejection  Rejection
 	ended      EndReason
 
 	// Derived.
@@ -196,7 +196,7 @@ type request struct {
 	noReentry      bool
 	parents        []GrantID // as in grantExtras
 	predecessor    Index     // arrival of the previous waiter in the wait order, or zero
-	starved        bool      // promoted after reaching the overtake limit (HF-4.6)
+	starved        bool      // promoted after reaching the pass limit (HF-4.6)
 	overtakers     []Index   // arrivals of the distinct requests that overtook it
 
 	abortOutcome Outcome // set by abortWait, along with the next two fields

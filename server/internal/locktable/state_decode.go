@@ -129,7 +129,7 @@ func (entry *dedupEntry) decode(d *decoder) SessionID {
 	entry.digest = d.uint()
 	entry.kind = dedupKind(d.uint())
 	entry.outcome = Outcome(d.uint())
-	entry.refusal = Rejection(d.uint())
+	entry.rejection = Rejection(d.uint())
 	entry.grantID = GrantID(d.int())
 	token := Token(d.int())
 	entry.firstIndex = d.uint()

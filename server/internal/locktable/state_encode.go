@@ -149,7 +149,7 @@ func (entry *dedupEntry) encode(to []byte) []byte {
 	e.uint(entry.digest)
 	e.uint(uint64(entry.kind))
 	e.uint(uint64(entry.outcome))
-	e.uint(uint64(entry.refusal))
+	e.uint(uint64(entry.rejection))
 	e.int(int64(entry.grantID))
 	e.int(int64(entry.token()))
 	e.uint(entry.firstIndex)

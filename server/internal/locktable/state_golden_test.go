@@ -19,7 +19,7 @@ var recordNames = map[recordKind]string{
 }
 
 // goldenTuning is small enough that a short log leaves a backlog and a starved waiter.
-var goldenTuning = Tuning{BatchWork: 1, OvertakeLimit: 1, DedupEntries: 100, RetainedSessions: 100}
+var goldenTuning = Tuning{BatchWork: 1, PassLimit: 1, DedupEntries: 100, RetainedSessions: 100}
 
 // replayGoldenLog applies a log of semantics version 1. The resulting state has every record kind,
 // extension and request digest of that version.

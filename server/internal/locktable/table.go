@@ -16,13 +16,13 @@ const endedSessionRetention Millis = 600_000
 // change them.
 type Tuning struct {
 	BatchWork        int // units of backlog work and grants to waiters per batch (HF-2.3a)
-	OvertakeLimit    int // overtakes after which a waiter is promoted (HF-4.6)
+	PassLimit        int // overtakes after which a waiter is promoted (HF-4.6)
 	DedupEntries     int // cached results per session (HF-7.2)
 	RetainedSessions int // limit on ended sessions, and on cancelled nonces (HF-2.3)
 }
 
 // DefaultTuning has the values that the specification prescribes.
-var DefaultTuning = Tuning{BatchWork: 1024, OvertakeLimit: 64, DedupEntries: 1024, RetainedSessions: 200_000}
+var DefaultTuning = Tuning{BatchWork: 1024, PassLimit: 64, DedupEntries: 1024, RetainedSessions: 200_000}
 
 // Table is the lock state machine. It has no internal locking. Apply, Hash and Snapshot need
 // exclusive access, while views and simple accessors may run concurrently with each other.

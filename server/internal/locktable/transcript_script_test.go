@@ -158,7 +158,7 @@ func (s *script) runQuery(in *inputLine) (out []string, ok bool, err error) {
 			return nil, true, fmt.Errorf("tuning must precede the first entry")
 		}
 		s.tuning.BatchWork = int(in.number("batch-work", int64(s.tuning.BatchWork)))
-		s.tuning.OvertakeLimit = int(in.number("overtake-limit", int64(s.tuning.OvertakeLimit)))
+		s.tuning.PassLimit = int(in.number("pass-limit", int64(s.tuning.PassLimit)))
 		s.tuning.DedupEntries = int(in.number("dedup-entries", int64(s.tuning.DedupEntries)))
 		s.tuning.RetainedSessions = int(in.number("retained-sessions", int64(s.tuning.RetainedSessions)))
 	case "show":

@@ -50,7 +50,7 @@ func newCall(b Batch) *call {
 	renewals, waits := 0, 0
 	for _, command := range b.Commands {
 		c.size += command.Size()
-		switch command := command.(type) {
+		switch command := command.(type) { //nolint:gochecksumtype // all other commands are flushed immediately
 		case *locktable.RenewSession:
 			renewals++
 		case *locktable.Acquire:
@@ -74,7 +74,7 @@ func (c *call) shedsLoad() bool {
 	if len(c.Commands) != 1 {
 		return false
 	}
-	switch c.Commands[0].(type) {
+	switch c.Commands[0].(type) { //nolint:gochecksumtype // an allowlist
 	case *locktable.RevokeSession, *locktable.RevokeGrant, *locktable.SetLimits, *locktable.SetMemoryFull:
 		return true
 	default:

@@ -30,7 +30,6 @@ var layers = [][]string{
 	{"internal/raftnode"},
 	{"internal/peerport"},
 	{"internal/locktable"},
-	{"internal/waitgraph"},
 	{"internal/failpoint", "internal/ports", "internal/supervise"},
 }
 
@@ -44,8 +43,8 @@ var impure = []string{
 	"crypto/rand", "context", "io/fs", "os/signal", "runtime", "unsafe",
 }
 
-// pure are the packages to which that applies.
-var pure = []string{"internal/locktable", "internal/waitgraph"}
+// pure is the package that must be deterministic, together with its subpackages.
+const pure = "internal/locktable"
 
 // libraries of others that the pure packages may use: a hash function, and a sorted map that is
 // walked in order. Neither knows a clock, a file or a lock where we use it.
@@ -127,23 +126,25 @@ func TestPackagesImportDownwardsOnly(t *testing.T) {
 			to, known := layer(below)
 			if !known || to < from {
 				t.Errorf("%s must not import %s: the way is %s", pkg, below, "cmd -> serve -> rpc -> "+
-					"{proposer, waiters, watch} -> raftnode -> locktable -> waitgraph")
+					"{proposer, waiters, watch} -> raftnode -> locktable")
 			}
 		}
 	}
 }
 
 func TestTheCoreIsPure(t *testing.T) {
-	all := imports(t)
-	for _, pkg := range pure {
-		for _, name := range all[pkg] {
+	for pkg, names := range imports(t) {
+		if !within(pkg, pure) {
+			continue
+		}
+		for _, name := range names {
 			switch {
 			case slices.Contains(impure, name):
 				t.Errorf("%s imports %s: it must be a function of state, time and command alone", pkg, name)
 			case strings.Contains(name, "protobuf"), strings.Contains(name, "/proto/"):
 				t.Errorf("%s imports %s: only raftnode's codec and rpc know the wire", pkg, name)
-			case strings.HasPrefix(name, ours) && name != module+"/internal/waitgraph":
-				t.Errorf("%s imports %s: of ours it may know the wait-for graph only", pkg, name)
+			case strings.HasPrefix(name, ours) && !within(name, module+"/"+pure):
+				t.Errorf("%s imports %s: the lock table may import only its own subpackages", pkg, name)
 			case strings.Contains(strings.SplitN(name, "/", 2)[0], ".") && !strings.HasPrefix(name, ours) &&
 				!slices.Contains(libraries, name):
 				t.Errorf("%s imports %s: is it pure? then it can be one of the libraries above", pkg, name)

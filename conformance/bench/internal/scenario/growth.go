@@ -78,7 +78,7 @@ const (
 	applyAllocs = 64   // B: results that go to the caller; nothing may grow
 	stormAdded  = 50   // us
 
-	// leastTouched is what BenchmarkLeast of the lock table does.
+	// leastTouched is what BenchmarkBaseline of the lock table does.
 	leastTouched = "the name and its parent in an index, the grant, the session, and the answer kept for it"
 )
 
@@ -143,12 +143,12 @@ func (t tableRun) bench(ctx context.Context, pattern string, operations int) (go
 
 // apply has rows 10 and 13 from one benchmark: filling a table with a million locks takes longer than measuring it.
 func (t tableRun) apply(ctx context.Context) error {
-	least, err := t.bench(ctx, "Least/held=(1000|1000000)", 500_000)
+	least, err := t.bench(ctx, "Baseline/held=(1000|1000000)", 500_000)
 	if err != nil {
 		return err
 	}
-	fewLeast, err1 := least.Get("Least/held=1000", cpuTime)
-	manyLeast, err2 := least.Get("Least/held=1000000", cpuTime)
+	fewLeast, err1 := least.Get("Baseline/held=1000", cpuTime)
+	manyLeast, err2 := least.Get("Baseline/held=1000000", cpuTime)
 	g, err3 := t.growth(ctx, "held")
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return err
@@ -164,7 +164,7 @@ func (t tableRun) apply(ctx context.Context) error {
 
 // memory takes the shape of a lock that costs the most.
 func (t tableRun) memory(ctx context.Context) error {
-	const shape = "Memory/answers+owners"
+	const shape = "Memory/dedup+owners"
 	r, err := t.bench(ctx, regexp.QuoteMeta(shape), 1)
 	if err != nil {
 		return err

@@ -103,8 +103,8 @@ case "$2" in
 *Growth*)
 	echo "BenchmarkGrowth/held-2 40 90 ns/op 1000 less-ns 1600 more-ns 1.6 more/less 48 less-B 48 more-B";;
 *Least*)
-	echo "BenchmarkLeast/held=1000-2 1000 90 ns/op 100 cpu-ns/op"
-	echo "BenchmarkLeast/held=1000000-2 1000 90 ns/op 600 cpu-ns/op";;
+	echo "BenchmarkBaseline/held=1000-2 1000 90 ns/op 100 cpu-ns/op"
+	echo "BenchmarkBaseline/held=1000000-2 1000 90 ns/op 600 cpu-ns/op";;
 esac
 `), 0o700); err != nil {
 		t.Fatal(err)
