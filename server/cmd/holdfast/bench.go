@@ -161,7 +161,7 @@ func (a *app) benchCommand(s benchScenario) *cobra.Command {
 			if err := c.Check(); err != nil {
 				return usageError(cmd.CommandPath()+" --help", "%v", err)
 			}
-			roomForGarbage(garbageInBench, whileInBench, func() uint64 { return 0 })
+			setGCPercent()
 			runtime.MemProfileRate = 0 // nobody asks for a profile of it, and samples cost time
 			ctx, stop := untilInterrupted(cmd.Context())
 			defer stop()

@@ -59,9 +59,8 @@ A node listens on three ports: P for clients (Connect, gRPC and gRPC-Web), P+1 f
 the other nodes, and P+2 for health (/healthz, /readyz), /metrics and profiles. There
 is no TLS and no authentication yet: keep the ports in a network that you trust.
 
-A node takes about 100 MiB of memory beyond what it holds, and up to 500 MiB if it has
-thousands of connections, so that it rarely has to collect garbage; less if its
-container has no room for that. GOGC and GOMEMLIMIT in the environment set another rule.
+By default the node runs with GOGC=400 and sets GOMEMLIMIT to 80% of the memory of
+its container or machine. Set either variable in the environment to override this.
 
 On SIGTERM or SIGINT it hands leadership over, ends the calls that wait with a word
 to their callers, and stops. A second signal stops it at once.`,
@@ -169,14 +168,13 @@ func runServer(ctx context.Context, f serverFlags, log io.Writer) error {
 	signal.Ignore(syscall.SIGPIPE) // a node does not end because nobody reads its log any more
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	roomWithinLimit(config.Logger, memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem))
+	setMemoryLimit(config.Logger, memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem))
 	config.Memory, config.MemoryInUse = debug.SetMemoryLimit(-1), memoryInUse()
-	roomForStart()
+	setGCPercent()
 	server, err := serve.Start(ctx, config)
 	if err != nil {
 		return err
 	}
-	go roomOnceReady(server.Ready, server.Operations)
 	config.Logger.Info("the node has started", "version", config.Version, "node", server.NodeID(),
 		"cluster", server.ClusterID(), "clients", server.ClientURL(), "peers", server.PeerAddr(),
 		"admin", server.AdminURL())
