@@ -157,7 +157,7 @@ func (r *round) startCLI(workload, marker string, args ...string) {
 				return
 			}
 		}
-		r.fail(fmt.Errorf("holdfast %s exited early: %s", args[0], p.LastWords()))
+		r.fail(fmt.Errorf("holdfast %s exited early: %s", args[0], p.LogTail()))
 	}()
 }
 

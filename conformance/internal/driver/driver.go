@@ -68,7 +68,7 @@ func Start(ctx context.Context, name string, argv []string) (*Driver, error) {
 	r, err := t.Call(ctx, &pb.Command{Action: &pb.Command_Hello{Hello: &pb.Hello{}}})
 	if err != nil {
 		p.Kill()
-		return nil, fmt.Errorf("%s does not say hello: %w\n%s", name, err, p.LastWords())
+		return nil, fmt.Errorf("%s does not say hello: %w\n%s", name, err, p.LogTail())
 	}
 	if t.Info = r.GetDriver(); len(t.Info.GetFlavors()) == 0 {
 		p.Kill()
@@ -219,7 +219,7 @@ func (t *Driver) Close(limit time.Duration) error {
 	select {
 	case <-t.process.Exited():
 		if err := t.process.Err(); err != nil {
-			return fmt.Errorf("it ended badly: %w\n%s", err, t.process.LastWords())
+			return fmt.Errorf("it ended badly: %w\n%s", err, t.process.LogTail())
 		}
 		return nil
 	case <-time.After(limit):
@@ -228,5 +228,5 @@ func (t *Driver) Close(limit time.Duration) error {
 	}
 }
 
-// LastWords is the end of what it wrote to stderr.
-func (t *Driver) LastWords() string { return t.process.LastWords() }
+// LogTail is the end of what it wrote to stderr.
+func (t *Driver) LogTail() string { return t.process.LogTail() }

@@ -78,7 +78,7 @@ func (p *play) call(a *actor, c *pb.Command) (*pb.Result, error) {
 	defer cancel()
 	r, err := a.t.Call(ctx, c)
 	if errors.Is(err, driver.ErrGone) {
-		return nil, fmt.Errorf("%w: %s", err, a.t.LastWords())
+		return nil, fmt.Errorf("%w: %s", err, a.t.LogTail())
 	}
 	return r, err
 }

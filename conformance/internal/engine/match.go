@@ -74,7 +74,7 @@ func rowText(r *pb.Row) string {
 func (p *play) judge(a *actor, r *pb.Result, took time.Duration, wants []story.Want) error {
 	w := wants[0]
 	if r == nil {
-		return errors.New("the driver ended: " + a.t.LastWords())
+		return errors.New("the driver ended: " + a.t.LogTail())
 	}
 	if r.GetReason() == "UNSUPPORTED" {
 		return Unsupported{a.role}

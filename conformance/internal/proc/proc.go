@@ -119,8 +119,8 @@ func (p *Process) Kill() {
 	<-p.exited
 }
 
-// LastWords is the end of what it wrote to stderr.
-func (p *Process) LastWords() string { return p.log.String() }
+// LogTail is the end of what it wrote to stderr.
+func (p *Process) LogTail() string { return p.log.String() }
 
 // tail keeps the last 16 KiB written to it.
 type tail struct {

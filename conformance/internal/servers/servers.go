@@ -122,7 +122,7 @@ func (c *Cluster) Other(ctx context.Context) (_ *Node, err error) {
 // portTaken says whether a node has ended because another process has one of its ports.
 func (c *Cluster) portTaken() bool {
 	return slices.ContainsFunc(c.Nodes, func(n *Node) bool {
-		return strings.Contains(n.process.LastWords(), "is taken by another process")
+		return strings.Contains(n.process.LogTail(), "is taken by another process")
 	})
 }
 
@@ -172,7 +172,7 @@ func (c *Cluster) waitWhole(ctx context.Context) error {
 	for {
 		for _, n := range c.Nodes {
 			if n.Ended() {
-				return fmt.Errorf("%s has ended: %s", n.Name, n.process.LastWords())
+				return fmt.Errorf("%s has ended: %s", n.Name, n.process.LogTail())
 			}
 		}
 		status, err := c.Nodes[0].Status(ctx)
@@ -206,7 +206,7 @@ func (c *Cluster) sleep(ctx context.Context) error {
 	case <-ctx.Done():
 		words := ""
 		for _, n := range c.Nodes {
-			words += "\n" + n.Name + ": " + n.process.LastWords()
+			words += "\n" + n.Name + ": " + n.process.LogTail()
 		}
 		return fmt.Errorf("%w%s", context.Cause(ctx), words)
 	case <-time.After(pollEvery):

@@ -1,15 +1,16 @@
-// Command holdfast is the whole of Holdfast in one binary: the server, a cluster for one's own
-// machine, and everything a person or a script does with locks.
-//
-// Data goes to stdout and everything else to stderr, so that output can be piped; exit codes are
-// listed in exit.go and in `holdfast help exit-codes`.
+// Command holdfast is the Holdfast server and command-line client. The commands are implemented in
+// package cli.
 package main
 
 import (
-	"context"
 	"os"
+
+	"github.com/holdfast-dev/holdfast/server/internal/cli"
 )
 
+// version is set at link time with -X main.version=v1.2.3.
+var version string
+
 func main() {
-	os.Exit(run(context.Background(), os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
+	os.Exit(cli.Main(version))
 }

@@ -22,8 +22,9 @@ const (
 // layer or a lower one. A subpackage belongs to the layer of its parent.
 var layers = [][]string{
 	{"test"},
-	{"cmd/holdfast", "internal/cli"},
-	{"internal/dev", "holdfasttest", "internal/loadgen"},
+	{"cmd/holdfast"},
+	{"internal/cli"},
+	{"internal/devcluster", "holdfasttest", "internal/loadgen"},
 	{"internal/serve"},
 	{"internal/rpc"},
 	{"internal/proposer", "internal/waiters", "internal/watch", "internal/metrics"},

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/dev"
+	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
 )
 
 // fault is one kind of trouble.
@@ -63,7 +63,7 @@ var menu = []fault{
 	{name: "deadlock-storm", inject: storm("deadlocks", 15)},
 }
 
-func (r *round) node(i int) *dev.Node { return r.cluster.Nodes[i] }
+func (r *round) node(i int) *devcluster.Node { return r.cluster.Nodes[i] }
 
 func killOne(leader bool) func(*round) (func() error, error) {
 	return func(r *round) (func() error, error) {

@@ -14,7 +14,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
-	"github.com/holdfast-dev/holdfast/server/internal/dev"
+	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
 	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 )
 
@@ -29,7 +29,7 @@ type round struct {
 	config  Config
 	places  *places
 	chance  *rand.Rand
-	cluster *dev.Cluster
+	cluster *devcluster.Cluster
 	http    *http.Client
 	store   *registers
 	clients []*process
@@ -74,7 +74,7 @@ func newRound(ctx context.Context, config Config, p *places, nodes int, seed uin
 	r := &round{config: config, places: p, chance: rand.New(rand.NewPCG(seed, 1)),
 		found: map[string]int{}, flawed: map[int]bool{}, kept: keptLog{},
 		http: &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}}
-	setup := dev.Config{Binary: config.Binary, Dir: p.dir, Nodes: nodes, ClientPort: firstPort,
+	setup := devcluster.Config{Binary: config.Binary, Dir: p.dir, Nodes: nodes, ClientPort: firstPort,
 		NodeArgs: func(i int) []string { return logArgs(nodes, i) }}
 	if p.points != nil {
 		if err := os.MkdirAll(p.points.dir, 0o700); err != nil {
@@ -90,7 +90,7 @@ func newRound(ctx context.Context, config Config, p *places, nodes int, seed uin
 		}
 		setup.Prefix = p.within
 	} else {
-		port, err := dev.FreePorts(nodes)
+		port, err := devcluster.FreePorts(nodes)
 		if err != nil {
 			return nil, err
 		}
@@ -104,7 +104,7 @@ func newRound(ctx context.Context, config Config, p *places, nodes int, seed uin
 		}
 	}
 	var err error
-	if r.cluster, err = dev.New(setup); err != nil {
+	if r.cluster, err = devcluster.New(setup); err != nil {
 		return nil, err
 	}
 	start, cancel := context.WithTimeout(ctx, patience)
@@ -127,7 +127,7 @@ func newRound(ctx context.Context, config Config, p *places, nodes int, seed uin
 }
 
 // status asks a node how the cluster is.
-func (r *round) status(n *dev.Node) (*v1.GetStatusResponse, error) {
+func (r *round) status(n *devcluster.Node) (*v1.GetStatusResponse, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	return holdfastv1connect.NewClusterServiceClient(r.http, n.ClientURL).GetStatus(ctx, &v1.GetStatusRequest{})
@@ -258,7 +258,7 @@ func (r *round) restore(f fault) {
 			continue
 		}
 		if !f.ends && !r.flawed[i] {
-			r.trouble("%s: %s has ended by itself:\n%s", f.name, n.Name, n.LastWords())
+			r.trouble("%s: %s has ended by itself:\n%s", f.name, n.Name, n.LogTail())
 			return
 		}
 		if err := r.start(i); err != nil {

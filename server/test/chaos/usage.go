@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/holdfast-dev/holdfast/server/internal/dev"
+	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
 )
 
 // usage is what must not grow with time.
@@ -28,7 +28,7 @@ func (u usage) beyond(before usage) string {
 }
 
 // usageOf a node that runs.
-func (r *round) usageOf(n *dev.Node) (u usage) {
+func (r *round) usageOf(n *devcluster.Node) (u usage) {
 	files, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.PID()))
 	u.files = len(files)
 	res, err := r.http.Get(n.AdminURL + "/metrics")

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/dev"
+	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
 )
 
 var (
@@ -69,7 +69,7 @@ func TestKillRounds(t *testing.T) {
 // harness is the cluster, its load, and what was measured.
 type harness struct {
 	t       *testing.T
-	cluster *dev.Cluster
+	cluster *devcluster.Cluster
 	load    *load
 	random  *mathrand.Rand
 	probe   *rawClient
@@ -85,18 +85,18 @@ func newHarness(t *testing.T) *harness {
 	if dir == "" {
 		dir = t.TempDir()
 	}
-	port, err := dev.FreePorts(nodes)
+	port, err := devcluster.FreePorts(nodes)
 	if err != nil {
 		t.Fatal(err)
 	}
-	cluster, err := dev.New(dev.Config{Binary: build(t), Dir: dir, Nodes: nodes, ClientPort: port})
+	cluster, err := devcluster.New(devcluster.Config{Binary: build(t), Dir: dir, Nodes: nodes, ClientPort: port})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		for _, n := range cluster.Nodes {
 			if t.Failed() {
-				t.Logf("%s: the log ends:\n%s", n.Name, n.LastWords())
+				t.Logf("%s: the log ends:\n%s", n.Name, n.LogTail())
 			}
 			n.Kill()
 		}

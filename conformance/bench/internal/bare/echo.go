@@ -263,7 +263,7 @@ func (e *Echo) connect(ctx context.Context, clients []holdfastv1connect.LockServ
 	all.Wait()
 	close(failed)
 	if err := <-failed; err != nil {
-		return fmt.Errorf("connect to the echo: %w (%s)", err, strings.TrimSpace(e.process.LastWords()))
+		return fmt.Errorf("connect to the echo: %w (%s)", err, strings.TrimSpace(e.process.LogTail()))
 	}
 	return nil
 }

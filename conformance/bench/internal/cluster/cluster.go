@@ -127,7 +127,7 @@ func (c *Cluster) WaitReady(ctx context.Context, n *Node) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%s is not ready: %w; its log ends:\n%s", n.Name, context.Cause(ctx), n.Process.LastWords())
+			return fmt.Errorf("%s is not ready: %w; its log ends:\n%s", n.Name, context.Cause(ctx), n.Process.LogTail())
 		case <-n.Process.Exited():
 			return errors.New(n.Process.How())
 		case <-time.After(pollEvery):

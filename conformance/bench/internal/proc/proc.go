@@ -128,11 +128,11 @@ func (p *Process) Stop(limit time.Duration) {
 // How tells how the process ended, and its last words.
 func (p *Process) How() string {
 	<-p.exited
-	return fmt.Sprintf("%s ended (%s)\n%s", p.Name, p.cmd.ProcessState, p.LastWords())
+	return fmt.Sprintf("%s ended (%s)\n%s", p.Name, p.cmd.ProcessState, p.LogTail())
 }
 
-// LastWords is the end of the log.
-func (p *Process) LastWords() string {
+// LogTail is the end of the log.
+func (p *Process) LogTail() string {
 	const lines = 8
 	text, err := os.ReadFile(p.logFile)
 	if err != nil {

@@ -256,7 +256,7 @@ func (s *stage) cluster(ctx context.Context) (*cluster.Cluster, *generator.Gener
 		LogFile: filepath.Join(s.dir, "generator.log")}
 	lastWords := sync.OnceFunc(func() {
 		for _, p := range c.Processes() {
-			s.logs = append(s.logs, p.LastWords())
+			s.logs = append(s.logs, p.LogTail())
 		}
 	})
 	return c, g, func() {

@@ -1,0 +1,36 @@
+package cli
+
+import (
+	"context"
+
+	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/failover"
+)
+
+// abortOnFailover calls abort if n misses a leader election before ctx ends (HF-11.7).
+func (s *service) abortOnFailover(ctx context.Context, n *node, abort func()) {
+	monitors := make([]*failover.Monitor, len(s.nodes))
+	var own *failover.Monitor
+	for i, endpoint := range s.nodes {
+		monitors[i] = &failover.Monitor{
+			URL:         endpoint.url,
+			AwaitLeader: endpoint.awaitLeader,
+			Endpoints:   func() []*failover.Monitor { return monitors },
+			Redirect:    func(_, _ string) {}, // the next endpoint forwards to the leader
+			Go:          func(run func(context.Context)) { go run(ctx) },
+		}
+		if endpoint == n {
+			own = monitors[i]
+		}
+	}
+	own.Observe(n.term.Load())
+	own.Track(abort, nil)
+}
+
+func (n *node) awaitLeader(ctx context.Context, afterTerm uint64) (*holdfastv1.ClusterRef, error) {
+	res, err := n.cluster.AwaitLeader(ctx, &holdfastv1.AwaitLeaderRequest{AfterTerm: afterTerm})
+	if err == nil {
+		n.term.Store(res.GetCluster().GetTerm())
+	}
+	return res.GetCluster(), err
+}

@@ -1,0 +1,35 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/server/holdfasttest"
+)
+
+// HF-11.7. The first endpoint passes the liveness probe, so only the witness can end the call there.
+func TestCommandsLeaveANodeThatMissedTheElection(t *testing.T) {
+	t.Parallel()
+	stale := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodHead {
+			_, _ = io.Copy(io.Discard, r.Body)
+			<-r.Context().Done()
+		}
+	}))
+	defer stale.Close()
+	endpoints := stale.URL + "," + holdfasttest.Start(t).URL()
+	for line, want := range map[string]string{"acquire a --wait 1m": "granted a", "watch --cursor nonsense": "cursor"} {
+		ctx, cancel := context.WithTimeout(t.Context(), silenceMost-time.Second)
+		var output strings.Builder
+		run(ctx, "test", append(strings.Fields(line), "--endpoints", endpoints), nil, &output, &output)
+		cancel()
+		if !strings.Contains(output.String(), want) {
+			t.Errorf("%s printed %q, want %q", line, output.String(), want)
+		}
+	}
+}

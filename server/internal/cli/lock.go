@@ -1,0 +1,294 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/server/internal/supervise"
+)
+
+// held is a lock that is kept alive while the command runs: a *holdfast.Handle, or a test's own.
+type held interface {
+	Token() int64
+	Lost() <-chan struct{}    // closed when the lock must not be relied on any more
+	Remaining() time.Duration // until that, unless renewed; rises with each renewal
+	LostReason() holdfast.LostReason
+	Err() error // after Lost: the loss in words
+	Renew(context.Context) error
+	Release(context.Context) error
+}
+
+// lockFlags are the flags of `lock`.
+type lockFlags struct {
+	acquireFlags
+	killAfter time.Duration
+	workers   workerPolicy
+}
+
+func newLockCommand(a *app) *cobra.Command {
+	f := &lockFlags{acquireFlags: acquireFlags{ttl: 30 * time.Second, wait: untilCancelled}, workers: workersWait}
+	cmd := &cobra.Command{
+		Use:   "lock NAME [flags] -- COMMAND [ARGS...]",
+		Short: "Run a command under a lock",
+		Long: `Wait for a lock, run a command while renewing it, and release it when the command
+and every process it started (its workers) have exited. Exits with the command's
+status, or with 75 if the wait times out.
+
+The command's environment has HOLDFAST_NAME and HOLDFAST_TOKEN (the fencing token).
+It runs in its own process group, which gets the terminal when it needs it. HUP,
+INT, QUIT, TERM, USR1, USR2, ALRM, WINCH, TSTP and CONT are forwarded to the group.
+A suspended command keeps its lock. If holdfast is killed, so are the workers.
+
+If the lock cannot be renewed, the command and its workers get TERM --kill-after
+before it expires, and KILL just before it expires. If it is revoked, they get TERM
+at once and KILL after --kill-after; set --lock-delay to keep the next holder out
+until then. In both cases the exit code is 76.
+
+A 'holdfast lock' or 'holdfast acquire' inside the command does not wait for this
+lock, which it finds in HOLDFAST_PARENTS. Parallel nested commands exclude each other.
+
+Workers that leave the process group (setsid, daemons) are tracked on Linux only.`,
+		Example: `  holdfast lock nightly-report -- ./report.sh
+  holdfast lock db/migrate --wait 0 -- ./migrate         # try once, 75 if held
+  holdfast lock cache --shared -- ./read-cache
+  holdfast lock orders/42 --wait 10s --ttl 10s -- sh -c 'curl -H "token: $HOLDFAST_TOKEN" ...'`,
+		Args: cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			dash := cmd.ArgsLenAtDash()
+			if dash != 1 || len(args) < 2 {
+				return usageError("holdfast lock NAME -- COMMAND ARGS", "give one name, then --, then the command")
+			}
+			if cmd.Flags().Changed("wait") && f.wait < 0 {
+				return usageError("leave --wait out to wait for as long as it takes", "--wait must not be negative")
+			}
+			if f.killAfter < 0 {
+				return usageError("use 0 to kill at once", "--kill-after must not be negative")
+			}
+			return a.lock(cmd.Context(), args[0], args[1:], f)
+		},
+	}
+	f.register(cmd, "how long to wait for it; 0: try once (default until it is got)")
+	cmd.Flags().Lookup("wait").DefValue = "0s" // the usage says it in words
+	cmd.Flags().DurationVar(&f.killAfter, "kill-after", 5*time.Second,
+		"time between TERM and KILL (if the lock is lost, at most a third of the TTL or lease)")
+	cmd.Flags().Var(&f.workers, "workers",
+		"what to do with workers that outlive the command: wait, kill, or leave (running without the lock)")
+	return cmd
+}
+
+// untilCancelled as a wait limit means none.
+const untilCancelled = time.Duration(-1)
+
+// lock runs twice: in the process that the user started, and in the supervisor that this one starts (ADR 41).
+func (a *app) lock(ctx context.Context, name string, command []string, f *lockFlags) error {
+	if !supervise.IsSupervisor() {
+		code, err := supervise.Wrap()
+		if err != nil {
+			return failure(exitLost, "if the lock was held, it expires after its --ttl", "%v", err)
+		}
+		return exitWith(code)
+	}
+	s, err := supervise.Attach()
+	if err != nil {
+		return err
+	}
+	err = a.runLocked(ctx, s, name, command, f)
+	s.Done()
+	return err
+}
+
+// runLocked waits for the lock and runs the command under it. Closing the client releases the
+// lock, so it is not deferred: a panic must not release it while workers are running.
+func (a *app) runLocked(ctx context.Context, s *supervise.Supervisor, name string, command []string, f *lockFlags) error {
+	to, err := a.destination()
+	if err != nil {
+		return err
+	}
+	client, err := a.connectSDK(ctx, to, holdfast.WithTTL(f.ttl), holdfast.WithClientMetadata(metadataOf("lock", os.Getppid())))
+	if err != nil {
+		return err
+	}
+	var tree *supervise.Tree
+	h, err := a.waitFor(ctx, client, name, f.acquireFlags, s.Signals)
+	if err == nil {
+		tree, err = startCommand(s, h, command, f)
+	}
+	if err != nil {
+		closeSDK(client, closeLimit)
+		return err
+	}
+	defer tree.Close()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	if f.lease > 0 {
+		go renewLease(ctx, h, f.lease)
+	}
+	k := newKeeper(h, tree, name, f, a.stderr)
+	code := supervise.ExitCode(k.run(s.Signals))
+	switch {
+	case k.wrapperDied && f.lockDelay > 0:
+		// Let the lock expire, because a release would skip the lock delay.
+	case k.lost:
+		code = exitLost
+		closeSDK(client, closeLimitLost)
+	default:
+		a.release(h, name)
+		closeSDK(client, closeLimit)
+	}
+	return exitWith(code)
+}
+
+func startCommand(s *supervise.Supervisor, h *holdfast.Handle, command []string, f *lockFlags) (*supervise.Tree, error) {
+	if err := h.Check(); err != nil { // this process may have been frozen since the grant
+		return nil, failure(exitLost, "the command was not started; try again", "%v", err)
+	}
+	cmd := exec.Command(command[0], command[1:]...)
+	cmd.Env = append(os.Environ(), fmt.Sprintf("HOLDFAST_TOKEN=%d", h.Token()), "HOLDFAST_NAME="+h.Name(), f.parentsVariable(h))
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+	tree, err := s.Start(cmd)
+	if err != nil {
+		return nil, startError(command[0], err)
+	}
+	return tree, nil
+}
+
+var errSuspended = errors.New("suspended while waiting")
+
+// waitFor waits until the lock is held. A suspended job leaves the queue, so that its command does
+// not start, and joins it again when it is resumed.
+func (a *app) waitFor(ctx context.Context, client *holdfast.Client, name string, f acquireFlags,
+	signals <-chan os.Signal,
+) (*holdfast.Handle, error) {
+	deadline := time.Now().Add(f.wait)
+	for {
+		h, err := a.waitUntilSignal(ctx, client, name, &f, signals)
+		if !errors.Is(err, errSuspended) {
+			return h, err
+		}
+		for sig := <-signals; sig != syscall.SIGCONT; sig = <-signals {
+			if err := exitOn(sig); err != nil {
+				return nil, err
+			}
+		}
+		if f.wait > 0 {
+			f.wait = max(time.Until(deadline), 0)
+		}
+	}
+}
+
+// exitOn returns the exit that sig causes before the command has started, or nil.
+func exitOn(sig os.Signal) error {
+	if supervise.Terminates(sig) || sig == syscall.SIGKILL {
+		return exitWith(exitSignal + int(sig.(syscall.Signal)))
+	}
+	return nil
+}
+
+// waitUntilSignal makes one acquire, and cancels it if a signal ends or suspends the job.
+func (a *app) waitUntilSignal(ctx context.Context, client *holdfast.Client, name string, f *acquireFlags,
+	signals <-chan os.Signal,
+) (*holdfast.Handle, error) {
+	mode, err := f.sdkMode()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type result struct {
+		h   *holdfast.Handle
+		err error
+	}
+	results := make(chan result, 1)
+	go func() {
+		h, err := client.Lock(name).Mode(mode).Acquire(ctx, f.sdkOptions()...)
+		results <- result{h, err}
+	}()
+	patience := time.NewTimer(patienceAlone / 4)
+	defer patience.Stop()
+	for {
+		select {
+		case r := <-results:
+			return r.h, r.err
+		case <-patience.C:
+			go a.waitNotice.Do(func() { a.sayWhyItWaits(ctx, name) })
+		case sig := <-signals:
+			err := exitOn(sig)
+			if sig == syscall.SIGTSTP {
+				err = errSuspended
+			}
+			if err != nil {
+				cancel()
+				if r := <-results; r.err == nil {
+					a.release(r.h, name)
+				}
+				return nil, err
+			}
+		}
+	}
+}
+
+// sayWhyItWaits looks at a lock that is a long time coming. If no node answers, the call says so itself; who is
+// in the way is for people only, since the words of a job that cron runs become a letter.
+func (a *app) sayWhyItWaits(ctx context.Context, name string) {
+	request := &holdfastv1.GetLockRequest{Name: name, Namespace: a.namespace, Stale: true}
+	s, err := a.connectTo()
+	if err != nil {
+		return
+	}
+	defer s.close()
+	// Not callService: it would catch an ignored SIGINT, and the command would no longer inherit that.
+	res, err := call(ctx, s, a.timeout, true, func(ctx context.Context, n *node) (*holdfastv1.GetLockResponse, error) {
+		return n.locks.GetLock(ctx, request)
+	})
+	if err == nil && isTerminal(a.stderr) {
+		fmt.Fprintf(a.stderr, "waiting for %s: %d holding, %d waiting; see who: holdfast get %[1]s\n",
+			printable(name), res.GetLock().GetHoldersTotal(), res.GetLock().GetWaitersTotal())
+	}
+}
+
+// renewLease renews the lease of the lock while the command runs. A failure needs no word here: the
+// time that remains tells.
+func renewLease(ctx context.Context, h held, lease time.Duration) {
+	ticker := time.NewTicker(lease / 3)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-h.Lost():
+			return
+		case <-ticker.C:
+			attempt, cancel := context.WithTimeout(ctx, lease/3)
+			_ = h.Renew(attempt)
+			cancel()
+		}
+	}
+}
+
+// startError reports why a command could not be started, with the shell's exit codes.
+func startError(name string, err error) error {
+	if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
+		return failure(exitNotFound, "give the command after --, for example: holdfast lock NAME -- ./report.sh",
+			"command %q was not found", name)
+	}
+	return failure(exitNotRunnable, "check that it is executable: ls -l "+name, "command %q could not be started: %v", name, err)
+}
+
+// release gives the lock back. The command has done its work, so a failure is only worth a word.
+func (a *app) release(h held, name string) {
+	ctx, cancel := context.WithTimeout(context.Background(), closeLimit)
+	defer cancel()
+	if err := h.Release(ctx); err != nil {
+		fmt.Fprintf(a.stderr, "warning: %s could not be released and ends with its ttl: %v\n", printable(name), err)
+	}
+}

@@ -1,0 +1,51 @@
+package cli
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"github.com/rogpeppe/go-internal/testscript"
+)
+
+// scriptTLSProxy ends TLS in front of the first node, and wants a certificate of its clients. It sets PROXY to its URL. Its
+// own certificate serves for all: it is written to cert.pem, and its key to key.pem. Each call that passes leaves a file
+// with its name in the directory calls.
+func scriptTLSProxy(ts *testscript.TestScript, _ bool, _ []string) {
+	first, _, _ := strings.Cut(ts.Getenv("HOLDFAST_ENDPOINTS"), ",")
+	node, err := url.Parse(first)
+	ts.Check(err)
+	quiet := log.New(io.Discard, "", 0) // of the handshakes that are meant to fail
+	proxy := httputil.NewSingleHostReverseProxy(node)
+	proxy.ErrorLog = quiet
+	calls := ts.MkAbs("calls")
+	ts.Check(os.Mkdir(calls, 0o700))
+	front := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_ = os.WriteFile(filepath.Join(calls, path.Base(r.URL.Path)), nil, 0o600) // or the script misses it
+		proxy.ServeHTTP(w, r)
+	}))
+	front.Config.ErrorLog = quiet
+	front.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert, NextProtos: []string{"h2", "http/1.1"}}
+	front.EnableHTTP2 = true
+	front.StartTLS()
+	ts.Defer(front.Close)
+	ts.Setenv("PROXY", front.URL)
+
+	key, err := x509.MarshalPKCS8PrivateKey(front.TLS.Certificates[0].PrivateKey)
+	ts.Check(err)
+	for file, block := range map[string]*pem.Block{
+		"cert.pem": {Type: "CERTIFICATE", Bytes: front.Certificate().Raw}, "key.pem": {Type: "PRIVATE KEY", Bytes: key},
+	} {
+		ts.Check(os.WriteFile(ts.MkAbs(file), pem.EncodeToMemory(block), 0o600))
+	}
+}
