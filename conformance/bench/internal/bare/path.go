@@ -12,7 +12,6 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
-	"github.com/holdfast-dev/holdfast/proto/wire"
 )
 
 // path takes batches as the product does, in its messages, and has no locks: whatever has come goes into one
@@ -77,14 +76,11 @@ func (p *path) Execute(_ context.Context, r *v1.ExecuteRequest) (*v1.ExecuteResp
 		return nil, err
 	}
 	out := &v1.ExecuteResponse{Results: make([]*v1.OperationResult, len(r.GetOperations()))}
-	var acquires wire.Slab[granted]
-	var releases wire.Slab[released]
 	for i, o := range r.GetOperations() {
-		left := len(out.Results) - i
 		if acquire := o.GetAcquire(); acquire != nil {
-			out.Results[i] = acquires.One(left).to(acquire)
+			out.Results[i] = new(granted).to(acquire)
 		} else {
-			out.Results[i] = releases.One(left).answer()
+			out.Results[i] = new(released).answer()
 		}
 	}
 	return out, nil
