@@ -11,3 +11,12 @@ plugins:
     opt:
       - paths=source_relative
       - simple
+  # Faster marshaling for the Raft log, which every node decodes. vtprotobuf stays at v0.5.0, whose
+  # output needs no runtime library: the Go SDK also depends on the proto module.
+  - local: .bin/protoc-gen-go-vtproto
+    out: proto/gen/go
+    types:
+      - holdfast.log.v1
+    opt:
+      - paths=source_relative
+      - features=marshal+unmarshal+size

@@ -8,13 +8,16 @@ PROJECT_TOOL := GOWORK=off go -C tools/project run
 BUILD_TOOL = GOWORK=off GOGC=400 go -C $(<D) build -gcflags='all=-dwarf=false -N -l' -gcflags=std= -ldflags='-s -w' -o $(ROOT)/$@
 
 .PHONY: plugins
-plugins: .bin/protoc-gen-go .bin/protoc-gen-connect-go .bin/protoc-gen-connect-openapi
+plugins: .bin/protoc-gen-go .bin/protoc-gen-go-vtproto .bin/protoc-gen-connect-go .bin/protoc-gen-connect-openapi
 
 .bin/buf: tools/buf/go.mod tools/buf/go.sum
 	$(BUILD_TOOL) github.com/bufbuild/buf/cmd/buf
 
 .bin/protoc-gen-go: tools/protoc/go.mod tools/protoc/go.sum
 	$(BUILD_TOOL) google.golang.org/protobuf/cmd/protoc-gen-go
+
+.bin/protoc-gen-go-vtproto: tools/protoc/go.mod tools/protoc/go.sum
+	$(BUILD_TOOL) github.com/planetscale/vtprotobuf/cmd/protoc-gen-go-vtproto
 
 .bin/protoc-gen-connect-go: tools/protoc/go.mod tools/protoc/go.sum
 	$(BUILD_TOOL) connectrpc.com/connect/cmd/protoc-gen-connect-go

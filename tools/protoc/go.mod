@@ -4,10 +4,12 @@ go 1.26.0
 
 tool (
 	connectrpc.com/connect/cmd/protoc-gen-connect-go
+	github.com/planetscale/vtprotobuf/cmd/protoc-gen-go-vtproto
 	google.golang.org/protobuf/cmd/protoc-gen-go
 )
 
 require (
 	connectrpc.com/connect v1.21.1 // indirect
+	github.com/planetscale/vtprotobuf v0.5.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 )

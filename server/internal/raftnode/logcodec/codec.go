@@ -1,16 +1,17 @@
 // Package logcodec converts batches of lock table commands to and from Raft log entries. An encoded
 // entry is a frame: a format version, a checksum and a holdfast.log.v1.Entry message.
+//
+// To add a field or command, update log.proto, encode.go and decode.go. It also needs a new semantics
+// version, so that an older node stops at the entry instead of skipping the unknown field.
 package logcodec
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"sync"
 
-	"github.com/holdfast-dev/holdfast/proto/wire"
+	logv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/log/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 )
@@ -34,20 +35,18 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// encodeBuffers holds scratch buffers. Raft retains each frame, so Encode returns a copy.
-var encodeBuffers = sync.Pool{New: func() any { return new([]byte) }}
+var errInvalidUTF8 = errors.New("string field is not valid UTF-8")
 
 // Encode returns the frame for e. It is safe for concurrent use.
 func Encode(e Entry) ([]byte, error) {
-	draft := encodeBuffers.Get().(*[]byte)
-	defer encodeBuffers.Put(draft)
-	f := form{Wire: wire.Writer(append((*draft)[:0], make([]byte, headerSize)...))}
-	f.entry(&e)
-	*draft = f.Bytes()
-	if f.Err() != nil {
-		return nil, fmt.Errorf("encode entry: %w", f.Err())
+	m, err := new(encoder).entry(e)
+	if err != nil {
+		return nil, fmt.Errorf("encode entry: %w", err)
 	}
-	frame := bytes.Clone(f.Bytes())
+	frame := make([]byte, headerSize+m.SizeVT())
+	if _, err := m.MarshalToSizedBufferVT(frame[headerSize:]); err != nil {
+		return nil, fmt.Errorf("encode entry: %w", err)
+	}
 	frame[0] = frameVersion
 	binary.BigEndian.PutUint32(frame[1:], crc32.Checksum(frame[headerSize:], castagnoli))
 	return frame, nil
@@ -58,8 +57,7 @@ func Encode(e Entry) ([]byte, error) {
 func Decode(frame []byte) (Entry, error) { return new(Decoder).Decode(frame) }
 
 // Decode is like the package-level Decode, but the commands are valid only until the next call.
-func (s *Decoder) Decode(frame []byte) (Entry, error) {
-	s.reset()
+func (d *Decoder) Decode(frame []byte) (Entry, error) {
 	if len(frame) < headerSize {
 		return Entry{}, datadir.Corruptionf("entry is too short (%d bytes)", len(frame))
 	}
@@ -73,19 +71,15 @@ func (s *Decoder) Decode(frame []byte) (Entry, error) {
 	if crc32.Checksum(body, castagnoli) != binary.BigEndian.Uint32(frame[1:]) {
 		return Entry{}, datadir.Corruptionf("entry checksum mismatch")
 	}
-	var e Entry
-	f := form{Wire: wire.Reader(body), slabs: s}
-	wire.Whole(&f, &e, (*form).entry)
-	if e.Version > locktable.MaxSemanticsVersion {
+	var m logv1.Entry
+	err := m.UnmarshalVT(body)
+	// Check the version first, so that a newer entry is never reported as corrupt.
+	if m.SemanticsVersion > locktable.MaxSemanticsVersion {
 		return Entry{}, datadir.UnsupportedVersionf("entry has semantics version %d, but this version supports up to %d",
-			e.Version, locktable.MaxSemanticsVersion)
+			m.SemanticsVersion, locktable.MaxSemanticsVersion)
 	}
-	var n datadir.UnsupportedVersionError
-	switch err := f.Err(); {
-	case errors.As(err, &n):
-		return Entry{}, fmt.Errorf("entry: %w", err)
-	case err != nil:
+	if err != nil {
 		return Entry{}, datadir.Corruptionf("malformed entry: %w", err)
 	}
-	return e, nil
+	return d.entry(&m)
 }

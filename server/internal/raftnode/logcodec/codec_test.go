@@ -2,8 +2,10 @@ package logcodec
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"math"
 	"math/rand/v2"
 	"os"
@@ -14,6 +16,9 @@ import (
 	"syscall"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
+	logv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/log/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 )
@@ -184,22 +189,75 @@ func TestDecodeReportsNewerVersionAsUnsupported(t *testing.T) {
 	}
 }
 
-func TestCodecAgreesWithGeneratedCode(t *testing.T) {
+// framed adds a valid header to an entry's body.
+func framed(body []byte) []byte {
+	header := binary.BigEndian.AppendUint32([]byte{frameVersion}, crc32.Checksum(body, castagnoli))
+	return append(header, body...)
+}
+
+func encodeStock(e Entry) ([]byte, error) {
+	m, err := new(encoder).entry(e)
+	if err != nil {
+		return nil, err
+	}
+	body, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
+	return framed(body), err
+}
+
+func decodeStock(d *Decoder, body []byte) (Entry, error) {
+	var m logv1.Entry
+	if err := proto.Unmarshal(body, &m); err != nil {
+		return Entry{}, err
+	}
+	return d.entry(&m)
+}
+
+// The test shares one Decoder, to check that nothing leaks from one entry into the next.
+func TestCodecAgreesWithStockProtobuf(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 14))
+	var decoder Decoder
 	for range 2000 {
 		e := randomEntry(random)
-		want, err := encodeGenerated(e)
+		want, err := encodeStock(e)
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := Encode(e)
-		if err != nil || !bytes.Equal(got, want) {
-			t.Fatalf("%+v\nis written %x\ninstead of %x (%v)", e, got, want, err)
+		if got, err := Encode(e); err != nil || !bytes.Equal(got, want) {
+			t.Fatalf("Encode(%+v) = %x, want %x (%v)", e, got, want, err)
 		}
-		back, err := Decode(want)
-		if err != nil || !reflect.DeepEqual(back, e) {
-			t.Fatalf("got %+v, want %+v (%v)", back, e, err)
+		decoded, err := decoder.Decode(want)
+		if len(decoded.Commands) == 0 {
+			decoded.Commands = nil
 		}
+		if err != nil || !reflect.DeepEqual(decoded, e) {
+			t.Fatalf("got %+v, want %+v (%v)", decoded, e, err)
+		}
+	}
+}
+
+// Round trips would miss two fields that are swapped in both directions.
+func TestFieldsMapToMatchingProtoFields(t *testing.T) {
+	renamed := map[string]string{
+		"wait_ms": "WaitLimit", "release_owner": "OnDeadlock", "not_reentrant": "NoReentry",
+		"target": "Request", "cluster_id": "ClusterID",
+	}
+	normalize := strings.NewReplacer("_id", "", "_ms", "", "_", "")
+	for _, c := range allCommands {
+		typ := reflect.TypeOf(c).Elem()
+		eachLeaf(typ, nil, func(path []int) {
+			v, name := reflect.New(typ), typ.FieldByIndex(path).Name
+			fill(v.Elem().FieldByIndex(path), new(int64))
+			var m logv1.Command
+			new(encoder).command(&m, v.Interface().(locktable.Command))
+			message := m.ProtoReflect()
+			inner := message.Get(message.WhichOneof(message.Descriptor().Oneofs().Get(0))).Message()
+			for field := range inner.Range {
+				got := field.TextName()
+				if renamed[got] != name && !strings.EqualFold(normalize.Replace(got), name) {
+					t.Errorf("%s.%s is encoded as %s", typ.Name(), name, got)
+				}
+			}
+		})
 	}
 }
 
@@ -283,8 +341,8 @@ func TestInvalidUTF8IsRejected(t *testing.T) {
 
 func TestDecodeSkipsUnknownFieldsButRejectsUnknownCommands(t *testing.T) {
 	want := Entry{Version: 1, Commands: []locktable.Command{&locktable.RenewSession{Principal: "p", Session: 9}}}
-	group := []byte{0x2b, 0x08, 1, 0x2c} // field 5, encoded as a group
-	renewal := append([]byte{0x1a, 0, 0x1a, 4, 0x08, 9, 0x20, 7, 0x0a, 1, 'p', 0x7d, 1, 2, 3, 4}, group...)
+	group := []byte{0xa3, 0x06, 0x08, 1, 0xa4, 0x06} // field 100, encoded as a group
+	renewal := append([]byte{0x1a, 0, 0x1a, 4, 0x08, 9, 0x20, 7, 0x0a, 1, 'p', 0xad, 0x06, 1, 2, 3, 4}, group...)
 	renewal[1] = byte(len(renewal) - 2)
 	got, err := Decode(framed(append([]byte{0x08, 1, 0x2a, 1, 'x'}, renewal...)))
 	if err != nil || !reflect.DeepEqual(got, want) {
@@ -313,7 +371,8 @@ func TestDecodeRejectsLongInvalidEntry(t *testing.T) {
 	}
 }
 
-// FuzzDecode also sees that bytes mean what they mean to the generated code, however odd they are.
+// FuzzDecode checks that errors are classified, that accepted entries round-trip, and that they
+// match what stock protobuf decodes. The two parsers differ in which malformed input they accept.
 func FuzzDecode(f *testing.F) {
 	for i, c := range allCommands {
 		frame, err := Encode(Entry{Version: 1, Commands: []locktable.Command{filled(c, int64(i))}})
@@ -324,15 +383,14 @@ func FuzzDecode(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		e, err := Decode(framed(body))
-		want, wrong := decodeGenerated(body)
-		if (err == nil) != (wrong == nil) || datadir.IsClassified(err) != datadir.IsClassified(wrong) {
-			t.Fatalf("got %v, want %v", err, wrong)
-		}
-		if !reflect.DeepEqual(e, want) {
-			t.Fatalf("got %+v, want %+v", e, want)
-		}
 		if err != nil {
+			if !datadir.IsClassified(err) {
+				t.Fatalf("unclassified error: %v", err)
+			}
 			return
+		}
+		if want, err := decodeStock(new(Decoder), body); err == nil && !reflect.DeepEqual(e, want) {
+			t.Fatalf("got %+v, want %+v", e, want)
 		}
 		if again := roundTrip(t, e); !reflect.DeepEqual(again, e) {
 			t.Errorf("%+v became %+v", e, again)
@@ -340,23 +398,23 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// The generated types are the ones to beat.
 func BenchmarkEncode(b *testing.B) {
 	for _, n := range []int{2, 128, 1024} {
 		e := benchEntry(n)
-		bench(b, "straight", n, func() (any, error) { return Encode(e) })
-		bench(b, "generated", n, func() (any, error) { return encodeGenerated(e) })
+		bench(b, "vtprotobuf", n, func() (any, error) { return Encode(e) })
+		bench(b, "stock", n, func() (any, error) { return encodeStock(e) })
 	}
 }
 
 func BenchmarkDecode(b *testing.B) {
+	var decoder Decoder
 	for _, n := range []int{2, 128, 1024} {
 		frame, err := Encode(benchEntry(n))
 		if err != nil {
 			b.Fatal(err)
 		}
-		bench(b, "straight", n, func() (any, error) { return Decode(frame) })
-		bench(b, "generated", n, func() (any, error) { return decodeGenerated(frame[headerSize:]) })
+		bench(b, "vtprotobuf", n, func() (any, error) { return decoder.Decode(frame) })
+		bench(b, "stock", n, func() (any, error) { return decodeStock(&decoder, frame[headerSize:]) })
 	}
 }
 

@@ -4,8 +4,9 @@
 // 	protoc        (unknown)
 // source: holdfast/log/v1/log.proto
 
-// Package holdfast.log.v1 is what stands in the Raft log. It evolves apart from the public
-// contract: entries written by any released version must be read by every later one.
+// Package holdfast.log.v1 defines the entries of the Raft log. It evolves separately from the
+// public API, and every version must be able to read the entries of all earlier releases. Readers
+// skip unknown fields, so a new field or command needs a new semantics version.
 
 package logv1
 
@@ -24,16 +25,16 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Entry is one Raft entry: a batch of commands, applied at one cluster time.
+// Entry is a batch of commands that are applied at one cluster time.
 type Entry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Semantics version under which it is applied.
+	// Semantics version under which the entry is applied. A node that does not support it stops.
 	SemanticsVersion uint32 `protobuf:"varint,1,opt,name=semantics_version,json=semanticsVersion,proto3" json:"semantics_version,omitempty"`
 	// Cluster time proposed by the leader, in milliseconds.
 	StampMs int64 `protobuf:"varint,2,opt,name=stamp_ms,json=stampMs,proto3" json:"stamp_ms,omitempty"`
-	// Commands, in order.
+	// Commands in the order in which they are applied.
 	Commands []*Command `protobuf:"bytes,3,rep,name=commands,proto3" json:"commands,omitempty"`
-	// Number by which the node that proposed it knows its own entry again; no part of the state.
+	// ID by which the proposing node recognizes the entry. It does not affect the state.
 	Proposal      uint64 `protobuf:"fixed64,4,opt,name=proposal,proto3" json:"proposal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -97,12 +98,12 @@ func (x *Entry) GetProposal() uint64 {
 	return 0
 }
 
-// Command is one change of the state.
+// Command is one operation on the lock table.
 type Command struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Who asked for it.
+	// Identity of the client. Empty for administrative and internal commands.
 	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
-	// What it does.
+	// The operation. A node that does not know it stops.
 	//
 	// Types that are valid to be assigned to Command:
 	//
@@ -365,7 +366,7 @@ type Command_SetLimits struct {
 }
 
 type Command_SetSemantics struct {
-	// Switch on a semantics version.
+	// Activate a semantics version.
 	SetSemantics *SetSemantics `protobuf:"bytes,13,opt,name=set_semantics,json=setSemantics,proto3,oneof"`
 }
 
@@ -375,7 +376,7 @@ type Command_RaiseEpoch struct {
 }
 
 type Command_Bootstrap struct {
-	// Name the cluster; the first command of every history.
+	// Initialize a new cluster.
 	Bootstrap *Bootstrap `protobuf:"bytes,15,opt,name=bootstrap,proto3,oneof"`
 }
 
@@ -414,10 +415,10 @@ func (*Command_Bootstrap) isCommand_Command() {}
 
 func (*Command_SetMemoryFull) isCommand_Command() {}
 
-// Bootstrap begins a history.
+// Bootstrap is the first command in a cluster's log. Duplicates have no effect.
 type Bootstrap struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Id of the cluster.
+	// ID of the new cluster.
 	ClusterId string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// Random key from which session IDs are derived.
 	SessionKey    uint64 `protobuf:"varint,2,opt,name=session_key,json=sessionKey,proto3" json:"session_key,omitempty"`
@@ -469,12 +470,12 @@ func (x *Bootstrap) GetSessionKey() uint64 {
 	return 0
 }
 
-// Claim is a name and a mode.
+// Claim is a lock name with the mode in which it is requested.
 type Claim struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name.
+	// Lock name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Mode: 1 IS, 2 IX, 3 S, 4 SIX, 5 X.
+	// Lock mode: 1 is IS, 2 is IX, 3 is S, 4 is SIX and 5 is X.
 	Mode          uint32 `protobuf:"varint,2,opt,name=mode,proto3" json:"mode,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -527,13 +528,13 @@ func (x *Claim) GetMode() uint32 {
 // OpenSession opens a session.
 type OpenSession struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Namespace.
+	// Namespace of the new session.
 	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Time to live, in milliseconds.
+	// Session TTL in milliseconds.
 	TtlMs int64 `protobuf:"varint,2,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
-	// Metadata.
+	// Opaque client data that reads return.
 	Metadata string `protobuf:"bytes,3,opt,name=metadata,proto3" json:"metadata,omitempty"`
-	// Nonce.
+	// Idempotency key: a retry with the same nonce returns the same session.
 	Nonce         string `protobuf:"bytes,4,opt,name=nonce,proto3" json:"nonce,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -597,12 +598,12 @@ func (x *OpenSession) GetNonce() string {
 	return ""
 }
 
-// RenewSession renews a session.
+// RenewSession extends a session by its TTL.
 type RenewSession struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Session.
+	// ID of the client's session.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Every request id up to this one has its final answer.
+	// The client has the final results of all requests up to this ID (HF-7.2).
 	Acked         uint64 `protobuf:"varint,2,opt,name=acked,proto3" json:"acked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -652,12 +653,12 @@ func (x *RenewSession) GetAcked() uint64 {
 	return 0
 }
 
-// CloseSession closes a session.
+// CloseSession ends a session with its grants and waits.
 type CloseSession struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Session.
+	// ID of the client's session.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Whether it is given up as lost.
+	// Whether the end is unclean, so that lock delays apply (HF-4.11).
 	Abandon       bool `protobuf:"varint,2,opt,name=abandon,proto3" json:"abandon,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -707,40 +708,40 @@ func (x *CloseSession) GetAbandon() bool {
 	return false
 }
 
-// Acquire asks for claims.
+// Acquire requests one or more claims atomically.
 type Acquire struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Session; 0 opens one.
+	// ID of the client's session; 0 opens an implicit session (HF-4.12).
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Request id.
+	// Idempotency key within the session; 0 disables deduplication.
 	RequestId uint64 `protobuf:"varint,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Acknowledged up to.
+	// The client has the final results of all requests up to this ID (HF-7.2).
 	Acked uint64 `protobuf:"varint,3,opt,name=acked,proto3" json:"acked,omitempty"`
-	// Owner key.
+	// Key of the owner within the session.
 	Owner string `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`
-	// Claims.
+	// Locks to acquire.
 	Claims []*Claim `protobuf:"bytes,5,rep,name=claims,proto3" json:"claims,omitempty"`
-	// Wait limit, in milliseconds.
+	// Wait limit in milliseconds; 0 does not wait.
 	WaitMs int64 `protobuf:"varint,6,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
-	// Priority.
+	// Priority in the wait queue.
 	Priority int32 `protobuf:"zigzag32,7,opt,name=priority,proto3" json:"priority,omitempty"`
-	// Lease, in milliseconds.
+	// The grant expires unless it is renewed within this many milliseconds (HF-2.5).
 	LeaseMs int64 `protobuf:"varint,8,opt,name=lease_ms,json=leaseMs,proto3" json:"lease_ms,omitempty"`
-	// Longest hold, in milliseconds.
+	// The grant expires after this many milliseconds, regardless of renewals.
 	MaxHoldMs int64 `protobuf:"varint,9,opt,name=max_hold_ms,json=maxHoldMs,proto3" json:"max_hold_ms,omitempty"`
-	// Lock delay, in milliseconds.
+	// Milliseconds for which the claims stay blocked after an unclean end (HF-4.11).
 	LockDelayMs int64 `protobuf:"varint,10,opt,name=lock_delay_ms,json=lockDelayMs,proto3" json:"lock_delay_ms,omitempty"`
-	// Whether a deadlock victim releases its owner.
+	// Whether to end all of the owner's waits and grants if this request is a deadlock victim.
 	ReleaseOwner bool `protobuf:"varint,11,opt,name=release_owner,json=releaseOwner,proto3" json:"release_owner,omitempty"`
-	// Whether re-entry is refused.
+	// Whether a reentrant acquire is rejected.
 	NotReentrant bool `protobuf:"varint,12,opt,name=not_reentrant,json=notReentrant,proto3" json:"not_reentrant,omitempty"`
-	// Metadata.
+	// Opaque client data that reads return.
 	Metadata string `protobuf:"bytes,13,opt,name=metadata,proto3" json:"metadata,omitempty"`
-	// Namespace, without a session.
+	// Namespace of the implicit session.
 	Namespace string `protobuf:"bytes,14,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Time to live of the session that is opened, in milliseconds.
+	// TTL of the implicit session in milliseconds.
 	TtlMs int64 `protobuf:"varint,15,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
-	// Nonce, without a session.
+	// Idempotency key of an acquire that opens an implicit session.
 	Nonce string `protobuf:"bytes,16,opt,name=nonce,proto3" json:"nonce,omitempty"`
 	// Grants of the enclosing scopes.
 	Parents       []*GrantRef `protobuf:"bytes,17,rep,name=parents,proto3" json:"parents,omitempty"`
@@ -902,7 +903,7 @@ type GrantRef struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// ID of the grant.
 	GrantId int64 `protobuf:"varint,1,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
-	// Session that holds it; 0 means the session of the command.
+	// Session that holds the grant; 0 means the session of the command.
 	SessionId     uint64 `protobuf:"varint,2,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -955,13 +956,13 @@ func (x *GrantRef) GetSessionId() uint64 {
 // Release releases a grant.
 type Release struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Session.
+	// ID of the client's session.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Request id.
+	// Idempotency key within the session; 0 disables deduplication.
 	RequestId uint64 `protobuf:"varint,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Acknowledged up to.
+	// The client has the final results of all requests up to this ID (HF-7.2).
 	Acked uint64 `protobuf:"varint,3,opt,name=acked,proto3" json:"acked,omitempty"`
-	// Grant.
+	// ID of the grant.
 	GrantId int64 `protobuf:"varint,4,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
 	// Expected namespace; empty matches any.
 	Namespace     string `protobuf:"bytes,5,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -1034,26 +1035,26 @@ func (x *Release) GetNamespace() string {
 	return ""
 }
 
-// Convert converts a claim of a grant.
+// Convert changes the mode of one claim of a grant.
 type Convert struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Session.
+	// ID of the client's session.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Request id.
+	// Idempotency key within the session; 0 disables deduplication.
 	RequestId uint64 `protobuf:"varint,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Acknowledged up to.
+	// The client has the final results of all requests up to this ID (HF-7.2).
 	Acked uint64 `protobuf:"varint,3,opt,name=acked,proto3" json:"acked,omitempty"`
-	// Grant.
+	// ID of the grant.
 	GrantId int64 `protobuf:"varint,4,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
-	// Name; empty means the only claim.
+	// Lock name of the claim. It may be empty if the grant has only one.
 	Name string `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
-	// New mode; 0 drops the name.
+	// New mode, numbered as in Claim; 0 drops the claim.
 	Mode uint32 `protobuf:"varint,6,opt,name=mode,proto3" json:"mode,omitempty"`
-	// Wait limit, in milliseconds.
+	// Wait limit in milliseconds; 0 does not wait.
 	WaitMs int64 `protobuf:"varint,7,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
-	// Priority.
+	// Priority in the wait queue.
 	Priority int32 `protobuf:"zigzag32,8,opt,name=priority,proto3" json:"priority,omitempty"`
-	// Whether a deadlock victim releases its owner.
+	// Whether to end all of the owner's waits and grants if this request is a deadlock victim.
 	ReleaseOwner bool `protobuf:"varint,9,opt,name=release_owner,json=releaseOwner,proto3" json:"release_owner,omitempty"`
 	// Grants of the enclosing scopes.
 	Parents []*GrantRef `protobuf:"bytes,10,rep,name=parents,proto3" json:"parents,omitempty"`
@@ -1170,16 +1171,16 @@ func (x *Convert) GetNamespace() string {
 	return ""
 }
 
-// Renew renews a lease.
+// Renew extends the lease of a grant.
 type Renew struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Session.
+	// ID of the client's session.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Request id.
+	// Idempotency key within the session; 0 disables deduplication.
 	RequestId uint64 `protobuf:"varint,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Acknowledged up to.
+	// The client has the final results of all requests up to this ID (HF-7.2).
 	Acked uint64 `protobuf:"varint,3,opt,name=acked,proto3" json:"acked,omitempty"`
-	// Grant.
+	// ID of the grant.
 	GrantId int64 `protobuf:"varint,4,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
 	// Expected namespace; empty matches any.
 	Namespace     string `protobuf:"bytes,5,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -1252,18 +1253,19 @@ func (x *Renew) GetNamespace() string {
 	return ""
 }
 
-// Cancel ends a wait, named by session and request id, or by the nonce of an acquire without a session.
+// Cancel ends a wait, identified by session and request ID or by the nonce of a sessionless
+// acquire.
 type Cancel struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Session.
+	// ID of the client's session.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Request id of the wait.
+	// Request ID of the wait to cancel.
 	Target uint64 `protobuf:"varint,2,opt,name=target,proto3" json:"target,omitempty"`
-	// Acknowledged up to.
+	// The client has the final results of all requests up to this ID (HF-7.2).
 	Acked uint64 `protobuf:"varint,3,opt,name=acked,proto3" json:"acked,omitempty"`
-	// Nonce, with session 0.
+	// Nonce of the acquire to cancel, if session_id is 0.
 	Nonce string `protobuf:"bytes,4,opt,name=nonce,proto3" json:"nonce,omitempty"`
-	// Namespace of the nonce.
+	// Namespace of that acquire.
 	Namespace     string `protobuf:"bytes,5,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1334,12 +1336,12 @@ func (x *Cancel) GetNamespace() string {
 	return ""
 }
 
-// RevokeGrant ends a grant.
+// RevokeGrant ends a grant at an operator's request.
 type RevokeGrant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Grant.
+	// ID of the grant.
 	GrantId int64 `protobuf:"varint,1,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
-	// Reason.
+	// The operator's explanation.
 	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Expected holder; 0 matches any.
 	SessionId uint64 `protobuf:"varint,3,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
@@ -1407,12 +1409,12 @@ func (x *RevokeGrant) GetNamespace() string {
 	return ""
 }
 
-// RevokeSession ends a session.
+// RevokeSession ends a session at an operator's request.
 type RevokeSession struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Session.
+	// ID of the session to end.
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Reason.
+	// The operator's explanation.
 	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Expected namespace; empty matches any.
 	Namespace     string `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -1471,14 +1473,14 @@ func (x *RevokeSession) GetNamespace() string {
 	return ""
 }
 
-// SetLimits replaces the limits that are replicated state.
+// SetLimits replaces the replicated limits.
 type SetLimits struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Most waiters on one name.
+	// Maximum number of waiters for one lock name.
 	WaitersPerName uint32 `protobuf:"varint,1,opt,name=waiters_per_name,json=waitersPerName,proto3" json:"waiters_per_name,omitempty"`
-	// Most grants of one session.
+	// Maximum number of grants and waiting acquires per session.
 	GrantsPerSession uint32 `protobuf:"varint,2,opt,name=grants_per_session,json=grantsPerSession,proto3" json:"grants_per_session,omitempty"`
-	// Most sessions of one principal.
+	// Maximum number of sessions per principal.
 	SessionsPerPrincipal uint32 `protobuf:"varint,3,opt,name=sessions_per_principal,json=sessionsPerPrincipal,proto3" json:"sessions_per_principal,omitempty"`
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
@@ -1535,10 +1537,10 @@ func (x *SetLimits) GetSessionsPerPrincipal() uint32 {
 	return 0
 }
 
-// SetSemantics switches a semantics version on.
+// SetSemantics activates a semantics version.
 type SetSemantics struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Version.
+	// Version to activate.
 	Version       uint32 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1584,7 +1586,7 @@ func (x *SetSemantics) GetVersion() uint32 {
 // RaiseEpoch raises the epoch and ends all sessions.
 type RaiseEpoch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// New epoch; greater than the present one.
+	// New epoch, which must be greater than the current one.
 	Epoch         uint32 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

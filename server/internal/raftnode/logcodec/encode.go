@@ -1,0 +1,172 @@
+package logcodec
+
+import (
+	"fmt"
+	"unicode/utf8"
+
+	logv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/log/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+)
+
+// encoder converts lock table commands to log messages. It is the inverse of Decoder.
+type encoder struct {
+	err error // set if any conversion failed
+}
+
+func (e *encoder) entry(entry Entry) (*logv1.Entry, error) {
+	m := &logv1.Entry{
+		SemanticsVersion: entry.Version,
+		StampMs:          entry.Stamp,
+		Proposal:         entry.Proposal,
+		Commands:         make([]*logv1.Command, len(entry.Commands)),
+	}
+	commands := make([]logv1.Command, len(entry.Commands))
+	for i, c := range entry.Commands {
+		m.Commands[i] = &commands[i]
+		e.command(&commands[i], c)
+	}
+	return m, e.err
+}
+
+func (e *encoder) command(m *logv1.Command, command locktable.Command) {
+	switch c := command.(type) {
+	case *locktable.Bootstrap:
+		m.Command = &logv1.Command_Bootstrap{Bootstrap: &logv1.Bootstrap{
+			ClusterId:  e.str(c.ClusterID),
+			SessionKey: c.SessionKey,
+		}}
+	case *locktable.OpenSession:
+		m.Principal = e.str(c.Principal)
+		m.Command = &logv1.Command_OpenSession{OpenSession: &logv1.OpenSession{
+			Namespace: e.str(c.Namespace),
+			TtlMs:     c.TTL,
+			Metadata:  e.str(c.Metadata),
+			Nonce:     e.str(c.Nonce),
+		}}
+	case *locktable.RenewSession:
+		m.Principal = e.str(c.Principal)
+		m.Command = &logv1.Command_RenewSession{RenewSession: &logv1.RenewSession{
+			SessionId: uint64(c.Session),
+			Acked:     c.Acked,
+		}}
+	case *locktable.CloseSession:
+		m.Principal = e.str(c.Principal)
+		m.Command = &logv1.Command_CloseSession{CloseSession: &logv1.CloseSession{
+			SessionId: uint64(c.Session),
+			Abandon:   c.Abandon,
+		}}
+	case *locktable.Acquire:
+		m.Principal = e.str(c.Principal)
+		m.Command = &logv1.Command_Acquire{Acquire: &logv1.Acquire{
+			SessionId:    uint64(c.Session),
+			RequestId:    c.Request,
+			Acked:        c.Acked,
+			Owner:        e.str(c.Owner),
+			Claims:       e.claims(c.Claims),
+			WaitMs:       c.WaitLimit,
+			Priority:     c.Priority,
+			ReleaseOwner: c.OnDeadlock == locktable.ReleaseOwner,
+			NotReentrant: c.NoReentry,
+			Parents:      encodeGrantRefs(c.Parents),
+			Namespace:    e.str(c.Namespace),
+			TtlMs:        c.TTL,
+			Nonce:        e.str(c.Nonce),
+			LeaseMs:      c.Lease,
+			MaxHoldMs:    c.MaxHold,
+			LockDelayMs:  c.LockDelay,
+			Metadata:     e.str(c.Metadata),
+		}}
+	case *locktable.Release:
+		m.Principal = e.str(c.Principal)
+		m.Command = &logv1.Command_Release{Release: &logv1.Release{
+			SessionId: uint64(c.Session),
+			RequestId: c.Request,
+			Acked:     c.Acked,
+			GrantId:   int64(c.Grant),
+			Namespace: e.str(c.Namespace),
+		}}
+	case *locktable.Convert:
+		m.Principal = e.str(c.Principal)
+		m.Command = &logv1.Command_Convert{Convert: &logv1.Convert{
+			SessionId:    uint64(c.Session),
+			RequestId:    c.Request,
+			Acked:        c.Acked,
+			GrantId:      int64(c.Grant),
+			Name:         e.str(c.Name),
+			Mode:         uint32(c.Mode),
+			WaitMs:       c.WaitLimit,
+			Priority:     c.Priority,
+			ReleaseOwner: c.OnDeadlock == locktable.ReleaseOwner,
+			Parents:      encodeGrantRefs(c.Parents),
+			Namespace:    e.str(c.Namespace),
+		}}
+	case *locktable.Renew:
+		m.Principal = e.str(c.Principal)
+		m.Command = &logv1.Command_Renew{Renew: &logv1.Renew{
+			SessionId: uint64(c.Session),
+			RequestId: c.Request,
+			Acked:     c.Acked,
+			GrantId:   int64(c.Grant),
+			Namespace: e.str(c.Namespace),
+		}}
+	case *locktable.Cancel:
+		m.Principal = e.str(c.Principal)
+		m.Command = &logv1.Command_Cancel{Cancel: &logv1.Cancel{
+			SessionId: uint64(c.Session),
+			Target:    c.Request,
+			Acked:     c.Acked,
+			Nonce:     e.str(c.Nonce),
+			Namespace: e.str(c.Namespace),
+		}}
+	case *locktable.RevokeGrant:
+		m.Command = &logv1.Command_RevokeGrant{RevokeGrant: &logv1.RevokeGrant{
+			GrantId:   int64(c.Grant),
+			Reason:    e.str(c.Reason),
+			SessionId: uint64(c.Session),
+			Namespace: e.str(c.Namespace),
+		}}
+	case *locktable.RevokeSession:
+		m.Command = &logv1.Command_RevokeSession{RevokeSession: &logv1.RevokeSession{
+			SessionId: uint64(c.Session),
+			Reason:    e.str(c.Reason),
+			Namespace: e.str(c.Namespace),
+		}}
+	case *locktable.SetLimits:
+		m.Command = &logv1.Command_SetLimits{SetLimits: &logv1.SetLimits{
+			WaitersPerName:       c.Limits.WaitersPerName,
+			GrantsPerSession:     c.Limits.GrantsPerSession,
+			SessionsPerPrincipal: c.Limits.SessionsPerPrincipal,
+		}}
+	case *locktable.SetSemantics:
+		m.Command = &logv1.Command_SetSemantics{SetSemantics: &logv1.SetSemantics{Version: c.Version}}
+	case *locktable.RaiseEpoch:
+		m.Command = &logv1.Command_RaiseEpoch{RaiseEpoch: &logv1.RaiseEpoch{Epoch: c.Epoch}}
+	case *locktable.SetMemoryFull:
+		m.Command = &logv1.Command_SetMemoryFull{SetMemoryFull: &logv1.SetMemoryFull{Full: c.Full}}
+	default:
+		e.err = fmt.Errorf("unsupported command type %T", c)
+	}
+}
+
+// str checks that s is valid UTF-8. Protobuf requires this, but vtprotobuf does not enforce it.
+func (e *encoder) str(s string) string {
+	if !utf8.ValidString(s) {
+		e.err = errInvalidUTF8
+	}
+	return s
+}
+
+func (e *encoder) claims(claims []locktable.Claim) []*logv1.Claim {
+	out := make([]*logv1.Claim, len(claims))
+	for i, c := range claims {
+		out[i] = &logv1.Claim{Name: e.str(c.Name), Mode: uint32(c.Mode)}
+	}
+	return out
+}
+
+func encodeGrantRefs(refs []locktable.GrantRef) (out []*logv1.GrantRef) {
+	for _, ref := range refs {
+		out = append(out, &logv1.GrantRef{GrantId: int64(ref.Grant), SessionId: uint64(ref.Session)})
+	}
+	return out
+}
