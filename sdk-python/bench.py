@@ -1,7 +1,8 @@
-"""What batching brings: operations a second of one loop, and of 64 through one client. And what is
-left of the first when its owner holds many leases.
+"""Benchmarks the speedup from batching, and the cost of holding many leases.
 
-    python bench.py [seconds]      against a server of its own, or those of $HOLDFAST_ENDPOINTS
+    python bench.py [seconds]
+
+Uses $HOLDFAST_ENDPOINTS, or else starts a temporary server.
 """
 
 from __future__ import annotations
@@ -18,16 +19,16 @@ from holdfast.testing import Server
 
 LOOPS = 64
 ROUNDS = 5
-LEAST = 5.0  # how many times as many operations they must make together
+LEAST = 5.0  # required throughput of LOOPS tasks relative to one
 HELD = 5000
 LEFT_LEAST = 0.5
 
 
 async def batching(endpoints: list[str], seconds: float) -> bool:
-    """Measure both in turns, so that what else the machine does falls on both alike."""
+    """Compare 1 and 64 tasks. Rounds alternate, so that background load affects both equally."""
     rates: dict[int, list[float]] = {1: [], LOOPS: []}
     async with holdfast.AsyncClient(*endpoints) as client:
-        await measure(client, LOOPS, seconds / 10)  # everything is connected and compiled
+        await measure(client, LOOPS, seconds / 10)  # warm-up
         for _ in range(ROUNDS):
             for loops, found in rates.items():
                 found.append(await measure(client, loops, seconds / ROUNDS / 2))
@@ -42,7 +43,7 @@ async def batching(endpoints: list[str], seconds: float) -> bool:
 
 
 async def growth(endpoints: list[str], seconds: float) -> bool:
-    """Measure one task in turns through two clients, of which one has many leases for it."""
+    """Compare a client that holds many leases with one that holds none."""
     async with holdfast.AsyncClient(*endpoints) as bare, holdfast.AsyncClient(*endpoints) as full:
         for i in range(HELD):
             await full.lock(f"bench/held/{i}").acquire(lease=3600)
@@ -55,7 +56,7 @@ async def growth(endpoints: list[str], seconds: float) -> bool:
 
 
 async def alone(client: holdfast.AsyncClient, seconds: float) -> float:
-    """Locks a second of the calling task, each with a deadline that comes before all others."""
+    """Return one task's acquires per second. Each grant has the session's earliest deadline."""
     locks = 0
     started = time.monotonic()
     while time.monotonic() < started + seconds:
@@ -65,7 +66,7 @@ async def alone(client: holdfast.AsyncClient, seconds: float) -> float:
 
 
 async def measure(client: holdfast.AsyncClient, loops: int, seconds: float) -> float:
-    """Acquire and release count one each."""
+    """Return operations per second, counting acquires and releases separately."""
     operations = 0
     started = time.monotonic()
 

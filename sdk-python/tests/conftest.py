@@ -1,4 +1,4 @@
-"""Real servers for the tests. The binary is bin/holdfast of the repository, or HOLDFAST_BIN."""
+"""Shared fixtures. Servers run $HOLDFAST_BIN, or else the repository's bin/holdfast."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def name() -> str:
 
 
 def eventually(what: Callable[[], object], within: float = 20.0) -> None:
-    """Wait until something is so. The time is a bound on a failure, and nothing waits for it."""
+    """Poll until a condition is true, and fail after `timeout` seconds."""
     deadline = time.monotonic() + within
     while not what():
         assert time.monotonic() < deadline, "it did not happen"
@@ -70,7 +70,7 @@ def run_python(program: str, *arguments: str) -> None:
 
 
 def open_sockets() -> int:
-    """Sockets that this process has open."""
+    """Count this process's open sockets."""
     count = 0
     for fd in os.listdir("/proc/self/fd"):
         with contextlib.suppress(OSError):

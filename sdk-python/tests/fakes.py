@@ -1,4 +1,4 @@
-"""A session on a virtual clock, in the test's own loop, over a transport that a test scripts."""
+"""A session harness with a virtual clock and a scripted transport, run on the test's event loop."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ CLUSTER = types_pb.ClusterRef(cluster_id="c", epoch=1)
 
 
 class LoopEngine:
-    """The engine's part, played by the loop of the test."""
+    """An engine that uses the test's event loop instead of a thread."""
 
     def __init__(self) -> None:
         self.loop = asyncio.get_running_loop()
@@ -46,7 +46,7 @@ class LoopEngine:
 
 
 class Script:
-    """Answers calls of a session: each method is a function that a test replaces."""
+    """Records requests. Each `Execute` call blocks until the test supplies a response."""
 
     def __init__(self) -> None:
         self.last: HoldfastError | None = None
@@ -100,7 +100,7 @@ class Script:
 
 
 class World:
-    """One session, opened at time 0 with T = 1000 ms and a ttl of 30 s."""
+    """A session opened at cluster time 1,000 ms, with a default TTL of 30 s."""
 
     def __init__(self, *, ttl: int = 30, trip_ms: int = 0, margin: float = 0.0) -> None:
         self.now = 10**12
@@ -121,7 +121,7 @@ class World:
         )
 
     def at(self, seconds: float) -> None:
-        """Go to an instant, counted from the opening."""
+        """Set the clock to `seconds` after the session was opened."""
         self.now = self.start + int(seconds * 10**9)
 
     def submit(self, name: str = "a", owner: Owner | None = None, **more: Any) -> Op:
@@ -132,7 +132,7 @@ class World:
 
 
 async def settle() -> None:
-    """Let everything run that can."""
+    """Yield to the event loop so that ready tasks can run."""
     for _ in range(20):
         await asyncio.sleep(0)
 
@@ -163,8 +163,6 @@ def results(*made: tuple[str, Any], session_ms: int = 31000) -> lock_pb.ExecuteR
     )
 
 
-def done(latch: Latch) -> bool:
-    return latch.is_set()
 
 
 async def hold(w: World, grant_id: int = 1, **more: int) -> Hold:
@@ -177,7 +175,7 @@ async def hold(w: World, grant_id: int = 1, **more: int) -> Hold:
 
 
 def begin_stream(w: World, index: int) -> None:
-    """Have the events begin anew at an index."""
+    """Restart the event stream at a log index."""
     w.session.listener._take(
         session_pb.EventsResponse(kind=session_pb.SessionEventKind.STATE, cursor="c",
                                   stamp=types_pb.Stamp(index=index), cluster=CLUSTER),
@@ -200,7 +198,7 @@ def releases(w: World) -> list[int]:
 
 
 def acquire_within(h: Hold, use: Use) -> asyncio.Task[holdfast.Owner]:
-    """Acquire the lock for the owner that holds it."""
+    """Start an acquire of lock "a" by the owner of `hold`."""
     core = Core(Config(("http://a",)))
 
     async def session(*_: object) -> Session:
@@ -213,5 +211,5 @@ def acquire_within(h: Hold, use: Use) -> asyncio.Task[holdfast.Owner]:
 
 
 def fields(w: World) -> list[str]:
-    """What the last batch asks for."""
+    """Return the operation kinds in the latest batch."""
     return [o.operation.field for o in w.script.batches[-1].operations if o.operation is not None]

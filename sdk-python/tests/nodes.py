@@ -1,4 +1,4 @@
-"""Small servers that answer as a test wants."""
+"""A fake node with replaceable request handlers, for transport tests."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ Answer = Callable[[bytes], Awaitable[tuple[int, str, bytes]]]
 
 
 class Node:
-    """Speaks just enough HTTP/1.1."""
+    """A minimal HTTP/1.1 server that passes every request body to `handler`."""
 
     def __init__(self) -> None:
         self.answer: Answer = ok()
         self.calls = 0
         self.asked = asyncio.Event()
         self.connections = 0
-        self._serving: set[asyncio.Task[None] | None] = set()  # the loop alone would not keep them
+        self._serving: set[asyncio.Task[None] | None] = set()  # The loop keeps only weak references.
 
     async def begin(self) -> str:
         self._server = await asyncio.start_server(self._serve, "127.0.0.1", 0)
@@ -59,7 +59,7 @@ class Node:
 
 
 def ok(*, epoch: int = 1, leader: str = "", cluster: str = "c") -> Answer:
-    """An empty lock, from a cluster."""
+    """Return a handler that responds with an empty lock and the given cluster identity."""
     ref = types_pb.ClusterRef(cluster_id=cluster, epoch=epoch, leader=leader)
     return proto(lock_pb.GetLockResponse(cluster=ref))
 

@@ -1,4 +1,4 @@
-"""What callers may get wrong, and what they may rightly ask for."""
+"""Validation and conversion of arguments and options."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ import holdfast
 from conftest import eventually
 from holdfast import AsyncClient, Client, Mode, fence
 
-HALF = "\udcff"  # half a surrogate, as os.fsdecode makes them: a str that has no UTF-8
+HALF = "\udcff"  # os.fsdecode can produce this, and UTF-8 cannot encode it.
 
 
 @pytest.fixture
@@ -33,7 +33,7 @@ def other(url: str) -> Iterator[Client]:
 
 
 def test_what_cannot_be_sent_is_refused_at_once(client: Client, url: str, name: str) -> None:
-    """It was once tried again for ever, and all that went with it in one batch."""
+    """Such a request must not be retried forever, blocking the rest of its batch."""
     h = client.lock(name).shared().acquire()
     wrong: list[Callable[[], object]] = [
         client.lock(HALF).acquire,
@@ -54,7 +54,7 @@ def test_what_cannot_be_sent_is_refused_at_once(client: Client, url: str, name: 
     for call in wrong:
         with pytest.raises(holdfast.InvalidArgumentError):
             call()
-    h.upgrade()  # nothing is stuck
+    h.upgrade()  # The session still works.
     h.release()
     with Client(url, metadata=HALF) as c, pytest.raises(holdfast.InvalidArgumentError):
         c.session_id()
@@ -73,7 +73,7 @@ def test_infinite_lease_is_none(client: Client) -> None:
 
 
 def test_wait_longer_than_the_service_allows(client: Client) -> None:
-    """It was once cut to 24 h without a word."""
+    """The wait must not be silently truncated to 24 hours."""
     with pytest.raises(holdfast.InvalidArgumentError, match="wait"):
         client.lock("a").acquire(wait=48 * 3600.0)
 
@@ -104,8 +104,7 @@ def test_not_a_mode(client: Client, name: str) -> None:
 
 
 def test_decorated_function_must_run_while_the_lock_is_held(client: Client, url: str) -> None:
-    """A blocking client cannot hold a lock for a coroutine, nor any client for a generator: the lock
-    would be released before either has begun."""
+    """The lock would be released before their bodies start."""
 
     async def later() -> None: ...
 
@@ -125,7 +124,6 @@ def test_decorated_function_must_run_while_the_lock_is_held(client: Client, url:
 
 
 def test_locked_refuses_what_only_wraps_work_to_come(client: Client, name: str) -> None:
-    """The lock was released before the body of a context manager or a wrapped coroutine began."""
 
     async def later() -> None:
         pass
@@ -142,7 +140,6 @@ def test_locked_refuses_what_only_wraps_work_to_come(client: Client, name: str) 
 
 
 def test_lock_all_keeps_what_its_locks_were_given(client: Client, other: Client, name: str) -> None:
-    """It once forgot the wait limit of a lock that was given one."""
     a, b = client.lock(f"{name}/a", wait=0.0), client.lock(f"{name}/b", metadata="m")
     with client.lock_all(a, b, f"{name}/c").hold() as h:
         holder = client.get_lock(f"{name}/c").holders[0]
@@ -154,7 +151,7 @@ def test_lock_all_keeps_what_its_locks_were_given(client: Client, other: Client,
 
 
 def test_one_with_object_in_several_threads(client: Client, name: str) -> None:
-    """Each leaves with its own handle. Once the first to leave released what another one held."""
+    """Each thread must release its own handle."""
     guard = client.lock(name).shared().hold()
     inside, leave = threading.Barrier(3), [threading.Event(), threading.Event()]
     wrong: list[BaseException] = []
@@ -207,7 +204,6 @@ def test_run_releases_everything_though_a_release_fails(
 
 
 def test_run_within_a_run(client: Client, name: str) -> None:
-    """Each gives back what was acquired within it."""
 
     def inner() -> None:
         client.lock(f"{name}/inner").acquire()
@@ -223,7 +219,7 @@ def test_run_within_a_run(client: Client, name: str) -> None:
 
 
 def test_errors_travel_between_processes() -> None:
-    """As with multiprocessing.Pool, which breaks if one cannot be unpickled."""
+    """multiprocessing.Pool breaks on an exception that cannot be unpickled."""
     lost = holdfast.LostError("a", 7, holdfast.LostReason.REVOKED, "why")
     refused = holdfast.InvalidNameError("name: empty", field="name", limit="1 to 512 bytes")
     refused.retry_after = 3.0
@@ -238,7 +234,6 @@ def test_errors_travel_between_processes() -> None:
 def test_watch_and_observe_end_when_they_are_cancelled(
     client: Client, other: Client, name: str
 ) -> None:
-    """A thread that reads cannot be told to stop in another way."""
     cancel = holdfast.Cancel()
     seen = [threading.Event(), threading.Event()]
 

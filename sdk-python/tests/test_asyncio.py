@@ -1,4 +1,4 @@
-"""The asynchronous client against a real server: what is asyncio's own."""
+"""The asyncio client against a real server."""
 
 from __future__ import annotations
 
@@ -125,7 +125,7 @@ async def test_task_group(client: AsyncClient, other: AsyncClient, name: str) ->
 async def test_cancelled_waits_leave_nothing(
     client: AsyncClient, other: AsyncClient, name: str
 ) -> None:
-    """Whenever the cancellation comes, before, with or after the grant."""
+    """Vary the timing, so that cancellation happens before, during and after the grant."""
     for steps in range(40):
         task = asyncio.create_task(other.lock(name).acquire())
         for _ in range(steps * 5):
@@ -183,7 +183,7 @@ async def test_cancel_on_loss(client: AsyncClient, name: str) -> None:
     assert task is not None
     if sys.version_info >= (3, 11):
         assert task.cancelling() == 0
-    await asyncio.sleep(0)  # nothing is left of the cancellation
+    await asyncio.sleep(0)  # Raises if a cancellation is still pending.
 
 
 async def test_lost_can_be_awaited(client: AsyncClient, name: str) -> None:
@@ -232,8 +232,7 @@ async def test_election_and_reads(client: AsyncClient, other: AsyncClient, name:
 
 
 async def test_500_waits_and_punctual_renewals(url: str, name: str) -> None:
-    """Waits cannot block renewals (HF-11.1): 500 callers wait, and the session is not once at risk,
-    though the loop of the caller is blocked for longer than the session lives."""
+    """HF-11.1: the session is never at risk, although the loop is blocked for 1.5 TTLs."""
     async with AsyncClient(url, ttl=6.0) as c, AsyncClient(url) as holder:
         gate = await holder.lock(name).acquire()
         tasks = [asyncio.create_task(c.lock(name).shared().acquire()) for _ in range(500)]
@@ -249,7 +248,7 @@ async def test_500_waits_and_punctual_renewals(url: str, name: str) -> None:
 
         watcher = threading.Thread(target=look)
         watcher.start()
-        time.sleep(9)  # noqa: ASYNC251 - this is what a busy event loop looks like
+        time.sleep(9)  # noqa: ASYNC251 - blocks the event loop on purpose
         done.set()
         watcher.join()
         assert not risky.is_set()
@@ -260,7 +259,7 @@ async def test_500_waits_and_punctual_renewals(url: str, name: str) -> None:
 
 
 async def test_many_loops_share_batches(client: AsyncClient, name: str) -> None:
-    """Concurrent operations travel together: few batches carry many operations (HF-11.6)."""
+    """HF-11.6."""
     session = await client._core.session(holdfast._aclient._face)
     sizes: list[int] = []
     send = session.batcher._send

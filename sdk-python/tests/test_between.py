@@ -18,7 +18,7 @@ from nodes import Node, ok
 @pytest.mark.parametrize("stream", [False, True])
 @pytest.mark.parametrize("status", [401, 403, 404])
 async def test_calls_leave_an_endpoint_that_refuses(status: int, stream: bool) -> None:
-    """HF-11.7: whoever stands before one node may refuse what the others let pass."""
+    """HF-11.7: a proxy in front of one node may reject calls that other nodes accept."""
 
     async def refuses(body: bytes) -> tuple[int, str, bytes]:
         return status, "text/html", b"not this way"
@@ -29,7 +29,7 @@ async def test_calls_leave_an_endpoint_that_refuses(status: int, stream: bool) -
     nodes = [Node(), Node()]
     nodes[0].answer = refuses
     urls = [await n.begin() for n in nodes]
-    nodes[1].answer = ok(leader=urls[0])  # which leads back there
+    nodes[1].answer = ok(leader=urls[0])  # The leader hint points back to the first node.
     log = logging.getLogger("test")
     transport = Transport(urls, clock=time.monotonic_ns, log=log, follow=True, tls=None)
     try:
@@ -46,7 +46,7 @@ async def test_calls_leave_an_endpoint_that_refuses(status: int, stream: bool) -
 
 
 def test_acquire_that_no_node_takes_is_not_sent(url: str, name: str) -> None:
-    """A proxy would refuse it in words that sound like a failure, and it would be tried again."""
+    """A proxy's rejection could look like a transient failure and be retried forever."""
     with holdfast.Client(url) as c, pytest.raises(holdfast.InvalidArgumentError, match="be sent"):
         c.lock(name).acquire(metadata="x" * 2**20)
 

@@ -112,7 +112,7 @@ def test_a_thread_reenters_and_another_waits(client: Client, name: str) -> None:
     with lock.hold() as outer:
         with lock.hold() as inner, lock.shared().hold() as weaker:
             assert inner.token == outer.token == weaker.token
-            assert client.get_lock(name).holders[0].grant.depth == 1  # counted here alone
+            assert client.get_lock(name).holders[0].grant.depth == 1  # Re-entry is counted locally.
         assert outer.held
         with pytest.raises(holdfast.HeldError):
             lock.acquire(wait=0, reentrant=False)
@@ -121,8 +121,7 @@ def test_a_thread_reenters_and_another_waits(client: Client, name: str) -> None:
 
 
 async def test_blocking_client_in_tasks(client: Client, other: Client, name: str) -> None:
-    """HF-11.5: a task is an owner. Once all tasks of a thread were one, and let each other in. One that
-    waited for another would hold up their loop for ever."""
+    """HF-11.5: tasks are distinct owners, so an unlimited wait would deadlock their loop."""
 
     async def task() -> None:
         assert client.lock(name).try_acquire() is None
@@ -141,13 +140,13 @@ async def test_blocking_client_in_tasks(client: Client, other: Client, name: str
 
     left = await asyncio.create_task(leaves())
     gc.collect()
-    await asyncio.create_task(task())  # whoever holds it may have ended
+    await asyncio.create_task(task())  # The holder's task has already finished.
     left.release()
     held = other.lock(name).acquire()
     thread = threading.Thread(target=lambda: (eventually(lambda: waiters(other, name) == 1),
                                               held.release()))
     thread.start()
-    client.lock(name).acquire().release()  # others may be waited for
+    client.lock(name).acquire().release()  # Waiting for another client is allowed.
     thread.join()
 
 
@@ -186,7 +185,6 @@ def test_many_names_at_once_and_drop(client: Client, other: Client, name: str) -
 
 
 def test_lowering_within_another_handle(client: Client, other: Client, name: str) -> None:
-    """The outer one relies on what is held."""
     a, b = client.lock(f"{name}/a"), client.lock(f"{name}/b")
     with client.lock_all(a, b).hold() as outer:
         with client.lock_all(a, b).hold() as inner:
@@ -233,14 +231,13 @@ def test_lease_ends_unless_renewed(client: Client, name: str) -> None:
     with pytest.raises(holdfast.LostError):
         h.check()
     h.release()
-    eventually(lambda: client.get_lock(name).holders_total == 0)  # the server is a little later
+    eventually(lambda: client.get_lock(name).holders_total == 0)  # The server expires it later.
     with client.lock(name).hold() as again:
         assert again.session_id == h.session_id
 
 
 def test_acquire_right_after_a_loss(client: Client, name: str) -> None:
-    """What is lost by the client's clock the server holds for a moment more. The thread goes on as
-    another owner, or it would re-enter what is about to end."""
+    """The server briefly keeps a locally expired grant, which must not be re-entered."""
     h = client.lock(name).acquire(lease=2.0)
     assert h.lost.wait(20)
     with client.lock(name).hold(wait=20) as again:
@@ -249,7 +246,7 @@ def test_acquire_right_after_a_loss(client: Client, name: str) -> None:
 
 
 def test_acquire_right_after_a_loss_beside_another_lock(client: Client, name: str) -> None:
-    """The thread stays the same owner, and so re-enters what is about to end."""
+    """The other lock keeps the owner key in use, so the server re-enters the expiring grant."""
     with client.lock(f"{name}/other").hold():
         h = client.lock(f"{name}/lost").acquire(lease=1.0)
         assert h.lost.wait(20)
@@ -357,7 +354,7 @@ def test_run_retries_the_victim_of_a_deadlock(client: Client, other: Client, nam
 
 
 def test_run_leaves_a_deadlock_to_whoever_holds_more(client: Client, name: str) -> None:
-    """It could not release what its caller holds, and would be the victim again and again."""
+    """A retry could not release the caller's lock, and would deadlock again."""
     attempts: list[int] = []
 
     def victim() -> None:
@@ -462,7 +459,7 @@ def test_malformed(client: Client) -> None:
         Client("http://x", safety_margin=20)
     with pytest.raises(holdfast.InvalidModeError):
         client.lock("a").mode("X")  # type: ignore[arg-type]
-    # One malformed operation in a batch does not hurt the others (HF-11.6).
+    # A malformed operation does not fail the rest of its batch (HF-11.6).
     results = [in_thread(lambda i=i: client.lock("ok" if i else "a//b").acquire(wait=20))
                for i in range(2)]
     with pytest.raises(holdfast.InvalidNameError):
@@ -487,7 +484,7 @@ def test_nobody_there() -> None:
 
 
 def test_attempt_that_ends_with_its_last_caller(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Its cancel may be carried out before the caller looks at it again."""
+    """The engine may cancel the job before the caller inspects it. That is not a ClosedError."""
     cancel = Job.cancel
 
     def at_once(job: Job[Any]) -> None:
@@ -502,7 +499,7 @@ def test_attempt_that_ends_with_its_last_caller(monkeypatch: pytest.MonkeyPatch)
 
 
 def test_no_holdfast_there(server) -> None:
-    """The admin port speaks HTTP, and nothing of Holdfast."""
+    """The admin port serves HTTP, but not the Holdfast API."""
     client, port = server.url.rsplit(":", 1)
     admin = f"{client}:{int(port) + 2}"
     with Client(admin, call_timeout=5) as c, pytest.raises(holdfast.InternalError, match="of this"):

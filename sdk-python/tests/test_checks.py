@@ -1,4 +1,4 @@
-"""HF-11.7: how a client gets past a node that takes connections and says nothing."""
+"""HF-11.7: probes move a client away from a node that accepts connections but never responds."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ DOUBT_EVERY = 0.01
 
 
 class World:
-    """Two endpoints. The first answers no call, and checks as `check` does."""
+    """Two endpoints. The first hangs on all calls except probes, which go to `probe_handler`."""
 
     def __init__(self, nodes: list[Node], urls: list[str]) -> None:
         self.nodes, self.urls = nodes, urls
@@ -51,13 +51,13 @@ class World:
         await self.t.once(kind, lambda n: n.lock.get_lock(lock_pb.GetLockRequest(name="a")))
 
     async def begin(self, kind: Kind) -> asyncio.Task[None]:
-        """Begin a call, and wait until the first node has it."""
+        """Start a call and wait until the first node has received it."""
         before, task = len(self.bodies), asyncio.create_task(self.get(kind))
         await until(lambda: len(self.bodies) > before)
         return task
 
     async def looks(self) -> None:
-        """Let long attempts be looked at several times, and the checks end."""
+        """Let the probe timer fire several times, then wait for the probes to finish."""
         await asyncio.sleep(5 * DOUBT_EVERY)
         await asyncio.gather(*self.t.checks.running)
 
@@ -104,7 +104,7 @@ def short_checks(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.usefixtures("no_cluster_probes")
 async def test_detached_acquire_goes_on_elsewhere_with_its_nonce(world: World) -> None:
     async def grant(body: bytes) -> tuple[int, str, bytes]:
-        if body != CHECK:  # this node is checked too, if it takes a moment
+        if body != CHECK:  # This node is also probed if it responds slowly.
             world.bodies.append(body)
         return await proto(granted(7))(body)
 
@@ -165,7 +165,7 @@ async def test_long_waits_at_a_node_that_answers_go_on(world: World, check: Answ
 
 
 async def test_refused_connection_cuts_nothing(world: World) -> None:
-    """A node that shuts down answers what it has taken."""
+    """A node that is shutting down still completes the calls that it has accepted."""
     world.t.node(world.urls[0]).check_at = world.now + 1
     waiting = await world.begin(WAIT)
     await world.nodes[0].end()
@@ -179,7 +179,7 @@ async def test_refused_connection_cuts_nothing(world: World) -> None:
 async def test_check_without_a_connection_in_time_cuts(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A node that stands still ends no handshake of TLS."""
+    """A frozen node never completes a TLS handshake."""
     world.t.node(world.urls[0]).check_at = world.now + 1
     waiting = await world.begin(WAIT)
     monkeypatch.setattr(_http.Transport, "_connect", lambda _: hang(b""))
@@ -214,7 +214,7 @@ async def test_close_checks_nothing(world: World, monkeypatch: pytest.MonkeyPatc
     world.nodes[0].answer = opened
     async with holdfast.AsyncClient(*world.urls) as c:
         trying = asyncio.create_task(c.lock("a").try_acquire())
-        await until(lambda: world.nodes[0].calls >= 3)  # the session, its events and a batch
+        await until(lambda: world.nodes[0].calls >= 3)  # OpenSession, Events and Execute
         world.nodes[0].answer = proto(session_pb.CloseSessionResponse())
     with pytest.raises(holdfast.ClosedError):
         await trying
@@ -228,7 +228,7 @@ async def test_attempts_that_run_out_of_time_together_count_once(world: World) -
 
 
 async def test_stream_that_is_answered_with_a_page_leaves_no_connection(world: World) -> None:
-    """The Connect client closes such an answer without having begun to read it."""
+    """Connect closes such a response without reading its body."""
 
     async def page(_: bytes) -> tuple[int, str, bytes]:
         return 200, "text/html", b"<p>Please log in.</p>"

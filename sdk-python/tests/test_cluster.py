@@ -1,4 +1,4 @@
-"""Three real nodes, and what happens when the leader is killed; and what a closed client leaves."""
+"""Leader discovery and failover on a real three-node cluster."""
 
 from __future__ import annotations
 
@@ -25,7 +25,6 @@ def pid_of(cluster: Server, url: str) -> int:
 
 
 def test_leader_is_killed(cluster: Server) -> None:
-    """Locks, queues and tokens survive; nobody is lost, and a wait goes on where it stood."""
     with Client(*cluster.urls) as c, Client(*cluster.urls) as other:
         with c.lock("a").hold() as h:
             box: list[int] = []
@@ -50,7 +49,6 @@ def test_leader_is_killed(cluster: Server) -> None:
 
 
 def test_followers_lead_to_the_leader(cluster: Server) -> None:
-    """A client that knows one follower alone finds the leader by its answers."""
     with Client(*cluster.urls) as c:
         lead = leader_of(c)
         (follower, *_) = [u for u in cluster.urls if u != lead]
@@ -66,7 +64,7 @@ def test_followers_lead_to_the_leader(cluster: Server) -> None:
 
 
 async def test_loops_across_a_fail_over(cluster: Server) -> None:
-    """Exactly once: after the fail-over nothing is held that nobody has a handle of."""
+    """Retries must neither duplicate a grant nor leak one."""
     async with AsyncClient(*cluster.urls) as c:
         tokens: list[int] = []
 

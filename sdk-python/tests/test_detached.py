@@ -122,7 +122,7 @@ def outcome(kind: types_pb.Outcome) -> Answer:
 
 
 async def test_wait_outlives_its_connection(node: tuple[Node, str]) -> None:
-    """HF-4.12: a broken connection cancels the wait, which is not what the caller asked for."""
+    """HF-4.12: the server cancels the wait when its connection breaks."""
     asked: list[lock_pb.AcquireRequest] = []
     steps = [drop, outcome(types_pb.Outcome.CANCELLED), outcome(types_pb.Outcome.GRANTED)]
     node[0].answer = one_after_the_other(*(noted(asked, step) for step in steps))
@@ -148,7 +148,7 @@ async def test_nonce_of_the_caller_is_one_request(node: tuple[Node, str]) -> Non
 
 
 async def test_release_counts_once(node: tuple[Node, str]) -> None:
-    """HF-7.1: the first answer was lost, so nobody can tell; and a plain refusal is told."""
+    """HF-7.1: NOT_HOLDER means success after a lost response, but not on a first attempt."""
     asked: list[bytes] = []
 
     def keep(then: Answer) -> Callable[[bytes], object]:

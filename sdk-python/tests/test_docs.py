@@ -1,4 +1,4 @@
-"""The examples print what they should, and the snippets of the README run."""
+"""Runs the example programs and the README snippets."""
 
 from __future__ import annotations
 

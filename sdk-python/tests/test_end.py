@@ -1,4 +1,4 @@
-"""How clients end that nobody closes, and what must not end with them."""
+"""The client lifecycle: opening sessions, closing, and garbage collection."""
 
 from __future__ import annotations
 
@@ -101,7 +101,6 @@ with c.lock(sys.argv[2]).hold():
 
 @pytest.mark.parametrize("kind", EXITS)
 def test_program_that_ends_without_closing(url: str, name: str, kind: str) -> None:
-    """It ends at once, and says nothing."""
     done = subprocess.run(
         [sys.executable, "-c", EXITS[kind], url, name],
         capture_output=True, text=True, timeout=60, check=False,
@@ -110,7 +109,6 @@ def test_program_that_ends_without_closing(url: str, name: str, kind: str) -> No
 
 
 def test_close_does_not_wait_for_names(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A resolver that hangs is left to itself."""
     asked, go_on, came_back = threading.Event(), threading.Event(), threading.Event()
 
     def hang(*_: object, **__: object) -> list[object]:
@@ -132,7 +130,6 @@ def test_close_does_not_wait_for_names(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 async def test_close_leaves_the_loop_alone(url: str, name: str) -> None:
-    """The loop of the caller goes on while a client closes."""
     c = AsyncClient(url)
     await c.lock(name).acquire()
     job = c._core._end
@@ -154,7 +151,7 @@ async def test_close_leaves_the_loop_alone(url: str, name: str) -> None:
 def test_callback_may_not_wait(
     url: str, other: Client, name: str, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """It runs in the thread that renews; one that waited would wait for itself."""
+    """Callbacks run on the engine thread, so waiting for the engine would deadlock."""
     with Client(url) as c, c.lock(f"{name}/kept").hold() as kept:
         h = c.lock(f"{name}/lost").acquire()
         h.on_lost(lambda reason: c.lock(f"{name}/more").acquire())
@@ -162,7 +159,7 @@ def test_callback_may_not_wait(
         other.admin.revoke_grant(h.ref)
         refused = "a callback must not wait"
         eventually(lambda: [refused in str(r.exc_info) for r in caplog.records] == [True, True])
-        eventually(lambda: other.get_lock(f"{name}/kept").holders_total == 0)  # it went all the same
+        eventually(lambda: other.get_lock(f"{name}/kept").holders_total == 0)  # The release was still sent.
         eventually(lambda: other.get_lock(f"{name}/more").holders_total == 0)
         with c.lock(name).hold():
             pass
@@ -177,7 +174,7 @@ def test_callback_of_a_closed_client(url: str, name: str) -> None:
 
 
 def test_error_is_a_new_one_each_time(url: str, other: Client, name: str) -> None:
-    """One object that is raised again and again would keep the frames of all who ever caught it."""
+    """A shared exception object would accumulate the tracebacks of all callers."""
     with Client(url) as c:
         h = c.lock(name).acquire()
         other.admin.revoke_grant(h.ref)
@@ -214,7 +211,7 @@ async def test_waits_that_end_together_have_errors_of_their_own(url: str, name: 
 
 
 def test_loss_is_logged_without_the_lock(url: str, other: Client, name: str) -> None:
-    """A handler that looks at a handle from another thread waits for nothing."""
+    """A log handler must be able to wait for another thread that uses a handle."""
 
     class Looks(logging.Handler):
         looked = False

@@ -1,4 +1,4 @@
-"""A child of a fork never renews or trusts its parent's lease, and can open its own client."""
+"""A forked child never renews or relies on its parent's locks, but can acquire its own."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ pytestmark = pytest.mark.filterwarnings("ignore:.*multi-threaded.*:DeprecationWa
 
 
 def in_child(f: Callable[[], object]) -> str:
-    """Run something in a forked child. Returns "ok" or what went wrong."""
+    """Run a function in a forked child. Returns "ok" or a description of the failure."""
     read, write = os.pipe()
     pid = os.fork()
     if pid == 0:
-        signal.alarm(30)  # a child that hangs is a failure, not a hang
+        signal.alarm(30)  # Kill the child if it hangs.
         try:
             f()
             said = "ok"
@@ -47,7 +47,7 @@ def test_child_holds_nothing_of_its_parents(url: str, name: str) -> None:
     with Client(url) as c, c.lock(name).hold() as h:
 
         def child() -> None:
-            assert threading.active_count() == 1  # nobody renews here
+            assert threading.active_count() == 1  # no engine thread
             assert not h.held
             assert h.lost
             assert h.lost_reason is LostReason.FORKED
@@ -55,7 +55,7 @@ def test_child_holds_nothing_of_its_parents(url: str, name: str) -> None:
                 h.check()
             assert h.remaining == 0
             h.release()  # releases nothing
-            assert c.lock(name).try_acquire() is None  # the client begins anew, as somebody else
+            assert c.lock(name).try_acquire() is None  # The child has its own session.
             assert c.session_id() != h.session_id
             c.close()
 
@@ -66,7 +66,6 @@ def test_child_holds_nothing_of_its_parents(url: str, name: str) -> None:
 
 
 def test_own_client_in_children_one_after_the_other(url: str, name: str) -> None:
-    """As prefork servers do; the parent's keep-alive goes on meanwhile."""
     with Client(url, ttl=2.0) as c, c.lock(name).hold() as h:
         for i in range(20):
             c.lock(f"other/{name}/{i}").acquire().release()
@@ -86,7 +85,7 @@ def child_of(url: str, name: str) -> None:
 
 
 def test_fork_while_threads_use_the_client(url: str, name: str) -> None:
-    """Whatever locks were taken at the moment of the fork, the child does not hang."""
+    """The child must not hang on a mutex that another thread held during the fork."""
     with Client(url) as c:
         stop = threading.Event()
 
@@ -130,8 +129,7 @@ def test_child_does_not_release_what_a_with_block_holds(url: str, name: str) -> 
 
 
 def test_child_that_ends_in_the_usual_way_disturbs_nobody(url: str, name: str) -> None:
-    """The destructors of a child that runs its interpreter down touch nothing of the parent's: the
-    descriptors beneath are shared."""
+    """The child's destructors must not touch the file descriptors shared with the parent."""
     program = """
 import os, sys, time, holdfast
 with holdfast.Client(sys.argv[1], ttl=2.0) as c, c.lock(sys.argv[2]).hold() as h:
@@ -161,7 +159,7 @@ import os, signal, sys
 import holdfast
 
 url, name, path = sys.argv[1:]
-client = holdfast.Client(url, ttl=5.0)  # at module level, as an application that is preloaded
+client = holdfast.Client(url, ttl=5.0)  # created before the fork, as in a preloaded application
 boot = client.lock(name + "/boot").acquire()
 
 def worker(rounds):
@@ -175,20 +173,20 @@ def worker(rounds):
                 f.write(str(n + 1))
     if not rounds:
         print("ready", flush=True)
-        client.lock(name + "/boot").acquire()  # waits for the master until it is told to go
+        client.lock(name + "/boot").acquire()  # blocks until SIGTERM
 
 def spawn(rounds):
     pid = os.fork()
     if pid == 0:
         worker(rounds)
-        sys.exit(0)  # through the frames of the master, as a prefork server does
+        sys.exit(0)  # unwinds the master's frames, as a prefork server does
     return pid
 
 workers = [spawn(10) for _ in range(3)]
 stuck = spawn(0)
 assert sys.stdin.readline() == "go\n"
 os.kill(stuck, signal.SIGTERM)
-workers += [stuck, spawn(10)]  # it is replaced
+workers += [stuck, spawn(10)]  # replace the terminated worker
 for pid in workers:
     _, status = os.waitpid(pid, 0)
     assert status == 0, status
@@ -198,8 +196,7 @@ print("master", open(path).read())
 
 
 def test_prefork_server(url: str, name: str, tmp_path: Path) -> None:
-    """As gunicorn and Celery: a client that was used, then workers that use it all at once, one that
-    is told to go while it waits, and one more in its place."""
+    """Workers share a preloaded client, as in gunicorn. One is terminated while it waits."""
     count = tmp_path / "count"
     count.write_text("0")
     with subprocess.Popen(
@@ -268,7 +265,7 @@ def test_multiprocessing(url: str, name: str, method: str) -> None:
 
 
 def test_fork_that_python_was_not_told_of(url: str, name: str, monkeypatch) -> None:
-    """As made by an extension: the process id gives it away at the next use."""
+    """A C extension can fork without running Python's hooks."""
     with Client(url) as c:
         h = c.lock(name).acquire()
         real = os.getpid()
@@ -279,7 +276,7 @@ def test_fork_that_python_was_not_told_of(url: str, name: str, monkeypatch) -> N
         monkeypatch.undo()
         c._core._pid = os.getpid()
         assert engine is not None
-        engine._left = False  # it is ours after all
+        engine._left = False  # There was no real fork, so stop the engine.
         engine.stop()
         engine.join()
 

@@ -1,4 +1,4 @@
-"""Ctrl-C and other signals: whatever line they hit, no lock is left behind and the client goes on."""
+"""A signal on any line of the SDK must not leak a lock or break the client."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ import holdfast
 from conftest import eventually
 from holdfast import Client, Mode
 
-# A coroutine that was not begun yet when the interrupt came.
+# An interrupt can arrive between creating a coroutine and starting it.
 pytestmark = pytest.mark.filterwarnings("ignore:coroutine .* was never awaited:RuntimeWarning")
 
 PACKAGE = os.path.dirname(holdfast.__file__)
@@ -33,10 +33,10 @@ def other(url: str) -> Iterator[Client]:
 
 
 class Interrupt:
-    """Raises KeyboardInterrupt at the nth line of the package that this thread comes to.
+    """Raises KeyboardInterrupt on the nth SDK line that this thread executes.
 
-    Left out are lines that begin a `with` or a `try`: there the interpreter looks for no signals, or the
-    block would be no use. With `calls` it raises at the nth function instead, before its first line.
+    Lines that start a `with` or `try` are skipped, because the interpreter does not handle signals
+    there. With `calls`, it raises on entry to the nth function instead.
     """
 
     def __init__(self, nth: int, *, calls: bool = False) -> None:
@@ -54,7 +54,7 @@ class Interrupt:
         if not frame.f_code.co_filename.startswith(PACKAGE):
             return None
         if self.calls:
-            if frame.f_code.co_name != "<genexpr>":  # closing one would swallow it
+            if frame.f_code.co_name != "<genexpr>":  # Closing a generator swallows the interrupt.
                 self._count(frame)
             return None
         return self._line
@@ -78,7 +78,7 @@ class Interrupt:
 def at_every_line(
     f: Callable[[], object], after: Callable[[str], None], *, calls: bool = False
 ) -> None:
-    """Interrupt a function at its first line, its second, and so on."""
+    """Call `f` once per line that it executes, interrupting it there, and verify each result."""
     with Interrupt(0, calls=calls) as counted:
         f()
     assert counted.lines > 50
@@ -92,7 +92,7 @@ def at_every_line(
 
 
 async def test_loss_that_is_found_by_an_interrupted_check_is_told() -> None:
-    """HF-11.3: the lock counted as lost, and nobody who waited for that was woken."""
+    """HF-11.3."""
     for nth in itertools.count(1):
         w = fakes.World()
         held = await fakes.hold(w, lease_ms=2000)
@@ -149,7 +149,7 @@ def test_locked_interrupted_at_every_line(
 
 
 def test_reentry_interrupted_at_every_line(url: str, other: Client, name: str) -> None:
-    """What was interrupted is given back, and not one use more."""
+    """Only the interrupted handle is released."""
     with Client(url) as c, c.lock(name).hold() as outer:
 
         def again() -> None:
@@ -165,8 +165,7 @@ def test_reentry_interrupted_at_every_line(url: str, other: Client, name: str) -
 
 
 def test_conversion_interrupted_at_every_line(url: str, other: Client, name: str) -> None:
-    """A raised mode whose caller has gone is lowered again, and the next conversion has its turn. No
-    acquire of the same owner relies on it meanwhile."""
+    """Rolling back an interrupted upgrade must not affect later conversions or acquires."""
     with Client(url) as c, c.lock(name).shared().hold() as h:
 
         def after(where: str) -> None:
@@ -181,7 +180,7 @@ def test_conversion_interrupted_at_every_line(url: str, other: Client, name: str
 
 
 def interrupt_when(what: Callable[[], object], number: int = signal.SIGINT) -> threading.Thread:
-    """Send this process a signal once something is so."""
+    """Send this process a signal when a condition becomes true."""
 
     def send() -> None:
         eventually(what)
@@ -194,7 +193,7 @@ def interrupt_when(what: Callable[[], object], number: int = signal.SIGINT) -> t
 
 @pytest.fixture
 def ctrl_c() -> Iterator[None]:
-    """As in a program in the foreground: one that a shell starts in the background ignores Ctrl-C."""
+    """Install the default SIGINT handler. Background jobs of a shell inherit SIG_IGN."""
     before = signal.signal(signal.SIGINT, signal.default_int_handler)
     yield
     signal.signal(signal.SIGINT, before)
@@ -214,7 +213,7 @@ def test_ctrl_c_ends_a_wait(url: str, other: Client, name: str) -> None:
 
 
 def test_signal_handler_interrupts_the_client_itself(url: str, other: Client, name: str) -> None:
-    """It may come while its thread has the lock that the engine needs. Once it hung for ever."""
+    """A signal handler may run while its thread holds the lock that the engine needs."""
     c = Client(url)
     first, second = c.lock(f"{name}/1").acquire(), c.lock(f"{name}/2").acquire()
 
@@ -233,7 +232,6 @@ def test_signal_handler_interrupts_the_client_itself(url: str, other: Client, na
 
 
 def test_signal_handler_may_use_the_client(url: str, other: Client, name: str) -> None:
-    """Such as one that gives everything back before the program is told to end."""
     c = Client(url)
     first = c.lock(f"first/{name}").acquire()
 

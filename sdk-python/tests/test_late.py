@@ -35,7 +35,7 @@ async def answer(w: World, *made: tuple[str, object]) -> None:
 
 
 def timed(depth: int, deadline: str) -> tuple[str, lock_pb.AcquireResponse]:
-    """Grant 1, with a deadline of its own."""
+    """Return a result for grant 1 with the named deadline set."""
     made = granted(1, depth=depth)
     assert made.grant is not None
     setattr(made.grant.deadlines, deadline, 2000)
@@ -44,7 +44,7 @@ def timed(depth: int, deadline: str) -> tuple[str, lock_pb.AcquireResponse]:
 
 @pytest.mark.parametrize("deadline", ["lease_ms", "max_hold_ms"])
 async def test_deadline_of_an_abandoned_grant_is_not_inherited(deadline: str) -> None:
-    """HF-11.5: the next acquire of its owner may come before its release. Once that was lost with it."""
+    """HF-11.5: the owner's next acquire can reach the server before the release."""
     w = World()
     other = await hold(w, 2)
     other.claims = (holdfast.Claim("b"),)
@@ -68,7 +68,7 @@ async def test_deadline_of_an_abandoned_grant_is_not_inherited(deadline: str) ->
 async def test_stray_that_runs_out_is_not_asked_for_without_a_pause(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """It is released only while nothing of its owner is under way."""
+    """An orphan is released only while its owner has no unfinished operations."""
     monkeypatch.setattr("holdfast._acquire.backoff", lambda failures: 3600.0)
     w = World()
     other = await hold(w, 2)
@@ -88,7 +88,7 @@ async def test_stray_that_runs_out_is_not_asked_for_without_a_pause(
 async def test_forgotten_wait_while_streams_are_refused(
     gone: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """HF-11.6: it is left to the events for ten tries; then its grant is a stray."""
+    """HF-11.6: after ten failed streams, the grant is released as an orphan."""
     monkeypatch.setattr("holdfast._events.pause", lambda failures, e: 0.0)
     monkeypatch.setattr("holdfast._strays.PAUSE", 0.0)
     w = World()
@@ -123,7 +123,6 @@ async def test_forgotten_wait_while_streams_are_refused(
 
 
 async def test_losses_are_not_kept_for_a_long_wait() -> None:
-    """Only the answer to a batch in flight can be older than they."""
     w = World()
     w.submit(wait=None)
     await answer(w, ("acquire", queued()))

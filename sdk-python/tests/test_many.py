@@ -1,4 +1,4 @@
-"""Many holds of one session: what happens for each does not go through all. On a virtual clock."""
+"""Operations on one hold must not scan all holds of the session."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def give_back(h: Hold) -> None:
 
 
 async def test_reentry_among_many_holds(monkeypatch: pytest.MonkeyPatch) -> None:
-    """HF-11.5: an owner re-enters any of many grants, without a look at the others."""
+    """HF-11.5."""
     w = World()
     owner = w.session.new_owner()
     rows = [(SCHEMA, Claim(f"row/{i}")) for i in range(100)]
@@ -48,14 +48,14 @@ async def test_reentry_among_many_holds(monkeypatch: pytest.MonkeyPatch) -> None
     holds[99].update(types_pb.Grant(claims=claims_out((SCHEMA,))), types_pb.Stamp(index=11))
     assert entered(Claim("row/99")) is None  # it was dropped
     for h in holds:
-        assert entered(SCHEMA) is h  # the lowest id that is left
+        assert entered(SCHEMA) is h  # the lowest remaining grant ID
         give_back(h)
     assert not owner.holds
     assert owner.holds._by_name == {}
 
 
 async def test_many_leases_run_out() -> None:
-    """HF-11.2: each is lost at its own time, whatever became of the others."""
+    """HF-11.2."""
     w = World()
     holds = [await hold(w, i + 1, lease_ms=3000 + i * 7 % 300 * 10) for i in range(300)]
     for i in range(0, 300, 3):
@@ -92,7 +92,6 @@ async def test_released_leases_are_not_kept_behind_one_that_stays() -> None:
 
 
 async def test_many_leases_are_looked_at() -> None:
-    """Each once, whenever the events begin anew, unless it is released before."""
     w = World()
     holds = [await hold(w, i + 1, lease_ms=9000) for i in range(30)]
     looked: list[int] = []

@@ -19,7 +19,6 @@ from nodes import Node, refused
 
 
 def test_watch_is_cancelled_although_events_wait(url: str, name: str) -> None:
-    """A reader that was slower than the events never came to look at its cancellation."""
     with Client(url) as client:
         watcher, cancel = Watcher(client._core, name, ""), holdfast.Cancel()
         eventually(lambda: bool(watcher._queue))
@@ -53,7 +52,6 @@ def test_observer_outlasts_an_outage(url: str, name: str, monkeypatch: pytest.Mo
 def test_observer_does_not_look_for_earlier_leaders(
     url: str, name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """One that had fallen behind read the lock once for each leader before the one that it knew."""
     leader_of, reads = _election.leader_of, []
 
     async def counted(*args: Any) -> holdfast.Leader | None:

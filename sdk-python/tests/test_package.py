@@ -1,4 +1,4 @@
-"""The package as users get it: a wheel made of the source distribution, in an environment of its own."""
+"""Builds the package and installs it into clean environments. Requires a package index."""
 
 from __future__ import annotations
 

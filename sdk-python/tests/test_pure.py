@@ -28,7 +28,7 @@ def test_system_clock_runs() -> None:
 
 
 def test_leap_clock() -> None:
-    """HF-11.2: a wall clock that ran more than 1 s ahead of the monotonic one means lost."""
+    """HF-11.2: the clock jumps when wall time gains more than 1 s on monotonic time."""
     mono, wall = 3600 * S, 10**6 * S
     clock = LeapClock(lambda: mono, lambda: wall)
     for m, w, want, what in [
@@ -52,7 +52,7 @@ def test_leap_clock() -> None:
 
 
 def test_backoff() -> None:
-    """HF-11.7: 50 ms doubling to 2 s, full jitter; the server's advice if that is longer."""
+    """HF-11.7: full jitter from 50 ms to 2 s, unless retry_after is longer."""
     assert [ceiling(n) for n in range(1, 9)] == [0.05, 0.1, 0.2, 0.4, 0.8, 1.6, 2.0, 2.0]
     assert ceiling(10**6) == 2.0
     drawn = [backoff(7) for _ in range(1000)]
@@ -64,7 +64,7 @@ def test_backoff() -> None:
 
 
 def test_every_reason_has_an_error() -> None:
-    """HF-11.10: the whole catalogue, each with a class of its own that is exported."""
+    """HF-11.10."""
     wire = {r.name for r in errors_pb.ErrorReason} - {"UNSPECIFIED"}
     assert wire <= set(Reason.__members__)
     refusals = {"HELD", "WAIT_LIMIT_REACHED", "CANCELLED", "DEADLOCK_VICTIM", "REVOKED"}
@@ -177,7 +177,7 @@ def test_latch() -> None:
 
 
 def test_event_comes_while_a_reader_looks() -> None:
-    """It finds nothing, and must be woken. Once it waited for the event after that."""
+    """A reader that finds the buffer empty just before an append must be woken."""
     watcher = Watcher.__new__(Watcher)
     watcher._arrived = Latch()
     waited_for: list[Latch] = []
@@ -195,15 +195,15 @@ def test_event_comes_while_a_reader_looks() -> None:
 W, R = fence.Access.WRITE, fence.Access.READ
 RULE = [
     (5, W, True),
-    (5, W, True),  # the holder goes on writing
-    (4, W, False),  # somebody who held it before
+    (5, W, True),  # the same holder
+    (4, W, False),  # an earlier holder
     (4, R, False),
     (6, R, True),  # a reader that was granted later
-    (5, W, False),  # the writer from before that reader is too old now
-    (5, R, True),  # but it may read what it wrote itself
+    (5, W, False),  # the writer predates that reader
+    (5, R, True),  # but may still read its own write
     (7, W, True),
     (6, R, False),
-    (0, W, False),  # no token at all
+    (0, W, False),  # invalid token
     (-1, R, False),
 ]
 
@@ -228,7 +228,7 @@ class Memory:
 
 @pytest.mark.parametrize("kind", ["guard", "store", "sqlite"])
 def test_fences(kind: str) -> None:
-    """HF-6.4 and HF-11.4, access by access."""
+    """HF-6.4, HF-11.4."""
     guard, store, sql = fence.Guard(), Memory(), fence.SQL()
     db = sqlite3.connect(":memory:")
     cursor = db.cursor()

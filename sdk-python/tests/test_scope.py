@@ -36,7 +36,7 @@ def test_block_does_not_begin_without_its_lock(client: Client, name: str) -> Non
 async def test_lock_that_is_lost_before_its_task_goes_on(
     url: str, client: Client, name: str
 ) -> None:
-    """HF-11.3: the event loop is busy for longer than the lease lasts."""
+    """HF-11.3: the event loop is blocked until the lease has expired."""
     began = []
     async with AsyncClient(url) as c:
 
@@ -55,7 +55,7 @@ async def test_lock_that_is_lost_before_its_task_goes_on(
 
 
 def test_conversion_to_the_mode_that_was_lost(client: Client, name: str) -> None:
-    """HF-11.2: it is a use of the handle, even if it has nothing to change."""
+    """HF-11.2."""
     with pytest.raises(holdfast.LostError):
         revoked(client, client.lock(name).acquire()).upgrade()
 
@@ -88,7 +88,6 @@ def test_run_keeps_only_what_is_held(client: Client, name: str) -> None:
 def test_exit_in_a_callback_does_not_end_the_client(
     client: Client, name: str, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """It ended the thread that renews, and no loss was told any more."""
     first, second = client.lock(f"{name}/1").acquire(), client.lock(f"{name}/2").acquire()
     first.on_lost(lambda _: sys.exit(1))
     revoked(client, first)
@@ -97,7 +96,7 @@ def test_exit_in_a_callback_does_not_end_the_client(
 
 
 def test_close_as_the_session_opens(url: str, name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    """HF-11.9: the session was left open without a thread, and its acquire waited for ever."""
+    """HF-11.9: the new session must be closed, and its acquire must fail."""
     c, open_session = Client(url), _core._open
     opened: Future[Session] = Future()
 
@@ -119,7 +118,7 @@ def test_close_as_the_session_opens(url: str, name: str, monkeypatch: pytest.Mon
 async def test_every_close_waits_for_the_release(
     url: str, client: Client, name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """HF-11.9: whoever closes may end the program next."""
+    """HF-11.9: the program may exit as soon as any close() returns."""
     close_at_server = Session.close_at_server
 
     async def slowly(session: Session, *, abandon: bool) -> None:
@@ -137,7 +136,7 @@ async def test_every_close_waits_for_the_release(
 
 
 def test_run_begins_anew_for_a_loss_as_a_victim(client: Client, name: str) -> None:
-    """HF-11.7: but not for one that is none of its own, which another attempt would meet again."""
+    """HF-11.7: a retry cannot recover a lock that was acquired outside the run."""
     lost: list[holdfast.Handle] = []
 
     def loses() -> None:

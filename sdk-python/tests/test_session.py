@@ -1,4 +1,4 @@
-"""A session on a virtual clock: deadlines, risk, loss, renewal, batches, ids, repairs."""
+"""Session deadlines, the at-risk signal and loss, on a virtual clock."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ Kind = session_pb.SessionEventKind
 
 
 async def test_usable_until_99_percent_less_the_margin() -> None:
-    """HF-2.9, HF-11.2: 30 s x 0.99 - 50 ms, by the clock at every use."""
+    """HF-2.9, HF-11.2: a 30 s TTL is valid locally for 30 s * 0.99 - 50 ms."""
     w = World()
     h = await hold(w)
     w.at(29.649)
@@ -52,7 +52,7 @@ async def test_usable_until_99_percent_less_the_margin() -> None:
     assert [use.loss.is_set() for use in h.uses] == [True]
     assert w.session.ended is not None
     await settle()
-    assert w.script.closed == [True]  # it is given up, so that the next need not wait
+    assert w.script.closed == [True]  # The session was abandoned on the server.
 
 
 async def test_margin_is_two_round_trips() -> None:
@@ -63,23 +63,22 @@ async def test_margin_is_two_round_trips() -> None:
 
 
 async def test_anchor_is_the_instant_before_sending() -> None:
-    """An answer that was long on its way gives no more than it may."""
     w = World()
     s = w.session
     s.anchor(Timing(w.start + 5 * 10**9, 0), types_pb.Stamp(index=9, time_ms=6000),
              types_pb.Deadlines(session_ms=36000))
     late = s.usable(s.expires)
     assert late - w.start == 5 * 10**9 + int(29.7e9) - 50 * MS
-    # T stood still for a while: the older anchor says less, and is not taken.
+    # An anchor that yields an earlier deadline is ignored.
     s.anchor(Timing(w.start + 5 * 10**9, 0), types_pb.Stamp(index=10, time_ms=9000),
              types_pb.Deadlines(session_ms=36000))
     assert s.usable(s.expires) == late
-    s.anchor(Timing(w.start, 0), None, types_pb.Deadlines(session_ms=99000))  # errors anchor none
+    s.anchor(Timing(w.start, 0), None, types_pb.Deadlines(session_ms=99000))  # no stamp
     assert s.usable(s.expires) == late
 
 
 async def test_at_risk_and_calm_again() -> None:
-    """HF-11.3: half the ttl has passed since the last command known to have renewed it."""
+    """HF-11.3."""
     w = World()
     s = w.session
     w.at(14.9)
@@ -109,19 +108,18 @@ async def test_looks_at_least_every_second_and_at_every_deadline() -> None:
     w.session.inspect_once()
     await settle()
     assert [h.lost.lost_reason for h in w.lost if h.lost] == [LostReason.EXPIRED]
-    assert w.session.ended is None  # the loss of one grant leaves its session alone
+    assert w.session.ended is None  # Losing a grant does not end the session.
 
 
 async def test_renewal_is_due_at_a_third_with_jitter() -> None:
-    """HF-11.1: ttl/3 after the last command that renewed, 10 % of jitter; at most ttl/10 after a
-    failure."""
+    """HF-11.1: TTL/3 with 10% jitter, and at most TTL/10 after a failure."""
     w = World()
     s = w.session
     drawn = [s.until_renewal(0) for _ in range(500)]
     assert 9.0 <= min(drawn) < 9.2
     assert 10.8 < max(drawn) <= 11.0
     w.at(4)
-    await hold(w)  # any command renews
+    await hold(w)  # Any command renews the session.
     assert 9.0 <= s.until_renewal(0) <= 11.0
     assert max(s.until_renewal(9) for _ in range(500)) <= 3.0 * 1.0
 
@@ -150,7 +148,7 @@ async def test_session_that_the_service_ended(
     assert (h.lost.lost_reason, h.lost.detail) == (reason, "why")
     assert isinstance(waiting.error, holdfast.SessionExpiredError)
     await settle()
-    assert w.script.closed == []  # the service knows
+    assert w.script.closed == []  # The server needs no CloseSession call.
 
 
 async def test_unknown_session_and_new_epoch_are_forks() -> None:
@@ -167,7 +165,7 @@ async def test_unknown_session_and_new_epoch_are_forks() -> None:
 
 
 async def test_conversion_that_ends_with_its_grant_is_a_loss() -> None:
-    """HF-5.2: it is CANCELLED, which its caller did not ask for. The event of the loss may come later."""
+    """HF-5.2: the CANCELLED result can arrive before the LOST event."""
     w = World()
     h = await hold(w)
     op = convert_op(h, "a", holdfast.Mode.EXCLUSIVE, Options(), Latch())
@@ -206,7 +204,7 @@ async def test_retry_has_the_same_id(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 async def test_company_gathers_while_a_batch_is_away() -> None:
-    """HF-11.6: what comes meanwhile goes together when it comes back."""
+    """HF-11.6."""
     w = World()
     first = w.submit("a")
     await settle()
@@ -222,7 +220,7 @@ async def test_company_gathers_while_a_batch_is_away() -> None:
 
 
 async def test_a_second_batch_goes_for_32_or_beside_one_that_is_late() -> None:
-    """HF-11.6: and never a third."""
+    """HF-11.6: at most two batches are in flight."""
     w = World()
     w.submit("a")
     await settle()
@@ -250,7 +248,7 @@ async def test_a_second_batch_goes_for_32_or_beside_one_that_is_late() -> None:
 
 
 async def test_window_of_ids() -> None:
-    """HF-7.2: no id 512 or more above the oldest that has had no answer; QUEUED is an answer."""
+    """HF-7.2: IDs stay within 512 of the oldest request without a response. QUEUED counts as one."""
     w = World()
     for i in range(WINDOW + 10):
         w.submit(f"n{i}")
@@ -262,7 +260,7 @@ async def test_window_of_ids() -> None:
 
 
 async def test_malformed_operation_alone_is_refused() -> None:
-    """HF-11.6: then its operations are sent one by one."""
+    """HF-11.6: the operations of a rejected batch are resent individually."""
     w = World()
     ops = [w.submit(n) for n in ("a", "b//c")]
     refusal = error(Reason.INVALID_NAME, "operations[1].acquire.claims[0].name: empty segment",
@@ -290,17 +288,17 @@ async def test_abandoned_before_it_was_sent() -> None:
 
 
 async def test_grant_that_came_first_is_given_back() -> None:
-    """HF-7.5: a cancel follows an abandoned acquire, and a grant that came first is released."""
+    """HF-7.5."""
     w = World()
     op = w.submit()
     await settle()
-    w.at(1)  # the first batch is late
+    w.at(1)  # The first batch is overdue.
     w.session.batcher.abandon(op)
     await settle()
     (cancel,) = w.script.batches[1].operations
     assert cancel.operation is not None
     assert (cancel.operation.field, cancel.operation.value.request_id) == ("cancel", 1)
-    w.at(2)  # and so is the second
+    w.at(2)  # The second batch is overdue.
     w.script.answer(lambda r: results(("acquire", granted(4))))
     await settle()
     (release,) = w.script.batches[2].operations
@@ -310,7 +308,7 @@ async def test_grant_that_came_first_is_given_back() -> None:
 
 
 def tell(op: Op, out: lock_pb.AcquireResponse) -> None:
-    """Have an event tell the outcome of an acquire."""
+    """Deliver the outcome of an acquire as an event."""
     assert op.owner is not None
     op.owner.s.listener._take(
         session_pb.EventsResponse(kind=Kind.OUTCOME, request_id=op.id, outcome=out.outcome,
@@ -347,8 +345,7 @@ async def test_loss_is_told_before_its_grant() -> None:
 
 
 async def test_stream_that_begins_anew_is_repaired() -> None:
-    """HF-11.6: waits are repeated by their ids, grants looked at with a renewal; those with a lease
-    are not renewed behind their holder's back."""
+    """HF-11.6: grants are verified by a renewal, unless that would extend a lease."""
     w = World()
     h = await hold(w, 1, index=10)
     timed = await hold(w, 2, index=10, lease_ms=20000)
@@ -374,7 +371,7 @@ async def test_stream_that_begins_anew_is_repaired() -> None:
             if o.operation.field == "acquire":
                 made.append(("acquire", granted(9, index=25)))
             else:
-                # Why it ended is forgotten; it has not run out, so it was taken away.
+                # No end reason is given. The grant has not expired, so it must have been revoked.
                 made.append(("error", errors_pb.Error(reason=errors_pb.ErrorReason.NOT_HOLDER)))
         return results(*made)
 
@@ -392,7 +389,7 @@ async def test_stream_that_begins_anew_is_repaired() -> None:
 async def test_wait_while_no_stream_begins(
     failure: Exception | None, monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """A proxy may let everything through but streams. Once a wait without a limit never ended there."""
+    """A proxy may block streams but allow unary calls."""
     monkeypatch.setattr("holdfast._events.pause", lambda failures, e: 0.0)
     w = World()
     op = w.submit(wait=None)
@@ -417,8 +414,7 @@ async def test_wait_while_no_stream_begins(
 
 @pytest.mark.parametrize("entered", [False, True])
 async def test_grant_of_a_request_that_the_service_has_forgotten(entered: bool) -> None:
-    """Only a late event tells it. Once such a lock was held until the client closed. It is one use more if
-    its owner has acquired the same again."""
+    """Exactly one release is sent, even if the owner has re-entered the grant."""
     w = World()
     op = w.submit()
     w.script.answer(lambda r: results(("acquire", queued())))
@@ -426,7 +422,7 @@ async def test_grant_of_a_request_that_the_service_has_forgotten(entered: bool) 
     w.session.batcher.abandon(op)
     w.script.answer(lambda r: results(STALE))
     await settle()
-    assert w.session.batcher.acked() == op.id  # it holds up nothing
+    assert w.session.batcher.acked() == op.id  # The stale request does not block `acked`.
     assert op.owner is not None
     h = await again(w, op.owner, index=12, depth=2) if entered else None
     tell(op, granted(1, index=11))
@@ -438,7 +434,6 @@ async def test_grant_of_a_request_that_the_service_has_forgotten(entered: bool) 
 
 @pytest.mark.parametrize("anew", [False, True])
 async def test_wait_that_the_service_has_forgotten(anew: bool) -> None:
-    """It goes on if the events go on, since they tell its outcome. If they begin anew it may be lost."""
     w = World()
     begin_stream(w, 5)
     op = w.submit()
@@ -460,7 +455,7 @@ async def test_wait_that_the_service_has_forgotten(anew: bool) -> None:
 
 @pytest.mark.parametrize("lease_ms", [0, 20000])
 async def test_grant_that_is_older_than_the_stream_and_answered_later(lease_ms: int) -> None:
-    """HF-11.6: its loss may be among the events that were missed, so it is looked at."""
+    """HF-11.6: the grant's LOST event may have been missed."""
     w = World()
     op = w.submit()
     await settle()
@@ -485,7 +480,7 @@ async def test_grant_that_is_older_than_the_stream_and_answered_later(lease_ms: 
     await settle()
     assert op.hold.lost is not None
     assert await hold(w, 2, index=31) is not None
-    assert fields(w) == ["acquire"]  # what is younger is not looked at
+    assert fields(w) == ["acquire"]  # A newer grant is not verified.
 
 
 async def test_rate_limit_waits_as_long_as_it_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -501,12 +496,10 @@ async def test_rate_limit_waits_as_long_as_it_is_told(monkeypatch: pytest.Monkey
 
 
 async def test_renewal_is_on_time_after_a_suspend() -> None:
-    """HF-11.1: timers stand still while the machine sleeps, so the time of the renewal is looked at
-    every second. Once a session could end while its client slept on. It acknowledges answers, as
-    batches do."""
+    """HF-11.1: timers stop during a suspend, so the clock is polled every second."""
     w = World(ttl=3600)
     await hold(w)
-    w.submit("b")  # which is not answered
+    w.submit("b")  # gets no response, so the renewal acknowledges only request 1
     loop = asyncio.get_running_loop()
     asked: list[float] = []
     at = loop.call_later
@@ -516,8 +509,8 @@ async def test_renewal_is_on_time_after_a_suspend() -> None:
         await settle()
     assert w.script.renewals == []
     assert set(asked) == {1.0}
-    w.at(1081)  # 0.9 of a third of the hour, less what is left to chance
-    w.session.renewed = w.now  # another command renews it
+    w.at(1081)  # just after the earliest possible renewal, at 0.9 * TTL/3
+    w.session.renewed = w.now  # Another command renews the session.
     for _ in range(5):
         await settle()
     assert w.script.renewals == []
@@ -542,7 +535,7 @@ async def test_callback_each_time_a_renewal_is_overdue() -> None:
         w.session.inspect_once()
         await settle()
         assert told[-1] == seconds
-        handle.on_at_risk(lambda: told.append(0))  # it is overdue already
+        handle.on_at_risk(lambda: told.append(0))  # already at risk
         await settle()
         assert told.pop() == 0
         use.when_at_risk.pop()
@@ -553,8 +546,7 @@ async def test_callback_each_time_a_renewal_is_overdue() -> None:
 
 @pytest.mark.parametrize("kind", ["release", "cancel"])
 async def test_proxy_refuses_what_gives_back(kind: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    """It may for a moment. Once the release was over with that, and the lock held until the client
-    closed; or the cancel, and nobody released the grant that came."""
+    """Dropping either operation would leak a lock until the client closes."""
     monkeypatch.setattr("holdfast._batch.pause", lambda failures, e: 0.0)
     w = World()
     if kind == "release":
@@ -591,7 +583,7 @@ async def test_refused_release_holds_up_nobody() -> None:
     w.script.answer(lambda r: error(Reason.PERMISSION_DENIED, "403"))
     await settle()
     op = w.submit("b")
-    for _ in range(3):  # the release may be tried again meanwhile
+    for _ in range(3):  # The release may be retried in between.
         w.script.answer(lambda r: error(Reason.PERMISSION_DENIED, "403"))
     await settle()
     assert isinstance(op.error, holdfast.PermissionDeniedError)
@@ -599,8 +591,7 @@ async def test_refused_release_holds_up_nobody() -> None:
 
 @pytest.mark.parametrize("kind", ["acquire", "convert"])
 async def test_refused_after_a_lost_answer(kind: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    """What may have been carried out before it was refused is cancelled. Once such a grant was held until
-    the client closed."""
+    """The first attempt may have taken effect."""
     monkeypatch.setattr("holdfast._batch.pause", lambda failures, e: 0.0)
     w = World()
     h = await hold(w)
@@ -623,7 +614,7 @@ async def test_refused_after_a_lost_answer(kind: str, monkeypatch: pytest.Monkey
 
 
 async def again(w: World, owner: Owner, **more: int) -> Hold:
-    """An acquire of an owner that re-enters grant 1 at the server, and asks for the lease it gets."""
+    """Re-enter grant 1 on the server, requesting a lease if the response has one."""
     op = w.submit(owner=owner, lease=1.0 if "lease_ms" in more else None)
     w.script.answer(lambda r: results(("acquire", granted(1, **more))))
     await settle()
@@ -632,8 +623,7 @@ async def again(w: World, owner: Owner, **more: int) -> Hold:
 
 
 async def test_lost_grant_that_is_entered_again() -> None:
-    """What is lost by our clock the service may still hold, and count the uses of. Once the new handle's
-    release left the lock held."""
+    """The server still counts the acquires of a grant that has expired only locally."""
     w = World()
     h = await hold(w, lease_ms=2000)
     await again(w, h.owner, lease_ms=2000, depth=2)
@@ -652,7 +642,6 @@ async def test_lost_grant_that_is_entered_again() -> None:
 
 @pytest.mark.parametrize("why", ["its caller has gone", "the grant was lowered"])
 async def test_lost_grant_that_is_entered_again_and_given_back(why: str) -> None:
-    """Every use that the service counts is released, or it would be held for ever."""
     w = World()
     h = await hold(w, lease_ms=2000)
     op = w.submit(owner=h.owner)
@@ -664,7 +653,7 @@ async def test_lost_grant_that_is_entered_again_and_given_back(why: str) -> None
     if why == "its caller has gone":
         w.session.batcher.abandon(op)
         await settle()
-        w.at(1.5)  # the cancel is late
+        w.at(1.5)  # The cancel is overdue.
     w.script.answer(lambda r: results(("acquire", granted(1, lease_ms=9000, depth=2))))
     await settle()
     assert releases(w) == [1, 1]
@@ -672,11 +661,10 @@ async def test_lost_grant_that_is_entered_again_and_given_back(why: str) -> None
 
 
 async def test_lost_grant_that_is_entered_again_before_it_ends() -> None:
-    """It is given back, and the lock asked for anew. Once the new handle was lost too, at once or a moment
-    later: a new anchor may let the same deadline last that much longer."""
+    """The new handle must not inherit the old deadline, even if a new anchor makes it valid again."""
     w = World()
     h = await hold(w, lease_ms=6000)
-    w.submit("b", h.owner)  # so it stays the same owner
+    w.submit("b", h.owner)  # keeps the owner key in use
     w.script.answer(lambda r: results(("acquire", granted(2))))
     await settle()
     w.at(4.91)
@@ -726,7 +714,6 @@ async def test_lost_grant_that_has_ended() -> None:
 
 
 async def test_loss_is_told_before_its_reentry() -> None:
-    """Once the answer brought the dead grant back to life."""
     w = World()
     h = await hold(w, lease_ms=20000)
     op = w.submit(owner=h.owner)
@@ -755,7 +742,7 @@ async def test_older_answer_does_not_bring_old_claims_back() -> None:
 
 
 async def test_interrupted_loss_is_finished() -> None:
-    """Ctrl-C may cut off the end of a session in the thread that found it."""
+    """KeyboardInterrupt can stop Session.end after it has set `ended`."""
     w = World()
     h = await hold(w)
     waiting = w.submit("b")
@@ -769,7 +756,7 @@ async def test_interrupted_loss_is_finished() -> None:
 
 
 def converted(mode: holdfast.Mode, index: int) -> tuple[str, lock_pb.ConvertResponse]:
-    """The answer to a conversion of grant 1."""
+    """Return the result of converting grant 1."""
     return "convert", lock_pb.ConvertResponse(
         outcome=types_pb.Outcome.GRANTED, stamp=types_pb.Stamp(index=index, time_ms=1000),
         grant=types_pb.Grant(id=1, claims=claims_out((holdfast.Claim("a", mode),))),
@@ -777,7 +764,7 @@ def converted(mode: holdfast.Mode, index: int) -> tuple[str, lock_pb.ConvertResp
 
 
 async def test_upgrade_beside_a_conversion_that_is_undone() -> None:
-    """The claims are exclusive for a moment, which is no answer."""
+    """The claim is exclusive only until the rollback, so the upgrade must not be skipped."""
     w = World()
     h = await hold(w)
     h.claims = (holdfast.Claim("a", holdfast.Mode.SHARED),)
@@ -803,13 +790,13 @@ async def test_upgrade_beside_a_conversion_that_is_undone() -> None:
 
 
 def change(h: Hold, mode: holdfast.Mode) -> asyncio.Task[None]:
-    """Convert a lock."""
+    """Start converting all claims of a hold."""
     core, use = Core(Config(("http://a",))), next(iter(h.uses))
     return asyncio.create_task(convert_all(core, Awaiting(), use, mode, Options()))
 
 
 def upgrade(h: Hold) -> asyncio.Task[None]:
-    """Upgrade a shared lock."""
+    """Make a hold shared, and start upgrading it."""
     h.claims = (holdfast.Claim("a", holdfast.Mode.SHARED),)
     return change(h, holdfast.Mode.EXCLUSIVE)
 
@@ -818,9 +805,8 @@ def upgrade(h: Hold) -> asyncio.Task[None]:
 async def test_acquire_while_an_upgrade_is_undone(
     released: bool, monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """What an undone upgrade gives is nothing that another acquire of the same owner may rely on. It makes
-    no difference if the hold is forgotten meanwhile, since its last use was released."""
-    monkeypatch.setattr("holdfast._batch.LATE_AT_LEAST", 10**9)  # only w.at makes one late
+    """The acquire must not rely on the upgraded mode, even if the hold has been released."""
+    monkeypatch.setattr("holdfast._batch.LATE_AT_LEAST", 10**9)  # Only set_time makes batches overdue.
     w = World()
     h = await hold(w)
     await again(w, h.owner, depth=2)  # before the upgrade
@@ -828,7 +814,7 @@ async def test_acquire_while_an_upgrade_is_undone(
     await settle()
     gone.cancel()
     await settle()
-    w.at(1)  # the upgrade is late
+    w.at(1)  # The upgrade is overdue.
     inner = Use()
     acquired = acquire_within(h, inner)
     await settle()
@@ -842,7 +828,7 @@ async def test_acquire_while_an_upgrade_is_undone(
     w.script.answer(lambda r: results(
         ("cancel", lock_pb.CancelResponse()), ("acquire", granted(1, index=12, depth=3))))
     await settle()
-    w.at(2)  # so is the undoing
+    w.at(2)  # The rollback has waited long enough to be sent.
     w.session.batcher._pump()
     await settle()
     given_back = ["release"] * (3 if released else 1)
@@ -857,7 +843,7 @@ async def test_acquire_while_an_upgrade_is_undone(
 
 
 async def test_acquire_that_may_be_older_than_a_downgrade() -> None:
-    """Its outcome may be told late. One that was sent later keeps what it gets."""
+    """An acquire sent after the downgrade keeps its grant."""
     w = World()
     h = await hold(w)
     old = w.submit(owner=h.owner)
@@ -885,7 +871,6 @@ async def test_acquire_that_may_be_older_than_a_downgrade() -> None:
 async def test_lowering_beside_another_handle(
     lower: Callable[[holdfast.AsyncHandle], Awaitable[None]],
 ) -> None:
-    """The other one relies on what is held. Once it was told that it held what somebody else had got."""
     w = World()
     h = await hold(w)
     h.claims = claims = (holdfast.Claim("a"), holdfast.Claim("b"))
@@ -923,7 +908,7 @@ async def test_upgrade_that_somebody_relies_on_is_kept(monkeypatch: pytest.Monke
     h = await hold(w)
     gone = upgrade(h)
     await settle()
-    w.at(1)  # the upgrade is late
+    w.at(1)  # The upgrade is overdue.
     inner = Use()
     acquired = acquire_within(h, inner)
     await settle()
@@ -936,13 +921,13 @@ async def test_upgrade_that_somebody_relies_on_is_kept(monkeypatch: pytest.Monke
     w.script.answer(lambda r: results(
         converted(holdfast.Mode.EXCLUSIVE, 13), ("cancel", lock_pb.CancelResponse())))
     await settle()
-    assert fields(w) == ["convert", "cancel"]  # and nothing after it
+    assert fields(w) == ["convert", "cancel"]  # no rollback follows
     assert inner.hold is h
     assert not h.turns
 
 
 async def test_undoing_outlives_a_proxy_that_refuses(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Nobody else would do it, and what is not answered would hold up the window of request ids."""
+    """A dropped rollback would keep the stronger mode and stall the request ID window."""
     monkeypatch.setattr("holdfast._batch.pause", lambda failures, e: 0.0)
     w = World()
     h = await hold(w)

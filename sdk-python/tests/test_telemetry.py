@@ -1,4 +1,4 @@
-"""What OpenTelemetry is told, by its own SDK with exporters in memory."""
+"""Spans and metrics, recorded with OpenTelemetry's in-memory exporters."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from holdfast import AsyncClient, Client
 
 
 class Told:
-    """Everything that was told."""
+    """Collects spans and metrics."""
 
     def __init__(self) -> None:
         self.exporter, self.reader = InMemorySpanExporter(), InMemoryMetricReader()
@@ -38,7 +38,7 @@ class Told:
         return [s for s in self.exporter.get_finished_spans() if name in s.name]
 
     def metrics(self) -> dict[str, dict[str, Any]]:
-        """The points of each metric by the value of their one attribute."""
+        """Return the data points of each metric, keyed by their attributes."""
         data = self.reader.get_metrics_data()
         found: dict[str, dict[str, Any]] = {}
         for metric in data.resource_metrics[0].scope_metrics[0].metrics if data else ():
@@ -87,7 +87,7 @@ def test_acquire_hold_and_release(url: str, name: str, told: Told) -> None:
         "holdfast.lock": name, "holdfast.grant": h.grant_id, "holdfast.end": f"{name} was released",
     }
     assert hold.context is not None
-    assert parent(step) == hold.context.span_id  # the work within the block is the hold's
+    assert parent(step) == hold.context.span_id  # Spans in the block are children of the hold.
     assert told.metrics() == {
         "holdfast.client.acquires": {"holdfast.outcome=GRANTED": 1},
         "holdfast.client.acquire.duration s": {"holdfast.outcome=GRANTED": 1},
@@ -114,10 +114,10 @@ def test_loss(url: str, name: str, told: Told) -> None:
         again = c.lock(name).acquire()
         c.admin.revoke_grant(h.ref, "why")
         assert h.lost.wait(20)
-        eventually(lambda: len(told.spans("holdfast hold")) == 2)  # one of each handle
+        eventually(lambda: len(told.spans("holdfast hold")) == 2)  # one per handle
         for span in told.spans("holdfast hold"):
             assert attributes(span)["holdfast.end"] == str(h._use.hold.lost)
-        again.release()  # ends nothing twice
+        again.release()  # must not end the span again
         assert len(told.spans("holdfast hold")) == 2
     assert told.metrics()["holdfast.client.losses"] == {"holdfast.reason=revoked": 1}
 
@@ -143,7 +143,7 @@ async def test_asyncio_and_a_cancelled_wait(url: str, name: str, told: Told) -> 
 async def test_block_that_ends_in_another_task(
     url: str, name: str, told: Told, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """As fixtures and exit stacks do: the span ends, and no context is torn."""
+    """Fixtures and exit stacks do this. The span must end without a context error."""
     async with AsyncClient(url, **told.options()) as c:
         block = c.lock(name).hold()
         await asyncio.create_task(block.__aenter__())
@@ -154,7 +154,6 @@ async def test_block_that_ends_in_another_task(
 
 
 def test_calls_carry_no_span_of_whoever_came_first(url: str, name: str, told: Told) -> None:
-    """The client's thread works for all callers, so it has none of their contexts."""
     seen: list[trace.Span] = []
     with Client(url, **told.options()) as c:
         with told.tracer.start_as_current_span("first"):
@@ -166,7 +165,7 @@ def test_calls_carry_no_span_of_whoever_came_first(url: str, name: str, told: To
 
 
 def test_clients_that_have_gone_leave_no_instruments(url: str) -> None:
-    """Without a provider OpenTelemetry keeps all that were ever made, for one that may come."""
+    """Without a provider, OpenTelemetry retains every instrument that is created."""
 
     def instruments_after_a_client() -> int:
         Client(url).close()

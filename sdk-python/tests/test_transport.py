@@ -1,4 +1,4 @@
-"""Which node is asked, and what failures on the way are, over small servers of the test's own."""
+"""Endpoint selection, redirects, streams and error handling, against fake nodes."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ async def test_connection_is_used_again(world: World) -> None:
         await world.get()
     assert (world.nodes[0].calls, world.nodes[0].connections) == (5, 1)
     await asyncio.gather(*(world.get() for _ in range(5)))
-    assert world.nodes[0].connections <= 5  # one for each call under way
+    assert world.nodes[0].connections <= 5  # one per call in flight
 
 
 async def test_control_calls_have_connections_of_their_own(world: World) -> None:
@@ -63,7 +63,7 @@ async def test_control_calls_have_connections_of_their_own(world: World) -> None
     world.nodes[0].answer = ok()
     await world.get(Kind(control=True, bypass=True))
     waiting.cancel()
-    with pytest.raises(asyncio.CancelledError):  # and not a failed call
+    with pytest.raises(asyncio.CancelledError):  # not a HoldfastError
         await waiting
 
 
@@ -71,11 +71,11 @@ async def test_attempt_ends_in_time(world: World) -> None:
     world.nodes[0].answer = hang
     with pytest.raises(holdfast.UnavailableError, match="no answer in time"):
         await world.get(Kind(timeout=0.05))
-    assert ATTEMPT_TIMEOUT > 2  # a node without a quorum says so within 2 s
+    assert ATTEMPT_TIMEOUT > 2  # A node reports a missing quorum within 2 s.
 
 
 async def test_attempts_that_run_out_of_time_are_given_more(world: World) -> None:
-    """HF-11.7: a service that is slow is not asked more and more often."""
+    """HF-11.7: retries must not add to the load of a slow server."""
     world.nodes[0].answer = world.nodes[1].answer = hang
     loop = asyncio.get_running_loop()
     for least in (0.05, 0.1, 0.2, 0.2):
@@ -97,7 +97,6 @@ async def test_attempts_that_run_out_of_time_are_given_more(world: World) -> Non
 async def test_streams_have_time_to_begin_while_the_service_is_slow(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """One that is cut off is asked for again, and its node not trusted for a while."""
     monkeypatch.setattr(_transport, "STREAM_FIRST", 0.05)
     world.t._slack = 4
 
@@ -113,7 +112,7 @@ async def test_streams_have_time_to_begin_while_the_service_is_slow(
 
 
 async def test_stream_that_falls_silent_is_given_up(world: World) -> None:
-    """The silence begins when a message is asked for, and its node is not trusted afterwards."""
+    """Only time spent waiting for a message counts as idle."""
     world.t._silence = 0.05
 
     async def two(n: _node.Clients) -> AsyncIterator[lock_pb.GetLockResponse]:
@@ -129,11 +128,11 @@ async def test_stream_that_falls_silent_is_given_up(world: World) -> None:
         await anext(stream)
     await world.get()
     assert (world.nodes[0].calls, world.nodes[1].calls) == (0, 1)
-    assert _transport.STREAM_SILENCE == 2 * 10  # a node says something every 10 s
+    assert _transport.STREAM_SILENCE == 2 * 10  # The server sends a message every 10 s.
 
 
 async def events_at(world: World, node: int) -> asyncio.Task[None]:
-    """Read a stream of events that is silent after its first message, until it ends."""
+    """Open an event stream that stays silent after its first message."""
     begun = asyncio.Event()
 
     async def events(n: _node.Clients) -> AsyncIterator[lock_pb.GetLockResponse]:
@@ -151,7 +150,7 @@ async def events_at(world: World, node: int) -> asyncio.Task[None]:
 
 
 async def answered_by(world: World, node: int, *, leader: int) -> bool:
-    """Have a node answer a call, and tell whether that has ended the stream of events."""
+    """Call a node, and report whether its response closed the event stream."""
     world.nodes[node].answer = ok(leader=world.urls[leader])
     reading, request = world.t._events, lock_pb.GetLockRequest(name="a")
     assert reading is not None
@@ -161,9 +160,9 @@ async def answered_by(world: World, node: int, *, leader: int) -> bool:
 
 
 async def test_events_follow_a_leader_that_answers(world: World) -> None:
-    """HF-11.7: but not again and again, since it may refuse them."""
+    """HF-11.7: moves are rate-limited, because the leader may reject streams."""
     reading = await events_at(world, 0)
-    assert not await answered_by(world, 0, leader=1)  # it may not be reached from here
+    assert not await answered_by(world, 0, leader=1)  # The leader may be unreachable.
     assert not await answered_by(world, 1, leader=0)
     assert await answered_by(world, 1, leader=1)
     await reading
@@ -186,12 +185,12 @@ async def test_events_leave_a_node_that_has_failed(world: World) -> None:
 
 
 def test_a_read_has_time_to_ask_another_node() -> None:
-    """Else it would ask the same one again and again, if that stands still after a slow time."""
+    """Otherwise a frozen node could use up the entire call timeout."""
     assert 2 * _transport.READ.most <= CALL_TIMEOUT
 
 
 async def test_attempts_are_given_more_before_they_run_out_of_time(world: World) -> None:
-    """Thousands of clients that run out of time together would ask again together."""
+    """Growing early avoids a retry storm when many clients would time out together."""
     for took_ms, slack in ((750, 1), (751, 2), (1500, 2), (1501, 4), (750, 4), (749, 2), (374, 1)):
 
         async def answer(body: bytes, took_ms: int = took_ms) -> tuple[int, str, bytes]:
@@ -217,7 +216,7 @@ async def test_connections_are_given_up_ever_more_rarely(world: World) -> None:
 
 
 async def test_connections_are_given_up_by_kind(world: World) -> None:
-    """Thousands of clients whose batches are late would connect anew for their renewals as well."""
+    """Slow batches must not force renewals to reconnect."""
     node = world.t.node(world.urls[0])
     redialled: list[str] = []
     node.data.http.redial = lambda: redialled.append("data")  # type: ignore[method-assign]
@@ -243,7 +242,7 @@ async def test_not_leader_is_followed_at_once(world: World) -> None:
     await world.get()
     assert [n.calls for n in world.nodes] == [1, 1]
     await world.get()
-    assert [n.calls for n in world.nodes] == [1, 2]  # it is remembered
+    assert [n.calls for n in world.nodes] == [1, 2]  # The leader is cached.
 
 
 async def test_leader_that_cannot_be_reached_is_not_followed_for_a_while(world: World) -> None:
@@ -269,7 +268,7 @@ async def test_answers_tell_the_leader(world: World) -> None:
 
 
 async def test_address_of_a_leader_is_checked_before_calls_go_there(world: World) -> None:
-    """HF-11.7: behind a load balancer it leads nowhere."""
+    """HF-11.7: the address may be unreachable behind a load balancer."""
     world.t.close()
     world.t = world.transport(world.urls[:1])
     world.nodes[0].answer, world.nodes[1].answer = ok(leader=world.urls[1]), drop
@@ -298,7 +297,7 @@ async def test_check_ends_with_the_transport(world: World) -> None:
 
 
 async def test_older_epoch_and_other_cluster_are_refused(world: World) -> None:
-    """HF-11.7: an epoch that falls is refused."""
+    """HF-11.7."""
     world.nodes[0].answer = ok(epoch=2)
     await world.get()
     for other in (ok(epoch=1), ok(epoch=2, cluster="d")):
@@ -308,7 +307,7 @@ async def test_older_epoch_and_other_cluster_are_refused(world: World) -> None:
 
 
 async def test_all_breakers_open(world: World) -> None:
-    """HF-11.8: renewals and releases go past them, and are not counted."""
+    """HF-11.8: renewals and releases are neither blocked nor counted."""
     for n in world.nodes:
         n.answer = drop
     past = Kind(control=True, bypass=True)
@@ -349,8 +348,6 @@ async def test_encryption_is_not_talked_away() -> None:
 
 
 async def test_reader_that_does_not_read_is_not_read_for(world: World) -> None:
-    """A watch that nobody reads takes no more memory: the server is held up, and cuts it off. Once
-    everything that came was kept."""
     held_up = asyncio.Event()
     event = lock_pb.WatchLocksResponse(
         detail="x" * 60_000, cluster=types_pb.ClusterRef(cluster_id="c", epoch=1)
@@ -379,7 +376,7 @@ async def test_reader_that_does_not_read_is_not_read_for(world: World) -> None:
         assert (await events.__anext__()).detail
         await within(_set(held_up), 60)
         for _ in range(10):
-            assert (await events.__anext__()).detail  # and it can be read on
+            assert (await events.__anext__()).detail  # Reading resumes.
     t.close()
     server.close()
 
@@ -389,7 +386,7 @@ async def _set(event: asyncio.Event) -> None:
 
 
 def test_any_address_of_the_preferred_family_may_come_first() -> None:
-    """HF-11.7: a node that is cut off takes connections, and must not be the one of each."""
+    """HF-11.7: a partitioned node accepts connections, so it must not always be first."""
     orders = {tuple(_http._shuffled(["10.0.0.1", "::1", "10.0.0.2"])) for _ in range(100)}
     assert orders == {("10.0.0.1", "10.0.0.2", "::1"), ("10.0.0.2", "10.0.0.1", "::1")}
 
@@ -397,8 +394,6 @@ def test_any_address_of_the_preferred_family_may_come_first() -> None:
 async def test_address_that_swallows_calls_is_passed(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A name may have an address that nobody can reach, such as one of IPv6: the next is tried before
-    the time of the call is over."""
     port = int(world.urls[0].rsplit(":", 1)[1])
     full = [socket.socket() for _ in range(8)]
     full[0].bind(("127.0.0.2", port))
@@ -424,7 +419,7 @@ async def test_address_that_swallows_calls_is_passed(
 async def test_name_is_resolved_after_the_main_thread_has_returned(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Other threads may go on then, but the executors of the standard library take no more work."""
+    """The standard library's executors reject work at that point."""
     monkeypatch.setattr("concurrent.futures.thread._shutdown", True)
     world.t = world.transport([world.urls[0].replace("127.0.0.1", "localhost")])
     await asyncio.gather(*(world.get() for _ in range(3)))
@@ -433,7 +428,7 @@ async def test_name_is_resolved_after_the_main_thread_has_returned(
 
 
 async def test_call_ends_though_a_fork_has_its_connection_open(world: World) -> None:
-    """The service cancels a detached wait when its connection ends."""
+    """The server cancels a detached wait only when its connection closes."""
     over = asyncio.Event()
 
     async def wait(body: bytes) -> tuple[int, str, bytes]:
@@ -480,11 +475,10 @@ async def test_request_that_cannot_be_sent_says_nothing_about_the_node(world: Wo
     world.t._next = 0
     with pytest.raises(holdfast.UnavailableError):
         await world.get()
-    assert world.t.node(world.urls[0]).breaker.state() == "open"  # five in a row
+    assert world.t.node(world.urls[0]).breaker.state() == "open"  # five consecutive failures
 
 
 async def test_rate_limit_is_kept_for_those_who_give_up(world: World) -> None:
-    """It is the cause of their error, and no reason to ask another node."""
     world.nodes[0].answer = refused(errors_pb.ErrorReason.RATE_LIMITED, code="resource_exhausted")
     for _ in range(2):
         with pytest.raises(holdfast.RateLimitedError):

@@ -1,4 +1,4 @@
-"""HF-11.12: a burst of calls made a connection for each, and the client lost its locks meanwhile."""
+"""HF-11.12: bursts of calls are limited, so that they cannot delay renewals."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def t() -> Iterator[Transport]:
 
 
 class Calls:
-    """They go nowhere, and are answered when the test says so."""
+    """Fake calls that block until `unblock` is set."""
 
     def __init__(self) -> None:
         self.begun = 0
@@ -47,7 +47,7 @@ class Calls:
         yield await self.call(n)
 
     async def rounds(self) -> list[int]:
-        """How many begin in each of the next rounds of the loop."""
+        """Return how many calls start in each of the next 100 event loop iterations."""
         each = []
         for _ in range(100):
             before = self.begun
@@ -63,7 +63,7 @@ async def test_calls_of_a_lane_take_turns(t: Transport, kind: Kind, other: Kind)
     assert sum(await calls.rounds()) == TURNS
     tasks += [asyncio.create_task(t.retrying(k, calls.call)) for k in (other, Kind(control=True))]
     assert sum(await calls.rounds()) == 2
-    for task in tasks[: 2 * TURNS]:  # with a turn, and without
+    for task in tasks[: 2 * TURNS]:  # both running and waiting calls
         task.cancel()
     assert sum(await calls.rounds()) == TURNS
     calls.answer.set()

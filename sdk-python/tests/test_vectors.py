@@ -1,4 +1,4 @@
-"""Pure logic is that of every other language: conformance/vectors."""
+"""The test vectors in conformance/vectors, which all SDKs share."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ VERDICTS = {
 
 
 def failure_of(outcome: str) -> BaseException | None:
-    """The error that the SDK makes of an outcome."""
+    """Return the SDK error for an outcome name in the vectors."""
     made: dict[str, BaseException | None] = {
         "granted": None, "held": None, "queued": None,
         "transport_error": call_error(ConnectionRefusedError("refused")),
@@ -90,7 +90,7 @@ def test_case(case: dict[str, Any], monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def between(draw: Callable[[], float], least: float, most: float) -> None:
-    """Draw often, and see that what came lies within the bounds and nearly fills them."""
+    """Assert that random delays stay within the bounds (ms) and come within 5% of both."""
     drawn = [draw() * 1000 for _ in range(2000)]
     slack = (most - least) / 20
     assert least <= min(drawn) <= least + slack
@@ -160,7 +160,7 @@ def test_errors_are_all() -> None:
 
 @pytest.mark.parametrize("kind", ["names", "namespaces"])
 def test_names(url: str, kind: str) -> None:
-    """HF-1.1, HF-1.2: the server judges, and the SDK hands names on as they are."""
+    """HF-1.1, HF-1.2: the SDK passes names through unchanged, and the server validates them."""
     with Client(url, namespace="names") as named:
         for case in vectors("names.json")[kind]:
             text = case["text"] * case.get("repeat", 1) + case.get("tail", "")

@@ -1,4 +1,4 @@
-"""What type checkers see of the package. `make python-lint` checks this file, and nothing runs it."""
+"""Type assertions for the public API. `make python-lint` checks this file; it is never run."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
-"""The driver of the Python SDK: it carries out what the conformance runner says, by the public API of
-the SDK only, for both flavours (`sync` and `async`) in one source. See conformance/PROTOCOL.md.
+"""The conformance driver for the Python SDK. See conformance/PROTOCOL.md.
 
-Commands are coroutines. Those for the blocking client never suspend, and run in threads; those for the
-asynchronous one run in one event loop.
+This module reads commands and schedules them. Each command is a coroutine that uses only the SDK's
+public API. Commands for the blocking client never suspend and run on threads. Commands for the
+asyncio client share one event loop.
 """
 
 from __future__ import annotations
@@ -30,20 +30,20 @@ from holdfast import Cancel, DeadlockAction, Mode, fence
 FEATURES = ["deadline", "election", "explain", "run", "fence", "tls", "fork", "fork-exit", "unhandled"]
 AT_ONCE = ("hello", "open", "cancel", "proceed", "fence", "extra", "check")
 UNSUPPORTED = "UNSUPPORTED"
-KEEP_CLOSED = 30  # seconds, in which its case may still ask about a client
+KEEP_CLOSED = 30  # seconds for which a case may still query a closed client
 
 
 class Unsupported(Exception):
-    """What the SDK cannot do, or the runner has not made."""
+    """The command is not supported, or refers to an unknown handle."""
 
 
 class Job:
-    """One command on its way."""
+    """A command in progress."""
 
     def __init__(self, command: pb.Command) -> None:
         self.command = command
-        self.cancel = Cancel()  # how a blocking call is cancelled
-        self.task: asyncio.Task[Any] | None = None  # and an asynchronous one
+        self.cancel = Cancel()  # cancels a blocking call
+        self.task: asyncio.Task[Any] | None = None  # runs an asyncio call
         self.step = threading.Event()
 
     def stop(self) -> None:
@@ -51,12 +51,13 @@ class Job:
         loop.call_soon_threadsafe(self._stop_task)
 
     def _stop_task(self) -> None:
-        if self.task is not None and jobs.get(self.command.id) is self:  # it may be on another by now
+        # A shared task may already be running a later command, which must not be cancelled.
+        if self.task is not None and jobs.get(self.command.id) is self:
             self.task.cancel()
 
 
 class Held:
-    """A handle, with the election it was won in."""
+    """A handle and, if it came from a campaign, its election."""
 
     def __init__(self, handle: Any, election: Any = None) -> None:
         self.it, self.election = handle, election
@@ -86,12 +87,12 @@ def push(kind: str, **more: Any) -> None:
 
 
 async def get(made: Any) -> Any:
-    """What a call of either flavour gives."""
+    """Return the result of a blocking or asyncio call."""
     return await made if inspect.isawaitable(made) else made
 
 
 async def each(items: Any) -> AsyncIterator[Any]:
-    """What an iterator of either flavour gives."""
+    """Iterate over a blocking or asynchronous iterator."""
     if hasattr(items, "__anext__"):
         async with contextlib.aclosing(items):
             async for item in items:
@@ -106,7 +107,7 @@ def is_async(thing: Any) -> bool:
 
 
 def given(message: Any, **names: str) -> dict[str, Any]:
-    """The options that a command gives, and no others; times in seconds."""
+    """Map the fields that are set in a command to SDK options, converting ms to seconds."""
     found = {}
     for field, name in names.items():
         value = getattr(message, field)
@@ -115,7 +116,6 @@ def given(message: Any, **names: str) -> dict[str, Any]:
     return found
 
 
-# Commands.
 
 
 def open_client(a: pb.Open) -> None:
@@ -128,7 +128,7 @@ def open_client(a: pb.Open) -> None:
 
 
 def forget(client: str) -> None:
-    """With the clients of all cases kept, one collection of garbage would stop the process for seconds."""
+    """Drop a closed client. Keeping them all would cause GC pauses of several seconds."""
     clients.pop(client, None)
     owners.pop(client, None)
     for handle in handles_of.pop(client, []):
@@ -151,7 +151,7 @@ def lock_of(c: Any, claims: Any) -> Any:
 
 @contextlib.asynccontextmanager
 async def patience(a: Any, job: Job, asynchronous: bool) -> AsyncIterator[None]:
-    """The caller's own, by what the language has for it."""
+    """Apply the command's deadline as an application would."""
     if not a.has_field("deadline_ms"):
         yield
     elif asynchronous:
@@ -211,7 +211,7 @@ async def release(job: Job, a: pb.Release) -> str:
 
 
 async def when_cancelled(give_back: Any) -> None:
-    """A caller that has gone still releases, in asyncio by the `finally` of a task that is cancelled."""
+    """Release from the `finally` block of a cancelled task."""
     begun = asyncio.Event()
 
     async def work() -> None:
@@ -284,7 +284,7 @@ async def run(job: Job, a: pb.Run, result: pb.Result) -> None:
 
 
 def extra(a: pb.Extra) -> list[pb.Row]:
-    """In the main thread, so that a child goes through the whole end of its interpreter."""
+    """Run a Python-specific command on the main thread, so that a forked child exits normally."""
     if a.name == "unhandled":
         return [row(count=str(len(unhandled)))]
     read, write = os.pipe()
@@ -313,7 +313,7 @@ async def in_child(c: Any) -> None:
 
 
 async def answer(job: Job, result: pb.Result) -> str:
-    """Carry out one command. Returns the handle that it concerns."""
+    """Execute a command, and return the name of the handle that it affects, if any."""
     kind, a = job.command.action.field, job.command.action.value
     if kind == "hello":
         result.driver = pb.Driver(sdk="python", version=holdfast.__version__,
@@ -357,11 +357,10 @@ def handle_of(command: pb.Command) -> str:
     return str(getattr(command.action.value, "handle", ""))
 
 
-# Answers.
 
 
 async def carry_out(job: Job) -> None:
-    """Answer a command, whatever happens."""
+    """Execute a command and report its result or error."""
     command = job.command
     result = pb.Result(command=command.id)
     handle = handle_of(command)
@@ -410,7 +409,6 @@ def show(h: Any) -> pb.Handle:
     )
 
 
-# Lines of work.
 
 
 def drive(coroutine: Any) -> Any:
@@ -498,7 +496,7 @@ def main() -> None:
     while head := stdin.read(4):
         dispatch(Job(pb.Command.from_binary(stdin.read(int.from_bytes(head, "big")))))
     asyncio.run_coroutine_threadsafe(close_all(), loop).result(4)
-    gc.freeze()  # to collect the clients and handles of the last cases may take seconds
+    gc.freeze()  # Skip the final garbage collection, which can take seconds.
 
 
 if __name__ == "__main__":

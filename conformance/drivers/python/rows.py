@@ -1,4 +1,4 @@
-"""What was read, as rows of text."""
+"""Converts the results of reads and watches to the rows of the driver protocol."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Election lets three candidates lead one after the other, while an observer watches.
+"""Leader election: three candidates lead in sequence while an observer watches.
 
     python election/python/main.py     against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
 """
@@ -14,7 +14,7 @@ CANDIDATES = 3
 
 
 async def main() -> None:
-    # Each leader goes on leading until the observer has seen it.
+    # Each leader resigns after the observer has seen it.
     seen = {f"candidate-{i}": asyncio.Event() for i in range(CANDIDATES)}
     async with holdfast.AsyncClient(*ENDPOINTS) as client:
         campaigns = [asyncio.create_task(campaign(name, event)) for name, event in seen.items()]
@@ -30,12 +30,12 @@ async def main() -> None:
 
 
 async def campaign(name: str, done: asyncio.Event) -> None:
-    """Wait until it leads, do the leader's work while it does, and resign."""
+    """Become the leader, and resign when the work is done."""
     async with holdfast.AsyncClient(*ENDPOINTS) as client:
         election = client.election(ELECTION)
         async with await election.campaign(name) as lead:
             ends = [asyncio.create_task(done.wait()), asyncio.create_task(lead.lost.wait())]
-            await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)  # the work ends at a loss
+            await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)  # Also stop on a loss.
             for end in ends:
                 end.cancel()
 

@@ -1,6 +1,4 @@
-"""Fencing writes to a SQL database under a lock, and shows what the token is for: a worker that was
-paused while it held the lock wakes up after somebody else got it, and its write is refused by the
-database.
+"""Fencing tokens: a database rejects the write of a worker whose lock expired while it was paused.
 
     python fencing/python/main.py      against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
 """
@@ -26,8 +24,7 @@ def main() -> None:
         holdfast.Client(*ENDPOINTS) as sleepy,
         holdfast.Client(*ENDPOINTS) as brisk,
     ):
-        # A short lease stands for a pause that outlasts a session: the lock ends while its holder
-        # sleeps.
+        # The short lease simulates a pause that outlasts the session.
         paused = sleepy.lock(RESOURCE).acquire(lease=0.3)
         print("sleepy holds the lock, and pauses")
 
@@ -35,8 +32,8 @@ def main() -> None:
             deposit(db, handle.token, 100)
             print("brisk got the lock, and deposits 100")
 
-            # Sleepy wakes up. It does not call paused.check(), as a program that is in the middle of
-            # a write cannot; the database looks at the token.
+            # The first worker resumes in the middle of a write, too late to call paused.check().
+            # Only the database's token check can stop it.
             try:
                 deposit(db, paused.token, 999)
             except fence.StaleError:

@@ -1,4 +1,4 @@
-"""Hierarchy locks parts of a tree: a lock on a name covers everything below it.
+"""Hierarchical locks: a lock on a name covers everything below it.
 
     python hierarchy/python/main.py    against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
 """
@@ -12,7 +12,7 @@ ENDPOINTS = os.environ.get("HOLDFAST_ENDPOINTS", "http://127.0.0.1:7480").split(
 
 def main() -> None:
     with holdfast.Client(*ENDPOINTS) as client, holdfast.Client(*ENDPOINTS) as other:
-        # Two files of one project do not disturb each other: all at once or not at all.
+        # Lock two files atomically.
         with client.lock_all("projects/7/a.txt", "projects/7/b.txt").hold():
             print("two files of project 7 are locked")
 
@@ -32,7 +32,7 @@ def main() -> None:
 
 def expect_held(lock: holdfast.Lock) -> None:
     if lock.try_acquire() is not None:
-        raise SystemExit("it should be held")
+        raise SystemExit(f"expected {lock} to be busy")
 
 
 if __name__ == "__main__":

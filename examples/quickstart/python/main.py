@@ -1,4 +1,4 @@
-"""Quickstart holds a lock while it works, and gives it back.
+"""Quickstart: acquire a lock, do some work and release it.
 
     python quickstart/python/main.py   against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
 """
@@ -17,8 +17,7 @@ def main() -> None:
 
 
 def work(handle: holdfast.Handle) -> None:
-    """Look before each step whether the lock is still held, and hand the token to whatever is
-    written to: see the fencing example."""
+    """Check the lock before each step. The fencing example shows how to use the token."""
     handle.check()
     print(f"working with a token: {str(handle.token > 0).lower()}")
 

@@ -1,4 +1,4 @@
-"""Readwrite shares a lock between readers and keeps writers alone.
+"""Read-write locks: readers share a lock, and a writer holds it exclusively.
 
     python readwrite/python/main.py    against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
 """
@@ -11,7 +11,7 @@ ENDPOINTS = os.environ.get("HOLDFAST_ENDPOINTS", "http://127.0.0.1:7480").split(
 
 
 def main() -> None:
-    # A thread is one owner and does not wait for itself: each reader has a client of its own.
+    # Within one client a thread re-enters its own locks, so each participant has its own client.
     with (
         holdfast.Client(*ENDPOINTS) as one,
         holdfast.Client(*ENDPOINTS) as two,

@@ -1,11 +1,11 @@
-"""Holdfast for Python: hold distributed locks, and know when they are lost.
+"""Python client for Holdfast, a distributed lock service.
 
     with holdfast.Client("http://127.0.0.1:7480") as client:
         with client.lock("orders/42", wait=5) as handle:
             write(fencing_token=handle.token)
 
-`AsyncClient` is the same for asyncio. `holdfast.fence` checks tokens at the resource,
-`holdfast.testing` runs a real server for your tests.
+`AsyncClient` offers the same API for asyncio. `holdfast.fence` validates fencing tokens at the
+protected resource, and `holdfast.testing` starts a real server for your tests.
 """
 
 from ._aclient import AsyncClient

@@ -1,4 +1,4 @@
-"""The client for asyncio: the core, waited for with the event loop of the caller."""
+"""The asyncio client."""
 
 from __future__ import annotations
 
@@ -37,24 +37,35 @@ _face = Awaiting()
 
 
 class AsyncClient:
-    """Talks to one cluster in one namespace. A program needs one; any loop may use it.
+    """An asyncio client for one cluster and namespace. Tasks and event loops can share one
+    instance.
 
-    It connects with its first use, opens its session with the first acquire, and renews it from a
-    thread of its own until `close`, however busy the caller's event loop is. After a fork the child
-    has a client that holds nothing.
+    The client connects on first use and opens a session on the first acquire. A background thread
+    renews the session until `close` is called, even while the caller's event loop is blocked
+    (HF-11.1). A forked child can keep using the client, but does not inherit its locks.
     """
 
     def __init__(self, *endpoints: str | Iterable[str], **options: Unpack[ClientOptions]) -> None:
-        """The endpoints are base URLs of the nodes, such as `http://127.0.0.1:7480`, as separate
-        arguments or a list. Names are resolved again after failures. Options: see `ClientOptions`."""
+        """Create a client without connecting. See `ClientOptions` for the options.
+
+        `endpoints` are the base URLs of the nodes, such as `http://127.0.0.1:7480`, as separate
+        arguments or a list. Host names are resolved again after a connection failure. Raises
+        `InvalidArgumentError` if there are no endpoints or one is malformed.
+        """
         self._core = core_of(endpoints, options)
 
     def lock(self, name: str, **defaults: Unpack[AcquireOptions]) -> AsyncLock:
-        """Name a lock, exclusive unless `shared` or `mode` say otherwise."""
+        """Return an exclusive lock on `name`, without acquiring it.
+
+        `defaults` apply to every acquire. Call `shared` or `mode` on the result for another mode.
+        """
         return AsyncLock(self._core, (Claim(name),), Options.of(defaults))
 
     def lock_all(self, *locks: AsyncLock | str, **defaults: Unpack[AcquireOptions]) -> AsyncLock:
-        """Several locks, granted all at once or not at all, so that no order can deadlock."""
+        """Combine several locks into one that is granted atomically, so their order is irrelevant.
+
+        The default options of `locks` are merged from left to right, and `defaults` override them.
+        """
         return AsyncLock(self._core, claims_of(locks), options_of(locks, defaults))
 
     @overload
@@ -80,11 +91,14 @@ class AsyncClient:
         on_busy: Literal["raise", "skip"] = "raise",
         **options: Unpack[AcquireOptions],
     ) -> Callable[[Callable[P, Awaitable[R]]], Callable[P, Coroutine[Any, Any, R | None]]]:
-        """Decorate a function that runs while the lock is held.
+        """Return a decorator that holds a lock during each call of a function.
 
-        The name may be a template of the arguments, such as `"orders/{order_id}"`, or a function of
-        them. With `on_busy="skip"` a call that cannot have the lock returns None instead of raising;
-        then it does not wait unless a `wait` is given.
+        `name` is a format string over the function's arguments, such as `"orders/{order_id}"`, or a
+        callable that receives them. With `on_busy="skip"`, a call returns None if the lock is busy,
+        and `wait` defaults to 0.
+
+        Raises `TypeError` for a function whose body would run after the release, such as a
+        generator.
         """
         if on_busy not in ("raise", "skip"):
             raise ValueError(f"on_busy: {on_busy!r} is neither 'raise' nor 'skip'")
@@ -118,21 +132,23 @@ class AsyncClient:
         nonce: str = "",
         **options: Unpack[AcquireOptions],
     ) -> Detached:
-        """Acquire for nobody that keeps it alive: the grant ends `ttl` seconds (30) after it was given
-        or last renewed, and it outlives this process.
+        """Acquire a grant that outlives this process and is not renewed automatically.
 
-        With a nonce a retry is the same request, even from another process. A grant that comes at the
-        moment when the caller gives up waiting ends with its ttl.
+        The grant expires `ttl` seconds (default: 30) after it was granted or last renewed. If the
+        caller stops waiting just as the grant is made, the lock stays held until that expiry.
+
+        `nonce` is an idempotency key: calls with the same nonce are one request, even across
+        processes.
         """
         o = options_of([lock], options)
         return await _detached.acquire(self._core, _face, claims_of([lock]), o, ttl, nonce)
 
     async def renew_detached(self, ref: str) -> Detached:
-        """Let a detached grant live for its ttl from now on. `ref` is its `Detached.ref`.
+        """Restart the TTL of a detached grant. `ref` is its `Detached.ref`.
 
-        Raises `SessionExpiredError` if the grant has ended, and `SessionNotFoundError` or
-        `NotHolderError` if `ref` is wrong, has long ended, or is outside the namespace that the
-        client was given (HF-5.3).
+        Raises `SessionExpiredError` if the grant has ended. Raises `SessionNotFoundError` or
+        `NotHolderError` if `ref` is wrong, the grant ended long ago, or it is outside the client's
+        configured namespace (HF-5.3).
         """
         return await _detached.renew(self._core, _face, ref)
 
@@ -151,46 +167,51 @@ class AsyncClient:
         return await run(self._core, _face, fn)
 
     def election(self, name: str, **options: Unpack[AcquireOptions]) -> AsyncElection:
-        """Name an election."""
+        """Return the leader election on the lock `name`. `options` apply to every campaign."""
         return AsyncElection(self._core, name, Options.of(options))
 
     @property
     def admin(self) -> AsyncAdmin:
-        """The calls of operators."""
+        """The administrative API: revocation, cluster status and membership."""
         return AsyncAdmin(self._core)
 
     async def session_id(self) -> int:
-        """The id of the client's session, which is opened if there is none."""
+        """Return the ID of the client's session, opening one if necessary."""
         return (await self._core.session(_face)).id
 
     async def get_lock(self, name: str, *, stale: bool = False) -> LockInfo:
-        """One lock: who holds it, who waits, what unclean ends left behind.
+        """Return the holders, waiters and lock-delay tombstones of a lock.
 
-        With `stale` the node that is asked answers from its own state, which may lag; also without a
-        quorum.
+        Reads are linearizable by default. With `stale=True` the node responds from its local state,
+        which may lag but is available without a quorum.
         """
         return await _reads.get_lock(self._core, _face, name, stale=stale)
 
     def list_locks(
         self, prefix: str = "", *, page_size: int = 0, stale: bool = False
     ) -> AsyncIterator[LockInfo]:
-        """The locks at and below a prefix by name; pages are fetched as they are read."""
+        """Iterate over the locks at and below `prefix` in name order, fetching pages lazily.
+
+        A `page_size` of 0 selects the server's default. See `get_lock` for `stale`.
+        """
         pages = _reads.list_locks(self._core, _face, prefix, page_size=page_size, stale=stale)
         return _each(pages)
 
     def list_sessions(
         self, *, page_size: int = 0, stale: bool = False
     ) -> AsyncIterator[SessionInfo]:
-        """The sessions of the namespace by id."""
+        """Iterate over the namespace's sessions in ID order. The options are as in `list_locks`."""
         return _each(_reads.list_sessions(self._core, _face, page_size=page_size, stale=stale))
 
     async def watch(
         self, prefix: str = "", *, cursor: str = "", cancel: Cancel | None = None
     ) -> AsyncGenerator[LockEvent, None]:
-        """What happens to the locks at and below a prefix, until the iterator is closed or cancelled.
+        """Yield events for the locks at and below `prefix` until closed or cancelled.
 
-        It reconnects and resumes by itself. The first event is `PROGRESS`, after which nothing is
-        missed. If events were missed after all, `CompactedError` ends it; watch anew then.
+        The first event is `PROGRESS`, and every later change is delivered. Pass a
+        `LockEvent.cursor` to resume after that event. The watch reconnects automatically. It raises
+        `CompactedError` if the server has discarded undelivered events; start a new watch in that
+        case.
         """
         watcher = _reads.Watcher(self._core, prefix, cursor)
         try:
@@ -202,22 +223,22 @@ class AsyncClient:
             watcher.close()
 
     async def explain_lock(self, name: str, *, stale: bool = False) -> Explanation:
-        """What the last waiter in the lock's queue waits for."""
+        """Return the chain of blockers of the last waiter in a lock's queue."""
         request = ExplainWaitRequest(name=name, namespace=self._core.config.namespace, stale=stale)
         return await _reads.explain(self._core, _face, request)
 
     async def explain_request(
         self, session_id: int, request_id: int, *, stale: bool = False
     ) -> Explanation:
-        """What one waiting request waits for."""
+        """Return the chain of blockers of a waiting request."""
         request = ExplainWaitRequest(session_id=session_id, request_id=request_id, stale=stale)
         return await _reads.explain(self._core, _face, request)
 
     async def close(self) -> None:
-        """Release everything, and end the client's thread and connections. May be called again, and
-        then waits for the first call.
+        """Release all locks, close the connections and stop the background thread (HF-11.9).
 
-        Handles that were still held are lost.
+        Handles that are still held become lost. Repeated calls wait for the first one. Raises
+        `UnavailableError` if the cluster does not respond; the locks then expire with the session.
         """
         await self._core.close(_face)
 

@@ -1,4 +1,4 @@
-"""How a lock is acquired. It waits with `Face.wait` and with nothing else."""
+"""The acquire path, shared by the blocking and asyncio APIs."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from ._types import Claim, label
 
 
 async def acquire(core: Core, face: Face, claims: tuple[Claim, ...], o: Options, use: Use) -> Owner:
-    """Acquire a lock and return its owner. The caller gives the use back if this raises."""
+    """Acquire a lock and return its owner. On any exception, the caller must dispose of `state`."""
     core.here()
     stop_if_exiting()
     if not claims:
@@ -75,12 +75,13 @@ async def _acquire(
         await settle(core, face, own.s, op, o)
         if op.anew is not None:
             await face.wait(op.anew, o.latch, timeout=patience(core, o))
-            if given_back:  # it may be a stray, which is released only while its owner is idle
+            # The grant may be an orphan, which is released only while its owner is idle.
+            if given_back:
                 await face.wait(o.latch, timeout=backoff(given_back))
             given_back += 1
             continue
         if isinstance(op.error, WaitLimitError) and o.limit is None:
-            continue  # the longest wait the service allows has passed, not one of the caller's
+            continue  # Only the server's max wait has passed.
         if op.error is not None:
             raise fresh(op.error)
         return

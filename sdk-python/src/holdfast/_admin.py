@@ -1,4 +1,4 @@
-"""What operators do."""
+"""The administrative API: revocation, deadlock history, cluster status and membership."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class Member:
     node_id: str
     peer_address: str
     client_url: str
-    """Empty if it could not be asked."""
+    """The node's base URL, or empty if the node could not be queried."""
     role: str
     """`leader`, `follower` or `learner`."""
     reachable: bool
@@ -33,13 +33,13 @@ class Member:
 
 @dataclass(frozen=True)
 class Status:
-    """The cluster as one node sees it."""
+    """The state of the cluster, as reported by one node."""
 
     cluster_id: str
     epoch: int
     node_id: str
     leader_id: str
-    """Empty if none is known."""
+    """The leader's node ID, or empty if no leader is known."""
     term: int
     members: tuple[Member, ...]
     stamp: Stamp
@@ -51,22 +51,22 @@ class Status:
     server_version: str
     uptime: float
     healthy: bool
-    """There is a leader, and it reaches a majority."""
+    """Whether the cluster has a leader that can reach a quorum."""
 
 
 @dataclass(frozen=True)
 class Deadlock:
-    """A cycle that was resolved."""
+    """A deadlock that the server has resolved."""
 
     cycle: tuple[CycleStep, ...]
     victim: CycleStep | None
-    """None if it was resolved by turning an edge of the queue."""
+    """The aborted wait, or None if reordering a wait queue resolved the deadlock."""
     stamp: Stamp
     age: float
 
 
 class Operator:
-    """The calls of operators, each repeated until it is answered."""
+    """The shared implementation of `Admin` and `AsyncAdmin`."""
 
     def __init__(self, core: Core, face: Face) -> None:
         self._core, self._face = core, face
@@ -76,7 +76,7 @@ class Operator:
         return await self._core.call(self._face, what, ADMIN, ask, timeout)
 
     async def _end(self, what: str, ask: Callable[[Clients], Any]) -> None:
-        """End a grant or a session. If it is gone after an attempt that failed, that is success."""
+        """Send a revocation. If a retry finds the target gone, an earlier attempt may have worked."""
         attempts = 0
 
         def counted(n: Clients) -> Any:
@@ -187,94 +187,112 @@ def _status_in(s: cluster_pb.GetStatusResponse) -> Status:
 
 
 class Admin:
-    """What operators do."""
+    """Administrative operations, available as the client's `admin`. Safe for concurrent use.
+
+    Calls are retried for 30 seconds or the client's `call_timeout`, whichever is longer, and then
+    raise `UnavailableError`.
+    """
 
     def __init__(self, core: Core) -> None:
         self._do = Operator(core, Blocking())
 
     def revoke_grant(self, ref: str, reason: str = "") -> None:
-        """End a grant in the client's namespace, whoever holds it. Its holder is told the reason.
-        If it is gone after an attempt that failed, that counts as success.
+        """Revoke any grant in the client's namespace. The holder receives `reason`.
 
         `ref` is `GRANT-SESSION`, such as a handle's `ref`. Raises `InvalidArgumentError` for any
-        other form, and `NotHolderError` if the session does not hold the grant (HF-5.3)."""
+        other form, and `NotHolderError` if the session does not hold the grant (HF-5.3). The call
+        succeeds if a retry finds that the grant has already ended.
+        """
         drive(self._do.revoke_grant(ref, reason))
 
     def revoke_session(self, session_id: int, reason: str = "") -> None:
-        """End a session with all it holds and waits for.
-        If it is gone after an attempt that failed, that counts as success."""
+        """End a session, including its grants and waits. The holder receives `reason`.
+
+        The call succeeds if a retry finds that the session has already ended.
+        """
         drive(self._do.revoke_session(session_id, reason))
 
     def deadlocks(self, most: int = 100, *, stale: bool = False) -> list[Deadlock]:
-        """Resolved deadlocks, the newest first; the server keeps the last 1000."""
+        """Return up to `limit` resolved deadlocks, newest first. The server retains 1,000."""
         return drive(self._do.deadlocks(most, stale))
 
     def status(self, endpoint: str = "") -> Status:
-        """The cluster as a node sees it: the one at an endpoint, or whichever answers."""
+        """Return the cluster status reported by `endpoint` (default: any reachable node)."""
         return drive(self._do.status(endpoint))
 
     def add_member(self, node_id: str, peer_address: str) -> None:
-        """Take a started node in: as a learner first, as a voter once it has caught up."""
+        """Add a running node as a learner. It becomes a voter when it has caught up."""
         drive(self._do.add_member(node_id, peer_address))
 
     def promote_member(self, node_id: str) -> None:
-        """Make a learner a voter."""
+        """Promote a learner to a voter."""
         drive(self._do.promote_member(node_id))
 
     def remove_member(self, node_id: str) -> None:
-        """Take a node out. If an answer is lost the call is repeated, and may then find that it is no
-        member."""
+        """Remove a node from the cluster.
+
+        If a response is lost, the retry may report that the node is not a member.
+        """
         drive(self._do.remove_member(node_id))
 
     def transfer_leadership(self, node_id: str = "") -> str:
-        """Hand leadership to a voter, or to one of the leader's choice. Returns the new leader's id,
-        empty if it is not known yet. If an answer is lost the call is repeated, so without a
-        `node_id` leadership may move twice."""
+        """Transfer leadership to the voter `node_id` (default: chosen by the leader).
+
+        Returns the new leader's ID, or an empty string if it is not known yet. Without `node_id`, a
+        retry after a lost response may transfer leadership a second time.
+        """
         return drive(self._do.transfer_leadership(node_id))
 
 
 class AsyncAdmin:
-    """What operators do."""
+    """The asyncio version of `Admin`."""
 
     def __init__(self, core: Core) -> None:
         self._do = Operator(core, Awaiting())
 
     async def revoke_grant(self, ref: str, reason: str = "") -> None:
-        """End a grant in the client's namespace, whoever holds it. Its holder is told the reason.
-        If it is gone after an attempt that failed, that counts as success.
+        """Revoke any grant in the client's namespace. The holder receives `reason`.
 
         `ref` is `GRANT-SESSION`, such as a handle's `ref`. Raises `InvalidArgumentError` for any
-        other form, and `NotHolderError` if the session does not hold the grant (HF-5.3)."""
+        other form, and `NotHolderError` if the session does not hold the grant (HF-5.3). The call
+        succeeds if a retry finds that the grant has already ended.
+        """
         await self._do.revoke_grant(ref, reason)
 
     async def revoke_session(self, session_id: int, reason: str = "") -> None:
-        """End a session with all it holds and waits for.
-        If it is gone after an attempt that failed, that counts as success."""
+        """End a session, including its grants and waits. The holder receives `reason`.
+
+        The call succeeds if a retry finds that the session has already ended.
+        """
         await self._do.revoke_session(session_id, reason)
 
     async def deadlocks(self, most: int = 100, *, stale: bool = False) -> list[Deadlock]:
-        """Resolved deadlocks, the newest first; the server keeps the last 1000."""
+        """Return up to `limit` resolved deadlocks, newest first. The server retains 1,000."""
         return await self._do.deadlocks(most, stale)
 
     async def status(self, endpoint: str = "") -> Status:
-        """The cluster as a node sees it: the one at an endpoint, or whichever answers."""
+        """Return the cluster status reported by `endpoint` (default: any reachable node)."""
         return await self._do.status(endpoint)
 
     async def add_member(self, node_id: str, peer_address: str) -> None:
-        """Take a started node in: as a learner first, as a voter once it has caught up."""
+        """Add a running node as a learner. It becomes a voter when it has caught up."""
         await self._do.add_member(node_id, peer_address)
 
     async def promote_member(self, node_id: str) -> None:
-        """Make a learner a voter."""
+        """Promote a learner to a voter."""
         await self._do.promote_member(node_id)
 
     async def remove_member(self, node_id: str) -> None:
-        """Take a node out. If an answer is lost the call is repeated, and may then find that it is no
-        member."""
+        """Remove a node from the cluster.
+
+        If a response is lost, the retry may report that the node is not a member.
+        """
         await self._do.remove_member(node_id)
 
     async def transfer_leadership(self, node_id: str = "") -> str:
-        """Hand leadership to a voter, or to one of the leader's choice. Returns the new leader's id,
-        empty if it is not known yet. If an answer is lost the call is repeated, so without a
-        `node_id` leadership may move twice."""
+        """Transfer leadership to the voter `node_id` (default: chosen by the leader).
+
+        Returns the new leader's ID, or an empty string if it is not known yet. Without `node_id`, a
+        retry after a lost response may transfer leadership a second time.
+        """
         return await self._do.transfer_leadership(node_id)

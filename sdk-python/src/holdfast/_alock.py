@@ -1,4 +1,4 @@
-"""A lock and its handles for asyncio."""
+"""Locks and handles of the asyncio API."""
 
 from __future__ import annotations
 
@@ -26,76 +26,79 @@ _face = Awaiting()
 
 
 class AsyncSignal(Sign):
-    """Something that may happen to a lock."""
+    """A read-only event, such as the loss of a lock. It is truthy once set, and thread-safe."""
 
     async def wait(self, timeout: Seconds | None = None) -> bool:
-        """Wait for it; False if the time was over before."""
+        """Wait until the signal is set. Returns False after `timeout` seconds (default: no limit)."""
         seconds = None if timeout is None else to_seconds(timeout, "timeout")
         return await _face.wait(self._latch, timeout=seconds)
 
 
 class AsyncHandle(HandleBase):
-    """A lock that is held, and a context manager that releases it.
+    """A held lock, and a context manager that releases it. Safe for concurrent use.
 
-    If the lock was lost within a `with` block that raises nothing else, its end raises `LostError`;
-    if it was lost before, its beginning does.
+    Entering the block raises `LostError` if the lock is already lost. Leaving it raises `LostError`
+    if the lock was lost inside, unless another exception is propagating (HF-11.3).
     """
 
     @property
     def lost(self) -> AsyncSignal:
-        """Set when the lock is lost. A release is no loss."""
+        """A signal that is set when the lock is lost. Releasing the lock does not set it."""
         self._use.note_thread()
         return AsyncSignal(self._use.loss)
 
     @property
     def at_risk(self) -> AsyncSignal:
-        """Set while a renewal is overdue: half of the ttl has passed since the last one."""
+        """A signal that is set when half of the TTL passes without a renewal (HF-11.3).
+
+        A successful renewal replaces the signal, so read this property again for the current state.
+        """
         return AsyncSignal(self._use.hold.s.at_risk)
 
     async def release(self) -> None:
-        """Give the lock back. It may be called again, and on a lock that is lost: both do nothing.
+        """Release the lock. Does nothing if the handle is already released or lost.
 
-        If it raises, the release goes on in the background until it succeeds or the session ends.
+        If this raises `UnavailableError`, the release is retried in the background until it
+        succeeds or the session ends.
         """
         await _handle.release(self._core, _face, self._use)
 
     async def renew(self) -> None:
-        """Raise the deadline of the lease. Locks without a lease are renewed by themselves."""
+        """Extend a grant that was acquired with `lease`. Other grants need no explicit renewal.
+
+        Raises `LostError` or `ReleasedError` if the handle is known not to be held.
+        """
         await _handle.renew(self._core, _face, self._use)
 
     async def upgrade(self, **options: Unpack[ConvertOptions]) -> None:
-        """Make every name exclusive, waiting for the others to leave.
+        """Convert every name to exclusive mode, waiting for other holders to release (HF-5.2).
 
-        Two holders of a shared lock who both upgrade are a deadlock; one gets `DeadlockVictimError`
-        and stays shared.
+        If two holders of a shared lock both upgrade, they deadlock. One of them gets
+        `DeadlockVictimError` and keeps its shared lock.
         """
         o = Options.of(options)
         await _handle.convert_all(self._core, _face, self._use, Mode.EXCLUSIVE, o)
 
     async def downgrade(self) -> None:
-        """Make every name shared, at once, and let other readers in.
+        """Convert every name to shared mode, which admits other readers (HF-5.2).
 
-        While other handles of the owner share the lock, nothing is lowered: they rely on it. From the
-        call on rely on the shared mode alone, as after every lowering: one that raises may have
-        happened all the same.
+        Stop relying on the stronger mode before calling: a downgrade that raises an error may still
+        have taken effect. The mode is not weakened while other handles share the grant.
         """
         await _handle.convert_all(self._core, _face, self._use, Mode.SHARED, Options())
 
     async def convert(self, name: str, mode: Mode, **options: Unpack[ConvertOptions]) -> None:
-        """Change the mode of one name. It waits if others are in the way, keeping the old mode.
+        """Change the mode of one name. The old mode stays held while the conversion waits (HF-5.2).
 
-        A conversion between S and IX acquires SIX first and then lowers it. If an exception, such as
-        task cancellation, interrupts that last step, the handle is lost (HF-11.5).
+        A conversion between S and IX upgrades to SIX and then downgrades. If an exception, such as
+        task cancellation, interrupts the downgrade, the handle is lost (HF-11.5).
 
-        While other handles of the owner share the lock, nothing is lowered: they rely on it.
+        The mode is not weakened while other handles share the grant.
         """
         await _handle.convert(self._core, _face, self._use, name, mode, Options.of(options))
 
     async def drop(self, name: str) -> None:
-        """Give up one of several names and keep the others.
-
-        While other handles of the owner share the lock, nothing is lowered: they rely on it.
-        """
+        """Release one name of a multi-name lock. Does nothing while other handles share the grant."""
         o = Options()
         await _handle.convert(self._core, _face, self._use, name, Mode.EXCLUSIVE, o, drop=True)
 
@@ -117,7 +120,7 @@ class AsyncHandle(HandleBase):
 
 
 class Guard:
-    """Cancels the task that made it when a lock is lost, as `asyncio.timeout` does."""
+    """Cancels the current task when a lock is lost, in the manner of `asyncio.timeout`."""
 
     def __init__(self, use: Use) -> None:
         task = asyncio.current_task()
@@ -138,7 +141,7 @@ class Guard:
             self._task.cancel()
 
     def leave(self, e: BaseException | None) -> LostError | None:
-        """The end of the block: the error to raise instead of the cancellation made here."""
+        """Disarm the guard. Returns the error that replaces its cancellation, if it caused one."""
         self._left = True
         self._use.loss.remove(self._lost)
         if not self._fired:
@@ -151,8 +154,10 @@ class Guard:
 
 
 class AsyncHolding:
-    """An `async with` block that holds a lock: it acquires on entry and releases on exit. It may be
-    entered again, also by several tasks at a time."""
+    """An asynchronous context manager that acquires a lock on entry and releases it on exit.
+
+    It is reusable, and several tasks can enter it concurrently.
+    """
 
     def __init__(
         self, core: Core, claims: tuple[Claim, ...], o: Options, cancel_on_loss: bool = False
@@ -207,18 +212,25 @@ class AsyncLock(LockBase, AsyncHolding):
         AsyncHolding.__init__(self, core, claims, defaults)
 
     async def acquire(self, **options: Unpack[AcquireOptions]) -> AsyncHandle:
-        """Wait until the lock is held, its wait limit passes (`WaitLimitError`) or it is cancelled.
+        """Wait until the lock is granted, and return its handle.
 
-        The caller re-enters what it holds and does not wait for its enclosing `with` blocks (HF-11.5).
-        Tasks that it starts wait for the returned handle, unless that is used in a `with` block.
+        The caller re-enters its own locks and does not wait for its enclosing `with` blocks
+        (HF-11.5). Tasks that it starts wait for the returned handle, unless the handle is used in a
+        `with` block.
 
-        While nobody can be reached it goes on trying; but if no session can be opened within the
-        call timeout, it fails (`UnavailableError`).
+        Raises:
+
+        - `HeldError` if `wait` is 0 and the lock is busy.
+        - `WaitLimitError` if the wait times out.
+        - `WaitCancelledError` if `cancel` is triggered.
+        - `DeadlockVictimError` if the wait is aborted to break a deadlock (HF-8.4).
+        - `UnavailableError` if no session can be opened within `call_timeout`, or no response
+          arrives within `wait` plus `call_timeout`. Other network failures are retried.
         """
         return await self._acquire(self._defaults.changed(**options))
 
     async def try_acquire(self, **options: Unpack[AcquireOptions]) -> AsyncHandle | None:
-        """Take the lock if it is free; None if it is held."""
+        """Acquire the lock without waiting. Returns None if it is busy."""
         try:
             return await self._acquire(self._defaults.changed(**{**options, "wait": 0.0}))
         except HeldError:
@@ -227,10 +239,10 @@ class AsyncLock(LockBase, AsyncHolding):
     def hold(
         self, *, cancel_on_loss: bool = False, **options: Unpack[AcquireOptions]
     ) -> AsyncHolding:
-        """Hold the lock for the length of an `async with` block.
+        """Return a context manager that holds the lock for the duration of an `async with` block.
 
-        With `cancel_on_loss` the task is cancelled within the block when the lock is lost, and the
-        block ends with `LostError`.
+        With `cancel_on_loss=True`, losing the lock cancels the task, and the block raises
+        `LostError`.
         """
         return AsyncHolding(
             self._core, self._claims, self._defaults.changed(**options), cancel_on_loss

@@ -1,8 +1,16 @@
-"""Operations on their way to the server, many in one `Execute` (HF-11.6).
+"""Batches a session's operations into `Execute` calls, and retries them (HF-11.6).
 
-While nothing is in flight an operation goes at once. A second batch goes beside the first if there is
-enough for it or the first is late; otherwise what comes meanwhile goes when the first comes back.
-Everything here is guarded by the session's lock; batches are sent by the engine.
+An operation is sent immediately if no batch is in flight. Otherwise it waits for that batch to
+return, unless 32 operations have accumulated or the batch is older than two round trips. For
+example:
+
+    submit a          batch 1 = [a], request ID 1
+    submit b, c       both wait for batch 1
+    batch 1 fails     after a backoff, batch 2 = [a, b, c], request IDs 1, 2, 3
+
+Retries keep their request ID, so the server executes `a` at most once (HF-7.1).
+
+The session lock guards all state. Batches are sent from the engine thread.
 """
 
 from __future__ import annotations
@@ -37,13 +45,13 @@ if TYPE_CHECKING:
     from ._hold import Hold, Owner, Use
     from ._session import Session
 
-IN_FLIGHT_MOST = 2  # batches of one session at a time
-BESIDE_LEAST = 32  # operations that a second batch is worth its call for
-LATE_AT_LEAST = 10**6  # ns
-WINDOW = 512  # no id so far above the oldest one without an answer (HF-7.2)
+IN_FLIGHT_MOST = 2  # batches per session
+BESIDE_LEAST = 32  # operations needed to send a second batch immediately
+LATE_AT_LEAST = 10**6  # ns before a smaller second batch may be sent
+WINDOW = 512  # max span of request IDs, from the oldest without a response (HF-7.2)
 BATCH_MOST = 1024
-ID_BYTES_MOST = 32  # of what an operation gets when it is sent
-BATCH_BYTES_MOST = 200 << 10  # below the 256 KiB that the server takes
+ID_BYTES_MOST = 32  # allowance for the IDs that are added when an operation is sent
+BATCH_BYTES_MOST = 200 << 10  # the server's limit is 256 KiB
 
 
 class OpKind(enum.Enum):
@@ -60,38 +68,40 @@ GIVES_BACK = {OpKind.RELEASE, OpKind.CANCEL}
 
 @dataclass(eq=False)
 class Op:
-    """One operation. Its request is not changed after it has an id."""
+    """One operation of a batch. `request` must not change once `id` is assigned."""
 
     kind: OpKind
     owner: Owner | None
-    label: str  # names it in messages
+    label: str  # for error messages
     request: Any
-    target: Op | None = None  # of a cancel
-    hold: Hold | None = None  # of a grant; of the handle that is converted or renewed
-    use: Use | None = None  # of an acquire: who wants the grant
-    parents: tuple[tuple[Hold, int], ...] = ()  # of an acquire, each with its token at the time
-    anew: Latch | None = None  # of an acquire that was given back: when it may be asked anew
-    before: Mode = Mode.EXCLUSIVE  # of a conversion: the mode to go back to
-    turn: Latch | None = None  # of a conversion: its turn, which its caller leaves, if still there
+    target: Op | None = None  # cancel: the operation to cancel
+    hold: Hold | None = None  # the grant that was acquired, or is converted or renewed
+    use: Use | None = None  # acquire: the handle that receives the grant
+    parents: tuple[tuple[Hold, int], ...] = ()  # acquire: parents and their tokens at submission
+    # acquire: present if its grant was discarded, and set when the caller may retry
+    anew: Latch | None = None
+    before: Mode = Mode.EXCLUSIVE  # convert: the mode to restore on rollback
+    # convert: its entry in Hold.conversions, which the caller removes unless `abandoned`
+    turn: Latch | None = None
 
-    size: int = 0  # at least the bytes that it has on the wire
-    done: Latch = field(default_factory=Latch)  # its caller need not wait any more
-    over: Latch = field(default_factory=Latch)  # it is final
+    size: int = 0  # upper bound of the encoded size in bytes
+    done: Latch = field(default_factory=Latch)  # set when the caller may stop waiting
+    over: Latch = field(default_factory=Latch)  # set when `final` becomes true
     id: int = 0
-    solo: bool = False  # goes in a batch of its own, to find out whose fault a refusal is
-    pending: bool = False  # is in the queue
-    waiting: bool = False  # was answered QUEUED
-    own: bool = False  # nobody but the session itself has asked for it, and it has to be done
-    queued_at: int = 0  # index of that answer
-    queued: Latch | None = None  # set by that answer, if its caller wants to know
-    abandoned: bool = False  # its caller has gone
-    hands_over: bool = False  # the undoing of this conversion takes its turn
+    solo: bool = False  # send in its own batch, to find the cause of a rejected batch
+    pending: bool = False  # in one of the batcher's send queues
+    waiting: bool = False  # the server has responded with QUEUED
+    own: bool = False  # issued by the session itself, and retried even if rejected
+    queued_at: int = 0  # log index of the QUEUED response
+    queued: Latch | None = None  # if present, set by the QUEUED response
+    abandoned: bool = False  # no caller is waiting for the result
+    hands_over: bool = False  # the rollback of this conversion inherits `ticket`
     final: bool = False
     error: HoldfastError | None = None
-    failure: HoldfastError | None = None  # of the last attempt to send it
-    refused: int = 0  # how often whoever stands in between has refused it alone
-    stale: int = 0  # how often it was answered STALE_REQUEST
-    position: int = 0  # as last heard
+    failure: HoldfastError | None = None  # error of the latest attempt
+    refused: int = 0  # non-retryable failures when sent alone, e.g. from a proxy
+    stale: int = 0  # number of STALE_REQUEST responses
+    position: int = 0  # last reported position in the wait queue
     blockers: tuple[types_pb.Blocker, ...] = ()
     blocking: int = 0
 
@@ -105,25 +115,27 @@ class Op:
 
 
 class Batcher:
-    """The operations of one session."""
+    """Tracks a session's operations from submission to their final result."""
 
     def __init__(self, session: Session) -> None:
         self._s = session
-        self._again: list[Op] = []  # what was sent before, and cancels: these go first
-        self._fresh: list[Op] = []  # what has no id yet
+        self._again: list[Op] = []  # retries and cancels, which are sent first
+        self._fresh: list[Op] = []  # operations that have no request ID yet
         self.in_flight = 0
         self._paused = False
         self._failures = 0
         self.last_id = 0
         self._scheduled = False
-        self._sent = 0  # when the last batch went
-        self._hurry: asyncio.TimerHandle | None = None  # looks whether it is late
-        self._unanswered: OrderedDict[int, Op] = OrderedDict()  # until the first answer, by id
-        self.unfinished: OrderedDict[int, Op] = OrderedDict()  # until the final answer, by id
-        self.forgotten: dict[int, Op] = {}  # by the service; an event may still tell their outcome
+        self._sent = 0  # when the latest batch was sent, ns
+        self._hurry: asyncio.TimerHandle | None = None  # fires when that batch is overdue
+        # Both are ordered by request ID. A QUEUED response removes an operation from the first only.
+        self._unanswered: OrderedDict[int, Op] = OrderedDict()
+        self.unfinished: OrderedDict[int, Op] = OrderedDict()
+        # Operations that failed with STALE_REQUEST. An event may still report their outcome.
+        self.forgotten: dict[int, Op] = {}
 
     def submit(self, op: Op) -> None:
-        """Put an operation on its way; its outcome is known when `op.done` is set."""
+        """Queue an operation for sending. Wait on `op.done` for its result."""
         with self._s.lock:
             if self._s.ended is not None:
                 raise fresh(self._s.ended)
@@ -133,15 +145,16 @@ class Batcher:
     def enqueue(self, op: Op) -> None:
         if op.pending or op.final:
             return
-        fresh = op.id == 0 and op.kind is not OpKind.CANCEL
-        (self._fresh if fresh else self._again).append(op)
+        is_new = op.id == 0 and op.kind is not OpKind.CANCEL
+        (self._fresh if is_new else self._again).append(op)
         op.pending = True
 
     def pump(self) -> None:
-        """Have the engine send what there is."""
+        """Schedule the queued operations to be sent from the engine thread."""
         if not self._scheduled:
             self._s.engine.soon(self._pump)
-            self._scheduled = True  # after it, or an interrupt in between would leave it for ever
+            # Set last: an interrupt must not leave the flag set with nothing scheduled.
+            self._scheduled = True
 
     def _pump(self) -> None:
         with self._s.lock:
@@ -162,7 +175,7 @@ class Batcher:
                 self._s.spawn(self._send(ops, request))
 
     def _worth_another(self) -> bool:
-        """Whether a second batch may go beside the one in flight."""
+        """Report whether a second batch may be sent now. If not, schedule another check."""
         waiting = len(self._again) + len(self._fresh)
         if waiting == 0 or waiting >= BESIDE_LEAST:
             return waiting > 0
@@ -178,7 +191,7 @@ class Batcher:
         self._pump()
 
     def _take(self) -> list[Op]:
-        """Take the next batch, and give ids to those that have none."""
+        """Dequeue the next batch, assigning request IDs to new operations."""
         ops: list[Op] = []
         size = 0
         full = False
@@ -204,7 +217,7 @@ class Batcher:
         return ops
 
     def _number(self, op: Op) -> bool:
-        """Give an operation its request id, if the window allows another one."""
+        """Assign the next request ID. Returns False if the ID window is full."""
         if self._unanswered and self.last_id + 1 >= next(iter(self._unanswered)) + WINDOW:
             return False
         self.last_id += 1
@@ -213,11 +226,11 @@ class Batcher:
         return True
 
     def acked(self) -> int:
-        """The id up to which every request has its final answer."""
+        """Return the highest ID up to which every request has a final result."""
         return next(iter(self.unfinished)) - 1 if self.unfinished else self.last_id
 
     async def _send(self, ops: list[Op], request: lock_pb.ExecuteRequest) -> None:
-        """Make one attempt at a batch. What it does not settle goes back, with the same ids."""
+        """Make one attempt to send a batch. Operations to be retried are requeued."""
         kind = Kind(bypass=any(op.kind in PAST_BREAKERS for op in ops))
 
         def execute(n: Clients) -> Any:
@@ -242,7 +255,7 @@ class Batcher:
         with self._s.lock:
             self.in_flight -= 1
             if self._s.ended is not None:
-                return  # everything has failed already
+                return  # Ending the session has already failed every operation.
             if failure is None and answer is not None:
                 self._settle(ops, answer, at)
                 self._s.listener.follow()
@@ -284,16 +297,16 @@ class Batcher:
             else:
                 self.answered(op)
                 op.failure = None
-                if not op.final:  # otherwise an event was faster
+                if not op.final:  # An event may have delivered the outcome first.
                     self._s.outcomes.answer(op, r.result.value)
 
     def _left_to_events(self, op: Op) -> bool:
-        """Count an answer STALE_REQUEST, and say whether an event is to tell the outcome instead."""
+        """Count a STALE_REQUEST response, and report whether to keep waiting for an event."""
         op.stale += 1
         return self._s.listener.will_tell(op)
 
     def _try_again(self, ops: list[Op], e: HoldfastError | None) -> None:
-        """Try operations again after a pause, in their old places."""
+        """Requeue operations at the front, and pause all sending for a backoff."""
         for op in ops:
             op.failure = e
         self._requeue(ops)
@@ -309,8 +322,10 @@ class Batcher:
         self._s.engine.loop.call_later(pause(self._failures, e), go_on)
 
     def _once_more(self, op: Op, e: HoldfastError | None) -> None:
-        """Try what has to be done again after a pause that holds up no other operation. A proxy may refuse
-        it for a while, and nobody else would do it."""
+        """Retry a mandatory operation after a backoff, without delaying other operations.
+
+        A proxy may reject it temporarily. Dropping a release or a cancel would leak a lock.
+        """
         op.failure = e
         op.refused += 1
 
@@ -323,9 +338,11 @@ class Batcher:
         self._s.engine.loop.call_later(pause(op.refused, e), go_on)
 
     def _reject(self, op: Op, e: HoldfastError | None) -> None:
-        """Take the refusal of an operation that was refused with its whole call. It may wait at the
-        service, or an earlier attempt may have been carried out: that is cancelled, for which its caller
-        does not wait."""
+        """Fail an operation whose entire `Execute` call was rejected.
+
+        If it is queued on the server, or an earlier attempt may have taken effect, it is also
+        cancelled in the background.
+        """
         if (op.failure is None and not op.waiting) or op.kind is OpKind.RENEW:
             self.finish(op, e)
             return
@@ -340,18 +357,18 @@ class Batcher:
         self._again[:0] = back
 
     def under_way(self) -> list[Op]:
-        """What has no final answer, be it sent or not."""
+        """Return the operations without a final result, including unsent ones but not cancels."""
         return [*self.unfinished.values(), *self._fresh]
 
     def answered(self, op: Op) -> None:
-        """Note that a request id has had an answer, which may move the window."""
+        """Record that an operation has had a response, which may advance the ID window."""
         self._unanswered.pop(op.id, None)
 
     def finish(self, op: Op, e: HoldfastError | None) -> None:
-        """Give an operation its final answer."""
+        """Record an operation's final result and wake its caller. Idempotent."""
         if op.final:
             return
-        op.final, op.error = True, op.error or e  # its caller may have had an error
+        op.final, op.error = True, op.error or e  # Keep an error that the caller has seen.
         op.parents = ()
         self.answered(op)
         self.unfinished.pop(op.id, None)
@@ -361,7 +378,7 @@ class Batcher:
         if op.kind is OpKind.RENEW and isinstance(e, NotHolderError) and op.hold is not None:
             op.hold.has_ended(e.ended)
         if op.kind is OpKind.CANCEL and e is not None and op.target is not None:
-            self.finish(op.target, e)  # nobody can say any more what became of it
+            self.finish(op.target, e)  # The target's outcome can no longer be determined.
         if op.kind is OpKind.CONVERT and op.hold is not None:
             self._s.lowerings.end(op)
             if op.abandoned and not op.hands_over:
@@ -370,26 +387,26 @@ class Batcher:
         op.done.set()
 
     def fail_all(self, e: HoldfastError) -> None:
-        """Give everything that is on its way the same final error."""
+        """Fail every unfinished operation with the same error."""
         queued = self._again + self._fresh
         self._again, self._fresh = [], []
         for op in queued + list(self.unfinished.values()):
             self.finish(op, e)
 
     def abandon(self, op: Op) -> None:
-        """Cancel an operation whose caller has gone."""
+        """Cancel an operation whose caller has stopped waiting (HF-7.5)."""
         if op.final or op.abandoned:
             return
         if op.id > 0 and op.kind in (OpKind.ACQUIRE, OpKind.CONVERT):
             self.enqueue(Op(OpKind.CANCEL, op.owner, op.label, lock_pb.CancelRequest(), target=op))
             self.pump()
         op.abandoned = True
-        if op.id == 0:  # it was never sent
+        if op.id == 0:  # never sent
             self.finish(op, error(Reason.CANCELLED, op.label))
 
 
 def _without_path(e: HoldfastError | None) -> HoldfastError | None:
-    """Drop the place in the batch from the field of a refusal: the caller sees no batch."""
+    """Remove the `operations[i].kind.` prefix from an error, because callers do not see batches."""
     if e is None or not e.field.startswith("operations["):
         return e
     rest = e.field.partition("].")[2].partition(".")

@@ -1,8 +1,8 @@
 """A circuit breaker for one endpoint (HF-11.8).
 
-Counting and timing are circuitbreaker's. Added here are what a two-step call needs: one probe at a
-time, attempts that say nothing, and attempts from before the last change of state, which say
-nothing any more.
+The `circuitbreaker` library counts failures and times the open state. This wrapper adds an
+allow/report API, admits one attempt at a time while half-open, and ignores attempts that started
+before the last state change.
 """
 
 from __future__ import annotations
@@ -25,16 +25,16 @@ from ._errors import (
     UnavailableError,
 )
 
-FAILURES = 5  # so many in a row open it
-OPEN_FOR = 2  # seconds; then it lets one probe through
+FAILURES = 5  # consecutive failures that open the breaker
+OPEN_FOR = 2  # seconds until an open breaker becomes half-open
 
 
 class Verdict(enum.Enum):
-    """What an attempt says about the endpoint it was made at."""
+    """How an attempt counts towards the health of its endpoint."""
 
-    SUCCESS = 1  # it answered; contention and refusals are answers
-    FAILURE = 2  # it is not well
-    EXCLUDED = 3  # nothing: the caller went away, or asked too much
+    SUCCESS = 1  # the endpoint responded, possibly with contention or a rejection
+    FAILURE = 2  # the endpoint is unreachable or unhealthy
+    EXCLUDED = 3  # not counted: the caller cancelled or exceeded a limit
 
 
 class _Failure(Exception):
@@ -43,14 +43,14 @@ class _Failure(Exception):
 
 @dataclass
 class Attempt:
-    """An attempt that was allowed. It must be reported once."""
+    """A permit for one attempt. Pass it to `Breaker.report` exactly once."""
 
     generation: int
     probe: bool
 
 
 class Breaker:
-    """Used from the loop of the engine alone."""
+    """Not thread-safe: only the engine thread uses it."""
 
     def __init__(self, name: str, changed: Callable[[str, str], None] | None = None) -> None:
         self._steps = CircuitBreaker(
@@ -65,7 +65,7 @@ class Breaker:
         self._probing = False
 
     def state(self) -> str:
-        """`closed`, `open` or `half-open`."""
+        """Return `closed`, `open` or `half-open`."""
         state = str(self._steps.state).replace("_", "-")
         if state != self._state:
             before, self._state = self._state, state
@@ -76,7 +76,7 @@ class Breaker:
         return state
 
     def allow(self) -> Attempt | None:
-        """Ask to make an attempt."""
+        """Return a permit for an attempt, or None if the breaker rejects it."""
         state = self.state()
         if state == "open" or self._probing:
             return None
@@ -84,7 +84,7 @@ class Breaker:
         return Attempt(self._generation, self._probing)
 
     def report(self, attempt: Attempt, verdict: Verdict) -> None:
-        """Tell how an attempt ended."""
+        """Record the result of an attempt."""
         self.state()
         if attempt.generation != self._generation:
             return
@@ -99,7 +99,7 @@ class Breaker:
 
 
 def judge(e: BaseException | None) -> Verdict:
-    """What the outcome of an attempt says about the endpoint. A cancelled attempt says nothing."""
+    """Return the verdict for an attempt that raised `e`, or succeeded if `e` is None."""
     if e is None or isinstance(e, NotLeaderError):
         return Verdict.SUCCESS
     if not isinstance(e, HoldfastError):

@@ -1,4 +1,4 @@
-"""What the failures of the RPC library mean."""
+"""Translates failures of the Connect client into SDK errors (HF-11.10)."""
 
 from __future__ import annotations
 
@@ -27,10 +27,10 @@ _BY_CODE = {
 
 
 def call_error(e: BaseException) -> HoldfastError:
-    """Turn the failure of a call into an error of ours.
+    """Return the SDK error for a failed call.
 
-    By the detail that the server sends; else by what lies beneath, since the client calls whatever
-    it does not know unavailable; else by the code.
+    The server's error detail takes precedence, then the underlying exception. The Connect code
+    comes last, because the library reports every unrecognized failure as UNAVAILABLE.
     """
     if isinstance(e, HoldfastError):
         return e
@@ -59,8 +59,10 @@ def call_error(e: BaseException) -> HoldfastError:
 
 
 def turned_away(e: HoldfastError) -> bool:
-    """Whether a final error may be the word of whoever stands before one node: the next call goes to
-    another."""
+    """Report whether a non-retryable error may come from a proxy in front of a single node.
+
+    If so, the next call should use another endpoint.
+    """
     return e.reason in (Reason.INTERNAL, Reason.PERMISSION_DENIED, Reason.UNAUTHENTICATED)
 
 
@@ -68,7 +70,7 @@ V = TypeVar("V")
 
 
 async def unmasked(asked: Awaitable[V]) -> V:
-    """The client disguises a cancelled task as a failed call, which would break time-outs."""
+    """Await a call, restoring the `CancelledError` that Connect wraps in a `ConnectError`."""
     try:
         return await asked
     except ConnectError as e:

@@ -1,7 +1,8 @@
-"""Whether a node answers at all, found out by a call that nobody waits for (HF-11.7).
+"""Background probes that find out whether an endpoint responds (HF-11.7).
 
-A node that stands still takes connections and says nothing. An attempt finds that out by running out of
-time, but not if its caller leaves before, and not if it may take long. Used in the engine's loop only.
+A frozen node accepts connections but never responds. An attempt timeout normally detects this, but
+not if the caller cancels first or the call is expected to take long. Only the engine thread uses
+this module.
 """
 
 from __future__ import annotations
@@ -14,12 +15,12 @@ from ._clock import Clock
 from ._errors import HoldfastError
 from ._node import Node
 
-CHECK_EVERY = 10 * 10**9  # at most, for one address, ns
-DOUBT_EVERY = 1.0  # while a long attempt is not answered, seconds
+CHECK_EVERY = 10 * 10**9  # min ns between probes of one endpoint
+DOUBT_EVERY = 1.0  # seconds between probe requests during a long-running attempt
 
 
 class Checks:
-    """Checks nodes with `ask`, and has calls `avoid` those that it does not reach."""
+    """Probes endpoints with `probe`, and passes the unreachable ones to `avoid`."""
 
     def __init__(
         self,
@@ -33,7 +34,7 @@ class Checks:
         self.running: set[asyncio.Task[None]] = set()
 
     def begin(self, node: Node) -> None:
-        """Check a node, unless that was done lately."""
+        """Start a probe, unless the endpoint was probed within `PROBE_INTERVAL`."""
         now = self._clock()
         if self._closed or now < node.check_at:
             return
@@ -43,13 +44,13 @@ class Checks:
         task.add_done_callback(self.running.discard)
 
     def doubt(self, node: Node) -> None:
-        """Check a node that has not answered, if calls could go elsewhere."""
+        """Probe an endpoint that has not responded, provided that there is an alternative."""
         if self._has_other(node):
             self.begin(node)
 
     @contextlib.contextmanager
     def attending(self, node: Node) -> Iterator[asyncio.Future[None]]:
-        """Doubt a node while a long attempt is there. The future is done when that is to end."""
+        """Probe an endpoint during a long attempt. The future completes if the attempt must abort."""
         loop = asyncio.get_running_loop()
         timer: asyncio.TimerHandle
 
@@ -77,12 +78,13 @@ class Checks:
             if not (e._unreached and self._has_other(node)):
                 return
             self._avoid(node)
-            if e._timed_out:  # a node that refuses connections may still answer what it has taken
+            # A node that refuses new connections may still complete the calls in flight.
+            if e._timed_out:
                 for cut in node.cuts:
                     cut.cancel()
 
     def close(self) -> None:
-        """End the checks under way, and begin no more."""
+        """Cancel running probes and prevent new ones."""
         self._closed = True
         for task in self.running:
             task.cancel()

@@ -1,4 +1,4 @@
-"""A clock that runs while the machine sleeps. Deadlines are judged by it (HF-11.2)."""
+"""The clock for local deadlines, which must advance while the machine is suspended (HF-11.2)."""
 
 from __future__ import annotations
 
@@ -8,25 +8,26 @@ from collections.abc import Callable
 from ._threads import native_rlock
 
 Clock = Callable[[], int]
-"""Nanoseconds since some fixed instant, suspend included."""
+"""Returns nanoseconds since an arbitrary origin, including time spent suspended."""
 
 SUSPEND_LEAP = 31 * 24 * 3600 * 10**9
-"""How far `LeapClock` jumps when it suspects a suspend: past every deadline there can be."""
+"""Nanoseconds added after a suspected suspend. 31 days is longer than any lease."""
 
 DRIFT_MOST = 10**8
-"""More than a wall clock that is being corrected gains in a minute."""
+"""Nanoseconds per minute that the wall clock may gain through normal adjustment."""
 
 
 class LeapClock:
-    """For systems without a clock that runs during suspend.
+    """A fallback for platforms without `CLOCK_BOOTTIME`.
 
-    It follows the monotonic clock. If the wall clock has run more than a second ahead of that, the
-    machine may have slept for any length of time: it leaps, and whatever was held counts as lost.
+    It follows the monotonic clock. If the wall clock gains more than a second on it, the machine
+    may have been suspended for an unknown time. The clock then jumps past all deadlines, so every
+    lock is considered lost.
     """
 
     def __init__(self, monotonic: Clock = time.monotonic_ns, wall: Clock = time.time_ns) -> None:
         self._monotonic, self._wall = monotonic, wall
-        self._lock = native_rlock()  # a signal handler may interrupt whoever has it
+        self._lock = native_rlock()  # Re-entrant, because signal handlers may read the clock.
         self._leapt = 0
         self._last = monotonic(), wall()
 
@@ -36,8 +37,10 @@ class LeapClock:
             ahead = (wall - self._last[1]) - (mono - self._last[0])
             if ahead > 10**9:
                 self._leapt += SUSPEND_LEAP
-            drifts = ahead < DRIFT_MOST and mono - self._last[0] > 60 * 10**9  # which adds up
-            if ahead > 10**9 or ahead < 0 or drifts:  # or it was set back: measure from here
+            # Reset the baseline after a jump in either direction, and once a minute so that normal
+            # drift does not add up to a false suspend.
+            drifts = ahead < DRIFT_MOST and mono - self._last[0] > 60 * 10**9
+            if ahead > 10**9 or ahead < 0 or drifts:
                 self._last = mono, wall
             return mono + self._leapt
 

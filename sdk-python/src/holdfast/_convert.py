@@ -1,4 +1,4 @@
-"""The only place where messages of the contract become types of the package."""
+"""Conversions between protobuf messages and the SDK's public types."""
 
 from __future__ import annotations
 
@@ -51,8 +51,11 @@ REQUEST_BYTES_MOST = 256 << 10
 
 
 def encoded(request: Message[Any]) -> bytes:
-    """Refuse what cannot be sent: half a surrogate in a name, a number that does not fit. Once on its
-    way it would be tried again for ever, and all that is in one batch with it."""
+    """Serialize a request, raising `InvalidArgumentError` if it is unencodable or too large.
+
+    Requests are validated before they are sent. Otherwise Connect would report, say, a lone
+    surrogate as a transport failure, and the whole batch would be retried forever.
+    """
     try:
         made = request.to_binary()
         if len(made) <= REQUEST_BYTES_MOST:
@@ -66,7 +69,7 @@ def encoded(request: Message[Any]) -> bytes:
 
 
 def name_in(value: Any) -> str:
-    """The name of an enum's value, empty if it is not given; unknown ones are numbers."""
+    """Return an enum value's name, an empty string for 0, or the number of an unknown value."""
     if int(value) == 0:
         return ""
     return str(getattr(value, "name", None) or int(value))
@@ -95,7 +98,7 @@ def claims_in(claims: Iterable[types_pb.Claim]) -> tuple[Claim, ...]:
 
 
 def duration_out(seconds: float | None) -> Duration | None:
-    """Rounded up to whole milliseconds, so that a short one does not turn into none."""
+    """Round up to whole milliseconds, so that a short duration does not become zero."""
     if seconds is None:
         return None
     if not math.isfinite(seconds):
@@ -113,7 +116,7 @@ def deadlock_action_out(action: DeadlockAction) -> types_pb.DeadlockAction:
 
 
 def lost_in(ended: int) -> LostReason:
-    """What the end of a grant or session means to the one who held it."""
+    """Map a protobuf `EndReason` to the reason reported to the holder (HF-11.3)."""
     return _LOST.get(int(ended), LostReason.EXPIRED)
 
 
@@ -125,7 +128,7 @@ END_REASONS = {r.name for r in types_pb.EndReason}
 
 
 def error_in(e: errors_pb.Error) -> HoldfastError:
-    """An error of the contract as one of ours. A reason that is not known counts as internal."""
+    """Convert an API error. An unknown reason becomes a non-retryable `InternalError`."""
     name = name_in(e.reason)
     known = name in Reason.__members__
     made = error(

@@ -1,7 +1,4 @@
-"""The client beneath `Client` and `AsyncClient`: its engine, its transport and its session.
-
-What may wait is written once, as coroutines that wait with `Face.wait` and with nothing else.
-"""
+"""The client lifecycle: starting the engine, opening sessions, forking and closing."""
 
 from __future__ import annotations
 
@@ -30,16 +27,17 @@ from ._telemetry import Telemetry
 from ._threads import native_rlock
 from ._transport import Kind, Transport, parse_endpoint
 
-TTL_SURVIVES = 5.0  # below it a fail-over may end the session
-CLOSE_GRACE = 5.0  # how long a close is tried at least
+TTL_SURVIVES = 5.0  # seconds; a session with a shorter TTL may expire during a failover
+CLOSE_GRACE = 5.0  # seconds
 
 T = TypeVar("T")
 
 
 class Core:
-    """The client beneath `Client` and `AsyncClient`.
+    """The shared implementation of `Client` and `AsyncClient`.
 
-    Nothing in the engine refers to it, so that it goes when its user has dropped it and every handle.
+    The engine must not reference this object, so that it can be garbage collected once the
+    application drops the client and all handles. Lock order: `Core.lock`, then `Session.lock`.
     """
 
     def __init__(self, config: Config) -> None:
@@ -53,7 +51,7 @@ class Core:
         _cores.add(self)
 
     def _clean(self) -> None:
-        self.lock = native_rlock()  # a signal handler may interrupt whoever has it
+        self.lock = native_rlock()  # Re-entrant, because signal handlers may call the client.
         self._closed = False
         self._engine = None
         self._transport: Transport | None = None
@@ -63,12 +61,12 @@ class Core:
         self._cluster_check = ClusterCheck(self._bases, self.config.tls, self.config.logger)
 
     def here(self) -> None:
-        """Notice a fork that Python was not told of. Called at every use."""
+        """Detect a fork that bypassed Python's fork hooks. Every entry point calls this."""
         if self._pid != os.getpid():
             self.fork()
 
     def fork(self) -> None:
-        """This is the child of a fork: it holds nothing, and may begin anew."""
+        """Mark the parent's locks as lost in a forked child, and reset the client."""
         closed, sessions = self._closed, list(self.sessions)
         self._pid = os.getpid()
         if self._engine is not None:
@@ -81,7 +79,7 @@ class Core:
         self._closed = closed
 
     def start(self) -> tuple[Engine, Transport]:
-        """The engine and the transport, begun with the first use."""
+        """Return the engine and the transport, creating them on first use."""
         with self.lock:
             if self._closed:
                 raise ClosedError("the client is closed")
@@ -108,7 +106,7 @@ class Core:
         timeout: float | None = None,
         cancel: Latch | None = None,
     ) -> T:
-        """Run a call in the engine and wait for it: for the call timeout unless told otherwise."""
+        """Run a coroutine on the engine and wait for `timeout` seconds (default: `call_timeout`)."""
         self.here()
         engine, transport = self.start()
         job = engine.job(coroutine(transport))
@@ -135,7 +133,7 @@ class Core:
         timeout: float | None = None,
         cancel: Latch | None = None,
     ) -> Any:
-        """Make a call, repeated until it is answered, and wait for it."""
+        """Make an RPC with retries and return its response."""
 
         async def asking(transport: Transport) -> Any:
             answer, _ = await transport.retrying(kind, ask)
@@ -150,11 +148,14 @@ class Core:
                 face, "check endpoints", lambda _: self._cluster_check.verify(), cancel=cancel
             )
 
-    # The session.
+    # Session.
 
     async def session(self, face: Face, cancel: Latch | None = None) -> Session:
-        """The live session. It is opened if there is none; callers that come while one is being
-        opened wait for that one, and when the last of them has gone the attempt ends."""
+        """Return the live session, opening one if necessary.
+
+        Concurrent callers share one attempt, which is cancelled when the last of them stops
+        waiting.
+        """
         self.here()
         await self.check_cluster(face, cancel)
         engine, transport = self.start()
@@ -171,7 +172,7 @@ class Core:
         finally:
             with self.lock:
                 opening.waiters -= 1
-                opened = opening.job.done.is_set()  # before it is cancelled, which sets it too
+                opened = opening.job.done.is_set()  # Read first: cancel() also sets `done`.
                 if opening.waiters == 0 and not opened:
                     opening.job.cancel()
                     if self._opening is opening:
@@ -193,18 +194,18 @@ class Core:
             own = self._owners[key] = session.new_owner()
             return own
 
-    def holds_up(self, face: Face, op: Op) -> bool:
-        """Whether a request waits for what cannot be released while its caller waits."""
+    def would_block_holder(self, face: Face, op: Op) -> bool:
+        """Report whether waiting for `op` would block the event loop of a task that blocks `op`."""
         assert op.owner is not None
         s = op.owner.s
         with s.lock:
             grants = [s.holds.get(b.grant_id) for b in op.blockers if b.session_id == s.id]
             return any(face.holds_up(use.thread_id) for h in grants if h for use in h.uses)
 
-    # The end.
+    # Shutdown.
 
     async def close(self, face: Face) -> None:
-        """Release everything, and end the engine; or wait for whoever has begun that."""
+        """Release all locks and stop the engine, or wait for a close that is in progress."""
         self.here()
         with self.lock:
             again, self._closed = self._closed, True
@@ -218,14 +219,15 @@ class Core:
             await face.wait(engine.over)
             engine.join()
             job.outcome()
-        elif not in_engine():  # not for ever: this may be a signal handler within the first call
+        # The wait is bounded because this may be a signal handler inside the first close().
+        elif not in_engine():
             await face.wait(engine.over, timeout=self._patience())
 
     def _patience(self) -> float:
         return max(CLOSE_GRACE, self.config.call_timeout)
 
     def _end(self, engine: Engine, transport: Transport) -> Job[None]:
-        """Begin to end everything, whatever becomes of the caller."""
+        """Start the shutdown, which continues even if the caller is cancelled."""
         job = engine.job(_shut_down(transport, self._opening, self.sessions, self._patience()))
         job.done.add(engine.stop)
         return job
@@ -238,13 +240,13 @@ class Core:
             return
         what = f"unclosed client of {self._bases[0]}"
         warnings.warn(what, ResourceWarning, source=self, stacklevel=2)
-        # A lock is never given up because an object was collected.
+        # Garbage collection must never release a lock.
         if not any(session.holds for session in list(self.sessions)):
             self._end(engine, transport)
 
 
 class Opening:
-    """A session that is being opened, or is open."""
+    """An attempt to open a session. After it succeeds, the job's result is the session."""
 
     def __init__(self, job: Job[Session]) -> None:
         self.job = job
@@ -257,7 +259,7 @@ class Opening:
 
 
 def _examine(c: Config) -> None:
-    """Refuse options that cannot be right."""
+    """Raise `InvalidArgumentError` for invalid client options."""
     if not c.endpoints:
         raise InvalidArgumentError(
             "endpoints: none given", field="endpoints", hint='Client("http://127.0.0.1:7480")'
@@ -291,8 +293,7 @@ async def _open(
     sessions: weakref.WeakSet[Session],
     telemetry: Telemetry,
 ) -> Session:
-    """Open a session. It is retried with one nonce, so that a lost answer leaves no second session
-    behind."""
+    """Open a session. Retries reuse the nonce, so a lost response cannot leak a second session."""
     request = session_pb.OpenSessionRequest(
         namespace=c.namespace,
         ttl=duration_out(c.ttl),
@@ -328,11 +329,12 @@ async def _shut_down(
     sessions: weakref.WeakSet[Session],
     patience: float,
 ) -> None:
-    transport.checks.close()  # first: the attempts that end from here on say nothing about their nodes
+    # Stop probing first, so that calls cancelled by the shutdown trigger no probes.
+    transport.checks.close()
     try:
         if opening is not None and not opening.job.done.is_set():
             opening.job.cancel()
-            await _settled(opening.job)  # it may have been faster
+            await _settled(opening.job)  # The session may have opened anyway.
         await within(_close_all(list(sessions)), patience)
         for session in list(sessions):
             if session.telling is not None:
@@ -348,12 +350,12 @@ async def _shut_down(
 
 
 async def _close_all(sessions: list[Session]) -> None:
-    """More than one lives if one was opened just as the last who waited for it went."""
+    """Close every session. An extra one exists if it opened just as its last waiter gave up."""
     await asyncio.gather(*(session.close() for session in sessions))
 
 
 async def _settled(job: Job[Any]) -> None:
-    """Wait for another job, within the engine."""
+    """Wait for another job from the engine thread."""
     loop = asyncio.get_running_loop()
     future: asyncio.Future[None] = loop.create_future()
 
@@ -370,6 +372,7 @@ def _ignore(_: object) -> None:
 
 
 _cores: weakref.WeakSet[Core] = weakref.WeakSet()
+# The parent's objects stay referenced in a forked child, so that their destructors never run.
 _left_behind: list[tuple[object, ...]] = []
 
 

@@ -1,4 +1,4 @@
-"""Grants without a client that keeps them alive."""
+"""Detached grants, which have an implicit session and are not renewed automatically."""
 
 from __future__ import annotations
 
@@ -35,19 +35,20 @@ from ._transport import Kind, Transport
 from ._turns import Lane
 from ._types import Claim, GrantInfo, label
 
-# A call that waits would keep a breaker from another probe.
+# Waits bypass the circuit breakers, because they would occupy the only half-open attempt.
 WAIT = Kind(bypass=True, timeout=0, long=True)
 CONTROL = Kind(control=True, bypass=True, lane=Lane.DETACHED)
 
 
 @dataclass(frozen=True)
 class Detached(GrantInfo):
-    """A grant without a client that keeps it alive. It has a session of its own, which lives for its
-    ttl, and longer only if `renew_detached` is called. It outlives the process: a script can acquire
-    in one command and release in another."""
+    """A grant that outlives the process, so one command can acquire it and another release it.
+
+    It has its own implicit session, which expires after its TTL unless `renew_detached` is called.
+    """
 
     session_id: int = 0
-    """The session of the grant."""
+    """The ID of the grant's implicit session."""
 
     @property
     def ref(self) -> str:
@@ -73,10 +74,10 @@ def parse_ref(ref: str) -> tuple[int, int]:
 async def acquire(
     core: Core, face: Face, claims: tuple[Claim, ...], o: Options, ttl: Seconds | None, nonce: str
 ) -> Detached:
-    """Acquire without the client's session.
+    """Acquire a lock without using the client's session.
 
-    The service cancels a wait whose connection breaks. Then it is asked for again, at the end of the
-    queue; but not with a nonce of the caller, whose request has its outcome.
+    The server cancels a wait when its connection breaks (HF-4.12). The acquire then rejoins the
+    queue with a new nonce. If the caller supplied the nonce, the cancellation is final.
     """
     for option in ("owner", "parent"):
         if getattr(o, option) is not None:
@@ -105,7 +106,7 @@ async def acquire(
 async def _ask(
     core: Core, face: Face, claims: tuple[Claim, ...], o: Options, ttl: float | None, nonce: str
 ) -> Detached:
-    """Ask once, repeated under one nonce until it is answered."""
+    """Send one logical request. Its retries share a nonce."""
     what = label(claims)
     request = lock_pb.AcquireRequest(
         claims=claims_out(claims),
@@ -138,7 +139,7 @@ async def _ask(
 
 
 async def renew(core: Core, face: Face, ref: str) -> Detached:
-    """Let a detached grant live for its ttl from now on."""
+    """Restart the TTL of a detached grant."""
     grant_id, session_id = parse_ref(ref)
     request = lock_pb.RenewRequest(
         grant_id=grant_id, session_id=session_id, namespace=core.config.namespace
@@ -152,17 +153,18 @@ async def renew(core: Core, face: Face, ref: str) -> Detached:
 
 
 async def release(core: Core, face: Face, ref: str) -> int:
-    """Release a detached grant, also if the caller goes meanwhile; the depth that is left.
+    """Release a detached grant and return the remaining depth.
 
-    It counts once however often it is sent. A grant found to have ended after a failed attempt
-    counts as released.
+    The release continues if the caller is cancelled. Retries are deduplicated, and a retry that
+    finds the grant ended counts as success.
     """
     grant_id, session_id = parse_ref(ref)
     request = lock_pb.ReleaseRequest(
         grant_id=grant_id,
         session_id=session_id,
         namespace=core.config.namespace,
-        request_id=random.randrange(2**32, 2**62),  # no client numbers the requests of this session
+        # The ID is random because no single client numbers the requests of this session.
+        request_id=random.randrange(2**32, 2**62),
     )
     core.here()
     engine, transport = core.start()

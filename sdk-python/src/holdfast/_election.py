@@ -1,4 +1,4 @@
-"""Elections: the leader is the holder of a lock."""
+"""Leader election on top of an exclusive lock."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _blocking, _awaiting = Blocking(), Awaiting()
 
 
 async def leader_of(core: Core, face: Face, name: str, *, stale: bool = False) -> Leader | None:
-    """Who leads an election: the exclusive holder of its lock."""
+    """Return the exclusive holder of the election's lock, if any."""
     info = await get_lock(core, face, name, stale=stale)
     for h in sorted(info.holders, key=lambda h: len(h.parent_grant_ids)):  # outermost first
         if h.mode is Mode.EXCLUSIVE and not h.implied:
@@ -29,7 +29,7 @@ async def leader_of(core: Core, face: Face, name: str, *, stale: bool = False) -
 
 
 class Observer:
-    """Sees the present leader and then each new one."""
+    """Produces the current leader and then each new one."""
 
     def __init__(self, core: Core, name: str) -> None:
         self._core, self._name = core, name
@@ -42,11 +42,12 @@ class Observer:
                 if not self._may_change(await self._watcher.next(face, cancel)):
                     continue
             except CompactedError:
-                pass  # events were missed: look
+                pass  # Events were missed, so read the lock.
             try:
                 found = await leader_of(self._core, face, self._name)
             except UnavailableError:
-                continue  # the watch outlasts that, and its next sign of life is reason to look again
+                # The watch survives an outage, and its next PROGRESS event triggers another read.
+                continue
             if found is not None and found.token > self._last:
                 self._last = found.token
                 return found
@@ -62,9 +63,10 @@ class Observer:
 
 
 class Election:
-    """Elects one leader among those who campaign under a name.
+    """A leader election among the clients that campaign on the same name.
 
-    The leader is the holder of the lock of that name; what it announces is the metadata of its grant.
+    The leader is the exclusive holder of that lock, and its value is the grant's metadata. Use one
+    instance per candidate.
     """
 
     def __init__(self, core: Core, name: str, o: Options) -> None:
@@ -72,25 +74,31 @@ class Election:
         self._lead: Handle | None = None
 
     def campaign(self, value: str = "", **options: Unpack[AcquireOptions]) -> Handle:
-        """Wait until this client leads, and announce a value. Lead while the handle is held."""
+        """Wait to become the leader, and publish `value`.
+
+        Leadership lasts as long as the returned handle is held. A campaign is never re-entrant. It
+        raises the same errors as `Lock.acquire`.
+        """
         o = self._options.changed(**{**options, "metadata": value, "reentrant": False})
         lock = Lock(self._core, (Claim(self.name),), o)
         self._lead = lock._acquire(o)
         return self._lead
 
     def resign(self) -> None:
-        """Give leadership up, if this client has it through this election; the next one leads."""
+        """Release the leadership won through this object, if any."""
         lead, self._lead = self._lead, None
         if lead is not None:
             lead.release()
 
     def leader(self, *, stale: bool = False) -> Leader | None:
-        """Who leads; None if nobody does."""
+        """Return the current leader, or None. See `Client.get_lock` for `stale`."""
         return drive(leader_of(self._core, _blocking, self.name, stale=stale))
 
     def observe(self, *, cancel: Cancel | None = None) -> Generator[Leader, None, None]:
-        """The present leader and then each new one, until it is closed or cancelled. It may skip those
-        that led for a moment."""
+        """Yield the current leader and each new one until closed or cancelled.
+
+        Short-lived leaders may be skipped.
+        """
         observer = Observer(self._core, self.name)
         try:
             while True:
@@ -102,9 +110,10 @@ class Election:
 
 
 class AsyncElection:
-    """Elects one leader among those who campaign under a name.
+    """A leader election among the clients that campaign on the same name.
 
-    The leader is the holder of the lock of that name; what it announces is the metadata of its grant.
+    The leader is the exclusive holder of that lock, and its value is the grant's metadata. Use one
+    instance per candidate.
     """
 
     def __init__(self, core: Core, name: str, o: Options) -> None:
@@ -112,25 +121,31 @@ class AsyncElection:
         self._lead: AsyncHandle | None = None
 
     async def campaign(self, value: str = "", **options: Unpack[AcquireOptions]) -> AsyncHandle:
-        """Wait until this client leads, and announce a value. Lead while the handle is held."""
+        """Wait to become the leader, and publish `value`.
+
+        Leadership lasts as long as the returned handle is held. A campaign is never re-entrant. It
+        raises the same errors as `Lock.acquire`.
+        """
         o = self._options.changed(**{**options, "metadata": value, "reentrant": False})
         lock = AsyncLock(self._core, (Claim(self.name),), o)
         self._lead = await lock._acquire(o)
         return self._lead
 
     async def resign(self) -> None:
-        """Give leadership up, if this client has it through this election; the next one leads."""
+        """Release the leadership won through this object, if any."""
         lead, self._lead = self._lead, None
         if lead is not None:
             await lead.release()
 
     async def leader(self, *, stale: bool = False) -> Leader | None:
-        """Who leads; None if nobody does."""
+        """Return the current leader, or None. See `Client.get_lock` for `stale`."""
         return await leader_of(self._core, _awaiting, self.name, stale=stale)
 
     async def observe(self, *, cancel: Cancel | None = None) -> AsyncGenerator[Leader, None]:
-        """The present leader and then each new one, until it is closed or cancelled. It may skip those
-        that led for a moment."""
+        """Yield the current leader and each new one until closed or cancelled.
+
+        Short-lived leaders may be skipped.
+        """
         observer = Observer(self._core, self.name)
         try:
             while True:

@@ -1,9 +1,9 @@
-"""The thread that does the work of a client, and how callers of both kinds wait for it.
+"""The client's background thread, and the primitives that callers use to wait for it.
 
-All calls and timers run as asyncio tasks in one thread of the client's own, so that renewals are
-on time whatever the program does in its own loop. The logic above is written once, as coroutines
-whose only way to wait is `Face.wait`: `Blocking` waits with the thread, and then such a coroutine
-never suspends; `Awaiting` waits with the caller's event loop.
+All RPCs and timers run on the engine's own event loop, so a busy application loop cannot delay
+renewals. The API layer is written once, as coroutines that wait only through a `WaitStrategy`.
+`AsyncWait` suspends the caller's task. `BlockingWait` blocks the thread instead, so `run_blocking`
+can run the same coroutine without an event loop.
 """
 
 from __future__ import annotations
@@ -32,10 +32,10 @@ T = TypeVar("T")
 
 
 class Latch:
-    """Something that happens once, for whoever waits. It may be set from anywhere.
+    """A one-shot event that any thread can set.
 
-    It has no lock, behind which a signal handler could hold up the engine that it waits for: whoever
-    takes a callback from the list calls it.
+    It uses no mutex, because a signal handler that interrupted the mutex's holder and then waited
+    for the engine would deadlock. The thread that pops a callback runs it.
     """
 
     __slots__ = ("_callbacks", "_set")
@@ -52,12 +52,12 @@ class Latch:
         while self._callbacks:
             try:
                 callback = self._callbacks.pop(0)
-            except IndexError:  # somebody else took the last one
+            except IndexError:  # Another thread popped the last callback.
                 return
             callback()
 
     def add(self, callback: Callable[[], None]) -> None:
-        """Call back when it is set: at once if it is. The callback must not wait."""
+        """Run `callback` once the latch is set, which may be immediately. It must not block."""
         self._callbacks.append(callback)
         if self._set:
             self.set()
@@ -68,27 +68,27 @@ class Latch:
 
 
 class Face(Protocol):
-    """How a caller waits."""
+    """Waits for latches, by blocking a thread or by suspending a task."""
 
     async def wait(self, *latches: Latch | None, timeout: float | None = None) -> bool:
-        """Wait until one of the latches is set; False if the time is over before."""
+        """Wait until any latch is set. Returns False after `timeout` seconds."""
         ...
 
     def holds_up(self, thread: int) -> bool:
-        """Whether what a thread holds stays held while the caller waits."""
+        """Report whether waiting would block the event loop of the given thread."""
         ...
 
 
-_here = native_local()  # `engine` is set in the threads of engines
+_here = native_local()  # has the attribute `engine` on engine threads
 
 
 def in_engine() -> bool:
-    """Whether the caller is a callback in the thread of a client."""
+    """Report whether the caller is running on an engine thread, as callbacks do."""
     return hasattr(_here, "engine")
 
 
 class Blocking:
-    """Waits with the thread."""
+    """Waits by blocking the current thread or greenlet. It never suspends the coroutine."""
 
     async def wait(self, *latches: Latch | None, timeout: float | None = None) -> bool:
         waited = [latch for latch in latches if latch is not None]
@@ -109,7 +109,6 @@ class Blocking:
             waiter.close()
 
     def holds_up(self, thread: int) -> bool:
-        """Whether what a thread holds stays held while the caller waits: that blocks the event loop."""
         try:
             asyncio.get_running_loop()
         except RuntimeError:
@@ -118,7 +117,7 @@ class Blocking:
 
 
 class Awaiting:
-    """Waits with the event loop of the caller."""
+    """Waits by suspending the current asyncio task."""
 
     async def wait(self, *latches: Latch | None, timeout: float | None = None) -> bool:
         waited = [latch for latch in latches if latch is not None]
@@ -152,7 +151,7 @@ class Awaiting:
 
 
 def drive(coroutine: Coroutine[Any, Any, T]) -> T:
-    """Run a coroutine that waits with `Blocking`: it never suspends."""
+    """Run a coroutine that waits only through `BlockingWait`, and return its result."""
     try:
         coroutine.send(None)
     except StopIteration as done:
@@ -165,10 +164,10 @@ def drive(coroutine: Coroutine[Any, Any, T]) -> T:
 async def within(
     coroutine: Coroutine[Any, Any, T], timeout: float | None, *ends: asyncio.Future[Any]
 ) -> T:
-    """Await something for so long; raises `asyncio.TimeoutError` when the time is over.
+    """Await a coroutine. Raises `asyncio.TimeoutError` on timeout or when any of `aborts` is done.
 
-    As `asyncio.wait_for`, which before Python 3.12 swallows a cancellation that comes together with
-    the result. The time is over too when one of `ends` is done.
+    This replaces `asyncio.wait_for`, which before Python 3.12 swallows a cancellation that
+    coincides with the result.
     """
     task = asyncio.ensure_future(coroutine)
     try:
@@ -177,7 +176,7 @@ async def within(
         task.cancel()
         await asyncio.wait({task})
         if not task.cancelled():
-            task.exception()  # it is nobody's business any more
+            task.exception()  # Mark the exception as retrieved.
         raise
     if not task.done():
         task.cancel()
@@ -188,7 +187,7 @@ async def within(
 
 
 class Job(Generic[T]):
-    """A coroutine that runs in the engine, and what came of it."""
+    """A thread-safe future for a coroutine that runs on the engine."""
 
     def __init__(self, engine: Engine, coroutine: Coroutine[Any, Any, T]) -> None:
         self.done = Latch()
@@ -202,7 +201,7 @@ class Job(Generic[T]):
             self._abort()
 
     def _abort(self) -> None:
-        """It was cancelled, or the engine has ended and with it the job."""
+        """Fail the job because it was cancelled or the engine has stopped."""
         if not self.done.is_set():
             self.error = error(Reason.CLOSED, "the client is closed")
             self.done.set()
@@ -225,7 +224,7 @@ class Job(Generic[T]):
         self._engine.soon(self._cancel)
 
     def cancel_in_turn(self) -> None:
-        """For what does no harm by going on a little: thousands of ends at once keep renewals waiting."""
+        """Cancel the job at a limited rate, so that mass cancellation cannot delay renewals."""
         self._engine.soon(self._engine._ends.add, self._cancel)
 
     def _cancel(self) -> None:
@@ -233,7 +232,7 @@ class Job(Generic[T]):
             self._task.cancel()
 
     def outcome(self) -> T:
-        """The result, or its error; only when it is done."""
+        """Return the result or raise the error. Requires `done` to be set."""
         if isinstance(self.error, HoldfastError):
             raise fresh(self.error)
         if self.error is not None:
@@ -242,12 +241,12 @@ class Job(Generic[T]):
 
 
 class Engine:
-    """One thread with one event loop. It ends with `stop`."""
+    """A daemon thread that runs an event loop until `stop` is called."""
 
     def __init__(self, name: str) -> None:
         self._selector = new_selector()
         self.loop = asyncio.SelectorEventLoop(self._selector)
-        self.over = Latch()  # set when all has ended but the thread, which does so at once
+        self.over = Latch()  # set just before the thread exits
         self._tasks: set[asyncio.Task[Any]] = set()
         self._jobs: set[Job[Any]] = set()
         self._ends = Ends()
@@ -264,7 +263,7 @@ class Engine:
                     task.cancel()
                 self.loop.run_until_complete(asyncio.wait(tasks, timeout=1.0))
             self.loop.run_until_complete(self.loop.shutdown_asyncgens())
-            self.loop.run_until_complete(asyncio.sleep(0))  # aborted connections say goodbye
+            self.loop.run_until_complete(asyncio.sleep(0))  # Let aborted connections close.
         finally:
             self.loop.close()
             for job in list(self._jobs):
@@ -272,43 +271,43 @@ class Engine:
             self.over.set()
 
     def soon(self, f: Callable[..., object], *args: object) -> bool:
-        """Call something in the engine's thread, soon; False after its end."""
+        """Schedule a call on the engine thread. Returns False if the engine has stopped."""
         if self._left:
             return False
         try:
-            # In a context of its own, or what it begins would have that of the caller for ever.
+            # An empty context keeps long-lived tasks from inheriting the caller's variables.
             self.loop.call_soon_threadsafe(f, *args, context=contextvars.Context())
         except RuntimeError:
             return False
         return True
 
     def spawn(self, coroutine: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
-        """Begin a task; only from the engine's thread."""
+        """Start a task. Must be called on the engine thread."""
         task = self.loop.create_task(coroutine)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task
 
     def job(self, coroutine: Coroutine[Any, Any, T]) -> Job[T]:
-        """Begin a coroutine from any thread."""
+        """Start a coroutine on the engine. May be called from any thread."""
         return Job(self, coroutine)
 
     def stop(self) -> None:
-        """Begin to end all tasks and the thread. `over` tells when it is done."""
+        """Start cancelling all tasks and stopping the thread. Wait on `stopped` for completion."""
         self.soon(self.loop.stop)
 
     def join(self) -> None:
-        """Wait for the thread, once it is over."""
+        """Wait for the thread to exit."""
         if self._thread is not None and self._thread.ident != native_ident():
             self._thread.join()
 
     def leave(self) -> None:
-        """This process is a fork, and the engine its parent's: nothing of it is touched any more."""
+        """Disable an engine that a forked child has inherited."""
         self._left = True
 
 
-# Engines of the parent stay referenced in a child, so that no destructor of theirs ever runs there:
-# the descriptors beneath are shared with the parent.
+# A forked child keeps the parent's engines referenced. Their destructors would otherwise act on
+# file descriptors that are shared with the parent.
 _engines: weakref.WeakSet[Engine] = weakref.WeakSet()
 _left_behind: list[Engine] = []
 
@@ -316,10 +315,10 @@ _left_behind: list[Engine] = []
 def _after_fork_in_child() -> None:
     forget_threads()
     if in_engine():
-        del _here.engine  # whoever forked in a callback goes on as a thread like others
+        del _here.engine  # After a fork in a callback, this is an ordinary thread.
     for engine in list(_engines):
         _left_behind.append(engine)
-        engine._selector.close()  # this process's descriptor alone
+        engine._selector.close()  # Closes only the child's copy of the descriptor.
         engine.leave()
     _engines.clear()
 

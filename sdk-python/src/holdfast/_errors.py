@@ -1,4 +1,4 @@
-"""Everything that can go wrong, as one tree.
+"""The exception hierarchy (HF-11.10).
 
 HoldfastError
   SessionExpiredError, SessionNotFoundError, NotHolderError, StaleRequestError,
@@ -23,7 +23,7 @@ from ._types import Blocker, CycleStep
 
 
 class Reason(str, enum.Enum):
-    """Why a call failed. Programs decide by it, or by the class, never by message text."""
+    """The machine-readable cause of an error. Match on this or on the class, not on the message."""
 
     SESSION_EXPIRED = "SESSION_EXPIRED"
     NOT_HOLDER = "NOT_HOLDER"
@@ -47,13 +47,13 @@ class Reason(str, enum.Enum):
     PERMISSION_DENIED = "PERMISSION_DENIED"
     UNAUTHENTICATED = "UNAUTHENTICATED"
     INTERNAL = "INTERNAL"
-    # Outcomes of an acquire or a conversion that brought no grant.
+    # Outcomes of an acquire or conversion that was not granted.
     HELD = "HELD"
     WAIT_LIMIT_REACHED = "WAIT_LIMIT_REACHED"
     CANCELLED = "CANCELLED"
     DEADLOCK_VICTIM = "DEADLOCK_VICTIM"
     REVOKED = "REVOKED"
-    # What the client finds itself.
+    # Errors detected by the client.
     UNAVAILABLE = "UNAVAILABLE"
     CIRCUIT_OPEN = "CIRCUIT_OPEN"
     FORKED = "FORKED"
@@ -66,43 +66,43 @@ class LostReason(str, enum.Enum):
     """Why a lock was lost."""
 
     EXPIRED = "expired"
-    """The session, the lease or the longest hold ran out, as far as the client knows."""
+    """The session, lease or `max_hold` expired, according to the server or the local clock."""
     REVOKED = "revoked"
-    """An operator ended it."""
+    """An administrator revoked the grant or its session."""
     VICTIM = "victim"
-    """Its owner was the victim of a deadlock and had asked to release everything."""
+    """The owner was a deadlock victim and had chosen `DeadlockAction.RELEASE_OWNER`."""
     CLOSED = "closed"
     """The client, or its session, was closed while the lock was held."""
     FORKED = "forked"
-    """The cluster was replaced or restored; or this process is a fork of the one that holds it."""
+    """The cluster was replaced or restored, or this process is a forked child of the holder."""
 
 
 class HoldfastError(Exception):
-    """A failed call."""
+    """The base class of all client errors."""
 
     reason: Reason = Reason.INTERNAL
     _by_reason: ClassVar[dict[Reason, type[HoldfastError]]] = {}
 
     message: str
-    """What and which, for people."""
+    """A human-readable description."""
     hint: str
-    """What to try, for people; may be empty."""
+    """A suggested fix, or empty."""
     field: str
-    """The argument at fault, with `InvalidArgumentError`."""
+    """For `InvalidArgumentError`: the name of the invalid argument."""
     limit: str
-    """The limit that was passed, in words."""
+    """A description of the limit that was exceeded, or empty."""
     retry_after: float
-    """Seconds to wait before trying again; 0 if the server did not say."""
+    """The server's suggested retry delay in seconds, or 0."""
     ended: str
-    """Why the session or grant ended, in the words of the contract; empty if it did not."""
+    """The API's `EndReason` name, such as `REVOKED`, if the session or grant has ended."""
     position: int
-    """Place in the queue when last heard of; 0 if it did not wait."""
+    """The last reported position in the wait queue, or 0 if the request was not queued."""
     blockers: tuple[Blocker, ...]
-    """Who was in the way when last heard: the first 16."""
+    """The first 16 blockers of the request, as last reported."""
     blockers_total: int
-    """How many were in the way."""
+    """The total number of blockers."""
     cycle: tuple[CycleStep, ...]
-    """The deadlock, with `DeadlockVictimError`."""
+    """For `DeadlockVictimError`: the waits that formed the deadlock."""
 
     def __init__(
         self, message: str = "", *, hint: str = "", field: str = "", limit: str = ""
@@ -115,11 +115,11 @@ class HoldfastError(Exception):
         self.blockers = ()
         self.blockers_total = 0
         self.cycle = ()
-        self._leader = ""  # with NOT_LEADER: where to go
-        self._final = False  # no other attempt can do better
-        self._unreached = False  # not the server's word, but that of the way to it
-        self._timed_out = False  # unreached, since nothing came in time
-        self._unsent = False  # it never got out of this process
+        self._leader = ""  # for NOT_LEADER: the leader's URL
+        self._final = False  # for INTERNAL: retrying cannot help
+        self._unreached = False  # the error comes from the network, not from the server
+        self._timed_out = False  # the network failure was a timeout
+        self._unsent = False  # the request never left this process
 
     def __init_subclass__(cls) -> None:
         HoldfastError._by_reason[cls.reason] = cls
@@ -143,7 +143,7 @@ def error(
     field: str = "",
     limit: str = "",
 ) -> HoldfastError:
-    """Make the error of a reason."""
+    """Create an error of the class that corresponds to `reason`."""
     made = HoldfastError._by_reason[reason](message, hint=hint, field=field, limit=limit)
     made.__cause__ = cause
     return made
@@ -153,39 +153,38 @@ E = TypeVar("E", bound=HoldfastError)
 
 
 def fresh(e: E) -> E:
-    """The same error for one more caller. One object that is raised again and again, or by several
-    threads, collects the frames of all of them."""
+    """Copy a stored error before raising it. A shared instance would accumulate tracebacks."""
     made = copy.copy(e)
     made.__cause__, made.__traceback__ = e.__cause__, None
     return made
 
 
 class SessionExpiredError(HoldfastError):
-    """The session has ended, and with it everything it held."""
+    """The session has ended, together with all its grants."""
 
     reason = Reason.SESSION_EXPIRED
 
 
 class SessionNotFoundError(HoldfastError):
-    """There never was such a session, or it ended long ago."""
+    """The session never existed, or ended too long ago for the server to remember it."""
 
     reason = Reason.SESSION_NOT_FOUND
 
 
 class NotHolderError(HoldfastError):
-    """The grant is not held, or not any more."""
+    """The grant is not held by this session, or has ended."""
 
     reason = Reason.NOT_HOLDER
 
 
 class StaleRequestError(HoldfastError):
-    """Whether the request took effect is not known any more."""
+    """The server has discarded the request's deduplication entry, so its outcome is unknown."""
 
     reason = Reason.STALE_REQUEST
 
 
 class RequestIDReusedError(HoldfastError):
-    """The request id was used for another command: a fault in the client library."""
+    """The request ID was already used for a different command. This indicates an SDK bug."""
 
     reason = Reason.REQUEST_ID_REUSED
 
@@ -197,7 +196,7 @@ class FrozenError(HoldfastError):
 
 
 class ConversionWaitingError(HoldfastError):
-    """Another conversion of the same grant waits."""
+    """Another conversion of the same grant is already waiting."""
 
     reason = Reason.CONVERSION_WAITING
 
@@ -209,25 +208,25 @@ class CompactedError(HoldfastError):
 
 
 class QueueFullError(HoldfastError):
-    """Too many wait for the name already."""
+    """The lock's wait queue is full."""
 
     reason = Reason.QUEUE_FULL
 
 
 class QuotaExceededError(HoldfastError):
-    """The session or principal has as much as it may have, or the cluster is full."""
+    """The session, principal or cluster has reached a quota."""
 
     reason = Reason.QUOTA_EXCEEDED
 
 
 class RateLimitedError(HoldfastError):
-    """Too many requests are on their way."""
+    """Too many requests are in flight."""
 
     reason = Reason.RATE_LIMITED
 
 
 class PermissionDeniedError(HoldfastError):
-    """The caller may not do this."""
+    """The caller is not authorized to perform the operation."""
 
     reason = Reason.PERMISSION_DENIED
 
@@ -239,7 +238,7 @@ class UnauthenticatedError(HoldfastError):
 
 
 class InternalError(HoldfastError):
-    """A fault in the server, or an endpoint that does not serve Holdfast."""
+    """The server failed unexpectedly, or the endpoint does not serve the Holdfast API."""
 
     reason = Reason.INTERNAL
 
@@ -257,31 +256,31 @@ class InvalidNameError(InvalidArgumentError):
 
 
 class InvalidModeError(InvalidArgumentError):
-    """The mode is not one of the five, or not allowed here."""
+    """The mode is unknown, or not allowed for this operation."""
 
     reason = Reason.INVALID_MODE
 
 
 class InvalidTTLError(InvalidArgumentError):
-    """The time to live is out of range."""
+    """The TTL is out of range."""
 
     reason = Reason.INVALID_TTL
 
 
 class UnavailableError(HoldfastError):
-    """No endpoint could be reached, or none could serve: not now, maybe later or elsewhere."""
+    """No endpoint could serve the request. A later retry may succeed."""
 
     reason = Reason.UNAVAILABLE
 
 
 class NotLeaderError(UnavailableError):
-    """The node that was asked could not reach the leader."""
+    """The node could not forward the request to the leader."""
 
     reason = Reason.NOT_LEADER
 
 
 class NoQuorumError(UnavailableError):
-    """The cluster has no majority."""
+    """The cluster has no quorum."""
 
     reason = Reason.NO_QUORUM
 
@@ -293,7 +292,7 @@ class OutcomeUnknownError(UnavailableError):
 
 
 class ShuttingDownError(UnavailableError):
-    """The node that was asked is shutting down."""
+    """The node is shutting down."""
 
     reason = Reason.SHUTTING_DOWN
 
@@ -305,13 +304,13 @@ class CircuitOpenError(UnavailableError):
 
 
 class HeldError(HoldfastError):
-    """The lock is held by somebody else, and the acquire did not want to wait."""
+    """The lock is busy, and the request was made with `wait=0`."""
 
     reason = Reason.HELD
 
 
 class WaitLimitError(HoldfastError):
-    """The wait limit passed."""
+    """The lock was not granted within the `wait` limit."""
 
     reason = Reason.WAIT_LIMIT_REACHED
 
@@ -323,19 +322,19 @@ class WaitCancelledError(HoldfastError):
 
 
 class DeadlockVictimError(HoldfastError):
-    """The wait closed a deadlock and was chosen to end; `cycle` spells it out."""
+    """The wait was aborted to break a deadlock, which `cycle` describes (HF-8.4)."""
 
     reason = Reason.DEADLOCK_VICTIM
 
 
 class RevokedError(HoldfastError):
-    """An operator ended the wait."""
+    """An administrator revoked the wait."""
 
     reason = Reason.REVOKED
 
 
 class ForkedError(HoldfastError):
-    """An answer came from another cluster, or from an older epoch of this one.
+    """A response came from another cluster, or from an older epoch of this one.
 
     Also raised by acquires while the endpoints belong to different clusters (HF-11.13).
     """
@@ -356,17 +355,17 @@ class ClosedError(HoldfastError):
 
 
 class LostError(HoldfastError):
-    """A lock was lost. It is final: nothing is acquired again behind one's back."""
+    """A held lock was lost. The SDK never reacquires it automatically (HF-11.3)."""
 
     reason = Reason.LOST
     name: str
-    """The names of the handle."""
+    """The lock's names, formatted for display."""
     token: int
-    """Its token."""
+    """The fencing token of the lost grant."""
     lost_reason: LostReason
-    """Why."""
+    """The cause of the loss."""
     detail: str
-    """An operator's reason, or what the client saw."""
+    """The administrator's reason for a revocation, or the client's diagnosis."""
 
     def __init__(
         self,
@@ -377,17 +376,12 @@ class LostError(HoldfastError):
     ) -> None:
         text = f"{name} (token {token}) was lost: {lost_reason.value}"
         super().__init__(f"{text}: {detail}" if detail else text)
-        self.args = (
-            name,
-            token,
-            lost_reason,
-            detail,
-        )  # what it is made of again when it is unpickled
+        self.args = (name, token, lost_reason, detail)  # pickle passes these to __init__
         self.name, self.token, self.lost_reason, self.detail = name, token, lost_reason, detail
 
 
 def retryable(e: BaseException | None) -> bool:
-    """Whether the same call may do better later or elsewhere."""
+    """Report whether the same call may succeed later or on another endpoint (HF-11.7)."""
     if not isinstance(e, HoldfastError):
         return False
     if isinstance(e, InternalError):

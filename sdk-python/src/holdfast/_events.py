@@ -1,9 +1,14 @@
-"""The events of a session: outcomes of waits, losses, its end; and how a broken stream is repaired.
+"""The session's event stream: outcomes of waits, lost grants and the end of the session (HF-11.6).
 
-A stream goes on from its cursor, at any node. One that begins anew tells its index: what was queued
-at or before that index is asked for again by its id, and grants from before it are looked at. So a
-stream may be lost at any time and the answer is still true. While none can begin, what is queued is
-asked for again after each attempt.
+A broken stream resumes from its cursor on any node. Without a usable cursor, it restarts at the
+current log index, and the listener recovers anything that it may have missed. For example:
+
+    index 10    grant A is made
+    index 20    request B is queued
+    index 30    the stream restarts
+
+The listener resends B under its request ID, which returns its current outcome, and verifies that A
+is still held. While no stream can be opened, it resends queued requests after each attempt.
 """
 
 from __future__ import annotations
@@ -26,7 +31,8 @@ if TYPE_CHECKING:
     from ._batch import Op
     from ._session import Session
 
-STALE_MOST = 10  # answers STALE_REQUEST end the trust in events: streams may be refused for ever
+# STALE_REQUEST responses after which a request stops waiting for an event that may never come.
+STALE_MOST = 10
 
 
 class Listener:
@@ -34,13 +40,13 @@ class Listener:
 
     def __init__(self, session: Session) -> None:
         self._s = session
-        self.begun = False  # a stream was begun, and what happened after `began_at` will be told
-        self.began_at = 0  # index from which the present chain of cursors goes on
+        self.begun = False  # whether any stream has delivered an event
+        self.began_at = 0  # events after this log index are delivered without gaps
         self._cursor = ""
-        self._doubted: list[Hold] = []  # the last one first; somebody looks unless it is empty
+        self._doubted: list[Hold] = []  # a stack; `_verify_leases` runs while it is not empty
 
     async def run(self) -> None:
-        """Read one stream after the other, each from where the last one broke off."""
+        """Read events until cancelled, reconnecting from the last cursor."""
         failures = 0
         while True:
             heard = False
@@ -66,18 +72,18 @@ class Listener:
                 self._s.refused(e)
             failures = 1 if heard else failures + 1
             await asyncio.sleep(pause(failures, failure))
-            if not heard:  # there may be a proxy that lets only short answers through
+            if not heard:  # A proxy may block streams but allow unary calls.
                 self._ask_anew()
 
     def _ask_anew(self) -> None:
-        """Ask again for all that waits: nobody has told what became of it."""
+        """Poll for the outcome of every queued request while no stream is available."""
         with self._s.lock:
             for op in self._s.batcher.forgotten.values():
-                op.stale += 1  # as it would be answered
+                op.stale += 1  # Resending would return STALE_REQUEST again.
             self._repeat_waits()
 
     def _repeat_waits(self, until: float = math.inf) -> None:
-        """Repeat the requests that were queued up to an index, which tells their outcome."""
+        """Resend the requests queued at or before log index `until`, to learn their outcome."""
         with self._s.lock:
             for op in self._s.batcher.unfinished.values():
                 if op.waiting and op.queued_at <= until:
@@ -85,8 +91,10 @@ class Listener:
             self._s.batcher.pump()
 
     def follow(self) -> None:
-        """After an answer, take the events there if something waits. Thousands of sessions that have
-        no need of it would only add their connections to the work of a new leader."""
+        """Move the stream to the endpoint that responded last, if a request is waiting.
+
+        Idle sessions do not move, so that a new leader is not flooded with connections.
+        """
         if self._has_waiters():
             self._s.transport.draw_events()
 
@@ -95,7 +103,7 @@ class Listener:
             return any(op.waiting for op in self._s.batcher.unfinished.values())
 
     def will_tell(self, op: Op) -> bool:
-        """Whether an event is sure to tell the outcome of a request, should the service forget it."""
+        """Report whether the stream will deliver the outcome of a request that has become stale."""
         if op.stale >= STALE_MOST:
             return False
         return op.waiting and self._cursor != "" and op.queued_at > self.began_at
@@ -129,16 +137,13 @@ class Listener:
                         wordless.name, wordless.token, lost_in(e.ended), e.detail
                     )
                 s.forsaken.pop(e.grant.id, None)
-                if s.batcher.in_flight:  # its answer may have the grant, as new or re-entered
+                if s.batcher.in_flight:  # A response in flight may still report this grant as held.
                     s.early[e.grant.id] = e
             elif e.kind == SessionEventKind.ENDED:
                 s.lose(lost_in(e.ended), e.detail, tell=False)
 
     def _begin(self, index: int) -> None:
-        """Events begin anew at an index: whatever happened up to there was not told.
-
-        Requests that wait are repeated, which tells their outcome. Grants are looked at.
-        """
+        """Recover from a stream restart: events up to `index` may have been missed."""
         s = self._s
         self.begun, self.began_at = True, index
         self._repeat_waits(index)
@@ -146,10 +151,10 @@ class Listener:
             self.doubt(hold)
 
     def doubt(self, hold: Hold) -> None:
-        """Have a hold looked at if it may have ended before the place where the events begin.
+        """Verify a hold if it may have ended before the stream started.
 
-        That is done with a renewal, which an ended one refuses; but a lease is for its holder alone to
-        renew, so those that have one are looked at with a read.
+        A renewal does this, because it fails for an ended grant. Only the application may extend a
+        lease, so grants with a lease are verified by a read instead.
         """
         if not self.begun or hold.granted_at >= self.began_at:
             return
@@ -163,15 +168,18 @@ class Listener:
         hold.untold = self.began_at
 
     def _ask_after(self, hold: Hold) -> None:
-        """Renew a grant to hear whether it is still held."""
+        """Renew a grant to find out whether it is still held."""
         op = renew_op(hold)
         op.own = True
         self._s.batcher.enqueue(op)
         self._s.batcher.pump()
 
     async def _look_at_leases(self) -> None:
-        """Look, one by one, whether grants with a lease whose end may not have been told are held.
-        One that is not is renewed: that cannot succeed any more, and tells why it ended."""
+        """Verify leased grants one at a time.
+
+        A grant that is missing from its lock is renewed. The renewal must fail, and its error
+        reports why the grant ended.
+        """
         failures = 0
         while True:
             hold, index, name = self._untold()
@@ -185,7 +193,7 @@ class Listener:
                 failure = e
             with self._s.lock:
                 if failure is not None or (not held and (hold.turns or not hold.names(name))):
-                    failures += 1  # no answer; or the name was dropped, and not the grant
+                    failures += 1  # The read failed, or only this name was dropped.
                 else:
                     failures = 0
                     if hold.untold == index:
@@ -204,7 +212,7 @@ class Listener:
             return None, 0, ""
 
     async def _looks_held(self, name: str, grant_id: int) -> bool:
-        """Whether a grant holds a name. Where more hold it than are shown it may."""
+        """Report whether a grant may hold a name. A truncated list of holders is inconclusive."""
         lock = await self.read_lock(name)
         if any(h.grant is not None and h.grant.id == grant_id for h in lock.holders):
             return True

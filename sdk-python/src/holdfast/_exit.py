@@ -37,7 +37,7 @@ def release_at_exit(session: Session) -> None:
 
 
 def stop_if_exiting() -> None:
-    """End a daemon thread silently instead of giving it a lock that nobody would release."""
+    """End a daemon thread silently instead of granting it a lock that would never be released."""
     if _exiting_thread is None or _exiting_thread is current_thread():
         return
     try:

@@ -98,7 +98,7 @@ class Failover:
         if ref.leader == node.base:
             node.observe(ref.term)
         if node.term < ref.term:
-            # The full time: a node that refuses new calls may still complete those in flight.
+            # Wait the full timeout: a node that rejects new calls may still complete earlier ones.
             await asyncio.gather(
                 self._poll(node, ref.term - 1, CONFIRM_TIMEOUT), asyncio.sleep(CONFIRM_TIMEOUT)
             )

@@ -1,4 +1,4 @@
-"""What a handle can do. It waits with `Face.wait` and with nothing else."""
+"""Handle operations (check, release, renew, convert), shared by the blocking and asyncio APIs."""
 
 from __future__ import annotations
 
@@ -27,22 +27,24 @@ from ._scope import current_caller, enclosing, parents
 from ._session import Session
 from ._types import Mode
 
-RELEASE_GRACE = 5.0  # how long a release is waited for at least
+RELEASE_GRACE = 5.0  # seconds
 
 
 def patience(core: Core, o: Options) -> float | None:
-    """How long to wait for the answer: a request with a wait limit must not hang because no node
-    can be reached."""
+    """Return the client-side timeout, which bounds a limited wait even if no node is reachable."""
     return None if o.limit is None else max(0.0, o.limit) + core.config.call_timeout
 
 
 async def settle(core: Core, face: Face, s: Session, op: Op, o: Options) -> None:
-    """Wait for the outcome of an operation. If that takes too long it is abandoned: the wait is
-    cancelled, and a grant that came first is given back (HF-7.5)."""
+    """Wait for an operation's result.
+
+    On timeout or cancellation the operation is abandoned: its wait is cancelled on the server, and
+    a grant that wins the race is released (HF-7.5).
+    """
     in_time = await face.wait(op.done, o.latch, timeout=patience(core, o))
     with s.lock:
         if op.abandoned and op.error is not None:
-            raise fresh(op.error)  # it was refused, and is being cancelled
+            raise fresh(op.error)  # Rejected, and already being cancelled.
         if op.final:
             return
         if in_time:
@@ -56,7 +58,7 @@ async def settle(core: Core, face: Face, s: Session, op: Op, o: Options) -> None
 
 
 def check(core: Core, use: Use) -> HoldfastError | None:
-    """Why the handle may not be relied on; None if it may."""
+    """Return the error for a released or lost handle, or None if it is still held."""
     core.here()
     hold = use.hold
     with hold.s.lock:
@@ -68,24 +70,24 @@ def check(core: Core, use: Use) -> HoldfastError | None:
 
 
 def demand(core: Core, use: Use) -> None:
-    """Raise what `check` finds."""
+    """Raise an error if the handle is released or lost."""
     e = check(core, use)
     if e is not None:
         raise e
 
 
 async def release(core: Core, face: Face, use: Use) -> None:
-    """Give up a handle's use of its hold, and with the last use the grant."""
+    """Release a handle. The grant ends with the last handle that shares it."""
     try:
         if begin_release(core, use):
             await end_release(core, face, use)
     except BaseException:
-        use.give_back()  # an interrupt leaves no release half begun
+        use.give_back()  # Completes a release that was interrupted.
         raise
 
 
 def begin_release(core: Core, use: Use) -> bool:
-    """Put a release on its way, whatever becomes of the caller; False if that was done before."""
+    """Start a release in the background. Returns False if the handle was already released."""
     core.here()
     with use.hold.s.lock:
         if use.released:
@@ -99,7 +101,7 @@ def begin_release(core: Core, use: Use) -> bool:
 
 
 async def end_release(core: Core, face: Face, use: Use) -> None:
-    """Wait for what came of a release."""
+    """Wait for the result of `begin_release`."""
     op, s = use.release, use.hold.s
     if op is None or s.ended is not None or s.interrupted():
         return
@@ -110,7 +112,7 @@ async def end_release(core: Core, face: Face, use: Use) -> None:
             cause=op.failure or s.transport.last,
         )
     if isinstance(op.error, (SessionExpiredError, SessionNotFoundError, ClosedError)):
-        return  # it is over, and the grant with it
+        return  # The grant ended with its session.
     if op.error is not None:
         raise fresh(op.error)
 
@@ -134,7 +136,7 @@ async def renew(core: Core, face: Face, use: Use) -> None:
 async def convert(
     core: Core, face: Face, use: Use, name: str, mode: Mode, o: Options, *, drop: bool = False
 ) -> None:
-    """Change one claim."""
+    """Change the mode of one claim, or drop the claim."""
     while True:
         try:
             await _convert(core, face, use, name, mode, o, drop)
@@ -142,7 +144,7 @@ async def convert(
         except WaitLimitError:
             if o.limit is not None:
                 raise
-            # The longest wait the service allows has passed, not one of the caller's.
+            # Only the server's max wait has passed, so queue again.
 
 
 async def _convert(
@@ -172,7 +174,7 @@ async def _convert(
             via_six = lowers(op) and raises(op)  # one mode is S, the other IX
             if via_six:
                 op.request.mode = mode_out(Mode.SHARED_INTENTION_EXCLUSIVE)
-            if len(hold.uses) > 1 and hold.names(name):  # the other handles rely on what is held
+            if len(hold.uses) > 1 and hold.names(name):  # Other handles rely on the current mode.
                 if not raises(op):
                     hold.leave_turn(turn)
                     return
@@ -190,7 +192,7 @@ async def _convert(
             await face.wait(lowering.done, o.latch, timeout=core.config.call_timeout)
     except BaseException:
         with s.lock:
-            if leaving_six:  # the caller would go on relying on the old mode
+            if leaving_six:  # The caller would keep relying on the old mode.
                 hold.forfeit(LostReason.CLOSED, f"the conversion of {name} was interrupted")
             else:
                 s.outcomes.forsake(op)
@@ -202,8 +204,11 @@ async def _convert(
 
 
 async def convert_all(core: Core, face: Face, use: Use, mode: Mode, o: Options) -> None:
-    """Convert every name whose mode is another, or may soon be: an upgrade whose caller has gone is
-    undone."""
+    """Convert every claim to `mode`.
+
+    An exclusive claim is not skipped while a conversion is pending, because it may be an abandoned
+    upgrade that is about to be rolled back.
+    """
     for c in use.hold.claims:
         if c.mode is not mode or (mode is Mode.EXCLUSIVE and use.hold.turns):
             await convert(core, face, use, c.name, mode, o)
@@ -211,7 +216,7 @@ async def convert_all(core: Core, face: Face, use: Use, mode: Mode, o: Options) 
 
 
 def enter(core: Core, use: Use) -> None:
-    """The beginning of a `with`, which does not begin without its lock."""
+    """Enter a `with` block. Raises an error if the lock is no longer held."""
     e = check(core, use)
     if e is not None:
         begin_release(core, use)
@@ -219,8 +224,10 @@ def enter(core: Core, use: Use) -> None:
 
 
 async def leave(core: Core, face: Face, use: Use, failed: bool) -> None:
-    """The end of a `with`: release; a loss meanwhile is told, but never instead of the error that
-    is on its way already."""
+    """Release at the end of a `with` block, and raise `LostError` if the lock was lost.
+
+    If the block `failed`, its exception takes precedence over a loss or a failed release.
+    """
     lost = None if use.released else check(core, use)
     try:
         await release(core, face, use)

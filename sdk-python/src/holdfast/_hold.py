@@ -1,4 +1,16 @@
-"""What the session holds, and the lines of work that hold it."""
+"""The client-side state of a session: operations, owners, grants and handles.
+
+A `Hold` mirrors one grant, and each handle that shares it has a `HandleState`. For example, when
+one owner acquires a lock twice:
+
+    acquire     sent to the server      1 handle,  depth 1
+    acquire     re-entered locally      2 handles, depth 1
+    release     nothing is sent         1 handle,  depth 1
+    release     sent to the server      0 handles, depth 0
+
+The session lock guards all of this state. A `KeyboardInterrupt` can arrive between any two lines,
+so the methods that end a handle or a hold are safe to repeat.
+"""
 
 from __future__ import annotations
 
@@ -32,22 +44,25 @@ if TYPE_CHECKING:
 
 
 class Owner:
-    """One line of work within a session. It never waits for itself."""
+    """An owner's key and grants within one session (HF-11.5)."""
 
     def __init__(self, session: Session, key: str) -> None:
         self.s, self.key = session, key
         self.holds = Holdings()
-        self.lost = False  # something that it held
+        self.lost = False  # whether any of its grants was lost
 
     def over(self) -> bool:
-        """Whether its thread or task goes on as another owner: what it lost by our clock the server may
-        still hold for a moment, and an acquire of this owner would re-enter that."""
+        """Report whether the caller should continue under a new owner key.
+
+        The server may briefly keep a grant that has expired locally. An acquire with the old key
+        would re-enter that grant.
+        """
         return self.lost and not self.holds
 
     def reenter(self, claims: tuple[Claim, ...], use: Use) -> bool:
-        """Let a use be one more of a grant that covers the claims, if there is one to be relied on.
+        """Attach a handle to a valid grant that covers `claims`. Returns False if there is none.
 
-        A grant that is being converted is left to the server to judge.
+        Grants that are being converted are skipped, because only the server knows their mode.
         """
         with self.s.lock:
             best: Hold | None = None
@@ -62,18 +77,20 @@ class Owner:
 
 
 class Use:
-    """What one handle has of a grant, from the request on."""
+    """The state of one handle. It is created before the acquire, so that cleanup can always find
+    it.
+    """
 
     def __init__(self) -> None:
-        self.op: Op | None = None  # the acquire, if it took one
+        self.op: Op | None = None  # the acquire; None after a local re-entry
         self.granted: Hold | None = None
-        self.released = False  # by its user
-        self.release: Op | None = None  # that gives it back
-        self.told: Held | None = None  # to OpenTelemetry
-        self.loss = Latch()  # set when the lock is lost before its release, and only then
+        self.released = False  # whether the application has released the handle
+        self.release: Op | None = None  # the release operation, once one is needed
+        self.told: Held | None = None
+        self.loss = Latch()  # set only if the lock is lost before the handle is released
         self.when_at_risk: list[Callable[[], None]] = []
-        self.run: Run | None = None  # within which it was acquired
-        self.thread_id = threading.get_ident()  # of the acquire
+        self.run: Run | None = None  # the `Client.run` attempt that acquired the handle
+        self.thread_id = threading.get_ident()  # the acquiring thread
         self._sole_thread: weakref.ref[object] | None = weakref.ref(current_thread())
 
     @property
@@ -97,10 +114,10 @@ class Use:
         return self.granted
 
     def give_back(self) -> Op | None:
-        """Give it up, however far it has come, and return the release that is on its way then.
+        """Abandon the acquire or release the grant. Returns the release operation, if any.
 
-        An interrupt may come at any line, so whoever was interrupted does this again, and nothing
-        happens twice."""
+        This is idempotent, so callers repeat it after an interrupt.
+        """
         if self.granted is None and (self.op is None or self.op.owner is None):
             return None
         s = self.granted.s if self.granted is not None else self.op.owner.s  # type: ignore[union-attr]
@@ -113,27 +130,28 @@ class Use:
 
 
 class Hold:
-    """One grant of the session. Several handles may share it: an owner that acquires what it holds
-    gets another handle of the same hold. Guarded by the session's lock."""
+    """One grant of the session, shared by all handles that have re-entered it."""
 
     def __init__(
         self, op: Op, session: Session, owner: Owner, grant: types_pb.Grant, at: int
     ) -> None:
         self.s, self.owner = session, owner
         self.id = grant.id
-        self.name = op.label  # of its claims when it was granted, for messages
+        self.name = op.label  # the original lock names, for error messages
         self.token = 0
-        self.claims = claims_in(op.request.claims)  # a grant that has ended comes without
-        self._claims_at = (0, 0)  # index and offset of the answer that told them
-        self.uses: set[Use] = set()  # of handles that are not released
-        self.depth = 0  # how many releases the server expects; never more than uses
-        self.turns: deque[Latch] = deque()  # conversions: the first is under way, the others wait
-        self.reentered = False  # since the conversion began: somebody may rely on the new mode
+        self.claims = claims_in(op.request.claims)  # The response omits them if the grant has already ended.
+        self._claims_at = (0, 0)  # log position (index, offset) at which `claims` was read
+        self.uses: set[Use] = set()  # unreleased handles
+        self.depth = 0  # releases that the server expects; at most len(handles)
+        self.turns: deque[Latch] = deque()  # one ticket per conversion; only the first may run
+        # Whether an acquire has re-entered the grant since the current conversion began. If so, it
+        # may rely on the new mode, and the conversion must not be rolled back.
+        self.reentered = False
         self.lease_ms = 0  # deadlines in cluster time; 0 means none
         self.max_hold_ms = 0
-        self.granted_at = at  # index
-        self.untold = 0  # index up to which its end may not have been told
-        self.gone = False  # given back, as far as this process is concerned
+        self.granted_at = at  # log index
+        self.untold = 0  # a loss up to this log index may have been missed; 0 if verified
+        self.gone = False  # whether the last handle has been released
         self.lost: LostError | None = None
         # Both directions of token inheritance (HF-11.5). A hold is unlinked when it ends.
         self.token_parents: list[Hold] = []
@@ -158,8 +176,7 @@ class Hold:
             self.s.batcher.pump()
 
     def update(self, g: types_pb.Grant | None, stamp: types_pb.Stamp | None) -> None:
-        """Take what an answer says about the grant as it was then. Answers of two batches may come the
-        other way round."""
+        """Merge the grant's state from a response. Responses can arrive out of order."""
         if g is None:
             return
         self.token = max(self.token, g.token)
@@ -177,7 +194,7 @@ class Hold:
                 self.s.nudge()
 
     def covers(self, claims: tuple[Claim, ...]) -> bool:
-        """Whether the hold makes every one of the claims superfluous."""
+        """Report whether the grant holds every claim in at least the requested mode."""
         return all(
             any(have.name == want.name and have.mode.covers(want.mode) for have in self.claims)
             for want in claims
@@ -187,16 +204,15 @@ class Hold:
         return any(c.name == name for c in self.claims)
 
     def runs_out(self) -> int:
-        """The earlier of its own deadlines, in cluster time; 0 if it has none."""
+        """Return the earlier of the lease and max-hold deadlines in cluster time, or 0 for neither."""
         return min(self.lease_ms, self.max_hold_ms) or max(self.lease_ms, self.max_hold_ms)
 
     def usable(self) -> int:
-        """Until when it may be relied on: the earliest of session, lease and longest hold."""
+        """Return the local deadline in ns: the earliest of session, lease and max hold."""
         return self.s.usable(min(self.s.expires, self.runs_out() or self.s.expires))
 
     def check(self) -> LostError | None:
-        """None while it may be relied on. It looks at the clock: a hold that has passed its deadline
-        is lost from that moment (HF-11.2)."""
+        """Return the loss, or None. Marks the hold as lost if its deadline has passed (HF-11.2)."""
         for parent in list(self.token_parents):
             parent._check_deadlines()
         return self._check_deadlines()
@@ -204,7 +220,7 @@ class Hold:
     def _check_deadlines(self) -> LostError | None:
         if self.lost is None and not self.gone:
             now = self.s.clock()
-            if self.s.ended is not None:  # and an interrupt kept this from being told
+            if self.s.ended is not None:  # Session.end was interrupted.
                 self.lose(LostReason.EXPIRED, self.s.ended.message)
             elif self.s.usable(self.s.expires) <= now:
                 self.s.lose(LostReason.EXPIRED, "no renewal got through in time", tell=True)
@@ -214,7 +230,10 @@ class Hold:
         return self.lost
 
     def lose(self, reason: LostReason, detail: str) -> None:
-        """Make it lost, for good. It leaves the session last, which does this again after an interrupt."""
+        """Mark the hold as permanently lost.
+
+        It is removed from the session last, so that the session repeats an interrupted call.
+        """
         if self.gone or self.s.holds.get(self.id) is not self:
             return
         self.lost = self.lost or LostError(self.name, self.token, reason, detail)
@@ -226,8 +245,11 @@ class Hold:
         self._leave_session()
 
     def has_ended(self, ended: str) -> None:
-        """Make it lost since the service does not know it any more. Why it ended is mostly forgotten
-        there too; but what may still be relied on has not run out (HF-2.6): somebody took it away."""
+        """Mark the hold as lost after a NOT_HOLDER response.
+
+        The server often no longer knows why the grant ended. A grant that is still valid locally
+        cannot have expired (HF-2.6), so it must have been revoked.
+        """
         if not ended and self.check() is None:
             self.lose(LostReason.REVOKED, "")
         self.lose(lost_by_name(ended), "")
@@ -243,22 +265,24 @@ class Hold:
         self.s.timed.discard(self)
 
     def _leave_owner(self) -> None:
-        """Who waits for its turn to convert finds out."""
+        """Remove the hold from its owner, and wake the queued conversions so that they fail."""
         self.owner.holds.discard(self)
         for turn in self.turns:
             turn.set()
         self.turns.clear()
 
     def add(self, use: Use) -> None:
-        """Let a handle share the hold."""
-        use.granted = self  # from here on it is given back
+        """Attach a handle to the hold."""
+        use.granted = self  # Set first, so that dispose() finds the hold.
         self.uses.add(use)
         if self.lost is not None:
             use.loss.set()
 
     def drop(self, use: Use) -> Op | None:
-        """Take one use away, and put the release on its way that this calls for, if it does: not if
-        the grant is lost, or if another handle of it was counted here alone."""
+        """Detach a handle, and queue and return a release if the server expects one.
+
+        No release is needed for a lost grant or for a re-entry that was counted only locally.
+        """
         self.uses.discard(use)
         if use.release is None:
             if len(self.uses) >= self.depth or self.lost is not None or self.s.ended is not None:
@@ -273,14 +297,13 @@ class Hold:
         return use.release
 
     def queue(self, turn: Latch) -> None:
-        """Queue for converting: the next begins when the outcome of the one before is known, even if
-        its caller has gone."""
+        """Queue a conversion. Its ticket is set when all earlier ones, even abandoned ones, finish."""
         self.turns.append(turn)
         if self.turns[0] is turn or self.lost is not None or self.gone:
             turn.set()
 
     def leave_turn(self, turn: Latch | None) -> None:
-        """Give up a place in that queue, or the turn itself."""
+        """Remove a ticket from the queue, and let the next conversion run."""
         if turn is not None and turn in self.turns:
             self.turns.remove(turn)
         if self.turns:
@@ -302,7 +325,7 @@ def acquire_op(
 
 
 def acquire_fields(o: Options) -> dict[str, Any]:
-    """The options as a request carries them."""
+    """Return the `AcquireRequest` fields that session and detached acquires have in common."""
     return {
         "priority": o.priority,
         "lease": duration_out(o.lease),

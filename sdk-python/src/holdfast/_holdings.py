@@ -1,7 +1,6 @@
-"""Finding holds. A session may have 100,000, and one owner all of them: so an acquire looks only
-at those with one of its names, and a timer at the one that runs out first.
+"""Indexes of holds by name and by deadline, guarded by the session lock.
 
-Guarded by the session's lock.
+A single owner may hold 100,000 grants, so neither re-entry nor expiry can afford a full scan.
 """
 
 from __future__ import annotations
@@ -17,10 +16,10 @@ if TYPE_CHECKING:
 
 
 class Holdings:
-    """The holds of one owner."""
+    """The holds of one owner, indexed by lock name."""
 
     def __init__(self) -> None:
-        # What each began with: a grant may drop names, but gets no others (HF-5.2).
+        # The original claims suffice, because a grant can drop names but not add any (HF-5.2).
         self._claims: dict[Hold, tuple[Claim, ...]] = {}
         self._by_name: dict[str, set[Hold]] = {}
 
@@ -33,7 +32,7 @@ class Holdings:
             self._by_name.setdefault(c.name, set()).add(hold)
 
     def discard(self, hold: Hold) -> None:
-        """Take a hold away. After an interrupt it may be done again."""
+        """Remove a hold. Safe to repeat after an interrupt."""
         for c in self._claims.get(hold, ()):
             those = self._by_name.get(c.name, set())
             those.discard(hold)
@@ -42,16 +41,16 @@ class Holdings:
         self._claims.pop(hold, None)
 
     def candidates(self, claims: tuple[Claim, ...]) -> list[Hold]:
-        """The holds that may cover the claims: those with the rarest of their names."""
+        """Return the holds that may cover `claims`, using the name with the fewest holds."""
         return list(min((self._by_name.get(c.name, ()) for c in claims), key=len))
 
 
 class TimedHolds:
-    """The holds that have deadlines of their own, in the order in which they run out."""
+    """A min-heap of the holds that have a lease or max-hold deadline, with lazy deletion."""
 
     def __init__(self) -> None:
         self._entries: dict[Hold, tuple[int, int, Hold]] = {}
-        self._heap: list[tuple[int, int, Hold]] = []  # these, and some that count no more
+        self._heap: list[tuple[int, int, Hold]] = []  # may also contain obsolete entries
         self._numbers = itertools.count()
 
     def __len__(self) -> int:
@@ -66,7 +65,7 @@ class TimedHolds:
         self._entries.pop(hold, None)
 
     def first(self) -> Hold | None:
-        """The one that runs out first. Asked every second, it clears away what does not count."""
+        """Return the hold that expires first. Called every second, this also compacts the heap."""
         if len(self._heap) > 2 * len(self._entries):
             self._heap = list(self._entries.values())
             heapq.heapify(self._heap)

@@ -1,8 +1,8 @@
-"""HTTP/1.1 in pure asyncio, below the Connect client.
+"""A fork-safe HTTP/1.1 connection pool for the Connect client, built on asyncio and h11.
 
-The engine that comes with the Connect client keeps its threads for the whole process, and a child
-made by fork() has none of them: its first call hangs. Sockets and an event loop that belong to one
-client are simply left behind by a fork (docs/adr).
+Connect's default HTTP engine uses process-wide threads. A forked child does not inherit them, so
+its first call would hang. This pool belongs to one client, and a child simply creates a new one
+(ADR 14).
 """
 
 from __future__ import annotations
@@ -23,17 +23,17 @@ from pyqwest import Headers, Request, Response
 from ._engine import Awaiting, Latch, within
 from ._threads import start_thread, unpatched
 
-CONNECT_TIMEOUT = 12.0  # seconds: as long as the most patient attempt (ADR 36)
-ROUND = 2.0  # seconds in which all addresses of a name have their turn
-UNREAD_MOST = 256 << 10  # bytes that a connection takes before somebody reads them
-IDLE_MOST = 4  # connections that are kept for later calls
-SURPLUS_FOR = 1.0  # seconds for which more are kept: a burst has use for them in a moment
+CONNECT_TIMEOUT = 12.0  # seconds; equals the max attempt timeout (ADR 36)
+ROUND = 2.0  # seconds within which every address of a host is tried
+UNREAD_MOST = 256 << 10  # unread bytes at which a connection applies backpressure
+IDLE_MOST = 4
+SURPLUS_FOR = 1.0  # seconds for which extra idle connections are kept for the next burst
 HEADER_BYTES_MOST = 64 << 10
-KEEP_ALIVE_AFTER = 5  # seconds of silence on a connection
+KEEP_ALIVE_AFTER = 5  # idle seconds before and between TCP keepalive probes
 
 
 class Transport:
-    """Connections to one node. Every call under way has one of its own."""
+    """The connections to one endpoint. Each call in flight has its own connection."""
 
     def __init__(self, base_url: str, tls: ssl.SSLContext | None = None) -> None:
         url = urlsplit(base_url)
@@ -45,11 +45,11 @@ class Transport:
         self._idle: list[_Connection] = []
         self._all: set[_Connection] = set()
         self._generation = 0
-        self._lookup: _Lookup | None = None  # the last one
+        self._lookup: _Lookup | None = None  # the latest lookup, shared by concurrent calls
         self._trimming: asyncio.TimerHandle | None = None
 
     async def execute(self, request: Request) -> Response:
-        """Make one call."""
+        """Send a request and return its streaming response. Implements pyqwest's transport."""
         connection = await self._take()
         try:
             return await self._exchange(connection, request)
@@ -72,9 +72,10 @@ class Transport:
         return Response(status=head.status_code, headers=answer, content=content)
 
     async def _content(self, connection: _Connection) -> AsyncGenerator[bytes, None]:
-        """The body of an answer. Read to its end, the connection may be used again."""
+        """Yield the response body. The connection is reused only if the body is read completely."""
         try:
-            yield b""  # for _exchange: a generator that has not begun does not hear that it is closed
+            # _exchange consumes this item. Closing an unstarted generator would skip the cleanup.
+            yield b""
             while (chunk := await connection.chunk()) is not None:
                 yield chunk
         except BaseException:
@@ -94,8 +95,10 @@ class Transport:
             raise ConnectionError(f"no connection to {self._authority} in time") from None
 
     async def _connect(self) -> _Connection:
-        """Connect to one of the addresses, each of which has its share of the time: one that swallows
-        everything must not hide the next. The last has all that is left."""
+        """Try each address with a short timeout, so that a blackholed one cannot hide the others.
+
+        The last address gets all the remaining time.
+        """
         addresses = await self._addresses()
         if not addresses:
             raise ConnectionError(f"{self._host} has no address")
@@ -155,7 +158,7 @@ class Transport:
         connection.close()
 
     def redial(self) -> None:
-        """Give up idle connections: the next call resolves the name again. Calls go on."""
+        """Make future calls resolve the host and connect again. Calls in flight are unaffected."""
         self._generation += 1
         for connection in self._idle:
             self._drop(connection)
@@ -171,17 +174,21 @@ class Transport:
 
 
 def _shuffled(addresses: list[str]) -> list[str]:
-    """In an order of chance, so that a node that is cut off does not hide the others (HF-11.7). The
-    family that the system prefers stays in front."""
-    mixed = random.SystemRandom().sample(
-        addresses, len(addresses)
-    )  # whatever the program has seeded
+    """Shuffle addresses, so that a partitioned node is not always tried first (HF-11.7).
+
+    The system's preferred address family stays in front.
+    """
+    # SystemRandom is unaffected by an application that calls random.seed().
+    mixed = random.SystemRandom().sample(addresses, len(addresses))
     return sorted(mixed, key=lambda address: (":" in address) != (":" in addresses[0]))
 
 
 class _Lookup:
-    """Resolves a name in a thread of its own: those of asyncio take no work once the main thread has
-    returned, though others may go on."""
+    """Resolves a host name on a dedicated thread.
+
+    asyncio's executor rejects work after the main thread has returned, although other threads may
+    still be using the client.
+    """
 
     def __init__(self, host: str, port: int) -> None:
         self.done = Latch()
@@ -202,8 +209,11 @@ class _Lookup:
 
 
 class _Connection(asyncio.Protocol):
-    """One connection. It has no stream objects, whose destructors would touch the parent's event
-    loop when they run in a forked child."""
+    """One HTTP/1.1 connection.
+
+    It avoids asyncio streams, whose destructors would touch the parent's event loop in a forked
+    child.
+    """
 
     def __init__(self, generation: int) -> None:
         self.generation = generation
@@ -230,7 +240,7 @@ class _Connection(asyncio.Protocol):
         self._http.receive_data(data)
         self._unread += len(data)
         if self._unread > UNREAD_MOST and self._transport is not None:
-            self._transport.pause_reading()  # until somebody has read it
+            self._transport.pause_reading()  # resumed by _next_event
         self._wake()
 
     def eof_received(self) -> None:
@@ -266,7 +276,7 @@ class _Connection(asyncio.Protocol):
                 return event
 
     async def chunk(self) -> bytes | None:
-        """The next part of the body; None at its end."""
+        """Return the next chunk of the body, or None at its end."""
         while True:
             event = await self._next()
             if isinstance(event, h11.Data):
@@ -307,5 +317,5 @@ class _Connection(asyncio.Protocol):
         raw = self._transport.get_extra_info("socket")
         if raw is not None and self._pid == os.getpid():
             with contextlib.suppress(OSError):
-                raw.shutdown(socket.SHUT_RDWR)  # a fork may have it open too
+                raw.shutdown(socket.SHUT_RDWR)  # A forked child may also have the socket open.
         self._transport.abort()

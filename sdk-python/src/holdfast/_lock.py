@@ -1,4 +1,4 @@
-"""A lock and its handles for threads."""
+"""Locks and handles of the blocking API."""
 
 from __future__ import annotations
 
@@ -24,76 +24,79 @@ _face = Blocking()
 
 
 class Signal(Sign):
-    """Something that may happen to a lock."""
+    """A read-only event, such as the loss of a lock. It is truthy once set, and thread-safe."""
 
     def wait(self, timeout: Seconds | None = None) -> bool:
-        """Wait for it; False if the time was over before."""
+        """Wait until the signal is set. Returns False after `timeout` seconds (default: no limit)."""
         seconds = None if timeout is None else to_seconds(timeout, "timeout")
         return drive(_face.wait(self._latch, timeout=seconds))
 
 
 class Handle(HandleBase):
-    """A lock that is held, and a context manager that releases it.
+    """A held lock, and a context manager that releases it. Safe for concurrent use.
 
-    If the lock was lost within a `with` block that raises nothing else, its end raises `LostError`;
-    if it was lost before, its beginning does.
+    Entering the block raises `LostError` if the lock is already lost. Leaving it raises `LostError`
+    if the lock was lost inside, unless another exception is propagating (HF-11.3).
     """
 
     @property
     def lost(self) -> Signal:
-        """Set when the lock is lost. A release is no loss."""
+        """A signal that is set when the lock is lost. Releasing the lock does not set it."""
         self._use.note_thread()
         return Signal(self._use.loss)
 
     @property
     def at_risk(self) -> Signal:
-        """Set while a renewal is overdue: half of the ttl has passed since the last one."""
+        """A signal that is set when half of the TTL passes without a renewal (HF-11.3).
+
+        A successful renewal replaces the signal, so read this property again for the current state.
+        """
         return Signal(self._use.hold.s.at_risk)
 
     def release(self) -> None:
-        """Give the lock back. It may be called again, and on a lock that is lost: both do nothing.
+        """Release the lock. Does nothing if the handle is already released or lost.
 
-        If it raises, the release goes on in the background until it succeeds or the session ends.
+        If this raises `UnavailableError`, the release is retried in the background until it
+        succeeds or the session ends.
         """
         drive(_handle.release(self._core, _face, self._use))
 
     def renew(self) -> None:
-        """Raise the deadline of the lease. Locks without a lease are renewed by themselves."""
+        """Extend a grant that was acquired with `lease`. Other grants need no explicit renewal.
+
+        Raises `LostError` or `ReleasedError` if the handle is known not to be held.
+        """
         drive(_handle.renew(self._core, _face, self._use))
 
     def upgrade(self, **options: Unpack[ConvertOptions]) -> None:
-        """Make every name exclusive, waiting for the others to leave.
+        """Convert every name to exclusive mode, waiting for other holders to release (HF-5.2).
 
-        Two holders of a shared lock who both upgrade are a deadlock; one gets `DeadlockVictimError`
-        and stays shared.
+        If two holders of a shared lock both upgrade, they deadlock. One of them gets
+        `DeadlockVictimError` and keeps its shared lock.
         """
         o = Options.of(options)
         drive(_handle.convert_all(self._core, _face, self._use, Mode.EXCLUSIVE, o))
 
     def downgrade(self) -> None:
-        """Make every name shared, at once, and let other readers in.
+        """Convert every name to shared mode, which admits other readers (HF-5.2).
 
-        While other handles of the owner share the lock, nothing is lowered: they rely on it. From the
-        call on rely on the shared mode alone, as after every lowering: one that raises may have
-        happened all the same.
+        Stop relying on the stronger mode before calling: a downgrade that raises an error may still
+        have taken effect. The mode is not weakened while other handles share the grant.
         """
         drive(_handle.convert_all(self._core, _face, self._use, Mode.SHARED, Options()))
 
     def convert(self, name: str, mode: Mode, **options: Unpack[ConvertOptions]) -> None:
-        """Change the mode of one name. It waits if others are in the way, keeping the old mode.
+        """Change the mode of one name. The old mode stays held while the conversion waits (HF-5.2).
 
-        A conversion between S and IX acquires SIX first and then lowers it. If an exception, such as
-        task cancellation, interrupts that last step, the handle is lost (HF-11.5).
+        A conversion between S and IX upgrades to SIX and then downgrades. If an exception, such as
+        task cancellation, interrupts the downgrade, the handle is lost (HF-11.5).
 
-        While other handles of the owner share the lock, nothing is lowered: they rely on it.
+        The mode is not weakened while other handles share the grant.
         """
         drive(_handle.convert(self._core, _face, self._use, name, mode, Options.of(options)))
 
     def drop(self, name: str) -> None:
-        """Give up one of several names and keep the others.
-
-        While other handles of the owner share the lock, nothing is lowered: they rely on it.
-        """
+        """Release one name of a multi-name lock. Does nothing while other handles share the grant."""
         o = Options()
         drive(_handle.convert(self._core, _face, self._use, name, Mode.EXCLUSIVE, o, drop=True))
 
@@ -111,13 +114,15 @@ class Handle(HandleBase):
             self._leave()
             drive(_handle.leave(self._core, _face, self._use, e is not None))
         finally:
-            self._use.give_back()  # an interrupt leaves nothing half done
+            self._use.give_back()  # Completes a release that was interrupted.
             prune_blocks()
 
 
 class Holding:
-    """A `with` block that holds a lock: it acquires on entry and releases on exit. It may be entered
-    again, also by several threads at a time."""
+    """A context manager that acquires a lock on entry and releases it on exit.
+
+    It is reusable, and several threads can enter it concurrently.
+    """
 
     def __init__(self, core: Core, claims: tuple[Claim, ...], o: Options) -> None:
         self._core, self._claims, self._options = core, claims, o
@@ -167,28 +172,35 @@ class Lock(LockBase, Holding):
         Holding.__init__(self, core, claims, defaults)
 
     def acquire(self, **options: Unpack[AcquireOptions]) -> Handle:
-        """Wait until the lock is held, its wait limit passes (`WaitLimitError`) or it is cancelled.
+        """Wait until the lock is granted, and return its handle.
 
-        The caller re-enters what it holds and does not wait for its enclosing `with` blocks (HF-11.5).
-        Tasks that it starts wait for the returned handle, unless that is used in a `with` block.
+        The caller re-enters its own locks and does not wait for its enclosing `with` blocks
+        (HF-11.5). Tasks that it starts wait for the returned handle, unless the handle is used in a
+        `with` block.
 
-        While nobody can be reached it goes on trying; but if no session can be opened within the
-        call timeout, it fails (`UnavailableError`).
+        Raises:
+
+        - `HeldError` if `wait` is 0 and the lock is busy.
+        - `WaitLimitError` if the wait times out.
+        - `WaitCancelledError` if `cancel` is triggered.
+        - `DeadlockVictimError` if the wait is aborted to break a deadlock (HF-8.4).
+        - `UnavailableError` if no session can be opened within `call_timeout`, or no response
+          arrives within `wait` plus `call_timeout`. Other network failures are retried.
         """
         return self._acquire(self._defaults.changed(**options))
 
     def try_acquire(self, **options: Unpack[AcquireOptions]) -> Handle | None:
-        """Take the lock if it is free; None if it is held."""
+        """Acquire the lock without waiting. Returns None if it is busy."""
         try:
             return self._acquire(self._defaults.changed(**{**options, "wait": 0.0}))
         except HeldError:
             return None
 
     def hold(self, **options: Unpack[AcquireOptions]) -> Holding:
-        """Hold the lock for the length of a `with` block.
+        """Return a context manager that holds the lock for the duration of a `with` block.
 
-        Since Python 3.11 an interrupt (Ctrl-C) that comes just as the block ends may leave it held until
-        the client is closed; with `Client.locked` it does not.
+        On Python 3.11 and later, a `KeyboardInterrupt` at the very end of the block can skip
+        `__exit__`, leaving the lock held until the client closes. `Client.locked` is not affected.
         """
         return Holding(self._core, self._claims, self._defaults.changed(**options))
 

@@ -1,7 +1,13 @@
-"""Conversions that take a mode from a grant: by their caller's wish, or to undo one whose caller has gone.
+"""Detects acquires that raced with a downgrade of the grant that they re-entered (HF-11.5).
 
-The service may have let an acquire of the same owner re-enter the grant as it was before. So one whose
-request may be older is given back and asked anew.
+For example, two tasks share an owner that holds a lock in exclusive mode:
+
+    request 7    task A acquires X, and the server re-enters the grant
+    request 8    task B downgrades the grant to S
+    response 7   arrives late and reports X, which is no longer held
+
+A's re-entry is released and its acquire is retried. The same applies when a name is dropped or an
+abandoned upgrade is rolled back.
 """
 
 from __future__ import annotations
@@ -18,36 +24,37 @@ if TYPE_CHECKING:
 
 
 def lowers(op: Op) -> bool:
-    """Whether a conversion weakens a claim, or drops it."""
+    """Report whether a conversion gives up any part of a claim."""
     return op.request.drop or not mode_in(op.request.mode).covers(op.before)
 
 
 def raises(op: Op) -> bool:
-    """Whether a conversion asks for more than is held."""
+    """Report whether a conversion requests more than is held."""
     return not op.request.drop and not op.before.covers(mode_in(op.request.mode))
 
 
 @dataclass
 class Lowering:
-    op: Op  # final when its outcome is known
-    last: int = 0  # from then on: the latest request that may be older
+    op: Op
+    last: int = 0  # once `op` is final: the highest request ID that may precede it
 
 
 class Lowerings:
-    """Those of a session, under its lock."""
+    """Tracks the latest downgrade of each grant. Guarded by the session lock."""
 
     def __init__(self, session: Session) -> None:
         self._s = session
         self._by_grant: dict[int, Lowering] = {}
 
     def begin(self, op: Op) -> None:
-        """Note that a conversion which is about to be sent lowers its grant."""
+        """Record a downgrade that is about to be sent."""
         assert op.hold is not None
         self._by_grant[op.hold.id] = Lowering(op)
 
     def end(self, op: Op) -> None:
-        """Note that the outcome of a conversion is known, and forget what no answer can be about any
-        more."""
+        """Record that a conversion has finished, and prune downgrades that no request can race
+        with.
+        """
         assert op.hold is not None
         ended = self._by_grant.get(op.hold.id)
         if ended is not None and ended.op is op:
@@ -59,7 +66,9 @@ class Lowerings:
             del self._by_grant[grant_id]
 
     def outdated(self, op: Op, grant_id: int) -> Latch | None:
-        """When to ask an acquire anew that is answered with a grant; None if the answer is good."""
+        """If a granted acquire may predate a downgrade, return the latch to wait on before
+        retrying.
+        """
         lowering = self._by_grant.get(grant_id)
         if lowering is None or (lowering.op.final and op.id > lowering.last):
             return None

@@ -1,4 +1,4 @@
-"""The connections to one node, and what the client knows about it."""
+"""The connections and health state of one endpoint."""
 
 from __future__ import annotations
 
@@ -17,20 +17,18 @@ from ._services import (
     SessionServiceClient,
 )
 
-DISTRUST = 10 * 10**9  # how long the address of a leader that failed is not followed, ns
-REDIAL_FIRST, REDIAL_MOST = (
-    10**9,
-    30 * 10**9,
-)  # how often an endpoint's connections are given up, ns
+DISTRUST = 10 * 10**9  # ns for which a failed endpoint is not followed as the leader
+REDIAL_FIRST = 10**9  # ns
+REDIAL_MOST = 30 * 10**9  # ns
 RESPONSE_BYTES = 64 << 20
 
 
 class Clients:
-    """The services of one node over connections of their own."""
+    """The service stubs of one endpoint, which share a connection pool."""
 
     def __init__(self, base: str, tls: ssl.SSLContext | None) -> None:
         self.http = _http.Transport(base, tls)
-        self.redialled: int | None = None  # when its connections were last given up
+        self.redialled: int | None = None  # when the pool was last reset, ns
         options: dict[str, Any] = {
             "http_client": HTTPClient(self.http),
             "send_compression": None,  # messages are small
@@ -44,27 +42,29 @@ class Clients:
 
 
 class Node:
-    """One endpoint: its breaker and its connections."""
+    """One node's address, with its circuit breaker and separate control and data connections."""
 
     def __init__(self, base: str, breaker: Breaker, tls: ssl.SSLContext | None) -> None:
         self.base, self.breaker = base, breaker
         self.control, self.data = Clients(base, tls), Clients(base, tls)
-        self.draws_at = 0  # when it may draw the events again
-        self.reachable = False  # it was given or has answered, and has not failed since
+        self.draws_at = 0  # earliest time at which the event stream may move here, ns
+        self.reachable = False  # configured or has responded, and has not failed since
         self.term = 0  # the highest Raft term that it is known to have reached
-        self.check_at = 0  # when it may be checked again
-        self.cuts: set[asyncio.Future[None]] = set()  # what ends each long attempt that is here
+        self.check_at = 0  # earliest time of the next probe, ns
+        self.cuts: set[asyncio.Future[None]] = set()  # one per long-running attempt in flight
         self._redial_after = REDIAL_FIRST
-        self._in_vain = False  # it has answered nothing since
+        self._in_vain = False  # no response since the last redial
         self._distrusted = 0
 
     def clients(self, control: bool) -> Clients:
         return self.control if control else self.data
 
     def failed(self, now: int, control: bool) -> None:
-        """Note a failure on the way: the name is resolved again before the next call of this kind (what
-        was late for one may be on time for the other), but ever more rarely while the node answers
-        nothing, since it may have too much to do."""
+        """Record a network failure, and reset the affected pool so that it resolves the host again.
+
+        The other pool may still be healthy. Resets back off from 1 s to 30 s while the node stays
+        silent, because it may be overloaded.
+        """
         self._distrusted, self.reachable = now + DISTRUST, False
         late = self.clients(control)
         if late.redialled is None or now - late.redialled >= self._redial_after:
@@ -74,7 +74,7 @@ class Node:
             late.http.redial()
 
     def answered(self) -> None:
-        """Note that it answers."""
+        """Reset the redial backoff."""
         self._redial_after, self._in_vain = REDIAL_FIRST, False
 
     def observe(self, term: int) -> None:

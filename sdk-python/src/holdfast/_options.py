@@ -1,4 +1,4 @@
-"""What a client and an acquire can be told."""
+"""Parsed client and acquire options, and the `Cancel` token."""
 
 from __future__ import annotations
 
@@ -23,7 +23,6 @@ if TYPE_CHECKING:
 
 TTL = 30.0
 CALL_TIMEOUT = 10.0
-WAIT_MOST = 24 * 3600.0  # the longest wait the service allows; a longer one is asked for again
 
 Seconds: TypeAlias = float | timedelta
 _DURATIONS = {"wait", "lease", "max_hold", "lock_delay", "ttl", "call_timeout", "safety_margin"}
@@ -49,14 +48,16 @@ def in_seconds(options: Mapping[str, Any]) -> dict[str, Any]:
 
 
 class Cancel:
-    """Ends waits from outside: give it to an acquire, a conversion or a watch, and call `cancel` from
-    another thread."""
+    """A thread-safe cancellation token for acquires, conversions and watches.
+
+    Pass it as `cancel`, and call its `cancel` method from another thread.
+    """
 
     def __init__(self) -> None:
         self._latch = Latch()
 
     def cancel(self) -> None:
-        """End every wait that this was given to, now and later."""
+        """Cancel all current and future waits that use this token."""
         self._latch.set()
 
     @property
@@ -85,17 +86,10 @@ class Config:
 
 
 @dataclass(frozen=True)
-class Options:
+class Options(RequestOptions):
     """The options of an acquire; see `AcquireOptions`."""
 
-    wait: float | None = None
-    priority: int = 0
-    lease: float | None = None
-    max_hold: float | None = None
-    lock_delay: float = 0.0
-    on_deadlock: DeadlockAction = DeadlockAction.ABORT_WAIT
     reentrant: bool = True
-    metadata: str = ""
     cancel: Cancel | None = None
     owner: Owner | None = None
     parent: HandleBase | None = None
@@ -106,18 +100,9 @@ class Options:
         return Options(**in_seconds(given))
 
     def changed(self, **given: Any) -> Options:
-        """These options with those that were given."""
+        """Return a copy in which the keyword arguments replace the current values."""
         return replace(self, **in_seconds(given)) if given else self
 
     @property
     def latch(self) -> Latch | None:
         return self.cancel._latch if self.cancel else None
-
-    @property
-    def limit(self) -> float | None:
-        """How long to wait; None without a limit."""
-        return None if self.wait == math.inf else self.wait
-
-    @property
-    def wire_wait(self) -> float:
-        return WAIT_MOST if self.limit is None else self.limit

@@ -1,4 +1,4 @@
-"""What answers and events mean for the operations they are about."""
+"""Applies results from responses and events to a session's operations and holds."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ if TYPE_CHECKING:
 
 
 class Outcomes:
-    """Takes outcomes for a session, under its lock."""
+    """Processes the results of one session. All methods require the session lock."""
 
     def __init__(self, session: Session) -> None:
         self._s = session
 
-    def answer(self, op: Op, result: Any) -> None:
-        """Take the result of one operation of a batch."""
+    def on_result(self, op: Op, result: Any) -> None:
+        """Apply the result of one operation in a batch."""
         if op.kind is OpKind.CANCEL:
             self._s.batcher.finish(op, None)
             if op.target is not None and not op.target.final:
@@ -43,15 +43,17 @@ class Outcomes:
             self.outcome(op, result)
 
     def outcome(self, op: Op, out: Any) -> None:
-        """Take an outcome of an acquire or a conversion, final or not. `out` is one of the messages
-        that tell one: an answer to an acquire, convert or cancel, or an event."""
+        """Apply the outcome of an acquire or conversion.
+
+        `result` is an acquire, convert or cancel response, or a session event.
+        """
         if out.outcome == Outcome.QUEUED:
             op.waiting, op.queued_at = True, out.stamp.index if out.stamp else 0
             note_blockers(op, out)
             if op.queued is not None:
                 op.queued.set()
             if self._s.listener.begun and op.queued_at <= self._s.listener.began_at:
-                # Its outcome may lie before the place where the events begin.
+                # The final outcome may predate the event stream, so ask again.
                 self._s.batcher.enqueue(op)
                 self._s.batcher.pump()
         elif out.outcome == Outcome.GRANTED:
@@ -65,17 +67,17 @@ class Outcomes:
             )
         else:
             if op.kind is OpKind.CONVERT and op.hold is not None and int(out.ended) != 0:
-                op.hold.lose(lost_in(out.ended), "")  # the grant has ended, and this with it
+                op.hold.lose(lost_in(out.ended), "")  # The conversion ended with its grant.
                 self._s.wordless[op.hold.id] = op.hold
             note_blockers(op, out)
             self._s.batcher.finish(op, refusal(op, out))
 
     def _granted(self, op: Op, out: Any) -> None:
-        """Take a grant. It is given back if its caller has gone, or is to ask anew."""
+        """Attach a grant to its handle, or release it if the acquire is abandoned or must retry."""
         if int(out.ended) == 0:
             self._return_forsaken(op, out.grant.id)
         if self._running_out(op, out.grant):
-            op.anew = op.over  # at once: in the queue it comes after the releases
+            op.anew = op.over  # Retry immediately, behind the releases.
         else:
             op.anew = self._s.lowerings.outdated(op, out.grant.id)
         if op.final or op.abandoned or op.anew is not None or op.owner is None or op.use is None:
@@ -110,16 +112,14 @@ class Outcomes:
         self._s.batcher.finish(op, None)
 
     def _running_out(self, op: Op, grant: Grant) -> bool:
-        """Whether an acquire has re-entered a grant that was given up here, lost or abandoned, and would
-        end with a deadline that it has not asked for."""
+        """Report whether an acquire re-entered a lost or abandoned grant with an unwanted deadline."""
         d = grant.deadlines
         if d is None or grant.depth < 2 or grant.id in self._s.holds:
             return False
         return d.max_hold_ms > 0 or (d.lease_ms > 0 and op.request.lease is None)
 
     def _return_forsaken(self, op: Op, grant_id: int) -> None:
-        """Release the uses of a grant that were given up as lost, and that the service still counts: it
-        was renewed after all, or its owner has acquired the same again."""
+        """Release a locally expired grant that a late renewal or re-entry has shown to be alive."""
         lost = self._s.forsaken.get(grant_id)
         while lost is not None and lost.depth > 0:
             lost.depth -= 1
@@ -140,11 +140,11 @@ class Outcomes:
         self.undo(op)
 
     def undo(self, op: Op) -> None:
-        """Lower a raised conversion whose caller has gone, before the next one may begin."""
+        """Undo an abandoned upgrade before the next conversion starts."""
         self.lower(op, op.before)
 
     def lower(self, op: Op, mode: Mode) -> Op:
-        """Follow a granted conversion with a lowering, which is retried until it succeeds."""
+        """Follow a granted conversion with a downgrade, which is retried until it succeeds."""
         assert op.hold is not None
         back = convert_op(op.hold, op.request.name, mode, Options(wait=0), op.turn)
         back.abandoned = back.own = True
@@ -154,7 +154,7 @@ class Outcomes:
         return back
 
     def forsake(self, op: Op) -> None:
-        """The caller of a conversion was cut off: lower it again, if it has come through."""
+        """Cancel a conversion whose caller was interrupted, or roll it back if it has succeeded."""
         assert op.hold is not None
         if not op.final:
             self._s.batcher.abandon(op)
@@ -165,7 +165,7 @@ class Outcomes:
 
 
 def note_blockers(op: Op, out: Any) -> None:
-    """Keep who is in the way, as far as an answer tells."""
+    """Store the queue position and blockers from a result, for later error messages."""
     blockers = getattr(out, "blockers", None)
     if blockers:
         op.position, op.blocking = out.position, out.blockers_total
@@ -173,7 +173,7 @@ def note_blockers(op: Op, out: Any) -> None:
 
 
 def refusal(op: Op, out: Any) -> HoldfastError:
-    """The error of an outcome that brought no grant."""
+    """Return the error for an outcome other than GRANTED."""
     name = name_in(out.outcome)
     reason = Reason[name] if name in Reason.__members__ else Reason.INTERNAL
     e = error(reason, op.label)
@@ -196,14 +196,13 @@ def refusal(op: Op, out: Any) -> HoldfastError:
 
 
 def undoable(op: Op) -> bool:
-    """Whether a conversion asked for more than was held, has its turn still, and gave nothing that another
-    acquire may rely on by now."""
+    """Report whether `op` is an upgrade that still has its ticket and has not been re-entered."""
     assert op.hold is not None
     return raises(op) and op.turn in op.hold.turns and not op.hold.reentered
 
 
 def describe(op: Op, e: HoldfastError) -> None:
-    """Say who is in the way, as far as the last answer told."""
+    """Add the last reported blockers to an error and its message."""
     e.position, e.blockers, e.blockers_total = op.position, blockers_in(op.blockers), op.blocking
     if not e.blockers:
         e.message = f"{op.label} is held"

@@ -1,4 +1,4 @@
-"""What the blocking and the asynchronous classes have in common: everything that does not wait."""
+"""Option types, base classes and helpers that the blocking and asyncio APIs share."""
 
 from __future__ import annotations
 
@@ -25,23 +25,26 @@ from ._types import Claim, DeadlockAction, Mode, label
 
 
 class AcquireOptions(TypedDict, total=False):
-    """The options of an acquire. Durations are seconds or `timedelta`.
+    """The keyword options of an acquire. Durations are seconds or `timedelta`.
 
-    wait: how long to wait in the queue, up to 24 h; 0 means: try once. Without it an acquire waits
-        until it is cancelled.
-    priority: -100 to 100; higher goes first.
-    lease: the grant ends this long after it was given unless `renew` is called; 0.1 to 30 days.
-    max_hold: the grant ends after this long, whatever is renewed.
-    lock_delay: keep the names shut for this long if the grant ends uncleanly, up to 60.
-    on_deadlock: what else ends if this request is the victim of a deadlock.
-    reentrant: if False, wait like an unrelated caller, even for the caller's own locks and enclosing
-        blocks. Overrides `owner` and `parent`. Default: True (HF-11.5).
-    owner: share locks with every acquire that passes the same `Owner`. Default: the current thread,
-        greenlet or task within the current `contextvars` context.
-    parent: acquire in a new child scope of this handle, in place of the enclosing blocks. The acquire
-        does not wait for the handle, but excludes its other children. Not allowed with `owner`.
-    metadata: shown to those who look at the lock, at most 4 KiB.
-    cancel: ends the wait from outside.
+    - `wait`: max time in the queue, up to 24 hours. 0 fails immediately if the lock is busy.
+      Default: no limit.
+    - `priority`: -100 to 100. Higher priorities are served first. Default: 0.
+    - `lease`: the grant expires after this time unless `renew` is called; 0.1 seconds to 30 days.
+      Default: it lasts as long as the session.
+    - `max_hold`: the grant expires after this time regardless of renewals. Default: no limit.
+    - `lock_delay`: how long the names stay blocked if the grant ends uncleanly, for example by
+      expiry; up to 60 seconds. Default: 0.
+    - `on_deadlock`: the action if this request is a deadlock victim. Default: `ABORT_WAIT`.
+    - `reentrant`: if False, wait like an unrelated caller, even for the caller's own locks and
+      enclosing blocks. Overrides `owner` and `parent`. Default: True (HF-11.5).
+    - `owner`: share locks with every acquire that passes the same `Owner`. Default: the current
+      thread, greenlet or task within the current `contextvars` context.
+    - `parent`: acquire in a new child scope of this handle, in place of the enclosing blocks. The
+      acquire does not wait for the handle, but excludes its other children. Not allowed with
+      `owner`.
+    - `metadata`: text that appears in lock listings, up to 4 KiB.
+    - `cancel`: a `Cancel` token that aborts the wait.
     """
 
     wait: Seconds | None
@@ -67,21 +70,22 @@ class ConvertOptions(TypedDict, total=False):
 
 
 class ClientOptions(TypedDict, total=False):
-    """The options of a client. Durations are seconds or `timedelta`.
+    """The keyword options of a client. Durations are seconds or `timedelta`.
 
-    namespace: names in different namespaces have nothing to do with each other; "default".
-    ttl: how long the session outlives its last renewal, 1 to 86400; 30. Below 5 locks do not survive
-        a fail-over of the server.
-    metadata: shown to those who list sessions (program, host, version ...), at most 4 KiB.
-    call_timeout: for calls that do not wait for a lock, and for opening the session; 10. Calls of
-        operators have 30 at least.
-    safety_margin: count locks as lost this much earlier; 0.
-    follow_leader: go to the leader's own address; True. One that is not among the endpoints is
-        followed once it has answered a check. Turn it off if all calls have to pass a proxy.
-    tls: TLS settings (default: system roots). If set, every endpoint must start with `https://`.
-    logger: where the client tells people what they may want to know; the logger "holdfast".
-        Its handlers run in the thread that renews the session: give slow ones a `QueueHandler`.
-    tracer_provider, meter_provider: of OpenTelemetry; the global ones unless given.
+    - `namespace`: isolates lock names from those of other namespaces. Default: `default`.
+    - `ttl`: how long the session survives without a renewal, 1 to 86,400 seconds. Below 5 seconds,
+      locks may be lost during a failover. Default: 30.
+    - `metadata`: text that appears in session listings, such as a host name, up to 4 KiB.
+    - `call_timeout`: the timeout for opening the session and for calls that do not wait for a lock.
+      Admin calls get at least 30 seconds. Default: 10.
+    - `safety_margin`: consider locks lost this much earlier. Must be below half of `ttl`. Default:
+      0.
+    - `follow_leader`: connect directly to the leader. An address that is not a configured endpoint
+      is probed first. Disable this if all traffic must go through a proxy. Default: True.
+    - `tls`: TLS settings. If set, every endpoint must start with `https://`. Default: system roots.
+    - `logger`: receives the client's diagnostics. Its handlers run on the thread that renews the
+      session, so put slow ones behind a `QueueHandler`. Default: the `holdfast` logger.
+    - `tracer_provider`, `meter_provider`: OpenTelemetry providers. Default: the global ones.
     """
 
     namespace: str
@@ -104,27 +108,27 @@ def core_of(endpoints: tuple[str | Iterable[str], ...], options: ClientOptions) 
 
 
 class LockBase:
-    """One or more names to acquire together, each in a mode. Making one asks nobody."""
+    """The non-waiting methods of `Lock` and `AsyncLock`."""
 
     def __init__(self, core: Core, claims: tuple[Claim, ...], defaults: Options) -> None:
         self._core, self._claims, self._defaults = core, claims, defaults
 
     @property
     def claims(self) -> tuple[Claim, ...]:
-        """The names and modes that an acquire asks for."""
+        """The names and modes that an acquire requests."""
         return self._claims
 
     def shared(self) -> Self:
-        """The same lock for reading together with others."""
+        """Return a copy of this lock in shared (read) mode."""
         return self.mode(Mode.SHARED)
 
     def exclusive(self) -> Self:
-        """The same lock for oneself alone."""
+        """Return a copy of this lock in exclusive (write) mode."""
         return self.mode(Mode.EXCLUSIVE)
 
     def mode(self, mode: Mode) -> Self:
-        """The same lock in another mode."""
-        mode_out(mode)  # refuses what is none
+        """Return a copy with every name in `mode`. Raises `InvalidModeError` for an unknown mode."""
+        mode_out(mode)  # validates the mode
         claims = tuple(Claim(c.name, mode) for c in self._claims)
         return type(self)(self._core, claims, self._defaults)
 
@@ -134,13 +138,13 @@ class LockBase:
 
 
 def claims_of(locks: Iterable[LockBase | str]) -> tuple[Claim, ...]:
-    """What an acquire of all locks asks for."""
+    """Concatenate the claims of several locks. A string is an exclusive claim."""
     each = ((Claim(lock),) if isinstance(lock, str) else lock.claims for lock in locks)
     return tuple(claim for claims in each for claim in claims)
 
 
 def options_of(locks: Iterable[LockBase | str], more: AcquireOptions) -> Options:
-    """What the locks were given, joined in their order, and more."""
+    """Merge the non-default options of `locks` from left to right, then apply `overrides`."""
     given: dict[str, Any] = {}
     for lock in locks:
         if not isinstance(lock, str):
@@ -153,8 +157,7 @@ def options_of(locks: Iterable[LockBase | str], more: AcquireOptions) -> Options
 
 
 class HandleBase:
-    """A lock that is held. It says when the lock is at risk and when it is lost. May be used from
-    any thread or task."""
+    """The non-waiting methods of `Handle` and `AsyncHandle`."""
 
     def __init__(self, core: Core, use: Use, owner: Owner) -> None:
         self._core, self._use, self._owner = core, use, owner
@@ -176,22 +179,22 @@ class HandleBase:
 
     @property
     def token(self) -> int:
-        """The fencing token: hand it to the resource with every access (`holdfast.fence`).
+        """The fencing token. Pass it to the protected resource on every access (`holdfast.fence`).
 
-        It is greater than that of every earlier grant. A raised conversion brings a new one. A child
-        scope that takes its parent's own lock has the parent's token (HF-5.4).
+        It is greater than the token of every earlier grant, and an upgrade issues a new one
+        (HF-6.1). A child scope that takes its parent's own lock has the parent's token (HF-5.4).
         """
         self._use.note_thread()
         return self._use.hold.token
 
     @property
     def grant_id(self) -> int:
-        """The id of the grant, which never changes."""
+        """The ID of the grant. Unlike the token, it never changes."""
         return self._use.hold.id
 
     @property
     def session_id(self) -> int:
-        """The id of the session that holds the lock."""
+        """The ID of the session that holds the lock."""
         return self._use.hold.s.id
 
     @property
@@ -201,7 +204,7 @@ class HandleBase:
 
     @property
     def lost_reason(self) -> LostReason | None:
-        """Why the lock was lost; None if it was not."""
+        """The reason why the lock was lost, or None if it was not lost."""
         lost = self._use.hold.lost
         return lost.lost_reason if lost is not None else None
 
@@ -212,20 +215,20 @@ class HandleBase:
 
     @property
     def held(self) -> bool:
-        """Whether the lock may be relied on now; `check` tells why if not."""
+        """Whether the lock is still valid. Use `check` to get an error with the cause."""
         return check(self._core, self._use) is None
 
     def check(self) -> None:
-        """Return while the lock may be relied on; raise `LostError` or `ReleasedError` if not.
+        """Raise `LostError` or `ReleasedError` unless the lock is still held (HF-11.2).
 
-        It looks at the clock at the time of the call, so that a program that was stopped for a while
-        finds out before its next write.
+        This reads the local clock and makes no network call. Call it before each write, so that a
+        process that was paused notices the loss.
         """
         demand(self._core, self._use)
 
     @property
     def remaining(self) -> float:
-        """Seconds for which the lock may be relied on without another renewal; 0 if it is lost."""
+        """Seconds for which the lock stays valid without a renewal; 0 if it is lost or released."""
         hold = self._use.hold
         if check(self._core, self._use) is not None:
             return 0.0
@@ -234,9 +237,11 @@ class HandleBase:
             return max(0.0, (usable - hold.s.clock()) / 1e9)
 
     def on_lost(self, callback: Callable[[LostReason], object]) -> None:
-        """Call back, from the client's own thread, when the lock is lost; soon if it is. The callback
-        must be short, and may not wait for anything of the client: that raises `RuntimeError`. What it
-        raises is logged, `SystemExit` too: `sys.exit` ends a program only from its main thread.
+        """Register a callback for the loss of the lock. It also runs if the lock is already lost.
+
+        The callback runs on the thread that renews the session, so it must return quickly. Blocking
+        client calls inside it raise `RuntimeError`. Its exceptions are logged and ignored,
+        including `SystemExit`, so `sys.exit` does not end the program.
 
         Under gevent the callback runs in a new greenlet of the main thread instead.
         """
@@ -255,12 +260,15 @@ class HandleBase:
 
         def soon() -> None:
             if not hold.s.engine.soon(tell):
-                tell()  # the client is closed, or its parent's
+                tell()  # The engine has stopped, or belongs to the parent process.
 
         self._use.loss.add(soon)
 
     def on_at_risk(self, callback: Callable[[], object]) -> None:
-        """Call back, as `on_lost` does, each time a renewal becomes overdue; soon if one is."""
+        """Register a callback for each time the lock becomes at risk, including now (HF-11.3).
+
+        The restrictions of `on_lost` apply.
+        """
         logger, hold = self._core.config.logger, self._use.hold
 
         @on_callers_hub
@@ -295,7 +303,7 @@ class HandleBase:
 
 
 class Sign:
-    """Whether something has happened."""
+    """The non-waiting methods of `Signal` and `AsyncSignal`."""
 
     def __init__(self, latch: Latch) -> None:
         self._latch = latch
@@ -308,27 +316,27 @@ class Sign:
 
 
 def demand_function(fn: Callable[..., Any], *, waits: bool) -> None:
-    """Refuse to decorate a function that would only begin while the lock is held."""
+    """Raise `TypeError` if the body of `fn` would not run while `locked` holds the lock."""
     lazy = inspect.isgeneratorfunction(fn) or inspect.isasyncgenfunction(fn)
     if lazy or (inspect.iscoroutinefunction(fn) and not waits):
-        hint = "a generator" if lazy else "a coroutine function; AsyncClient.locked is for those"
-        raise TypeError(f"locked: {fn.__qualname__} is {hint}, and runs when the lock is released")
+        kind = "a generator" if lazy else "a coroutine function (use AsyncClient.locked)"
+        raise TypeError(f"locked: {fn.__qualname__} is {kind} and runs when the lock is released")
 
 
 def demand_done(fn: Callable[..., Any], result: object) -> None:
-    """Refuse the result of a decorated function that only wraps one whose work is yet to begin."""
+    """Raise `TypeError` if `fn` wraps a coroutine or generator and returned it without running it."""
     inner = inspect.unwrap(fn)
     lazy = inspect.isgeneratorfunction(inner) or inspect.isasyncgenfunction(inner)
     waiting = (Iterator, AsyncIterator, AbstractContextManager, AbstractAsyncContextManager)
     if inspect.iscoroutine(result):
         result.close()
     elif not (lazy and isinstance(result, waiting)):
-        return  # a wrapper may well run a generator to its end
+        return  # A wrapper that consumes the generator is fine.
     raise TypeError(f"locked: what {fn.__qualname__} returns runs when the lock is released")
 
 
 def name_for(name: str | Callable[..., str], fn: Callable[..., Any], args: Any, kwargs: Any) -> str:
-    """The name that a decorated call locks: a template of its arguments, or a function of them."""
+    """Return the lock name for one call of a function decorated with `locked`."""
     if callable(name):
         return name(*args, **kwargs)
     if "{" not in name:

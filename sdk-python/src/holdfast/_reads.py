@@ -1,4 +1,4 @@
-"""Reads: one lock, pages of locks and sessions, events, explanations."""
+"""Read-only calls: lock lookups, paginated listings, watches and wait explanations."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from ._types import (
 )
 
 T = TypeVar("T")
-BUFFER = 1024  # events that wait to be read
+BUFFER = 1024  # unread events at which a watch applies backpressure
 
 
 async def get_lock(core: Core, face: Face, name: str, *, stale: bool = False) -> LockInfo:
@@ -52,11 +52,11 @@ async def explain(core: Core, face: Face, request: lock_pb.ExplainWaitRequest) -
 
 
 class End(Exception):
-    """There is no more."""
+    """Ends an iteration. Coroutines cannot raise `StopIteration`."""
 
 
 class Pages(Generic[T]):
-    """A list that is fetched page by page, as it is read."""
+    """Iterates over a listing, fetching pages lazily."""
 
     def __init__(self, fetch: Callable[[str], Any]) -> None:
         self._fetch = fetch
@@ -111,7 +111,7 @@ def list_sessions(core: Core, face: Face, *, page_size: int, stale: bool) -> Pag
 
 
 class Watcher:
-    """Reads lock events in the engine, from node to node, and keeps them until they are read."""
+    """Streams lock events into a bounded buffer on the engine thread, reconnecting as needed."""
 
     def __init__(self, core: Core, prefix: str, cursor: str) -> None:
         core.here()
@@ -127,7 +127,9 @@ class Watcher:
         self._job = self._engine.job(self._read(transport))
 
     async def next(self, face: Face, cancel: Cancel | None = None) -> LockEvent:
-        """The next event; raises the error that ends the watch, or tells of a gap in it."""
+        """Return the next event. After `CompactedError` the watch can continue; other errors end
+        it.
+        """
         while True:
             if self._pid != os.getpid():
                 raise ClosedError("the watch is that of the process which forked this one")
@@ -150,7 +152,8 @@ class Watcher:
         self._job.cancel_in_turn()
 
     def _put(self, item: LockEvent | HoldfastError) -> None:
-        self._queue.append(item)  # first, or a reader may find nothing and wait for the next one
+        # Append before replacing the latch, or a reader could miss the wakeup for this item.
+        self._queue.append(item)
         arrived, self._arrived = self._arrived, Latch()
         arrived.set()
 

@@ -63,8 +63,8 @@ class Caller(Identity):
 
 class _Block(NamedTuple):
     use: Use
-    parents: tuple[Use, ...]  # of the handle, unless they already enclose the block
-    caller: Caller  # that opened it
+    parents: tuple[Use, ...]  # the handle's parents that did not already enclose the block
+    caller: Caller  # the caller that opened the block
 
 
 _callers: dict[tuple[int, int], Any] = {}

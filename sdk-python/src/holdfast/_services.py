@@ -1,7 +1,6 @@
-"""The services as the Connect client calls them.
+"""Connect stubs for the Holdfast services.
 
-Written out here and not generated: the code that the generator makes fits one minor version of the
-client alone, and the messages fit all.
+They are written by hand because generated stubs work with only one minor version of `connectrpc`.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ from ._gen.holdfast.v1 import admin_pb, cluster_pb, lock_pb, session_pb
 
 Req = TypeVar("Req", bound=Message[Any])
 Res = TypeVar("Res", bound=Message[Any])
-_NAMES_STREAMS = any(f.name == "stream_type" for f in fields(MethodInfo))  # from 0.13 on
+_NAMES_STREAMS = any(f.name == "stream_type" for f in fields(MethodInfo))  # connectrpc 0.13+
 
 
 def _method(
@@ -43,7 +42,7 @@ def _unary(
     info = _method(service, name, request, answer, "UNARY")
 
     def call(client: ConnectClient, request: Req) -> Awaitable[Res]:
-        encoded(request)  # the client would take what cannot be sent for a failure on the way
+        encoded(request)  # Connect would report an encoding error as a network failure.
         return client.execute_unary(request=request, method=info)
 
     return call
@@ -55,7 +54,7 @@ def _stream(
     info = _method(service, name, request, answer, "SERVER_STREAM")
 
     def call(client: ConnectClient, request: Req) -> AsyncIterator[Res]:
-        encoded(request)  # the client would take what cannot be sent for a failure on the way
+        encoded(request)  # Connect would report an encoding error as a network failure.
         return client.execute_server_stream(request=request, method=info)
 
     return call

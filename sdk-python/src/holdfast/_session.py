@@ -1,7 +1,15 @@
-"""One session: its life, what it holds and what it asks for.
+"""A session's lifecycle and local deadlines (HF-2.9, HF-11.2, HF-11.3).
 
-Everything behind `lock` may be touched from any thread; calls are made by the engine. No call is
-made, and no code of the user is run, while the lock is held.
+The server reports deadlines in cluster time. Each response provides an anchor for converting them
+to the local clock: when the request was sent, cluster time had not passed the response's stamp. For
+example:
+
+    request sent at local time      100 s
+    response stamp                  cluster time 1 s
+    session deadline                cluster time 31 s
+    locally valid until             100 + (31 - 1) * 0.99 - 0.05 = 129.65 s
+
+The factor allows for 1% of clock drift. The margin is two round trips, but at least 50 ms.
 """
 
 from __future__ import annotations
@@ -41,14 +49,17 @@ from ._transport import ATTEMPT_TIMEOUT, Kind, Timing, Transport
 
 MARGIN_LEAST = 50 * 10**6  # ns
 RATIO = 990_000
-"""Nanoseconds of the client's clock that a millisecond of cluster time lasts at least: 0.99 of one,
-since the clocks may differ by 1 % (HF-2.9)."""
-LOOK_AT_LEAST = 10**9  # how often deadlines are looked at, in case the machine slept, ns
-CLOSE_TIMEOUT = 5.0  # how long a lost session is told to the server
+"""The min local nanoseconds per millisecond of cluster time, given 1% of drift (HF-2.9)."""
+LOOK_AT_LEAST = 10**9  # ns; bounded because timers stop while the machine is suspended
+CLOSE_TIMEOUT = 5.0  # seconds spent trying to report a lost session to the server
 
 
 class Session:
-    """A session that is open."""
+    """An open session. Local times and durations are in nanoseconds unless stated otherwise.
+
+    `lock` guards the session, its components, holds and operations, and any thread may take it.
+    RPCs and application code never run while it is held.
+    """
 
     def __init__(
         self,
@@ -74,25 +85,26 @@ class Session:
         self._on_loss = on_loss
 
         self.lock = native_rlock()
-        self.ended: HoldfastError | None = None  # why it is over; None while it lives
+        self.ended: HoldfastError | None = None  # None while the session is live
         self.over = Latch()
-        self.telling: Job[None] | None = None  # that it is given up as lost
-        self._anchor: int | None = None  # the greatest of sent - T x 0.99 over all anchors
+        self.telling: Job[None] | None = None  # reports a locally detected loss to the server
+        self._anchor: int | None = None  # max over all responses of send time - 0.99 * stamp
         self.expires = 0  # deadline in cluster time, ms
-        self.renewed = 0  # when the last command was sent that is known to have renewed it
-        self.trip = at.took  # smoothed round trip
+        self.renewed = 0  # send time of the latest request known to have renewed the session
+        self.trip = at.took  # smoothed round-trip time
         self.at_risk = Latch()  # set while a renewal is overdue
-        self.look = 0  # when the deadlines are looked at next
+        self.look = 0  # when check_deadlines runs next
         self._timer: asyncio.TimerHandle | None = None
 
         self._owners = 0
         self.holds: dict[int, Hold] = {}
         self.timed = TimedHolds()
-        self.early: dict[int, session_pb.EventsResponse] = {}  # losses, while answers are under way
+        # LOST events by grant ID, kept while a response in flight may still report the grant.
+        self.early: dict[int, session_pb.EventsResponse] = {}
         self.forsaken: dict[int, Hold] = {}
-        """Grants that are lost by our clock, until the service says that they have ended."""
+        """Grants that have expired locally, until the server confirms that they have ended."""
         self.wordless: weakref.WeakValueDictionary[int, Hold] = weakref.WeakValueDictionary()
-        """Holds whose loss is known by another message than that which tells all about it."""
+        """Holds reported lost by a conversion result. The LOST event will supply the details."""
 
         self._tasks: set[asyncio.Task[Any]] = set()
         self.batcher = Batcher(self)
@@ -103,13 +115,13 @@ class Session:
         self.anchor(at, answer.stamp, answer.deadlines)
 
     def begin(self) -> None:
-        """Begin to live; in the engine's thread."""
+        """Start the background tasks. Must be called on the engine thread."""
         self.spawn(self._keep_alive())
         self.spawn(self.listener.run())
         self.inspect()
 
     def spawn(self, coroutine: Coroutine[Any, Any, None]) -> None:
-        """Run a task that ends with the session; from the engine's thread."""
+        """Start a task that is cancelled with the session. Must be called on the engine thread."""
         task = self.engine.spawn(coroutine)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
@@ -117,12 +129,14 @@ class Session:
             task.cancel()
 
     def interrupted(self) -> bool:
-        """Whether the caller is a signal handler that has interrupted its thread behind the lock. The
-        engine can do nothing for it until it returns."""
+        """Report whether the caller is a signal handler that interrupted the holder of `lock`.
+
+        Such a caller must not wait for the engine, which needs the lock.
+        """
         return bool(self.lock._is_owned())  # type: ignore[attr-defined]
 
     def new_owner(self) -> Owner:
-        """Make an owner with a key from a counter, which is never given twice (HF-11.5)."""
+        """Create an owner whose key is never reused within the session (HF-11.5)."""
         with self.lock:
             self._owners += 1
             return Owner(self, str(self._owners))
@@ -132,9 +146,11 @@ class Session:
     def anchor(
         self, at: Timing, stamp: types_pb.Stamp | None, d: types_pb.Deadlines | None
     ) -> None:
-        """Take an answer to a command as an anchor: at the instant it was sent, cluster time had
-        not passed its stamp (HF-2.9). Every anchor bounds every deadline from below, so only the
-        greatest is kept."""
+        """Update the clock anchor, round-trip time and deadline from a response.
+
+        Every anchor yields a safe lower bound for every deadline, so only the greatest is kept
+        (HF-2.9).
+        """
         if stamp is None:
             return
         with self.lock:
@@ -151,18 +167,16 @@ class Session:
                     self.at_risk = Latch()
 
     def raise_deadline(self, d: types_pb.Deadlines) -> None:
-        """Note a deadline of the session; deadlines only rise."""
+        """Advance the session deadline. It never moves backwards."""
         self.expires = max(self.expires, d.session_ms)
 
     def usable(self, deadline_ms: int) -> int:
-        """Until when a deadline in cluster time may be relied on."""
+        """Convert a deadline in cluster time to a conservative local deadline."""
         margin = max(MARGIN_LEAST, 2 * self.trip) + self._margin
         return (self._anchor or 0) + deadline_ms * RATIO - margin
 
     def inspect(self) -> None:
-        """Raise the alarm when a renewal is overdue, and end what has passed its deadline; look
-        again in time, and at least every second, because timers stand still while the machine
-        sleeps. In the engine's thread."""
+        """Check the deadlines and schedule the next check. Must be called on the engine thread."""
         if self._timer is not None:
             self._timer.cancel()
         delay = self.inspect_once()
@@ -170,11 +184,14 @@ class Session:
             self._timer = self.engine.loop.call_later(delay / 1e9, self.inspect)
 
     def inspect_once(self) -> int | None:
-        """Look once, and say after how many nanoseconds to look again; None after the end."""
+        """Signal an overdue renewal, and mark an expired session or grant as lost.
+
+        Returns the nanoseconds until the next check, or None if the session has ended.
+        """
         with self.lock:
             now = self.clock()
             if self.ended is not None:
-                if not self.over.is_set():  # an interrupt cut the end short
+                if not self.over.is_set():  # end() was interrupted.
                     self.end(self.ended, LostReason.EXPIRED, self.ended.message)
                 return None
             if self.usable(self.expires) <= now:
@@ -200,20 +217,18 @@ class Session:
                 if first.check() is None and not first.gone:
                     look = min(look, first.usable())
                     break
-                first.lose(LostReason.EXPIRED, "")  # if an interrupt has cut that short
+                first.lose(LostReason.EXPIRED, "")  # Completes an interrupted call.
                 self.timed.discard(first)
             self.look = max(look, now + 10**6)
             return self.look - now
 
     def nudge(self) -> None:
-        """A deadline is nearer than the next look."""
+        """Check again soon, because a new deadline precedes the next scheduled check."""
         self.engine.soon(self.inspect)
 
-    # Renewal.
 
     async def _keep_alive(self) -> None:
-        """Renew at a third of the ttl after the last command that renewed, with 10 % of jitter, and
-        sooner again after a failure (HF-11.1)."""
+        """Renew the session until the task is cancelled."""
         most = max(0.1, self.ttl / 6e9)
         kind = Kind(control=True, bypass=True, timeout=min(ATTEMPT_TIMEOUT, most), most=most)
 
@@ -241,8 +256,10 @@ class Session:
             self.listener.follow()
 
     async def _until_due(self) -> None:
-        """Wait for the time of the next renewal, which another command that renews moves on. It looks
-        every second, because timers stand still while the machine sleeps."""
+        """Sleep until a renewal is due. Any other request that renews the session postpones it.
+
+        Wakes up every second, because timers stop while the machine is suspended.
+        """
         renewed, due = -1, 0.0
         while True:
             if self.renewed != renewed:
@@ -254,17 +271,17 @@ class Session:
             await asyncio.sleep(min(left, LOOK_AT_LEAST / 1e9))
 
     def until_renewal(self, failures: int) -> float:
-        """Seconds to wait before the next renewal."""
+        """Return the seconds until the next renewal, given the number of consecutive failures."""
         if failures > 0:
             return min(backoff(failures), random.random() * self.ttl / 10e9)
         with self.lock:
             due = self.renewed + self.ttl / 3 * (0.9 + 0.2 * random.random())
             return (due - self.clock()) / 1e9
 
-    # The end.
+    # Termination.
 
     def refused(self, e: HoldfastError) -> None:
-        """Look at the error of any call of the session: some say that it is over."""
+        """Mark the session as lost if a call's error shows that it has ended."""
         with self.lock:
             if isinstance(e, SessionExpiredError):
                 self.lose(lost_by_name(e.ended), e.message, tell=False)
@@ -278,8 +295,11 @@ class Session:
                 self.lose(LostReason.FORKED, f"epoch {ref.epoch} began", tell=False)
 
     def lose(self, reason: LostReason, detail: str, *, tell: bool) -> None:
-        """End the session for good: what it held is lost, what it asked for fails; and if the server
-        may not know yet it is told, so that the next in line need not wait for the deadline."""
+        """End the session permanently: its grants are lost and its operations fail.
+
+        With `notify_server`, also abandon it on the server, so that waiters need not wait for its
+        expiry.
+        """
         with self.lock:
             if self.ended is not None:
                 return
@@ -295,11 +315,11 @@ class Session:
     async def _tell(self) -> None:
         try:
             await within(self.close_at_server(abandon=True), CLOSE_TIMEOUT)
-        except (HoldfastError, asyncio.TimeoutError) as e:  # it ends by its deadline then
+        except (HoldfastError, asyncio.TimeoutError) as e:  # The session will expire instead.
             self._log.info("session %d could not be given up: %s", self.id, e)
 
     def end(self, why: HoldfastError, reason: LostReason, detail: str) -> None:
-        """Stop everything of the session in this process."""
+        """End the session locally, without contacting the server."""
         self.ended = why
         for hold in list(self.holds.values()):
             hold.lose(reason, detail)
@@ -314,13 +334,13 @@ class Session:
             task.cancel()
 
     def lost_one(self, hold: Hold) -> None:
-        """A hold was lost."""
+        """Notify telemetry and the handles of a lost hold."""
         self.engine.soon(self._on_loss, hold)
         for use in list(hold.uses):
             use.loss.set()
 
     async def close(self) -> None:
-        """End the session and give everything back; in the engine."""
+        """End the session and release its grants. Must run on the engine thread."""
         with self.lock:
             if self.ended is not None:
                 return
@@ -337,12 +357,12 @@ class Session:
         def close(n: Clients) -> Any:
             return n.session.close_session(request)
 
-        # If it is over, that is what was wanted.
+        # A session that has already ended counts as closed.
         with contextlib.suppress(SessionExpiredError, SessionNotFoundError):
             await self.transport.retrying(Kind(control=True, bypass=True), close)
 
     def fork(self) -> None:
-        """This is the child of a fork: nothing that the parent holds is held here."""
+        """Mark everything as lost in a forked child, without running the parent's callbacks."""
         self.lock = native_rlock()
         self.at_risk, self.over = Latch(), Latch()
         detail = "this process is a fork of the one that holds it"

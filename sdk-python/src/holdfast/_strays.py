@@ -1,7 +1,9 @@
-"""Strays: grants of a session that nobody here knows.
+"""Finds and releases orphaned grants, which the server holds but the client never saw (HF-11.6).
 
-The service has forgotten the answer to their acquire, and no event has told it. They would be held as
-long as the session lives, so they are looked for, and released (HF-11.6).
+For example, an acquire is granted but its response is lost. By the time a retry arrives, the server
+has discarded the deduplication entry and responds with STALE_REQUEST. The acquire fails, yet its
+grant would last as long as the session. The reaper reads the lock and releases the owner's unknown
+grants.
 """
 
 from __future__ import annotations
@@ -16,24 +18,24 @@ from ._hold import Owner, release_op
 if TYPE_CHECKING:
     from ._session import Session
 
-PAUSE = 1.0  # s between two looks
+PAUSE = 1.0  # seconds
 
 
 class Strays:
-    """Looks for the strays of one session."""
+    """Releases the orphaned grants of one session."""
 
     def __init__(self, session: Session) -> None:
         self._s = session
         self._seeking = False
 
     def seek(self) -> None:
-        """Have somebody look, since an acquire was forgotten."""
+        """Start scanning, unless a scan is already running."""
         if not self._seeking:
             self._seeking = True
             self._s.spawn(self._run())
 
     async def _run(self) -> None:
-        """Look at the locks of forgotten acquires until none of them can have left a stray."""
+        """Scan the locks of stale acquires until none of them can have left an orphan."""
         sought: list[Op] = []
         while self._seeking:
             await asyncio.sleep(PAUSE)
@@ -42,12 +44,14 @@ class Strays:
                 self._seeking = bool(sought or self._forgotten())
 
     def _forgotten(self) -> list[Op]:
-        """The acquires that are forgotten, and left to the events."""
+        """Return the stale acquires that are still waiting for an event."""
         return [op for op in self._s.batcher.forgotten.values() if op.kind is OpKind.ACQUIRE]
 
     def _take_untold(self) -> list[Op]:
-        """Take those whose outcome no event is sure to tell. One that does is not heeded any more, or a
-        grant could be released twice."""
+        """Take over the stale acquires for which no event is expected.
+
+        Later events for them are ignored, so that a grant cannot be released twice.
+        """
         with self._s.lock:
             untold = [op for op in self._forgotten() if not self._s.listener.will_tell(op)]
             for op in untold:
@@ -55,10 +59,10 @@ class Strays:
             return untold
 
     async def _look(self, op: Op) -> bool:
-        """Release one use of each stray that the owner of an acquire has on its lock.
+        """Send one release for each orphan that the acquire's owner has on its lock.
 
-        Returns whether the owner is sure to hold nothing there: a grant that is known may have a use
-        more than is known, which shows when the others have ended.
+        Returns True only if the owner holds nothing there. Even a known grant may have an orphaned
+        re-entry, which becomes visible after its handles are released.
         """
         s = self._s
         try:
@@ -79,6 +83,8 @@ class Strays:
         return not its and lock.holders_total <= len(lock.holders)
 
     def _idle(self, owner: Owner | None) -> bool:
-        """Whether nothing of an owner is under way. Only then is a grant that is not known surely
-        nobody's: it is a stray, or it has ended since it was read, and then its release changes nothing."""
+        """Report whether an owner has no unfinished operations.
+
+        Only then is an unknown grant safe to release: it is an orphan, or has ended since the read.
+        """
         return all(op.owner is not owner for op in self._s.batcher.under_way() + self._forgotten())

@@ -1,4 +1,4 @@
-"""What the client tells OpenTelemetry. Without its API, or without a provider, it does nothing."""
+"""OpenTelemetry spans and metrics. They are no-ops without the API package or a provider."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 try:
     from opentelemetry import context, metrics, trace
-except ImportError:  # pragma: no cover - the RPC library of today brings it along
+except ImportError:  # pragma: no cover - currently installed with the RPC library
     context = None  # type: ignore[assignment]
     metrics = None  # type: ignore[assignment]
     trace = None  # type: ignore[assignment]
@@ -25,7 +25,7 @@ INSTRUMENTATION = "holdfast"
 
 
 class Instruments:
-    """Names are the same in every SDK."""
+    """The metric instruments. All SDKs use the same names."""
 
     def __init__(self, meter_provider: Any) -> None:
         meter = metrics.get_meter(INSTRUMENTATION, meter_provider=meter_provider)
@@ -49,7 +49,7 @@ class Instruments:
 
 @functools.cache
 def _global_instruments() -> Instruments:
-    """One set for all clients: until a provider is set, OpenTelemetry keeps each for good."""
+    """Return shared instruments. Until a provider is set, OpenTelemetry never frees any."""
     return Instruments(None)
 
 
@@ -66,11 +66,11 @@ class Telemetry:
         )
 
     def acquire(self, claims: tuple[Claim, ...]) -> Acquiring | None:
-        """Begin the span of an acquire."""
+        """Start the span of an acquire."""
         return Acquiring(self, claims) if self._on else None
 
     def lost(self, hold: Hold) -> None:
-        """Tell of a loss."""
+        """Count a lost grant and end the spans of its handles."""
         if self._on and hold.lost is not None:
             self._instruments.losses.add(1, {"holdfast.reason": hold.lost.lost_reason.value})
             for use in list(hold.uses):
@@ -78,14 +78,14 @@ class Telemetry:
                     use.told.end(str(hold.lost))
 
     def released(self, use: Use) -> None:
-        """End the time that a handle was held."""
+        """Record how long a handle was held, and end its span."""
         if use.told is not None:
             self._instruments.held.record(time.monotonic() - use.told.since)
             use.told.end(f"{use.hold.name} was released")
 
 
 class Acquiring:
-    """One acquire under way."""
+    """The span of one acquire."""
 
     def __init__(self, telemetry: Telemetry, claims: tuple[Claim, ...]) -> None:
         self._t = telemetry
@@ -97,7 +97,7 @@ class Acquiring:
         )
 
     def end(self, e: BaseException | None, use: Use) -> None:
-        """Tell what came of it; with a grant, the span of the hold begins."""
+        """Record the outcome. If the lock was granted, start the handle's span."""
         outcome = "GRANTED"
         if isinstance(e, HoldfastError):
             outcome = e.reason.value
@@ -117,8 +117,7 @@ class Acquiring:
 
 
 class Held:
-    """The span of a handle, from the grant to its release or loss. Within a `with` block it is the
-    current one."""
+    """The span from a grant to its release or loss. It is the current span inside a `with` block."""
 
     def __init__(self, tracer: trace.Tracer, hold: Hold) -> None:
         self.since = time.monotonic()
@@ -130,7 +129,7 @@ class Held:
         self._entered: list[tuple[context.Context, Any, Caller]] = []
 
     def end(self, why: str) -> None:
-        """End the span, once."""
+        """End the span. Later calls do nothing."""
         with self._lock:
             ended, self._ended = self._ended, True
         if not ended:
@@ -138,13 +137,13 @@ class Held:
             self._span.end()
 
     def enter(self) -> None:
-        """Make it the current span."""
+        """Make this the current span."""
         if self._span.is_recording():
             inner = trace.set_span_in_context(self._span)
             self._entered.append((inner, context.attach(inner), current_caller()))
 
     def leave(self) -> None:
-        """Make the one before current again; but not in another task than that of `enter`."""
+        """Restore the previous span, unless the block ends in a different task than it began in."""
         if self._entered:
             inner, token, caller = self._entered.pop()
             if context.get_current() is inner and caller is current_caller():

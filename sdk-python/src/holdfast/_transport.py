@@ -1,7 +1,7 @@
-"""Which node to ask, and how.
+"""Endpoint selection, retries and streams (HF-11.7).
 
-A transport finds the leader if its address is known, else the endpoints in turn, past those whose
-circuit breaker is open. It lives in the loop of the engine and is not used from anywhere else.
+Calls go to the leader if it is known. Otherwise they rotate through the endpoints, skipping those
+with an open circuit breaker.
 """
 
 from __future__ import annotations
@@ -36,19 +36,20 @@ from ._node import Clients, Node
 from ._retry import pause
 from ._turns import STARTS, TURNS, Lane, Turns
 
-ATTEMPT_TIMEOUT = 3.0  # a node without a quorum says so within 2 s
-ATTEMPT_MOST = 12.0  # what it grows to while attempts run out of time
-READ_MOST = 5.0  # half of the call timeout: the other half is for another node
+ATTEMPT_TIMEOUT = 3.0  # seconds; a node reports a missing quorum within 2 s
+ATTEMPT_MOST = 12.0  # upper bound of the adaptive timeout
+READ_MOST = 5.0  # half of the default call timeout, leaving time for another node
 ADMIN_TIMEOUT = 30.0
-LEADER_HOPS = 3  # how often in a row NOT_LEADER is followed at once
-DRAW_EVERY = 10 * 10**9  # at most, since a node that answers calls may refuse streams, ns
-CHECK_NAME = "holdfast"  # any name would do
-STREAM_FIRST = 5.0  # a stream that hangs must not keep its breaker from another probe
-STREAM_SILENCE = 20.0  # the server is never silent for longer than 10 s
+LEADER_HOPS = 3  # consecutive NOT_LEADER redirects followed without a backoff
+# Min ns between moves of the event stream to one endpoint, which may be rejecting streams.
+DRAW_EVERY = 10 * 10**9
+CHECK_NAME = "holdfast"  # arbitrary
+STREAM_FIRST = 5.0  # keeps a hung stream from occupying a half-open breaker
+STREAM_SILENCE = 20.0  # the server sends a message at least every 10 s
 
 
 class Answer(Protocol):
-    """What every answer has."""
+    """A response that identifies its cluster."""
 
     cluster: ClusterRef | None
 
@@ -59,14 +60,14 @@ Call = Callable[["Clients"], Awaitable[T]]
 
 @dataclass(frozen=True)
 class Kind:
-    """How a call is made."""
+    """The connection pool, timeout and limits for one kind of call."""
 
-    control: bool = False  # beside the calls for data, which cannot block it
-    bypass: bool = False  # past the circuit breakers, and not counted by them
-    timeout: float = ATTEMPT_TIMEOUT  # of one attempt, seconds; 0 means none
-    most: float = ATTEMPT_MOST  # what that may grow to
-    long: bool = False  # too long to find out by waiting that its node stands still
-    lane: Lane | None = None  # in which its attempts take turns, if it is retried
+    control: bool = False  # use the control pool, which data calls cannot block
+    bypass: bool = False  # neither blocked nor counted by the circuit breakers
+    timeout: float = ATTEMPT_TIMEOUT  # seconds per attempt; 0 means no limit
+    most: float = ATTEMPT_MOST  # upper bound of the adaptive timeout
+    long: bool = False  # use probes to detect a frozen node
+    lane: Lane | None = None  # the concurrency limit that `call_with_retry` applies
 
 
 READ = Kind(most=READ_MOST, lane=Lane.READS)
@@ -76,7 +77,7 @@ CHECK = Kind(control=True, most=READ_MOST)
 
 @dataclass(frozen=True)
 class Timing:
-    """When an attempt that was answered began, and how long it took, in nanoseconds."""
+    """The start time and duration of a successful attempt, in nanoseconds."""
 
     sent: int
     took: int
@@ -84,14 +85,14 @@ class Timing:
 
 @dataclass(frozen=True)
 class Reading:
-    """A stream: where it is read, and what ends it."""
+    """An open stream. Cancelling `moved` closes it, so that it can reopen on another endpoint."""
 
     node: Node
     left: asyncio.Future[None]
 
 
 def parse_endpoint(text: str) -> str:
-    """Make a base URL of what a person may write: host:port, or a URL without a query."""
+    """Normalize `host:port` or an HTTP(S) URL to a base URL, or raise `InvalidArgumentError`."""
     full = text.strip() if isinstance(text, str) else ""
     if "://" not in full:
         full = "http://" + full
@@ -117,7 +118,7 @@ def parse_endpoint(text: str) -> str:
 
 
 class Transport:
-    """Finds a node to ask."""
+    """Routes calls to the cluster's endpoints. Its methods must run on the engine thread."""
 
     def __init__(
         self,
@@ -138,21 +139,21 @@ class Transport:
         self.checks = Checks(self._nodes, clock, self._check, self._avoid)
         self._failover = Failover(self._nodes, lambda: self._cluster_id, self._redirect)
         self._leader: Node | None = None
-        self._answering: Node | None = None  # who has answered last
+        self._answering: Node | None = None
         self._events: Reading | None = None
         self._next = 0
         self._turns = {lane: Turns(TURNS) for lane in Lane}
         self._starts = Turns(STARTS)
         self._cluster_id, self._epoch = "", 0
-        self._slack = 1.0  # by which attempts last longer, since others ran out of time
-        self.last: HoldfastError | None = None  # of the last attempt; None if it was answered
+        self._timeout = AdaptiveTimeout(max_scale=ATTEMPT_MOST / ATTEMPT_TIMEOUT)
+        self.last: HoldfastError | None = None  # cleared by the next successful response
 
     def node(self, base: str) -> Node:
-        """The node of a base URL, made if it is new."""
+        """Return the endpoint for a base URL, creating it on first use."""
         if base not in self._known:
 
             def changed(before: str, now: str) -> None:
-                self._log.info("circuit breaker of %s: %s, was %s", base, now, before)
+                self._log.info("circuit breaker of %s: now %s, was %s", base, now, before)
 
             self._known[base] = Node(base, Breaker(base, changed), self._tls)
         return self._known[base]
@@ -176,10 +177,10 @@ class Transport:
         )
 
     def _advance(self, node: Node, e: HoldfastError) -> None:
-        """Make the next attempt go elsewhere after a failure."""
+        """Record a failure and route the next attempt to another endpoint."""
         self.last = e
         if not retryable(e):
-            node.reachable = False  # or an answer that names it as the leader would lead back there
+            node.reachable = False  # Otherwise a leader hint would lead straight back.
         self._avoid(node)
 
     def _avoid(self, node: Node) -> None:
@@ -194,7 +195,7 @@ class Transport:
         self._heard(leader, witness)
 
     def _named(self, leader: str, source: Node) -> Node | None:
-        """The node that another one calls the leader; None if it is not to be followed."""
+        """Return the endpoint for a leader hint from `source`, or None if it must be ignored."""
         if not leader or not self._follow:
             return None
         try:
@@ -202,12 +203,12 @@ class Transport:
         except InvalidArgumentError:
             return None
         if source.base.startswith("https://") and not base.startswith("https://"):
-            return None  # an answer does not talk us out of encryption
+            return None  # Never downgrade from TLS to plaintext.
         node = self.node(base)
         return node if node.trusted(self._clock()) else None
 
     def _sent_to(self, leader: str, source: Node) -> bool:
-        """Note the leader that a refusal names, and say whether that is worth following at once."""
+        """Apply the hint of a NOT_LEADER error. Returns whether to retry there immediately."""
         node = self._named(leader, source)
         if node is None:
             return False
@@ -215,10 +216,10 @@ class Transport:
         return node is not source
 
     def _heard(self, leader: str, source: Node) -> None:
-        """Note the leader that an answer names.
+        """Apply the leader hint of a successful response.
 
-        No call is risked on an address that may lead nowhere, as those behind a load balancer do:
-        it is checked first, by a call that nobody waits for (HF-11.7).
+        An unverified address is probed first, because it may be unreachable from here, for example
+        behind a load balancer (HF-11.7).
         """
         node = self._named(leader, source)
         if node is None:
@@ -229,15 +230,15 @@ class Transport:
             self.checks.begin(node)
 
     async def _check(self, node: Node) -> None:
-        """Make the cheapest of calls. The attempt notes what comes of it."""
+        """Send a cheap stale read. `attempt` updates the endpoint's health."""
         request = GetLockRequest(name=CHECK_NAME, stale=True)
         await self.attempt(node, CHECK, lambda n: n.lock.get_lock(request))
 
     def draw_events(self) -> None:
-        """End their stream if another node has answered last, and that leads or the stream's has failed.
+        """Close the event stream if it should reopen on the endpoint that responded last.
 
-        A follower tells of grants later than the leader, and a node that stands still tells of none
-        (HF-11.7).
+        That is the case if this endpoint is the leader, or if the stream's endpoint has failed. A
+        follower reports grants later than the leader, and a frozen node never does (HF-11.7).
         """
         if self._events is not None:
             self._failover.wake(self._events.node)
@@ -250,7 +251,7 @@ class Transport:
             self._events.left.cancel()
 
     def _accept(self, node: Node, ref: ClusterRef | None) -> None:
-        """Refuse an answer of another cluster or of an older epoch (HF-11.7)."""
+        """Raise `ForkedError` for a response from another cluster or an older epoch (HF-11.7)."""
         if ref is None or not ref.cluster_id:
             return
         if not self._cluster_id:
@@ -270,7 +271,7 @@ class Transport:
         self._epoch, self.last = ref.epoch, None
 
     async def once(self, kind: Kind, call: Call[T]) -> tuple[T, Timing]:
-        """Make one attempt at the best node, and follow NOT_LEADER to the address it names."""
+        """Make one attempt on the preferred endpoint, following NOT_LEADER redirects."""
         hop = 0
         while True:
             node, attempt = self._pick(kind.bypass)
@@ -283,7 +284,7 @@ class Transport:
                 if not retryable(e) and not turned_away(e):
                     raise
                 if isinstance(e, RateLimitedError):
-                    self.last = e  # for those who give up; it is no reason to go elsewhere
+                    self.last = e  # Keep the cause for timeouts, but stay on this endpoint.
                     raise
                 if isinstance(e, NotLeaderError) and self._sent_to(e._leader, node):
                     hop += 1
@@ -302,7 +303,7 @@ class Transport:
     async def attempt(
         self, node: Node, kind: Kind, call: Call[T], *ends: asyncio.Future[None]
     ) -> tuple[T, Timing]:
-        """Make one call to one node. It times out early when one of `ends` completes."""
+        """Make one call to one endpoint. It times out early when any of `aborts` completes."""
         sent, slack = self._clock(), self._slack
         limit = min(kind.timeout * slack, kind.most)
         try:
@@ -314,7 +315,8 @@ class Transport:
             else:
                 answer = await within(asked, limit or None, *ends)
         except asyncio.CancelledError:
-            self.checks.doubt(node)  # else callers with little patience would come here for ever
+            # Otherwise callers with short timeouts would never move away from a frozen endpoint.
+            self.checks.doubt(node)
             raise
         except Exception as e:
             failure = call_error(e)
@@ -327,16 +329,13 @@ class Transport:
                 and kind is not CHECK
                 and not any(end.done() for end in ends)
             ):
-                self._pace(slack, 2)
+                self._timeout.record_timeout(slack)
             raise failure from failure.__cause__
         at = Timing(sent, self._clock() - sent)
         node.answered()
-        telling = limit and kind is not CHECK  # a check says nothing about the node that serves
-        if telling and at.took > limit / 4 * 10**9:
-            self._pace(slack, 2)
-        elif telling and at.took < limit / 16 * 10**9:
-            self._pace(slack, 1 / 2)
-        ref = getattr(answer, "cluster", None)  # some answers to operators have none
+        if limit and kind is not CHECK:  # Probes do not measure the endpoint that serves calls.
+            self._timeout.record_response(slack, at.took, limit)
+        ref = getattr(answer, "cluster", None)  # Some admin responses have no such field.
         self._accept(node, ref)
         if ref is not None:
             node.reachable = True
@@ -345,14 +344,8 @@ class Transport:
             node.observe(ref.term)
         return answer, at
 
-    def _pace(self, began_with: float, factor: float) -> None:
-        """Give the next attempts more time, or less: to ask a slow service again and again would help
-        nobody. Attempts that were under way together say the same, and count once."""
-        if self._slack == began_with:
-            self._slack = min(max(factor * began_with, 1.0), ATTEMPT_MOST / ATTEMPT_TIMEOUT)
-
     async def retrying(self, kind: Kind, call: Call[T]) -> tuple[T, Timing]:
-        """Make a call until it is answered or its error is final."""
+        """Retry a call with backoff until it succeeds or fails with a non-retryable error."""
         turn = self._turns[kind.lane] if kind.lane else contextlib.nullcontext()
         failures = 0
         while True:
@@ -375,10 +368,10 @@ class Transport:
         events: bool = False,
         awaited: Callable[[], bool] | None = None,
     ) -> AsyncGenerator[T, None]:
-        """Read one stream from one node until it breaks, goes silent, or is not read any more.
+        """Yield the messages of one stream until it ends, fails or times out.
 
-        That of the `events` of a session ends too when another node draws it. `awaited` says whether
-        a caller depends on the stream; by default one always does.
+        `events` marks the session's event stream, which `move_event_stream` may close. `awaited`
+        reports whether a caller currently depends on the stream (default: always).
         """
         if not events:
             await self._starts.stagger()
@@ -410,7 +403,7 @@ class Transport:
                 yield message
         except Exception as e:
             if reading.left.done():
-                failure = asyncio.CancelledError()  # which says nothing about the node
+                failure = asyncio.CancelledError()  # The breaker does not count cancellations.
                 return
             failure = call_error(e)
             self._broken(node, failure)

@@ -1,4 +1,7 @@
-"""How many calls begin or end together. All of it is for the loop of the engine alone."""
+"""Concurrency limits that keep a burst of calls from delaying renewals (HF-11.12).
+
+Only the engine thread uses this module.
+"""
 
 from __future__ import annotations
 
@@ -7,22 +10,22 @@ import enum
 from collections import OrderedDict, deque
 from collections.abc import Callable
 
-TURNS = 100  # attempts of a lane that are under way at most (HF-11.12)
-STARTS = 16  # long attempts and watches that begin in one round of the loop, and watches that end
+TURNS = 100  # attempts in flight per limit group
+STARTS = 16  # long calls and watches started per event loop iteration
 
 
 class Lane(enum.Enum):
-    """Calls that take turns with each other: thousands at once would keep the engine from renewing."""
+    """A class of calls that share a concurrency limit."""
 
     READS = enum.auto()
-    DETACHED = enum.auto()  # renewals and releases of grants without a session
+    DETACHED = enum.auto()  # renewals and releases of detached grants
 
 
 class Turns:
-    """So many turns at a time, given in the order in which they are asked for.
+    """A FIFO semaphore with constant-time cancellation.
 
-    An `asyncio.Semaphore` searches its queue for each waiter that is cancelled, which takes the engine
-    seconds when a large task group is.
+    `asyncio.Semaphore` scans its queue for each cancelled waiter, which blocks the engine for
+    seconds when a large task group is cancelled.
     """
 
     def __init__(self, at_once: int) -> None:
@@ -39,7 +42,7 @@ class Turns:
             await given
         except asyncio.CancelledError:
             self._waiting.pop(given, None)
-            if not given.cancelled():  # its turn had just come
+            if not given.cancelled():  # The permit was already granted, so pass it on.
                 self._leave()
             raise
 
@@ -55,13 +58,13 @@ class Turns:
         self._free += 1
 
     async def stagger(self) -> None:
-        """Take a turn of one round of the loop, for something that lasts too long to keep one."""
+        """Hold a permit for one loop iteration, which limits the rate at which long calls start."""
         async with self:
             await asyncio.sleep(0)
 
 
 class Ends:
-    """Ends a few in each round of the loop. Nobody waits for that, so it takes no task."""
+    """Runs a limited number of callbacks in each event loop iteration."""
 
     def __init__(self) -> None:
         self._due: deque[Callable[[], object]] = deque()
@@ -72,7 +75,7 @@ class Ends:
         self._due.append(end)
 
     def _round(self) -> None:
-        for _ in range(min(STARTS, len(self._due))):
+        for _ in range(min(MAX_CALLBACKS_PER_TICK, len(self._due))):
             self._due.popleft()()
         if self._due:
             asyncio.get_running_loop().call_soon(self._round)

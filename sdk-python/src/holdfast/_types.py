@@ -1,4 +1,4 @@
-"""The nouns of the service as Python sees them. No generated type leaves the package."""
+"""Public value types. They are immutable, and durations are in seconds unless stated otherwise."""
 
 from __future__ import annotations
 
@@ -10,21 +10,21 @@ class Mode(enum.Enum):
     """How a lock is held. Two owners may hold a name together only in compatible modes."""
 
     EXCLUSIVE = "X"
-    """Nobody else may hold the name, nor anything below it."""
+    """Excludes other owners from the name and everything below it."""
     SHARED = "S"
-    """Many may hold it together, nobody exclusively meanwhile."""
+    """Admits other readers, but no writers."""
     INTENTION_SHARED = "IS"
-    """A shared claim somewhere below."""
+    """Announces shared claims on names below this one."""
     INTENTION_EXCLUSIVE = "IX"
-    """An exclusive claim somewhere below."""
+    """Announces exclusive claims on names below this one."""
     SHARED_INTENTION_EXCLUSIVE = "SIX"
-    """Shared here, exclusive claims below."""
+    """Combines `SHARED` and `INTENTION_EXCLUSIVE`."""
 
     def __str__(self) -> str:
         return self.name.lower().replace("_", "-")
 
     def covers(self, other: Mode) -> bool:
-        """Whether holding this mode makes a claim of the other superfluous."""
+        """Report whether this mode is at least as strong as `other`."""
         return other in _COVERED[self]
 
 
@@ -38,17 +38,17 @@ _COVERED: dict[Mode, frozenset[Mode]] = {
 
 
 class DeadlockAction(enum.Enum):
-    """What happens to a request that is chosen as the victim of a deadlock."""
+    """The action that the server takes when a request is chosen as a deadlock victim."""
 
     ABORT_WAIT = "abort-wait"
-    """The wait ends; what the owner holds stays held."""
+    """Abort the wait. The owner keeps its grants."""
     RELEASE_OWNER = "release-owner"
-    """All waits and all grants of the owner end."""
+    """Abort all of the owner's waits and release all of its grants."""
 
 
 @dataclass(frozen=True)
 class Claim:
-    """One lock name with the mode in which it is asked for or held."""
+    """A lock name and the mode in which it is requested or held."""
 
     name: str
     mode: Mode = Mode.EXCLUSIVE
@@ -56,20 +56,20 @@ class Claim:
 
 @dataclass(frozen=True)
 class Stamp:
-    """The place in the log at which something happened, and the cluster time then."""
+    """The log position and cluster time of a state change."""
 
     index: int
     offset: int
     time_ms: int
-    """Elapsed time of the cluster in milliseconds; it is no date."""
+    """Cluster time in milliseconds. This is elapsed time, not a wall-clock timestamp."""
 
 
 @dataclass(frozen=True)
 class Blocker:
-    """One holder, tombstone or earlier waiter in the way of a request."""
+    """A holder, tombstone or waiter that blocks a request."""
 
     kind: str
-    """`holder`, `tombstone` (left behind by an unclean end) or `waiter` (waits ahead)."""
+    """`holder`, `tombstone` (a lock delay) or `waiter` (ahead in the queue)."""
     name: str
     mode: Mode
     session_id: int
@@ -80,7 +80,7 @@ class Blocker:
 
 @dataclass(frozen=True)
 class CycleStep:
-    """One owner of a deadlock and what it waits for; the last waits for the first."""
+    """One wait in a deadlock cycle. Each owner waits for the next, and the last for the first."""
 
     session_id: int
     owner: str
@@ -90,7 +90,7 @@ class CycleStep:
 
 @dataclass(frozen=True)
 class GrantInfo:
-    """A grant as the server has it."""
+    """A grant as reported by the server."""
 
     id: int
     token: int
@@ -132,12 +132,12 @@ class WaiterInfo:
     wait_left: float
     metadata: str
     converts: int
-    """The grant that is being converted; 0 for an acquire."""
+    """The ID of the grant that is being converted, or 0 for an acquire."""
 
 
 @dataclass(frozen=True)
 class TombstoneInfo:
-    """What an unclean end left on a name."""
+    """A lock-delay tombstone, which blocks a name after its grant has ended uncleanly."""
 
     grant_id: int
     mode: Mode
@@ -146,7 +146,7 @@ class TombstoneInfo:
 
 @dataclass(frozen=True)
 class LockInfo:
-    """One lock: who holds it, who waits (up to 1000 of each), what unclean ends left."""
+    """The state of a lock. `holders` and `waiters` are each truncated to 1,000 entries."""
 
     name: str
     holders: tuple[HolderInfo, ...]
@@ -158,7 +158,7 @@ class LockInfo:
 
 @dataclass(frozen=True)
 class SessionInfo:
-    """One session."""
+    """A session as reported by the server."""
 
     id: int
     namespace: str
@@ -169,15 +169,15 @@ class SessionInfo:
     grants: int
     waiting: int
     implicit: bool
-    """Whether it lives and dies with one grant."""
+    """Whether the session was created for a single detached grant and ends with it."""
 
 
 @dataclass(frozen=True)
 class LockEvent:
-    """Something that happened to a lock.
+    """An event from `Client.watch`.
 
-    `kind` is `PROGRESS` (nothing happened; the cursor moves on), `GRANTED`, `QUEUED`, `RELEASED`,
-    `EXPIRED`, `REVOKED`, `CANCELLED`, `CONVERTED` or `DEADLOCK`.
+    `kind` is `GRANTED`, `QUEUED`, `RELEASED`, `EXPIRED`, `REVOKED`, `CANCELLED`, `CONVERTED`,
+    `DEADLOCK` or `PROGRESS`, which only advances the cursor.
     """
 
     kind: str
@@ -188,35 +188,35 @@ class LockEvent:
     grant_id: int
     token: int
     outcome: str
-    """Of a wait that ended without a grant; empty otherwise."""
+    """The outcome of a wait that ended without a grant; empty otherwise."""
     ended: str
     """Why a grant ended; empty otherwise."""
     cycle: tuple[CycleStep, ...]
     detail: str
     stamp: Stamp
     cursor: str
-    """Give it to `watch` to resume after this event."""
+    """Pass this to `watch` to resume after this event."""
     parent_grant_ids: tuple[int, ...]
     """For `GRANTED`: IDs of the grants in which the grant is nested (HF-5.4)."""
 
 
 @dataclass(frozen=True)
 class WaitStep:
-    """One blocker in the chain of those in the way."""
+    """A direct or transitive blocker of a waiting request."""
 
     distance: int
-    """1 blocks the request directly."""
+    """The number of waits between the request and the blocker; 1 for a direct blocker."""
     blocker: Blocker
     age: float
     session_metadata: str
     session_expires_in: float
     session_at_risk: bool
-    """Its session seems to be without renewal."""
+    """Whether the blocker's session is overdue for renewal."""
 
 
 @dataclass(frozen=True)
 class Explanation:
-    """Why a request waits. The steps are breadth first, the first 64."""
+    """The blockers of a request. `steps` has the first 64 in breadth-first order."""
 
     waiting: bool
     waiter: WaiterInfo | None
@@ -226,17 +226,17 @@ class Explanation:
 
 @dataclass(frozen=True)
 class Leader:
-    """Who leads an election."""
+    """The leader of an election."""
 
     value: str
-    """What the leader announced."""
+    """The value that the leader passed to `campaign`."""
     token: int
-    """Its fencing token; a later leader has a greater one."""
+    """The leader's fencing token, which is greater than that of every earlier leader."""
     session_id: int
 
 
 def label(claims: tuple[Claim, ...]) -> str:
-    """Name claims in messages."""
+    """Format the names of claims for an error message."""
     names = [c.name for c in claims]
     if len(names) > 3:
         return f"{', '.join(names[:3])} and {len(names) - 3} more"

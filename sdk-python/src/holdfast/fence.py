@@ -1,14 +1,13 @@
-"""Fencing tokens, checked at the resource that a lock protects.
+"""Helpers that validate fencing tokens at the resource that a lock protects.
 
-No lock service can keep a program that was paused from waking up and writing after its lock was
-given to somebody else. The resource can: every grant has a token greater than that of every earlier
-grant, the client sends it along, and the resource refuses what is too old. The rule is always the
-same (HF-6.4): a resource keeps the greatest token it has seen, and the greatest it has seen with a
-write; it refuses a write below the first and a read below the second.
+A paused process can resume and write after its lock has been granted to another holder. Only the
+resource can prevent this. Every grant has a higher token than all earlier grants, and clients send
+the token with each access. The resource rejects a write below the highest token it has seen, and a
+read below the highest token it has seen on a write (HF-6.4).
 
-`Guard` keeps the two numbers in memory, `SQL` in a table beside the data, and `compare_and_set` in
-any store that can replace a value only if nobody else did. The check and the access must be one step:
-in one transaction, under one mutex, or in one value. Else a later holder may come between them.
+`Guard` stores these two numbers in memory, `SQL` in a database table, and `compare_and_set` in a
+key-value store. The check and the access must be atomic: use one transaction, one mutex or one
+stored value. Otherwise a later holder can write between them.
 """
 
 from __future__ import annotations
@@ -20,14 +19,14 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple, Protocol
 
 HEADER = "Holdfast-Token"
-"""Carries the token of the lock under which a request is made, in decimal."""
+"""The HTTP header that carries a fencing token as a decimal number."""
 
 
 class StaleError(Exception):
     """The token is too old: the lock has been granted again since."""
 
     def __init__(self, resource: str, token: int, newer: int = 0) -> None:
-        super().__init__(resource, token, newer)  # what it is made of again when it is unpickled
+        super().__init__(resource, token, newer)  # pickle passes these to __init__
         self.resource, self.token, self.newer = resource, token, newer
 
     def __str__(self) -> str:
@@ -36,23 +35,20 @@ class StaleError(Exception):
 
 
 class Access(enum.Enum):
-    """What is done to the resource."""
+    """The type of access to a resource."""
 
     WRITE = "write"
     READ = "read"
 
 
 class Mark(NamedTuple):
-    """What a resource keeps: the greatest token seen, and the greatest seen with a write."""
+    """A resource's high-water marks: the highest token of any access, and of any write."""
 
     seen: int = 0
     written: int = 0
 
     def admit(self, token: int, access: Access = Access.WRITE) -> Mark | None:
-        """Apply the rule: the mark after the access, or None if it is refused.
-
-        A token that is not positive is none, and is refused.
-        """
+        """Return the updated mark, or None if the token is stale or not positive."""
         if token <= 0:
             return None
         if access is Access.WRITE and token >= self.seen:
@@ -66,7 +62,7 @@ class Mark(NamedTuple):
 
     @staticmethod
     def parse(text: str) -> Mark:
-        """Read what `str` wrote; an empty text is the mark of a resource that nobody has used."""
+        """Parse the output of `str(mark)`, or raise `ValueError`. An empty string is the zero mark."""
         if not text:
             return Mark()
         parts = text.split(" ")
@@ -76,7 +72,7 @@ class Mark(NamedTuple):
 
 
 class Guard:
-    """Keeps marks in memory, for a resource that lives in this process and no longer than it."""
+    """Stores marks in memory, for resources that do not outlive this process. Thread-safe."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -93,23 +89,22 @@ class Guard:
 
 
 class Store(Protocol):
-    """A key-value store that replaces a value only if it is still the one that was read."""
+    """A key-value store with compare-and-set."""
 
     def get(self, key: str) -> tuple[str, Any]:
-        """The value of a key and its version; a key that is not there has the value ""."""
+        """Return the value and version of a key. A missing key has an empty value."""
         ...
 
     def put(self, key: str, value: str, version: Any) -> bool:
-        """Replace the value if the version is still the present one, and say whether it was."""
+        """Store the value if the key is still at `version`. Returns whether it was stored."""
         ...
 
 
 def compare_and_set(store: Store, key: str, token: int, access: Access = Access.WRITE) -> None:
-    """Admit an access by a mark that is kept under a key of a store, or raise `StaleError`.
+    """Check a token against the mark stored under `key` and update it, or raise `StaleError`.
 
-    It changes only the mark, so whoever pauses between it and a write elsewhere can still be
-    overtaken. To fence a write in that store, keep the mark inside the value that is written and
-    apply `Mark.admit` yourself, so that the check and the write are one.
+    This is not atomic with a write to another key. To fence a write to the same store, embed the
+    mark in the written value and call `Mark.admit` yourself.
     """
     while True:
         text, version = store.get(key)
@@ -122,7 +117,7 @@ def compare_and_set(store: Store, key: str, token: int, access: Access = Access.
 
 
 class Cursor(Protocol):
-    """A cursor of a database, as in PEP 249."""
+    """A PEP 249 database cursor."""
 
     @property
     def rowcount(self) -> int: ...
@@ -132,20 +127,19 @@ class Cursor(Protocol):
 
 @dataclass(frozen=True)
 class SQL:
-    """Keeps marks in a table of the database that holds the data, so that the check and the write are
-    one transaction: check first, with the transaction that then writes, and commit both.
+    """Stores marks in a SQLite or PostgreSQL table, in the same database as the protected data.
 
-    The statements are for SQLite and PostgreSQL.
+    Call `check` first and then write in the same transaction.
     """
 
     table: str = "holdfast_fence"
-    """A name from your code, never from a user."""
+    """The table name. It is not escaped, so it must not come from untrusted input."""
     placeholder: str = "?"
     """`?` (sqlite3), `%s` (psycopg), or `$` for `$1, $2, $3` (asyncpg)."""
 
     @property
     def schema(self) -> str:
-        """The statement that makes the table if it is not there."""
+        """The statement that creates the table if it does not exist."""
         return (
             f"CREATE TABLE IF NOT EXISTS {self.table} ("
             "resource TEXT PRIMARY KEY, seen BIGINT NOT NULL, written BIGINT NOT NULL)"
@@ -154,8 +148,11 @@ class SQL:
     def check(
         self, cursor: Cursor, resource: str, token: int, access: Access = Access.WRITE
     ) -> None:
-        """Admit an access, or raise `StaleError`: roll back then. The connection must not be one that
-        commits each statement by itself."""
+        """Admit an access, or raise `StaleError`, after which the caller must roll back.
+
+        The connection must not be in autocommit mode. Raises `TypeError` if the driver reports a
+        row count other than 0 or 1.
+        """
         if token > 0:
             cursor.execute(self.statement(access), self.parameters(resource, token, access))
             if cursor.rowcount == 1:
@@ -167,8 +164,11 @@ class SQL:
         raise StaleError(resource, token)
 
     def statement(self, access: Access = Access.WRITE) -> str:
-        """The upsert that applies the rule, for drivers of another kind. It changes no row if the
-        access is refused. A token that is not positive must not get this far."""
+        """Return the upsert that `check` runs, for drivers that do not follow PEP 249.
+
+        It changes no row if the token is stale. The caller must reject tokens that are not
+        positive.
+        """
         t = self.table
         insert = (
             f"INSERT INTO {t} (resource, seen, written) VALUES ({self._values()}) "
@@ -187,7 +187,7 @@ class SQL:
     def parameters(
         self, resource: str, token: int, access: Access = Access.WRITE
     ) -> tuple[str, int, int]:
-        """The parameters of `statement`."""
+        """Return the parameters for `statement`."""
         return resource, token, token if access is Access.WRITE else 0
 
     def _values(self) -> str:
@@ -197,19 +197,19 @@ class SQL:
 
 
 def set_header(headers: MutableMapping[str, str], token: int) -> None:
-    """Put a token into the headers of a request."""
+    """Add a fencing token to the headers of a request."""
     headers[HEADER] = str(token)
 
 
 def from_header(text: str | None) -> int:
-    """Read the token of a request; raises `ValueError` if there is none."""
+    """Parse the value of `HEADER`. Raises `ValueError` if it is missing or not a positive integer."""
     if text is None or not (text.isascii() and text.isdecimal()) or int(text) <= 0:
         raise ValueError(f"header {HEADER}: {text!r} is not a token")
     return int(text)
 
 
 class Checker(Protocol):
-    """What `wsgi` checks with; a `Guard` is one."""
+    """A token validator for `wsgi`, such as `Guard`."""
 
     def check(self, resource: str, token: int, access: Access) -> None: ...
 
@@ -218,15 +218,15 @@ WSGI = Callable[[dict[str, Any], Callable[..., Any]], Iterable[bytes]]
 
 
 def wsgi(guard: Checker, resource: Callable[[dict[str, Any]], str], app: WSGI) -> WSGI:
-    """Let requests through to a WSGI application whose token is not stale.
+    """Wrap a WSGI application in middleware that rejects stale fencing tokens.
 
-    GET, HEAD and OPTIONS are reads, everything else writes. It answers 428 Precondition Required
-    without a token and 412 Precondition Failed with a stale one. `resource` names what a request is
-    about.
+    `resource` maps a request's environ to a resource name. GET, HEAD and OPTIONS are reads, and all
+    other methods are writes. A missing token yields 428 Precondition Required, and a stale one 412
+    Precondition Failed.
 
-    It checks when a request begins. One whose sender pauses amid its body may be overtaken by the next
-    holder's: so `app` must check once more when it writes, and hold a mutex of its own from that check
-    to the end of the write.
+    The check runs when a request starts, so the next holder can overtake a request with a slow
+    body. `app` must therefore check again before it writes, and hold a mutex from that check until
+    the write completes.
     """
 
     def refuse(start: Callable[..., Any], status: str, why: Exception) -> Iterable[bytes]:

@@ -1,12 +1,12 @@
-"""A real server for the tests of your code, ready in a fraction of a second.
+"""Starts a real Holdfast server for application tests.
 
     @pytest.fixture(scope="session")
     def holdfast_url():
         with holdfast.testing.Server() as server:
             yield server.url
 
-It needs the `holdfast` executable. Give every test names or a namespace of its own, and one server
-serves them all.
+This requires the `holdfast` executable. Tests can share one server if they use distinct lock names
+or namespaces.
 """
 
 from __future__ import annotations
@@ -22,13 +22,13 @@ from types import TracebackType
 
 from typing_extensions import Self
 
-STOP_MOST = 20.0  # seconds until a server is killed: longer than it waits for its nodes
+STOP_MOST = 20.0  # seconds until SIGKILL; longer than `holdfast dev` waits for its nodes
 
 
 class Server:
-    """`holdfast dev`: one node or several on 127.0.0.1, with data that goes away at the end.
+    """A `holdfast dev` cluster on 127.0.0.1 with temporary data. Use it as a context manager.
 
-    If this process is killed, the nodes end too.
+    The nodes also exit if this process is killed.
     """
 
     url: str
@@ -36,12 +36,13 @@ class Server:
     urls: list[str]
     """Base URLs of all nodes."""
     pids: list[int]
-    """Process ids of the nodes. One that is killed is started again after a second, as another."""
+    """The initial process IDs of the nodes. A killed node restarts after a second with a new ID."""
 
     def __init__(self, nodes: int = 1, *, binary: str | None = None) -> None:
-        """Start 1, 3 or 5 nodes, and wait until they serve.
+        """Start 1, 3 or 5 nodes and wait until they are ready.
 
-        The executable is `binary`, or that named by `HOLDFAST_BIN`, or `holdfast` on the `PATH`.
+        The executable is `binary`, `$HOLDFAST_BIN` or `holdfast` on the `PATH`, in that order.
+        Raises `FileNotFoundError` if there is none, and `RuntimeError` if it fails to start.
         """
         found = binary or os.environ.get("HOLDFAST_BIN") or shutil.which("holdfast")
         if not found:
@@ -60,11 +61,11 @@ class Server:
         own = ["--temporary", "--client-port", "0", "--until-stdin-ends"]
         self._process = subprocess.Popen(
             [binary, "dev", *own, "--nodes", str(nodes)],
-            stdin=subprocess.PIPE,  # ends with this process, however that ends
+            stdin=subprocess.PIPE,  # The pipe closes even if this process is killed.
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
-            start_new_session=True,  # Ctrl-C is for the tests, which then stop it
+            start_new_session=True,  # Ctrl-C reaches only the tests, which then call stop().
         )
         assert self._process.stdout is not None
         said = ""
@@ -95,7 +96,7 @@ class Server:
         self._process.stdin.close()
 
     def stop(self) -> None:
-        """Stop it, and remove its data. In the child of a fork it does nothing."""
+        """Stop the cluster and delete its data. Does nothing in a forked child."""
         if self._pid != os.getpid():
             return
         self._end()
