@@ -19,9 +19,9 @@ from holdfast.testing import Server
 
 LOOPS = 64
 ROUNDS = 5
-LEAST = 5.0  # required throughput of LOOPS tasks relative to one
+MIN_SPEEDUP = 5.0  # required throughput of LOOPS tasks relative to one
 HELD = 5000
-LEFT_LEAST = 0.5
+MIN_RELATIVE_RATE = 0.5
 
 
 async def batching(endpoints: list[str], seconds: float) -> bool:
@@ -30,32 +30,33 @@ async def batching(endpoints: list[str], seconds: float) -> bool:
     async with holdfast.AsyncClient(*endpoints) as client:
         await measure(client, LOOPS, seconds / 10)  # warm-up
         for _ in range(ROUNDS):
-            for loops, found in rates.items():
-                found.append(await measure(client, loops, seconds / ROUNDS / 2))
-    for loops, found in rates.items():
-        least, middle, most = min(found), statistics.median(found), max(found)
-        sys.stdout.write(
-            f"{loops:3} loops: {middle:7.0f} operations a second ({least:.0f} to {most:.0f})\n"
-        )
-    times = statistics.median(rates[LOOPS]) / statistics.median(rates[1])
-    sys.stdout.write(f"{times:.1f} times as many; at least {LEAST:.0f} are wanted\n")
-    return times >= LEAST
+            for loops, samples in rates.items():
+                samples.append(await measure(client, loops, seconds / ROUNDS / 2))
+    for loops, samples in rates.items():
+        low, median, high = min(samples), statistics.median(samples), max(samples)
+        sys.stdout.write(f"{loops:3} loops: {median:7.0f} ops/s ({low:.0f} to {high:.0f})\n")
+    speedup = statistics.median(rates[LOOPS]) / statistics.median(rates[1])
+    sys.stdout.write(f"speedup: {speedup:.1f}x (required: {MIN_SPEEDUP:.0f}x)\n")
+    return speedup >= MIN_SPEEDUP
 
 
-async def growth(endpoints: list[str], seconds: float) -> bool:
+async def many_leases(endpoints: list[str], seconds: float) -> bool:
     """Compare a client that holds many leases with one that holds none."""
-    async with holdfast.AsyncClient(*endpoints) as bare, holdfast.AsyncClient(*endpoints) as full:
+    async with holdfast.AsyncClient(*endpoints) as empty, holdfast.AsyncClient(*endpoints) as full:
         for i in range(HELD):
             await full.lock(f"bench/held/{i}").acquire(lease=3600)
-        turn = seconds / ROUNDS / 2
-        left = statistics.median(
-            [await alone(full, turn) / await alone(bare, turn) for _ in range(ROUNDS)]
+        duration = seconds / ROUNDS / 2
+        ratio = statistics.median(
+            [
+                await serial_rate(full, duration) / await serial_rate(empty, duration)
+                for _ in range(ROUNDS)
+            ]
         )
-    sys.stdout.write(f"holding {HELD} leases: {left:.2f} of it; at least {LEFT_LEAST} are wanted\n")
-    return left >= LEFT_LEAST
+    sys.stdout.write(f"holding {HELD} leases: {ratio:.2f}x (required: {MIN_RELATIVE_RATE}x)\n")
+    return ratio >= MIN_RELATIVE_RATE
 
 
-async def alone(client: holdfast.AsyncClient, seconds: float) -> float:
+async def serial_rate(client: holdfast.AsyncClient, seconds: float) -> float:
     """Return one task's acquires per second. Each grant has the session's earliest deadline."""
     locks = 0
     started = time.monotonic()
@@ -83,8 +84,8 @@ async def measure(client: holdfast.AsyncClient, loops: int, seconds: float) -> f
 
 if __name__ == "__main__":
     with contextlib.ExitStack() as stack:
-        given = os.environ.get("HOLDFAST_ENDPOINTS")
-        urls = given.split(",") if given else stack.enter_context(Server()).urls
-        each = float(sys.argv[1]) if len(sys.argv) > 1 else 10.0
-        enough = [asyncio.run(part(urls, each)) for part in (batching, growth)]
-    sys.exit(0 if all(enough) else 1)
+        configured = os.environ.get("HOLDFAST_ENDPOINTS")
+        urls = configured.split(",") if configured else stack.enter_context(Server()).urls
+        duration = float(sys.argv[1]) if len(sys.argv) > 1 else 10.0
+        passed = [asyncio.run(benchmark(urls, duration)) for benchmark in (batching, many_leases)]
+    sys.exit(0 if all(passed) else 1)

@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import os
 import subprocess
 import sys
+import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
 from pathlib import Path
 
 import pytest
 
 from holdfast import Client
 from holdfast.testing import Server
+from nodes import FakeNode, TransportHarness
 
 os.environ.setdefault("HOLDFAST_BIN", str(Path(__file__).resolve().parents[2] / "bin" / "holdfast"))
 
@@ -52,11 +55,11 @@ def name() -> str:
     return f"test/{_count}"
 
 
-def eventually(what: Callable[[], object], within: float = 20.0) -> None:
+def eventually(condition: Callable[[], object], timeout: float = 20.0) -> None:
     """Poll until a condition is true, and fail after `timeout` seconds."""
-    deadline = time.monotonic() + within
-    while not what():
-        assert time.monotonic() < deadline, "it did not happen"
+    deadline = time.monotonic() + timeout
+    while not condition():
+        assert time.monotonic() < deadline, "timed out waiting for the condition"
         time.sleep(0.005)
 
 
@@ -64,7 +67,10 @@ def run_python(program: str, *arguments: str) -> None:
     """Run a program, which must succeed without writing to stderr."""
     done = subprocess.run(
         [sys.executable, "-c", program, *arguments],
-        capture_output=True, text=True, timeout=120, check=False,
+        capture_output=True,
+        text=True,
+        timeout=120,
+        check=False,
     )
     assert (done.returncode, done.stderr) == (0, ""), done.stdout + done.stderr
 
@@ -76,3 +82,47 @@ def open_sockets() -> int:
         with contextlib.suppress(OSError):
             count += os.readlink(f"/proc/self/fd/{fd}").startswith("socket:")
     return count
+
+
+@pytest.fixture
+def other(url: str) -> Iterator[Client]:
+    with Client(url) as client:
+        yield client
+
+
+def in_thread(f):
+    results = []
+
+    def run():
+        try:
+            results.append(f())
+        except BaseException as e:
+            results.append(e)
+
+    thread = threading.Thread(target=run)
+    thread.start()
+
+    def result():
+        thread.join(30)
+        assert not thread.is_alive()
+        if isinstance(results[0], BaseException):
+            raise results[0]
+        return results[0]
+
+    return result
+
+
+def waiters(client: Client, name: str) -> int:
+    return client.get_lock(name).waiters_total
+
+
+@pytest.fixture
+async def env() -> AsyncIterator[TransportHarness]:
+    """A transport whose endpoints are two fake nodes."""
+    nodes = [FakeNode(), FakeNode()]
+    harness = TransportHarness(nodes, [await node.start() for node in nodes])
+    yield harness
+    harness.transport.close()
+    for node in nodes:
+        await node.stop()
+    await asyncio.sleep(0)

@@ -5,27 +5,30 @@ from __future__ import annotations
 import asyncio
 import base64
 import json
+import logging
 from collections.abc import Awaitable, Callable
 from typing import Any
 
 from protobuf import Message
 
 from holdfast._gen.holdfast.v1 import errors_pb, lock_pb, types_pb
+from holdfast._transport.transport import CallPolicy, Transport
 
-Answer = Callable[[bytes], Awaitable[tuple[int, str, bytes]]]
+Handler = Callable[[bytes], Awaitable[tuple[int, str, bytes]]]
 
 
-class Node:
+class FakeNode:
     """A minimal HTTP/1.1 server that passes every request body to `handler`."""
 
     def __init__(self) -> None:
-        self.answer: Answer = ok()
+        self.handler: Handler = ok()
         self.calls = 0
-        self.asked = asyncio.Event()
+        self.received = asyncio.Event()
         self.connections = 0
-        self._serving: set[asyncio.Task[None] | None] = set()  # The loop keeps only weak references.
+        # The loop keeps only weak references.
+        self._serving: set[asyncio.Task[None] | None] = set()
 
-    async def begin(self) -> str:
+    async def start(self) -> str:
         self._server = await asyncio.start_server(self._serve, "127.0.0.1", 0)
         return f"http://127.0.0.1:{self._server.sockets[0].getsockname()[1]}"
 
@@ -34,18 +37,18 @@ class Node:
         self._serving.add(asyncio.current_task())
         try:
             while True:
-                head = await reader.readuntil(b"\r\n\r\n")
+                header = await reader.readuntil(b"\r\n\r\n")
                 (length,) = [
                     int(line.split(b":")[1])
-                    for line in head.split(b"\r\n")
+                    for line in header.split(b"\r\n")
                     if line.lower().startswith(b"content-length:")
                 ]
                 body = await reader.readexactly(length)
                 self.calls += 1
-                self.asked.set()
-                status, kind, content = await self.answer(body)
+                self.received.set()
+                status, content_type, content = await self.handler(body)
                 writer.write(
-                    f"HTTP/1.1 {status} X\r\nContent-Type: {kind}\r\n"
+                    f"HTTP/1.1 {status} X\r\nContent-Type: {content_type}\r\n"
                     f"Content-Length: {len(content)}\r\n\r\n".encode()
                 )
                 writer.write(content)
@@ -54,37 +57,44 @@ class Node:
         finally:
             writer.close()
 
-    async def end(self) -> None:
+    async def stop(self) -> None:
         self._server.close()
 
 
-def ok(*, epoch: int = 1, leader: str = "", cluster: str = "c") -> Answer:
+def ok(*, epoch: int = 1, leader: str = "", cluster: str = "c") -> Handler:
     """Return a handler that responds with an empty lock and the given cluster identity."""
     ref = types_pb.ClusterRef(cluster_id=cluster, epoch=epoch, leader=leader)
     return proto(lock_pb.GetLockResponse(cluster=ref))
 
 
-def proto(made: Message[Any]) -> Answer:
-    async def answer(body: bytes) -> tuple[int, str, bytes]:
-        return 200, "application/proto", made.to_binary()
+def proto(message: Message[Any]) -> Handler:
+    async def handler(body: bytes) -> tuple[int, str, bytes]:
+        return 200, "application/proto", message.to_binary()
 
-    return answer
+    return handler
 
 
-def refused(
+def reject_with(
     reason: errors_pb.ErrorReason, leader: str = "", *, code: str = "unavailable"
-) -> Answer:
+) -> Handler:
     detail = errors_pb.Error(reason=reason, message="no", leader=leader).to_binary()
-    text = json.dumps({
-        "code": code, "message": "no",
-        "details": [{"type": "holdfast.v1.Error",
-                     "value": base64.b64encode(detail).decode().rstrip("=")}],
-    })
+    text = json.dumps(
+        {
+            "code": code,
+            "message": "no",
+            "details": [
+                {
+                    "type": "holdfast.v1.Error",
+                    "value": base64.b64encode(detail).decode().rstrip("="),
+                }
+            ],
+        }
+    )
 
-    async def answer(body: bytes) -> tuple[int, str, bytes]:
+    async def handler(body: bytes) -> tuple[int, str, bytes]:
         return 503, "application/json", text.encode()
 
-    return answer
+    return handler
 
 
 async def hang(body: bytes) -> tuple[int, str, bytes]:
@@ -94,3 +104,24 @@ async def hang(body: bytes) -> tuple[int, str, bytes]:
 
 async def drop(body: bytes) -> tuple[int, str, bytes]:
     raise ConnectionError
+
+
+READ = CallPolicy()
+
+
+class TransportHarness:
+    """A transport on a virtual clock, and the fake nodes that it calls."""
+
+    def __init__(self, nodes: list[FakeNode], urls: list[str]) -> None:
+        self.nodes, self.urls = nodes, urls
+        self.now = 10**12
+        self.transport = self.new_transport(urls)
+
+    def new_transport(self, urls: list[str]) -> Transport:
+        return Transport(
+            urls, clock=lambda: self.now, log=logging.getLogger("test"), follow=True, tls=None
+        )
+
+    async def get(self, policy: CallPolicy = READ) -> None:
+        request = lock_pb.GetLockRequest(name="a")
+        await self.transport.call_once(policy, lambda stubs: stubs.lock.get_lock(request))

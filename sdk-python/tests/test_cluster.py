@@ -7,15 +7,13 @@ import os
 import signal
 import threading
 
-import pytest
-
-from conftest import eventually, open_sockets
+from conftest import eventually
 from holdfast import AsyncClient, Client
 from holdfast.testing import Server
 
 
-def leader_of(c: Client) -> str:
-    status = c.admin.status()
+def get_leader(client: Client) -> str:
+    status = client.admin.status()
     (url,) = [m.client_url for m in status.members if m.node_id == status.leader_id]
     return url
 
@@ -24,86 +22,60 @@ def pid_of(cluster: Server, url: str) -> int:
     return cluster.pids[cluster.urls.index(url)]
 
 
-def test_leader_is_killed(cluster: Server) -> None:
-    with Client(*cluster.urls) as c, Client(*cluster.urls) as other:
-        with c.lock("a").hold() as h:
-            box: list[int] = []
+def test_locks_and_waits_survive_leader_crash(cluster: Server) -> None:
+    with Client(*cluster.urls) as client, Client(*cluster.urls) as other:
+        with client.lock("a").hold() as handle:
+            results: list[int] = []
 
             def wait() -> None:
                 with other.lock("a").hold() as granted:
-                    box.append(granted.token)
+                    results.append(granted.token)
 
             thread = threading.Thread(target=wait)
             thread.start()
-            eventually(lambda: c.get_lock("a").waiters_total == 1)
-            os.kill(pid_of(cluster, leader_of(c)), signal.SIGKILL)
+            eventually(lambda: client.get_lock("a").waiters_total == 1)
+            os.kill(pid_of(cluster, get_leader(client)), signal.SIGKILL)
             for i in range(20):
-                with c.lock(f"b/{i}").hold():
-                    h.check()
-            assert h.held
-            assert c.get_lock("a").holders[0].grant.token == h.token
-            assert c.get_lock("a").waiters_total == 1
+                with client.lock(f"b/{i}").hold():
+                    handle.check()
+            assert handle.held
+            assert client.get_lock("a").holders[0].grant.token == handle.token
+            assert client.get_lock("a").waiters_total == 1
         thread.join(30)
         assert not thread.is_alive()
-        assert box[0] > h.token
+        assert results[0] > handle.token
 
 
-def test_followers_lead_to_the_leader(cluster: Server) -> None:
-    with Client(*cluster.urls) as c:
-        lead = leader_of(c)
+def test_client_discovers_leader_through_follower(cluster: Server) -> None:
+    with Client(*cluster.urls) as client:
+        lead = get_leader(client)
         (follower, *_) = [u for u in cluster.urls if u != lead]
         with Client(follower) as one:
-            with one.lock("x").hold() as h:
-                assert h.held
+            with one.lock("x").hold() as handle:
+                assert handle.held
             transport = one._core._transport
             assert transport is not None
             eventually(lambda: transport._leader is not None and transport._leader.base == lead)
-        c.admin.transfer_leadership()
-        with c.lock("x").hold():
+        client.admin.transfer_leadership()
+        with client.lock("x").hold():
             pass
 
 
-async def test_loops_across_a_fail_over(cluster: Server) -> None:
+async def test_acquires_execute_exactly_once_across_failover(cluster: Server) -> None:
     """Retries must neither duplicate a grant nor leak one."""
-    async with AsyncClient(*cluster.urls) as c:
+    async with AsyncClient(*cluster.urls) as client:
         tokens: list[int] = []
 
         async def loop(i: int) -> None:
             for _ in range(10):
-                async with c.lock(f"n/{i % 8}").hold() as h:
-                    h.check()
-                    tokens.append(h.token)
+                async with client.lock(f"n/{i % 8}").hold() as handle:
+                    handle.check()
+                    tokens.append(handle.token)
 
         tasks = [asyncio.create_task(loop(i)) for i in range(32)]
-        status = await c.admin.status()
+        status = await client.admin.status()
         (url,) = [m.client_url for m in status.members if m.node_id == status.leader_id]
         os.kill(pid_of(cluster, url), signal.SIGKILL)
         await asyncio.gather(*tasks)
         assert len(set(tokens)) == 320
-        assert [x async for x in c.list_locks("n")] == []
-
-
-@pytest.mark.parametrize("kind", ["blocking", "asyncio"])
-def test_a_closed_client_leaves_nothing(url: str, name: str, kind: str) -> None:
-    threads, sockets = threading.active_count(), open_sockets()
-
-    def blocking() -> None:
-        with Client(url) as c, c.lock(name).hold():
-            events = c.watch(name)
-            next(events)
-
-    async def asynchronous() -> None:
-        async with AsyncClient(url) as c, c.lock(name).hold():
-            events = c.watch(name)
-            await events.__anext__()
-            waits = [asyncio.create_task(c.lock(name).acquire()) for _ in range(5)]
-            await asyncio.sleep(0)
-            for w in waits:
-                w.cancel()
-            await asyncio.gather(*waits, return_exceptions=True)
-        assert len(asyncio.all_tasks()) == 1
-
-    for _ in range(3):
-        blocking() if kind == "blocking" else asyncio.run(asynchronous())
-    eventually(lambda: threading.active_count() <= threads)
-    eventually(lambda: open_sockets() <= sockets)
+        assert [x async for x in client.list_locks("n")] == []

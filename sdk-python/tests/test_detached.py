@@ -10,27 +10,27 @@ import pytest
 import holdfast
 from holdfast import AsyncClient, Client
 from holdfast._gen.holdfast.v1 import errors_pb, lock_pb, types_pb
-from nodes import Answer, Node, drop, proto, refused
+from nodes import FakeNode, Handler, drop, proto, reject_with
 
 CLUSTER = types_pb.ClusterRef(cluster_id="c", epoch=1)
 
 
-def test_it_outlives_its_client(url: str, name: str) -> None:
-    with Client(url) as c:
-        d = c.acquire_detached(name, ttl=60.0, wait=5, metadata="m")
-        assert d.session_id > 0
-        assert d.claims == (holdfast.Claim(name),)
-        assert 30 < d.expires_in <= 60
-    with Client(url) as c:
-        (holder,) = c.get_lock(name).holders
-        assert (holder.grant.token, holder.session_id) == (d.token, d.session_id)
+def test_grant_outlives_client(url: str, name: str) -> None:
+    with Client(url) as client:
+        grant = client.acquire_detached(name, ttl=60.0, wait=5, metadata="m")
+        assert grant.session_id > 0
+        assert grant.claims == (holdfast.Claim(name),)
+        assert 30 < grant.expires_in <= 60
+    with Client(url) as client:
+        (holder,) = client.get_lock(name).holders
+        assert (holder.grant.token, holder.session_id) == (grant.token, grant.session_id)
         assert holder.metadata == "m"
-        assert c.lock(name).try_acquire() is None
-        assert c.renew_detached(d.ref).token == d.token
-        assert c.release_detached(d.ref) == 0
-        assert c.get_lock(name).holders == ()
+        assert client.lock(name).try_acquire() is None
+        assert client.renew_detached(grant.ref).token == grant.token
+        assert client.release_detached(grant.ref) == 0
+        assert client.get_lock(name).holders == ()
         with pytest.raises(holdfast.SessionExpiredError):
-            c.release_detached(d.ref)
+            client.release_detached(grant.ref)
 
 
 def test_wrong_reference_does_not_reach_a_grant(url: str, name: str) -> None:
@@ -47,7 +47,7 @@ def test_wrong_reference_does_not_reach_a_grant(url: str, name: str) -> None:
         ]:
             for call in (client.renew_detached, client.release_detached):
                 with pytest.raises(holdfast.HoldfastError) as raised:
-                    call(ref)  # type: ignore[arg-type]
+                    call(ref)
                 assert raised.value.reason == holdfast.Reason(reason)
         with pytest.raises(holdfast.NotHolderError):
             b.admin.revoke_grant(theirs.ref)
@@ -61,107 +61,109 @@ def test_wrong_reference_does_not_reach_a_grant(url: str, name: str) -> None:
         assert a.release_detached(mine.ref) == 0
 
 
-async def test_asyncio(url: str, name: str) -> None:
-    async with AsyncClient(url) as c:
-        d = await c.acquire_detached(c.lock(name).shared())
-        assert d.claims == (holdfast.Claim(name, holdfast.Mode.SHARED),)
-        assert (await c.renew_detached(d.ref)).id == d.id
-        assert await c.release_detached(d.ref) == 0
+async def test_async_acquire_renew_and_release(url: str, name: str) -> None:
+    async with AsyncClient(url) as client:
+        grant = await client.acquire_detached(client.lock(name).shared())
+        assert grant.claims == (holdfast.Claim(name, holdfast.Mode.SHARED),)
+        assert (await client.renew_detached(grant.ref)).id == grant.id
+        assert await client.release_detached(grant.ref) == 0
 
 
-def test_nonce_makes_a_retry_the_same_request(url: str, name: str) -> None:
-    with Client(url) as c:
-        d = c.acquire_detached(name, nonce=f"n/{name}")
-        assert c.acquire_detached(name, nonce=f"n/{name}") == d
-        c.release_detached(d.ref)
-        with pytest.raises(holdfast.NotHolderError, match="granted to this nonce before") as gone:
-            c.acquire_detached(name, nonce=f"n/{name}")
-        assert gone.value.ended == "RELEASED"
+def test_nonce_deduplicates_acquires(url: str, name: str) -> None:
+    with Client(url) as client:
+        grant = client.acquire_detached(name, nonce=f"n/{name}")
+        assert client.acquire_detached(name, nonce=f"n/{name}") == grant
+        client.release_detached(grant.ref)
+        with pytest.raises(
+            holdfast.NotHolderError, match="this nonce has already ended"
+        ) as not_holder:
+            client.acquire_detached(name, nonce=f"n/{name}")
+        assert not_holder.value.ended == "RELEASED"
 
 
-def test_it_waits_and_gives_up(url: str, name: str) -> None:
-    with Client(url) as c, c.lock(name).hold() as h:
+def test_busy_lock_timeout_and_cancellation(url: str, name: str) -> None:
+    with Client(url) as client, client.lock(name).hold() as handle:
         with pytest.raises(holdfast.HeldError) as held:
-            c.acquire_detached(name, wait=0)
-        assert held.value.blockers[0].session_id == h.session_id
+            client.acquire_detached(name, wait=0)
+        assert held.value.blockers[0].session_id == handle.session_id
         with pytest.raises(holdfast.WaitLimitError):
-            c.acquire_detached(name, wait=0.1)
+            client.acquire_detached(name, wait=0.1)
         cancel = holdfast.Cancel()
         cancel.cancel()
         with pytest.raises(holdfast.WaitCancelledError):
-            c.acquire_detached(name, cancel=cancel)
+            client.acquire_detached(name, cancel=cancel)
 
 
 @pytest.fixture
-async def node() -> AsyncIterator[tuple[Node, str]]:
-    made = Node()
-    yield made, await made.begin()
-    await made.end()
+async def node() -> AsyncIterator[tuple[FakeNode, str]]:
+    result = FakeNode()
+    yield result, await result.start()
+    await result.stop()
 
 
-def one_after_the_other(*answers: Answer) -> Answer:
-    left = list(answers)
+def in_sequence(*handlers: Handler) -> Handler:
+    remaining = list(handlers)
 
-    async def answer(body: bytes) -> tuple[int, str, bytes]:
-        return await left.pop(0)(body)
+    async def handler(body: bytes) -> tuple[int, str, bytes]:
+        return await remaining.pop(0)(body)
 
-    return answer
+    return handler
 
 
-def noted(asked: list[lock_pb.AcquireRequest], then: Answer) -> Answer:
-    async def answer(body: bytes) -> tuple[int, str, bytes]:
-        asked.append(lock_pb.AcquireRequest.from_binary(body))
+def recording(requests: list[lock_pb.AcquireRequest], then: Handler) -> Handler:
+    async def handler(body: bytes) -> tuple[int, str, bytes]:
+        requests.append(lock_pb.AcquireRequest.from_binary(body))
         return await then(body)
 
-    return answer
+    return handler
 
 
-def outcome(kind: types_pb.Outcome) -> Answer:
+def outcome(kind: types_pb.Outcome) -> Handler:
     grant = types_pb.Grant(id=5, token=5, depth=1)
     return proto(lock_pb.AcquireResponse(outcome=kind, grant=grant, session_id=9, cluster=CLUSTER))
 
 
-async def test_wait_outlives_its_connection(node: tuple[Node, str]) -> None:
+async def test_wait_is_requeued_after_connection_loss(node: tuple[FakeNode, str]) -> None:
     """HF-4.12: the server cancels the wait when its connection breaks."""
-    asked: list[lock_pb.AcquireRequest] = []
+    requests: list[lock_pb.AcquireRequest] = []
     steps = [drop, outcome(types_pb.Outcome.CANCELLED), outcome(types_pb.Outcome.GRANTED)]
-    node[0].answer = one_after_the_other(*(noted(asked, step) for step in steps))
-    async with AsyncClient(node[1]) as c:
+    node[0].handler = in_sequence(*(recording(requests, step) for step in steps))
+    async with AsyncClient(node[1]) as client:
         started = time.monotonic()
-        d = await c.acquire_detached("a", wait=60)
-        assert (d.id, d.session_id) == (5, 9)
-    first, retry, anew = asked
+        grant = await client.acquire_detached("a", wait=60)
+        assert (grant.id, grant.session_id) == (5, 9)
+    first, retry, requeued = requests
     assert first.nonce
     assert retry.nonce == first.nonce
-    assert anew.nonce not in ("", first.nonce)
-    assert anew.wait is not None
-    left = anew.wait.seconds + anew.wait.nanos / 1e9
-    assert 60 - (time.monotonic() - started) <= left < 60
+    assert requeued.nonce not in ("", first.nonce)
+    assert requeued.wait is not None
+    remaining = requeued.wait.seconds + requeued.wait.nanos / 1e9
+    assert 60 - (time.monotonic() - started) <= remaining < 60
 
 
-async def test_nonce_of_the_caller_is_one_request(node: tuple[Node, str]) -> None:
-    node[0].answer = outcome(types_pb.Outcome.CANCELLED)
-    async with AsyncClient(node[1]) as c:
+async def test_wait_with_caller_nonce_is_not_requeued(node: tuple[FakeNode, str]) -> None:
+    node[0].handler = outcome(types_pb.Outcome.CANCELLED)
+    async with AsyncClient(node[1]) as client:
         with pytest.raises(holdfast.WaitCancelledError):
-            await c.acquire_detached("a", nonce="n-1")
+            await client.acquire_detached("a", nonce="n-1")
     assert node[0].calls == 1
 
 
-async def test_release_counts_once(node: tuple[Node, str]) -> None:
+async def test_release_retry_is_idempotent(node: tuple[FakeNode, str]) -> None:
     """HF-7.1: NOT_HOLDER means success after a lost response, but not on a first attempt."""
-    asked: list[bytes] = []
+    requests: list[bytes] = []
 
-    def keep(then: Answer) -> Callable[[bytes], object]:
-        async def answer(body: bytes) -> tuple[int, str, bytes]:
-            asked.append(body)
+    def record(then: Handler) -> Callable[[bytes], object]:
+        async def handler(body: bytes) -> tuple[int, str, bytes]:
+            requests.append(body)
             return await then(body)
 
-        return answer
+        return handler
 
-    gone = refused(errors_pb.ErrorReason.NOT_HOLDER, code="failed_precondition")
-    node[0].answer = one_after_the_other(keep(drop), keep(gone), keep(gone))  # type: ignore[arg-type]
-    async with AsyncClient(node[1]) as c:
-        assert await c.release_detached("5-9") == 0
-        assert asked[0] == asked[1]
+    not_holder = reject_with(errors_pb.ErrorReason.NOT_HOLDER, code="failed_precondition")
+    node[0].handler = in_sequence(record(drop), record(not_holder), record(not_holder))
+    async with AsyncClient(node[1]) as client:
+        assert await client.release_detached("5-9") == 0
+        assert requests[0] == requests[1]
         with pytest.raises(holdfast.NotHolderError):
-            await c.release_detached("5-9")
+            await client.release_detached("5-9")

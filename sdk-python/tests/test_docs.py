@@ -19,14 +19,18 @@ SNIPPETS = re.findall(
 
 def run(url: str, *arguments: str) -> str:
     done = subprocess.run(
-        [sys.executable, *arguments], env={**os.environ, "HOLDFAST_ENDPOINTS": url},
-        capture_output=True, text=True, timeout=60, check=False,
+        [sys.executable, *arguments],
+        env={**os.environ, "HOLDFAST_ENDPOINTS": url},
+        capture_output=True,
+        text=True,
+        timeout=60,
+        check=False,
     )
     assert done.returncode == 0, done.stderr
     return done.stdout
 
 
-def test_there_are_examples_and_snippets() -> None:
+def test_examples_and_snippets_are_found() -> None:
     assert len(EXAMPLES) == 5
     assert len(SNIPPETS) >= 7
 

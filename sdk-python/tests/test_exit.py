@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
+
 import pytest
 
 from conftest import run_python
@@ -52,7 +55,8 @@ CASES = {
     "daemon in a block": (IN_BLOCK + "; daemon_waiting_for_main()", ["daemon"]),
     "daemon using a handle": ("daemon(main.check)", ["main"]),
     "daemon in a child scope": (
-        "daemon(client.lock(name + '/daemon', parent=main).acquire)", ["daemon", "main"],
+        "daemon(client.lock(name + '/daemon', parent=main).acquire)",
+        ["daemon", "main"],
     ),
     "forked child": (
         "import warnings; warnings.simplefilter('ignore')\n"
@@ -79,3 +83,47 @@ import holdfast.testing
 with holdfast.testing.Server() as server:
     handle = holdfast.Client(server.url, call_timeout=600).lock("x").acquire()
 """)
+
+
+EXITS = {
+    "blocking": """
+import sys, threading, holdfast
+c = holdfast.Client(sys.argv[1])
+h = c.lock(sys.argv[2]).acquire()
+threading.Thread(target=c.lock(sys.argv[2]).acquire, daemon=True).start()
+while c.get_lock(sys.argv[2]).waiters_total == 0:
+    pass
+events = c.watch()
+next(events)
+""",
+    "asyncio": """
+import asyncio, sys, holdfast
+async def main():
+    c = holdfast.AsyncClient(sys.argv[1])
+    h = await c.lock(sys.argv[2]).acquire()
+    asyncio.create_task(c.lock(sys.argv[2]).acquire())
+    while (await c.get_lock(sys.argv[2])).waiters_total == 0:
+        pass
+    async for _ in c.watch():
+        break
+asyncio.run(main())
+""",
+    "an error": """
+import sys, holdfast
+c = holdfast.Client(sys.argv[1])
+with c.lock(sys.argv[2]).hold():
+    raise SystemExit(0)
+""",
+}
+
+
+@pytest.mark.parametrize("kind", EXITS)
+def test_exit_without_close_is_silent(url: str, name: str, kind: str) -> None:
+    done = subprocess.run(
+        [sys.executable, "-c", EXITS[kind], url, name],
+        capture_output=True,
+        text=True,
+        timeout=60,
+        check=False,
+    )
+    assert (done.returncode, done.stdout, done.stderr) == (0, "", "")

@@ -11,9 +11,9 @@ import pytest
 PROGRAM = """
 import os, sys
 import holdfast
-from holdfast import _transport
+from holdfast._transport import transport as transport_module
 
-object.__setattr__(_transport.READ, "timeout", 0)  # only the monitor can end an attempt
+object.__setattr__(transport_module.READ, "timeout", 0)  # only the monitor can end an attempt
 with holdfast.Client(*sys.argv[1:]) as client:
     client.get_lock("a")
     if os.fork() == 0:

@@ -31,68 +31,68 @@ def in_child(f: Callable[[], object]) -> str:
         signal.alarm(30)  # Kill the child if it hangs.
         try:
             f()
-            said = "ok"
+            output = "ok"
         except BaseException as e:
-            said = f"{type(e).__name__}: {e}"
-        os.write(write, said.encode())
+            output = f"{type(e).__name__}: {e}"
+        os.write(write, output.encode())
         os._exit(0)
     os.close(write)
     with os.fdopen(read) as pipe:
-        said = pipe.read()
+        output = pipe.read()
     os.waitpid(pid, 0)
-    return said or "it hung"
+    return output or "the child exited without a result"
 
 
-def test_child_holds_nothing_of_its_parents(url: str, name: str) -> None:
-    with Client(url) as c, c.lock(name).hold() as h:
+def test_child_does_not_inherit_locks(url: str, name: str) -> None:
+    with Client(url) as client, client.lock(name).hold() as handle:
 
         def child() -> None:
             assert threading.active_count() == 1  # no engine thread
-            assert not h.held
-            assert h.lost
-            assert h.lost_reason is LostReason.FORKED
+            assert not handle.held
+            assert handle.lost
+            assert handle.lost_reason is LostReason.FORKED
             with pytest.raises(holdfast.LostError):
-                h.check()
-            assert h.remaining == 0
-            h.release()  # releases nothing
-            assert c.lock(name).try_acquire() is None  # The child has its own session.
-            assert c.session_id() != h.session_id
-            c.close()
+                handle.check()
+            assert handle.remaining == 0
+            handle.release()  # releases nothing
+            assert client.lock(name).try_acquire() is None  # The child has its own session.
+            assert client.session_id() != handle.session_id
+            client.close()
 
         assert in_child(child) == "ok"
-        assert h.held
-        h.check()
-        assert c.get_lock(name).holders[0].grant.token == h.token
+        assert handle.held
+        handle.check()
+        assert client.get_lock(name).holders[0].grant.token == handle.token
 
 
-def test_own_client_in_children_one_after_the_other(url: str, name: str) -> None:
-    with Client(url, ttl=2.0) as c, c.lock(name).hold() as h:
+def test_parent_keeps_renewing_while_children_use_new_clients(url: str, name: str) -> None:
+    with Client(url, ttl=2.0) as client, client.lock(name).hold() as handle:
         for i in range(20):
-            c.lock(f"other/{name}/{i}").acquire().release()
-            assert in_child(lambda: child_of(url, f"forked/{name}")) == "ok"
-        h.check()
-        started = c._core._opening
+            client.lock(f"other/{name}/{i}").acquire().release()
+            assert in_child(lambda: lock_with_new_client(url, f"forked/{name}")) == "ok"
+        handle.check()
+        started = client._core._session_attempt
         assert started is not None
         session = started.job.outcome()
-        renewed = session.renewed
-        eventually(lambda: session.renewed > renewed)
-        h.check()
+        renewed = session.renewed_at
+        eventually(lambda: session.renewed_at > renewed)
+        handle.check()
 
 
-def child_of(url: str, name: str) -> None:
+def lock_with_new_client(url: str, name: str) -> None:
     with Client(url) as own, own.lock(name).hold() as mine:
         assert mine.held
 
 
 def test_fork_while_threads_use_the_client(url: str, name: str) -> None:
     """The child must not hang on a mutex that another thread held during the fork."""
-    with Client(url) as c:
+    with Client(url) as client:
         stop = threading.Event()
 
         def work(i: int) -> None:
             while not stop.is_set():
-                with c.lock(f"{name}/{i}").hold() as h:
-                    h.check()
+                with client.lock(f"{name}/{i}").hold() as handle:
+                    handle.check()
 
         threads = [threading.Thread(target=work, args=(i,)) for i in range(4)]
         for t in threads:
@@ -101,34 +101,34 @@ def test_fork_while_threads_use_the_client(url: str, name: str) -> None:
             for _ in range(20):
 
                 def child() -> None:
-                    with c.lock(f"{name}/child").hold():
+                    with client.lock(f"{name}/child").hold():
                         pass
-                    c.close()
+                    client.close()
 
                 assert in_child(child) == "ok"
         finally:
             stop.set()
             for t in threads:
                 t.join()
-        with c.lock(name).hold():
+        with client.lock(name).hold():
             pass
 
 
-def test_child_does_not_release_what_a_with_block_holds(url: str, name: str) -> None:
-    with Client(url) as c:
+def test_block_exit_in_child_does_not_release(url: str, name: str) -> None:
+    with Client(url) as client:
 
         def child() -> None:
             with pytest.raises(holdfast.LostError):
                 holding.__exit__(None, None, None)
 
-        holding = c.lock(name).acquire()
+        holding = client.lock(name).acquire()
         assert in_child(child) == "ok"
         assert holding.held
-        assert c.get_lock(name).holders_total == 1
+        assert client.get_lock(name).holders_total == 1
         holding.release()
 
 
-def test_child_that_ends_in_the_usual_way_disturbs_nobody(url: str, name: str) -> None:
+def test_normal_child_exit_does_not_affect_parent(url: str, name: str) -> None:
     """The child's destructors must not touch the file descriptors shared with the parent."""
     program = """
 import os, sys, time, holdfast
@@ -140,16 +140,19 @@ with holdfast.Client(sys.argv[1], ttl=2.0) as c, c.lock(sys.argv[2]).hold() as h
         assert os.waitpid(pid, 0)[1] == 0
         with c.lock(sys.argv[2] + "/x").hold():
             h.check()
-    session = c._core._opening.job.outcome()
-    renewed = session.renewed
-    while session.renewed == renewed:
+    session = c._core._session_attempt.job.outcome()
+    renewed = session.renewed_at
+    while session.renewed_at == renewed:
         time.sleep(0.01)
         h.check()
 print("parent ok")
 """
     done = subprocess.run(
         [sys.executable, "-W", "ignore", "-c", program, url, name],
-        capture_output=True, text=True, timeout=60, check=False,
+        capture_output=True,
+        text=True,
+        timeout=60,
+        check=False,
     )
     assert done.stdout == "parent ok\n", done.stderr
 
@@ -201,34 +204,37 @@ def test_prefork_server(url: str, name: str, tmp_path: Path) -> None:
     count.write_text("0")
     with subprocess.Popen(
         [sys.executable, "-W", "ignore", "-c", MASTER, url, name, str(count)],
-        stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
     ) as master:
         assert master.stdout is not None
         ready = master.stdout.readline()
-        said, wrong = master.communicate("go\n", timeout=60)
-    assert (ready, said) == ("ready\n", "master 40\n"), wrong
+        output, stderr = master.communicate("go\n", timeout=60)
+    assert (ready, output) == ("ready\n", "master 40\n"), stderr
 
 
 def test_fork_in_a_thread(url: str, name: str) -> None:
-    with Client(url) as c, c.lock(name).hold() as h:
-        said: list[str] = []
+    with Client(url) as client, client.lock(name).hold() as handle:
+        output: list[str] = []
 
         def child() -> None:
-            assert not h.held
-            with c.lock(f"child/{name}").hold():
+            assert not handle.held
+            with client.lock(f"child/{name}").hold():
                 pass
-            c.close()
+            client.close()
 
-        thread = threading.Thread(target=lambda: said.append(in_child(child)))
+        thread = threading.Thread(target=lambda: output.append(in_child(child)))
         thread.start()
         thread.join()
-        assert said == ["ok"]
-        h.check()
+        assert output == ["ok"]
+        handle.check()
 
 
-def test_watch_does_not_go_on_in_the_child(url: str, name: str) -> None:
-    with Client(url) as c:
-        events = c.watch(name)
+def test_watch_is_closed_in_child(url: str, name: str) -> None:
+    with Client(url) as client:
+        events = client.watch(name)
         assert next(events).kind == "PROGRESS"
 
         def child() -> None:
@@ -241,8 +247,8 @@ def test_watch_does_not_go_on_in_the_child(url: str, name: str) -> None:
 
 def mp_child(pipe: Connection, url: str, name: str) -> None:
     async def main() -> int:
-        async with AsyncClient(url) as c, c.lock(name).hold() as h:
-            return h.token
+        async with AsyncClient(url) as client, client.lock(name).hold() as handle:
+            return handle.token
 
     pipe.send(asyncio.run(main()))
 
@@ -250,59 +256,62 @@ def mp_child(pipe: Connection, url: str, name: str) -> None:
 @pytest.mark.parametrize("method", ["fork", "spawn", "forkserver"])
 def test_multiprocessing(url: str, name: str, method: str) -> None:
     async def main() -> None:
-        async with AsyncClient(url) as c, c.lock(f"{name}/parent").hold() as h:
+        async with AsyncClient(url) as client, client.lock(f"{name}/parent").hold() as handle:
             context = multiprocessing.get_context(method)
             ours, theirs = context.Pipe()
-            process = context.Process(target=mp_child, args=(theirs, url, f"{name}/child"))  # type: ignore[attr-defined]
+            process = context.Process(target=mp_child, args=(theirs, url, f"{name}/child"))
             process.start()
             assert await asyncio.to_thread(ours.poll, 30)
-            assert ours.recv() > h.token
+            assert ours.recv() > handle.token
             await asyncio.to_thread(process.join, 30)
             assert process.exitcode == 0
-            h.check()
+            handle.check()
 
     asyncio.run(main())
 
 
-def test_fork_that_python_was_not_told_of(url: str, name: str, monkeypatch) -> None:
+def test_fork_without_hooks_is_detected_by_pid(url: str, name: str, monkeypatch) -> None:
     """A C extension can fork without running Python's hooks."""
-    with Client(url) as c:
-        h = c.lock(name).acquire()
+    with Client(url) as client:
+        handle = client.lock(name).acquire()
         real = os.getpid()
         monkeypatch.setattr(os, "getpid", lambda: real + 1)
-        engine = c._core._engine
-        assert not h.held
-        assert h.lost_reason is LostReason.FORKED
+        engine = client._core._engine
+        assert not handle.held
+        assert handle.lost_reason is LostReason.FORKED
         monkeypatch.undo()
-        c._core._pid = os.getpid()
+        client._core._pid = os.getpid()
         assert engine is not None
-        engine._left = False  # There was no real fork, so stop the engine.
+        engine._disabled = False  # There was no real fork, so stop the engine.
         engine.stop()
         engine.join()
 
 
-def test_unused_client_goes_on_in_the_child(url: str, name: str) -> None:
-    c = Client(url)
+def test_unused_client_works_in_child(url: str, name: str) -> None:
+    client = Client(url)
 
     def child() -> None:
-        with c.lock(name).hold():
+        with client.lock(name).hold():
             pass
-        c.close()
+        client.close()
 
     assert in_child(child) == "ok"
-    c.close()
+    client.close()
 
 
-def test_handles_do_not_travel(url: str, name: str) -> None:
+def test_handle_cannot_be_pickled(url: str, name: str) -> None:
     import pickle
 
-    with Client(url) as c, c.lock(name).hold() as h, pytest.raises(TypeError, match="belongs to"):
-        pickle.dumps(h)
+    with (
+        Client(url) as client,
+        client.lock(name).hold() as handle,
+        pytest.raises(TypeError, match="belongs to"),
+    ):
+        pickle.dumps(handle)
 
 
-
-def test_child_leaves_the_server_of_its_parents_tests_alone() -> None:
+def test_server_stop_does_nothing_in_child() -> None:
     with Server() as server:
         assert in_child(server.stop) == "ok"
-        with Client(server.url) as c, c.lock("a").hold() as h:
-            h.check()
+        with Client(server.url) as client, client.lock("a").hold() as handle:
+            handle.check()

@@ -52,8 +52,8 @@ assert client.get_lock(name).holders and not client.get_lock(name + "-child").ho
 """,
     "renewal while a greenlet blocks": """
 with lock.hold() as handle:
-    renewed = handle._use.hold.s.renewed
-    while handle._use.hold.s.renewed == renewed:
+    renewed = handle._state.hold.session.renewed_at
+    while handle._state.hold.session.renewed_at == renewed:
         monkey.get_original("time", "sleep")(0.01)
         handle.check()
 """,
@@ -77,7 +77,9 @@ LATE_PATCH = "warnings.simplefilter('ignore')\n" + PATCH
 
 
 @pytest.mark.parametrize(
-    "setup", [PATCH + SETUP, SETUP + LATE_PATCH, SETUP], ids=["patched", "patched late", "unpatched"]
+    "setup",
+    [PATCH + SETUP, SETUP + LATE_PATCH, SETUP],
+    ids=["patched", "patched late", "unpatched"],
 )
 def test_greenlets_exclude_each_other(url: str, name: str, setup: str) -> None:
     run_python(setup + COUNTER, url, name)

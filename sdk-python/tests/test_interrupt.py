@@ -26,12 +26,6 @@ pytestmark = pytest.mark.filterwarnings("ignore:coroutine .* was never awaited:R
 PACKAGE = os.path.dirname(holdfast.__file__)
 
 
-@pytest.fixture
-def other(url: str) -> Iterator[Client]:
-    with Client(url) as c:
-        yield c
-
-
 class Interrupt:
     """Raises KeyboardInterrupt on the nth SDK line that this thread executes.
 
@@ -40,7 +34,7 @@ class Interrupt:
     """
 
     def __init__(self, nth: int, *, calls: bool = False) -> None:
-        self.left, self.lines, self.calls = nth, 0, calls
+        self.remaining, self.lines, self.calls = nth, 0, calls
         self.where = ""
 
     def __enter__(self) -> Interrupt:
@@ -69,14 +63,14 @@ class Interrupt:
 
     def _count(self, frame: FrameType) -> None:
         self.lines += 1
-        self.left -= 1
-        if self.left == 0:
+        self.remaining -= 1
+        if self.remaining == 0:
             self.where = f"{frame.f_code.co_filename}:{frame.f_lineno}"
             raise KeyboardInterrupt
 
 
 def at_every_line(
-    f: Callable[[], object], after: Callable[[str], None], *, calls: bool = False
+    f: Callable[[], object], verify: Callable[[str], None], *, calls: bool = False
 ) -> None:
     """Call `f` once per line that it executes, interrupting it there, and verify each result."""
     with Interrupt(0, calls=calls) as counted:
@@ -88,102 +82,109 @@ def at_every_line(
                 f()
         except KeyboardInterrupt:
             pass
-        after(i.where)
+        verify(i.where)
 
 
-async def test_loss_that_is_found_by_an_interrupted_check_is_told() -> None:
+async def test_interrupted_check_still_signals_loss() -> None:
     """HF-11.3."""
     for nth in itertools.count(1):
-        w = fakes.World()
-        held = await fakes.hold(w, lease_ms=2000)
-        w.at(2)
+        env = fakes.SessionHarness()
+        held = await fakes.acquire_hold(env, lease_ms=2000)
+        env.set_time(2)
         with contextlib.suppress(KeyboardInterrupt), Interrupt(nth) as i:
             held.check()
-        w.session.inspect_once()
-        assert [use.loss.is_set() for use in held.uses] == [True], i.where
-        assert (len(held.owner.holds), len(w.session.timed), w.session.holds) == (0, 0, {}), i.where
+        env.session.check_deadlines_once()
+        assert [state.loss.is_set() for state in held.handles] == [True], i.where
+        assert (len(held.owner.holds), len(env.session.deadline_heap), env.session.holds) == (
+            0,
+            0,
+            {},
+        ), i.where
         if not i.where:
             break
     assert nth > 20
 
 
+@pytest.mark.e2e
 def test_hold_interrupted_at_every_line(url: str, other: Client, name: str) -> None:
-    with Client(url) as c:
+    with Client(url) as client:
 
         def hold() -> None:
-            with c.lock(name).hold(wait=30) as h:
-                h.check()
+            with client.lock(name).hold(wait=30) as handle:
+                handle.check()
 
-        def after(where: str) -> None:
+        def verify(where: str) -> None:
             try:
                 eventually(lambda: other.get_lock(name).holders_total == 0)
             except AssertionError:
                 pytest.fail(f"held after an interrupt at {where}")
-            opening = c._core._opening
-            assert opening is not None
-            assert not opening.job.outcome().holds, where
+            attempt = client._core._session_attempt
+            assert attempt is not None
+            assert not attempt.job.outcome().holds, where
 
         hold()
-        at_every_line(hold, after)
+        at_every_line(hold, verify)
 
 
 @pytest.mark.parametrize("calls", [False, True])
-def test_locked_interrupted_at_every_line(
-    url: str, other: Client, name: str, calls: bool
-) -> None:
+@pytest.mark.e2e
+def test_locked_interrupted_at_every_line(url: str, other: Client, name: str, calls: bool) -> None:
     """Since Python 3.11 an interrupt may also come before the first line of `__exit__`."""
-    with Client(url) as c:
+    with Client(url) as client:
 
-        @c.locked(name)
+        @client.locked(name)
         def work() -> None:
             pass
 
-        def after(where: str) -> None:
+        def verify(where: str) -> None:
             try:
                 eventually(lambda: other.get_lock(name).holders_total == 0)
             except AssertionError:
                 pytest.fail(f"held after an interrupt at {where}")
 
         work()
-        at_every_line(work, after, calls=calls)
+        at_every_line(work, verify, calls=calls)
 
 
 def test_reentry_interrupted_at_every_line(url: str, other: Client, name: str) -> None:
     """Only the interrupted handle is released."""
-    with Client(url) as c, c.lock(name).hold() as outer:
+    with Client(url) as client, client.lock(name).hold() as outer:
 
-        def again() -> None:
-            with c.lock(name).hold():
+        def reenter() -> None:
+            with client.lock(name).hold():
                 pass
 
-        def after(where: str) -> None:
-            assert len(outer._use.hold.uses) == 1, where
+        def verify(where: str) -> None:
+            assert len(outer._state.hold.handles) == 1, where
             outer.check()
 
-        at_every_line(again, after)
+        at_every_line(reenter, verify)
         assert other.get_lock(name).holders_total == 1
 
 
+@pytest.mark.e2e
 def test_conversion_interrupted_at_every_line(url: str, other: Client, name: str) -> None:
     """Rolling back an interrupted upgrade must not affect later conversions or acquires."""
-    with Client(url) as c, c.lock(name).shared().hold() as h:
+    with Client(url) as client, client.lock(name).shared().hold() as handle:
 
-        def after(where: str) -> None:
-            with c.lock(name).hold():
-                eventually(lambda: not h._use.hold.turns)
+        def verify(where: str) -> None:
+            with client.lock(name).hold():
+                eventually(lambda: not handle._state.hold.conversions)
                 assert Mode.EXCLUSIVE in [x.mode for x in other.get_lock(name).holders], where
-            h.downgrade()
-            assert h.claims[0].mode is Mode.SHARED, where
+            handle.downgrade()
+            assert handle.claims[0].mode is Mode.SHARED, where
             assert other.get_lock(name).holders[0].mode is Mode.SHARED, where
 
-        at_every_line(h.upgrade, after)
+        at_every_line(handle.upgrade, verify)
 
 
-def interrupt_when(what: Callable[[], object], number: int = signal.SIGINT) -> threading.Thread:
+def interrupt_when(
+    condition: Callable[[], object], number: int = signal.SIGINT
+) -> threading.Thread:
     """Send this process a signal when a condition becomes true."""
 
     def send() -> None:
-        eventually(what)
+        eventually(condition)
         os.kill(os.getpid(), number)
 
     thread = threading.Thread(target=send)
@@ -201,52 +202,52 @@ def ctrl_c() -> Iterator[None]:
 
 @pytest.mark.usefixtures("ctrl_c")
 def test_ctrl_c_ends_a_wait(url: str, other: Client, name: str) -> None:
-    with Client(url) as c, other.lock(name).hold():
+    with Client(url) as client, other.lock(name).hold():
         sender = interrupt_when(lambda: other.get_lock(name).waiters_total == 1)
         with pytest.raises(KeyboardInterrupt):
-            c.lock(name).acquire()
+            client.lock(name).acquire()
         sender.join()
         eventually(lambda: other.get_lock(name).waiters_total == 0)
-        with c.lock(f"else/{name}").hold():
+        with client.lock(f"else/{name}").hold():
             pass
     assert other.get_lock(name).holders_total == 0
 
 
-def test_signal_handler_interrupts_the_client_itself(url: str, other: Client, name: str) -> None:
+def test_close_does_not_deadlock_while_session_lock_is_held(
+    url: str, other: Client, name: str
+) -> None:
     """A signal handler may run while its thread holds the lock that the engine needs."""
-    c = Client(url)
-    first, second = c.lock(f"{name}/1").acquire(), c.lock(f"{name}/2").acquire()
+    client = Client(url)
+    first, second = client.lock(f"{name}/1").acquire(), client.lock(f"{name}/2").acquire()
 
     def interrupted() -> None:
-        with second._use.hold.s.lock:
+        with second._state.hold.session.lock:
             first.release()
-            c.close()
+            client.close()
 
     thread = threading.Thread(target=interrupted, daemon=True)
     thread.start()
     thread.join(5)
     assert not thread.is_alive()
     eventually(lambda: other.get_lock(name).holders_total == 0)
-    assert c._core._engine is not None
-    c._core._engine.join()
+    assert client._core._engine is not None
+    client._core._engine.join()
 
 
 def test_signal_handler_may_use_the_client(url: str, other: Client, name: str) -> None:
-    c = Client(url)
-    first = c.lock(f"first/{name}").acquire()
+    client = Client(url)
+    first = client.lock(f"first/{name}").acquire()
 
     def end(*_: object) -> None:
         first.release()
-        c.close()
+        client.close()
 
     before = signal.signal(signal.SIGUSR1, end)
     try:
         with other.lock(name).hold():
-            sender = interrupt_when(
-                lambda: other.get_lock(name).waiters_total == 1, signal.SIGUSR1
-            )
+            sender = interrupt_when(lambda: other.get_lock(name).waiters_total == 1, signal.SIGUSR1)
             with pytest.raises(holdfast.ClosedError):
-                c.lock(name).acquire()
+                client.lock(name).acquire()
             sender.join()
     finally:
         signal.signal(signal.SIGUSR1, before)

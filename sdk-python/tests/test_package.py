@@ -37,19 +37,34 @@ print("works")
 def run(*command: object, cwd: Path) -> str:
     done = subprocess.run(
         [str(part) for part in command],
-        cwd=cwd, capture_output=True, text=True, timeout=300, check=False,
+        cwd=cwd,
+        capture_output=True,
+        text=True,
+        timeout=300,
+        check=False,
     )
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 
 
-@pytest.mark.package
+@pytest.mark.e2e
 def test_wheel_in_a_clean_environment(url: str, name: str, tmp_path: Path) -> None:
     python, pins = sys.executable, SDK / "requirements-dev.txt"
     run(python, "-m", "build", "--sdist", "--no-isolation", "-o", tmp_path, SDK, cwd=tmp_path)
     (source,) = tmp_path.glob("holdfast_client-*.tar.gz")
-    run(python, "-m", "pip", "wheel", "--quiet", "--no-deps", "--no-build-isolation",
-        "-w", tmp_path, source, cwd=tmp_path)
+    run(
+        python,
+        "-m",
+        "pip",
+        "wheel",
+        "--quiet",
+        "--no-deps",
+        "--no-build-isolation",
+        "-w",
+        tmp_path,
+        source,
+        cwd=tmp_path,
+    )
     (wheel,) = tmp_path.glob("holdfast_client-*-py3-none-any.whl")
     names = zipfile.ZipFile(wheel).namelist()
     assert "holdfast/py.typed" in names
@@ -59,16 +74,30 @@ def test_wheel_in_a_clean_environment(url: str, name: str, tmp_path: Path) -> No
     env = tmp_path / "env"
     run(python, "-m", "venv", env, cwd=tmp_path)
     theirs = env / "bin" / "python"
-    run(theirs, "-m", "pip", "install", "--quiet", "--disable-pip-version-check",
-        "--only-binary", ":all:", "-c", pins, wheel, cwd=tmp_path)
+    run(
+        theirs,
+        "-m",
+        "pip",
+        "install",
+        "--quiet",
+        "--disable-pip-version-check",
+        "--only-binary",
+        ":all:",
+        "-c",
+        pins,
+        wheel,
+        cwd=tmp_path,
+    )
     run(theirs, "-m", "pip", "check", cwd=tmp_path)
     assert run(theirs, "-W", "error", "-c", PROGRAM, url, name, env, cwd=tmp_path) == "works\n"
 
 
-@pytest.mark.package
+@pytest.mark.e2e
 def test_readme_install_and_first_example(url: str, tmp_path: Path) -> None:
     readme = (SDK / "README.md").read_text()
-    install, example = (readme.split(f"```{kind}\n")[1].split("```")[0] for kind in ("sh", "python"))
+    install, example = (
+        readme.split(f"```{kind}\n")[1].split("```")[0] for kind in ("sh", "python")
+    )
     (tmp_path / "clone").symlink_to(SDK.parent)
     (tmp_path / "pins.txt").write_text((SDK / "requirements-dev.txt").read_text())
     (tmp_path / "first.py").write_text(example.replace("http://127.0.0.1:7480", url))

@@ -1,161 +1,304 @@
-"""Where a handle begins and ends, and a client that is closed at a bad moment."""
+"""Owners and nested scopes (HF-11.5)."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
+import contextvars
 import gc
 import sys
-import weakref
-from concurrent.futures import Future, ThreadPoolExecutor
-from typing import Any
+from collections.abc import AsyncIterator, Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 import holdfast
 from conftest import eventually
-from holdfast import AsyncClient, Client, _core
-from holdfast._session import Session
+from holdfast import AsyncClient, Client, DeadlockAction, Handle, Lock, Owner
+from holdfast._api import scope
 
 
-def revoked(client: Client, h: holdfast.Handle) -> holdfast.Handle:
-    client.admin.revoke_grant(h.ref)
-    assert h.lost.wait(20)
-    return h
+@pytest.fixture
+async def aclient(url: str) -> AsyncIterator[AsyncClient]:
+    async with AsyncClient(url) as client:
+        yield client
 
 
-def test_block_does_not_begin_without_its_lock(client: Client, name: str) -> None:
-    """HF-11.3"""
-    h = revoked(client, client.lock(name).acquire())
-    with pytest.raises(holdfast.LostError), h:
-        pytest.fail("the block began")
-    with pytest.raises(holdfast.ReleasedError), h:
-        pytest.fail("the block began")
+@pytest.fixture
+def pool() -> Iterator[ThreadPoolExecutor]:
+    with ThreadPoolExecutor(1) as single:
+        yield single
 
 
-async def test_lock_that_is_lost_before_its_task_goes_on(
-    url: str, client: Client, name: str
+def as_child(fn, *args):
+    """Call a function as asyncio.to_thread does: in a copy of the context."""
+    return contextvars.copy_context().run(fn, *args)
+
+
+def can_enter(lock: Lock) -> bool:
+    handle = lock.try_acquire()
+    if handle is not None:
+        handle.release()
+    return handle is not None
+
+
+@pytest.mark.parametrize("suffix", ["", "/below", "-unrelated"])
+async def test_sibling_tasks_exclude_each_other(
+    aclient: AsyncClient, name: str, suffix: str
 ) -> None:
-    """HF-11.3: the event loop is blocked until the lease has expired."""
-    began = []
-    async with AsyncClient(url) as c:
+    count, lock = 0, aclient.lock(name + suffix, wait=20)
 
-        @c.locked(name, lease=0.2)
-        async def work() -> None:
-            began.append(True)
+    async def increment() -> None:
+        nonlocal count
+        async with lock as handle, lock:
+            seen = count
+            await asyncio.sleep(0.01)
+            count = seen + 1
+            assert (handle.token == job.token) == (suffix == "")
 
-        first = client.lock(name).acquire()
-        task = asyncio.ensure_future(work())
-        await asyncio.to_thread(eventually, lambda: client.get_lock(name).waiters)
-        first.release()
-        eventually(lambda: not client.get_lock(name).holders)
+    async with aclient.lock(name) as job:
+        await asyncio.gather(*(increment() for _ in range(10)))
+    assert count == 10
+    assert not (await aclient.get_lock(name + suffix)).holders
+
+
+async def test_jobs_on_one_pool_thread_are_distinct_owners(client: Client, name: str, pool) -> None:
+    asyncio.get_running_loop().set_default_executor(pool)
+    block = client.lock(name).hold()
+    await asyncio.to_thread(block.__enter__)
+    assert not await asyncio.to_thread(can_enter, client.lock(name))
+    block.__exit__(None, None, None)
+    assert await asyncio.to_thread(can_enter, client.lock(name))
+
+
+def test_callers_sharing_a_context_are_distinct_owners(client: Client, name: str, pool) -> None:
+    context, lock = contextvars.Context(), client.lock(name)
+    context.run(lock.__enter__)
+    assert not pool.submit(context.run, can_enter, lock).result()
+    assert context.run(can_enter, lock)
+
+
+async def test_tasks_using_the_blocking_client_are_distinct_owners(
+    client: Client, name: str
+) -> None:
+    async def attempt() -> Handle | None:
+        return client.lock(name).try_acquire()
+
+    with client.lock(name):
+        first, second = await asyncio.gather(attempt(), attempt())
+    assert first is not None
+    assert second is None
+
+
+def test_only_blocks_open_at_creation_are_parents(client: Client, name: str) -> None:
+    bare, early, late = (client.lock(f"{name}/{n}") for n in ("bare", "early", "late"))
+    bare.acquire()
+    early.acquire()  # keeps the grant after its block has ended
+    with early:
+        child = contextvars.copy_context()
+        with late:
+            assert [child.run(can_enter, lock) for lock in (bare, early, late)] == [
+                False,
+                True,
+                False,
+            ]
+    assert not child.run(can_enter, early)
+    with early:
+        assert not child.run(can_enter, early)
+
+
+def test_explicit_parent_ends_with_the_block(client: Client, name: str, pool) -> None:
+    def child() -> bool:
+        with client.lock(f"{name}/1", parent=job, wait=0):
+            assert client.get_lock(f"{name}/1").holders[0].parent_grant_ids == (job.grant_id,)
+            return can_enter(client.lock(f"{name}/2"))
+
+    with client.lock(name) as job:
+        assert pool.submit(child).result()
+        assert not pool.submit(can_enter, client.lock(f"{name}/2")).result()
+
+
+def test_owner_of_a_handle_keeps_its_parents(client: Client, name: str, pool) -> None:
+    with client.lock(name):
+        child = as_child(client.lock(f"{name}/1").try_acquire)
+        for below in ("1", "2"):
+            assert pool.submit(
+                can_enter, client.lock(f"{name}/{below}", owner=child.owner)
+            ).result()
+        assert not can_enter(client.lock(f"{name}/2", owner=Owner()))
+
+
+def test_non_reentrant_acquire_waits(client: Client, name: str, pool) -> None:
+    lock = client.lock(name, reentrant=False)
+    first = pool.submit(lock.acquire).result()
+    second = pool.submit(lock.acquire)
+    eventually(lambda: second.done() or client.get_lock(name).waiters)
+    first.release()
+    with second.result():
+        assert not can_enter(lock)
+        assert can_enter(client.lock(name))
+
+
+def test_invalid_owner_and_parent(url: str, client: Client, name: str) -> None:
+    with Client(url) as other, other.lock(f"{name}/1") as foreign, client.lock(f"{name}/2") as own:
+        for options, field in [
+            ({"owner": "me"}, "owner"),
+            ({"parent": foreign}, "parent"),
+            ({"parent": client.lock(name)}, "parent"),
+            ({"parent": own, "owner": Owner()}, "parent"),
+        ]:
+            with pytest.raises(holdfast.InvalidArgumentError, match=field):
+                client.lock(name).try_acquire(**options)
+        with pytest.raises(holdfast.InvalidArgumentError, match="parent"):
+            client.acquire_detached(name, parent=own)
+
+
+def test_overlapping_parent_is_kept_beyond_the_limit(client: Client, name: str) -> None:
+    with contextlib.ExitStack() as stack:
+        outer = [stack.enter_context(client.lock(f"{name}/{i}")) for i in range(258)]
+        assert as_child(client.lock(f"{name}/0/x").try_acquire)
+        (holder,) = client.get_lock(f"{name}/0/x").holders
+        assert set(holder.parent_grant_ids) == {handle.grant_id for handle in outer[:1] + outer[3:]}
+
+
+def test_inherited_token_follows_its_parent(client: Client, name: str) -> None:
+    parent = client.lock(name).acquire(lease=20)
+    child = client.lock(name).acquire(parent=parent)
+    assert child.remaining <= 20
+    deadline = parent._state.hold.lease_ms
+    eventually(lambda: child.renew() or parent._state.hold.lease_ms > deadline)
+    client.admin.revoke_grant(parent.ref)
+    assert child.lost.wait(20)
+    eventually(lambda: not client.get_lock(name).holders)
+
+
+def test_child_upgrades_its_parent_without_waiting_for_itself(client: Client, name: str) -> None:
+    def child() -> None:
+        with lock:
+            outer.upgrade(wait=0)
+
+    lock = client.lock(name).shared()
+    with lock as outer:
+        sibling = as_child(lock.acquire)
+        with pytest.raises(holdfast.HeldError):
+            as_child(child)
+        sibling.release()
+        as_child(child)
+
+
+def test_nested_holder_is_not_a_leader(client: Client, name: str) -> None:
+    election = client.election(name)
+    with election.campaign("first"), client.lock(name, wait=0):
+        assert election.leader().value == "first"
+        with pytest.raises(holdfast.HeldError):
+            election.campaign("second", wait=0)
+
+
+def test_finished_callers_are_forgotten(client: Client, name: str) -> None:
+    gc.collect()
+    before = len(scope._callers)
+    for _ in range(20):
+        assert as_child(can_enter, client.lock(name))
+    assert len(scope._callers) <= before
+
+
+def test_generators_sharing_a_lock_release_their_own_handles(
+    client: Client, name: str, pool
+) -> None:
+    lock = client.lock(name).shared()
+
+    def dependency() -> Iterator[Handle]:
+        with lock as handle:
+            yield handle
+
+    generators = [dependency() for _ in range(3)]
+    handles = [as_child(next, g) for g in generators]
+    pool.submit(next, generators[1], None).result()
+    assert [h.held for h in handles] == [True, False, True]
+    for g in generators:
+        g.close()
+
+
+def test_threads_sharing_a_lock_release_their_own_handles(client: Client, name: str, pool) -> None:
+    lock = client.lock(name).shared()
+    with lock as mine:
+        theirs = pool.submit(lock.__enter__).result()
+    assert (mine.held, theirs.held) == (False, True)
+
+
+def test_ambiguous_exit_does_not_release_another_blocks_lock(client: Client, name: str) -> None:
+    block = client.lock(name).hold()
+    first = as_child(block.__enter__)
+    client.admin.revoke_grant(first.ref)
+    assert first.lost.wait(20)
+    second = as_child(block.__enter__)
+    for still_held in (True, False):
         with pytest.raises(holdfast.LostError):
-            await task
-    assert not began
+            as_child(block.__exit__, None, None, None)
+        assert second.held == still_held
+    eventually(lambda: not client.get_lock(name).holders)
 
 
-def test_conversion_to_the_mode_that_was_lost(client: Client, name: str) -> None:
-    """HF-11.2."""
-    with pytest.raises(holdfast.LostError):
-        revoked(client, client.lock(name).acquire()).upgrade()
+async def in_task_group(coroutine) -> None:
+    async with asyncio.TaskGroup() as group:
+        group.create_task(coroutine)
 
 
-def test_released_handle_hears_of_no_later_loss(client: Client, name: str) -> None:
-    told: list[str] = []
-    outer = client.lock(name).acquire()
-    with client.lock(name).hold() as inner:
-        inner.on_lost(lambda _: told.append("inner"))
-    outer.on_lost(lambda _: told.append("outer"))
-    revoked(client, outer)
-    eventually(lambda: "outer" in told)
-    assert told == ["outer"]
-    assert not inner.lost
-
-
-def test_run_keeps_only_what_is_held(client: Client, name: str) -> None:
-    def work() -> None:
-        client.lock(name).acquire()
-        with client.lock(name).hold() as h:
-            use = weakref.ref(h._use)
-        del h
-        gc.collect()
-        assert use() is None
-
-    client.run(work)
-    assert not client.get_lock(name).holders
-
-
-def test_exit_in_a_callback_does_not_end_the_client(
-    client: Client, name: str, caplog: pytest.LogCaptureFixture
+@pytest.mark.parametrize("action", DeadlockAction)
+@pytest.mark.parametrize(
+    "spawn", [asyncio.gather, *([in_task_group] if sys.version_info >= (3, 11) else [])]
+)
+async def test_run_retries_when_a_child_is_the_victim(
+    aclient: AsyncClient, name: str, action: DeadlockAction, spawn
 ) -> None:
-    first, second = client.lock(f"{name}/1").acquire(), client.lock(f"{name}/2").acquire()
-    first.on_lost(lambda _: sys.exit(1))
-    revoked(client, first)
-    eventually(lambda: "SystemExit" in caplog.text)
-    revoked(client, second)
+    attempts, both = [], asyncio.Event()
+
+    async def transfer(first: str, second: str) -> None:
+        async with aclient.lock(f"{name}/{first}", wait=20):
+            attempts.append(first)
+            if len(attempts) == 2:
+                both.set()
+            await both.wait()
+            await spawn(aclient.lock(f"{name}/{second}").acquire(wait=20, on_deadlock=action))
+
+    await asyncio.gather(
+        aclient.run(lambda: transfer("a", "b")), aclient.run(lambda: transfer("b", "a"))
+    )
+    assert len(attempts) >= 3
+    assert not (await aclient.get_lock(name)).holders
 
 
-def test_close_as_the_session_opens(url: str, name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    """HF-11.9: the new session must be closed, and its acquire must fail."""
-    c, open_session = Client(url), _core._open
-    opened: Future[Session] = Future()
-
-    async def opens_as_it_is_cancelled(*args: Any) -> Session:
-        opened.set_result(await open_session(*args))
-        with contextlib.suppress(asyncio.CancelledError):
-            await asyncio.Event().wait()
-        return opened.result()
-
-    monkeypatch.setattr(_core, "_open", opens_as_it_is_cancelled)
-    with ThreadPoolExecutor() as pool:
-        acquire = pool.submit(c.lock(name).acquire, wait=1)
-        session = opened.result(20)
-        c.close()
-        assert isinstance(session.ended, holdfast.ClosedError)
-        assert isinstance(acquire.exception(20), holdfast.ClosedError)
+def test_run_does_not_retry_a_cycle_through_its_parent(client: Client, name: str, pool) -> None:
+    left, right = client.lock(f"{name}/left"), client.lock(f"{name}/right")
+    attempts = iter([right.acquire, lambda: pytest.fail("retried")])
+    pool.submit(right.acquire).result()
+    with left:
+        pool.submit(left.acquire, priority=1)
+        eventually(lambda: client.get_lock(f"{name}/left").waiters)
+        with pytest.raises(holdfast.DeadlockVictimError):
+            as_child(client.run, lambda: next(attempts)())
 
 
-async def test_every_close_waits_for_the_release(
-    url: str, client: Client, name: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """HF-11.9: the program may exit as soon as any close() returns."""
-    close_at_server = Session.close_at_server
+async def test_run_leaves_the_lock_of_a_running_task(aclient: AsyncClient, name: str) -> None:
+    inside, proceed = asyncio.Event(), asyncio.Event()
 
-    async def slowly(session: Session, *, abandon: bool) -> None:
-        await asyncio.sleep(0.2)
-        await close_at_server(session, abandon=abandon)
+    async def background() -> None:
+        async with aclient.lock(name) as handle:
+            inside.set()
+            await proceed.wait()
+            handle.check()
 
-    monkeypatch.setattr(Session, "close_at_server", slowly)
-    c = AsyncClient(url)
-    h = await c.lock(name).acquire()
-    first = asyncio.ensure_future(c.close())
-    assert await h.lost.wait(20)
-    await c.close()
-    assert not client.get_lock(name).holders
-    await first
+    async def start() -> asyncio.Task[None]:
+        task = asyncio.create_task(background())
+        await inside.wait()
+        return task
 
-
-def test_run_begins_anew_for_a_loss_as_a_victim(client: Client, name: str) -> None:
-    """HF-11.7: a retry cannot recover a lock that was acquired outside the run."""
-    lost: list[holdfast.Handle] = []
-
-    def loses() -> None:
-        with client.lock(f"{name}/{len(lost)}").hold() as h:
-            lost.append(h)
-            if len(lost) == 1:
-                with h._use.hold.s.lock:
-                    h._use.hold.lose(holdfast.LostReason.VICTIM, "planted")
-
-    client.run(lambda: client.run(loses))
-    assert len(lost) == 2
-
-    def meets_it() -> None:
-        raise holdfast.LostError(name, 1, holdfast.LostReason.VICTIM, "of another")
-
-    with pytest.raises(holdfast.LostError):
-        client.run(meets_it)
+    task = await aclient.run(start)
+    proceed.set()
+    await task
 
 
+@pytest.mark.e2e
 def test_nesting_beyond_the_limit_is_rejected(client: Client, name: str) -> None:
     lock = client.lock(name)
     innermost = lock.acquire()

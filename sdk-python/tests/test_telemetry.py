@@ -21,7 +21,7 @@ from conftest import eventually
 from holdfast import AsyncClient, Client
 
 
-class Told:
+class Recorder:
     """Collects spans and metrics."""
 
     def __init__(self) -> None:
@@ -35,7 +35,7 @@ class Told:
         return {"tracer_provider": self.tracers, "meter_provider": self.meters}
 
     def spans(self, name: str = "") -> list[ReadableSpan]:
-        return [s for s in self.exporter.get_finished_spans() if name in s.name]
+        return [span for span in self.exporter.get_finished_spans() if name in span.name]
 
     def metrics(self) -> dict[str, dict[str, Any]]:
         """Return the data points of each metric, keyed by their attributes."""
@@ -43,9 +43,9 @@ class Told:
         found: dict[str, dict[str, Any]] = {}
         for metric in data.resource_metrics[0].scope_metrics[0].metrics if data else ():
             for point in metric.data.data_points:
-                of = ",".join(f"{k}={v}" for k, v in (point.attributes or {}).items())
-                value = point.count if hasattr(point, "count") else point.value  # type: ignore[union-attr]
-                found.setdefault(f"{metric.name} {metric.unit}".strip(), {})[of] = value
+                key = ",".join(f"{k}={v}" for k, v in (point.attributes or {}).items())
+                value = point.count if hasattr(point, "count") else point.value
+                found.setdefault(f"{metric.name} {metric.unit}".strip(), {})[key] = value
         return found
 
     def stop(self) -> None:
@@ -54,10 +54,10 @@ class Told:
 
 
 @pytest.fixture
-def told() -> Iterator[Told]:
-    made = Told()
-    yield made
-    made.stop()
+def recorder() -> Iterator[Recorder]:
+    result = Recorder()
+    yield result
+    result.stop()
 
 
 def attributes(span: ReadableSpan) -> dict[str, Any]:
@@ -68,103 +68,115 @@ def parent(span: ReadableSpan) -> int:
     return span.parent.span_id if span.parent else 0
 
 
-def test_acquire_hold_and_release(url: str, name: str, told: Told) -> None:
-    with Client(url, **told.options()) as c, told.tracer.start_as_current_span("work") as work:
-        with c.lock(name).shared().hold() as h:
-            assert len(told.spans()) == 1  # the acquire
-            with told.tracer.start_as_current_span("step"):
+def test_acquire_hold_and_release(url: str, name: str, recorder: Recorder) -> None:
+    with (
+        Client(url, **recorder.options()) as client,
+        recorder.tracer.start_as_current_span("work") as work,
+    ):
+        with client.lock(name).shared().hold() as handle:
+            assert len(recorder.spans()) == 1  # the acquire
+            with recorder.tracer.start_as_current_span("step"):
                 pass
         assert trace.get_current_span() is work
-    acquire, step, hold, _ = told.spans()
+    acquire, step, hold, _ = recorder.spans()
     outer = work.get_span_context().span_id
     assert (acquire.name, parent(acquire)) == ("holdfast acquire", outer)
     assert acquire.kind is trace.SpanKind.CLIENT
     assert attributes(acquire) == {
-        "holdfast.lock": name, "holdfast.mode": "shared", "holdfast.token": h.token,
+        "holdfast.lock": name,
+        "holdfast.mode": "shared",
+        "holdfast.token": handle.token,
     }
     assert (hold.name, parent(hold)) == ("holdfast hold", outer)
     assert attributes(hold) == {
-        "holdfast.lock": name, "holdfast.grant": h.grant_id, "holdfast.end": f"{name} was released",
+        "holdfast.lock": name,
+        "holdfast.grant": handle.grant_id,
+        "holdfast.end": f"{name} was released",
     }
     assert hold.context is not None
     assert parent(step) == hold.context.span_id  # Spans in the block are children of the hold.
-    assert told.metrics() == {
+    assert recorder.metrics() == {
         "holdfast.client.acquires": {"holdfast.outcome=GRANTED": 1},
         "holdfast.client.acquire.duration s": {"holdfast.outcome=GRANTED": 1},
         "holdfast.client.hold.duration s": {"": 1},
     }
 
 
-def test_refusal_is_an_error(url: str, name: str, told: Told) -> None:
-    with Client(url) as holder, Client(url, **told.options()) as c, holder.lock(name).hold():
-        assert c.lock(name).try_acquire() is None
+def test_failed_acquire_sets_error_status(url: str, name: str, recorder: Recorder) -> None:
+    with (
+        Client(url) as holder,
+        Client(url, **recorder.options()) as client,
+        holder.lock(name).hold(),
+    ):
+        assert client.lock(name).try_acquire() is None
         with pytest.raises(holdfast.WaitLimitError):
-            c.lock(name).acquire(wait=0.1)
-    held, limit = told.spans()
+            client.lock(name).acquire(wait=0.1)
+    held, limit = recorder.spans()
     assert (held.status.status_code, held.status.description) == (trace.StatusCode.ERROR, "HELD")
     assert limit.status.description == "WAIT_LIMIT_REACHED"
-    assert told.metrics()["holdfast.client.acquires"] == {
-        "holdfast.outcome=HELD": 1, "holdfast.outcome=WAIT_LIMIT_REACHED": 1,
+    assert recorder.metrics()["holdfast.client.acquires"] == {
+        "holdfast.outcome=HELD": 1,
+        "holdfast.outcome=WAIT_LIMIT_REACHED": 1,
     }
 
 
-def test_loss(url: str, name: str, told: Told) -> None:
-    with Client(url, **told.options()) as c:
-        h = c.lock(name).acquire()
-        again = c.lock(name).acquire()
-        c.admin.revoke_grant(h.ref, "why")
-        assert h.lost.wait(20)
-        eventually(lambda: len(told.spans("holdfast hold")) == 2)  # one per handle
-        for span in told.spans("holdfast hold"):
-            assert attributes(span)["holdfast.end"] == str(h._use.hold.lost)
+def test_loss_ends_hold_spans(url: str, name: str, recorder: Recorder) -> None:
+    with Client(url, **recorder.options()) as client:
+        handle = client.lock(name).acquire()
+        again = client.lock(name).acquire()
+        client.admin.revoke_grant(handle.ref, "why")
+        assert handle.lost.wait(20)
+        eventually(lambda: len(recorder.spans("holdfast hold")) == 2)  # one per handle
+        for span in recorder.spans("holdfast hold"):
+            assert attributes(span)["holdfast.end"] == str(handle._state.hold.lost)
         again.release()  # must not end the span again
-        assert len(told.spans("holdfast hold")) == 2
-    assert told.metrics()["holdfast.client.losses"] == {"holdfast.reason=revoked": 1}
+        assert len(recorder.spans("holdfast hold")) == 2
+    assert recorder.metrics()["holdfast.client.losses"] == {"holdfast.reason=revoked": 1}
 
 
-async def test_asyncio_and_a_cancelled_wait(url: str, name: str, told: Told) -> None:
-    async with AsyncClient(url, **told.options()) as c:
-        async with c.lock(name).hold() as h:
+async def test_cancelled_async_acquire(url: str, name: str, recorder: Recorder) -> None:
+    async with AsyncClient(url, **recorder.options()) as client:
+        async with client.lock(name).hold() as handle:
             inside = trace.get_current_span()
-            waiting = asyncio.create_task(c.lock(name).acquire(reentrant=False))
-            while (await c.get_lock(name)).waiters_total == 0:
+            waiting = asyncio.create_task(client.lock(name).acquire(reentrant=False))
+            while (await client.get_lock(name)).waiters_total == 0:
                 await asyncio.sleep(0)
             waiting.cancel()
             with pytest.raises(asyncio.CancelledError):
                 await waiting
         assert trace.get_current_span() is not inside
-    first, cancelled, hold = told.spans()
-    assert attributes(first)["holdfast.token"] == h.token
+    first, cancelled, hold = recorder.spans()
+    assert attributes(first)["holdfast.token"] == handle.token
     assert cancelled.status.description == "CANCELLED"
     assert parent(cancelled) == inside.get_span_context().span_id
     assert hold.name == "holdfast hold"
 
 
-async def test_block_that_ends_in_another_task(
-    url: str, name: str, told: Told, caplog: pytest.LogCaptureFixture
+async def test_block_exited_in_another_task(
+    url: str, name: str, recorder: Recorder, caplog: pytest.LogCaptureFixture
 ) -> None:
     """Fixtures and exit stacks do this. The span must end without a context error."""
-    async with AsyncClient(url, **told.options()) as c:
-        block = c.lock(name).hold()
+    async with AsyncClient(url, **recorder.options()) as client:
+        block = client.lock(name).hold()
         await asyncio.create_task(block.__aenter__())
         await asyncio.create_task(block.__aexit__(None, None, None))
-        assert (await c.get_lock(name)).holders_total == 0
-    assert [s.name for s in told.spans()] == ["holdfast acquire", "holdfast hold"]
+        assert (await client.get_lock(name)).holders_total == 0
+    assert [span.name for span in recorder.spans()] == ["holdfast acquire", "holdfast hold"]
     assert caplog.text == ""
 
 
-def test_calls_carry_no_span_of_whoever_came_first(url: str, name: str, told: Told) -> None:
+def test_engine_does_not_inherit_caller_span(url: str, name: str, recorder: Recorder) -> None:
     seen: list[trace.Span] = []
-    with Client(url, **told.options()) as c:
-        with told.tracer.start_as_current_span("first"):
-            h = c.lock(name).acquire()
-        h.on_lost(lambda reason: seen.append(trace.get_current_span()))
-        c.admin.revoke_grant(h.ref)
+    with Client(url, **recorder.options()) as client:
+        with recorder.tracer.start_as_current_span("first"):
+            handle = client.lock(name).acquire()
+        handle.on_lost(lambda reason: seen.append(trace.get_current_span()))
+        client.admin.revoke_grant(handle.ref)
         eventually(lambda: seen)
     assert seen == [trace.INVALID_SPAN]
 
 
-def test_clients_that_have_gone_leave_no_instruments(url: str) -> None:
+def test_closed_clients_leak_no_instruments(url: str) -> None:
     """Without a provider, OpenTelemetry retains every instrument that is created."""
 
     def instruments_after_a_client() -> int:

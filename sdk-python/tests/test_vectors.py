@@ -14,15 +14,15 @@ from connectrpc.code import Code
 from connectrpc.errors import ConnectError
 
 import holdfast
-from fakes import MS, World
+from fakes import MS, SessionHarness
 from holdfast import Client
-from holdfast._breaker import FAILURES, OPEN_FOR, Breaker, Verdict, judge
-from holdfast._call_error import call_error
 from holdfast._errors import Reason, error, retryable
 from holdfast._gen.holdfast.v1 import errors_pb, types_pb
-from holdfast._hold import Hold
-from holdfast._retry import pause
-from holdfast._transport import Timing
+from holdfast._session.state import Hold
+from holdfast._transport.breaker import FAILURE_THRESHOLD, OPEN_DURATION, Breaker, Verdict, classify
+from holdfast._transport.errors import translate_error
+from holdfast._transport.retry import retry_delay
+from holdfast._transport.transport import Timing
 
 
 def vectors(name: str) -> Any:
@@ -40,34 +40,38 @@ VERDICTS = {
 
 def failure_of(outcome: str) -> BaseException | None:
     """Return the SDK error for an outcome name in the vectors."""
-    made: dict[str, BaseException | None] = {
-        "granted": None, "held": None, "queued": None,
-        "transport_error": call_error(ConnectionRefusedError("refused")),
-        "attempt_timeout": call_error(asyncio.TimeoutError()),
-        "unknown": call_error(ConnectError(Code.UNKNOWN, "?")),
-        "unavailable": call_error(ConnectError(Code.UNAVAILABLE, "?")),
+    result: dict[str, BaseException | None] = {
+        "granted": None,
+        "held": None,
+        "queued": None,
+        "transport_error": translate_error(ConnectionRefusedError("refused")),
+        "attempt_timeout": translate_error(asyncio.TimeoutError()),
+        "unknown": translate_error(ConnectError(Code.UNKNOWN, "?")),
+        "unavailable": translate_error(ConnectError(Code.UNAVAILABLE, "?")),
         "caller_cancelled": asyncio.CancelledError(),
         "older_epoch": error(Reason.FORKED),
         "not_found": error(Reason.SESSION_NOT_FOUND),
         "failed_precondition": error(Reason.NOT_HOLDER),
         "out_of_range": error(Reason.COMPACTED),
     }
-    return made[outcome] if outcome in made else error(Reason[outcome.upper()])
+    return result[outcome] if outcome in result else error(Reason[outcome.upper()])
 
 
-def test_settings() -> None:
+def test_breaker_settings() -> None:
     assert VECTORS["settings"] == {
-        "consecutive_failures": FAILURES, "open_ms": OPEN_FOR * 1000, "half_open_attempts": 1,
+        "consecutive_failures": FAILURE_THRESHOLD,
+        "open_ms": OPEN_DURATION * 1000,
+        "half_open_attempts": 1,
     }
 
 
 @pytest.mark.parametrize("outcome", VECTORS["outcomes"])
-def test_outcomes(outcome: str) -> None:
-    assert judge(failure_of(outcome)) is VERDICTS[VECTORS["outcomes"][outcome]]
+def test_breaker_verdicts(outcome: str) -> None:
+    assert classify(failure_of(outcome)) is VERDICTS[VECTORS["outcomes"][outcome]]
 
 
 @pytest.mark.parametrize("case", VECTORS["cases"], ids=lambda c: c["name"])
-def test_case(case: dict[str, Any], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_breaker_transitions(case: dict[str, Any], monkeypatch: pytest.MonkeyPatch) -> None:
     now = 1000.0
     monkeypatch.setattr(circuitbreaker, "monotonic", lambda: now)
     breaker = Breaker("test")
@@ -76,7 +80,7 @@ def test_case(case: dict[str, Any], monkeypatch: pytest.MonkeyPatch) -> None:
         now = 1000.0 + step["at_ms"] / 1000
         for _ in range(step.get("times", 1)):
             if "done" in step:
-                breaker.report(attempts[step["done"]], judge(failure_of(step["outcome"])))
+                breaker.report(attempts[step["done"]], classify(failure_of(step["outcome"])))
                 continue
             attempt = breaker.allow()
             assert (attempt is not None) == step["allowed"], (i, step)
@@ -85,16 +89,16 @@ def test_case(case: dict[str, Any], monkeypatch: pytest.MonkeyPatch) -> None:
             if "allow" in step:
                 attempts[step["allow"]] = attempt
             else:
-                breaker.report(attempt, judge(failure_of(step["call"])))
+                breaker.report(attempt, classify(failure_of(step["call"])))
         assert breaker.state() == step["state"], (i, step)
 
 
-def between(draw: Callable[[], float], least: float, most: float) -> None:
+def assert_spans_range(sample: Callable[[], float], low: float, high: float) -> None:
     """Assert that random delays stay within the bounds (ms) and come within 5% of both."""
-    drawn = [draw() * 1000 for _ in range(2000)]
-    slack = (most - least) / 20
-    assert least <= min(drawn) <= least + slack
-    assert most - slack <= max(drawn) <= most + 1e-6
+    samples = [sample() * 1000 for _ in range(2000)]
+    tolerance = (high - low) / 20
+    assert low <= min(samples) <= low + tolerance
+    assert high - tolerance <= max(samples) <= high + 1e-6
 
 
 @pytest.mark.parametrize("case", vectors("backoff.json")["cases"], ids=str)
@@ -102,39 +106,46 @@ def test_backoff(case: dict[str, Any]) -> None:
     """HF-11.7."""
     e = error(Reason.RATE_LIMITED)
     e.retry_after = case.get("retry_after_ms", 0) / 1000
-    between(lambda: pause(case["failures"], e), case.get("least_ms", 0), case["most_ms"])
+    assert_spans_range(
+        lambda: retry_delay(case["failures"], e), case.get("least_ms", 0), case["most_ms"]
+    )
 
 
 @pytest.mark.parametrize("case", vectors("renewal.json")["cases"], ids=str)
 async def test_renewal(case: dict[str, Any]) -> None:
     """HF-11.1, HF-11.3."""
-    w = World(ttl=case["ttl_ms"] // 1000)
-    s = w.session
-    between(lambda: s.until_renewal(case["failures"]), case["least_ms"], case["most_ms"] + 0.5)
-    s.expires = 2**60
-    w.at((case["risk_ms"] - 1) / 1000)
-    s.inspect_once()
-    assert not s.at_risk.is_set()
-    w.at(case["risk_ms"] / 1000)
-    s.inspect_once()
-    assert s.at_risk.is_set()
+    env = SessionHarness(ttl=case["ttl_ms"] // 1000)
+    session = env.session
+    assert_spans_range(
+        lambda: session.keepalive.next_delay(case["failures"]),
+        case["least_ms"],
+        case["most_ms"] + 0.5,
+    )
+    session.expires_ms = 2**60
+    env.set_time((case["risk_ms"] - 1) / 1000)
+    session.check_deadlines_once()
+    assert not session.at_risk.is_set()
+    env.set_time(case["risk_ms"] / 1000)
+    session.check_deadlines_once()
+    assert session.at_risk.is_set()
 
 
 @pytest.mark.parametrize("case", vectors("usable.json")["cases"], ids=lambda c: c["name"])
-async def test_usable(case: dict[str, Any]) -> None:
+async def test_local_deadline(case: dict[str, Any]) -> None:
     """HF-2.9, HF-11.2."""
-    w = World(margin=case.get("safety_margin_ms", 0) / 1000)
-    s = w.session
-    s._anchor, s.expires, s.trip = None, 0, case.get("trip_ms", 0) * MS
+    env = SessionHarness(margin=case.get("safety_margin_ms", 0) / 1000)
+    session = env.session
+    session._anchor, session.expires_ms, session.rtt = None, 0, case.get("trip_ms", 0) * MS
     for anchor in case["anchors"]:
-        s.anchor(
-            Timing(anchor["sent_ms"] * MS, s.trip), types_pb.Stamp(time_ms=anchor["time_ms"]),
+        session.update_anchor(
+            Timing(anchor["sent_ms"] * MS, session.rtt),
+            types_pb.Stamp(time_ms=anchor["time_ms"]),
             types_pb.Deadlines(session_ms=case["session_ms"]),
         )
-    op = w.submit()
-    h = Hold(op, s, s.new_owner(), types_pb.Grant(id=1), 0)
-    h.lease_ms, h.max_hold_ms = case.get("lease_ms", 0), case.get("max_hold_ms", 0)
-    assert abs(h.usable() / MS - case["usable_ms"]) <= 1
+    op = env.submit()
+    hold = Hold(op, session, session.new_owner(), types_pb.Grant(id=1), 0)
+    hold.lease_ms, hold.max_hold_ms = case.get("lease_ms", 0), case.get("max_hold_ms", 0)
+    assert abs(hold.valid_until() / MS - case["usable_ms"]) <= 1
 
 
 @pytest.mark.parametrize(
@@ -146,16 +157,16 @@ def test_errors(case: dict[str, Any]) -> None:
     if case.get("reason"):
         message = errors_pb.Error(reason=errors_pb.ErrorReason[case["reason"]])
         details = [message]
-    made = call_error(ConnectError(Code[case["code"].upper()], "m", details=details))
-    assert made.reason.value == case["sdk"]
-    assert isinstance(made, holdfast.UnavailableError) == case["unavailable"]
-    assert retryable(made) == case["retry"]
-    assert judge(made) is VERDICTS[case["breaker"]]
+    result = translate_error(ConnectError(Code[case["code"].upper()], "m", details=details))
+    assert result.reason.value == case["sdk"]
+    assert isinstance(result, holdfast.UnavailableError) == case["unavailable"]
+    assert retryable(result) == case["retry"]
+    assert classify(result) is VERDICTS[case["breaker"]]
 
 
-def test_errors_are_all() -> None:
-    told = {c.get("reason") for c in vectors("errors.json")["cases"]}
-    assert {r.name for r in errors_pb.ErrorReason} - {"UNSPECIFIED"} <= told
+def test_error_vectors_cover_every_reason() -> None:
+    seen = {c.get("reason") for c in vectors("errors.json")["cases"]}
+    assert {r.name for r in errors_pb.ErrorReason} - {"UNSPECIFIED"} <= seen
 
 
 @pytest.mark.parametrize("kind", ["names", "namespaces"])
@@ -168,8 +179,8 @@ def test_names(url: str, kind: str) -> None:
                 if kind == "names":
                     named.lock(text).try_acquire()
                 else:
-                    with Client(url, namespace=text) as c:
-                        c.session_id()
+                    with Client(url, namespace=text) as client:
+                        client.session_id()
                 valid = True
             except holdfast.InvalidArgumentError:
                 valid = False
@@ -179,7 +190,7 @@ def test_names(url: str, kind: str) -> None:
 def test_escape_segment(url: str, name: str) -> None:
     """HF-1.5"""
     cases = [*vectors("escape.json")["cases"], {"text": "\udc80", "segment": "%ED%B2%80"}]
-    with Client(url) as c:
+    with Client(url) as client:
         for case in cases:
             assert holdfast.escape_segment(case["text"]) == case["segment"]
-            assert c.lock(f"{name}/{case['segment']}").try_acquire()
+            assert client.lock(f"{name}/{case['segment']}").try_acquire()

@@ -16,6 +16,8 @@ import pytest
 
 from holdfast import Client
 
+pytestmark = pytest.mark.e2e
+
 REQUESTS = 24
 COMMON = """
 import os, pathlib, time, holdfast
@@ -30,7 +32,9 @@ def increment():
     path.write_text(str(count))
     return count
 """
-WSGI = COMMON + """
+WSGI = (
+    COMMON
+    + """
 startup = client.lock(name + "/startup").shared().acquire()
 
 def app(environ, start_response):
@@ -39,7 +43,10 @@ def app(environ, start_response):
     start_response("200 OK", [])
     return [str(count).encode()]
 """
-FASTAPI = COMMON + """
+)
+FASTAPI = (
+    COMMON
+    + """
 from fastapi import Depends, FastAPI
 app = FastAPI()
 
@@ -54,6 +61,7 @@ def endpoint(handle=Depends(locked)):
         handle.check()
     return count
 """
+)
 
 
 @contextlib.contextmanager
@@ -65,8 +73,16 @@ def serve(directory: Path, source: str, command: str, url: str, name: str) -> It
         port, fd = listener.getsockname()[1], listener.fileno()
         process = subprocess.Popen(
             [sys.executable, "-m", *command.format(fd=fd).split(), "app:app"],
-            env={**os.environ, "HOLDFAST_ENDPOINTS": url, "LOCK_NAME": name, "HOME": str(directory)},
-            cwd=directory, pass_fds=[fd], stdout=output, stderr=output,
+            env={
+                **os.environ,
+                "HOLDFAST_ENDPOINTS": url,
+                "LOCK_NAME": name,
+                "HOME": str(directory),
+            },
+            cwd=directory,
+            pass_fds=[fd],
+            stdout=output,
+            stderr=output,
         )
     try:
         yield port

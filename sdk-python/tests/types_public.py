@@ -13,54 +13,54 @@ import holdfast
 from holdfast import AsyncClient, AsyncHandle, Client, Handle, LockEvent
 
 
-def blocking(c: Client) -> None:
-    assert_type(c.lock("a").shared().acquire(wait=5), Handle)
-    assert_type(c.lock("a").try_acquire(), Handle | None)
-    with c.lock_all("a", c.lock("b")).hold(priority=1) as h:
-        assert_type(h, Handle)
-        assert_type(h.token, int)
-        assert_type(h.lost_reason, holdfast.LostReason | None)
-    with Client(["http://a"], ttl=timedelta(minutes=1)).lock("a", parent=h) as child:
+def blocking(client: Client) -> None:
+    assert_type(client.lock("a").shared().acquire(wait=5), Handle)
+    assert_type(client.lock("a").try_acquire(), Handle | None)
+    with client.lock_all("a", client.lock("b")).hold(priority=1) as handle:
+        assert_type(handle, Handle)
+        assert_type(handle.token, int)
+        assert_type(handle.lost_reason, holdfast.LostReason | None)
+    with Client(["http://a"], ttl=timedelta(minutes=1)).lock("a", parent=handle) as child:
         assert_type(child, Handle)
-        assert_type(c.lock("b", owner=child.owner).as_rlock(), holdfast.RLock)
+        assert_type(client.lock("b", owner=child.owner).as_rlock(), holdfast.RLock)
 
-    @c.locked("a/{x}")
+    @client.locked("a/{x}")
     def work(x: int) -> str:
         return str(x)
 
-    @c.locked(lambda x: f"a/{x}", on_busy="skip", wait=1.0)
+    @client.locked(lambda x: f"a/{x}", on_busy="skip", wait=1.0)
     def skip(x: int, *, by: str = "") -> str:
         return by * x
 
     assert_type(work(1), str)
     assert_type(skip(1, by="y"), str | None)
-    assert_type(c.run(lambda: 1), int)
-    assert_type(c.watch("a"), Generator[LockEvent, None, None])
-    assert_type(c.acquire_detached("a", ttl=5.0).session_id, int)
-    c.lock("a").acquire(wait="5")  # type: ignore[arg-type]
-    c.lock("a").acquire(waits=5)  # type: ignore[call-arg]
-    c.locked("a", on_busy="wait")  # type: ignore[call-overload]
+    assert_type(client.run(lambda: 1), int)
+    assert_type(client.watch("a"), Generator[LockEvent, None, None])
+    assert_type(client.acquire_detached("a", ttl=5.0).session_id, int)
+    client.lock("a").acquire(wait="5")  # type: ignore[arg-type]
+    client.lock("a").acquire(waits=5)  # type: ignore[call-arg]
+    client.locked("a", on_busy="wait")  # type: ignore[call-overload]
     work("1")  # type: ignore[arg-type]
     Client("http://a", tls="yes")  # type: ignore[arg-type]
 
 
-async def asynchronous(c: AsyncClient) -> None:
-    assert_type(await c.lock("a").acquire(), AsyncHandle)
-    async with c.lock("a").hold(cancel_on_loss=True) as h:
-        assert_type(h, AsyncHandle)
-        assert_type(await h.lost.wait(), bool)
+async def asynchronous(client: AsyncClient) -> None:
+    assert_type(await client.lock("a").acquire(), AsyncHandle)
+    async with client.lock("a").hold(cancel_on_loss=True) as handle:
+        assert_type(handle, AsyncHandle)
+        assert_type(await handle.lost.wait(), bool)
 
-    @c.locked("a/{x}")
+    @client.locked("a/{x}")
     async def work(x: int) -> str:
         return str(x)
 
-    @c.locked("a", on_busy="skip")
+    @client.locked("a", on_busy="skip")
     async def skip() -> str:
         return ""
 
     assert_type(await work(1), str)
     assert_type(await asyncio.create_task(work(1)), str)
     assert_type(await skip(), str | None)
-    assert_type(c.watch("a"), AsyncGenerator[LockEvent, None])
+    assert_type(client.watch("a"), AsyncGenerator[LockEvent, None])
     f: Callable[[int], Coroutine[Any, Any, str]] = work
     assert_type(f, Callable[[int], Coroutine[Any, Any, str]])

@@ -10,7 +10,9 @@ import holdfast
 
 
 def row(**cells: Any) -> pb.Row:
-    texts = {name: "true" if value is True else str(value) for name, value in cells.items() if value}
+    texts = {
+        name: "true" if value is True else str(value) for name, value in cells.items() if value
+    }
     return pb.Row(cells=texts)
 
 
@@ -18,41 +20,109 @@ def claims_text(claims: Any) -> str:
     return ",".join(f"{c.name}:{c.mode.value}" for c in claims)
 
 
-def rows_of(found: Any) -> list[pb.Row]:
-    if isinstance(found, holdfast.LockInfo):
-        return _lock(found)
-    if isinstance(found, holdfast.SessionInfo):
-        s = found
-        return [row(what="session", session=s.id, namespace=s.namespace, metadata=s.metadata,
-                    ttl_ms=round(s.ttl * 1000), grants=s.grants, waiting=s.waiting)]
-    if isinstance(found, holdfast.Explanation):
-        return _explanation(found)
-    if isinstance(found, holdfast.Leader):
-        return [row(what="leader", value=found.value, token=found.token, session=found.session_id)]
-    e = found
-    return [row(what="event", kind=e.kind, claims=claims_text(e.claims), session=e.session_id,
-                grant=e.grant_id, token=e.token, outcome=e.outcome, ended=e.ended, cursor=e.cursor)]
+def rows_of(value: Any) -> list[pb.Row]:
+    if isinstance(value, holdfast.LockInfo):
+        return _lock(value)
+    if isinstance(value, holdfast.SessionInfo):
+        s = value
+        return [
+            row(
+                what="session",
+                session=s.id,
+                namespace=s.namespace,
+                metadata=s.metadata,
+                ttl_ms=round(s.ttl * 1000),
+                grants=s.grants,
+                waiting=s.waiting,
+            )
+        ]
+    if isinstance(value, holdfast.Explanation):
+        return _explanation(value)
+    if isinstance(value, holdfast.Leader):
+        return [row(what="leader", value=value.value, token=value.token, session=value.session_id)]
+    e = value
+    return [
+        row(
+            what="event",
+            kind=e.kind,
+            claims=claims_text(e.claims),
+            session=e.session_id,
+            grant=e.grant_id,
+            token=e.token,
+            outcome=e.outcome,
+            ended=e.ended,
+            cursor=e.cursor,
+        )
+    ]
 
 
 def _lock(lock: holdfast.LockInfo) -> list[pb.Row]:
     name = lock.name
-    rows = [row(what="lock", name=name, holders=lock.holders_total, waiters=lock.waiters_total,
-                tombstones=len(lock.tombstones))]
-    rows += [row(what="holder", name=name, session=h.session_id, owner=h.owner, mode=h.mode.value,
-                 token=h.grant.token, grant=h.grant.id, depth=h.grant.depth, metadata=h.metadata,
-                 implied=h.implied) for h in lock.holders]
-    rows += [row(what="waiter", name=name, session=w.session_id, owner=w.owner, mode=w.mode.value,
-                 position=w.position, priority=w.priority, metadata=w.metadata, converts=w.converts)
-             for w in lock.waiters]
-    return rows + [row(what="tombstone", name=name, mode=g.mode.value, grant=g.grant_id)
-                   for g in lock.tombstones]
+    rows = [
+        row(
+            what="lock",
+            name=name,
+            holders=lock.holders_total,
+            waiters=lock.waiters_total,
+            tombstones=len(lock.tombstones),
+        )
+    ]
+    rows += [
+        row(
+            what="holder",
+            name=name,
+            session=h.session_id,
+            owner=h.owner,
+            mode=h.mode.value,
+            token=h.grant.token,
+            grant=h.grant.id,
+            depth=h.grant.depth,
+            metadata=h.metadata,
+            implied=h.implied,
+        )
+        for h in lock.holders
+    ]
+    rows += [
+        row(
+            what="waiter",
+            name=name,
+            session=w.session_id,
+            owner=w.owner,
+            mode=w.mode.value,
+            position=w.position,
+            priority=w.priority,
+            metadata=w.metadata,
+            converts=w.converts,
+        )
+        for w in lock.waiters
+    ]
+    return rows + [
+        row(what="tombstone", name=name, mode=g.mode.value, grant=g.grant_id)
+        for g in lock.tombstones
+    ]
 
 
 def _explanation(e: holdfast.Explanation) -> list[pb.Row]:
     rows = []
     if e.waiting and e.waiter is not None:
-        rows.append(row(what="waiter", session=e.waiter.session_id, mode=e.waiter.mode.value,
-                        position=e.waiter.position))
-    return rows + [row(what="step", distance=s.distance, kind=s.blocker.kind, name=s.blocker.name,
-                       mode=s.blocker.mode.value, session=s.blocker.session_id,
-                       grant=s.blocker.grant_id, at_risk=s.session_at_risk) for s in e.steps]
+        rows.append(
+            row(
+                what="waiter",
+                session=e.waiter.session_id,
+                mode=e.waiter.mode.value,
+                position=e.waiter.position,
+            )
+        )
+    return rows + [
+        row(
+            what="step",
+            distance=s.distance,
+            kind=s.blocker.kind,
+            name=s.blocker.name,
+            mode=s.blocker.mode.value,
+            session=s.blocker.session_id,
+            grant=s.blocker.grant_id,
+            at_risk=s.session_at_risk,
+        )
+        for s in e.steps
+    ]

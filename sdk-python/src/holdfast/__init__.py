@@ -8,12 +8,17 @@
 protected resource, and `holdfast.testing` starts a real server for your tests.
 """
 
-from ._aclient import AsyncClient
-from ._admin import Admin, AsyncAdmin, Deadlock, Member, Status
-from ._alock import AsyncHandle, AsyncHolding, AsyncLock, AsyncSignal
-from ._client import Client
-from ._detached import Detached
-from ._election import AsyncElection, Election
+from ._api.admin import Admin, AsyncAdmin, Deadlock, Member, Status
+from ._api.async_client import AsyncClient
+from ._api.async_lock import AsyncHandle, AsyncLock, AsyncLockContext, AsyncSignal
+from ._api.base import AcquireOptions, ClientOptions, ConvertOptions
+from ._api.client import Client
+from ._api.detached import Detached
+from ._api.election import AsyncElection, Election
+from ._api.lock import Handle, Lock, LockContext, Signal
+from ._api.options import Cancel
+from ._api.rlock import RLock
+from ._api.scope import Owner
 from ._errors import (
     CircuitOpenError,
     ClosedError,
@@ -52,19 +57,13 @@ from ._errors import (
     WaitCancelledError,
     WaitLimitError,
 )
-from ._lock import Handle, Holding, Lock, Signal
 from ._names import escape_segment
-from ._options import Cancel
-from ._public import AcquireOptions, ClientOptions, ConvertOptions
-from ._rlock import RLock
-from ._scope import Owner
 from ._types import (
     Blocker,
     Claim,
     CycleStep,
     DeadlockAction,
     Explanation,
-    TombstoneInfo,
     GrantInfo,
     HolderInfo,
     Leader,
@@ -73,6 +72,7 @@ from ._types import (
     Mode,
     SessionInfo,
     Stamp,
+    TombstoneInfo,
     WaiterInfo,
     WaitStep,
 )
@@ -86,8 +86,8 @@ __all__ = [
     "AsyncClient",
     "AsyncElection",
     "AsyncHandle",
-    "AsyncHolding",
     "AsyncLock",
+    "AsyncLockContext",
     "AsyncSignal",
     "Blocker",
     "Cancel",
@@ -108,13 +108,11 @@ __all__ = [
     "Explanation",
     "ForkedError",
     "FrozenError",
-    "TombstoneInfo",
     "GrantInfo",
     "Handle",
     "HeldError",
     "HolderInfo",
     "HoldfastError",
-    "Holding",
     "InternalError",
     "InvalidArgumentError",
     "InvalidModeError",
@@ -122,6 +120,7 @@ __all__ = [
     "InvalidTTLError",
     "Leader",
     "Lock",
+    "LockContext",
     "LockEvent",
     "LockInfo",
     "LostError",
@@ -150,6 +149,7 @@ __all__ = [
     "StaleRequestError",
     "Stamp",
     "Status",
+    "TombstoneInfo",
     "UnauthenticatedError",
     "UnavailableError",
     "WaitCancelledError",

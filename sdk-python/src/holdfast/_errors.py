@@ -116,8 +116,8 @@ class HoldfastError(Exception):
         self.blockers_total = 0
         self.cycle = ()
         self._leader = ""  # for NOT_LEADER: the leader's URL
-        self._final = False  # for INTERNAL: retrying cannot help
-        self._unreached = False  # the error comes from the network, not from the server
+        self._permanent = False  # for INTERNAL: retrying cannot help
+        self._unreachable = False  # the error comes from the network, not from the server
         self._timed_out = False  # the network failure was a timeout
         self._unsent = False  # the request never left this process
 
@@ -144,19 +144,19 @@ def error(
     limit: str = "",
 ) -> HoldfastError:
     """Create an error of the class that corresponds to `reason`."""
-    made = HoldfastError._by_reason[reason](message, hint=hint, field=field, limit=limit)
-    made.__cause__ = cause
-    return made
+    err = HoldfastError._by_reason[reason](message, hint=hint, field=field, limit=limit)
+    err.__cause__ = cause
+    return err
 
 
 E = TypeVar("E", bound=HoldfastError)
 
 
-def fresh(e: E) -> E:
+def copy_error(e: E) -> E:
     """Copy a stored error before raising it. A shared instance would accumulate tracebacks."""
-    made = copy.copy(e)
-    made.__cause__, made.__traceback__ = e.__cause__, None
-    return made
+    err = copy.copy(e)
+    err.__cause__, err.__traceback__ = e.__cause__, None
+    return err
 
 
 class SessionExpiredError(HoldfastError):
@@ -385,5 +385,5 @@ def retryable(e: BaseException | None) -> bool:
     if not isinstance(e, HoldfastError):
         return False
     if isinstance(e, InternalError):
-        return not e._final
+        return not e._permanent
     return isinstance(e, (UnavailableError, RateLimitedError, ForkedError))

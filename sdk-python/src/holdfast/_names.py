@@ -28,5 +28,5 @@ def escape_segment(text: str) -> str:
 
 def overlap(these: Iterable[Claim], those: Iterable[Claim]) -> bool:
     """Report whether a name of one group is equal to, above or below a name of the other."""
-    left, right = [c.name + "/" for c in these], [c.name + "/" for c in those]
+    left, right = [claim.name + "/" for claim in these], [claim.name + "/" for claim in those]
     return any(a.startswith(b) or b.startswith(a) for a in left for b in right)

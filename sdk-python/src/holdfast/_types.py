@@ -237,7 +237,7 @@ class Leader:
 
 def label(claims: tuple[Claim, ...]) -> str:
     """Format the names of claims for an error message."""
-    names = [c.name for c in claims]
+    names = [claim.name for claim in claims]
     if len(names) > 3:
         return f"{', '.join(names[:3])} and {len(names) - 3} more"
     return ", ".join(names)

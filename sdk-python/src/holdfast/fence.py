@@ -31,7 +31,7 @@ class StaleError(Exception):
 
     def __str__(self) -> str:
         text = f"{self.resource}: token {self.token} is stale"
-        return f"{text}, {self.newer} was seen" if self.newer else text
+        return f"{text} (highest token seen: {self.newer})" if self.newer else text
 
 
 class Access(enum.Enum):
@@ -159,7 +159,7 @@ class SQL:
                 return
             if cursor.rowcount != 0:
                 raise TypeError(
-                    f"fence {resource}: the cursor says {cursor.rowcount!r} rows changed"
+                    f"fence {resource}: the cursor reported {cursor.rowcount!r} rows, expected 0 or 1"
                 )
         raise StaleError(resource, token)
 
@@ -229,20 +229,20 @@ def wsgi(guard: Checker, resource: Callable[[dict[str, Any]], str], app: WSGI) -
     the write completes.
     """
 
-    def refuse(start: Callable[..., Any], status: str, why: Exception) -> Iterable[bytes]:
+    def reject(start: Callable[..., Any], status: str, cause: Exception) -> Iterable[bytes]:
         start(status, [("Content-Type", "text/plain; charset=utf-8")])
-        return [f"{why}\n".encode()]
+        return [f"{cause}\n".encode()]
 
     def guarded(environ: dict[str, Any], start: Callable[..., Any]) -> Iterable[bytes]:
         try:
             token = from_header(environ.get("HTTP_HOLDFAST_TOKEN"))
         except ValueError as e:
-            return refuse(start, "428 Precondition Required", e)
+            return reject(start, "428 Precondition Required", e)
         reads = environ["REQUEST_METHOD"] in ("GET", "HEAD", "OPTIONS")
         try:
             guard.check(resource(environ), token, Access.READ if reads else Access.WRITE)
         except StaleError as e:
-            return refuse(start, "412 Precondition Failed", e)
+            return reject(start, "412 Precondition Failed", e)
         return app(environ, start)
 
     return guarded

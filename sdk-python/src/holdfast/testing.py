@@ -22,7 +22,7 @@ from types import TracebackType
 
 from typing_extensions import Self
 
-STOP_MOST = 20.0  # seconds until SIGKILL; longer than `holdfast dev` waits for its nodes
+STOP_TIMEOUT = 20.0  # seconds until SIGKILL; longer than `holdfast dev` waits for its nodes
 
 
 class Server:
@@ -46,21 +46,21 @@ class Server:
         """
         found = binary or os.environ.get("HOLDFAST_BIN") or shutil.which("holdfast")
         if not found:
-            raise FileNotFoundError("holdfast: no executable; set HOLDFAST_BIN to where it is")
+            raise FileNotFoundError("holdfast executable not found; set HOLDFAST_BIN to its path")
         self._pid = os.getpid()
-        said = self._start(found, nodes)
+        output = self._start(found, nodes)
         if len(self.urls) < nodes:
-            self._end()
-            raise RuntimeError(f"holdfast dev did not start:\n{said}")
+            self._terminate()
+            raise RuntimeError(f"holdfast dev did not start:\n{output}")
         self.url = self.urls[0]
         self._reader = threading.Thread(target=self._drain, daemon=True)
         self._reader.start()
 
     def _start(self, binary: str, nodes: int) -> str:
         self.pids, self.urls = [], []
-        own = ["--temporary", "--client-port", "0", "--until-stdin-ends"]
+        flags = ["--temporary", "--client-port", "0", "--until-stdin-ends"]
         self._process = subprocess.Popen(
-            [binary, "dev", *own, "--nodes", str(nodes)],
+            [binary, "dev", *flags, "--nodes", str(nodes)],
             stdin=subprocess.PIPE,  # The pipe closes even if this process is killed.
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -68,27 +68,27 @@ class Server:
             start_new_session=True,  # Ctrl-C reaches only the tests, which then call stop().
         )
         assert self._process.stdout is not None
-        said = ""
+        output = ""
         for line in self._process.stdout:
-            said += line
+            output += line
             row = re.match(r"n\d+\s+(\d+)\s+(http://\S+)", line)
             if row:
                 self.pids.append(int(row[1]))
                 self.urls.append(row[2])
             if len(self.urls) == nodes:
                 break
-        return said
+        return output
 
     def _drain(self) -> None:
         assert self._process.stdout is not None
         for _ in self._process.stdout:
             pass
 
-    def _end(self) -> None:
+    def _terminate(self) -> None:
         with contextlib.suppress(ProcessLookupError):
             self._process.send_signal(signal.SIGTERM)
         try:
-            self._process.wait(STOP_MOST)
+            self._process.wait(STOP_TIMEOUT)
         except subprocess.TimeoutExpired:
             self._process.kill()
             self._process.wait()
@@ -99,7 +99,7 @@ class Server:
         """Stop the cluster and delete its data. Does nothing in a forked child."""
         if self._pid != os.getpid():
             return
-        self._end()
+        self._terminate()
         self._reader.join()
         assert self._process.stdout is not None
         self._process.stdout.close()
@@ -109,8 +109,8 @@ class Server:
 
     def __exit__(
         self,
-        kind: type[BaseException] | None,
-        e: BaseException | None,
+        exc_type: type[BaseException] | None,
+        exc: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
         self.stop()

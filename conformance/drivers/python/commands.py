@@ -1,0 +1,441 @@
+"""Executes the commands of the driver protocol and reports their results."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import inspect
+import os
+import ssl
+import sys
+import tempfile
+import threading
+from collections.abc import AsyncIterator
+from typing import Any
+
+from gen.holdfast.conformance.v1 import driver_pb as pb
+from protobuf import Oneof
+from rows import row, rows_of
+from state import (
+    HandleEntry,
+    Job,
+    clients,
+    handles,
+    handles_by_client,
+    jobs,
+    loop,
+    owners,
+    unhandled,
+)
+
+import holdfast
+from holdfast import DeadlockAction, Mode, fence
+
+FEATURES = [
+    "deadline",
+    "election",
+    "explain",
+    "run",
+    "fence",
+    "tls",
+    "fork",
+    "fork-exit",
+    "unhandled",
+]
+UNSUPPORTED = "UNSUPPORTED"
+CLOSED_CLIENT_RETENTION = 30  # seconds for which a case may still query a closed client
+
+
+class Unsupported(Exception):
+    """The command is not supported, or refers to an unknown handle."""
+
+
+guard = fence.Guard()
+stdout_lock = threading.Lock()
+
+
+def send_report(**report: Any) -> None:
+    ((kind, value),) = report.items()
+    message = pb.Report(report=Oneof(kind, value)).to_binary()
+    with stdout_lock:
+        os.write(1, len(message).to_bytes(4, "big") + message)
+
+
+def send_event(kind: str, **fields: Any) -> None:
+    send_report(event=pb.Event(kind=pb.EventKind[kind], **fields))
+
+
+async def resolve(value: Any) -> Any:
+    """Return the result of a blocking or asyncio call."""
+    return await value if inspect.isawaitable(value) else value
+
+
+async def iterate(items: Any) -> AsyncIterator[Any]:
+    """Iterate over a blocking or asynchronous iterator."""
+    if hasattr(items, "__anext__"):
+        async with contextlib.aclosing(items):
+            async for item in items:
+                yield item
+    else:
+        for item in items:
+            yield item
+
+
+def is_async(obj: Any) -> bool:
+    return type(obj).__name__.startswith("Async")
+
+
+def options_from(message: Any, **names: str) -> dict[str, Any]:
+    """Map the fields that are set in a command to SDK options, converting ms to seconds."""
+    result = {}
+    for field, name in names.items():
+        value = getattr(message, field)
+        if message.has_field(field):
+            result[name] = value / 1000 if field.endswith("_ms") else value
+    return result
+
+
+def open_client(args: pb.Open) -> None:
+    options = options_from(
+        args,
+        ttl_ms="ttl",
+        call_timeout_ms="call_timeout",
+        safety_margin_ms="safety_margin",
+        follow_leader="follow_leader",
+    )
+    if args.authority:
+        options["tls"] = tls_context(args)
+    client_class = holdfast.AsyncClient if args.flavor == "async" else holdfast.Client
+    clients[args.client] = client_class(
+        *args.endpoints, namespace=args.namespace, metadata=args.metadata, **options
+    )
+
+
+def forget(client: str) -> None:
+    """Drop a closed client. Keeping them all would cause GC pauses of several seconds."""
+    clients.pop(client, None)
+    owners.pop(client, None)
+    for handle in handles_by_client.pop(client, []):
+        handles.pop(handle, None)
+
+
+def tls_context(args: pb.Open) -> ssl.SSLContext:
+    context = ssl.create_default_context(cadata=args.authority)
+    if args.identity:
+        with tempfile.NamedTemporaryFile("w") as file:
+            print(args.identity, file=file, flush=True)
+            context.load_cert_chain(file.name)
+    return context
+
+
+def build_lock(client: Any, claims: Any) -> Any:
+    locks = [client.lock(claim.name).mode(Mode(claim.mode)) for claim in claims]
+    return locks[0] if len(locks) == 1 else client.lock_all(*locks)
+
+
+@contextlib.asynccontextmanager
+async def caller_deadline(args: Any, job: Job, asynchronous: bool) -> AsyncIterator[None]:
+    """Apply the command's deadline as an application would."""
+    if not args.has_field("deadline_ms"):
+        yield
+    elif asynchronous:
+        async with asyncio.timeout(args.deadline_ms / 1000):
+            yield
+    else:
+        timer = threading.Timer(args.deadline_ms / 1000, job.cancel.cancel)
+        timer.start()
+        try:
+            yield
+        finally:
+            timer.cancel()
+
+
+async def acquire(job: Job, args: pb.Acquire) -> str:
+    client = clients[args.client]
+    options = options_from(
+        args,
+        wait_ms="wait",
+        priority="priority",
+        lease_ms="lease",
+        max_hold_ms="max_hold",
+        lock_delay_ms="lock_delay",
+    )
+    if args.release_owner:
+        options["on_deadlock"] = DeadlockAction.RELEASE_OWNER
+    if args.no_reentry:
+        options["reentrant"] = False
+    if args.parent:
+        options["parent"] = handles[args.parent].handle
+    if args.owner:
+        options["owner"] = owners.setdefault(args.client, {}).setdefault(
+            args.owner, holdfast.Owner()
+        )
+    if args.metadata and not args.campaign:
+        options["metadata"] = args.metadata
+    if not is_async(client):
+        options["cancel"] = job.cancel
+    held = HandleEntry(None)
+    async with caller_deadline(args, job, is_async(client)):
+        if args.campaign:
+            held.election = client.election(args.claims[0].name)
+            held.handle = await resolve(held.election.campaign(args.metadata, **options))
+        elif args.try_:
+            held.handle = await resolve(build_lock(client, args.claims).try_acquire(**options))
+        else:
+            held.handle = await resolve(build_lock(client, args.claims).acquire(**options))
+    if held.handle is None:
+        raise holdfast.HeldError("held")
+    handles[args.handle] = held
+    handles_by_client.setdefault(args.client, []).append(args.handle)
+    held.handle.on_lost(lambda reason: send_event("LOST", handle=args.handle, lost=reason.value))
+    held.handle.on_at_risk(lambda: send_event("AT_RISK", handle=args.handle))
+    return args.handle
+
+
+async def release(job: Job, args: pb.Release) -> str:
+    held = handles[args.handle]
+    do_release = held.election.resign if args.resign else held.handle.release
+    if is_async(held.handle) and args.has_field("deadline_ms"):
+        await release_while_cancelled(do_release)
+    else:
+        await resolve(do_release())
+    return args.handle
+
+
+async def release_while_cancelled(do_release: Any) -> None:
+    """Release from the `finally` block of a cancelled task."""
+    started = asyncio.Event()
+
+    async def work() -> None:
+        try:
+            started.set()
+            await asyncio.Event().wait()
+        finally:
+            await do_release()
+
+    task = asyncio.create_task(work())
+    await started.wait()
+    task.cancel()
+    with contextlib.suppress(asyncio.CancelledError):
+        await task
+
+
+async def convert(job: Job, args: pb.Convert) -> str:
+    handle = handles[args.handle].handle
+    options = options_from(args, wait_ms="wait", priority="priority")
+    if not is_async(handle):
+        options["cancel"] = job.cancel
+    await resolve(
+        handle.convert(args.name, Mode(args.mode), **options)
+        if args.mode
+        else handle.drop(args.name)
+    )
+    return args.handle
+
+
+async def query(args: pb.Look) -> list[pb.Row]:
+    client = clients[args.client]
+    paging = {"stale": args.stale, **options_from(args, page_size="page_size")}
+    kind = args.kind.name
+    if kind == "LOCKS":
+        return [
+            r
+            async for lock in iterate(client.list_locks(args.name, **paging))
+            for r in rows_of(lock)
+        ]
+    if kind == "SESSIONS":
+        return [r async for s in iterate(client.list_sessions(**paging)) for r in rows_of(s)]
+    if kind == "SESSION":
+        return [row(what="session", session=await resolve(client.session_id()))]
+    if kind == "LEADER":
+        leader = await resolve(client.election(args.name).leader(stale=args.stale))
+        return [] if leader is None else rows_of(leader)
+    read = client.get_lock if kind == "LOCK" else client.explain_lock
+    return rows_of(await resolve(read(args.name, stale=args.stale)))
+
+
+async def watch(job: Job, args: pb.Watch) -> None:
+    client = clients[args.client]
+    if args.kind.name == "LEADERS":
+        items = client.election(args.name).observe(cancel=job.cancel)
+    else:
+        items = client.watch(args.name, cursor=args.cursor, cancel=job.cancel)
+    try:
+        async for item in iterate(items):
+            for result in rows_of(item):
+                send_event("ROW", command=job.command.id, row=result)
+    except holdfast.CompactedError:
+        send_event("ROW", command=job.command.id, row=row(what="event", kind="COMPACTED"))
+
+
+async def run(job: Job, args: pb.Run, result: pb.Result) -> None:
+    client = clients[args.client]
+
+    async def work() -> None:
+        result.attempts += 1
+        for i, claim in enumerate(args.claims):
+            options = {} if is_async(client) else {"cancel": job.cancel}
+            await resolve(build_lock(client, [claim]).acquire(**options))
+            if i == 0 and result.attempts == 1:
+                send_event("STEP", command=job.command.id)
+                await (
+                    asyncio.to_thread(job.step.wait)
+                    if is_async(client)
+                    else resolve(job.step.wait())
+                )
+
+    await (
+        client.run(work) if is_async(client) else resolve(client.run(lambda: run_blocking(work())))
+    )
+
+
+def extra(args: pb.Extra) -> list[pb.Row]:
+    """Run a Python-specific command on the main thread, so that a forked child exits normally."""
+    if args.name == "unhandled":
+        return [row(count=str(len(unhandled)))]
+    read, write = os.pipe()
+    child = os.fork()
+    if child == 0 and args.name == "fork-exit":
+        sys.exit(0)
+    if child == 0:
+        handle, client = handles[args.handle].handle, clients[args.client]
+        output = f"{handle.held} {handle.lost_reason.value if handle.lost_reason else ''} "
+        asyncio.run(in_child(client)) if is_async(client) else run_blocking(in_child(client))
+        os.write(write, (output + "true").encode())
+        os._exit(0)
+    os.close(write)
+    with os.fdopen(read) as pipe:
+        held, lost, acquired, *_ = [*pipe.read().split(" "), "", "", ""]
+    status = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
+    if args.name == "fork-exit":
+        return [row(exit=str(status))]
+    return [row(held=held.lower(), lost=lost, acquired=acquired)]
+
+
+async def in_child(client: Any) -> None:
+    handle = await resolve(client.lock("fork/child").acquire())
+    await resolve(handle.release())
+    await resolve(client.close())
+
+
+async def execute(job: Job, result: pb.Result) -> str:
+    """Execute a command, and return the name of the handle that it affects, if any."""
+    kind, args = job.command.action.field, job.command.action.value
+    if kind == "hello":
+        result.driver = pb.Driver(
+            sdk="python", version=holdfast.__version__, flavors=["sync", "async"], features=FEATURES
+        )
+    elif kind == "open":
+        open_client(args)
+    elif kind == "close":
+        loop.call_soon_threadsafe(loop.call_later, CLOSED_CLIENT_RETENTION, forget, args.client)
+        await resolve(clients[args.client].close())
+    elif kind == "acquire":
+        return await acquire(job, args)
+    elif kind == "release":
+        return await release(job, args)
+    elif kind == "renew":
+        await resolve(handles[args.handle].handle.renew())
+        return str(args.handle)
+    elif kind == "convert":
+        return await convert(job, args)
+    elif kind == "check":
+        return str(args.handle)
+    elif kind == "cancel" or kind == "proceed":
+        other = jobs.get(args.command)
+        if other is not None:
+            other.stop() if kind == "cancel" else other.step.set()
+    elif kind == "look":
+        result.rows = await query(args)
+    elif kind == "watch":
+        await watch(job, args)
+    elif kind == "run":
+        await run(job, args, result)
+    elif kind == "fence":
+        guard.check(
+            args.resource, args.token, fence.Access.READ if args.read else fence.Access.WRITE
+        )
+    elif kind == "extra" and args.name in FEATURES:
+        result.rows = extra(args)
+    else:
+        raise Unsupported(kind)
+    return ""
+
+
+def handle_name(command: pb.Command) -> str:
+    return str(getattr(command.action.value, "handle", ""))
+
+
+async def run_job(job: Job) -> None:
+    """Execute a command and report its result or error."""
+    command = job.command
+    result = pb.Result(command=command.id)
+    handle = handle_name(command)
+    try:
+        if handle and handle not in handles and command.action.field != "acquire":
+            raise Unsupported(f"no handle {handle}")
+        handle = await execute(job, result)
+    except (Exception, asyncio.CancelledError) as e:
+        set_error(e, result)
+        if job.task is not None and isinstance(e, asyncio.CancelledError):
+            job.task.uncancel()
+    if handle in handles:
+        result.handle = handle_to_proto(handles[handle].handle)
+    jobs.pop(command.id, None)
+    send_report(result=result)
+
+
+def set_error(e: BaseException, result: pb.Result) -> None:
+    result.message = str(e)
+    result.reason = type(e).__name__
+    if isinstance(e, holdfast.HoldfastError):
+        result.reason = e.reason.value
+        result.failure = pb.Failure(
+            field=e.field,
+            limit=e.limit,
+            position=e.position,
+            lost=e.lost_reason.value if isinstance(e, holdfast.LostError) else "",
+            blockers=[
+                row(
+                    kind=b.kind,
+                    name=b.name,
+                    mode=b.mode.value,
+                    session=b.session_id,
+                    grant=b.grant_id,
+                )
+                for b in e.blockers
+            ],
+            cycle=[
+                row(session=s.session_id, name=s.claim.name, mode=s.claim.mode.value)
+                for s in e.cycle
+            ],
+            unavailable=isinstance(e, holdfast.UnavailableError),
+        )
+    elif isinstance(e, (asyncio.CancelledError, TimeoutError)):
+        result.reason = "CANCELLED"
+    elif isinstance(e, fence.StaleError):
+        result.reason = "STALE"
+    elif isinstance(e, Unsupported):
+        result.reason = UNSUPPORTED
+
+
+def handle_to_proto(handle: Any) -> pb.Handle:
+    return pb.Handle(
+        held=handle.held,
+        lost=handle.lost_reason.value if handle.lost_reason else "",
+        token=handle.token,
+        grant_id=handle.grant_id,
+        session_id=handle.session_id,
+        remaining_ms=int(handle.remaining * 1000),
+        claims=[pb.Claim(name=claim.name, mode=claim.mode.value) for claim in handle.claims],
+        at_risk=handle.at_risk.is_set(),
+    )
+
+
+def run_blocking(coroutine: Any) -> Any:
+    """Run a coroutine that never suspends."""
+    try:
+        coroutine.send(None)
+    except StopIteration as done:
+        return done.value
+    raise RuntimeError("a blocking command suspended")

@@ -1,0 +1,47 @@
+"""The clients, handles and running commands that the runner has created."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from typing import Any
+
+from gen.holdfast.conformance.v1 import driver_pb as pb
+
+import holdfast
+from holdfast import Cancel
+
+
+class Job:
+    """A command in progress."""
+
+    def __init__(self, command: pb.Command) -> None:
+        self.command = command
+        self.cancel = Cancel()  # cancels a blocking call
+        self.task: asyncio.Task[Any] | None = None  # runs an asyncio call
+        self.step = threading.Event()
+
+    def stop(self) -> None:
+        self.cancel.cancel()
+        loop.call_soon_threadsafe(self._stop_task)
+
+    def _stop_task(self) -> None:
+        # A shared task may already be running a later command, which must not be cancelled.
+        if self.task is not None and jobs.get(self.command.id) is self:
+            self.task.cancel()
+
+
+class HandleEntry:
+    """A handle and, if it came from a campaign, its election."""
+
+    def __init__(self, handle: Any, election: Any = None) -> None:
+        self.handle, self.election = handle, election
+
+
+clients: dict[str, Any] = {}
+handles: dict[str, HandleEntry] = {}
+handles_by_client: dict[str, list[str]] = {}  # by client
+owners: dict[str, dict[str, holdfast.Owner]] = {}  # by client and name
+jobs: dict[int, Job] = {}
+loop = asyncio.new_event_loop()
+unhandled: list[object] = []

@@ -1,0 +1,1 @@
+"""The public classes, and the coroutines that their blocking and asyncio versions share."""

@@ -1,0 +1,319 @@
+"""The administrative API: revocation, deadlock history, cluster status and membership."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from .._errors import NotHolderError, SessionExpiredError
+from .._gen.holdfast.v1 import admin_pb, cluster_pb
+from .._protoconv import (
+    cycle_from_proto,
+    duration_from_proto,
+    enum_name,
+    mode_from_proto,
+    stamp_from_proto,
+)
+from .._runtime.engine import AsyncWait, BlockingWait, WaitStrategy, run_blocking
+from .._transport.endpoint import Stubs, parse_endpoint
+from .._transport.transport import ADMIN, ADMIN_TIMEOUT, CallPolicy, Transport
+from .._types import Claim, CycleStep, Stamp
+from .core import Core
+from .detached import parse_ref
+
+
+@dataclass(frozen=True)
+class Member:
+    """One node of the cluster."""
+
+    node_id: str
+    peer_address: str
+    client_url: str
+    """The node's base URL, or empty if the node could not be queried."""
+    role: str
+    """`leader`, `follower` or `learner`."""
+    reachable: bool
+    applied_index: int
+
+
+@dataclass(frozen=True)
+class Status:
+    """The state of the cluster, as reported by one node."""
+
+    cluster_id: str
+    epoch: int
+    node_id: str
+    leader_id: str
+    """The leader's node ID, or empty if no leader is known."""
+    term: int
+    members: tuple[Member, ...]
+    stamp: Stamp
+    state_hash: str
+    semantics_version: int
+    sessions: int
+    grants: int
+    waiting: int
+    server_version: str
+    uptime: float
+    healthy: bool
+    """Whether the cluster has a leader that can reach a quorum."""
+
+
+@dataclass(frozen=True)
+class Deadlock:
+    """A deadlock that the server has resolved."""
+
+    cycle: tuple[CycleStep, ...]
+    victim: CycleStep | None
+    """The aborted wait, or None if reordering a wait queue resolved the deadlock."""
+    stamp: Stamp
+    age: float
+
+
+class AdminCalls:
+    """The shared implementation of `Admin` and `AsyncAdmin`."""
+
+    def __init__(self, core: Core, strategy: WaitStrategy) -> None:
+        self._core, self._strategy = core, strategy
+
+    async def _call(self, description: str, rpc: Callable[[Stubs], Any]) -> Any:
+        timeout = max(ADMIN_TIMEOUT, self._core.config.call_timeout)
+        return await self._core.call(self._strategy, description, ADMIN, rpc, timeout)
+
+    async def _revoke(self, description: str, rpc: Callable[[Stubs], Any]) -> None:
+        """Send a revocation. If a retry finds the target gone, an earlier attempt may have worked."""
+        attempts = 0
+
+        def counted(stubs: Stubs) -> Any:
+            nonlocal attempts
+            attempts += 1
+            return rpc(stubs)
+
+        try:
+            await self._call(description, counted)
+        except (NotHolderError, SessionExpiredError):
+            if attempts == 1:
+                raise
+
+    async def revoke_grant(self, ref: str, reason: str) -> None:
+        grant_id, session_id = parse_ref(ref)
+        namespace = self._core.config.namespace
+        request = admin_pb.RevokeGrantRequest(
+            grant_id=grant_id, session_id=session_id, namespace=namespace, reason=reason
+        )
+        await self._revoke(f"revoke grant {ref}", lambda stubs: stubs.admin.revoke_grant(request))
+
+    async def revoke_session(self, session_id: int, reason: str) -> None:
+        request = admin_pb.RevokeSessionRequest(
+            session_id=session_id, namespace=self._core.config.namespace, reason=reason
+        )
+        await self._revoke(
+            f"revoke session {session_id}", lambda stubs: stubs.admin.revoke_session(request)
+        )
+
+    async def deadlocks(self, limit: int, stale: bool) -> list[Deadlock]:
+        request = admin_pb.ListDeadlocksRequest(
+            namespace=self._core.config.namespace, page_size=limit, stale=stale
+        )
+        response = await self._call(
+            "list deadlocks", lambda stubs: stubs.admin.list_deadlocks(request)
+        )
+        return [_deadlock_from_proto(deadlock) for deadlock in response.deadlocks]
+
+    async def status(self, endpoint: str) -> Status:
+        request = cluster_pb.GetStatusRequest()
+
+        def rpc(stubs: Stubs) -> Any:
+            return stubs.cluster.get_status(request)
+
+        if not endpoint:
+            return _status_from_proto(await self._call("status", rpc))
+        base = parse_endpoint(endpoint)
+
+        async def call_endpoint(transport: Transport) -> Any:
+            response, _ = await transport.attempt(transport.endpoint(base), CallPolicy(), rpc)
+            return response
+
+        return _status_from_proto(await self._core.run_job(self._strategy, "status", call_endpoint))
+
+    async def add_member(self, node_id: str, peer_address: str) -> None:
+        request = cluster_pb.AddMemberRequest(node_id=node_id, peer_address=peer_address)
+        await self._call(f"add member {node_id}", lambda stubs: stubs.cluster.add_member(request))
+
+    async def promote_member(self, node_id: str) -> None:
+        request = cluster_pb.PromoteMemberRequest(node_id=node_id)
+        await self._call(
+            f"promote member {node_id}", lambda stubs: stubs.cluster.promote_member(request)
+        )
+
+    async def remove_member(self, node_id: str) -> None:
+        request = cluster_pb.RemoveMemberRequest(node_id=node_id)
+        await self._call(
+            f"remove member {node_id}", lambda stubs: stubs.cluster.remove_member(request)
+        )
+
+    async def transfer_leadership(self, node_id: str) -> str:
+        request = cluster_pb.TransferLeadershipRequest(node_id=node_id)
+        response = await self._call(
+            "transfer leadership", lambda stubs: stubs.cluster.transfer_leadership(request)
+        )
+        return str(response.leader_id)
+
+
+def _deadlock_from_proto(deadlock: admin_pb.Deadlock) -> Deadlock:
+    victim = None
+    if deadlock.victim is not None:
+        v = deadlock.victim
+        victim = CycleStep(
+            v.session_id, v.owner, v.request_id, Claim(v.name, mode_from_proto(v.mode))
+        )
+    return Deadlock(
+        cycle_from_proto(deadlock.cycle),
+        victim,
+        stamp_from_proto(deadlock.stamp),
+        duration_from_proto(deadlock.age),
+    )
+
+
+def _status_from_proto(status: cluster_pb.GetStatusResponse) -> Status:
+    members = tuple(
+        Member(
+            m.node_id,
+            m.peer_address,
+            m.client_url,
+            enum_name(m.role).lower(),
+            m.reachable,
+            m.applied_index,
+        )
+        for m in status.members
+    )
+    return Status(
+        status.cluster.cluster_id if status.cluster else "",
+        status.cluster.epoch if status.cluster else 0,
+        status.node_id,
+        status.leader_id,
+        status.term,
+        members,
+        stamp_from_proto(status.stamp),
+        status.state_hash,
+        status.semantics_version,
+        status.sessions,
+        status.grants,
+        status.waiting,
+        status.server_version,
+        duration_from_proto(status.uptime),
+        status.healthy,
+    )
+
+
+class Admin:
+    """Administrative operations, available as the client's `admin`. Safe for concurrent use.
+
+    Calls are retried for 30 seconds or the client's `call_timeout`, whichever is longer, and then
+    raise `UnavailableError`.
+    """
+
+    def __init__(self, core: Core) -> None:
+        self._calls = AdminCalls(core, BlockingWait())
+
+    def revoke_grant(self, ref: str, reason: str = "") -> None:
+        """Revoke any grant in the client's namespace. The holder receives `reason`.
+
+        `ref` is `GRANT-SESSION`, such as a handle's `ref`. Raises `InvalidArgumentError` for any
+        other form, and `NotHolderError` if the session does not hold the grant (HF-5.3). The call
+        succeeds if a retry finds that the grant has already ended.
+        """
+        run_blocking(self._calls.revoke_grant(ref, reason))
+
+    def revoke_session(self, session_id: int, reason: str = "") -> None:
+        """End a session, including its grants and waits. The holder receives `reason`.
+
+        The call succeeds if a retry finds that the session has already ended.
+        """
+        run_blocking(self._calls.revoke_session(session_id, reason))
+
+    def deadlocks(self, limit: int = 100, *, stale: bool = False) -> list[Deadlock]:
+        """Return up to `limit` resolved deadlocks, newest first. The server retains 1,000."""
+        return run_blocking(self._calls.deadlocks(limit, stale))
+
+    def status(self, endpoint: str = "") -> Status:
+        """Return the cluster status reported by `endpoint` (default: any reachable node)."""
+        return run_blocking(self._calls.status(endpoint))
+
+    def add_member(self, node_id: str, peer_address: str) -> None:
+        """Add a running node as a learner. It becomes a voter when it has caught up."""
+        run_blocking(self._calls.add_member(node_id, peer_address))
+
+    def promote_member(self, node_id: str) -> None:
+        """Promote a learner to a voter."""
+        run_blocking(self._calls.promote_member(node_id))
+
+    def remove_member(self, node_id: str) -> None:
+        """Remove a node from the cluster.
+
+        If a response is lost, the retry may report that the node is not a member.
+        """
+        run_blocking(self._calls.remove_member(node_id))
+
+    def transfer_leadership(self, node_id: str = "") -> str:
+        """Transfer leadership to the voter `node_id` (default: chosen by the leader).
+
+        Returns the new leader's ID, or an empty string if it is not known yet. Without `node_id`, a
+        retry after a lost response may transfer leadership a second time.
+        """
+        return run_blocking(self._calls.transfer_leadership(node_id))
+
+
+class AsyncAdmin:
+    """The asyncio version of `Admin`."""
+
+    def __init__(self, core: Core) -> None:
+        self._calls = AdminCalls(core, AsyncWait())
+
+    async def revoke_grant(self, ref: str, reason: str = "") -> None:
+        """Revoke any grant in the client's namespace. The holder receives `reason`.
+
+        `ref` is `GRANT-SESSION`, such as a handle's `ref`. Raises `InvalidArgumentError` for any
+        other form, and `NotHolderError` if the session does not hold the grant (HF-5.3). The call
+        succeeds if a retry finds that the grant has already ended.
+        """
+        await self._calls.revoke_grant(ref, reason)
+
+    async def revoke_session(self, session_id: int, reason: str = "") -> None:
+        """End a session, including its grants and waits. The holder receives `reason`.
+
+        The call succeeds if a retry finds that the session has already ended.
+        """
+        await self._calls.revoke_session(session_id, reason)
+
+    async def deadlocks(self, limit: int = 100, *, stale: bool = False) -> list[Deadlock]:
+        """Return up to `limit` resolved deadlocks, newest first. The server retains 1,000."""
+        return await self._calls.deadlocks(limit, stale)
+
+    async def status(self, endpoint: str = "") -> Status:
+        """Return the cluster status reported by `endpoint` (default: any reachable node)."""
+        return await self._calls.status(endpoint)
+
+    async def add_member(self, node_id: str, peer_address: str) -> None:
+        """Add a running node as a learner. It becomes a voter when it has caught up."""
+        await self._calls.add_member(node_id, peer_address)
+
+    async def promote_member(self, node_id: str) -> None:
+        """Promote a learner to a voter."""
+        await self._calls.promote_member(node_id)
+
+    async def remove_member(self, node_id: str) -> None:
+        """Remove a node from the cluster.
+
+        If a response is lost, the retry may report that the node is not a member.
+        """
+        await self._calls.remove_member(node_id)
+
+    async def transfer_leadership(self, node_id: str = "") -> str:
+        """Transfer leadership to the voter `node_id` (default: chosen by the leader).
+
+        Returns the new leader's ID, or an empty string if it is not known yet. Without `node_id`, a
+        retry after a lost response may transfer leadership a second time.
+        """
+        return await self._calls.transfer_leadership(node_id)

@@ -1,0 +1,269 @@
+"""The asyncio client."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine, Iterable
+from types import TracebackType
+from typing import Any, Literal, TypeVar, overload
+
+from typing_extensions import ParamSpec, Self, Unpack
+
+from .._errors import HeldError, WaitLimitError
+from .._gen.holdfast.v1.lock_pb import ExplainWaitRequest
+from .._runtime.engine import AsyncWait
+from .._types import Claim, Explanation, LockEvent, LockInfo, SessionInfo
+from . import detached, reads
+from .admin import AsyncAdmin
+from .async_lock import AsyncLock
+from .base import (
+    AcquireOptions,
+    ClientOptions,
+    create_core,
+    format_lock_name,
+    merge_claims,
+    merge_options,
+    reject_lazy_function,
+)
+from .detached import Detached
+from .election import AsyncElection
+from .options import Cancel, Options, Seconds
+from .run import run
+
+P = ParamSpec("P")
+R = TypeVar("R")
+T = TypeVar("T")
+_strategy = AsyncWait()
+
+
+class AsyncClient:
+    """An asyncio client for one cluster and namespace. Tasks and event loops can share one
+    instance.
+
+    The client connects on first use and opens a session on the first acquire. A background thread
+    renews the session until `close` is called, even while the caller's event loop is blocked
+    (HF-11.1). A forked child can keep using the client, but does not inherit its locks.
+    """
+
+    def __init__(self, *endpoints: str | Iterable[str], **options: Unpack[ClientOptions]) -> None:
+        """Create a client without connecting. See `ClientOptions` for the options.
+
+        `endpoints` are the base URLs of the nodes, such as `http://127.0.0.1:7480`, as separate
+        arguments or a list. Host names are resolved again after a connection failure. Raises
+        `InvalidArgumentError` if there are no endpoints or one is malformed.
+        """
+        self._core = create_core(endpoints, options)
+
+    def lock(self, name: str, **defaults: Unpack[AcquireOptions]) -> AsyncLock:
+        """Return an exclusive lock on `name`, without acquiring it.
+
+        `defaults` apply to every acquire. Call `shared` or `mode` on the result for another mode.
+        """
+        return AsyncLock(self._core, (Claim(name),), Options.from_kwargs(defaults))
+
+    def lock_all(self, *locks: AsyncLock | str, **defaults: Unpack[AcquireOptions]) -> AsyncLock:
+        """Combine several locks into one that is granted atomically, so their order is irrelevant.
+
+        The default options of `locks` are merged from left to right, and `defaults` override them.
+        """
+        return AsyncLock(self._core, merge_claims(locks), merge_options(locks, defaults))
+
+    @overload
+    def locked(
+        self,
+        name: str | Callable[..., str],
+        *,
+        on_busy: Literal["raise"] = "raise",
+        **options: Unpack[AcquireOptions],
+    ) -> Callable[[Callable[P, Awaitable[R]]], Callable[P, Coroutine[Any, Any, R]]]: ...
+    @overload
+    def locked(
+        self,
+        name: str | Callable[..., str],
+        *,
+        on_busy: Literal["skip"],
+        **options: Unpack[AcquireOptions],
+    ) -> Callable[[Callable[P, Awaitable[R]]], Callable[P, Coroutine[Any, Any, R | None]]]: ...
+    def locked(
+        self,
+        name: str | Callable[..., str],
+        *,
+        on_busy: Literal["raise", "skip"] = "raise",
+        **options: Unpack[AcquireOptions],
+    ) -> Callable[[Callable[P, Awaitable[R]]], Callable[P, Coroutine[Any, Any, R | None]]]:
+        """Return a decorator that holds a lock during each call of a function.
+
+        `name` is a format string over the function's arguments, such as `"orders/{order_id}"`, or a
+        callable that receives them. With `on_busy="skip"`, a call returns None if the lock is busy,
+        and `wait` defaults to 0.
+
+        Raises `TypeError` for a function whose body would run after the release, such as a
+        generator.
+        """
+        if on_busy not in ("raise", "skip"):
+            raise ValueError(f"on_busy: must be 'raise' or 'skip', got {on_busy!r}")
+        if on_busy == "skip":
+            options.setdefault("wait", 0.0)
+
+        def decorate(fn: Callable[P, Awaitable[R]]) -> Callable[P, Coroutine[Any, Any, R | None]]:
+            reject_lazy_function(fn, is_async=True)
+
+            @functools.wraps(fn)
+            async def call(*args: P.args, **kwargs: P.kwargs) -> R | None:
+                lock = self.lock(format_lock_name(name, fn, args, kwargs))
+                try:
+                    handle = await lock.acquire(**options)
+                except (HeldError, WaitLimitError):
+                    if on_busy == "skip":
+                        return None
+                    raise
+                async with handle:
+                    return await fn(*args, **kwargs)
+
+            return call
+
+        return decorate
+
+    async def acquire_detached(
+        self,
+        lock: AsyncLock | str,
+        *,
+        ttl: Seconds | None = None,
+        nonce: str = "",
+        **options: Unpack[AcquireOptions],
+    ) -> Detached:
+        """Acquire a grant that outlives this process and is not renewed automatically.
+
+        The grant expires `ttl` seconds (default: 30) after it was granted or last renewed. If the
+        caller stops waiting just as the grant is made, the lock stays held until that expiry.
+
+        `nonce` is an idempotency key: calls with the same nonce are one request, even across
+        processes.
+        """
+        opts = merge_options([lock], options)
+        return await detached.acquire(self._core, _strategy, merge_claims([lock]), opts, ttl, nonce)
+
+    async def renew_detached(self, ref: str) -> Detached:
+        """Restart the TTL of a detached grant. `ref` is its `Detached.ref`.
+
+        Raises `SessionExpiredError` if the grant has ended. Raises `SessionNotFoundError` or
+        `NotHolderError` if `ref` is wrong, the grant ended long ago, or it is outside the client's
+        configured namespace (HF-5.3).
+        """
+        return await detached.renew(self._core, _strategy, ref)
+
+    async def release_detached(self, ref: str) -> int:
+        """Release a detached grant and return the remaining depth. Raises as `renew_detached`."""
+        return await detached.release(self._core, _strategy, ref)
+
+    async def run(self, fn: Callable[[], Awaitable[T]]) -> T:
+        """Call a function, and then release the locks that it and its finished tasks still hold.
+
+        If it fails because it, or a scope inside it, is a deadlock victim, it is called again after a
+        backoff (HF-11.7). The error is raised instead if a retry cannot release everything involved:
+        the caller holds a lock or is inside another `run`, or the cycle includes a name that overlaps
+        an enclosing block's lock.
+        """
+        return await run(self._core, _strategy, fn)
+
+    def election(self, name: str, **options: Unpack[AcquireOptions]) -> AsyncElection:
+        """Return the leader election on the lock `name`. `options` apply to every campaign."""
+        return AsyncElection(self._core, name, Options.from_kwargs(options))
+
+    @property
+    def admin(self) -> AsyncAdmin:
+        """The administrative API: revocation, cluster status and membership."""
+        return AsyncAdmin(self._core)
+
+    async def session_id(self) -> int:
+        """Return the ID of the client's session, opening one if necessary."""
+        return (await self._core.session(_strategy)).id
+
+    async def get_lock(self, name: str, *, stale: bool = False) -> LockInfo:
+        """Return the holders, waiters and lock-delay tombstones of a lock.
+
+        Reads are linearizable by default. With `stale=True` the node responds from its local state,
+        which may lag but is available without a quorum.
+        """
+        return await reads.get_lock(self._core, _strategy, name, stale=stale)
+
+    def list_locks(
+        self, prefix: str = "", *, page_size: int = 0, stale: bool = False
+    ) -> AsyncIterator[LockInfo]:
+        """Iterate over the locks at and below `prefix` in name order, fetching pages lazily.
+
+        A `page_size` of 0 selects the server's default. See `get_lock` for `stale`.
+        """
+        pages = reads.list_locks(self._core, _strategy, prefix, page_size=page_size, stale=stale)
+        return _iterate(pages)
+
+    def list_sessions(
+        self, *, page_size: int = 0, stale: bool = False
+    ) -> AsyncIterator[SessionInfo]:
+        """Iterate over the namespace's sessions in ID order. The options are as in `list_locks`."""
+        return _iterate(
+            reads.list_sessions(self._core, _strategy, page_size=page_size, stale=stale)
+        )
+
+    async def watch(
+        self, prefix: str = "", *, cursor: str = "", cancel: Cancel | None = None
+    ) -> AsyncGenerator[LockEvent, None]:
+        """Yield events for the locks at and below `prefix` until closed or cancelled.
+
+        The first event is `PROGRESS`, and every later change is delivered. Pass a
+        `LockEvent.cursor` to resume after that event. The watch reconnects automatically. It raises
+        `CompactedError` if the server has discarded undelivered events; start a new watch in that
+        case.
+        """
+        watcher = reads.Watcher(self._core, prefix, cursor)
+        try:
+            while True:
+                yield await watcher.next(_strategy, cancel)
+        except reads.EndOfStream:
+            return
+        finally:
+            watcher.close()
+
+    async def explain_lock(self, name: str, *, stale: bool = False) -> Explanation:
+        """Return the chain of blockers of the last waiter in a lock's queue."""
+        request = ExplainWaitRequest(name=name, namespace=self._core.config.namespace, stale=stale)
+        return await reads.explain(self._core, _strategy, request)
+
+    async def explain_request(
+        self, session_id: int, request_id: int, *, stale: bool = False
+    ) -> Explanation:
+        """Return the chain of blockers of a waiting request."""
+        request = ExplainWaitRequest(session_id=session_id, request_id=request_id, stale=stale)
+        return await reads.explain(self._core, _strategy, request)
+
+    async def close(self) -> None:
+        """Release all locks, close the connections and stop the background thread (HF-11.9).
+
+        Handles that are still held become lost. Repeated calls wait for the first one. Raises
+        `UnavailableError` if the cluster does not respond; the locks then expire with the session.
+        """
+        await self._core.close(_strategy)
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(
+        self,
+        exc_type: type[BaseException] | None,
+        exc: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        try:
+            await self.close()
+        except Exception:
+            if exc is None:
+                raise
+            self._core.config.logger.warning("failed to close the client", exc_info=True)
+
+
+async def _iterate(pages: reads.Paginator[T]) -> AsyncIterator[T]:
+    while True:
+        try:
+            yield await pages.next(_strategy)
+        except reads.EndOfStream:
+            return

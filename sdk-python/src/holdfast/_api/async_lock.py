@@ -1,0 +1,253 @@
+"""Locks and handles of the asyncio API."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import sys
+from types import TracebackType
+from typing import Any
+
+from typing_extensions import Self, Unpack
+
+from .._errors import HeldError, LostError, copy_error
+from .._runtime.engine import AsyncWait
+from .._session.state import HandleState
+from .._types import Claim, Mode
+from . import handle as handle_ops
+from .acquire import acquire
+from .base import AcquireOptions, ConvertOptions, HandleBase, LockBase, SignalBase
+from .blocks import OpenBlocks
+from .core import Core
+from .options import Options, Seconds, to_seconds
+from .scope import prune_blocks
+
+_strategy = AsyncWait()
+
+
+class AsyncSignal(SignalBase):
+    """A read-only event, such as the loss of a lock. It is truthy once set, and thread-safe."""
+
+    async def wait(self, timeout: Seconds | None = None) -> bool:
+        """Wait until the signal is set. Returns False after `timeout` seconds (default: no limit)."""
+        seconds = None if timeout is None else to_seconds(timeout, "timeout")
+        return await _strategy.wait(self._latch, timeout=seconds)
+
+
+class AsyncHandle(HandleBase):
+    """A held lock, and a context manager that releases it. Safe for concurrent use.
+
+    Entering the block raises `LostError` if the lock is already lost. Leaving it raises `LostError`
+    if the lock was lost inside, unless another exception is propagating (HF-11.3).
+    """
+
+    @property
+    def lost(self) -> AsyncSignal:
+        """A signal that is set when the lock is lost. Releasing the lock does not set it."""
+        self._state.note_thread()
+        return AsyncSignal(self._state.loss)
+
+    @property
+    def at_risk(self) -> AsyncSignal:
+        """A signal that is set when half of the TTL passes without a renewal (HF-11.3).
+
+        A successful renewal replaces the signal, so read this property again for the current state.
+        """
+        return AsyncSignal(self._state.hold.session.at_risk)
+
+    async def release(self) -> None:
+        """Release the lock. Does nothing if the handle is already released or lost.
+
+        If this raises `UnavailableError`, the release is retried in the background until it
+        succeeds or the session ends.
+        """
+        await handle_ops.release(self._core, _strategy, self._state)
+
+    async def renew(self) -> None:
+        """Extend a grant that was acquired with `lease`. Other grants need no explicit renewal.
+
+        Raises `LostError` or `ReleasedError` if the handle is known not to be held.
+        """
+        await handle_ops.renew(self._core, _strategy, self._state)
+
+    async def upgrade(self, **options: Unpack[ConvertOptions]) -> None:
+        """Convert every name to exclusive mode, waiting for other holders to release (HF-5.2).
+
+        If two holders of a shared lock both upgrade, they deadlock. One of them gets
+        `DeadlockVictimError` and keeps its shared lock.
+        """
+        opts = Options.from_kwargs(options)
+        await handle_ops.convert_all(self._core, _strategy, self._state, Mode.EXCLUSIVE, opts)
+
+    async def downgrade(self) -> None:
+        """Convert every name to shared mode, which admits other readers (HF-5.2).
+
+        Stop relying on the stronger mode before calling: a downgrade that raises an error may still
+        have taken effect. The mode is not weakened while other handles share the grant.
+        """
+        await handle_ops.convert_all(self._core, _strategy, self._state, Mode.SHARED, Options())
+
+    async def convert(self, name: str, mode: Mode, **options: Unpack[ConvertOptions]) -> None:
+        """Change the mode of one name. The old mode stays held while the conversion waits (HF-5.2).
+
+        A conversion between S and IX upgrades to SIX and then downgrades. If an exception, such as
+        task cancellation, interrupts the downgrade, the handle is lost (HF-11.5).
+
+        The mode is not weakened while other handles share the grant.
+        """
+        await handle_ops.convert(
+            self._core, _strategy, self._state, name, mode, Options.from_kwargs(options)
+        )
+
+    async def drop(self, name: str) -> None:
+        """Release one name of a multi-name lock. Does nothing while other handles share the grant."""
+        opts = Options()
+        await handle_ops.convert(
+            self._core, _strategy, self._state, name, Mode.EXCLUSIVE, opts, drop=True
+        )
+
+    async def __aenter__(self) -> Self:
+        self._enter()
+        return self
+
+    async def __aexit__(
+        self,
+        exc_type: type[BaseException] | None,
+        exc: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        self._leave()
+        try:
+            await handle_ops.leave(self._core, _strategy, self._state, exc is not None)
+        finally:
+            prune_blocks()
+
+
+class CancelOnLoss:
+    """Cancels the current task when a lock is lost, in the manner of `asyncio.timeout`."""
+
+    def __init__(self, state: HandleState) -> None:
+        task = asyncio.current_task()
+        assert task is not None
+        self._task: asyncio.Task[Any] = task
+        self._state = state
+        self._fired = self._disarmed = False
+        self._loop = asyncio.get_running_loop()
+        state.loss.add(self._on_lost)
+
+    def _on_lost(self) -> None:
+        with contextlib.suppress(RuntimeError):  # the caller's loop is closed
+            self._loop.call_soon_threadsafe(self._cancel)
+
+    def _cancel(self) -> None:
+        if not self._disarmed and not self._fired:
+            self._fired = True
+            self._task.cancel()
+
+    def leave(self, exc: BaseException | None) -> LostError | None:
+        """Disarm the guard. Returns the error that replaces its cancellation, if it caused one."""
+        self._disarmed = True
+        self._state.loss.remove(self._on_lost)
+        if not self._fired:
+            return None
+        uncancel = getattr(self._task, "uncancel", None)  # Python 3.11
+        others = uncancel() if uncancel is not None else 0
+        if isinstance(exc, asyncio.CancelledError) and not others:
+            return None if self._state.hold.lost is None else copy_error(self._state.hold.lost)
+        return None
+
+
+class AsyncLockContext:
+    """An asynchronous context manager that acquires a lock on entry and releases it on exit.
+
+    It is reusable, and several tasks can enter it concurrently.
+    """
+
+    def __init__(
+        self, core: Core, claims: tuple[Claim, ...], opts: Options, cancel_on_loss: bool = False
+    ) -> None:
+        self._core, self._claims, self._options = core, claims, opts
+        self._cancel_on_loss = cancel_on_loss
+        self._blocks: OpenBlocks[tuple[AsyncHandle, CancelOnLoss | None]] = OpenBlocks(core)
+
+    async def _acquire(self, opts: Options) -> AsyncHandle:
+        state = HandleState()
+        try:
+            owner = await acquire(self._core, _strategy, self._claims, opts, state)
+            return AsyncHandle(self._core, state, owner)
+        except BaseException:
+            state.dispose()
+            raise
+
+    async def __aenter__(self) -> AsyncHandle:
+        handle = await self._acquire(self._options)
+        await handle.__aenter__()
+        guard = CancelOnLoss(handle._state) if self._cancel_on_loss else None
+        self._blocks.add(sys._getframe(), handle._state, (handle, guard))
+        return handle
+
+    async def __aexit__(
+        self,
+        exc_type: type[BaseException] | None,
+        exc: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        try:
+            block = self._blocks.begin_exit(sys._getframe(), failed=exc is not None)
+            if block is None:
+                return
+            handle, guard = block
+            lost = guard.leave(exc) if guard is not None else None
+            await handle.__aexit__(exc_type, exc, traceback)
+        finally:
+            self._blocks.finish_exit(sys._getframe())
+        if lost is not None:
+            raise lost from exc
+
+
+class AsyncLock(LockBase, AsyncLockContext):
+    """One or more names to acquire together, each in a mode. Creating one does not call the server.
+
+    `async with lock:` is short for `async with lock.hold():`. Tasks can share one lock object.
+    """
+
+    def __init__(self, core: Core, claims: tuple[Claim, ...], defaults: Options) -> None:
+        LockBase.__init__(self, core, claims, defaults)
+        AsyncLockContext.__init__(self, core, claims, defaults)
+
+    async def acquire(self, **options: Unpack[AcquireOptions]) -> AsyncHandle:
+        """Wait until the lock is granted, and return its handle.
+
+        The caller re-enters its own locks and does not wait for its enclosing `with` blocks
+        (HF-11.5). Tasks that it starts wait for the returned handle, unless the handle is used in a
+        `with` block.
+
+        Raises:
+
+        - `HeldError` if `wait` is 0 and the lock is busy.
+        - `WaitLimitError` if the wait times out.
+        - `WaitCancelledError` if `cancel` is triggered.
+        - `DeadlockVictimError` if the wait is aborted to break a deadlock (HF-8.4).
+        - `UnavailableError` if no session can be opened within `call_timeout`, or no response
+          arrives within `wait` plus `call_timeout`. Other network failures are retried.
+        """
+        return await self._acquire(self._defaults.with_overrides(**options))
+
+    async def try_acquire(self, **options: Unpack[AcquireOptions]) -> AsyncHandle | None:
+        """Acquire the lock without waiting. Returns None if it is busy."""
+        try:
+            return await self._acquire(self._defaults.with_overrides(**{**options, "wait": 0.0}))
+        except HeldError:
+            return None
+
+    def hold(
+        self, *, cancel_on_loss: bool = False, **options: Unpack[AcquireOptions]
+    ) -> AsyncLockContext:
+        """Return a context manager that holds the lock for the duration of an `async with` block.
+
+        With `cancel_on_loss=True`, losing the lock cancels the task, and the block raises
+        `LostError`.
+        """
+        return AsyncLockContext(
+            self._core, self._claims, self._defaults.with_overrides(**options), cancel_on_loss
+        )

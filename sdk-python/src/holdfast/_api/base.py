@@ -1,0 +1,352 @@
+"""Option types, base classes and helpers that the blocking and asyncio APIs share."""
+
+from __future__ import annotations
+
+import inspect
+import logging
+import ssl
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator
+from contextlib import AbstractAsyncContextManager, AbstractContextManager
+from dataclasses import fields
+from typing import Any
+
+from typing_extensions import Self, TypedDict
+
+from .._errors import HoldfastError, LostReason
+from .._protoconv import mode_to_proto
+from .._runtime.engine import Latch
+from .._runtime.threads import on_callers_hub
+from .._session.state import HandleState
+from .._types import Claim, DeadlockAction, Mode, label
+from .core import Core
+from .handle import check, ensure_held, enter
+from .options import Cancel, Config, Options, Seconds, in_seconds
+from .scope import Owner, open_block
+
+
+class AcquireOptions(TypedDict, total=False):
+    """The keyword options of an acquire. Durations are seconds or `timedelta`.
+
+    - `wait`: max time in the queue, up to 24 hours. 0 fails immediately if the lock is busy.
+      Default: no limit.
+    - `priority`: -100 to 100. Higher priorities are served first. Default: 0.
+    - `lease`: the grant expires after this time unless `renew` is called; 0.1 seconds to 30 days.
+      Default: it lasts as long as the session.
+    - `max_hold`: the grant expires after this time regardless of renewals. Default: no limit.
+    - `lock_delay`: how long the names stay blocked if the grant ends uncleanly, for example by
+      expiry; up to 60 seconds. Default: 0.
+    - `on_deadlock`: the action if this request is a deadlock victim. Default: `ABORT_WAIT`.
+    - `reentrant`: if False, wait like an unrelated caller, even for the caller's own locks and
+      enclosing blocks. Overrides `owner` and `parent`. Default: True (HF-11.5).
+    - `owner`: share locks with every acquire that passes the same `Owner`. Default: the current
+      thread, greenlet or task within the current `contextvars` context.
+    - `parent`: acquire in a new child scope of this handle, in place of the enclosing blocks. The
+      acquire does not wait for the handle, but excludes its other children. Not allowed with
+      `owner`.
+    - `metadata`: text that appears in lock listings, up to 4 KiB.
+    - `cancel`: a `Cancel` token that aborts the wait.
+    """
+
+    wait: Seconds | None
+    priority: int
+    lease: Seconds | None
+    max_hold: Seconds | None
+    lock_delay: Seconds
+    on_deadlock: DeadlockAction
+    reentrant: bool
+    owner: Owner | None
+    parent: HandleBase | None
+    metadata: str
+    cancel: Cancel | None
+
+
+class ConvertOptions(TypedDict, total=False):
+    """The options of a conversion, as in `AcquireOptions`."""
+
+    wait: Seconds | None
+    priority: int
+    on_deadlock: DeadlockAction
+    cancel: Cancel | None
+
+
+class ClientOptions(TypedDict, total=False):
+    """The keyword options of a client. Durations are seconds or `timedelta`.
+
+    - `namespace`: isolates lock names from those of other namespaces. Default: `default`.
+    - `ttl`: how long the session survives without a renewal, 1 to 86,400 seconds. Below 5 seconds,
+      locks may be lost during a failover. Default: 30.
+    - `metadata`: text that appears in session listings, such as a host name, up to 4 KiB.
+    - `call_timeout`: the timeout for opening the session and for calls that do not wait for a lock.
+      Admin calls get at least 30 seconds. Default: 10.
+    - `safety_margin`: consider locks lost this much earlier. Must be below half of `ttl`. Default:
+      0.
+    - `follow_leader`: connect directly to the leader. An address that is not a configured endpoint
+      is probed first. Disable this if all traffic must go through a proxy. Default: True.
+    - `tls`: TLS settings. If set, every endpoint must start with `https://`. Default: system roots.
+    - `logger`: receives the client's diagnostics. Its handlers run on the thread that renews the
+      session, so put slow ones behind a `QueueHandler`. Default: the `holdfast` logger.
+    - `tracer_provider`, `meter_provider`: OpenTelemetry providers. Default: the global ones.
+    """
+
+    namespace: str
+    ttl: Seconds
+    metadata: str
+    call_timeout: Seconds
+    safety_margin: Seconds
+    follow_leader: bool
+    tls: ssl.SSLContext | None
+    logger: logging.Logger
+    tracer_provider: Any
+    meter_provider: Any
+
+
+def create_core(endpoints: tuple[str | Iterable[str], ...], options: ClientOptions) -> Core:
+    urls: list[str] = []
+    for e in endpoints:
+        urls += e if isinstance(e, Iterable) and not isinstance(e, (str, bytes)) else [e]
+    return Core(Config(endpoints=tuple(urls), **in_seconds(options)))
+
+
+class LockBase:
+    """The non-waiting methods of `Lock` and `AsyncLock`."""
+
+    def __init__(self, core: Core, claims: tuple[Claim, ...], defaults: Options) -> None:
+        self._core, self._claims, self._defaults = core, claims, defaults
+
+    @property
+    def claims(self) -> tuple[Claim, ...]:
+        """The names and modes that an acquire requests."""
+        return self._claims
+
+    def shared(self) -> Self:
+        """Return a copy of this lock in shared (read) mode."""
+        return self.mode(Mode.SHARED)
+
+    def exclusive(self) -> Self:
+        """Return a copy of this lock in exclusive (write) mode."""
+        return self.mode(Mode.EXCLUSIVE)
+
+    def mode(self, mode: Mode) -> Self:
+        """Return a copy with every name in `mode`. Raises `InvalidModeError` for an unknown mode."""
+        mode_to_proto(mode)  # validates the mode
+        claims = tuple(Claim(claim.name, mode) for claim in self._claims)
+        return type(self)(self._core, claims, self._defaults)
+
+    def __repr__(self) -> str:
+        names = ", ".join(f"{claim.name} {claim.mode.value}" for claim in self._claims)
+        return f"<{type(self).__name__} {names}>"
+
+
+def merge_claims(locks: Iterable[LockBase | str]) -> tuple[Claim, ...]:
+    """Concatenate the claims of several locks. A string is an exclusive claim."""
+    groups = ((Claim(lock),) if isinstance(lock, str) else lock.claims for lock in locks)
+    return tuple(claim for claims in groups for claim in claims)
+
+
+def merge_options(locks: Iterable[LockBase | str], overrides: AcquireOptions) -> Options:
+    """Merge the non-default options of `locks` from left to right, then apply `overrides`."""
+    merged: dict[str, Any] = {}
+    for lock in locks:
+        if not isinstance(lock, str):
+            merged |= {
+                f.name: getattr(lock._defaults, f.name)
+                for f in fields(Options)
+                if getattr(lock._defaults, f.name) != f.default
+            }
+    return Options.from_kwargs({**merged, **overrides})
+
+
+class HandleBase:
+    """The non-waiting methods of `Handle` and `AsyncHandle`."""
+
+    def __init__(self, core: Core, state: HandleState, owner: Owner) -> None:
+        self._core, self._state, self._owner = core, state, owner
+
+    @property
+    def owner(self) -> Owner:
+        """The handle's owner. Acquires that pass it as `owner` share all its locks (HF-11.5)."""
+        return self._owner
+
+    @property
+    def name(self) -> str:
+        """The first name that is held."""
+        return self._state.hold.claims[0].name
+
+    @property
+    def claims(self) -> tuple[Claim, ...]:
+        """The names and modes that are held."""
+        return self._state.hold.claims
+
+    @property
+    def token(self) -> int:
+        """The fencing token. Pass it to the protected resource on every access (`holdfast.fence`).
+
+        It is greater than the token of every earlier grant, and an upgrade issues a new one
+        (HF-6.1). A child scope that takes its parent's own lock has the parent's token (HF-5.4).
+        """
+        self._state.note_thread()
+        return self._state.hold.token
+
+    @property
+    def grant_id(self) -> int:
+        """The ID of the grant. Unlike the token, it never changes."""
+        return self._state.hold.id
+
+    @property
+    def session_id(self) -> int:
+        """The ID of the session that holds the lock."""
+        return self._state.hold.session.id
+
+    @property
+    def ref(self) -> str:
+        """The grant reference, `GRANT-SESSION`, that `admin.revoke_grant` takes (HF-5.3)."""
+        return f"{self.grant_id}-{self.session_id}"
+
+    @property
+    def lost_reason(self) -> LostReason | None:
+        """The reason why the lock was lost, or None if it was not lost."""
+        lost = self._state.hold.lost
+        return lost.lost_reason if lost is not None else None
+
+    @property
+    def released(self) -> bool:
+        """Whether the handle was released."""
+        return self._state.released
+
+    @property
+    def held(self) -> bool:
+        """Whether the lock is still valid. Use `check` to get an error with the cause."""
+        return check(self._core, self._state) is None
+
+    def check(self) -> None:
+        """Raise `LostError` or `ReleasedError` unless the lock is still held (HF-11.2).
+
+        This reads the local clock and makes no network call. Call it before each write, so that a
+        process that was paused notices the loss.
+        """
+        ensure_held(self._core, self._state)
+
+    @property
+    def remaining(self) -> float:
+        """Seconds for which the lock stays valid without a renewal; 0 if it is lost or released."""
+        hold = self._state.hold
+        if check(self._core, self._state) is not None:
+            return 0.0
+        with hold.session.lock:
+            deadline = min(h.valid_until() for h in (hold, *hold.token_parents))
+            return max(0.0, (deadline - hold.session.clock()) / 1e9)
+
+    def on_lost(self, callback: Callable[[LostReason], object]) -> None:
+        """Register a callback for the loss of the lock. It also runs if the lock is already lost.
+
+        The callback runs on the thread that renews the session, so it must return quickly. Blocking
+        client calls inside it raise `RuntimeError`. Its exceptions are logged and ignored,
+        including `SystemExit`, so `sys.exit` does not end the program.
+
+        Under gevent the callback runs in a new greenlet of the main thread instead.
+        """
+        hold = self._state.hold
+
+        logger = self._core.config.logger
+
+        @on_callers_hub
+        def invoke() -> None:
+            if hold.lost is None:
+                return
+            try:
+                callback(hold.lost.lost_reason)
+            except BaseException:
+                logger.exception("on_lost callback for %s failed", hold.name)
+
+        def schedule() -> None:
+            if not hold.session.engine.call_soon(invoke):
+                invoke()  # The engine has stopped, or belongs to the parent process.
+
+        self._state.loss.add(schedule)
+
+    def on_at_risk(self, callback: Callable[[], object]) -> None:
+        """Register a callback for each time the lock becomes at risk, including now (HF-11.3).
+
+        The restrictions of `on_lost` apply.
+        """
+        logger, hold = self._core.config.logger, self._state.hold
+
+        @on_callers_hub
+        def invoke() -> None:
+            try:
+                callback()
+            except BaseException:
+                logger.exception("on_at_risk callback for %s failed", hold.name)
+
+        with hold.session.lock:
+            self._state.at_risk_callbacks.append(invoke)
+            if (
+                hold.session.at_risk.is_set()
+                and self._state in hold.handles
+                and hold.check() is None
+            ):
+                hold.session.engine.call_soon(invoke)
+
+    def _enter(self) -> None:
+        enter(self._core, self._state)
+        open_block(self._state, self._owner)
+        if self._state.span is not None:
+            self._state.span.enter()
+
+    def _leave(self) -> None:
+        if self._state.span is not None:
+            self._state.span.leave()
+
+    def __repr__(self) -> str:
+        e: HoldfastError | None = self._state.hold.lost
+        status = "lost" if e else "released" if self._state.released else "held"
+        return f"<{type(self).__name__} {label(self.claims)} #{self.token} {status}>"
+
+    def __reduce__(self) -> str | tuple[Any, ...]:
+        raise TypeError("a handle cannot be pickled: a lock belongs to the process that holds it")
+
+
+class SignalBase:
+    """The non-waiting methods of `Signal` and `AsyncSignal`."""
+
+    def __init__(self, latch: Latch) -> None:
+        self._latch = latch
+
+    def is_set(self) -> bool:
+        return self._latch.is_set()
+
+    def __bool__(self) -> bool:
+        return self._latch.is_set()
+
+
+def reject_lazy_function(fn: Callable[..., Any], *, is_async: bool) -> None:
+    """Raise `TypeError` if the body of `fn` would not run while `locked` holds the lock."""
+    lazy = inspect.isgeneratorfunction(fn) or inspect.isasyncgenfunction(fn)
+    if lazy or (inspect.iscoroutinefunction(fn) and not is_async):
+        kind = "a generator" if lazy else "a coroutine function (use AsyncClient.locked)"
+        raise TypeError(f"locked: {fn.__qualname__} is {kind} and would run after the release")
+
+
+def reject_lazy_result(fn: Callable[..., Any], result: object) -> None:
+    """Raise `TypeError` if `fn` wraps a coroutine or generator and returned it without running it."""
+    inner = inspect.unwrap(fn)
+    lazy = inspect.isgeneratorfunction(inner) or inspect.isasyncgenfunction(inner)
+    lazy_types = (Iterator, AsyncIterator, AbstractContextManager, AbstractAsyncContextManager)
+    if inspect.iscoroutine(result):
+        result.close()
+    elif not (lazy and isinstance(result, lazy_types)):
+        return  # A wrapper that consumes the generator is fine.
+    raise TypeError(f"locked: the result of {fn.__qualname__} would run after the release")
+
+
+def format_lock_name(
+    name: str | Callable[..., str], fn: Callable[..., Any], args: Any, kwargs: Any
+) -> str:
+    """Return the lock name for one call of a function decorated with `locked`."""
+    if callable(name):
+        return name(*args, **kwargs)
+    if "{" not in name:
+        return name
+    bound = inspect.signature(fn).bind(*args, **kwargs)
+    bound.apply_defaults()
+    return name.format(**bound.arguments)

@@ -1,0 +1,414 @@
+"""The client lifecycle: starting the engine, opening sessions, forking and closing."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import secrets
+import sys
+import warnings
+import weakref
+from collections.abc import Callable, Coroutine
+from typing import Any, TypeVar
+
+from .._errors import ClosedError, InvalidArgumentError, Reason, error
+from .._gen.holdfast.v1 import session_pb
+from .._protoconv import duration_to_proto
+from .._runtime.engine import Engine, Job, Latch, WaitStrategy, in_engine, with_timeout
+from .._runtime.threads import native_rlock
+from .._session.session import Session
+from .._session.state import Op, OwnerState
+from .._transport.cluster_check import ClusterCheck
+from .._transport.endpoint import Stubs, parse_endpoint
+from .._transport.transport import CallPolicy, Transport
+from .exit import release_at_exit
+from .options import Config
+from .scope import Identity
+from .telemetry import Telemetry
+
+MIN_RECOMMENDED_TTL = 5.0  # seconds; a session with a shorter TTL may expire during a failover
+MIN_CLOSE_TIMEOUT = 5.0  # seconds
+
+T = TypeVar("T")
+
+
+class Core:
+    """The shared implementation of `Client` and `AsyncClient`.
+
+    The engine must not reference this object, so that it can be garbage collected once the
+    application drops the client and all handles. Lock order: `Core.lock`, then `Session.lock`.
+    """
+
+    def __init__(self, config: Config) -> None:
+        self._engine: Engine | None = None
+        self._bases = list(dict.fromkeys(parse_endpoint(e) for e in config.endpoints))
+        _validate(config)
+        self.config = config
+        self.telemetry = Telemetry(config.tracer_provider, config.meter_provider)
+        self._pid = os.getpid()
+        self._reset()
+        _cores.add(self)
+
+    def _reset(self) -> None:
+        self.lock = native_rlock()  # Re-entrant, because signal handlers may call the client.
+        self._closed = False
+        self._engine = None
+        self._transport: Transport | None = None
+        self._session_attempt: SessionAttempt | None = None
+        self.sessions: weakref.WeakSet[Session] = weakref.WeakSet()
+        self._owners: weakref.WeakKeyDictionary[Identity, OwnerState] = weakref.WeakKeyDictionary()
+        self._cluster_check = ClusterCheck(self._bases, self.config.tls, self.config.logger)
+
+    def check_fork(self) -> None:
+        """Detect a fork that bypassed Python's fork hooks. Every entry point calls this."""
+        if self._pid != os.getpid():
+            self.after_fork()
+
+    def after_fork(self) -> None:
+        """Mark the parent's locks as lost in a forked child, and reset the client."""
+        closed, sessions = self._closed, list(self.sessions)
+        self._pid = os.getpid()
+        if self._engine is not None:
+            self._engine.disable()
+            _inherited.append(
+                (self._engine, self._transport, self._session_attempt, self._cluster_check)
+            )
+        for session in sessions:
+            _inherited.append((session,))
+            session.after_fork()
+        self._reset()
+        self._closed = closed
+
+    def start(self) -> tuple[Engine, Transport]:
+        """Return the engine and the transport, creating them on first use."""
+        with self.lock:
+            if self._closed:
+                raise ClosedError("the client is closed")
+            if self._engine is None or self._transport is None:
+                config = self.config
+                transport = Transport(
+                    self._bases,
+                    clock=config.clock,
+                    log=config.logger,
+                    follow=config.follow_leader,
+                    tls=config.tls,
+                    idle_timeout=config.stream_idle_timeout,
+                )
+                self._engine, self._transport = Engine("holdfast"), transport
+            return self._engine, self._transport
+
+    # Calls.
+
+    async def run_job(
+        self,
+        strategy: WaitStrategy,
+        description: str,
+        coroutine: Callable[[Transport], Coroutine[Any, Any, T]],
+        timeout: float | None = None,
+        cancel: Latch | None = None,
+    ) -> T:
+        """Run a coroutine on the engine and wait for `timeout` seconds (default: `call_timeout`)."""
+        self.check_fork()
+        engine, transport = self.start()
+        job = engine.job(coroutine(transport))
+        try:
+            if timeout is None:
+                timeout = self.config.call_timeout
+            woken = await strategy.wait(job.done, cancel, timeout=timeout)
+            if job.done.is_set():
+                return job.outcome()
+        except BaseException:
+            job.cancel()
+            raise
+        job.cancel()
+        if woken:
+            raise error(
+                Reason.CANCELLED,
+                f"{description}: the wait was cancelled",
+                cause=transport.last_error,
+            )
+        raise error(
+            Reason.UNAVAILABLE,
+            f"{description}: timed out waiting for a response",
+            cause=transport.last_error,
+        )
+
+    async def call(
+        self,
+        strategy: WaitStrategy,
+        description: str,
+        policy: CallPolicy,
+        rpc: Callable[[Stubs], Any],
+        timeout: float | None = None,
+        cancel: Latch | None = None,
+    ) -> Any:
+        """Make an RPC with retries and return its response."""
+
+        async def send(transport: Transport) -> Any:
+            response, _ = await transport.call_with_retry(policy, rpc)
+            return response
+
+        return await self.run_job(strategy, description, send, timeout, cancel)
+
+    async def check_cluster(self, strategy: WaitStrategy, cancel: Latch | None) -> None:
+        """Raise ForkedError if the endpoints belong to different clusters (HF-11.13)."""
+        if not self._cluster_check.passed:
+            await self.run_job(
+                strategy, "check endpoints", lambda _: self._cluster_check.verify(), cancel=cancel
+            )
+
+    # Session.
+
+    async def session(self, strategy: WaitStrategy, cancel: Latch | None = None) -> Session:
+        """Return the live session, opening one if necessary.
+
+        Concurrent callers share one attempt, which is cancelled when the last of them stops
+        waiting.
+        """
+        self.check_fork()
+        await self.check_cluster(strategy, cancel)
+        engine, transport = self.start()
+        with self.lock:
+            if self._closed:
+                raise ClosedError("the client is closed")
+            attempt = self._session_attempt
+            if attempt is None or attempt.is_obsolete():
+                coroutine = _open_session(
+                    self.config, engine, transport, self.sessions, self.telemetry
+                )
+                attempt = self._session_attempt = SessionAttempt(engine.job(coroutine))
+            attempt.waiters += 1
+        try:
+            done = await strategy.wait(attempt.job.done, cancel, timeout=self.config.call_timeout)
+        finally:
+            with self.lock:
+                attempt.waiters -= 1
+                opened = attempt.job.done.is_set()  # Read first: cancel() also sets `done`.
+                if attempt.waiters == 0 and not opened:
+                    attempt.job.cancel()
+                    if self._session_attempt is attempt:
+                        self._session_attempt = None
+        if opened:
+            return attempt.job.outcome()
+        if done:
+            raise error(
+                Reason.CANCELLED, "cancelled while opening a session", cause=transport.last_error
+            )
+        raise error(Reason.UNAVAILABLE, "timed out opening a session", cause=transport.last_error)
+
+    def owner(self, key: Identity, session: Session | None) -> OwnerState | None:
+        """Return an owner's state in the live session. It is created only if a session is given."""
+        with self.lock:
+            owner_state = self._owners.get(key)
+            if (
+                owner_state is not None
+                and owner_state.session.ended is None
+                and not owner_state.is_obsolete()
+            ):
+                return owner_state
+            if session is None:
+                return None
+            owner_state = self._owners[key] = session.new_owner()
+            return owner_state
+
+    def would_block_holder(self, strategy: WaitStrategy, op: Op) -> bool:
+        """Report whether waiting for `op` would block the event loop of a task that blocks `op`."""
+        assert op.owner is not None
+        session = op.owner.session
+        with session.lock:
+            grants = [
+                session.holds.get(b.grant_id) for b in op.blockers if b.session_id == session.id
+            ]
+            return any(
+                strategy.blocks_loop_of(state.thread_id)
+                for hold in grants
+                if hold
+                for state in hold.handles
+            )
+
+    # Shutdown.
+
+    async def close(self, strategy: WaitStrategy) -> None:
+        """Release all locks and stop the engine, or wait for a close that is in progress."""
+        self.check_fork()
+        with self.lock:
+            already_closed, self._closed = self._closed, True
+            engine, transport = self._engine, self._transport
+        if engine is None or transport is None:
+            return
+        job = None if already_closed else self._start_shutdown(engine, transport)
+        if any(session.lock_held_by_caller() for session in list(self.sessions)):
+            return
+        if job is not None:
+            await strategy.wait(engine.stopped)
+            engine.join()
+            job.outcome()
+        # The wait is bounded because this may be a signal handler inside the first close().
+        elif not in_engine():
+            await strategy.wait(engine.stopped, timeout=self._close_timeout())
+
+    def _close_timeout(self) -> float:
+        return max(MIN_CLOSE_TIMEOUT, self.config.call_timeout)
+
+    def _start_shutdown(self, engine: Engine, transport: Transport) -> Job[None]:
+        """Start the shutdown, which continues even if the caller is cancelled."""
+        job = engine.job(
+            _shut_down(transport, self._session_attempt, self.sessions, self._close_timeout())
+        )
+        job.done.add(engine.stop)
+        return job
+
+    def __del__(self) -> None:
+        engine, transport = self._engine, getattr(self, "_transport", None)
+        if engine is None or transport is None or sys.is_finalizing():
+            return
+        if self._closed or self._pid != os.getpid():
+            return
+        description = f"unclosed client of {self._bases[0]}"
+        warnings.warn(description, ResourceWarning, source=self, stacklevel=2)
+        # Garbage collection must never release a lock.
+        if not any(session.holds for session in list(self.sessions)):
+            self._start_shutdown(engine, transport)
+
+
+class SessionAttempt:
+    """An attempt to open a session. After it succeeds, the job's result is the session."""
+
+    def __init__(self, job: Job[Session]) -> None:
+        self.job = job
+        self.waiters = 0
+
+    def is_obsolete(self) -> bool:
+        if not self.job.done.is_set():
+            return False
+        return self.job.error is not None or self.job.outcome().ended is not None
+
+
+def _validate(config: Config) -> None:
+    """Raise `InvalidArgumentError` for invalid client options."""
+    if not config.endpoints:
+        raise InvalidArgumentError(
+            "endpoints: at least one is required",
+            field="endpoints",
+            hint='Client("http://127.0.0.1:7480")',
+        )
+    for endpoint in config.endpoints:
+        if config.tls is not None and not parse_endpoint(endpoint).startswith("https://"):
+            raise InvalidArgumentError(
+                f"endpoints: {endpoint!r} would connect in plaintext although tls is set",
+                field="endpoints",
+                hint="start every endpoint with https://",
+            )
+    if config.safety_margin < 0 or (
+        config.safety_margin > 0 and config.safety_margin >= config.ttl / 2
+    ):
+        raise InvalidArgumentError(
+            f"safety_margin: {config.safety_margin} s is out of range for a TTL of {config.ttl} s",
+            field="safety_margin",
+            limit="at least 0 and below half of the TTL",
+        )
+    if config.ttl < MIN_RECOMMENDED_TTL:
+        config.logger.warning(
+            "a session with a TTL of %s s may expire during a leader failover; use at least %s s",
+            config.ttl,
+            MIN_RECOMMENDED_TTL,
+        )
+
+
+async def _open_session(
+    config: Config,
+    engine: Engine,
+    transport: Transport,
+    sessions: weakref.WeakSet[Session],
+    telemetry: Telemetry,
+) -> Session:
+    """Open a session. Retries reuse the nonce, so a lost response cannot leak a second session."""
+    request = session_pb.OpenSessionRequest(
+        namespace=config.namespace,
+        ttl=duration_to_proto(config.ttl),
+        metadata=config.metadata,
+        nonce=secrets.token_hex(16),
+    )
+
+    def rpc(stubs: Stubs) -> Any:
+        return stubs.session.open_session(request)
+
+    response, timing = await transport.call_with_retry(CallPolicy(control=True), rpc)
+    session = Session(
+        response,
+        timing,
+        engine=engine,
+        transport=transport,
+        clock=config.clock,
+        log=config.logger,
+        namespace=config.namespace,
+        ttl=config.ttl,
+        margin=config.safety_margin,
+        on_loss=telemetry.lost,
+    )
+    sessions.add(session)
+    release_at_exit(session)
+    session.start()
+    return session
+
+
+async def _shut_down(
+    transport: Transport,
+    attempt: SessionAttempt | None,
+    sessions: weakref.WeakSet[Session],
+    timeout: float,
+) -> None:
+    # Stop probing first, so that calls cancelled by the shutdown trigger no probes.
+    transport.prober.close()
+    try:
+        if attempt is not None and not attempt.job.done.is_set():
+            attempt.job.cancel()
+            await _wait_for_job(attempt.job)  # The session may have opened anyway.
+        await with_timeout(_close_all(list(sessions)), timeout)
+        for session in list(sessions):
+            if session.abandon_job is not None:
+                await _wait_for_job(session.abandon_job)
+    except asyncio.TimeoutError:
+        raise error(
+            Reason.UNAVAILABLE,
+            "close: timed out; the locks will be released when the session expires",
+            cause=transport.last_error,
+        ) from None
+    finally:
+        transport.close()
+
+
+async def _close_all(sessions: list[Session]) -> None:
+    """Close every session. An extra one exists if it opened just as its last waiter gave up."""
+    await asyncio.gather(*(session.close() for session in sessions))
+
+
+async def _wait_for_job(job: Job[Any]) -> None:
+    """Wait for another job from the engine thread."""
+    loop = asyncio.get_running_loop()
+    future: asyncio.Future[None] = loop.create_future()
+
+    def wake() -> None:
+        if not future.done():
+            future.set_result(None)
+
+    job.done.add(lambda: _ignore(loop.call_soon_threadsafe(wake)))
+    await future
+
+
+def _ignore(_: object) -> None:
+    pass
+
+
+_cores: weakref.WeakSet[Core] = weakref.WeakSet()
+# The parent's objects stay referenced in a forked child, so that their destructors never run.
+_inherited: list[tuple[object, ...]] = []
+
+
+def _after_fork_in_child() -> None:
+    for core in list(_cores):
+        core.after_fork()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_after_fork_in_child)

@@ -1,0 +1,208 @@
+"""Detached grants, which have an implicit session and are not renewed automatically."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import re
+import secrets
+import time
+from dataclasses import dataclass, replace
+from typing import Any
+
+from .._errors import (
+    InvalidArgumentError,
+    NotHolderError,
+    Reason,
+    SessionExpiredError,
+    WaitCancelledError,
+    WaitLimitError,
+    error,
+)
+from .._gen.holdfast.v1 import lock_pb
+from .._gen.holdfast.v1.types_pb import Outcome
+from .._protoconv import claims_to_proto, duration_to_proto, enum_name, grant_from_proto
+from .._runtime.engine import WaitStrategy, with_timeout
+from .._session.outcome import outcome_error, record_blockers
+from .._session.requests import acquire_fields
+from .._session.state import Op, OpKind
+from .._transport.endpoint import Stubs
+from .._transport.limiter import LimitGroup
+from .._transport.retry import backoff
+from .._transport.transport import CallPolicy, Transport
+from .._types import Claim, GrantInfo, label
+from .core import Core
+from .handle import MIN_RELEASE_TIMEOUT, response_timeout
+from .options import Options, Seconds, to_seconds
+
+# Waits bypass the circuit breakers, because they would occupy the only half-open attempt.
+WAIT = CallPolicy(bypass_breaker=True, timeout=0, long_running=True)
+CONTROL = CallPolicy(control=True, bypass_breaker=True, limit_group=LimitGroup.DETACHED)
+
+
+@dataclass(frozen=True)
+class Detached(GrantInfo):
+    """A grant that outlives the process, so one command can acquire it and another release it.
+
+    It has its own implicit session, which expires after its TTL unless `renew_detached` is called.
+    """
+
+    session_id: int = 0
+    """The ID of the grant's implicit session."""
+
+    @property
+    def ref(self) -> str:
+        """The reference, `GRANT-SESSION`, that `renew_detached` and `release_detached` take. The
+        other SDKs and the CLI accept it too (HF-5.3)."""
+        return f"{self.id}-{self.session_id}"
+
+
+def parse_ref(ref: str) -> tuple[int, int]:
+    """Split a grant reference into its grant ID and session ID."""
+    match = re.fullmatch(r"([1-9][0-9]{0,18})-([1-9][0-9]{0,18})", str(ref))
+    if match and all(int(part) < 2**63 for part in match.groups()):
+        return int(match[1]), int(match[2])
+    invalid = error(
+        Reason.INVALID_ARGUMENT,
+        f"ref: {ref!r} is not of the form GRANT-SESSION",
+        hint="a grant ID alone is not enough; use the reference of the handle or detached grant",
+    )
+    invalid.field, invalid.limit = "ref", "GRANT-SESSION"
+    raise invalid
+
+
+async def acquire(
+    core: Core,
+    strategy: WaitStrategy,
+    claims: tuple[Claim, ...],
+    opts: Options,
+    ttl: Seconds | None,
+    nonce: str,
+) -> Detached:
+    """Acquire a lock without using the client's session.
+
+    The server cancels a wait when its connection breaks (HF-4.12). The acquire then rejoins the
+    queue with a new nonce. If the caller supplied the nonce, the cancellation is final.
+    """
+    for option in ("owner", "parent"):
+        if getattr(opts, option) is not None:
+            raise InvalidArgumentError(f"{option}: not allowed for a detached grant", field=option)
+    ttl = None if ttl is None else to_seconds(ttl, "ttl")
+    await core.check_cluster(strategy, opts.latch)
+    started, failures = time.monotonic(), 0
+    while True:
+        attempt_opts = opts
+        if opts.limit is not None and failures > 0:
+            attempt_opts = replace(opts, wait=opts.limit - (time.monotonic() - started))
+            if attempt_opts.wire_wait <= 0:
+                raise error(Reason.WAIT_LIMIT_REACHED, f"{label(claims)}: wait limit reached")
+        try:
+            return await _acquire_once(core, strategy, claims, attempt_opts, ttl, nonce)
+        except (WaitCancelledError, WaitLimitError) as e:
+            timed_out = isinstance(e, WaitLimitError) and opts.limit is not None
+            if nonce or timed_out or (opts.latch is not None and opts.latch.is_set()):
+                raise
+        failures += 1
+        await strategy.wait(opts.latch, timeout=backoff(failures))
+
+
+async def _acquire_once(
+    core: Core,
+    strategy: WaitStrategy,
+    claims: tuple[Claim, ...],
+    opts: Options,
+    ttl: float | None,
+    nonce: str,
+) -> Detached:
+    """Send one logical request. Its retries share a nonce."""
+    description = label(claims)
+    request = lock_pb.AcquireRequest(
+        claims=claims_to_proto(claims),
+        wait=duration_to_proto(opts.wire_wait),
+        namespace=core.config.namespace,
+        ttl=duration_to_proto(ttl),
+        nonce=nonce or secrets.token_hex(16),
+        **acquire_fields(opts),
+    )
+
+    def rpc(stubs: Stubs) -> Any:
+        return stubs.lock.acquire(request)
+
+    limit = response_timeout(core, opts)
+    timeout = float("inf") if limit is None else limit
+    response = await core.call(strategy, description, WAIT, rpc, timeout, opts.latch)
+    if response.outcome != Outcome.GRANTED:
+        op = Op(OpKind.ACQUIRE, None, description, request)
+        record_blockers(op, response)
+        raise outcome_error(op, response)
+    if int(response.ended) != 0:
+        err = error(
+            Reason.NOT_HOLDER,
+            f"{description}: the grant for this nonce has already ended",
+            hint="acquire with another nonce",
+        )
+        err.ended = enum_name(response.ended)
+        raise err
+    return _to_detached(response.grant, response.session_id)
+
+
+async def renew(core: Core, strategy: WaitStrategy, ref: str) -> Detached:
+    """Restart the TTL of a detached grant."""
+    grant_id, session_id = parse_ref(ref)
+    request = lock_pb.RenewRequest(
+        grant_id=grant_id, session_id=session_id, namespace=core.config.namespace
+    )
+
+    def rpc(stubs: Stubs) -> Any:
+        return stubs.lock.renew(request)
+
+    response = await core.call(strategy, f"renew grant {grant_id}", CONTROL, rpc)
+    return _to_detached(response.grant, session_id)
+
+
+async def release(core: Core, strategy: WaitStrategy, ref: str) -> int:
+    """Release a detached grant and return the remaining depth.
+
+    The release continues if the caller is cancelled. Retries are deduplicated, and a retry that
+    finds the grant ended counts as success.
+    """
+    grant_id, session_id = parse_ref(ref)
+    request = lock_pb.ReleaseRequest(
+        grant_id=grant_id,
+        session_id=session_id,
+        namespace=core.config.namespace,
+        # The ID is random because no single client numbers the requests of this session.
+        request_id=random.randrange(2**32, 2**62),
+    )
+    core.check_fork()
+    engine, transport = core.start()
+    job = engine.job(
+        _release(transport, request, max(MIN_RELEASE_TIMEOUT, core.config.call_timeout))
+    )
+    await strategy.wait(job.done)
+    return job.outcome()
+
+
+async def _release(transport: Transport, request: lock_pb.ReleaseRequest, timeout: float) -> int:
+    attempts = 0
+
+    def rpc(stubs: Stubs) -> Any:
+        nonlocal attempts
+        attempts += 1
+        return stubs.lock.release(request)
+
+    try:
+        response, _ = await with_timeout(transport.call_with_retry(CONTROL, rpc), timeout)
+    except (NotHolderError, SessionExpiredError):
+        if attempts > 1:
+            return 0
+        raise
+    except asyncio.TimeoutError:
+        description = f"release grant {request.grant_id}: timed out waiting for a response"
+        raise error(Reason.UNAVAILABLE, description, cause=transport.last_error) from None
+    return int(response.depth)
+
+
+def _to_detached(grant: Any, session_id: int) -> Detached:
+    info = grant_from_proto(grant)
+    return Detached(info.id, info.token, info.claims, info.depth, info.expires_in, session_id)

@@ -1,0 +1,97 @@
+"""Releases locks at normal interpreter exit.
+
+`atexit` handlers run after non-daemon threads have finished, but daemon threads and greenlets can still
+be inside a critical section. While any may exist, only the handles that no other thread has used are
+released. The rest expire with the session.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import atexit
+import os
+import sys
+import threading
+import time
+
+from .._errors import ClosedError, LostReason
+from .._runtime.engine import Latch
+from .._runtime.threads import ThreadWaiter, current_thread, others_may_run
+from .._session.session import Session
+from .._session.state import OpKind
+
+EXIT_TIMEOUT = 2.0  # seconds, for all clients together
+
+_sessions: dict[Session, int] = {}  # with the ID of the process that opened each
+_exiting_thread: object | None = None
+
+
+def release_at_exit(session: Session) -> None:
+    """Register a session. This also covers clients that were garbage collected with locks held."""
+
+    def forget() -> None:
+        _sessions.pop(session, None)
+
+    _sessions[session] = os.getpid()
+    session.finished.add(forget)
+
+
+def stop_if_exiting() -> None:
+    """End a daemon thread silently instead of granting it a lock that would never be released."""
+    if _exiting_thread is None or _exiting_thread is current_thread():
+        return
+    try:
+        asyncio.get_running_loop()
+    except RuntimeError:
+        raise SystemExit from None
+    raise asyncio.CancelledError
+
+
+def _work_remains() -> bool:
+    """Report whether non-daemon threads or processes are still running.
+
+    Ctrl-C interrupts the wait for threads, and multiprocessing joins its children in an `atexit`
+    handler that may run after this one.
+    """
+    threads = [t for t in threading.enumerate() if t is not threading.main_thread()]
+    multiprocessing = sys.modules.get("multiprocessing")
+    children = multiprocessing.active_children() if multiprocessing else []
+    return any(not w.daemon and w.is_alive() for w in [*threads, *children])
+
+
+def _release(session: Session, *, alone: bool) -> list[Latch]:
+    """Start to release what is safe to release. Return the latches that signal completion."""
+    with session.lock:
+        if session.ended is not None:
+            return []
+        handles = [state for hold in session.holds.values() for state in hold.handles]
+        idle = [state for state in handles if alone or state.confined_to_current_thread()]
+        for state in idle:
+            state.released = True
+        if len(idle) == len(handles):
+            for state in handles:
+                state.hold.handles.discard(state)  # this is a release: on_lost must not fire
+            detail = "the interpreter is exiting"
+            session.end(ClosedError(detail), LostReason.CLOSED, detail)
+            return [session.engine.job(session.close_at_server(abandon=False)).done]
+        waits = [op for op in session.batcher.outstanding() if op.kind is OpKind.ACQUIRE]
+        for op in waits:
+            session.batcher.abandon(op)
+        releases = [state.dispose() for state in idle]
+        return [op.finished for op in [*waits, *releases] if op is not None]
+
+
+@atexit.register
+def _release_all() -> None:
+    global _exiting_thread
+    sessions = [s for s, pid in _sessions.copy().items() if pid == os.getpid()]
+    if not sessions or _work_remains():
+        return
+    _exiting_thread = current_thread()
+    alone = not others_may_run()
+    pending = [latch for session in sessions for latch in _release(session, alone=alone)]
+    deadline = time.monotonic() + EXIT_TIMEOUT
+    for latch in pending:
+        waiter = ThreadWaiter()  # does not yield to greenlets
+        latch.add(waiter.wake)
+        waiter.wait(deadline - time.monotonic())

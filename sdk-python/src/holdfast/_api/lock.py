@@ -1,0 +1,221 @@
+"""Locks and handles of the blocking API."""
+
+from __future__ import annotations
+
+import sys
+from types import TracebackType
+
+from typing_extensions import Self, Unpack
+
+from .._errors import HeldError
+from .._runtime.engine import BlockingWait, run_blocking
+from .._session.state import HandleState
+from .._types import Claim, Mode
+from . import handle as handle_ops
+from .acquire import acquire
+from .base import AcquireOptions, ConvertOptions, HandleBase, LockBase, SignalBase
+from .blocks import OpenBlocks
+from .core import Core
+from .options import Options, Seconds, to_seconds
+from .rlock import RLock
+from .scope import prune_blocks
+
+_strategy = BlockingWait()
+
+
+class Signal(SignalBase):
+    """A read-only event, such as the loss of a lock. It is truthy once set, and thread-safe."""
+
+    def wait(self, timeout: Seconds | None = None) -> bool:
+        """Wait until the signal is set. Returns False after `timeout` seconds (default: no limit)."""
+        seconds = None if timeout is None else to_seconds(timeout, "timeout")
+        return run_blocking(_strategy.wait(self._latch, timeout=seconds))
+
+
+class Handle(HandleBase):
+    """A held lock, and a context manager that releases it. Safe for concurrent use.
+
+    Entering the block raises `LostError` if the lock is already lost. Leaving it raises `LostError`
+    if the lock was lost inside, unless another exception is propagating (HF-11.3).
+    """
+
+    @property
+    def lost(self) -> Signal:
+        """A signal that is set when the lock is lost. Releasing the lock does not set it."""
+        self._state.note_thread()
+        return Signal(self._state.loss)
+
+    @property
+    def at_risk(self) -> Signal:
+        """A signal that is set when half of the TTL passes without a renewal (HF-11.3).
+
+        A successful renewal replaces the signal, so read this property again for the current state.
+        """
+        return Signal(self._state.hold.session.at_risk)
+
+    def release(self) -> None:
+        """Release the lock. Does nothing if the handle is already released or lost.
+
+        If this raises `UnavailableError`, the release is retried in the background until it
+        succeeds or the session ends.
+        """
+        run_blocking(handle_ops.release(self._core, _strategy, self._state))
+
+    def renew(self) -> None:
+        """Extend a grant that was acquired with `lease`. Other grants need no explicit renewal.
+
+        Raises `LostError` or `ReleasedError` if the handle is known not to be held.
+        """
+        run_blocking(handle_ops.renew(self._core, _strategy, self._state))
+
+    def upgrade(self, **options: Unpack[ConvertOptions]) -> None:
+        """Convert every name to exclusive mode, waiting for other holders to release (HF-5.2).
+
+        If two holders of a shared lock both upgrade, they deadlock. One of them gets
+        `DeadlockVictimError` and keeps its shared lock.
+        """
+        opts = Options.from_kwargs(options)
+        run_blocking(
+            handle_ops.convert_all(self._core, _strategy, self._state, Mode.EXCLUSIVE, opts)
+        )
+
+    def downgrade(self) -> None:
+        """Convert every name to shared mode, which admits other readers (HF-5.2).
+
+        Stop relying on the stronger mode before calling: a downgrade that raises an error may still
+        have taken effect. The mode is not weakened while other handles share the grant.
+        """
+        run_blocking(
+            handle_ops.convert_all(self._core, _strategy, self._state, Mode.SHARED, Options())
+        )
+
+    def convert(self, name: str, mode: Mode, **options: Unpack[ConvertOptions]) -> None:
+        """Change the mode of one name. The old mode stays held while the conversion waits (HF-5.2).
+
+        A conversion between S and IX upgrades to SIX and then downgrades. If an exception, such as
+        task cancellation, interrupts the downgrade, the handle is lost (HF-11.5).
+
+        The mode is not weakened while other handles share the grant.
+        """
+        run_blocking(
+            handle_ops.convert(
+                self._core, _strategy, self._state, name, mode, Options.from_kwargs(options)
+            )
+        )
+
+    def drop(self, name: str) -> None:
+        """Release one name of a multi-name lock. Does nothing while other handles share the grant."""
+        opts = Options()
+        run_blocking(
+            handle_ops.convert(
+                self._core, _strategy, self._state, name, Mode.EXCLUSIVE, opts, drop=True
+            )
+        )
+
+    def __enter__(self) -> Self:
+        self._enter()
+        return self
+
+    def __exit__(
+        self,
+        exc_type: type[BaseException] | None,
+        exc: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        try:
+            self._leave()
+            run_blocking(handle_ops.leave(self._core, _strategy, self._state, exc is not None))
+        finally:
+            self._state.dispose()  # Completes a release that was interrupted.
+            prune_blocks()
+
+
+class LockContext:
+    """A context manager that acquires a lock on entry and releases it on exit.
+
+    It is reusable, and several threads can enter it concurrently.
+    """
+
+    def __init__(self, core: Core, claims: tuple[Claim, ...], opts: Options) -> None:
+        self._core, self._claims, self._options = core, claims, opts
+        self._blocks: OpenBlocks[Handle] = OpenBlocks(core)
+
+    def _acquire(self, opts: Options, state: HandleState | None = None) -> Handle:
+        state = state or HandleState()
+        try:
+            owner = run_blocking(acquire(self._core, _strategy, self._claims, opts, state))
+            return Handle(self._core, state, owner)
+        except BaseException:
+            state.dispose()
+            raise
+
+    def __enter__(self) -> Handle:
+        state = HandleState()
+        try:
+            handle = self._acquire(self._options, state).__enter__()
+            self._blocks.add(sys._getframe(), state, handle)
+            return handle
+        except BaseException:
+            self._blocks.discard(state)
+            raise
+
+    def __exit__(
+        self,
+        exc_type: type[BaseException] | None,
+        exc: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        try:
+            handle = self._blocks.begin_exit(sys._getframe(), failed=exc is not None)
+            if handle is not None:
+                handle.__exit__(exc_type, exc, traceback)
+        finally:
+            self._blocks.finish_exit(sys._getframe())
+
+
+class Lock(LockBase, LockContext):
+    """One or more names to acquire together, each in a mode. Creating one does not call the server.
+
+    `with lock:` is short for `with lock.hold():`. Threads and tasks can share one lock object.
+    """
+
+    def __init__(self, core: Core, claims: tuple[Claim, ...], defaults: Options) -> None:
+        LockBase.__init__(self, core, claims, defaults)
+        LockContext.__init__(self, core, claims, defaults)
+
+    def acquire(self, **options: Unpack[AcquireOptions]) -> Handle:
+        """Wait until the lock is granted, and return its handle.
+
+        The caller re-enters its own locks and does not wait for its enclosing `with` blocks
+        (HF-11.5). Tasks that it starts wait for the returned handle, unless the handle is used in a
+        `with` block.
+
+        Raises:
+
+        - `HeldError` if `wait` is 0 and the lock is busy.
+        - `WaitLimitError` if the wait times out.
+        - `WaitCancelledError` if `cancel` is triggered.
+        - `DeadlockVictimError` if the wait is aborted to break a deadlock (HF-8.4).
+        - `UnavailableError` if no session can be opened within `call_timeout`, or no response
+          arrives within `wait` plus `call_timeout`. Other network failures are retried.
+        """
+        return self._acquire(self._defaults.with_overrides(**options))
+
+    def try_acquire(self, **options: Unpack[AcquireOptions]) -> Handle | None:
+        """Acquire the lock without waiting. Returns None if it is busy."""
+        try:
+            return self._acquire(self._defaults.with_overrides(**{**options, "wait": 0.0}))
+        except HeldError:
+            return None
+
+    def hold(self, **options: Unpack[AcquireOptions]) -> LockContext:
+        """Return a context manager that holds the lock for the duration of a `with` block.
+
+        On Python 3.11 and later, a `KeyboardInterrupt` at the very end of the block can skip
+        `__exit__`, leaving the lock held until the client closes. `Client.locked` is not affected.
+        """
+        return LockContext(self._core, self._claims, self._defaults.with_overrides(**options))
+
+    def as_rlock(self) -> RLock:
+        """Return a `threading.RLock`-compatible view. It ignores the `wait` and `owner` options."""
+        return RLock(self)

@@ -1,0 +1,107 @@
+"""Parsed client and acquire options, and the `Cancel` token."""
+
+from __future__ import annotations
+
+import logging
+import ssl
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from datetime import timedelta
+from numbers import Real
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+from .._errors import InvalidArgumentError
+from .._runtime.clock import Clock, system_clock
+from .._runtime.engine import Latch
+from .._session.requests import RequestOptions
+from .._transport.transport import STREAM_IDLE_TIMEOUT
+
+if TYPE_CHECKING:
+    from .base import HandleBase
+    from .scope import Owner
+
+DEFAULT_TTL = 30.0
+DEFAULT_CALL_TIMEOUT = 10.0
+
+Seconds: TypeAlias = float | timedelta
+_DURATIONS = {"wait", "lease", "max_hold", "lock_delay", "ttl", "call_timeout", "safety_margin"}
+
+
+def to_seconds(value: object, name: str) -> float:
+    """Convert the duration argument `name` to seconds."""
+    if isinstance(value, timedelta):
+        return value.total_seconds()
+    if isinstance(value, Real):
+        return float(value)
+    raise InvalidArgumentError(
+        f"{name}: {value!r} is neither a number of seconds nor a timedelta", field=name
+    )
+
+
+def in_seconds(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Return keyword options with every duration converted to seconds."""
+    return {
+        name: to_seconds(value, name) if name in _DURATIONS and value is not None else value
+        for name, value in options.items()
+    }
+
+
+class Cancel:
+    """A thread-safe cancellation token for acquires, conversions and watches.
+
+    Pass it as `cancel`, and call its `cancel` method from another thread.
+    """
+
+    def __init__(self) -> None:
+        self._latch = Latch()
+
+    def cancel(self) -> None:
+        """Cancel all current and future waits that use this token."""
+        self._latch.set()
+
+    @property
+    def cancelled(self) -> bool:
+        """Whether `cancel` was called."""
+        return self._latch.is_set()
+
+
+@dataclass(frozen=True)
+class Config:
+    """The options of a client; see `ClientOptions`."""
+
+    endpoints: tuple[str, ...]
+    namespace: str = ""
+    ttl: float = DEFAULT_TTL
+    metadata: str = ""
+    call_timeout: float = DEFAULT_CALL_TIMEOUT
+    safety_margin: float = 0.0
+    follow_leader: bool = True
+    tls: ssl.SSLContext | None = None
+    logger: logging.Logger = field(default_factory=lambda: logging.getLogger("holdfast"))
+    tracer_provider: Any = None
+    meter_provider: Any = None
+    clock: Clock = system_clock
+    stream_idle_timeout: float = STREAM_IDLE_TIMEOUT
+
+
+@dataclass(frozen=True)
+class Options(RequestOptions):
+    """The options of an acquire; see `AcquireOptions`."""
+
+    reentrant: bool = True
+    cancel: Cancel | None = None
+    owner: Owner | None = None
+    parent: HandleBase | None = None
+
+    @staticmethod
+    def from_kwargs(kwargs: Mapping[str, Any]) -> Options:
+        """Build options from the keyword arguments of a public method."""
+        return Options(**in_seconds(kwargs))
+
+    def with_overrides(self, **kwargs: Any) -> Options:
+        """Return a copy in which the keyword arguments replace the current values."""
+        return replace(self, **in_seconds(kwargs)) if kwargs else self
+
+    @property
+    def latch(self) -> Latch | None:
+        return self.cancel._latch if self.cancel else None

@@ -1,0 +1,1 @@
+"""The client side of a session: grants, deadlines, batching, renewal and events."""

@@ -1,0 +1,369 @@
+"""Batches a session's operations into `Execute` calls, and retries them (HF-11.6).
+
+An operation is sent immediately if no batch is in flight. Otherwise it waits for that batch to
+return, unless 32 operations have accumulated or the batch is older than two round trips. For
+example:
+
+    submit a          batch 1 = [a], request ID 1
+    submit b, c       both wait for batch 1
+    batch 1 fails     after a backoff, batch 2 = [a, b, c], request IDs 1, 2, 3
+
+Retries keep their request ID, so the server executes `a` at most once (HF-7.1).
+
+The session lock guards all state. Batches are sent from the engine thread.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import OrderedDict
+from typing import TYPE_CHECKING, Any
+
+from .._errors import (
+    HoldfastError,
+    NotHolderError,
+    Reason,
+    SessionExpiredError,
+    StaleRequestError,
+    copy_error,
+    error,
+    retryable,
+)
+from .._gen.holdfast.v1 import lock_pb
+from .._protoconv import error_from_proto, lost_reason_from_name
+from .._transport.endpoint import Stubs
+from .._transport.retry import retry_delay
+from .._transport.transport import CallPolicy, Timing
+from .state import Op, OpKind
+
+if TYPE_CHECKING:
+    from .session import Session
+
+MAX_IN_FLIGHT = 2  # batches per session
+MIN_SECOND_BATCH_OPS = 32  # operations needed to send a second batch immediately
+MIN_SECOND_BATCH_DELAY = 10**6  # ns before a smaller second batch may be sent
+REQUEST_ID_WINDOW = 512  # max span of request IDs, from the oldest without a response (HF-7.2)
+MAX_BATCH_OPS = 1024
+MAX_BATCH_BYTES = 200 << 10  # the server's limit is 256 KiB
+
+
+BYPASS_BREAKER = {OpKind.RELEASE, OpKind.RENEW, OpKind.CANCEL}
+CLEANUP_OPS = {OpKind.RELEASE, OpKind.CANCEL}
+
+
+class Batcher:
+    """Tracks a session's operations from submission to their final result."""
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self._retry_queue: list[Op] = []  # retries and cancels, which are sent first
+        self._new_queue: list[Op] = []  # operations that have no request ID yet
+        self.in_flight = 0
+        self._paused = False
+        self._failures = 0
+        self.last_id = 0
+        self._scheduled = False
+        self._last_sent_at = 0  # when the latest batch was sent, ns
+        self._flush_timer: asyncio.TimerHandle | None = None  # fires when that batch is overdue
+        # Both are ordered by request ID. A QUEUED response removes an operation from the first only.
+        self._awaiting_response: OrderedDict[int, Op] = OrderedDict()
+        self.unfinished: OrderedDict[int, Op] = OrderedDict()
+        # Operations that failed with STALE_REQUEST. An event may still report their outcome.
+        self.stale_ops: dict[int, Op] = {}
+
+    def submit(self, op: Op) -> None:
+        """Queue an operation for sending. Wait on `op.done` for its result."""
+        with self._session.lock:
+            if self._session.ended is not None:
+                raise copy_error(self._session.ended)
+            self.enqueue(op)
+            self.schedule_flush()
+
+    def enqueue(self, op: Op) -> None:
+        if op.in_send_queue or op.final:
+            return
+        is_new = op.id == 0 and op.kind is not OpKind.CANCEL
+        (self._new_queue if is_new else self._retry_queue).append(op)
+        op.in_send_queue = True
+
+    def schedule_flush(self) -> None:
+        """Schedule the queued operations to be sent from the engine thread."""
+        if not self._scheduled:
+            self._session.engine.call_soon(self._flush)
+            # Set last: an interrupt must not leave the flag set with nothing scheduled.
+            self._scheduled = True
+
+    def _flush(self) -> None:
+        with self._session.lock:
+            self._scheduled = False
+            while (
+                self.in_flight < MAX_IN_FLIGHT and not self._paused and self._session.ended is None
+            ):
+                if self.in_flight > 0 and not self._may_send_second_batch():
+                    return
+                ops = self._next_batch()
+                if not ops:
+                    return
+                self.in_flight += 1
+                self._last_sent_at = self._session.clock()
+                request = lock_pb.ExecuteRequest(
+                    session_id=self._session.id,
+                    acked=self.acked(),
+                    operations=[op.message() for op in ops],
+                )
+                self._session.spawn(self._send(ops, request))
+
+    def _may_send_second_batch(self) -> bool:
+        """Report whether a second batch may be sent now. If not, schedule another check."""
+        waiting = len(self._retry_queue) + len(self._new_queue)
+        if waiting == 0 or waiting >= MIN_SECOND_BATCH_OPS:
+            return waiting > 0
+        delay = (
+            self._last_sent_at
+            + max(MIN_SECOND_BATCH_DELAY, 2 * self._session.rtt)
+            - self._session.clock()
+        )
+        if delay <= 0:
+            return True
+        if self._flush_timer is None:
+            self._flush_timer = self._session.engine.loop.call_later(
+                delay / 1e9, self._on_flush_timer
+            )
+        return False
+
+    def _on_flush_timer(self) -> None:
+        self._flush_timer = None
+        self._flush()
+
+    def _next_batch(self) -> list[Op]:
+        """Dequeue the next batch, assigning request IDs to new operations."""
+        ops: list[Op] = []
+        size = 0
+        full = False
+        for queue in (self._retry_queue, self._new_queue):
+            taken = 0
+            for op in queue:
+                if op.final:
+                    op.in_send_queue = False
+                    taken += 1
+                    continue
+                if full or len(ops) == MAX_BATCH_OPS or (ops and op.send_alone):
+                    break
+                size += op.size
+                if ops and size > MAX_BATCH_BYTES:
+                    break
+                if op.id == 0 and op.kind is not OpKind.CANCEL and not self._assign_id(op):
+                    break
+                op.in_send_queue = False
+                ops.append(op)
+                taken += 1
+                full = op.send_alone
+            del queue[:taken]
+        return ops
+
+    def _assign_id(self, op: Op) -> bool:
+        """Assign the next request ID. Returns False if the ID window is full."""
+        if (
+            self._awaiting_response
+            and self.last_id + 1 >= next(iter(self._awaiting_response)) + REQUEST_ID_WINDOW
+        ):
+            return False
+        self.last_id += 1
+        op.id = op.request.request_id = self.last_id
+        self._awaiting_response[op.id] = self.unfinished[op.id] = op
+        return True
+
+    def acked(self) -> int:
+        """Return the highest ID up to which every request has a final result."""
+        return next(iter(self.unfinished)) - 1 if self.unfinished else self.last_id
+
+    async def _send(self, ops: list[Op], request: lock_pb.ExecuteRequest) -> None:
+        """Make one attempt to send a batch. Operations to be retried are requeued."""
+        policy = CallPolicy(bypass_breaker=any(op.kind in BYPASS_BREAKER for op in ops))
+
+        def execute(stubs: Stubs) -> Any:
+            return stubs.lock.execute(request)
+
+        failure: HoldfastError | None = None
+        response: lock_pb.ExecuteResponse | None = None
+        try:
+            response, timing = await self._session.transport.call_once(policy, execute)
+            if len(response.results) != len(ops):
+                failure = error(
+                    Reason.INTERNAL,
+                    f"expected {len(ops)} results, got {len(response.results)}",
+                )
+                failure._permanent = True
+        except HoldfastError as e:
+            failure = e
+        if failure is not None:
+            self._session.handle_error(failure)
+        elif response is not None:
+            self._session.check_epoch(response.cluster)
+        with self._session.lock:
+            self.in_flight -= 1
+            if self._session.ended is not None:
+                return  # Ending the session has already failed every operation.
+            if failure is None and response is not None:
+                self._apply_response(ops, response, timing)
+                self._session.listener.move_if_waiting()
+            elif retryable(failure):
+                self._retry(ops, failure)
+            elif len(ops) > 1:
+                for op in ops:
+                    op.send_alone = True
+                self._requeue(ops)
+            elif ops[0].kind in CLEANUP_OPS or ops[0].internal:
+                self._retry_alone(ops[0], failure)
+            else:
+                self._reject(ops[0], _strip_batch_path(failure))
+            if self.in_flight == 0:
+                self._session.early_losses.clear()
+        self._flush()
+
+    def _apply_response(
+        self, ops: list[Op], response: lock_pb.ExecuteResponse, timing: Timing
+    ) -> None:
+        stamps = []
+        for r in response.results:
+            if r.result is not None and r.result.field != "error" and r.result.value.stamp:
+                stamps.append(r.result.value.stamp)
+        earliest = min(stamps, key=lambda stamp: stamp.time_ms, default=None)
+        self._session.update_anchor(timing, earliest, response.deadlines)
+        self._failures = 0
+        for op, r in zip(ops, response.results):
+            if r.result is None:
+                err = error(Reason.INTERNAL, op.label + ": unknown result type in the response")
+                self.finish(op, err)
+            elif r.result.field == "error":
+                e = error_from_proto(r.result.value)
+                if retryable(e):
+                    self._retry([op], e)
+                elif isinstance(e, SessionExpiredError):
+                    self._session.mark_lost(
+                        lost_reason_from_name(e.ended), e.message, notify_server=False
+                    )
+                    return
+                elif not (isinstance(e, StaleRequestError) and self._should_await_event(op)):
+                    self.finish(op, _strip_batch_path(e))
+            else:
+                self.record_response(op)
+                op.last_error = None
+                if not op.final:  # An event may have delivered the outcome first.
+                    self._session.outcomes.on_result(op, r.result.value)
+
+    def _should_await_event(self, op: Op) -> bool:
+        """Count a STALE_REQUEST response, and report whether to keep waiting for an event."""
+        op.stale_responses += 1
+        return self._session.listener.will_deliver_outcome(op)
+
+    def _retry(self, ops: list[Op], e: HoldfastError | None) -> None:
+        """Requeue operations at the front, and pause all sending for a backoff."""
+        for op in ops:
+            op.last_error = e
+        self._requeue(ops)
+        if self._paused:
+            return
+        self._failures += 1
+        self._paused = True
+
+        def resume() -> None:
+            self._paused = False
+            self._flush()
+
+        self._session.engine.loop.call_later(retry_delay(self._failures, e), resume)
+
+    def _retry_alone(self, op: Op, e: HoldfastError | None) -> None:
+        """Retry a mandatory operation after a backoff, without delaying other operations.
+
+        A proxy may reject it temporarily. Dropping a release or a cancel would leak a lock.
+        """
+        op.last_error = e
+        op.rejections += 1
+
+        def resume() -> None:
+            with self._session.lock:
+                if self._session.ended is None:
+                    self.enqueue(op)
+            self._flush()
+
+        self._session.engine.loop.call_later(retry_delay(op.rejections, e), resume)
+
+    def _reject(self, op: Op, e: HoldfastError | None) -> None:
+        """Fail an operation whose entire `Execute` call was rejected.
+
+        If it is queued on the server, or an earlier attempt may have taken effect, it is also
+        cancelled in the background.
+        """
+        if (op.last_error is None and not op.waiting) or op.kind is OpKind.RENEW:
+            self.finish(op, e)
+            return
+        op.error = e
+        self.abandon(op)
+        op.done.set()
+
+    def _requeue(self, ops: list[Op]) -> None:
+        requeued = [op for op in ops if not op.final and not op.in_send_queue]
+        for op in requeued:
+            op.in_send_queue = True
+        self._retry_queue[:0] = requeued
+
+    def outstanding(self) -> list[Op]:
+        """Return the operations without a final result, including unsent ones but not cancels."""
+        return [*self.unfinished.values(), *self._new_queue]
+
+    def record_response(self, op: Op) -> None:
+        """Record that an operation has had a response, which may advance the ID window."""
+        self._awaiting_response.pop(op.id, None)
+
+    def finish(self, op: Op, e: HoldfastError | None) -> None:
+        """Record an operation's final result and wake its caller. Idempotent."""
+        if op.final:
+            return
+        op.final, op.error = True, op.error or e  # Keep an error that the caller has seen.
+        op.parents = ()
+        self.record_response(op)
+        self.unfinished.pop(op.id, None)
+        if isinstance(e, StaleRequestError) and (op.waiting or op.kind is OpKind.ACQUIRE):
+            self.stale_ops[op.id] = op
+            self._session.orphans.start()
+        if op.kind is OpKind.RENEW and isinstance(e, NotHolderError) and op.hold is not None:
+            op.hold.mark_ended(e.ended)
+        if op.kind is OpKind.CANCEL and e is not None and op.target is not None:
+            self.finish(op.target, e)  # The target's outcome can no longer be determined.
+        if op.kind is OpKind.CONVERT and op.hold is not None:
+            self._session.downgrades.end(op)
+            if op.abandoned and not op.passes_ticket:
+                op.hold.dequeue_conversion(op.ticket)
+        op.finished.set()
+        op.done.set()
+
+    def fail_all(self, e: HoldfastError) -> None:
+        """Fail every unfinished operation with the same error."""
+        queued = self._retry_queue + self._new_queue
+        self._retry_queue, self._new_queue = [], []
+        for op in queued + list(self.unfinished.values()):
+            self.finish(op, e)
+
+    def abandon(self, op: Op) -> None:
+        """Cancel an operation whose caller has stopped waiting (HF-7.5)."""
+        if op.final or op.abandoned:
+            return
+        if op.id > 0 and op.kind in (OpKind.ACQUIRE, OpKind.CONVERT):
+            self.enqueue(Op(OpKind.CANCEL, op.owner, op.label, lock_pb.CancelRequest(), target=op))
+            self.schedule_flush()
+        op.abandoned = True
+        if op.id == 0:  # never sent
+            self.finish(op, error(Reason.CANCELLED, op.label))
+
+
+def _strip_batch_path(e: HoldfastError | None) -> HoldfastError | None:
+    """Remove the `operations[i].kind.` prefix from an error, because callers do not see batches."""
+    if e is None or not e.field.startswith("operations["):
+        return e
+    rest = e.field.partition("].")[2].partition(".")
+    clean = rest[2] or rest[0]
+    if clean:
+        e.message = e.message.replace(e.field, clean, 1)
+        e.field = clean
+    return e

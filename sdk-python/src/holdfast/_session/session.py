@@ -1,0 +1,343 @@
+"""A session's lifecycle and local deadlines (HF-2.9, HF-11.2, HF-11.3).
+
+The server reports deadlines in cluster time. Each response provides an anchor for converting them
+to the local clock: when the request was sent, cluster time had not passed the response's stamp. For
+example:
+
+    request sent at local time      100 s
+    response stamp                  cluster time 1 s
+    session deadline                cluster time 31 s
+    locally valid until             100 + (31 - 1) * 0.99 - 0.05 = 129.65 s
+
+The factor allows for 1% of clock drift. The margin is two round trips, but at least 50 ms.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import weakref
+from collections.abc import Callable, Coroutine
+from typing import Any, cast
+
+from .._errors import (
+    HoldfastError,
+    LostError,
+    LostReason,
+    Reason,
+    SessionExpiredError,
+    SessionNotFoundError,
+    error,
+)
+from .._gen.holdfast.v1 import session_pb, types_pb
+from .._protoconv import lost_reason_from_name
+from .._runtime.clock import Clock
+from .._runtime.engine import Engine, Job, Latch, with_timeout
+from .._runtime.threads import native_rlock
+from .._transport.endpoint import Stubs
+from .._transport.transport import CallPolicy, Timing, Transport
+from .batch import Batcher
+from .downgrade import DowngradeTracker
+from .events import EventListener
+from .hold_index import DeadlineHeap
+from .keepalive import KeepAlive
+from .orphans import OrphanReaper
+from .outcome import OutcomeHandler
+from .state import Hold, OwnerState
+
+MIN_MARGIN = 50 * 10**6  # ns
+MIN_NS_PER_CLUSTER_MS = 990_000
+"""The min local nanoseconds per millisecond of cluster time, given 1% of drift (HF-2.9)."""
+MAX_CHECK_INTERVAL = 10**9  # ns; bounded because timers stop while the machine is suspended
+CLOSE_TIMEOUT = 5.0  # seconds spent trying to report a lost session to the server
+
+
+class Session:
+    """An open session. Local times and durations are in nanoseconds unless stated otherwise.
+
+    `lock` guards the session, its components, holds and operations, and any thread may take it.
+    RPCs and application code never run while it is held.
+    """
+
+    def __init__(
+        self,
+        response: session_pb.OpenSessionResponse,
+        timing: Timing,
+        *,
+        engine: Engine,
+        transport: Transport,
+        clock: Clock,
+        log: logging.Logger,
+        namespace: str,
+        ttl: float,
+        margin: float,
+        on_loss: Callable[[Hold], None],
+    ) -> None:
+        self.engine, self.transport, self.clock, self._log = engine, transport, clock, log
+        self.namespace = namespace
+        self.id = response.session_id
+        self.epoch = response.cluster.epoch if response.cluster else 0
+        granted_ttl = response.ttl
+        self.ttl = (
+            (granted_ttl.seconds * 10**9 + granted_ttl.nanos) if granted_ttl else int(ttl * 1e9)
+        )
+        self._margin = int(margin * 1e9)
+        self._on_loss = on_loss
+
+        self.lock = native_rlock()
+        self.ended: HoldfastError | None = None  # None while the session is live
+        self.finished = Latch()
+        self.abandon_job: Job[None] | None = None  # reports a locally detected loss to the server
+        self._anchor: int | None = None  # max over all responses of send time - 0.99 * stamp
+        self.expires_ms = 0  # deadline in cluster time, ms
+        self.renewed_at = 0  # send time of the latest request known to have renewed the session
+        self.rtt = timing.elapsed  # smoothed round-trip time
+        self.at_risk = Latch()  # set while a renewal is overdue
+        self.next_check = 0  # when check_deadlines runs next
+        self._timer: asyncio.TimerHandle | None = None
+
+        self._last_owner_key = 0
+        self.holds: dict[int, Hold] = {}
+        self.deadline_heap: DeadlineHeap[Hold] = DeadlineHeap()
+        # LOST events by grant ID, kept while a response in flight may still report the grant.
+        self.early_losses: dict[int, session_pb.EventsResponse] = {}
+        self.pending_releases: dict[int, Hold] = {}
+        """Grants that have expired locally, until the server confirms that they have ended."""
+        self.awaiting_loss_event: weakref.WeakValueDictionary[int, Hold] = (
+            weakref.WeakValueDictionary()
+        )
+        """Holds reported lost by a conversion result. The LOST event will supply the details."""
+
+        self._tasks: set[asyncio.Task[Any]] = set()
+        self.batcher = Batcher(self)
+        self.downgrades = DowngradeTracker(self)
+        self.outcomes = OutcomeHandler(self)
+        self.listener = EventListener(self)
+        self.orphans = OrphanReaper(self)
+        self.keepalive = KeepAlive(self)
+        self.update_anchor(timing, response.stamp, response.deadlines)
+
+    def start(self) -> None:
+        """Start the background tasks. Must be called on the engine thread."""
+        self.spawn(self.keepalive.run())
+        self.spawn(self.listener.run())
+        self.check_deadlines()
+
+    def spawn(self, coroutine: Coroutine[Any, Any, None]) -> None:
+        """Start a task that is cancelled with the session. Must be called on the engine thread."""
+        task = self.engine.spawn(coroutine)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        if self.ended is not None:
+            task.cancel()
+
+    def lock_held_by_caller(self) -> bool:
+        """Report whether the caller is a signal handler that interrupted the holder of `lock`.
+
+        Such a caller must not wait for the engine, which needs the lock.
+        """
+        return bool(self.lock._is_owned())  # type: ignore[attr-defined]
+
+    def new_owner(self) -> OwnerState:
+        """Create an owner whose key is never reused within the session (HF-11.5)."""
+        with self.lock:
+            self._last_owner_key += 1
+            return OwnerState(self, str(self._last_owner_key))
+
+    # Deadlines.
+
+    def update_anchor(
+        self, timing: Timing, stamp: types_pb.Stamp | None, deadlines: types_pb.Deadlines | None
+    ) -> None:
+        """Update the clock anchor, round-trip time and deadline from a response.
+
+        Every anchor yields a safe lower bound for every deadline, so only the greatest is kept
+        (HF-2.9).
+        """
+        if stamp is None:
+            return
+        with self.lock:
+            anchor = timing.sent - stamp.time_ms * MIN_NS_PER_CLUSTER_MS
+            if self._anchor is None or anchor > self._anchor:
+                self._anchor = anchor
+            self.rtt += (timing.elapsed - self.rtt) // 8
+            if deadlines is None:
+                return
+            self.extend_deadline(deadlines)
+            if deadlines.session_ms > 0 and timing.sent >= self.renewed_at:
+                self.renewed_at = timing.sent
+                if self.at_risk.is_set():
+                    self.at_risk = Latch()
+
+    def extend_deadline(self, deadlines: types_pb.Deadlines) -> None:
+        """Advance the session deadline. It never moves backwards."""
+        self.expires_ms = max(self.expires_ms, deadlines.session_ms)
+
+    def valid_until(self, deadline_ms: int) -> int:
+        """Convert a deadline in cluster time to a conservative local deadline."""
+        margin = max(MIN_MARGIN, 2 * self.rtt) + self._margin
+        return (self._anchor or 0) + deadline_ms * MIN_NS_PER_CLUSTER_MS - margin
+
+    def check_deadlines(self) -> None:
+        """Check the deadlines and schedule the next check. Must be called on the engine thread."""
+        if self._timer is not None:
+            self._timer.cancel()
+        delay = self.check_deadlines_once()
+        if delay is not None:
+            self._timer = self.engine.loop.call_later(delay / 1e9, self.check_deadlines)
+
+    def check_deadlines_once(self) -> int | None:
+        """Signal an overdue renewal, and mark an expired session or grant as lost.
+
+        Returns the nanoseconds until the next check, or None if the session has ended.
+        """
+        with self.lock:
+            now = self.clock()
+            if self.ended is not None:
+                if not self.finished.is_set():  # end() was interrupted.
+                    self.end(self.ended, LostReason.EXPIRED, self.ended.message)
+                return None
+            if self.valid_until(self.expires_ms) <= now:
+                self.mark_lost(
+                    LostReason.EXPIRED, "the session was not renewed in time", notify_server=True
+                )
+                return None
+            overdue = self.renewed_at + self.ttl // 2
+            if not self.at_risk.is_set() and overdue <= now:
+                self.at_risk.set()
+                for state in [state for hold in self.holds.values() for state in hold.handles]:
+                    for callback in state.at_risk_callbacks:
+                        self.engine.call_soon(callback)
+                self.engine.call_soon(
+                    self._log.warning,
+                    "locks are at risk: session %d was last renewed %.1f s ago: %s",
+                    self.id,
+                    (now - self.renewed_at) / 1e9,
+                    self.transport.last_error,
+                )
+            next_check = min(now + MAX_CHECK_INTERVAL, self.valid_until(self.expires_ms))
+            if not self.at_risk.is_set():
+                next_check = min(next_check, overdue)
+            while (first := self.deadline_heap.first()) is not None:
+                if first.check() is None and not first.released:
+                    next_check = min(next_check, first.valid_until())
+                    break
+                first.mark_lost(LostReason.EXPIRED, "")  # Completes an interrupted call.
+                self.deadline_heap.discard(first)
+            self.next_check = max(next_check, now + 10**6)
+            return self.next_check - now
+
+    def reschedule_check(self) -> None:
+        """Check again soon, because a new deadline precedes the next scheduled check."""
+        self.engine.call_soon(self.check_deadlines)
+
+    # Termination.
+
+    def handle_error(self, e: HoldfastError) -> None:
+        """Mark the session as lost if a call's error shows that it has ended."""
+        with self.lock:
+            if isinstance(e, SessionExpiredError):
+                self.mark_lost(lost_reason_from_name(e.ended), e.message, notify_server=False)
+            elif isinstance(e, SessionNotFoundError):
+                self.mark_lost(LostReason.FORKED, e.message, notify_server=False)
+
+    def check_epoch(self, ref: types_pb.ClusterRef | None) -> None:
+        """End the session if the cluster was restored since it was opened (HF-6.2)."""
+        if ref is not None and ref.cluster_id and ref.epoch > self.epoch:
+            with self.lock:
+                self.mark_lost(
+                    LostReason.FORKED,
+                    f"the cluster was restored (epoch {ref.epoch})",
+                    notify_server=False,
+                )
+
+    def mark_lost(self, reason: LostReason, detail: str, *, notify_server: bool) -> None:
+        """End the session permanently: its grants are lost and its operations fail.
+
+        With `notify_server`, also abandon it on the server, so that waiters need not wait for its
+        expiry.
+        """
+        with self.lock:
+            if self.ended is not None:
+                return
+            cause = error(
+                Reason.SESSION_EXPIRED, f"session {self.id} is lost: {reason.value}: {detail}"
+            )
+            self.end(cause, reason, detail)
+        message = "session %d is lost: %s: %s"
+        self.engine.call_soon(self._log.error, message, self.id, reason.value, detail)
+        if notify_server:
+            self.abandon_job = self.engine.job(self._abandon())
+
+    async def _abandon(self) -> None:
+        try:
+            await with_timeout(self.close_at_server(abandon=True), CLOSE_TIMEOUT)
+        except (HoldfastError, asyncio.TimeoutError) as e:  # The session will expire instead.
+            self._log.info("failed to abandon session %d: %s", self.id, e)
+
+    def end(self, cause: HoldfastError, reason: LostReason, detail: str) -> None:
+        """End the session locally, without contacting the server."""
+        self.ended = cause
+        for hold in list(self.holds.values()):
+            hold.mark_lost(reason, detail)
+        self.batcher.fail_all(cause)
+        self.engine.call_soon(self._cancel_tasks)
+        self.finished.set()
+
+    def _cancel_tasks(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        for task in list(self._tasks):
+            task.cancel()
+
+    def notify_loss(self, hold: Hold) -> None:
+        """Notify telemetry and the handles of a lost hold."""
+        self.engine.call_soon(self._on_loss, hold)
+        for state in list(hold.handles):
+            state.loss.set()
+
+    async def close(self) -> None:
+        """End the session and release its grants. Must run on the engine thread."""
+        with self.lock:
+            if self.ended is not None:
+                return
+            self.end(
+                error(Reason.CLOSED, "the client is closed"),
+                LostReason.CLOSED,
+                "the client was closed",
+            )
+        await self.close_at_server(abandon=False)
+
+    async def close_at_server(self, *, abandon: bool) -> None:
+        request = session_pb.CloseSessionRequest(session_id=self.id, abandon=abandon)
+
+        def close(stubs: Stubs) -> Any:
+            return stubs.session.close_session(request)
+
+        # A session that has already ended counts as closed.
+        with contextlib.suppress(SessionExpiredError, SessionNotFoundError):
+            await self.transport.call_with_retry(
+                CallPolicy(control=True, bypass_breaker=True), close
+            )
+
+    def after_fork(self) -> None:
+        """Mark everything as lost in a forked child, without running the parent's callbacks."""
+        self.lock = native_rlock()
+        self.at_risk, self.finished = Latch(), Latch()
+        detail = "locks are not inherited by a forked child"
+        if self.ended is None:
+            self.ended = error(Reason.SESSION_EXPIRED, f"session {self.id} is lost: {detail}")
+        for hold in list(self.holds.values()):
+            hold.lost = LostError(hold.name, hold.token, LostReason.FORKED, detail)
+            for state in hold.handles:
+                state.loss = Latch()
+                state.loss.set()
+            hold.conversions.clear()
+        self.holds.clear()
+        self.deadline_heap = DeadlineHeap()
+
+
+def session_of(member: Hold | OwnerState) -> Session:
+    """Return the session of a hold or owner, which know it only as a `SessionContext`."""
+    return cast(Session, member.session)

@@ -1,0 +1,425 @@
+"""The client-side state of a session: operations, owners, grants and handles.
+
+A `Hold` mirrors one grant, and each handle that shares it has a `HandleState`. For example, when
+one owner acquires a lock twice:
+
+    acquire     sent to the server      1 handle,  depth 1
+    acquire     re-entered locally      2 handles, depth 1
+    release     nothing is sent         1 handle,  depth 1
+    release     sent to the server      0 handles, depth 0
+
+The session lock guards all of this state. A `KeyboardInterrupt` can arrive between any two lines,
+so the methods that end a handle or a hold are safe to repeat.
+"""
+
+from __future__ import annotations
+
+import enum
+import threading
+import weakref
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import Any, Protocol, cast
+
+from protobuf import Oneof
+
+from .._errors import HoldfastError, LostError, LostReason
+from .._gen.holdfast.v1 import lock_pb, types_pb
+from .._protoconv import claims_from_proto, encode_request, lost_reason_from_name
+from .._runtime.clock import Clock
+from .._runtime.engine import Engine, Latch
+from .._runtime.threads import current_thread
+from .._types import Claim, Mode
+from .hold_index import DeadlineHeap, NameIndex
+
+MAX_ID_BYTES = 32  # allowance for the IDs that are added when an operation is sent
+
+
+class OpQueue(Protocol):
+    """The methods of `Batcher` that holds and handles use."""
+
+    def enqueue(self, op: Op) -> None: ...
+    def schedule_flush(self) -> None: ...
+    def abandon(self, op: Op) -> None: ...
+
+
+class SessionContext(Protocol):
+    """The members of `Session` that holds and handles use. They are documented there."""
+
+    id: int
+    lock: threading.RLock
+    engine: Engine
+    clock: Clock
+    ended: HoldfastError | None
+    expires_ms: int
+    next_check: int
+    at_risk: Latch
+    holds: dict[int, Hold]
+    deadline_heap: DeadlineHeap[Hold]
+    pending_releases: dict[int, Hold]
+
+    @property
+    def batcher(self) -> OpQueue: ...
+    def valid_until(self, deadline_ms: int) -> int: ...
+    def extend_deadline(self, deadlines: types_pb.Deadlines) -> None: ...
+    def reschedule_check(self) -> None: ...
+    def mark_lost(self, reason: LostReason, detail: str, *, notify_server: bool) -> None: ...
+    def notify_loss(self, hold: Hold) -> None: ...
+
+
+class HandleTracker(Protocol):
+    """Tracks the handles that a `Client.run` attempt must release."""
+
+    def add(self, state: HandleState) -> None: ...
+    def forget(self, state: HandleState) -> None: ...
+
+
+class HandleSpan(Protocol):
+    """The tracing span of a handle."""
+
+    since: float
+
+    def enter(self) -> None: ...
+    def leave(self) -> None: ...
+    def end(self, detail: str) -> None: ...
+
+
+class OpKind(enum.Enum):
+    ACQUIRE = "acquire"
+    RELEASE = "release"
+    CONVERT = "convert"
+    RENEW = "renew"
+    CANCEL = "cancel"
+
+
+@dataclass(eq=False)
+class Op:
+    """One operation of a batch. `request` must not change once `id` is assigned."""
+
+    kind: OpKind
+    owner: OwnerState | None
+    label: str  # for error messages
+    request: Any
+    target: Op | None = None  # cancel: the operation to cancel
+    hold: Hold | None = None  # the grant that was acquired, or is converted or renewed
+    state: HandleState | None = None  # acquire: the handle that receives the grant
+    parents: tuple[tuple[Hold, int], ...] = ()  # acquire: parents and their tokens at submission
+    # acquire: present if its grant was discarded, and set when the caller may retry
+    retry_when: Latch | None = None
+    previous_mode: Mode = Mode.EXCLUSIVE  # convert: the mode to restore on rollback
+    # convert: its entry in Hold.conversions, which the caller removes unless `abandoned`
+    ticket: Latch | None = None
+
+    size: int = 0  # upper bound of the encoded size in bytes
+    done: Latch = field(default_factory=Latch)  # set when the caller may stop waiting
+    finished: Latch = field(default_factory=Latch)  # set when `final` becomes true
+    id: int = 0
+    send_alone: bool = False  # send in its own batch, to find the cause of a rejected batch
+    in_send_queue: bool = False  # in one of the batcher's send queues
+    waiting: bool = False  # the server has responded with QUEUED
+    internal: bool = False  # issued by the session itself, and retried even if rejected
+    queued_at: int = 0  # log index of the QUEUED response
+    queued: Latch | None = None  # if present, set by the QUEUED response
+    abandoned: bool = False  # no caller is waiting for the result
+    passes_ticket: bool = False  # the rollback of this conversion inherits `ticket`
+    final: bool = False
+    error: HoldfastError | None = None
+    last_error: HoldfastError | None = None  # error of the latest attempt
+    rejections: int = 0  # non-retryable failures when sent alone, e.g. from a proxy
+    stale_responses: int = 0  # number of STALE_REQUEST responses
+    position: int = 0  # last reported position in the wait queue
+    blockers: tuple[types_pb.Blocker, ...] = ()
+    blockers_total: int = 0
+
+    def message(self) -> lock_pb.Operation:
+        if self.kind is OpKind.CANCEL and self.target is not None:
+            self.request.request_id = self.target.id
+        return lock_pb.Operation(operation=cast("Any", Oneof(self.kind.value, self.request)))
+
+    def __post_init__(self) -> None:
+        self.size = len(encode_request(self.request)) + MAX_ID_BYTES
+
+
+class OwnerState:
+    """An owner's key and grants within one session (HF-11.5)."""
+
+    def __init__(self, session: SessionContext, key: str) -> None:
+        self.session, self.key = session, key
+        self.holds: NameIndex[Hold] = NameIndex()
+        self.lost = False  # whether any of its grants was lost
+
+    def is_obsolete(self) -> bool:
+        """Report whether the caller should continue under a new owner key.
+
+        The server may briefly keep a grant that has expired locally. An acquire with the old key
+        would re-enter that grant.
+        """
+        return self.lost and not self.holds
+
+    def reenter(self, claims: tuple[Claim, ...], state: HandleState) -> bool:
+        """Attach a handle to a valid grant that covers `claims`. Returns False if there is none.
+
+        Grants that are being converted are skipped, because only the server knows their mode.
+        """
+        with self.session.lock:
+            best: Hold | None = None
+            for hold in self.holds.candidates(claims):
+                if hold.conversions or not hold.covers(claims) or hold.check() is not None:
+                    continue
+                if best is None or hold.id < best.id:
+                    best = hold
+            if best is not None:
+                best.add(state)
+            return best is not None
+
+
+class HandleState:
+    """The state of one handle. It is created before the acquire, so that cleanup can always find it."""
+
+    def __init__(self) -> None:
+        self.op: Op | None = None  # the acquire; None after a local re-entry
+        self.granted: Hold | None = None
+        self.released = False  # whether the application has released the handle
+        self.release: Op | None = None  # the release operation, once one is needed
+        self.span: HandleSpan | None = None
+        self.loss = Latch()  # set only if the lock is lost before the handle is released
+        self.at_risk_callbacks: list[Callable[[], None]] = []
+        self.run: HandleTracker | None = None  # the `Client.run` attempt that acquired the handle
+        self.thread_id = threading.get_ident()  # the acquiring thread
+        self._sole_thread: weakref.ref[object] | None = weakref.ref(current_thread())
+
+    @property
+    def active(self) -> bool:
+        """Whether the handle is granted and neither released nor known to be lost."""
+        return (
+            self.granted is not None and self in self.granted.handles and self.granted.lost is None
+        )
+
+    def confined_to_current_thread(self) -> bool:
+        """Report whether no other thread or greenlet has used the handle."""
+        thread = self._sole_thread
+        return thread is not None and thread() is current_thread()
+
+    def note_thread(self) -> None:
+        """Record that the current thread relies on the handle, which matters at interpreter exit."""
+        if not self.confined_to_current_thread():
+            self._sole_thread = None
+
+    @property
+    def hold(self) -> Hold:
+        assert self.granted is not None
+        return self.granted
+
+    def dispose(self) -> Op | None:
+        """Abandon the acquire or release the grant. Returns the release operation, if any.
+
+        This is idempotent, so callers repeat it after an interrupt.
+        """
+        source = self.granted or (self.op.owner if self.op is not None else None)
+        if source is None:
+            return None
+        session = source.session
+        with session.lock:
+            if self.granted is not None:
+                return self.granted.drop(self)
+            if self.op is not None:
+                session.batcher.abandon(self.op)
+            return None
+
+
+class Hold:
+    """One grant of the session, shared by all handles that have re-entered it."""
+
+    def __init__(
+        self, op: Op, session: SessionContext, owner: OwnerState, grant: types_pb.Grant, index: int
+    ) -> None:
+        self.session, self.owner = session, owner
+        self.id = grant.id
+        self.name = op.label  # the original lock names, for error messages
+        self.token = 0
+        # The response omits them if the grant has already ended.
+        self.claims = claims_from_proto(op.request.claims)
+        self._claims_at = (0, 0)  # log position (index, offset) at which `claims` was read
+        self.handles: set[HandleState] = set()  # unreleased handles
+        self.depth = 0  # releases that the server expects; at most len(handles)
+        # one ticket per conversion; only the first may run
+        self.conversions: deque[Latch] = deque()
+        # Whether an acquire has re-entered the grant since the current conversion began. If so, it
+        # may rely on the new mode, and the conversion must not be rolled back.
+        self.reentered = False
+        self.lease_ms = 0  # deadlines in cluster time; 0 means none
+        self.max_hold_ms = 0
+        self.granted_at = index  # log index
+        self.unverified_until = 0  # a loss up to this log index may have been missed; 0 if verified
+        self.released = False  # whether the last handle has been released
+        self.lost: LostError | None = None
+        # Both directions of token inheritance (HF-11.5). A hold is unlinked when it ends.
+        self.token_parents: list[Hold] = []
+        self._token_children: set[Hold] = set()
+
+    def inherit_token(self, parent: Hold) -> None:
+        """Record that this grant has the token of a parent, and is therefore lost with it."""
+        if parent.lost is not None:
+            self.mark_lost_and_release(
+                parent.lost.lost_reason, f"its parent {parent.name} was lost"
+            )
+        elif not parent.released and self.lost is None:
+            self.token_parents.append(parent)
+            parent._token_children.add(self)
+
+    def mark_lost_and_release(self, reason: LostReason, detail: str) -> None:
+        """Mark a grant that the server still holds as lost, and release it."""
+        if self.session.holds.get(self.id) is not self:
+            return
+        self.mark_lost(reason, detail)
+        while self.depth > 0 and self.session.ended is None:
+            self.depth -= 1
+            self.session.batcher.enqueue(release_op(self.owner, self.id, self.name))
+            self.session.batcher.schedule_flush()
+
+    def update(self, grant: types_pb.Grant | None, stamp: types_pb.Stamp | None) -> None:
+        """Merge the grant's state from a response. Responses can arrive out of order."""
+        if grant is None:
+            return
+        self.token = max(self.token, grant.token)
+        position = (stamp.index, stamp.offset) if stamp else (0, 0)
+        if grant.claims and position >= self._claims_at:
+            self.claims, self._claims_at = claims_from_proto(grant.claims), position
+        deadlines = grant.deadlines
+        if deadlines is not None:
+            self.lease_ms = max(self.lease_ms, deadlines.lease_ms)
+            self.max_hold_ms = max(self.max_hold_ms, deadlines.max_hold_ms)
+            self.session.extend_deadline(deadlines)
+        if self.deadline_ms() and self.lost is None and not self.released:
+            self.session.deadline_heap.put(self)
+            if self.valid_until() < self.session.next_check:
+                self.session.reschedule_check()
+
+    def covers(self, claims: tuple[Claim, ...]) -> bool:
+        """Report whether the grant holds every claim in at least the requested mode."""
+        return all(
+            any(have.name == want.name and have.mode.covers(want.mode) for have in self.claims)
+            for want in claims
+        )
+
+    def has_name(self, name: str) -> bool:
+        return any(claim.name == name for claim in self.claims)
+
+    def deadline_ms(self) -> int:
+        """Return the earlier of the lease and max-hold deadlines in cluster time, or 0 for neither."""
+        return min(self.lease_ms, self.max_hold_ms) or max(self.lease_ms, self.max_hold_ms)
+
+    def valid_until(self) -> int:
+        """Return the local deadline in ns: the earliest of session, lease and max hold."""
+        return self.session.valid_until(
+            min(self.session.expires_ms, self.deadline_ms() or self.session.expires_ms)
+        )
+
+    def check(self) -> LostError | None:
+        """Return the loss, or None. Marks the hold as lost if its deadline has passed (HF-11.2)."""
+        for parent in list(self.token_parents):
+            parent._check_deadlines()
+        return self._check_deadlines()
+
+    def _check_deadlines(self) -> LostError | None:
+        if self.lost is None and not self.released:
+            now = self.session.clock()
+            if self.session.ended is not None:  # Session.end was interrupted.
+                self.mark_lost(LostReason.EXPIRED, self.session.ended.message)
+            elif self.session.valid_until(self.session.expires_ms) <= now:
+                self.session.mark_lost(
+                    LostReason.EXPIRED, "the session was not renewed in time", notify_server=True
+                )
+            elif self.valid_until() <= now:
+                self.session.pending_releases[self.id] = self
+                self.mark_lost(LostReason.EXPIRED, "the lease or max hold time expired")
+        return self.lost
+
+    def mark_lost(self, reason: LostReason, detail: str) -> None:
+        """Mark the hold as permanently lost.
+
+        It is removed from the session last, so that the session repeats an interrupted call.
+        """
+        if self.released or self.session.holds.get(self.id) is not self:
+            return
+        self.lost = self.lost or LostError(self.name, self.token, reason, detail)
+        self.owner.lost = True
+        self._remove_from_owner()
+        self.session.notify_loss(self)
+        for child in list(self._token_children):
+            child.mark_lost_and_release(reason, f"its parent {self.name} was lost")
+        self._remove_from_session()
+
+    def mark_ended(self, ended: str) -> None:
+        """Mark the hold as lost after a NOT_HOLDER response.
+
+        The server often no longer knows why the grant ended. A grant that is still valid locally
+        cannot have expired (HF-2.6), so it must have been revoked.
+        """
+        if not ended and self.check() is None:
+            self.mark_lost(LostReason.REVOKED, "")
+        self.mark_lost(lost_reason_from_name(ended), "")
+
+    def _remove_from_session(self) -> None:
+        for parent in self.token_parents:
+            parent._token_children.discard(self)
+        for child in self._token_children:
+            child.token_parents = [p for p in child.token_parents if p is not self]
+        self.token_parents, self._token_children = [], set()
+        self.unverified_until = 0
+        self.session.holds.pop(self.id, None)
+        self.session.deadline_heap.discard(self)
+
+    def _remove_from_owner(self) -> None:
+        """Remove the hold from its owner, and wake the queued conversions so that they fail."""
+        self.owner.holds.discard(self)
+        for ticket in self.conversions:
+            ticket.set()
+        self.conversions.clear()
+
+    def add(self, state: HandleState) -> None:
+        """Attach a handle to the hold."""
+        state.granted = self  # Set first, so that dispose() finds the hold.
+        self.handles.add(state)
+        if self.lost is not None:
+            state.loss.set()
+
+    def drop(self, state: HandleState) -> Op | None:
+        """Detach a handle, and queue and return a release if the server expects one.
+
+        No release is needed for a lost grant or for a re-entry that was counted only locally.
+        """
+        self.handles.discard(state)
+        if state.release is None:
+            if (
+                len(self.handles) >= self.depth
+                or self.lost is not None
+                or self.session.ended is not None
+            ):
+                return None
+            state.release, self.depth = release_op(self.owner, self.id, self.name), self.depth - 1
+        if not self.handles:
+            self.released = True
+            self._remove_from_session()
+            self._remove_from_owner()
+        self.session.batcher.enqueue(state.release)
+        self.session.batcher.schedule_flush()
+        return state.release
+
+    def enqueue_conversion(self, ticket: Latch) -> None:
+        """Queue a conversion. Its ticket is set when all earlier ones, even abandoned ones, finish."""
+        self.conversions.append(ticket)
+        if self.conversions[0] is ticket or self.lost is not None or self.released:
+            ticket.set()
+
+    def dequeue_conversion(self, ticket: Latch | None) -> None:
+        """Remove a ticket from the queue, and let the next conversion run."""
+        if ticket is not None and ticket in self.conversions:
+            self.conversions.remove(ticket)
+        if self.conversions:
+            self.conversions[0].set()
+
+
+def release_op(owner: OwnerState | None, grant_id: int, name: str) -> Op:
+    return Op(OpKind.RELEASE, owner, name, lock_pb.ReleaseRequest(grant_id=grant_id))

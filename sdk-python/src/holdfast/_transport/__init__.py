@@ -1,0 +1,1 @@
+"""Delivers RPCs to the cluster: endpoint selection, retries, circuit breakers and HTTP."""

@@ -1,0 +1,80 @@
+"""Checks that all endpoints belong to one cluster (HF-11.13)."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import math
+import ssl
+
+from .._errors import Reason, error
+from .._gen.holdfast.v1.lock_pb import GetLockRequest
+from .._runtime.engine import with_timeout
+from .endpoint import Stubs
+from .errors import unwrap_cancellation
+from .transport import ATTEMPT_TIMEOUT
+
+PROBE_NAME = "holdfast/cluster-id"
+GRACE = 0.25  # seconds that acquires wait for more responses after the first
+INTERVAL = 1.0  # min seconds between checks while the IDs differ
+
+
+class ClusterCheck:
+    """Runs in the engine. Other threads may only read `passed`."""
+
+    def __init__(self, bases: list[str], tls: ssl.SSLContext | None, log: logging.Logger) -> None:
+        self.passed = len(bases) < 2  # whether `verify` may be skipped from now on
+        self._bases, self._tls, self._log = bases, tls, log
+        self._ready = asyncio.Event()
+        self._task: asyncio.Task[None] | None = None  # the loop keeps only a weak reference
+        self._next_at = -math.inf
+        self._mismatch = ""
+
+    async def verify(self) -> None:
+        """Raise ForkedError if the endpoints are known to differ.
+
+        Starts a check if one is due, and waits briefly for it.
+        """
+        loop = asyncio.get_running_loop()
+        if not self.passed and loop.time() >= self._next_at:
+            self._next_at, self._ready = math.inf, asyncio.Event()
+            self._task = loop.create_task(self._run())
+        await self._ready.wait()
+        if self._mismatch:
+            hint = "correct the endpoints or stop the foreign node"
+            raise error(Reason.FORKED, self._mismatch, hint=hint)
+
+    async def _run(self) -> None:
+        loop = asyncio.get_running_loop()
+        ids: dict[str, str] = {}
+
+        async def record(base: str) -> None:
+            if cluster_id := await self._probe(base):
+                loop.call_later(GRACE, self._ready.set)
+                ids[base] = cluster_id
+            if len(set(ids.values())) > 1:
+                found = ", ".join(f"{b} is in {i}" for b, i in sorted(ids.items()))
+                self._mismatch = f"endpoints belong to different clusters: {found}"
+
+        await asyncio.gather(*map(record, self._bases))
+        self._next_at = loop.time() + INTERVAL
+        self._ready.set()
+        if len(set(ids.values())) > 1:
+            self._log.error("%s", self._mismatch)
+        else:
+            self._mismatch, self.passed = "", True
+
+    async def _probe(self, base: str) -> str:
+        """Return the cluster ID of an endpoint, or "" if it does not respond.
+
+        A temporary connection keeps routing and circuit breakers unaffected.
+        """
+        stubs = Stubs(base, self._tls)
+        try:
+            call = stubs.lock.get_lock(GetLockRequest(name=PROBE_NAME, stale=True))
+            cluster = (await with_timeout(unwrap_cancellation(call), ATTEMPT_TIMEOUT)).cluster
+        except Exception:
+            return ""
+        finally:
+            stubs.http.close()
+        return cluster.cluster_id if cluster else ""

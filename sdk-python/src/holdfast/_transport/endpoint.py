@@ -1,0 +1,116 @@
+"""The connections and health state of one endpoint."""
+
+from __future__ import annotations
+
+import asyncio
+import ssl
+from typing import Any
+from urllib.parse import urlsplit
+
+from pyqwest import Client as HTTPClient
+
+from .._errors import InvalidArgumentError
+from .breaker import Breaker
+from .http import ConnectionPool
+from .services import (
+    AdminServiceClient,
+    ClusterServiceClient,
+    LockServiceClient,
+    SessionServiceClient,
+)
+
+DISTRUST_PERIOD = 10 * 10**9  # ns for which a failed endpoint is not followed as the leader
+MIN_REDIAL_INTERVAL = 10**9  # ns
+MAX_REDIAL_INTERVAL = 30 * 10**9  # ns
+MAX_RESPONSE_BYTES = 64 << 20
+
+
+def parse_endpoint(text: str) -> str:
+    """Normalize `host:port` or an HTTP(S) URL to a base URL, or raise `InvalidArgumentError`."""
+    full = text.strip() if isinstance(text, str) else ""
+    if "://" not in full:
+        full = "http://" + full
+    try:
+        url = urlsplit(full)
+        bad = (
+            not url.hostname
+            or url.scheme not in ("http", "https")
+            or bool(url.query)
+            or bool(url.fragment)
+            or "@" in url.netloc
+            or (url.port is not None and url.port < 1)
+        )
+    except ValueError:
+        bad = True
+    if bad:
+        raise InvalidArgumentError(
+            f"endpoints: {text!r} is not a base URL",
+            field="endpoints",
+            hint='use a URL such as "http://127.0.0.1:7480"',
+        )
+    return f"{url.scheme}://{url.netloc}{url.path.rstrip('/')}"
+
+
+class Stubs:
+    """The service stubs of one endpoint, which share a connection pool."""
+
+    def __init__(self, base: str, tls: ssl.SSLContext | None) -> None:
+        self.http = ConnectionPool(base, tls)
+        self.redialled_at: int | None = None  # when the pool was last reset, ns
+        options: dict[str, Any] = {
+            "http_client": HTTPClient(self.http),
+            "send_compression": None,  # messages are small
+            "accept_compression": (),
+            "read_max_bytes": MAX_RESPONSE_BYTES,
+        }
+        self.lock = LockServiceClient(base, **options)
+        self.session = SessionServiceClient(base, **options)
+        self.cluster = ClusterServiceClient(base, **options)
+        self.admin = AdminServiceClient(base, **options)
+
+
+class Endpoint:
+    """One node's address, with its circuit breaker and separate control and data connections."""
+
+    def __init__(self, base: str, breaker: Breaker, tls: ssl.SSLContext | None) -> None:
+        self.base, self.breaker = base, breaker
+        self.control, self.data = Stubs(base, tls), Stubs(base, tls)
+        self.next_stream_move_at = 0  # earliest time at which the event stream may move here, ns
+        self.reachable = False  # configured or has responded, and has not failed since
+        self.term = 0  # the highest Raft term that it is known to have reached
+        self.next_probe_at = 0  # earliest time of the next probe, ns
+        self.aborts: set[asyncio.Future[None]] = set()  # one per long-running attempt in flight
+        self._redial_interval = MIN_REDIAL_INTERVAL
+        self._silent_since_redial = False  # no response since the last redial
+        self._distrusted_until = 0
+
+    def stubs(self, control: bool) -> Stubs:
+        return self.control if control else self.data
+
+    def record_failure(self, now: int, control: bool) -> None:
+        """Record a network failure, and reset the affected pool so that it resolves the host again.
+
+        The other pool may still be healthy. Resets back off from 1 s to 30 s while the node stays
+        silent, because it may be overloaded.
+        """
+        self._distrusted_until, self.reachable = now + DISTRUST_PERIOD, False
+        stubs = self.stubs(control)
+        if stubs.redialled_at is None or now - stubs.redialled_at >= self._redial_interval:
+            if self._silent_since_redial:
+                self._redial_interval = min(2 * self._redial_interval, MAX_REDIAL_INTERVAL)
+            stubs.redialled_at, self._silent_since_redial = now, True
+            stubs.http.redial()
+
+    def record_response(self) -> None:
+        """Reset the redial backoff."""
+        self._redial_interval, self._silent_since_redial = MIN_REDIAL_INTERVAL, False
+
+    def observe(self, term: int) -> None:
+        self.term = max(self.term, term)
+
+    def trusted(self, now: int) -> bool:
+        return now >= self._distrusted_until
+
+    def close(self) -> None:
+        self.control.http.close()
+        self.data.http.close()

@@ -1,0 +1,129 @@
+"""Detects that a node has missed a leader election (HF-11.7, ADR 39).
+
+While a call is outstanding at a node, its monitor long-polls another endpoint, the witness, for a
+leader in a later Raft term than the node has reported. If there is one and the node does not confirm
+that term, the node's calls are aborted. Used in the engine's loop only.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from .._gen.holdfast.v1.cluster_pb import AwaitLeaderRequest
+from .._gen.holdfast.v1.types_pb import ClusterRef
+from .._runtime.engine import with_timeout
+from .endpoint import Endpoint
+from .errors import unwrap_cancellation
+
+# All in seconds.
+STALL_THRESHOLD = 0.25  # age of a call at which polling starts
+CONFIRM_TIMEOUT = 0.5  # for the node to report a new term
+POLL_TIMEOUT = 15.0  # the server responds within 10 s
+WITNESS_BACKOFF = 5.0  # after every witness has failed in turn
+
+
+@dataclass(frozen=True)
+class _Call:
+    started: float
+    awaited: Callable[[], bool] | None
+
+
+class Failover:
+    """Tracks the calls in flight, and runs one monitor task for each node that has any."""
+
+    def __init__(
+        self,
+        endpoints: list[Endpoint],
+        cluster_id: Callable[[], str],
+        redirect: Callable[[Endpoint, str], None],
+    ) -> None:
+        self._endpoints, self._cluster_id, self._redirect = endpoints, cluster_id, redirect
+        self._calls: dict[Endpoint, dict[asyncio.Future[None], _Call]] = {}
+        self._monitors: dict[Endpoint, asyncio.Task[None]] = {}
+        self._closed = False
+
+    def track(
+        self, endpoint: Endpoint, awaited: Callable[[], bool] | None = None
+    ) -> asyncio.Future[None]:
+        """Register a call until `untrack`. The future completes when the call must be aborted.
+
+        With `awaited`, the call causes polling only while that is true; call `wake` when it becomes so.
+        """
+        loop = asyncio.get_running_loop()
+        aborted: asyncio.Future[None] = loop.create_future()
+        self._calls.setdefault(endpoint, {})[aborted] = _Call(loop.time(), awaited)
+        self.wake(endpoint)
+        return aborted
+
+    def untrack(self, endpoint: Endpoint, aborted: asyncio.Future[None]) -> None:
+        self._calls[endpoint].pop(aborted, None)
+
+    def wake(self, endpoint: Endpoint) -> None:
+        """Start the node's monitor unless it is running. It stops when no call is awaited."""
+        if self._closed or endpoint in self._monitors:
+            return
+        if witnesses := [other for other in self._endpoints if other is not endpoint]:
+            self._monitors[endpoint] = asyncio.create_task(self._monitor(endpoint, witnesses))
+
+    def close(self) -> None:
+        self._closed = True
+        for task in self._monitors.values():
+            task.cancel()
+
+    async def _monitor(self, endpoint: Endpoint, witnesses: list[Endpoint]) -> None:
+        index, failures = random.randrange(len(witnesses)), 0
+        while True:
+            await asyncio.sleep(STALL_THRESHOLD)
+            awaited = (
+                claim
+                for claim in self._calls[endpoint].values()
+                if claim.awaited is None or claim.awaited()
+            )
+            oldest = next(awaited, None)
+            if oldest is None:
+                del self._monitors[endpoint]
+                return
+            if asyncio.get_running_loop().time() - oldest.started < STALL_THRESHOLD:
+                continue
+            if await self._consult(endpoint, witnesses[index]):
+                failures = 0
+                continue
+            index, failures = (index + 1) % len(witnesses), failures + 1
+            if failures % len(witnesses) == 0:
+                await asyncio.sleep(WITNESS_BACKOFF)
+
+    async def _consult(self, endpoint: Endpoint, witness: Endpoint) -> bool:
+        """Poll a witness once and act on the response. Returns whether to keep that witness."""
+        after = endpoint.term
+        ref = await self._poll(witness, after, POLL_TIMEOUT)
+        if ref is None:
+            return False
+        if ref.leader == endpoint.base:
+            endpoint.observe(ref.term)
+        if endpoint.term < ref.term:
+            # Wait the full timeout: a node that rejects new calls may still complete earlier ones.
+            await asyncio.gather(
+                self._poll(endpoint, ref.term - 1, CONFIRM_TIMEOUT), asyncio.sleep(CONFIRM_TIMEOUT)
+            )
+        if endpoint.term < ref.term:
+            self._redirect(witness, ref.leader)
+            for aborted in self._calls[endpoint]:
+                aborted.cancel()
+            self._calls[endpoint].clear()
+        # A leader responds immediately: it may be this very node under another name.
+        return ref.term > after or ref.leader != ""
+
+    async def _poll(self, endpoint: Endpoint, after_term: int, limit: float) -> ClusterRef | None:
+        """Call AwaitLeader without affecting breakers, timeouts or the errors that callers see."""
+        try:
+            call = endpoint.control.cluster.await_leader(AwaitLeaderRequest(after_term=after_term))
+            ref = (await with_timeout(unwrap_cancellation(call), limit)).cluster
+        except Exception:
+            return None
+        if ref is None or self._cluster_id() not in ("", ref.cluster_id):
+            return None
+        endpoint.observe(ref.term)
+        return ref

@@ -1,0 +1,419 @@
+"""Endpoint selection, retries and streams (HF-11.7).
+
+Calls go to the leader if it is known. Otherwise they rotate through the endpoints, skipping those
+with an open circuit breaker.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import ssl
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
+from dataclasses import dataclass
+from typing import Protocol, TypeVar
+
+from .._errors import (
+    HoldfastError,
+    InvalidArgumentError,
+    NotLeaderError,
+    RateLimitedError,
+    Reason,
+    error,
+    retryable,
+)
+from .._gen.holdfast.v1.lock_pb import GetLockRequest
+from .._gen.holdfast.v1.types_pb import ClusterRef
+from .._runtime.clock import Clock
+from .._runtime.engine import with_timeout
+from .adaptive_timeout import AdaptiveTimeout
+from .breaker import Attempt, Breaker, Verdict, classify
+from .endpoint import Endpoint, Stubs, parse_endpoint
+from .errors import may_be_proxy_error, translate_error, unwrap_cancellation
+from .failover import Failover
+from .limiter import MAX_CONCURRENT_CALLS, MAX_STARTS_PER_TICK, Limiter, LimitGroup
+from .probe import Prober
+from .retry import retry_delay
+
+ATTEMPT_TIMEOUT = 3.0  # seconds; a node reports a missing quorum within 2 s
+MAX_ATTEMPT_TIMEOUT = 12.0  # upper bound of the adaptive timeout
+MAX_READ_TIMEOUT = 5.0  # half of the default call timeout, leaving time for another node
+ADMIN_TIMEOUT = 30.0
+MAX_REDIRECTS = 3  # consecutive NOT_LEADER redirects followed without a backoff
+# Min ns between moves of the event stream to one endpoint, which may be rejecting streams.
+STREAM_MOVE_INTERVAL = 10 * 10**9
+PROBE_LOCK_NAME = "holdfast"  # arbitrary
+STREAM_OPEN_TIMEOUT = 5.0  # keeps a hung stream from occupying a half-open breaker
+STREAM_IDLE_TIMEOUT = 20.0  # the server sends a message at least every 10 s
+
+
+class Response(Protocol):
+    """A response that identifies its cluster."""
+
+    cluster: ClusterRef | None
+
+
+T = TypeVar("T", bound=Response)
+Call = Callable[[Stubs], Awaitable[T]]
+
+
+@dataclass(frozen=True)
+class CallPolicy:
+    """The connection pool, timeout and limits for one kind of call."""
+
+    control: bool = False  # use the control pool, which data calls cannot block
+    bypass_breaker: bool = False  # neither blocked nor counted by the circuit breakers
+    timeout: float = ATTEMPT_TIMEOUT  # seconds per attempt; 0 means no limit
+    max_timeout: float = MAX_ATTEMPT_TIMEOUT  # upper bound of the adaptive timeout
+    long_running: bool = False  # use probes to detect a frozen node
+    limit_group: LimitGroup | None = None  # the concurrency limit that `call_with_retry` applies
+
+
+READ = CallPolicy(max_timeout=MAX_READ_TIMEOUT, limit_group=LimitGroup.READS)
+ADMIN = CallPolicy(timeout=ADMIN_TIMEOUT, max_timeout=ADMIN_TIMEOUT, long_running=True)
+PROBE = CallPolicy(control=True, max_timeout=MAX_READ_TIMEOUT)
+
+
+@dataclass(frozen=True)
+class Timing:
+    """The start time and duration of a successful attempt, in nanoseconds."""
+
+    sent: int
+    elapsed: int
+
+
+@dataclass(frozen=True)
+class OpenStream:
+    """An open stream. Cancelling `moved` closes it, so that it can reopen on another endpoint."""
+
+    endpoint: Endpoint
+    moved: asyncio.Future[None]
+
+
+class Transport:
+    """Routes calls to the cluster's endpoints. Its methods must run on the engine thread."""
+
+    def __init__(
+        self,
+        endpoints: list[str],
+        *,
+        clock: Clock,
+        log: logging.Logger,
+        follow: bool,
+        tls: ssl.SSLContext | None,
+        idle_timeout: float = STREAM_IDLE_TIMEOUT,
+    ) -> None:
+        self._clock, self._log, self._follow, self._tls = clock, log, follow, tls
+        self._idle_timeout = idle_timeout
+        self._known: dict[str, Endpoint] = {}
+        self._endpoints = list(dict.fromkeys(self.endpoint(base) for base in endpoints))
+        for endpoint in self._endpoints:
+            endpoint.reachable = True
+        self.prober = Prober(self._endpoints, clock, self._probe, self._avoid)
+        self._failover = Failover(self._endpoints, lambda: self._cluster_id, self._redirect)
+        self._leader: Endpoint | None = None
+        self._last_responder: Endpoint | None = None
+        self._events: OpenStream | None = None
+        self._next = 0
+        self._limiters = {limit_group: Limiter(MAX_CONCURRENT_CALLS) for limit_group in LimitGroup}
+        self._start_limiter = Limiter(MAX_STARTS_PER_TICK)
+        self._cluster_id, self._epoch = "", 0
+        self._timeout = AdaptiveTimeout(max_scale=MAX_ATTEMPT_TIMEOUT / ATTEMPT_TIMEOUT)
+        self.last_error: HoldfastError | None = None  # cleared by the next successful response
+
+    def endpoint(self, base: str) -> Endpoint:
+        """Return the endpoint for a base URL, creating it on first use."""
+        if base not in self._known:
+
+            def changed(before: str, now: str) -> None:
+                self._log.info("circuit breaker of %s: now %s, was %s", base, now, before)
+
+            self._known[base] = Endpoint(base, Breaker(base, changed), self._tls)
+        return self._known[base]
+
+    def _pick(self, bypass_breaker: bool) -> tuple[Endpoint, Attempt | None]:
+        candidates = [
+            self._endpoints[(self._next + i) % len(self._endpoints)]
+            for i in range(len(self._endpoints))
+        ]
+        if self._leader is not None and self._leader.trusted(self._clock()):
+            candidates.insert(0, self._leader)
+        for endpoint in candidates:
+            if bypass_breaker:
+                if endpoint.breaker.state() == "closed":
+                    return endpoint, None
+            elif (attempt := endpoint.breaker.allow()) is not None:
+                return endpoint, attempt
+        if bypass_breaker:
+            return candidates[0], None
+        raise error(
+            Reason.CIRCUIT_OPEN,
+            "the circuit breakers of all endpoints are open",
+            cause=self.last_error,
+        )
+
+    def _advance(self, endpoint: Endpoint, e: HoldfastError) -> None:
+        """Record a failure and route the next attempt to another endpoint."""
+        self.last_error = e
+        if not retryable(e):
+            endpoint.reachable = False  # Otherwise a leader hint would lead straight back.
+        self._avoid(endpoint)
+
+    def _avoid(self, endpoint: Endpoint) -> None:
+        if self._leader is endpoint:
+            self._leader = None
+        if self._endpoints[self._next % len(self._endpoints)] is endpoint:
+            self._next = (self._next + 1) % len(self._endpoints)
+
+    def _redirect(self, witness: Endpoint, leader: str) -> None:
+        """Send the next attempts to the leader if it may be followed, and otherwise to the witness."""
+        self._leader, self._next = None, self._endpoints.index(witness)
+        self._observe_leader(leader, witness)
+
+    def _resolve_leader_hint(self, leader: str, source: Endpoint) -> Endpoint | None:
+        """Return the endpoint for a leader hint from `source`, or None if it must be ignored."""
+        if not leader or not self._follow:
+            return None
+        try:
+            base = parse_endpoint(leader)
+        except InvalidArgumentError:
+            return None
+        if source.base.startswith("https://") and not base.startswith("https://"):
+            return None  # Never downgrade from TLS to plaintext.
+        endpoint = self.endpoint(base)
+        return endpoint if endpoint.trusted(self._clock()) else None
+
+    def _follow_redirect(self, leader: str, source: Endpoint) -> bool:
+        """Apply the hint of a NOT_LEADER error. Returns whether to retry there immediately."""
+        endpoint = self._resolve_leader_hint(leader, source)
+        if endpoint is None:
+            return False
+        self._leader = endpoint
+        return endpoint is not source
+
+    def _observe_leader(self, leader: str, source: Endpoint) -> None:
+        """Apply the leader hint of a successful response.
+
+        An unverified address is probed first, because it may be unreachable from here, for example
+        behind a load balancer (HF-11.7).
+        """
+        endpoint = self._resolve_leader_hint(leader, source)
+        if endpoint is None:
+            return
+        if endpoint.reachable:
+            self._leader = endpoint
+        else:
+            self.prober.start(endpoint)
+
+    async def _probe(self, endpoint: Endpoint) -> None:
+        """Send a cheap stale read. `attempt` updates the endpoint's health."""
+        request = GetLockRequest(name=PROBE_LOCK_NAME, stale=True)
+        await self.attempt(endpoint, PROBE, lambda stubs: stubs.lock.get_lock(request))
+
+    def move_event_stream(self) -> None:
+        """Close the event stream if it should reopen on the endpoint that responded last.
+
+        That is the case if this endpoint is the leader, or if the stream's endpoint has failed. A
+        follower reports grants later than the leader, and a frozen node never does (HF-11.7).
+        """
+        if self._events is not None:
+            self._failover.wake(self._events.endpoint)
+        endpoint = self._last_responder
+        if endpoint is None or self._events is None or self._events.endpoint is endpoint:
+            return
+        now = self._clock()
+        if now >= endpoint.next_stream_move_at and (
+            self._leader is endpoint or not self._events.endpoint.trusted(now)
+        ):
+            endpoint.next_stream_move_at = now + STREAM_MOVE_INTERVAL
+            self._events.moved.cancel()
+
+    def _validate_cluster(self, endpoint: Endpoint, ref: ClusterRef | None) -> None:
+        """Raise `ForkedError` for a response from another cluster or an older epoch (HF-11.7)."""
+        if ref is None or not ref.cluster_id:
+            return
+        if not self._cluster_id:
+            self._cluster_id, self._epoch = ref.cluster_id, ref.epoch
+        if ref.cluster_id != self._cluster_id:
+            raise error(
+                Reason.FORKED,
+                f"{endpoint.base} is in cluster {ref.cluster_id}, not {self._cluster_id}",
+                hint="check that all endpoints belong to the same cluster",
+            )
+        if ref.epoch < self._epoch:
+            raise error(
+                Reason.FORKED,
+                f"the response is from epoch {ref.epoch}, but the cluster is in epoch {self._epoch}",
+                hint="a node is still serving data from before the cluster was restored",
+            )
+        self._epoch, self.last_error = ref.epoch, None
+
+    async def call_once(self, policy: CallPolicy, call: Call[T]) -> tuple[T, Timing]:
+        """Make one attempt on the preferred endpoint, following NOT_LEADER redirects."""
+        redirects = 0
+        while True:
+            endpoint, attempt = self._pick(policy.bypass_breaker)
+            failure: BaseException | None = None
+            aborted = self._failover.track(endpoint)
+            try:
+                return await self.attempt(endpoint, policy, call, aborted)
+            except HoldfastError as e:
+                failure = e
+                if not retryable(e) and not may_be_proxy_error(e):
+                    raise
+                if isinstance(e, RateLimitedError):
+                    self.last_error = e  # Keep the cause for timeouts, but stay on this endpoint.
+                    raise
+                if isinstance(e, NotLeaderError) and self._follow_redirect(e._leader, endpoint):
+                    redirects += 1
+                    if redirects <= MAX_REDIRECTS:
+                        continue
+                self._advance(endpoint, e)
+                raise
+            except BaseException as e:
+                failure = e
+                raise
+            finally:
+                self._failover.untrack(endpoint, aborted)
+                if attempt is not None:
+                    endpoint.breaker.report(attempt, classify(failure))
+
+    async def attempt(
+        self, endpoint: Endpoint, policy: CallPolicy, call: Call[T], *aborts: asyncio.Future[None]
+    ) -> tuple[T, Timing]:
+        """Make one call to one endpoint. It times out early when any of `aborts` completes."""
+        sent, scale = self._clock(), self._timeout.scale
+        limit = min(policy.timeout * scale, policy.max_timeout)
+        try:
+            pending = unwrap_cancellation(call(endpoint.stubs(policy.control)))
+            if policy.long_running:
+                with self.prober.monitor(endpoint) as abort:
+                    aborts = (*aborts, abort)
+                    response = await with_timeout(pending, limit or None, *aborts)
+            else:
+                response = await with_timeout(pending, limit or None, *aborts)
+        except asyncio.CancelledError:
+            # Otherwise callers with short timeouts would never move away from a frozen endpoint.
+            self.prober.suspect(endpoint)
+            raise
+        except Exception as e:
+            failure = translate_error(e)
+            if failure._unreachable:
+                endpoint.record_failure(self._clock(), policy.control)
+            elif not failure._unsent:
+                endpoint.record_response()
+            if (
+                isinstance(e, asyncio.TimeoutError)
+                and policy is not PROBE
+                and not any(future.done() for future in aborts)
+            ):
+                self._timeout.record_timeout(scale)
+            raise failure from failure.__cause__
+        timing = Timing(sent, self._clock() - sent)
+        endpoint.record_response()
+        if limit and policy is not PROBE:  # Probes do not measure the endpoint that serves calls.
+            self._timeout.record_response(scale, timing.elapsed, limit)
+        ref = getattr(response, "cluster", None)  # Some admin responses have no such field.
+        self._validate_cluster(endpoint, ref)
+        if ref is not None:
+            endpoint.reachable = True
+            self._observe_leader(ref.leader, endpoint)
+            self._last_responder = endpoint
+            endpoint.observe(ref.term)
+        return response, timing
+
+    async def call_with_retry(self, policy: CallPolicy, call: Call[T]) -> tuple[T, Timing]:
+        """Retry a call with backoff until it succeeds or fails with a non-retryable error."""
+        limiter = (
+            self._limiters[policy.limit_group] if policy.limit_group else contextlib.nullcontext()
+        )
+        failures = 0
+        while True:
+            if policy.long_running:
+                await self._start_limiter.stagger()
+            try:
+                async with limiter:
+                    return await self.call_once(policy, call)
+            except HoldfastError as e:
+                if not retryable(e):
+                    raise
+                failures += 1
+                wait = retry_delay(failures, e)
+            await asyncio.sleep(wait)
+
+    async def stream(
+        self,
+        rpc: Callable[[Stubs], AsyncIterator[T]],
+        *,
+        events: bool = False,
+        awaited: Callable[[], bool] | None = None,
+    ) -> AsyncGenerator[T, None]:
+        """Yield the messages of one stream until it ends, fails or times out.
+
+        `events` marks the session's event stream, which `move_event_stream` may close. `awaited`
+        reports whether a caller currently depends on the stream (default: always).
+        """
+        if not events:
+            await self._start_limiter.stagger()
+        endpoint, attempt = self._pick(False)
+        stream = OpenStream(endpoint, asyncio.get_running_loop().create_future())
+        if events:
+            self._events = stream
+        messages: AsyncIterator[T] | None = None
+        failure: BaseException | None = None
+        timeout = min(self._idle_timeout, STREAM_OPEN_TIMEOUT * self._timeout.scale)
+        aborted = self._failover.track(endpoint, awaited)
+        try:
+            messages = rpc(endpoint.data)
+            while True:
+                try:
+                    message = await with_timeout(
+                        unwrap_cancellation(messages.__anext__()), timeout, stream.moved, aborted
+                    )
+                except StopAsyncIteration:
+                    return
+                timeout = self._idle_timeout
+                if attempt is not None:
+                    endpoint.breaker.report(attempt, Verdict.SUCCESS)
+                    attempt = None
+                self._validate_cluster(endpoint, message.cluster)
+                if message.cluster is not None:
+                    self._observe_leader(message.cluster.leader, endpoint)
+                    endpoint.observe(message.cluster.term)
+                yield message
+        except Exception as e:
+            if stream.moved.done():
+                failure = asyncio.CancelledError()  # The breaker does not count cancellations.
+                return
+            failure = translate_error(e)
+            self._on_stream_error(endpoint, failure)
+            raise failure from failure.__cause__
+        except BaseException as e:
+            failure = e
+            raise
+        finally:
+            self._failover.untrack(endpoint, aborted)
+            if self._events is stream:
+                self._events = None
+            if attempt is not None:
+                endpoint.breaker.report(attempt, classify(failure))
+            close = getattr(messages, "aclose", None)
+            if close is not None:
+                await close()
+
+    def _on_stream_error(self, endpoint: Endpoint, e: HoldfastError) -> None:
+        if e._unreachable:
+            endpoint.record_failure(self._clock(), control=False)
+        if not retryable(e) and not may_be_proxy_error(e):
+            return
+        if not (isinstance(e, NotLeaderError) and self._follow_redirect(e._leader, endpoint)):
+            self._advance(endpoint, e)
+
+    def close(self) -> None:
+        """Close every connection."""
+        self._follow = False
+        self.prober.close()
+        self._failover.close()
+        for endpoint in self._known.values():
+            endpoint.close()

@@ -1,0 +1,131 @@
+"""The blocking client against a real server."""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import threading
+import time
+from typing import Any
+
+import pytest
+
+import holdfast
+from conftest import eventually, in_thread, waiters
+from holdfast import Client
+from holdfast._runtime.engine import Job
+
+
+async def test_blocking_wait_for_task_on_same_loop_raises(
+    client: Client, other: Client, name: str
+) -> None:
+    """HF-11.5: tasks are distinct owners, so an unlimited wait would deadlock their loop."""
+
+    async def task() -> None:
+        assert client.lock(name).try_acquire() is None
+        with pytest.raises(holdfast.WaitLimitError):
+            client.lock(name).acquire(wait=0.1)
+        with pytest.raises(RuntimeError, match="held by a task of this event loop"):
+            client.lock(name).acquire()
+
+    unrelated = asyncio.create_task(task())
+    with client.lock(name).hold(), client.lock(name).hold():
+        await unrelated
+        eventually(lambda: waiters(other, name) == 0)
+
+    async def leaves() -> holdfast.Handle:
+        return client.lock(name).acquire()
+
+    left = await asyncio.create_task(leaves())
+    gc.collect()
+    await asyncio.create_task(task())  # The holder's task has already finished.
+    left.release()
+    held = other.lock(name).acquire()
+    thread = threading.Thread(
+        target=lambda: (eventually(lambda: waiters(other, name) == 1), held.release())
+    )
+    thread.start()
+    client.lock(name).acquire().release()  # Waiting for another client is allowed.
+    thread.join()
+
+
+def test_revoked_session_is_replaced(url: str, name: str) -> None:
+    with Client(url) as client:
+        handle = client.lock(name).acquire()
+        before = client.session_id()
+        client.admin.revoke_session(before, "gone")
+        assert handle.lost.wait(10)
+        assert handle.lost_reason is holdfast.LostReason.REVOKED
+        with client.lock(name).hold() as again:
+            assert again.session_id != before
+
+
+def test_close_releases_locks(client: Client, url: str, name: str) -> None:
+    c = Client(url)
+    handle = c.lock(name).acquire()
+    waiting = in_thread(lambda: client.lock(name).acquire(wait=20))
+    eventually(lambda: waiters(client, name) == 1)
+    c.close()
+    c.close()
+    assert handle.lost_reason is holdfast.LostReason.CLOSED
+    waiting().release()
+    with pytest.raises(holdfast.ClosedError):
+        c.lock(name).acquire()
+    with pytest.raises(holdfast.ClosedError):
+        c.get_lock(name)
+
+
+def test_close_ends_waits(client: Client, url: str, name: str) -> None:
+    c = Client(url)
+    with client.lock(name).hold():
+        waiting = in_thread(lambda: c.lock(name).acquire())
+        eventually(lambda: waiters(client, name) == 1)
+        c.close()
+        with pytest.raises(holdfast.ClosedError):
+            waiting()
+        assert waiters(client, name) == 0
+
+
+def test_unreachable_endpoint_raises_unavailable() -> None:
+    with Client("http://127.0.0.1:9", call_timeout=0.3) as client:
+        started = time.monotonic()
+        with pytest.raises(holdfast.UnavailableError) as e:
+            client.lock("a").acquire()
+        assert time.monotonic() - started < 5
+        assert e.value.__cause__ is not None
+        with pytest.raises(holdfast.UnavailableError):
+            client.get_lock("a")
+
+
+def test_session_open_timeout_raises_unavailable(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The engine may cancel the job before the caller inspects it. That is not a ClosedError."""
+    cancel = Job.cancel
+
+    def cancel_and_wait(job: Job[Any]) -> None:
+        cancel(job)
+        deadline = time.monotonic() + 5
+        while not job.done.is_set() and time.monotonic() < deadline:
+            time.sleep(0.001)
+
+    monkeypatch.setattr(Job, "cancel", cancel_and_wait)
+    with (
+        Client("http://127.0.0.1:9", call_timeout=0.1) as client,
+        pytest.raises(holdfast.UnavailableError),
+    ):
+        client.lock("a").acquire()
+
+
+def test_non_holdfast_endpoint_raises_internal_error(server) -> None:
+    """The admin port serves HTTP, but not the Holdfast API."""
+    client, port = server.url.rsplit(":", 1)
+    admin = f"{client}:{int(port) + 2}"
+    with (
+        Client(admin, call_timeout=5) as c,
+        pytest.raises(holdfast.InternalError, match="compatible Holdfast server"),
+    ):
+        c.get_lock("a")
+
+
+def test_namespaces_are_isolated(client: Client, url: str, name: str) -> None:
+    with Client(url, namespace="elsewhere") as c, client.lock(name).hold(), c.lock(name).hold():
+        assert c.get_lock(name).holders_total == 1

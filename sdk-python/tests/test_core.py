@@ -1,0 +1,203 @@
+"""The client lifecycle: opening sessions, closing, and garbage collection."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import gc
+import logging
+import socket
+import threading
+import time
+from concurrent.futures import Future, ThreadPoolExecutor
+from typing import Any
+
+import pytest
+
+import holdfast
+from conftest import eventually, open_sockets
+from holdfast import AsyncClient, Client
+from holdfast._api import core as core_module
+from holdfast._runtime.engine import BlockingWait, Engine, run_blocking
+from holdfast._session.session import Session
+from holdfast._transport.transport import Transport
+
+
+def engine_threads() -> int:
+    return sum(t.name == "holdfast" for t in threading.enumerate())
+
+
+def test_collected_client_without_locks_shuts_down(url: str, other: Client, name: str) -> None:
+    before = engine_threads()
+    client = Client(url)
+    with client.lock(name).hold() as handle:
+        session_id = handle.session_id
+    del handle
+    with pytest.warns(ResourceWarning, match="unclosed client"):
+        del client
+        gc.collect()
+    eventually(lambda: engine_threads() == before)
+    assert session_id not in {session.id for session in other.list_sessions()}
+
+
+def test_garbage_collection_does_not_release_locks(url: str, other: Client, name: str) -> None:
+    client = Client(url)
+    engine, transport = client._core.start()
+    client.lock(name).acquire()
+    with pytest.warns(ResourceWarning, match="unclosed client"):
+        del client
+        gc.collect()
+    assert other.lock(name).try_acquire() is None
+    engine.call_soon(transport.close)
+    engine.stop()
+    engine.join()
+
+
+def test_handle_keeps_client_alive(url: str, name: str) -> None:
+    handle = Client(url).lock(name).acquire()
+    gc.collect()
+    handle.check()
+    handle.release()
+    run_blocking(handle._core.close(BlockingWait()))
+
+
+def test_close_does_not_wait_for_dns(monkeypatch: pytest.MonkeyPatch) -> None:
+    started, unblock, returned = threading.Event(), threading.Event(), threading.Event()
+
+    def hang(*_: object, **__: object) -> list[object]:
+        started.set()
+        unblock.wait(60)
+        returned.set()
+        return []
+
+    monkeypatch.setattr(socket, "getaddrinfo", hang)
+    try:
+        client = Client("http://holdfast.invalid:1", call_timeout=0.2)
+        with pytest.raises(holdfast.UnavailableError):
+            client.get_lock("a")
+        client.close()
+        assert started.is_set()
+        assert not returned.is_set()
+    finally:
+        unblock.set()
+
+
+async def test_async_close_does_not_block_event_loop(url: str, name: str) -> None:
+    client = AsyncClient(url)
+    await client.lock(name).acquire()
+    job = client._core._start_shutdown
+    unblock = threading.Event()
+
+    def slow(engine: Engine, transport: Transport):
+        engine.call_soon(unblock.wait, 60)
+        return job(engine, transport)
+
+    client._core._start_shutdown = slow
+    closing = asyncio.create_task(client.close())
+    for _ in range(100):
+        await asyncio.sleep(0)
+    assert not closing.done()
+    unblock.set()
+    await closing
+
+
+async def test_close_gives_each_waiter_its_own_error(url: str, name: str) -> None:
+    client = AsyncClient(url)
+    async with AsyncClient(url) as holder, holder.lock(name).hold():
+        waits = [asyncio.create_task(client.lock(name).acquire()) for _ in range(5)]
+        deadline = time.monotonic() + 20
+        while (await holder.get_lock(name)).waiters_total < 5:
+            assert time.monotonic() < deadline
+        await client.close()
+        ended = await asyncio.gather(*waits, return_exceptions=True)
+    assert all(isinstance(e, holdfast.ClosedError) for e in ended)
+    assert len({id(e) for e in ended}) == 5
+
+
+def test_loss_is_logged_outside_session_lock(url: str, other: Client, name: str) -> None:
+    """A log handler must be able to wait for another thread that uses a handle."""
+
+    class HandleReader(logging.Handler):
+        succeeded = False
+
+        def emit(self, record: logging.LogRecord) -> None:
+            thread = threading.Thread(target=lambda: handle.held)
+            thread.start()
+            thread.join(30)
+            self.succeeded = not thread.is_alive()
+
+    logger = logging.Logger("test")
+    handler = HandleReader()
+    logger.addHandler(handler)
+    with Client(url, logger=logger) as client:
+        handle = client.lock(name).acquire()
+        other.admin.revoke_session(handle.session_id)
+        eventually(lambda: handler.succeeded)
+
+
+@pytest.mark.parametrize("kind", ["blocking", "asyncio"])
+def test_close_leaks_no_threads_or_sockets(url: str, name: str, kind: str) -> None:
+    threads, sockets = threading.active_count(), open_sockets()
+
+    def blocking() -> None:
+        with Client(url) as client, client.lock(name).hold():
+            events = client.watch(name)
+            next(events)
+
+    async def asynchronous() -> None:
+        async with AsyncClient(url) as client, client.lock(name).hold():
+            events = client.watch(name)
+            await events.__anext__()
+            waits = [asyncio.create_task(client.lock(name).acquire()) for _ in range(5)]
+            await asyncio.sleep(0)
+            for env in waits:
+                env.cancel()
+            await asyncio.gather(*waits, return_exceptions=True)
+        assert len(asyncio.all_tasks()) == 1
+
+    for _ in range(3):
+        blocking() if kind == "blocking" else asyncio.run(asynchronous())
+    eventually(lambda: threading.active_count() <= threads)
+    eventually(lambda: open_sockets() <= sockets)
+
+
+def test_close_races_with_session_open(
+    url: str, name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """HF-11.9: the new session must be closed, and its acquire must fail."""
+    client, open_session = Client(url), core_module._open_session
+    opened: Future[Session] = Future()
+
+    async def open_despite_cancellation(*args: Any) -> Session:
+        opened.set_result(await open_session(*args))
+        with contextlib.suppress(asyncio.CancelledError):
+            await asyncio.Event().wait()
+        return opened.result()
+
+    monkeypatch.setattr(core_module, "_open_session", open_despite_cancellation)
+    with ThreadPoolExecutor() as pool:
+        acquire = pool.submit(client.lock(name).acquire, wait=1)
+        session = opened.result(20)
+        client.close()
+        assert isinstance(session.ended, holdfast.ClosedError)
+        assert isinstance(acquire.exception(20), holdfast.ClosedError)
+
+
+async def test_concurrent_close_waits_for_release(
+    url: str, client: Client, name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """HF-11.9: the program may exit as soon as any close() returns."""
+    close_at_server = Session.close_at_server
+
+    async def slow_close(session: Session, *, abandon: bool) -> None:
+        await asyncio.sleep(0.2)
+        await close_at_server(session, abandon=abandon)
+
+    monkeypatch.setattr(Session, "close_at_server", slow_close)
+    c = AsyncClient(url)
+    handle = await c.lock(name).acquire()
+    first = asyncio.ensure_future(c.close())
+    assert await handle.lost.wait(20)
+    await c.close()
+    assert not client.get_lock(name).holders
+    await first

@@ -1,0 +1,79 @@
+"""Leader election."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from typing import Any
+
+import pytest
+
+import holdfast
+from conftest import eventually, in_thread, waiters
+from holdfast import AsyncClient, Client
+from holdfast._api import election as election_module
+from holdfast._api.reads import EndOfStream
+from holdfast._errors import Reason, error
+from holdfast._runtime.engine import BlockingWait, run_blocking
+
+
+def test_observer_survives_outage(url: str, name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    get_leader = election_module.get_leader
+
+    async def unavailable(*_: Any) -> None:
+        monkeypatch.setattr(election_module, "get_leader", get_leader)
+        await asyncio.wait_for(asyncio.to_thread(election.campaign, "one"), 30)
+        raise error(Reason.UNAVAILABLE, "timed out waiting for a response")
+
+    async def first() -> holdfast.Leader:
+        async with AsyncClient(url) as observing:
+            seen = observing.election(name).observe()
+            leader = await anext(seen)
+            await seen.aclose()
+            return leader
+
+    monkeypatch.setattr(election_module, "get_leader", unavailable)
+    with Client(url) as client:
+        election = client.election(name)
+        assert asyncio.run(first()).value == "one"
+
+
+def test_observer_skips_reads_for_earlier_leaders(
+    url: str, name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    get_leader, reads = election_module.get_leader, []
+
+    async def counted(*args: Any) -> holdfast.Leader | None:
+        reads.append(await get_leader(*args))
+        assert len(reads) == 1 or reads[-1] != reads[-2]
+        return reads[-1]
+
+    with Client(url) as client:
+        election, cancel = client.election(name), holdfast.Cancel()
+        observer = election_module.Observer(client._core, name)
+        eventually(lambda: bool(observer._watcher._queue))
+        for value in ("one", "two", "three"):
+            election.resign()
+            election.campaign(value)
+        monkeypatch.setattr(election_module, "get_leader", counted)
+        assert run_blocking(observer.next(BlockingWait())).value == "three"
+        threading.Timer(0.3, cancel.cancel).start()
+        with pytest.raises(EndOfStream):
+            run_blocking(observer.next(BlockingWait(), cancel))
+        observer.close()
+
+
+def test_campaign_resign_and_observe(client: Client, other: Client, name: str) -> None:
+    first, second = client.election(name), other.election(name)
+    assert first.leader() is None
+    lead = first.campaign("one")
+    assert second.leader() == holdfast.Leader("one", lead.token, lead.session_id)
+    seen = second.observe()
+    assert next(seen).value == "one"
+    waiting = in_thread(lambda: second.campaign("two"))
+    eventually(lambda: waiters(client, name) == 1)
+    first.resign()
+    next_lead = waiting()
+    assert next(seen).value == "two"
+    seen.close()
+    next_lead.release()

@@ -1,0 +1,52 @@
+"""Imports, including type-only ones, must follow the layers in DESIGN.md."""
+
+from __future__ import annotations
+
+import ast
+from importlib.util import resolve_name
+from pathlib import Path
+
+import holdfast
+
+PACKAGE = Path(holdfast.__file__).parent
+# A module may import from its own entry and from later ones.
+LAYERS = [
+    "__init__",
+    "testing",
+    "fence",
+    "_api",
+    "_session",
+    "_transport",
+    "_runtime",
+    "_protoconv",
+    "_names",
+    "_errors",
+    "_types",
+    "_gen",
+]
+
+
+def imports(path: Path) -> list[list[str]]:
+    """Return the SDK names that a file imports, such as ["_session", "state", "Op"]."""
+    package = ".".join(path.parent.relative_to(PACKAGE.parent).parts)
+    names = []
+    for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
+        if isinstance(node, ast.Import):
+            names += [f"{alias.name}.__init__" for alias in node.names]
+        elif isinstance(node, ast.ImportFrom):
+            module = resolve_name("." * node.level + (node.module or ""), package)
+            names += [f"{module}.{alias.name}" for alias in node.names]
+    return [name.split(".")[1:] for name in names if name.startswith("holdfast.")]
+
+
+def test_no_module_imports_a_higher_layer() -> None:
+    for path in PACKAGE.rglob("*.py"):
+        layer = path.relative_to(PACKAGE).with_suffix("").parts[0]
+        for name in imports(path):
+            assert name[0] in LAYERS[LAYERS.index(layer) :], f"{path} imports {'.'.join(name)}"
+
+
+def test_session_state_does_not_import_session_logic() -> None:
+    for module, expected in [("state", {"hold_index"}), ("hold_index", set())]:
+        names = imports(PACKAGE / "_session" / f"{module}.py")
+        assert {name[1] for name in names if name[0] == "_session"} == expected

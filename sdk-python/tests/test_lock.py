@@ -1,0 +1,248 @@
+"""Acquiring locks with the blocking client, against a real server."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import threading
+from collections.abc import AsyncIterator, Callable, Iterator
+
+import pytest
+
+import holdfast
+from conftest import eventually, in_thread, waiters
+from holdfast import AsyncClient, Client, Mode
+from holdfast._api.base import format_lock_name
+
+
+def test_locked_rejects_generators_and_coroutines(client: Client, url: str) -> None:
+    """The lock would be released before their bodies start."""
+
+    async def coroutine() -> None: ...
+
+    def items() -> Iterator[int]:
+        yield 1
+
+    async def async_items() -> AsyncIterator[int]:
+        yield 1
+
+    for fn in (coroutine, items, async_items):
+        with pytest.raises(TypeError, match="would run after the release"):
+            client.locked("a")(fn)
+    for fn in (items, async_items):
+        with pytest.raises(TypeError, match="would run after the release"):
+            AsyncClient(url).locked("a")(fn)
+    assert AsyncClient(url).locked("a")(coroutine) is not coroutine
+
+
+def test_locked_rejects_wrapped_lazy_functions(client: Client, name: str) -> None:
+
+    async def coroutine() -> None:
+        pass
+
+    def items() -> Iterator[int]:
+        yield 1
+
+    wrappers: list[Callable[[], object]] = [contextlib.contextmanager(items), lambda: coroutine()]
+    for fn in wrappers:
+        with pytest.raises(TypeError, match="would run after the release"):
+            client.locked(name)(fn)()
+    assert client.locked(name)(functools.wraps(items)(lambda: list(items())))() == [1]
+    assert client.get_lock(name).holders == ()
+
+
+def test_context_manager_shared_by_threads(client: Client, name: str) -> None:
+    """Each thread must release its own handle."""
+    guard = client.lock(name).shared().hold()
+    inside, leave = threading.Barrier(3), [threading.Event(), threading.Event()]
+    failures: list[BaseException] = []
+
+    def work(i: int) -> None:
+        try:
+            with guard as handle:
+                inside.wait(20)
+                leave[i].wait(20)
+                handle.check()
+        except BaseException as e:
+            failures.append(e)
+
+    threads = [threading.Thread(target=work, args=(i,)) for i in range(2)]
+    for t in threads:
+        t.start()
+    inside.wait(20)
+    for i in range(2):
+        leave[i].set()
+        threads[i].join(30)
+    assert failures == []
+    assert client.get_lock(name).holders_total == 0
+
+
+def test_context_manager_is_reentrant(client: Client, name: str) -> None:
+    guard = client.lock(name).hold()
+    with guard as outer:
+        with guard as inner:
+            assert inner.token == outer.token
+        outer.check()
+    with guard:
+        pass
+
+
+def test_hold_and_release(client: Client, name: str) -> None:
+    with client.lock(name).hold() as handle:
+        assert handle.held
+        assert handle.token > 0
+        assert 0 < handle.remaining <= 30
+        assert not handle.lost
+        assert not handle.at_risk
+        handle.check()
+        info = client.get_lock(name)
+        assert [x.grant.token for x in info.holders] == [handle.token]
+    assert client.get_lock(name).holders == ()
+    with pytest.raises(holdfast.ReleasedError):
+        handle.check()
+    handle.release()  # does nothing
+
+
+def test_tokens_increase(client: Client, name: str) -> None:
+    tokens = []
+    for _ in range(3):
+        with client.lock(name).hold() as handle:
+            tokens.append(handle.token)
+    assert tokens == sorted(set(tokens))
+
+
+def test_contention(client: Client, other: Client, name: str) -> None:
+    with client.lock(name).hold() as handle:
+        assert other.lock(name).try_acquire() is None
+        with pytest.raises(holdfast.HeldError) as held:
+            other.lock(name).acquire(wait=0)
+        assert held.value.blockers[0].session_id == handle.session_id
+        assert "is held by session" in str(held.value)
+        with pytest.raises(holdfast.WaitLimitError, match="wait limit reached"):
+            other.lock(name).acquire(wait=0.1)
+        waiting = in_thread(lambda: other.lock(name).acquire(wait=20))
+        eventually(lambda: waiters(client, name) == 1)
+    with waiting() as granted:
+        assert granted.token > handle.token
+
+
+def test_cancel_token_aborts_wait(client: Client, other: Client, name: str) -> None:
+    cancel = holdfast.Cancel()
+    with client.lock(name).hold():
+        waiting = in_thread(lambda: other.lock(name).acquire(cancel=cancel))
+        eventually(lambda: waiters(client, name) == 1)
+        cancel.cancel()
+        with pytest.raises(holdfast.WaitCancelledError):
+            waiting()
+        eventually(lambda: waiters(client, name) == 0)
+    with pytest.raises(holdfast.WaitCancelledError):
+        other.lock(name).acquire(cancel=cancel)
+
+
+def test_only_owning_thread_reenters(client: Client, name: str) -> None:
+    lock = client.lock(name)
+    with lock.hold() as outer:
+        with lock.hold() as inner, lock.shared().hold() as weaker:
+            assert inner.token == outer.token == weaker.token
+            assert client.get_lock(name).holders[0].grant.depth == 1  # Re-entry is counted locally.
+        assert outer.held
+        with pytest.raises(holdfast.HeldError):
+            lock.acquire(wait=0, reentrant=False)
+        assert in_thread(lock.try_acquire)() is None
+    assert client.get_lock(name).holders_total == 0
+
+
+def test_shared_and_exclusive(client: Client, other: Client, name: str) -> None:
+    with client.lock(name).shared().hold(), other.lock(name).shared().hold() as reader:
+        assert client.get_lock(name).holders_total == 2
+        assert other.lock(name).shared().exclusive().try_acquire() is None
+        assert reader.claims == (holdfast.Claim(name, Mode.SHARED),)
+
+
+def test_hierarchy(client: Client, other: Client, name: str) -> None:
+    with client.lock(f"{name}/1").hold():
+        assert other.lock(name).try_acquire() is None
+        with other.lock(f"{name}/2").hold():
+            pass
+
+
+def test_higher_priority_is_granted_first(client: Client, other: Client, name: str) -> None:
+    order: list[int] = []
+
+    def take(priority: int) -> None:
+        with other.lock(name).hold(priority=priority):
+            order.append(priority)
+
+    with client.lock(name).hold():
+        low = in_thread(lambda: take(0))
+        eventually(lambda: waiters(client, name) == 1)
+        high = in_thread(lambda: take(10))
+        eventually(lambda: waiters(client, name) == 2)
+    low()
+    high()
+    assert order == [10, 0]
+
+
+def test_reacquire_after_loss_gets_new_grant(client: Client, name: str) -> None:
+    """The server briefly keeps a locally expired grant, which must not be re-entered."""
+    handle = client.lock(name).acquire(lease=2.0)
+    assert handle.lost.wait(20)
+    with client.lock(name).hold(wait=20) as again:
+        assert again.grant_id != handle.grant_id
+        again.check()
+
+
+def test_reacquire_after_loss_while_holding_another_lock(client: Client, name: str) -> None:
+    """The other lock keeps the owner key in use, so the server re-enters the expiring grant."""
+    with client.lock(f"{name}/other").hold():
+        handle = client.lock(f"{name}/lost").acquire(lease=1.0)
+        assert handle.lost.wait(20)
+        with client.lock(f"{name}/lost").hold(wait=20) as again:
+            assert again.grant_id != handle.grant_id
+            again.check()
+
+
+def test_locked_decorator(client: Client, other: Client, name: str) -> None:
+    @client.locked(name + "/{order}")
+    def work(order: int, *, by: str = "x") -> str:
+        assert client.get_lock(f"{name}/{order}").holders_total == 1
+        return f"{order} {by}"
+
+    @client.locked(lambda order: f"{name}/{order}", on_busy="skip")
+    def skip(order: int) -> int:
+        return order
+
+    assert work(7, by="me") == "7 me"
+    assert work.__name__ == "work"
+    assert skip(8) == 8
+    with other.lock(f"{name}/8").hold():
+        assert skip(8) is None
+
+
+def test_deadlock_error_describes_cycle(client: Client, other: Client, name: str) -> None:
+    x, y = f"{name}/x", f"{name}/y"
+    ready = threading.Barrier(2)
+
+    def hold(c: Client, first: str, second: str) -> None:
+        with c.lock(first).hold():
+            ready.wait(20)
+            with c.lock(second).hold():
+                pass
+
+    errors = []
+    for result in [in_thread(lambda: hold(client, x, y)), in_thread(lambda: hold(other, y, x))]:
+        try:
+            result()
+        except holdfast.DeadlockVictimError as e:
+            errors.append(e)
+    (victim,) = errors
+    assert {step.claim.name for step in victim.cycle} == {x, y}
+    assert "to resolve a deadlock" in str(victim)
+
+
+def test_locked_formats_name_from_arguments() -> None:
+    def f(a: int, b: str = "y", *, c: int = 3) -> None: ...
+
+    assert format_lock_name("x/{a}/{b}/{c}", f, (1,), {"c": 5}) == "x/1/y/5"
+    assert format_lock_name("plain", f, (1,), {}) == "plain"
+    assert format_lock_name(lambda a: f"n/{a}", f, (1,), {}) == "n/1"
