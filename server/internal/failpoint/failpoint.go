@@ -13,12 +13,12 @@ const Reached = ".reached"
 
 // Names are those of all points.
 var Names = []string{
-	"before-snapshot", "amid-snapshot", "after-snapshot-seal", "amid-removing-snapshot", "before-snapshot-close",
-	"before-snapshot-seal", "before-rename", "after-rename", "before-propose", "after-commit",
-	"before-early-send", "after-early-send", "before-send", "after-send", "before-asking-for-vote",
-	"before-asking-for-pre-vote", "before-sending-snapshot", "before-calling-to-lead", "before-learner",
-	"before-voter", "before-vote", "after-vote", "before-apply", "after-apply", "after-telling",
-	"before-freeze", "before-restore", "after-restore", "before-persist", "before-append", "after-append",
-	"before-cut", "after-cut", "before-barrier", "after-barrier", "before-reign", "before-hand-over",
+	"before-snapshot", "during-snapshot-write", "after-snapshot-checksum", "during-snapshot-prune", "before-snapshot-close",
+	"before-snapshot-checksum", "before-rename", "after-rename", "before-propose", "after-commit",
+	"before-early-send", "after-early-send", "before-send", "after-send", "before-request-vote",
+	"before-request-pre-vote", "before-sending-snapshot", "before-timeout-now", "before-learner",
+	"before-voter", "before-vote", "after-vote", "before-apply", "after-apply", "after-observer",
+	"before-fsm-snapshot", "before-restore", "after-restore", "before-persist", "before-append", "after-append",
+	"before-log-delete", "after-log-delete", "before-barrier", "after-barrier", "before-leading", "before-transfer",
 	"before-log", "before-answers", "before-forward", "after-forward",
 }

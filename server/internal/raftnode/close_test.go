@@ -22,6 +22,7 @@ import (
 // HF-10.1: a corrupt last WAL block looks like a torn write and is dropped. Without a checkpoint on
 // Close, a single node would lose its last entry and reissue fencing tokens.
 func TestCloseCheckpointsWAL(t *testing.T) {
+	t.Parallel()
 	m := newTestNode(t)
 	m.mustStart(true)
 	m.waitLeading()
@@ -45,6 +46,7 @@ func TestCloseCheckpointsWAL(t *testing.T) {
 
 // HF-10.4 also applies to the checkpoint during Close.
 func TestCloseReportsCheckpointError(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		err    error
 		marked bool
@@ -67,6 +69,7 @@ func TestCloseReportsCheckpointError(t *testing.T) {
 }
 
 func TestCloseAfterFailureDoesNotWrite(t *testing.T) {
+	t.Parallel()
 	m := newTestNode(t)
 	faults := injectFaults(m)
 	m.mustStart(true)
@@ -82,6 +85,7 @@ func TestCloseAfterFailureDoesNotWrite(t *testing.T) {
 }
 
 func TestCloseTimesOutOnStuckDisk(t *testing.T) {
+	t.Parallel()
 	m := newTestNode(t)
 	m.startTiming.DiskSlow, m.startTiming.DiskStuck = time.Hour, time.Hour
 	faults := injectFaults(m)
@@ -108,6 +112,7 @@ func TestCloseTimesOutOnStuckDisk(t *testing.T) {
 }
 
 func TestCloseResolvesAllProposals(t *testing.T) {
+	t.Parallel()
 	m := newTestNode(t)
 	m.mustStart(true)
 	m.waitLeading()
@@ -134,6 +139,7 @@ func TestCloseResolvesAllProposals(t *testing.T) {
 
 // At shutdown, Raft drops the futures of entries that are committed but not applied.
 func TestCloseWaitsForCommittedProposals(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "data")
 	synctest.Test(t, func(t *testing.T) {
 		seen := &blockingObserver{apply: make(chan struct{})}
@@ -160,11 +166,13 @@ func TestCloseWaitsForCommittedProposals(t *testing.T) {
 // If the FSM is blocked until Raft has shut down, the barrier never resolves. The test cannot use
 // synctest, because the barrier's goroutine leaks.
 func TestCloseDoesNotWaitForDroppedBarrier(t *testing.T) {
+	t.Parallel()
 	closeDuringReplay(t, func(n *Node) bool { return n.State() == Stopped })
 }
 
 // If the FSM keeps running, Close lets the barrier resolve. synctest fails on a leaked goroutine.
 func TestCloseDrainsPendingBarrier(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		closeDuringReplay(t, func(n *Node) bool { return n.fsm.halted.Load() })
 	})

@@ -81,7 +81,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	}
 	failpoint.Reach("after-apply")
 	f.observer.Applied(Applied{Proposal: entry.Proposal, Commands: entry.Commands, Effects: effects, SkipBlockers: skipBlockers})
-	failpoint.Reach("after-telling")
+	failpoint.Reach("after-observer")
 	f.applied.advance(l.Index)
 	f.onApplied(len(l.Data) + commandCost*len(entry.Commands))
 	return appliedResponse{}
@@ -123,7 +123,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if f.halted.Load() {
 		return nil, errSnapshotAborted // Raft would label it with the index of an entry that was ignored
 	}
-	failpoint.Reach("before-freeze")
+	failpoint.Reach("before-fsm-snapshot")
 	defer f.pause.observeSince(time.Now())
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -14,6 +14,7 @@ import (
 )
 
 func TestRaftLogIsFilteredAndRateLimited(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var text strings.Builder
 		log := newHCLog(slog.New(slog.NewTextHandler(&text, &slog.HandlerOptions{

@@ -154,10 +154,10 @@ func (m *testNode) start(bootstrap bool) error {
 		return errors.Join(err, dir.Close())
 	}
 	m.recorder, m.fatalErr = &recorder{}, make(chan error, 1)
-	died := m.fatalErr
+	fatalErr := m.fatalErr
 	cfg := Config{
 		Dir: dir, Streams: m.port.Raft(), Bootstrap: bootstrap, Timing: m.startTiming, Logger: discardLogger(),
-		Observer: m.recorder, OnFatal: func(err error) { died <- err },
+		Observer: m.recorder, OnFatal: func(err error) { fatalErr <- err },
 	}
 	if m.configure != nil {
 		m.configure(&cfg)

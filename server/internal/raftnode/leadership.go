@@ -59,7 +59,7 @@ func (n *Node) establishLeadership() bool {
 		}
 	}
 	n.updateOwnAddress()
-	failpoint.Reach("before-reign")
+	failpoint.Reach("before-leading")
 	n.observer.Leading(term)
 	n.leaderTerm.Store(term)
 	n.leaderChanged.broadcast()

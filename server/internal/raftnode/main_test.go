@@ -9,6 +9,9 @@ import (
 	"go.uber.org/goleak"
 )
 
+// Most tests in this package wait for disks and timers, and run in parallel. Tests with tight
+// deadlines are serial. So is the bit-flip test, whose child processes would briefly inherit the
+// directory locks of other tests.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if path := os.Getenv(flippedDirEnv); path != "" {

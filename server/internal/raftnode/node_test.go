@@ -8,6 +8,7 @@ import (
 )
 
 func TestSingleNodeKeepsAcknowledgedEntriesAcrossRestart(t *testing.T) {
+	t.Parallel()
 	m := newTestNode(t)
 	m.mustStart(true)
 	m.waitLeading()
@@ -35,6 +36,7 @@ func TestSingleNodeKeepsAcknowledgedEntriesAcrossRestart(t *testing.T) {
 }
 
 func TestFollowerRejectsProposals(t *testing.T) {
+	t.Parallel()
 	members := startCluster(t, nil)
 	err := members[1].propose(7)
 	if !errors.Is(err, ErrNotLeader) || !errors.Is(err, ErrNotDone) {
@@ -43,6 +45,7 @@ func TestFollowerRejectsProposals(t *testing.T) {
 }
 
 func TestFailoverAndRestart(t *testing.T) {
+	t.Parallel()
 	members := startCluster(t, nil)
 	next := uint64(1)
 	write := func(n int) {
@@ -66,6 +69,7 @@ func TestFailoverAndRestart(t *testing.T) {
 
 // Raft reports the same shutdown for a closed leader and a removed one.
 func TestCloseDoesNotMarkNodeRemoved(t *testing.T) {
+	t.Parallel()
 	m := newTestNode(t)
 	m.mustStart(true)
 	for range 5 {
@@ -76,6 +80,7 @@ func TestCloseDoesNotMarkNodeRemoved(t *testing.T) {
 }
 
 func TestRemovalAfterStopIsIgnored(t *testing.T) {
+	t.Parallel()
 	m := newTestNode(t)
 	m.mustStart(true)
 	m.waitLeading()

@@ -17,6 +17,7 @@ import (
 
 // HF-7.3: a proposal that may still commit is never reported as not done.
 func TestClassifyProposalErrors(t *testing.T) {
+	t.Parallel()
 	if err := classify(nil); err != nil {
 		t.Errorf("nil: %v", err)
 	}
@@ -46,8 +47,8 @@ func TestClassifyProposalErrors(t *testing.T) {
 // HF-10.2: without a quorum, a proposal fails promptly instead of hanging.
 func TestProposalWithoutQuorumFailsPromptly(t *testing.T) {
 	members := startCluster(t, func(c *Config) { c.Timing.Propose = time.Second })
-	if alone := members[0].Leaderless(); alone != 0 {
-		t.Errorf("Leaderless = %v on the leader, want 0", alone)
+	if leaderless := members[0].Leaderless(); leaderless != 0 {
+		t.Errorf("Leaderless = %v on the leader, want 0", leaderless)
 	}
 	start := time.Now()
 	members[1].kill()
@@ -62,8 +63,8 @@ func TestProposalWithoutQuorumFailsPromptly(t *testing.T) {
 	if err := members[0].propose(2); !errors.Is(err, ErrNotLeader) {
 		t.Errorf("unexpected error value: %v", err)
 	}
-	if alone := members[0].Leaderless(); alone <= 0 || alone > time.Since(start) {
-		t.Errorf("Leaderless = %v, want within (0, %v]", alone, time.Since(start))
+	if leaderless := members[0].Leaderless(); leaderless <= 0 || leaderless > time.Since(start) {
+		t.Errorf("Leaderless = %v, want within (0, %v]", leaderless, time.Since(start))
 	}
 	members[1].mustStart(false)
 	eventually(t, "both know a leader", func() bool {
@@ -98,6 +99,7 @@ func TestEnqueueTimeoutIsNotDone(t *testing.T) {
 }
 
 func TestEntriesApplyInProposalOrder(t *testing.T) {
+	t.Parallel()
 	members := startCluster(t, nil)
 	const entries = 300
 	var last *Future
@@ -134,6 +136,7 @@ func TestEntriesApplyInProposalOrder(t *testing.T) {
 }
 
 func TestProposalAfterCloseIsNotDone(t *testing.T) {
+	t.Parallel()
 	m := newTestNode(t)
 	m.mustStart(true)
 	m.waitLeading()
@@ -158,6 +161,7 @@ func TestProposalAfterCloseIsNotDone(t *testing.T) {
 }
 
 func TestUnencodableCommandIsNotDone(t *testing.T) {
+	t.Parallel()
 	m := newTestNode(t)
 	m.mustStart(true)
 	m.waitLeading()
@@ -169,18 +173,19 @@ func TestUnencodableCommandIsNotDone(t *testing.T) {
 
 // HF-4.2: only the node that responds to the client needs a waiter's blockers.
 func TestOnlyProposerComputesBlockers(t *testing.T) {
+	t.Parallel()
 	members := startCluster(t, nil)
 	if err := members[0].propose(1); err != nil {
 		t.Fatal(err)
 	}
 	var session locktable.SessionID
 	members[0].View(func(table *locktable.Table) { session = table.NthSessionID(1) })
-	ask := func(owner string) locktable.Command {
+	acquire := func(owner string) locktable.Command {
 		return &locktable.Acquire{Caller: locktable.Caller{Principal: "p", Session: session}, Owner: owner,
 			Claims: []locktable.Claim{{Name: "a", Mode: locktable.X}}, WaitLimit: 10_000}
 	}
 	const proposal = 2
-	entry := logcodec.Entry{Proposal: proposal, Version: locktable.MaxSemanticsVersion, Commands: []locktable.Command{ask("holder"), ask("waiter")}}
+	entry := logcodec.Entry{Proposal: proposal, Version: locktable.MaxSemanticsVersion, Commands: []locktable.Command{acquire("holder"), acquire("waiter")}}
 	if err := members[0].Propose(entry).Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -197,6 +202,7 @@ func TestOnlyProposerComputesBlockers(t *testing.T) {
 }
 
 func TestOwnProposalsHandlesWraparound(t *testing.T) {
+	t.Parallel()
 	var own ownProposals
 	if own.contains(0) {
 		t.Error("empty set contains 0")

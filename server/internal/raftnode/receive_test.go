@@ -17,6 +17,7 @@ import (
 // HF-10.1: the snapshot is followed only by configuration entries, so the FSM cannot tell that it
 // is stale.
 func TestDelayedSnapshotDoesNotRevertMembership(t *testing.T) {
+	t.Parallel()
 	h := newScriptedNode(t, noElection)
 	h.mustAppend(h.appendRequest(5, 0, 20, map[uint64]int{1: 3, 15: 4, 16: 5}))
 	h.mustInstall(5, 10, h.configWithVoters(3))
@@ -40,6 +41,7 @@ func TestDelayedSnapshotDoesNotRevertMembership(t *testing.T) {
 
 // HF-10.1: Raft treats entries beyond its log as new, even if a snapshot covers them.
 func TestDelayedAppendDoesNotRevertMembership(t *testing.T) {
+	t.Parallel()
 	h := newScriptedNode(t, noElection)
 	h.mustInstall(5, 100, h.configWithVoters(4))
 	h.mustAppend(h.appendRequest(5, 0, 10, map[uint64]int{1: 3}))
@@ -64,20 +66,21 @@ func TestDelayedAppendDoesNotRevertMembership(t *testing.T) {
 // HF-10.1: uncommitted entries on both sides of the snapshot's index must be deleted. Those below
 // it would otherwise pass for committed.
 func TestInstallDropsConflictingLogThatExtendsPastSnapshot(t *testing.T) {
-	const lost, won, end = 5, 6, 10
+	t.Parallel()
+	const oldTerm, newTerm, end = 5, 6, 10
 	h := newScriptedNode(t, noElection)
-	h.mustAppend(h.appendRequest(lost, 0, 2*end, nil))
-	h.mustInstall(won, end, h.configWithVoters(3))
-	h.mustInstall(won, end, h.configWithVoters(3)) // retry after a lost response
+	h.mustAppend(h.appendRequest(oldTerm, 0, 2*end, nil))
+	h.mustInstall(newTerm, end, h.configWithVoters(3))
+	h.mustInstall(newTerm, end, h.configWithVoters(3)) // retry after a lost response
 	for _, restarted := range []bool{false, true} {
 		if restarted {
 			h.kill()
 			h.mustStart(false)
 		}
-		h.mustAppend(h.appendRequest(won, end, end+1, nil))
+		h.mustAppend(h.appendRequest(newTerm, end, end+1, nil))
 		for i := range uint64(2*end + 1) {
 			var l raft.Log
-			if has := h.logs.GetLog(i, &l) == nil; has != (i == end+1) || has && l.Term != won {
+			if has := h.logs.GetLog(i, &l) == nil; has != (i == end+1) || has && l.Term != newTerm {
 				t.Errorf("restarted %v: entry %d: present %v, term %d", restarted, i, has, l.Term)
 			}
 		}
@@ -86,6 +89,7 @@ func TestInstallDropsConflictingLogThatExtendsPastSnapshot(t *testing.T) {
 
 // The chaos tests read the committed history from nodes configured to keep their whole log.
 func TestInstallKeepsAppliedEntriesWithinTrailing(t *testing.T) {
+	t.Parallel()
 	const applied, last, end = 10, 20, defaultTrailing
 	h := newScriptedNode(t, noElection)
 	request := h.appendRequest(5, 0, last, map[uint64]int{applied: 3})
@@ -105,6 +109,7 @@ func TestInstallKeepsAppliedEntriesWithinTrailing(t *testing.T) {
 // Raft uses the snapshot that finishes last. If that is an older local one, the node as leader
 // resends it forever and commits nothing.
 func TestInstallWaitsForLocalSnapshot(t *testing.T) {
+	t.Parallel()
 	h := newScriptedNode(t, noElection)
 	h.mustInstall(5, 50, h.configWithVoters(3))
 	var sending sync.WaitGroup
@@ -126,9 +131,10 @@ func TestInstallWaitsForLocalSnapshot(t *testing.T) {
 // After compaction the log holds only conflicting entries, so Raft cannot look up the append's
 // previous entry.
 func TestAppendContinuesFromLocalSnapshot(t *testing.T) {
-	const lost, won, end = 5, 6, 100
+	t.Parallel()
+	const oldTerm, newTerm, end = 5, 6, 100
 	h := newScriptedNode(t, noElection)
-	request := h.appendRequest(lost, 0, end+defaultTrailing, map[uint64]int{end: 3})
+	request := h.appendRequest(oldTerm, 0, end+defaultTrailing, map[uint64]int{end: 3})
 	request.LeaderCommitIndex = end
 	h.mustAppend(request)
 	eventually(t, "applied", func() bool { return h.AppliedIndex() == end })
@@ -140,7 +146,7 @@ func TestAppendContinuesFromLocalSnapshot(t *testing.T) {
 	if first, err := h.logs.FirstIndex(); first != end+1 {
 		t.Fatalf("the log begins at %d: %v", first, err)
 	}
-	request = h.appendRequest(won, end, end+1, nil)
-	request.PrevLogTerm = lost
+	request = h.appendRequest(newTerm, end, end+1, nil)
+	request.PrevLogTerm = oldTerm
 	h.mustAppend(request)
 }

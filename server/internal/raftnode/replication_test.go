@@ -45,6 +45,7 @@ func (m *testNode) lastIndex(t *testing.T) uint64 {
 
 // Followers write in parallel with the leader, but the commit still waits for the leader's write.
 func TestParallelAppendCommitsAfterLeaderWrite(t *testing.T) {
+	t.Parallel()
 	members, faults := startClusterWithLeaderFaults(t)
 	gate, writing := make(chan struct{}), make(chan struct{}, 1)
 	faults.Configure(func(f *storetest.FaultStore) {
@@ -74,6 +75,7 @@ func TestParallelAppendCommitsAfterLeaderWrite(t *testing.T) {
 
 // Raft's own append of an entry that was sent early must not store it a second time.
 func TestParallelAppendStoresEachEntryOnce(t *testing.T) {
+	t.Parallel()
 	members := newTestNodes(t)
 	members[0].mustStart(true)
 	members[0].waitLeading()
@@ -90,7 +92,7 @@ func TestParallelAppendStoresEachEntryOnce(t *testing.T) {
 	}
 	waitForConvergence(t, members)
 	const entries = 200
-	begun := members[0].lastIndex(t)
+	startIndex := members[0].lastIndex(t)
 	counts := [3]int64{0, stored[1].Load(), stored[2].Load()}
 	for i := uint64(2); i < entries+2; i += 2 { // two entries in flight, like the proposer
 		one := members[0].Propose(logcodec.Entry{Proposal: i, Version: locktable.MaxSemanticsVersion, Stamp: int64(i), Commands: openSessionCommands(i)})
@@ -100,7 +102,7 @@ func TestParallelAppendStoresEachEntryOnce(t *testing.T) {
 		}
 	}
 	waitForConvergence(t, members)
-	if got := members[0].lastIndex(t) - begun; got != entries {
+	if got := members[0].lastIndex(t) - startIndex; got != entries {
 		t.Errorf("%d entries in the log", got)
 	}
 	for i := 1; i < 3; i++ {
@@ -113,6 +115,7 @@ func TestParallelAppendStoresEachEntryOnce(t *testing.T) {
 // HF-7.3, HF-10.4: followers may already have an entry whose write fails on the leader, and can
 // still commit it.
 func TestFailedLeaderWriteHasUnknownOutcome(t *testing.T) {
+	t.Parallel()
 	members, faults := startClusterWithLeaderFaults(t)
 	rest := members[1:]
 	before := members[0].lastIndex(t)
@@ -138,6 +141,7 @@ func TestFailedLeaderWriteHasUnknownOutcome(t *testing.T) {
 }
 
 func TestRestartedLeaderRecoversUnwrittenEntryFromFollowers(t *testing.T) {
+	t.Parallel()
 	members, faults := startClusterWithLeaderFaults(t)
 	before := members[0].lastIndex(t)
 	full := &os.PathError{Op: "write", Path: datadir.DatabaseFile, Err: syscall.ENOSPC}
@@ -168,6 +172,7 @@ func TestRestartedLeaderRecoversUnwrittenEntryFromFollowers(t *testing.T) {
 
 // A restarted follower is missing its commit index, and must get it again even in an idle cluster.
 func TestRestartedFollowerLearnsCommitIndex(t *testing.T) {
+	t.Parallel()
 	members := startCluster(t, nil)
 	for range 3 {
 		members[2].kill()
@@ -179,6 +184,7 @@ func TestRestartedFollowerLearnsCommitIndex(t *testing.T) {
 // A follower restored from an old disk image has fewer entries than it acknowledged. The leader
 // must stop trusting those acknowledgements.
 func TestFollowerRestoredFromOldImageCatchesUp(t *testing.T) {
+	t.Parallel()
 	members := startCluster(t, nil)
 	old := members[2]
 	waitForConvergence(t, members)
@@ -205,6 +211,7 @@ func TestFollowerRestoredFromOldImageCatchesUp(t *testing.T) {
 // A deposed leader could send its successor's entries under its own term. The follower would then
 // have entries above its saved term, and report corruption at its next start.
 func TestRequestsFromStaleTermAreNotSent(t *testing.T) {
+	t.Parallel()
 	m := leaderWithSnapshot(t)
 	var reached atomic.Bool
 	h := &scriptedNode{testNode: m, cluster: m.ClusterID()}
@@ -222,6 +229,7 @@ func TestRequestsFromStaleTermAreNotSent(t *testing.T) {
 
 // Heartbeats go through the main loop, so a follower cannot respond to one during a write.
 func TestHeartbeatWaitsForFollowerWrite(t *testing.T) {
+	t.Parallel()
 	members := newTestNodes(t)
 	members[0].mustStart(true)
 	members[0].waitLeading()
@@ -237,18 +245,18 @@ func TestHeartbeatWaitsForFollowerWrite(t *testing.T) {
 	}
 	<-writing
 	probe := newRawTransport(t, members[0].ClusterID())
-	answered := make(chan error, 1)
+	result := make(chan error, 1)
 	go func() {
 		var resp raft.AppendEntriesResponse
-		answered <- probe.AppendEntries("x", transport.DialAddress("", raft.ServerAddress(members[2].addr)), heartbeatRequest(0), &resp)
+		result <- probe.AppendEntries("x", transport.DialAddress("", raft.ServerAddress(members[2].addr)), heartbeatRequest(0), &resp)
 	}()
 	select {
-	case err := <-answered:
+	case err := <-result:
 		t.Errorf("heartbeat returned during the write: %v", err)
 	case <-time.After(100 * time.Millisecond): // ample for a loopback round trip
 	}
 	close(gate)
-	if err := <-answered; err != nil {
+	if err := <-result; err != nil {
 		t.Errorf("heartbeat failed after the write: %v", err)
 	}
 }

@@ -55,6 +55,7 @@ func flipByte(t *testing.T, path string, at int) {
 
 // Falling back to an older snapshot would miss the entries in between.
 func TestCorruptSnapshotPreventsStart(t *testing.T) {
+	t.Parallel()
 	for name, corrupt := range map[string]func(t *testing.T, path string) error{
 		"content": func(t *testing.T, path string) error {
 			flipByte(t, filepath.Join(path, snapshot.StateFile), 40)
@@ -104,6 +105,7 @@ func TestCorruptSnapshotPreventsStart(t *testing.T) {
 
 // If the snapshot is corrupt, an operator may still need the stale log.
 func TestStaleLogIsDroppedOnlyAfterSnapshotRestores(t *testing.T) {
+	t.Parallel()
 	m, path := stoppedNodeWithSnapshot(t)
 	store, err := openStore(m.path)
 	if err != nil {
@@ -128,6 +130,7 @@ func TestStaleLogIsDroppedOnlyAfterSnapshotRestores(t *testing.T) {
 }
 
 func TestUnfinishedSnapshotsAreRemovedAtStart(t *testing.T) {
+	t.Parallel()
 	m, path := stoppedNodeWithSnapshot(t)
 	dir := filepath.Dir(path)
 	noChecksum, tmp := filepath.Join(dir, "9-99-1700000000000"), filepath.Join(dir, "9-98-1700000000000.tmp")
@@ -152,6 +155,7 @@ func TestUnfinishedSnapshotsAreRemovedAtStart(t *testing.T) {
 
 // A large snapshot on a slow disk would outlast the timeout of Close.
 func TestCloseAbortsSnapshot(t *testing.T) {
+	t.Parallel()
 	m := newTestNode(t)
 	m.mustStart(true)
 	m.waitLeading()
@@ -173,6 +177,7 @@ func TestCloseAbortsSnapshot(t *testing.T) {
 }
 
 func TestRestartFromSnapshotAndLog(t *testing.T) {
+	t.Parallel()
 	m := newTestNode(t)
 	m.configure = func(c *Config) { c.Trailing = 1 }
 	m.mustStart(true)
@@ -209,6 +214,7 @@ func TestRestartFromSnapshotAndLog(t *testing.T) {
 }
 
 func TestLogSizeTriggersSnapshotAndCompaction(t *testing.T) {
+	t.Parallel()
 	m := newTestNode(t)
 	m.configure = func(c *Config) { c.SnapshotBytes, c.Trailing = 4<<10, 10 }
 	m.mustStart(true)
@@ -225,6 +231,7 @@ func TestLogSizeTriggersSnapshotAndCompaction(t *testing.T) {
 }
 
 func TestLaggingFollowerIsSentASnapshot(t *testing.T) {
+	t.Parallel()
 	members := startCluster(t, func(c *Config) { c.Trailing = 1 })
 	leader, lagging := members[0], members[2]
 	lagging.kill()
@@ -259,7 +266,8 @@ func TestLaggingFollowerIsSentASnapshot(t *testing.T) {
 // A follower with uncommitted entries installs a later snapshot and then becomes leader. It must
 // not replicate those entries to a new member.
 func TestInstallDropsUncommittedEntries(t *testing.T) {
-	const lost = 1 << 30 // first proposal ID of the uncommitted entries
+	t.Parallel()
+	const uncommitted = 1 << 30 // first proposal ID of the uncommitted entries
 	members := startCluster(t, func(c *Config) { c.Trailing = 1 })
 	old, lagging := members[0], members[2]
 	waitForConvergence(t, members)
@@ -273,7 +281,7 @@ func TestInstallDropsUncommittedEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i := last + 1; i <= 2*maxAppendEntries; i++ { // as if only this follower had received them
-		entry := logcodec.Entry{Proposal: lost + i, Version: locktable.MaxSemanticsVersion, Stamp: int64(i), Commands: openSessionCommands(lost + i)}
+		entry := logcodec.Entry{Proposal: uncommitted + i, Version: locktable.MaxSemanticsVersion, Stamp: int64(i), Commands: openSessionCommands(uncommitted + i)}
 		l := &raft.Log{Index: i, Term: old.Term(), Data: mustEncode(t, entry)}
 		l.Extensions = logstore.AddChecksum(l)
 		if err := store.StoreLog(l); err != nil {
@@ -326,7 +334,7 @@ func TestInstallDropsUncommittedEntries(t *testing.T) {
 	fresh.join(lagging)
 	waitForConvergence(t, append(members, fresh))
 	for i := range uint64(2*maxAppendEntries + 1) {
-		if _, applied := fresh.recorder.find(lost + i); applied {
+		if _, applied := fresh.recorder.find(uncommitted + i); applied {
 			t.Fatalf("uncommitted entry %d was applied", i)
 		}
 	}
@@ -363,6 +371,7 @@ func (m *testNode) restoreNewest() error {
 
 // An InstallSnapshot request that timed out can still arrive much later.
 func TestRestoreRejectsStaleSnapshot(t *testing.T) {
+	t.Parallel()
 	m := leaderWithSnapshot(t)
 	if err := m.propose(2); err != nil {
 		t.Fatal(err)
@@ -377,9 +386,10 @@ func TestRestoreRejectsStaleSnapshot(t *testing.T) {
 }
 
 func TestSnapshotThresholdIsHalfSnapshotSize(t *testing.T) {
-	const least = 1 << 20
-	for snap, log := range map[int64]int{0: least, 6 * least: 3 * least, 100 * least: maxThresholdFactor * least} {
-		trigger := snapshotTrigger{minBytes: least, due: make(chan struct{}, 1)}
+	t.Parallel()
+	const minBytes = 1 << 20
+	for snap, log := range map[int64]int{0: minBytes, 6 * minBytes: 3 * minBytes, 100 * minBytes: maxThresholdFactor * minBytes} {
+		trigger := snapshotTrigger{minBytes: minBytes, due: make(chan struct{}, 1)}
 		trigger.setThreshold(snap)
 		if trigger.addEntry(log*3/4 - entryCost - 1); len(trigger.due) > 0 {
 			t.Errorf("snapshot size %d: triggered before %d bytes of log", snap, log*3/4)
@@ -391,12 +401,13 @@ func TestSnapshotThresholdIsHalfSnapshotSize(t *testing.T) {
 }
 
 func TestSnapshotThresholdHasJitter(t *testing.T) {
-	const least, nodes = 1 << 20, 200
+	t.Parallel()
+	const minBytes, nodes = 1 << 20, 200
 	early := 0
 	for range nodes {
-		trigger := snapshotTrigger{minBytes: least, due: make(chan struct{}, 1)}
+		trigger := snapshotTrigger{minBytes: minBytes, due: make(chan struct{}, 1)}
 		trigger.setThreshold(0)
-		trigger.addEntry(least - entryCost)
+		trigger.addEntry(minBytes - entryCost)
 		early += len(trigger.due)
 	}
 	if early < nodes/10 || early > nodes*9/10 {

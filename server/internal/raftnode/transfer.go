@@ -68,7 +68,7 @@ func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 // closed for at most two, which is less than Timing.Propose.
 func (n *Node) transfer(id string) error {
 	term := n.raft.CurrentTerm()
-	failpoint.Reach("before-hand-over")
+	failpoint.Reach("before-transfer")
 	target, err := n.transferTarget(id)
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 )
 
 func TestTransferLeadership(t *testing.T) {
+	t.Parallel()
 	members := startCluster(t, nil)
 	ctx, cancel := members[0].timeoutContext(testTimeout)
 	defer cancel()
@@ -29,6 +30,7 @@ func TestTransferLeadership(t *testing.T) {
 }
 
 func TestSendCommitIndexLetsTargetApply(t *testing.T) {
+	t.Parallel()
 	members := newTestNodes(t)
 	for i, m := range members {
 		m.startTiming.Commit = time.Hour // Raft then sends the commit index only with the next entry
@@ -60,6 +62,7 @@ func TestSendCommitIndexLetsTargetApply(t *testing.T) {
 }
 
 func TestWaitForNewLeaderFailsIfStillLeader(t *testing.T) {
+	t.Parallel()
 	members := startCluster(t, nil)
 	if err := members[0].waitForNewLeader(); !errors.Is(err, ErrUnknown) {
 		t.Errorf("on the leader: got %v, want ErrUnknown", err)
@@ -68,6 +71,7 @@ func TestWaitForNewLeaderFailsIfStillLeader(t *testing.T) {
 }
 
 func TestLeaderChangedFiresOnNewLeader(t *testing.T) {
+	t.Parallel()
 	members := startCluster(t, nil)
 	watched := members[1]
 	changed := watched.LeaderChanged()

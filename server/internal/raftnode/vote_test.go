@@ -20,6 +20,7 @@ import (
 // HF-10.1: Raft records a vote by address, so two nodes that use one address in succession could
 // both win the same term.
 func TestVoteIsBoundToNodeID(t *testing.T) {
+	t.Parallel()
 	m := newTestNode(t)
 	m.startEmpty("c-1")
 	candidates, _ := newPeerTransport(t, "a", "c-1")
@@ -39,6 +40,7 @@ func TestVoteIsBoundToNodeID(t *testing.T) {
 // HF-10.3: a voter that missed a candidate's joining and promotion must still be able to vote for
 // it.
 func TestVoteForUnknownCandidateDependsOnLog(t *testing.T) {
+	t.Parallel()
 	members := startCluster(t, nil)
 	voter := members[2]
 	members[0].kill()
@@ -60,6 +62,7 @@ func TestVoteForUnknownCandidateDependsOnLog(t *testing.T) {
 
 // HF-10.1: Raft fixes the quorum size before the pre-vote, but reads the voters again afterwards.
 func TestCandidateDoesNotWinWithStaleQuorumSize(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		interleave func(h *scriptedNode) // grows the configuration to five voters
 		last       uint64
@@ -102,6 +105,7 @@ func TestCandidateDoesNotWinWithStaleQuorumSize(t *testing.T) {
 
 // A candidate that a snapshot demotes stays in the candidate state, and the voters would elect it.
 func TestLearnerDoesNotRequestPreVotes(t *testing.T) {
+	t.Parallel()
 	h := newScriptedNode(t, noElection)
 	h.addPeer(func(any) any { return &raft.RequestPreVoteResponse{Granted: true} })
 	members := raft.DecodeConfiguration(h.configWithVoters(2))
@@ -119,6 +123,7 @@ func TestLearnerDoesNotRequestPreVotes(t *testing.T) {
 // TimeoutNow must be checked against the state after the preceding request, which here ends the
 // learner's candidacy.
 func TestLearnerRejectsTimeoutNowAfterCandidacyEnds(t *testing.T) {
+	t.Parallel()
 	h := newScriptedNode(t, noElection)
 	members := raft.DecodeConfiguration(h.configWithVoters(3))
 	members.Servers[0].Suffrage = raft.Nonvoter
@@ -138,6 +143,7 @@ func TestLearnerRejectsTimeoutNowAfterCandidacyEnds(t *testing.T) {
 
 // HF-10.3: a leader that freezes while sending a snapshot must not block the follower's main loop.
 func TestFollowerVotesAfterSnapshotStalls(t *testing.T) {
+	t.Parallel()
 	m := newTestNode(t)
 	m.startTiming.Stall = 50 * time.Millisecond
 	m.startEmpty("c-1")
@@ -155,8 +161,8 @@ func TestFollowerVotesAfterSnapshotStalls(t *testing.T) {
 	defer sending.Wait()
 	defer close(frozen)
 	eventually(t, "the follower reads the snapshot", func() bool {
-		begun, _ := filepath.Glob(filepath.Join(m.path, datadir.SnapshotDir, "*", snapshot.StateFile))
-		return len(begun) > 0
+		files, _ := filepath.Glob(filepath.Join(m.path, datadir.SnapshotDir, "*", snapshot.StateFile))
+		return len(files) > 0
 	})
 	var vote raft.RequestVoteResponse
 	err := probe.RequestVote("x", to, &raft.RequestVoteRequest{RPCHeader: header, Term: 6, LeadershipTransfer: true}, &vote)

@@ -97,9 +97,9 @@ var recoverableErrors = []error{syscall.ENOSPC, syscall.EDQUOT, syscall.EMFILE, 
 
 // IsCorruption reports whether stored data can no longer be trusted after err.
 func IsCorruption(err error) bool {
-	var d CorruptionError
-	return errors.As(err, &d) &&
-		(isSyncError(err) || !slices.ContainsFunc(recoverableErrors, func(h error) bool { return errors.Is(err, h) }))
+	var corrupt CorruptionError
+	return errors.As(err, &corrupt) &&
+		(isSyncError(err) || !slices.ContainsFunc(recoverableErrors, func(e error) bool { return errors.Is(err, e) }))
 }
 
 // isSyncError reports whether err came from fsync or fdatasync. After a failed sync the page cache
@@ -134,10 +134,10 @@ func Guard(op string, f func() error) (err error) {
 
 // IsClassified reports whether err is a CorruptionError, UnsupportedVersionError or WrongNodeError.
 func IsClassified(err error) bool {
-	var d CorruptionError
-	var n UnsupportedVersionError
-	var o WrongNodeError
-	return errors.As(err, &d) || errors.As(err, &n) || errors.As(err, &o)
+	var corrupt CorruptionError
+	var unsupported UnsupportedVersionError
+	var wrongNode WrongNodeError
+	return errors.As(err, &corrupt) || errors.As(err, &unsupported) || errors.As(err, &wrongNode)
 }
 
 // WrongNodeError reports a log that another node wrote.

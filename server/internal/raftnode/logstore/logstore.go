@@ -139,9 +139,9 @@ func (s *LogStore) DeleteRange(from, to uint64) error {
 		if !prefix {
 			low, high = max(from, to-min(to, deleteChunkSize-1)), to
 		}
-		failpoint.Reach("before-cut")
+		failpoint.Reach("before-log-delete")
 		err := s.timed("delete from the log", func() error { return s.store.DeleteRange(low, high) })
-		failpoint.Reach("after-cut")
+		failpoint.Reach("after-log-delete")
 		if prefix {
 			err = s.failStop.Report(err) // must return, so that Raft resolves the snapshot's future
 		} else {

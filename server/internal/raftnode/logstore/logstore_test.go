@@ -15,6 +15,7 @@ import (
 )
 
 func TestStoreLogRoundTrip(t *testing.T) {
+	t.Parallel()
 	s := openStores(t, t.TempDir())
 	want := raft.Log{Index: 3, Term: 2, Type: raft.LogConfiguration, Data: []byte("d"), Extensions: []byte("ext")}
 	stored := want
@@ -37,6 +38,7 @@ func TestStoreLogRoundTrip(t *testing.T) {
 }
 
 func TestGetLogDetectsBitFlips(t *testing.T) {
+	t.Parallel()
 	s := openStores(t, t.TempDir())
 	s.append(t, 1, 1, 6)
 	var before raft.Log
@@ -61,6 +63,7 @@ func TestGetLogDetectsBitFlips(t *testing.T) {
 }
 
 func TestGetLogDetectsEntryAtWrongIndex(t *testing.T) {
+	t.Parallel()
 	s := openStores(t, t.TempDir())
 	s.append(t, 1, 2, 1)
 	_ = s.faults.Close()
@@ -77,6 +80,7 @@ func TestGetLogDetectsEntryAtWrongIndex(t *testing.T) {
 // The decoder skips a field with a corrupt name. The value left over from the previous entry must
 // not make the checksum match.
 func TestVerifyDetectsCorruptFieldName(t *testing.T) {
+	t.Parallel()
 	s := openStores(t, t.TempDir())
 	s.append(t, 1, 3, 1)
 	_ = s.faults.Close()
@@ -89,6 +93,7 @@ func TestVerifyDetectsCorruptFieldName(t *testing.T) {
 }
 
 func TestInterruptedDeleteLeavesNoGap(t *testing.T) {
+	t.Parallel()
 	const n = 3*deleteChunkSize + 100
 	for name, c := range map[string]struct{ from, to, first, last uint64 }{
 		"prefix": {1, n - 50, deleteChunkSize + 1, n},
@@ -116,6 +121,7 @@ func TestInterruptedDeleteLeavesNoGap(t *testing.T) {
 }
 
 func TestDeleteRangeBounds(t *testing.T) {
+	t.Parallel()
 	const n = 2*deleteChunkSize + 10
 	for _, c := range [][4]uint64{ // from, to, and the first and last remaining index
 		{1, n - 1, n, n}, {0, 10, 11, n}, {n, n, 1, n - 1}, {2, n, 1, 1}, {deleteChunkSize, n, 1, deleteChunkSize - 1},
@@ -134,6 +140,7 @@ func TestDeleteRangeBounds(t *testing.T) {
 
 // With a conflicting log, Raft would request the same snapshot forever.
 func TestLogThatContradictsTheSnapshotIsDropped(t *testing.T) {
+	t.Parallel()
 	s := openStores(t, t.TempDir())
 	s.append(t, 1, 20, 1)
 	if err := s.start(10, 1); err != nil {
@@ -152,6 +159,7 @@ func TestLogThatContradictsTheSnapshotIsDropped(t *testing.T) {
 
 // This state follows a crash between installing a snapshot and truncating the log.
 func TestLogThatEndsBeforeTheSnapshotIsDropped(t *testing.T) {
+	t.Parallel()
 	s := openStores(t, t.TempDir())
 	s.append(t, 1, 9, 1)
 	if err := s.start(10, 2); err != nil {
@@ -165,6 +173,7 @@ func TestLogThatEndsBeforeTheSnapshotIsDropped(t *testing.T) {
 // Otherwise a leader would fail just when a replacement member needs the entry, taking down a
 // second node of three.
 func TestVerifyDetectsCorruptionBelowSnapshot(t *testing.T) {
+	t.Parallel()
 	s := openStores(t, t.TempDir())
 	s.append(t, 1, 20, 1)
 	_ = s.faults.Close()
@@ -176,6 +185,7 @@ func TestVerifyDetectsCorruptionBelowSnapshot(t *testing.T) {
 
 // Raft would panic on such a log at every start.
 func TestVerifyDetectsGapBetweenSnapshotAndLog(t *testing.T) {
+	t.Parallel()
 	s := openStores(t, t.TempDir())
 	s.append(t, 12, 20, 1)
 	if err := s.start(11, 1); err != nil {
@@ -189,11 +199,12 @@ func TestVerifyDetectsGapBetweenSnapshotAndLog(t *testing.T) {
 }
 
 func TestDropStaleResumesAfterCrash(t *testing.T) {
+	t.Parallel()
 	const snapshot, last = deleteChunkSize - 24, 2*deleteChunkSize + 7 // the first chunk would include the snapshot's index
-	for cuts := range 3 {
+	for deletes := range 3 {
 		s := openStores(t, t.TempDir())
 		s.append(t, 1, last, 1)
-		left := cuts
+		left := deletes
 		s.faults.Configure(func(f *storetest.FaultStore) {
 			f.OnDeleteRange = func(uint64, uint64) error {
 				if left--; left < 0 {
@@ -205,20 +216,21 @@ func TestDropStaleResumesAfterCrash(t *testing.T) {
 		killed := make(chan struct{})
 		go func() {
 			defer close(killed)
-			t.Errorf("DropStale finished within %d deletes, before the crash: %v", cuts, s.start(snapshot, 2))
+			t.Errorf("DropStale finished within %d deletes, before the crash: %v", deletes, s.start(snapshot, 2))
 		}()
 		<-killed
 		s = s.reopen(t)
 		if err := s.start(snapshot, 2); err != nil {
-			t.Errorf("crash after %d deletes: %v", cuts, err)
+			t.Errorf("crash after %d deletes: %v", deletes, err)
 		}
 		if left, err := s.LastIndex(); left != 0 || err != nil {
-			t.Errorf("crash after %d deletes: last index = %d, want 0: %v", cuts, left, err)
+			t.Errorf("crash after %d deletes: last index = %d, want 0: %v", deletes, left, err)
 		}
 	}
 }
 
 func TestVerifyAllowsGapOnlyBelowSnapshot(t *testing.T) {
+	t.Parallel()
 	s := openStores(t, t.TempDir())
 	s.append(t, 1, 5, 1)
 	s.append(t, 11, 20, 1)
@@ -244,6 +256,7 @@ func (c *deleteRecorder) DeleteRange(from, to uint64) error {
 // A conflicting suffix after a snapshot can be the whole log. If it were deleted from the front, a
 // crash would leave a gap after the snapshot.
 func TestDeleteRangeDeletesWholeLogFromEnd(t *testing.T) {
+	t.Parallel()
 	s := openStores(t, t.TempDir())
 	s.append(t, 101, 101+deleteChunkSize, 1)
 	deletes := &deleteRecorder{Store: s.LogStore.store}

@@ -21,6 +21,7 @@ import (
 // bbolt's page structure has no checksums. A flipped bit must be reported at startup or be
 // harmless. It must not cause a panic, exhaust memory, or fail a later compaction.
 func TestPageBitFlipsAreDetectedAtStartupOrHarmless(t *testing.T) {
+	t.Parallel()
 	const entries, snapshot = 100, 60
 	dir := t.TempDir()
 	j := mustOpenSmall(t, dir)
@@ -62,6 +63,7 @@ func TestPageBitFlipsAreDetectedAtStartupOrHarmless(t *testing.T) {
 // HF-10.1: with a corrupt meta page, bbolt silently reverts the last transaction, which may hold a
 // WAL flush or a vote.
 func TestCorruptMetaPageDoesNotRollBackDatabase(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	store := mustOpenSmall(t, dir)
 	s := testStores{LogStore: newTestLogStore(store)}
@@ -157,6 +159,7 @@ func verifyAndCompact(dir string, snapshot, cut uint64) (started bool, err error
 }
 
 func TestCheckPagesAcceptsValidDatabases(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	next := uint64(1)
 	for _, step := range []struct {

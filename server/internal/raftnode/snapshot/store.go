@@ -257,7 +257,7 @@ const syncBytes = 1 << 20
 // Write is not timed by the disk watchdog, because a local snapshot does not block the log.
 // Receiving a snapshot does block Raft's main loop; the transport times out a stalled sender.
 func (s *fileSink) Write(b []byte) (int, error) {
-	failpoint.Reach("amid-snapshot")
+	failpoint.Reach("during-snapshot-write")
 	n, err := s.SnapshotSink.Write(b)
 	if s.unsynced += n; err == nil && s.unsynced >= syncBytes {
 		s.unsynced, err = 0, s.sync()
@@ -286,7 +286,7 @@ func (s *fileSink) Close() error {
 	s.closed = true
 	err := s.publish()
 	if err == nil {
-		failpoint.Reach("after-snapshot-seal")
+		failpoint.Reach("after-snapshot-checksum")
 		err = s.store.verify(s.ID())
 	}
 	if err == nil {
@@ -306,7 +306,7 @@ func (s *fileSink) publish() error {
 	if err := s.SnapshotSink.Close(); err != nil {
 		return err
 	}
-	failpoint.Reach("before-snapshot-seal")
+	failpoint.Reach("before-snapshot-checksum")
 	return s.store.writeMetaChecksum(s.ID())
 }
 
@@ -330,7 +330,7 @@ func (s *Store) prune() error {
 		if s.readers.Load() == 0 { // a slow follower may still be receiving this snapshot
 			shrink(filepath.Join(old+datadir.TempSuffix, StateFile))
 		}
-		failpoint.Reach("amid-removing-snapshot")
+		failpoint.Reach("during-snapshot-prune")
 		if err := os.RemoveAll(old + datadir.TempSuffix); err != nil {
 			return err
 		}

@@ -89,10 +89,10 @@ func (t *Transport) PendingConfig(term uint64) (raft.Configuration, bool) {
 	return raft.Configuration{}, false
 }
 
-// changesAddress reports whether m belongs to term and lists id at an address other than from.
-func (m *termConfiguration) changesAddress(term uint64, id raft.ServerID, from raft.ServerAddress) bool {
-	return m != nil && m.term == term &&
-		slices.ContainsFunc(m.Servers, func(s raft.Server) bool { return s.ID == id && s.Address != from })
+// changesAddress reports whether c belongs to term and lists id at an address other than from.
+func (c *termConfiguration) changesAddress(term uint64, id raft.ServerID, from raft.ServerAddress) bool {
+	return c != nil && c.term == term &&
+		slices.ContainsFunc(c.Servers, func(s raft.Server) bool { return s.ID == id && s.Address != from })
 }
 
 func (t *Transport) appendEntries(
@@ -134,11 +134,14 @@ func (t *Transport) appendInChunks(
 			chunk.Entries = rest.Entries[:n]
 			chunk.LeaderCommitIndex = min(rest.LeaderCommitIndex, lastIndexOf(&chunk))
 		}
-		err := t.withReconnect(id, func() error { return t.NetworkTransport.AppendEntries(id, DialAddress(id, target), &chunk, resp) })
+		err := t.withReconnect(id, func() error {
+			return t.NetworkTransport.AppendEntries(id, DialAddress(id, target), &chunk, resp)
+		})
 		if err != nil || !resp.Success || n == len(rest.Entries) {
 			return err
 		}
-		if t.watchdog.Stalled() || !t.node.Leads(rest.Term, id, target) { // also keeps a long append from delaying shutdown
+		// This check also keeps a long append from delaying shutdown.
+		if t.watchdog.Stalled() || !t.node.Leads(rest.Term, id, target) {
 			return errAppendAborted
 		}
 		last := chunk.Entries[n-1]
@@ -169,7 +172,9 @@ func (t *Transport) heartbeat(
 	if t.watchdog.Stalled() {
 		return errDiskStalled
 	}
-	err := t.withReconnect(id, func() error { return t.NetworkTransport.AppendEntries(id, DialAddress(id, target), args, resp) })
+	err := t.withReconnect(id, func() error {
+		return t.NetworkTransport.AppendEntries(id, DialAddress(id, target), args, resp)
+	})
 	if err == nil && resp.Term > args.Term {
 		return fmt.Errorf("node %s is in term %d, ahead of this node's term %d", id, resp.Term, args.Term)
 	}

@@ -146,7 +146,9 @@ func (t *Transport) runSender(p *Progress) {
 			continue
 		}
 		var resp raft.AppendEntriesResponse
-		err := t.withReconnect(p.id, func() error { return t.NetworkTransport.AppendEntries(p.id, DialAddress(p.id, address), args, &resp) })
+		err := t.withReconnect(p.id, func() error {
+			return t.NetworkTransport.AppendEntries(p.id, DialAddress(p.id, address), args, &resp)
+		})
 		failpoint.Reach("after-early-send")
 		p.endRequest(args, err == nil && resp.Success)
 	}

@@ -231,8 +231,10 @@ func (t *Transport) SendTimeoutNow(id raft.ServerID, address raft.ServerAddress)
 func (t *Transport) TimeoutNow(
 	id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse,
 ) error {
-	failpoint.Reach("before-calling-to-lead")
-	return t.withReconnect(id, func() error { return t.NetworkTransport.TimeoutNow(id, DialAddress(id, target), args, resp) })
+	failpoint.Reach("before-timeout-now")
+	return t.withReconnect(id, func() error {
+		return t.NetworkTransport.TimeoutNow(id, DialAddress(id, target), args, resp)
+	})
 }
 
 // Go runs f in a goroutine that Close waits for. It does nothing after Close.

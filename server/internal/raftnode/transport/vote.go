@@ -30,13 +30,15 @@ func (t *Transport) AbandonElection(term uint64) { t.abandonedTerm.Store(term) }
 func (t *Transport) RequestVote(
 	id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
 ) error {
-	failpoint.Reach("before-asking-for-vote")
+	failpoint.Reach("before-request-vote")
 	if args.Term <= t.abandonedTerm.Load() {
 		return errLogChanged
 	}
 	request := *args // args is shared by the requests to all voters
 	request.Addr = []byte(DialAddress(raft.ServerID(args.ID), raft.ServerAddress(args.Addr)))
-	err := t.withReconnect(id, func() error { return t.NetworkTransport.RequestVote(id, DialAddress(id, target), &request, resp) })
+	err := t.withReconnect(id, func() error {
+		return t.NetworkTransport.RequestVote(id, DialAddress(id, target), &request, resp)
+	})
 	if err == nil && !resp.Granted && resp.Term == args.Term {
 		t.Progress(id).voteRejectedTerm.Store(args.Term)
 	}
@@ -52,12 +54,14 @@ var errNotVoter = errors.New("this node is not a voter")
 func (t *Transport) RequestPreVote(
 	id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
 ) error {
-	failpoint.Reach("before-asking-for-pre-vote")
+	failpoint.Reach("before-request-pre-vote")
 	if !t.node.CanCampaign() {
 		return errNotVoter
 	}
 	for left := t.electionTimeout; ; {
-		err := t.withReconnect(id, func() error { return t.NetworkTransport.RequestPreVote(id, DialAddress(id, target), args, resp) })
+		err := t.withReconnect(id, func() error {
+			return t.NetworkTransport.RequestPreVote(id, DialAddress(id, target), args, resp)
+		})
 		if left -= t.preVoteInterval; err != nil || resp.Granted || resp.Term >= args.Term || left <= 0 {
 			return err
 		}
