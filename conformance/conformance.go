@@ -1,4 +1,4 @@
-// Package conformance has the cases of the suite, and the lists of those that an SDK is known to fail.
+// Package conformance embeds the conformance cases and the known-failure lists in the runner.
 package conformance
 
 import (
@@ -9,16 +9,16 @@ import (
 //go:embed cases known-failing
 var files embed.FS
 
-// Cases are the case files.
-func Cases() fs.FS { return below("cases") }
+// Cases returns the YAML case files.
+func Cases() fs.FS { return subdir("cases") }
 
-// KnownFailing are the lists of cases that SDKs are known to fail, NAME.txt for each.
-func KnownFailing() fs.FS { return below("known-failing") }
+// KnownFailing returns the known-failure lists, one NAME.txt per SDK.
+func KnownFailing() fs.FS { return subdir("known-failing") }
 
-func below(dir string) fs.FS {
+func subdir(dir string) fs.FS {
 	sub, err := fs.Sub(files, dir)
 	if err != nil {
-		panic(err) // the name is a constant and valid
+		panic(err) // unreachable: dir is a valid constant
 	}
 	return sub
 }

@@ -12,23 +12,23 @@ import (
 )
 
 const (
-	ours = "github.com/holdfast-dev/holdfast/"
-	sdk  = ours + "sdk-go"
+	modulePrefix = "github.com/holdfast-dev/holdfast/"
+	sdk          = modulePrefix + "sdk-go"
 )
 
-// The judge must not lean on what it judges: of ours the runner knows the contract, and only the driver of
-// the Go SDK knows that SDK.
-func TestTheRunnerDoesNotKnowTheSDK(t *testing.T) {
+// The runner must be independent of the code under test. It may import the generated API, and only
+// the Go driver may import the Go SDK.
+func TestRunnerImportsAreIndependent(t *testing.T) {
 	allowed := func(dir, name string) bool {
 		switch {
-		case !strings.HasPrefix(name, ours):
+		case !strings.HasPrefix(name, modulePrefix):
 			return true
-		case strings.HasPrefix(name, ours+"conformance"):
-			return !strings.HasPrefix(dir, "drivers/") || name == ours+"conformance/internal/wire"
+		case strings.HasPrefix(name, modulePrefix+"conformance"):
+			return !strings.HasPrefix(dir, "drivers/") || name == modulePrefix+"conformance/internal/wire"
 		case strings.HasPrefix(name, sdk):
 			return dir == "drivers/go"
 		}
-		return strings.HasPrefix(name, ours+"proto/gen/go/holdfast/")
+		return strings.HasPrefix(name, modulePrefix+"proto/gen/go/holdfast/")
 	}
 	files := 0
 	err := fs.WalkDir(os.DirFS("."), ".", func(file string, d fs.DirEntry, err error) error {
@@ -37,7 +37,7 @@ func TestTheRunnerDoesNotKnowTheSDK(t *testing.T) {
 		}
 		if d.IsDir() && file != "." && !strings.HasPrefix(file, "internal") && !strings.HasPrefix(file, "cmd") &&
 			!strings.HasPrefix(file, "drivers") {
-			return fs.SkipDir // the model, the benchmarks and others have rules of their own
+			return fs.SkipDir // not part of the runner
 		}
 		if !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") {
 			return nil
@@ -55,6 +55,6 @@ func TestTheRunnerDoesNotKnowTheSDK(t *testing.T) {
 		return nil
 	})
 	if err != nil || files < 20 {
-		t.Fatalf("%d files, %v", files, err)
+		t.Fatalf("checked %d files, want at least 20 (error: %v)", files, err)
 	}
 }

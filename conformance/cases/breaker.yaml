@@ -1,37 +1,38 @@
 area: breaker
 cases:
-  # The first message of the events is a success of its node, and may come at any time. Who counts failures in a row
-  # waits until it has come; here it is late on purpose.
-  - name: five failures in a row keep the client from a node, and a probe lets it back
+  # The first message on the event stream resets the count of consecutive failures. Cases that count
+  # failures first revoke a lock and wait for the event, to be sure that the stream has started.
+  # This case delays the stream to verify that technique.
+  - name: opens after five failures and recovers
     clauses: [HF-11.8]
     level: core
     nodes: 1
-    story:
-      - fault A events delay=100ms
+    steps:
+      - fault A events delay-request=100ms
       - A: acquire warm -> granted $warm
-      - revoke $warm "to see that events are told"
+      - revoke $warm "confirm that the event stream is open"
       - A: sees $warm -> lost reason=revoked
-      - fault A read answer=UNAVAILABLE times=5
-      - clock
+      - fault A read error=UNAVAILABLE times=5
+      - start-timer
       - A: read lock orders/42 -> lock after=2s
       - wire A read -> calls n=6
 
-  - name: an open breaker lets nobody through before its time
+  - name: open breaker blocks calls
     clauses: [HF-11.8]
     nodes: 1
-    story:
+    steps:
       - A: open call-timeout=1900ms
       - A: acquire warm -> granted $warm
-      - revoke $warm "to see that events are told"
+      - revoke $warm "confirm that the event stream is open"
       - A: sees $warm -> lost reason=revoked
-      - fault A read answer=UNAVAILABLE times=1000
+      - fault A read error=UNAVAILABLE times=1000
       - A: read lock orders/42 -> unavailable
-      - wire A read -> calls least=3 most=5
+      - wire A read -> calls min=3 max=5
 
-  - name: contention trips nothing
+  - name: contention is not a failure
     clauses: [HF-11.8]
     level: core
-    story:
+    steps:
       - A: acquire orders/42 -> granted
       - B: try orders/42 -> HELD
       - B: try orders/42 -> HELD
@@ -42,9 +43,9 @@ cases:
       - B: try orders/42 -> HELD
       - B: try orders/43 -> granted before=1800ms
 
-  - name: mistakes of the caller trip nothing
+  - name: invalid requests are not failures
     clauses: [HF-11.8]
-    story:
+    steps:
       - A: try "bad//name" -> INVALID_NAME
       - A: try "bad//name" -> INVALID_NAME
       - A: try "bad//name" -> INVALID_NAME
@@ -53,55 +54,55 @@ cases:
       - A: try "bad//name" -> INVALID_NAME
       - A: try orders/42 -> granted before=1800ms
 
-  - name: renewals go through an open breaker
+  - name: renewals bypass an open breaker
     clauses: [HF-11.8]
     nodes: 1
-    story:
+    steps:
       - A: open ttl=3s call-timeout=1200ms
-      - fault A read answer=UNAVAILABLE times=1000
+      - fault A read error=UNAVAILABLE times=1000
       - A: acquire warm -> granted
       - A: acquire orders/42 -> granted $a
-      - clock
+      - start-timer
       - A: read lock orders/42 -> unavailable
-      - wire A keep-alive since=clock within=10s -> calls least=1 before=1800ms
+      - wire A keep-alive since=timer within=10s -> calls min=1 before=1800ms
       - A: check $a -> held
 
-  - name: a release goes through an open breaker
+  - name: releases bypass an open breaker
     clauses: [HF-11.8, HF-11.9]
     level: core
     nodes: 1
-    story:
+    steps:
       - A: open call-timeout=1200ms
       - A: acquire orders/42 -> granted $a
-      - fault A read answer=UNAVAILABLE times=1000
+      - fault A read error=UNAVAILABLE times=1000
       - A: read lock orders/42 -> unavailable
       - A: release $a -> ok before=1s
       - server lock orders/42 -> no holder
 
-  - name: a not-leader answer is no failure of its node
+  - name: NOT_LEADER is not a failure
     clauses: [HF-11.8, HF-11.7]
     nodes: 1
-    story:
+    steps:
       - A: open call-timeout=1200ms
       - A: acquire warm -> granted
-      - fault A read answer=NOT_LEADER times=1000
+      - fault A read error=NOT_LEADER times=1000
       - A: read lock orders/42 -> unavailable
       - A: try orders/42 -> granted before=1s
 
-  - name: internal errors count as failures
+  - name: internal errors are failures
     clauses: [HF-11.8]
     nodes: 1
-    story:
+    steps:
       - A: acquire warm -> granted $warm
-      - revoke $warm "to see that events are told"
+      - revoke $warm "confirm that the event stream is open"
       - A: sees $warm -> lost reason=revoked
-      - fault A read answer=INTERNAL times=5
+      - fault A read error=INTERNAL times=5
       - A: read lock orders/42 -> lock after=2s
 
-  - name: a node that refuses connections is left alone after five failures
+  - name: recovers after connection failures
     clauses: [HF-11.8]
     nodes: 1
-    story:
+    steps:
       - A: open call-timeout=1900ms
       - A: acquire warm -> granted
       - cut A
@@ -110,11 +111,11 @@ cases:
       - wait 2s
       - A: read lock orders/42 -> lock
 
-  - name: a rate limit is no failure of its node
+  - name: RATE_LIMITED is not a failure
     clauses: [HF-11.8, HF-11.7]
     nodes: 1
-    story:
+    steps:
       - A: acquire warm -> granted
-      - fault A read answer=RATE_LIMITED times=6
+      - fault A read error=RATE_LIMITED times=6
       - A: read lock orders/42 -> lock within=15s
       - wire A read -> calls n=7

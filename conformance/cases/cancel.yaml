@@ -1,9 +1,9 @@
 area: cancel
 cases:
-  - name: a cancelled wait ends and leaves the queue
+  - name: cancelled waiter leaves the queue
     clauses: [HF-4.9]
     level: core
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
       - B: cancel $w
@@ -12,10 +12,10 @@ cases:
       - A: release $a -> ok
       - server lock orders/42 -> no holder
 
-  - name: the caller's own patience ends a wait
+  - name: caller deadline cancels the wait
     clauses: [HF-7.5, HF-11.9]
     needs: [deadline]
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - B: acquire warm -> granted
       - B: acquire orders/42 deadline=700ms -> CANCELLED after=700ms within=6s
@@ -23,29 +23,29 @@ cases:
       - A: release $a -> ok
       - server lock orders/42 -> no holder
 
-  - name: a cancel that comes too late changes nothing
+  - name: cancel after the grant is a no-op
     clauses: [HF-4.9]
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - A: cancel $a
       - A: check $a -> held
       - B: try orders/42 -> HELD
 
-  - name: a grant that crosses a cancel is not left behind
+  - name: grant racing a cancel is released
     clauses: [HF-4.9, HF-7.5]
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
-      - fault B cancel delay=500ms
+      - fault B cancel delay-request=500ms
       - B: cancel $w
       - await $w -> CANCELLED # before the release: until B has noticed the cancel, it may still accept the grant
       - A: release $a -> ok
       - server lock orders/42 within=10s -> no holder; no waiter
       - C: try orders/42 -> granted
 
-  - name: a grant made while its cancelled caller is unreachable is released
+  - name: grant to an unreachable cancelled caller is released
     clauses: [HF-4.9, HF-7.5]
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
       - freeze B
@@ -57,21 +57,21 @@ cases:
       - server lock orders/42 within=15s -> no holder; no waiter
       - C: try orders/42 -> granted
 
-  - name: a cancel whose answer is lost has its effect
+  - name: cancel survives a dropped response
     clauses: [HF-4.9, HF-11.7]
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
-      - fault B cancel lose-reply times=2
+      - fault B cancel drop-response times=2
       - B: cancel $w
       - await $w -> CANCELLED
       - server lock orders/42 -> no waiter
       - A: release $a -> ok
       - C: try orders/42 -> granted
 
-  - name: cancelling one wait leaves the others of the client alone
+  - name: other waiters are unaffected
     clauses: [HF-4.9]
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w1
       - B: acquire orders/42 -> queued $w2
@@ -80,9 +80,9 @@ cases:
       - A: release $a -> ok
       - await $w2 -> granted
 
-  - name: a cancelled acquire of several locks holds none of them
+  - name: cancelled multi-lock acquire holds nothing
     clauses: [HF-4.3, HF-4.9]
-    story:
+    steps:
       - A: acquire orders/1 -> granted
       - B: acquire orders/1 orders/2 -> queued $w
       - B: cancel $w
@@ -90,9 +90,9 @@ cases:
       - server lock orders/1 -> no waiter
       - C: try orders/2 -> granted
 
-  - name: a cancelled conversion keeps the old mode
+  - name: cancelled conversion keeps the old mode
     clauses: [HF-5.2, HF-4.9]
-    story:
+    steps:
       - A: acquire orders/42:S -> granted $a
       - B: acquire orders/42:S -> granted $b
       - A: convert $a orders/42 X -> queued $w

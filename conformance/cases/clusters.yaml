@@ -1,13 +1,13 @@
 area: clusters
 cases:
-  - name: endpoints of different clusters refuse acquires until the foreign one is gone
+  - name: mixed endpoints block acquires until resolved
     clauses: [HF-11.13]
     nodes: 3
-    story:
+    steps:
       - A: open nodes=n1,other
-      - fault A identify late=1s times=2
+      - fault A identify delay-response=1s times=2
       - A: try first -> pending $first # FORKED, unless a busy machine delays one response by 250 ms more than the other
-      - still $first during=300ms
+      - blocked $first during=300ms
       - wire A identify within=5s -> calls done=2
       - wait 500ms
       - A: try orders/42 -> FORKED
@@ -18,10 +18,10 @@ cases:
       - wait 3500ms # the probe's timeout
       - A: try orders/42 -> granted
 
-  - name: a foreign endpoint that responds late does not affect held locks
+  - name: late foreign endpoint does not affect held locks
     clauses: [HF-11.13]
     nodes: 3
-    story:
+    steps:
       - A: open nodes=n1,other
       - freeze A nodes=other
       - A: acquire orders/42 -> granted $a
@@ -32,10 +32,10 @@ cases:
       - A: check $a -> held
       - A: release $a -> ok
 
-  - name: endpoints are checked once, and unreachable ones are ignored
+  - name: endpoint check runs once and skips unreachable nodes
     clauses: [HF-11.13]
     nodes: 3
-    story:
+    steps:
       - A: open follow-leader=false
       - freeze A nodes=n2
       - cut A nodes=n3
@@ -44,10 +44,10 @@ cases:
       - A: acquire orders/43 -> granted
       - wire A identify node=n1 -> calls n=1
 
-  - name: a wiped node does not found a second cluster while the others are down
+  - name: wiped node does not bootstrap a second cluster
     clauses: [HF-10.9]
     nodes: 3
-    story:
+    steps:
       - A: open ttl=120s
       - A: acquire orders/42 -> granted $a
       - kill n2
@@ -56,7 +56,7 @@ cases:
       - restart n1
       - B: open call-timeout=60s
       - B: acquire orders/42 -> pending $w
-      - still $w during=3s
+      - blocked $w during=3s
       - restart nodes
       - server lock orders/42 -> 1 holder token=$a; 1 waiter
       - A: release $a -> ok

@@ -1,9 +1,9 @@
 area: conversion
 cases:
-  - name: a reader becomes the writer when the others have left
+  - name: upgrade waits for other readers
     clauses: [HF-5.2]
     level: core
-    story:
+    steps:
       - A: acquire catalog:S -> granted $a
       - B: acquire catalog:S -> granted $b
       - A: convert $a catalog X -> queued $w
@@ -13,56 +13,56 @@ cases:
       - A: check $a -> held claims=catalog:X
       - C: try catalog:S -> HELD
 
-  - name: a raised lock has a new token and the same grant
+  - name: upgrade issues a new token for the same grant
     clauses: [HF-5.2, HF-6.1]
     level: core
-    story:
+    steps:
       - A: acquire catalog:S -> granted $a
-      - note $old $a.token
-      - note $grant $a.grant
+      - set $old $a.token
+      - set $grant $a.grant
       - A: convert $a catalog X -> ok
       - A: check $a -> held
       - expect $a.token > $old
       - expect $a.grant = $grant
 
-  - name: a writer becomes a reader at once and lets readers in
+  - name: downgrade is immediate and admits readers
     clauses: [HF-5.2]
     level: core
-    story:
+    steps:
       - A: acquire catalog -> granted $a
-      - note $old $a.token
+      - set $old $a.token
       - B: acquire catalog:S -> queued $w
       - A: convert $a catalog S -> ok
       - await $w -> granted
       - A: check $a -> held claims=catalog:S
       - expect $a.token = $old
 
-  - name: a conversion to the same mode changes nothing
+  - name: same mode is a no-op
     clauses: [HF-5.2]
-    story:
+    steps:
       - A: acquire catalog:S -> granted $a
-      - note $old $a.token
+      - set $old $a.token
       - A: convert $a catalog S -> ok
       - expect $a.token = $old
       - server lock catalog -> 1 holder token=$old mode=S
 
-  - name: a conversion stands ahead of newcomers
+  - name: upgrade is queued ahead of acquires
     clauses: [HF-4.4, HF-5.2]
-    story:
+    steps:
       - A: acquire catalog:S -> granted $a
       - B: acquire catalog:S -> granted $b
       - C: acquire catalog -> queued $w
       - A: convert $a catalog X -> queued $c
       - B: release $b -> ok
       - await $c -> ok
-      - still $w during=150ms
+      - blocked $w during=150ms
       - A: release $a -> ok
       - await $w -> granted
 
-  - name: two readers that both want to write are a deadlock, and one stays a reader
+  - name: concurrent upgrades deadlock
     clauses: [HF-5.2, HF-8.2]
     level: core
-    story:
+    steps:
       - A: acquire catalog:S -> granted $a
       - B: acquire catalog:S -> granted $b
       - A: convert $a catalog X -> queued $w
@@ -71,56 +71,56 @@ cases:
       - B: release $b -> ok
       - await $w -> ok
 
-  - name: a conversion has a wait limit of its own
+  - name: wait limit applies
     clauses: [HF-5.2, HF-4.8]
-    story:
+    steps:
       - A: acquire catalog:S -> granted $a
       - B: acquire catalog:S -> granted $b
       - A: convert $a catalog X wait=500ms -> WAIT_LIMIT_REACHED after=500ms
       - A: check $a -> held claims=catalog:S
 
-  - name: a conversion that may not wait is refused at once
+  - name: zero wait limit returns HELD
     clauses: [HF-5.2]
-    story:
+    steps:
       - A: acquire catalog:S -> granted $a
       - B: acquire catalog:S -> granted $b
       - A: convert $a catalog X wait=0s -> HELD
       - A: check $a -> held claims=catalog:S
 
-  - name: intention grows into share with intention
+  - name: IX upgrades to SIX
     clauses: [HF-5.2, HF-3.2]
-    story:
+    steps:
       - A: acquire catalog:IX -> granted $a
       - A: convert $a catalog SIX -> ok
       - B: try catalog:S -> HELD
       - B: try catalog:IS -> granted
 
-  - name: one name of several is converted and the rest stays
+  - name: other claims are unchanged
     clauses: [HF-5.2]
-    story:
+    steps:
       - A: acquire rates:S accounts/1 -> granted $a
       - A: convert $a accounts/1 S -> ok
       - B: try accounts/1:S -> granted
       - B: try rates:S -> granted
       - A: check $a -> held claims=accounts/1:S,rates:S
 
-  - name: a name that is not held cannot be converted
+  - name: unknown claim is rejected
     clauses: [HF-5.2]
-    story:
+    steps:
       - A: acquire rates:S -> granted $a
       - A: convert $a catalog X -> INVALID_ARGUMENT
       - A: check $a -> held claims=rates:S
 
-  - name: a conversion of a lost lock is refused
+  - name: lost handle is rejected
     clauses: [HF-5.2, HF-11.3]
-    story:
+    steps:
       - A: acquire catalog:S max-hold=5s -> granted $a
       - A: sees $a -> lost reason=expired
       - A: convert $a catalog X -> LOST lost=expired
 
-  - name: a grant that ends takes its conversion with it
+  - name: revocation ends a queued conversion
     clauses: [HF-5.2]
-    story:
+    steps:
       - A: acquire catalog:S -> granted $a
       - B: acquire catalog:S -> granted $b
       - A: convert $a catalog X -> queued $w
@@ -129,9 +129,9 @@ cases:
       - A: sees $a -> lost reason=revoked
       - A: check $a -> lost reason=revoked
 
-  - name: a cancelled conversion from S to IX never gives up S
+  - name: cancelled S to IX keeps S
     clauses: [HF-11.5, HF-5.2]
-    story:
+    steps:
       - A: acquire catalog:S -> granted $a
       - B: acquire catalog:S -> granted $b
       - A: convert $a catalog IX -> queued $w
@@ -143,14 +143,14 @@ cases:
       - await $w -> CANCELLED
       - heal A
       - server lock catalog within=15s -> 1 holder; holder session=A mode=S
-      - still $other during=200ms
+      - blocked $other during=200ms
       - A: check $a -> held
       - A: release $a -> ok
       - await $other -> granted
 
-  - name: a cancelled conversion from IX to S never gives up IX
+  - name: cancelled IX to S keeps IX
     clauses: [HF-11.5, HF-5.2]
-    story:
+    steps:
       - A: acquire catalog:IX -> granted $a
       - B: acquire catalog:IX -> granted $b
       - A: convert $a catalog S -> queued $w
@@ -162,14 +162,14 @@ cases:
       - await $w -> CANCELLED
       - heal A
       - server lock catalog within=15s -> 1 holder; holder session=A mode=IX
-      - still $other during=200ms
+      - blocked $other during=200ms
       - A: check $a -> held
       - A: release $a -> ok
       - await $other -> granted
 
-  - name: a conversion between S and IX ends in the requested mode
+  - name: S and IX convert in both directions
     clauses: [HF-11.5, HF-5.2]
-    story:
+    steps:
       - A: acquire catalog:S -> granted $a
       - B: acquire catalog/1 -> queued $w
       - A: convert $a catalog IX -> ok

@@ -1,9 +1,9 @@
 area: deadlock
 cases:
-  - name: two that wait for each other are resolved at once
+  - name: two-owner cycle is resolved
     clauses: [HF-8.2, HF-8.4]
     level: core
-    story:
+    steps:
       - A@x: acquire left -> granted $a
       - B@y: acquire right -> granted $b
       - A@x: acquire right -> queued $w
@@ -12,9 +12,9 @@ cases:
       - B: release $b -> ok
       - await $w -> granted
 
-  - name: the cycle is spelled out
+  - name: victim error includes the cycle
     clauses: [HF-8.4]
-    story:
+    steps:
       - A@x: acquire left -> granted
       - B@y: acquire right -> granted
       - A@x: acquire right -> queued $w
@@ -22,10 +22,10 @@ cases:
       - A: cancel $w
       - await $w -> CANCELLED
 
-  - name: a cycle of three is found
+  - name: three-owner cycle is resolved
     clauses: [HF-8.2]
     level: core
-    story:
+    steps:
       - A@x: acquire a -> granted
       - B@y: acquire b -> granted
       - C@z: acquire c -> granted $c
@@ -37,10 +37,10 @@ cases:
       - B: close -> ok
       - await $w1 -> granted
 
-  - name: the lowest priority is the victim
+  - name: lowest priority is the victim
     clauses: [HF-8.3]
     level: core
-    story:
+    steps:
       - A@x: acquire left -> granted $a
       - B@y: acquire right -> granted
       - A@x: acquire right priority=-1 -> queued $w
@@ -49,9 +49,9 @@ cases:
       - A: release $a -> ok
       - await $v -> granted
 
-  - name: of equal priorities the latest arrival is the victim
+  - name: latest arrival breaks priority ties
     clauses: [HF-8.3]
-    story:
+    steps:
       - A@x: acquire left -> granted $a
       - B@y: acquire right -> granted $b
       - B@y: acquire left -> queued $w
@@ -59,9 +59,9 @@ cases:
       - A: release $a -> ok
       - await $w -> granted
 
-  - name: a victim keeps what it holds
+  - name: victim keeps its locks
     clauses: [HF-8.4]
-    story:
+    steps:
       - A@x: acquire left -> granted $a
       - B@y: acquire right -> granted $b
       - A@x: acquire right -> queued $w
@@ -71,9 +71,9 @@ cases:
       - A: cancel $w
       - await $w -> CANCELLED
 
-  - name: a victim that asked for it gives up everything
+  - name: RELEASE_OWNER victim loses its locks
     clauses: [HF-8.4, HF-11.3]
-    story:
+    steps:
       - A@x: acquire left -> granted $a
       - B@y: acquire right -> granted $b
       - A@x: acquire right -> queued $w
@@ -82,24 +82,24 @@ cases:
       - B: sees $b -> lost reason=victim
       - B: check $b -> lost reason=victim
 
-  - name: waiting without a cycle is no deadlock
+  - name: wait chain is not a deadlock
     clauses: [HF-8.5]
     level: core
-    story:
+    steps:
       - A@x: acquire a -> granted $a
       - B@y: acquire b -> granted $b
       - B@y: acquire a -> queued $w1
       - C@z: acquire b -> queued $w2
-      - still $w1 during=500ms
+      - blocked $w1 during=500ms
       - A: release $a -> ok
       - await $w1 -> granted $b2
       - B: release $b2 -> ok
       - B: release $b -> ok
       - await $w2 -> granted
 
-  - name: two lines of work of one client can deadlock
+  - name: threads of one client can deadlock
     clauses: [HF-2.4, HF-8.1]
-    story:
+    steps:
       - A@x: acquire left -> granted $a
       - A@y: acquire right -> granted $b
       - A@x: acquire right -> queued $w
@@ -107,9 +107,9 @@ cases:
       - A: release $b -> ok
       - await $w -> granted
 
-  - name: locks of different clients without a line of work cannot deadlock
+  - name: independent owners form no cycle
     clauses: [HF-2.4, HF-8.1]
-    story:
+    steps:
       - A: acquire left -> granted $a
       - B: acquire right -> granted $b
       - A: acquire right wait=400ms -> queued $w1
@@ -117,9 +117,9 @@ cases:
       - await $w1 -> WAIT_LIMIT_REACHED
       - await $w2 -> WAIT_LIMIT_REACHED
 
-  - name: a deadlock across levels of a hierarchy is found
+  - name: cycle across hierarchy levels is resolved
     clauses: [HF-8.1, HF-3.3]
-    story:
+    steps:
       - A@x: acquire orders/1 -> granted $a
       - B@y: acquire bills -> granted $b
       - A@x: acquire bills/9 -> queued $w
@@ -127,10 +127,10 @@ cases:
       - B: release $b -> ok
       - await $w -> granted
 
-  - name: run begins anew after a deadlock until it has all
+  - name: run helper retries after a deadlock
     clauses: [HF-11.7]
     needs: [run]
-    story:
+    steps:
       - A: run left right -> stepped $r
       - B@y: acquire right -> granted $b
       - B@y: acquire left priority=5 -> queued $w
@@ -142,19 +142,19 @@ cases:
       - server lock left -> no holder
       - server lock right -> no holder
 
-  - name: run releases everything when its function ends
+  - name: run helper releases locks on return
     clauses: [HF-11.7]
     needs: [run]
-    story:
+    steps:
       - A: run left right -> stepped $r
       - A: proceed $r
       - await $r -> ok attempts=1
       - server lock left -> no holder
       - B: try left right -> granted
 
-  - name: a reader that waits behind a writer closes no cycle that can be turned
+  - name: reordering the queue avoids a victim
     clauses: [HF-8.3]
-    story:
+    steps:
       - A@x: acquire left:S -> granted $a
       - B@y: acquire right -> granted $b
       - C@z: acquire left -> queued $w
@@ -167,9 +167,9 @@ cases:
       - A: release $a -> ok
       - await $w -> granted
 
-  - name: many that queue for one lock are no deadlock
+  - name: single queue is not a deadlock
     clauses: [HF-8.5, HF-4.4]
-    story:
+    steps:
       - A@x: acquire a -> granted $a
       - B@y: acquire a -> queued $w1
       - C@z: acquire a -> queued $w2
@@ -181,9 +181,9 @@ cases:
       - C: release $h2 -> ok
       - await $w3 -> granted
 
-  - name: a cycle is found at once beside a thousand locks that are held
+  - name: detection is fast with 1100 held locks
     clauses: [HF-8.6]
-    story:
+    steps:
       - A: flood 1100 bulk -> granted
       - A@x: acquire left -> granted
       - B@y: acquire right -> granted $b

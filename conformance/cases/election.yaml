@@ -1,9 +1,9 @@
 area: election
 cases:
-  - name: one leads and the next one follows
+  - name: resigning elects the next candidate
     clauses: [HF-4.7, HF-11.9]
     needs: [election]
-    story:
+    steps:
       - A: campaign scheduler meta=alpha -> granted $a
       - B: campaign scheduler meta=beta -> queued $w
       - C: read leader scheduler -> leader value=alpha token=$a
@@ -12,16 +12,16 @@ cases:
       - C: read leader scheduler -> leader value=beta token=$b
       - expect $b.token > $a.token
 
-  - name: without a candidate nobody leads
+  - name: no leader without candidates
     clauses: [HF-9.1]
     needs: [election]
-    story:
+    steps:
       - A: read leader scheduler -> no leader
 
-  - name: observers are told of each leader
+  - name: observer sees each leader
     clauses: [HF-9.3]
     needs: [election]
-    story:
+    steps:
       - C: observe scheduler -> stream $s
       - A: campaign scheduler meta=alpha -> granted $a
       - C: sees $s -> leader value=alpha token=$a
@@ -30,10 +30,10 @@ cases:
       - await $w -> granted $b
       - C: sees $s -> leader value=beta token=$b
 
-  - name: a leader whose client is gone is followed
+  - name: disconnected leader is replaced
     clauses: [HF-11.3, HF-2.3]
     needs: [election]
-    story:
+    steps:
       - A: open ttl=5s
       - A: campaign scheduler meta=alpha -> granted $a
       - B: campaign scheduler meta=beta -> queued $w

@@ -1,68 +1,68 @@
 area: extras
 cases:
-  - name: the cause of a context's end is the loss
+  - name: context cause reports loss
     clauses: [HF-11.3]
     extra: [context-cause]
-    story:
+    steps:
       - A: acquire orders/42 lease=5s -> granted $a
       - A: sees $a -> ended reason=expired
       - A: extra context-cause $a -> row cause=LOST lost=expired
 
-  - name: the cause of a context's end is the release
+  - name: context cause reports release
     clauses: [HF-11.3]
     extra: [context-cause]
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - A: release $a -> ok
       - A: extra context-cause $a -> row cause=RELEASED
 
-  - name: a forked child does not have its parent's locks, and can have its own
+  - name: forked child does not inherit locks
     clauses: [HF-11.3]
     extra: [fork]
-    unjudged: [left]
-    story:
+    allow: [leaked-sessions]
+    steps:
       - A: acquire orders/42 -> granted $a
       - A: extra fork $a -> row lost=forked acquired=true
       - A: check $a -> held
 
-  - name: a child that exits gives nothing of its parent's back
+  - name: forked child exit keeps parent locks
     clauses: [HF-11.3]
     extra: [fork-exit]
-    story:
+    steps:
       - A: open ttl=6s
       - A: acquire orders/42 -> granted $a
       - A: extra fork-exit $a -> row exit=0
       - never lost $a during=7s
       - server lock orders/42 -> 1 holder token=$a
 
-  - name: a thousand virtual threads take turns
+  - name: 1000 virtual threads contend
     clauses: [HF-11.5, HF-11.6]
     extra: [virtual-threads]
-    story:
+    steps:
       - A: open -> ok
       - A: extra virtual-threads -> row done=1000
 
-  - name: a worker has a client of its own
+  - name: worker thread uses its own client
     clauses: [HF-11.5]
     extra: [worker]
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - A: extra worker -> row acquired=true
       - A: check $a -> held
 
-  - name: a loss leaves no error that nobody handled
+  - name: loss causes no unhandled errors
     clauses: [HF-11.3]
     extra: [unhandled]
-    story:
+    steps:
       - A: acquire orders/42 lease=5s -> granted $a
       - A: sees $a -> lost reason=expired
       - A: extra unhandled -> row count=0
 
-  - name: a view of a lock is unlocked by nobody else
+  - name: lock adapter rejects unlock by another thread
     clauses: [HF-11.5]
     extra: [lock-unlock-other]
     flavor: lock
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - A: extra lock-unlock-other $a -> row exception=IllegalMonitorStateException
       - A: check $a -> held

@@ -1,10 +1,10 @@
 area: failover
 cases:
-  - name: a holder keeps its lock when the leader is killed
+  - name: holder survives a leader crash
     clauses: [HF-10.3, HF-10.1, HF-2.6]
     level: core
     nodes: 3
-    story:
+    steps:
       - A: open ttl=10s
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
@@ -15,10 +15,10 @@ cases:
       - await $w -> granted $b
       - expect $b.token > $a.token
 
-  - name: queues and their order survive the leader
+  - name: queue order survives a leader crash
     clauses: [HF-10.3, HF-7.5]
     nodes: 3
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w1
       - C: acquire orders/42 priority=3 -> queued $w2
@@ -28,20 +28,20 @@ cases:
       - C: release $c -> ok
       - await $w1 -> granted
 
-  - name: a client that knows one node goes on when that node dies
+  - name: client survives a crash of its first endpoint
     clauses: [HF-11.7, HF-10.3]
     nodes: 3
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - kill n1
       - A: acquire orders/43 -> granted $b
       - A: check $a -> held
       - expect $b.token > $a.token
 
-  - name: tokens rise across a fail-over
+  - name: tokens increase across failover
     clauses: [HF-6.2, HF-6.1]
     nodes: 3
-    story:
+    steps:
       - A: acquire orders/1 -> granted $a
       - kill leader
       - B: acquire orders/2 -> granted $b
@@ -49,10 +49,10 @@ cases:
       - expect $b.token > $a.token
       - expect $c.token > $b.token
 
-  - name: leadership that moves is not noticed by holders
+  - name: holder survives leadership transfers
     clauses: [HF-10.3]
     nodes: 3
-    story:
+    steps:
       - A: open ttl=6s
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
@@ -62,10 +62,10 @@ cases:
       - A: release $a -> ok
       - await $w -> granted
 
-  - name: a node that comes back serves again
+  - name: restarted node rejoins the quorum
     clauses: [HF-10.1]
     nodes: 3
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - kill n2
       - A: acquire orders/43 -> granted
@@ -74,11 +74,11 @@ cases:
       - A: acquire orders/44 -> granted within=40s
       - A: check $a -> held
 
-  - name: one node keeps what it acknowledged across kill -9
+  - name: single node keeps its state after SIGKILL
     clauses: [HF-10.1, HF-6.2]
     level: core
     nodes: 1
-    story:
+    steps:
       - A: open ttl=20s
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
@@ -90,10 +90,10 @@ cases:
       - await $w -> granted $b
       - expect $b.token > $a.token
 
-  - name: a lock is not lost while no node serves, and time stands still
+  - name: holder survives a short outage
     clauses: [HF-10.2, HF-10.3]
     nodes: 1
-    story:
+    steps:
       - A: open ttl=12s
       - A: acquire orders/42 -> granted $a
       - kill n1
@@ -103,10 +103,10 @@ cases:
       - A: acquire orders/43 -> granted within=30s
       - A: check $a -> held
 
-  - name: a wait limit stands still with the service
+  - name: wait limit survives a restart
     clauses: [HF-7.5, HF-4.8]
     nodes: 1
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 wait=4s -> queued $w
       - kill n1
@@ -114,23 +114,23 @@ cases:
       - restart n1
       - await $w -> WAIT_LIMIT_REACHED after=4s within=60s
 
-  - name: an operation that was under way when the leader died is done once
+  - name: in-flight acquire executes once
     clauses: [HF-7.1, HF-7.3]
     nodes: 3
-    story:
+    steps:
       - A: acquire warm -> granted
-      - fault A acquire late=60s
+      - fault A acquire delay-response=60s
       - A: acquire orders/42 -> pending $w
       - server lock orders/42 within=10s -> 1 holder
       - kill leader
       - await $w -> granted $a within=40s
       - server lock orders/42 within=30s -> 1 holder depth=1 token=$a
-      - wire A acquire -> calls least=3 ids=2
+      - wire A acquire -> calls min=3 ids=2
 
-  - name: locks and queues outlive nodes that come back at each other's addresses
+  - name: state survives swapped node addresses
     clauses: [HF-10.8, HF-10.1]
     nodes: 3
-    story:
+    steps:
       - A: open ttl=2m
       - B: open ttl=2m
       - A: acquire orders/42 -> granted $a

@@ -1,9 +1,9 @@
 area: fencing
 cases:
-  - name: every grant has a greater token
+  - name: tokens increase with every grant
     clauses: [HF-6.1]
     level: core
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - A: release $a -> ok
       - B: acquire orders/42 -> granted $b
@@ -14,68 +14,68 @@ cases:
       - expect $c.token > $b.token
       - expect $d.token > $c.token
 
-  - name: a resource refuses a write with an older token
+  - name: resource rejects a stale write
     clauses: [HF-6.4]
     level: core
-    story:
+    steps:
       - A: acquire accounts/7 lease=5s -> granted $a
-      - write accounts/7 $a -> accepted
+      - store accounts/7 $a -> accepted
       - B: acquire accounts/7 -> granted $b
-      - write accounts/7 $b -> accepted
-      - write accounts/7 $a -> refused
+      - store accounts/7 $b -> accepted
+      - store accounts/7 $a -> rejected
       - A: check $a -> lost reason=expired
 
-  - name: a client that slept through its lease cannot write
+  - name: paused client cannot write after expiry
     clauses: [HF-6.4, HF-11.2, HF-2.6]
     level: core
-    unjudged: [losses]
-    story:
+    allow: [lost-handles]
+    steps:
       - A: open ttl=5s
       - A: acquire accounts/7 -> granted $a
-      - write accounts/7 $a -> accepted
+      - store accounts/7 $a -> accepted
       - B: acquire accounts/7 -> queued $w
       - pause A
       - await $w -> granted $b
-      - write accounts/7 $b -> accepted
+      - store accounts/7 $b -> accepted
       - resume A
       - A: check $a -> lost reason=expired
-      - write accounts/7 $a -> refused
+      - store accounts/7 $a -> rejected
 
-  - name: readers do not shut each other out at a resource
+  - name: readers do not fence each other
     clauses: [HF-6.4]
-    story:
+    steps:
       - A: acquire accounts/7:S -> granted $a
       - B: acquire accounts/7:S -> granted $b
-      - look accounts/7 $b -> accepted
-      - look accounts/7 $a -> accepted
+      - load accounts/7 $b -> accepted
+      - load accounts/7 $a -> accepted
       - A: release $a -> ok
       - A: acquire accounts/7:S -> granted $c
-      - look accounts/7 $c -> accepted
+      - load accounts/7 $c -> accepted
 
-  - name: a read below a write is refused
+  - name: resource rejects a stale read
     clauses: [HF-6.4]
-    story:
+    steps:
       - A: acquire accounts/7:S lease=5s -> granted $a
-      - look accounts/7 $a -> accepted
+      - load accounts/7 $a -> accepted
       - B: acquire accounts/7 -> granted $b
-      - write accounts/7 $b -> accepted
-      - look accounts/7 $a -> refused
+      - store accounts/7 $b -> accepted
+      - load accounts/7 $a -> rejected
       - A: check $a -> lost reason=expired
 
-  - name: the fence helper refuses a write below what was seen
+  - name: helper rejects stale writes
     clauses: [HF-11.4, HF-6.4]
     needs: [fence]
-    story:
+    steps:
       - A: fence accounts/7 10 -> ok
       - A: fence accounts/7 10 -> ok
       - A: fence accounts/7 11 -> ok
       - A: fence accounts/7 10 -> STALE
       - A: fence accounts/8 10 -> ok
 
-  - name: the fence helper lets reads pass that no write has passed
+  - name: helper rejects only reads older than a write
     clauses: [HF-11.4, HF-6.4]
     needs: [fence]
-    story:
+    steps:
       - A: fence accounts/7 10 -> ok
       - A: fence accounts/7 12 read -> ok
       - A: fence accounts/7 11 read -> ok
@@ -84,25 +84,25 @@ cases:
       - A: fence accounts/7 12 -> ok
       - A: fence accounts/7 11 read -> STALE
 
-  - name: what is no token passes no fence
+  - name: helper rejects non-positive tokens
     clauses: [HF-11.4, HF-6.3]
     needs: [fence]
-    story:
+    steps:
       - A: fence accounts/7 0 -> STALE
       - A: fence accounts/7 -1 -> STALE
       - A: fence accounts/7 1 -> ok
 
-  - name: a token is as great as 63 bits allow
+  - name: helper supports 63-bit tokens
     clauses: [HF-6.3, HF-11.4]
     needs: [fence]
-    story:
+    steps:
       - A: fence accounts/7 9223372036854775806 -> ok
       - A: fence accounts/7 9223372036854775807 -> ok
       - A: fence accounts/7 9223372036854775806 -> STALE
 
-  - name: the handle has the token that the service gave
+  - name: handle token matches the server
     clauses: [HF-11.4]
     level: core
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - server lock orders/42 -> 1 holder token=$a grant=$a

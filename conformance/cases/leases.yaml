@@ -1,21 +1,21 @@
 area: leases
 cases:
-  - name: a session is renewed by itself for as long as its client lives
+  - name: session is renewed automatically
     clauses: [HF-11.1, HF-2.2]
     level: core
-    story:
+    steps:
       - A: open ttl=6s
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
-      - still $w during=9s
+      - blocked $w during=9s
       - A: check $a -> held
-      - wire A keep-alive -> calls least=3 most=16
+      - wire A keep-alive -> calls min=3 max=16
       - A: release $a -> ok
       - await $w -> granted
 
-  - name: commands renew the session, so that a busy client need not
+  - name: commands replace session renewals
     clauses: [HF-11.1, HF-2.2]
-    story:
+    steps:
       - A: open ttl=15s
       - A: acquire orders/1 -> granted $a
       - wait 2500ms
@@ -26,56 +26,56 @@ cases:
       - wire A keep-alive -> calls n=0
       - A: check $a -> held
 
-  - name: a lease ends by itself, and not before its time
+  - name: lease expires on time
     clauses: [HF-2.5, HF-2.6]
     level: core
-    story:
+    steps:
       - A: acquire orders/42 lease=5s -> granted $a
       - B: acquire orders/42 -> queued $w
-      - still $w during=1s
+      - blocked $w during=1s
       - await $w -> granted
       - A: check $a -> lost reason=expired
 
-  - name: a client counts its lease as lost before the service does
+  - name: client detects expiry before the server
     clauses: [HF-11.2, HF-2.9]
     level: core
-    story:
-      - clock
+    steps:
+      - start-timer
       - A: acquire orders/42 lease=5s -> granted $a
-      - freeze A streams # so that it has only its clock to go by
+      - freeze A streams # the client must rely on its own clock
       - B: acquire orders/42 -> queued $w
       - A: sees $a -> lost reason=expired after=1500ms
       - await $w -> granted
 
-  - name: a lease is renewed by its holder and by nobody else
+  - name: lease is not renewed automatically
     clauses: [HF-2.5, HF-11.1]
-    story:
+    steps:
       - A: open ttl=9s
       - A: acquire orders/42 lease=6s -> granted $a
       - B: acquire orders/42 -> queued $w
       - wait 2s
       - A: renew $a -> ok
-      - still $w during=4100ms
+      - blocked $w during=4100ms
       - A: check $a -> held
       - A: sees $a -> lost reason=expired
       - await $w -> granted
 
-  - name: renewing raises the deadline
+  - name: renew extends the deadline
     clauses: [HF-2.5, HF-5.3]
     level: core
-    story:
+    steps:
       - A: acquire orders/42 lease=5s -> granted $a
       - wait 800ms
       - A: check $a -> held
-      - note $before $a.left
+      - set $before $a.remaining
       - A: renew $a -> ok
       - A: check $a -> held
-      - expect $a.left > $before
+      - expect $a.remaining > $before
 
-  - name: the longest hold ends whatever is renewed
+  - name: max hold expires despite renewal
     clauses: [HF-2.5]
-    story:
-      - clock
+    steps:
+      - start-timer
       - A: acquire orders/42 max-hold=7s lease=6s -> granted $a
       - B: acquire orders/42 -> queued $w
       - wait 1500ms
@@ -83,17 +83,17 @@ cases:
       - A: sees $a -> lost reason=expired after=3s
       - await $w -> granted
 
-  - name: renewing a lock without a lease is done and changes nothing
+  - name: renew without a lease is a no-op
     clauses: [HF-2.5]
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - A: renew $a -> ok
       - A: check $a -> held
 
-  - name: a lease that ran out leaves the session and its other locks alone
+  - name: expiry does not affect other grants
     clauses: [HF-11.3]
     level: core
-    story:
+    steps:
       - A: acquire orders/1 lease=5s -> granted $a
       - A: acquire orders/2 -> granted $b
       - A: sees $a -> lost reason=expired
@@ -101,17 +101,17 @@ cases:
       - B: try orders/2 -> HELD
       - A: try orders/3 -> granted
 
-  - name: renewing what has run out is refused
+  - name: renew after expiry fails
     clauses: [HF-5.3, HF-11.3]
-    story:
+    steps:
       - A: acquire orders/42 lease=5s -> granted $a
       - A: sees $a -> lost reason=expired
       - A: renew $a -> LOST lost=expired
 
-  - name: releasing what has run out is no error and takes nothing from the next holder
+  - name: release after expiry does not affect the next holder
     clauses: [HF-5.3, HF-11.9]
     level: core
-    story:
+    steps:
       - A: acquire orders/42 lease=5s -> granted $a
       - B: acquire orders/42 -> queued $w
       - await $w -> granted $b
@@ -119,9 +119,9 @@ cases:
       - B: check $b -> held
       - server lock orders/42 -> 1 holder token=$b
 
-  - name: releasing what has run out takes nothing from another grant of the same client
+  - name: release after expiry does not affect another thread
     clauses: [HF-5.3, HF-11.9]
-    story:
+    steps:
       - A@x: acquire orders/42 lease=5s -> granted $a
       - A@y: acquire orders/42 -> queued $w
       - await $w -> granted $b
@@ -129,43 +129,43 @@ cases:
       - A: check $b -> held
       - server lock orders/42 -> 1 holder token=$b
 
-  - name: a lock delay keeps others out after an unclean end
+  - name: lock delay applies after expiry
     clauses: [HF-4.11]
-    story:
+    steps:
       - A: acquire orders/42 lease=5s lock-delay=4s -> granted $a
       - B: acquire orders/42 -> queued $w
       - A: sees $a -> lost reason=expired
       - server lock orders/42 -> 1 tombstone mode=X
-      - still $w during=1s
+      - blocked $w during=1s
       - await $w -> granted
       - server lock orders/42 -> no tombstone
 
-  - name: a lock delay means nothing after a release
+  - name: lock delay does not apply after release
     clauses: [HF-4.11]
-    story:
+    steps:
       - A: acquire orders/42 lock-delay=30s -> granted $a
       - A: release $a -> ok
       - server lock orders/42 -> no tombstone
       - B: try orders/42 -> granted
 
-  - name: closing is a clean end too
+  - name: lock delay does not apply after close
     clauses: [HF-4.11, HF-11.9]
-    story:
+    steps:
       - A: acquire orders/42 lock-delay=30s -> granted $a
       - A: close -> ok
       - B: try orders/42 -> granted
 
-  - name: a tombstone shuts its own owner out too
+  - name: tombstone blocks its former owner
     clauses: [HF-4.3, HF-4.11]
-    story:
+    steps:
       - A: acquire orders/42 lease=5s lock-delay=10s owner=job -> granted $a
       - A: sees $a -> lost reason=expired
       - server lock orders/42 -> 1 tombstone
       - A: try orders/42 owner=job -> HELD
 
-  - name: what blocks is told to be a tombstone
+  - name: tombstone is reported as a blocker
     clauses: [HF-4.2, HF-4.11]
-    story:
+    steps:
       - A: acquire orders/42 lease=5s lock-delay=10s -> granted $a
       - A: sees $a -> lost reason=expired
       - server lock orders/42 -> 1 tombstone

@@ -1,28 +1,28 @@
 area: limits
 cases:
-  - name: an empty segment is refused by name
+  - name: empty segment is rejected
     clauses: [HF-1.1, HF-10.6, HF-11.10]
     level: core
-    story:
-      - A: acquire orders//42 -> INVALID_NAME names-field
+    steps:
+      - A: acquire orders//42 -> INVALID_NAME has-field
       - A: acquire /orders -> INVALID_NAME
       - A: acquire orders/ -> INVALID_NAME
 
-  - name: an empty name is refused
+  - name: empty name is rejected
     clauses: [HF-1.1, HF-10.6]
-    story:
+    steps:
       - A: acquire "" -> INVALID_NAME
 
-  - name: control characters are refused
+  - name: control characters are rejected
     clauses: [HF-1.1]
-    story:
+    steps:
       - A: acquire "orders/\n" -> INVALID_NAME
       - A: acquire "orders/\x00" -> INVALID_NAME
       - A: acquire "orders/\u0085" -> INVALID_NAME
 
-  - name: dots alone and spaces at the ends are refused
+  - name: dot segments and surrounding spaces are rejected
     clauses: [HF-1.1]
-    story:
+    steps:
       - A: acquire orders/. -> INVALID_NAME
       - A: acquire orders/.. -> INVALID_NAME
       - A: acquire "orders/ 42" -> INVALID_NAME
@@ -30,44 +30,44 @@ cases:
       - A: acquire orders/.4 -> granted
 
 
-  - name: a refusal changes nothing and the client goes on
+  - name: rejection has no side effects
     clauses: [HF-10.6]
     level: core
-    story:
+    steps:
       - A: acquire orders//42 -> INVALID_NAME
       - server lock orders -> no holder
       - A: acquire orders/42 -> granted
 
-  - name: a lease below the least is refused
+  - name: lease below the minimum is rejected
     clauses: [HF-10.6, HF-2.5]
-    story:
-      - A: acquire orders/42 lease=50ms -> INVALID_ARGUMENT names-field
-      - A: acquire orders/42 max-hold=99ms -> INVALID_ARGUMENT names-field
+    steps:
+      - A: acquire orders/42 lease=50ms -> INVALID_ARGUMENT has-field
+      - A: acquire orders/42 max-hold=99ms -> INVALID_ARGUMENT has-field
 
-  - name: a lock delay above the most is refused
+  - name: lock delay above the maximum is rejected
     clauses: [HF-10.6, HF-4.11]
-    story:
-      - A: acquire orders/42 lock-delay=61s -> INVALID_ARGUMENT names-field
+    steps:
+      - A: acquire orders/42 lock-delay=61s -> INVALID_ARGUMENT has-field
       - A: acquire orders/42 lock-delay=60s -> granted
 
-  - name: a wait limit above the most is refused
+  - name: wait limit above the maximum is rejected
     clauses: [HF-10.6, HF-4.1]
-    story:
-      - A: acquire orders/42 wait=25h -> INVALID_ARGUMENT names-field
+    steps:
+      - A: acquire orders/42 wait=25h -> INVALID_ARGUMENT has-field
 
-  - name: a namespace is checked
+  - name: invalid namespace is rejected
     clauses: [HF-1.2, HF-10.6]
-    story:
+    steps:
       - A: open namespace=Not_A_Name
       - A: acquire orders/42 -> INVALID_ARGUMENT
 
-  - name: reserved namespaces are refused
+  - name: reserved namespace is rejected
     clauses: [HF-1.2]
-    story:
+    steps:
       - A: open namespace=system
       - A: acquire orders/42 -> INVALID_ARGUMENT
 
-  - name: a safety margin that leaves no time is refused
+  - name: excessive safety margin is rejected
     clauses: [HF-11.2]
-    story:
+    steps:
       - A: open ttl=4s safety-margin=3s -> INVALID_ARGUMENT

@@ -1,23 +1,23 @@
 area: loss
 cases:
-  - name: a client that reaches nobody is at risk, then has lost, before the next one holds
+  - name: disconnected holder is at risk and then lost
     clauses: [HF-11.2, HF-11.3, HF-2.6]
     level: core
-    story:
+    steps:
       - A: open ttl=6s
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
       - cut A
-      - clock
+      - start-timer
       - A: sees $a -> at-risk
       - A: sees $a -> lost reason=expired after=1s
       - await $w -> granted $b
       - A: check $a -> lost reason=expired
       - expect $b.token > $a.token
 
-  - name: a network that swallows everything is a loss too
+  - name: frozen network causes loss
     clauses: [HF-11.1, HF-11.2, HF-11.3]
-    story:
+    steps:
       - A: open ttl=6s
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
@@ -27,10 +27,10 @@ cases:
       - await $w -> granted
       - A: check $a -> lost reason=expired
 
-  - name: a short break is no loss
+  - name: short outage is tolerated
     clauses: [HF-11.1, HF-11.3]
     level: core
-    story:
+    steps:
       - A: open ttl=8s
       - A: acquire orders/42 -> granted $a
       - cut A
@@ -39,45 +39,45 @@ cases:
       - never lost $a during=4s
       - A: check $a -> held
 
-  - name: one renewal that fails is no loss
+  - name: one failed renewal is tolerated
     clauses: [HF-11.1]
     level: core
-    story:
+    steps:
       - A: open ttl=6s
       - A: acquire orders/42 -> granted $a
-      - fault A keep-alive lose-request
+      - fault A keep-alive drop-request
       - never lost $a during=8s
       - A: check $a -> held
-      - wire A keep-alive -> calls least=3
+      - wire A keep-alive -> calls min=3
 
-  - name: three renewals in a row that fail are no loss while there is time
+  - name: three failed renewals are tolerated
     clauses: [HF-11.1]
-    story:
+    steps:
       - A: open ttl=6s
       - A: acquire orders/42 -> granted $a
-      - fault A keep-alive lose-request times=3
+      - fault A keep-alive drop-request times=3
       - never lost $a during=6s
       - A: check $a -> held
 
-  - name: a renewal whose answer is late counts from when it was sent
+  - name: deadline counts from the renewal send time
     clauses: [HF-2.9, HF-11.2]
     level: core
-    story:
-      - A: open ttl=9s # an attempt may take a sixth of it: the late answer must be waited for
+    steps:
+      - A: open ttl=9s # the renewal timeout (TTL/6) must exceed the 800 ms delay
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
-      - fault A keep-alive late=800ms
-      - wire A keep-alive within=15s -> calls done=1 most=1
+      - fault A keep-alive delay-response=800ms
+      - wire A keep-alive within=15s -> calls done=1 max=1
       - wait 100ms
       - A: check $a -> held
       - cut A
       - A: sees $a -> lost reason=expired
       - await $w -> granted
 
-  - name: a loss is final
+  - name: loss is permanent
     clauses: [HF-11.3]
     level: core
-    story:
+    steps:
       - A: open ttl=5s
       - A: acquire orders/42 -> granted $a
       - cut A
@@ -88,10 +88,10 @@ cases:
       - server lock orders/42 -> no holder
       - A: release $a -> ok
 
-  - name: after a loss the client can acquire anew
+  - name: client can acquire after expiry
     clauses: [HF-11.3]
     level: core
-    story:
+    steps:
       - A: open ttl=5s
       - A: acquire orders/42 -> granted $a
       - cut A
@@ -102,10 +102,10 @@ cases:
       - expect $b.session != $a.session
       - A: check $a -> lost reason=expired
 
-  - name: a loss ends the handle's context
+  - name: loss cancels the handle context
     clauses: [HF-11.3]
     extra: [context]
-    story:
+    steps:
       - A: open ttl=5s
       - A: acquire orders/42 -> granted $a
       - A: check $a -> held ended=false
@@ -113,18 +113,18 @@ cases:
       - A: sees $a -> ended reason=expired
       - A: check $a -> lost ended=true
 
-  - name: a release is no loss
+  - name: release is not reported as loss
     clauses: [HF-11.3]
     level: core
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - A: release $a -> ok
       - never lost $a during=500ms
 
-  - name: a revoked lock is lost, and its session lives on
+  - name: revoked grant is lost but the session survives
     clauses: [HF-11.3, HF-9.3]
     level: core
-    story:
+    steps:
       - A: acquire orders/1 -> granted $a
       - A: acquire orders/2 -> granted $b
       - revoke $a "out of hours"
@@ -133,10 +133,10 @@ cases:
       - A: check $b -> held
       - B: try orders/1 -> granted
 
-  - name: a revoked session takes everything with it
+  - name: revoked session loses all grants
     clauses: [HF-2.3, HF-11.3]
     level: core
-    story:
+    steps:
       - A: acquire orders/1 -> granted $a
       - A: acquire orders/2 -> granted $b
       - end session A "maintenance"
@@ -144,65 +144,65 @@ cases:
       - A: sees $b -> lost reason=revoked
       - B: try orders/1 orders/2 -> granted
 
-  - name: after its session was revoked a client can acquire anew
+  - name: client can acquire after session revocation
     clauses: [HF-2.3]
-    story:
+    steps:
       - A: acquire orders/1 -> granted $a
       - end session A "maintenance"
       - A: sees $a -> lost reason=revoked
       - A: acquire orders/1 -> granted $b
       - expect $b.session != $a.session
 
-  - name: what waits in a revoked session ends
+  - name: session revocation ends waiters
     clauses: [HF-2.3]
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
       - end session B "maintenance"
       - await $w -> REVOKED|SESSION_EXPIRED
       - server lock orders/42 -> no waiter
 
-  - name: what is lost is given up at the service at once if it can be reached
+  - name: lost session is abandoned on the server
     clauses: [HF-11.3]
-    story:
-      - clock
+    steps:
+      - start-timer
       - A: open ttl=20s safety-margin=9500ms
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
-      - fault A keep-alive lose-request times=1000
+      - fault A keep-alive drop-request times=1000
       - A: sees $a -> lost reason=expired within=40s after=5s
-      - wire A close within=10s -> calls least=1
+      - wire A close within=10s -> calls min=1
       - await $w -> granted within=30s
 
-  - name: the safety margin makes a lock lost earlier
+  - name: safety margin brings the loss forward
     clauses: [HF-11.2]
-    story:
+    steps:
       - A: open ttl=20s safety-margin=5s
       - A: acquire orders/42 lease=12s -> granted $a
       - B: acquire orders/42 -> queued $w
       - A: sees $a -> lost reason=expired
-      - still $w during=1s
+      - blocked $w during=1s
       - await $w -> granted
 
-  - name: a handle that is used past its deadline says so at once
+  - name: check detects an expired lease
     clauses: [HF-11.2]
-    story:
+    steps:
       - A: acquire orders/42 lease=5s -> granted $a
       - B: acquire orders/42 -> queued $w
       - await $w -> granted
       - A: check $a -> lost reason=expired
 
-  - name: the locks of an owner within which a lock was lost are known to be lost by themselves
+  - name: inner lock survives loss of an outer lock
     clauses: [HF-11.3]
-    story:
+    steps:
       - A@job: acquire orders/1 lease=5s -> granted $a
       - A@job: acquire orders/2 -> granted $b
       - A: sees $a -> lost reason=expired
       - A: check $b -> held
 
-  - name: a closed client's handles are lost as closed
+  - name: close marks handles as lost
     clauses: [HF-11.3, HF-11.9]
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - A: close -> ok
       - A: check $a -> lost reason=closed

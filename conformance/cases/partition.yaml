@@ -1,9 +1,9 @@
 area: partition
 cases:
-  - name: a leader that stands still is replaced, and a client goes on with its lock
+  - name: holder survives replacement of a paused leader
     clauses: [HF-2.8, HF-10.3]
     nodes: 3
-    story:
+    steps:
       - A: open ttl=15s
       - A: acquire orders/42 -> granted $a
       - pause leader
@@ -14,10 +14,10 @@ cases:
       - A: release $a -> ok
       - B: acquire orders/42 -> granted within=40s
 
-  - name: a leader that wakes up ends no lease because of its own sleep
+  - name: leader pause does not expire sessions
     clauses: [HF-2.8, HF-2.6]
     nodes: 1
-    story:
+    steps:
       - A: open ttl=5s
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
@@ -27,10 +27,10 @@ cases:
       - A: release $a -> ok
       - await $w -> granted
 
-  - name: without a quorum a call fails and nothing is lost
+  - name: quorum loss fails calls but keeps locks
     clauses: [HF-10.2]
     nodes: 3
-    story:
+    steps:
       - A: open ttl=20s call-timeout=4s
       - A: acquire orders/42 -> granted $a
       - pause followers
@@ -40,10 +40,10 @@ cases:
       - A: acquire orders/43 -> granted within=40s
       - A: check $a -> held
 
-  - name: without a quorum a stale read still answers
+  - name: stale read works without a quorum
     clauses: [HF-10.2, HF-9.1]
     nodes: 3
-    story:
+    steps:
       - A: open ttl=20s
       - A: acquire orders/42 -> granted $a
       - server lock orders/42 -> 1 holder
@@ -52,10 +52,10 @@ cases:
       - resume nodes
       - A: acquire orders/43 -> granted within=40s
 
-  - name: a client that is cut off from one node goes to another
+  - name: client fails over from a disconnected node
     clauses: [HF-11.7]
     nodes: 3
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - cut A nodes=n1
       - A: acquire orders/43 -> granted
@@ -63,23 +63,23 @@ cases:
       - A: acquire orders/44 -> granted
       - A: check $a -> held
 
-  - name: a client whose node swallows everything goes to another in time
+  - name: client fails over from a frozen node
     clauses: [HF-11.7, HF-11.8, HF-11.1]
     nodes: 3
-    story:
+    steps:
       - A: open ttl=20s
       - A: acquire orders/42 -> granted $a
       - freeze A nodes=n1
       - A: acquire orders/43 -> granted within=20s
       - A: check $a -> held
 
-  - name: a client that has left a silent leader hears of its grant elsewhere
+  - name: event stream leaves a paused leader after a call
     clauses: [HF-11.7, HF-11.6]
     nodes: 3
-    story:
+    steps:
       - A: open ttl=2m
       - B: open ttl=2m
-      - fault B await-leader lose-request times=1000 # no other node reports the election
+      - fault B await-leader drop-request times=1000 # no other node reports the election
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
       - pause leader
@@ -89,13 +89,13 @@ cases:
       - await $w -> granted within=3s
       - resume nodes
 
-  - name: a client that only waits leaves a silent leader at its next renewal
+  - name: event stream leaves a paused leader after a renewal
     clauses: [HF-11.7, HF-11.1]
     nodes: 3
-    story:
+    steps:
       - A: open ttl=2m
-      - B: open ttl=12s # a renewal is due after 4 s, and may take 2
-      - fault B await-leader lose-request times=1000 # no other node reports the election
+      - B: open ttl=12s # renewals are sent every 4 s and time out after 2 s
+      - fault B await-leader drop-request times=1000 # no other node reports the election
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
       - pause leader

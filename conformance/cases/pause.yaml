@@ -1,10 +1,10 @@
 area: pause
 cases:
-  - name: a client that slept past its lease finds out before it does anything else
+  - name: expiry is detected immediately on resume
     clauses: [HF-11.2, HF-2.6]
     level: core
-    unjudged: [losses]
-    story:
+    allow: [lost-handles]
+    steps:
       - A: open ttl=5s
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
@@ -14,19 +14,19 @@ cases:
       - A: check $a -> lost reason=expired
       - B: check $b -> held
 
-  - name: a client that slept for a moment goes on
+  - name: short pause is tolerated
     clauses: [HF-11.1, HF-11.3]
-    story:
+    steps:
       - A: open ttl=10s
       - A: acquire orders/42 -> granted $a
       - pause A for=2s
       - A: check $a -> held
       - never lost $a during=1s
 
-  - name: a release after a sleep takes nothing from the next holder
+  - name: release after resume does not affect the next holder
     clauses: [HF-5.3, HF-11.9]
-    unjudged: [losses]
-    story:
+    allow: [lost-handles]
+    steps:
       - A: open ttl=5s
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
@@ -37,10 +37,10 @@ cases:
       - B: check $b -> held
       - server lock orders/42 -> 1 holder token=$b
 
-  - name: a client that slept through its session can begin anew
+  - name: client opens a new session after resume
     clauses: [HF-11.3, HF-2.3]
-    unjudged: [losses]
-    story:
+    allow: [lost-handles]
+    steps:
       - A: open ttl=5s
       - A: acquire orders/42 -> granted $a
       - pause A
@@ -50,10 +50,10 @@ cases:
       - A: acquire orders/42 -> granted $b
       - expect $b.session != $a.session
 
-  - name: a wait that slept past its session is not granted
+  - name: waiter fails if its session expired
     clauses: [HF-2.3, HF-7.5]
-    unjudged: [losses]
-    story:
+    allow: [lost-handles]
+    steps:
       - A: acquire orders/42 -> granted $a
       - B: open ttl=5s
       - B: acquire orders/42 -> queued $w
@@ -64,10 +64,10 @@ cases:
       - await $w -> SESSION_EXPIRED
       - A: try orders/42 -> granted
 
-  - name: a lease of a client that slept ends by the service's clock
+  - name: lease expires while the holder is paused
     clauses: [HF-2.5, HF-11.2]
-    unjudged: [losses]
-    story:
+    allow: [lost-handles]
+    steps:
       - A: acquire orders/42 lease=8s -> granted $a
       - B: acquire orders/42 -> queued $w
       - pause A

@@ -1,19 +1,19 @@
 area: reentrancy
 cases:
-  - name: an owner acquires again what it holds, with the same token
+  - name: re-entry returns the same token
     clauses: [HF-5.1, HF-11.5, HF-6.1]
     level: core
-    story:
+    steps:
       - A@job: acquire orders/42 -> granted $a
       - A@job: acquire orders/42 -> granted $b
       - expect $a.token = $b.token
       - expect $a.grant = $b.grant
       - wire A acquire -> calls n=1
 
-  - name: the lock is given back with the last release
+  - name: last release frees the lock
     clauses: [HF-5.1, HF-5.3, HF-11.5]
     level: core
-    story:
+    steps:
       - A@job: acquire orders/42 -> granted $a
       - A@job: acquire orders/42 -> granted $b
       - A: release $b -> ok
@@ -22,9 +22,9 @@ cases:
       - A: release $a -> ok
       - B: try orders/42 -> granted
 
-  - name: the order of releases does not matter
+  - name: release order does not matter
     clauses: [HF-5.1, HF-11.5]
-    story:
+    steps:
       - A@job: acquire orders/42 -> granted $a
       - A@job: acquire orders/42 -> granted $b
       - A@job: acquire orders/42 -> granted $c
@@ -35,10 +35,10 @@ cases:
       - A: release $b -> ok
       - B: try orders/42 -> granted
 
-  - name: another line of work of the same client does not re-enter
+  - name: another thread does not re-enter
     clauses: [HF-2.4, HF-11.5]
     level: core
-    story:
+    steps:
       - A@one: acquire orders/42 -> granted $a
       - A@two: try orders/42 -> HELD
       - A@two: acquire orders/42 -> queued $w
@@ -46,9 +46,9 @@ cases:
       - await $w -> granted $b
       - expect $b.token > $a.token
 
-  - name: a reader's lock does not cover a claim to write
+  - name: S does not cover X
     clauses: [HF-5.1, HF-4.3]
-    story:
+    steps:
       - A@job: acquire orders/42:S -> granted $a
       - A@job: try orders/42 -> granted $b
       - expect $b.grant != $a.grant
@@ -57,33 +57,33 @@ cases:
       - A: release $b -> ok
       - B: try orders/42:S -> granted
 
-  - name: a writer's lock covers a claim to read
+  - name: X covers S
     clauses: [HF-5.1, HF-11.5]
-    story:
+    steps:
       - A@job: acquire orders/42 -> granted $a
       - A@job: acquire orders/42:S -> granted $b
       - expect $a.grant = $b.grant
       - expect $a.token = $b.token
 
-  - name: a non-reentrant acquire waits for its own caller
+  - name: non-reentrant acquire waits for its caller
     clauses: [HF-11.5, HF-4.2]
-    story:
+    steps:
       - A@job: acquire orders/42 -> granted $a
       - A@job: acquire orders/42 no-reentry wait=0s -> HELD
       - A@job: acquire orders/42 no-reentry wait=300ms -> WAIT_LIMIT_REACHED after=300ms
       - A: check $a -> held
 
-  - name: after the last release the owner starts anew
+  - name: acquire after the last release gets a new token
     clauses: [HF-5.1, HF-6.1]
-    story:
+    steps:
       - A@job: acquire orders/42 -> granted $a
       - A: release $a -> ok
       - A@job: acquire orders/42 -> granted $b
       - expect $b.token > $a.token
 
-  - name: cover is judged name by name
+  - name: ancestor does not cover a descendant
     clauses: [HF-5.1]
-    story:
+    steps:
       - A@job: acquire orders -> granted $a
       - A@job: try orders/42 -> granted $b
       - expect $b.grant != $a.grant
@@ -92,9 +92,9 @@ cases:
       - B: try orders/43 -> granted
       - B: try orders/42 -> HELD
 
-  - name: re-entering several names that one grant covers is one grant
+  - name: subset of claims re-enters the grant
     clauses: [HF-5.1]
-    story:
+    steps:
       - A@job: acquire orders/1 orders/2 -> granted $a
       - A@job: acquire orders/2 -> granted $b
       - expect $a.grant = $b.grant
@@ -103,9 +103,9 @@ cases:
       - A: release $b -> ok
       - B: try orders/1 orders/2 -> granted
 
-  - name: a re-entry with a lease of its own goes to the service
+  - name: re-entry with a lease calls the server
     clauses: [HF-5.1, HF-11.5]
-    story:
+    steps:
       - A@job: acquire orders/42 lease=60s -> granted $a
       - A@job: acquire orders/42 lease=90s -> granted $b
       - expect $a.grant = $b.grant
@@ -116,10 +116,10 @@ cases:
       - A: release $a -> ok
       - B: try orders/42 -> granted
 
-  - name: an inner handle that is lowered lets nobody in
+  - name: inner downgrade keeps the outer mode
     clauses: [HF-11.5, HF-5.2]
     level: core
-    story:
+    steps:
       - A@job: acquire catalog -> granted $outer
       - A@job: acquire catalog -> granted $inner
       - A: convert $inner catalog S -> ok
@@ -130,9 +130,9 @@ cases:
       - A: convert $outer catalog S -> ok
       - B: try catalog:S -> granted
 
-  - name: a name that an inner handle drops stays held until the outer one has gone
+  - name: inner drop keeps the outer claim
     clauses: [HF-11.5, HF-5.2]
-    story:
+    steps:
       - A@job: acquire accounts/1 accounts/2 -> granted $outer
       - A@job: acquire accounts/1 accounts/2 -> granted $inner
       - A: drop $inner accounts/2 -> ok
@@ -143,18 +143,18 @@ cases:
       - B: try accounts/2 -> granted
       - B: try accounts/1 -> HELD
 
-  - name: an inner handle that becomes a writer below leaves the outer one a reader of all
+  - name: inner IX joins outer S as SIX
     clauses: [HF-11.5, HF-3.2]
-    story:
+    steps:
       - A@job: acquire catalog:S -> granted $outer
       - A@job: acquire catalog:S -> granted $inner
       - A: convert $inner catalog IX -> ok
       - B: try catalog:IX -> HELD
       - A: check $outer -> held claims=catalog:SIX
 
-  - name: an owner whose lease has run out does not re-enter what is lost
+  - name: lost grant is not re-entered
     clauses: [HF-11.5, HF-11.3]
-    story:
+    steps:
       - A: open safety-margin=2s
       - A@job: acquire orders/42 lease=5s -> granted $a
       - A: sees $a -> lost reason=expired
@@ -163,9 +163,9 @@ cases:
       - A: check $b -> held
       - expect $b.grant != $a.grant
 
-  - name: an owner does not re-enter what is lost, whatever else it holds
+  - name: owner with other locks does not re-enter a lost grant
     clauses: [HF-11.5, HF-11.3]
-    story:
+    steps:
       - A: open safety-margin=2s
       - A: acquire bills owner=job -> granted $other
       - A: acquire orders/42 lease=5s owner=job -> granted $a

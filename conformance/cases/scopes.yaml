@@ -3,7 +3,7 @@ cases:
   - name: siblings exclude each other on an unrelated name
     clauses: [HF-5.4, HF-11.5]
     level: core
-    story:
+    steps:
       - A: acquire job -> granted $job
       - A: acquire counter parent=$job -> granted $a
       - A: try counter parent=$job -> HELD
@@ -12,10 +12,10 @@ cases:
       - await $w -> granted $b
       - expect $b.token > $a.token
 
-  - name: siblings exclude each other below the name of their parent
+  - name: siblings exclude each other below the parent
     clauses: [HF-5.4, HF-11.5, HF-3.3]
     level: core
-    story:
+    steps:
       - A: acquire orders -> granted $job
       - A: acquire orders/1 parent=$job -> granted $a
       - expect $a.token > $job.token
@@ -26,26 +26,26 @@ cases:
       - await $w -> granted $b
       - expect $b.token > $a.token
 
-  - name: siblings exclude each other on the name of their parent and inherit its token
+  - name: siblings re-enter the parent lock one at a time
     clauses: [HF-5.4, HF-11.5]
     level: core
-    story:
+    steps:
       - A: acquire orders -> granted $job
       - A: acquire orders parent=$job -> granted $a
       - expect $a.token = $job.token
       - expect $a.grant != $job.grant
       - A: acquire orders parent=$job -> queued $w
-      - write table $a -> accepted
+      - store table $a -> accepted
       - A: release $a -> ok
       - await $w -> granted $b
       - expect $b.token = $job.token
       - A: release $b -> ok
-      - write table $job -> accepted
+      - store table $job -> accepted
       - B: try orders -> HELD
 
-  - name: siblings share a read lock and upgrade without waiting for their parent
+  - name: child upgrade waits only for its sibling
     clauses: [HF-5.4, HF-5.2]
-    story:
+    steps:
       - A: acquire orders -> granted $job
       - A: acquire orders/1:S parent=$job -> granted $a
       - A: acquire orders/1:S parent=$job -> granted $b
@@ -53,10 +53,10 @@ cases:
       - A: release $b -> ok
       - await $w -> ok
 
-  - name: a child does not wait for its parent although an outsider is queued
+  - name: child passes a waiter blocked by its parent
     clauses: [HF-5.4, HF-4.4]
     level: core
-    story:
+    steps:
       - A: acquire orders -> granted $job
       - B: acquire orders -> queued $w
       - A: acquire orders/1 parent=$job -> granted $a
@@ -65,13 +65,13 @@ cases:
       - A: release $b -> ok
       - A: try orders parent=$job -> granted $c
       - A: release $c -> ok
-      - still $w during=150ms
+      - blocked $w during=150ms
       - A: release $job -> ok
       - await $w -> granted
 
-  - name: a child waits for an outsider that shares the lock of its parent
+  - name: child waits for an unrelated reader
     clauses: [HF-5.4]
-    story:
+    steps:
       - A: acquire orders:S -> granted $job
       - B: acquire orders:S -> granted $b
       - A: acquire orders parent=$job -> queued $w
@@ -79,28 +79,28 @@ cases:
       - await $w -> granted $a
       - expect $a.token > $b.token
 
-  - name: a grandchild does not wait for any enclosing scope
+  - name: grandchild does not wait for enclosing scopes
     clauses: [HF-5.4, HF-11.5]
-    story:
+    steps:
       - A: acquire orders -> granted $job
       - A: acquire bills parent=$job -> granted $step
       - A: try orders/1 bills/1 parent=$step -> granted
       - A: try orders/1 parent=$job -> HELD
       - A: try bills/2 parent=$job -> HELD
 
-  - name: the owner of a parent waits for a child
+  - name: parent owner waits for a child
     clauses: [HF-5.4]
-    story:
+    steps:
       - A: acquire orders owner=main -> granted $job
       - A: acquire orders/1 parent=$job -> granted $a
       - A: acquire orders/1 owner=main -> queued $w
       - A: release $a -> ok
       - await $w -> granted
 
-  - name: a deadlock through the locks of parents is detected
+  - name: deadlock through parents is detected
     clauses: [HF-5.4, HF-8.1]
     level: core
-    story:
+    steps:
       - A: acquire left -> granted $a
       - B: acquire right -> granted $b
       - A: acquire right parent=$a -> queued $w
@@ -109,9 +109,9 @@ cases:
       - B: release $b -> ok
       - await $w -> granted
 
-  - name: a deadlock among siblings is detected
+  - name: deadlock among siblings is detected
     clauses: [HF-5.4, HF-8.1]
-    story:
+    steps:
       - A: acquire orders -> granted $job
       - A: acquire orders/1 parent=$job -> granted $a
       - A: acquire orders/2 parent=$job -> granted $b
@@ -121,9 +121,9 @@ cases:
       - await $w -> granted
       - A: check $job -> held
 
-  - name: two jobs whose children contend are not deadlocked
+  - name: contending children are not a deadlock
     clauses: [HF-5.4, HF-8.5]
-    story:
+    steps:
       - A: acquire jobs/1 -> granted $one
       - B: acquire jobs/2 -> granted $two
       - A: acquire left parent=$one -> granted $a
@@ -135,10 +135,10 @@ cases:
       - B: release $b -> ok
       - await $v -> granted
 
-  - name: an explicit owner shares its locks between tasks
+  - name: explicit owner is shared between tasks
     clauses: [HF-11.5, HF-5.1]
     level: core
-    story:
+    steps:
       - A@one: acquire orders owner=tx -> granted $a
       - A@two: acquire orders owner=tx -> granted $b
       - expect $a.grant = $b.grant
@@ -150,16 +150,16 @@ cases:
       - A: release $b -> ok
       - B: try orders -> granted
 
-  - name: a new explicit owner has no parents
+  - name: new explicit owner has no parents
     clauses: [HF-11.5]
-    story:
+    steps:
       - A@job: acquire orders -> granted
       - A@job: try orders owner=tx -> HELD
       - A@job: try orders/1 owner=tx -> HELD
 
-  - name: a deadlock between explicit owners is detected
+  - name: deadlock between explicit owners is detected
     clauses: [HF-11.5, HF-8.1]
-    story:
+    steps:
       - A: acquire left owner=tx -> granted
       - B: acquire right owner=tx -> granted $b
       - A: acquire right owner=tx -> queued $w
@@ -167,10 +167,10 @@ cases:
       - B: release $b -> ok
       - await $w -> granted
 
-  - name: a non-reentrant acquire waits for its parent and for its explicit owner
+  - name: non-reentrant acquire waits for parent and owner
     clauses: [HF-11.5]
     level: core
-    story:
+    steps:
       - A: acquire orders owner=tx -> granted $a
       - A: try orders/1 parent=$a no-reentry -> HELD
       - A: acquire orders owner=tx no-reentry -> queued $w
@@ -178,9 +178,9 @@ cases:
       - await $w -> granted $b
       - expect $b.token > $a.token
 
-  - name: a child that inherited its token is lost with its parent
+  - name: child with an inherited token is lost with its parent
     clauses: [HF-11.5, HF-11.3]
-    story:
+    steps:
       - A: acquire orders -> granted $job
       - A: acquire orders parent=$job -> granted $a
       - A: acquire orders parent=$a -> granted $b
@@ -191,9 +191,9 @@ cases:
       - A: sees $b -> lost
       - await $w -> granted
 
-  - name: a child with its own token survives the loss of its parent
+  - name: child with its own token survives parent loss
     clauses: [HF-5.4, HF-11.3]
-    story:
+    steps:
       - A: acquire orders -> granted $job
       - A: acquire orders/1 parent=$job -> granted $a
       - revoke $job "stop the job"
@@ -202,9 +202,9 @@ cases:
       - B: try orders/1 -> HELD
       - B: try orders/2 -> granted
 
-  - name: renewing a child that inherited its token renews the lease of its parent
+  - name: renewing an inherited lock renews the parent
     clauses: [HF-11.5]
-    story:
+    steps:
       - A: acquire orders lease=6s -> granted $job
       - A: acquire orders parent=$job -> granted $a
       - wait 3s
@@ -212,14 +212,14 @@ cases:
       - never lost $a during=3200ms
       - A: check $job -> held
 
-  - name: a child outlives the release of its parent
+  - name: child outlives parent release
     clauses: [HF-5.4]
-    story:
+    steps:
       - A: acquire orders -> granted $job
       - A: acquire orders parent=$job -> granted $a
       - B: acquire orders -> queued $w
       - A: release $job -> ok
-      - still $w during=200ms
+      - blocked $w during=200ms
       - A: check $a -> held
       - A: release $a -> ok
       - await $w -> granted $b

@@ -1,27 +1,27 @@
 area: shutdown
 cases:
-  - name: a closed client calls nobody
+  - name: closed client makes no calls
     clauses: [HF-11.9]
     level: core
-    story:
+    steps:
       - A: open ttl=3s
       - A: acquire orders/42 -> granted
       - A: close -> ok
       - wait 500ms
       - quiet A during=2s
 
-  - name: a closed client acquires nothing
+  - name: closed client rejects acquires
     clauses: [HF-11.9]
     level: core
-    story:
+    steps:
       - A: acquire orders/42 -> granted
       - A: close -> ok
       - A: try orders/43 -> CLOSED
       - A: acquire orders/43 -> CLOSED
 
-  - name: a closed client reads nothing
+  - name: closed client rejects reads
     clauses: [HF-11.9]
-    story:
+    steps:
       - A: read lock orders/42 -> no holder
       - A: close -> ok
       - A: read lock orders/42 -> CLOSED
@@ -29,86 +29,86 @@ cases:
       - A: read sessions -> CLOSED
       - wire A read -> calls n=1
 
-  - name: closing ends a watch
+  - name: close ends a watch
     clauses: [HF-11.9, HF-9.3]
     level: core
-    story:
+    steps:
       - A: watch orders -> stream $s
       - A: close -> ok
       - await $s -> CLOSED
 
-  - name: closing ends the observation of an election
+  - name: close ends an election observer
     clauses: [HF-11.9, HF-9.3]
     needs: [election]
-    story:
+    steps:
       - B: campaign scheduler meta=alpha -> granted $b
       - A: observe scheduler -> stream $s
       - A: sees $s -> leader value=alpha token=$b
       - A: close -> ok
       - await $s -> CLOSED
 
-  - name: closing twice is no error
+  - name: close is idempotent
     clauses: [HF-11.9]
-    story:
+    steps:
       - A: acquire orders/42 -> granted
       - A: close -> ok
       - A: close -> ok
 
-  - name: closing a client that did nothing calls nobody
+  - name: closing an unused client makes no calls
     clauses: [HF-11.9]
-    story:
+    steps:
       - A: open -> ok
       - A: close -> ok
       - wire A any -> calls n=0
 
-  - name: closing ends what waits
+  - name: close ends waiters
     clauses: [HF-11.9, HF-2.3]
     level: core
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
       - B: close -> ok
       - await $w -> CLOSED
       - server lock orders/42 -> no waiter
 
-  - name: closing while nobody can be reached ends in time
+  - name: close times out if the cluster is unreachable
     clauses: [HF-11.9]
-    unjudged: [left]
-    story:
+    allow: [leaked-sessions]
+    steps:
       - A: open ttl=5s call-timeout=2s
       - A: acquire orders/42 -> granted
       - cut A
       - A: close -> unavailable within=15s
       - B: acquire orders/42 -> granted
 
-  - name: a release is tried although its caller has gone
+  - name: release is sent despite an expired deadline
     clauses: [HF-11.9]
     needs: [deadline]
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - A: release $a deadline=0s -> ok
       - server lock orders/42 -> no holder
 
-  - name: closing releases cleanly, so that the next one need not wait for the ttl
+  - name: close releases locks immediately
     clauses: [HF-11.9]
     level: core
-    story:
+    steps:
       - A: open ttl=60s
       - A: acquire orders/42 -> granted
       - B: acquire orders/42 -> queued $w
       - A: close -> ok
       - await $w -> granted within=5s
 
-  - name: releasing through a closed client is no error
+  - name: release after close succeeds
     clauses: [HF-11.9]
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - A: close -> ok
       - A: release $a -> ok
 
-  - name: a client may be opened again after another was closed
+  - name: new client works after another closes
     clauses: [HF-11.9, HF-2.1]
-    story:
+    steps:
       - A: acquire orders/42 -> granted $a
       - A: close -> ok
       - B: acquire orders/42 -> granted $b

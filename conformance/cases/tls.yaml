@@ -1,9 +1,9 @@
 area: tls
 cases:
-  - name: a lock goes from hand to hand over TLS, with and without a certificate of the client
+  - name: handoff works over TLS and mutual TLS
     clauses: [HF-11.11]
     needs: [tls]
-    story:
+    steps:
       - A: open tls=trusted
       - B: open tls=mutual
       - A: acquire orders/42 -> granted $a
@@ -14,10 +14,10 @@ cases:
       - B: read lock orders/42 -> 1 holder token=$b
       - B: release $b -> ok
 
-  - name: a wait goes on when its connections break
+  - name: waiter survives a reconnect
     clauses: [HF-11.11, HF-11.6]
     needs: [tls]
-    story:
+    steps:
       - A: open tls=mutual
       - A: acquire orders/42 -> granted $a
       - A: acquire orders/42 -> queued $w
@@ -26,44 +26,44 @@ cases:
       - A: release $a -> ok
       - await $w -> granted
 
-  - name: a connection may take as long as the attempt that needs it
+  - name: slow handshake succeeds
     clauses: [HF-11.7]
     needs: [tls]
-    story:
+    steps:
       - A: open tls=slow call-timeout=30s
       - A: try orders/42 -> granted
 
-  - name: a server whose certificate a stranger has signed is told nothing
+  - name: untrusted CA is rejected
     clauses: [HF-11.11]
     needs: [tls]
-    story:
-      - A: open tls=stranger call-timeout=2s
+    steps:
+      - A: open tls=untrusted-ca call-timeout=2s
       - A: try orders/42 -> unavailable
       - wire A any -> calls n=0
 
-  - name: a server whose certificate has another name is told nothing
+  - name: wrong host name is rejected
     clauses: [HF-11.11]
     needs: [tls]
-    story:
-      - A: open tls=misnamed call-timeout=2s
+    steps:
+      - A: open tls=wrong-name call-timeout=2s
       - A: try orders/42 -> unavailable
       - wire A any -> calls n=0
 
-  - name: a server that wants a certificate is unavailable to a client without one
+  - name: missing client certificate fails as unavailable
     clauses: [HF-11.11]
     needs: [tls]
-    story:
-      - A: open tls=anonymous call-timeout=2s
+    steps:
+      - A: open tls=no-client-cert call-timeout=2s
       - A: try orders/42 -> unavailable
 
-  - name: TLS options with an endpoint without a scheme are rejected
+  - name: endpoint without a scheme is rejected
     clauses: [HF-11.11]
     needs: [tls]
-    story:
+    steps:
       - A: open tls=trusted scheme=none -> INVALID_ARGUMENT field=endpoints
 
-  - name: TLS options with an http endpoint are rejected
+  - name: http endpoint is rejected
     clauses: [HF-11.11]
     needs: [tls]
-    story:
+    steps:
       - A: open tls=trusted scheme=http -> INVALID_ARGUMENT field=endpoints

@@ -8,18 +8,19 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/conformance"
-	"github.com/holdfast-dev/holdfast/conformance/internal/story"
+	"github.com/holdfast-dev/holdfast/conformance/internal/scenario"
 )
 
 var (
-	clauseLine = regexp.MustCompile(`^- \*{0,2}(\d+\.\d+[a-z]?)\*{0,2} `)
-	wanted     = regexp.MustCompile(`^(2|3|4|5|6|7|8|10|11)\.`)
+	clauseLine       = regexp.MustCompile(`^- \*{0,2}(\d+\.\d+[a-z]?)\*{0,2} `)
+	requiredSections = regexp.MustCompile(`^(2|3|4|5|6|7|8|10|11)\.`)
 )
 
-// clauses prints the clauses of sections 2 to 8, 10 and 11 that no case cites, and those that are cited
-// and do not exist; ok if there is none.
-func clauses(page string) (ok bool, err error) {
-	f, err := os.Open(page)
+// checkClauses compares the cases with the semantics document at path. It prints every citation of
+// an unknown clause and every uncited clause of sections 2 to 8, 10 and 11, and reports whether
+// there were none.
+func checkClauses(path string) (ok bool, err error) {
+	f, err := os.Open(path)
 	if err != nil {
 		return false, err
 	}
@@ -30,7 +31,7 @@ func clauses(page string) (ok bool, err error) {
 			all = append(all, m[1])
 		}
 	}
-	cases, err := story.Load(conformance.Cases())
+	cases, err := scenario.Load(conformance.Cases())
 	if err != nil {
 		return false, err
 	}
@@ -40,14 +41,14 @@ func clauses(page string) (ok bool, err error) {
 		for _, clause := range c.Clauses {
 			cited[clause] = true
 			if !slices.Contains(all, clause[len("HF-"):]) {
-				fmt.Printf("%s:%d: there is no clause %s\n", c.File, c.Line, clause)
+				fmt.Printf("%s:%d: unknown clause %s\n", c.File, c.Line, clause)
 				ok = false
 			}
 		}
 	}
 	for _, clause := range all {
-		if wanted.MatchString(clause) && !cited["HF-"+clause] {
-			fmt.Printf("HF-%s: no case cites it\n", clause)
+		if requiredSections.MatchString(clause) && !cited["HF-"+clause] {
+			fmt.Printf("HF-%s is not cited by any case\n", clause)
 			ok = false
 		}
 	}

@@ -21,13 +21,17 @@ import (
 
 	"github.com/holdfast-dev/holdfast/conformance"
 	"github.com/holdfast-dev/holdfast/conformance/internal/report"
-	"github.com/holdfast-dev/holdfast/conformance/internal/story"
+	"github.com/holdfast-dev/holdfast/conformance/internal/scenario"
 	"github.com/holdfast-dev/holdfast/conformance/internal/suite"
 )
 
-const usage = `usage: holdfast-conformance run [flags]      run the suite
-       holdfast-conformance list [flags]     list the cases that run would run
-       holdfast-conformance clauses FILE     list the clauses that no case cites
+const usage = `Usage:
+  holdfast-conformance run [flags]    Run conformance cases
+  holdfast-conformance list [flags]   List the cases selected by the flags
+  holdfast-conformance clauses FILE   Check that the cases cover the semantics document FILE
+
+Run "holdfast-conformance run -h" for the flags.
+Exit status: 0 on success, 1 if a check failed, 2 for a usage or setup error.
 `
 
 func main() {
@@ -37,20 +41,20 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	ok, err := command(ctx, os.Args[1], os.Args[2:])
+	ok, err := runCommand(ctx, os.Args[1], os.Args[2:])
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "holdfast-conformance:", err)
-		os.Exit(2) //nolint:gocritic // nothing is left to stop
+		os.Exit(2) //nolint:gocritic // the deferred stop is not needed on exit
 	}
 	if !ok {
 		os.Exit(1)
 	}
 }
 
-func command(ctx context.Context, name string, args []string) (ok bool, err error) {
+func runCommand(ctx context.Context, name string, args []string) (ok bool, err error) {
 	switch name {
 	case "run", "list":
-		o, err := parse(name, args)
+		o, err := parseFlags(name, args)
 		if err != nil {
 			return false, err
 		}
@@ -65,11 +69,11 @@ func command(ctx context.Context, name string, args []string) (ok bool, err erro
 		return o.run(ctx, cases)
 	case "clauses":
 		if len(args) != 1 {
-			return false, fmt.Errorf("clauses FILE: the page of clauses")
+			return false, fmt.Errorf("clauses requires one argument: the path of semantics.md")
 		}
-		return clauses(args[0])
+		return checkClauses(args[0])
 	}
-	return false, fmt.Errorf("%q is no command\n%s", name, usage)
+	return false, fmt.Errorf("unknown command %q\n%s", name, usage)
 }
 
 // options are the flags of run and list.
@@ -80,41 +84,41 @@ type options struct {
 	pairs                                                                     bool
 }
 
-func parse(name string, args []string) (*options, error) {
+func parseFlags(name string, args []string) (*options, error) {
 	o := &options{}
 	f := flag.NewFlagSet(name, flag.ExitOnError)
-	f.StringVar(&o.sdk, "sdk", "", "SDKs of this repository: go,python,java,ts")
-	f.StringVar(&o.cmd, "cmd", "", "command line of your own driver, named `other`; or NAME=command line")
-	f.StringVar(&o.server, "server", "", "base `URL` of a server that runs already; cases that harm servers are left out")
-	f.StringVar(&o.binary, "binary", "", "the holdfast binary (default: bin/holdfast below --root)")
-	f.StringVar(&o.root, "root", ".", "root of the repository, where the drivers are")
-	f.StringVar(&o.level, "level", "full", "core, standard or full")
-	f.StringVar(&o.only, "only", "", "only cases whose area/name matches the regular `expression`")
-	f.StringVar(&o.skip, "skip", "", "no cases whose area/name matches the regular `expression`")
-	f.StringVar(&o.nodes, "nodes", "1", "1, 3, or 1,3 for both")
-	f.StringVar(&o.dir, "cases", "", "directory of cases instead of those built in")
-	f.StringVar(&o.known, "known-failing", "", "directory of lists instead of those built in")
-	f.StringVar(&o.out, "out", "", "directory for junit.xml, results.json and index.html")
-	f.Float64Var(&o.scale, "time-scale", 1, "stretch upper bounds of time; lower bounds stay")
-	f.IntVar(&o.jobs, "jobs", 16, "cases to run side by side")
-	f.IntVar(&o.repeat, "repeat", 1, "perform everything so often")
-	f.BoolVar(&o.pairs, "pairs", true, "let every ordered pair of SDKs meet on the first of --nodes; else each flavour plays each part")
+	f.StringVar(&o.sdk, "sdk", "", "comma-separated SDKs from this repository to test: go, python, java, ts")
+	f.StringVar(&o.cmd, "cmd", "", "command that starts your own driver, as `[NAME=]COMMAND` (default name: other)")
+	f.StringVar(&o.server, "server", "", "base `URL` of a running server to test; skips cases that disrupt servers")
+	f.StringVar(&o.binary, "binary", "", "path of the server binary (default: bin/holdfast under --root)")
+	f.StringVar(&o.root, "root", ".", "repository root, used to locate the server binary and the drivers")
+	f.StringVar(&o.level, "level", "full", "conformance level: core, standard or full")
+	f.StringVar(&o.only, "only", "", "select only cases whose ID (area/name) matches `regexp`")
+	f.StringVar(&o.skip, "skip", "", "skip cases whose ID (area/name) matches `regexp`")
+	f.StringVar(&o.nodes, "nodes", "1", "cluster sizes to test: 1, 3, or 1,3 for both")
+	f.StringVar(&o.dir, "cases", "", "load cases from `directory` instead of using the built-in cases")
+	f.StringVar(&o.known, "known-failing", "", "load known-failure lists from `directory` instead of using the built-in lists")
+	f.StringVar(&o.out, "out", "", "write junit.xml, results.json and index.html to `directory`")
+	f.Float64Var(&o.scale, "time-scale", 1, "multiply timeouts by this factor on slow machines; lower bounds are not scaled")
+	f.IntVar(&o.jobs, "jobs", 16, "number of cases to run in parallel")
+	f.IntVar(&o.repeat, "repeat", 1, "number of times to run each case")
+	f.BoolVar(&o.pairs, "pairs", true, "also test every ordered pair of SDKs, on the first cluster size that a case supports")
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}
 	if f.NArg() > 0 {
-		return nil, fmt.Errorf("%q is no flag", f.Arg(0))
+		return nil, fmt.Errorf("unexpected argument %q", f.Arg(0))
 	}
 	return o, nil
 }
 
-// cases are those that the flags choose.
-func (o *options) cases() ([]*story.Case, error) {
+// cases loads the cases and filters them by level and ID.
+func (o *options) cases() ([]*scenario.Case, error) {
 	dir := conformance.Cases()
 	if o.dir != "" {
 		dir = os.DirFS(o.dir)
 	}
-	all, err := story.Load(dir)
+	all, err := scenario.Load(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -126,35 +130,35 @@ func (o *options) cases() ([]*story.Case, error) {
 	if err != nil {
 		return nil, err
 	}
-	most := slices.Index(story.Levels, o.level)
-	if most < 0 {
-		return nil, fmt.Errorf("level %q: one of %s", o.level, strings.Join(story.Levels, ", "))
+	maxLevel := slices.Index(scenario.Levels, o.level)
+	if maxLevel < 0 {
+		return nil, fmt.Errorf("invalid --level %q: must be one of %s", o.level, strings.Join(scenario.Levels, ", "))
 	}
-	chosen := slices.DeleteFunc(all, func(c *story.Case) bool {
-		return slices.Index(story.Levels, c.Level) > most || !only.MatchString(c.ID()) ||
+	selected := slices.DeleteFunc(all, func(c *scenario.Case) bool {
+		return slices.Index(scenario.Levels, c.Level) > maxLevel || !only.MatchString(c.ID()) ||
 			o.skip != "" && skip.MatchString(c.ID())
 	})
-	if len(chosen) == 0 {
-		return nil, fmt.Errorf("no case is chosen")
+	if len(selected) == 0 {
+		return nil, fmt.Errorf("no cases match --level, --only and --skip")
 	}
-	return chosen, nil
+	return selected, nil
 }
 
-func list(cases []*story.Case) {
+func list(cases []*scenario.Case) {
 	for _, c := range cases {
 		fmt.Printf("%-8s %-90s %s\n", c.Level, c.ID(), strings.Join(c.Clauses, " "))
 	}
 	fmt.Printf("%d cases\n", len(cases))
 }
 
-func (o *options) run(ctx context.Context, cases []*story.Case) (bool, error) {
+func (o *options) run(ctx context.Context, cases []*scenario.Case) (bool, error) {
 	cfg := suite.Config{Cases: cases, SDKs: map[string][]string{}, Server: o.server, Scale: o.scale, Jobs: o.jobs,
-		Pairs: o.pairs, Repeat: o.repeat, Known: map[string]suite.Known{}, Console: os.Stderr}
+		Pairs: o.pairs, Repeat: o.repeat, KnownFailures: map[string]suite.KnownFailures{}, Console: os.Stderr}
 	if info, err := os.Stderr.Stat(); err == nil {
 		cfg.Terminal = info.Mode()&os.ModeCharDevice != 0
 	}
 	if o.scale < 1 {
-		return false, fmt.Errorf("time scale %g: at least 1", o.scale)
+		return false, fmt.Errorf("invalid --time-scale %g: must be at least 1", o.scale)
 	}
 	for _, text := range strings.Split(o.nodes, ",") {
 		switch text {
@@ -163,10 +167,10 @@ func (o *options) run(ctx context.Context, cases []*story.Case) (bool, error) {
 		case "3":
 			cfg.Nodes = append(cfg.Nodes, 3)
 		default:
-			return false, fmt.Errorf("nodes %q: 1, 3, or 1,3", o.nodes)
+			return false, fmt.Errorf("invalid --nodes %q: must be 1, 3, or 1,3", o.nodes)
 		}
 	}
-	if err := o.drivers(&cfg); err != nil {
+	if err := o.configureDrivers(&cfg); err != nil {
 		return false, err
 	}
 	cfg.Binary = o.binary
@@ -181,14 +185,14 @@ func (o *options) run(ctx context.Context, cases []*story.Case) (bool, error) {
 		if err := report.Write(o.out, r); err != nil {
 			return false, err
 		}
-		fmt.Fprintf(os.Stderr, "results in %s\n", o.out)
+		fmt.Fprintf(os.Stderr, "reports written to %s\n", o.out)
 	}
-	summary(r)
+	printSummary(r)
 	return r.OK(), nil
 }
 
-// drivers says how the chosen SDKs are started.
-func (o *options) drivers(cfg *suite.Config) error {
+// configureDrivers adds the command line and known failures of each selected driver to cfg.
+func (o *options) configureDrivers(cfg *suite.Config) error {
 	for name := range strings.SplitSeq(o.sdk, ",") {
 		if name != "" {
 			cfg.SDKs[name] = []string{filepath.Join(o.root, "conformance", "drivers", name, "run")}
@@ -202,30 +206,31 @@ func (o *options) drivers(cfg *suite.Config) error {
 		cfg.SDKs[name] = strings.Fields(line)
 	}
 	if len(cfg.SDKs) == 0 {
-		return fmt.Errorf("choose SDKs with --sdk, or your driver with --cmd")
+		return fmt.Errorf("no driver selected: pass --sdk or --cmd")
 	}
 	lists := conformance.KnownFailing()
 	if o.known != "" {
 		lists = os.DirFS(o.known)
 	}
 	for name := range cfg.SDKs {
-		known, err := suite.ReadKnown(lists, name)
+		known, err := suite.ReadKnownFailures(lists, name)
 		if err != nil {
 			return err
 		}
-		cfg.Known[name] = known
+		cfg.KnownFailures[name] = known
 	}
 	return nil
 }
 
-func summary(r *suite.Report) {
+func printSummary(r *suite.Report) {
 	for _, text := range r.Skipped {
-		fmt.Fprintln(os.Stderr, "not run:", text)
+		fmt.Fprintln(os.Stderr, "skipped:", text)
 	}
-	for _, text := range r.Faults {
-		fmt.Fprintln(os.Stderr, "fault:", text)
+	for _, text := range r.Errors {
+		fmt.Fprintln(os.Stderr, "error:", text)
 	}
-	fmt.Printf("%d passed, %d failed, %d known to fail, %d not offered by a flavour, in %.0f s (%s)\n",
+	// tools/project/mutants parses the start of this line.
+	fmt.Printf("%d passed, %d failed, %d known to fail, %d unsupported by a flavor, in %.0f s (%s)\n",
 		r.Count(suite.Passed), r.Count(suite.Failed), r.Count(suite.KnownFailed), r.Count(suite.Unsupported),
 		r.Seconds, strings.Join(r.Versions, "; "))
 }

@@ -2,17 +2,16 @@ package main
 
 import "testing"
 
-// Every clause of sections 2 to 8, 10 and 11 has a case.
 func TestEveryClauseIsCited(t *testing.T) {
-	if ok, err := clauses("../../../docs/reference/semantics.md"); err != nil || !ok {
-		t.Errorf("see above (%v)", err)
+	if ok, err := checkClauses("../../../docs/reference/semantics.md"); err != nil || !ok {
+		t.Errorf("clause coverage check failed; see the output above (error: %v)", err)
 	}
 }
 
-func TestFlagsChooseCases(t *testing.T) {
+func TestFlagsSelectCases(t *testing.T) {
 	count := func(args ...string) int {
 		t.Helper()
-		o, err := parse("list", args)
+		o, err := parseFlags("list", args)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -24,17 +23,17 @@ func TestFlagsChooseCases(t *testing.T) {
 	}
 	all, standard, core := count(), count("--level", "standard"), count("--level", "core")
 	if all <= standard || standard <= core || core < 50 {
-		t.Errorf("%d, %d and %d cases", all, standard, core)
+		t.Errorf("got %d full, %d standard and %d core cases, want full > standard > core >= 50", all, standard, core)
 	}
 	only := count("--only", "^wait/")
 	if without := count("--skip", "^wait/"); only == 0 || only+without != all {
-		t.Errorf("%d and %d of %d", only, without, all)
+		t.Errorf("--only selected %d cases and --skip %d, want a total of %d", only, without, all)
 	}
-	o, err := parse("list", []string{"--only", "no such case"})
+	o, err := parseFlags("list", []string{"--only", "no such case"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := o.cases(); err == nil {
-		t.Error("nothing is chosen, and nobody says so")
+		t.Error("expected an error for an empty selection")
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/internal/suite"
 )
 
-// build builds a program of this repository, given by its module and package.
+// build compiles a command in one of the repository's modules and returns the binary's path.
 func build(t *testing.T, module, pkg string) string {
 	t.Helper()
 	binary := filepath.Join(t.TempDir(), filepath.Base(pkg))
@@ -25,8 +25,8 @@ func build(t *testing.T, module, pkg string) string {
 	return binary
 }
 
-// foreign is a server that the runner has not started.
-func foreign(t *testing.T) string {
+// startExternalServer starts a server for use with --server and returns its URL.
+func startExternalServer(t *testing.T) string {
 	t.Helper()
 	c, err := servers.Start(context.Background(), build(t, "server", "./cmd/holdfast"), 1)
 	if err != nil {
@@ -36,11 +36,11 @@ func foreign(t *testing.T) string {
 	return c.Nodes[0].URL
 }
 
-// runs does what the command line says, and reads the results.
-func runs(t *testing.T, args ...string) (ok bool, r suite.Report) {
+// runCLI executes the run command and parses its results.json.
+func runCLI(t *testing.T, args ...string) (ok bool, r suite.Report) {
 	t.Helper()
 	out := t.TempDir()
-	ok, err := command(context.Background(), "run", append(args, "--out", out, "--time-scale", "3", "--root", "../../.."))
+	ok, err := runCommand(context.Background(), "run", append(args, "--out", out, "--time-scale", "3", "--root", "../../.."))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,38 +54,39 @@ func runs(t *testing.T, args ...string) (ok bool, r suite.Report) {
 	return ok, r
 }
 
-// Others have a server that runs already, and a driver that is a command line.
-func TestAForeignServerAndDriversByTheirCommandLines(t *testing.T) {
-	url := foreign(t)
-	t.Run("one with an SDK", func(t *testing.T) { strangersAreJudged(t, url) })
-	t.Run("the skeleton", func(t *testing.T) { theSkeletonHasNoSDK(t, url) })
+// Third parties test their implementations with --server and --cmd.
+func TestRunWithExternalServerAndDriver(t *testing.T) {
+	url := startExternalServer(t)
+	t.Run("go driver", func(t *testing.T) { testGoDriver(t, url) })
+	t.Run("skeleton driver", func(t *testing.T) { testSkeletonDriver(t, url) })
 }
 
-// What does no harm to a server of others is performed there.
-func strangersAreJudged(t *testing.T, url string) {
+// testGoDriver checks that cases pass against an external server and disruptive ones are skipped.
+func testGoDriver(t *testing.T, url string) {
 	driver := build(t, "conformance", "./drivers/go")
-	ok, r := runs(t, "--server", url, "--cmd", driver, "--only", "^(basic|service|failover)/")
+	ok, r := runCLI(t, "--server", url, "--cmd", driver, "--only", "^(basic|api|failover)/")
 	if !ok || r.Count(suite.Failed) > 0 || r.Count(suite.Passed) < 20 {
-		t.Errorf("%d passed, %d failed, faults %q", r.Count(suite.Passed), r.Count(suite.Failed), r.Faults)
+		t.Errorf("%d passed, %d failed, errors %q", r.Count(suite.Passed), r.Count(suite.Failed), r.Errors)
 	}
 	if strings.Join(r.SDKs, ",") != "other" {
-		t.Errorf("a driver without a name is %q", r.SDKs)
+		t.Errorf("SDKs = %q, want the default name", r.SDKs)
 	}
-	if !strings.Contains(strings.Join(r.Skipped, "\n"), "it does harm to servers") {
-		t.Errorf("nothing was left out: %q", r.Skipped)
+	if !strings.Contains(strings.Join(r.Skipped, "\n"), "disrupts servers") {
+		t.Errorf("skipped = %q, want the failover cases", r.Skipped)
 	}
 }
 
-// The skeleton speaks the protocol from the first day on: every case is answered UNSUPPORTED, and it ends well.
-func theSkeletonHasNoSDK(t *testing.T, url string) {
-	ok, r := runs(t, "--server", url, "--cmd", "mine="+build(t, "conformance", "./drivers/skeleton"), "--level", "core",
+// testSkeletonDriver checks that the skeleton follows the protocol: it returns UNSUPPORTED for
+// every case and exits cleanly.
+func testSkeletonDriver(t *testing.T, url string) {
+	ok, r := runCLI(t, "--server", url, "--cmd", "mine="+build(t, "conformance", "./drivers/skeleton"), "--level", "core",
 		"--only", "^(basic|wait)/")
-	if ok || len(r.Performances) < 5 || r.Count(suite.Failed) != len(r.Performances) || len(r.Faults) > 0 {
-		t.Errorf("%v, %d of %d failed, faults %q", ok, r.Count(suite.Failed), len(r.Performances), r.Faults)
+	if ok || len(r.Runs) < 5 || r.Count(suite.Failed) != len(r.Runs) || len(r.Errors) > 0 {
+		t.Errorf("ok = %v, %d of %d failed, errors %q; want all cases to fail without run errors", ok, r.Count(suite.Failed), len(r.Runs), r.Errors)
 	}
-	for _, p := range r.Performances {
-		if !strings.HasSuffix(p.Failure, "mine/sync does not support it") {
-			t.Errorf("%s: %s", p.ID, p.Failure)
+	for _, run := range r.Runs {
+		if !strings.HasSuffix(run.Failure, "not supported by mine/sync") {
+			t.Errorf("%s: %s", run.ID, run.Failure)
 		}
 	}
 }

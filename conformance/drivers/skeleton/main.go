@@ -1,5 +1,6 @@
-// Command skeleton is where a driver for another SDK begins: frames, commands and answers are there,
-// and every call of the SDK is missing. It says hello and answers UNSUPPORTED to all else.
+// Command skeleton is a template for the conformance driver of a new SDK. It implements framing,
+// command dispatch and Hello, and returns UNSUPPORTED for every other command. Port it to your
+// language and fill in execute. See conformance/PROTOCOL.md.
 package main
 
 import (
@@ -17,65 +18,66 @@ import (
 
 func main() {
 	out := &writer{}
-	lines := map[string]chan func(){} // one goroutine for each line of work
-	var all sync.WaitGroup
-	err := read(bufio.NewReader(os.Stdin), func(c *pb.Command) {
-		do := func() {
-			r := answer(c)
+	threads := map[string]chan func(){} // one command queue per logical thread
+	var wg sync.WaitGroup
+	err := readCommands(bufio.NewReader(os.Stdin), func(c *pb.Command) {
+		task := func() {
+			r := execute(c)
 			r.Command = c.GetId()
 			out.write(&pb.Report{Report: &pb.Report_Result{Result: r}})
 		}
 		if c.GetLine() == "" {
-			all.Go(do)
+			wg.Go(task)
 			return
 		}
-		line := lines[c.GetLine()]
-		if line == nil {
-			line = make(chan func(), 64)
-			lines[c.GetLine()] = line
-			all.Go(func() {
-				for do := range line {
-					do()
+		queue := threads[c.GetLine()]
+		if queue == nil {
+			queue = make(chan func(), 64)
+			threads[c.GetLine()] = queue
+			wg.Go(func() {
+				for task := range queue {
+					task()
 				}
 			})
 		}
-		line <- do
+		queue <- task
 	})
-	for _, line := range lines {
-		close(line)
+	for _, queue := range threads {
+		close(queue)
 	}
-	// Here: close all clients, so that waits end and locks are given back.
-	all.Wait()
+	// Close all SDK clients here, so that blocked calls return and locks are released.
+	wg.Wait()
 	if err != nil {
 		os.Exit(1)
 	}
 }
 
-// answer carries out one command. Keep clients by c.GetOpen().GetClient() and handles by
-// GetAcquire().GetHandle(); for each handle, push LOST, AT_RISK and ENDED from the SDK's own signals.
-func answer(c *pb.Command) *pb.Result {
+// execute runs one command and may be called concurrently. Store clients under Open.client and
+// handles under Acquire.handle. For each handle, forward the SDK's notifications as LOST, AT_RISK
+// and ENDED events.
+func execute(c *pb.Command) *pb.Result {
 	switch c.GetAction().(type) {
 	case *pb.Command_Hello:
 		return &pb.Result{Driver: &pb.Driver{Sdk: "skeleton", Version: "0", Flavors: []string{"sync"}}}
-	case *pb.Command_Open: // make a client with what is given
-	case *pb.Command_Close: // close it
-	case *pb.Command_Acquire: // acquire, try or campaign; keep the handle and follow its signals
-	case *pb.Command_Release: // release or resign, within the caller's patience
+	case *pb.Command_Open: // create a client with the options that are set
+	case *pb.Command_Close: // close the client
+	case *pb.Command_Acquire: // acquire, try or campaign; subscribe to the handle
+	case *pb.Command_Release: // release or resign, honoring deadline_ms
 	case *pb.Command_Renew: // renew the lease
-	case *pb.Command_Convert: // convert, or drop the name
-	case *pb.Command_Check: // look at the handle
-	case *pb.Command_Cancel: // end the caller's wait
-	case *pb.Command_Look: // read, and tell in rows
-	case *pb.Command_Watch: // stream, each event an Event with a row
-	case *pb.Command_Run: // the SDK's run helper
-	case *pb.Command_Proceed: // let it go on
-	case *pb.Command_Fence: // the SDK's fence helper
-	case *pb.Command_Extra: // what only this language has
+	case *pb.Command_Convert: // convert or drop a claim
+	case *pb.Command_Check: // report the state of the handle
+	case *pb.Command_Cancel: // cancel a blocked command
+	case *pb.Command_Look: // perform a read and return rows
+	case *pb.Command_Watch: // send each stream item as a ROW event
+	case *pb.Command_Run: // call the SDK's run helper
+	case *pb.Command_Proceed: // resume a paused Run command
+	case *pb.Command_Fence: // call the SDK's fencing helper
+	case *pb.Command_Extra: // perform a language-specific action
 	}
 	return &pb.Result{Reason: "UNSUPPORTED"}
 }
 
-// writer writes reports, each in one piece.
+// writer serializes reports to stdout so that frames do not interleave.
 type writer struct{ mu sync.Mutex }
 
 func (w *writer) write(r *pb.Report) {
@@ -87,21 +89,21 @@ func (w *writer) write(r *pb.Report) {
 		_, err = os.Stdout.Write(frame)
 	}
 	if err != nil {
-		os.Exit(1) // the runner has gone
+		os.Exit(1) // the runner has exited
 	}
 }
 
-// read reads commands until stdin ends.
-func read(in io.Reader, each func(*pb.Command)) error {
+// readCommands calls handle for each command until EOF.
+func readCommands(in io.Reader, handle func(*pb.Command)) error {
 	for {
-		var head [4]byte
-		if _, err := io.ReadFull(in, head[:]); err != nil {
+		var header [4]byte
+		if _, err := io.ReadFull(in, header[:]); err != nil {
 			if errors.Is(err, io.EOF) {
 				return nil
 			}
 			return err
 		}
-		body := make([]byte, binary.BigEndian.Uint32(head[:]))
+		body := make([]byte, binary.BigEndian.Uint32(header[:]))
 		if _, err := io.ReadFull(in, body); err != nil {
 			return err
 		}
@@ -109,6 +111,6 @@ func read(in io.Reader, each func(*pb.Command)) error {
 		if err := proto.Unmarshal(body, c); err != nil {
 			return err
 		}
-		each(c)
+		handle(c)
 	}
 }

@@ -1,4 +1,4 @@
-// Package driver talks to the processes of the SDKs under test.
+// Package driver implements the runner's side of the driver protocol (see PROTOCOL.md).
 package driver
 
 import (
@@ -16,217 +16,218 @@ import (
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
 )
 
-// ErrGone is what a command ends with if the driver ended first.
-var ErrGone = errors.New("the driver has ended")
+// ErrExited is returned if the driver exits before responding to a command.
+var ErrExited = errors.New("driver exited")
 
-// writeLimit is how long a driver may leave its stdin full.
-var writeLimit = time.Minute
+// writeTimeout is how long a write to the driver's stdin may block before the driver is killed.
+var writeTimeout = time.Minute
 
-// Driver is one running driver.
+// Driver is a running driver process. It is safe for concurrent use. Lock order: writeMu, then mu.
 type Driver struct {
 	Info *pb.Driver
 
 	process *proc.Process
-	write   sync.Mutex
+	writeMu sync.Mutex
 
-	mu      sync.Mutex
-	next    uint64
-	pending map[uint64]*Pending
-	streams map[uint64]func(*pb.Event)
-	handles map[string]func(*pb.Event)
-	fault   error // what it did that a driver must not
-	gone    bool
+	mu          sync.Mutex
+	lastID      uint64
+	pending     map[uint64]*Pending
+	streams     map[uint64]func(*pb.Event)
+	handles     map[string]func(*pb.Event)
+	protocolErr error // latest protocol violation
+	exited      bool
 }
 
-// Pending is a command that may not have been answered yet.
+// Pending is a command that has been sent to the driver.
 type Pending struct {
-	ID    uint64
-	Begun time.Time
+	ID     uint64
+	SentAt time.Time
 
 	done   chan struct{}
 	result *pb.Result
 	at     time.Time
 }
 
-// Done is closed when the result is there, or never will be.
+// Done returns a channel that is closed when the result arrives or the driver exits.
 func (p *Pending) Done() <-chan struct{} { return p.done }
 
-// Result is the answer, and when it came; nil if the driver ended first. Read it after Done.
+// Result returns the result and its arrival time once Done is closed. The result is nil if the
+// driver exited first.
 func (p *Pending) Result() (*pb.Result, time.Time) { return p.result, p.at }
 
-// Start starts a driver and asks it who it is.
+// Start launches a driver and waits up to a minute for its response to Hello.
 func Start(ctx context.Context, name string, argv []string) (*Driver, error) {
 	p, err := proc.Start(name, argv, nil, true)
 	if err != nil {
 		return nil, err
 	}
-	t := &Driver{process: p, pending: map[uint64]*Pending{}, streams: map[uint64]func(*pb.Event){},
+	d := &Driver{process: p, pending: map[uint64]*Pending{}, streams: map[uint64]func(*pb.Event){},
 		handles: map[string]func(*pb.Event){}}
-	go t.read()
+	go d.readLoop()
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	r, err := t.Call(ctx, &pb.Command{Action: &pb.Command_Hello{Hello: &pb.Hello{}}})
+	r, err := d.Call(ctx, &pb.Command{Action: &pb.Command_Hello{Hello: &pb.Hello{}}})
 	if err != nil {
 		p.Kill()
-		return nil, fmt.Errorf("%s does not say hello: %w\n%s", name, err, p.LogTail())
+		return nil, fmt.Errorf("driver %s did not respond to Hello: %w\n%s", name, err, p.LogTail())
 	}
-	if t.Info = r.GetDriver(); len(t.Info.GetFlavors()) == 0 {
+	if d.Info = r.GetDriver(); len(d.Info.GetFlavors()) == 0 {
 		p.Kill()
-		return nil, fmt.Errorf("%s names no flavour", name)
+		return nil, fmt.Errorf("driver %s declared no flavors in its response to Hello", name)
 	}
-	return t, nil
+	return d, nil
 }
 
-// read takes reports until the driver ends.
-func (t *Driver) read() {
+// readLoop dispatches reports until the driver's stdout closes or a frame is invalid.
+func (d *Driver) readLoop() {
 	for {
 		r := &pb.Report{}
-		err := wire.Read(t.process.Stdout, r)
+		err := wire.Read(d.process.Stdout, r)
 		if err != nil {
-			t.end(err)
+			d.failPending(err)
 			return
 		}
 		if e := r.GetEvent(); e != nil {
-			t.event(e)
+			d.handleEvent(e)
 			continue
 		}
-		t.answer(r.GetResult())
+		d.handleResult(r.GetResult())
 	}
 }
 
-func (t *Driver) answer(r *pb.Result) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	p := t.pending[r.GetCommand()]
+func (d *Driver) handleResult(r *pb.Result) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	p := d.pending[r.GetCommand()]
 	if p == nil {
-		t.fault = fmt.Errorf("it answered command %d, which is not open", r.GetCommand())
+		d.protocolErr = fmt.Errorf("result for unknown or already completed command %d", r.GetCommand())
 		return
 	}
-	delete(t.pending, r.GetCommand())
+	delete(d.pending, r.GetCommand())
 	p.result, p.at = r, time.Now()
 	close(p.done)
 }
 
-func (t *Driver) event(e *pb.Event) {
-	t.mu.Lock()
-	f := t.handles[e.GetHandle()]
+func (d *Driver) handleEvent(e *pb.Event) {
+	d.mu.Lock()
+	f := d.handles[e.GetHandle()]
 	if e.GetCommand() != 0 {
-		f = t.streams[e.GetCommand()]
+		f = d.streams[e.GetCommand()]
 	}
-	t.mu.Unlock()
+	d.mu.Unlock()
 	if f != nil {
 		f(e)
 	}
 }
 
-func (t *Driver) end(err error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if !errors.Is(err, io.EOF) && !t.gone {
-		t.fault = err
+func (d *Driver) failPending(err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !errors.Is(err, io.EOF) && !d.exited {
+		d.protocolErr = err
 	}
-	t.gone = true
-	for id, p := range t.pending {
-		delete(t.pending, id)
+	d.exited = true
+	for id, p := range d.pending {
+		delete(d.pending, id)
 		p.at = time.Now()
 		close(p.done)
 	}
 }
 
 // Send sends a command and does not wait for its result.
-func (t *Driver) Send(c *pb.Command) *Pending { return t.SendWith(c, nil) }
+func (d *Driver) Send(c *pb.Command) *Pending { return d.SendWith(c, nil) }
 
-// SendWith is Send with a function that gets the events of the command.
-func (t *Driver) SendWith(c *pb.Command, events func(*pb.Event)) *Pending {
-	t.write.Lock()
-	defer t.write.Unlock()
-	t.mu.Lock()
-	t.next++
-	c.Id = t.next
-	p := &Pending{ID: c.GetId(), Begun: time.Now(), done: make(chan struct{})}
-	if t.gone {
+// SendWith is like Send, and passes the command's events to a callback, which must not block.
+func (d *Driver) SendWith(c *pb.Command, events func(*pb.Event)) *Pending {
+	d.writeMu.Lock()
+	defer d.writeMu.Unlock()
+	d.mu.Lock()
+	d.lastID++
+	c.Id = d.lastID
+	p := &Pending{ID: c.GetId(), SentAt: time.Now(), done: make(chan struct{})}
+	if d.exited {
 		close(p.done)
-		t.mu.Unlock()
+		d.mu.Unlock()
 		return p
 	}
-	t.pending[p.ID] = p
+	d.pending[p.ID] = p
 	if events != nil {
-		t.streams[p.ID] = events
+		d.streams[p.ID] = events
 	}
-	t.mu.Unlock()
-	_ = t.process.Stdin.SetWriteDeadline(time.Now().Add(writeLimit)) // a pipe can
-	// Other errors mean that it has ended, which is noticed by its output.
-	if err := wire.Write(t.process.Stdin, c); errors.Is(err, os.ErrDeadlineExceeded) {
-		t.end(fmt.Errorf("it has not read its commands for %s", writeLimit))
-		t.process.Kill()
+	d.mu.Unlock()
+	_ = d.process.Stdin.SetWriteDeadline(time.Now().Add(writeTimeout)) // pipes support deadlines
+	// Any other error means that the driver exited, which readLoop detects.
+	if err := wire.Write(d.process.Stdin, c); errors.Is(err, os.ErrDeadlineExceeded) {
+		d.failPending(fmt.Errorf("driver did not read from stdin for %s", writeTimeout))
+		d.process.Kill()
 	}
 	return p
 }
 
-// OnHandle has a function called with the events of a handle.
-func (t *Driver) OnHandle(name string, f func(*pb.Event)) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.handles[name] = f
+// OnHandle registers a callback for the events of a handle. The callback must not block.
+func (d *Driver) OnHandle(name string, f func(*pb.Event)) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.handles[name] = f
 }
 
 // Call sends a command and waits for its result.
-func (t *Driver) Call(ctx context.Context, c *pb.Command) (*pb.Result, error) {
-	p := t.Send(c)
+func (d *Driver) Call(ctx context.Context, c *pb.Command) (*pb.Result, error) {
+	p := d.Send(c)
 	select {
 	case <-p.Done():
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
 	if p.result == nil {
-		return nil, ErrGone
+		return nil, ErrExited
 	}
 	return p.result, nil
 }
 
-// Fault is what the driver did that no driver may do.
-func (t *Driver) Fault() error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.fault
+// ProtocolError returns the driver's latest protocol violation, or nil.
+func (d *Driver) ProtocolError() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.protocolErr
 }
 
-// Gone says whether it has ended.
-func (t *Driver) Gone() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.gone
+// Exited reports whether the driver has exited or was killed.
+func (d *Driver) Exited() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.exited
 }
 
-// Pause stops the process as it stands; Resume lets it go on.
-func (t *Driver) Pause() error { return t.process.Pause() }
+// Pause suspends the process with SIGSTOP.
+func (d *Driver) Pause() error { return d.process.Pause() }
 
-// Resume lets a paused driver go on.
-func (t *Driver) Resume() error { return t.process.Signal(syscall.SIGCONT) }
+// Resume continues a paused process.
+func (d *Driver) Resume() error { return d.process.Signal(syscall.SIGCONT) }
 
-// Kill ends it at once.
-func (t *Driver) Kill() {
-	t.mu.Lock()
-	t.gone = true
-	t.mu.Unlock()
-	t.process.Kill()
+// Kill sends SIGKILL and waits for the process to exit.
+func (d *Driver) Kill() {
+	d.mu.Lock()
+	d.exited = true
+	d.mu.Unlock()
+	d.process.Kill()
 }
 
-// Close ends its stdin and waits for a clean end.
-func (t *Driver) Close(limit time.Duration) error {
-	_ = t.Resume() // if it was paused
-	_ = t.process.Stdin.Close()
+// Close closes stdin and returns an error unless the driver exits with status 0 within timeout.
+func (d *Driver) Close(timeout time.Duration) error {
+	_ = d.Resume() // a paused process cannot exit
+	_ = d.process.Stdin.Close()
 	select {
-	case <-t.process.Exited():
-		if err := t.process.Err(); err != nil {
-			return fmt.Errorf("it ended badly: %w\n%s", err, t.process.LogTail())
+	case <-d.process.Exited():
+		if err := d.process.Err(); err != nil {
+			return fmt.Errorf("exited with an error: %w\n%s", err, d.process.LogTail())
 		}
 		return nil
-	case <-time.After(limit):
-		t.process.Kill()
-		return fmt.Errorf("it did not end within %s after its stdin had", limit)
+	case <-time.After(timeout):
+		d.process.Kill()
+		return fmt.Errorf("did not exit within %s after stdin was closed", timeout)
 	}
 }
 
-// LogTail is the end of what it wrote to stderr.
-func (t *Driver) LogTail() string { return t.process.LogTail() }
+// LogTail returns the last 16 KiB of the driver's stderr.
+func (d *Driver) LogTail() string { return d.process.LogTail() }

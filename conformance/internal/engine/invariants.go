@@ -16,55 +16,55 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 )
 
-// watchBeliefs asks a client about a handle whenever the servers have ended its grant by time or by a
-// release: from then on it must not believe that it holds. The question is asked after the fact, so
-// an answer "held" is wrong however slow everything is (HF-2.6, HF-11.2).
-func (p *play) watchBeliefs(ctx context.Context) {
-	defer p.checks.Wait()
-	for mark := 0; ; mark++ {
-		e := p.history.Find(ctx, mark, func(*v1.WatchLocksResponse) bool { return true })
+// watchEndedGrants checks that a handle is no longer valid once the server reports its grant as
+// expired or released (HF-2.6, HF-11.2). The handle is checked after the event, so a slow machine
+// cannot cause a false failure.
+func (ex *execution) watchEndedGrants(ctx context.Context) {
+	defer ex.checks.Wait()
+	for offset := 0; ; offset++ {
+		e := ex.history.Find(ctx, offset, func(*v1.WatchLocksResponse) bool { return true })
 		if e == nil {
 			return
 		}
 		if e.GetKind() == v1.LockEventKind_LOCK_EVENT_KIND_EXPIRED || e.GetKind() == v1.LockEventKind_LOCK_EVENT_KIND_RELEASED {
-			for _, v := range p.handlesOf(e.GetGrantId()) {
-				p.count(&p.asking, +1)
-				p.checks.Go(func() {
-					defer p.count(&p.asking, -1)
-					p.mustNotBelieve(ctx, v, e)
+			for _, v := range ex.handlesOf(e.GetGrantId()) {
+				ex.addToCounter(&ex.pendingChecks, +1)
+				ex.checks.Go(func() {
+					defer ex.addToCounter(&ex.pendingChecks, -1)
+					ex.checkNotHeld(ctx, v, e)
 				})
 			}
 		}
-		p.count(&p.looked, +1)
+		ex.addToCounter(&ex.eventsChecked, +1)
 	}
 }
 
-func (p *play) count(what *int, n int) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	*what += n
+func (ex *execution) addToCounter(counter *int, n int) {
+	ex.mu.Lock()
+	defer ex.mu.Unlock()
+	*counter += n
 }
 
-// askAll waits until the clients have been asked about everything that has happened so far: once they are
-// closed they believe nothing.
-func (p *play) askAll() {
-	_ = p.catchUp() // it is tried again when the clients are closed, and then it counts
-	events := p.history.Mark()
+// awaitHandleChecks waits until watchEndedGrants has processed all events so far. It must run
+// before the clients are closed, because closing invalidates every handle.
+func (ex *execution) awaitHandleChecks() {
+	_ = ex.catchUp() // finish repeats this and reports the error
+	events := ex.history.Len()
 	for {
-		p.mu.Lock()
-		all := p.looked >= events && p.asking == 0
-		p.mu.Unlock()
-		if all || p.sleep(5*time.Millisecond) != nil {
+		ex.mu.Lock()
+		done := ex.eventsChecked >= events && ex.pendingChecks == 0
+		ex.mu.Unlock()
+		if done || ex.sleep(5*time.Millisecond) != nil {
 			return
 		}
 	}
 }
 
-func (p *play) handlesOf(grant int64) []*value {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (ex *execution) handlesOf(grant int64) []*value {
+	ex.mu.Lock()
+	defer ex.mu.Unlock()
 	var found []*value
-	for _, v := range p.handles {
+	for _, v := range ex.handles {
 		if v.state.GetGrantId() == grant {
 			found = append(found, v)
 		}
@@ -72,103 +72,103 @@ func (p *play) handlesOf(grant int64) []*value {
 	return found
 }
 
-func (p *play) mustNotBelieve(ctx context.Context, v *value, e *v1.WatchLocksResponse) {
-	ctx, cancel := context.WithTimeout(ctx, p.scaled(patience))
+func (ex *execution) checkNotHeld(ctx context.Context, v *value, e *v1.WatchLocksResponse) {
+	ctx, cancel := context.WithTimeout(ctx, ex.scaled(defaultTimeout))
 	defer cancel()
-	r, err := v.actor.t.Call(ctx, &pb.Command{Action: &pb.Command_Check{Check: &pb.Check{Handle: v.handle}}})
+	r, err := v.actor.driver.Call(ctx, &pb.Command{Action: &pb.Command_Check{Check: &pb.Check{Handle: v.handle}}})
 	if err != nil || !r.GetHandle().GetHeld() {
-		return // it has ended, or it knows
+		return // the driver exited, or the handle is invalid as required
 	}
-	p.breach("%s believed that it holds %s after grant %d had ended (%s)", v.actor.name, v.name, e.GetGrantId(),
+	ex.addViolation("%s still reports %s as held after grant %d ended (%s)", v.actor.name, v.name, e.GetGrantId(),
 		strings.TrimPrefix(e.GetEnded().String(), "END_REASON_"))
 }
 
-// finish closes what is open, and judges what must hold whatever the case.
-func (p *play) finish() error {
-	var faults []error
-	for _, a := range p.actors {
-		p.expectLossesBut(a)
-		for _, r := range a.link.Unapplied() { // then the story has not shown what it is about
-			faults = append(faults, fmt.Errorf("no call of %s has met the fault %s %s", a.name, r.Op, r.Action))
+// finish closes all clients and checks the invariants that apply to every case.
+func (ex *execution) finish() error {
+	var errs []error
+	for _, a := range ex.actors {
+		ex.expectFutureLosses(a)
+		for _, r := range a.link.Unapplied() { // the case did not test what it meant to
+			errs = append(errs, fmt.Errorf("no call by %s triggered the fault %s %s", a.name, r.Op, r.Action))
 		}
 		a.link.Clear()
 		if a.paused {
-			_ = a.t.Resume() // it is closed next, which tells
+			_ = a.driver.Resume() // a failure surfaces when the client is closed
 		}
 	}
-	p.askAll()
-	for _, name := range p.c.Actors {
-		a := p.actors[name]
-		if !a.opened || a.dead || !a.closed.IsZero() {
+	ex.awaitHandleChecks()
+	for _, name := range ex.testCase.Actors {
+		a := ex.actors[name]
+		if !a.opened || a.killed || !a.closed.IsZero() {
 			continue
 		}
-		r, err := p.call(a, &pb.Command{Action: &pb.Command_Close{Close: &pb.Close{Client: a.client}}})
+		r, err := ex.call(a, &pb.Command{Action: &pb.Command_Close{Close: &pb.Close{Client: a.client}}})
 		a.closed = time.Now()
 		switch {
 		case err != nil:
-			faults = append(faults, fmt.Errorf("close of %s: %w", name, err))
+			errs = append(errs, fmt.Errorf("closing %s: %w", name, err))
 		case r.GetReason() != "":
-			faults = append(faults, fmt.Errorf("close of %s: %s", name, told(r)))
+			errs = append(errs, fmt.Errorf("closing %s: %s", name, resultText(r)))
 		}
 	}
-	if err := p.catchUp(); err != nil {
-		faults = append(faults, err)
+	if err := ex.catchUp(); err != nil {
+		errs = append(errs, err)
 	}
-	faults = append(faults, p.unexpectedLosses()...)
-	faults = append(faults, p.inventions()...)
-	if err := p.nothingLeft(); err != nil {
-		faults = append(faults, err)
+	errs = append(errs, ex.unexpectedLosses()...)
+	errs = append(errs, ex.unissuedGrants()...)
+	if err := ex.checkNoSessionsLeft(); err != nil {
+		errs = append(errs, err)
 	}
-	for _, a := range p.actors {
-		if err := a.t.Fault(); err != nil {
-			faults = append(faults, fmt.Errorf("%s broke the protocol: %w", a.name, err))
+	for _, a := range ex.actors {
+		if err := a.driver.ProtocolError(); err != nil {
+			errs = append(errs, fmt.Errorf("%s violated the driver protocol: %w", a.name, err))
 		}
-		if a.link.Wild() {
-			faults = append(faults, fmt.Errorf("%s calls without end", a.name))
+		if a.link.Overflowed() {
+			errs = append(errs, fmt.Errorf("%s made too many calls to trace; check for a busy retry loop", a.name))
 		}
 		for _, c := range a.link.Calls() {
-			if !a.frozen && !a.closed.IsZero() && c.At.After(a.closed.Add(underWay)) {
-				faults = append(faults, fmt.Errorf("%s called %s after it was closed", a.name, c.Method))
+			if !a.frozen && !a.closed.IsZero() && c.At.After(a.closed.Add(inFlightGrace)) {
+				errs = append(errs, fmt.Errorf("%s called %s after it was closed", a.name, c.Method))
 			}
 		}
 	}
-	for _, text := range append(p.history.Broken(), p.breaches...) {
-		faults = append(faults, errors.New(text))
+	for _, text := range append(ex.history.Violations(), ex.violations...) {
+		errs = append(errs, errors.New(text))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// underWay is how long a call that was sent before a client was closed may take to arrive.
-const underWay = 500 * time.Millisecond
+// inFlightGrace is how long a call sent before Close may take to reach the proxy.
+const inFlightGrace = 500 * time.Millisecond
 
-// tidy closes what is open after a step that failed, for those who use the drivers next.
-func (p *play) tidy() {
-	for _, a := range p.actors {
+// cleanUp closes all clients after a failed step, because other cases reuse the drivers.
+func (ex *execution) cleanUp() {
+	for _, a := range ex.actors {
 		a.link.Clear()
 		if a.paused {
-			_ = a.t.Resume() // as well as may be
+			_ = a.driver.Resume() // best effort
 		}
-		if !a.opened || a.dead || !a.closed.IsZero() {
+		if !a.opened || a.killed || !a.closed.IsZero() {
 			continue
 		}
-		p.expectLosses(a)
-		_, _ = p.call(a, &pb.Command{Action: &pb.Command_Close{Close: &pb.Close{Client: a.client}}}) // the case has failed already
+		ex.expectLosses(a)
+		_, _ = ex.call(a, &pb.Command{Action: &pb.Command_Close{Close: &pb.Close{Client: a.client}}}) // best effort
 	}
 }
 
-// expectLossesBut is expectLosses for losses from now on: what was lost before is still judged.
-func (p *play) expectLossesBut(a *actor) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, v := range p.handles {
-		if v.actor == a && v.lostFor() == "" {
-			v.expected = true
+// expectFutureLosses is like expectLosses but does not exempt handles that are already lost.
+func (ex *execution) expectFutureLosses(a *actor) {
+	ex.mu.Lock()
+	defer ex.mu.Unlock()
+	for _, v := range ex.handles {
+		if v.actor == a && v.lossReason() == "" {
+			v.lossExpected = true
 		}
 	}
 }
 
-// lostFor is why a handle was lost, as far as its SDK has told.
-func (v *value) lostFor() string {
+// lossReason returns the reason in the handle's LOST event, or "" if there was none.
+func (v *value) lossReason() string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, e := range v.events {
@@ -179,113 +179,113 @@ func (v *value) lostFor() string {
 	return ""
 }
 
-// unexpectedLosses are handles that were lost though the story does not say so.
-func (p *play) unexpectedLosses() []error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	var faults []error
-	for _, v := range p.handles {
-		if reason := v.lostFor(); reason != "" && !v.expected && !slices.Contains(p.c.Unjudged, "losses") {
-			faults = append(faults, fmt.Errorf("%s of %s was lost (%s), which the story does not say", v.name, v.actor.name, reason))
+// unexpectedLosses returns an error for each lost handle whose loss no step expected.
+func (ex *execution) unexpectedLosses() []error {
+	ex.mu.Lock()
+	defer ex.mu.Unlock()
+	var errs []error
+	for _, v := range ex.handles {
+		if reason := v.lossReason(); reason != "" && !v.lossExpected && !slices.Contains(ex.testCase.Allow, "lost-handles") {
+			errs = append(errs, fmt.Errorf("handle %s of %s was lost unexpectedly (%s)", v.name, v.actor.name, reason))
 		}
 	}
-	return faults
+	return errs
 }
 
-// inventions are handles that no server has given.
-func (p *play) inventions() []error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	var faults []error
-	for _, v := range p.handles {
-		if !p.history.Gave(v.state.GetGrantId(), v.state.GetToken()) {
-			faults = append(faults, fmt.Errorf("%s has grant %d with token %d, which the servers have not given", v.actor.name,
+// unissuedGrants returns an error for each handle whose grant or token the server never issued.
+func (ex *execution) unissuedGrants() []error {
+	ex.mu.Lock()
+	defer ex.mu.Unlock()
+	var errs []error
+	for _, v := range ex.handles {
+		if !ex.history.Issued(v.state.GetGrantId(), v.state.GetToken()) {
+			errs = append(errs, fmt.Errorf("%s reports grant %d with token %d, which the server never issued", v.actor.name,
 				v.state.GetGrantId(), v.state.GetToken()))
 		}
 	}
-	return faults
+	return errs
 }
 
-// catchUp waits until the history has all that has happened so far: it takes a lock of its own, and waits
-// until that is told.
-func (p *play) catchUp() error {
-	ctx, cancel := context.WithTimeout(p.ctx, p.scaled(patience))
+// catchUp waits until the history contains every event so far. As a barrier, it acquires a lock and
+// waits for that grant's event.
+func (ex *execution) catchUp() error {
+	ctx, cancel := context.WithTimeout(ex.ctx, ex.scaled(defaultTimeout))
 	defer cancel()
-	err := errors.New("no node answers")
+	err := errors.New("no node is available")
 	for ctx.Err() == nil {
-		for _, n := range p.stage.Servers.Nodes {
+		for _, n := range ex.env.Servers.Nodes {
 			if n.Paused() {
 				continue
 			}
 			attempt, stop := context.WithTimeout(ctx, 3*time.Second)
-			var taken *v1.AcquireResponse
-			if taken, err = take(attempt, n.URL, p.stage.Namespace); err == nil {
-				err = p.history.Reach(ctx, taken.GetGrant().GetId(), taken.GetStamp().GetIndex())
+			var resp *v1.AcquireResponse
+			if resp, err = acquireBarrier(attempt, n.URL, ex.env.Namespace); err == nil {
+				err = ex.history.WaitForGrant(ctx, resp.GetGrant().GetId(), resp.GetStamp().GetIndex())
 			}
 			stop()
 			if err == nil {
 				return nil
 			}
 		}
-		_ = p.sleep(20 * time.Millisecond) // the next round ends if the time is over
+		_ = ex.sleep(20 * time.Millisecond) // the loop condition handles cancellation
 	}
-	return fmt.Errorf("what the servers say is not known to its end: %w", err)
+	return fmt.Errorf("cannot catch up with the server's event stream: %w", err)
 }
 
-// take takes a lock that no case has, and gives it back.
-func take(ctx context.Context, url, namespace string) (*v1.AcquireResponse, error) {
+// acquireBarrier acquires and releases a lock that no case uses.
+func acquireBarrier(ctx context.Context, url, namespace string) (*v1.AcquireResponse, error) {
 	c := holdfastv1connect.NewLockServiceClient(http.DefaultClient, url)
-	taken, err := c.Acquire(ctx, &v1.AcquireRequest{Namespace: namespace, Name: "conformance/end", Ttl: durationpb.New(time.Second)})
+	resp, err := c.Acquire(ctx, &v1.AcquireRequest{Namespace: namespace, Name: "conformance/end", Ttl: durationpb.New(time.Second)})
 	if err != nil {
 		return nil, err
 	}
-	grant := taken.GetGrant().GetId()
+	grant := resp.GetGrant().GetId()
 	if grant == 0 {
-		return nil, fmt.Errorf("it got %s", taken.GetOutcome())
+		return nil, fmt.Errorf("barrier lock was not granted: %s", resp.GetOutcome())
 	}
-	_, err = c.Release(ctx, &v1.ReleaseRequest{GrantId: grant, SessionId: taken.GetSessionId()})
-	return taken, err
+	_, err = c.Release(ctx, &v1.ReleaseRequest{GrantId: grant, SessionId: resp.GetSessionId()})
+	return resp, err
 }
 
-// nothingLeft sees that no session, grant or wait is left after all clients were closed.
-func (p *play) nothingLeft() error {
-	if slices.Contains(p.c.Unjudged, "left") {
+// checkNoSessionsLeft checks that closing the clients ended all sessions in the namespace.
+func (ex *execution) checkNoSessionsLeft() error {
+	if slices.Contains(ex.testCase.Allow, "leaked-sessions") {
 		return nil
 	}
-	for _, a := range p.actors {
-		if a.dead {
-			return nil // its session ends by its ttl
+	for _, a := range ex.actors {
+		if a.killed {
+			return nil // a killed client's session remains until its TTL expires
 		}
 	}
-	ctx, cancel := context.WithTimeout(p.ctx, p.scaled(5*time.Second))
+	ctx, cancel := context.WithTimeout(ex.ctx, ex.scaled(5*time.Second))
 	defer cancel()
-	var fault error // as of the last time that they could be read
+	var failure error // a leak takes precedence over a read error
 	for {
-		rows, err := p.serverRows(ctx, []string{"sessions"})
+		rows, err := ex.serverRows(ctx, []string{"sessions"})
 		switch {
 		case err == nil && len(rows) == 0:
 			return nil
 		case err == nil:
-			fault = fmt.Errorf("sessions are left after all clients were closed:\n%s", rowsText(rows))
-		case fault == nil:
-			fault = fmt.Errorf("what is left cannot be read: %w", err)
+			failure = fmt.Errorf("sessions remain after all clients were closed:\n%s", rowsText(rows))
+		case failure == nil:
+			failure = fmt.Errorf("cannot list remaining sessions: %w", err)
 		}
 		select {
 		case <-ctx.Done():
-			return fault
+			return failure
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }
 
-// wireLines is what all actors called, in order.
-func (p *play) wireLines() []string {
+// traceLines formats the RPCs of all actors in chronological order.
+func (ex *execution) traceLines() []string {
 	type timed struct {
 		at   time.Time
 		line string
 	}
 	var all []timed
-	for _, a := range p.actors {
+	for _, a := range ex.actors {
 		if a.link == nil {
 			continue
 		}
@@ -294,17 +294,17 @@ func (p *play) wireLines() []string {
 			for _, o := range c.Ops {
 				ops = append(ops, o.String())
 			}
-			text := fmt.Sprintf("%7.3fs  %s -> %s %s", c.At.Sub(p.start).Seconds(), a.name, c.Node, c.Method)
+			text := fmt.Sprintf("%7.3fs  %s -> %s %s", c.At.Sub(ex.start).Seconds(), a.name, c.Node, c.Method)
 			if c.Session != 0 {
 				text += fmt.Sprintf(" (session %d)", c.Session)
 			}
 			text += ": " + strings.Join(ops, ", ")
-			if c.Harm != "" {
-				text += " [" + c.Harm + "]"
+			if c.Fault != "" {
+				text += " [" + c.Fault + "]"
 			}
-			text += fmt.Sprintf(" => %s after %s", c.Answer, round(c.Took))
+			text += fmt.Sprintf(" => %s after %s", c.Response, round(c.Took))
 			if !c.Done {
-				text = strings.TrimSuffix(text, " after 0s") + " (goes on)"
+				text = strings.TrimSuffix(text, " after 0s") + " (in flight)"
 			}
 			all = append(all, timed{c.At, text})
 		}

@@ -9,14 +9,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/conformance/internal/story"
+	"github.com/holdfast-dev/holdfast/conformance/internal/scenario"
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
 )
 
-// told is a result as text, for failures and reports.
-func told(r *pb.Result) string {
+// resultText formats a result for error messages and reports.
+func resultText(r *pb.Result) string {
 	if r == nil {
-		return "nothing: the driver has ended"
+		return "no result (driver exited)"
 	}
 	var b strings.Builder
 	switch {
@@ -70,69 +70,69 @@ func rowText(r *pb.Row) string {
 	return strings.Join(parts, " ")
 }
 
-// judge compares the result of a call with what the story wants.
-func (p *play) judge(a *actor, r *pb.Result, took time.Duration, wants []story.Want) error {
+// checkResult compares a driver's result with the expectation of a step.
+func (ex *execution) checkResult(a *actor, r *pb.Result, took time.Duration, wants []scenario.Want) error {
 	w := wants[0]
 	if r == nil {
-		return errors.New("the driver ended: " + a.t.LogTail())
+		return errors.New("driver exited: " + a.driver.LogTail())
 	}
 	if r.GetReason() == "UNSUPPORTED" {
-		return Unsupported{a.role}
+		return UnsupportedError{a.variant}
 	}
-	want := w.Word
+	want := w.Outcome
 	switch {
 	case want == "unavailable":
 		if !r.GetFailure().GetUnavailable() {
-			return fmt.Errorf("got %s", told(r))
+			return fmt.Errorf("got %s, want %s", resultText(r), want)
 		}
 	case want == "granted" || want == "ok" || !isReason(want):
 		if r.GetReason() != "" {
-			return fmt.Errorf("got %s", told(r))
+			return fmt.Errorf("got %s, want %s", resultText(r), want)
 		}
 	case !slices.Contains(strings.Split(want, "|"), r.GetReason()):
-		return fmt.Errorf("got %s", told(r))
+		return fmt.Errorf("got %s, want %s", resultText(r), want)
 	}
 	if want == "granted" && !r.GetHandle().GetHeld() {
-		return fmt.Errorf("it was granted, but its handle is %s", told(r))
+		return fmt.Errorf("acquire succeeded, but the handle is %s", resultText(r))
 	}
-	if err := p.judgeTime(took, w.Conds); err != nil {
+	if err := ex.checkTiming(took, w.Conds); err != nil {
 		return err
 	}
-	if len(r.GetRows()) > 0 || isRow(want) {
-		return nil // the conditions are about rows
+	if len(r.GetRows()) > 0 || isRowType(want) {
+		return nil // checkRows evaluates the conditions
 	}
-	return p.judgeConds(r, w.Conds)
+	return ex.checkConditions(r, w.Conds)
 }
 
-// isTime says whether a condition is about when it came.
-func isTime(name string) bool { return name == "within" || name == "after" || name == "before" }
+// isTimeBound reports whether a condition constrains the timing of a result.
+func isTimeBound(name string) bool { return name == "within" || name == "after" || name == "before" }
 
-// isRow says whether an outcome is about rows.
-func isRow(word string) bool {
-	return slices.Contains([]string{"lock", "holder", "waiter", "tombstone", "session", "step", "leader", "row"}, word)
+// isRowType reports whether an expected outcome refers to rows.
+func isRowType(outcome string) bool {
+	return slices.Contains([]string{"lock", "holder", "waiter", "tombstone", "session", "step", "leader", "row"}, outcome)
 }
 
-func isReason(word string) bool { return word == strings.ToUpper(word) }
+func isReason(outcome string) bool { return outcome == strings.ToUpper(outcome) }
 
-func (p *play) judgeTime(took time.Duration, conds map[string]string) error {
-	if text, ok := conds["after"]; ok && took < story.Duration(text)-grain {
-		return fmt.Errorf("it came after %s, and must not come before %s", round(took), text)
+func (ex *execution) checkTiming(took time.Duration, conds map[string]string) error {
+	if text, ok := conds["after"]; ok && took < scenario.Duration(text)-clockResolution {
+		return fmt.Errorf("took %s, want at least %s", round(took), text)
 	}
-	if text, ok := conds["before"]; ok && took >= story.Duration(text) {
-		return fmt.Errorf("it came after %s, and must come before %s", round(took), text)
+	if text, ok := conds["before"]; ok && took >= scenario.Duration(text) {
+		return fmt.Errorf("took %s, want less than %s", round(took), text)
 	}
-	if text, ok := conds["within"]; ok && took > p.scaled(story.Duration(text)) {
-		return fmt.Errorf("it came after %s, and has %s", round(took), p.scaled(story.Duration(text)))
+	if text, ok := conds["within"]; ok && took > ex.scaled(scenario.Duration(text)) {
+		return fmt.Errorf("took %s, want at most %s", round(took), ex.scaled(scenario.Duration(text)))
 	}
 	return nil
 }
 
 func round(d time.Duration) time.Duration { return d.Round(time.Millisecond / 10) }
 
-// judgeConds compares the rest of a call's conditions.
-func (p *play) judgeConds(r *pb.Result, conds map[string]string) error {
+// checkConditions evaluates all conditions on a result except time bounds.
+func (ex *execution) checkConditions(r *pb.Result, conds map[string]string) error {
 	f := r.GetFailure()
-	have := map[string]string{
+	actual := map[string]string{
 		"field": f.GetField(), "limit": f.GetLimit(), "lost": f.GetLost(),
 		"position": strconv.Itoa(int(f.GetPosition())), "blockers": strconv.Itoa(len(f.GetBlockers())),
 		"cycle": strconv.Itoa(len(f.GetCycle())), "unavailable": strconv.FormatBool(f.GetUnavailable()),
@@ -142,7 +142,7 @@ func (p *play) judgeConds(r *pb.Result, conds map[string]string) error {
 		"at-risk": strconv.FormatBool(r.GetHandle().GetAtRisk()),
 	}
 	for _, name := range slices.Sorted(maps.Keys(conds)) {
-		if isTime(name) {
+		if isTimeBound(name) {
 			continue
 		}
 		if kind, ok := strings.CutPrefix(name, "blocker-"); ok {
@@ -151,22 +151,22 @@ func (p *play) judgeConds(r *pb.Result, conds map[string]string) error {
 			}
 			continue
 		}
-		if name == "names-field" {
+		if name == "has-field" {
 			if f.GetField() == "" {
-				return errors.New("the error names no field")
+				return errors.New("error does not identify the invalid field")
 			}
 			continue
 		}
-		got, known := have[name]
+		got, known := actual[name]
 		if !known {
-			return fmt.Errorf("%q is no condition of a call", name)
+			return fmt.Errorf("unknown condition %q", name)
 		}
-		want, err := p.resolve(name, conds[name])
+		want, err := ex.resolve(name, conds[name])
 		if err != nil {
 			return err
 		}
 		if !slices.Contains(want, got) {
-			return fmt.Errorf("%s is %q, and should be %q", name, got, strings.Join(want, " or "))
+			return fmt.Errorf("%s = %q, want %q", name, got, strings.Join(want, " or "))
 		}
 	}
 	return nil
@@ -176,26 +176,26 @@ func anyCell(rows []*pb.Row, cell, value string) bool {
 	return slices.ContainsFunc(rows, func(r *pb.Row) bool { return r.GetCells()[cell] == value })
 }
 
-// judgeRows compares what was read.
-func (p *play) judgeRows(rows []*pb.Row, wants []story.Want) error {
+// checkRows checks that each expectation matches the required number of rows.
+func (ex *execution) checkRows(rows []*pb.Row, wants []scenario.Want) error {
 	for _, w := range wants {
 		found := 0
 		for _, r := range rows {
-			fits, err := p.fits(r, w)
+			match, err := ex.matchRow(r, w)
 			if err != nil {
 				return err
 			}
-			if fits {
+			if match {
 				found++
 			}
 		}
 		switch {
 		case w.None && found > 0:
-			return fmt.Errorf("there is such a %s:\n%s", w.Word, rowsText(rows))
+			return fmt.Errorf("found a matching %s row, want none:\n%s", w.Outcome, rowsText(rows))
 		case w.Count > 0 && found != w.Count:
-			return fmt.Errorf("there are %d such %s, and should be %d:\n%s", found, w.Word, w.Count, rowsText(rows))
+			return fmt.Errorf("found %d matching %s rows, want %d:\n%s", found, w.Outcome, w.Count, rowsText(rows))
 		case !w.None && found == 0:
-			return fmt.Errorf("there is no such %s:\n%s", w.Word, rowsText(rows))
+			return fmt.Errorf("found no matching %s row in:\n%s", w.Outcome, rowsText(rows))
 		}
 	}
 	return nil
@@ -209,17 +209,17 @@ func rowsText(rows []*pb.Row) string {
 	return strings.Join(lines, "\n")
 }
 
-// fits says whether a row is what is wanted.
-func (p *play) fits(r *pb.Row, w story.Want) (bool, error) {
+// matchRow reports whether a row satisfies w. A missing cell matches "0".
+func (ex *execution) matchRow(r *pb.Row, w scenario.Want) (bool, error) {
 	cells := r.GetCells()
-	if what := cells["what"]; what != w.Word && w.Word != "row" {
+	if rowType := cells["what"]; rowType != w.Outcome && w.Outcome != "row" {
 		return false, nil
 	}
 	for name, text := range w.Conds {
-		if isTime(name) {
+		if isTimeBound(name) {
 			continue
 		}
-		want, err := p.resolve(name, text)
+		want, err := ex.resolve(name, text)
 		if err != nil {
 			return false, err
 		}

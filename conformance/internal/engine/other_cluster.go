@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfast-dev/holdfast/conformance/internal/story"
+	"github.com/holdfast-dev/holdfast/conformance/internal/scenario"
 )
 
 // otherNode names, in `open nodes=`, the only node of a second cluster.
@@ -12,14 +12,14 @@ const otherNode = "other"
 
 // backendsOf returns the URLs of the nodes that an actor can reach, by name. It starts the second
 // cluster if the actor uses it.
-func (p *play) backendsOf(actor string) (map[string]string, error) {
-	urls := p.stage.Servers.URLs()
-	if !slices.ContainsFunc(p.c.Steps, func(s *story.Step) bool {
+func (ex *execution) backendsOf(actor string) (map[string]string, error) {
+	urls := ex.env.Servers.URLs()
+	if !slices.ContainsFunc(ex.testCase.Steps, func(s *scenario.Step) bool {
 		return s.Actor == actor && slices.Contains(strings.Split(s.Opt("nodes"), ","), otherNode)
 	}) {
 		return urls, nil
 	}
-	other, err := p.stage.Servers.Other(p.ctx)
+	other, err := ex.env.Servers.Other(ex.ctx)
 	if err != nil {
 		return nil, err
 	}

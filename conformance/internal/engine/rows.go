@@ -5,48 +5,48 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/holdfast-dev/holdfast/conformance/internal/judge"
+	"github.com/holdfast-dev/holdfast/conformance/internal/checker"
 	"github.com/holdfast-dev/holdfast/conformance/internal/servers"
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 )
 
-// lockRows shows a lock as the servers have it, in the cells of PROTOCOL.md.
+// lockRows reads a lock directly from a node and returns it in the row format of PROTOCOL.md.
 func lockRows(ctx context.Context, n *servers.Node, namespace, name string) ([]*pb.Row, error) {
-	answer, err := holdfastv1connect.NewLockServiceClient(http.DefaultClient, n.URL).
+	resp, err := holdfastv1connect.NewLockServiceClient(http.DefaultClient, n.URL).
 		GetLock(ctx, &v1.GetLockRequest{Name: name, Namespace: namespace})
 	if err != nil {
 		return nil, err
 	}
-	l := answer.GetLock()
+	l := resp.GetLock()
 	rows := []*pb.Row{row("what", "lock", "name", l.GetName(), "holders", l.GetHoldersTotal(),
 		"waiters", l.GetWaitersTotal(), "tombstones", len(l.GetTombstones()))}
 	for _, h := range l.GetHolders() {
 		rows = append(rows, row("what", "holder", "name", l.GetName(), "session", h.GetSessionId(),
-			"owner", h.GetOwner(), "mode", judge.Short(h.GetMode()), "token", h.GetGrant().GetToken(),
+			"owner", h.GetOwner(), "mode", checker.ModeName(h.GetMode()), "token", h.GetGrant().GetToken(),
 			"grant", h.GetGrant().GetId(), "depth", h.GetGrant().GetDepth(), "metadata", h.GetMetadata(),
 			"implied", h.GetImplied()))
 	}
 	for _, w := range l.GetWaiters() {
 		rows = append(rows, row("what", "waiter", "name", l.GetName(), "session", w.GetSessionId(),
-			"owner", w.GetOwner(), "mode", judge.Short(w.GetMode()), "position", w.GetPosition(),
+			"owner", w.GetOwner(), "mode", checker.ModeName(w.GetMode()), "position", w.GetPosition(),
 			"priority", w.GetPriority(), "metadata", w.GetMetadata(), "converts", w.GetConverts()))
 	}
 	for _, g := range l.GetTombstones() {
-		rows = append(rows, row("what", "tombstone", "name", l.GetName(), "mode", judge.Short(g.GetMode()), "grant", g.GetGrantId()))
+		rows = append(rows, row("what", "tombstone", "name", l.GetName(), "mode", checker.ModeName(g.GetMode()), "grant", g.GetGrantId()))
 	}
 	return rows, nil
 }
 
 func sessionRows(ctx context.Context, n *servers.Node, namespace string) ([]*pb.Row, error) {
-	answer, err := holdfastv1connect.NewSessionServiceClient(http.DefaultClient, n.URL).
+	resp, err := holdfastv1connect.NewSessionServiceClient(http.DefaultClient, n.URL).
 		ListSessions(ctx, &v1.ListSessionsRequest{Namespace: namespace, PageSize: 1000})
 	if err != nil {
 		return nil, err
 	}
 	var rows []*pb.Row
-	for _, s := range answer.GetSessions() {
+	for _, s := range resp.GetSessions() {
 		rows = append(rows, row("what", "session", "session", s.GetSessionId(), "namespace", s.GetNamespace(),
 			"metadata", s.GetMetadata(), "ttl_ms", s.GetTtl().AsDuration().Milliseconds(), "grants", s.GetGrants(),
 			"waiting", s.GetWaiting()))
@@ -54,7 +54,7 @@ func sessionRows(ctx context.Context, n *servers.Node, namespace string) ([]*pb.
 	return rows, nil
 }
 
-// row makes a row of cell names and values.
+// row builds a row from alternating cell names and values, omitting zero values.
 func row(cells ...any) *pb.Row {
 	r := &pb.Row{Cells: map[string]string{}}
 	for i := 0; i < len(cells); i += 2 {

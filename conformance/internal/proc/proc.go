@@ -1,4 +1,5 @@
-// Package proc runs the processes of a conformance run: servers and drivers. They end with the runner.
+// Package proc manages the server and driver processes of a run. On Linux they are killed
+// automatically if the runner exits.
 package proc
 
 import (
@@ -13,7 +14,7 @@ import (
 	"time"
 )
 
-// Process is one process.
+// Process is a child process in its own process group.
 type Process struct {
 	Name   string
 	Stdin  *os.File
@@ -22,17 +23,17 @@ type Process struct {
 	cmd    *exec.Cmd
 	log    *tail
 	exited chan struct{}
-	err    error // how it ended; read after exited
+	err    error // result of Wait; valid once exited is closed
 }
 
-// Start starts a process. With pipes it has a stdin and a stdout for the caller; without, all it says
-// goes to its log.
+// Start launches a process with env added to the environment. If pipes is true, Stdin and Stdout
+// are connected to it; otherwise its stdout is logged along with stderr.
 func Start(name string, argv []string, env []string, pipes bool) (*Process, error) {
 	p := &Process{Name: name, log: &tail{}, exited: make(chan struct{})}
 	p.cmd = exec.Command(argv[0], argv[1:]...)
 	p.cmd.Env = append(os.Environ(), env...)
 	p.cmd.Stderr = p.log
-	p.cmd.WaitDelay = 2 * time.Second // a child that outlives it may keep stderr open
+	p.cmd.WaitDelay = 2 * time.Second // a grandchild may keep stderr open
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	dieWithParent(p.cmd.SysProcAttr)
 	if pipes {
@@ -52,7 +53,7 @@ func Start(name string, argv []string, env []string, pipes bool) (*Process, erro
 	return p, nil
 }
 
-// openPipes makes pipes of its own: those of exec are closed by Wait, also before all was read.
+// openPipes avoids exec.Cmd.StdoutPipe, which Wait closes even if unread output remains.
 func (p *Process) openPipes() error {
 	inRead, inWrite, err := os.Pipe()
 	if err != nil {
@@ -67,13 +68,13 @@ func (p *Process) openPipes() error {
 	return nil
 }
 
-// PID is the id of the process.
+// PID returns the process ID.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
-// Exited is closed when the process has ended.
+// Exited returns a channel that is closed when the process exits.
 func (p *Process) Exited() <-chan struct{} { return p.exited }
 
-// Err is how it ended; nil while it runs, and if it ended well.
+// Err returns the exit error, or nil if the process is running or exited with status 0.
 func (p *Process) Err() error {
 	select {
 	case <-p.exited:
@@ -83,17 +84,17 @@ func (p *Process) Err() error {
 	}
 }
 
-// Signal sends a signal to the process and those it started.
+// Signal sends a signal to the process group.
 func (p *Process) Signal(s syscall.Signal) error {
 	err := syscall.Kill(-p.cmd.Process.Pid, s)
 	if errors.Is(err, syscall.ESRCH) {
-		return nil // it has ended
+		return nil // already exited
 	}
 	return err
 }
 
-// Pause stops the process as it stands. It returns when all of its threads do: some may answer calls for a while after
-// the signal.
+// Pause sends SIGSTOP. On Linux it waits until the process has stopped, because threads can keep
+// serving requests briefly after the signal is sent.
 func (p *Process) Pause() error {
 	err := p.Signal(syscall.SIGSTOP)
 	if err == nil {
@@ -102,40 +103,40 @@ func (p *Process) Pause() error {
 	return err
 }
 
-// Stop asks the process to end, and kills it if it does not within the limit.
-func (p *Process) Stop(limit time.Duration) {
-	_ = p.Signal(syscall.SIGCONT) // one that stands still could not end
-	_ = p.Signal(syscall.SIGTERM) // kill comes next
+// Stop sends SIGTERM, followed by SIGKILL if the process does not exit within timeout.
+func (p *Process) Stop(timeout time.Duration) {
+	_ = p.Signal(syscall.SIGCONT) // a stopped process cannot handle SIGTERM
+	_ = p.Signal(syscall.SIGTERM) // Kill is the fallback
 	select {
 	case <-p.exited:
-	case <-time.After(limit):
+	case <-time.After(timeout):
 	}
 	p.Kill()
 }
 
-// Kill ends the process at once and waits for its end.
+// Kill sends SIGKILL and waits for the process to exit.
 func (p *Process) Kill() {
-	_ = p.Signal(syscall.SIGKILL) // it has ended if it cannot be killed
+	_ = p.Signal(syscall.SIGKILL)
 	<-p.exited
 }
 
-// LogTail is the end of what it wrote to stderr.
+// LogTail returns the last 16 KiB of logged output.
 func (p *Process) LogTail() string { return p.log.String() }
 
 // tail keeps the last 16 KiB written to it.
 type tail struct {
-	mu   sync.Mutex
-	text bytes.Buffer
+	mu  sync.Mutex
+	buf bytes.Buffer
 }
 
-const tailMost = 16 << 10
+const maxTailBytes = 16 << 10
 
 func (t *tail) Write(b []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.text.Write(b)
-	if over := t.text.Len() - tailMost; over > 0 {
-		t.text.Next(over)
+	t.buf.Write(b)
+	if excess := t.buf.Len() - maxTailBytes; excess > 0 {
+		t.buf.Next(excess)
 	}
 	return len(b), nil
 }
@@ -143,5 +144,5 @@ func (t *tail) Write(b []byte) (int, error) {
 func (t *tail) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.text.String()
+	return t.buf.String()
 }

@@ -6,11 +6,11 @@ import (
 	"sync"
 )
 
-// Processes are started by one goroutine that keeps its thread: with a death signal a process ends with
-// the thread that started it, and Go ends threads that it does not need.
+// starter launches all processes from one goroutine that is locked to its OS thread. Pdeathsig
+// fires when the parent thread exits, so that thread must live as long as the runner.
 var starter struct {
-	once sync.Once
-	todo chan request
+	once     sync.Once
+	requests chan request
 }
 
 type request struct {
@@ -20,26 +20,26 @@ type request struct {
 
 func start(cmd *exec.Cmd) error {
 	starter.once.Do(func() {
-		starter.todo = make(chan request)
+		starter.requests = make(chan request)
 		go func() {
 			runtime.LockOSThread()
-			for r := range starter.todo {
+			for r := range starter.requests {
 				err := r.cmd.Start()
-				closeOurs(r.cmd)
+				closeChildPipes(r.cmd)
 				r.done <- err
 			}
 		}()
 	})
 	r := request{cmd: cmd, done: make(chan error)}
-	starter.todo <- r
+	starter.requests <- r
 	return <-r.done
 }
 
-// closeOurs closes the ends of the pipes that the process has now.
-func closeOurs(cmd *exec.Cmd) {
+// closeChildPipes closes the parent's copies of the pipe ends that the child inherited.
+func closeChildPipes(cmd *exec.Cmd) {
 	for _, end := range []any{cmd.Stdin, cmd.Stdout} {
 		if f, ok := end.(interface{ Close() error }); ok {
-			_ = f.Close() // the process has it
+			_ = f.Close()
 		}
 	}
 }

@@ -7,10 +7,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// dieWithParent has the kernel kill a process when the thread that started it ends.
+// dieWithParent asks the kernel to kill the child when the thread that started it exits.
 func dieWithParent(attr *syscall.SysProcAttr) { attr.Pdeathsig = syscall.SIGKILL }
 
-// awaitStop waits until a child stands still or has ended, and leaves it to be waited for.
+// awaitStop blocks until a child has stopped or exited, without reaping it.
 func awaitStop(pid int) {
 	for {
 		err := unix.Waitid(unix.P_PID, pid, new(unix.Siginfo), unix.WSTOPPED|unix.WEXITED|unix.WNOWAIT, nil)

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// A leader that had been paused answered one call more, and the story went another way than it says.
-func TestAPausedProcessStandsStill(t *testing.T) {
+// If Pause returned early, a paused leader could still serve a request from the next step.
+func TestPauseWaitsUntilStopped(t *testing.T) {
 	p, err := Start("busy", []string{"sh", "-c", "i=0; while [ $i -lt 100000000 ]; do i=$((i+1)); done"}, nil, false)
 	if err != nil {
 		t.Fatal(err)
@@ -20,7 +20,7 @@ func TestAPausedProcessStandsStill(t *testing.T) {
 			t.Fatal(err)
 		}
 		if stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.PID())); !strings.Contains(string(stat), ") T ") {
-			t.Fatalf("it goes on: %s", stat)
+			t.Fatalf("process is not stopped after Pause: %s", stat)
 		}
 		if err := p.Signal(syscall.SIGCONT); err != nil {
 			t.Fatal(err)

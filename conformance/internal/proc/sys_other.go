@@ -4,8 +4,8 @@ package proc
 
 import "syscall"
 
-// dieWithParent does nothing where the kernel cannot do it.
+// dieWithParent is implemented only on Linux.
 func dieWithParent(*syscall.SysProcAttr) {}
 
-// awaitStop does not wait where that cannot be done without taking the end of the child from whoever waits for it.
+// awaitStop is a no-op, because there is no portable way to wait without reaping the child.
 func awaitStop(int) {}

@@ -5,8 +5,9 @@ import (
 	"sync"
 )
 
-// gate is what all connections of a front pass through: open, frozen (nothing gets through and nothing
-// breaks, as with a network that is gone), or cut (connections break and new ones are refused).
+// gate controls the connections of an endpoint. When frozen, it blocks all traffic but keeps
+// connections open, like a network that drops packets. When cut, it resets existing and new
+// connections.
 type gate struct {
 	mu     sync.Mutex
 	cut    bool
@@ -33,13 +34,13 @@ func (g *gate) sever() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.cut = true
-	g.breakLocked()
+	g.resetAllLocked()
 }
 
-// breakLocked resets all connections there are.
-func (g *gate) breakLocked() {
+// resetAllLocked resets all open connections.
+func (g *gate) resetAllLocked() {
 	for c := range g.conns {
-		_ = c.reset() // it is gone either way
+		_ = c.reset()
 	}
 	g.conns = map[*conn]struct{}{}
 }
@@ -54,13 +55,13 @@ func (g *gate) heal() {
 	}
 }
 
-func (g *gate) passage() <-chan struct{} {
+func (g *gate) unfrozen() <-chan struct{} {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.open
 }
 
-// listener hands out connections that pass the gate.
+// listener attaches accepted connections to a gate.
 type listener struct {
 	net.Listener
 	gate *gate
@@ -74,19 +75,19 @@ func (l *listener) Accept() (net.Conn, error) {
 		}
 		c := &conn{Conn: inner, gate: l.gate, closed: make(chan struct{})}
 		l.gate.mu.Lock()
-		refused := l.gate.cut
-		if !refused {
+		rejected := l.gate.cut
+		if !rejected {
 			l.gate.conns[c] = struct{}{}
 		}
 		l.gate.mu.Unlock()
-		if !refused {
+		if !rejected {
 			return c, nil
 		}
-		_ = c.reset() // it is gone either way
+		_ = c.reset()
 	}
 }
 
-// conn holds back what is read and written while the gate is frozen.
+// conn blocks reads and writes while its gate is frozen.
 type conn struct {
 	net.Conn
 	gate   *gate
@@ -109,15 +110,15 @@ func (c *conn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// wait waits until traffic may pass; it is false if the connection was closed first.
+// wait blocks while the gate is frozen. It returns false if the connection is closed meanwhile.
 func (c *conn) wait() bool {
 	select {
-	case <-c.gate.passage():
+	case <-c.gate.unfrozen():
 		return true
 	default:
 	}
 	select {
-	case <-c.gate.passage():
+	case <-c.gate.unfrozen():
 		return true
 	case <-c.closed:
 		return false
@@ -132,11 +133,11 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
-// reset breaks the connection so that the other side is told at once.
+// reset closes the connection with a TCP RST.
 func (c *conn) reset() error {
 	c.once.Do(func() { close(c.closed) })
 	if tcp, ok := c.Conn.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0) // then it ends less rudely
+		_ = tcp.SetLinger(0) // on failure, Close sends a FIN instead
 	}
 	return c.Conn.Close()
 }

@@ -6,29 +6,29 @@ import (
 	"time"
 )
 
-// What is kept and read is bounded, so that a client gone wild shows as a failure and not as a machine
-// without memory.
+// These limits make a runaway client fail its case instead of exhausting the runner's memory.
 const (
-	callsMost  = 50_000   // in the trace of one client
-	answerMost = 16 << 10 // of what a stream told
-	bytesMost  = 16 << 20 // of one message
+	maxTracedCalls  = 50_000   // per client
+	maxSummaryBytes = 16 << 10 // per stream
+	maxMessageBytes = 16 << 20
 )
 
-// Rule does harm to the calls that carry an operation.
+// Rule injects a fault into the calls that contain an operation.
 type Rule struct {
-	Op     string // kind of operation, or any
-	Action string // lose-request, lose-reply, twice, delay, late, answer
+	Op string // an Op.Kind, or "any"
+	// drop-request, drop-response, duplicate, delay-request, delay-response or error
+	Action string
 	Delay  time.Duration
-	Reason string   // with answer: of the catalogue, or INTERNAL, UNKNOWN, UNAVAILABLE without a detail
-	Leader string   // with answer: name of the node that the error calls the leader
-	Nodes  []string // only at these nodes; nil: at all
-	Skip   int      // let so many pass first
-	Times  int      // do it so often; 0: for ever
+	Reason string   // for the error action: a key of injectableCodes
+	Leader string   // for the error action: the node to report as leader
+	Nodes  []string // nodes to which the rule applies; nil means all
+	Skip   int      // number of matching calls to let through first
+	Times  int      // number of calls to affect; 0 means unlimited
 
 	applied bool
 }
 
-// Call is one call as it was seen.
+// Call is the trace record of one RPC.
 type Call struct {
 	At       time.Time
 	Took     time.Duration
@@ -37,73 +37,74 @@ type Call struct {
 	Protocol string
 	Session  uint64
 	Ops      []Op
-	Answer   string // in a few words
-	Harm     string // what was done to it
+	Response string // short summary
+	Fault    string // action of the rule that was applied, if any
 	Done     bool
 }
 
-// Link is all of one client's fronts.
+// Link connects one client to the cluster through a proxy endpoint per node. The endpoints share
+// the fault rules and the trace. A Link is safe for concurrent use.
 type Link struct {
-	TLS   *TLS // nil: none
+	TLS   *TLS // nil for plaintext
 	start time.Time
 
-	mu       sync.Mutex
-	rules    []*Rule
-	calls    []*Call
-	wild     bool // more calls than are kept
-	sessions []uint64
-	fronts   []*Front
+	mu         sync.Mutex
+	rules      []*Rule
+	calls      []*Call
+	overflowed bool // the trace exceeded maxTracedCalls
+	sessions   []uint64
+	endpoints  []*endpoint
 }
 
-// NewLink makes the fronts for a client, one for each node.
-func NewLink(nodes map[string]string, secured *TLS) (*Link, error) {
-	l := &Link{TLS: secured, start: time.Now()}
+// NewLink starts an endpoint for each entry of nodes, which maps node names to base URLs.
+func NewLink(nodes map[string]string, tlsSetup *TLS) (*Link, error) {
+	l := &Link{TLS: tlsSetup, start: time.Now()}
 	names := make([]string, 0, len(nodes))
 	for name := range nodes {
 		names = append(names, name)
 	}
 	slices.Sort(names)
 	for _, name := range names {
-		f, err := newFront(l, name, nodes[name])
+		ep, err := newEndpoint(l, name, nodes[name])
 		if err != nil {
 			l.Close()
 			return nil, err
 		}
-		l.fronts = append(l.fronts, f)
+		l.endpoints = append(l.endpoints, ep)
 	}
 	return l, nil
 }
 
-// URL is where the client reaches a node; empty if there is no such node.
+// URL returns the proxy URL for a node, or "" if the node is unknown.
 func (l *Link) URL(node string) string {
-	for _, f := range l.fronts {
-		if f.node == node {
-			return f.url
+	for _, ep := range l.endpoints {
+		if ep.node == node {
+			return ep.url
 		}
 	}
 	return ""
 }
 
-// URLs are the fronts of the named nodes, or of all.
+// URLs returns the proxy URLs of the listed nodes in that order, or of all nodes if only is empty.
 func (l *Link) URLs(only []string) []string {
 	var urls []string
-	inOrderGiven := func(a, b *Front) int { return slices.Index(only, a.node) - slices.Index(only, b.node) }
-	for _, f := range slices.SortedStableFunc(slices.Values(l.fronts), inOrderGiven) {
-		if len(only) == 0 || slices.Contains(only, f.node) {
-			urls = append(urls, f.url)
+	inOrderGiven := func(a, b *endpoint) int { return slices.Index(only, a.node) - slices.Index(only, b.node) }
+	for _, ep := range slices.SortedStableFunc(slices.Values(l.endpoints), inOrderGiven) {
+		if len(only) == 0 || slices.Contains(only, ep.node) {
+			urls = append(urls, ep.url)
 		}
 	}
 	return urls
 }
 
-// Add adds a rule; the first that fits a call is applied.
+// Add appends a rule. Only the first active rule that matches a call is applied.
 func (l *Link) Add(r Rule) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.rules = append(l.rules, &r)
 }
 
-// Unapplied are the rules that have done nothing to any call.
+// Unapplied returns the rules that have not affected any call.
 func (l *Link) Unapplied() (rules []Rule) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -115,24 +116,24 @@ func (l *Link) Unapplied() (rules []Rule) {
 	return rules
 }
 
-// Cut breaks all connections to the named nodes, or to all, and refuses new ones.
-func (l *Link) Cut(only []string) { l.each(only, func(f *Front) { f.gate.sever() }) }
+// Cut resets existing and new connections to the listed nodes, or to all nodes if only is empty.
+func (l *Link) Cut(only []string) { l.each(only, func(ep *endpoint) { ep.gate.sever() }) }
 
-// Freeze lets nothing through and breaks nothing.
-func (l *Link) Freeze(only []string) { l.each(only, func(f *Front) { f.gate.freeze() }) }
+// Freeze blocks all traffic to and from the listed nodes without closing connections.
+func (l *Link) Freeze(only []string) { l.each(only, func(ep *endpoint) { ep.gate.freeze() }) }
 
-// FreezeStreams is Freeze for what streams tell; all else passes, as with a proxy that collects long answers.
-func (l *Link) FreezeStreams(only []string) { l.each(only, func(f *Front) { f.streams.freeze() }) }
+// FreezeStreams blocks only streaming responses, like a proxy that buffers response bodies.
+func (l *Link) FreezeStreams(only []string) { l.each(only, func(ep *endpoint) { ep.streams.freeze() }) }
 
-// Heal ends Cut, Freeze and FreezeStreams; rules stay.
+// Heal undoes Cut, Freeze and FreezeStreams. Rules remain active.
 func (l *Link) Heal() {
-	l.each(nil, func(f *Front) {
-		f.gate.heal()
-		f.streams.heal()
+	l.each(nil, func(ep *endpoint) {
+		ep.gate.heal()
+		ep.streams.heal()
 	})
 }
 
-// Clear ends all harm, rules too.
+// Clear heals the link and removes all rules.
 func (l *Link) Clear() {
 	l.mu.Lock()
 	l.rules = nil
@@ -140,15 +141,15 @@ func (l *Link) Clear() {
 	l.Heal()
 }
 
-func (l *Link) each(only []string, do func(*Front)) {
-	for _, front := range l.fronts {
-		if len(only) == 0 || slices.Contains(only, front.node) {
-			do(front)
+func (l *Link) each(only []string, do func(*endpoint)) {
+	for _, ep := range l.endpoints {
+		if len(only) == 0 || slices.Contains(only, ep.node) {
+			do(ep)
 		}
 	}
 }
 
-// Calls is the trace so far.
+// Calls returns a copy of the trace.
 func (l *Link) Calls() []Call {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -159,27 +160,27 @@ func (l *Link) Calls() []Call {
 	return calls
 }
 
-// Wild says whether the client made more calls than any case can need.
-func (l *Link) Wild() bool {
+// Overflowed reports whether the client made more calls than the trace can hold.
+func (l *Link) Overflowed() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.wild
+	return l.overflowed
 }
 
-// Sessions are those that the client has opened, the latest last.
+// Sessions returns the IDs of the sessions that the client opened, oldest first.
 func (l *Link) Sessions() []uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.sessions)
 }
 
-// Start is when the trace begins.
+// Start returns the creation time of the link.
 func (l *Link) Start() time.Time { return l.start }
 
-// Close ends all fronts.
+// Close stops all endpoints.
 func (l *Link) Close() {
 	l.Clear()
-	for _, f := range l.fronts {
-		f.close()
+	for _, ep := range l.endpoints {
+		ep.close()
 	}
 }

@@ -16,12 +16,12 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// Op is one operation in a call, by the word that cases use.
+// Op is one operation in an RPC. An Execute call can contain several.
 type Op struct {
-	Kind    string // acquire, release, convert, renew, cancel, open, keep-alive, close, events, watch, read, await-leader
-	Request uint64 // request id or, with open, none
+	Kind    string // operation name as used in cases, such as acquire or keep-alive
+	Request uint64 // request ID, or 0
 	Nonce   string
-	Names   string // of an acquire
+	Names   string // comma-separated lock names of an acquire
 	Grant   int64
 }
 
@@ -39,28 +39,28 @@ func (o Op) String() string {
 	return text
 }
 
-var kinds = map[string]string{"OpenSession": "open", "RenewSession": "keep-alive", "CloseSession": "close",
+var kindByMethod = map[string]string{"OpenSession": "open", "RenewSession": "keep-alive", "CloseSession": "close",
 	"Events": "events", "WatchLocks": "watch", "GetLock": "read", "ListLocks": "read", "ListSessions": "read",
 	"ExplainWait": "read", "Acquire": "acquire", "Release": "release", "Convert": "convert", "Renew": "renew",
 	"Cancel": "cancel", "GetStatus": "read", "ListDeadlocks": "read", "AwaitLeader": "await-leader"}
 
-// body is the message of a call, as one of the protocols carries it.
-type body struct {
-	enveloped bool // a prefix of five bytes before each message
+// bodyCodec describes how messages are encoded in an HTTP body.
+type bodyCodec struct {
+	enveloped bool // each message has a 5-byte prefix
 	json      bool
 	gzip      bool
 }
 
-func bodyOf(contentType, encoding string) body {
-	return body{
+func codecFor(contentType, encoding string) bodyCodec {
+	return bodyCodec{
 		enveloped: strings.HasPrefix(contentType, "application/grpc") || strings.HasPrefix(contentType, "application/connect+"),
 		json:      strings.HasSuffix(contentType, "json"),
 		gzip:      encoding == "gzip",
 	}
 }
 
-// decode reads the first message of a body; nil if it cannot.
-func (b body) decode(raw []byte, name protoreflect.FullName) proto.Message {
+// decode returns the first message in a body, or nil if it cannot be decoded.
+func (b bodyCodec) decode(raw []byte, name protoreflect.FullName) proto.Message {
 	kind, err := protoregistry.GlobalTypes.FindMessageByName(name)
 	if err != nil {
 		return nil
@@ -94,8 +94,8 @@ func (b body) decode(raw []byte, name protoreflect.FullName) proto.Message {
 	return m
 }
 
-// encode is the way back, without compression.
-func (b body) encode(m proto.Message) ([]byte, error) {
+// encode is the inverse of decode, but never compresses.
+func (b bodyCodec) encode(m proto.Message) ([]byte, error) {
 	raw, err := proto.Marshal(m)
 	if b.json {
 		raw, err = protojson.Marshal(m)
@@ -131,7 +131,7 @@ func opsOf(method string, request proto.Message) []Op {
 	if r, ok := request.(*v1.GetLockRequest); ok && r.GetName() == "holdfast/cluster-id" { // HF-11.13
 		return []Op{{Kind: "identify"}}
 	}
-	kind := kinds[method]
+	kind := kindByMethod[method]
 	if kind == "" {
 		kind = strings.ToLower(method)
 	}
@@ -162,8 +162,8 @@ func opOf(kind string, m any) Op {
 	return o
 }
 
-// summary is an answer in a few words.
-func summary(m proto.Message) string {
+// summarize formats a response for the trace.
+func summarize(m proto.Message) string {
 	switch a := m.(type) {
 	case nil:
 		return ""
@@ -172,7 +172,7 @@ func summary(m proto.Message) string {
 		for _, r := range a.GetResults() {
 			rm := r.ProtoReflect()
 			if f := rm.WhichOneof(rm.Descriptor().Oneofs().Get(0)); f != nil {
-				parts = append(parts, summary(rm.Get(f).Message().Interface()))
+				parts = append(parts, summarize(rm.Get(f).Message().Interface()))
 			}
 		}
 		return strings.Join(parts, "; ")

@@ -8,40 +8,40 @@ import (
 )
 
 const (
-	// restingMost is for how many fronts a port rests; Linux chooses among some 7,000.
-	restingMost = 4096
-	// listensMost is how often the system is asked for a port.
-	listensMost = 100
+	// maxRecentPorts is the number of recently used ports to avoid. Linux picks from about 7,000.
+	maxRecentPorts    = 4096
+	maxListenAttempts = 100
 )
 
-// resting are the addresses of the latest fronts, the oldest first.
-var resting struct {
+// recent holds the addresses of the latest endpoints, oldest first.
+var recent struct {
 	sync.Mutex
 	addresses []string
 }
 
-// listen listens on a port that no front has had lately. A faulty client may go on calling after its case has ended;
-// if a later case had its port, those calls would be in that one's trace, and suffer the harm that was meant for others.
+// listen opens a listener on a port that no recent endpoint has used. A buggy client may keep
+// calling after its case ends. If a later case reused the port, those calls would pollute its trace
+// and consume its fault rules.
 func listen() (net.Listener, error) {
-	resting.Lock()
-	defer resting.Unlock()
-	var refused []net.Listener // stay open until the end, or the system may offer their ports again
+	recent.Lock()
+	defer recent.Unlock()
+	var rejected []net.Listener // kept open so that the kernel does not offer them again
 	defer func() {
-		for _, l := range refused {
+		for _, l := range rejected {
 			_ = l.Close()
 		}
 	}()
-	for range listensMost {
+	for range maxListenAttempts {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			return nil, err
 		}
-		if address := l.Addr().String(); !slices.Contains(resting.addresses, address) {
-			resting.addresses = append(resting.addresses, address)
-			resting.addresses = resting.addresses[max(0, len(resting.addresses)-restingMost):]
+		if address := l.Addr().String(); !slices.Contains(recent.addresses, address) {
+			recent.addresses = append(recent.addresses, address)
+			recent.addresses = recent.addresses[max(0, len(recent.addresses)-maxRecentPorts):]
 			return l, nil
 		}
-		refused = append(refused, l)
+		rejected = append(rejected, l)
 	}
-	return nil, fmt.Errorf("%d ports in a row were those of the last %d fronts: the system has too few", listensMost, restingMost)
+	return nil, fmt.Errorf("ephemeral port range is too small: %d attempts all returned one of the last %d ports used", maxListenAttempts, maxRecentPorts)
 }

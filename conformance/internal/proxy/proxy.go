@@ -1,6 +1,6 @@
-// Package proxy stands between one client of an SDK and the nodes: a front for each node, on a port of
-// its own. It knows the calls of the contract in all protocols (Connect, gRPC, gRPC-Web, binary and
-// JSON), keeps a trace of them, and does harm to those that a case names.
+// Package proxy implements the fault-injecting reverse proxy between an SDK client and the cluster.
+// It decodes Connect, gRPC and gRPC-Web calls in binary or JSON, records them, and drops, delays,
+// duplicates or fails them as a case requests.
 package proxy
 
 import (
@@ -27,83 +27,83 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// Front is what a client takes for a node.
-type Front struct {
-	link    *Link
-	node    string
-	url     string
-	backend string
-	gate    *gate
-	streams *gate // only for what streams tell
-	server  *http.Server
-	through *http.Transport
-	errors  *connect.ErrorWriter
+// endpoint proxies one client's calls to one node.
+type endpoint struct {
+	link      *Link
+	node      string
+	url       string
+	backend   string
+	gate      *gate
+	streams   *gate // applies to streaming responses only
+	server    *http.Server
+	transport *http.Transport
+	errors    *connect.ErrorWriter
 }
 
-func newFront(l *Link, node, backend string) (*Front, error) {
+func newEndpoint(l *Link, node, backend string) (*endpoint, error) {
 	inner, err := listen()
 	if err != nil {
 		return nil, err
 	}
-	f := &Front{link: l, node: node, backend: backend, gate: newGate(), streams: newGate(),
+	ep := &endpoint{link: l, node: node, backend: backend, gate: newGate(), streams: newGate(),
 		url: "http://" + inner.Addr().String(), errors: connect.NewErrorWriter()}
 	protocols := &http.Protocols{}
 	protocols.SetUnencryptedHTTP2(true)
-	f.through = &http.Transport{Protocols: protocols, DisableCompression: true}
-	both := &http.Protocols{}
-	both.SetHTTP1(true)
-	both.SetUnencryptedHTTP2(true)
-	f.server = &http.Server{Handler: f, Protocols: both, ReadHeaderTimeout: time.Minute,
-		ErrorLog: log.New(io.Discard, "", 0), // it tells of every connection that a client ends politely
+	ep.transport = &http.Transport{Protocols: protocols, DisableCompression: true}
+	serverProtocols := &http.Protocols{}
+	serverProtocols.SetHTTP1(true)
+	serverProtocols.SetUnencryptedHTTP2(true)
+	ep.server = &http.Server{Handler: ep, Protocols: serverProtocols, ReadHeaderTimeout: time.Minute,
+		ErrorLog: log.New(io.Discard, "", 0), // client disconnects are expected
 		HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: 10_000}}
-	var on net.Listener = &listener{Listener: inner, gate: f.gate}
+	var ln net.Listener = &listener{Listener: inner, gate: ep.gate}
 	if l.TLS != nil {
-		both.SetHTTP2(true)
-		on = tls.NewListener(on, l.TLS.config)
-		f.url = "https://" + net.JoinHostPort(frontName, strconv.Itoa(inner.Addr().(*net.TCPAddr).Port))
+		serverProtocols.SetHTTP2(true)
+		ln = tls.NewListener(ln, l.TLS.config)
+		ep.url = "https://" + net.JoinHostPort(serverName, strconv.Itoa(inner.Addr().(*net.TCPAddr).Port))
 	}
-	go func() { _ = f.server.Serve(on) }() // ends with Close
-	return f, nil
+	go func() { _ = ep.server.Serve(ln) }() // returns on close
+	return ep, nil
 }
 
-func (f *Front) close() {
-	_ = f.server.Close() // connections that are left are not ours to care about
-	f.through.CloseIdleConnections()
+func (ep *endpoint) close() {
+	_ = ep.server.Close()
+	ep.transport.CloseIdleConnections()
 }
 
-// ServeHTTP carries one call.
-func (f *Front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	raw, err := io.ReadAll(http.MaxBytesReader(w, r.Body, bytesMost))
+// ServeHTTP records and forwards one call.
+func (ep *endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	raw, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxMessageBytes))
 	if err != nil {
 		panic(http.ErrAbortHandler)
 	}
 	method := path.Base(r.URL.Path)
-	b := bodyOf(r.Header.Get("Content-Type"), r.Header.Get("Content-Encoding"))
+	b := codecFor(r.Header.Get("Content-Type"), r.Header.Get("Content-Encoding"))
 	service := strings.TrimPrefix(path.Dir(r.URL.Path), "/")
 	pkg := protoreflect.FullName(service).Parent()
 	request := b.decode(raw, pkg.Append(protoreflect.Name(method+"Request")))
-	c := &Call{At: time.Now(), Node: f.node, Method: method, Ops: opsOf(method, request),
+	c := &Call{At: time.Now(), Node: ep.node, Method: method, Ops: opsOf(method, request),
 		Protocol: strings.TrimPrefix(r.Header.Get("Content-Type"), "application/")}
 	if s, ok := request.(interface{ GetSessionId() uint64 }); ok {
 		c.Session = s.GetSessionId()
 	}
-	rule := f.link.begin(c)
-	defer f.link.end(c)
-	answer := pkg.Append(protoreflect.Name(method + "Response"))
-	f.carry(w, r, raw, c, rule, answer)
+	rule := ep.link.begin(c)
+	defer ep.link.end(c)
+	responseType := pkg.Append(protoreflect.Name(method + "Response"))
+	ep.forward(w, r, raw, c, rule, responseType)
 }
 
-// begin notes a call and finds what is to be done to it.
+// begin adds a call to the trace and returns the rule to apply, or nil.
 func (l *Link) begin(c *Call) *Rule {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.calls) < callsMost {
+	if len(l.calls) < maxTracedCalls {
 		l.calls = append(l.calls, c)
 	} else {
-		l.wild = true
+		l.overflowed = true
 	}
 	for _, r := range l.rules {
-		if !r.fits(c) {
+		if !r.matches(c) {
 			continue
 		}
 		if r.Skip > 0 {
@@ -118,13 +118,13 @@ func (l *Link) begin(c *Call) *Rule {
 				r.Times = -1 // used up
 			}
 		}
-		c.Harm, r.applied = r.Action, true
+		c.Fault, r.applied = r.Action, true
 		return r
 	}
 	return nil
 }
 
-func (r *Rule) fits(c *Call) bool {
+func (r *Rule) matches(c *Call) bool {
 	if r.Nodes != nil && !slices.Contains(r.Nodes, c.Node) {
 		return false
 	}
@@ -135,18 +135,18 @@ func (l *Link) end(c *Call) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c.Took, c.Done = time.Since(c.At), true
-	if c.Answer == "" {
-		c.Answer = "no answer"
+	if c.Response == "" {
+		c.Response = "no response"
 	}
 }
 
-func (l *Link) told(c *Call, text string) {
+func (l *Link) setResponse(c *Call, text string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	c.Answer = text
+	c.Response = text
 }
 
-func (f *Front) carry(w http.ResponseWriter, r *http.Request, raw []byte, c *Call, rule *Rule, answer protoreflect.FullName) {
+func (ep *endpoint) forward(w http.ResponseWriter, r *http.Request, raw []byte, c *Call, rule *Rule, responseType protoreflect.FullName) {
 	ctx := r.Context()
 	streams := c.Method == "Events" || c.Method == "WatchLocks"
 	action := ""
@@ -154,58 +154,58 @@ func (f *Front) carry(w http.ResponseWriter, r *http.Request, raw []byte, c *Cal
 		action = rule.Action
 	}
 	switch action {
-	case "lose-request":
+	case "drop-request":
 		panic(http.ErrAbortHandler)
-	case "answer":
-		f.link.told(c, rule.Reason)
-		_ = f.errors.Write(w, r, f.refusal(rule)) // the client has gone
+	case "error":
+		ep.link.setResponse(c, rule.Reason)
+		_ = ep.errors.Write(w, r, ep.injectedError(rule)) // fails only if the client disconnected
 		return
-	case "delay":
-		if !pause(ctx, rule.Delay) {
+	case "delay-request":
+		if !sleep(ctx, rule.Delay) {
 			panic(http.ErrAbortHandler)
 		}
-	case "twice":
-		if first, err := f.send(ctx, r, raw); err == nil {
-			_, _ = io.Copy(io.Discard, first.Body) // the second answer is the one that counts
+	case "duplicate":
+		if first, err := ep.send(ctx, r, raw); err == nil {
+			_, _ = io.Copy(io.Discard, first.Body) // the client receives the second response
 			_ = first.Body.Close()
 		}
-	case "late", "lose-reply":
+	case "delay-response", "drop-response":
 		if !streams {
-			ctx = context.WithoutCancel(ctx) // the server gets it whatever the client does meanwhile
+			ctx = context.WithoutCancel(ctx) // deliver the request even if the client gives up
 		}
 	}
-	response, err := f.send(ctx, r, raw)
+	response, err := ep.send(ctx, r, raw)
 	if err != nil {
-		f.link.told(c, err.Error())
+		ep.link.setResponse(c, err.Error())
 		panic(http.ErrAbortHandler)
 	}
 	defer response.Body.Close()
 	if streams {
-		harmReply(ctx, rule)
-		f.stream(ctx, w, response, c, answer)
+		injectResponseFault(ctx, rule)
+		ep.forwardStream(ctx, w, response, c, responseType)
 		return
 	}
-	whole, err := io.ReadAll(response.Body)
+	body, err := io.ReadAll(response.Body)
 	if err != nil {
 		panic(http.ErrAbortHandler)
 	}
-	whole = f.note(c, response, whole, answer)
-	harmReply(r.Context(), rule)
-	if leader := f.sentTo(response, whole); leader != "" {
-		_ = f.errors.Write(w, r, f.refusal(&Rule{Reason: "NOT_LEADER", Leader: leader})) // the client has gone
+	body = ep.recordResponse(c, response, body, responseType)
+	injectResponseFault(r.Context(), rule)
+	if leader := ep.redirectTarget(response, body); leader != "" {
+		_ = ep.errors.Write(w, r, ep.injectedError(&Rule{Reason: "NOT_LEADER", Leader: leader})) // fails only if the client disconnected
 		return
 	}
-	f.write(w, response, whole)
+	ep.write(w, response, body)
 }
 
-// harmReply loses a reply, or holds it back, if the rule says so.
-func harmReply(ctx context.Context, rule *Rule) {
-	if rule != nil && (rule.Action == "lose-reply" || rule.Action == "late" && !pause(ctx, rule.Delay)) {
+// injectResponseFault drops or delays the response if the rule requires it.
+func injectResponseFault(ctx context.Context, rule *Rule) {
+	if rule != nil && (rule.Action == "drop-response" || rule.Action == "delay-response" && !sleep(ctx, rule.Delay)) {
 		panic(http.ErrAbortHandler)
 	}
 }
 
-func pause(ctx context.Context, d time.Duration) bool {
+func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
 		return true
@@ -214,49 +214,49 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// dropped are headers that concern one connection, or would bring answers that cannot be read here.
-var dropped = []string{"Connection", "Keep-Alive", "Transfer-Encoding", "Upgrade", "Accept-Encoding",
+// strippedHeaders are not forwarded: they are hop-by-hop or would enable response compression.
+var strippedHeaders = []string{"Connection", "Keep-Alive", "Transfer-Encoding", "Upgrade", "Accept-Encoding",
 	"Connect-Accept-Encoding", "Grpc-Accept-Encoding", "Content-Length"}
 
-func (f *Front) send(ctx context.Context, r *http.Request, raw []byte) (*http.Response, error) {
-	out, err := http.NewRequestWithContext(ctx, r.Method, f.backend+r.URL.RequestURI(), bytes.NewReader(raw))
+func (ep *endpoint) send(ctx context.Context, r *http.Request, raw []byte) (*http.Response, error) {
+	out, err := http.NewRequestWithContext(ctx, r.Method, ep.backend+r.URL.RequestURI(), bytes.NewReader(raw))
 	if err != nil {
 		return nil, err
 	}
 	out.Header = r.Header.Clone()
-	for _, name := range dropped {
+	for _, name := range strippedHeaders {
 		out.Header.Del(name)
 	}
-	return f.through.RoundTrip(out)
+	return ep.transport.RoundTrip(out)
 }
 
-// note keeps what an answer says, and returns it as the client shall see it.
-func (f *Front) note(c *Call, response *http.Response, whole []byte, name protoreflect.FullName) []byte {
-	b := bodyOf(response.Header.Get("Content-Type"), response.Header.Get("Content-Encoding"))
-	m := b.decode(whole, name)
-	text := summary(m)
+// recordResponse adds a unary response to the trace and returns the body to send to the client.
+func (ep *endpoint) recordResponse(c *Call, response *http.Response, body []byte, name protoreflect.FullName) []byte {
+	b := codecFor(response.Header.Get("Content-Type"), response.Header.Get("Content-Encoding"))
+	m := b.decode(body, name)
+	text := summarize(m)
 	if m == nil {
-		text = refusalText(response, whole)
+		text = errorText(response, body)
 	}
-	f.link.told(c, text)
+	ep.link.setResponse(c, text)
 	if opened, ok := m.(*v1.OpenSessionResponse); ok {
-		f.link.opened(opened.GetSessionId())
+		ep.link.addSession(opened.GetSessionId())
 	}
 	if b.gzip && !b.enveloped && leaderOf(m) != "" {
-		response.Header.Del("Content-Encoding") // it is not compressed again
+		response.Header.Del("Content-Encoding") // the rewritten body is uncompressed
 	}
-	return f.renamed(b, m, whole)
+	return ep.rewriteLeader(b, m, body)
 }
 
-// leaderOf is the address of the leader that an answer tells; empty if it tells none.
+// leaderOf returns the leader address in a response, or "".
 func leaderOf(m proto.Message) string {
-	if told, ok := m.(interface{ GetCluster() *v1.ClusterRef }); ok {
-		return told.GetCluster().GetLeader()
+	if msg, ok := m.(interface{ GetCluster() *v1.ClusterRef }); ok {
+		return msg.GetCluster().GetLeader()
 	}
 	return ""
 }
 
-func (l *Link) opened(session uint64) {
+func (l *Link) addSession(session uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !slices.Contains(l.sessions, session) {
@@ -264,69 +264,69 @@ func (l *Link) opened(session uint64) {
 	}
 }
 
-// renamed replaces the address of the leader by that of its front, so that a client that goes there
-// does not leave the proxy behind.
-func (f *Front) renamed(b body, m proto.Message, raw []byte) []byte {
+// rewriteLeader replaces the leader's address with that of its proxy endpoint, so that a client
+// that follows the leader does not bypass the proxy.
+func (ep *endpoint) rewriteLeader(b bodyCodec, m proto.Message, raw []byte) []byte {
 	leader := leaderOf(m)
 	if leader == "" {
 		return raw
 	}
 	url := ""
-	for _, front := range f.link.fronts {
-		if front.backend == leader {
-			url = front.url
+	for _, other := range ep.link.endpoints {
+		if other.backend == leader {
+			url = other.url
 		}
 	}
 	m.(interface{ GetCluster() *v1.ClusterRef }).GetCluster().Leader = url
-	again, err := b.encode(m)
+	rewritten, err := b.encode(m)
 	if err != nil {
 		return raw
 	}
-	if b.enveloped { // what follows the message, such as trailers, stays
-		again = append(again, raw[5+int(binary.BigEndian.Uint32(raw[1:5])):]...)
+	if b.enveloped { // keep any later frames, such as trailers
+		rewritten = append(rewritten, raw[5+int(binary.BigEndian.Uint32(raw[1:5])):]...)
 	}
-	return again
+	return rewritten
 }
 
-func refusalText(response *http.Response, whole []byte) string {
+func errorText(response *http.Response, body []byte) string {
 	for _, h := range []http.Header{response.Header, response.Trailer} {
 		if message := h.Get("Grpc-Message"); message != "" {
 			return "error: " + message
 		}
 	}
-	if len(whole) > 300 {
-		whole = whole[:300]
+	if len(body) > 300 {
+		body = body[:300]
 	}
-	return strings.TrimSpace(response.Status + " " + string(whole))
+	return strings.TrimSpace(response.Status + " " + string(body))
 }
 
-func (f *Front) write(w http.ResponseWriter, response *http.Response, whole []byte) {
-	f.head(w, response)
-	_, _ = w.Write(whole) // the client has gone
+func (ep *endpoint) write(w http.ResponseWriter, response *http.Response, body []byte) {
+	ep.writeHeader(w, response)
+	_, _ = w.Write(body) // fails only if the client disconnected
 	for name, values := range response.Trailer {
 		w.Header()[http.TrailerPrefix+name] = values
 	}
 }
 
-func (f *Front) head(w http.ResponseWriter, response *http.Response) {
+func (ep *endpoint) writeHeader(w http.ResponseWriter, response *http.Response) {
 	for name, values := range response.Header {
-		if !slices.Contains(dropped, name) && name != "Trailer" {
+		if !slices.Contains(strippedHeaders, name) && name != "Trailer" {
 			w.Header()[name] = values
 		}
 	}
 	w.WriteHeader(response.StatusCode)
 }
 
-// stream passes a stream on, message by message.
-func (f *Front) stream(ctx context.Context, w http.ResponseWriter, response *http.Response, c *Call, name protoreflect.FullName) {
-	f.waitToTell(ctx)
-	f.head(w, response)
+// forwardStream relays a streaming response one message at a time.
+func (ep *endpoint) forwardStream(ctx context.Context, w http.ResponseWriter, response *http.Response, c *Call, name protoreflect.FullName) {
+	ep.waitForStreamGate(ctx)
+	ep.writeHeader(w, response)
 	flush := http.NewResponseController(w)
-	_ = flush.Flush() // the client has gone
-	b := bodyOf(response.Header.Get("Content-Type"), "")
+	_ = flush.Flush() // the next write reports any error
+	b := codecFor(response.Header.Get("Content-Type"), "")
 	for {
 		frame, err := readFrame(response.Body)
-		f.waitToTell(ctx)
+		ep.waitForStreamGate(ctx)
 		if err != nil {
 			if !errors.Is(err, io.EOF) {
 				panic(http.ErrAbortHandler)
@@ -334,59 +334,59 @@ func (f *Front) stream(ctx context.Context, w http.ResponseWriter, response *htt
 			break
 		}
 		if m := b.decode(frame, name); m != nil {
-			f.noteEvent(c, m)
-			frame = f.renamed(b, m, frame)
+			ep.recordEvent(c, m)
+			frame = ep.rewriteLeader(b, m, frame)
 		}
 		if _, err := w.Write(frame); err != nil {
 			return
 		}
-		_ = flush.Flush() // the next write tells
+		_ = flush.Flush() // the next write reports any error
 	}
 	for key, values := range response.Trailer {
 		w.Header()[http.TrailerPrefix+key] = values
 	}
 }
 
-// waitToTell waits until streams may tell something, or until the client has gone.
-func (f *Front) waitToTell(ctx context.Context) {
+// waitForStreamGate blocks while streams are frozen, and aborts the call if the client disconnects.
+func (ep *endpoint) waitForStreamGate(ctx context.Context) {
 	select {
-	case <-f.streams.passage():
+	case <-ep.streams.unfrozen():
 	case <-ctx.Done():
 		panic(http.ErrAbortHandler)
 	}
 }
 
-// noteEvent adds an event to what the call was answered, but for those that say nothing.
-func (f *Front) noteEvent(c *Call, m proto.Message) {
-	text := summary(m)
+// recordEvent adds a stream message to the trace, skipping heartbeats.
+func (ep *endpoint) recordEvent(c *Call, m proto.Message) {
+	text := summarize(m)
 	if w, ok := m.(*v1.WatchLocksResponse); ok {
 		text = strings.ToLower(strings.TrimPrefix(w.GetKind().String(), "LOCK_EVENT_KIND_"))
 	}
 	if text == "state" || text == "progress" {
 		return
 	}
-	f.link.mu.Lock()
-	defer f.link.mu.Unlock()
-	if len(c.Answer) > answerMost {
+	ep.link.mu.Lock()
+	defer ep.link.mu.Unlock()
+	if len(c.Response) > maxSummaryBytes {
 		return
 	}
-	if c.Answer != "" {
-		c.Answer += "; "
+	if c.Response != "" {
+		c.Response += "; "
 	}
-	c.Answer += text
+	c.Response += text
 }
 
 func readFrame(r io.Reader) ([]byte, error) {
-	head := make([]byte, 5)
-	if _, err := io.ReadFull(r, head); err != nil {
+	header := make([]byte, 5)
+	if _, err := io.ReadFull(r, header); err != nil {
 		return nil, err
 	}
-	length := int(head[1])<<24 | int(head[2])<<16 | int(head[3])<<8 | int(head[4])
-	if length > bytesMost {
-		return nil, fmt.Errorf("a message of %d bytes", length)
+	length := int(header[1])<<24 | int(header[2])<<16 | int(header[3])<<8 | int(header[4])
+	if length > maxMessageBytes {
+		return nil, fmt.Errorf("stream message too large: %d bytes", length)
 	}
 	frame := make([]byte, 5+length)
-	copy(frame, head)
+	copy(frame, header)
 	_, err := io.ReadFull(r, frame[5:])
 	return frame, err
 }

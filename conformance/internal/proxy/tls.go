@@ -12,67 +12,68 @@ import (
 	"time"
 )
 
-// frontName is what a client calls a front with TLS.
-const frontName = "localhost"
+// serverName is the host name in the URLs of TLS endpoints.
+const serverName = "localhost"
 
-// slowHandshake is longer than a first attempt may take, and shorter than a second (HF-11.7).
+// slowHandshake is between the timeouts of an SDK's first (3 s) and second (6 s) attempts
+// (HF-11.7).
 const slowHandshake = 3500 * time.Millisecond
 
-// TLS is how the fronts of a link end TLS, as an operator's proxy would, and what their client is given for it.
+// TLS holds the configuration with which a link terminates TLS, and the client's credentials.
 type TLS struct {
-	Authority string // the certificate that the client trusts, as PEM
-	Identity  string // the client's certificate and then its key (PKCS #8), as PEM; may be empty
+	CA       string // PEM certificate that the client trusts
+	Identity string // PEM client certificate followed by its PKCS #8 key, or empty
 
 	config *tls.Config
 }
 
-// tlsKinds are the ways in which fronts and client fit together, or do not.
+// tlsKinds defines the values of the tls option.
 var tlsKinds = map[string]struct {
-	stranger bool   // has signed the fronts' certificate
-	name     string // in that
-	asks     bool   // for the client's certificate
-	shows    bool   // the client has one
-	slow     bool   // each handshake is
+	untrustedCA       bool   // an unknown CA signs the server certificate
+	name              string // host name in the server certificate
+	requireClientCert bool
+	hasClientCert     bool
+	slow              bool // delay each handshake by slowHandshake
 }{
-	"trusted":   {name: frontName},
-	"mutual":    {name: frontName, asks: true, shows: true},
-	"slow":      {name: frontName, slow: true},
-	"anonymous": {name: frontName, asks: true},
-	"stranger":  {name: frontName, stranger: true},
-	"misnamed":  {name: "elsewhere.invalid"},
+	"trusted":        {name: serverName},
+	"mutual":         {name: serverName, requireClientCert: true, hasClientCert: true},
+	"slow":           {name: serverName, slow: true},
+	"no-client-cert": {name: serverName, requireClientCert: true},
+	"untrusted-ca":   {name: serverName, untrustedCA: true},
+	"wrong-name":     {name: "elsewhere.invalid"},
 }
 
-// NewTLS makes keys and certificates of a kind that CASES.md names.
+// NewTLS generates keys and certificates for a value of the tls option (see CASES.md).
 func NewTLS(kind string) (*TLS, error) {
 	k, known := tlsKinds[kind]
 	if !known {
-		return nil, fmt.Errorf("tls=%s: trusted, mutual, slow, anonymous, stranger or misnamed", kind)
+		return nil, fmt.Errorf("tls=%s: must be one of trusted, mutual, slow, no-client-cert, untrusted-ca, wrong-name", kind)
 	}
-	authority := certify("authority", nil)
-	signer := authority
-	if k.stranger {
-		signer = certify("stranger", nil)
+	ca := newCertificate("ca", nil)
+	signer := ca
+	if k.untrustedCA {
+		signer = newCertificate("untrusted-ca", nil)
 	}
-	t := &TLS{Authority: pemOf("CERTIFICATE", authority.Leaf.Raw), config: &tls.Config{
-		NextProtos: []string{"h2", "http/1.1"}, Certificates: []tls.Certificate{*certify(k.name, signer)},
+	t := &TLS{CA: pemOf("CERTIFICATE", ca.Leaf.Raw), config: &tls.Config{
+		NextProtos: []string{"h2", "http/1.1"}, Certificates: []tls.Certificate{*newCertificate(k.name, signer)},
 	}}
 	if k.slow {
-		t.config.GetConfigForClient = t.configLate
+		t.config.GetConfigForClient = t.delayHandshake
 	}
-	if k.asks {
+	if k.requireClientCert {
 		t.config.ClientAuth, t.config.ClientCAs = tls.RequireAndVerifyClientCert, x509.NewCertPool()
-		t.config.ClientCAs.AddCert(authority.Leaf)
+		t.config.ClientCAs.AddCert(ca.Leaf)
 	}
-	if k.shows {
-		client := certify("client", authority)
+	if k.hasClientCert {
+		client := newCertificate("client", ca)
 		key := must(x509.MarshalPKCS8PrivateKey(client.PrivateKey))
 		t.Identity = pemOf("CERTIFICATE", client.Leaf.Raw) + pemOf("PRIVATE KEY", key)
 	}
 	return t, nil
 }
 
-// configLate holds a handshake up, as a proxy does that thousands dial at once.
-func (t *TLS) configLate(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+// delayHandshake simulates an overloaded TLS terminator.
+func (t *TLS) delayHandshake(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	select {
 	case <-time.After(slowHandshake):
 		return t.config, nil
@@ -81,22 +82,22 @@ func (t *TLS) configLate(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	}
 }
 
-// certify gives a new key with its certificate; without a signer that of an authority.
-func certify(name string, signer *tls.Certificate) *tls.Certificate {
+// newCertificate generates a key and certificate. If signer is nil, it creates a self-signed CA.
+func newCertificate(name string, signer *tls.Certificate) *tls.Certificate {
 	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
-	made := &tls.Certificate{PrivateKey: key, Leaf: &x509.Certificate{
+	cert := &tls.Certificate{PrivateKey: key, Leaf: &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
 		DNSNames: []string{name}, KeyUsage: x509.KeyUsageDigitalSignature, BasicConstraintsValid: true,
 	}}
 	if signer == nil {
-		signer, made.Leaf.IsCA, made.Leaf.KeyUsage = made, true, x509.KeyUsageCertSign
+		signer, cert.Leaf.IsCA, cert.Leaf.KeyUsage = cert, true, x509.KeyUsageCertSign
 	}
-	der := must(x509.CreateCertificate(rand.Reader, made.Leaf, signer.Leaf, key.Public(), signer.PrivateKey))
-	made.Certificate, made.Leaf = [][]byte{der}, must(x509.ParseCertificate(der))
-	return made
+	der := must(x509.CreateCertificate(rand.Reader, cert.Leaf, signer.Leaf, key.Public(), signer.PrivateKey))
+	cert.Certificate, cert.Leaf = [][]byte{der}, must(x509.ParseCertificate(der))
+	return cert
 }
 
-// must is for what only a mistake in this file could make fail.
+// must panics on errors that can only result from a bug in this file.
 func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
@@ -104,6 +105,6 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func pemOf(what string, der []byte) string {
-	return string(pem.EncodeToMemory(&pem.Block{Type: what, Bytes: der}))
+func pemOf(blockType string, der []byte) string {
+	return string(pem.EncodeToMemory(&pem.Block{Type: blockType, Bytes: der}))
 }

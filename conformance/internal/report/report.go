@@ -1,4 +1,4 @@
-// Package report writes what came of a run: JUnit XML, JSON, and one HTML page.
+// Package report writes the results of a run as JUnit XML, JSON and HTML.
 package report
 
 import (
@@ -20,7 +20,7 @@ func Write(dir string, r *suite.Report) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	whole, err := json.MarshalIndent(r, "", " ")
+	results, err := json.MarshalIndent(r, "", " ")
 	if err != nil {
 		return err
 	}
@@ -32,7 +32,7 @@ func Write(dir string, r *suite.Report) error {
 	if err := page.Execute(&html, pageOf(r)); err != nil {
 		return err
 	}
-	for name, text := range map[string]string{"results.json": string(whole) + "\n",
+	for name, text := range map[string]string{"results.json": string(results) + "\n",
 		"junit.xml": xml.Header + string(junit) + "\n", "index.html": html.String()} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
 			return err
@@ -74,24 +74,24 @@ type skipped struct {
 }
 
 func junitOf(r *suite.Report) testsuites {
-	all := testsuites{Tests: len(r.Performances), Failures: r.Count(suite.Failed)}
+	all := testsuites{Tests: len(r.Runs), Failures: r.Count(suite.Failed)}
 	for _, area := range areas(r) {
 		s := testsuite{Name: area}
-		for _, p := range r.Performances {
-			if p.Area != area {
+		for _, run := range r.Runs {
+			if run.Area != area {
 				continue
 			}
-			c := testcase{Class: "conformance." + area, Time: fmt.Sprintf("%.3f", p.Took),
-				Name: fmt.Sprintf("%s [%s nodes=%d]", p.Name, strings.Join(p.Cast, " "), p.Nodes)}
-			switch p.Status {
+			c := testcase{Class: "conformance." + area, Time: fmt.Sprintf("%.3f", run.Took),
+				Name: fmt.Sprintf("%s [%s nodes=%d]", run.Name, strings.Join(run.Actors, " "), run.Nodes)}
+			switch run.Status {
 			case suite.Failed:
 				s.Failures++
-				first, _, _ := strings.Cut(p.Failure, "\n")
-				c.Failure = &failure{Message: first, Text: strings.Join(slices.Concat([]string{p.Failure, ""},
-					p.Story, []string{""}, p.Wire), "\n")}
+				first, _, _ := strings.Cut(run.Failure, "\n")
+				c.Failure = &failure{Message: first, Text: strings.Join(slices.Concat([]string{run.Failure, ""},
+					run.Steps, []string{""}, run.Wire), "\n")}
 			case suite.KnownFailed, suite.Unsupported:
 				s.Skipped++
-				c.Skipped = &skipped{Message: string(p.Status)}
+				c.Skipped = &skipped{Message: string(run.Status)}
 			}
 			s.Tests++
 			s.Cases = append(s.Cases, c)
@@ -103,9 +103,9 @@ func junitOf(r *suite.Report) testsuites {
 
 func areas(r *suite.Report) []string {
 	var names []string
-	for _, p := range r.Performances {
-		if !slices.Contains(names, p.Area) {
-			names = append(names, p.Area)
+	for _, run := range r.Runs {
+		if !slices.Contains(names, run.Area) {
+			names = append(names, run.Area)
 		}
 	}
 	slices.Sort(names)
@@ -121,12 +121,12 @@ type pageData struct {
 	*suite.Report
 	Passed, Failed, Known, Unsupported int
 	Areas                              []areaData
-	Failures                           []*suite.Performance
+	Failures                           []*suite.CaseRun
 }
 
 type areaData struct {
 	Name  string
-	Cells []cell // of the whole area
+	Cells []cell // totals for the area
 	Cases []caseData
 }
 
@@ -136,7 +136,7 @@ type caseData struct {
 	Cells   []cell
 }
 
-// cell is what came of a case for one SDK.
+// cell summarizes the runs of a case with one SDK.
 type cell struct {
 	Class string
 	Text  string
@@ -145,40 +145,40 @@ type cell struct {
 func pageOf(r *suite.Report) pageData {
 	d := pageData{Report: r, Passed: r.Count(suite.Passed), Failed: r.Count(suite.Failed),
 		Known: r.Count(suite.KnownFailed), Unsupported: r.Count(suite.Unsupported)}
-	for _, p := range r.Performances {
-		if p.Status == suite.Failed || p.Status == suite.KnownFailed {
-			d.Failures = append(d.Failures, p)
+	for _, run := range r.Runs {
+		if run.Status == suite.Failed || run.Status == suite.KnownFailed {
+			d.Failures = append(d.Failures, run)
 		}
 	}
 	for _, area := range areas(r) {
 		a := areaData{Name: area}
 		var ids []string
-		for _, p := range r.Performances {
-			if p.Area != area || slices.Contains(ids, p.ID) {
+		for _, run := range r.Runs {
+			if run.Area != area || slices.Contains(ids, run.ID) {
 				continue
 			}
-			ids = append(ids, p.ID)
-			c := caseData{Name: p.Name, Clauses: strings.Join(p.Clauses, " ")}
+			ids = append(ids, run.ID)
+			c := caseData{Name: run.Name, Clauses: strings.Join(run.Clauses, " ")}
 			for _, sdk := range r.SDKs {
-				c.Cells = append(c.Cells, cellOf(r, sdk, func(o *suite.Performance) bool { return o.ID == p.ID }))
+				c.Cells = append(c.Cells, cellOf(r, sdk, func(o *suite.CaseRun) bool { return o.ID == run.ID }))
 			}
 			a.Cases = append(a.Cases, c)
 		}
 		for _, sdk := range r.SDKs {
-			a.Cells = append(a.Cells, cellOf(r, sdk, func(o *suite.Performance) bool { return o.Area == area }))
+			a.Cells = append(a.Cells, cellOf(r, sdk, func(o *suite.CaseRun) bool { return o.Area == area }))
 		}
 		d.Areas = append(d.Areas, a)
 	}
 	return d
 }
 
-func cellOf(r *suite.Report, sdk string, of func(*suite.Performance) bool) cell {
+func cellOf(r *suite.Report, sdk string, include func(*suite.CaseRun) bool) cell {
 	passed, failed, known := 0, 0, 0
-	for _, p := range r.Performances {
-		if !of(p) || !p.Has(sdk) {
+	for _, run := range r.Runs {
+		if !include(run) || !run.Uses(sdk) {
 			continue
 		}
-		switch p.Status {
+		switch run.Status {
 		case suite.Passed:
 			passed++
 		case suite.Failed:

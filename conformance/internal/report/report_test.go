@@ -11,11 +11,11 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/internal/suite"
 )
 
-func TestReports(t *testing.T) {
-	r := &suite.Report{SDKs: []string{"go"}, Versions: []string{"go 1 (sync)"}, Performances: []*suite.Performance{
-		{ID: "wait/good", Area: "wait", Name: "good", Clauses: []string{"HF-4.7"}, Nodes: 1, Cast: []string{"A=go/sync"}, Status: suite.Passed},
-		{ID: "wait/bad", Area: "wait", Name: "bad", Nodes: 3, Cast: []string{"A=go/sync"}, Status: suite.Failed,
-			Failure: "it should <wait>\nmore", Story: []string{"A: acquire"}, Wire: []string{"A -> n1 Execute"}, History: []string{"granted"}},
+func TestWrite(t *testing.T) {
+	r := &suite.Report{SDKs: []string{"go"}, Versions: []string{"go 1 (sync)"}, Runs: []*suite.CaseRun{
+		{ID: "wait/good", Area: "wait", Name: "good", Clauses: []string{"HF-4.7"}, Nodes: 1, Actors: []string{"A=go/sync"}, Status: suite.Passed},
+		{ID: "wait/bad", Area: "wait", Name: "bad", Nodes: 3, Actors: []string{"A=go/sync"}, Status: suite.Failed,
+			Failure: "it should <wait>\nmore", Steps: []string{"A: acquire"}, Wire: []string{"A -> n1 Execute"}, History: []string{"granted"}},
 		{ID: "wait/soon", Area: "wait", Name: "soon", Status: suite.KnownFailed, Failure: "x"},
 	}}
 	dir := filepath.Join(t.TempDir(), "out")
@@ -32,7 +32,7 @@ func TestReports(t *testing.T) {
 	html := read("index.html")
 	for _, want := range []string{"it should &lt;wait&gt;", "A -&gt; n1 Execute", "granted", "HF-4.7", "1 known to fail"} {
 		if !strings.Contains(html, want) {
-			t.Errorf("the page does not have %q", want)
+			t.Errorf("index.html does not contain %q", want)
 		}
 	}
 	var junit testsuites
@@ -40,10 +40,10 @@ func TestReports(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s := junit.Suites[0]; junit.Tests != 3 || junit.Failures != 1 || s.Skipped != 1 || s.Cases[1].Failure.Message != "it should <wait>" {
-		t.Errorf("%+v", junit)
+		t.Errorf("unexpected JUnit report: %+v", junit)
 	}
-	var again suite.Report
-	if err := json.Unmarshal([]byte(read("results.json")), &again); err != nil || len(again.Performances) != 3 {
-		t.Errorf("%v", err)
+	var decoded suite.Report
+	if err := json.Unmarshal([]byte(read("results.json")), &decoded); err != nil || len(decoded.Runs) != 3 {
+		t.Errorf("results.json does not contain 3 runs (error: %v)", err)
 	}
 }

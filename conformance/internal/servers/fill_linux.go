@@ -2,7 +2,7 @@ package servers
 
 import "golang.org/x/sys/unix"
 
-// Fill makes every further write of the node to a file fail, as on a disk that is full.
-func (n *Node) Fill() error {
+// FillDisk simulates a full disk by setting the node's file size limit to zero.
+func (n *Node) FillDisk() error {
 	return unix.Prlimit(n.process.PID(), unix.RLIMIT_FSIZE, &unix.Rlimit{}, nil)
 }

@@ -4,5 +4,5 @@ package servers
 
 import "errors"
 
-// Fill makes every further write of the node to a file fail.
-func (n *Node) Fill() error { return errors.New("only Linux can do that to another process") }
+// FillDisk is implemented only on Linux.
+func (n *Node) Fill() error { return errors.New("simulating a full disk requires Linux") }

@@ -1,4 +1,5 @@
-// Package servers runs the servers that cases are run against: real processes with their data on disk.
+// Package servers starts and controls local Holdfast clusters, using real processes and on-disk
+// data.
 package servers
 
 import (
@@ -23,22 +24,22 @@ import (
 )
 
 const (
-	startLimit = 60 * time.Second
-	pollEvery  = 20 * time.Millisecond
+	startTimeout = 60 * time.Second
+	pollInterval = 20 * time.Millisecond
 )
 
-// Cluster is one or more servers that hold one state.
+// Cluster is a set of nodes under test.
 type Cluster struct {
 	Nodes []*Node
-	dir   string // of the data; empty if the servers are not ours
+	dir   string // data directory; empty for an external server
 
-	claims []net.PacketConn // of its ports
+	reservations []net.PacketConn // see reservePorts
 
 	otherMu sync.Mutex
 	other   *Cluster // see Other
 }
 
-// Node is one server.
+// Node is one server process. Methods that change its state must not be called concurrently.
 type Node struct {
 	Name string
 	URL  string
@@ -48,20 +49,21 @@ type Node struct {
 	paused  bool
 }
 
-// Foreign is a server that runs already, and that no harm can be done to.
-func Foreign(url string) *Cluster {
+// External returns a cluster for an already running server, which the runner cannot disrupt.
+func External(url string) *Cluster {
 	return &Cluster{Nodes: []*Node{{Name: "n1", URL: url}}}
 }
 
-// Ours says whether the servers may be killed.
-func (c *Cluster) Ours() bool { return c.dir != "" }
+// Managed reports whether the runner started the cluster and controls its processes.
+func (c *Cluster) Managed() bool { return c.dir != "" }
 
-// Start starts a new cluster and waits until all of it votes.
+// Start launches a cluster and waits until every node is a healthy voter. It retries with new ports
+// if another process takes one first.
 func Start(ctx context.Context, binary string, nodes int) (*Cluster, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, startLimit, errors.New("the servers do not come up"))
+	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, errors.New("timed out waiting for the cluster to start"))
 	defer cancel()
 	for {
-		c, err := startOn(ctx, binary, nodes)
+		c, err := tryStart(ctx, binary, nodes)
 		if c == nil || err == nil {
 			return c, err
 		}
@@ -72,14 +74,14 @@ func Start(ctx context.Context, binary string, nodes int) (*Cluster, error) {
 	}
 }
 
-// startOn starts a cluster on ports that are free now; somebody else may be faster.
-func startOn(ctx context.Context, binary string, nodes int) (*Cluster, error) {
+// tryStart makes one attempt to start a cluster. On error, the caller must stop a non-nil cluster.
+func tryStart(ctx context.Context, binary string, nodes int) (*Cluster, error) {
 	dir, err := os.MkdirTemp("", "holdfast-conformance-")
 	if err != nil {
 		return nil, err
 	}
 	c := &Cluster{dir: dir}
-	port, err := c.claimPorts(3 * nodes)
+	port, err := c.reservePorts(3 * nodes)
 	if err != nil {
 		return c, err
 	}
@@ -101,12 +103,12 @@ func startOn(ctx context.Context, binary string, nodes int) (*Cluster, error) {
 		}
 		c.Nodes = append(c.Nodes, n)
 	}
-	return c, c.waitWhole(ctx)
+	return c, c.waitReady(ctx)
 }
 
 // Other returns the only node of a second cluster, which starts on first use and stops with this one.
 func (c *Cluster) Other(ctx context.Context) (_ *Node, err error) {
-	if !c.Ours() {
+	if !c.Managed() {
 		return nil, errors.New("a second cluster cannot be started with --server")
 	}
 	c.otherMu.Lock()
@@ -119,16 +121,16 @@ func (c *Cluster) Other(ctx context.Context) (_ *Node, err error) {
 	return c.other.Nodes[0], nil
 }
 
-// portTaken says whether a node has ended because another process has one of its ports.
+// portTaken reports whether a node logged that one of its ports is in use.
 func (c *Cluster) portTaken() bool {
 	return slices.ContainsFunc(c.Nodes, func(n *Node) bool {
 		return strings.Contains(n.process.LogTail(), "is taken by another process")
 	})
 }
 
-// Stop ends all servers and removes their data.
+// Stop kills all nodes and deletes their data.
 func (c *Cluster) Stop() {
-	if !c.Ours() {
+	if !c.Managed() {
 		return
 	}
 	for _, n := range c.Nodes {
@@ -141,7 +143,7 @@ func (c *Cluster) Stop() {
 	_ = os.RemoveAll(c.dir)
 }
 
-// URLs are the nodes' addresses by name.
+// URLs returns the client URL of each node, by name.
 func (c *Cluster) URLs() map[string]string {
 	urls := map[string]string{}
 	for _, n := range c.Nodes {
@@ -150,7 +152,7 @@ func (c *Cluster) URLs() map[string]string {
 	return urls
 }
 
-// Node finds a node by its name; nil if there is none.
+// Node returns the node with the given name, or nil.
 func (c *Cluster) Node(name string) *Node {
 	for _, n := range c.Nodes {
 		if n.Name == name {
@@ -160,19 +162,19 @@ func (c *Cluster) Node(name string) *Node {
 	return nil
 }
 
-// Status is the cluster as a node sees it.
+// Status calls GetStatus on the node, with a timeout of 2 s.
 func (n *Node) Status(ctx context.Context) (*v1.GetStatusResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	return holdfastv1connect.NewClusterServiceClient(http.DefaultClient, n.URL).GetStatus(ctx, &v1.GetStatusRequest{})
 }
 
-// waitWhole waits until all nodes vote.
-func (c *Cluster) waitWhole(ctx context.Context) error {
+// waitReady blocks until every node is a healthy voter.
+func (c *Cluster) waitReady(ctx context.Context) error {
 	for {
 		for _, n := range c.Nodes {
-			if n.Ended() {
-				return fmt.Errorf("%s has ended: %s", n.Name, n.process.LogTail())
+			if n.Exited() {
+				return fmt.Errorf("node %s exited: %s", n.Name, n.process.LogTail())
 			}
 		}
 		status, err := c.Nodes[0].Status(ctx)
@@ -182,7 +184,7 @@ func (c *Cluster) waitWhole(ctx context.Context) error {
 				voters++
 			}
 		}
-		if err == nil && status.GetHealthy() && voters == len(c.Nodes) && c.answers(ctx) {
+		if err == nil && status.GetHealthy() && voters == len(c.Nodes) && c.allHealthy(ctx) {
 			return nil
 		}
 		if err := c.sleep(ctx); err != nil {
@@ -191,8 +193,7 @@ func (c *Cluster) waitWhole(ctx context.Context) error {
 	}
 }
 
-// answers says whether every node serves.
-func (c *Cluster) answers(ctx context.Context) bool {
+func (c *Cluster) allHealthy(ctx context.Context) bool {
 	for _, n := range c.Nodes {
 		if status, err := n.Status(ctx); err != nil || !status.GetHealthy() {
 			return false
@@ -204,19 +205,19 @@ func (c *Cluster) answers(ctx context.Context) bool {
 func (c *Cluster) sleep(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
-		words := ""
+		logs := ""
 		for _, n := range c.Nodes {
-			words += "\n" + n.Name + ": " + n.process.LogTail()
+			logs += "\n" + n.Name + ": " + n.process.LogTail()
 		}
-		return fmt.Errorf("%w%s", context.Cause(ctx), words)
-	case <-time.After(pollEvery):
+		return fmt.Errorf("%w%s", context.Cause(ctx), logs)
+	case <-time.After(pollInterval):
 		return nil
 	}
 }
 
-// Leader waits until a node that runs leads.
+// Leader waits until a running node reports that it is the leader, and returns that node.
 func (c *Cluster) Leader(ctx context.Context) (*Node, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, startLimit, errors.New("no node leads"))
+	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, errors.New("timed out waiting for a leader"))
 	defer cancel()
 	for {
 		for _, n := range c.Nodes {
@@ -231,12 +232,12 @@ func (c *Cluster) Leader(ctx context.Context) (*Node, error) {
 		select {
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
-		case <-time.After(pollEvery):
+		case <-time.After(pollInterval):
 		}
 	}
 }
 
-// Transfer hands leadership to another node and waits until it leads.
+// Transfer transfers leadership and waits until another node is the leader.
 func (c *Cluster) Transfer(ctx context.Context) error {
 	from, err := c.Leader(ctx)
 	if err != nil {
@@ -270,14 +271,14 @@ func isDone(ch <-chan struct{}) bool {
 	}
 }
 
-// Restart starts a node that has ended or never ran.
+// Restart starts the node's process, which must not be running.
 func (n *Node) Restart() (err error) {
 	n.process, err = proc.Start(n.Name, n.argv, []string{"GOGC=100"}, false)
 	n.paused = false
 	return err
 }
 
-// Kill ends the node as kill -9 does.
+// Kill sends SIGKILL and waits for the node to exit.
 func (n *Node) Kill() { n.process.Kill() }
 
 // Wipe kills the node and deletes its data directory.
@@ -286,7 +287,8 @@ func (n *Node) Wipe() error {
 	return os.RemoveAll(n.argv[slices.Index(n.argv, "--dir")+1])
 }
 
-// Swap kills two nodes and gives each the data of the other, so that they come back at each other's addresses.
+// Swap kills two nodes and exchanges their data directories, so that the members restart at each
+// other's addresses.
 func (n *Node) Swap(other *Node) {
 	n.Kill()
 	other.Kill()
@@ -294,55 +296,56 @@ func (n *Node) Swap(other *Node) {
 	n.argv[dir], other.argv[dir] = other.argv[dir], n.argv[dir]
 }
 
-// WaitEnd waits until the node has ended by itself.
-func (n *Node) WaitEnd(limit time.Duration) error {
+// WaitExit waits for the node to exit on its own.
+func (n *Node) WaitExit(timeout time.Duration) error {
 	select {
 	case <-n.process.Exited():
 		return nil
-	case <-time.After(limit):
-		return fmt.Errorf("%s still runs after %s", n.Name, limit)
+	case <-time.After(timeout):
+		return fmt.Errorf("node %s is still running after %s", n.Name, timeout)
 	}
 }
 
-// Pause stops the node as it stands.
+// Pause suspends the node with SIGSTOP.
 func (n *Node) Pause() error {
 	n.paused = true
 	return n.process.Pause()
 }
 
-// Resume lets a paused node go on.
+// Resume continues a paused node.
 func (n *Node) Resume() error {
 	n.paused = false
 	return n.process.Signal(syscall.SIGCONT)
 }
 
-// Paused says whether the node stands still.
+// Paused reports whether the node is suspended.
 func (n *Node) Paused() bool { return n.paused }
 
-// Ended says whether the node has ended.
-func (n *Node) Ended() bool { return isDone(n.process.Exited()) }
+// Exited reports whether the node's process has exited.
+func (n *Node) Exited() bool { return isDone(n.process.Exited()) }
 
-// claimPorts finds free ports in a row, below those that the system gives to outgoing connections. The cluster holds the
-// UDP ports of the same numbers until it stops, as the server's own tests do: so none takes those of a node that is down.
-func (c *Cluster) claimPorts(n int) (int, error) {
+// reservePorts returns the first of n consecutive free TCP ports below the ephemeral range. The
+// cluster binds the UDP ports with the same numbers until it stops. The server's tests follow the
+// same convention, so no test takes the ports of a node that is temporarily down.
+func (c *Cluster) reservePorts(n int) (int, error) {
 	const low, high = 10_000, 32_000
 	for range 200 {
 		first := low + rand.IntN(high-low-n)
-		if c.claim(first, n) {
+		if c.tryReserve(first, n) {
 			return first, nil
 		}
 		c.releasePorts()
 	}
-	return 0, errors.New("no free ports were found")
+	return 0, errors.New("no free port range found")
 }
 
-func (c *Cluster) claim(first, n int) bool {
+func (c *Cluster) tryReserve(first, n int) bool {
 	for port := first; port < first+n; port++ {
-		claim, err := net.ListenPacket("udp", address(port))
+		conn, err := net.ListenPacket("udp", address(port))
 		if err != nil {
 			return false
 		}
-		c.claims = append(c.claims, claim)
+		c.reservations = append(c.reservations, conn)
 		l, err := net.Listen("tcp", address(port))
 		if err != nil {
 			return false
@@ -353,10 +356,10 @@ func (c *Cluster) claim(first, n int) bool {
 }
 
 func (c *Cluster) releasePorts() {
-	for _, claim := range c.claims {
-		_ = claim.Close()
+	for _, conn := range c.reservations {
+		_ = conn.Close()
 	}
-	c.claims = nil
+	c.reservations = nil
 }
 
 func address(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }

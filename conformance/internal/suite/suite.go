@@ -1,4 +1,4 @@
-// Package suite runs all cases with all casts, and keeps what came of them.
+// Package suite schedules conformance cases across SDKs and cluster sizes and collects the results.
 package suite
 
 import (
@@ -15,193 +15,195 @@ import (
 
 	"github.com/holdfast-dev/holdfast/conformance/internal/driver"
 	"github.com/holdfast-dev/holdfast/conformance/internal/engine"
+	"github.com/holdfast-dev/holdfast/conformance/internal/scenario"
 	"github.com/holdfast-dev/holdfast/conformance/internal/servers"
-	"github.com/holdfast-dev/holdfast/conformance/internal/story"
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
 )
 
-// Config is what to run.
+// Config selects the cases, SDKs and servers to test.
 type Config struct {
-	Cases    []*story.Case
-	SDKs     map[string][]string // how to start the driver of each SDK
-	Nodes    []int               // 1, 3 or both
-	Binary   string              // of the server
-	Server   string              // base URL of a foreign server instead
-	Scale    float64
-	Jobs     int
-	Pairs    bool // all ordered pairs of SDKs, on the first of Nodes that a case is for
-	Repeat   int
-	Known    map[string]Known // by SDK
-	Console  io.Writer
-	Terminal bool // the console is one, and lines can be written over
+	Cases         []*scenario.Case
+	SDKs          map[string][]string // driver command line by SDK name
+	Nodes         []int               // cluster sizes: 1, 3 or both
+	Binary        string              // path of the server binary
+	Server        string              // base URL of an external server; overrides Binary
+	Scale         float64
+	Jobs          int
+	Pairs         bool // test all ordered SDK pairs on a case's first cluster size
+	Repeat        int
+	KnownFailures map[string]KnownFailures // by SDK
+	Console       io.Writer
+	Terminal      bool // Console is a terminal, so progress can be redrawn
 }
 
-// Status of a performance.
+// Status is the outcome of a CaseRun. It is empty until the run finishes.
 type Status string
 
-// Statuses.
+// Outcomes of a CaseRun.
 const (
 	Passed      Status = "passed"
 	Failed      Status = "failed"
-	KnownFailed Status = "known"       // it failed, and is in the list of its SDK
-	Unsupported Status = "unsupported" // a flavour that cannot do it, where another one can
+	KnownFailed Status = "known"       // failed, as listed in KnownFailures
+	Unsupported Status = "unsupported" // unsupported by one flavor, but passed by another
 )
 
-// Performance is one case with one cast.
-type Performance struct {
+// CaseRun is one execution of a case with a specific actor assignment and cluster size.
+type CaseRun struct {
 	ID      string   `json:"id"`
 	Area    string   `json:"area"`
 	Name    string   `json:"name"`
 	Clauses []string `json:"clauses"`
 	Nodes   int      `json:"nodes"`
-	Cast    []string `json:"cast"`
+	Actors  []string `json:"actors"`
 	Status  Status   `json:"status"`
 	Took    float64  `json:"seconds"`
 	Failure string   `json:"failure,omitempty"`
-	Story   []string `json:"story,omitempty"`
+	Steps   []string `json:"steps,omitempty"`
 	Wire    []string `json:"wire,omitempty"`
 	History []string `json:"history,omitempty"`
 
-	c       *story.Case
-	cast    []engine.Role
-	refused engine.Role // with Unsupported: who
+	testCase      *scenario.Case
+	assignment    []engine.Variant
+	unsupportedBy engine.Variant // set if Status is Unsupported
 }
 
-// Report is what came of a run.
+// Report holds the results of the suite. It is the schema of results.json.
 type Report struct {
-	Started      time.Time      `json:"started"`
-	Seconds      float64        `json:"seconds"`
-	SDKs         []string       `json:"sdks"`
-	Versions     []string       `json:"versions"`
-	Performances []*Performance `json:"performances"`
-	Skipped      []string       `json:"skipped,omitempty"` // cases that nobody could play, and why
-	Faults       []string       `json:"faults,omitempty"`  // of the run as a whole
+	Started  time.Time  `json:"started"`
+	Seconds  float64    `json:"seconds"`
+	SDKs     []string   `json:"sdks"`
+	Versions []string   `json:"versions"`
+	Runs     []*CaseRun `json:"runs"`
+	Skipped  []string   `json:"skipped,omitempty"` // skipped cases, with reasons
+	Errors   []string   `json:"errors,omitempty"`  // errors not tied to one case
 }
 
-// OK says whether all is as it should be.
-func (r *Report) OK() bool { return len(r.Faults) == 0 && r.Count(Failed) == 0 }
+// OK reports whether there were no errors and no unexpected failures.
+func (r *Report) OK() bool { return len(r.Errors) == 0 && r.Count(Failed) == 0 }
 
-// Count counts performances.
+// Count returns the number of runs with the given status.
 func (r *Report) Count(s Status) int {
 	n := 0
-	for _, p := range r.Performances {
-		if p.Status == s {
+	for _, run := range r.Runs {
+		if run.Status == s {
 			n++
 		}
 	}
 	return n
 }
 
-// run is one run under way.
-type run struct {
-	cfg    Config
-	report *Report
-	infos  []*pb.Driver // of each SDK
-	shared map[engine.Role]*driver.Driver
-	idle   map[string][]*driver.Driver // those for one case at a time, while they have none
-	stage  map[int]*servers.Cluster
-	prefix string
+// runner is the state of one call to Run. While cases are running, mu guards the counters, shared,
+// idle and report.Runs.
+type runner struct {
+	cfg      Config
+	report   *Report
+	infos    []*pb.Driver // Hello response of each SDK
+	shared   map[engine.Variant]*driver.Driver
+	idle     map[string][]*driver.Driver // dedicated drivers available for reuse, by SDK
+	clusters map[int]*servers.Cluster
+	prefix   string
 
-	mu       sync.Mutex
-	next     int
-	done     int
-	underWay int
+	mu      sync.Mutex
+	next    int
+	done    int
+	running int
 }
 
-// Run runs everything. An error means that it could not.
+// Run executes the suite. It returns an error only if setup fails; case failures are in the report.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
-	r := &run{cfg: cfg, report: &Report{Started: time.Now()}, shared: map[engine.Role]*driver.Driver{},
-		idle: map[string][]*driver.Driver{}, stage: map[int]*servers.Cluster{}, prefix: fmt.Sprintf("c%05d", rand.IntN(100_000))}
-	defer r.end()
+	r := &runner{cfg: cfg, report: &Report{Started: time.Now()}, shared: map[engine.Variant]*driver.Driver{},
+		idle: map[string][]*driver.Driver{}, clusters: map[int]*servers.Cluster{}, prefix: fmt.Sprintf("c%05d", rand.IntN(100_000))}
+	defer r.cleanUp()
 	if err := r.startDrivers(ctx); err != nil {
 		return nil, err
 	}
 	plan := r.plan()
-	if len(r.report.Performances) == 0 {
-		r.report.Faults = append(r.report.Faults, "none of the cases can be performed in this run")
+	if len(r.report.Runs) == 0 {
+		r.report.Errors = append(r.report.Errors, "all selected cases were skipped")
 	}
 	for _, nodes := range cfg.Nodes {
 		if err := r.startServers(ctx, nodes); err != nil {
 			return nil, err
 		}
 	}
-	r.warmDrivers(ctx)
-	few := max(1, cfg.Jobs/4)
-	var waiting sync.WaitGroup // what has processes of its own mostly waits for their leases and elections
-	waiting.Go(func() { r.perform(ctx, plan.harsh, few) })
-	r.perform(ctx, plan.gentle, cfg.Jobs)
-	waiting.Wait()
-	r.perform(ctx, plan.heavy, few)
+	r.warmUpDrivers(ctx)
+	reducedJobs := max(1, cfg.Jobs/4)
+	var wg sync.WaitGroup // disruptive cases mostly sleep, so overlap them
+	wg.Go(func() { r.runAll(ctx, plan.disruptive, reducedJobs) })
+	r.runAll(ctx, plan.regular, cfg.Jobs)
+	wg.Wait()
+	r.runAll(ctx, plan.heavy, reducedJobs)
 	if ctx.Err() == nil {
 		r.closeDrivers()
-		r.checkRefusals()
-		r.checkKnown()
+		r.checkUnsupported()
+		r.checkKnownFailures()
 	} else {
-		r.cutShort()
+		r.markInterrupted()
 	}
 	r.report.Seconds = time.Since(r.report.Started).Seconds()
 	return r.report, nil
 }
 
-// cutShort leaves in the report what was performed.
-func (r *run) cutShort() {
-	all := len(r.report.Performances)
-	r.report.Performances = slices.DeleteFunc(r.report.Performances, func(p *Performance) bool { return p.Status == "" })
-	r.report.Faults = append(r.report.Faults,
-		fmt.Sprintf("the run was cut short: %d of %d were performed", len(r.report.Performances), all))
+// markInterrupted removes unfinished runs from the report and records the interruption.
+func (r *runner) markInterrupted() {
+	total := len(r.report.Runs)
+	r.report.Runs = slices.DeleteFunc(r.report.Runs, func(run *CaseRun) bool { return run.Status == "" })
+	r.report.Errors = append(r.report.Errors,
+		fmt.Sprintf("interrupted after %d of %d runs", len(r.report.Runs), total))
 }
 
-func (r *run) startDrivers(ctx context.Context) error {
+func (r *runner) startDrivers(ctx context.Context) error {
 	for name := range r.cfg.SDKs {
 		r.report.SDKs = append(r.report.SDKs, name)
 	}
 	slices.Sort(r.report.SDKs)
 	for _, name := range r.report.SDKs {
-		t, err := r.start(ctx, name)
+		d, err := r.startDriver(ctx, name)
 		if err != nil {
 			return err
 		}
-		r.infos = append(r.infos, t.Info)
-		r.shared[engine.Role{SDK: name, Flavor: t.Info.GetFlavors()[0]}] = t // the others are started when they get warm
-		r.report.Versions = append(r.report.Versions, fmt.Sprintf("%s %s (%s)", name, t.Info.GetVersion(),
-			strings.Join(t.Info.GetFlavors(), ", ")))
+		r.infos = append(r.infos, d.Info)
+		r.shared[engine.Variant{SDK: name, Flavor: d.Info.GetFlavors()[0]}] = d // warmUpDrivers starts the other flavors
+		r.report.Versions = append(r.report.Versions, fmt.Sprintf("%s %s (%s)", name, d.Info.GetVersion(),
+			strings.Join(d.Info.GetFlavors(), ", ")))
 	}
 	return nil
 }
 
-func (r *run) start(ctx context.Context, sdk string) (*driver.Driver, error) {
-	t, err := driver.Start(ctx, sdk, r.cfg.SDKs[sdk])
+func (r *runner) startDriver(ctx context.Context, sdk string) (*driver.Driver, error) {
+	d, err := driver.Start(ctx, sdk, r.cfg.SDKs[sdk])
 	if err == nil {
-		t.Info.Sdk = sdk
+		d.Info.Sdk = sdk
 	}
-	return t, err
+	return d, err
 }
 
-func (r *run) startServers(ctx context.Context, nodes int) (err error) {
+func (r *runner) startServers(ctx context.Context, nodes int) (err error) {
 	if r.cfg.Server != "" {
-		r.stage[nodes] = servers.Foreign(r.cfg.Server)
+		r.clusters[nodes] = servers.External(r.cfg.Server)
 		return nil
 	}
-	r.stage[nodes], err = servers.Start(ctx, r.cfg.Binary, nodes)
+	r.clusters[nodes], err = servers.Start(ctx, r.cfg.Binary, nodes)
 	return err
 }
 
-// plan is what to perform: what shares servers and drivers, what has its own, and what needs the machine.
-type plan struct{ gentle, harsh, heavy []*Performance }
+// plan groups runs for scheduling. Regular runs share clusters and drivers, disruptive runs have
+// their own, and heavy runs execute last with reduced parallelism.
+type plan struct{ regular, disruptive, heavy []*CaseRun }
 
-func (r *run) plan() plan {
-	var p plan
+func (r *runner) plan() plan {
+	var groups plan
 	for _, c := range r.cfg.Cases {
-		if len(engine.Casts(c, r.infos, false)) == 0 {
+		if len(engine.Assignments(c, r.infos, false)) == 0 {
 			r.report.Skipped = append(r.report.Skipped, c.ID()+": no SDK offers "+strings.Join(append(c.Extra, c.Flavor), " "))
 			continue
 		}
-		if c.Own && r.cfg.Server != "" {
-			r.report.Skipped = append(r.report.Skipped, c.ID()+": it does harm to servers")
+		if c.DisruptsServers && r.cfg.Server != "" {
+			r.report.Skipped = append(r.report.Skipped, c.ID()+": disrupts servers, which is not possible with --server")
 			continue
 		}
 		if c.Nodes != 0 && !slices.Contains(r.cfg.Nodes, c.Nodes) {
-			r.report.Skipped = append(r.report.Skipped, fmt.Sprintf("%s: it is for %d nodes", c.ID(), c.Nodes))
+			r.report.Skipped = append(r.report.Skipped, fmt.Sprintf("%s: requires --nodes %d", c.ID(), c.Nodes))
 			continue
 		}
 		for range max(1, r.cfg.Repeat) {
@@ -210,256 +212,256 @@ func (r *run) plan() plan {
 				if c.Nodes != 0 && c.Nodes != nodes {
 					continue
 				}
-				for _, cast := range engine.Casts(c, r.infos, pairs) {
-					part := &p.gentle
+				for _, assignment := range engine.Assignments(c, r.infos, pairs) {
+					group := &groups.regular
 					if c.Heavy {
-						part = &p.heavy
-					} else if c.Own || c.Alone {
-						part = &p.harsh
+						group = &groups.heavy
+					} else if c.DisruptsServers || c.DisruptsDrivers {
+						group = &groups.disruptive
 					}
-					*part = append(*part, newPerformance(c, nodes, cast))
+					*group = append(*group, newCaseRun(c, nodes, assignment))
 				}
-				pairs = false // who meets whom and on how many nodes are two things: each flavour is enough here
+				pairs = false // testing SDK pairs on one cluster size is enough
 			}
 		}
 	}
-	r.report.Performances = slices.Concat(p.gentle, p.harsh, p.heavy) // as the cases stand in their files
-	spread(p.gentle)
-	spread(p.harsh)
-	spread(p.heavy)
-	return p
+	r.report.Runs = slices.Concat(groups.regular, groups.disruptive, groups.heavy) // report in file order
+	shuffle(groups.regular)
+	shuffle(groups.disruptive)
+	shuffle(groups.heavy)
+	return groups
 }
 
-// spread mixes performances, the same way every time: sixteen side by side of the case that has five hundred
-// calls wait, or that all have one SDK in each part, would be a test of the machine.
-func spread(all []*Performance) {
-	rand.New(rand.NewPCG(1, 2)).Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+// shuffle reorders runs deterministically, so that the runs of one expensive case or one SDK do not
+// all execute at the same time.
+func shuffle(runs []*CaseRun) {
+	rand.New(rand.NewPCG(1, 2)).Shuffle(len(runs), func(i, j int) { runs[i], runs[j] = runs[j], runs[i] })
 }
 
-func newPerformance(c *story.Case, nodes int, cast []engine.Role) *Performance {
-	p := &Performance{ID: c.ID(), Area: c.Area, Name: c.Name, Clauses: c.Clauses, Nodes: nodes, c: c, cast: cast}
-	for i, role := range cast {
-		p.Cast = append(p.Cast, c.Actors[i]+"="+role.String())
+func newCaseRun(c *scenario.Case, nodes int, assignment []engine.Variant) *CaseRun {
+	run := &CaseRun{ID: c.ID(), Area: c.Area, Name: c.Name, Clauses: c.Clauses, Nodes: nodes, testCase: c, assignment: assignment}
+	for i, variant := range assignment {
+		run.Actors = append(run.Actors, c.Actors[i]+"="+variant.String())
 	}
-	return p
+	return run
 }
 
-func (r *run) perform(ctx context.Context, all []*Performance, jobs int) {
-	queue := make(chan *Performance)
+func (r *runner) runAll(ctx context.Context, runs []*CaseRun, jobs int) {
+	queue := make(chan *CaseRun)
 	var workers sync.WaitGroup
 	for range jobs {
 		workers.Go(func() {
-			for p := range queue {
-				for ; p != nil; p = r.instead(p) {
-					r.one(ctx, p)
+			for run := range queue {
+				for ; run != nil; run = r.fallback(run) {
+					r.runOne(ctx, run)
 				}
 			}
 		})
 	}
-	for _, p := range all {
+	for _, run := range runs {
 		if ctx.Err() != nil {
 			break
 		}
-		queue <- p
+		queue <- run
 	}
 	close(queue)
 	workers.Wait()
 }
 
-// caseLimit bounds a case that hangs.
-const caseLimit = 3 * time.Minute
+// caseTimeout aborts a hung case. It is multiplied by the time scale.
+const caseTimeout = 3 * time.Minute
 
-func (r *run) one(whole context.Context, p *Performance) {
-	ctx, cancel := context.WithTimeoutCause(whole, time.Duration(float64(caseLimit)*r.cfg.Scale),
-		fmt.Errorf("the case is not over after %s", caseLimit))
+func (r *runner) runOne(suiteCtx context.Context, run *CaseRun) {
+	ctx, cancel := context.WithTimeoutCause(suiteCtx, time.Duration(float64(caseTimeout)*r.cfg.Scale),
+		fmt.Errorf("case timed out after %s (before time scaling)", caseTimeout))
 	defer cancel()
-	r.begin(ctx, p)
-	result := r.stageFor(ctx, p)
+	r.admit(ctx, run)
+	result := r.execute(ctx, run)
 	r.mu.Lock()
-	r.underWay--
+	r.running--
 	r.mu.Unlock()
-	if whole.Err() != nil {
-		return // cut short, which says nothing about the case
+	if suiteCtx.Err() != nil {
+		return // interrupted, so the result is meaningless
 	}
-	p.Took = result.Took.Seconds()
-	var refused engine.Unsupported
+	run.Took = result.Took.Seconds()
+	var unsupported engine.UnsupportedError
 	switch {
 	case result.Err == nil:
-		p.Status = Passed
-	case errors.As(result.Err, &refused):
-		p.Status = Unsupported
-		p.refused = refused.Role
-		p.Failure = result.Err.Error()
+		run.Status = Passed
+	case errors.As(result.Err, &unsupported):
+		run.Status = Unsupported
+		run.unsupportedBy = unsupported.Variant
+		run.Failure = result.Err.Error()
 	default:
-		p.Status = Failed
-		if r.known(p) {
-			p.Status = KnownFailed
+		run.Status = Failed
+		if r.isKnownFailure(run) {
+			run.Status = KnownFailed
 		}
-		p.Failure = result.Err.Error()
-		p.Story, p.Wire, p.History = result.Story, result.Wire, result.History
+		run.Failure = result.Err.Error()
+		run.Steps, run.Wire, run.History = result.Steps, result.Wire, result.History
 	}
-	r.tell(p)
+	r.printProgress(run)
 }
 
-// instead is the same performance with another flavour in the place of the one that could not do it, or nil:
-// the SDKs of that cast have not met.
-func (r *run) instead(p *Performance) *Performance {
-	if p.Status != Unsupported || len(p.cast) == 1 {
+// fallback adds and returns a copy of an unsupported run that uses the SDK's default flavor, so
+// that the combination of SDKs is still tested. It returns nil if no such run is needed or
+// possible.
+func (r *runner) fallback(run *CaseRun) *CaseRun {
+	if run.Status != Unsupported || len(run.assignment) == 1 {
 		return nil
 	}
-	cast := slices.Clone(p.cast)
-	for i, role := range cast {
-		if role == p.refused {
-			cast[i] = r.usual(role.SDK)
+	assignment := slices.Clone(run.assignment)
+	for i, variant := range assignment {
+		if variant == run.unsupportedBy {
+			assignment[i] = r.defaultVariant(variant.SDK)
 		}
 	}
-	if slices.Equal(cast, p.cast) {
+	if slices.Equal(assignment, run.assignment) {
 		return nil
 	}
-	next := newPerformance(p.c, p.Nodes, cast)
+	next := newCaseRun(run.testCase, run.Nodes, assignment)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.report.Performances = append(r.report.Performances, next)
+	r.report.Runs = append(r.report.Runs, next)
 	return next
 }
 
-// usual is the first flavour of an SDK, which can do the most.
-func (r *run) usual(sdk string) engine.Role {
-	i := slices.IndexFunc(r.infos, func(t *pb.Driver) bool { return t.GetSdk() == sdk })
-	return engine.Role{SDK: sdk, Flavor: r.infos[i].GetFlavors()[0]}
+// defaultVariant returns the first flavor of an SDK, which is expected to be the most complete.
+func (r *runner) defaultVariant(sdk string) engine.Variant {
+	i := slices.IndexFunc(r.infos, func(d *pb.Driver) bool { return d.GetSdk() == sdk })
+	return engine.Variant{SDK: sdk, Flavor: r.infos[i].GetFlavors()[0]}
 }
 
-// stageFor performs a case where it belongs: on the common servers, or on its own.
-func (r *run) stageFor(ctx context.Context, p *Performance) engine.Result {
+// execute runs a case in a new namespace, with a dedicated cluster or drivers if it disrupts them.
+func (r *runner) execute(ctx context.Context, run *CaseRun) engine.Result {
 	r.mu.Lock()
 	r.next++
 	namespace := fmt.Sprintf("%s-%d", r.prefix, r.next)
 	r.mu.Unlock()
-	stage := engine.Stage{Servers: r.stage[p.Nodes], Namespace: namespace, Scale: r.cfg.Scale,
-		Driver: func(_ string, role engine.Role) (*driver.Driver, error) { return r.common(ctx, role) }}
-	if p.c.Own {
-		own, err := servers.Start(ctx, r.cfg.Binary, p.Nodes)
+	env := engine.Env{Servers: r.clusters[run.Nodes], Namespace: namespace, Scale: r.cfg.Scale,
+		Driver: func(_ string, variant engine.Variant) (*driver.Driver, error) { return r.sharedDriver(ctx, variant) }}
+	if run.testCase.DisruptsServers {
+		cluster, err := servers.Start(ctx, r.cfg.Binary, run.Nodes)
 		if err != nil {
 			return engine.Result{Err: err}
 		}
-		defer own.Stop()
-		stage.Servers = own
+		defer cluster.Stop()
+		env.Servers = cluster
 	}
-	if !p.c.Alone {
-		return engine.Perform(ctx, p.c, p.cast, stage)
+	if !run.testCase.DisruptsDrivers {
+		return engine.Run(ctx, run.testCase, run.assignment, env)
 	}
-	var alone []*driver.Driver
-	stage.Driver = func(_ string, role engine.Role) (*driver.Driver, error) {
-		t, err := r.spare(ctx, role.SDK)
+	var dedicated []*driver.Driver
+	env.Driver = func(_ string, variant engine.Variant) (*driver.Driver, error) {
+		d, err := r.acquireDriver(ctx, variant.SDK)
 		if err != nil {
 			return nil, err
 		}
-		alone = append(alone, t)
-		warm(ctx, t, role.Flavor, stage.Servers)
-		return t, nil
+		dedicated = append(dedicated, d)
+		warmUp(ctx, d, variant.Flavor, env.Servers)
+		return d, nil
 	}
-	result := engine.Perform(ctx, p.c, p.cast, stage)
-	for _, t := range alone {
-		r.spared(t, result.Err == nil)
+	result := engine.Run(ctx, run.testCase, run.assignment, env)
+	for _, d := range dedicated {
+		r.releaseDriver(d, result.Err == nil)
 	}
 	return result
 }
 
-// spare is a driver that no other case has meanwhile: one that another case has left, or a new one.
-func (r *run) spare(ctx context.Context, sdk string) (*driver.Driver, error) {
+// acquireDriver returns an idle or new driver for exclusive use by one actor.
+func (r *runner) acquireDriver(ctx context.Context, sdk string) (*driver.Driver, error) {
 	r.mu.Lock()
-	if left := r.idle[sdk]; len(left) > 0 {
-		t := left[len(left)-1]
-		r.idle[sdk] = left[:len(left)-1]
+	if idle := r.idle[sdk]; len(idle) > 0 {
+		d := idle[len(idle)-1]
+		r.idle[sdk] = idle[:len(idle)-1]
 		r.mu.Unlock()
-		return t, nil
+		return d, nil
 	}
 	r.mu.Unlock()
-	return r.start(ctx, sdk)
+	return r.startDriver(ctx, sdk)
 }
 
-// spared keeps a driver for the next case, if all went well with it.
-func (r *run) spared(t *driver.Driver, well bool) {
-	if t.Gone() {
+// releaseDriver keeps a dedicated driver for reuse if its case passed, and kills it otherwise.
+func (r *runner) releaseDriver(d *driver.Driver, passed bool) {
+	if d.Exited() {
 		return
 	}
-	if !well {
-		t.Kill()
+	if !passed {
+		d.Kill()
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.idle[t.Info.GetSdk()] = append(r.idle[t.Info.GetSdk()], t)
+	r.idle[d.Info.GetSdk()] = append(r.idle[d.Info.GetSdk()], d)
 }
 
-// common is the driver that cases share; each flavour of an SDK has one, since a process of Node or Python
-// does one thing at a time. One that has ended, which the cases then under way have noticed, is replaced for
-// the next ones.
-func (r *run) common(ctx context.Context, role engine.Role) (*driver.Driver, error) {
+// sharedDriver returns the shared driver of a variant, restarting it if it has exited. Each flavor
+// has its own process because Node.js and Python execute on one CPU at a time.
+func (r *runner) sharedDriver(ctx context.Context, variant engine.Variant) (*driver.Driver, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if t := r.shared[role]; t != nil && !t.Gone() {
-		return t, nil
+	if d := r.shared[variant]; d != nil && !d.Exited() {
+		return d, nil
 	}
-	t, err := r.start(ctx, role.SDK)
+	d, err := r.startDriver(ctx, variant.SDK)
 	if err != nil {
 		return nil, err
 	}
-	r.shared[role] = t
-	return t, nil
+	r.shared[variant] = d
+	return d, nil
 }
 
-// exitLimit is how long a driver may take to end: 5 s by the protocol.
-func (r *run) exitLimit() time.Duration {
+// exitTimeout returns the scaled 5 s that the protocol allows a driver for exiting.
+func (r *runner) exitTimeout() time.Duration {
 	return time.Duration(5 * r.cfg.Scale * float64(time.Second))
 }
 
-// closeDrivers ends all drivers, which has to go well.
-func (r *run) closeDrivers() {
-	for _, t := range r.drivers() {
-		if err := t.Close(r.exitLimit()); err != nil {
-			r.report.Faults = append(r.report.Faults, fmt.Sprintf("driver of %s: %v", t.Info.GetSdk(), err))
+// closeDrivers shuts down all drivers and reports those that do not exit cleanly.
+func (r *runner) closeDrivers() {
+	for _, d := range r.drivers() {
+		if err := d.Close(r.exitTimeout()); err != nil {
+			r.report.Errors = append(r.report.Errors, fmt.Sprintf("driver %s: %v", d.Info.GetSdk(), err))
 		}
 	}
 	clear(r.shared)
 	clear(r.idle)
 }
 
-// drivers are those that wait for a case.
-func (r *run) drivers() []*driver.Driver {
+// drivers returns all shared and idle drivers.
+func (r *runner) drivers() []*driver.Driver {
 	return slices.Concat(slices.Collect(maps.Values(r.shared)), slices.Concat(slices.Collect(maps.Values(r.idle))...))
 }
 
-// end stops what still runs.
-func (r *run) end() {
-	for _, t := range r.drivers() {
-		t.Kill()
+// cleanUp kills any remaining drivers and servers.
+func (r *runner) cleanUp() {
+	for _, d := range r.drivers() {
+		d.Kill()
 	}
-	for _, c := range r.stage {
+	for _, c := range r.clusters {
 		c.Stop()
 	}
 }
 
-// tell shows progress.
-func (r *run) tell(p *Performance) {
+// printProgress reports a finished run. tools/project/mutants parses the "FAILED <ID>" prefix.
+func (r *runner) printProgress(run *CaseRun) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.done++
-	if p.Status == Failed {
+	if run.Status == Failed {
 		if r.cfg.Terminal {
 			fmt.Fprint(r.cfg.Console, "\r")
 		}
-		fmt.Fprintf(r.cfg.Console, "FAILED %s [%s, %d node(s)]\n    %s\n", p.ID, strings.Join(p.Cast, " "), p.Nodes,
-			strings.ReplaceAll(p.Failure, "\n", "\n    "))
+		fmt.Fprintf(r.cfg.Console, "FAILED %s [%s, %d node(s)]\n    %s\n", run.ID, strings.Join(run.Actors, " "), run.Nodes,
+			strings.ReplaceAll(run.Failure, "\n", "\n    "))
 	}
-	all := len(r.report.Performances)
+	total := len(r.report.Runs)
 	switch {
 	case r.cfg.Terminal:
-		fmt.Fprintf(r.cfg.Console, "\r%d of %d ", r.done, all)
-		if r.done == all {
+		fmt.Fprintf(r.cfg.Console, "\r%d of %d ", r.done, total)
+		if r.done == total {
 			fmt.Fprintln(r.cfg.Console)
 		}
-	case r.done*10/all != (r.done-1)*10/all: // in a log every tenth is enough
-		fmt.Fprintf(r.cfg.Console, "%d of %d\n", r.done, all)
+	case r.done*10/total != (r.done-1)*10/total: // log every 10%
+		fmt.Fprintf(r.cfg.Console, "%d of %d\n", r.done, total)
 	}
 }

@@ -1,5 +1,5 @@
-// Package wire reads and writes the frames between runner and driver: four bytes of length, the
-// highest first, and a protobuf message.
+// Package wire implements the framing of the driver protocol: a 4-byte big-endian length followed
+// by a protobuf message.
 package wire
 
 import (
@@ -10,10 +10,11 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Most is the largest frame that is read; a longer one means that something else was written.
-const Most = 16 << 20
+// maxFrameBytes limits the size of a frame. A larger length usually means that text was written to
+// the stream.
+const maxFrameBytes = 16 << 20
 
-// Write writes one frame in one piece.
+// Write encodes m and sends the frame with a single call to w.Write.
 func Write(w io.Writer, m proto.Message) error {
 	frame, err := proto.MarshalOptions{}.MarshalAppend(make([]byte, 4), m)
 	if err != nil {
@@ -26,17 +27,17 @@ func Write(w io.Writer, m proto.Message) error {
 
 // Read reads one frame into m. At the end of the stream it returns io.EOF.
 func Read(r io.Reader, m proto.Message) error {
-	var head [4]byte
-	if _, err := io.ReadFull(r, head[:]); err != nil {
+	var header [4]byte
+	if _, err := io.ReadFull(r, header[:]); err != nil {
 		return err
 	}
-	length := binary.BigEndian.Uint32(head[:])
-	if length > Most {
-		return fmt.Errorf("a frame of %d bytes: no frame begins with %q", length, head[:])
+	length := binary.BigEndian.Uint32(header[:])
+	if length > maxFrameBytes {
+		return fmt.Errorf("invalid frame length %d (header %q); drivers must log to stderr, not stdout", length, header[:])
 	}
 	body := make([]byte, length)
 	if _, err := io.ReadFull(r, body); err != nil {
-		return fmt.Errorf("a frame that ends too early: %w", err)
+		return fmt.Errorf("truncated frame: %w", err)
 	}
 	return proto.Unmarshal(body, m)
 }

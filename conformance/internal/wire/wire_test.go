@@ -12,7 +12,7 @@ import (
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
 )
 
-func TestFramesComeBackAsTheyWere(t *testing.T) {
+func TestFrameRoundTrip(t *testing.T) {
 	var b bytes.Buffer
 	sent := []*pb.Command{{Id: 1, Line: "x"}, {}, {Id: 3, Action: &pb.Command_Hello{Hello: &pb.Hello{}}}}
 	for _, c := range sent {
@@ -27,15 +27,15 @@ func TestFramesComeBackAsTheyWere(t *testing.T) {
 		}
 	}
 	if err := Read(&b, &pb.Command{}); !errors.Is(err, io.EOF) {
-		t.Errorf("at the end: %v", err)
+		t.Errorf("Read() at end of stream = %v, want io.EOF", err)
 	}
 }
 
-func TestWhatIsNoFrameIsTold(t *testing.T) {
+func TestReadRejectsInvalidFrames(t *testing.T) {
 	if err := Read(strings.NewReader("Starting driver..."), &pb.Command{}); err == nil || !strings.Contains(err.Error(), `"Star"`) {
-		t.Errorf("a log line: %v", err)
+		t.Errorf("got %v, want an error that quotes the log text", err)
 	}
-	if err := Read(strings.NewReader("\x00\x00\x00\x05abc"), &pb.Command{}); err == nil || !strings.Contains(err.Error(), "too early") {
-		t.Errorf("half a frame: %v", err)
+	if err := Read(strings.NewReader("\x00\x00\x00\x05abc"), &pb.Command{}); err == nil || !strings.Contains(err.Error(), "truncated") {
+		t.Errorf("got %v, want a truncation error", err)
 	}
 }

@@ -1,0 +1,141 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/conformance/internal/scenario"
+	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
+)
+
+// watch starts a lock watch or an election observer.
+func (ex *execution) watch(a *actor, s *scenario.Step) error {
+	w := &pb.Watch{Client: a.client, Kind: pb.WatchKind_WATCH_KIND_LOCKS}
+	if s.Verb == "observe" {
+		w.Kind = pb.WatchKind_WATCH_KIND_LEADERS
+	}
+	if len(s.Args) > 0 {
+		w.Name = s.Args[0]
+	}
+	if text := s.Opt("cursor"); text != "" {
+		cursor, err := ex.resolve("cursor", text)
+		if err != nil {
+			return err
+		}
+		w.Cursor = cursor[0]
+	}
+	v := ex.newValue(a, s)
+	ex.bind(s.Want[0].Bind, v)
+	v.pending = a.driver.SendWith(&pb.Command{Action: &pb.Command_Watch{Watch: w}}, v.addEvent)
+	if s.Verb == "observe" {
+		return nil
+	}
+	// The initial PROGRESS event confirms that the watch is established.
+	ctx, cancel := context.WithTimeout(ex.ctx, ex.scaled(defaultTimeout))
+	defer cancel()
+	if v.awaitEvent(ctx, func(e *pb.Event) bool { return e.GetRow().GetCells()["kind"] == "PROGRESS" }) == nil {
+		return errors.New("watch did not deliver its initial PROGRESS event")
+	}
+	return nil
+}
+
+func (ex *execution) startRunHelper(a *actor, s *scenario.Step) error {
+	r := &pb.Run{Client: a.client}
+	for _, name := range s.Args {
+		r.Claims = append(r.Claims, claimOf(name))
+	}
+	v := ex.newValue(a, s)
+	ex.bind(s.Want[0].Bind, v)
+	v.pending = a.driver.SendWith(&pb.Command{Line: ex.threadName(a, s.Thread), Action: &pb.Command_Run{Run: r}}, v.addEvent)
+	ctx, cancel := context.WithTimeout(ex.ctx, ex.scaled(defaultTimeout))
+	defer cancel()
+	go func() {
+		select {
+		case <-v.pending.Done():
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	if v.awaitEvent(ctx, func(e *pb.Event) bool { return e.GetKind() == pb.EventKind_EVENT_KIND_STEP }) == nil {
+		r, _ := v.pending.Result()
+		if r.GetReason() == "UNSUPPORTED" {
+			return UnsupportedError{a.variant}
+		}
+		return fmt.Errorf("no STEP event from the Run command: %s", resultText(r))
+	}
+	return nil
+}
+
+// expectEvent executes a sees step, which waits for a handle notification or a stream item.
+func (ex *execution) expectEvent(s *scenario.Step) error {
+	v, err := ex.variable(s.Args[0])
+	if err != nil {
+		return err
+	}
+	w := s.Want[0]
+	timeout := ex.timeout(w.Conds)
+	ctx, cancel := context.WithTimeout(ex.ctx, timeout)
+	defer cancel()
+	if v.pending != nil && v.state == nil { // stop waiting shortly after a stream ends
+		go func() {
+			select {
+			case <-v.pending.Done():
+				time.AfterFunc(time.Second, cancel)
+			case <-ctx.Done():
+			}
+		}()
+	}
+	var failure error
+	e := v.awaitEvent(ctx, func(e *pb.Event) bool {
+		var match bool
+		match, failure = ex.matchEvent(e, w)
+		return match || failure != nil
+	})
+	switch {
+	case failure != nil:
+		return failure
+	case e == nil && v.pending != nil && v.state == nil:
+		return fmt.Errorf("no matching event within %s; received%s", timeout, v.eventsText())
+	case e == nil:
+		return fmt.Errorf("no matching event within %s", timeout)
+	}
+	if w.Outcome == "lost" || w.Outcome == "ended" {
+		ex.mu.Lock()
+		v.lossExpected = true
+		ex.mu.Unlock()
+		if want := w.Conds["reason"]; want != "" && want != e.GetLost() {
+			return fmt.Errorf("loss reason = %q, want %q", e.GetLost(), want)
+		}
+	}
+	return ex.checkTiming(e.at.Sub(ex.timerStart), map[string]string{"after": cmp.Or(w.Conds["after"], "0s")})
+}
+
+func (ex *execution) matchEvent(e *pb.Event, w scenario.Want) (bool, error) {
+	switch e.GetKind() {
+	case pb.EventKind_EVENT_KIND_LOST:
+		return w.Outcome == "lost", nil
+	case pb.EventKind_EVENT_KIND_AT_RISK:
+		return w.Outcome == "at-risk", nil
+	case pb.EventKind_EVENT_KIND_ENDED:
+		return w.Outcome == "ended", nil
+	case pb.EventKind_EVENT_KIND_ROW:
+		return ex.matchRow(e.GetRow(), w)
+	}
+	return false, nil
+}
+
+func (v *value) eventsText() string {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	text := " nothing"
+	for i, e := range v.events {
+		if i == 0 {
+			text = ":"
+		}
+		text += "\n            " + rowText(e.GetRow())
+	}
+	return text
+}
