@@ -51,8 +51,8 @@ func TestBackoffVectors(t *testing.T) {
 		Cases []struct {
 			Failures     int
 			RetryAfterMS int64 `json:"retry_after_ms"`
-			MinMS        int64 `json:"least_ms"`
-			MaxMS        int64 `json:"most_ms"`
+			MinMS        int64 `json:"min_ms"`
+			MaxMS        int64 `json:"max_ms"`
 		}
 	}](t, "backoff.json")
 	for _, c := range all.Cases {
@@ -67,8 +67,8 @@ func TestRenewalVectors(t *testing.T) {
 		Cases []struct {
 			TTLMS    int64 `json:"ttl_ms"`
 			Failures int
-			MinMS    int64 `json:"least_ms"`
-			MaxMS    int64 `json:"most_ms"`
+			MinMS    int64 `json:"min_ms"`
+			MaxMS    int64 `json:"max_ms"`
 			RiskMS   int64 `json:"risk_ms"`
 		}
 	}](t, "renewal.json")

@@ -107,7 +107,7 @@ def test_backoff(case: dict[str, Any]) -> None:
     e = error(Reason.RATE_LIMITED)
     e.retry_after = case.get("retry_after_ms", 0) / 1000
     assert_spans_range(
-        lambda: retry_delay(case["failures"], e), case.get("least_ms", 0), case["most_ms"]
+        lambda: retry_delay(case["failures"], e), case.get("min_ms", 0), case["max_ms"]
     )
 
 
@@ -118,8 +118,8 @@ async def test_renewal(case: dict[str, Any]) -> None:
     session = env.session
     assert_spans_range(
         lambda: session.keepalive.next_delay(case["failures"]),
-        case["least_ms"],
-        case["most_ms"] + 0.5,
+        case["min_ms"],
+        case["max_ms"] + 0.5,
     )
     session.expires_ms = 2**60
     env.set_time((case["risk_ms"] - 1) / 1000)

@@ -33,8 +33,8 @@ function assertFillsRange(sample: () => number, min: number, max: number): void 
 interface Backoff {
   failures: number;
   retry_after_ms?: number;
-  least_ms?: number;
-  most_ms: number;
+  min_ms?: number;
+  max_ms: number;
 }
 
 describe("HF-11.7: retry backoff", () => {
@@ -42,7 +42,7 @@ describe("HF-11.7: retry backoff", () => {
     test(JSON.stringify(c), () => {
       const e = new HoldfastError("RATE_LIMITED");
       e.retryAfterMs = c.retry_after_ms ?? 0;
-      assertFillsRange(() => retryDelay(c.failures, e), c.least_ms ?? 0, c.most_ms);
+      assertFillsRange(() => retryDelay(c.failures, e), c.min_ms ?? 0, c.max_ms);
     });
   }
 });
@@ -50,8 +50,8 @@ describe("HF-11.7: retry backoff", () => {
 interface Renewal {
   ttl_ms: number;
   failures: number;
-  least_ms: number;
-  most_ms: number;
+  min_ms: number;
+  max_ms: number;
   risk_ms: number;
 }
 
@@ -59,7 +59,7 @@ describe("HF-11.1, HF-11.3: renewal schedule and at-risk threshold", () => {
   for (const c of (readVectors("renewal.json") as { cases: Renewal[] }).cases) {
     test(JSON.stringify(c), () => {
       const f = new SessionFixture({ ttlMs: c.ttl_ms });
-      assertFillsRange(() => f.session.keepalive.nextDelay(c.failures), c.least_ms, c.most_ms);
+      assertFillsRange(() => f.session.keepalive.nextDelay(c.failures), c.min_ms, c.max_ms);
       f.now = f.start + c.risk_ms - 1;
       f.session.checkDeadlines();
       assert.equal(f.session.atRisk, false);

@@ -73,8 +73,8 @@ class VectorsTest {
     return cases("backoff.json", c -> {
       Failure failure = Failure.of(Reason.RATE_LIMITED.exception(
           new Details().retryAfter(Duration.ofMillis(number(c, "retry_after_ms")))));
-      assertRange(() -> Backoff.after((int) number(c, "failures"), failure), number(c, "least_ms"),
-          number(c, "most_ms"));
+      assertRange(() -> Backoff.after((int) number(c, "failures"), failure), number(c, "min_ms"),
+          number(c, "max_ms"));
     });
   }
 
@@ -83,8 +83,8 @@ class VectorsTest {
   Stream<DynamicTest> renewal() {
     return cases("renewal.json", c -> {
       SessionFixture env = new SessionFixture(0, 0, number(c, "ttl_ms") / 1000);
-      assertRange(() -> env.session.untilRenewal((int) number(c, "failures")), number(c, "least_ms"),
-          number(c, "most_ms"));
+      assertRange(() -> env.session.untilRenewal((int) number(c, "failures")), number(c, "min_ms"),
+          number(c, "max_ms"));
       env.time.advance(number(c, "risk_ms") * MS - 1);
       assertFalse(env.session.atRisk);
       env.time.advance(MS);
