@@ -146,7 +146,7 @@ func (o *options) cases() ([]*scenario.Case, error) {
 
 func list(cases []*scenario.Case) {
 	for _, c := range cases {
-		fmt.Printf("%-8s %-90s %s\n", c.Level, c.ID(), strings.Join(c.Clauses, " "))
+		fmt.Printf("%-8s %-72s %s\n", c.Level, c.ID(), strings.Join(c.Clauses, " "))
 	}
 	fmt.Printf("%d cases\n", len(cases))
 }
