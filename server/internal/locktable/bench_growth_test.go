@@ -66,7 +66,8 @@ func compareSizes(b *testing.B, smallSize, largeSize int, newWorker func(size in
 // or holders.
 func BenchmarkWaitScaling(b *testing.B) {
 	for name, newWorker := range map[string]func(*testing.B, int) worker{
-		"priority": priorityWait, "holder": waitByHolder, "one-owner": handOffToBusyOwner, "table": rowWaitBehindTable, "readers": readerBehindWriter,
+		"priority": priorityWait, "holder": waitByHolder, "one-owner": handOffToBusyOwner,
+		"table": rowWaitBehindTable, "readers": readerBehindWriter,
 		"try-table": tryTableLock, "re-entry": rowReentry, "waited-for": waitByBlocker,
 		"readers-and-writers": mixedModeHandOff(S, X), "tables-and-rows": mixedModeHandOff(S, IX), "priority-among-rows": priorityRowWait,
 	} {
@@ -213,10 +214,10 @@ func mixedModeHandOff(common, rare Mode) func(*testing.B, int) worker {
 	return func(b *testing.B, others int) worker {
 		f := newFixture(1)
 		var holders []GrantID
-		asked := 0
+		requests := 0
 		acquire := func() Command {
-			asked++
-			return f.acquireIn([]Mode{rare, common, common, common, common}[asked%5], 1, fmt.Sprint(asked), "a")
+			requests++
+			return f.acquireIn([]Mode{rare, common, common, common, common}[requests%5], 1, fmt.Sprint(requests), "a")
 		}
 		apply := func(commands ...Command) {
 			for _, e := range f.apply(commands).Events {

@@ -35,7 +35,10 @@ func newTurnover(sessions, locks int, lease Millis) *turnover {
 
 func (t *turnover) randomAcquire(s SessionID) *Acquire {
 	caller, name := t.caller(s, 8), fmt.Sprintf("tenants/%d/rows/%x", t.rng.IntN(100), t.rng.Uint64())
-	return &Acquire{Caller: caller, Owner: strconv.FormatUint(caller.Request, 36), Claims: []Claim{{name, X}}, GrantOptions: GrantOptions{Lease: t.lease}}
+	return &Acquire{
+		Caller: caller, Owner: strconv.FormatUint(caller.Request, 36), Claims: []Claim{{name, X}},
+		GrantOptions: GrantOptions{Lease: t.lease},
+	}
 }
 
 // applyAll applies a batch that must succeed and returns its CPU time.

@@ -42,7 +42,10 @@ func (t *Table) cancelByNonce(c *Cancel) {
 	n := t.nonces[key]
 	switch {
 	case n == nil:
-		n = &nonce{nonceKey: key.clone(), cancelIndex: t.at.Entry, digest: uint64(t.at.Offset), expiresAt: t.globals.time + endedSessionRetention}
+		n = &nonce{
+			nonceKey: key.clone(), cancelIndex: t.at.Entry, digest: uint64(t.at.Offset),
+			expiresAt: t.globals.time + endedSessionRetention,
+		}
 		t.nonces[n.nonceKey] = n
 		t.cancelledNonces.push(n)
 		t.store.add(n)

@@ -114,7 +114,8 @@ func (o *owner) mayBeWaitedFor() bool {
 			return true
 		}
 		for i := range r.entries {
-			if next := r.entries[i].next; next != nil && next.request.owner != o { // A following entry of the same owner is checked with its own request.
+			// A following entry of the same owner is checked with its own request.
+			if next := r.entries[i].next; next != nil && next.request.owner != o {
 				return true
 			}
 			budget += r.entries[i].lock.queued

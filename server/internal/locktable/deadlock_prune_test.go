@@ -184,7 +184,8 @@ func TestReachabilityMatchesNaiveGraph(t *testing.T) {
 			reached += len(all)
 			for to := order.First; to != nil; to = to.order.Next {
 				if to.owner != from.owner && f.search.Reaches([]*owner{from.owner}, []*owner{to.owner}) != all[to.owner] {
-					t.Fatalf("path from %s to %s: naive graph returns %v, but the pruned search disagrees:\n%s", from.ownerKey, to.ownerKey, all[to.owner], f)
+					t.Fatalf("path from %s to %s: naive graph returns %v, but the pruned search disagrees:\n%s",
+						from.ownerKey, to.ownerKey, all[to.owner], f)
 				}
 			}
 		}

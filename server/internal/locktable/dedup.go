@@ -136,6 +136,7 @@ func (t *Table) attachDedupEntry(s *session, entry *dedupEntry) {
 	if s.dedup.Len == 0 || entry.request < s.minDedupID {
 		s.minDedupID = entry.request
 	}
+	s.maxDedupID = max(s.maxDedupID, entry.request)
 	s.dedup.PushBack(dedupRef(entry.slot), &entry.links, t.dedupLinks(s.dedup.Last))
 	t.dedupIndex.Add(dedupHash(s, entry.request), entry.slot)
 }
@@ -237,6 +238,13 @@ func (t *Table) dropDedupEntries(s *session) {
 
 // findDedupEntry returns the entry for a request ID, or nil.
 func (t *Table) findDedupEntry(s *session, request uint64) *dedupEntry {
+	// The two common cases need no index lookup: a new request, and acknowledging the oldest one.
+	if s.dedup.Len == 0 || request > s.maxDedupID {
+		return nil
+	}
+	if oldest := t.store.dedup.At(s.dedup.First); oldest.request == request {
+		return oldest
+	}
 	n := t.dedupIndex.Find(dedupHash(s, request), func(n uint32) bool {
 		entry := t.store.dedup.At(dedupRef(n))
 		return entry.request == request && entry.session == s

@@ -140,11 +140,11 @@ func (t *Table) dumpSession(b *strings.Builder, s *session) {
 }
 
 func (r *request) dump() string {
-	passers := slices.Clone(r.overtakers)
-	slices.SortFunc(passers, Index.compare)
+	overtakers := slices.Clone(r.overtakers)
+	slices.SortFunc(overtakers, Index.compare)
 	return fmt.Sprintf("%s id=%d claims=%v converts=%d until=%d prio=%d conversion=%v limit=%v passers=%v",
 		formatOwner(r.session.id, r.ownerKey), r.id, r.named, r.converts, r.deadline, r.priority, r.pureConversion, r.starved,
-		passers)
+		overtakers)
 }
 
 func (i Index) compare(j Index) int {

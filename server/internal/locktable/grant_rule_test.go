@@ -15,8 +15,8 @@ func TestUnrelatedWaiterDoesNotDisableFastPath(t *testing.T) {
 	}
 	alone := testing.AllocsPerRun(1000, pair)
 	f.mustApply(t, f.acquireX(1, "other", "rows/busy"), Queued)
-	if beside := testing.AllocsPerRun(1000, pair); beside > alone {
-		t.Errorf("acquire and release made %v allocations with an unrelated waiter, %v without", beside, alone)
+	if withWaiter := testing.AllocsPerRun(1000, pair); withWaiter > alone {
+		t.Errorf("acquire and release made %v allocations with an unrelated waiter, %v without", withWaiter, alone)
 	}
 }
 

@@ -150,7 +150,8 @@ func (t *Table) checkDedup(s *session) error {
 		switch {
 		case n > 0 && entry.seq <= last:
 			return fmt.Errorf("deduplication entries are out of order")
-		case t.findDedupEntry(s, entry.request) != entry || s.waitsByID[entry.request] != nil || entry.session != s || entry.request < s.minDedupID:
+		case t.findDedupEntry(s, entry.request) != entry || s.waitsByID[entry.request] != nil ||
+			entry.session != s || entry.request < s.minDedupID:
 			return fmt.Errorf("deduplication entry %d is indexed incorrectly", entry.request)
 		case entry.grant != 0 && t.store.grants.At(entry.grant).id != entry.grantID:
 			return fmt.Errorf("deduplication entry %d refers to the wrong grant", entry.request)

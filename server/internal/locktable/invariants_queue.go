@@ -42,7 +42,8 @@ func (t *Table) checkOrder() error {
 				return fmt.Errorf("waiter %s is grantable but still queued", r.arrival)
 			case slices.ContainsFunc(ns.rankHints, r.violates):
 				return fmt.Errorf("waiter %s violates a rank hint", r.arrival)
-			case (r.owner.grants != 0 || len(r.owner.requests) > 1) && (r.owner.branchingPos == 0 || ns.branching[r.owner.branchingPos-1] != r.owner):
+			case (r.owner.grants != 0 || len(r.owner.requests) > 1) &&
+				(r.owner.branchingPos == 0 || ns.branching[r.owner.branchingPos-1] != r.owner):
 				return fmt.Errorf("owner of waiter %s is not listed as branching", r.arrival)
 			case !slices.Contains(r.owner.requests, r):
 				return fmt.Errorf("waiter %s is not listed by its owner", r.arrival)

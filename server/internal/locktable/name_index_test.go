@@ -66,7 +66,8 @@ func TestBucketsSplitAndMerge(t *testing.T) {
 			}
 		}
 		if s := &f.namespaces[DefaultNamespace].names; len(s.ranges) != 1 || len(s.buckets) != 1+len(s.freeBuckets) {
-			t.Fatalf("round %d: empty index has %d ranges, and %d of %d buckets are free", round, len(s.ranges), len(s.freeBuckets), len(s.buckets))
+			t.Fatalf("round %d: empty index has %d ranges, and %d of %d buckets are free",
+				round, len(s.ranges), len(s.freeBuckets), len(s.buckets))
 		}
 	}
 }

@@ -61,10 +61,10 @@ func (t *Table) prefetchCommands(commands []Command, next int) {
 			newGrant++
 			pf.addIndexBucket(&t.grantIndex, grantHash(newGrant))
 			pf.addAcquire(t.session(c.Session), c.Owner, c.Claims)
-			t.addDedupBucket(&c.Caller)
+			t.addDedupBuckets(&c.Caller)
 		} else if c, ok := command.(*Release); ok {
 			pf.ids = append(pf.ids, c.Grant)
-			t.addDedupBucket(&c.Caller)
+			t.addDedupBuckets(&c.Caller)
 		}
 	}
 	pf.loadBuckets()

@@ -29,10 +29,11 @@ func (pf *prefetcher) addAcquire(s *session, owner string, claims []Claim) {
 	}
 }
 
-// addDedupBucket queues the index bucket of a command's request ID.
-func (t *Table) addDedupBucket(c *Caller) {
+// addDedupBuckets queues the index buckets of a command's request ID and acknowledged ID.
+func (t *Table) addDedupBuckets(c *Caller) {
 	if s := t.session(c.Session); s != nil {
 		t.prefetch.addIndexBucket(&t.dedupIndex, dedupHash(s, c.Request))
+		t.prefetch.addIndexBucket(&t.dedupIndex, dedupHash(s, c.Acked))
 	}
 }
 

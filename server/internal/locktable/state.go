@@ -52,6 +52,7 @@ type session struct {
 	owners         hashindex.Table      // registered owners by key
 	dedup          list.Chain[dedupRef] // in completion order
 	minDedupID     uint64               // lower bound on the request IDs in dedup
+	maxDedupID     uint64               // upper bound on the request IDs in dedup
 	waitsByID      map[uint64]*request  // the waits that have a request ID
 	waits          list.List[*request]  // in arrival order, including aborted waits
 	grants         list.Chain[grantRef] // in ID order, including ending grants

@@ -149,11 +149,11 @@ type loadedGrant struct {
 
 func (g *loadedGrant) decode(d *decoder) SessionID {
 	g.id = GrantID(d.int())
-	terms := &g.extras
-	*terms = grantExtras{}
+	extras := &g.extras
+	*extras = grantExtras{}
 	if token := Token(d.int()); token != Token(g.id) {
 		d.failed = d.failed || token == 0
-		terms.newToken = token
+		extras.newToken = token
 	}
 	sessionID := SessionID(d.uint())
 	g.ownerKey = d.borrowString()
@@ -162,13 +162,13 @@ func (g *loadedGrant) decode(d *decoder) SessionID {
 		g.named = append(g.named, Claim{d.borrowString(), d.mode()})
 	}
 	g.depth = uint32(d.uint())
-	terms.leaseEnd = d.int()
+	extras.leaseEnd = d.int()
 	g.grantedAt = d.int()
 	g.ending = EndReason(d.uint())
 	g.ended = EndReason(d.uint())
-	terms.detail = d.string()
-	terms.GrantOptions = d.grantOptions()
-	terms.parents = d.parents()
+	extras.detail = d.string()
+	extras.GrantOptions = d.grantOptions()
+	extras.parents = d.parents()
 	return sessionID
 }
 

@@ -13,7 +13,8 @@ import (
 var derivedFields = map[string][]string{
 	"globals": {},
 	"session": {
-		"ns", "owners", "dedup", "minDedupID", "waitsByID", "waits", "grants", "timer", "queuedAcquires", "endItem",
+		"ns", "owners", "dedup", "minDedupID", "maxDedupID", "waitsByID",
+		"waits", "grants", "timer", "queuedAcquires", "endItem",
 	},
 	"dedupEntry":     {"grant", "links"},
 	"grant":          {"holds", "refs", "links"},

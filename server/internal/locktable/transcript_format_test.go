@@ -84,11 +84,11 @@ func formatGrant(c locktable.Command, r locktable.Result) string {
 	if r.Ended != locktable.NotEnded {
 		return s // a replay of a grant that has ended
 	}
-	asked, isAcquire := c.(*locktable.Acquire)
-	if !isAcquire || !sameClaims(asked.Claims, g.Claims) {
+	acquire, isAcquire := c.(*locktable.Acquire)
+	if !isAcquire || !sameClaims(acquire.Claims, g.Claims) {
 		s += " of " + formatClaims(g.Claims)
 	}
-	if isAcquire && asked.Session == 0 {
+	if isAcquire && acquire.Session == 0 {
 		s += fmt.Sprintf(" in s%d", r.Session)
 	}
 	if g.Depth != 1 {
@@ -170,11 +170,11 @@ func formatCycle(before string, steps []locktable.CycleStep) string {
 
 // formatEvent formats an event as one output line.
 func formatEvent(e locktable.Event) string {
-	who := request(e.Session, e.Owner, e.Request)
+	sender := request(e.Session, e.Owner, e.Request)
 	g := "#" + formatToken(int64(e.Grant.ID))
 	switch e.Kind {
 	case locktable.EventOutcome:
-		s := who
+		s := sender
 		if e.Converts != 0 {
 			s += " conversion of #" + formatToken(int64(e.Converts))
 		}
@@ -184,9 +184,9 @@ func formatEvent(e locktable.Event) string {
 		}
 		return s + formatCycle(": ", e.Cycle) + formatEnd(e.Ended, e.Detail)
 	case locktable.EventQueued:
-		return who + " queued"
+		return sender + " queued"
 	case locktable.EventGranted, locktable.EventConverted:
-		return who + " granted" + formatEventGrant(e)
+		return sender + " granted" + formatEventGrant(e)
 	case locktable.EventGrantEnded:
 		return fmt.Sprintf("%s of %s ended%s", g, owner(e.Session, e.Owner), formatEnd(e.Ended, e.Detail))
 	case locktable.EventSessionEnded:

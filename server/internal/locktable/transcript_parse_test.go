@@ -173,8 +173,11 @@ func (s *script) acquire(in *inputLine) locktable.Command {
 	c := &locktable.Acquire{
 		Caller: caller, Owner: owner, Claims: claims(in),
 		WaitLimit: in.millis("wait"), Priority: int32(in.number("prio", 0)),
-		GrantOptions: locktable.GrantOptions{Lease: in.millis("lease"), MaxHold: in.millis("max-hold"), LockDelay: in.millis("delay"), Metadata: in.text("meta", "")},
-		OnDeadlock:   onDeadlock(in), NoReentry: in.flag("no-reentry"),
+		GrantOptions: locktable.GrantOptions{
+			Lease: in.millis("lease"), MaxHold: in.millis("max-hold"), LockDelay: in.millis("delay"),
+			Metadata: in.text("meta", ""),
+		},
+		OnDeadlock: onDeadlock(in), NoReentry: in.flag("no-reentry"),
 	}
 	c.Parents = s.parents(in)
 	if caller.Session == 0 {
@@ -207,12 +210,12 @@ func (s *script) convert(in *inputLine) locktable.Command {
 
 // caller reads "s1", "s1/owner" or "-" (sessionless), and the id, acked and principal options.
 func (s *script) caller(in *inputLine) (locktable.Caller, string) {
-	who, owner, _ := strings.Cut(in.next(), "/")
+	sender, owner, _ := strings.Cut(in.next(), "/")
 	c := locktable.Caller{
 		Request: uint64(in.number("id", 0)), Acked: uint64(in.number("acked", 0)),
 	}
-	if who != "-" {
-		c.Session = s.session(in, who)
+	if sender != "-" {
+		c.Session = s.session(in, sender)
 	}
 	c.Principal = s.principal(in, c.Session)
 	return c, owner
