@@ -147,8 +147,8 @@ func (s *Server) AdminURL() string { return s.server.AdminURL() }
 // NodeID is the id of the node.
 func (s *Server) NodeID() string { return s.server.NodeID() }
 
-// Leads tells whether the node leads its cluster.
-func (s *Server) Leads() bool { return s.server.Leads() }
+// IsLeader tells whether the node leads its cluster.
+func (s *Server) IsLeader() bool { return s.server.IsLeader() }
 
 // Stop stops the server in order, as SIGTERM does. It does nothing if it has stopped already.
 func (s *Server) Stop() {
@@ -195,7 +195,7 @@ func (c *Cluster) Servers() []*Server { return c.servers }
 // Leader is the server that leads. It waits for one.
 func (c *Cluster) Leader() *Server {
 	c.t.Helper()
-	return c.await("nobody leads", (*Server).Leads)
+	return c.await("nobody leads", (*Server).IsLeader)
 }
 
 // Follower is a server that is ready and does not lead. It waits for one.
@@ -234,7 +234,7 @@ func (c *Cluster) WaitReady() {
 	for _, s := range c.servers {
 		waitUntil(c.t, s.NodeID()+" is not ready", func() bool {
 			for _, other := range c.servers {
-				if !s.server.SeesVoter(other.NodeID()) {
+				if !s.server.IsVoter(other.NodeID()) {
 					return false
 				}
 			}

@@ -56,7 +56,7 @@ func TestStartCluster(t *testing.T) {
 	if got := acquire(t, cluster.Leader().URL(), "a"); !strings.Contains(got, `"outcome":"OUTCOME_HELD"`) {
 		t.Error(got)
 	}
-	if follower := cluster.Follower(); follower == leader || follower.Leads() {
+	if follower := cluster.Follower(); follower == leader || follower.IsLeader() {
 		t.Errorf("%s does not follow", follower.NodeID())
 	}
 	leader.Restart()

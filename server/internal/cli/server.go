@@ -169,7 +169,7 @@ func runServer(ctx context.Context, f serverFlags, version string, log io.Writer
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	setMemoryLimit(config.Logger, memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem))
-	config.Memory, config.MemoryInUse = debug.SetMemoryLimit(-1), memoryInUse()
+	config.MemoryLimit, config.MemoryInUse = debug.SetMemoryLimit(-1), memoryInUse()
 	setGCPercent()
 	server, err := serve.Start(ctx, config)
 	if err != nil {

@@ -311,7 +311,7 @@ func FreePorts(nodes int) (int, error) {
 	for i := range nodes {
 		offsets = append(offsets, portStep*i, portStep*i+1, portStep*i+2)
 	}
-	port, release, err := ports.Claim(offsets...)
+	port, release, err := ports.Reserve(offsets...)
 	if err != nil {
 		return 0, err
 	}

@@ -3,13 +3,13 @@
 // other server it costs nothing.
 package failpoint
 
-// Directory, in the environment, is where a test leaves what is to happen: a file named after the process
+// DirEnv, in the environment, is where a test leaves what is to happen: a file named after the process
 // id, with names of points in it, one a line.
-const Directory = "HOLDFAST_FAILPOINTS"
+const DirEnv = "HOLDFAST_FAILPOINTS"
 
-// Reached is added to the name of that file by the process that is about to die, which leaves the name of the
+// ReachedSuffix is added to the name of that file by the process that is about to die, which leaves the name of the
 // point in it. Whoever has removed the file before can be sure that nothing happens.
-const Reached = ".reached"
+const ReachedSuffix = ".reached"
 
 // Names are those of all points.
 var Names = []string{

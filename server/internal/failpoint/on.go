@@ -11,7 +11,7 @@ import (
 	"syscall"
 )
 
-var file = filepath.Join(os.Getenv(Directory), fmt.Sprint(os.Getpid()))
+var file = filepath.Join(os.Getenv(DirEnv), fmt.Sprint(os.Getpid()))
 
 // Reach is called at each point. The process dies as from kill -9 if it was told to.
 func Reach(name string) {
@@ -19,10 +19,10 @@ func Reach(name string) {
 	if err != nil || !slices.Contains(strings.Fields(string(chosen)), name) {
 		return
 	}
-	if os.Rename(file, file+Reached) != nil {
+	if os.Rename(file, file+ReachedSuffix) != nil {
 		return // it was taken away meanwhile, or another goroutine dies
 	}
-	_ = os.WriteFile(file+Reached, []byte(name), 0o600)
+	_ = os.WriteFile(file+ReachedSuffix, []byte(name), 0o600)
 	_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
 	select {} // nothing comes after it
 }

@@ -43,21 +43,21 @@ func newGauges(state func() State) *gauges {
 	add(now, "snapshot_pause_seconds", "Longest time for which a snapshot kept entries from being applied since the start.",
 		func(s *State) float64 { return s.SnapshotPause.Seconds() })
 	add(now, "proposer_waiting_commands", "Commands that wait at the leader to be proposed.",
-		func(s *State) float64 { return float64(s.ProposerWaiting) })
+		func(s *State) float64 { return float64(s.ProposerQueued) })
 	add(now, "proposer_waiting_bytes", "Size of the commands that wait at the leader, about.",
-		func(s *State) float64 { return float64(s.ProposerWaitingBytes) })
+		func(s *State) float64 { return float64(s.ProposerQueuedBytes) })
 	add(now, "proposer_in_flight_entries", "Entries that were proposed and not applied yet.",
 		func(s *State) float64 { return float64(s.ProposerInFlight) })
 	add(total, "proposer_entries_total", "Entries that this node proposed.",
 		func(s *State) float64 { return float64(s.ProposerEntries) })
 	add(total, "proposer_time_entries_total", "Entries that this node proposed for the sake of time alone.",
-		func(s *State) float64 { return float64(s.ProposerEntriesOfTime) })
+		func(s *State) float64 { return float64(s.ProposerTicks) })
 	add(total, "proposer_stalls_total", "Times at which an entry took too long to be committed.",
 		func(s *State) float64 { return float64(s.ProposerStalls) })
 	add(total, "proposer_rate_limited_total", "Calls refused because too much waited to be proposed.",
 		func(s *State) float64 { return float64(s.ProposerRateLimited) })
 	add(total, "calls_shed_total", "Calls refused or given up because callers had too much of the node's memory or processors.",
-		func(s *State) float64 { return float64(s.CallsShed) })
+		func(s *State) float64 { return float64(s.RequestsShed) })
 	return g
 }
 

@@ -24,15 +24,15 @@ type State struct {
 	ClusterTime               time.Duration
 	SnapshotPause             time.Duration // the longest for which a snapshot kept entries waiting
 
-	ProposerWaiting       int // commands that wait to be proposed
-	ProposerWaitingBytes  int
-	ProposerInFlight      int // entries
-	ProposerEntries       uint64
-	ProposerEntriesOfTime uint64 // proposed for the sake of time alone
-	ProposerStalls        uint64
-	ProposerRateLimited   uint64
+	ProposerQueued      int // commands that wait to be proposed
+	ProposerQueuedBytes int
+	ProposerInFlight    int // entries
+	ProposerEntries     uint64
+	ProposerTicks       uint64 // proposed for the sake of time alone
+	ProposerStalls      uint64
+	ProposerRateLimited uint64
 
-	CallsShed uint64
+	RequestsShed uint64
 }
 
 // Metrics are the metrics of one node.

@@ -115,8 +115,8 @@ func judge(h hello, cluster string) code {
 	return welcome
 }
 
-// RefusedError says why there is no connection to a peer that answers.
-type RefusedError struct {
+// HandshakeError says why there is no connection to a peer that answers.
+type HandshakeError struct {
 	Addr    string
 	Code    string // "foreign cluster", "version", "kind", "no cluster", "wrong node"
 	Ours    string // what we said: cluster id or version, or the node that we looked for
@@ -125,13 +125,13 @@ type RefusedError struct {
 	message string
 }
 
-func (e *RefusedError) Error() string { return e.message }
+func (e *HandshakeError) Error() string { return e.message }
 
 // Foreign reports whether the peer belongs to another cluster, which Theirs names.
-func (e *RefusedError) Foreign() bool { return e.Code == codeForeign }
+func (e *HandshakeError) Foreign() bool { return e.Code == codeForeign }
 
 // Hint says what to do about it.
-func (e *RefusedError) Hint() string {
+func (e *HandshakeError) Hint() string {
 	switch e.Code {
 	case codeForeign:
 		return "check the address; a node of one cluster cannot join another with the same data directory"
@@ -152,7 +152,7 @@ const (
 )
 
 func refusal(addr string, ours, theirs hello) error {
-	e := &RefusedError{Addr: addr, Ours: ours.cluster, Theirs: theirs.cluster, Node: theirs.node}
+	e := &HandshakeError{Addr: addr, Ours: ours.cluster, Theirs: theirs.cluster, Node: theirs.node}
 	who := fmt.Sprintf("node %s at %s", theirs.node, addr)
 	switch code(theirs.kind) {
 	case foreignCluster:
@@ -192,7 +192,7 @@ func greet(conn net.Conn, node, addr string, ours hello, deadline time.Time) err
 		return refusal(addr, ours, theirs)
 	}
 	if node != "" && theirs.node != node {
-		return &RefusedError{Addr: addr, Code: codeNode, Ours: node, Theirs: theirs.node, Node: theirs.node,
+		return &HandshakeError{Addr: addr, Code: codeNode, Ours: node, Theirs: theirs.node, Node: theirs.node,
 			message: fmt.Sprintf("node %s is at %s, not node %s", theirs.node, addr, node)}
 	}
 	return conn.SetDeadline(time.Time{})

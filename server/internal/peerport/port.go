@@ -58,8 +58,8 @@ type Port struct {
 	gone atomic.Pointer[func(node string) bool] // see Streams.Answer
 
 	moved   sync.Map    // addresses by node id
-	callers chan string // see Expected
-	// ownCalls counts the connections that were dialled under this node's own id; see TwinAt.
+	callers chan string // see ContactedBy
+	// ownCalls counts the connections that were dialled under this node's own id; see HasCloneAt.
 	ownCalls atomic.Uint64
 
 	handshakes chan struct{}
@@ -71,12 +71,12 @@ type Port struct {
 // ListenError says that the port could not be opened.
 type ListenError struct {
 	Addr  string
-	Taken bool // somebody else listens there
+	InUse bool // somebody else listens there
 	Err   error
 }
 
 func (e *ListenError) Error() string {
-	if e.Taken {
+	if e.InUse {
 		return fmt.Sprintf("peer port %s is taken by another process", e.Addr)
 	}
 	return fmt.Sprintf("cannot listen on peer port %s: %v", e.Addr, e.Err)
@@ -84,7 +84,7 @@ func (e *ListenError) Error() string {
 
 // Hint says what to do about it.
 func (e *ListenError) Hint() string {
-	if e.Taken {
+	if e.InUse {
 		return "stop the other process (is this node running already?) or choose another port"
 	}
 	return "check the address"
@@ -99,7 +99,7 @@ func Listen(cfg Config) (*Port, error) {
 	}
 	l, err := net.Listen("tcp", cfg.Listen)
 	if err != nil {
-		return nil, &ListenError{Addr: cfg.Listen, Taken: errors.Is(err, syscall.EADDRINUSE), Err: err}
+		return nil, &ListenError{Addr: cfg.Listen, InUse: errors.Is(err, syscall.EADDRINUSE), Err: err}
 	}
 	p := &Port{
 		listener:   l,
@@ -133,11 +133,11 @@ func (p *Port) ClusterID() string { return *p.cluster.Load() }
 // SetClusterID is called when the node has learnt which cluster it joins.
 func (p *Port) SetClusterID(id string) { p.cluster.Store(&id) }
 
-// Expected gives the id of a cluster if one of its members has called while this node had none.
-func (p *Port) Expected() <-chan string { return p.callers }
+// ContactedBy gives the id of a cluster if one of its members has called while this node had none.
+func (p *Port) ContactedBy() <-chan string { return p.callers }
 
-// TwinAt tells whether another process answers at an address under this node's id. The address may well lead here.
-func (p *Port) TwinAt(ctx context.Context, address string) bool {
+// HasCloneAt tells whether another process answers at an address under this node's id. The address may well lead here.
+func (p *Port) HasCloneAt(ctx context.Context, address string) bool {
 	before := p.ownCalls.Load()
 	conn, err := p.dial(ctx, kindHTTP, p.node, address)
 	if err != nil {
@@ -150,11 +150,11 @@ func (p *Port) TwinAt(ctx context.Context, address string) bool {
 // Addr is the address by which other nodes reach this one.
 func (p *Port) Addr() string { return p.advertise }
 
-// Moved notes that a node is at another address. It is dialled there from now on, whichever address comes with its id.
-func (p *Port) Moved(node, address string) { p.moved.Store(node, address) }
+// SetAddress notes that a node is at another address. It is dialled there from now on, whichever address comes with its id.
+func (p *Port) SetAddress(node, address string) { p.moved.Store(node, address) }
 
-// Where gives the address to which a node has moved, or else the one that it had.
-func (p *Port) Where(node, had string) string {
+// AddressOf gives the address to which a node has moved, or else the one that it had.
+func (p *Port) AddressOf(node, had string) string {
 	if address, moved := p.moved.Load(node); moved {
 		return address.(string)
 	}

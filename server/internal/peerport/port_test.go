@@ -119,7 +119,7 @@ func TestForeignClusterIsRefusedByName(t *testing.T) {
 		"http": func() (net.Conn, error) { return b.DialContext(t.Context(), "tcp", a.Addr()) },
 	} {
 		_, err := dial()
-		var refused *RefusedError
+		var refused *HandshakeError
 		if !errors.As(err, &refused) || refused.Code != codeForeign || refused.Theirs != "c1" || refused.Ours != "c2" {
 			t.Errorf("%s: got %v", kind, err)
 			continue
@@ -143,7 +143,7 @@ func TestNodeWithoutClusterMayAskToJoin(t *testing.T) {
 	if err := roundTrip(c, "may I?"); err != nil {
 		t.Fatal(err)
 	}
-	var refused *RefusedError
+	var refused *HandshakeError
 	if _, err := joiner.Raft().Dial("", member.Addr(), time.Minute); !errors.As(err, &refused) || refused.Code != codeNone {
 		t.Errorf("raft of a node without cluster: got %v", err)
 	}
@@ -168,7 +168,7 @@ func TestAnotherNodeAtTheAddressIsAnError(t *testing.T) {
 	a, b := listen(t, "a", "c1"), listen(t, "b", "c1")
 	echo(t, b.Raft())
 	_, err := a.Raft().Dial("c", b.Addr(), time.Minute)
-	var refused *RefusedError
+	var refused *HandshakeError
 	if !errors.As(err, &refused) || refused.Code != codeNode || refused.Hint() == "" {
 		t.Fatalf("got %v", err)
 	}
@@ -193,7 +193,7 @@ func TestOtherVersionIsRefusedByName(t *testing.T) {
 	defer func() { _ = c.Close() }()
 	ours := hello{version: 9, kind: byte(kindRaft), cluster: "c1", node: "b"}
 	err = greet(c, "", a.Addr(), ours, time.Now().Add(time.Minute))
-	var refused *RefusedError
+	var refused *HandshakeError
 	if !errors.As(err, &refused) || refused.Code != codeVersion || refused.Theirs != "1" || refused.Ours != "9" {
 		t.Fatalf("got %v", err)
 	}
@@ -207,7 +207,7 @@ func TestUnknownKindIsRefused(t *testing.T) {
 	}
 	defer func() { _ = c.Close() }()
 	err = greet(c, "", a.Addr(), hello{version: version, kind: 7, cluster: "c1"}, time.Now().Add(time.Minute))
-	var refused *RefusedError
+	var refused *HandshakeError
 	if !errors.As(err, &refused) || refused.Code != codeKind {
 		t.Fatalf("got %v", err)
 	}
@@ -301,13 +301,13 @@ func TestTakenPortIsNamed(t *testing.T) {
 	a := listen(t, "a", "c1")
 	_, err := Listen(Config{Listen: a.Addr(), NodeID: "b"})
 	var taken *ListenError
-	if !errors.As(err, &taken) || !taken.Taken || taken.Hint() == "" {
+	if !errors.As(err, &taken) || !taken.InUse || taken.Hint() == "" {
 		t.Fatalf("got %v", err)
 	}
 	if want := "peer port " + a.Addr() + " is taken by another process"; err.Error() != want {
 		t.Errorf("got %q, want %q", err, want)
 	}
-	if _, err = Listen(Config{Listen: "256.0.0.1:x", NodeID: "b"}); !errors.As(err, &taken) || taken.Taken {
+	if _, err = Listen(Config{Listen: "256.0.0.1:x", NodeID: "b"}); !errors.As(err, &taken) || taken.InUse {
 		t.Errorf("got %v", err)
 	}
 }
@@ -372,7 +372,7 @@ func TestQuestionAboutAThirdNode(t *testing.T) {
 			t.Errorf("%s: %v, %v", about, gone, err)
 		}
 	}
-	var refused *RefusedError
+	var refused *HandshakeError
 	if _, err := ask(listen(t, "n-x", "c-2"), "n-c"); !errors.As(err, &refused) || refused.Code != codeForeign {
 		t.Errorf("a stranger asks: %v", err)
 	}

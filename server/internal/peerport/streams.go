@@ -23,7 +23,7 @@ func (s *Streams) Dial(node, address string, timeout time.Duration) (net.Conn, e
 func (s *Streams) dial(kind Kind, node, address string, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(s.lasts, timeout)
 	defer cancel()
-	conn, err := s.port.dial(ctx, kind, node, s.port.Where(node, address))
+	conn, err := s.port.dial(ctx, kind, node, s.port.AddressOf(node, address))
 	switch {
 	case err == nil:
 		return s.track(conn, node)

@@ -20,19 +20,19 @@ const (
 	triesMost = 200
 )
 
-// Claim finds a port such that those at the offsets from it are free. They are the caller's until it calls release, which
+// Reserve finds a port such that those at the offsets from it are free. They are the caller's until it calls release, which
 // it must keep within reach of the garbage collector so long.
-func Claim(offsets ...int) (first int, release func(), err error) {
+func Reserve(offsets ...int) (first int, release func(), err error) {
 	for range triesMost {
 		first := low + rand.IntN(high-low-slices.Max(offsets))
-		if release, err = claim(first, offsets); err == nil {
+		if release, err = tryReserve(first, offsets); err == nil {
 			return first, release, nil
 		}
 	}
 	return 0, nil, errors.Join(errors.New("no free ports were found"), err)
 }
 
-func claim(first int, offsets []int) (release func(), err error) {
+func tryReserve(first int, offsets []int) (release func(), err error) {
 	var held []net.PacketConn
 	release = func() {
 		for _, c := range held {
@@ -73,7 +73,7 @@ type Test interface {
 
 // For gives a host:port that is the test's until it has ended.
 func For(t Test) string {
-	port, release, err := Claim(0)
+	port, release, err := Reserve(0)
 	if err != nil {
 		t.Fatal(err)
 	}

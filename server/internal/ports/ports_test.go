@@ -6,7 +6,7 @@ import (
 )
 
 func TestAPortHasOneOwner(t *testing.T) {
-	first, release, err := Claim(0, 2)
+	first, release, err := Reserve(0, 2)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -15,7 +15,7 @@ func TestAPortHasOneOwner(t *testing.T) {
 		if err := Check(address(port)); err != nil {
 			t.Errorf("its owner cannot listen: %v", err)
 		}
-		if _, err := claim(port, []int{0}); err == nil {
+		if _, err := tryReserve(port, []int{0}); err == nil {
 			t.Errorf("port %d was given twice", port)
 		}
 	}
@@ -27,7 +27,7 @@ func TestAPortOnWhichSomebodyListensIsNotGiven(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	if _, err := claim(l.Addr().(*net.TCPAddr).Port, []int{0}); err == nil {
+	if _, err := tryReserve(l.Addr().(*net.TCPAddr).Port, []int{0}); err == nil {
 		t.Errorf("%s was given", l.Addr())
 	}
 }

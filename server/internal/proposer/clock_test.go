@@ -166,7 +166,7 @@ func TestRefusedEntriesTakeTheirTimeBack(t *testing.T) {
 		r.log.Hold()
 		for range 100 {
 			time.Sleep(tick / 3)
-			r.log.Refuse()
+			r.log.Reject()
 			synctest.Wait()
 		}
 		r.log.Release()
@@ -266,7 +266,7 @@ func TestNeverEarly(t *testing.T) {
 					if rng.IntN(2) == 0 {
 						r.log.TimeOut()
 					} else {
-						r.log.Refuse()
+						r.log.Reject()
 					}
 					r.log.Release()
 				}

@@ -73,7 +73,7 @@ func bubble(t *testing.T, cfg proposer.Config, f func(*rig)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &rig{T: t, table: &ledger{}}
 		cfg.NodeID = "n1"
-		cfg.FillCommands = cmp.Or(cfg.FillCommands, 1) // so that little fills what may be in flight
+		cfg.MinPipelineCommands = cmp.Or(cfg.MinPipelineCommands, 1) // so that little fills what may be in flight
 		r.Proposer = proposer.New(cfg)
 		r.log = logtest.New(r.table, r.Proposer, latency)
 		r.Start(r.log)
@@ -119,7 +119,7 @@ func acquire(session int, name string, wait locktable.Millis) locktable.Command 
 
 // outcome is what a submit returned, and when.
 type outcome struct {
-	answer proposer.Answer
+	answer proposer.Response
 	err    error
 	at     time.Time
 }

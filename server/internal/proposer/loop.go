@@ -107,7 +107,7 @@ func (p *Proposer) look() {
 // well filled without.
 const doubtsMax = 16
 
-// patientLimit is the shortest wait limit of which a caller does not miss Config.WaiterDelay.
+// patientLimit is the shortest wait limit of which a caller does not miss Config.BlockedAcquireLinger.
 const patientLimit = 100 // ms
 
 // weigh lets acquires wait for company that must wait for others anyway. Nothing frees their locks
@@ -133,7 +133,7 @@ func (p *Proposer) weigh() {
 	})
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	due := time.Now().Add(p.cfg.WaiterDelay)
+	due := time.Now().Add(p.cfg.BlockedAcquireLinger)
 	for i, c := range doubts {
 		if patient[i] {
 			p.queue.decide(c, inCompany, due)
@@ -171,7 +171,7 @@ func (p *Proposer) next(now time.Time) (*entry, time.Duration) {
 		return nil, wait
 	}
 	p.number++
-	e := &entry{since: now, bytesMax: p.cfg.EntryBytesMax, commandsMax: p.cfg.EntryCommandsMax}
+	e := &entry{since: now, bytesMax: p.cfg.MaxEntryBytes, commandsMax: p.cfg.MaxEntryCommands}
 	e.Proposal, e.Version = p.number, p.version
 	e.Commands = make([]locktable.Command, 0, min(p.queue.commands, e.commandsMax))
 	p.queue.fill(e)
@@ -197,7 +197,7 @@ func (p *Proposer) mayFly() bool {
 	case 0:
 		return true
 	case inFlight - 1:
-		return p.queue.commands >= p.cfg.FillCommands || p.queue.bytes >= p.cfg.EntryBytesMax
+		return p.queue.commands >= p.cfg.MinPipelineCommands || p.queue.bytes >= p.cfg.MaxEntryBytes
 	}
 	return false
 }

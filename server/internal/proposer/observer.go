@@ -181,17 +181,17 @@ func (p *Proposer) watchStall(now time.Time) {
 		p.stall.Stop()
 		return
 	}
-	p.stall.Reset(p.cfg.StallAfter - now.Sub(p.flight[0].since))
+	p.stall.Reset(p.cfg.StallTimeout - now.Sub(p.flight[0].since))
 }
 
 // checkStall fails everything if the oldest entry is stuck: nobody waits longer for a quorum than
-// StallAfter, and until the log moves again nobody begins to (HF-10.2). The entries themselves stay
+// StallTimeout, and until the log moves again nobody begins to (HF-10.2). The entries themselves stay
 // in flight, since they may still be applied.
 func (p *Proposer) checkStall() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	if len(p.flight) == 0 || now.Sub(p.flight[0].since) < p.cfg.StallAfter {
+	if len(p.flight) == 0 || now.Sub(p.flight[0].since) < p.cfg.StallTimeout {
 		return
 	}
 	p.stalled = true

@@ -26,11 +26,11 @@ type Batch struct {
 	// OnApplied, if set, is called on the goroutine that applies the log, before anything that
 	// comes later in the log is seen by the other observers; it must not block. It is called at
 	// most once, and also if the submit has given up in the meantime.
-	OnApplied func(Answer)
+	OnApplied func(Response)
 }
 
-// Answer is what came of a batch. It is shared: do not change what it points to.
-type Answer struct {
+// Response is what came of a batch. It is shared: do not change what it points to.
+type Response struct {
 	Results []locktable.Result // one for each command
 	Index   uint64             // Raft index of the entry (of the last one, if there were several)
 	Time    locktable.Millis   // its cluster time T
@@ -38,7 +38,7 @@ type Answer struct {
 }
 
 // TimeOf returns the cluster time of the entry in which command i travelled.
-func (a Answer) TimeOf(i int) locktable.Millis {
+func (a Response) TimeOf(i int) locktable.Millis {
 	for _, p := range a.split {
 		if i < p.end {
 			return p.time
@@ -57,34 +57,34 @@ type span struct {
 type Config struct {
 	NodeID string // of this node, which is never named as the leader that others should ask
 
-	EntryBytesMax    int // of commands in one entry, about; 256 KiB
-	EntryCommandsMax int // 4,096
-	FillCommands     int // that are worth an entry while another one is in flight; 256
+	MaxEntryBytes       int // of commands in one entry, about; 256 KiB
+	MaxEntryCommands    int // 4,096
+	MinPipelineCommands int // that are worth an entry while another one is in flight; 256
 
-	SessionCommandsMax int // that wait of one session; 4,096
-	SessionBytesMax    int // 1 MiB
-	CommandsMax        int // that wait altogether; 262,144
-	BytesMax           int // 64 MiB
+	MaxSessionCommands int // that wait of one session; 4,096
+	MaxSessionBytes    int // 1 MiB
+	MaxQueuedCommands  int // that wait altogether; 262,144
+	MaxQueuedBytes     int // 64 MiB
 
-	RenewalDelay time.Duration // how long a lone renewal waits for company; 50 ms
-	WaiterDelay  time.Duration // how long an acquire does that must wait anyway; 5 ms
-	StallAfter   time.Duration // an entry in flight for so long means that there is no quorum; 2 s
+	RenewalLinger        time.Duration // how long a lone renewal waits for company; 50 ms
+	BlockedAcquireLinger time.Duration // how long an acquire does that must wait anyway; 5 ms
+	StallTimeout         time.Duration // an entry in flight for so long means that there is no quorum; 2 s
 
 	Now func() time.Duration // monotonic clock of the node; nil: that of package time
 }
 
 // withDefaults fills in what is zero.
 func (c Config) withDefaults() Config {
-	c.EntryBytesMax = cmp.Or(c.EntryBytesMax, 256<<10)
-	c.EntryCommandsMax = cmp.Or(c.EntryCommandsMax, 4096)
-	c.FillCommands = cmp.Or(c.FillCommands, 256)
-	c.SessionCommandsMax = cmp.Or(c.SessionCommandsMax, 4096)
-	c.SessionBytesMax = cmp.Or(c.SessionBytesMax, 1<<20)
-	c.CommandsMax = cmp.Or(c.CommandsMax, 256<<10)
-	c.BytesMax = cmp.Or(c.BytesMax, 64<<20)
-	c.RenewalDelay = cmp.Or(c.RenewalDelay, 50*time.Millisecond)
-	c.WaiterDelay = cmp.Or(c.WaiterDelay, 5*time.Millisecond)
-	c.StallAfter = cmp.Or(c.StallAfter, 2*time.Second)
+	c.MaxEntryBytes = cmp.Or(c.MaxEntryBytes, 256<<10)
+	c.MaxEntryCommands = cmp.Or(c.MaxEntryCommands, 4096)
+	c.MinPipelineCommands = cmp.Or(c.MinPipelineCommands, 256)
+	c.MaxSessionCommands = cmp.Or(c.MaxSessionCommands, 4096)
+	c.MaxSessionBytes = cmp.Or(c.MaxSessionBytes, 1<<20)
+	c.MaxQueuedCommands = cmp.Or(c.MaxQueuedCommands, 256<<10)
+	c.MaxQueuedBytes = cmp.Or(c.MaxQueuedBytes, 64<<20)
+	c.RenewalLinger = cmp.Or(c.RenewalLinger, 50*time.Millisecond)
+	c.BlockedAcquireLinger = cmp.Or(c.BlockedAcquireLinger, 5*time.Millisecond)
+	c.StallTimeout = cmp.Or(c.StallTimeout, 2*time.Second)
 	if c.Now == nil {
 		start := time.Now()
 		c.Now = func() time.Duration { return time.Since(start) }
@@ -148,17 +148,17 @@ func (p *Proposer) Start(log Log) {
 // Submit proposes a batch and waits until it is applied. The error is one of the package's, or
 // wraps one of them together with the cause of ctx. A batch whose ctx ends before it was proposed
 // is taken back and fails with ErrNoQuorum; one that was proposed fails with ErrOutcomeUnknown.
-func (p *Proposer) Submit(ctx context.Context, b Batch) (Answer, error) {
+func (p *Proposer) Submit(ctx context.Context, b Batch) (Response, error) {
 	if ctx.Err() != nil {
-		return Answer{}, fmt.Errorf("%w: %w", ErrNoQuorum, context.Cause(ctx))
+		return Response{}, fmt.Errorf("%w: %w", ErrNoQuorum, context.Cause(ctx))
 	}
 	c := newCall(b)
 	p.mu.Lock()
 	if err := p.refuse(c); err != nil {
 		p.mu.Unlock()
-		return Answer{}, err
+		return Response{}, err
 	}
-	p.queue.push(c, time.Now().Add(p.cfg.RenewalDelay))
+	p.queue.push(c, time.Now().Add(p.cfg.RenewalLinger))
 	p.mu.Unlock()
 	p.poke()
 	select {
@@ -167,7 +167,7 @@ func (p *Proposer) Submit(ctx context.Context, b Batch) (Answer, error) {
 		p.giveUp(c, context.Cause(ctx))
 	}
 	if c.err != nil {
-		return Answer{}, c.err
+		return Response{}, c.err
 	}
 	return c.answer, nil
 }
@@ -187,12 +187,12 @@ func (p *Proposer) refuse(c *call) error {
 		commands, bytes = l.commands, l.bytes
 	}
 	fits := commands == 0 ||
-		commands+c.weight() <= p.cfg.SessionCommandsMax && bytes+c.size <= p.cfg.SessionBytesMax
+		commands+c.weight() <= p.cfg.MaxSessionCommands && bytes+c.size <= p.cfg.MaxSessionBytes
 	if fits {
 		session, commands, bytes = 0, p.queue.commands, p.queue.bytes
-		maxCommands, maxBytes := p.cfg.CommandsMax, p.cfg.BytesMax
+		maxCommands, maxBytes := p.cfg.MaxQueuedCommands, p.cfg.MaxQueuedBytes
 		if c.shedsLoad() { // these have a reserve the size of one session's queue
-			maxCommands, maxBytes = maxCommands+p.cfg.SessionCommandsMax, maxBytes+p.cfg.SessionBytesMax
+			maxCommands, maxBytes = maxCommands+p.cfg.MaxSessionCommands, maxBytes+p.cfg.MaxSessionBytes
 		}
 		fits = commands+c.weight() <= maxCommands && bytes+c.size <= maxBytes
 	}
@@ -241,8 +241,8 @@ func (p *Proposer) giveUp(c *call, cause error) {
 	p.settle()
 }
 
-// Leads tells whether commands are taken here.
-func (p *Proposer) Leads() bool {
+// IsLeader tells whether commands are taken here.
+func (p *Proposer) IsLeader() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.leads && !p.closed
@@ -283,9 +283,9 @@ func (p *Proposer) Close(ctx context.Context) {
 
 // Stats are counters since the start, and gauges.
 type Stats struct {
-	Leads           bool
-	WaitingCommands int
-	WaitingBytes    int
+	IsLeader        bool
+	QueuedCommands  int
+	QueuedBytes     int
 	EntriesInFlight int
 	Entries         uint64 // proposed
 	Commands        uint64 // proposed
@@ -299,9 +299,9 @@ func (p *Proposer) Stats() Stats {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := p.stats
-	s.Leads = p.leads
-	s.WaitingCommands = p.queue.commands
-	s.WaitingBytes = p.queue.bytes
+	s.IsLeader = p.leads
+	s.QueuedCommands = p.queue.commands
+	s.QueuedBytes = p.queue.bytes
 	s.EntriesInFlight = len(p.flight)
 	return s
 }

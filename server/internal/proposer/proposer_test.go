@@ -55,7 +55,7 @@ func TestWhatWaitsGoesIntoOneEntryAndTwoAreInFlight(t *testing.T) {
 
 // A small entry behind another one would hardly be there sooner, and costs as much as a large one.
 func TestASecondEntryIsWellFilled(t *testing.T) {
-	leading(t, proposer.Config{FillCommands: 100}, func(r *rig) {
+	leading(t, proposer.Config{MinPipelineCommands: 100}, func(r *rig) {
 		r.log.Hold()
 		var done []<-chan outcome
 		for i := range 101 {
@@ -79,7 +79,7 @@ func TestASecondEntryIsWellFilled(t *testing.T) {
 }
 
 func TestCommandsOfASessionKeepTheirOrder(t *testing.T) {
-	cfg := proposer.Config{EntryCommandsMax: 5}
+	cfg := proposer.Config{MaxEntryCommands: 5}
 	leading(t, cfg, func(r *rig) {
 		r.log.Hold()
 		var done []<-chan outcome
@@ -107,7 +107,7 @@ func TestCommandsOfASessionKeepTheirOrder(t *testing.T) {
 }
 
 func TestABatchLargerThanAnEntryIsSplitInOrder(t *testing.T) {
-	cfg := proposer.Config{EntryCommandsMax: 4}
+	cfg := proposer.Config{MaxEntryCommands: 4}
 	leading(t, cfg, func(r *rig) {
 		r.set(func(l *ledger) { l.timed = true })
 		other := r.submit(r.Context(), 2, release(2, 99))
@@ -137,7 +137,7 @@ func TestABatchLargerThanAnEntryIsSplitInOrder(t *testing.T) {
 }
 
 func TestEntriesStayUnderTheirSizeInBytes(t *testing.T) {
-	cfg := proposer.Config{EntryBytesMax: 4000}
+	cfg := proposer.Config{MaxEntryBytes: 4000}
 	leading(t, cfg, func(r *rig) {
 		r.log.Hold()
 		var done []<-chan outcome
@@ -158,7 +158,7 @@ func TestEntriesStayUnderTheirSizeInBytes(t *testing.T) {
 
 // HF-10.6
 func TestOneSessionWithAThousandOperationsDoesNotDelayTheOthers(t *testing.T) {
-	cfg := proposer.Config{EntryBytesMax: 8 << 10}
+	cfg := proposer.Config{MaxEntryBytes: 8 << 10}
 	leading(t, cfg, func(r *rig) {
 		r.log.Hold()
 		plug := r.submit(r.Context(), 9, release(9, 0))
@@ -262,7 +262,7 @@ func TestAnAcquireThatMustWaitGoesWithTheNextEntry(t *testing.T) {
 // Judged again is what came while an entry was on its way, for it may have freed the lock; and of a
 // crowd nobody is asked about.
 func TestAnAcquireIsJudgedWhenNothingIsOnItsWay(t *testing.T) {
-	leading(t, proposer.Config{FillCommands: 256}, func(r *rig) {
+	leading(t, proposer.Config{MinPipelineCommands: 256}, func(r *rig) {
 		first := r.submit(r.Context(), 2, release(2, 1))
 		one := r.submit(r.Context(), 1, acquire(1, "taken", 100))
 		r.wantOK(<-first)
@@ -325,7 +325,7 @@ func TestAMarkerWaitsForAnEntryProposedAfterIt(t *testing.T) {
 }
 
 func TestASessionMayOnlyHaveSoMuchWaiting(t *testing.T) {
-	cfg := proposer.Config{SessionCommandsMax: 10, CommandsMax: 30}
+	cfg := proposer.Config{MaxSessionCommands: 10, MaxQueuedCommands: 30}
 	leading(t, cfg, func(r *rig) {
 		r.log.Hold()
 		var done []<-chan outcome
@@ -378,7 +378,7 @@ func TestACommandTakenBackBeforeItWasProposedIsNotDone(t *testing.T) {
 				t.Errorf("%+v was applied", c)
 			}
 		}
-		if s := r.Stats(); s.WaitingCommands != 0 || s.WaitingBytes != 0 {
+		if s := r.Stats(); s.QueuedCommands != 0 || s.QueuedBytes != 0 {
 			t.Errorf("something still counts as waiting: %+v", s)
 		}
 	})
@@ -512,7 +512,7 @@ func TestARefusedEntryIsNotDone(t *testing.T) {
 	leading(t, proposer.Config{}, func(r *rig) {
 		r.log.Hold()
 		refused := r.submit(r.Context(), 1, release(1, 1))
-		r.log.Refuse()
+		r.log.Reject()
 		r.wantErr(<-refused, proposer.ErrNoQuorum)
 		r.log.Release()
 		r.wantOK(<-r.submit(r.Context(), 1, release(1, 2)))
@@ -520,15 +520,15 @@ func TestARefusedEntryIsNotDone(t *testing.T) {
 }
 
 func TestASplitBatchThatIsCutShortIsUnknown(t *testing.T) {
-	cfg := proposer.Config{EntryCommandsMax: 2}
+	cfg := proposer.Config{MaxEntryCommands: 2}
 	leading(t, cfg, func(r *rig) {
 		r.log.Hold()
 		split := r.submit(r.Context(), 1, releases(1, 0, 6)...) // two entries in flight, one to come
 		r.log.Depose(true)
 		r.wantErr(<-split, proposer.ErrOutcomeUnknown)
 		time.Sleep(time.Second)
-		if s := r.Stats(); s.WaitingCommands != 0 {
-			t.Errorf("%d commands still wait", s.WaitingCommands)
+		if s := r.Stats(); s.QueuedCommands != 0 {
+			t.Errorf("%d commands still wait", s.QueuedCommands)
 		}
 		if n := len(r.commands()); n != 4 {
 			t.Errorf("%d commands were applied, want the 4 that were proposed", n)
@@ -569,9 +569,9 @@ func TestCloseThatCannotWaitTellsTheDifference(t *testing.T) {
 
 func TestOnAppliedComesBeforeTheAnswer(t *testing.T) {
 	leading(t, proposer.Config{}, func(r *rig) {
-		var seen proposer.Answer
+		var seen proposer.Response
 		a, err := r.Submit(r.Context(), proposer.Batch{
-			Session: 1, Commands: releases(1, 5, 2), OnApplied: func(a proposer.Answer) { seen = a },
+			Session: 1, Commands: releases(1, 5, 2), OnApplied: func(a proposer.Response) { seen = a },
 		})
 		if err != nil || seen.Index != a.Index || len(seen.Results) != 2 {
 			t.Errorf("seen %+v, answer %+v, %v", seen, a, err)
@@ -601,7 +601,7 @@ func TestAnEntryThatTheLogPassedByIsGivenUp(t *testing.T) {
 		lost := r.submit(r.Context(), 1, release(1, 1))
 		r.log.TimeOut()
 		r.wantErr(<-lost, proposer.ErrOutcomeUnknown)
-		r.log.Refuse() // nobody is told any more
+		r.log.Reject() // nobody is told any more
 		r.log.Release()
 		for i := range 5 {
 			r.wantOK(<-r.submit(r.Context(), 1, release(1, 2+i)))

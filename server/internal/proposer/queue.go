@@ -41,7 +41,7 @@ type call struct {
 	flying int // entries in flight that carry some
 	landed int // commands whose entry was applied
 	done   chan struct{}
-	answer Answer
+	answer Response
 	err    error
 }
 

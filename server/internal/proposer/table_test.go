@@ -84,7 +84,7 @@ func TestSessionsOfTheLockTableNeverEndEarly(t *testing.T) {
 					}
 				}
 			}
-			send := func(command locktable.Command) (a proposer.Answer, s time.Time, err error) {
+			send := func(command locktable.Command) (a proposer.Response, s time.Time, err error) {
 				s = clock.client()
 				ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 				defer cancel()

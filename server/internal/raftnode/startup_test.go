@@ -241,7 +241,7 @@ func TestStartFailsWhenPortIsInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	var taken *peerport.ListenError
-	if err := m.start(false); !errors.As(err, &taken) || !taken.Taken {
+	if err := m.start(false); !errors.As(err, &taken) || !taken.InUse {
 		t.Errorf("unexpected error value: %v", err)
 	}
 	_ = other.Close()

@@ -30,10 +30,10 @@ type instantLeader struct {
 	results []locktable.Result
 }
 
-func (*instantLeader) Leads() bool { return true }
+func (*instantLeader) IsLeader() bool { return true }
 
-func (p *instantLeader) Submit(_ context.Context, b proposer.Batch) (proposer.Answer, error) {
-	return proposer.Answer{Results: p.results[:len(b.Commands)], Index: 7, Time: 1000}, nil
+func (p *instantLeader) Submit(_ context.Context, b proposer.Batch) (proposer.Response, error) {
+	return proposer.Response{Results: p.results[:len(b.Commands)], Index: 7, Time: 1000}, nil
 }
 
 func newInstantLeader(session locktable.SessionID) *instantLeader {

@@ -69,8 +69,8 @@ func (panickingNode) Leader() (id, addr string)      { panic("unexpected leader 
 func (panickingNode) Term() uint64                   { return 1 }
 func (panickingNode) Leaderless() time.Duration      { return 0 }
 func (panickingNode) LeaderChanged() <-chan struct{} { panic("unexpected leader lookup") }
-func (panickingNode) Leads() bool                    { panic("unexpected leadership check") }
-func (panickingNode) Submit(context.Context, proposer.Batch) (proposer.Answer, error) {
+func (panickingNode) IsLeader() bool                 { panic("unexpected leadership check") }
+func (panickingNode) Submit(context.Context, proposer.Batch) (proposer.Response, error) {
 	panic("unexpected proposal")
 }
 

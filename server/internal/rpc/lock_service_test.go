@@ -26,9 +26,9 @@ var largeMetadata = filler(4 << 10)
 
 func TestExecuteHonorsClientTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		node := &rpctest.Node{OnSubmit: func(ctx context.Context, _ proposer.Batch) (proposer.Answer, error) {
+		node := &rpctest.Node{OnSubmit: func(ctx context.Context, _ proposer.Batch) (proposer.Response, error) {
 			<-ctx.Done()
-			return proposer.Answer{}, proposer.ErrOutcomeUnknown
+			return proposer.Response{}, proposer.ErrOutcomeUnknown
 		}}
 		node.Leading.Store(true)
 		r := httptest.NewRequest(http.MethodPost, holdfastv1connect.LockServiceExecuteProcedure,

@@ -95,7 +95,7 @@ func (s *Services) streamError(ctx context.Context, err error) error {
 	switch {
 	case errors.Is(err, errEndOfStream):
 		return nil
-	case errors.Is(err, watch.ErrCursor):
+	case errors.Is(err, watch.ErrMalformedCursor):
 		return apierror.ToConnect(apierror.Invalid("cursor", "invalid cursor", "use a cursor returned by this cluster"))
 	case errors.Is(err, watch.ErrCompacted):
 		return apierror.ToConnect(apierror.New(apierror.Compacted))

@@ -22,7 +22,7 @@ func startSmall(t *testing.T) *serve.Server {
 	t.Helper()
 	node, err := serve.Start(t.Context(), serve.Config{
 		Dir: t.TempDir(), ClientAddr: anyAddress, PeerAddr: anyAddress, Bootstrap: true, Logger: slog.New(slog.DiscardHandler),
-		Memory: 1 << 20,
+		MemoryLimit: 1 << 20,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -52,8 +52,8 @@ type Config struct {
 	// SnapshotBytes and Trailing are those of raftnode.Config.
 	SnapshotBytes int64
 	Trailing      uint64
-	// Memory is how many bytes the node may have. Its callers get a part of them; 0 means that they get any number.
-	Memory int64
+	// MemoryLimit is how many bytes the node may have. Its callers get a part of them; 0 means that they get any number.
+	MemoryLimit int64
 	// MemoryInUse tells the share that lives of the memory that the node may have, from 0 to 1, as of the last
 	// collection of garbage. If it is nil, nothing is refused for lack of memory.
 	MemoryInUse func() float64

@@ -95,7 +95,7 @@ func formed(t *testing.T, nodes ...*testNode) string {
 	for _, n := range nodes {
 		soon(t, n.PeerAddr+" is a ready voter", func() bool {
 			s := n.server.Load()
-			return s != nil && s.Ready() && s.SeesVoter(s.NodeID())
+			return s != nil && s.Ready() && s.IsVoter(s.NodeID())
 		})
 		if got, want := n.server.Load().ClusterID(), nodes[0].server.Load().ClusterID(); got != want {
 			t.Fatalf("%s is in cluster %s, want %s", n.PeerAddr, got, want)

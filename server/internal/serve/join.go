@@ -49,7 +49,7 @@ func (s *Server) findCluster(ctx context.Context, dir *datadir.Dir) error {
 func (s *Server) checkUnexpected(ctx context.Context, dir *datadir.Dir) error {
 	if dir.ClusterID() == "" && s.config.BootstrapWait > 0 {
 		select {
-		case cluster := <-s.port.Expected():
+		case cluster := <-s.port.ContactedBy():
 			if err := dir.Join(cluster); err != nil {
 				return err
 			}
@@ -93,7 +93,7 @@ func (s *Server) findForeignNodes(ctx context.Context) (foreign string) {
 			dial, cancel := context.WithTimeout(ctx, pollTimeout)
 			conn, err := s.port.DialContext(dial, "tcp", address)
 			cancel()
-			var refused *peerport.RefusedError
+			var refused *peerport.HandshakeError
 			switch {
 			case err == nil:
 				_ = conn.Close()
@@ -192,7 +192,7 @@ func (s *Server) findLeader(ctx context.Context) (string, error) {
 	addrs := s.config.Join
 	for _, m := range s.node.Members() {
 		if m.ID != s.node.ID() {
-			addrs = append(addrs[:len(addrs):len(addrs)], s.port.Where(m.ID, m.Address))
+			addrs = append(addrs[:len(addrs):len(addrs)], s.port.AddressOf(m.ID, m.Address))
 		}
 	}
 	errs := []error{errors.New("no leader is known")}

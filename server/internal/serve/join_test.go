@@ -67,7 +67,7 @@ func TestANodeWhoseAdditionWasLostIsAddedAgain(t *testing.T) {
 		startNode(t, Config{Dir: s.config.Dir, PeerAddr: s.PeerAddr()})
 	}
 	late := startNode(t, Config{Dir: dir, PeerAddr: address, Join: []string{others[0].PeerAddr()}})
-	soon(t, "the node is a voter", func() bool { return late.SeesVoter(late.NodeID()) })
+	soon(t, "the node is a voter", func() bool { return late.IsVoter(late.NodeID()) })
 }
 
 // beginAddition makes a directory for a node that a leader without a majority has begun to add. It gets what was committed

@@ -43,7 +43,7 @@ func (m members) place(ctx context.Context, nodeID, peerAddr string, put func(co
 		if member.ID == nodeID || member.Address != peerAddr {
 			continue
 		}
-		if m.port.Where(member.ID, member.Address) == peerAddr {
+		if m.port.AddressOf(member.ID, member.Address) == peerAddr {
 			return rpc.InvalidFieldError("peer_address", fmt.Sprintf("%s is that of member %s", peerAddr, member.ID),
 				"if that member has lost its data, run: holdfast cluster remove "+member.ID)
 		}
@@ -172,7 +172,7 @@ func (m members) reachable(without string) (reachable, voters int) {
 func (m members) answers(ctx context.Context, nodeID string) bool {
 	for _, member := range m.node.Members() {
 		if member.ID == nodeID {
-			answer, err := m.ask(ctx, m.peers.Client(m.port.Where(member.ID, member.Address)))
+			answer, err := m.ask(ctx, m.peers.Client(m.port.AddressOf(member.ID, member.Address)))
 			return err == nil && answer.GetNodeId() == nodeID
 		}
 	}
@@ -206,7 +206,7 @@ func (m members) Describe(asker *peerv1.DescribeRequest) *peerv1.DescribeRespons
 		ServerVersion:       m.config.Version,
 		LeaderId:            leader,
 		LeaderAddress:       address,
-		TakingOver:          leader == m.node.ID() && !m.proposer.Leads(),
+		TakingOver:          leader == m.node.ID() && !m.proposer.IsLeader(),
 		PeerAddress:         m.port.Addr(),
 		MemberAddresses:     append(m.addresses(), m.peers.strangers()...),
 	}

@@ -74,7 +74,7 @@ func TestMembers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "leadership", follower.Leads)
+	waitFor(t, "leadership", follower.IsLeader)
 	if got := moved.GetLeaderId(); got != "" && got != follower.NodeID() {
 		t.Errorf("leadership moved to %s, not %s", got, follower.NodeID())
 	}
@@ -297,7 +297,7 @@ func TestTheLeaderIsRemoved(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
 	left := cluster.Servers()
 	for _, askItself := range []bool{true, false} {
-		leader := left[slices.IndexFunc(left, (*holdfasttest.Server).Leads)]
+		leader := left[slices.IndexFunc(left, (*holdfasttest.Server).IsLeader)]
 		left = slices.DeleteFunc(slices.Clone(left), func(s *holdfasttest.Server) bool { return s == leader })
 		asked := left[0]
 		if askItself {

@@ -51,7 +51,7 @@ func (w *memoryWatch) look(ctx context.Context) (wasFull bool) {
 	if !full || size > w.most {
 		w.most = size
 	}
-	if !w.proposer.Leads() {
+	if !w.proposer.IsLeader() {
 		return false
 	}
 	if !full {

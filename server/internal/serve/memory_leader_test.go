@@ -21,7 +21,7 @@ func TestANewLeaderKnowsWhatWasReleasedSinceMemoryIsFull(t *testing.T) {
 	old := startNode(t, config)
 	config.Dir, config.Bootstrap, config.Join = t.TempDir(), false, []string{old.PeerAddr()}
 	next := startNode(t, config)
-	soon(t, "two voters", func() bool { return old.Leads() && (members{next}).voters() == 2 })
+	soon(t, "two voters", func() bool { return old.IsLeader() && (members{next}).voters() == 2 })
 	if err := old.submit(t.Context(), &locktable.OpenSession{Namespace: locktable.DefaultNamespace, TTL: 600_000}); err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func TestANewLeaderKnowsWhatWasReleasedSinceMemoryIsFull(t *testing.T) {
 	if _, err := (members{old}).Transfer(t.Context(), next.NodeID()); err != nil {
 		t.Fatal(err)
 	}
-	soon(t, "the other leads", next.Leads)
+	soon(t, "the other leads", next.IsLeader)
 	percent.Store(80)
 	soon(t, "memory has room", func() bool { return !next.Full() })
 }
@@ -50,7 +50,7 @@ func TestMemoryPressurePreservesConfiguredLimits(t *testing.T) {
 		Dir: t.TempDir(), PeerAddr: "127.0.0.1:0", Bootstrap: true,
 		MemoryInUse: func() float64 { return float64(percent.Load()) / 100 },
 	})
-	soon(t, "the node is the leader", s.Leads)
+	soon(t, "the node is the leader", s.IsLeader)
 	want := locktable.Limits{WaitersPerName: 3, GrantsPerSession: 4, SessionsPerPrincipal: 5}
 	if err := s.submit(t.Context(), &locktable.SetLimits{Limits: want}); err != nil {
 		t.Fatal(err)

@@ -23,7 +23,7 @@ func (s *Server) checkNoCopy(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	me, belongs := s.self()
-	if !belongs || !s.port.TwinAt(ctx, me.Address) {
+	if !belongs || !s.port.HasCloneAt(ctx, me.Address) {
 		return nil
 	}
 	return &ConfigError{fmt.Sprintf("data directory %s is a copy: node %s runs at %s", s.config.Dir, me.ID, me.Address),
@@ -48,9 +48,9 @@ func (s *Server) heardOf(nodeID, address string) {
 	case i < 0: // it may have joined while this one was away
 		s.peers.noteStranger(address)
 	case known.reachable: // where it was: the next poll will tell whether it has moved, or this is a copy
-	case address != s.port.Where(nodeID, members[i].Address):
+	case address != s.port.AddressOf(nodeID, members[i].Address):
 		s.log.Info("a member has moved", "member", nodeID, "to", address)
-		s.port.Moved(nodeID, address)
+		s.port.SetAddress(nodeID, address)
 		s.pollSoon()
 	}
 }
@@ -59,7 +59,7 @@ func (s *Server) heardOf(nodeID, address string) {
 func (s *Server) addresses() (all []string) {
 	for _, m := range s.node.Members() {
 		if m.ID != s.node.ID() {
-			all = append(all, s.port.Where(m.ID, m.Address))
+			all = append(all, s.port.AddressOf(m.ID, m.Address))
 		}
 	}
 	return all

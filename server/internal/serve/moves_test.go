@@ -55,7 +55,7 @@ func settle(t *testing.T, nodes ...*serve.Server) {
 		waitFor(t, "all voters at their addresses", func() bool {
 			status, _ := c.cluster.GetStatus(t.Context(), &v1.GetStatusRequest{})
 			return node.Ready() && !slices.ContainsFunc(nodes, func(other *serve.Server) bool {
-				return !node.SeesVoter(other.NodeID()) || !slices.ContainsFunc(status.GetMembers(), func(m *v1.Member) bool {
+				return !node.IsVoter(other.NodeID()) || !slices.ContainsFunc(status.GetMembers(), func(m *v1.Member) bool {
 					return m.GetNodeId() == other.NodeID() && m.GetPeerAddress() == other.PeerAddr()
 				})
 			})
@@ -113,7 +113,7 @@ func TestAllNodesMove(t *testing.T) {
 
 func waitForLeader(t *testing.T, among ...*serve.Server) {
 	t.Helper()
-	waitFor(t, "a leader", func() bool { return slices.ContainsFunc(among, (*serve.Server).Leads) })
+	waitFor(t, "a leader", func() bool { return slices.ContainsFunc(among, (*serve.Server).IsLeader) })
 }
 
 // killed gives the directories and addresses of three nodes that were a cluster.

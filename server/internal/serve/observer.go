@@ -32,7 +32,7 @@ func (o *observers) Applied(a raftnode.Applied) {
 	if a.Restored {
 		o.epoch.Store(a.Epoch)
 		o.waiters.Restored()
-		o.hub.Restored(watch.History{ClusterID: a.ClusterID, Epoch: a.Epoch}, a.Effects.Index)
+		o.hub.Restored(watch.Incarnation{ClusterID: a.ClusterID, Epoch: a.Epoch}, a.Effects.Index)
 		return
 	}
 	operations := uint64(len(a.Commands))
@@ -51,7 +51,7 @@ func (o *observers) Applied(a raftnode.Applied) {
 	o.proposer.Applied(applied)
 	o.waiters.Applied(applied)
 	o.hub.Applied(applied)
-	if !a.SkipBlockers && o.hub.Elsewhere(a.Effects.Events) {
+	if !a.SkipBlockers && o.hub.HasRemoteOutcome(a.Effects.Events) {
 		o.announce() // the next entry may be the release that this grant leads to
 	}
 	o.metrics.Applied(len(a.Commands))

@@ -76,7 +76,7 @@ func Start(ctx context.Context, config Config) (*Server, error) {
 		config:  config,
 		log:     config.Logger,
 		started: time.Now(),
-		budget:  admission.NewBudget(config.Memory),
+		budget:  admission.NewBudget(config.MemoryLimit),
 		pollNow: make(chan struct{}, 1),
 		ended:   make(chan struct{}),
 		failed:  make(chan error, 1),
@@ -192,12 +192,12 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 // ListenError says that a port could not be opened.
 type ListenError struct {
 	What, Addr string
-	Taken      bool
+	InUse      bool
 	Err        error
 }
 
 func (e *ListenError) Error() string {
-	if e.Taken {
+	if e.InUse {
 		return fmt.Sprintf("%s port %s is taken by another process", e.What, e.Addr)
 	}
 	return fmt.Sprintf("cannot listen on %s port %s: %v", e.What, e.Addr, e.Err)
@@ -207,7 +207,7 @@ func (e *ListenError) Unwrap() error { return e.Err }
 
 // Hint says what to do about it.
 func (e *ListenError) Hint() string {
-	if e.Taken {
+	if e.InUse {
 		return "stop the other process (is this node running already?) or choose another port"
 	}
 	return "check the address"
@@ -216,7 +216,7 @@ func (e *ListenError) Hint() string {
 func listen(what, addr string) (net.Listener, error) {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
-		return nil, &ListenError{What: what, Addr: addr, Taken: errors.Is(err, syscall.EADDRINUSE), Err: err}
+		return nil, &ListenError{What: what, Addr: addr, InUse: errors.Is(err, syscall.EADDRINUSE), Err: err}
 	}
 	return l, nil
 }
@@ -291,14 +291,14 @@ func (s *Server) NodeID() string { return s.node.ID() }
 // ClusterID is the id of its cluster.
 func (s *Server) ClusterID() string { return s.node.ClusterID() }
 
-// Leads tells whether the node leads.
-func (s *Server) Leads() bool { return s.proposer.Leads() }
+// IsLeader tells whether the node leads.
+func (s *Server) IsLeader() bool { return s.proposer.IsLeader() }
 
 // Operations counts the commands that the node has applied since its start, without the renewals of sessions.
 func (s *Server) Operations() uint64 { return s.observers.operations.Load() }
 
-// SeesVoter tells whether a node is a voter of the cluster, as far as this one knows.
-func (s *Server) SeesVoter(node string) bool { return members{s}.isVoter(node) }
+// IsVoter tells whether a node is a voter of the cluster, as far as this one knows.
+func (s *Server) IsVoter(node string) bool { return members{s}.isVoter(node) }
 
 // Ready tells whether the node can serve: it knows a leader that serves, and its own state is not far behind.
 func (s *Server) Ready() bool { return s.unready() == "" }
@@ -319,7 +319,7 @@ func (s *Server) unready() string {
 	case leader == "":
 		return "no leader is known"
 	case leader == s.node.ID():
-		if !s.proposer.Leads() {
+		if !s.proposer.IsLeader() {
 			return "the node is taking over as the leader"
 		}
 		s.caughtUp.Store(true)
@@ -345,19 +345,19 @@ func (s *Server) state() metrics.State {
 	p := s.proposer.Stats()
 	leader, _ := s.node.Leader()
 	out := metrics.State{
-		Leader:                p.Leads,
-		HasLeader:             leader != "",
-		Term:                  s.node.Term(),
-		AppliedIndex:          s.node.AppliedIndex(),
-		SnapshotPause:         s.node.SnapshotPause(),
-		ProposerWaiting:       p.WaitingCommands,
-		ProposerWaitingBytes:  p.WaitingBytes,
-		ProposerInFlight:      p.EntriesInFlight,
-		ProposerEntries:       p.Entries,
-		ProposerEntriesOfTime: p.Ticks,
-		ProposerStalls:        p.Stalls,
-		ProposerRateLimited:   p.RateLimited,
-		CallsShed:             s.budget.Stats().Shed,
+		Leader:              p.IsLeader,
+		HasLeader:           leader != "",
+		Term:                s.node.Term(),
+		AppliedIndex:        s.node.AppliedIndex(),
+		SnapshotPause:       s.node.SnapshotPause(),
+		ProposerQueued:      p.QueuedCommands,
+		ProposerQueuedBytes: p.QueuedBytes,
+		ProposerInFlight:    p.EntriesInFlight,
+		ProposerEntries:     p.Entries,
+		ProposerTicks:       p.Ticks,
+		ProposerStalls:      p.Stalls,
+		ProposerRateLimited: p.RateLimited,
+		RequestsShed:        s.budget.Stats().Shed,
 	}
 	s.node.View(func(t *locktable.Table) {
 		status := t.Status()

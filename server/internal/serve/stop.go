@@ -28,7 +28,7 @@ func (s *Server) Stop(ctx context.Context) {
 
 // handOver hands leadership to another node, if there is one.
 func (s *Server) handOver(ctx context.Context) {
-	if !s.proposer.Leads() || (members{s}).voters() < 2 {
+	if !s.proposer.IsLeader() || (members{s}).voters() < 2 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, transferLimit)

@@ -87,7 +87,7 @@ func (s *Server) poll(ctx context.Context) {
 			continue
 		}
 		all.Go(func() {
-			answer, err := s.ask(ctx, s.peers.Client(s.port.Where(m.ID, m.Address)))
+			answer, err := s.ask(ctx, s.peers.Client(s.port.AddressOf(m.ID, m.Address)))
 			if err == nil || ctx.Err() == nil { // a caller who leaves says nothing about the member
 				s.peers.note(m.ID, answer, err)
 			}
@@ -99,7 +99,7 @@ func (s *Server) poll(ctx context.Context) {
 
 // askHashes asks another member for its checkpoints (HF-10.5).
 func (s *Server) askHashes(ctx context.Context, m raftnode.Member) ([]raftnode.Checkpoint, error) {
-	answer, err := s.peers.Client(s.port.Where(m.ID, m.Address)).StateHash(ctx, &peerv1.StateHashRequest{})
+	answer, err := s.peers.Client(s.port.AddressOf(m.ID, m.Address)).StateHash(ctx, &peerv1.StateHashRequest{})
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +116,7 @@ func (s *Server) askHashes(ctx context.Context, m raftnode.Member) ([]raftnode.C
 // raiseSemantics switches on the highest semantics version that every member can apply (HF-10.7).
 // The leader does, and only when it has heard from all.
 func (s *Server) raiseSemantics(ctx context.Context) {
-	if !s.proposer.Leads() {
+	if !s.proposer.IsLeader() {
 		return
 	}
 	var present uint32

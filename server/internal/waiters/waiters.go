@@ -19,33 +19,33 @@ import (
 
 // Submitter is what proposes commands.
 type Submitter interface {
-	Submit(context.Context, proposer.Batch) (proposer.Answer, error)
+	Submit(context.Context, proposer.Batch) (proposer.Response, error)
 }
 
 // Config sets up parked calls. Zero values stand for the defaults.
 type Config struct {
-	// Linger is for how long a call that lingers stays when its caller has gone; 2 s.
-	Linger time.Duration
-	// Silence is how long a call stays parked on a node that applies nothing; 2 s. A parked call
+	// RetryWindow is for how long a call that lingers stays when its caller has gone; 2 s.
+	RetryWindow time.Duration
+	// IdleTimeout is how long a call stays parked on a node that applies nothing; 2 s. A parked call
 	// has a session, a session has a deadline, and while there is one a leader that has a quorum
 	// proposes ten times a second: a silent node is cut off or stuck.
-	Silence time.Duration
+	IdleTimeout time.Duration
 }
 
 // Call is an acquire or a conversion that may wait.
 type Call struct {
 	Command locktable.Command // Acquire or Convert
-	// Lingers is for a call whose caller may come back at once, over another connection. If nobody
-	// has when the call ends, and the request still waits, the error is ErrDeserted; unless the
+	// AwaitRetry is for a call whose caller may come back at once, over another connection. If nobody
+	// has when the call ends, and the request still waits, the error is ErrAbandoned; unless the
 	// leader has changed meanwhile, so that the caller may have come back at another node.
-	Lingers bool
+	AwaitRetry bool
 }
 
-// ErrDeserted says that a request waits for somebody who has gone.
-var ErrDeserted = fmt.Errorf("%w: nobody asks for it any more", proposer.ErrOutcomeUnknown)
+// ErrAbandoned says that a request waits for somebody who has gone.
+var ErrAbandoned = fmt.Errorf("%w: nobody asks for it any more", proposer.ErrOutcomeUnknown)
 
-// Answer is the final outcome of a call.
-type Answer struct {
+// Response is the final outcome of a call.
+type Response struct {
 	Result locktable.Result
 	Index  uint64           // Raft index of the entry that brought it
 	Time   locktable.Millis // its cluster time T
@@ -75,14 +75,14 @@ type wait struct {
 	reigns  int // that had ended when it began
 	done    chan struct{}
 	over    bool // it has its answer, or its caller has gone
-	answer  Answer
+	answer  Response
 	err     error
 }
 
 // New makes an empty set of parked calls.
 func New(submit Submitter, cfg Config) *Waiters {
-	cfg.Linger = cmp.Or(cfg.Linger, 2*time.Second)
-	cfg.Silence = cmp.Or(cfg.Silence, 2*time.Second)
+	cfg.RetryWindow = cmp.Or(cfg.RetryWindow, 2*time.Second)
+	cfg.IdleTimeout = cmp.Or(cfg.IdleTimeout, 2*time.Second)
 	return &Waiters{
 		cfg: cfg, submit: submit, parked: make(map[locktable.Index]map[*wait]struct{}), closes: make(chan struct{}),
 	}
@@ -93,11 +93,11 @@ func New(submit Submitter, cfg Config) *Waiters {
 // request waits, or did when it was last heard of, and that the call ended first: ctx ended, the
 // node stops, or the node has heard nothing for too long. A retry with the same request id or
 // nonce finds it, on any node.
-func (w *Waiters) Await(ctx context.Context, call Call) (Answer, error) {
+func (w *Waiters) Await(ctx context.Context, call Call) (Response, error) {
 	w.mu.Lock()
 	if w.closed {
 		w.mu.Unlock()
-		return Answer{}, proposer.ErrShuttingDown
+		return Response{}, proposer.ErrShuttingDown
 	}
 	w.calls.Add(1)
 	mine := &wait{reigns: w.reigns, done: make(chan struct{})}
@@ -108,7 +108,7 @@ func (w *Waiters) Await(ctx context.Context, call Call) (Answer, error) {
 	_, err := w.submit.Submit(ctx, proposer.Batch{
 		Session:   session,
 		Commands:  []locktable.Command{call.Command},
-		OnApplied: func(a proposer.Answer) { w.park(mine, a) },
+		OnApplied: func(a proposer.Response) { w.park(mine, a) },
 	})
 	if err == nil {
 		select {
@@ -118,12 +118,12 @@ func (w *Waiters) Await(ctx context.Context, call Call) (Answer, error) {
 		}
 	}
 	if err != nil {
-		lingers := call.Lingers && ctx.Err() != nil
+		lingers := call.AwaitRetry && ctx.Err() != nil
 		if lingers {
 			w.linger(mine)
 		}
 		if w.leave(mine, err) && lingers {
-			return Answer{}, ErrDeserted
+			return Response{}, ErrAbandoned
 		}
 	}
 	return mine.answer, mine.err
@@ -134,7 +134,7 @@ func (w *Waiters) linger(mine *wait) {
 	select {
 	case <-mine.done:
 	case <-w.closes:
-	case <-time.After(w.cfg.Linger):
+	case <-time.After(w.cfg.RetryWindow):
 	}
 }
 
@@ -150,7 +150,7 @@ func sessionOf(command locktable.Command) locktable.SessionID {
 
 // park takes the first answer to a call: it is final, or the call is parked. It runs on the
 // goroutine that applies the log, before anything later is looked at.
-func (w *Waiters) park(mine *wait, a proposer.Answer) {
+func (w *Waiters) park(mine *wait, a proposer.Response) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	result := a.Results[0]
@@ -158,11 +158,11 @@ func (w *Waiters) park(mine *wait, a proposer.Answer) {
 		return
 	}
 	if result.Outcome != locktable.Queued {
-		mine.end(Answer{Result: result, Index: a.Index, Time: a.Time}, nil)
+		mine.end(Response{Result: result, Index: a.Index, Time: a.Time}, nil)
 		return
 	}
 	if w.closed {
-		mine.end(Answer{}, errStopped)
+		mine.end(Response{}, errStopped)
 		return
 	}
 	mine.arrival = result.Arrival
@@ -193,7 +193,7 @@ func (w *Waiters) Applied(a proposer.Applied) {
 		if !ok {
 			continue
 		}
-		answer := Answer{Result: resultOf(event), Index: a.Effects.Index, Time: a.Effects.Time}
+		answer := Response{Result: resultOf(event), Index: a.Effects.Index, Time: a.Effects.Time}
 		for mine := range set {
 			mine.end(answer, nil)
 		}
@@ -234,7 +234,7 @@ func resultOf(e *locktable.Event) locktable.Result {
 }
 
 // end answers a call, once.
-func (m *wait) end(a Answer, err error) {
+func (m *wait) end(a Response, err error) {
 	if !m.over {
 		m.over, m.answer, m.err = true, a, err
 		close(m.done)
@@ -249,7 +249,7 @@ func (w *Waiters) leave(mine *wait, err error) (last bool) {
 	if mine.over {
 		return false
 	}
-	mine.end(Answer{}, err)
+	mine.end(Response{}, err)
 	set := w.parked[mine.arrival]
 	if _, ok := set[mine]; !ok {
 		return false
@@ -269,10 +269,10 @@ func (w *Waiters) listen() {
 		return
 	}
 	if w.silent == nil {
-		w.silent = time.AfterFunc(w.cfg.Silence, w.checkSilence)
+		w.silent = time.AfterFunc(w.cfg.IdleTimeout, w.checkSilence)
 		return
 	}
-	w.silent.Reset(w.cfg.Silence)
+	w.silent.Reset(w.cfg.IdleTimeout)
 }
 
 // checkSilence ends all calls if nothing has been applied for too long.
@@ -282,17 +282,17 @@ func (w *Waiters) checkSilence() {
 	if w.count == 0 {
 		return
 	}
-	if left := w.cfg.Silence - time.Since(w.last); left > 0 {
+	if left := w.cfg.IdleTimeout - time.Since(w.last); left > 0 {
 		w.silent.Reset(left)
 		return
 	}
-	w.endAll(fmt.Errorf("%w: nothing was applied for %v", proposer.ErrOutcomeUnknown, w.cfg.Silence))
+	w.endAll(fmt.Errorf("%w: nothing was applied for %v", proposer.ErrOutcomeUnknown, w.cfg.IdleTimeout))
 }
 
 func (w *Waiters) endAll(err error) {
 	for _, set := range w.parked {
 		for mine := range set {
-			mine.end(Answer{}, err)
+			mine.end(Response{}, err)
 		}
 	}
 	clear(w.parked)

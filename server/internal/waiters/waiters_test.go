@@ -99,7 +99,7 @@ func anonymous(nonce, name string) *locktable.Acquire {
 }
 
 type outcome struct {
-	answer waiters.Answer
+	answer waiters.Response
 	err    error
 	at     time.Time
 }
@@ -263,7 +263,7 @@ func TestALingeringCallIsForThoseWhoComeBack(t *testing.T) {
 				r.log.Hold()
 			}
 			ctx, cancel := context.WithCancel(r.Context())
-			call := waiters.Call{Command: anonymous("nonce", "x"), Lingers: true}
+			call := waiters.Call{Command: anonymous("nonce", "x"), AwaitRetry: true}
 			first := r.await(ctx, call)
 			cancel()
 			synctest.Wait()
@@ -274,13 +274,13 @@ func TestALingeringCallIsForThoseWhoComeBack(t *testing.T) {
 			second := r.await(ctx, call)
 			o := <-first
 			r.wantUnknown(o)
-			if errors.Is(o.err, waiters.ErrDeserted) {
+			if errors.Is(o.err, waiters.ErrAbandoned) {
 				t.Error("somebody has come back")
 			}
 			start := time.Now()
 			cancel()
 			o = <-second
-			if took := o.at.Sub(start); !errors.Is(o.err, waiters.ErrDeserted) || took != 2*time.Second {
+			if took := o.at.Sub(start); !errors.Is(o.err, waiters.ErrAbandoned) || took != 2*time.Second {
 				t.Errorf("after %v: %v", took, o.err)
 			}
 			third := r.await(r.Context(), call) // it still waits: whoever was told cancels it
@@ -296,13 +296,13 @@ func TestALingeringCallIsNotDesertedIfAnotherHasLed(t *testing.T) {
 		a := r.open()
 		r.do(a, acquire(a, 1, "x"))
 		ctx, cancel := context.WithCancel(r.Context())
-		parked := r.await(ctx, waiters.Call{Command: anonymous("nonce", "x"), Lingers: true})
+		parked := r.await(ctx, waiters.Call{Command: anonymous("nonce", "x"), AwaitRetry: true})
 		r.Following()
 		cancel()
 		r.Leading(3)
 		o := <-parked
 		r.wantUnknown(o)
-		if errors.Is(o.err, waiters.ErrDeserted) {
+		if errors.Is(o.err, waiters.ErrAbandoned) {
 			t.Error("its caller may listen at another node")
 		}
 	})
@@ -313,7 +313,7 @@ func TestALingeringCallEndsWithTheOutcome(t *testing.T) {
 		a := r.open()
 		grant := r.do(a, acquire(a, 1, "x")).Grant.ID
 		ctx, cancel := context.WithCancel(r.Context())
-		parked := r.await(ctx, waiters.Call{Command: anonymous("nonce", "x"), Lingers: true})
+		parked := r.await(ctx, waiters.Call{Command: anonymous("nonce", "x"), AwaitRetry: true})
 		cancel()
 		r.do(a, &locktable.Release{Caller: locktable.Caller{Session: a, Request: 2}, Grant: grant})
 		r.want(<-parked, locktable.Granted)
@@ -392,7 +392,7 @@ func TestCloseEndsParkedCalls(t *testing.T) {
 		inSession := r.await(r.Context(), waiters.Call{Command: acquire(b, 1, "x")})
 		alone := r.await(r.Context(), waiters.Call{Command: anonymous("alone", "x")})
 		ctx, cancel := context.WithCancel(r.Context())
-		lingering := r.await(ctx, waiters.Call{Command: anonymous("lingering", "x"), Lingers: true})
+		lingering := r.await(ctx, waiters.Call{Command: anonymous("lingering", "x"), AwaitRetry: true})
 		cancel()
 		synctest.Wait()
 		start := time.Now()
@@ -400,7 +400,7 @@ func TestCloseEndsParkedCalls(t *testing.T) {
 		for _, parked := range []<-chan outcome{inSession, alone, lingering} {
 			o := <-parked
 			r.wantUnknown(o)
-			if errors.Is(o.err, waiters.ErrDeserted) || !o.at.Equal(start) {
+			if errors.Is(o.err, waiters.ErrAbandoned) || !o.at.Equal(start) {
 				t.Errorf("%v after %v", o.err, o.at.Sub(start))
 			}
 		}

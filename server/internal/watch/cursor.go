@@ -8,8 +8,8 @@ import (
 	"math"
 )
 
-// ErrCursor is the answer to a cursor that no node ever made.
-var ErrCursor = errors.New("malformed cursor")
+// ErrMalformedCursor is the answer to a cursor that no node ever made.
+var ErrMalformedCursor = errors.New("malformed cursor")
 
 // place is a place in the total order of events: everything up to it has been seen.
 type place struct {
@@ -23,8 +23,8 @@ func (p place) compare(q place) int {
 	return cmp.Or(cmp.Compare(p.index, q.index), cmp.Compare(p.seq, q.seq))
 }
 
-// History is what indexes belong to. They mean nothing in another one.
-type History struct {
+// Incarnation is what indexes belong to. They mean nothing in another one.
+type Incarnation struct {
 	ClusterID string
 	Epoch     uint32
 }
@@ -37,7 +37,7 @@ const (
 
 // cursor writes a place for clients to give back. To them it is opaque; inside are a version, the
 // epoch, the place, and the cluster id.
-func (h History) cursor(p place) string {
+func (h Incarnation) cursor(p place) string {
 	b := make([]byte, 0, cursorUsual)
 	b = append(b, cursorVersion)
 	b = binary.AppendUvarint(b, uint64(h.Epoch))
@@ -48,26 +48,26 @@ func (h History) cursor(p place) string {
 }
 
 // parseCursor reads what cursor wrote.
-func parseCursor(s string) (History, place, error) {
+func parseCursor(s string) (Incarnation, place, error) {
 	if len(s) > base64.RawURLEncoding.EncodedLen(32+clusterIDBytes) {
-		return History{}, place{}, ErrCursor
+		return Incarnation{}, place{}, ErrMalformedCursor
 	}
 	b, err := base64.RawURLEncoding.DecodeString(s)
 	if err != nil || len(b) == 0 || b[0] != cursorVersion {
-		return History{}, place{}, ErrCursor
+		return Incarnation{}, place{}, ErrMalformedCursor
 	}
 	b = b[1:]
 	var fields [3]uint64
 	for i := range fields {
 		v, n := binary.Uvarint(b)
 		if n <= 0 {
-			return History{}, place{}, ErrCursor
+			return Incarnation{}, place{}, ErrMalformedCursor
 		}
 		fields[i], b = v, b[n:]
 	}
 	if fields[0] > math.MaxUint32 || fields[2] > math.MaxUint32 {
-		return History{}, place{}, ErrCursor
+		return Incarnation{}, place{}, ErrMalformedCursor
 	}
-	return History{ClusterID: string(b), Epoch: uint32(fields[0])},
+	return Incarnation{ClusterID: string(b), Epoch: uint32(fields[0])},
 		place{index: fields[1], seq: uint32(fields[2])}, nil
 }

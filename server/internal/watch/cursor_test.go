@@ -12,7 +12,7 @@ func TestCursorsOfAnotherHistoryAreCompacted(t *testing.T) {
 	f, other := newFeed(t, Config{}), New(Config{})
 	f.events(outcomeOf(7, 1))
 	cursor := f.session(7, "").Cursor()
-	other.Restored(History{ClusterID: "c2"}, 1)
+	other.Restored(Incarnation{ClusterID: "c2"}, 1)
 	if _, err := other.Session(7, cursor); !errors.Is(err, ErrCompacted) {
 		t.Errorf("another cluster: %v", err)
 	}
@@ -29,14 +29,14 @@ func TestMalformedCursors(t *testing.T) {
 	f := newFeed(t, Config{})
 	good := f.session(7, "").Cursor()
 	for _, cursor := range []string{"!", "AA", "AQ", good[:4], "Ag" + good[2:], good + "=", strings.Repeat("A", 1<<16)} {
-		if _, err := f.Session(7, cursor); !errors.Is(err, ErrCursor) {
+		if _, err := f.Session(7, cursor); !errors.Is(err, ErrMalformedCursor) {
 			t.Errorf("%.20q: %v", cursor, err)
 		}
 	}
 }
 
 func FuzzCursor(f *testing.F) {
-	f.Add((&History{ClusterID: "c1", Epoch: 7}).cursor(place{12, 34}))
+	f.Add((&Incarnation{ClusterID: "c1", Epoch: 7}).cursor(place{12, 34}))
 	f.Add("")
 	f.Fuzz(func(t *testing.T, s string) {
 		history, at, err := parseCursor(s)

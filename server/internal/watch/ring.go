@@ -9,14 +9,14 @@ import (
 
 // Item is one event with what a client needs to know about it.
 type Item struct {
-	Event   locktable.Event
-	Time    locktable.Millis // cluster time of its batch
-	History History
-	place   place
+	Event       locktable.Event
+	Time        locktable.Millis // cluster time of its batch
+	Incarnation Incarnation
+	place       place
 }
 
 // Cursor is the place just after the event; a subscription resumes from it.
-func (i Item) Cursor() string { return i.History.cursor(i.place) }
+func (i Item) Cursor() string { return i.Incarnation.cursor(i.place) }
 
 // ring keeps the last events, numbered from 0 on as they come. It keeps them as bytes: most are never
 // read, and a hundred thousand of them without a pointer cost the garbage collector nothing.
@@ -63,7 +63,7 @@ func (r *ring) item(n uint64) Item {
 	time, data := readNumber(data)
 	epoch, data := readNumber(data)
 	return Item{
-		Event: readEvent(data), Time: locktable.Millis(time), History: History{Epoch: uint32(epoch)}, place: s.place,
+		Event: readEvent(data), Time: locktable.Millis(time), Incarnation: Incarnation{Epoch: uint32(epoch)}, place: s.place,
 	}
 }
 

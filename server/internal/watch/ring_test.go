@@ -60,7 +60,7 @@ func TestARingKeepsAllOfAnEvent(t *testing.T) {
 		if !reflect.DeepEqual(item.Event, want) {
 			t.Errorf("%+v was kept as %+v", want, item.Event)
 		}
-		if item.Time != int64(i)*10 || item.History.Epoch != 3 || item.place != (place{index: uint64(i), seq: 7}) {
+		if item.Time != int64(i)*10 || item.Incarnation.Epoch != 3 || item.place != (place{index: uint64(i), seq: 7}) {
 			t.Errorf("event %d: %+v", i, item)
 		}
 	}

@@ -199,7 +199,7 @@ func (s *Subscription) concerns(n uint64) (found bool) {
 func (s *Subscription) take(p *portion, n uint64) {
 	if at := s.ring.at(n); at.place.compare(s.seen) > 0 {
 		item := s.ring.item(n)
-		item.History.ClusterID = s.hub.history.ClusterID
+		item.Incarnation.ClusterID = s.hub.history.ClusterID
 		p.items, p.bytes = append(p.items, item), p.bytes+slotBytes+int(at.size)
 	}
 	s.pass(n)

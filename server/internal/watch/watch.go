@@ -23,8 +23,8 @@ var (
 // Config bounds what is kept for sessions, and as much again for prefixes. Zero values stand for
 // the defaults.
 type Config struct {
-	EventsMax int // 65,536
-	BytesMax  int // of those events, about; 32 MiB
+	MaxEvents int // 65,536
+	MaxBytes  int // of those events, about; 32 MiB
 }
 
 // Hub is the recent events and those who wait for more. It is an observer of the log. Events that
@@ -34,7 +34,7 @@ type Hub struct {
 	mu       sync.RWMutex
 	lives    ring // what concerns sessions
 	locks    ring // what happens to locks
-	history  History
+	history  Incarnation
 	head     place                          // everything up to it has come by
 	era      int                            // counts the gaps
 	sessions map[locktable.SessionID]*topic // who waits for a session
@@ -61,7 +61,7 @@ type topic struct {
 // New makes an empty hub. It must see the log from its beginning, or be told by Restored where
 // what it sees begins.
 func New(cfg Config) *Hub {
-	kept := ring{countMax: cmp.Or(cfg.EventsMax, 64<<10), bytesMax: cmp.Or(cfg.BytesMax, 32<<20)}
+	kept := ring{countMax: cmp.Or(cfg.MaxEvents, 64<<10), bytesMax: cmp.Or(cfg.MaxBytes, 32<<20)}
 	return &Hub{
 		lives:    kept,
 		locks:    kept,
@@ -90,8 +90,8 @@ func (h *Hub) Applied(a proposer.Applied) {
 	h.head = place{index: a.Effects.Index, seq: wholeBatch}
 }
 
-// Elsewhere tells whether a wait has ended of a session that nobody listens to at this node.
-func (h *Hub) Elsewhere(events []locktable.Event) bool {
+// HasRemoteOutcome tells whether a wait has ended of a session that nobody listens to at this node.
+func (h *Hub) HasRemoteOutcome(events []locktable.Event) bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	for i := range events {
@@ -143,11 +143,11 @@ func (h *Hub) follow(a proposer.Applied) {
 		switch c := command.(type) {
 		case *locktable.Bootstrap:
 			if h.history.ClusterID == "" {
-				h.history = History{ClusterID: c.ClusterID, Epoch: h.history.Epoch}
+				h.history = Incarnation{ClusterID: c.ClusterID, Epoch: h.history.Epoch}
 			}
 		case *locktable.RaiseEpoch:
 			if i >= len(a.Effects.Results) || a.Effects.Results[i].Outcome == locktable.Done {
-				h.history = History{ClusterID: h.history.ClusterID, Epoch: c.Epoch}
+				h.history = Incarnation{ClusterID: h.history.ClusterID, Epoch: c.Epoch}
 			}
 		}
 	}
@@ -161,7 +161,7 @@ func (h *Hub) Following() {}
 
 // Restored tells that the table was replaced by a snapshot of it at an index, at the start or by
 // the leader. What happened up to there is not known: whoever waits for it is told ErrCompacted.
-func (h *Hub) Restored(history History, index uint64) {
+func (h *Hub) Restored(history Incarnation, index uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.history = history

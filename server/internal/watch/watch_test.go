@@ -125,7 +125,7 @@ func TestASessionHearsItsOwn(t *testing.T) {
 	if got := requests(items); !slices.Equal(got, []uint64{1, 2, 9}) {
 		t.Errorf("heard %v", got)
 	}
-	if items[0].Time != 20 || items[2].Time != 30 || items[0].History.ClusterID != "c1" {
+	if items[0].Time != 20 || items[2].Time != 30 || items[0].Incarnation.ClusterID != "c1" {
 		t.Errorf("%+v", items[0])
 	}
 }
@@ -215,7 +215,7 @@ func TestResumingAtANodeThatIsBehind(t *testing.T) {
 }
 
 func TestAnIdleCursorMovesOn(t *testing.T) {
-	f := newFeed(t, Config{EventsMax: 16})
+	f := newFeed(t, Config{MaxEvents: 16})
 	s := f.session(7, "")
 	for range 100 {
 		f.events(outcomeOf(8, 1))
@@ -226,7 +226,7 @@ func TestAnIdleCursorMovesOn(t *testing.T) {
 }
 
 func TestASlowReaderIsToldWhatItMissed(t *testing.T) {
-	for _, cfg := range []Config{{EventsMax: 64}, {BytesMax: 64 * 80}} {
+	for _, cfg := range []Config{{MaxEvents: 64}, {MaxBytes: 64 * 80}} {
 		f := newFeed(t, cfg)
 		slow, idle := f.session(7, ""), f.session(9, "")
 		locks := f.prefix("orders", "")
@@ -256,7 +256,7 @@ func TestASlowReaderIsToldWhatItMissed(t *testing.T) {
 
 // A busy lock must not push out what sessions will ask for.
 func TestSessionsKeepTheirEventsBesideBusyLocks(t *testing.T) {
-	f := newFeed(t, Config{EventsMax: 64})
+	f := newFeed(t, Config{MaxEvents: 64})
 	s := f.session(7, "")
 	cursor := s.Cursor()
 	s.Close()
@@ -273,7 +273,7 @@ func TestASnapshotIsAGap(t *testing.T) {
 	f := newFeed(t, Config{})
 	live, behind := f.session(7, ""), f.session(7, f.startCursor())
 	cursor := live.Cursor()
-	f.Restored(History{ClusterID: "c1", Epoch: 0}, 500)
+	f.Restored(Incarnation{ClusterID: "c1", Epoch: 0}, 500)
 	wantErr(t, live, ErrCompacted)
 	wantErr(t, behind, ErrCompacted)
 	if _, err := f.Session(7, cursor); !errors.Is(err, ErrCompacted) {
@@ -405,7 +405,7 @@ func TestReadersGetAllOrAreTold(t *testing.T) {
 	for seed := range uint64(30) {
 		synctest.Test(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 3))
-			f := newFeed(t, Config{EventsMax: 100 + rng.IntN(400)})
+			f := newFeed(t, Config{MaxEvents: 100 + rng.IntN(400)})
 			var log []locktable.Event
 			var mu sync.Mutex
 			compacted, complete := 0, 0

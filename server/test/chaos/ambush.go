@@ -94,7 +94,7 @@ func killAtPoint(r *round) (func() error, error) {
 	return func() error {
 		a.disarm()
 		for i, n := range a.cluster.Nodes {
-			if _, err := os.Stat(a.trap(i) + failpoint.Reached); err == nil {
+			if _, err := os.Stat(a.trap(i) + failpoint.ReachedSuffix); err == nil {
 				<-n.Exited() // it is about to
 			}
 		}
@@ -122,7 +122,7 @@ func (a *ambush) disarm() {
 
 // deaths are the points at which nodes have died.
 func (a *ambush) deaths() (names []string) {
-	reached, _ := filepath.Glob(filepath.Join(a.places.points.dir, "*"+failpoint.Reached))
+	reached, _ := filepath.Glob(filepath.Join(a.places.points.dir, "*"+failpoint.ReachedSuffix))
 	for _, path := range reached {
 		if name, err := os.ReadFile(path); err == nil && slices.Contains(failpoint.Names, string(name)) {
 			names = append(names, string(name))

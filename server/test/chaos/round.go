@@ -80,7 +80,7 @@ func newRound(ctx context.Context, config Config, p *places, nodes int, seed uin
 		if err := os.MkdirAll(p.points.dir, 0o700); err != nil {
 			return nil, err
 		}
-		setup.Env = append(os.Environ(), failpoint.Directory+"="+p.points.dir)
+		setup.Env = append(os.Environ(), failpoint.DirEnv+"="+p.points.dir)
 	}
 	home := "127.0.0.1"
 	if p.can(network) {

@@ -306,7 +306,7 @@ func (c *client) pickHost() *host {
 
 // reply is what comes back over the network.
 type reply struct {
-	answer proposer.Answer
+	answer proposer.Response
 	err    error
 }
 

@@ -98,7 +98,7 @@ func (h *host) start(bootstrap bool) error {
 		}
 	}
 	p := &process{host: h, streams: newStreams(h), off: make(chan struct{})}
-	p.prop = proposer.New(proposer.Config{NodeID: dir.NodeID(), Now: h.clock.now, FillCommands: h.world.fill})
+	p.prop = proposer.New(proposer.Config{NodeID: dir.NodeID(), Now: h.clock.now, MinPipelineCommands: h.world.fill})
 	h.mu.Lock()
 	h.listens, h.nodeID = p.streams, dir.NodeID()
 	h.mu.Unlock()
@@ -203,7 +203,7 @@ func (h *host) awaitEnd() {
 // leads tells whether the process takes commands.
 func (h *host) leads() bool {
 	p := h.process()
-	return p != nil && p.prop.Leads()
+	return p != nil && p.prop.IsLeader()
 }
 
 // Applied implements raftnode.Observer, as those below.
@@ -234,7 +234,7 @@ func (p *process) ended() bool {
 }
 
 // submit has one command carried out, or a marker if it is nil.
-func (p *process) submit(command locktable.Command, limit time.Duration) (proposer.Answer, error) {
+func (p *process) submit(command locktable.Command, limit time.Duration) (proposer.Response, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	b := proposer.Batch{}

@@ -206,8 +206,8 @@ func (l *Log) TimeOut() {
 	}
 }
 
-// Refuse takes back the entries in flight: they surely have no effect.
-func (l *Log) Refuse() {
+// Reject takes back the entries in flight: they surely have no effect.
+func (l *Log) Reject() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, f := range l.entries {

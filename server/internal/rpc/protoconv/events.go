@@ -33,7 +33,7 @@ func SessionEvent(item *watch.Item) *v1.EventsResponse {
 		Detail:    e.Detail,
 		Stamp:     toStamp(e.At, item.Time),
 		Cursor:    item.Cursor(),
-		Cluster:   toClusterRef(item.History),
+		Cluster:   toClusterRef(item.Incarnation),
 	}
 }
 
@@ -49,7 +49,7 @@ func sessionEventKind(e *locktable.Event) v1.SessionEventKind {
 	return v1.SessionEventKind_SESSION_EVENT_KIND_UNSPECIFIED
 }
 
-func toClusterRef(h watch.History) *v1.ClusterRef {
+func toClusterRef(h watch.Incarnation) *v1.ClusterRef {
 	return &v1.ClusterRef{ClusterId: h.ClusterID, Epoch: h.Epoch}
 }
 
@@ -79,7 +79,7 @@ func LockEvent(item *watch.Item) *v1.WatchLocksResponse {
 		Detail:         e.Detail,
 		Stamp:          toStamp(e.At, item.Time),
 		Cursor:         item.Cursor(),
-		Cluster:        toClusterRef(item.History),
+		Cluster:        toClusterRef(item.Incarnation),
 	}
 }
 

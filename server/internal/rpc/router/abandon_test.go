@@ -126,8 +126,8 @@ func TestAbandonedGrantIsReleased(t *testing.T) {
 	if got := apply(acquire)[0].Outcome; got != locktable.Granted {
 		t.Fatal(got)
 	}
-	node := &rpctest.Node{OnSubmit: func(_ context.Context, b proposer.Batch) (proposer.Answer, error) {
-		return proposer.Answer{Results: apply(b.Commands...)}, nil
+	node := &rpctest.Node{OnSubmit: func(_ context.Context, b proposer.Batch) (proposer.Response, error) {
+		return proposer.Response{Results: apply(b.Commands...)}, nil
 	}}
 	node.Leading.Store(true)
 	if ok := newTestRouter(node).tryAbandon(t.Context(), acquire, true); !ok || table.Status().Grants != 0 {
@@ -143,7 +143,7 @@ func TestPanicInBackgroundCancelIsContained(t *testing.T) {
 			OnForward: func(context.Context, *peerv1.ForwardRequest) (*peerv1.ForwardResponse, error) {
 				return nil, ErrNotSent
 			},
-			OnSubmit: func(context.Context, proposer.Batch) (proposer.Answer, error) {
+			OnSubmit: func(context.Context, proposer.Batch) (proposer.Response, error) {
 				cancels <- struct{}{}
 				panic("injected")
 			},

@@ -60,7 +60,7 @@ func (r *Router) awaitWithRetry(
 	for {
 		start := time.Now()
 		var result *v1.OperationResult
-		if r.Proposer.Leads() {
+		if r.Proposer.IsLeader() {
 			result = r.awaitLocal(ctx, waiters.Call{Command: command})
 		} else {
 			result = r.awaitRemote(ctx, principal, op)
@@ -141,7 +141,7 @@ func (r *Router) ServeAwait(ctx context.Context, req *peerv1.AwaitRequest) *peer
 		defer r.Budget.Release()
 	}
 	r.waitUntilLeaderReady(ctx)
-	outcome := r.awaitLocal(ctx, waiters.Call{Command: command, Lingers: isSessionless(op)})
+	outcome := r.awaitLocal(ctx, waiters.Call{Command: command, AwaitRetry: isSessionless(op)})
 	switch result := outcome.GetResult().(type) {
 	case *v1.OperationResult_Acquire:
 		return &peerv1.AwaitResponse{Reply: &peerv1.AwaitResponse_Acquire{Acquire: result.Acquire}}
@@ -159,7 +159,7 @@ func (r *Router) awaitLocal(ctx context.Context, call waiters.Call) *v1.Operatio
 	r.Observer.Parked(1)
 	defer r.Observer.Parked(-1)
 	outcome, err := r.Waiters.Await(ctx, call)
-	if errors.Is(err, waiters.ErrDeserted) {
+	if errors.Is(err, waiters.ErrAbandoned) {
 		r.cancelOrphanedWait(ctx, call.Command.(*locktable.Acquire))
 	}
 	if err != nil {

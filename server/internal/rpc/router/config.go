@@ -45,13 +45,13 @@ type Node interface {
 
 // Proposer appends commands to the Raft log while this node is the leader.
 type Proposer interface {
-	Submit(ctx context.Context, batch proposer.Batch) (proposer.Answer, error)
-	Leads() bool
+	Submit(ctx context.Context, batch proposer.Batch) (proposer.Response, error)
+	IsLeader() bool
 }
 
 // Waiters runs blocking calls on the leader and returns their final outcome.
 type Waiters interface {
-	Await(ctx context.Context, call waiters.Call) (waiters.Answer, error)
+	Await(ctx context.Context, call waiters.Call) (waiters.Response, error)
 }
 
 // Peers provides access to the other nodes.

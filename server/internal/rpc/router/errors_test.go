@@ -54,7 +54,9 @@ func TestTimeoutsNameTheirCause(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				node := &rpctest.Node{
-					OnSubmit: func(context.Context, proposer.Batch) (proposer.Answer, error) { return proposer.Answer{}, c.submitErr },
+					OnSubmit: func(context.Context, proposer.Batch) (proposer.Response, error) {
+						return proposer.Response{}, c.submitErr
+					},
 					OnForward: func(ctx context.Context, _ *peerv1.ForwardRequest) (*peerv1.ForwardResponse, error) {
 						<-ctx.Done()
 						return nil, ctx.Err()

@@ -242,8 +242,8 @@ func TestForwardMovesToNewLeader(t *testing.T) {
 			}
 			return successReplies(req), nil
 		}
-		node.OnSubmit = func(context.Context, proposer.Batch) (proposer.Answer, error) {
-			return proposer.Answer{Results: make([]locktable.Result, 1)}, nil
+		node.OnSubmit = func(context.Context, proposer.Batch) (proposer.Response, error) {
+			return proposer.Response{Results: make([]locktable.Result, 1)}, nil
 		}
 		router := newTestRouter(node)
 		for name, elect := range map[string]func(){

@@ -29,7 +29,7 @@ func (r *Router) remoteLeaderURL() string {
 }
 
 // hasLeader reports whether a request could currently be executed or forwarded.
-func (r *Router) hasLeader() bool { return r.remoteLeaderAddr() != "" || r.Proposer.Leads() }
+func (r *Router) hasLeader() bool { return r.remoteLeaderAddr() != "" || r.Proposer.IsLeader() }
 
 // localCluster returns the cluster ID and epoch of the local lock table.
 func (r *Router) localCluster() *v1.ClusterRef {
@@ -57,7 +57,7 @@ func (r *Router) SetLeaderHint(ref *v1.ClusterRef) {
 func (r *Router) waitUntilLeaderReady(ctx context.Context) {
 	for {
 		changed := r.Node.LeaderChanged()
-		if id, _ := r.Node.Leader(); id != r.NodeID || r.Proposer.Leads() {
+		if id, _ := r.Node.Leader(); id != r.NodeID || r.Proposer.IsLeader() {
 			return
 		}
 		select {
@@ -77,7 +77,7 @@ func (r *Router) cancelOnLeaderChange(ctx context.Context, addr string) context.
 	time.AfterFunc(oldLeaderGracePeriod, func() {
 		for ctx.Err() == nil {
 			changed := r.Node.LeaderChanged()
-			if current := r.remoteLeaderAddr(); current != "" && current != addr || r.Proposer.Leads() {
+			if current := r.remoteLeaderAddr(); current != "" && current != addr || r.Proposer.IsLeader() {
 				time.AfterFunc(oldLeaderGracePeriod, cancel)
 				return
 			}

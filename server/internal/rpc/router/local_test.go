@@ -20,7 +20,7 @@ import (
 func TestFloodingSessionCanBeRevoked(t *testing.T) {
 	for name, config := range map[string]proposer.Config{
 		"session queue full": {},
-		"node queue full":    {CommandsMax: 4096},
+		"node queue full":    {MaxQueuedCommands: 4096},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -67,11 +67,11 @@ func TestFloodingSessionCanBeRevoked(t *testing.T) {
 }
 
 func TestPanicInForwardedCallFailsOnlyThatCall(t *testing.T) {
-	node := &rpctest.Node{OnSubmit: func(_ context.Context, b proposer.Batch) (proposer.Answer, error) {
+	node := &rpctest.Node{OnSubmit: func(_ context.Context, b proposer.Batch) (proposer.Response, error) {
 		if b.Session == 1 {
 			panic("injected")
 		}
-		return proposer.Answer{Results: []locktable.Result{{Outcome: locktable.Done}}}, nil
+		return proposer.Response{Results: []locktable.Result{{Outcome: locktable.Done}}}, nil
 	}}
 	got := newTestRouter(node).ServeForward(t.Context(), []*peerv1.Call{renewSessionCall(1), renewSessionCall(2)})
 	if got[0].GetError().GetReason() != apierror.Internal || got[1].GetRenewSession() == nil {

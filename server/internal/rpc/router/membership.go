@@ -30,7 +30,7 @@ func (r *Router) RouteMembershipChange(ctx context.Context, req *peerv1.AdminReq
 }
 
 func (r *Router) attemptMembershipChange(ctx context.Context, req *peerv1.AdminRequest) (*peerv1.AdminResponse, *v1.Error) {
-	if r.Proposer.Leads() {
+	if r.Proposer.IsLeader() {
 		return r.changeMembershipLocal(ctx, req)
 	}
 	addr := r.remoteLeaderAddr()
@@ -55,7 +55,7 @@ func (r *Router) ServeMembershipChange(ctx context.Context, req *peerv1.AdminReq
 }
 
 func (r *Router) changeMembershipLocal(ctx context.Context, req *peerv1.AdminRequest) (*peerv1.AdminResponse, *v1.Error) {
-	if !r.Proposer.Leads() {
+	if !r.Proposer.IsLeader() {
 		return nil, r.notLeaderError()
 	}
 	resp := &peerv1.AdminResponse{}

@@ -142,7 +142,7 @@ func (r *Router) fetchReadIndex(ctx context.Context) (uint64, *v1.Error) {
 }
 
 func (r *Router) attemptReadIndex(ctx context.Context) (uint64, *v1.Error) {
-	if r.Proposer.Leads() {
+	if r.Proposer.IsLeader() {
 		return r.readBarrier(ctx)
 	}
 	addr := r.remoteLeaderAddr()

@@ -19,14 +19,14 @@ func TestReadsShareBarriers(t *testing.T) {
 		node := &rpctest.Node{}
 		node.Leading.Store(true)
 		committed := uint64(0)
-		node.OnSubmit = func(_ context.Context, b proposer.Batch) (proposer.Answer, error) {
+		node.OnSubmit = func(_ context.Context, b proposer.Batch) (proposer.Response, error) {
 			if len(b.Commands) != 0 {
 				t.Error("the read barrier contains commands")
 			}
 			committed++
 			index := committed
 			time.Sleep(10 * time.Millisecond)
-			return proposer.Answer{Index: index}, nil
+			return proposer.Response{Index: index}, nil
 		}
 		router := newTestRouter(node)
 		indexes := make([]uint64, 50)
@@ -51,11 +51,11 @@ func TestReadsShareBarriers(t *testing.T) {
 func TestServeReadIndexAnnouncesCommit(t *testing.T) {
 	node := &rpctest.Node{}
 	node.Leading.Store(true)
-	node.OnSubmit = func(context.Context, proposer.Batch) (proposer.Answer, error) {
+	node.OnSubmit = func(context.Context, proposer.Batch) (proposer.Response, error) {
 		if node.Announced.Load() > 0 {
 			t.Error("announced before the barrier was committed, or for a local read")
 		}
-		return proposer.Answer{Index: 7}, nil
+		return proposer.Response{Index: 7}, nil
 	}
 	router := newTestRouter(node)
 	if _, detail := router.fetchReadIndex(t.Context()); detail != nil {
@@ -68,7 +68,7 @@ func TestServeReadIndexAnnouncesCommit(t *testing.T) {
 }
 
 func TestPanicInReadIndexFailsTheRead(t *testing.T) {
-	node := &rpctest.Node{OnSubmit: func(context.Context, proposer.Batch) (proposer.Answer, error) { panic("injected") }}
+	node := &rpctest.Node{OnSubmit: func(context.Context, proposer.Batch) (proposer.Response, error) { panic("injected") }}
 	node.Leading.Store(true)
 	router := newTestRouter(node)
 	for range 2 {

@@ -106,7 +106,7 @@ func (r *Router) RouteOperation(ctx context.Context, principal string, op *v1.Op
 // attemptCall sends a call to the current leader once.
 func (r *Router) attemptCall(ctx context.Context, call *peerv1.Call, commands []locktable.Command) *peerv1.Reply {
 	switch {
-	case r.Proposer.Leads():
+	case r.Proposer.IsLeader():
 		return r.executeLocal(ctx, call, commands)
 	case r.remoteLeaderAddr() == "":
 		return protoconv.ErrorReply(NoQuorumError())

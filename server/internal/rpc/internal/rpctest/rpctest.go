@@ -21,7 +21,7 @@ type Node struct {
 	Leading   atomic.Bool  // whether the proposer accepts commands
 	Announced atomic.Int32 // number of calls to Announce
 
-	OnSubmit  func(context.Context, proposer.Batch) (proposer.Answer, error)
+	OnSubmit  func(context.Context, proposer.Batch) (proposer.Response, error)
 	OnForward func(context.Context, *peerv1.ForwardRequest) (*peerv1.ForwardResponse, error)
 	// OnAwait may block or fail a forwarded blocking call. If nil, the call succeeds immediately.
 	OnAwait func(context.Context, *peerv1.AwaitRequest) error
@@ -61,7 +61,7 @@ func (n *Node) LeaderChanged() <-chan struct{} {
 	}
 }
 
-func (n *Node) Leads() bool { return n.Leading.Load() }
+func (n *Node) IsLeader() bool { return n.Leading.Load() }
 func (n *Node) Leader() (id, addr string) {
 	known, _ := n.leader.Load().(knownLeader)
 	return known.addr, known.addr
@@ -81,7 +81,7 @@ func (n *Node) Announce()                                     { n.Announced.Add(
 func (n *Node) WaitApplied(context.Context, uint64) error     { return nil }
 func (n *Node) Client(string) peerv1connect.PeerServiceClient { return n }
 func (n *Node) ClientURL(id string) string                    { return "http://" + id }
-func (n *Node) Submit(ctx context.Context, b proposer.Batch) (proposer.Answer, error) {
+func (n *Node) Submit(ctx context.Context, b proposer.Batch) (proposer.Response, error) {
 	return n.OnSubmit(ctx, b)
 }
 
