@@ -57,6 +57,6 @@ python-versions: build python-setup
 		python$$version -c "" 2> /dev/null || { echo "no python$$version: no tests"; continue; }; \
 		env=$(ROOT)/.cache/python$$version && python$$version -m venv --clear $$env && \
 		$$env/bin/pip install --quiet --disable-pip-version-check $$(echo dist/holdfast_client-*.whl)[otel] \
-			opentelemetry-sdk pytest pytest-asyncio fastapi gevent gunicorn uvicorn && \
+			opentelemetry-sdk pytest pytest-asyncio pytest-xdist fastapi gevent gunicorn uvicorn && \
 		$$env/bin/python -m pytest -q || exit 1; \
 	done

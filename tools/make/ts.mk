@@ -34,8 +34,7 @@ ts-generate: $(TS_READY) $(BUF)
 	$(BUF) generate proto --path proto/holdfast/conformance/v1 --template conformance/drivers/ts/buf.gen.yaml
 
 .PHONY: ts-driver
-ts-driver: ts-setup $(BUF)
-	$(BUF) generate proto --path proto/holdfast/conformance/v1 --template conformance/drivers/ts/buf.gen.yaml
+ts-driver: ts-setup
 	cd sdk-ts && npm run --silent driver
 
 # Build the API reference in sdk-ts/docs.

@@ -1,4 +1,4 @@
-# Generates the driver protocol messages for `make ts-driver`. The output is not committed.
+# Generates the driver protocol messages for `make generate`.
 version: v2
 clean: true
 plugins:
