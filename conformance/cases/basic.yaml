@@ -84,6 +84,13 @@ cases:
       - B: try "Mu\u0308ller" -> granted
       - B: try "Müller" -> HELD
 
+  # The names are 512 and 513 bytes long. Each "€" is one character but three bytes of UTF-8.
+  - name: name is limited to 512 bytes
+    clauses: [HF-1.1]
+    steps:
+      - A: acquire €€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€a/€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€a/€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€a/€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€aa -> granted
+      - A: acquire €€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€a/€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€a/€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€a/€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€€aaa -> INVALID_NAME
+
   - name: name is limited to 32 segments
     clauses: [HF-1.1]
     steps:

@@ -99,7 +99,9 @@ cases:
       - fault A read error=INTERNAL times=5
       - A: read lock orders/42 -> lock after=2s
 
-  - name: recovers after connection failures
+  # This case does not check that the breaker opened: the number of reset connections does not reveal
+  # how many failures the SDK counted, because an HTTP library may reconnect within one attempt.
+  - name: reads succeed after connections are restored
     clauses: [HF-11.8]
     nodes: 1
     steps:

@@ -70,15 +70,16 @@ cases:
       - C: sees $s -> event kind=RELEASED session=A grant=$a ended=RELEASED
       - C: sees $s -> event kind=GRANTED session=B token=$b
 
-  - name: watch accepts a prefix
+  - name: watch filters by prefix
     clauses: [HF-9.3, HF-1.3]
     steps:
       - C: watch orders -> stream $s
-      - A: acquire ordersx -> granted
-      - A: acquire orders/42 -> granted $a
-      - C: sees $s -> event kind=GRANTED
-      - expect $a.token > 0
       - B: watch ordersx -> stream $t
+      - A: acquire invoices -> granted
+      - A: acquire ordersx -> granted $x
+      - A: acquire orders/42 -> granted $a
+      - C: sees $s -> event kind=GRANTED token=$a; 1 event kind=GRANTED
+      - B: sees $t -> event kind=GRANTED token=$x; 1 event kind=GRANTED
       - A: release $a -> ok
       - C: sees $s -> event kind=RELEASED grant=$a
 

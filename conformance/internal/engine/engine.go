@@ -115,12 +115,19 @@ func (v *value) addEvent(e *pb.Event) {
 }
 
 // awaitEvent consumes the first unused event that matches. It returns nil if ctx ends first.
+// Stream items are ordered, so consuming one also consumes all earlier items. The notifications of a
+// handle can be consumed in any order.
 func (v *value) awaitEvent(ctx context.Context, match func(*pb.Event) bool) *receivedEvent {
 	for {
 		v.mu.Lock()
 		for i := range v.events {
 			if e := &v.events[i]; !e.used && match(e.Event) {
 				e.used = true
+				if e.GetKind() == pb.EventKind_EVENT_KIND_ROW {
+					for j := range i {
+						v.events[j].used = true
+					}
+				}
 				v.mu.Unlock()
 				return e
 			}

@@ -1,10 +1,10 @@
 package engine
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/conformance/internal/scenario"
@@ -110,7 +110,26 @@ func (ex *execution) expectEvent(s *scenario.Step) error {
 			return fmt.Errorf("loss reason = %q, want %q", e.GetLost(), want)
 		}
 	}
-	return ex.checkTiming(e.at.Sub(ex.timerStart), map[string]string{"after": cmp.Or(w.Conds["after"], "0s")})
+	if err := ex.checkRows(v.consumedRows(), s.Want[1:]); err != nil {
+		return err
+	}
+	bounds := map[string]string{"after": "0s"} // the event must not precede start-timer
+	maps.Copy(bounds, w.Conds)
+	delete(bounds, "within") // counts from the start of the step, and was enforced above
+	return ex.checkTiming(e.at.Sub(ex.timerStart), bounds)
+}
+
+// consumedRows returns the items of a stream up to and including the last one that a step matched.
+func (v *value) consumedRows() []*pb.Row {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	var rows []*pb.Row
+	for _, e := range v.events {
+		if e.used && e.GetRow() != nil {
+			rows = append(rows, e.GetRow())
+		}
+	}
+	return rows
 }
 
 func (ex *execution) matchEvent(e *pb.Event, w scenario.Want) (bool, error) {
