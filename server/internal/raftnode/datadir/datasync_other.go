@@ -5,4 +5,4 @@ package datadir
 import "os"
 
 // Datasync makes the data of f durable.
-func datasync(f *os.File) error { return f.Sync() }
+func Datasync(f *os.File) error { return f.Sync() }
