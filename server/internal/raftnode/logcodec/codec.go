@@ -2,7 +2,8 @@
 // entry is a frame: a format version, a checksum and a holdfast.log.v1.Entry message.
 //
 // To add a field or command, update log.proto, encode.go and decode.go. It also needs a new semantics
-// version, so that an older node stops at the entry instead of skipping the unknown field.
+// version, returned by Command.MinVersion. Encode then omits the command from entries of older
+// versions, and an older node stops at a newer entry instead of skipping the unknown field.
 package logcodec
 
 import (

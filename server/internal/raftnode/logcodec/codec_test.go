@@ -453,3 +453,31 @@ func benchEntry(n int) Entry {
 	}
 	return e
 }
+
+// futureCommand uses a feature of semantics version 2.
+type futureCommand struct{ locktable.Command }
+
+func (futureCommand) MinVersion() uint32 { return 2 }
+
+// HF-10.7: a node that knows only version 1 reaches the same results and state as a newer one.
+func TestCommandAboveEntryVersionIsRejectedByOlderNodes(t *testing.T) {
+	open := &locktable.OpenSession{Namespace: locktable.DefaultNamespace, TTL: 1000}
+	commands := []locktable.Command{futureCommand{open}, open}
+	frame, err := Encode(Entry{Version: 1, Commands: commands})
+	if err != nil {
+		t.Fatal(err)
+	}
+	decoded, err := Decode(frame)
+	if err != nil {
+		t.Fatal(err)
+	}
+	older, newer := locktable.New(), locktable.New()
+	got := older.Apply(locktable.Batch{Index: 1, Version: 1, Commands: decoded.Commands}).Results
+	want := newer.Apply(locktable.Batch{Index: 1, Version: 1, Commands: commands}).Results
+	if !reflect.DeepEqual(got, want) || got[0].Rejection != locktable.InvalidVersion || got[1].Outcome != locktable.Done {
+		t.Errorf("results = %+v, want %+v with only the first command rejected", got, want)
+	}
+	if older.Hash() != newer.Hash() {
+		t.Error("state hashes differ")
+	}
+}

@@ -23,9 +23,21 @@ func (e *encoder) entry(entry Entry) (*logv1.Entry, error) {
 	commands := make([]logv1.Command, len(entry.Commands))
 	for i, c := range entry.Commands {
 		m.Commands[i] = &commands[i]
-		e.command(&commands[i], c)
+		e.command(&commands[i], forVersion(c, entry.Version))
 	}
 	return m, e.err
+}
+
+// forVersion returns the command to write for c in an entry of the given semantics version.
+//
+// A command that needs a higher version must stay out of the log (HF-10.7). During a rolling upgrade,
+// new nodes would reject it, while old nodes would skip its unknown fields and apply it. It is
+// replaced by a command that every build rejects with InvalidVersion.
+func forVersion(c locktable.Command, version uint32) locktable.Command {
+	if c != nil && c.MinVersion() > max(version, 1) {
+		return &locktable.SetSemantics{Version: 0}
+	}
+	return c
 }
 
 func (e *encoder) command(m *logv1.Command, command locktable.Command) {
