@@ -5,4 +5,4 @@ package servers
 import "errors"
 
 // FillDisk is implemented only on Linux.
-func (n *Node) Fill() error { return errors.New("simulating a full disk requires Linux") }
+func (n *Node) FillDisk() error { return errors.New("simulating a full disk requires Linux") }
